@@ -38,7 +38,7 @@ func (in *Input) backup(n config.Node) ([]node.Resource, error) {
 		if t.schedule == "" {
 			continue
 		}
-		resources, err := in.timed(t.name, map[string]any{
+		resources, err := in.timed("slipway-backup", t.name, map[string]any{
 			"Name": t.name, "Schedule": t.schedule, "Command": in.agentCommand(n) + " node " + t.verb, "Description": t.description, "Within": int(schedule.ServiceTimeout.Seconds()),
 		})
 		if err != nil {
@@ -51,10 +51,10 @@ func (in *Input) backup(n config.Node) ([]node.Resource, error) {
 
 // timed is a service that is started by a timer of its name. systemd reads the service's file again when it does the timer's, which
 // therefore differs whenever the service's does.
-func (in *Input) timed(name string, data map[string]any) ([]node.Resource, error) {
+func (in *Input) timed(template, name string, data map[string]any) ([]node.Resource, error) {
 	var out []node.Resource
 	for _, kind := range []string{"service", "timer"} {
-		text, err := templates.Render("slipway-backup."+kind, data)
+		text, err := templates.Render(template+"."+kind, data)
 		if err != nil {
 			return nil, err
 		}

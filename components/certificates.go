@@ -3,6 +3,7 @@ package components
 import (
 	"fmt"
 	"path"
+	"slices"
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
@@ -29,6 +30,9 @@ func (in *Input) certificates(n config.Node) ([]node.Resource, error) {
 	if in.Cluster.Metrics && n.Role == config.ControlPlane {
 		out = append(out, dir(pki.MetricsDir, 0o755))
 	}
+	if n.Role == config.ControlPlane {
+		out = append(out, dir(pki.SchedulerDir, 0o755))
+	}
 	leaves := in.Certs.NodeLeaves(n.Name)
 	for _, leaf := range pki.Leaves() {
 		if leaf.Path == "" || !leaf.HeldBy(n.Role) || !leaf.NeededBy(in.Cluster) {
@@ -38,7 +42,7 @@ func (in *Input) certificates(n config.Node) ([]node.Resource, error) {
 		if !ok {
 			return nil, fmt.Errorf("no certificate %q was issued", leaf.Name)
 		}
-		out = append(out, pairFiles(leaf.Path, pair)...)
+		out = append(out, in.leafFiles(n, leaf, pair)...)
 	}
 	if n.Role != config.ControlPlane {
 		return out, nil
@@ -67,22 +71,52 @@ func (in *Input) authorityFiles() []node.Resource {
 		secretFile(pki.ServiceAccountPath+".key", in.Certs.ServiceAccount.Key))
 }
 
-func pairFiles(path string, pair pki.KeyPair) []node.Resource {
-	return []node.Resource{textFile(path+".crt", 0o644, pair.Cert), secretFile(path+".key", pair.Key)}
+// leafFiles returns the files of a leaf on n. The last one holds the private key.
+func (in *Input) leafFiles(n config.Node, leaf pki.Leaf, pair pki.KeyPair) []node.Resource {
+	if !leaf.RotatedOn(n.Role) {
+		return in.pairFiles(leaf.Path, leaf.CA, pair)
+	}
+	seed := secretFile(leaf.Current, slices.Concat(pair.Cert, pair.Key))
+	seed.File.Renewal = &node.Renewal{CA: in.Certs.CA(leaf.CA).Cert, ByKubelet: true}
+	return []node.Resource{seed}
 }
 
-// certFiles are the files of the named leaves, with all authorities: what a pod must be restarted for.
-func (in *Input) certFiles(n config.Node, names ...string) []node.Resource {
-	out := append(in.authorityFiles(), in.caFile())
+// pairFiles returns the certificate and the key of a leaf that the control plane renews with the named CA.
+func (in *Input) pairFiles(path, ca string, pair pki.KeyPair) []node.Resource {
+	cert := textFile(path+".crt", 0o644, pair.Cert)
+	cert.File.Renewal = &node.Renewal{CA: in.Certs.CA(ca).Cert}
+	return []node.Resource{cert, secretFile(path+".key", pair.Key)}
+}
+
+// leafKeys returns the files with the private keys of the named leaves. A program restarts for those, and not for its
+// certificates: a renewal keeps the key, and the program reads the new certificate by itself. A leaf gets a new key
+// when that is too slow, because it has expired or its CA was replaced.
+func (in *Input) leafKeys(n config.Node, names ...string) (out []node.Resource) {
 	leaves := in.Certs.NodeLeaves(n.Name)
 	for _, leaf := range pki.Leaves() {
-		for _, name := range names {
-			if leaf.Name == name {
-				out = append(out, pairFiles(leaf.Path, leaves[name])...)
-			}
+		if slices.Contains(names, leaf.Name) {
+			files := in.leafFiles(n, leaf, leaves[leaf.Name])
+			out = append(out, files[len(files)-1])
 		}
 	}
 	return out
+}
+
+// certFiles are the keys of the named leaves, with all authorities: what a pod must be restarted for.
+func (in *Input) certFiles(n config.Node, names ...string) []node.Resource {
+	return slices.Concat(in.authorityFiles(), []node.Resource{in.caFile()}, in.leafKeys(n, names...))
+}
+
+// programKubeconfig returns the kubeconfig of the program whose leaf has that name. It refers to the leaf's files.
+func (in *Input) programKubeconfig(n config.Node, name string) (node.Resource, error) {
+	leaves := pki.Leaves()
+	leaf := leaves[slices.IndexFunc(leaves, func(l pki.Leaf) bool { return l.Name == name })]
+	cert, key := leaf.Path+".crt", leaf.Path+".key"
+	if leaf.RotatedOn(n.Role) {
+		cert, key = leaf.Current, leaf.Current
+	}
+	text, err := pki.RenewingKubeconfig(in.Cluster.Name, in.ServerURL(n), in.Certs.TrustBundle(pki.KubernetesCA), name, cert, key)
+	return textFile(layout.Kubernetes+"/"+name+".conf", 0o600, text), err
 }
 
 // kubeconfig is the file in which the named leaf goes to the node.
@@ -100,25 +134,25 @@ func (in *Input) kubeconfig(n config.Node, name string) (node.Resource, error) {
 		if err != nil {
 			return node.Resource{}, fmt.Errorf("kubeconfig %s: %w", name, err)
 		}
-		return secretFile(leaf.Kubeconfig, text), nil
+		file := secretFile(leaf.Kubeconfig, text)
+		file.File.Renewal = &node.Renewal{CA: in.Certs.CA(leaf.CA).Cert}
+		return file, nil
 	}
 	return node.Resource{}, fmt.Errorf("no certificate %q goes into a kubeconfig", name)
 }
 
-// kubeletSecrets are what the kubelet must be restarted for when it changes. A standalone kubelet has no identity.
-func (in *Input) kubeletSecrets(n config.Node) ([]node.Resource, error) {
+// kubeletCredentials returns the kubelet's kubeconfig, and the keys for which it restarts. A standalone kubelet has no
+// identity.
+func (in *Input) kubeletCredentials(n config.Node) (kubeconfig, keys []node.Resource, err error) {
 	if n.Role == config.LoadBalancer {
-		return nil, nil
+		return nil, nil, nil
 	}
-	if in.Joined {
-		text, err := pki.RenewingKubeconfig(in.Cluster.Name, in.ServerURL(n), in.Certs.TrustBundle(pki.KubernetesCA), KubeletClientCurrent)
-		return []node.Resource{textFile(layout.KubeletConf, 0o600, text)}, err
+	if !in.Joined {
+		keys = in.leafKeys(n, pki.Kubelet, pki.KubeletServing)
 	}
-	kubeconfig, err := in.kubeconfig(n, pki.Kubelet)
-	return []node.Resource{kubeconfig}, err
+	file, err := in.programKubeconfig(n, pki.Kubelet)
+	return []node.Resource{file}, keys, err
 }
 
-// KubeletClientCurrent is the path of the file in which a kubelet that rotates its client certificate keeps the current
-// certificate and key.
-// https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/certificate/kubelet.go
-const KubeletClientCurrent = layout.KubeletPKI + "/kubelet-client-current.pem"
+// KubeletClientCurrent is the path of the file in which a worker's kubelet keeps its client certificate and key.
+const KubeletClientCurrent = pki.KubeletClientCurrent

@@ -16,7 +16,7 @@ func (in *Input) controllerManager(n config.Node) ([]node.Resource, error) {
 	if n.Role != config.ControlPlane {
 		return nil, nil
 	}
-	kubeconfig, err := in.kubeconfig(n, pki.ControllerManager)
+	kubeconfig, err := in.programKubeconfig(n, pki.ControllerManager)
 	if err != nil {
 		return nil, err
 	}
@@ -24,8 +24,8 @@ func (in *Input) controllerManager(n config.Node) ([]node.Resource, error) {
 	pod := staticPod{
 		name: layout.ControllerManager, node: n.Name, image: in.Payload.Images["kube"], cpu: "200m",
 		mounts: []mount{{path: layout.PKI}, {path: path, file: true}},
-		inputs: append(in.certFiles(n), kubeconfig),
-		command: in.flagged([]string{
+		inputs: append(in.certFiles(n, pki.ControllerManager), kubeconfig),
+		command: in.flagged(append([]string{
 			layout.ControllerManager,
 			"--kubeconfig=" + path,
 			"--authentication-kubeconfig=" + path,
@@ -49,7 +49,7 @@ func (in *Input) controllerManager(n config.Node) ([]node.Resource, error) {
 			"--kube-api-qps=100",
 			"--kube-api-burst=200",
 			"--profiling=false",
-		}),
+		}, signingDurationFlag(c)...)),
 		liveness: httpGet(corev1.URISchemeHTTPS, "127.0.0.1", layout.ControllerManagerPort, "/healthz"),
 	}
 	files, err := in.addFlagFiles(&pod, node.Account{})

@@ -1,6 +1,7 @@
 package components
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/netip"
 	"time"
@@ -8,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
 
@@ -22,9 +24,18 @@ const (
 	approverKey  = "approver.json" // beside the declaration
 )
 
-// approver decides about the certificates of machines that join by themselves. It runs on every control plane, which have its image. It
+// ApproverObjects returns the objects of the CSR approver. They are among [Input.Objects].
+func (in *Input) ApproverObjects() ([]*unstructured.Unstructured, error) {
+	typed, err := in.approver()
+	if err != nil {
+		return nil, err
+	}
+	return allUnstructured(typed)
+}
+
+// approver decides about the certificates that workers' kubelets request. It runs on every control plane, which have its image. It
 // needs neither the pod network nor kube-proxy: workers can join before there is either.
-func (in *Input) approver() []runtime.Object {
+func (in *Input) approver() ([]runtime.Object, error) {
 	host, port := in.endpointEnv()
 	pod := corev1.PodSpec{
 		ServiceAccountName: approverName,
@@ -66,7 +77,7 @@ func (in *Input) approver() []runtime.Object {
 	// The record has a Role of its own: an older Slipway that creates a token applies the other Role without this rule.
 	record := []rbacv1.PolicyRule{ruleOn("configmaps", issued.ConfigMap, "get", "update")}
 	out = append(out, grant(metav1.NamespaceSystem, "slipway:issued-certificates", record, account(approverName))...)
-	return append(append(out, grant(metav1.NamespaceSystem, "slipway:kubelet-approver", configs, account(approverName))...), daemon)
+	return append(append(out, grant(metav1.NamespaceSystem, "slipway:kubelet-approver", configs, account(approverName))...), daemon), nil
 }
 
 // approverFacts is what the approver must know of the cluster. distro/kube/approver reads it.
@@ -94,11 +105,19 @@ func approverFacts(c *config.Cluster) (string, error) {
 }
 
 // SigningDuration returns the longest lifetime of the certificates that the controller manager of c signs: its flag
-// cluster-signing-duration, or the default.
+// cluster-signing-duration, or else the lifetime of the pki block.
 func SigningDuration(c *config.Cluster) time.Duration {
 	d, err := time.ParseDuration(c.Flags[layout.ControllerManager]["cluster-signing-duration"])
 	if err != nil { // not set: the controller manager does not start with an invalid value
-		return issued.DefaultLifetime
+		return cmp.Or(c.PKI.Lifetime, issued.DefaultLifetime)
 	}
 	return d
+}
+
+// signingDurationFlag returns the controller manager's flag for [SigningDuration], or nothing if that is its default.
+func signingDurationFlag(c *config.Cluster) []string {
+	if d := SigningDuration(c); d != issued.DefaultLifetime {
+		return []string{"--cluster-signing-duration=" + d.String()}
+	}
+	return nil
 }

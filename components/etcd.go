@@ -100,8 +100,8 @@ func (in *Input) token(n config.Node) string {
 func (in *Input) etcdKeys(n config.Node, user node.Account) []node.Resource {
 	leaves := in.Certs.NodeLeaves(n.Name)
 	out := []node.Resource{textFile(layout.EtcdKeys+"/ca.crt", 0o644, in.Certs.TrustBundle(pki.EtcdCA))}
-	out = append(out, pairFiles(layout.EtcdKeys+"/server", leaves[pki.EtcdServer])...)
-	out = append(out, pairFiles(layout.EtcdKeys+"/peer", leaves[pki.EtcdPeer])...)
+	out = append(out, in.pairFiles(layout.EtcdKeys+"/server", pki.EtcdCA, leaves[pki.EtcdServer])...)
+	out = append(out, in.pairFiles(layout.EtcdKeys+"/peer", pki.EtcdCA, leaves[pki.EtcdPeer])...)
 	for i := range out {
 		out[i] = owned(out[i], user)
 	}

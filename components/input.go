@@ -21,7 +21,7 @@ type Input struct {
 	Unreachable []string              // names of unreachable nodes, which may have no Facts
 	Payload     Payload
 
-	// Joined is set for a worker that ran `slipway join`. Its kubelet requests and rotates its own certificates, and
+	// Joined is set for a worker that ran `slipway join`. It has requested its first certificates itself, and
 	// Certs holds only the CA certificate.
 	Joined bool
 
@@ -40,7 +40,7 @@ type Input struct {
 	// Copy is set if the cluster was restored from a backup, and the original may still run.
 	Copy bool
 
-	// ProgramPath is the path of the slipway binary on the machines. The backup timers start it.
+	// ProgramPath is the path of the slipway binary on the machines. Timers and services start it.
 	ProgramPath string
 	ObjectStore ObjectStore
 	Logins      Logins

@@ -28,7 +28,7 @@ const (
 )
 
 // JoinObjects returns the API objects that `slipway join` needs, apart from a bootstrap token: the ConfigMaps with the
-// cluster's address and declaration, the RBAC rules for joining machines, and the CSR approver. The names are those of
+// cluster's address and declaration, and the RBAC rules for joining machines. The names are those of
 // kubeadm's bootstrap-token phase. No machine can join until these objects are applied.
 func (in *Input) JoinObjects() ([]*unstructured.Unstructured, error) {
 	info, err := in.clusterInfo()
@@ -57,7 +57,7 @@ func (in *Input) JoinObjects() ([]*unstructured.Unstructured, error) {
 	typed = append(typed, readable(metav1.NamespacePublic, "kubeadm:bootstrap-signer-clusterinfo", "configmaps", bootstrapapi.ConfigMapClusterInfo, anonymous)...)
 	typed = append(typed, readable(metav1.NamespaceSystem, "slipway:declaration", "configmaps", layout.DeclarationConfigMap, joiners, members)...)
 	typed = append(typed, readable(metav1.NamespaceSystem, "slipway:certificates", "secrets", layout.CertificatesSecret, joiners)...)
-	return allUnstructured(slices.Concat(typed, memberReaders(), in.approver())) // any machine that joins may have a firewall
+	return allUnstructured(slices.Concat(typed, memberReaders())) // any machine that joins may have a firewall
 }
 
 // DeclarationData returns the data of the ConfigMap that describes the cluster to joining machines: the cluster file, and

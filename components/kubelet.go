@@ -2,6 +2,7 @@ package components
 
 import (
 	"fmt"
+	"slices"
 
 	kubeletv1 "k8s.io/kubelet/config/v1beta1"
 	"sigs.k8s.io/yaml"
@@ -43,15 +44,16 @@ func (in *Input) kubelet(n config.Node) ([]node.Resource, error) {
 		textFile(layout.KubeletConfig, 0o600, append(headerFor(in.kubeletOverlay(n)), text...)),
 		textFile(layout.Units+"/kubelet.service", 0o600, unit),
 	}
-	secrets, err := in.kubeletSecrets(n)
+	kubeconfig, keys, err := in.kubeletCredentials(n)
 	if err != nil {
 		return nil, err
 	}
-	inputs = append(append(inputs, secrets...), in.noOverrides(n, layout.KubeletService)...)
+	inputs = append(append(inputs, kubeconfig...), in.noOverrides(n, layout.KubeletService)...)
 	out := append([]node.Resource{dir(layout.Manifests, 0o700), logindDelay(&settings)}, inputs...)
 	out = append(out, in.program(n, "kubectl"), in.program(n, "kube-proxy"))
 	return append(out, node.Resource{Unit: &node.Unit{
-		Name: layout.KubeletService, RestartOn: ids(inputs), Checkpoints: checkpoints(&settings, in.Facts[n.Name]),
+		Name: layout.KubeletService, RestartOn: ids(slices.Concat(inputs, keys)),
+		Checkpoints: checkpoints(&settings, in.Facts[n.Name]),
 	}}), nil
 }
 

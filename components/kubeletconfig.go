@@ -3,6 +3,7 @@ package components
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -45,7 +46,11 @@ func (in *Input) KubeletConfig(n config.Node) (map[string]any, error) {
 
 func (in *Input) kubeletOverlay(n config.Node) map[string]any {
 	facts := in.Facts[n.Name]
-	return in.Cluster.Kubelet.OverlayFor(n, facts.CPUs, facts.MemoryBytes)
+	overlay := maps.Clone(in.Cluster.Kubelet.OverlayFor(n, facts.CPUs, facts.MemoryBytes))
+	// The file can only ask for rotation, which every node has in the way that suits its role.
+	delete(overlay, "rotateCertificates")
+	delete(overlay, "serverTLSBootstrap")
+	return overlay
 }
 
 // ownKubeletConfig returns Slipway's settings, with the attributes of the kubelet block.
@@ -94,8 +99,8 @@ func (in *Input) ownKubeletConfig(n config.Node) *kubeletv1.KubeletConfiguration
 	}
 	cfg.Authentication.X509.ClientCAFile = layout.PKI + "/ca.crt"
 	cfg.Authorization.Mode = kubeletv1.KubeletAuthorizationModeWebhook
-	if in.Joined {
-		// It asked the cluster for its certificates, and does so again before they end.
+	if n.Role == config.Worker {
+		// The approver refuses control planes, which renew their kubelets' certificates themselves.
 		cfg.RotateCertificates, cfg.ServerTLSBootstrap = true, true
 	} else {
 		cfg.TLSCertFile = layout.KubeletPKI + "/kubelet.crt"

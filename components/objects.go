@@ -19,7 +19,7 @@ func (in *Input) Objects() ([]*unstructured.Unstructured, error) {
 	var typed []runtime.Object
 	for _, part := range []func() ([]runtime.Object, error){
 		in.access, in.firewallAccess, in.confineNodes, in.confineExternalIPs, in.kubeProxy, in.network, in.cloud, in.coredns,
-		in.metricsServer, in.volumes, in.runtimeClasses, in.controlPlaneMetrics, in.addresses,
+		in.approver, in.metricsServer, in.volumes, in.runtimeClasses, in.controlPlaneMetrics, in.addresses,
 	} {
 		objects, err := part()
 		if err != nil {

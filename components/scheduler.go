@@ -14,15 +14,15 @@ func (in *Input) scheduler(n config.Node) ([]node.Resource, error) {
 	if n.Role != config.ControlPlane {
 		return nil, nil
 	}
-	kubeconfig, err := in.kubeconfig(n, pki.Scheduler)
+	kubeconfig, err := in.programKubeconfig(n, pki.Scheduler)
 	if err != nil {
 		return nil, err
 	}
 	path := kubeconfig.File.Path
 	pod := staticPod{
 		name: layout.Scheduler, node: n.Name, image: in.Payload.Images["kube"], cpu: "100m",
-		mounts: []mount{{path: path, file: true}},
-		inputs: []node.Resource{kubeconfig},
+		mounts: []mount{{path: path, file: true}, {path: pki.SchedulerDir}},
+		inputs: append(in.leafKeys(n, pki.Scheduler), kubeconfig),
 		command: in.flagged([]string{
 			layout.Scheduler,
 			"--kubeconfig=" + path,

@@ -25,7 +25,7 @@ func (in *Input) State(n config.Node) (node.State, error) {
 		in.copyMark, in.networkMark, in.firewall, in.kernel, in.selinuxModule, in.mounts, in.networkManagers, in.serviceRoute,
 		in.containerd, in.registries, in.earlyImages, in.certificates, in.flagFileStore, in.loadBalancer,
 		in.etcd, in.apiserver, in.controllerManager, in.scheduler, in.bmcs, in.volumesDirectory, in.kubelet, in.lateImages,
-		in.netfilterTools, in.crictl, in.backup,
+		in.netfilterTools, in.crictl, in.backup, in.renewal,
 	} {
 		resources, err := part(n)
 		if err != nil {

@@ -20,7 +20,7 @@ import (
 )
 
 // InputsAnnotation is the key of a pod annotation that holds a hash of the pod and of the files that it reads. The
-// kubelet watches only manifests, so the hash makes it restart a static pod whose certificates or settings changed. It
+// kubelet watches only manifests, so the hash makes it restart a static pod whose keys or settings changed. It
 // also shows which version of a pod runs.
 const InputsAnnotation = "slipway.dev/inputs"
 
@@ -151,7 +151,7 @@ func fingerprint(inputs []node.Resource, image node.Image) string {
 	h := sha256.New()
 	h.Write([]byte(image.Manifest.Digest))
 	for _, r := range inputs {
-		if r.File != nil {
+		if r.File != nil && r.File.Renewal == nil { // programs read a renewed certificate by themselves
 			sum := sha256.Sum256(r.File.Content)
 			h.Write([]byte(r.File.Path))
 			h.Write(sum[:])

@@ -45,6 +45,17 @@ const (
 	MetricsPath = MetricsDir + "/server"                // without .crt and .key
 )
 
+// SchedulerDir holds only the [Scheduler] certificate and its key. The pod mounts the directory, because it would not
+// see a mounted file being replaced.
+const SchedulerDir = layout.PKI + "/scheduler"
+
+// The files in which a kubelet that rotates its certificates keeps the current ones, each with its key.
+// https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/certificate/kubelet.go
+const (
+	KubeletClientCurrent = layout.KubeletPKI + "/kubelet-client-current.pem"
+	KubeletServerCurrent = layout.KubeletPKI + "/kubelet-server-current.pem"
+)
+
 // Authority describes one of the cluster's certificate authorities (CAs). It holds no key.
 type Authority struct {
 	Name string
@@ -83,12 +94,17 @@ type Leaf struct {
 	SANs       SANs
 	Path       string        // on the node, without .crt and .key
 	Kubeconfig string        // on the node, the file that embeds it
+	Current    string        // on a worker, instead of Path: the certificate and key that the kubelet rotates
 	Roles      []config.Role // of the nodes that hold it
 	Shared     bool          // one for the whole cluster, instead of one for each node
 }
 
 // HeldBy reports whether nodes with role r hold the certificate.
 func (l Leaf) HeldBy(r config.Role) bool { return slices.Contains(l.Roles, r) }
+
+// RotatedOn reports whether the kubelets of nodes with role r rotate the certificate. The Set then has only a seed, which
+// a machine gets if it has no usable certificate.
+func (l Leaf) RotatedOn(r config.Role) bool { return l.Current != "" && r == config.Worker }
 
 // NeededBy reports whether cluster c needs the certificate. Only [Metrics] is optional.
 func (l Leaf) NeededBy(c *config.Cluster) bool { return l.Name != Metrics || c.Metrics }
@@ -103,7 +119,8 @@ func Authorities() []Authority {
 }
 
 // Leaves returns the descriptions of all leaf certificates. They are kubeadm's, with the same subjects, usages and
-// paths, plus the serving certificates of the kubelet and of the control plane's metrics.
+// paths, plus the serving certificates of the kubelet and of the control plane's metrics. Unlike kubeadm's, the
+// kubeconfigs of programs refer to files, because only those are read again.
 //
 // The API server's client certificate for kubelets carries no group. It gets its rights, as in kubeadm
 // from 1.29 on, through a binding of its user to the ClusterRole system:kubelet-api-admin; so a stolen
@@ -122,10 +139,10 @@ func Leaves() []Leaf {
 		{Name: EtcdServer, CA: EtcdCA, Usage: both, SANs: LoopbackSANs, Path: layout.EtcdPKI + "/server", Roles: cp},
 		{Name: EtcdPeer, CA: EtcdCA, Usage: both, SANs: LoopbackSANs, Path: layout.EtcdPKI + "/peer", Roles: cp},
 		{Name: EtcdHealthcheckClient, CA: EtcdCA, CN: "kube-etcd-healthcheck-client", Usage: Client, Path: layout.EtcdPKI + "/healthcheck-client", Roles: cp},
-		{Name: ControllerManager, CA: KubernetesCA, CN: "system:kube-controller-manager", Usage: Client, Kubeconfig: layout.Kubernetes + "/controller-manager.conf", Roles: cp},
-		{Name: Scheduler, CA: KubernetesCA, CN: "system:kube-scheduler", Usage: Client, Kubeconfig: layout.Kubernetes + "/scheduler.conf", Roles: cp},
-		{Name: Kubelet, CA: KubernetesCA, CN: "system:node:", O: "system:nodes", Usage: Client, Kubeconfig: layout.KubeletConf, Roles: members},
-		{Name: KubeletServing, CA: KubernetesCA, CN: "system:node:", O: "system:nodes", Usage: Server, SANs: ServingSANs, Path: layout.KubeletPKI + "/kubelet", Roles: members},
+		{Name: ControllerManager, CA: KubernetesCA, CN: "system:kube-controller-manager", Usage: Client, Path: layout.PKI + "/controller-manager", Roles: cp},
+		{Name: Scheduler, CA: KubernetesCA, CN: "system:kube-scheduler", Usage: Client, Path: SchedulerDir + "/client", Roles: cp},
+		{Name: Kubelet, CA: KubernetesCA, CN: "system:node:", O: "system:nodes", Usage: Client, Path: layout.KubeletPKI + "/kubelet-client", Current: KubeletClientCurrent, Roles: members},
+		{Name: KubeletServing, CA: KubernetesCA, CN: "system:node:", O: "system:nodes", Usage: Server, SANs: ServingSANs, Path: layout.KubeletPKI + "/kubelet", Current: KubeletServerCurrent, Roles: members},
 		{Name: Metrics, CA: KubernetesCA, CN: "slipway:control-plane-metrics", Usage: Server, SANs: ServingSANs, Path: MetricsPath, Roles: cp},
 		{Name: Admin, CA: KubernetesCA, CN: "kubernetes-admin", O: "kubeadm:cluster-admins", Usage: Client, Kubeconfig: layout.AdminConf, Roles: cp, Shared: true},
 		{Name: SuperAdmin, CA: KubernetesCA, CN: "kubernetes-super-admin", O: "system:masters", Usage: Client, Shared: true},

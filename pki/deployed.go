@@ -10,8 +10,11 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// certificatePath returns the file on a machine that holds the leaf's certificate, or "" if no machine has it.
-func (l Leaf) certificatePath() string {
+// CertificatePath returns the file that holds the leaf's certificate on a node with role r, or "" if no machine has it.
+func (l Leaf) CertificatePath(r config.Role) string {
+	if l.RotatedOn(r) {
+		return l.Current
+	}
 	if l.Path != "" {
 		return l.Path + ".crt"
 	}
@@ -23,7 +26,7 @@ func (l Leaf) certificatePath() string {
 func CertificatePaths(role config.Role) (paths []string) {
 	for _, l := range Leaves() {
 		if l.HeldBy(role) {
-			paths = append(paths, l.certificatePath())
+			paths = append(paths, l.CertificatePath(role))
 		}
 	}
 	return paths
@@ -31,11 +34,11 @@ func CertificatePaths(role config.Role) (paths []string) {
 
 // DiffersFromDeployed reports whether the machine of n holds a leaf certificate that differs from the one in the Set, or that the
 // Set lacks. deployed holds the machine's DER certificates, keyed by the paths of [CertificatePaths]. A certificate
-// that the machine lacks is no difference.
+// that the machine lacks, or that its kubelet rotates, is no difference.
 func (s *Set) DiffersFromDeployed(n config.Node, deployed map[string][]byte) bool {
 	return slices.ContainsFunc(Leaves(), func(l Leaf) bool {
-		der := deployed[l.certificatePath()]
-		if der == nil || !l.HeldBy(n.Role) {
+		der := deployed[l.CertificatePath(n.Role)]
+		if der == nil || !l.HeldBy(n.Role) || l.RotatedOn(n.Role) {
 			return false
 		}
 		block, _ := pem.Decode(s.leaves[l.holder(n)][l.Name].Cert)
@@ -53,17 +56,20 @@ func (l Leaf) holder(n config.Node) string {
 
 // AdoptLeaves copies leaf certificates and keys from the files of node n into the Set, so that they are not issued again. It
 // ignores a leaf that the cluster's CA has not signed. A leaf that [Set.Ensure] would accept replaces the Set's own.
-// Any other is copied only if the Set has none, so that Ensure can report why it is replaced. files is keyed by the
+// Any other is copied if the Set has none, or if Ensure must know of it to choose between the old key and a new one.
+// files is keyed by the
 // paths of [RebuildPaths].
 func (s *Set) AdoptLeaves(cluster *config.Cluster, n config.Node, files map[string][]byte, now time.Time) {
 	for _, l := range Leaves() {
 		kp, cert := s.parseLeaf(l, files)
 		ca, err := s.authorities[l.CA].certificate()
-		if cert == nil || err != nil || !l.HeldBy(n.Role) {
+		if cert == nil || err != nil || !l.HeldBy(n.Role) || l.RotatedOn(n.Role) {
 			continue
 		}
-		_, known := s.leaves[l.holder(n)][l.Name]
-		if !known || (place{l, n}).reissueReason(kp, cluster, ca, now) == "" {
+		own, known := s.leaves[l.holder(n)][l.Name]
+		p, sameKey := place{l, n}, bytes.Equal(own.Key, kp.Key)
+		if !known || p.reissueReason(kp, cluster, ca, now) == "" || !sameKey && p.keepsKey(kp, cluster, ca, now) ||
+			sameKey && !l.Shared && !isValidAt(cert, now) {
 			s.put(l.holder(n), l.Name, kp)
 		}
 	}
@@ -74,8 +80,12 @@ func (s *Set) AdoptLeaves(cluster *config.Cluster, n config.Node, files map[stri
 // out.
 func DeployedExpiries(n config.Node, deployed map[string][]byte) (out []Expiry) {
 	for _, l := range Leaves() {
-		if cert, err := x509.ParseCertificate(deployed[l.certificatePath()]); err == nil && l.HeldBy(n.Role) {
-			out = append(out, Expiry{Node: n.Name, Name: l.Name, NotAfter: cert.NotAfter, RenewAfter: renewed(cert)})
+		if cert, err := x509.ParseCertificate(deployed[l.CertificatePath(n.Role)]); err == nil && l.HeldBy(n.Role) {
+			e := Expiry{Node: n.Name, Name: l.Name, NotAfter: cert.NotAfter, RenewAfter: renewed(cert)}
+			if l.RotatedOn(n.Role) {
+				e.RenewAfter = rotatedBy(cert)
+			}
+			out = append(out, e)
 		}
 	}
 	return out
@@ -87,7 +97,7 @@ func DeployedExpiries(n config.Node, deployed map[string][]byte) (out []Expiry) 
 func (s *Set) DeployedAPIServerNames(deployed map[string][]byte) []string {
 	table := Leaves()
 	l := table[slices.IndexFunc(table, func(l Leaf) bool { return l.Name == APIServer })]
-	cert, err := x509.ParseCertificate(deployed[l.certificatePath()])
+	cert, err := x509.ParseCertificate(deployed[l.CertificatePath(config.ControlPlane)])
 	if err != nil || cert.Subject.CommonName != l.CN {
 		return nil
 	}

@@ -54,7 +54,7 @@ func places(cluster *config.Cluster) []place {
 	return out
 }
 
-// Ensure issues each leaf certificate of cluster that is missing, is due for renewal, does not match the cluster file,
+// Ensure issues each leaf certificate of cluster that is missing, is overdue for renewal, does not match the cluster file,
 // or is not signed by the Set's CA. It drops the leaves of nodes that are no longer declared, and returns what it
 // issued. It is idempotent. It never creates a CA, the service account key or the encryption key, because a new one
 // would break everything that trusts the old one. If one of those is missing or a CA has expired, Ensure returns an
@@ -80,7 +80,11 @@ func (s *Set) Ensure(cluster *config.Cluster, now time.Time) ([]Issued, error) {
 				return nil
 			}
 			var err error
-			made[i], err = p.issue(cluster, ca, now)
+			if p.keepsKey(old, cluster, ca.cert, now) {
+				made[i].Cert, err = ca.renew(old.Cert, cluster.PKI.Lifetime, now)
+			} else {
+				made[i], err = p.issue(cluster, ca, now)
+			}
 			return err
 		})
 	}

@@ -18,10 +18,10 @@ func Kubeconfig(clusterName, server string, ca []byte, user string, kp KeyPair) 
 	return kubeconfig(clusterName, server, ca, user, api.AuthInfo{ClientCertificateData: kp.Cert, ClientKeyData: kp.Key})
 }
 
-// RenewingKubeconfig returns a kubeconfig for a kubelet that rotates its own client certificate. It refers to the file
-// at path for the certificate and the key, and holds no secret.
-func RenewingKubeconfig(clusterName, server string, ca []byte, path string) ([]byte, error) {
-	return kubeconfig(clusterName, server, ca, "kubelet", api.AuthInfo{ClientCertificate: path, ClientKey: path})
+// RenewingKubeconfig returns a kubeconfig for user that refers to the files certPath and keyPath, and holds no secret.
+// Programs read such files again when they are renewed.
+func RenewingKubeconfig(clusterName, server string, ca []byte, user, certPath, keyPath string) ([]byte, error) {
+	return kubeconfig(clusterName, server, ca, user, api.AuthInfo{ClientCertificate: certPath, ClientKey: keyPath})
 }
 
 // AdminKubeconfig returns a kubeconfig for the administrator that holds no secret. It refers to the certificate and key

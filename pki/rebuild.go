@@ -24,7 +24,7 @@ func RebuildPaths(role config.Role) []string {
 	}
 	for _, l := range Leaves() {
 		switch {
-		case !l.HeldBy(role):
+		case !l.HeldBy(role), l.RotatedOn(role):
 		case l.Path != "":
 			out = append(out, l.Path+".crt", l.Path+".key")
 		case l.Kubeconfig != "":

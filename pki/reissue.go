@@ -89,3 +89,10 @@ func usageFault(cert *x509.Certificate, u Usage) string {
 	}
 	return ""
 }
+
+// keepsKey reports whether kp is still valid, and needs nothing but a later end. It is then signed again with the same
+// key. Programs restart only for a new key.
+func (p place) keepsKey(kp KeyPair, cluster *config.Cluster, ca *x509.Certificate, now time.Time) bool {
+	cert, err := kp.parse()
+	return err == nil && isValidAt(cert, now) && p.reissueReason(kp, cluster, ca, cert.NotBefore) == ""
+}

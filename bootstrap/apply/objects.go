@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/bootstrap/step/podnetwork"
@@ -22,6 +23,11 @@ func (a *Apply) compareAPI(ctx context.Context, p *plan.Plan) (err error) {
 	}
 	if !fleet.HasServed(a.fleet) {
 		return nil
+	}
+	if a.fleet.LocalNode == "" { // init creates the ConfigMap with its first token
+		if err := declaration.PlanApproverSettings(ctx, a.fleet, p); err != nil {
+			return err
+		}
 	}
 	if err := a.compareExternalIPs(ctx, p); err != nil {
 		return err

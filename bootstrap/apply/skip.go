@@ -114,17 +114,27 @@ func (a *Apply) whyNeeded(p *plan.Plan, n config.Node) string {
 		return ""
 	case updatesDaemonSet(p, ""):
 		return "a DaemonSet on the control planes would change"
-	case a.members.Members == nil:
+	case a.members.Members == nil && !a.repairsExpiredCluster():
 		return "etcd has no quorum without it"
-	case a.members.ChangesMembers() || len(a.fleet.Former) > 0 || n.Role == config.ControlPlane && (!known || member.Learner):
+	case a.members.ChangesMembers() || len(a.fleet.Former) > 0 ||
+		n.Role == config.ControlPlane && a.members.Members != nil && (!known || member.Learner):
 		return "control planes would join or leave"
 	}
 	for _, m := range a.fleet.WithRole(config.ControlPlane, config.LoadBalancer) {
-		if install.NeedsRollout(m.Changes) {
+		// A machine with an expired certificate fails anyway, and cannot wait for n.
+		if install.NeedsRollout(m.Changes) && !m.HasExpiredCertificate() && !a.repairsExpiredCluster() {
 			return m.Node.Name + " would restart meanwhile"
 		}
 	}
 	return ""
+}
+
+// repairsExpiredCluster reports whether no API server answers, and the control planes that were reached are a majority
+// with an expired certificate among them. etcd cannot be asked then, but has a quorum once they are repaired.
+func (a *Apply) repairsExpiredCluster() bool {
+	reached := a.fleet.ControlPlanes()
+	return a.down != nil && 2*len(reached) > len(a.fleet.Cluster.ControlPlanes()) &&
+		slices.ContainsFunc(reached, (*fleet.Machine).HasExpiredCertificate)
 }
 
 // Incomplete returns an error that names the machines which were skipped because they did not answer, or nil if there

@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/inventory"
 	nodemachine "github.com/slipway/slipway/internal/node/machine"
+	"github.com/slipway/slipway/pki"
 )
 
 // machine keeps its resources in memory. Its owner, operation and record are real files, which the real code reads and writes.
@@ -105,7 +106,7 @@ func (m *machine) diff(s node.State) (changes []node.Change) {
 			action = node.Create
 		case r.Unit != nil && (m.stale[id] || slices.ContainsFunc(r.Unit.RestartOn, func(id node.ResourceID) bool { return changed[id] })):
 			action = node.Restart
-		case r.File != nil && bytes.Equal(old.File.Content, r.File.Content), reflect.DeepEqual(old, r):
+		case r.File != nil && (bytes.Equal(old.File.Content, r.File.Content) || isRenewal(old.File.Content, r.File)), reflect.DeepEqual(old, r):
 			continue
 		}
 		changed[id] = true
@@ -117,6 +118,14 @@ func (m *machine) diff(s node.State) (changes []node.Change) {
 		}
 	}
 	return changes
+}
+
+// isRenewal reports whether a machine keeps found, although it differs from the content of f.
+func isRenewal(found []byte, f *node.File) bool {
+	if f.Renewal != nil && f.Renewal.ByKubelet {
+		return pki.IsRotationOf(found, f.Content, f.Renewal.CA, time.Now())
+	}
+	return f.Renewal != nil && pki.IsRenewalOf(found, f.Content, f.Renewal.CA, time.Now())
 }
 
 // converge models converge.Converge.

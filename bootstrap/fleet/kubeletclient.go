@@ -10,6 +10,7 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -29,11 +30,13 @@ func (m *Machine) KubeletClient() (*kube.Client, error) {
 // refuses a worker whose kubelet certificates slipway apply manages.
 func (f *Fleet) UseKubeletCredentials(ctx context.Context, m *Machine) error {
 	const caPath = layout.PKI + "/ca.crt"
-	files, err := ReadFiles(ctx, m, []string{caPath, layout.KubeletConf})
+	files, err := ReadFiles(ctx, m, []string{caPath, layout.KubeletConf, node.InventoryFile})
 	if err != nil {
 		return err
 	}
-	if !bytes.Contains(files[layout.KubeletConf], []byte(components.KubeletClientCurrent)) {
+	// An apply enters the certificate into the inventory. One of an earlier release embedded it in the kubeconfig.
+	current := []byte(components.KubeletClientCurrent)
+	if bytes.Contains(files[node.InventoryFile], current) || !bytes.Contains(files[layout.KubeletConf], current) {
 		return exit.New(exit.Input, "slipway apply looks after this machine, which joined by itself before",
 			`write kubernetes = "…" into the cluster's file and apply it`)
 	}

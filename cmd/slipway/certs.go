@@ -21,7 +21,7 @@ The machines renew their certificates by themselves.`,
 	}
 	// list
 
-	// renew
+	cmd.AddCommand(newCertsRenew())
 
 	// revoke
 

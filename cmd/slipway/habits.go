@@ -27,7 +27,6 @@ func habits() []habit {
 		{"slipway", "config", "slipway kubeconfig prints the administrator's kubeconfig"},
 		{"slipway", "backup snapshot", "slipway etcd backup saves an archive from which slipway restore restores the cluster"},
 		{"slipway", "import adopt", "slipway export writes the cluster file of a running cluster, with which slipway apply can manage it"},
-		{"slipway", "certs", "slipway status shows when certificates expire. slipway apply renews them in their last 30 days"},
 		{"slipway", "drain cordon uncordon logs exec", "slipway kubectl does this"},
 		{"slipway upgrade", "", byFile},
 		{"slipway upgrade", "-f --file", byFile},

@@ -33,7 +33,7 @@ var changing = []string{
 	"restore ARCHIVE --yes --break-lock --trust-archive", "restore --abandon", "etcd restore ARCHIVE --yes --trust-archive", "undelete --yes --overwrite --from ARCHIVE",
 	"join-command", "token create", "token delete abcdef",
 	"etcd alarm disarm", "etcd alarm recover", "etcd defrag", "etcd promote cp-1", "etcd remove cp-1 --yes --force", "etcd recover --yes --break-lock", "etcd recover --abandon --yes",
-	"certs extend --yes", "certs rotate --yes", "certs rotate --finish --force --yes",
+	"certs renew", "certs extend --yes", "certs rotate --yes", "certs rotate --finish --force --yes",
 	"etcd backup", "etcd backups --replaces 1",
 	"image load ARCHIVE", "image remove busybox", "node lost w-1 --yes", "power off w-1 --yes", "power cycle w-1 --yes",
 	"drill disk-full --agree NAME", "drill etcd-restore --agree NAME", "drill leader-loss --agree NAME", "drill machine-loss --agree NAME",

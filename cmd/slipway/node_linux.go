@@ -35,6 +35,7 @@ func agentVerbs() []*cobra.Command {
 		// The machine's own timers and pods start these.
 		[]*cobra.Command{
 			newNodeBackup(), newNodeVerify(), newNodeFirewall(), newNodeRoute(), newNodeBalancer(), newNodeDeleteImagesInPod(),
+			newNodeRenewDue(),
 		},
 		requireOwner(machine.Machine{},
 			newNodeConverge(), newNodeRevert(), newNodeClean(), newNodeHalt(), newNodeYield(), newNodeNetwork(),
@@ -42,7 +43,7 @@ func agentVerbs() []*cobra.Command {
 			newNodeClaim(), newNodeRelease(), newNodeRecord(), newNodeReplaceOriginal(), newNodeForgetUntranslated(),
 			newNodeEtcdRestore(), newNodeEtcdCheck(), newNodeEtcdSnapshot(), newNodeEtcdRecover(), newNodeReadArchive(),
 			newNodeStore(), newNodeFetch(), newNodeLoadImages(), newNodeRemoveImages(), newNodeDeleteImages(),
-			newNodeKill(), newNodeSever(), newNodeFill(), newNodeMend(),
+			newNodeKill(), newNodeSever(), newNodeFill(), newNodeMend(), newNodeRenew(),
 		),
 	)
 }

@@ -43,10 +43,10 @@ func (r *reading) compareKubeletFields(keep map[string]effective.Fields) {
 			if d.essential = essentialKubeletFields()[d.path]; isSameKubeletValue(d) {
 				continue
 			}
+			if (d.path == "rotateCertificates" || d.path == "serverTLSBootstrap") && d.is == true {
+				continue // a control plane renews them by a timer instead
+			}
 			if isReplaced(d) {
-				if d.path == "rotateCertificates" {
-					r.tellOf(n.Name, "the kubelet no longer rotates its certificates: slipway apply renews them, so run it monthly")
-				}
 				changed = append(changed, d.path.String())
 			} else {
 				r.compareField(d, keep[n.Name])

@@ -7,13 +7,17 @@ import (
 )
 
 // Fingerprint returns a digest of what r puts on a machine. It stays the same if a binary or an image is only packed
-// differently.
+// differently, or if a certificate is renewed.
 func (r Resource) Fingerprint() string {
 	switch {
 	case r.Binary != nil:
 		b := *r.Binary
 		b.Blob, b.In = Blob{}, nil
 		r.Binary = &b
+	case r.File != nil && r.File.Renewal != nil:
+		f := *r.File
+		f.Content = nil
+		r.File = &f
 	case r.Image != nil:
 		return r.Image.Manifest.Digest
 	}

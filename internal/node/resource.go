@@ -47,6 +47,15 @@ type File struct {
 	Once string `json:"once,omitempty"`
 	// Data is the data directory of the static pod whose manifest this file is, or nil.
 	Data *DataDir `json:"data,omitempty"`
+	// Renewal is set for a certificate that the machine renews by itself. A renewed one is no difference.
+	Renewal *Renewal `json:"renewal,omitempty"`
+}
+
+// Renewal says how the certificate in a [File] is renewed.
+type Renewal struct {
+	CA []byte `json:"ca"` // the certificate of the CA that must have signed it, in PEM
+	// ByKubelet says that the kubelet rotates certificate and key. The content is written only if it has no usable ones.
+	ByKubelet bool `json:"byKubelet,omitempty"`
 }
 
 // DataDir is the data directory of a static pod, with the user and the group that must own everything in it. Converging

@@ -77,6 +77,7 @@ var kinds = []kind{
 	{line: "etcd alarm list", weight: 1},
 	{line: "etcd alarm disarm", weight: 1, changes: true},
 	{line: "etcd alarm recover", weight: 2, changes: true},
+	{line: "certs renew", weight: 2, changes: true, takes: 20 * time.Second},
 	{line: "etcd defrag --all", weight: 3, changes: true, takes: 4 * time.Second},
 	{line: "etcd promote PLANE", weight: 1, changes: true},
 	{line: "etcd remove PLANE --force --yes", weight: 2, changes: true, when: (*model).hasAllData, effect: (*model).loseData},

@@ -3,7 +3,6 @@
 package fleettest
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -207,7 +206,7 @@ func Deploy(r *fleet.Fleet, certs *pki.Set) {
 		m.Facts.Certificates = map[string][]byte{}
 		for _, l := range pki.Leaves() {
 			if block, _ := pem.Decode(certs.NodeLeaves(m.Node.Name)[l.Name].Cert); block != nil {
-				m.Facts.Certificates[cmp.Or(l.Kubeconfig, l.Path+".crt")] = block.Bytes
+				m.Facts.Certificates[l.CertificatePath(m.Node.Role)] = block.Bytes
 			}
 		}
 	}

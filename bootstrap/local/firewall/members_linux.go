@@ -129,6 +129,9 @@ func membersOf(nodes, declarations []any) (members, error) {
 	for _, object := range declarations {
 		// The declaration may already name a version that this program does not know.
 		text := object.(*corev1.ConfigMap).Data[components.DeclarationKey]
+		if text == "" { // the cluster is not open for joining
+			continue
+		}
 		c, err := declaration.ReadStoredAsVersion("the API", []byte(text), kubeversion.Default())
 		if err != nil {
 			return found, err

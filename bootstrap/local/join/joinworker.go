@@ -30,6 +30,7 @@ func joinWorker(
 	if err := inspect(ctx, f, m, client); err != nil {
 		return err
 	}
+	expired := m.HasExpiredCertificate()
 	err := f.RunStage("certificate", func(sink event.Sink) error {
 		if err := claim(ctx, m, sink); err != nil {
 			return err
@@ -47,6 +48,11 @@ func joinWorker(
 	}
 	if err := install.Converge(ctx, f, f.Machines); err != nil {
 		return err
+	}
+	if expired {
+		if err := fleet.RestartKubelets(ctx, f, f.Machines, "its certificate had expired"); err != nil {
+			return err
+		}
 	}
 	err = f.RunStage("ready", func(sink event.Sink) error {
 		ready, cancel := f.WithTimeout(ctx)

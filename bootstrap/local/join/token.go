@@ -4,7 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
@@ -57,6 +62,11 @@ func CreateToken(ctx context.Context, f *fleet.Fleet, o TicketOptions) (Ticket, 
 	if err != nil {
 		return Ticket{}, err
 	}
+	approver, err := findApproverObjects(ctx, client, in)
+	if err != nil {
+		return Ticket{}, err
+	}
+	objects = append(objects, approver...)
 	if err := client.DeleteRetired(ctx, components.InsecureObjects()); err != nil {
 		return Ticket{}, fmt.Errorf("open the cluster for joining: %w", err)
 	}
@@ -86,6 +96,21 @@ func CreateToken(ctx context.Context, f *fleet.Fleet, o TicketOptions) (Ticket, 
 		wait.Condition{Name: "the token can be used", Test: func(ctx context.Context) error {
 			return client.CheckTokenSigned(ctx, t.Token)
 		}})
+}
+
+// findApproverObjects returns the objects of the CSR approver, which a cluster of an earlier release may lack.
+// An existing DaemonSet is left to apply and upgrade, which know the digest of its image.
+func findApproverObjects(ctx context.Context, client *kube.Client, in *components.Input) ([]*unstructured.Unstructured, error) {
+	objects, err := in.ApproverObjects()
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(objects, func(o *unstructured.Unstructured) bool { return o.GetKind() == "DaemonSet" })
+	_, err = client.Typed.AppsV1().DaemonSets(objects[i].GetNamespace()).Get(ctx, objects[i].GetName(), metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return objects, nil
+	}
+	return slices.Delete(objects, i, i+1), err
 }
 
 // IsOpen reports whether the cluster is open for joining, that is, whether its API has a declaration. It refreshes

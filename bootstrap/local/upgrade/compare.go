@@ -6,6 +6,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/local/join"
 	"github.com/slipway/slipway/bootstrap/state/desired"
+	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/components"
@@ -59,6 +60,9 @@ func prepareControlPlane(ctx context.Context, f *fleet.Fleet, in *components.Inp
 	}
 	if found && was != in.EtcdEntry(m.Node) {
 		in.Members[m.Node.Name] = was
+	}
+	if err := keys.KeepDeployed(ctx, f); err != nil {
+		return err
 	}
 	return join.EnsureNodeCerts(f, m.Node)
 }

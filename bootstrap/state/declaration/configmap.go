@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/util/retry"
@@ -38,11 +39,20 @@ const place = "ConfigMap " + metav1.NamespaceSystem + "/" + layout.DeclarationCo
 // GetConfigMap gets from the API the ConfigMap that holds the declaration and any unfinished [Upgrade]. The error
 // satisfies apierrors.IsNotFound if the cluster is not open for joining.
 func GetConfigMap(ctx context.Context, client kubernetes.Interface) (*corev1.ConfigMap, error) {
-	cm, err := client.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, layout.DeclarationConfigMap, metav1.GetOptions{})
+	cm, err := getIfOpen(ctx, client)
 	if err != nil {
 		return nil, fmt.Errorf("read the cluster's declaration: %w", err)
 	}
 	return cm, nil
+}
+
+// getIfOpen gets the ConfigMap. One without a declaration counts as not found.
+func getIfOpen(ctx context.Context, client kubernetes.Interface) (*corev1.ConfigMap, error) {
+	cm, err := client.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, layout.DeclarationConfigMap, metav1.GetOptions{})
+	if err == nil && !hasDeclaration(cm) {
+		return nil, apierrors.NewNotFound(corev1.Resource("configmaps"), layout.DeclarationConfigMap)
+	}
+	return cm, err
 }
 
 // Change reads the declaration from the API, lets change modify it, and writes it back if it differs. After a
@@ -76,7 +86,7 @@ func putCluster(cm *corev1.ConfigMap, c *config.Cluster) error {
 func editConfigMap(ctx context.Context, client kubernetes.Interface, change func(*corev1.ConfigMap) error) error {
 	configs := client.CoreV1().ConfigMaps(metav1.NamespaceSystem)
 	err := retry.RetryOnConflict(retry.DefaultBackoff, func() error {
-		before, err := configs.Get(ctx, layout.DeclarationConfigMap, metav1.GetOptions{})
+		before, err := getIfOpen(ctx, client)
 		if err != nil {
 			return err
 		}

@@ -19,7 +19,8 @@ import (
 
 // Update writes f.Cluster, plus the control planes that joined by hand, into the declaration after an apply or a
 // restore, and updates the objects that joining needs. It clears an unfinished [Upgrade], and sets [FileAnnotation]
-// unless the command runs on a cluster node. It does nothing if the cluster is not open for joining.
+// unless the command runs on a cluster node. If the cluster is not open for joining, it writes only the settings of
+// the CSR approver.
 func Update(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
@@ -38,7 +39,7 @@ func Update(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 		return setDeclaration(cm, whole, f.LocalNode == "")
 	})
 	if apierrors.IsNotFound(err) { // the cluster is not open for joining
-		return nil
+		return writeApproverSettings(ctx, client.Typed, f.Cluster, true)
 	}
 	if err != nil {
 		return err
@@ -57,7 +58,7 @@ func Update(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 
 // AnnounceNodes reserves the names and addresses of f.Cluster's nodes in the declaration's ConfigMap before those
 // nodes start, so that the certificate approver gives them to no other machine. Nodes that are about to leave stay
-// listed. It does nothing if no API server answers or the cluster is not open for joining.
+// listed. It does nothing if no API server answers.
 func AnnounceNodes(ctx context.Context, f *fleet.Fleet) error {
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
@@ -81,7 +82,8 @@ func AnnounceNodes(ctx context.Context, f *fleet.Fleet) error {
 		return err
 	})
 	if apierrors.IsNotFound(err) { // the cluster is not open for joining
-		return nil
+		// Only Update creates the ConfigMap: the firewall service of an earlier release cannot read it.
+		return writeApproverSettings(ctx, client.Typed, f.Cluster, false)
 	}
 	return err
 }

@@ -15,12 +15,12 @@ import (
 // Ensure gives every declared node its certificates in f.Certs. A machine keeps those that it has, if they fit the
 // cluster file and are not due. Ensure needs the machines' facts, and saves nothing.
 func Ensure(ctx context.Context, f *fleet.Fleet) error {
-	if err := keepDeployed(ctx, f); err != nil {
+	if err := KeepDeployed(ctx, f); err != nil {
 		return err
 	}
 	issued, err := f.Certs.Ensure(f.Cluster, time.Now())
 	for _, i := range issued {
-		if i.Name != pki.SuperAdmin {
+		if i.Name != pki.SuperAdmin && !hasOwnKubeletCertificates(f, i.Node) {
 			f.Sink.Emit(event.Event{Kind: event.Changed, Node: i.Node, Subject: "certificate " + i.Name,
 				Message: i.Reason})
 		}
@@ -28,8 +28,9 @@ func Ensure(ctx context.Context, f *fleet.Fleet) error {
 	return err
 }
 
-// keepDeployed reads the keys of those machines whose certificates f.Certs does not have.
-func keepDeployed(ctx context.Context, f *fleet.Fleet) error {
+// KeepDeployed copies into f.Certs the certificates and keys that machines have and f.Certs lacks, such as those that
+// a control plane has renewed. It needs the machines' facts.
+func KeepDeployed(ctx context.Context, f *fleet.Fleet) error {
 	differs := func(m *fleet.Machine) bool { return f.Certs.DiffersFromDeployed(m.Node, m.Facts.Certificates) }
 	// Control planes share the administrator's certificate. If all are read, its choice does not depend on the cache.
 	allPlanes := slices.ContainsFunc(f.ControlPlanes(), differs)
@@ -46,4 +47,12 @@ func keepDeployed(ctx context.Context, f *fleet.Fleet) error {
 		f.Certs.AdoptLeaves(f.Cluster, m.Node, found[i], time.Now())
 	}
 	return err
+}
+
+// hasOwnKubeletCertificates reports whether the named node is a worker whose kubelet has certificates. It gets new ones
+// only if they are unusable, which the plan then shows.
+func hasOwnKubeletCertificates(f *fleet.Fleet, name string) bool {
+	return slices.ContainsFunc(f.WithRole(config.Worker), func(m *fleet.Machine) bool {
+		return m.Node.Name == name && len(m.Facts.Certificates) > 0
+	})
 }

@@ -199,13 +199,13 @@ func (r *Rollout) checkRemovedAPIs(ctx context.Context, _ *kube.Client, refuse f
 	return nil
 }
 
-// CheckCertificates is a [Check] that refuses certificates and authorities which expire within a day, and so possibly
-// during the rollout.
+// CheckCertificates is a [Check] that refuses CAs which expire within a day, and so possibly during the rollout. The
+// machines renew all other certificates.
 func (r *Rollout) CheckCertificates(_ context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
 	for _, e := range r.Fleet.Certs.Expiries() {
-		if left := time.Until(e.NotAfter); left < minCertificateLifetime {
-			refuse(e.Node, fmt.Sprintf("its certificate %s ends at %s", e.Name, e.NotAfter.Format(time.DateTime)),
-				"apply with the version that runs, which renews it")
+		if e.CA && time.Until(e.NotAfter) < minCertificateLifetime {
+			refuse("", fmt.Sprintf("the %s CA ends at %s", e.Name, e.NotAfter.Format(time.DateTime)),
+				"run slipway certs extend with the version that runs")
 		}
 	}
 	return nil

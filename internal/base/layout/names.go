@@ -9,6 +9,7 @@ const (
 
 // The systemd units of a node.
 const (
+	RenewUnit             = "slipway-renew" // without .service and .timer
 	KubeletService        = "kubelet.service"
 	ContainerdService     = "containerd.service"
 	RouteService          = "slipway-route.service"    // adds the route to the service range on boot

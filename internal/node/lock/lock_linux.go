@@ -32,6 +32,12 @@ func Acquire(ctx context.Context, m machine.Machine) (release func(), err error)
 	return acquire(ctx, m, waitTimeout)
 }
 
+// AcquireDespiteOperation locks the machine like [Acquire], but waits only for timeout, and also if an operation has
+// claimed the machine. It is for work that must go on while an operation stays unfinished.
+func AcquireDespiteOperation(ctx context.Context, m machine.Machine, timeout time.Duration) (release func(), err error) {
+	return lockFile(ctx, m, timeout)
+}
+
 func acquire(ctx context.Context, m machine.Machine, timeout time.Duration) (release func(), err error) {
 	if release, err = lockFile(ctx, m, timeout); err != nil {
 		return nil, err

@@ -9,11 +9,13 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/inventory"
+	"github.com/slipway/slipway/pki"
 )
 
 type file struct{ *node.File }
@@ -45,7 +47,8 @@ func (f file) diff(_ context.Context, p *Pass) (*node.Change, error) {
 		return nil, err
 	}
 	c := node.Change{Action: node.Update}
-	if !bytes.Equal(got, f.Content) {
+	same := bytes.Equal(got, f.Content) || f.Renewal != nil && pki.IsRenewalOf(got, f.Content, f.Renewal.CA, time.Now())
+	if !same {
 		c.Before, c.After = p.RedactFound(f.File, got), p.showWanted(f.File)
 	}
 	if is, want := files.AttributesOf(info), files.FormatAttributes(fs.FileMode(f.Mode), f.User, f.Group); is != want {
@@ -57,7 +60,7 @@ func (f file) diff(_ context.Context, p *Pass) (*node.Change, error) {
 			return nil, err
 		}
 	}
-	if c.Reason == "" && bytes.Equal(got, f.Content) {
+	if c.Reason == "" && same {
 		return nil, nil
 	}
 	return &c, nil

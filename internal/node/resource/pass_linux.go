@@ -35,6 +35,8 @@ func kindOf(r node.Resource) kind {
 		return mount{r.Mount}
 	case r.File != nil && r.File.LayerOf != nil:
 		return layerLink{r.File}
+	case r.File != nil && r.File.Renewal != nil && r.File.Renewal.ByKubelet:
+		return rotated{file{r.File}}
 	case r.File != nil:
 		return file{r.File}
 	case r.Binary != nil:

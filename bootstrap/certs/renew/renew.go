@@ -1,0 +1,149 @@
+// Package renew implements slipway certs renew, which renews the machines' certificates before they are due.
+package renew
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/pki"
+)
+
+// Result names the certificates that one machine has renewed.
+type Result struct {
+	Node    string   `json:"node"`
+	Renewed []string `json:"renewed"`
+}
+
+// Run renews all certificates of the named nodes, or of all nodes if there are no names, one machine at a time and the
+// control planes first. On a machine that was made by hand it renews only that machine's.
+//
+// A machine that does not answer does not stop the others, and is named in the error. Any other failure ends the run.
+// The results cover the machines that were renewed until then.
+func Run(ctx context.Context, f *fleet.Fleet, names []string) (results []Result, err error) {
+	nodes, err := selectNodes(f, names)
+	if err != nil {
+		return nil, err
+	}
+	if err := fleet.RequireCluster(ctx, f); err != nil {
+		return nil, err
+	}
+	var unreachable error
+	err = lock.WithCluster(ctx, f, "certs renew", func(ctx context.Context) error {
+		for _, n := range nodes {
+			m, err := reach(ctx, f, n)
+			if fleet.IsUnreachable(err) {
+				unreachable = errors.Join(unreachable, err)
+				continue
+			}
+			if err != nil {
+				return err
+			}
+			err = f.RunParallelStageStrict("renew", []*fleet.Machine{m}, func(m *fleet.Machine, sink event.Sink) error {
+				renewed, err := renewMachine(ctx, f, m, sink)
+				if len(renewed) > 0 {
+					results = append(results, Result{Node: n.Name, Renewed: renewed})
+				}
+				return err
+			})
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return results, errors.Join(err, unreachable)
+}
+
+// selectNodes returns the nodes to renew, in their order. It refuses a name that this command cannot renew.
+func selectNodes(f *fleet.Fleet, names []string) ([]config.Node, error) {
+	var nodes []config.Node
+	var known []string
+	for _, n := range slices.Concat(f.Cluster.ControlPlanes(), f.Cluster.Workers()) {
+		if f.LocalNode != "" && n.Name != f.LocalNode {
+			continue
+		}
+		known = append(known, n.Name)
+		if len(names) == 0 || slices.Contains(names, n.Name) {
+			nodes = append(nodes, n)
+		}
+	}
+	for _, name := range names {
+		if !slices.Contains(known, name) {
+			return nil, exit.New(exit.Input, fmt.Sprintf("the certificates of %q cannot be renewed from here", name),
+				"name one of "+strings.Join(known, ", ")+". A control plane that was made by hand runs this command itself")
+		}
+	}
+	return nodes, nil
+}
+
+// reach returns the machine of n, connected and with its owner checked.
+func reach(ctx context.Context, f *fleet.Fleet, n config.Node) (*fleet.Machine, error) {
+	if i := slices.IndexFunc(f.Machines, func(m *fleet.Machine) bool { return m.Node.Name == n.Name }); i >= 0 {
+		return f.Machines[i], f.Machines[i].ConnectErr
+	}
+	m := f.NewMachine(n)
+	return m, m.Reach(ctx)
+}
+
+// renewMachine renews the certificates of m. For a worker it then waits until the restarted kubelet uses the API.
+func renewMachine(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) ([]string, error) {
+	if m.Facts.Cluster == "" {
+		return nil, fleet.UnfitError(m.Node.Name, "it is not part of the cluster yet", "run slipway apply")
+	}
+	if m.Node.Role == config.ControlPlane {
+		renewed, err := m.Agent.RenewCertificates(ctx, node.RenewRequest{Lifetime: f.Cluster.PKI.Lifetime})
+		return knownNames(renewed), err
+	}
+	seeds, err := f.Certs.IssueSeeds(f.Cluster, m.Node, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	renewed, err := m.Agent.RenewCertificates(ctx, node.RenewRequest{Seeds: seeds})
+	if err != nil {
+		return nil, err
+	}
+	return knownNames(renewed), waitHeartbeat(ctx, f, m.Node.Name, sink)
+}
+
+// knownNames returns those of a machine's answer that are names of certificates.
+func knownNames(answer []string) (names []string) {
+	for _, leaf := range pki.Leaves() {
+		if slices.Contains(answer, leaf.Name) {
+			names = append(names, leaf.Name)
+		}
+	}
+	return names
+}
+
+// waitHeartbeat waits until the kubelet of the named node renews its Lease.
+func waitHeartbeat(ctx context.Context, f *fleet.Fleet, name string, sink event.Sink) error {
+	ctx, cancel := f.WithTimeout(ctx)
+	defer cancel()
+	var first *time.Time
+	return wait.Wait(ctx, sink, wait.Condition{Name: "its kubelet is at work", Node: name, Test: func(ctx context.Context) error {
+		client, err := f.AnyAPI(ctx)
+		if err != nil {
+			return err
+		}
+		last, err := client.LastHeartbeat(ctx, name)
+		if err != nil {
+			return err
+		}
+		if first = cmp.Or(first, &last); !last.After(*first) {
+			return errors.New("it has not renewed its lease yet")
+		}
+		return nil
+	}})
+}

@@ -1,0 +1,70 @@
+package declaration
+
+import (
+	"context"
+	"fmt"
+	"maps"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/util/retry"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// The CSR approver reads its settings from the declaration's ConfigMap. So a cluster that is not open for joining has
+// that ConfigMap too, with nothing but those settings.
+
+// writeApproverSettings creates or updates the ConfigMap of a cluster that is not open for joining. If create is not
+// set, a missing one stays missing.
+func writeApproverSettings(ctx context.Context, client kubernetes.Interface, c *config.Cluster, create bool) error {
+	settings, err := components.DeclarationData(c)
+	if err != nil {
+		return err
+	}
+	delete(settings, components.DeclarationKey)
+	configs := client.CoreV1().ConfigMaps(metav1.NamespaceSystem)
+	err = retry.RetryOnConflict(retry.DefaultBackoff, func() error {
+		cm, err := configs.Get(ctx, layout.DeclarationConfigMap, metav1.GetOptions{})
+		switch {
+		case apierrors.IsNotFound(err) && create:
+			cm = &corev1.ConfigMap{Data: settings,
+				ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: layout.DeclarationConfigMap}}
+			_, err = configs.Create(ctx, cm, metav1.CreateOptions{FieldManager: kube.FieldManager})
+		case apierrors.IsNotFound(err):
+			return nil
+		case err == nil && !hasDeclaration(cm) && !maps.Equal(cm.Data, settings):
+			cm.Data = settings
+			_, err = configs.Update(ctx, cm, metav1.UpdateOptions{FieldManager: kube.FieldManager})
+		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("write the approver's settings to %s: %w", place, err)
+	}
+	return nil
+}
+
+func hasDeclaration(cm *corev1.ConfigMap) bool { return cm.Data[components.DeclarationKey] != "" }
+
+// PlanApproverSettings adds the creation of the ConfigMap to p if it is missing. [Update] creates it.
+func PlanApproverSettings(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = client.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, layout.DeclarationConfigMap, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		p.Objects = append(p.Objects, plan.Object{ID: place, Action: node.Create})
+		return nil
+	}
+	return err
+}

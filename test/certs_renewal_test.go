@@ -1,0 +1,109 @@
+//go:build torture
+
+package test
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	corev1apply "k8s.io/client-go/applyconfigurations/core/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+)
+
+// TestRenewal lets a cluster whose certificates last 20 minutes live under load until every port has served three new
+// certificates. Nobody runs slipway meanwhile. No request may fail, and nothing may restart. It takes about 55 minutes,
+// because a worker's kubelet waits up to 17.5 minutes for each rotation.
+func TestRenewal(t *testing.T) {
+	const renewals = 3
+	machines := []string{"cp-1", "cp-2", "cp-3", "w-1", "w-2"}
+	c := newCluster(t, "renewal", "10.152.0", highlyAvailableMachines()...)
+	c.write("pki { lifetime = \"20m\" }\n" + highlyAvailable())
+	c.must("apply")
+	c.becomesReady(machines...)
+
+	// The administrator's certificate may end during the test, so the load has a token.
+	c.kubectl("create", "serviceaccount", "load")
+	c.kubectl("create", "clusterrolebinding", "load", "--clusterrole=cluster-admin", "--serviceaccount=default:load")
+	settings := rest.AnonymousClientConfig(c.config())
+	settings.BearerToken, settings.Timeout = strings.TrimSpace(c.kubectl("create", "token", "load", "--duration=2h")), 15*time.Second
+	client, err := kubernetes.NewForConfig(settings)
+	if err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, 3*time.Minute, "the load works", func() error { return errors.Join(sendLoad(t.Context(), client, machines)...) })
+
+	began, before := time.Now(), c.programStarts(machines...)
+	serials := map[string]map[string]bool{}
+	var requests, failed int
+	for least := 0; least <= renewals; time.Sleep(500 * time.Millisecond) {
+		if time.Since(began) > 65*time.Minute {
+			t.Fatalf("not every port has served %d new certificates: %v", renewals, serials)
+		}
+		for _, err := range sendLoad(t.Context(), client, machines) {
+			if requests++; err != nil {
+				failed++
+				t.Errorf("after %s: %v", time.Since(began).Round(time.Second), err)
+			}
+		}
+		least = math.MaxInt
+		for port, cert := range c.servedCertificates(machines...) {
+			if serials[port] == nil {
+				serials[port] = map[string]bool{}
+			}
+			if cert == nil || time.Now().After(cert.NotAfter) {
+				t.Fatalf("after %s: %s serves no valid certificate", time.Since(began).Round(time.Second), port)
+			}
+			serials[port][cert.SerialNumber.String()] = true
+			least = min(least, len(serials[port]))
+		}
+	}
+	restarted, after := []string{}, c.programStarts(machines...)
+	for _, name := range slices.Sorted(maps.Keys(before)) {
+		if after[name] != before[name] {
+			restarted = append(restarted, name)
+			t.Errorf("%s has restarted", name)
+		}
+	}
+	c.want(0, "plan")
+	writeResult(t, "renewal", fmt.Sprintf(`# Renewal without an operator
+
+Written by `+"`make torture`"+` (TestRenewal), commit %s, %s. Three control planes and two workers ran for %.0f minutes with
+certificates that last 20 minutes. Every port of a kubelet, an API server and etcd served at least %d new certificates.
+
+| requests | failed | programs watched | restarted |
+|---|---|---|---|
+| %d | %d | %d | %s |
+`, measuredCommit(t), time.Now().Format(time.DateOnly), time.Since(began).Minutes(), renewals, requests, failed,
+		len(before), cmp.Or(strings.Join(restarted, ", "), "none")))
+}
+
+// sendLoad sends requests that need the API server's certificates for clients, etcd, the aggregation layer and each
+// kubelet. It returns the error of each, or nil.
+func sendLoad(ctx context.Context, client kubernetes.Interface, nodes []string) (results []error) {
+	data := map[string]string{"time": time.Now().String()}
+	_, err := client.CoreV1().ConfigMaps("default").Apply(ctx, corev1apply.ConfigMap("load", "default").WithData(data),
+		metav1.ApplyOptions{FieldManager: "load"})
+	results = append(results, err)
+	paths := []string{"/apis/metrics.k8s.io/v1beta1/nodes"}
+	for _, n := range nodes {
+		paths = append(paths, "/api/v1/nodes/"+n+"/proxy/healthz")
+	}
+	for _, path := range paths {
+		err := client.CoreV1().RESTClient().Get().AbsPath(path).Do(ctx).Error()
+		if err != nil {
+			err = fmt.Errorf("GET %s: %w", path, err)
+		}
+		results = append(results, err)
+	}
+	return results
+}
