@@ -86,6 +86,7 @@ func (s *session) run(ctx context.Context, args []string, in []byte) (out []byte
 	case args[0] == "env":
 		return s.runAgent(ctx, args, in)
 	case args[0] == "test": // every machine has the program
+	case slices.Contains(args, "slipway-tokens"): // no pod has a token
 	case args[0] == "touch":
 		m.touchOperation()
 	case slices.Contains(args, "slipway-fetch"):

@@ -185,7 +185,10 @@ func list(s *store, resource, namespace, selector string) object {
 
 // listKinds returns the kind and version of the list of each stable resource.
 var listKinds = sync.OnceValue(func() map[string]object {
-	kinds := map[string]object{}
+	kinds := map[string]object{
+		"apiservices":               {"kind": "APIServiceList", "apiVersion": "apiregistration.k8s.io/v1"},
+		"customresourcedefinitions": {"kind": "CustomResourceDefinitionList", "apiVersion": "apiextensions.k8s.io/v1"},
+	}
 	for kind := range scheme.Scheme.AllKnownTypes() {
 		if plural, _ := meta.UnsafeGuessKindToResource(kind); kind.Version == "v1" {
 			kinds[plural.Resource] = object{"kind": kind.Kind + "List", "apiVersion": kind.GroupVersion().String()}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/apply"
+	"github.com/slipway/slipway/bootstrap/certs/rotate"
 	"github.com/slipway/slipway/bootstrap/etcd/backup"
 	"github.com/slipway/slipway/bootstrap/etcd/recovery"
 	"github.com/slipway/slipway/bootstrap/etcd/restore"
@@ -124,6 +125,16 @@ func (f file) plan(t *testing.T, w *World) Command {
 			return errors.Join(errors.New("a change of version is unfinished"), err)
 		}
 		return nil
+	})
+}
+
+func (f file) rotateKeys(t *testing.T, w *World) Command {
+	return f.command(t, w, "certs rotate", func(ctx context.Context, f *fleet.Fleet) error { return rotate.Run(ctx, f, rotate.Options{}) })
+}
+
+func (f file) finishRotation(t *testing.T, w *World) Command {
+	return f.command(t, w, "certs rotate --finish", func(ctx context.Context, f *fleet.Fleet) error {
+		return rotate.Finish(ctx, f, rotate.Options{})
 	})
 }
 

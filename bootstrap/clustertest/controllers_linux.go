@@ -4,6 +4,9 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/kube"
 )
 
 // runControllers does the work of kubelets and controllers: Nodes follow their machines, Leases are renewed, and every
@@ -12,6 +15,7 @@ func (w *World) runControllers(c *cluster) {
 	if c.store.objects["namespaces//kube-system"] == nil {
 		c.put("namespaces//kube-system", object{})
 	}
+	published := false
 	for _, m := range w.machines {
 		// The kubelet of a control plane knows only the API server beside it.
 		reports := m.has("kubelet") && (!m.isControlPlane() || w.servesAPI(m) || m.broken == staleMember)
@@ -24,6 +28,10 @@ func (w *World) runControllers(c *cluster) {
 					"spec":     object{"nodeName": m.name},
 				})
 			}
+		}
+		if !published && m.works("kube-controller-manager") {
+			published = true
+			publishRootCA(c, string(m.file(layout.PKI+"/ca.crt")))
 		}
 		for _, name := range []string{"kube-controller-manager", "kube-scheduler"} {
 			if m.works(name) {
@@ -66,5 +74,11 @@ func (w *World) reportNode(c *cluster, m *machine, reports bool) object {
 func renew(c *cluster, key string) {
 	if now := time.Now().UTC().Truncate(time.Second).Format(metav1.RFC3339Micro); text(c.store.objects[key], "spec", "renewTime") != now {
 		c.put(key, object{"spec": object{"renewTime": now}})
+	}
+}
+
+func publishRootCA(c *cluster, bundle string) {
+	if key := "configmaps/kube-system/" + kube.RootCAConfigMap; text(c.store.objects[key], "data", "ca.crt") != bundle {
+		c.put(key, object{"data": object{"ca.crt": bundle}})
 	}
 }

@@ -1,0 +1,78 @@
+package clustertest
+
+import (
+	"encoding/pem"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/slipway/slipway/internal/base/layout"
+)
+
+// publicKeysOf returns the PEM blocks of a file on the named machine. The first one signs.
+func publicKeysOf(w *World, name, path string) (blocks []string) {
+	w.edit(name, func(m *machine) {
+		for block, rest := pem.Decode(m.file(path)); block != nil; block, rest = pem.Decode(rest) {
+			blocks = append(blocks, string(block.Bytes))
+		}
+	})
+	return blocks
+}
+
+// checkMutualTrust fails the test if a control plane signs or encrypts with a key that another does not accept.
+func checkMutualTrust(t *testing.T, w *World, planes []string) {
+	t.Helper()
+	for _, writer := range planes {
+		for _, reader := range planes {
+			for _, path := range []string{layout.PKI + "/ca.crt", layout.EtcdKeys + "/ca.crt", layout.PKI + "/front-proxy-ca.crt", layout.PKI + "/sa.pub"} {
+				if !slices.Contains(publicKeysOf(w, reader, path), publicKeysOf(w, writer, path)[0]) {
+					t.Errorf("%s signs with a key that is not in %s on %s", writer, path, reader)
+				}
+			}
+			if key := keysOf(w, writer)[0]; !slices.Contains(keysOf(w, reader), key) {
+				t.Errorf("%s writes with %s, which %s lacks", writer, key, reader)
+			}
+		}
+	}
+}
+
+// Wherever a rotation is interrupted, the control planes accept each other, and a colleague with the old keys finishes it.
+func TestRotation(t *testing.T) {
+	t.Parallel()
+	own, planes := declare("cp-1 cp-2 cp-3 w-1"), []string{"cp-1", "cp-2", "cp-3"}
+	colleague := own
+	colleague.operator = "bob"
+	for name, last := range map[string]bool{"up to the last phase": false, "the last phase": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			Sweep(t, Scenario{
+				Prepare: func(t *testing.T, w *World) {
+					own.create(t, w)
+					succeed(t, w, colleague.apply(t, w))
+					if last {
+						succeed(t, w, own.rotateKeys(t, w))
+					}
+				},
+				Only:  func(s Step) bool { return strings.Contains(s.Name, "converge") },
+				Modes: []Mode{KillAfter},
+				Run: func(t *testing.T, w *World, f Fault) *Process {
+					if last {
+						return w.Run(own.finishRotation(t, w), f)
+					}
+					return w.Run(own.rotateKeys(t, w), f)
+				},
+				Finish: func(t *testing.T, w *World, first *Process) {
+					checkMutualTrust(t, w, planes)
+					if interrupted(t, first) && !last {
+						succeed(t, w, colleague.rotateKeys(t, w))
+					}
+					succeed(t, w, colleague.finishRotation(t, w))
+					own.check(t, w)
+					if keys := keysOf(w, "cp-3"); !slices.Equal(keys, []string{"key2"}) || len(publicKeysOf(w, "w-1", layout.PKI+"/ca.crt")) != 1 {
+						t.Errorf("old keys are left; cp-3 has %v", keys)
+					}
+				},
+			})
+		})
+	}
+}
