@@ -65,10 +65,6 @@ func (in *Input) approver() ([]runtime.Object, error) {
 			},
 		),
 		bind("slipway:kubelet-approver", "slipway:kubelet-approver", account(approverName)),
-		// The approver keeps there which address was approved for which node. Its content is not ours.
-		configMap(issued.AddressMap, nil),
-		// The same holds for the record of certificates.
-		configMap(issued.ConfigMap, nil),
 	}
 	configs := []rbacv1.PolicyRule{
 		ruleOn("configmaps", layout.DeclarationConfigMap, "get"),
@@ -79,6 +75,10 @@ func (in *Input) approver() ([]runtime.Object, error) {
 	out = append(out, grant(metav1.NamespaceSystem, "slipway:issued-certificates", record, account(approverName))...)
 	return append(append(out, grant(metav1.NamespaceSystem, "slipway:kubelet-approver", configs, account(approverName))...), daemon), nil
 }
+
+// ApproverRecords returns the names of the ConfigMaps in kube-system in which the approver records addresses and
+// certificates. It may not create them. They are not among [Input.Objects], because their content is not Slipway's.
+func ApproverRecords() []string { return []string{issued.AddressMap, issued.ConfigMap} }
 
 // approverFacts is what the approver must know of the cluster. distro/kube/approver reads it.
 func approverFacts(c *config.Cluster) (string, error) {

@@ -57,6 +57,9 @@ func (in *Input) JoinObjects() ([]*unstructured.Unstructured, error) {
 	typed = append(typed, readable(metav1.NamespacePublic, "kubeadm:bootstrap-signer-clusterinfo", "configmaps", bootstrapapi.ConfigMapClusterInfo, anonymous)...)
 	typed = append(typed, readable(metav1.NamespaceSystem, "slipway:declaration", "configmaps", layout.DeclarationConfigMap, joiners, members)...)
 	typed = append(typed, readable(metav1.NamespaceSystem, "slipway:certificates", "secrets", layout.CertificatesSecret, joiners)...)
+	for _, name := range ApproverRecords() {
+		typed = append(typed, configMap(name, nil))
+	}
 	return allUnstructured(slices.Concat(typed, memberReaders())) // any machine that joins may have a firewall
 }
 

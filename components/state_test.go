@@ -144,6 +144,16 @@ func TestPodsRestartForTheirInputs(t *testing.T) {
 				t.Fatal(issued, err)
 			}
 		}, []string{"kube-apiserver"}},
+		"a renewal": {func(t *testing.T, in *Input) {
+			if issued, err := in.Certs.Ensure(in.Cluster, time.Date(2027, 2, 1, 0, 0, 0, 0, time.UTC)); err != nil || len(issued) == 0 {
+				t.Fatal(issued, err)
+			}
+		}, nil},
+		"certificates that have expired": {func(t *testing.T, in *Input) {
+			if _, err := in.Certs.Ensure(in.Cluster, time.Date(2027, 4, 1, 0, 0, 0, 0, time.UTC)); err != nil {
+				t.Fatal(err)
+			}
+		}, []string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"}},
 		"the encryption key":      {func(_ *testing.T, in *Input) { in.Certs.EncryptionKey = bytes.Repeat([]byte{7}, 32) }, []string{"kube-apiserver"}},
 		"kube's image":            {image("kube"), []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"}},
 		"etcd's image":            {image("etcd"), []string{"etcd"}},

@@ -74,6 +74,13 @@ func TestStrictlyDecodableFiles(t *testing.T) {
 			case path.Ext(p) == ".conf" && path.Dir(p) == "/etc/kubernetes":
 				config, err := clientcmd.Load(text)
 				if err == nil {
+					for _, user := range config.AuthInfos { // the files that it names must be in the state
+						if user.ClientCertificate != "" {
+							user.ClientCertificateData = contentOf(t, in, n.Name, user.ClientCertificate)
+							user.ClientKeyData = contentOf(t, in, n.Name, user.ClientKey)
+							user.ClientCertificate, user.ClientKey = "", ""
+						}
+					}
 					err = clientcmd.ConfirmUsable(*config, "")
 				}
 				if err != nil {
@@ -214,4 +221,16 @@ func TestObjectsAreWhole(t *testing.T) {
 			}
 		}
 	}
+}
+
+// contentOf returns the content of a file in the state of the named node.
+func contentOf(t *testing.T, in *Input, name, file string) []byte {
+	t.Helper()
+	for _, r := range in.state(t, name) {
+		if r.File != nil && r.File.Path == file {
+			return r.File.Content
+		}
+	}
+	t.Errorf("%s has no file %s", name, file)
+	return nil
 }

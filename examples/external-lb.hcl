@@ -14,7 +14,7 @@ pki {
 
   algorithm   = "rsa-3072" # for clients that cannot do ECDSA; the default is ecdsa-p256
   ca_lifetime = "3650d"
-  lifetime    = "90d" # of every other certificate; apply renews them in time
+  lifetime    = "90d" # of every other certificate; the machines renew them
 }
 
 # Pods cannot mount a machine's files, use its network or be privileged. A namespace that needs this opts out:

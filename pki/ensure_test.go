@@ -117,12 +117,12 @@ func TestEnsureRenewsInTime(t *testing.T) {
 		lifetime, age time.Duration
 		want          string
 	}{
-		{year, 334 * day, ""},
-		{year, 336 * day, "expires on 2027-03-01"},
+		{year, 303 * day, ""},
+		{year, 305 * day, "expires on 2027-03-01"},
 		{year, 366 * day, "expired on 2027-03-01"},
 		{year, -time.Hour, "valid only from 2026-03-01T11:55:00Z"},
-		{3 * day, 47 * time.Hour, ""},
-		{3 * day, 49 * time.Hour, "expires on 2026-03-04"},
+		{3 * day, 59 * time.Hour, ""},
+		{3 * day, 61 * time.Hour, "expires on 2026-03-04"},
 		{10 * year, 3660 * day, "expired"}, // of the authority itself
 	} {
 		c := testCluster()

@@ -29,6 +29,9 @@ func onNodes(t *testing.T, s *Set, c *config.Cluster) map[string]map[string][]by
 		}
 		for name, kp := range s.NodeLeaves(n.Name) {
 			l := leafNamed(t, name)
+			if l.RotatedOn(n.Role) {
+				continue
+			}
 			if l.Path != "" {
 				files[l.Path+".crt"], files[l.Path+".key"] = kp.Cert, kp.Key
 				continue
@@ -83,10 +86,11 @@ func TestRebuild(t *testing.T) {
 		t.Error("another authority")
 	}
 	issued := ensure(t, got, c, testNow)
-	if diff := cmp.Diff([]Issued{{Name: SuperAdmin, Reason: "missing"}}, issued); diff != "" {
+	if diff := cmp.Diff([]Issued{{"w-1", Kubelet, "missing"}, {"w-1", KubeletServing, "missing"}, {"", SuperAdmin, "missing"}}, issued); diff != "" {
 		t.Errorf("issued beside what the operator alone had: %s", diff)
 	}
 	got.put("", SuperAdmin, s.SharedLeaf(SuperAdmin))
+	got.leaves["w-1"] = s.leaves["w-1"]
 	if !maps.EqualFunc(got.Files(), s.Files(), bytes.Equal) {
 		t.Error("the set differs from the one lost")
 	}
@@ -96,8 +100,8 @@ func TestRebuildFromOneControlPlane(t *testing.T) {
 	c := testCluster()
 	s := create(t, c)
 	nodes := onNodes(t, s, c)
-	delete(nodes["cp-2"], "/etc/kubernetes/scheduler.conf")
-	nodes["cp-2"]["/etc/kubernetes/kubelet.conf"] = []byte("{")
+	delete(nodes["cp-2"], SchedulerDir+"/client.crt")
+	nodes["cp-2"]["/var/lib/kubelet/pki/kubelet-client.crt"] = []byte("{")
 	nodes["cp-2"]["/etc/kubernetes/pki/apiserver.key"] = s.CA(EtcdCA).Key
 	got, err := Rebuild(map[string]map[string][]byte{"cp-2": nodes["cp-2"]})
 	if err != nil {

@@ -177,7 +177,7 @@ func (c *cluster) servedCertificates(machines ...string) map[string]*x509.Certif
 	return served
 }
 
-// awaitFreshCertificates waits until the machines serve certificates that last between 15 and 20 more minutes, and their
+// awaitFreshCertificates waits until the machines serve certificates that last between 8 and 20 more minutes, and their
 // kubelets have such a client certificate.
 func (c *cluster) awaitFreshCertificates(machines ...string) {
 	c.t.Helper()
@@ -200,7 +200,7 @@ func (c *cluster) awaitFreshCertificates(machines ...string) {
 			found[m+":"+path] = chain[0]
 		}
 		for name, cert := range found {
-			if left := time.Until(cert.NotAfter); left < 15*time.Minute || left > 20*time.Minute {
+			if left := time.Until(cert.NotAfter); left < 8*time.Minute || left > 20*time.Minute {
 				return fmt.Errorf("the certificate of %s ends in %s", name, left)
 			}
 		}

@@ -24,8 +24,8 @@ func (a *Apply) compareAPI(ctx context.Context, p *plan.Plan) (err error) {
 	if !fleet.HasServed(a.fleet) {
 		return nil
 	}
-	if a.fleet.LocalNode == "" { // init creates the ConfigMap with its first token
-		if err := declaration.PlanApproverSettings(ctx, a.fleet, p); err != nil {
+	if a.fleet.LocalNode == "" { // init creates them with its first token
+		if err := declaration.PlanApproverConfigMaps(ctx, a.fleet, p); err != nil {
 			return err
 		}
 	}

@@ -53,18 +53,38 @@ func writeApproverSettings(ctx context.Context, client kubernetes.Interface, c *
 	return nil
 }
 
+// prepareApprover gives the approver of a cluster that is not open for joining its empty records and its settings.
+func prepareApprover(ctx context.Context, client kubernetes.Interface, c *config.Cluster) error {
+	configs := client.CoreV1().ConfigMaps(metav1.NamespaceSystem)
+	for _, name := range components.ApproverRecords() {
+		_, err := configs.Get(ctx, name, metav1.GetOptions{})
+		if apierrors.IsNotFound(err) {
+			empty := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: name}}
+			_, err = configs.Create(ctx, empty, metav1.CreateOptions{FieldManager: kube.FieldManager})
+		}
+		if err != nil {
+			return fmt.Errorf("create ConfigMap %s for the approver: %w", name, err)
+		}
+	}
+	return writeApproverSettings(ctx, client, c, true)
+}
+
 func hasDeclaration(cm *corev1.ConfigMap) bool { return cm.Data[components.DeclarationKey] != "" }
 
-// PlanApproverSettings adds the creation of the ConfigMap to p if it is missing. [Update] creates it.
-func PlanApproverSettings(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
+// PlanApproverConfigMaps adds to p the creation of each ConfigMap that the approver needs and lacks. [Update] creates
+// them.
+func PlanApproverConfigMaps(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
-	_, err = client.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, layout.DeclarationConfigMap, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) {
-		p.Objects = append(p.Objects, plan.Object{ID: place, Action: node.Create})
-		return nil
+	for _, name := range append(components.ApproverRecords(), layout.DeclarationConfigMap) {
+		_, err := client.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, name, metav1.GetOptions{})
+		if apierrors.IsNotFound(err) {
+			p.Objects = append(p.Objects, plan.Object{ID: "ConfigMap " + metav1.NamespaceSystem + "/" + name, Action: node.Create})
+		} else if err != nil {
+			return fmt.Errorf("read ConfigMap %s: %w", name, err)
+		}
 	}
-	return err
+	return nil
 }

@@ -39,7 +39,7 @@ func Update(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 		return setDeclaration(cm, whole, f.LocalNode == "")
 	})
 	if apierrors.IsNotFound(err) { // the cluster is not open for joining
-		return writeApproverSettings(ctx, client.Typed, f.Cluster, true)
+		return prepareApprover(ctx, client.Typed, f.Cluster)
 	}
 	if err != nil {
 		return err
