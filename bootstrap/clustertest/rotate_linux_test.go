@@ -22,6 +22,11 @@ func publicKeysOf(w *World, name, path string) (blocks []string) {
 // checkMutualTrust fails the test if a control plane signs or encrypts with a key that another does not accept.
 func checkMutualTrust(t *testing.T, w *World, planes []string) {
 	t.Helper()
+	serves := map[string]bool{}
+	for _, name := range planes {
+		w.edit(name, func(m *machine) { serves[name] = m.has(layout.APIServer) })
+	}
+	planes = slices.DeleteFunc(slices.Clone(planes), func(name string) bool { return !serves[name] })
 	for _, writer := range planes {
 		for _, reader := range planes {
 			for _, path := range []string{layout.PKI + "/ca.crt", layout.EtcdKeys + "/ca.crt", layout.PKI + "/front-proxy-ca.crt", layout.PKI + "/sa.pub"} {

@@ -38,7 +38,7 @@ func Finish(ctx context.Context, f *fleet.Fleet, o Options) error {
 				return err
 			}
 			if f.Certs.Rotation().Phase == pki.NotRotating {
-				return a.Incomplete()
+				return skippedError(a)
 			}
 			issuing = f.Certs
 			if err := replaceUses(ctx, f); err != nil || o.Force {
@@ -58,7 +58,15 @@ func runWhole(ctx context.Context, a *apply.Apply, p *plan.Plan) error {
 	if err := a.Run(ctx, p); err != nil {
 		return err
 	}
-	return a.Incomplete()
+	return skippedError(a)
+}
+
+// skippedError returns an error with the code [exit.Skipped] if a has skipped machines.
+func skippedError(a *apply.Apply) error {
+	if err := a.Incomplete(); err != nil {
+		return exit.New(exit.Skipped, "all other machines have the keys: "+err.Error(), "run slipway apply when they answer")
+	}
+	return nil
 }
 
 // guardFinish returns an error unless the last phase of a rotation is the next, or may have been interrupted.

@@ -18,22 +18,27 @@ func WaitControlPlane(ctx context.Context, m *fleet.Machine, timeout time.Durati
 	if err := WaitStaticPods(ctx, m, timeout, sink); err != nil { // first, or the old pods would answer
 		return err
 	}
-	return waitWithPods(ctx, m, timeout, sink, m.ReadyConditions()...)
+	return waitWithPods(ctx, m, m.State, timeout, sink, m.ReadyConditions()...)
 }
 
 // WaitStaticPods waits at most for timeout until m's static pods run as m.State says. It gives up early if a changed
 // pod keeps crashing.
 func WaitStaticPods(ctx context.Context, m *fleet.Machine, timeout time.Duration, sink event.Sink) error {
-	return waitWithPods(ctx, m, timeout, sink, wait.Condition{Name: "static pods run as wanted", Node: m.Node.Name,
+	return WaitPodsOf(ctx, m, m.State, timeout, sink)
+}
+
+// WaitPodsOf is like [WaitStaticPods] for the static pods of s, which is a part of m.State.
+func WaitPodsOf(ctx context.Context, m *fleet.Machine, s node.State, timeout time.Duration, sink event.Sink) error {
+	return waitWithPods(ctx, m, s, timeout, sink, wait.Condition{Name: "static pods run as wanted", Node: m.Node.Name,
 		Test: func(context.Context) error { return nil }})
 }
 
-// waitWithPods waits until conditions hold while m's static pods run as m.State says. It gives up early if a changed
+// waitWithPods waits until conditions hold while m's static pods run as s says. It gives up early if a changed
 // pod keeps crashing, even if that pod runs at the moment.
 func waitWithPods(
-	ctx context.Context, m *fleet.Machine, timeout time.Duration, sink event.Sink, conditions ...wait.Condition,
+	ctx context.Context, m *fleet.Machine, s node.State, timeout time.Duration, sink event.Sink, conditions ...wait.Condition,
 ) error {
-	pods, err := fleet.StaticPodDigests(m.State)
+	pods, err := fleet.StaticPodDigests(s)
 	if err != nil {
 		return err
 	}
