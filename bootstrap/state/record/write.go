@@ -52,11 +52,12 @@ func (l *Log) Acknowledge() error {
 // advance moves the last entry to the history, and starts the next one.
 func (l *Log) advance(command string) error {
 	f, serial := l.fleet, l.Last().Serial
-	l.informed = len(l.UnseenEntries()) == 0
 	operator, err := lock.Operator(f)
 	if err != nil {
 		return err
 	}
+	// An entry of this operator is unseen if its command was killed while it was stored.
+	l.informed = !slices.ContainsFunc(l.UnseenEntries(), func(e Entry) bool { return e.Operator != operator })
 	if l.cursor.Applied != nil { // it is ahead if the machines were lost, or reset to snapshots
 		serial = max(serial, l.cursor.Applied.Serial)
 	}
