@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
+	"github.com/slipway/slipway/pki/access"
 )
 
 const authenticationPath = "/etc/kubernetes/authentication.yaml"
@@ -28,7 +29,8 @@ func (in *Input) apiserver(n config.Node) ([]node.Resource, error) {
 	inputs := append(in.certFiles(n, pki.APIServer, pki.APIServerKubeletClient, pki.APIServerEtcdClient,
 		pki.FrontProxyClient), settings...)
 	pod := staticPod{
-		name: layout.APIServer, node: n.Name, image: in.Payload.Images["kube"], command: in.flagged(in.apiserverCommand(n)), cpu: "250m",
+		name: layout.APIServer, node: n.Name, image: in.Payload.Images["kube"], cpu: "250m",
+		command: withoutWebhookFlags(in.flagged(in.apiserverCommand(n))),
 		mounts: []mount{
 			{path: layout.PKI}, {path: auditLogDir, write: true},
 			{path: auditPolicyPath, file: true}, {path: authenticationPath, file: true},
@@ -54,7 +56,8 @@ func (in *Input) apiserver(n config.Node) ([]node.Resource, error) {
 	if err != nil {
 		return nil, err
 	}
-	return slices.Concat([]node.Resource{dir(auditLogDir, 0o700)}, settings, files, []node.Resource{manifest}), nil
+	service, err := in.accessService(n)
+	return slices.Concat([]node.Resource{dir(auditLogDir, 0o700)}, settings, files, service, []node.Resource{manifest}), err
 }
 
 // strongCiphers are for TLS 1.2; all of 1.3 are strong. Go has others on as well, for old clients.
@@ -95,11 +98,11 @@ func (in *Input) apiserverCommand(n config.Node) []string {
 		// Without it, one that stops waits for its watchers until it is killed after 30 s.
 		"--shutdown-send-retry-after=true",
 		"--allow-privileged=true",
-		"--authorization-mode=Node,RBAC",
+		"--authorization-config=" + access.AuthorizationPath,
 		"--authentication-config=" + authenticationPath,
 		"--enable-admission-plugins=" + plugins,
 		"--enable-bootstrap-token-auth=true",
-		"--client-ca-file=" + layout.PKI + "/ca.crt",
+		"--client-ca-file=" + access.ClientCAPath,
 		"--tls-cert-file=" + layout.PKI + "/apiserver.crt",
 		"--tls-private-key-file=" + layout.PKI + "/apiserver.key",
 		"--tls-min-version=VersionTLS12",

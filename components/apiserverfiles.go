@@ -23,7 +23,12 @@ func (in *Input) apiserverSettings() ([]node.Resource, error) {
 	if err != nil {
 		return nil, err
 	}
+	authorizers, err := in.authorizersFile()
+	if err != nil {
+		return nil, err
+	}
 	return append(append(audit, admission...),
+		authorizers,
 		textFile(authenticationPath, 0o600, authentication),
 		secretFile(pki.EncryptionPath, encryption),
 	), nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/slipway/slipway/pki"
+	"github.com/slipway/slipway/pki/access"
 )
 
 // ControlPlaneSecrets returns the secret files that a new control plane needs, keyed by their path on a control plane: the CAs
@@ -14,7 +15,7 @@ func (in *Input) ControlPlaneSecrets() (map[string][]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", pki.EncryptionPath, err)
 	}
-	out := map[string][]byte{pki.EncryptionPath: encryption}
+	out := map[string][]byte{pki.EncryptionPath: encryption, access.ListPath: in.Certs.Access.Encode()}
 	for _, r := range append(slices.Concat(in.KeyringFile(), in.authorityFiles()), in.caFile()) {
 		out[r.File.Path] = r.File.Content
 	}

@@ -63,22 +63,12 @@ func (in *Input) addFlagFiles(p *staticPod, owner node.Account) ([]node.Resource
 	return out, nil
 }
 
-// withFileFlag returns command with the flag set to path, and with the changes of other flags that this needs.
+// withFileFlag returns command with the flag set to path. The files of [Input.authorizersFile] get no flag.
 func withFileFlag(command []string, flag, path string) []string {
-	const mode = "--authorization-mode="
-	var out []string
-	for _, arg := range command {
-		switch isMode := strings.HasPrefix(arg, mode); {
-		case strings.HasPrefix(arg, "--"+flag+"="): // replaced below
-		case isMode && flag == flagfile.Authorization: // the API server refuses both together
-		case isMode && flag == flagfile.AuthorizationWebhook:
-			out = append(out, arg+",Webhook")
-		case isMode && flag == flagfile.AuthorizationPolicy:
-			out = append(out, arg+",ABAC")
-		default:
-			out = append(out, arg)
-		}
+	if flag == flagfile.Authorization || flag == flagfile.AuthorizationWebhook {
+		return command
 	}
+	out := slices.DeleteFunc(slices.Clone(command), func(arg string) bool { return strings.HasPrefix(arg, "--"+flag+"=") })
 	if flag == flagfile.SNI { // the certificate, and the key
 		path += "," + path
 	}

@@ -25,8 +25,6 @@ func TestFlagFilesKeepProtections(t *testing.T) {
 			[]string{"enforce: restricted", "- kube-system"}},
 		{layout.APIServer, flagfile.Authentication, head + "AuthenticationConfiguration\njwt: [{issuer: {url: 'https://mine', audiences: [a]}}]", "",
 			[]string{"https://mine", "path: /livez", "one of the cluster's own"}},
-		{layout.APIServer, flagfile.AuthorizationWebhook, "clusters: [{name: a, cluster: {server: 'https://mine'}}]", "",
-			[]string{"--authorization-mode=Node,RBAC,Webhook"}},
 		{layout.Scheduler, flagfile.Scheduler, "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\nclientConnection: {kubeconfig: /a, qps: 7}", "",
 			[]string{"kubeconfig: /etc/kubernetes/scheduler.conf", "qps: 7", "enableProfiling: false"}},
 	} {

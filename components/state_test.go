@@ -18,6 +18,7 @@ import (
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
+	"github.com/slipway/slipway/pki/access"
 )
 
 // TestSameInputSameBytes: an apply that is repeated must find nothing to change. Maps are walked in another
@@ -59,7 +60,7 @@ func TestSecretsAreMarked(t *testing.T) {
 				continue
 			}
 			secret := bytes.Contains(r.File.Content, []byte("PRIVATE KEY")) || bytes.Contains(r.File.Content, []byte("client-key-data")) ||
-				bytes.Contains(r.File.Content, []byte("Authorization")) || r.File.Path == pki.EncryptionPath || r.File.Path == schedule.CredentialsPath
+				bytes.Contains(r.File.Content, []byte("Authorization")) && r.File.Path != access.AuthorizersPath || r.File.Path == pki.EncryptionPath || r.File.Path == schedule.CredentialsPath
 			if secret != r.File.Secret || secret && r.File.Mode != 0o600 {
 				t.Errorf("%s: mode %o, marked secret %t, is secret %t", r.File.Path, r.File.Mode, r.File.Secret, secret)
 			}
@@ -97,7 +98,7 @@ func TestUnitsRestartOnWhatIsThere(t *testing.T) {
 			if r.Unit == nil {
 				continue
 			}
-			if !strings.HasSuffix(r.Unit.Name, ".timer") {
+			if !strings.HasSuffix(r.Unit.Name, ".timer") && r.Unit.Name != layout.AccessService {
 				units++
 			}
 			for _, id := range append([]string{"file /etc/systemd/system/" + r.Unit.Name}, idTexts(r.Unit.RestartOn)...) {

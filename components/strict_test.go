@@ -21,6 +21,7 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/pki"
+	"github.com/slipway/slipway/pki/access"
 )
 
 // strict decodes as Kubernetes' own programs do, and refuses what they would ignore: unknown and doubled fields.
@@ -94,6 +95,8 @@ func TestStrictlyDecodableFiles(t *testing.T) {
 				decode[*apiserverv1.AdmissionConfiguration](t, p, text)
 			case p == authenticationPath:
 				decode[*apiserverv1.AuthenticationConfiguration](t, p, text)
+			case p == access.AuthorizersPath:
+				decode[*apiserverv1.AuthorizationConfiguration](t, p, text)
 			case p == pki.EncryptionPath:
 				decode[*apiserverv1.EncryptionConfiguration](t, p, text)
 			case p == crictlConfig: // crictl overlooks what it does not know

@@ -5,6 +5,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/pki/access"
 )
 
 // The names of the certificate authorities, for [Set.CA].
@@ -125,7 +126,7 @@ func Authorities() []Authority {
 // The API server's client certificate for kubelets carries no group. It gets its rights, as in kubeadm
 // from 1.29 on, through a binding of its user to the ClusterRole system:kubelet-api-admin; so a stolen
 // one cannot do anything else. In the same way admin is a member of kubeadm:cluster-admins, which a
-// binding makes powerful and its removal makes powerless. Only super-admin bypasses authorization, and
+// binding makes powerful, and its name can be denied: see [access.Admin]. Only super-admin bypasses authorization, and
 // it is not kept on any machine but the operator's.
 func Leaves() []Leaf {
 	cp := []config.Role{config.ControlPlane}
@@ -144,7 +145,7 @@ func Leaves() []Leaf {
 		{Name: Kubelet, CA: KubernetesCA, CN: "system:node:", O: "system:nodes", Usage: Client, Path: layout.KubeletPKI + "/kubelet-client", Current: KubeletClientCurrent, Roles: members},
 		{Name: KubeletServing, CA: KubernetesCA, CN: "system:node:", O: "system:nodes", Usage: Server, SANs: ServingSANs, Path: layout.KubeletPKI + "/kubelet", Current: KubeletServerCurrent, Roles: members},
 		{Name: Metrics, CA: KubernetesCA, CN: "slipway:control-plane-metrics", Usage: Server, SANs: ServingSANs, Path: MetricsPath, Roles: cp},
-		{Name: Admin, CA: KubernetesCA, CN: "kubernetes-admin", O: "kubeadm:cluster-admins", Usage: Client, Kubeconfig: layout.AdminConf, Roles: cp, Shared: true},
+		{Name: Admin, CA: KubernetesCA, CN: access.FirstAdmin, O: "kubeadm:cluster-admins", Usage: Client, Kubeconfig: layout.AdminConf, Roles: cp, Shared: true},
 		{Name: SuperAdmin, CA: KubernetesCA, CN: "kubernetes-super-admin", O: "system:masters", Usage: Client, Shared: true},
 	}
 }

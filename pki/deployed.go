@@ -61,6 +61,7 @@ func (l Leaf) holder(n config.Node) string {
 // paths of [RebuildPaths].
 func (s *Set) AdoptLeaves(cluster *config.Cluster, n config.Node, files map[string][]byte, now time.Time) {
 	for _, l := range Leaves() {
+		l = s.named(l)
 		kp, cert := s.parseLeaf(l, files)
 		ca, err := s.authorities[l.CA].certificate()
 		if cert == nil || err != nil || !l.HeldBy(n.Role) || l.RotatedOn(n.Role) {

@@ -72,6 +72,7 @@ func (s *Set) Ensure(cluster *config.Cluster, now time.Time) ([]Issued, error) {
 	var group errgroup.Group
 	group.SetLimit(runtime.GOMAXPROCS(0)) // RSA keys take a second each
 	for i, p := range wanted {
+		p.Leaf = s.named(p.Leaf)
 		group.Go(func() error {
 			defer exit.OnPanic()
 			ca, old := signers[p.CA], s.leaves[p.node.Name][p.Name]

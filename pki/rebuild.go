@@ -8,11 +8,13 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	apiserver "k8s.io/apiserver/pkg/apis/apiserver/v1"
 	"sigs.k8s.io/yaml"
 
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/pki/access"
 )
 
 // RebuildPaths returns the paths of the files that [Rebuild] reads from a node with the given role. Some may not exist
@@ -20,7 +22,7 @@ import (
 func RebuildPaths(role config.Role) []string {
 	var out []string
 	if role == config.ControlPlane {
-		out = append(IrreplaceablePaths(), KeyringPath)
+		out = append(IrreplaceablePaths(), KeyringPath, access.ListPath)
 	}
 	for _, l := range Leaves() {
 		switch {
@@ -44,9 +46,11 @@ func IrreplaceablePaths() []string {
 	return append(out, ServiceAccountPath+".pub", ServiceAccountPath+".key", EncryptionPath)
 }
 
-// ArchivedPaths returns the paths of the files that an archive keeps encrypted: [IrreplaceablePaths], and [FlagFilesPath]
-// and [KeyringPath], which may not exist.
-func ArchivedPaths() []string { return append(IrreplaceablePaths(), FlagFilesPath, KeyringPath) }
+// ArchivedPaths returns the paths of the files that an archive keeps encrypted: [IrreplaceablePaths], and [FlagFilesPath],
+// [KeyringPath] and [access.ListPath], which may not exist.
+func ArchivedPaths() []string {
+	return append(IrreplaceablePaths(), FlagFilesPath, KeyringPath, access.ListPath)
+}
 
 // Rebuild recovers a Set from files that were read from nodes, keyed by node name and path. It returns an error unless
 // the CAs, the service account key and the encryption key are each on at least one node, and equal on all nodes that
@@ -71,6 +75,9 @@ func rebuild(nodes map[string]map[string][]byte, key func(map[string]map[string]
 	}
 	for _, node := range slices.Sorted(maps.Keys(nodes)) {
 		s.adopt(node, nodes[node])
+		if list, err := access.Decode(nodes[node][access.ListPath]); err == nil { // etcd has another copy
+			s.Access = s.Access.Merge(list, time.Time{})
+		}
 	}
 	return s, nil
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/pki/access"
 )
 
 // encryptionKeySize is what secretbox takes.
@@ -26,6 +27,8 @@ type Set struct {
 	// FlagFiles is the content of [FlagFilesPath], if the keys were handed to a joining control plane or come from an
 	// archive. The state directory does not keep it.
 	FlagFiles Secret
+	// Access is the copy of the access list that came with the keys. It names the administrator.
+	Access access.List
 
 	id          string
 	authorities map[string]KeyPair

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"path"
 	"strings"
+	"time"
 
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/pki/access"
 )
 
 // The operator keeps authorities as pki/ca.crt, pki/etcd/ca.crt and so on, as kubeadm does, and the leaves
@@ -16,6 +18,7 @@ const (
 	sharedDir      = "pki"
 	nodesDir       = "nodes"
 	keyringName    = sharedDir + "/keyring.json"
+	accessName     = sharedDir + "/access.json"
 	encryptionFile = sharedDir + "/encryption.key"
 )
 
@@ -36,6 +39,9 @@ func (s *Set) Files() map[string][]byte {
 	if keyring := s.Keyring(); keyring != nil {
 		out[keyringName] = keyring
 	}
+	if !(access.List{}).Covers(s.Access, time.Time{}) {
+		out[accessName] = s.Access.Encode()
+	}
 	for node, leaves := range s.leaves {
 		for name, kp := range leaves {
 			pair(leafFile(node, name), ".crt", kp)
@@ -48,6 +54,17 @@ func (s *Set) Files() map[string][]byte {
 // encryption key is missing or invalid. It skips a leaf whose certificate and key do not match, so that [Set.Ensure]
 // issues it again.
 func FromFiles(files map[string][]byte) (*Set, error) {
+	s, err := keysFromFiles(files)
+	if err != nil {
+		return nil, err
+	}
+	if s.Access, err = access.Decode(files[accessName]); err != nil {
+		return nil, fmt.Errorf("%s: %w", accessName, err)
+	}
+	return s, nil
+}
+
+func keysFromFiles(files map[string][]byte) (*Set, error) {
 	if text := files[keyringName]; text != nil {
 		s, err := FromKeyring(text)
 		if err != nil {

@@ -1,18 +1,20 @@
 package pki
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
 
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/pki/access"
 )
 
-// The lifetimes of a user's client certificate. Kubernetes cannot revoke a certificate, so it grants access until it
-// expires.
+// The lifetimes of a user's client certificate.
 const (
 	DefaultUserLifetime = 30 * 24 * time.Hour // the default
 	MinUserLifetime     = 10 * time.Minute    // the minimum of the CertificateSigningRequest API too
@@ -58,24 +60,28 @@ func checkName(kind, name string) error {
 	return nil
 }
 
-// IssueUser issues a client certificate for p, and returns it with its expiry time. The certificate is valid from
-// five minutes before now until lifetime after now, or until the cluster's CA expires if that is earlier. The Set does
-// not store it.
-func (s *Set) IssueUser(p User, algorithm string, lifetime time.Duration, now time.Time) (KeyPair, time.Time, error) {
+// IssueUser issues a client certificate for p that is valid from five minutes before now until lifetime after now. A new
+// CA signs it, whose key is thrown away. API servers accept the certificate only while their access list has the
+// returned grant.
+func IssueUser(p User, algorithm string, lifetime time.Duration, now time.Time) (KeyPair, access.Grant, error) {
 	if err := p.Validate(); err != nil {
-		return KeyPair{}, time.Time{}, err
+		return KeyPair{}, access.Grant{}, err
 	}
-	signers, err := s.signers(now)
+	// Anybody can read the CA's name in a TLS handshake, so it does not name the person. The algorithm is the one with
+	// the smallest certificates.
+	ca, err := newAuthority(Authority{Name: p.Name, CN: "slipway-" + rand.Text()[:16]}, "ecdsa-p256", lifetime, now)
 	if err != nil {
-		return KeyPair{}, time.Time{}, err
+		return KeyPair{}, access.Grant{}, err
 	}
-	kp, err := signers[KubernetesCA].issue(order{cn: p.Name, groups: p.Groups, usages: leafUsages(Client), algorithm: algorithm}, lifetime, now)
+	cert, key, err := ca.signer()
 	if err != nil {
-		return KeyPair{}, time.Time{}, fmt.Errorf("issue the certificate of %s: %w", p.Name, err)
+		return KeyPair{}, access.Grant{}, err
 	}
-	cert, err := kp.parse()
+	grant := access.Grant{User: p.Name, Groups: p.Groups, Issued: now.UTC().Truncate(time.Second), Expires: cert.NotAfter, CA: cert.Raw}
+	o := order{cn: p.Name, groups: append(slices.Clip(p.Groups), grant.Group()), usages: leafUsages(Client), algorithm: algorithm}
+	kp, err := authoritySigner{cert: cert, key: key}.issue(o, lifetime, now)
 	if err != nil {
-		return KeyPair{}, time.Time{}, fmt.Errorf("issue the certificate of %s: %w", p.Name, err)
+		return KeyPair{}, access.Grant{}, fmt.Errorf("issue the certificate of %s: %w", p.Name, err)
 	}
-	return kp, cert.NotAfter, nil
+	return kp, grant, nil
 }

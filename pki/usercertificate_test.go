@@ -1,22 +1,21 @@
 package pki
 
 import (
-	"bytes"
 	"crypto/x509"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/slipway/slipway/pki/access"
 )
 
 // TestPersonLogsIn: the API servers accept the certificate, read name and groups from it, and nobody else accepts it.
 func TestPersonLogsIn(t *testing.T) {
 	s := create(t, testCluster())
-	before := s.Files()
-	kp, ends, err := s.IssueUser(User{"alice", []string{"developers", "on call"}}, "ecdsa-p256", 12*time.Hour, testNow)
+	kp, grant, err := IssueUser(User{"alice", []string{"developers", "on call"}}, "ecdsa-p256", 12*time.Hour, testNow)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,45 +24,30 @@ func TestPersonLogsIn(t *testing.T) {
 		t.Fatal(err)
 	}
 	groups := slices.Sorted(slices.Values(cert.Subject.Organization))
-	if diff := cmp.Diff([]string{"developers", "on call"}, groups); diff != "" || cert.Subject.CommonName != "alice" {
+	if diff := cmp.Diff([]string{"developers", "on call", grant.Group()}, groups); diff != "" || cert.Subject.CommonName != "alice" {
 		t.Errorf("%q is in the groups %q", cert.Subject.CommonName, groups)
 	}
-	if from, to := testNow.Add(-backdate), testNow.Add(12*time.Hour); !cert.NotBefore.Equal(from) || !cert.NotAfter.Equal(to) || !ends.Equal(to) {
-		t.Errorf("valid from %s to %s, said to end at %s", cert.NotBefore, cert.NotAfter, ends)
+	if from, to := testNow.Add(-backdate), testNow.Add(12*time.Hour); !cert.NotBefore.Equal(from) || !cert.NotAfter.Equal(to) || !grant.Expires.Equal(to) {
+		t.Errorf("valid from %s to %s, said to end at %s", cert.NotBefore, cert.NotAfter, grant.Expires)
 	}
-	for _, a := range Authorities() {
-		for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth} {
-			roots := x509.NewCertPool()
-			roots.AppendCertsFromPEM(s.CA(a.Name).Cert)
-			_, err := cert.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: testNow, KeyUsages: []x509.ExtKeyUsage{usage}})
-			if want := a.Name == KubernetesCA && usage == x509.ExtKeyUsageClientAuth; (err == nil) != want {
-				t.Errorf("against %s, usage %v: %v", a.Name, usage, err)
-			}
-		}
-	}
-	if !maps.EqualFunc(before, s.Files(), bytes.Equal) {
-		t.Error("the Set keeps something of it")
-	}
-}
-
-func TestPersonEndsWithTheAuthority(t *testing.T) {
-	s := create(t, testCluster())
-	ca, err := s.CA(KubernetesCA).parse()
+	granted, err := s.Access.WithGrant(grant, testNow)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, ends, err := s.IssueUser(User{Name: "alice"}, "ecdsa-p256", 48*time.Hour, ca.NotAfter.Add(-time.Hour))
-	if err != nil || !ends.Equal(ca.NotAfter) {
-		t.Errorf("ends at %s, the authority at %s: %v", ends, ca.NotAfter, err)
-	}
-	if _, _, err := s.IssueUser(User{Name: "alice"}, "ecdsa-p256", time.Hour, ca.NotAfter.Add(time.Minute)); err == nil {
-		t.Error("an authority that has expired signs")
+	for name, list := range map[string]access.List{"before": s.Access, "granted": granted, "revoked": granted.Revoke("alice", testNow)} {
+		for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth} {
+			roots := x509.NewCertPool()
+			roots.AppendCertsFromPEM(list.ClientCAs(s.TrustBundle(KubernetesCA)))
+			_, err := cert.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: testNow, KeyUsages: []x509.ExtKeyUsage{usage}})
+			if want := name == "granted" && usage == x509.ExtKeyUsageClientAuth; (err == nil) != want {
+				t.Errorf("%s, usage %v: %v", name, usage, err)
+			}
+		}
 	}
 }
 
 // TestPersonsAreNoPartOfTheCluster: neither by name nor by group.
 func TestPersonsAreNoPartOfTheCluster(t *testing.T) {
-	s := create(t, testCluster())
 	for name, want := range map[string]string{
 		"alice": "", "alice@example.com": "", "Zoë Øre": "", "systemd": "", "corp:developers": "", strings.Repeat("ä", 64): "",
 		"system:masters": `begin with "system:"`, "system:node:w-1": "system:", "kubeadm:cluster-admins": "kubeadm:", "slipway:x": "slipway:",
@@ -72,7 +56,7 @@ func TestPersonsAreNoPartOfTheCluster(t *testing.T) {
 		strings.Repeat("ä", 65): "65 characters",
 	} {
 		for _, p := range []User{{Name: name}, {Name: "alice", Groups: []string{"developers", name}}} {
-			_, _, err := s.IssueUser(p, "ecdsa-p256", time.Hour, testNow)
+			_, _, err := IssueUser(p, "ecdsa-p256", time.Hour, testNow)
 			if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 				t.Errorf("%+q: %v, want %q", p, err, want)
 			}

@@ -4,6 +4,7 @@ package test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -48,9 +49,15 @@ func TestDeadMachines(t *testing.T) {
 	c.says(c.run("apply", "-f", file), 0, "its machine does not answer")
 	c.says(c.run("apply", "-f", file, "--forget", "w-1"), 3, "it is in the file")
 
-	// It comes back, and joins by itself, as nobody has told its kubelet.
+	// It comes back, and cannot register again.
 	c.lab("start", "w-2")
-	eventually(t, 2*time.Minute, "the machine that came back", func() error { return allReady(c.client(), "cp-1", "w-1", "w-2") })
+	eventually(t, 2*time.Minute, "the machine that came back is refused", func() error {
+		if !strings.Contains(c.exec("w-2", "journalctl", "-b", "-u", "kubelet", "--no-pager"), "this certificate was revoked") {
+			return errors.New("its kubelet has not said so")
+		}
+		return nil
+	})
+	c.becomesReady("cp-1", "w-1")
 	c.says(c.run("plan", "-f", file), 2, "w-2", "no longer declared")
 	c.must("apply", "-f", file)
 	c.becomesReady("cp-1", "w-1")

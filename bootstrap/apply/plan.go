@@ -141,6 +141,9 @@ func (a *Apply) observe(ctx context.Context) (err error) {
 	}
 	a.removal = membership.NewRemoval(a.members, a.options.Forget)
 	a.removal.AppliedUnknown = nodesUnknown
+	if err := keys.AdmitNodes(f, a.options.AllowReuse); err != nil {
+		return err
+	}
 	a.reuse, err = keys.GuardReuse(ctx, f, a.options.AllowReuse)
 	return err
 }

@@ -141,7 +141,7 @@ func (s *session) runAgent(ctx context.Context, args []string, in []byte) ([]byt
 	case "etcd-snapshot":
 		return s.w.snapshot(m.data.store)
 	default:
-		if !slices.Contains([]string{"claim", "release", "record"}, verb) { // the lock and the record are on all control planes
+		if !slices.Contains([]string{"claim", "release", "record", "merge-access"}, verb) { // these are on all control planes
 			s.checkPlanned(m.name, verb)
 		}
 		err = s.step(Step{Name: m.name + " " + verb, Lock: verb == "claim" || verb == "release"}, func() (err error) {
@@ -196,6 +196,8 @@ func (s *session) change(ctx context.Context, verb string, env map[string]string
 		return decode(in, func(o node.Operation) (any, error) { return nil, lock.Release(ctx, here, o) })
 	case "record":
 		return nil, lock.WriteRecord(ctx, here, in)
+	case "merge-access":
+		return nil, m.mergeAccess(in)
 	}
 	release, err := lock.Acquire(ctx, here)
 	if err != nil {
@@ -229,19 +231,6 @@ func (s *session) change(ctx context.Context, verb string, env map[string]string
 		return decode(in, func(r node.EtcdRecoverRequest) (any, error) { return nil, s.w.recoverData(m, r) })
 	}
 	return nil, s.w.unknown(verb)
-}
-
-func (m *machine) halt(h node.StopRequest) (any, error) {
-	for _, pod := range h.Pods {
-		m.stopPod(pod)
-	}
-	if h.StopKubelet {
-		delete(m.resources, node.KubeletUnitID)
-		delete(m.programs, "kubelet")
-	} else if h.RestartKubelet {
-		m.startKubelet()
-	}
-	return nil, nil
 }
 
 func (m *machine) clean(c node.CleanRequest) (any, error) {

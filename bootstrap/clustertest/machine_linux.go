@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/internal/node/inventory"
 	nodemachine "github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/pki"
+	"github.com/slipway/slipway/pki/access"
 )
 
 // machine keeps its resources in memory. Its owner, operation and record are real files, which the real code reads and writes.
@@ -211,4 +212,26 @@ func (m *machine) startKubelet() {
 func (m *machine) stopPod(name string) {
 	delete(m.resources, node.StaticPodID(name))
 	delete(m.programs, name)
+}
+
+func (m *machine) halt(h node.StopRequest) (any, error) {
+	for _, pod := range h.Pods {
+		m.stopPod(pod)
+	}
+	if h.StopKubelet {
+		delete(m.resources, node.KubeletUnitID)
+		delete(m.programs, "kubelet")
+	} else if h.RestartKubelet {
+		m.startKubelet()
+	}
+	return nil, nil
+}
+
+// mergeAccess models apiaccess.Store.
+func (m *machine) mergeAccess(text []byte) error {
+	own, err := access.Decode(m.file(access.ListPath))
+	more, moreErr := access.Decode(text)
+	r := node.Resource{File: &node.File{Path: access.ListPath, Content: own.Merge(more, time.Now()).Encode()}}
+	m.resources[r.ID()] = r
+	return errors.Join(err, moreErr)
 }

@@ -26,6 +26,9 @@ func (d *drilling) findEndpoint(ctx context.Context, about *report.Report) error
 	if err != nil {
 		return err
 	}
+	if _, err := d.fleet.Certs.EnsureAdmin(d.fleet.Cluster, time.Now()); err != nil { // the stored one may be revoked
+		return err
+	}
 	admin := d.fleet.Certs.SharedLeaf(pki.Admin)
 	d.access = traffic.Access{
 		Server: server, CA: d.fleet.Certs.TrustBundle(pki.KubernetesCA), Cert: admin.Cert, Key: admin.Key,

@@ -8,7 +8,7 @@ import (
 )
 
 // FollowKeys gives f.Certs the newest keys that a connected control plane of this cluster has, after another operator has
-// extended or rotated them. It saves them if the state directory may be written. It reads nothing: [Machine.ReadOwner]
+// extended or rotated them. It also follows the access list. It saves both if the state directory may be written. It reads nothing: [Machine.ReadOwner]
 // has fetched the keyrings. No other goroutine may use the fleet meanwhile.
 func FollowKeys(f *Fleet) error {
 	if f.Certs == nil || f.Certs.EncryptionKey == nil { // a worker that joined by hand has no keys
@@ -31,7 +31,7 @@ func FollowKeys(f *Fleet) error {
 					"was restored without its latest keys, move the state directory away: mv %s %[1]s.old", f.Cluster.StateDir))
 		}
 	}
-	if f.Certs.Serial() == before {
+	if !FollowAccessList(f) && f.Certs.Serial() == before {
 		return nil
 	}
 	if err := f.UseKeys(f.Certs); err != nil || f.Dir == nil || f.ReadOnly {

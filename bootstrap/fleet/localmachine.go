@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"errors"
+	"time"
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/config"
@@ -36,6 +37,7 @@ func (f *Fleet) AdoptStateDir(path string) (ok bool, err error) {
 		return false, err
 	}
 	stored.FlagFiles = f.Certs.FlagFiles // the state directory does not keep them
+	stored.Access = stored.Access.Merge(f.Certs.Access, time.Now())
 	f.Certs = stored
 	return true, nil
 }

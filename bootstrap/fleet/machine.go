@@ -24,6 +24,7 @@ type Machine struct {
 	ConnectErr error        // why the connection failed; nil if it succeeded or was not tried
 	Kube       *kube.Client // the client that [Machine.API] has cached; nil makes it connect again
 	keyring    pki.Secret   // the content of pki.KeyringPath when the owner was read
+	accessList []byte       // the content of access.ListPath when the owner was read
 	kubeMu     sync.Mutex   // guards Kube
 
 	Facts     node.Facts

@@ -15,6 +15,7 @@ import (
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
+	"github.com/slipway/slipway/pki/access"
 )
 
 // expectedOwner returns the cluster and the node that requests to m name.
@@ -39,7 +40,7 @@ func (m *Machine) ReadOwner(ctx context.Context) error {
 	timeout := min(ownerTimeout, m.fleet.WaitTimeout())
 	within, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	files, err := ReadFiles(within, m, []string{node.InventoryFile, layout.Copy, pki.KeyringPath})
+	files, err := ReadFiles(within, m, []string{node.InventoryFile, layout.Copy, pki.KeyringPath, access.ListPath})
 	if err != nil && within.Err() != nil && ctx.Err() == nil {
 		return &host.UnreachableError{Host: m.Host.String(), Phase: host.PhaseCommand,
 			Err: fmt.Errorf("no progress for %s", timeout)}
@@ -55,6 +56,7 @@ func (m *Machine) ReadOwner(ctx context.Context) error {
 		}
 	}
 	m.Facts.Copy, m.keyring = files[layout.Copy] != nil, files[pki.KeyringPath]
+	m.accessList = files[access.ListPath]
 	if o.Cluster != "" && o.ClusterName == "" { // early releases did not store it
 		if files, err = ReadFiles(ctx, m, []string{layout.AdminConf}); err != nil {
 			return err

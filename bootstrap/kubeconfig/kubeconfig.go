@@ -1,10 +1,9 @@
 // Package kubeconfig creates, saves and merges kubeconfigs for a cluster, and prepares kubectl commands. It reads the
-// cluster's keys locally and connects to no machine.
+// cluster's keys locally. Only [Follow] connects to machines.
 package kubeconfig
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
@@ -20,28 +19,10 @@ func ForAdmin(f *fleet.Fleet) ([]byte, error) {
 	return pki.Kubeconfig(f.Cluster.Name, server, certs.TrustBundle(pki.KubernetesCA), "admin", certs.SharedLeaf(pki.Admin))
 }
 
-// Issued is a kubeconfig that [Issue] created for one user.
-type Issued struct {
-	Kubeconfig []byte
-	Expires    time.Time // when the client certificate expires
-	Shortened  bool      // the lifetime is shorter than requested, because the cluster's CA expires first
-}
-
-// Issue signs a client certificate for p with the given lifetime, and returns a kubeconfig that embeds it. The private
-// key is stored nowhere else.
-func Issue(f *fleet.Fleet, p pki.User, lifetime time.Duration) (*Issued, error) {
-	certs, server, err := way(f)
-	if err != nil {
-		return nil, err
-	}
-	now := time.Now()
-	pair, ends, err := certs.IssueUser(p, f.Cluster.PKI.Algorithm, lifetime, now)
-	if err != nil {
-		return nil, err
-	}
-	text, err := pki.Kubeconfig(f.Cluster.Name, server, certs.TrustBundle(pki.KubernetesCA), p.Name, pair)
-	// Certificates know whole seconds.
-	return &Issued{Kubeconfig: text, Expires: ends, Shortened: ends.Before(now.Add(lifetime).Truncate(time.Second))}, err
+// ForUser returns a kubeconfig that embeds the certificate and key of the named person. f.Certs must be set.
+func ForUser(f *fleet.Fleet, name string, pair pki.KeyPair) ([]byte, error) {
+	in := components.Input{Cluster: f.Cluster, Certs: f.Certs}
+	return pki.Kubeconfig(f.Cluster.Name, in.AdminServerURL(), f.Certs.TrustBundle(pki.KubernetesCA), name, pair)
 }
 
 // way is to the cluster's API: its certificates and its URL.

@@ -1,6 +1,7 @@
 package kubeconfig
 
 import (
+	"crypto/tls"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,7 +13,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/pki"
 )
 
 // applied is a cluster that has a state directory.
@@ -42,25 +42,31 @@ func TestViewOfNothing(t *testing.T) {
 	}
 }
 
-// TestIssue: a person's kubeconfig is usable by itself, and says when it ends, also where the authority ends sooner
-// than was asked for.
-func TestIssue(t *testing.T) {
+// TestFollowRenewsTheAdministrator: a revoked certificate in the state directory is replaced, also by a read-only
+// command.
+func TestFollowRenewsTheAdministrator(t *testing.T) {
 	r := applied(t)
-	alice := pki.User{Name: "alice", Groups: []string{"developers"}}
-	for lifetime, cut := range map[time.Duration]bool{time.Hour: false, 2 * r.Cluster.PKI.CALifetime: true} {
-		grant, err := Issue(r, alice, lifetime)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if grant.Shortened != cut || cut != grant.Expires.Before(time.Now().Add(lifetime-time.Minute)) {
-			t.Errorf("%s: ends at %s, cut: %t", lifetime, grant.Expires, grant.Shortened)
-		}
-		config, err := clientcmd.RESTConfigFromKubeConfig(grant.Kubeconfig)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if config.Host != "https://10.0.0.100:6443" || len(config.CAData) == 0 || len(config.KeyData) == 0 {
-			t.Errorf("%+v", config)
-		}
+	r.Certs.Access = r.Certs.Access.RevokeAdmin(time.Now())
+	want := r.Certs.Access.AdminName()
+	if err := r.Dir.Save(r.Certs); err != nil {
+		t.Fatal(err)
+	}
+	r.Close()
+	reader, err := fleet.Open(r.Cluster, event.Discard, fleet.Options{ReadOnly: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reader.Close()
+	Follow(t.Context(), reader)
+	text, err := ForAdmin(reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	config, err := clientcmd.RESTConfigFromKubeConfig(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if pair, err := tls.X509KeyPair(config.CertData, config.KeyData); err != nil || pair.Leaf.Subject.CommonName != want {
+		t.Errorf("the certificate is not one of %s: %v", want, err)
 	}
 }

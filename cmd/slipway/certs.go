@@ -23,7 +23,7 @@ The machines renew their certificates by themselves.`,
 
 	cmd.AddCommand(newCertsRenew())
 
-	// revoke
+	cmd.AddCommand(newCertsRevoke())
 
 	cmd.AddCommand(newCertsExtend(), newCertsRotate())
 	return cmd

@@ -31,6 +31,7 @@ import (
 var changing = []string{
 	"apply --yes", "apply --yes --break-lock --take-over --overrule 0", "rollback --yes", "destroy --yes --purge --break-lock", "destroy",
 	"restore ARCHIVE --yes --break-lock --trust-archive", "restore --abandon", "etcd restore ARCHIVE --yes --trust-archive", "undelete --yes --overwrite --from ARCHIVE",
+	"certs revoke alice", "certs revoke --restart-only", "kubeconfig --user alice",
 	"join-command", "token create", "token delete abcdef",
 	"etcd alarm disarm", "etcd alarm recover", "etcd defrag", "etcd promote cp-1", "etcd remove cp-1 --yes --force", "etcd recover --yes --break-lock", "etcd recover --abandon --yes",
 	"certs renew", "certs extend --yes", "certs rotate --yes", "certs rotate --finish --force --yes",
@@ -43,7 +44,7 @@ var changing = []string{
 // exempt lists the other commands, and groups of commands.
 var exempt = []string{
 	// They change no cluster.
-	"plan", "status", "doctor", "export", "kubeconfig", "hosts scan", "token list", "image list", "power status", "upgrade plan",
+	"plan", "status", "doctor", "export", "hosts scan", "token list", "image list", "power status", "upgrade plan",
 	"etcd alarm list", "etcd diff", "etcd members", "etcd show", "etcd snapshot", "etcd status", "etcd verify",
 	"new", "validate", "fmt", "version", "man", "bundle", "lab",
 	// They run on the machine that they change, and take its identity from there.

@@ -9,8 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/slipway/slipway/bootstrap/certs/revoke"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/kubeconfig"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config/hclfile"
 	"github.com/slipway/slipway/internal/ui"
@@ -31,13 +33,14 @@ func newKubeconfig() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "kubeconfig",
 		Short: "Print a kubeconfig: the administrator's, or a new one for one person",
-		Long: `Kubeconfig prints the administrator's kubeconfig from the state directory, without connecting to a
-machine. On a control plane that was created or joined by hand, no file is needed.
+		Long: `Kubeconfig prints the administrator's kubeconfig from the state directory. If the cluster refuses
+that one after a revocation or a rotation, it gets a new one by SSH. On a control plane that was
+created or joined by hand, no file is needed.
 
 With --user it creates access for one person: a new client certificate with that name and these
 groups. It gives no rights; bind roles to the name or to a group. The private key is only in the
-kubeconfig. A certificate cannot be revoked, so keep it short-lived. It never outlives the cluster's
-certificate authority.
+kubeconfig. This connects to the control planes, which keep a list of these certificates.
+slipway certs list shows it, and slipway certs revoke ends a person's access.
 
 With --merge it adds the cluster to ~/.kube/config, or to the first file in KUBECONFIG, as a context
 with the name of the cluster. For a person the context is USER@CLUSTER. Everything else in the file
@@ -54,23 +57,22 @@ stays. The context becomes the current one only if there is none yet.`,
 			if err := flags.check(cmd); err != nil {
 				return &exitError{exit.Input, err}
 			}
-			return onCluster(cmd, &flags.clusterFlags, func(r *fleet.Fleet) error {
-				if flags.person.Name == "" {
-					text, err := kubeconfig.ForAdmin(r)
-					if err != nil {
-						return err
-					}
-					return flags.deliver(o, cmd.OutOrStdout(), text, r.Cluster.Name)
+			warnings := event.SinkFunc(func(e event.Event) {
+				if e.Kind == event.Warning {
+					o.Note("Warning: %s", e.Message)
 				}
-				grant, err := kubeconfig.Issue(r, flags.person, flags.lifetime)
+			})
+			sink := event.Tee(logOf(cmd).orDiscard(), warnings)
+			return onClusterWith(cmd, &flags.clusterFlags, true, sink, func(f *fleet.Fleet) error {
+				if flags.person.Name != "" {
+					return flags.grant(cmd, o, f)
+				}
+				kubeconfig.Follow(cmd.Context(), f)
+				text, err := kubeconfig.ForAdmin(f)
 				if err != nil {
 					return err
 				}
-				if err := flags.deliver(o, cmd.OutOrStdout(), grant.Kubeconfig, flags.person.Name+"@"+r.Cluster.Name); err != nil {
-					return err
-				}
-				explain(o, flags.person, grant)
-				return nil
+				return flags.deliver(o, cmd.OutOrStdout(), text, f.Cluster.Name)
 			})
 		},
 	}
@@ -132,15 +134,29 @@ func (f *kubeconfigFlags) deliver(o *ui.Output, stdout io.Writer, text []byte, c
 	return err
 }
 
-// explain says what the person can do, and how that ends.
-func explain(o *ui.Output, p pki.User, grant *kubeconfig.Issued) {
-	who, why := p.Name, ""
+// grant gives the person access, delivers the kubeconfig, and says how the access ends.
+func (f *kubeconfigFlags) grant(cmd *cobra.Command, o *ui.Output, r *fleet.Fleet) error {
+	p := f.person
+	pair, grant, err := pki.IssueUser(p, r.Cluster.PKI.Algorithm, f.lifetime, time.Now())
+	if err != nil {
+		return err
+	}
+	if err := revoke.Grant(cmd.Context(), r, grant); err != nil {
+		return err
+	}
+	text, err := kubeconfig.ForUser(r, p.Name, pair)
+	if err != nil {
+		return err
+	}
+	if err := f.deliver(o, cmd.OutOrStdout(), text, p.Name+"@"+r.Cluster.Name); err != nil {
+		return err
+	}
+	who := p.Name
 	if len(p.Groups) > 0 {
 		who += " (" + strings.Join(p.Groups, ", ") + ")"
 	}
-	if grant.Shortened {
-		why = ", when the cluster's certificate authority ends"
-	}
-	o.Note("%s can log in until %s%s. The rights come from role bindings to the user or the groups.", who, grant.Expires.Local().Format("2006-01-02 15:04 MST"), why)
-	o.Note("The certificate cannot be revoked before then. To take the rights away earlier, delete these role bindings. For many people, use OIDC.")
+	o.Note("%s can log in until %s. The rights come from role bindings to the user or the groups.", who,
+		grant.Expires.Local().Format("2006-01-02 15:04 MST"))
+	o.Note("slipway certs revoke ends the access earlier. For many people, use OIDC.")
+	return nil
 }

@@ -70,7 +70,7 @@ func kubectl(cmd *cobra.Command, flags *clusterFlags, args ...string) (*exec.Cmd
 	return prepareProgram(cmd, flags, func(f *fleet.Fleet) (*exec.Cmd, error) { return kubeconfig.Kubectl(f, args...) })
 }
 
-// prepareProgram opens the cluster without connecting to it, and returns the command that prepare makes for it.
+// prepareProgram opens the cluster, calls [kubeconfig.Follow], and returns the command that prepare makes for it.
 func prepareProgram(cmd *cobra.Command, flags *clusterFlags, prepare func(*fleet.Fleet) (*exec.Cmd, error)) (run *exec.Cmd, err error) {
 	o, err := output(cmd)
 	if err != nil {
@@ -82,6 +82,9 @@ func prepareProgram(cmd *cobra.Command, flags *clusterFlags, prepare func(*fleet
 		return nil, err
 	}
 	_, err = followOn(o, c, flags.timeout, cmd.Name(), true, viewHere(here), func(r *fleet.Fleet) error {
+		if here == "" { // a control plane uses its admin.conf
+			kubeconfig.Follow(cmd.Context(), r)
+		}
 		run, err = prepare(r)
 		return err
 	})

@@ -35,6 +35,7 @@ func agentVerbs() []*cobra.Command {
 		// The machine's own timers and pods start these.
 		[]*cobra.Command{
 			newNodeBackup(), newNodeVerify(), newNodeFirewall(), newNodeRoute(), newNodeBalancer(), newNodeDeleteImagesInPod(),
+			newNodeAccess(),
 			newNodeRenewDue(),
 		},
 		requireOwner(machine.Machine{},
@@ -43,6 +44,7 @@ func agentVerbs() []*cobra.Command {
 			newNodeClaim(), newNodeRelease(), newNodeRecord(), newNodeReplaceOriginal(), newNodeForgetUntranslated(),
 			newNodeEtcdRestore(), newNodeEtcdCheck(), newNodeEtcdSnapshot(), newNodeEtcdRecover(), newNodeReadArchive(),
 			newNodeStore(), newNodeFetch(), newNodeLoadImages(), newNodeRemoveImages(), newNodeDeleteImages(),
+			newNodeMergeAccess(), newNodeRestartAPIServer(),
 			newNodeKill(), newNodeSever(), newNodeFill(), newNodeMend(), newNodeRenew(),
 		),
 	)

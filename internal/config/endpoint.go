@@ -109,6 +109,7 @@ func (d *draft) reservedPorts() map[int]string {
 		layout.EtcdPeerPort:          "etcd",
 		layout.EtcdMetricsPort:       "etcd's metrics",
 		layout.HAProxyHealthPort:     "HAProxy's health check",
+		layout.AccessWebhookPort:     "the webhook for revoked certificates",
 		layout.FlannelHealthPort:     "flannel's health check",
 		layout.KubeletHealthPort:     "the kubelet",
 		layout.KubeProxyMetricsPort:  "kube-proxy",

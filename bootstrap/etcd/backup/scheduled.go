@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/base/layout"
@@ -13,6 +14,7 @@ import (
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/pki"
+	"github.com/slipway/slipway/pki/access"
 )
 
 // CreateScheduled runs the scheduled backup on the local control plane. A systemd timer calls it. The result is nil if no
@@ -95,7 +97,7 @@ func readFiles(paths []string) (map[string][]byte, error) {
 	files := map[string][]byte{}
 	for _, path := range paths {
 		text, err := os.ReadFile(path)
-		if path == pki.FlagFilesPath && errors.Is(err, fs.ErrNotExist) {
+		if slices.Contains([]string{pki.FlagFilesPath, pki.KeyringPath, access.ListPath}, path) && errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		if err != nil {

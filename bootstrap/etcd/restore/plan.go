@@ -162,6 +162,9 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 	if err := keys.Ensure(ctx, r.fleet); err != nil {
 		return nil, err
 	}
+	if err := keys.AdmitNodes(r.fleet, nil); err != nil {
+		return nil, err
+	}
 	warnings, err := fleet.Preflight(r.fleet, r.fleet.Machines)
 	if err := errors.Join(err, guardDiskSpace(r.fleet, s.size)); err != nil {
 		return nil, err

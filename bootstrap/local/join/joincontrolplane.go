@@ -41,6 +41,9 @@ func joinControlPlane(
 	if err := reuse.Check(ctx, peers[0].Typed, f.Sink); err != nil {
 		return err
 	}
+	if err := keys.AdmitNodes(f, o.AllowReuse); err != nil {
+		return err
+	}
 	if err := inspect(ctx, f, m, client); err != nil {
 		return err
 	}

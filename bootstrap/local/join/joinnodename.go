@@ -3,6 +3,7 @@ package join
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -12,6 +13,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/pki/access"
 )
 
 // localNode returns the node that this machine becomes. It refuses labels that a kubelet may not set.
@@ -59,6 +61,22 @@ func guardName(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kub
 		return fmt.Errorf("ask whether a node %s exists: %w", m.Node.Name, err)
 	}
 	return nameTaken(m.Node.Name)
+}
+
+// guardNotRevoked refuses the name of a worker that was removed or revoked, because its kubelet could not register. m
+// must have the kubelet's certificate. Other failures are left to the wait for the Node.
+func guardNotRevoked(ctx context.Context, m *fleet.Machine) error {
+	client, err := m.KubeletClient()
+	if err != nil {
+		return err
+	}
+	_, err = client.Typed.CoreV1().Nodes().Get(ctx, m.Node.Name, metav1.GetOptions{})
+	if !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), access.Reason) {
+		return nil
+	}
+	return fleet.UnfitError(m.Node.Name, "the cluster denies this name, because a node that had it was removed or revoked",
+		"run slipway reset, and join by another --node-name. Or, if nobody has kept that node's key, have an "+
+			"administrator run slipway certs revoke --undo node/"+m.Node.Name+", and join again")
 }
 
 func addressTaken(n, other config.Node) error {

@@ -38,7 +38,10 @@ func joinWorker(
 		if err := declaration.SaveLocal(f); err != nil { // reset needs it, however far this gets
 			return err
 		}
-		return ensureClientCertificate(ctx, f, client, m.Node.Name)
+		if err := ensureClientCertificate(ctx, f, client, m.Node.Name); err != nil {
+			return err
+		}
+		return guardNotRevoked(ctx, m)
 	})
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 // Ensure gives every declared node its certificates in f.Certs. A machine keeps those that it has, if they fit the
 // cluster file and are not due. Ensure needs the machines' facts, and saves nothing.
 func Ensure(ctx context.Context, f *fleet.Fleet) error {
+	fleet.FollowAccessList(f) // it names the administrator
 	if err := KeepDeployed(ctx, f); err != nil {
 		return err
 	}

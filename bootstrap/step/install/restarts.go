@@ -16,9 +16,10 @@ func RestartsWorkloads(changes []node.Change) bool {
 	})
 }
 
-// isBackground reports whether c is about a timer or the firewall service. Restarting those disturbs nothing.
+// isBackground reports whether c is about a timer, or the firewall or access service. Restarting those disturbs nothing.
 func isBackground(c node.Change) bool {
-	return strings.HasSuffix(c.ID.Name(), ".timer") || c.ID.Name() == layout.FirewallService
+	return strings.HasSuffix(c.ID.Name(), ".timer") || c.ID.Name() == layout.FirewallService ||
+		c.ID.Name() == layout.AccessService
 }
 
 // NeedsRollout reports whether a machine must pass a health gate after changes: they restart something, or an

@@ -11,8 +11,10 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/distro/kube/issued"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/pki/access"
 )
 
 // removeAll removes the nodes of these machines in parallel, and then cleans the machines.
@@ -24,11 +26,35 @@ func (r *Removal) removeAll(ctx context.Context, machines []*fleet.Machine) erro
 	if err := recordLeaving(ctx, r.fleet, client, machines); err != nil {
 		return err
 	}
+	workers := slices.DeleteFunc(slices.Clone(machines), func(m *fleet.Machine) bool {
+		return m.Node.Role != config.Worker || m.FormerClusterID != "" || r.fleet.Declares(m.Node.Name)
+	})
 	err = r.fleet.RunParallelStage("remove", machines, func(m *fleet.Machine, sink event.Sink) error {
 		return r.remove(ctx, client, m, sink)
 	})
+	if failed := denyRemoved(ctx, r.fleet, client, workers); failed != nil { // the next run removes them again
+		return errors.Join(err, failed)
+	}
 	r.Gone = slices.DeleteFunc(r.Gone, func(m *fleet.Machine) bool { return m.Cleaned })
 	return errors.Join(err, r.rememberNodes())
+}
+
+// denyRemoved makes the API servers refuse those of workers that have left. That cannot be done earlier: a drain needs
+// the kubelet, and its heartbeats show whether the machine is dead.
+func denyRemoved(ctx context.Context, f *fleet.Fleet, client *kube.Client, workers []*fleet.Machine) error {
+	names := fleet.Names(slices.DeleteFunc(workers, func(m *fleet.Machine) bool { return m.FormerClusterID == "" }))
+	if len(names) == 0 {
+		return nil
+	}
+	if err := keys.DenyWorkers(ctx, f, names); err != nil {
+		return fmt.Errorf("deny the certificates of the removed workers: %w", err)
+	}
+	for _, name := range names { // it may have registered again in the meantime
+		if err := client.DeleteNode(ctx, name); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // recordLeaving records the certificates of the workers that leave now. A full record does not keep a node in the
@@ -93,10 +119,30 @@ func (r *Removal) removeNode(ctx context.Context, client *kube.Client, m *fleet.
 	if m.Node.Role == config.ControlPlane {
 		return r.members.removeControlPlane(ctx, client, m, sink)
 	}
+	if _, revoked := r.fleet.Certs.Access.FindDenial(access.NodePrefix + m.Node.Name); revoked && m.FormerClusterID == "" {
+		return r.removeRevoked(ctx, client, m, sink)
+	}
 	if err := client.Drain(ctx, m.Node.Name, r.fleet.WaitTimeout()); err != nil {
 		return err
 	}
 	return client.DeleteNode(ctx, m.Node.Name)
+}
+
+// removeRevoked removes a worker whose kubelet the API servers refuse. A drain would wait for that kubelet in vain, so
+// the machine is cleaned first, which stops its pods.
+func (r *Removal) removeRevoked(ctx context.Context, client *kube.Client, m *fleet.Machine, sink event.Sink) error {
+	if !m.TornDown {
+		if err := m.Clean(ctx, false, sink); err != nil {
+			return fmt.Errorf("%w (switch the machine off, and apply again)", err)
+		}
+		m.TornDown = true
+	}
+	if err := client.DeleteNode(ctx, m.Node.Name); err != nil {
+		return err
+	}
+	ctx, cancel := r.fleet.WithTimeout(ctx)
+	defer cancel()
+	return wait.Wait(ctx, sink, fleet.PodsDeletedCondition(client, m.Node.Name))
 }
 
 // removalOrder separates the control planes from the other nodes that leave. Control planes leave last and one at a

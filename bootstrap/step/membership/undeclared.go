@@ -117,7 +117,7 @@ func (r *Removal) AddUncleaned(left []statedir.RemovedNode) {
 }
 
 // reviewUncleaned decides about the machines that left the cluster and were not cleaned. Such a machine still has its
-// kubelet: if it was started since, it has joined again by itself, and its Node has to be removed once more.
+// kubelet: unless its name is denied, it joins again when it starts, and its Node has to be removed once more.
 func (r *Removal) reviewUncleaned(ctx context.Context, p *plan.Plan) {
 	if !slices.ContainsFunc(r.Gone, func(m *fleet.Machine) bool { return m.FormerClusterID != "" }) {
 		return

@@ -13,6 +13,7 @@ const (
 	KubeletService        = "kubelet.service"
 	ContainerdService     = "containerd.service"
 	RouteService          = "slipway-route.service"    // adds the route to the service range on boot
+	AccessService         = "slipway-access.service"   // enforces grants and revocations on a control plane
 	FirewallService       = "slipway-firewall.service" // keeps the firewall rules in place, and admits machines that join
 	NetworkManagerService = "NetworkManager.service"
 	NetworkdService       = "systemd-networkd.service"

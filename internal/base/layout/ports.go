@@ -28,6 +28,9 @@ const (
 	MetalLBHealthPort     = 17472
 )
 
+// AccessWebhookPort is the loopback port at which a control plane tells its API server why a certificate is denied.
+const AccessWebhookPort = 10271
+
 // NodeLocalPort is the default loopback port of the node-local load balancer. It differs from [APIServerPort],
 // because the API server of a control plane may listen on loopback too.
 const NodeLocalPort = 7443

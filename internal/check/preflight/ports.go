@@ -18,7 +18,7 @@ func RequiredPorts(c *config.Cluster, n config.Node) []int {
 	}
 	if n.Role == config.ControlPlane {
 		ports = append(ports, layout.APIServerPort, layout.EtcdClientPort, layout.EtcdPeerPort, layout.EtcdMetricsPort,
-			layout.ControllerManagerPort, layout.SchedulerPort)
+			layout.ControllerManagerPort, layout.SchedulerPort, layout.AccessWebhookPort)
 	}
 	if c.LoadBalancer.Kind == config.NodeLocal {
 		ports = append(ports, layout.HAProxyHealthPort, c.LoadBalancer.Port)

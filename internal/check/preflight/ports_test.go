@@ -14,7 +14,7 @@ import (
 func TestPortsAndRoutes(t *testing.T) {
 	c := cluster()
 	plain := []int{10246, 10248, 10249, 10250, 10256}
-	controlPlane := []int{2379, 2380, 2381, 6443, 10246, 10248, 10249, 10250, 10256, 10257, 10259}
+	controlPlane := []int{2379, 2380, 2381, 6443, 10246, 10248, 10249, 10250, 10256, 10257, 10259, 10271}
 	for _, test := range []struct {
 		kind    config.LBKind
 		balance bool // keep the node of that role

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/inventory"
 	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/node/selinux"
+	"github.com/slipway/slipway/pki/access"
 )
 
 // kind is what every kind of resource knows to do.
@@ -31,6 +33,10 @@ func kindOf(r node.Resource) kind {
 		return volumesDir{dir{r.Dir}}
 	case r.Dir != nil:
 		return dir{r.Dir}
+	case r.File != nil && r.File.Path == access.ListPath:
+		return accessList{file{r.File}}
+	case r.File != nil && r.File.Path == layout.AdminConf:
+		return adminConf{file{r.File}}
 	case r.Mount != nil:
 		return mount{r.Mount}
 	case r.File != nil && r.File.LayerOf != nil:

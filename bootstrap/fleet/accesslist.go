@@ -1,0 +1,59 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/slipway/slipway/pki/access"
+)
+
+// accessHolders returns the connected control planes of this cluster that had an access list when their owner was read.
+func accessHolders(f *Fleet) []*Machine {
+	return slices.DeleteFunc(slices.Concat(f.ControlPlanes(), f.Former), func(m *Machine) bool {
+		return m.Host == nil || m.ConnectErr != nil || m.accessList == nil || m.Facts.Cluster != f.Certs.ClusterID()
+	})
+}
+
+// FollowAccessList merges the access lists of the cluster's connected control planes into f.Certs.Access, and reports
+// whether that has added anything. It ignores a damaged list, which an apply writes again. It does no I/O:
+// [Machine.ReadOwner] has fetched the lists.
+func FollowAccessList(f *Fleet) (changed bool) {
+	for _, m := range accessHolders(f) {
+		if list, err := access.Decode(m.accessList); err == nil && !f.Certs.Access.Covers(list, time.Now()) {
+			f.Certs.Access, changed = f.Certs.Access.Merge(list, time.Now()), true
+		}
+	}
+	return changed
+}
+
+// RequireAccessList returns an error unless a connected control plane has an access list.
+func RequireAccessList(f *Fleet) error {
+	if len(accessHolders(f)) > 0 {
+		return nil
+	}
+	return UnfitError("", "no control plane that answers has an access list: an earlier Slipway installed them",
+		"run slipway apply once, or slipway upgrade on a cluster that was made by hand")
+}
+
+// PublishAccessList merges f.Certs.Access into the lists of the connected control planes. One is enough, because they
+// pass the list on through etcd. It warns of the others that fail.
+func PublishAccessList(ctx context.Context, f *Fleet) error {
+	holders := slices.DeleteFunc(f.ControlPlanes(), func(m *Machine) bool {
+		return m.Host == nil || m.Agent == nil || m.ConnectErr != nil
+	})
+	text, failures := f.Certs.Access.Encode(), make([]error, len(holders))
+	failed := ForEach(holders, func(m *Machine) error {
+		at := slices.Index(holders, m)
+		failures[at] = m.Agent.MergeAccessList(ctx, text)
+		return failures[at]
+	})
+	if !slices.Contains(failures, nil) {
+		return errors.Join(errors.New("no control plane has taken the access list"), failed)
+	}
+	if failed != nil {
+		Warn(f.Sink, "not every control plane has taken the access list at once: "+failed.Error())
+	}
+	return nil
+}

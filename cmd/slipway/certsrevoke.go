@@ -1,0 +1,140 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/slipway/slipway/bootstrap/certs/revoke"
+	"github.com/slipway/slipway/bootstrap/fleet"
+)
+
+// revokeFlags are the flags of slipway certs revoke.
+type revokeFlags struct {
+	clusterFlags
+	all, undo, noRestart, restartOnly, yes bool
+}
+
+// revocation is the answer of slipway certs revoke.
+type revocation struct {
+	*revoke.Result
+	Restarted    []string `json:"restarted,omitempty"`    // control planes whose API servers were restarted
+	NotRestarted []string `json:"notRestarted,omitempty"` // control planes on which streams may still be open
+}
+
+func newCertsRevoke() *cobra.Command {
+	var flags revokeFlags
+	cmd := &cobra.Command{
+		Use:   "revoke PERSON|admin|node/NAME…",
+		Short: "End the access of a person, of the administrator or of a worker",
+		Long: `Revoke makes the API servers refuse all client certificates of a person, of the administrator or of a
+worker. That takes about a second. No apply, reboot or restore gives the access back. Then revoke
+restarts the API servers one at a time, which ends open watches and exec sessions. With only one
+control plane, the API is away for some seconds.
+
+After "revoke admin", slipway kubeconfig prints a new kubeconfig, and admin.conf on the control planes
+is new. Write user/admin for a person of that name.
+
+Revoke does not undo what the holder has created, such as role bindings, tokens or pods. It does not
+affect logins by OIDC. It cannot end a certificate in the group system:masters, or the access of
+somebody who has the state directory or SSH. Those need slipway certs rotate.`,
+		Example: `  slipway certs revoke alice -f cluster.hcl
+  slipway certs revoke admin -f cluster.hcl
+  slipway certs revoke node/w-3 -f cluster.hcl
+  slipway certs revoke --all -f cluster.hcl`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) == 0 && !flags.all && !flags.restartOnly || len(args) > 0 && flags.restartOnly {
+				return errors.New("name a person, admin or node/NAME; or give --all, or --restart-only alone")
+			}
+			return nil
+		},
+		ValidArgsFunction: cobra.FixedCompletions([]string{"admin"}, cobra.ShellCompDirectiveNoFileComp),
+		RunE:              flags.run,
+	}
+	flags.addFile(cmd)
+	f := cmd.Flags()
+	timeoutFlag(f, &flags.timeout)
+	f.BoolVar(&flags.all, "all", false, "revoke the administrator, and every person that slipway certs list shows")
+	f.BoolVar(&flags.undo, "undo", false, "accept the certificates of a node's name again, old ones included")
+	f.BoolVar(&flags.noRestart, "no-restart", false, "do not restart the API servers; open streams stay")
+	f.BoolVar(&flags.restartOnly, "restart-only", false, "revoke nothing, and only restart the API servers")
+	yesFlag(cmd, &flags.yes)
+	cmd.MarkFlagsMutuallyExclusive("all", "undo", "restart-only")
+	cmd.MarkFlagsMutuallyExclusive("no-restart", "restart-only")
+	return cmd
+}
+
+func (flags *revokeFlags) run(cmd *cobra.Command, args []string) error {
+	o, err := output(cmd)
+	if err != nil {
+		return err
+	}
+	c, here, err := flags.which(cmd)
+	if err != nil {
+		return err
+	}
+	request, err := revoke.Parse(c, args, flags.all, flags.undo)
+	if err != nil {
+		return err
+	}
+	if request.Admin && !flags.yes && onTerminal(cmd) {
+		const question = "All kubeconfigs of the administrator stop working, also those of scripts. Type the cluster's name (%s): "
+		if err := agreed(cmd, c.Name, question, c.Name); err != nil {
+			return err
+		}
+	}
+	var done revocation
+	_, err = followNodes(o, c, c.ControlPlanes(), flags.timeout, "certs revoke", true, fleet.Options{LocalNode: here},
+		func(f *fleet.Fleet) (err error) {
+			if !flags.restartOnly {
+				if done.Result, err = revoke.Run(cmd.Context(), f, request); err != nil || flags.undo {
+					return err
+				}
+			}
+			if flags.noRestart {
+				done.NotRestarted = fleet.Names(f.ControlPlanes())
+				return nil
+			}
+			done.Restarted, done.NotRestarted, err = revoke.RestartAPIServers(cmd.Context(), f)
+			return err
+		})
+	if done.Result == nil && done.Restarted == nil {
+		return err
+	}
+	return errors.Join(err, o.Value(done, func(w io.Writer) error {
+		_, err := fmt.Fprintln(w, strings.Join(done.describe(request, here != ""), "\n"))
+		return err
+	}))
+}
+
+// describe returns the answer as lines. byHand is set for a command that runs on a control plane.
+func (r revocation) describe(request revoke.Request, byHand bool) (lines []string) {
+	add := func(when bool, format string, args ...any) {
+		if when {
+			lines = append(lines, fmt.Sprintf(format, args...))
+		}
+	}
+	list := func(names []string) string { return strings.Join(names, ", ") }
+	if r.Result != nil {
+		add(r.Revoked != nil, "Revoked: %s.", list(r.Revoked))
+		add(r.Admitted != nil, "Accepted again, with all certificates of the same name: %s.", list(r.Admitted))
+		add(r.Enforcing != nil, "The API servers on %s enforce this.", list(r.Enforcing))
+		add(r.Pending != nil, "Not confirmed on %s. A control plane enforces it as soon as its etcd member is back.", list(r.Pending))
+		add(request.Users != nil && r.Grants == 0, "No kubeconfig of %s is listed, so check the spelling. "+
+			"Certificates of the cluster's own CA with that name are denied.", list(request.Users))
+		add(r.Admin != "", "The administrator is now %s. slipway kubeconfig prints the new kubeconfig.", r.Admin)
+		add(request.Nodes != nil && !request.Undo, "Remove %s from the cluster, and change the Secrets that its pods used.", list(request.Nodes))
+	}
+	add(r.Restarted != nil, "The API servers on %s were restarted, which has ended their open streams.", list(r.Restarted))
+	where := ""
+	if byHand {
+		where = " on each of these machines, one after the other"
+	}
+	add(r.NotRestarted != nil, "Open streams stay on %s. To end them%s: slipway certs revoke --restart-only", list(r.NotRestarted), where)
+	add(r.Result != nil && r.Revoked != nil, "This does not undo what the holder has created, such as role bindings, tokens or pods.\n"+
+		"A certificate in the group system:masters cannot be revoked. That needs slipway certs rotate.")
+	return lines
+}

@@ -1,0 +1,161 @@
+// Package apiaccess enforces the access list on a control plane. It keeps the machine's copy of the list, exchanges it
+// with the other control planes through etcd, and writes the API server's files from it.
+package apiaccess
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/node/files"
+	"github.com/slipway/slipway/internal/node/machine"
+	"github.com/slipway/slipway/pki"
+	"github.com/slipway/slipway/pki/access"
+)
+
+const caPath = layout.PKI + "/ca"
+
+// Read returns the machine's list. A file that is missing, empty or damaged is an error, because the empty list would
+// give access back.
+func Read(m machine.Machine) (access.List, error) {
+	text, err := os.ReadFile(m.Path(access.ListPath))
+	if err != nil {
+		return access.List{}, err
+	}
+	list, err := access.Decode(text)
+	if err == nil && len(text) == 0 {
+		err = errors.New("the file is empty")
+	}
+	if err != nil {
+		return access.List{}, fmt.Errorf("%s: %w", access.ListPath, err)
+	}
+	return list, nil
+}
+
+// Store merges more into the machine's list. It replaces a list that cannot be read.
+func Store(m machine.Machine, more access.List) error {
+	return withLock(m, func() error {
+		list, _ := Read(m) // more comes from the other copies, which are all that is left then
+		return write(m, access.ListPath, 0o600, list.Merge(more, time.Now()).Encode())
+	})
+}
+
+// Enforce writes the API server's files from the machine's list. The API server reads them again at once.
+// Enforce is idempotent.
+func Enforce(m machine.Machine) error {
+	return withLock(m, func() error {
+		list, err := Read(m)
+		if err != nil {
+			return err
+		}
+		return errors.Join(writeClientCAs(m, list), writeAuthorization(m, list))
+	})
+}
+
+// Update calls [Store], [Enforce] and [ReissueAdmin]. It does not wait for the lock of the machine, so a revocation
+// works during any other operation.
+func Update(m machine.Machine, more access.List) error {
+	if err := Store(m, more); err != nil {
+		return err
+	}
+	return errors.Join(Enforce(m), ReissueAdmin(m))
+}
+
+func writeClientCAs(m machine.Machine, list access.List) error {
+	ca, err := os.ReadFile(m.Path(caPath + ".crt"))
+	if err != nil {
+		return err
+	}
+	return write(m, access.ClientCAPath, 0o644, list.ClientCAs(ca))
+}
+
+func writeAuthorization(m machine.Machine, list access.List) error {
+	if _, err := ensureWebhook(m); err != nil { // first, because the configuration names its file
+		return err
+	}
+	authorizers, err := os.ReadFile(m.Path(access.AuthorizersPath))
+	if err != nil {
+		return err
+	}
+	text, err := list.Authorization(authorizers)
+	if err != nil {
+		return err
+	}
+	return write(m, access.AuthorizationPath, 0o600, text)
+}
+
+// ReissueAdmin gives admin.conf a new key and certificate if the machine's list has revoked those that it has. It does
+// nothing if the file is missing.
+func ReissueAdmin(m machine.Machine) error {
+	return withLock(m, func() error {
+		list, err := Read(m)
+		if err != nil || list.Admin.Serial == 0 {
+			return err
+		}
+		text, err := os.ReadFile(m.Path(layout.AdminConf))
+		if err != nil {
+			return machine.Ignore(fs.ErrNotExist, err)
+		}
+		ca, err := readPair(m, caPath)
+		if err != nil {
+			return err
+		}
+		if text, err = pki.ReissueAdminKubeconfig(text, list.AdminName(), ca, time.Now()); err != nil {
+			return fmt.Errorf("issue %s again: %w", layout.AdminConf, err)
+		}
+		if text == nil {
+			return nil
+		}
+		return write(m, layout.AdminConf, 0o600, text)
+	})
+}
+
+// HasReissuedAdmin reports whether admin.conf differs from wanted only by [ReissueAdmin].
+func HasReissuedAdmin(m machine.Machine, wanted []byte) bool {
+	list, err := Read(m)
+	found, confErr := os.ReadFile(m.Path(layout.AdminConf))
+	ca, caErr := os.ReadFile(m.Path(caPath + ".crt"))
+	return errors.Join(err, confErr, caErr) == nil && list.Admin.Serial > 0 &&
+		pki.IsReissueOf(found, wanted, list.AdminName(), ca, time.Now())
+}
+
+// readPair reads the files path.crt and path.key.
+func readPair(m machine.Machine, path string) (pki.KeyPair, error) {
+	cert, err := os.ReadFile(m.Path(path + ".crt"))
+	key, keyErr := os.ReadFile(m.Path(path + ".key"))
+	return pki.KeyPair{Cert: cert, Key: key}, errors.Join(err, keyErr)
+}
+
+// write replaces the file at path in one step, unless it has that content and mode.
+func write(m machine.Machine, path string, mode fs.FileMode, content []byte) error {
+	path = m.Path(path)
+	info, statErr := os.Lstat(path)
+	if found, err := os.ReadFile(path); err == nil && statErr == nil && info.Mode() == mode && bytes.Equal(found, content) {
+		return nil
+	}
+	return files.Replace(path, uint32(mode), os.Getuid(), func(w io.Writer) error {
+		_, err := w.Write(content)
+		return err
+	})
+}
+
+// withLock calls do while no other process changes the list or the files that are written from it. The lock is on the
+// CA's key, which other users cannot open.
+func withLock(m machine.Machine, do func() error) error {
+	file, err := os.Open(m.Path(caPath + ".key"))
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if err := unix.Flock(int(file.Fd()), unix.LOCK_EX); err != nil {
+		return fmt.Errorf("lock %s: %w", file.Name(), err)
+	}
+	return do()
+}

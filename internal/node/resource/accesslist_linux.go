@@ -1,0 +1,55 @@
+package resource
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"time"
+
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/apiaccess"
+	"github.com/slipway/slipway/pki/access"
+)
+
+// accessList is the file [access.ListPath]. Its content is merged into the machine's list. So a state that is out of
+// date, as in a revert, takes no revocation back.
+type accessList struct{ file }
+
+func (a accessList) diff(_ context.Context, p *Pass) (*node.Change, error) {
+	wanted, err := access.Decode(a.Content)
+	if err != nil {
+		return nil, err
+	}
+	switch found, err := apiaccess.Read(p.Machine); {
+	case errors.Is(err, fs.ErrNotExist):
+		return &node.Change{Action: node.Create}, nil
+	case err != nil:
+		return &node.Change{Action: node.Update, Reason: err.Error()}, nil
+	case !found.Covers(wanted, time.Now()):
+		return &node.Change{Action: node.Update, Reason: "it lacks entries"}, nil
+	}
+	return nil, nil
+}
+
+func (a accessList) apply(_ context.Context, p *Pass) error {
+	wanted, err := access.Decode(a.Content)
+	if err != nil {
+		return err
+	}
+	if err := apiaccess.Store(p.Machine, wanted); err != nil {
+		return err
+	}
+	return apiaccess.Enforce(p.Machine)
+}
+
+// adminConf is the administrator's kubeconfig. After a revocation each control plane issues its own, which is no
+// difference.
+type adminConf struct{ file }
+
+func (a adminConf) diff(ctx context.Context, p *Pass) (*node.Change, error) {
+	c, err := a.file.diff(ctx, p)
+	if c != nil && c.Reason == "" && apiaccess.HasReissuedAdmin(p.Machine, a.Content) {
+		return nil, nil
+	}
+	return c, err
+}
