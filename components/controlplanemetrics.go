@@ -2,6 +2,7 @@ package components
 
 import (
 	"fmt"
+	"maps"
 
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
@@ -28,6 +29,7 @@ func (in *Input) controlPlaneMetrics() ([]runtime.Object, error) {
 	}
 	daemon := daemonSet(metricsName, map[string]string{"k8s-app": metricsName}, in.metricsPod(), in.inputsOf("kube", nil))
 	daemon.Spec.Template.Spec.NodeSelector[layout.ControlPlaneRole] = ""
+	maps.Copy(daemon.Spec.Template.Annotations, in.caAnnotations())
 	return []runtime.Object{
 		serviceAccount(metricsName),
 		// The components ask the program, too, who it is.

@@ -82,11 +82,7 @@ func (s *Set) AdoptLeaves(cluster *config.Cluster, n config.Node, files map[stri
 func DeployedExpiries(n config.Node, deployed map[string][]byte) (out []Expiry) {
 	for _, l := range Leaves() {
 		if cert, err := x509.ParseCertificate(deployed[l.CertificatePath(n.Role)]); err == nil && l.HeldBy(n.Role) {
-			e := Expiry{Node: n.Name, Name: l.Name, NotAfter: cert.NotAfter, RenewAfter: renewed(cert)}
-			if l.RotatedOn(n.Role) {
-				e.RenewAfter = rotatedBy(cert)
-			}
-			out = append(out, e)
+			out = append(out, Expiry{Node: n.Name, Name: l.Name, NotAfter: cert.NotAfter})
 		}
 	}
 	return out

@@ -4,11 +4,10 @@ import "time"
 
 // Expiry holds the expiry time of one certificate.
 type Expiry struct {
-	Node       string    `json:"node,omitempty"` // "" for authorities and shared leaves
-	Name       string    `json:"name"`
-	NotAfter   time.Time `json:"notAfter"`
-	RenewAfter time.Time `json:"-"` // an apply after this time renews a leaf
-	CA         bool      `json:"ca,omitempty"`
+	Node     string    `json:"node,omitempty"` // "" for authorities and shared leaves
+	Name     string    `json:"name"`
+	NotAfter time.Time `json:"notAfter"`
+	CA       bool      `json:"ca,omitempty"`
 }
 
 // Expiries returns the expiry time of each certificate in the Set: the CAs first, then the leaves by node, in the order
@@ -18,7 +17,7 @@ func (s *Set) Expiries() []Expiry {
 	add := func(node, name string, kp KeyPair, ca bool) {
 		e := Expiry{Node: node, Name: name, CA: ca}
 		if cert, err := kp.parse(); err == nil {
-			e.NotAfter, e.RenewAfter = cert.NotAfter, renewed(cert)
+			e.NotAfter = cert.NotAfter
 		}
 		out = append(out, e)
 	}

@@ -37,7 +37,7 @@ func TestMonitoring(t *testing.T) {
 	c.kubectl("run", "ended", "--restart=Never", "--image-pull-policy=Never", "--image="+image.String(), "--command", "--", "/bin/prometheus", "--version")
 
 	p := prometheus{c.client()}
-	want := map[string]int{"kube-apiserver": 3, "kube-controller-manager": 3, "kube-scheduler": 3, "etcd": 3, "kubelet": 5, "cadvisor": 5, "coredns": 2}
+	want := map[string]int{"kube-apiserver": 3, "kube-controller-manager": 3, "kube-scheduler": 3, "etcd": 3, "slipway-ca": 3, "kubelet": 5, "cadvisor": 5, "coredns": 2}
 	eventually(t, 3*time.Minute, "Prometheus reads all metrics", func() error { return p.reads(want) })
 	var queries []string
 	eventually(t, 3*time.Minute, "every alert is judged", func() (err error) { queries, err = p.judges(); return err })

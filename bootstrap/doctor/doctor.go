@@ -35,6 +35,7 @@ type Examination struct {
 // reached is recorded in the evidence. The only error is that of ctx.
 func ExamineCluster(ctx context.Context, f *fleet.Fleet, explained diagnose.Object) (*Examination, error) {
 	x := &Examination{Evidence: diagnose.Evidence{Name: f.Cluster.Name, Repair: "slipway apply"}, hosts: map[string]host.Host{}}
+	x.Remedies = f.CertificateRemedies()
 	compare := x.compareObjects
 	if f.LocalNode != "" {
 		compare = func(context.Context, *fleet.Fleet) error { return nil } // there is no file to compare with

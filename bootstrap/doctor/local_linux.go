@@ -5,7 +5,9 @@ import (
 	"errors"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/check/certificates"
 	"github.com/slipway/slipway/internal/check/diagnose"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -21,7 +23,9 @@ func ExamineLocalNode(ctx context.Context, explained diagnose.Object) (*Examinat
 	x := &Examination{hosts: map[string]host.Host{v.Name: host.NewLocal()}}
 	x.Name, x.Machines = v.Name, []diagnose.Machine{{Name: v.Name, Vitals: v}}
 	x.Repair = "slipway apply, or slipway join if the machine has joined by hand"
+	x.Remedies = certificates.Remedies{File: "FILE", ByHand: fleet.FileExists(declaration.File)}
 	if !fleet.FileExists(layout.Home + "/inventory.json") {
+		x.Remedies.Kubeadm = true
 		x.Repair = "kubeadm certs renew all; that renews neither the kubelet's certificate nor a CA"
 	}
 	if !fleet.FileExists(layout.KubeletConf) && fleet.FileExists(layout.Manifests+"/keepalived.yaml") {

@@ -1,5 +1,7 @@
 package fleet
 
+import "github.com/slipway/slipway/internal/check/certificates"
+
 // CommandLine returns the slipway command with these arguments as the user would type it for this cluster: with
 // -f and the cluster file, unless the command runs on one of the cluster's machines.
 func (f *Fleet) CommandLine(args string) string {
@@ -7,4 +9,9 @@ func (f *Fleet) CommandLine(args string) string {
 		return "slipway " + args
 	}
 	return "slipway " + args + " -f " + f.Cluster.File
+}
+
+// CertificateRemedies returns the commands that fit this cluster, for problems with its certificates.
+func (f *Fleet) CertificateRemedies() certificates.Remedies {
+	return certificates.Remedies{File: f.Cluster.File, ByHand: f.LocalNode != ""}
 }

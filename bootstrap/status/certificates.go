@@ -1,38 +1,48 @@
 package status
 
 import (
+	"maps"
 	"slices"
-	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/check"
+	"github.com/slipway/slipway/internal/check/certificates"
 	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/pki"
 )
 
-// statusCertificates lists every authority and the soonest to expire of each node's certificates.
-// The nodes' certificates are those that their machines have.
-func statusCertificates(f *fleet.Fleet, mode mode, s *status.Status) {
-	all := slices.DeleteFunc(f.Certs.Expiries(), func(e pki.Expiry) bool { return !e.CA })
+// statusCertificates judges the certificates in the machines' facts. It lists each CA with its earliest end on any
+// machine, and of each node's other certificates the one that expires first.
+func statusCertificates(f *fleet.Fleet, s *status.Status) {
+	var problems certificates.Problems
+	authorities := map[string]status.Certificate{}
+	var leaves []status.Certificate
 	for _, m := range f.Machines {
-		all = append(all, pki.DeployedExpiries(m.Node, m.Facts.Certificates)...)
-	}
-	soonest := map[string]int{}
-	for _, e := range all {
-		if time.Now().After(e.RenewAfter) {
-			s.Problems = append(s.Problems, check.Problem{
-				Node: e.Node, What: "certificate " + e.Name + " expires " + e.NotAfter.Format(time.DateOnly),
-				Remedy: mode.repairRemedy("renews it"),
-			})
+		report := m.Facts.CertificateReport
+		if m.Node.Role != config.ControlPlane {
+			report.Keyring = nil
 		}
-		certificate := status.Certificate{Name: e.Name, Node: e.Node, CA: e.CA, Expires: e.NotAfter}
-		i, seen := soonest[e.Node]
-		switch {
-		case e.Node == "" || !seen:
-			soonest[e.Node] = len(s.Certificates)
-			s.Certificates = append(s.Certificates, certificate)
-		case e.NotAfter.Before(s.Certificates[i].Expires):
-			s.Certificates[i] = certificate
+		problems.Add(m.Node.Name, certificates.Judge(report, m.Facts.Time, f.CertificateRemedies()))
+		var first status.Certificate
+		for _, path := range slices.Sorted(maps.Keys(report.Files)) {
+			c := report.Files[path]
+			if c.CA {
+				if known, found := authorities[c.Name]; !found || c.NotAfter.Before(known.Expires) {
+					authorities[c.Name] = status.Certificate{CA: true, Expires: c.NotAfter}
+				}
+			} else if c.Name != "" && (first.Name == "" || c.NotAfter.Before(first.Expires)) {
+				first = status.Certificate{Name: c.Name, Node: m.Node.Name, Expires: c.NotAfter}
+			}
+		}
+		if first.Name != "" {
+			leaves = append(leaves, first)
 		}
 	}
+	for _, a := range pki.Authorities() {
+		if c, found := authorities[string(a.Key())]; found {
+			c.Name = a.Name
+			s.Certificates = append(s.Certificates, c)
+		}
+	}
+	s.Certificates, s.Problems = append(s.Certificates, leaves...), append(s.Problems, problems.List()...)
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
-	"github.com/slipway/slipway/pki"
 )
 
 // Check checks the cluster of f and returns the report. It changes nothing in the cluster but one Lease of its own.
@@ -111,7 +110,7 @@ func (r *Reading) Status(ctx context.Context) *status.Status {
 	all.Wait()
 	s.Etcd, s.ControlPlane, s.Backups = parts.Etcd, parts.ControlPlane, kept.Backups
 	s.Problems = slices.Concat(s.Problems, parts.Problems, kept.Problems)
-	statusCertificates(f, mode, s)
+	statusCertificates(f, s)
 	unfinished, err := mode.upgradeProblems(ctx)
 	s.Problems = append(s.Problems, unfinished...)
 	err = errors.Join(err, statusRestore(f, s), statusRecovery(f, s), statusOperation(ctx, f, s))
@@ -136,7 +135,7 @@ func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 			volumes := f.Cluster.VolumesDir(m.Node)
 			m.ConnectErr = m.GatherSelectedFacts(ctx, node.FactsRequest{
 				Programs: []string{keepalived}, Disks: []string{volumes}, Volumes: volumes, Servers: bgpServers(f.Cluster),
-				Certificates: pki.CertificatePaths(m.Node.Role),
+				CertificateReport: new(node.CertificateRequest),
 			})
 		}
 		return nil
@@ -158,7 +157,8 @@ func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 // connectionFailed reports whether [reachAll] tried to connect to m and could not. That problem is reported only once.
 func connectionFailed(m *fleet.Machine) bool { return m.Host == nil && !m.IsRemote() }
 
-// health sums up the status: down without an API server or quorum, degraded with any problem.
+// health sums up the status: down without an API server or quorum, degraded with any problem
+// that is more than a warning.
 func health(s *status.Status) status.Health {
 	voting := slices.ContainsFunc(s.Etcd, func(m status.Member) bool { return m.Healthy && !m.Learner })
 	serving := slices.ContainsFunc(s.ControlPlane, func(c status.ControlPlane) bool {
@@ -168,7 +168,7 @@ func health(s *status.Status) status.Health {
 	// One that reads through its leader is enough of a proof: there may be fewer members than the file has control planes.
 	case !serving || !voting:
 		return status.Down
-	case len(s.Problems) > 0:
+	case slices.ContainsFunc(s.Problems, func(p check.Problem) bool { return !p.Warning }):
 		return status.Degraded
 	}
 	return status.Healthy

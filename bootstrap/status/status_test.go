@@ -16,7 +16,6 @@ import (
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/pki"
 )
 
 func TestHealth(t *testing.T) {
@@ -53,37 +52,33 @@ func TestHealth(t *testing.T) {
 	}
 }
 
-// TestStatusCertificates: all authorities, and of each node's certificates the one that ends first.
+// TestStatusCertificates checks the summary, and that only an overdue renewal degrades the cluster.
 func TestStatusCertificates(t *testing.T) {
-	r, s := fleettest.New(t), &status.Status{}
-	fleettest.Deploy(r, r.Certs)
-	statusCertificates(r, overSSH{r}, s)
-	authorities, nodes := 0, map[string]int{}
-	for _, c := range s.Certificates {
-		if c.CA {
-			authorities++
-		} else if c.Node != "" {
-			nodes[c.Node]++
+	const day = 24 * time.Hour
+	now := time.Now()
+	for left, want := range map[time.Duration]status.Health{100 * day: status.Healthy, 50 * day: status.Degraded} {
+		f := fleettest.New(t)
+		for _, m := range f.Machines[:2] {
+			m.Facts.Time = now
+			m.Facts.CertificateReport.Files = map[string]node.Certificate{
+				"/ca.crt": {Name: "kubernetes-ca", CA: true, NotBefore: now.Add(-3000 * day), NotAfter: now.Add(300 * day)},
+				"/a.crt":  {Name: "later", NotBefore: now, NotAfter: now.Add(200 * day)},
+				"/b.crt":  {Name: "first", NotBefore: now.Add(left - 365*day), NotAfter: now.Add(left), RenewedBy: node.RenewedByTimer},
+			}
 		}
-	}
-	if authorities != 3 || len(nodes) != 2 || nodes["cp-1"] != 1 || nodes["w-1"] != 1 || len(s.Problems) != 0 {
-		t.Errorf("%d authorities, nodes %v, problems %v", authorities, nodes, s.Problems)
-	}
-
-	short := fleettest.New(t)
-	short.Cluster.PKI.Lifetime = 29 * 24 * time.Hour
-	var err error
-	if short.Certs, err = pki.Create(short.Cluster, time.Now().AddDate(0, 0, -25)); err != nil {
-		t.Fatal(err)
-	}
-	fleettest.Deploy(short, short.Certs)
-	if _, err := short.Certs.Ensure(short.Cluster, time.Now()); err != nil { // renewed, but on no machine yet
-		t.Fatal(err)
-	}
-	s = &status.Status{}
-	statusCertificates(short, overSSH{short}, s)
-	if len(s.Problems) < 10 || s.Problems[0].Remedy == "" {
-		t.Errorf("%d problems with certificates that end soon", len(s.Problems))
+		s := &status.Status{Etcd: []status.Member{{Healthy: true}},
+			ControlPlane: []status.ControlPlane{{APIServer: &status.Component{Healthy: true}}}}
+		statusCertificates(f, s)
+		var listed []string
+		for _, c := range s.Certificates {
+			listed = append(listed, c.Node+"/"+c.Name)
+		}
+		if got := strings.Join(listed, " "); got != "/kubernetes cp-1/first w-1/first" {
+			t.Errorf("listed %s", got)
+		}
+		if health(s) != want || s.Problems[len(s.Problems)-1].Remedy != "slipway certs extend -f cluster.hcl" {
+			t.Errorf("%s left: %s, want %s; %+v", left, health(s), want, s.Problems)
+		}
 	}
 }
 

@@ -19,7 +19,7 @@ The machines renew their certificates by themselves.`,
   slipway certs extend -f cluster.hcl          sign the CAs again, with the same keys
   slipway certs rotate -f cluster.hcl          replace the CAs and the other keys`,
 	}
-	// list
+	cmd.AddCommand(newCertsList())
 
 	cmd.AddCommand(newCertsRenew())
 

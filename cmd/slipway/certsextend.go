@@ -7,11 +7,13 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/certs/rotate"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 func newCertsExtend() *cobra.Command {
 	var flags clusterFlags
 	var dryRun, yes bool
+	var byHand extendHereFlags
 	cmd := &cobra.Command{
 		Use:   "extend",
 		Short: "Sign the CAs again with the same keys, so that they last longer",
@@ -22,7 +24,10 @@ expired. It never shortens a CA.
 Control planes restart one at a time, and so do kubelets and Slipway's own pods. A kubeconfig, or a
 pod that reads the CA only once, keeps the former certificate: replace or restart it before that ends.
 
-It shows the plan and asks. You can interrupt it at any moment; run it again to finish.`,
+It shows the plan and asks. You can interrupt it at any moment; run it again to finish.
+
+In a cluster that was made by hand, run it on every machine, control planes first. It then changes
+only that machine, does not ask, and names the machines that are left.`,
 		Example: "  slipway certs extend -f cluster.hcl",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -30,8 +35,19 @@ It shows the plan and asks. You can interrupt it at any moment; run it again to 
 			if err != nil {
 				return err
 			}
-			c, err := flags.load()
-			if err != nil {
+			c, here, err := flags.localNode(cmd)
+			switch {
+			case err != nil:
+				return err
+			case c != nil && dryRun:
+				return exit.New(exit.Input, "--dry-run needs a cluster file", "slipway certs list shows when the CAs end")
+			case c != nil:
+				return extendHere(cmd, o, &flags, c, here, byHand)
+			case byHand != extendHereFlags{}:
+				return exit.New(exit.Input, "--lifetime and --bundle are for clusters that were made by hand",
+					"write ca_lifetime into the pki block of the cluster file, or bundle into its cluster block")
+			}
+			if c, err = flags.load(); err != nil {
 				return err
 			}
 			return keysCommand{cmd: cmd, out: o, cluster: c, flags: &flags, dryRun: dryRun, yes: yes}.extend()
@@ -41,6 +57,7 @@ It shows the plan and asks. You can interrupt it at any moment; run it again to 
 	flags.addKeysInMemory(cmd)
 	breakLockFlag(cmd, &flags.breakLock)
 	yesFlag(cmd, &yes)
+	byHand.add(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show the plan")
 	return cmd
 }

@@ -45,7 +45,7 @@ var changing = []string{
 var exempt = []string{
 	// They change no cluster.
 	"plan", "status", "doctor", "export", "hosts scan", "token list", "image list", "power status", "upgrade plan",
-	"etcd alarm list", "etcd diff", "etcd members", "etcd show", "etcd snapshot", "etcd status", "etcd verify",
+	"certs list", "etcd alarm list", "etcd diff", "etcd members", "etcd show", "etcd snapshot", "etcd status", "etcd verify",
 	"new", "validate", "fmt", "version", "man", "bundle", "lab",
 	// They run on the machine that they change, and take its identity from there.
 	"init", "join", "reset", "upgrade",

@@ -68,6 +68,24 @@ scrape_configs:
         target_label: __address__
         replacement: $1:2381
 
+  - job_name: slipway-ca # has only the metric up, whose labels tell of the CAs
+    scheme: https
+    authorization: *token
+    tls_config: *authority
+    kubernetes_sd_configs:
+      - role: pod
+        namespaces: {names: [kube-system]}
+        selectors:
+          - {role: pod, label: k8s-app=control-plane-metrics}
+    relabel_configs:
+      - action: labelmap
+        regex: __meta_kubernetes_pod_annotation_slipway_dev_(ca_expires|ca_warning_day|rotation)
+      - source_labels: [__meta_kubernetes_pod_ip]
+        target_label: __address__
+        replacement: $1:2381
+    metric_relabel_configs:
+      - {action: drop, source_labels: [__name__], regex: .+}
+
   - job_name: kubelet
     scheme: https
     authorization: *token

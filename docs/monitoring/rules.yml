@@ -49,7 +49,50 @@ groups:
         for: 1h
         labels: {severity: page}
         annotations:
-          summary: Certificates expire within a week. See which with slipway status, and renew the cluster's own with slipway apply.
+          summary: Certificates expire within a week. See which with slipway certs list, and renew the cluster's own with slipway certs renew.
+
+  # The limits in days suit certificates that last a year. Lower them if the cluster file has a shorter lifetime.
+  - name: certificates
+    rules:
+      - alert: CertificateRenewalOverdue
+        # The cluster's own are renewed while more than 36 days are left.
+        expr: >-
+          histogram_quantile(0.05, sum by (le) (rate(apiserver_client_certificate_expiration_seconds_bucket{job="kube-apiserver"}[1h]))) < 30 * 86400
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: Certificates expire within 30 days. If they are the cluster's own, their renewal fails, and slipway certs list says why.
+      - alert: KubeletCertificateOverdue
+        expr: >-
+          min by (node) (kubelet_certificate_manager_client_ttl_seconds{job="kubelet"} < 24 * 86400
+          or kubelet_certificate_manager_server_ttl_seconds{job="kubelet"} < 24 * 86400)
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: The kubelet on {{ $labels.node }} has not renewed a certificate that expires in {{ $value | humanizeDuration }}. See kubectl get csr.
+      - alert: KubeletCertificateRenewalFails
+        expr: >-
+          max by (node) (increase(kubelet_certificate_manager_client_expiration_renew_errors{job="kubelet"}[1h]) > 0
+          or increase(kubelet_server_expiration_renew_errors{job="kubelet"}[1h]) > 0)
+        for: 90m
+        labels: {severity: ticket}
+        annotations:
+          summary: The kubelet on {{ $labels.node }} fails to renew a certificate. See kubectl get csr, and journalctl -u kubelet on the machine.
+      - alert: CAExpires
+        # The label has the day from which slipway status warns. The subquery lists the numbers of the last 400 days.
+        expr: >-
+          count by (ca_expires) (up{job="slipway-ca"} and on (ca_warning_day)
+          last_over_time(count_values("ca_warning_day", floor(vector(time() / 86400)))[400d:1d]))
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: A CA expires on {{ $labels.ca_expires }}, and the cluster stops then. Run slipway certs extend.
+      - alert: KeyRotationUnfinished
+        expr: count by (rotation) (up{job="slipway-ca",rotation!=""})
+        for: 1d
+        labels: {severity: ticket}
+        annotations:
+          summary: A rotation of keys has been unfinished for a day, so the old keys still work. slipway status says how to finish it.
 
   - name: etcd
     rules:

@@ -33,17 +33,18 @@ func (p Problem) Message() string {
 	return p.What + ": " + strings.Join(p.Evidence, "; ")
 }
 
-// MarshalJSON returns the form that "-o json" prints: the keys node, what and remedy. The value of what is
+// MarshalJSON returns the form that "-o json" prints: the keys node, what, remedy and warning. The value of what is
 // [Problem.Message].
 func (p Problem) MarshalJSON() ([]byte, error) {
 	var out bytes.Buffer
 	encoder := json.NewEncoder(&out)
 	encoder.SetEscapeHTML(false) // the caller's encoder decides that
 	err := encoder.Encode(struct {
-		Node   string `json:"node,omitempty"`
-		What   string `json:"what"`
-		Remedy string `json:"remedy,omitempty"`
-	}{p.Node, p.Message(), p.Remedy})
+		Node    string `json:"node,omitempty"`
+		What    string `json:"what"`
+		Remedy  string `json:"remedy,omitempty"`
+		Warning bool   `json:"warning,omitempty"`
+	}{p.Node, p.Message(), p.Remedy, p.Warning})
 	return out.Bytes(), err
 }
 
@@ -52,21 +53,22 @@ type Topic string
 
 // The topics of problems.
 const (
-	TopicMachine     Topic = "machine"      // a machine cannot be reached
-	TopicNode        Topic = "node"         // a node has not joined, is not Ready, or cannot run or release pods
-	TopicPods        Topic = "pods"         // system pods are not ready
-	TopicAPI         Topic = "api"          // no API server is ready
-	TopicComponent   Topic = "component"    // a static pod other than etcd is unhealthy
-	TopicEtcdMember  Topic = "member"       // an etcd member is unhealthy
-	TopicQuorum      Topic = "quorum"       // etcd has no quorum
-	TopicEndpoint    Topic = "endpoint"     // no machine holds the virtual IP address, or several do
-	TopicWrites      Topic = "writes"       // the API accepts no writes
-	TopicAdmission   Topic = "admission"    // admission of a new pod fails
-	TopicPodTraffic  Topic = "paths"        // pods do not reach the pods of other nodes
-	TopicMTU         Topic = "mtu"          // large packets between pods are lost
-	TopicServices    Topic = "services"     // Services do not answer
-	TopicDNS         Topic = "names"        // the names of Services do not resolve
-	TopicPolicies    Topic = "policies"     // NetworkPolicies are not enforced
-	TopicOperation   Topic = "operation"    // an upgrade, restore or recovery is unfinished
-	TopicSubnetLease Topic = "subnet lease" // flannel ignores a node's subnet lease
+	TopicMachine      Topic = "machine"      // a machine cannot be reached
+	TopicNode         Topic = "node"         // a node has not joined, is not Ready, or cannot run or release pods
+	TopicPods         Topic = "pods"         // system pods are not ready
+	TopicAPI          Topic = "api"          // no API server is ready
+	TopicComponent    Topic = "component"    // a static pod other than etcd is unhealthy
+	TopicEtcdMember   Topic = "member"       // an etcd member is unhealthy
+	TopicQuorum       Topic = "quorum"       // etcd has no quorum
+	TopicEndpoint     Topic = "endpoint"     // no machine holds the virtual IP address, or several do
+	TopicWrites       Topic = "writes"       // the API accepts no writes
+	TopicAdmission    Topic = "admission"    // admission of a new pod fails
+	TopicPodTraffic   Topic = "paths"        // pods do not reach the pods of other nodes
+	TopicMTU          Topic = "mtu"          // large packets between pods are lost
+	TopicServices     Topic = "services"     // Services do not answer
+	TopicDNS          Topic = "names"        // the names of Services do not resolve
+	TopicPolicies     Topic = "policies"     // NetworkPolicies are not enforced
+	TopicOperation    Topic = "operation"    // an upgrade, restore or recovery is unfinished
+	TopicSubnetLease  Topic = "subnet lease" // flannel ignores a node's subnet lease
+	TopicCertificates Topic = "certificates" // a certificate or a CA ends, or a rotation is unfinished
 )

@@ -62,9 +62,12 @@ type Facts struct {
 	// Certificates are those in the asked-for files, as DER, by path. Files that are missing or unreadable are left
 	// out.
 	Certificates map[string][]byte `json:"certificates,omitempty"`
-	Layout       Layout            `json:"layout,omitzero"`
-	StaticPods   []StaticPodFile   `json:"staticPods,omitempty"`
-	Gauges       []Gauge           `json:"gauges,omitempty"` // of memory, process IDs and connection tracking
+	// CertificateReport is zero unless it was asked for.
+	CertificateReport CertificateReport `json:"certificateReport,omitzero"`
+
+	Layout     Layout          `json:"layout,omitzero"`
+	StaticPods []StaticPodFile `json:"staticPods,omitempty"`
+	Gauges     []Gauge         `json:"gauges,omitempty"` // of memory, process IDs and connection tracking
 	// UnfitResolver is [ResolverStatus.Unfit] for ResolvConf.
 	UnfitResolver string `json:"unfitResolver,omitempty"`
 	// Software and Routes are set only on a machine that is in no cluster.
@@ -103,8 +106,9 @@ type FactsRequest struct {
 	// Servers are IPv4 addresses and ports to check for an established TCP connection from the machine.
 	Servers []netip.AddrPort `json:"servers,omitempty"`
 	// Certificates are paths of PEM files and of kubeconfigs, whose names end in .conf.
-	Certificates []string         `json:"certificates,omitempty"`
-	Firewall     *FirewallRequest `json:"firewall,omitempty"` // nil asks only for FirewallFacts.Tools
+	Certificates      []string            `json:"certificates,omitempty"`
+	CertificateReport *CertificateRequest `json:"certificateReport,omitempty"`
+	Firewall          *FirewallRequest    `json:"firewall,omitempty"` // nil asks only for FirewallFacts.Tools
 
 	// Schedules are systemd calendar expressions to validate.
 	Schedules []string `json:"schedules,omitempty"`

@@ -7,18 +7,18 @@ import (
 
 // Vitals is a machine's report on its own health. Collecting it needs neither the API nor the operator's keys.
 type Vitals struct {
-	Time         time.Time            `json:"time"`
-	Name         string               `json:"name"` // of its node
-	Services     []ProgramStatus      `json:"services"`
-	StaticPods   []ProgramStatus      `json:"staticPods"`
-	Gauges       []Gauge              `json:"gauges"`
-	Kernel       []string             `json:"kernel,omitempty"` // alarming messages of the last hour
-	Certificates map[string]time.Time `json:"certificates"`     // expiry time, by path
-	Drift        []Change             `json:"drift,omitempty"`  // differences from the last applied state
-	Network      NetworkVitals        `json:"network"`
-	Fsync        time.Duration        `json:"fsync,omitempty"`     // 99th percentile for the log of its etcd member
-	Hung         []string             `json:"hung,omitempty"`      // checks that timed out
-	Unchecked    []string             `json:"unchecked,omitempty"` // checks that failed, with the reason
+	Time         time.Time         `json:"time"`
+	Name         string            `json:"name"` // of its node
+	Services     []ProgramStatus   `json:"services"`
+	StaticPods   []ProgramStatus   `json:"staticPods"`
+	Gauges       []Gauge           `json:"gauges"`
+	Kernel       []string          `json:"kernel,omitempty"` // alarming messages of the last hour
+	Certificates CertificateReport `json:"certificates"`
+	Drift        []Change          `json:"drift,omitempty"` // differences from the last applied state
+	Network      NetworkVitals     `json:"network"`
+	Fsync        time.Duration     `json:"fsync,omitempty"`     // 99th percentile for the log of its etcd member
+	Hung         []string          `json:"hung,omitempty"`      // checks that timed out
+	Unchecked    []string          `json:"unchecked,omitempty"` // checks that failed, with the reason
 }
 
 // ProgramStatus is the health of one systemd service or static pod.

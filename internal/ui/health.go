@@ -26,7 +26,11 @@ func problemList(s look.Stream, problems []check.Problem) string {
 	fmt.Fprintf(&b, "%s\n", s.Bold.Render("Problems"))
 	for _, p := range problems {
 		f := Failure{Error: p.Message(), Node: p.Node, Remedy: p.Remedy}
-		fmt.Fprintf(&b, "  %s %s\n", s.Bad.Render(s.Fail), failureBody(s, f, "    "))
+		mark := s.Bad.Render(s.Fail)
+		if p.Warning {
+			mark = s.Warn.Render(s.Alert)
+		}
+		fmt.Fprintf(&b, "  %s %s\n", mark, failureBody(s, f, "    "))
 	}
 	return b.String()
 }

@@ -15,8 +15,8 @@ import (
 // pemWords describes how two PEM texts differ, by subject, expiry and key. An empty text is a missing file. ok is false
 // unless after holds certificates or a public key. to is the arrow glyph.
 func pemWords(before, after, to string) (words []string, ok bool) {
-	was, wasCerts := certificates(before)
-	is, isCerts := certificates(after)
+	was, wasCerts := parseCertificates(before)
+	is, isCerts := parseCertificates(after)
 	switch {
 	case isCerts && wasCerts && len(was) == 1 && len(is) == 1:
 		return []string{"certificate: " + certificateChange(was[0], is[0], to)}, true
@@ -35,8 +35,8 @@ func pemWords(before, after, to string) (words []string, ok bool) {
 	return nil, false
 }
 
-// certificates reads a text of certificates and nothing else.
-func certificates(text string) (out []*x509.Certificate, ok bool) {
+// parseCertificates reads a text of certificates and nothing else.
+func parseCertificates(text string) (out []*x509.Certificate, ok bool) {
 	rest := []byte(text)
 	for len(bytes.TrimSpace(rest)) > 0 {
 		var block *pem.Block

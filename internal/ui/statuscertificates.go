@@ -38,6 +38,8 @@ func (s statusText) expiry(at, now time.Time) string {
 	switch {
 	case left <= 0:
 		return s.Bad.Render("expired")
+	case left < 2*time.Hour:
+		return s.Bad.Render(look.Plural(int(left/time.Minute), "minute"))
 	case left < 2*day:
 		return s.Bad.Render(fmt.Sprintf("%d hours", left/time.Hour))
 	case left < 7*day:

@@ -22,6 +22,10 @@ tests:
       - {series: 'apiserver_client_certificate_expiration_seconds_bucket{job="kube-apiserver",node="cp-1",le="2.592e+06"}', values: 0+2x120}
       - {series: 'apiserver_client_certificate_expiration_seconds_bucket{job="kube-apiserver",node="cp-1",le="3.1104e+07"}', values: 0+100x120}
       - {series: 'apiserver_client_certificate_expiration_seconds_bucket{job="kube-apiserver",node="cp-1",le="+Inf"}', values: 0+100x120}
+      # A kubelet renews as late as it may, and one attempt has failed. The warning of a CA begins tomorrow.
+      - {series: 'kubelet_certificate_manager_client_ttl_seconds{job="kubelet",node="w-1"}', values: 3160000-60x120}
+      - {series: 'kubelet_server_expiration_renew_errors{job="kubelet",node="w-1"}', values: 0x5 1x115}
+      - {series: 'up{job="slipway-ca",ca_expires="1971-01-02",ca_warning_day="1"}', values: 1x120}
       - {series: 'etcd_server_has_leader{job="etcd",node="cp-1"}', values: 1x120}
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd",node="cp-1",le="0.008"}', values: 0+100x120}
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd",node="cp-1",le="+Inf"}', values: 0+100x120}
@@ -163,7 +167,12 @@ tests:
         eval_time: 110m
         exp_alerts:
           - exp_labels: {severity: page}
-            exp_annotations: {summary: 'Certificates expire within a week. See which with slipway status, and renew the cluster''s own with slipway apply.'}
+            exp_annotations: {summary: 'Certificates expire within a week. See which with slipway certs list, and renew the cluster''s own with slipway certs renew.'}
+      - alertname: CertificateRenewalOverdue
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: {severity: ticket}
+            exp_annotations: {summary: 'Certificates expire within 30 days. If they are the cluster''s own, their renewal fails, and slipway certs list says why.'}
       - alertname: EtcdWithoutLeader
         eval_time: 30m
         exp_alerts:
@@ -214,3 +223,36 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket}
             exp_annotations: {summary: 'CoreDNS cannot answer 10% of all questions. Do the name servers of the machines work?'}
+
+  - name: certificates are not renewed, and keys get old
+    interval: 5m
+    input_series:
+      - {series: 'kubelet_certificate_manager_client_ttl_seconds{job="kubelet",node="w-1"}', values: 30000000x30}
+      - {series: 'kubelet_certificate_manager_server_ttl_seconds{job="kubelet",node="w-1"}', values: 864000x30}
+      - {series: 'kubelet_certificate_manager_client_expiration_renew_errors{job="kubelet",node="w-2"}', values: 0+0.3x30}
+      - {series: 'up{job="slipway-ca",instance="a",ca_expires="1971-01-02",ca_warning_day="1",rotation="issue"}', values: 1x600}
+      - {series: 'up{job="slipway-ca",instance="b",ca_expires="1971-01-02",ca_warning_day="1",rotation="issue"}', values: 1x600}
+    alert_rule_test:
+      - alertname: KubeletCertificateOverdue
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: {severity: ticket, node: w-1}
+            exp_annotations: {summary: The kubelet on w-1 has not renewed a certificate that expires in 10d 0h 0m 0s. See kubectl get csr.}
+      - alertname: KubeletCertificateRenewalFails
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: {severity: ticket, node: w-2}
+            exp_annotations: {summary: 'The kubelet on w-2 fails to renew a certificate. See kubectl get csr, and journalctl -u kubelet on the machine.'}
+      - alertname: KeyRotationUnfinished
+        eval_time: 23h
+        exp_alerts: []
+      - alertname: KeyRotationUnfinished
+        eval_time: 25h
+        exp_alerts:
+          - exp_labels: {severity: ticket, rotation: issue}
+            exp_annotations: {summary: 'A rotation of keys has been unfinished for a day, so the old keys still work. slipway status says how to finish it.'}
+      - alertname: CAExpires
+        eval_time: 49h
+        exp_alerts:
+          - exp_labels: {severity: ticket, ca_expires: '1971-01-02'}
+            exp_annotations: {summary: 'A CA expires on 1971-01-02, and the cluster stops then. Run slipway certs extend.'}

@@ -57,6 +57,7 @@ var kinds = []kind{
 	{line: "doctor pod etcd-PLANE -n kube-system", weight: 1},
 	{line: "doctor pvc claim-1 -n default", weight: 1},
 	{line: "doctor service kube-dns -n kube-system", weight: 1},
+	{line: "certs list", weight: 1},
 	{line: "export", weight: 1},
 	{line: "hosts scan --yes", weight: 1},
 	{line: "kubeconfig --user carol", weight: 1, changes: true},

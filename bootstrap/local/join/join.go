@@ -75,7 +75,14 @@ func Join(ctx context.Context, o Options, sink event.Sink, timeout time.Duration
 	if err == nil && o.ControlPlane {
 		err = probe.RunStage("certificates", func(event.Sink) (err error) {
 			certs, err = downloadCertificates(ctx, client, certs, o.CertificateKey, time.Now().Add(found.Skew))
-			return err
+			if err != nil {
+				return err
+			}
+			cm, err := declaration.GetConfigMap(ctx, client)
+			if err != nil {
+				return err
+			}
+			return declaration.FollowExtension(cm, certs) // they may have been offered before it
 		})
 	}
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/local/join"
 	"github.com/slipway/slipway/bootstrap/state/desired"
+	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/step/membership"
@@ -57,6 +58,11 @@ func prepareControlPlane(ctx context.Context, f *fleet.Fleet, in *components.Inp
 	was, found, err := membership.ReadEntry(ctx, f, m)
 	if err != nil {
 		return err
+	}
+	if !found { // an interrupted run has stopped etcd
+		if _, err := f.Dir.Get(journal.MembersFile, &in.Members); err != nil {
+			return err
+		}
 	}
 	if found && was != in.EtcdEntry(m.Node) {
 		in.Members[m.Node.Name] = was

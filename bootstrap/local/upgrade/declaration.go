@@ -18,7 +18,7 @@ import (
 )
 
 // readDeclaration reads the cluster's declaration and an unfinished upgrade from the API, if the cluster is open for
-// joining.
+// joining. The fleet's keys follow an extension of the CAs.
 func (u *Upgrade) readDeclaration(ctx context.Context, client kubernetes.Interface) error {
 	cm, err := declaration.GetConfigMap(ctx, client)
 	if apierrors.IsNotFound(err) { // the cluster is not open for joining
@@ -35,6 +35,9 @@ func (u *Upgrade) readDeclaration(ctx context.Context, client kubernetes.Interfa
 		return err
 	}
 	if u.declared, err = declaration.ReadUpgrade(cm); err != nil {
+		return err
+	}
+	if err := declaration.FollowExtension(cm, u.fleet.Certs); err != nil {
 		return err
 	}
 	c.StateDir, c.File = u.fleet.Cluster.StateDir, u.fleet.Cluster.File

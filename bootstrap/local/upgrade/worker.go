@@ -59,9 +59,7 @@ func Worker(
 	if err := u.guardControlPlanes(ctx); err != nil {
 		return progress, err
 	}
-	grown := *u.fleet.Cluster
-	grown.Nodes = append(slices.Clone(u.fleet.Cluster.Nodes), m.Node)
-	if u.fleet.Cluster, err = declaration.Complete(&grown); err != nil {
+	if err := u.declareWorker(m, u.change.To); err != nil {
 		return progress, err
 	}
 	if progress.Changed, err = u.changeWorker(ctx, m); err != nil {
@@ -74,6 +72,14 @@ func Worker(
 		progress.Cordoned = live.Spec.Unschedulable
 	}
 	return progress, err
+}
+
+// declareWorker adds the worker m to the fleet's copy of the declaration, which has no workers, and sets its version.
+func (u *Upgrade) declareWorker(m *fleet.Machine, version string) (err error) {
+	grown := *u.fleet.Cluster
+	grown.Nodes, grown.Kubernetes = append(slices.Clone(grown.Nodes), m.Node), version
+	u.fleet.Cluster, err = declaration.Complete(&grown)
+	return err
 }
 
 // guardControlPlanes refuses to upgrade a worker while an API server is older than its new kubelet would be, or does

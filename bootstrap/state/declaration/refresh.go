@@ -2,6 +2,7 @@ package declaration
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -20,7 +21,8 @@ type Status struct {
 }
 
 // Refresh updates f.Cluster from the declaration in the API. If the command runs on a cluster node, the declaration
-// replaces f.Cluster, because the local file may be outdated. Otherwise Refresh only adds the control planes that
+// replaces f.Cluster, because the local file may be outdated, and f.Certs follows an extension of the CAs.
+// Otherwise Refresh only adds the control planes that
 // joined by hand. It returns the zero [Status] if the cluster is not open for joining.
 func Refresh(ctx context.Context, f *fleet.Fleet, client *kube.Client) (s Status, err error) {
 	cm, err := GetConfigMap(ctx, client.Typed)
@@ -39,7 +41,7 @@ func Refresh(ctx context.Context, f *fleet.Fleet, client *kube.Client) (s Status
 		c.StateDir = f.Cluster.StateDir
 		f.Cluster, s.UpToDate = c, true
 		s.Upgrade, err = ReadUpgrade(cm)
-		return s, err
+		return s, errors.Join(err, FollowExtension(cm, f.Certs))
 	}
 	if f.Cluster, err = withJoined(ctx, f, client, c); err != nil {
 		return s, err

@@ -50,6 +50,16 @@ func ChangesPods(changes []node.Change) bool {
 	return slices.ContainsFunc(changes, func(c node.Change) bool { return c.ID.StaticPod() != "" })
 }
 
+// ChangedPods returns the names of the static pods among changes.
+func ChangedPods(changes []node.Change) (names []string) {
+	for _, c := range changes {
+		if name := c.ID.StaticPod(); name != "" {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // changesPod reports whether the static pod of that name is among the changes.
 func changesPod(changes []node.Change, name string) bool {
 	return slices.ContainsFunc(changes, func(c node.Change) bool { return c.ID == node.StaticPodID(name) })

@@ -86,14 +86,15 @@ func (r *Rollout) startIdle(ctx context.Context, machines []*fleet.Machine) erro
 }
 
 // stopExpiredAPIServers stops the API server of each idle control plane with an expired certificate. Without etcd it
-// lets requests hang, and its kubelet would wait minutes for those before it replaces the static pods.
+// lets requests hang, and its kubelet would wait minutes for those before it replaces the static pods. It also stops
+// the pods that change, because a kubelet that has never reached the API keeps the old ones running.
 func (r *Rollout) stopExpiredAPIServers(ctx context.Context, idle []*fleet.Machine) error {
 	expired := slices.DeleteFunc(slices.Clone(idle), func(m *fleet.Machine) bool {
 		stopped := install.StartsUnit(m.Changes, node.KubeletUnitID) || install.StartsUnit(m.Changes, node.ContainerdUnitID)
 		return m.Node.Role != config.ControlPlane || stopped || !m.HasExpiredCertificate()
 	})
 	return r.Fleet.RunParallelStage("stop", expired, func(m *fleet.Machine, sink event.Sink) error {
-		return m.StopPods(ctx, sink, layout.APIServer)
+		return m.StopPods(ctx, sink, append(install.ChangedPods(m.Changes), layout.APIServer)...)
 	})
 }
 

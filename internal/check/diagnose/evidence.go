@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/slipway/slipway/internal/check/certificates"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -28,7 +29,8 @@ type Evidence struct {
 	Usage kube.Metrics
 	Drift []kube.Change // how Slipway's own objects differ from the cluster file
 	Answers
-	Repair string // the command that remedies suggest for restoring the declared state
+	Repair   string // the command that remedies suggest for restoring the declared state
+	Remedies certificates.Remedies
 
 	podsIn map[string][]*corev1.Pod // by namespace
 }

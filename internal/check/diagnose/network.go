@@ -58,7 +58,7 @@ func expiredAPIServers(e *Evidence, clientError string) (out []part) {
 		return nil
 	}
 	for _, m := range e.Machines {
-		if end, ok := m.Certificates[layout.PKI+"/apiserver.crt"]; ok && end.Before(m.Time) {
+		if c, ok := m.Certificates.Files[layout.PKI+"/apiserver.crt"]; ok && c.NotAfter.Before(m.Time) {
 			out = append(out, apiServer.of(m.Name))
 		}
 	}

@@ -113,6 +113,9 @@ func Gather(ctx context.Context, m machine.Machine, ask node.FactsRequest) (node
 		}
 	}
 	f.ClusterName, f.Certificates = inv.ClusterName, certificates(m, ask.Certificates)
+	if ask.CertificateReport != nil {
+		f.CertificateReport = ReportCertificates(ctx, m, *ask.CertificateReport)
+	}
 	if f.EtcdData, err = etcddata.State(m, inv); err != nil {
 		return f, err
 	}

@@ -46,7 +46,9 @@ func Collect(ctx context.Context, m machine.Machine, volumes string) node.Vitals
 		start(ctx, m, "disks and memory", &v.Gauges,
 			func(context.Context, machine.Machine) ([]node.Gauge, error) { return gauges(m, volumes) }),
 		start(ctx, m, "kernel messages", &v.Kernel, kernelMessages),
-		start(ctx, m, "certificates", &v.Certificates, certificates),
+		start(ctx, m, "certificates", &v.Certificates, func(ctx context.Context, m machine.Machine) (node.CertificateReport, error) {
+			return facts.ReportCertificates(ctx, m, node.CertificateRequest{}), nil
+		}),
 		start(ctx, m, "changed files", &v.Drift, converge.Drift),
 		start(ctx, m, "etcd's size and speed", &member, etcdMetrics),
 		start(ctx, m, "CNI files", &n.CNI, cniTrouble),

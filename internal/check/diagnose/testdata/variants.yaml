@@ -60,14 +60,19 @@
     Machines: {w-1: {Skew: -11000000000}}
   first: 'warning w-1: its clock is 11s off'
 
-- name: a certificate lasts eight days
+- name: a certificate is due
   patch:
-    Machines: {w-1: {certificates: {/etc/kubernetes/kubelet.conf: NOW+192h}}}
+    Machines: {w-1: {certificates: {files: {/etc/kubernetes/kubelet.conf: {notBefore: NOW-700h, notAfter: NOW+200h}}}}}
 
-- name: a certificate lasts six days
+- name: a certificate is overdue
   patch:
-    Machines: {w-1: {certificates: {/etc/kubernetes/kubelet.conf: NOW+144h}}}
-  first: 'warning w-1: certificates expire within a week'
+    Machines: {w-1: {certificates: {files: {/etc/kubernetes/kubelet.conf: {notBefore: NOW-700h, notAfter: NOW+100h}}}}}
+  first: 'failure w-1: the renewal of certificates is overdue'
+
+- name: a CA is in its last year
+  patch:
+    Machines: {w-1: {certificates: {files: {/etc/kubernetes/pki/ca.crt: {notBefore: NOW-80000h, notAfter: NOW+8000h}}}}}
+  first: 'warning w-1: a CA expires on'
 
 - name: a static pod has restarted twice
   patch:
@@ -252,7 +257,7 @@
 - name: it does not explain a refused connection
   patch:
     Machines:
-      cp-2: {certificates: {/etc/kubernetes/pki/apiserver.crt: NOW-1h}}
+      cp-2: {certificates: {files: {/etc/kubernetes/pki/apiserver.crt: {notBefore: NOW-9h, notAfter: NOW-1h}}}}
       w-1: {network: {api: connection refused}}
   first: 'failure cp-2: a certificate has expired'
 

@@ -1,0 +1,132 @@
+// Package list implements "slipway certs list". It asks each machine for its certificates, and changes nothing.
+package list
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/check"
+	"github.com/slipway/slipway/internal/check/certificates"
+	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/statedir"
+)
+
+// timeout limits the wait for one machine.
+const timeout = 30 * time.Second
+
+// mostFiles limits what one machine, which may say anything, adds to the list.
+const mostFiles = 100
+
+// Read lists the certificates of the machines of f, or of f.LocalNode alone if that is set. It needs no API server and
+// no valid certificate. A machine that does not answer is a problem in the result. It returns an error if the keys
+// cannot be loaded, or if a control plane belongs to another cluster.
+func Read(ctx context.Context, f *fleet.Fleet) (*status.CertificateList, error) {
+	if f.Dir != nil { // a worker has none
+		err := fleet.ReachControlPlanes(ctx, f)
+		if err != nil && !errors.Is(err, statedir.ErrEmpty) {
+			return nil, err
+		}
+	}
+	f.Declare(f.Cluster.Nodes)
+	machines := slices.DeleteFunc(slices.Clone(f.Machines), (*fleet.Machine).IsRemote)
+	_ = fleet.ForEach(machines, func(m *fleet.Machine) error { // build reports the failures
+		if m.Host == nil && m.ConnectErr == nil {
+			m.ConnectErr = m.Reach(ctx)
+		}
+		if m.ConnectErr == nil {
+			m.Agent.IdleTimeout = cmp.Or(f.Timeout, timeout)
+			m.ConnectErr = m.GatherSelectedFacts(ctx,
+				node.FactsRequest{CertificateReport: &node.CertificateRequest{Address: m.Node.Address}})
+		}
+		return nil
+	})
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	list := build(f, machines)
+	if f.LocalNode != "" {
+		list.Unchecked = append(list.Unchecked, "other machines: run slipway certs list there")
+	}
+	return list, nil
+}
+
+// build returns the list of what machines have reported in their facts.
+func build(f *fleet.Fleet, machines []*fleet.Machine) *status.CertificateList {
+	list := &status.CertificateList{Cluster: f.Cluster.Name, Time: time.Now(),
+		Authorities: []status.Authority{}, Certificates: []status.NodeCertificate{}}
+	var problems certificates.Problems
+	var newest node.KeyringState
+	for _, m := range machines {
+		name, report := m.Node.Name, m.Facts.CertificateReport
+		if m.ConnectErr != nil {
+			problems.Add(name, []certificates.Finding{{Problem: check.Problem{Topic: check.TopicMachine,
+				What: "the certificates could not be read", Evidence: []string{sanitize.Line(m.ConnectErr.Error())},
+				Remedy: f.CommandLine("doctor")}}})
+			continue
+		}
+		if m.Node.Role != config.ControlPlane {
+			report.Keyring = nil
+		}
+		problems.Add(name, certificates.Judge(report, m.Facts.Time, f.CertificateRemedies()))
+		paths := slices.Sorted(maps.Keys(report.Files))
+		slices.SortStableFunc(paths, func(a, b string) int { return cmp.Compare(report.Files[a].Name, report.Files[b].Name) })
+		for _, path := range paths[:min(len(paths), mostFiles)] {
+			if c := report.Files[path]; c.CA && c.Name != "" {
+				addAuthority(list, c, name, false)
+			} else {
+				list.Certificates = append(list.Certificates, status.NodeCertificate{
+					Node: name, Role: string(m.Node.Role), File: path, Certificate: c,
+					RenewAfter: certificates.RenewalTime(c), Port: findPort(report, path),
+				})
+			}
+		}
+		if k := report.Keyring; k != nil {
+			for _, c := range k.Standby {
+				addAuthority(list, c, name, true)
+			}
+			if k.Serial > newest.Serial {
+				newest = *k
+			}
+		}
+	}
+	slices.SortStableFunc(list.Authorities, func(a, b status.Authority) int { return cmp.Compare(a.Name, b.Name) })
+	if list.Retired = newest.Retired; newest.Phase != "" {
+		list.Rotation = &status.Rotation{Keys: newest.Keys, Phase: newest.Phase, Since: newest.Since}
+	}
+	list.Problems = problems.List()
+	return list
+}
+
+func addAuthority(list *status.CertificateList, c node.Certificate, name string, standby bool) {
+	i := slices.IndexFunc(list.Authorities, func(a status.Authority) bool {
+		return a.Fingerprint == c.Fingerprint && a.Name == c.Name && a.Standby == standby
+	})
+	if i < 0 {
+		i, list.Authorities = len(list.Authorities), append(list.Authorities, status.Authority{Certificate: c, Standby: standby})
+	}
+	if a := &list.Authorities[i]; !slices.Contains(a.Nodes, name) {
+		a.Nodes = append(a.Nodes, name)
+	}
+}
+
+// findPort returns what the port serves that should serve the file at path, or nil if there is no such port.
+func findPort(report node.CertificateReport, path string) *status.Port {
+	i := slices.IndexFunc(report.Ports, func(p node.ServedCertificate) bool { return p.File == path })
+	if i < 0 {
+		return nil
+	}
+	served := report.Ports[i]
+	port := &status.Port{Number: served.Port, Error: served.Error}
+	if c := served.Certificate; c != nil && c.Fingerprint != report.Files[path].Fingerprint {
+		port.Other = c
+	}
+	return port
+}

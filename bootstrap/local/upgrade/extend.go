@@ -1,0 +1,200 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/kube"
+)
+
+// extensionFile is the journal of an unfinished extension in the state directory. It holds the [pki.Set.Serial] that this
+// machine is changing to.
+const extensionFile = "extension"
+
+// restartTimeout is how long a control plane whose CA had expired waits for its API server. That may need other control
+// planes, which are not extended yet.
+const restartTimeout = 90 * time.Second
+
+// Extended is the result of slipway certs extend on one machine.
+type Extended struct {
+	Changed bool      `json:"changed"`
+	Signed  bool      `json:"signed"`  // this machine has signed the CAs again; otherwise it has adopted them
+	Expires time.Time `json:"expires"` // when the first of this machine's CAs ends
+	// NoAPI says that no API server is ready. The command must run on the other control planes, and then here again.
+	NoAPI bool `json:"noAPI,omitempty"`
+	// The machines that still need the command. A worker cannot find them out.
+	ControlPlanes []string `json:"controlPlanes,omitempty"`
+	Workers       []string `json:"workers,omitempty"`
+}
+
+// Extend implements slipway certs extend on a control plane. If another one has published newer CA certificates, it
+// adopts them. Otherwise it signs the CAs again for lifetime, or for the declared ca_lifetime if that is 0. It then
+// changes this machine behind the usual gate, and publishes the certificates. Running it again finishes an interrupted
+// run.
+//
+// If a CA has expired, there is no API and no gate: each control plane then signs for itself.
+func (u *Upgrade) Extend(ctx context.Context, lifetime time.Duration) (result Extended, err error) {
+	f := u.fleet
+	if err := u.guardExtension(ctx); err != nil {
+		return result, err
+	}
+	var unfinished int
+	if _, err := f.Dir.Get(extensionFile, &unfinished); err != nil {
+		return result, err
+	}
+	stored := f.Certs.Serial()
+	resumes := stored > 0 && unfinished == stored
+	end := f.Certs.CAsEnd()
+	_, down := u.connectAtOwnVersion(ctx)
+	if down != nil && (!errors.Is(down, errNoAPI) || !resumes && time.Now().Before(end)) {
+		return result, down
+	}
+	if down != nil {
+		if err := u.guardOwnVersion(ctx); err != nil {
+			return result, err
+		}
+	}
+	if lifetime == 0 {
+		lifetime = f.Cluster.PKI.CALifetime
+	}
+	// connectAtOwnVersion has adopted what was published.
+	if f.Certs.Serial() == stored && !resumes || time.Now().After(f.Certs.CAsEnd()) {
+		if result.Signed, err = f.Certs.Extend(lifetime, time.Now()); err != nil {
+			return result, err
+		}
+	}
+	result.Expires = f.Certs.CAsEnd()
+	if err := f.Dir.Put(extensionFile, f.Certs.Serial()); err != nil {
+		return result, err
+	}
+	if err := prepare(ctx, f); err != nil {
+		return result, err
+	}
+	result.Changed = len(f.Machines[0].Changes) > 0
+	change := u.selfStep("slipway certs extend", u.changeControlPlane)
+	if down != nil {
+		change = step.New("control-planes", "here, without a gate: "+install.DescribeRestarts(f.Machines[0].Changes),
+			u.startExtended, f.LocalNode)
+	}
+	if err := step.Run(ctx, f, slices.Concat(payloadSteps(f), change)); err != nil {
+		return result, err
+	}
+	installed := f.Certs.Extension() // before the next connection adopts a newer one
+	client, err := u.connectAtOwnVersion(ctx)
+	if result.NoAPI = down != nil && errors.Is(err, errNoAPI); result.NoAPI {
+		return result, nil
+	}
+	if err != nil {
+		return result, err
+	}
+	if installed.Serial > 0 && u.openForJoining {
+		if err := u.publishExtension(ctx, client, installed, &result); err != nil {
+			return result, err
+		}
+	}
+	if err := u.applyCAObjects(ctx, client); err != nil {
+		return result, err
+	}
+	return result, f.Dir.Delete(extensionFile)
+}
+
+// guardExtension loads the keys, and refuses while another operation is unfinished on this machine.
+func (u *Upgrade) guardExtension(ctx context.Context) error {
+	if err := fleet.RequireCluster(ctx, u.fleet); err != nil { // it follows the machine's keyring
+		return err
+	}
+	if err := errors.Join(journal.GuardRestore(u.fleet), journal.GuardRecovery(u.fleet)); err != nil {
+		return err
+	}
+	j, err := u.readJournal()
+	if err != nil || !j.Unfinished() {
+		return err
+	}
+	if time.Now().Before(u.fleet.Certs.CAsEnd()) {
+		return exit.New(exit.Input, "the upgrade of this machine to Kubernetes "+j.To+" is unfinished",
+			"finish it first: slipway upgrade plan shows how")
+	}
+	u.fleet.Cluster.Kubernetes = j.To // the upgrade cannot go on with an expired CA
+	return nil
+}
+
+// guardOwnVersion refuses a machine whose API server has another version than the local copy of the declaration.
+// Without an API, that is the sign that slipway apply has managed the machine since.
+func (u *Upgrade) guardOwnVersion(ctx context.Context) error {
+	if j, err := u.readJournal(); err != nil || j.Unfinished() {
+		return err
+	}
+	files, err := fleet.ReadFiles(ctx, u.fleet.Machines[0], []string{fleet.APIServerManifest})
+	if err != nil {
+		return err
+	}
+	server, err := fleet.ParseStaticPodContainer(files, fleet.APIServerManifest)
+	if version := u.fleet.Cluster.Kubernetes; err == nil && !strings.HasSuffix(server.Image, ":v"+version) {
+		return exit.New(exit.Input, fmt.Sprintf("this machine runs %q, but %s says Kubernetes %s", server.Image,
+			u.fleet.Cluster.File, version), "where the cluster's file is: slipway certs extend -f FILE")
+	}
+	return nil // a missing or damaged manifest is written again
+}
+
+var errNoAPI = errors.New("no API server is ready")
+
+// connectAtOwnVersion returns a client of a ready API server, and reads the declaration from it. The machine keeps its
+// version of Kubernetes, although an unfinished upgrade may have declared another. It sets the fleet's machines also
+// if the error is errNoAPI.
+func (u *Upgrade) connectAtOwnVersion(ctx context.Context) (*kube.Client, error) {
+	f, version := u.fleet, u.fleet.Cluster.Kubernetes
+	var reasons []error
+	for _, n := range localFirst(f, f.Cluster.ControlPlanes()) {
+		client, err := f.ConnectReadyAPI(ctx, n.Address)
+		if err != nil {
+			reasons = append(reasons, fleet.NodeError(n.Name, err))
+			continue
+		}
+		if err := u.readDeclaration(ctx, client.Typed); err != nil {
+			return nil, err
+		}
+		f.Cluster.Kubernetes = version
+		return client, setMachines(f)
+	}
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	if err := setMachines(f); err != nil {
+		return nil, err
+	}
+	return nil, exit.Errorf(exit.Quorum, "%w: %w", errNoAPI, errors.Join(reasons...)).
+		WithRemedy("slipway doctor shows why")
+}
+
+// startExtended changes a control plane that does not serve. If its API server does not come back, that is a warning.
+func (u *Upgrade) startExtended(ctx context.Context) error {
+	here := u.fleet.Machines[0]
+	// A kubelet that has never reached the API would keep the old pods running, and those hold the ports.
+	if pods := install.ChangedPods(here.Changes); len(pods) > 0 {
+		if err := u.fleet.RunStage("stop", func(sink event.Sink) error { return here.StopPods(ctx, sink, pods...) }); err != nil {
+			return err
+		}
+	}
+	if err := install.Converge(ctx, u.fleet, u.fleet.Machines[:1]); err != nil {
+		return err
+	}
+	return u.fleet.RunStage("ready", func(sink event.Sink) error {
+		within, cancel := context.WithTimeout(ctx, min(restartTimeout, u.fleet.WaitTimeout()))
+		defer cancel()
+		if err := wait.Wait(within, sink, here.ReadyConditions()...); err != nil && ctx.Err() == nil {
+			fleet.Warn(sink, err.Error())
+		}
+		return context.Cause(ctx)
+	})
+}

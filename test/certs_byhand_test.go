@@ -1,0 +1,89 @@
+//go:build torture
+
+package test
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/slipway/slipway/internal/check/status"
+)
+
+// TestCertsByHand lists and extends the CAs of a cluster that init and join made. A control plane that joins afterwards
+// gets the extended CAs although its keys were offered before, and adopts a second extension.
+func TestCertsByHand(t *testing.T) {
+	c := newCluster(t, "certhand", "10.143.0", "cp-1=11", "cp-2=12", "w-1=21")
+	c.bring("cp-1", "cp-2", "w-1")
+	c.appendFile("cp-1", "node.hcl", "pki {\n  ca_lifetime = \"30d\"\n  lifetime = \"20d\"\n}\n")
+	c.by("cp-1", 0, "The control plane is up", "init -f /opt/node.hcl --bundle /opt/slipway.bundle")
+	join := c.ticket("cp-2", "w-1")
+	c.by("w-1", 0, "is a node of the cluster", join)
+
+	const extend = "certs extend --yes --bundle /opt/slipway.bundle"
+	says := func(machine, arguments string, parts ...string) {
+		t.Helper()
+		out := c.said(machine, arguments)
+		t.Logf("%s: slipway %s\n%s", machine, arguments, out)
+		for _, part := range parts {
+			if !strings.Contains(out, part) {
+				t.Errorf("%s: slipway %s does not say %q", machine, arguments, part)
+			}
+		}
+	}
+	lasts := func(machine string, days int) {
+		t.Helper()
+		var list status.CertificateList
+		if err := json.Unmarshal([]byte(c.exec(machine, "/opt/slipway", "certs", "list", "-o", "json")), &list); err != nil {
+			t.Fatal(err)
+		}
+		if len(list.Authorities) == 0 || len(list.Problems) > 0 {
+			t.Errorf("%s: CAs %+v, problems %+v", machine, list.Authorities, list.Problems)
+		}
+		for _, ca := range list.Authorities {
+			if left := time.Until(ca.NotAfter).Round(24 * time.Hour); left != time.Duration(days)*24*time.Hour {
+				t.Errorf("%s: %s lasts %s, want %d days", machine, ca.Name, left, days)
+			}
+		}
+	}
+
+	says("cp-1", "certs list", "6443 serves it", "2379 serves it", "2380 serves it", "10250 serves it", "exit 0")
+	says("w-1", "certs list", "by kubelet", "10250 serves it", "exit 0")
+	lasts("cp-1", 30)
+	says("w-1", extend, "on cp-1 first", "exit 3")
+	says("cp-1", extend+" --lifetime 1000d", "these workers: w-1", "exit 0")
+	says("w-1", extend, "The CAs on w-1 are valid until", "exit 0")
+	says("w-1", extend, "No changes", "exit 0")
+	says("cp-1", extend, "No changes", "Every machine has them", "exit 0")
+	lasts("cp-1", 1000)
+	lasts("w-1", 1000)
+	ca := c.exec("cp-1", "base64", "-w0", "/etc/kubernetes/pki/ca.crt")
+	if info := c.asAdmin("cp-1", "-n", "kube-public", "get", "configmap", "cluster-info", "-o", "yaml"); !strings.Contains(info, ca) {
+		t.Errorf("cluster-info lacks the extended CA:\n%s", info)
+	}
+
+	says("cp-2", join+keyed, "is a control plane of the cluster", "exit 0")
+	lasts("cp-2", 1000)
+	says("cp-2", extend+" --lifetime 2000d", "one after the other: cp-1", "exit 0")
+	says("cp-1", extend, "these workers: w-1", "exit 0")
+	lasts("cp-1", 2000)
+	keyring := func(machine string) string {
+		text, err := os.ReadFile(c.inside(machine, "etc/kubernetes/pki/keyring.json"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	if keyring("cp-1") != keyring("cp-2") {
+		t.Error("the control planes have different keyrings")
+	}
+	eventually(t, time.Minute, "a healthy cluster", func() error {
+		if out := c.said("cp-1", "status"); !strings.HasSuffix(out, "exit 0\n") {
+			return fmt.Errorf("%s", out)
+		}
+		return nil
+	})
+}
