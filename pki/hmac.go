@@ -12,7 +12,7 @@ func (s *Set) MAC(purpose string, data []byte) []byte { return mac(s.EncryptionK
 
 // CheckMAC reports whether sum is the [Set.MAC] of data, under an encryption key that is not retired.
 func (s *Set) CheckMAC(purpose string, data, sum []byte) bool {
-	return slices.ContainsFunc(s.EncryptionKeys(), func(k EncryptionKey) bool {
+	return slices.ContainsFunc(s.unretiredEncryptionKeys(), func(k EncryptionKey) bool {
 		return hmac.Equal(sum, mac(k.Secret, purpose, data))
 	})
 }

@@ -68,6 +68,8 @@ type history struct {
 	// Cross holds the certificates of the latest Kubernetes CAs, newest first, each signed by its predecessor. Servers
 	// send them, so that a client which knows only a former CA keeps working. They give a former CA no rights.
 	Cross [][]byte `json:"cross,omitempty"`
+	// ReadsRetired is set by [Set.SetReadsRetired].
+	ReadsRetired bool `json:"readsRetired,omitempty"`
 }
 
 type keyringFile struct {

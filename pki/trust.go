@@ -79,6 +79,13 @@ type EncryptionKey struct {
 
 // EncryptionKeys returns the keys that API servers must be able to read with. They write with the first.
 func (s *Set) EncryptionKeys() []EncryptionKey {
+	if s.history.ReadsRetired {
+		return append(s.unretiredEncryptionKeys(), s.RetiredEncryptionKeys()...)
+	}
+	return s.unretiredEncryptionKeys()
+}
+
+func (s *Set) unretiredEncryptionKeys() []EncryptionKey {
 	keys := []EncryptionKey{s.active(KeyEncryption).encryptionKey()}
 	if other, rotates := s.history.Standby[KeyEncryption]; rotates {
 		keys = append(keys, other.encryptionKey())

@@ -18,10 +18,13 @@ import (
 
 // scenario is what a drill does to the cluster while load runs.
 type scenario struct {
-	choose func(context.Context, *drilling) error // chooses the victims before the load starts, or refuses; may be nil
-	run    func(context.Context, *drilling) error
-	weight int  // extra bytes in each write
-	away   bool // nobody reaches the victims meanwhile: the canary must not run there
+	choose  func(context.Context, *drilling) error // chooses the victims before the load starts, or refuses; may be nil
+	run     func(context.Context, *drilling) error
+	rotates bool // the cluster's keys change meanwhile
+	// extraLoad runs once the canary does. It returns more load, which runs until its context ends. It may be nil.
+	extraLoad func(context.Context, *drilling) (func(context.Context), error)
+	weight    int  // extra bytes in each write
+	away      bool // nobody reaches the victims meanwhile: the canary must not run there
 }
 
 // drilling is a drill under way.
@@ -31,8 +34,9 @@ type drilling struct {
 	scenario    scenario
 	victims     []*fleet.Machine // machines that the scenario breaks
 	rec         *report.Recorder
-	connections []*connection    // the drill's own, one for each machine, in the order of the file
-	api         *traffic.APILoad // writes to the cluster
+	connections []*connection         // the drill's own, one for each machine, in the order of the file
+	api         *traffic.APILoad      // writes to the cluster
+	extraLoad   func(context.Context) // of the scenario; may be nil
 	access      traffic.Access
 	canary      canary
 	objects     objects
@@ -148,7 +152,10 @@ func (d *drilling) prepare(ctx context.Context, about *report.Report) error {
 			return err
 		}
 		d.api.PaddingBytes = d.scenario.weight
-		return nil
+		if d.scenario.extraLoad != nil {
+			d.extraLoad, err = d.scenario.extraLoad(ctx, d)
+		}
+		return err
 	})
 }
 
@@ -195,4 +202,10 @@ func (d *drilling) startLoad(ctx context.Context, all *sync.WaitGroup) {
 		defer exit.OnPanic()
 		traffic.Poll(ctx, d.rec, d.ways(), d.canary.url, d.PollRate)
 	})
+	if d.extraLoad != nil {
+		all.Go(func() {
+			defer exit.OnPanic()
+			d.extraLoad(ctx)
+		})
+	}
 }

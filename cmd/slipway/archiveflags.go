@@ -39,6 +39,7 @@ func (f *archiveFlags) add(cmd *cobra.Command) {
 	flags.StringVarP(&f.reader.Namespace, "namespace", "n", "", "only this namespace")
 	flags.StringVar(&f.bundle, "bundle", "", "the bundle whose programs read the archive (default: the cluster's)")
 	flags.BoolVar(&f.reader.Trust, "trust-archive", false, "use an archive although nothing proves who made it")
+	flags.BoolVar(&f.reader.TrustRetired, "trust-retired-key", false, "use an archive although a retired key has signed it")
 }
 
 // addKeys adds the flags with which an archive is read without its cluster.

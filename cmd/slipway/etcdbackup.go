@@ -101,7 +101,7 @@ those of other clusters or from before a restore (slipway etcd backups --help), 
 			return o.Value(made, func(w io.Writer) error {
 				_, err := fmt.Fprintf(w, "%s\n%d bytes, cluster %s as of %s, revision %d, from %s\n", made.Path, made.Bytes,
 					made.Manifest.Cluster.Name, made.Manifest.Taken.Local().Format("2006-01-02 15:04:05 MST"), made.Manifest.Etcd.Revision, made.Manifest.Node)
-				fmt.Fprintf(w, "signed by the cluster's authority, %s: keep this hash beside your identity, away from archives; it proves who made them\n", made.Manifest.SignedBy())
+				fmt.Fprintf(w, "signed by the cluster's authority, %s: keep this hash beside your identity, away from archives; it proves who made them. It changes when the CA is rotated\n", made.Manifest.SignedBy())
 				for _, path := range made.Deleted {
 					fmt.Fprintf(w, "deleted %s\n", path)
 				}

@@ -141,6 +141,8 @@ func soundness(a backup.Archive) string {
 		said += "; not signed"
 	case a.Foreign:
 		said += "; not signed by this cluster"
+	case a.Retired:
+		said += "; signed by a retired key"
 	}
 	return said
 }

@@ -43,7 +43,8 @@ of objects with the number of keys in etcd. It does not touch a cluster.
 
 --ca-hash proves that the archive is yours: the certificate authority of your cluster has signed it.
 Without it, the archive may be intact but forged. Keep the hash away from the archives. To print it,
-run slipway etcd backup or slipway join-command.
+run slipway etcd backup or slipway join-command. The hash changes when the CA is rotated: an older
+archive needs the older hash.
 
 Verify needs a Linux machine, a bundle of the archive's Kubernetes version, and disk space: three
 times the snapshot and 250 MB, with another 512 MiB to spare. It needs no root and no network. Only

@@ -58,6 +58,9 @@ with --ca-hash. Use --trust-archive only if you know where the archive comes fro
   - snapshots outside the folder "snapshots" in the state directory;
   - with --yes: archives that were taken at another time than their name says.
 
+A restore uses the newest keys that it finds, and never brings retired keys back. An archive from
+before a rotation of the CA needs --trust-retired-key, because a thief of that key could forge one.
+
 On a control plane of a cluster made by hand, no file and no SSH are needed. This machine becomes
 the only control plane. If no control plane is left, use --here and --identity on a machine that is
 in no cluster. The other control planes must be off or reset, and confirmed with --gone; afterwards
@@ -133,6 +136,9 @@ slipway restore and slipway etcd restore are the same command.`,
 			o.Note("The cluster is what it was at %s. What etcd held before is in /var/lib/etcd/removed-… on the control planes that it ran on: delete it when it is not wanted any more.",
 				p.Taken.Local().Format(time.DateTime))
 			here.note(o, p)
+			for _, text := range p.KeyNotes {
+				o.Note("%s", text)
+			}
 			if node.IsCopyID(p.ID) {
 				o.Note("This is a copy with the ID %s. It changes no machine of the original, announces no addresses of Services, and uses no BMC. Once it has taken the original's place for good: slipway apply --replaces-original", p.ID)
 				if here.on {
@@ -157,6 +163,7 @@ slipway restore and slipway etcd restore are the same command.`,
 	cmd.Flags().StringArrayVar(&from.Identities, "identity", nil, "file with the age identity or SSH private key that opens the archive")
 	cmd.Flags().StringVar(&from.CAHash, "ca-hash", "", "hash of the certificate authority that must have signed the archive, sha256:…")
 	cmd.Flags().BoolVar(&from.Trust, "trust-archive", false, "restore an archive although nothing proves that it is your cluster's")
+	cmd.Flags().BoolVar(&from.TrustRetired, "trust-retired-key", false, "restore an archive although a retired key has signed it")
 	cmd.Flags().StringSliceVar(&from.Gone, "gone", nil, "old control planes that are dead for good: name,…")
 	flags.completeNames(cmd, "gone", func(c *config.Cluster) []string { return append(controlPlanes(c), formerNodes(c)...) })
 	cmd.Flags().BoolVar(&from.Anew, "anew", false, "start again with this archive although the restore of another one is unfinished")
@@ -184,6 +191,8 @@ func restoreRows(p *restore.Plan, now time.Time) [][]string {
 	signed := "by the cluster's authority"
 	if !p.Signed {
 		signed = "NO: nothing proves who made it"
+	} else if p.RetiredKey {
+		signed = "by a RETIRED key: whoever has stolen it can forge an archive"
 	}
 	rows := [][]string{
 		{"archive", filepath.Base(p.File)},
@@ -203,6 +212,9 @@ func restoreRows(p *restore.Plan, now time.Time) [][]string {
 		if len(row.nodes) > 0 {
 			rows = append(rows, []string{row.name, strings.Join(row.nodes, ", ")})
 		}
+	}
+	for _, text := range p.KeyNotes {
+		rows = append(rows, []string{"keys", text})
 	}
 	for _, text := range p.Warnings {
 		rows = append(rows, []string{"warning", text})

@@ -14,7 +14,7 @@ type Drill struct {
 
 // drills are those that a file can allow.
 func drills() []string {
-	return []string{"upgrade", "watch", "leader-loss", "node-loss", "disk-full", "quorum-loss", "etcd-restore", "machine-loss"}
+	return []string{"upgrade", "rotate", "watch", "leader-loss", "node-loss", "disk-full", "quorum-loss", "etcd-restore", "machine-loss"}
 }
 
 func readDrill(s hclfile.Section) (d Drill) {
@@ -36,7 +36,9 @@ func (c *Cluster) CheckDrillAllowed(drill, named string) error {
 		return nil
 	}
 	does := "puts load on"
-	if drill != "upgrade" && drill != "watch" {
+	if drill == "rotate" {
+		does = "replaces all keys of"
+	} else if drill != "upgrade" && drill != "watch" {
 		does = "breaks"
 	}
 	o := Objection{At: c.Places.Cluster, Summary: "Drill not agreed to",

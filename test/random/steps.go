@@ -129,6 +129,7 @@ var Excluded = map[string]string{
 	"init": byHand, "join": byHand, "reset": byHand, "upgrade": byHand,
 	"power": needsBMC, "drill machine-loss": needsBMC,
 	"drill etcd-restore": repeats, "drill quorum-loss": repeats, "drill upgrade": repeats, "drill disk-full": repeats,
+	"drill rotate": repeats,
 	"etcd restore": "it is another name of restore",
 	"helm":         "the campaign has no charts",
 }

@@ -146,7 +146,7 @@ func backupOf(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, path string
 	}
 	defer func() { err = errors.Join(err, client.Close()) }()
 	return schedule.CreateArchive(ctx, schedule.Source{
-		Node: m.Node.Name, Member: client, Cluster: archive.Cluster{Name: f.Cluster.Name, ID: node.OriginalID(f.Certs.ClusterID())}, CAHash: f.Certs.CAHash(),
+		Node: m.Node.Name, Member: client, Cluster: archive.Cluster{Name: f.Cluster.Name, ID: node.OriginalID(f.Certs.ClusterID())}, Certs: f.Certs,
 		Kubernetes: version, Slipway: how.Slipway, Spec: config.Write(f.Cluster), Files: files, Recipients: how.Recipients,
 	}, path)
 }

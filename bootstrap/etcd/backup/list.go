@@ -12,14 +12,15 @@ import (
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/backup/store"
 	"github.com/slipway/slipway/internal/statedir"
+	"github.com/slipway/slipway/pki"
 )
 
 // ArchiveList lists the archives that were found, newest first, as "slipway etcd backups -o json" prints it.
 type ArchiveList struct {
-	Archives []Archive        `json:"archives"`
-	Others   []OtherWriter    `json:"others,omitempty"` // other clusters with the same CA whose archives retention never deletes
-	Unread   []UnreadLocation `json:"unread,omitempty"` // locations that could not be listed
-	signer   string           // hash of the cluster's authority; "" where it is not known
+	Archives []Archive               `json:"archives"`
+	Others   []OtherWriter           `json:"others,omitempty"` // other clusters with the same CA whose archives retention never deletes
+	Unread   []UnreadLocation        `json:"unread,omitempty"` // locations that could not be listed
+	signers  map[string]pki.CAStatus // the cluster's present and former CAs; nil if they are not known
 }
 
 // Archive is an archive file that [List] found, with the machine that stores it.
@@ -27,6 +28,7 @@ type Archive struct {
 	Node string `json:"node,omitempty"` // "" for the local machine and for object stores
 	schedule.ArchiveInfo
 	Foreign bool `json:"foreign,omitempty"` // signed by another CA than the cluster's
+	Retired bool `json:"retired,omitempty"` // signed by a CA that a rotation has dropped
 }
 
 // UnreadLocation is a directory or bucket whose archives could not be listed.
@@ -43,8 +45,12 @@ func (l *ArchiveList) Add(node, place string, found []schedule.ArchiveInfo, err 
 		l.Unread = append(l.Unread, UnreadLocation{node, place, err.Error()})
 	}
 	for _, a := range found {
-		foreign := l.signer != "" && a.Manifest != nil && a.Manifest.SignedBy() != "" && a.Manifest.SignedBy() != l.signer
-		l.Archives = append(l.Archives, Archive{node, a, foreign})
+		entry := Archive{Node: node, ArchiveInfo: a}
+		if l.signers != nil && a.Manifest != nil && a.Manifest.SignedBy() != "" {
+			status := l.signers[a.Manifest.SignedBy()]
+			entry.Foreign, entry.Retired = status == pki.CAUnknown, status == pki.CARetired
+		}
+		l.Archives = append(l.Archives, entry)
 	}
 	slices.SortStableFunc(l.Archives, func(a, b Archive) int { return schedule.NewestFirst(a.ArchiveInfo, b.ArchiveInfo) })
 }
@@ -64,7 +70,7 @@ func List(ctx context.Context, f *fleet.Fleet, whole bool) (*ArchiveList, error)
 	if err != nil && !errors.Is(err, statedir.ErrEmpty) {
 		list.Add("", f.Cluster.StateDir, nil, err)
 	}
-	list.signer = f.Certs.CAHash()
+	list.signers = f.Certs.CAStatuses()
 	own := store.Dir(filepath.Join(f.Dir.Path(), "backups"))
 	found, err := schedule.ListArchives(ctx, own, whole)
 	list.Add("", own.Path(""), found, err)

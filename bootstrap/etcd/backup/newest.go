@@ -26,6 +26,10 @@ func newest(ctx context.Context, f *fleet.Fleet, archives []Archive) (name strin
 	if len(archives) == 0 {
 		return "", nil, exit.New(exit.Input, "no backup of this cluster was found", "name an archive with --from")
 	}
+	retired := func(a Archive) bool { return a.Retired }
+	if current := slices.DeleteFunc(slices.Clone(archives), retired); len(current) > 0 {
+		archives = current // a thief of a retired key could choose any date and any name
+	}
 	latest := archives[0].Name
 	if p := history.Verification; p != nil && slices.ContainsFunc(archives, func(a Archive) bool { return a.Name == p.Archive }) {
 		if p.Archive != latest {

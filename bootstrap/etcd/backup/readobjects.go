@@ -9,7 +9,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/desired"
-	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/backup/verify"
@@ -21,15 +20,17 @@ import (
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/flagfile"
 	"github.com/slipway/slipway/internal/statedir"
+	"github.com/slipway/slipway/pki"
 )
 
 // Reader reads the Kubernetes objects in an archive, after checking who signed the archive.
 type Reader struct {
 	verify.Options
-	Namespace string            // limits what is read, as in kube.ListAllOptions
-	Listed    *archive.Manifest // by which the archive was chosen; nil if the user named the file
-	Trust     bool              // the archive needs no known signature
-	Fleet     *fleet.Fleet      // gives the keys, and a control plane to read on; nil for none
+	Namespace    string            // limits what is read, as in kube.ListAllOptions
+	Listed       *archive.Manifest // by which the archive was chosen; nil if the user named the file
+	Trust        bool              // the archive needs no known signature
+	TrustRetired bool              // the archive may be signed by a retired key
+	Fleet        *fleet.Fleet      // gives the keys, and a control plane to read on; nil for none
 }
 
 // ArchivedObjects holds the Kubernetes objects that were read from an archive.
@@ -42,32 +43,22 @@ type ArchivedObjects struct {
 // Read returns the Kubernetes objects in the archive at file. It starts a temporary etcd and API server on this machine
 // if it runs Linux and has a suitable bundle, and otherwise on a control plane.
 func (r Reader) Read(ctx context.Context, file string) (_ *ArchivedObjects, err error) {
-	query := verify.Query{Namespace: r.Namespace}
-	if r.Fleet != nil {
-		if err := loadKeys(ctx, r.Fleet); err != nil {
-			return nil, err
-		}
-		r.CAHash = cmp.Or(r.CAHash, r.Fleet.Certs.CAHash())
-		if r.Fleet.Cluster.HasFile(layout.APIServer, flagfile.Encryption) { // only the control planes have all keys
-			if err := ConnectControlPlanes(ctx, r.Fleet); err != nil {
-				return nil, err
-			}
-			query.Encryption, err = desired.ReadEncryption(ctx, r.Fleet)
-		}
-		if err == nil && query.Encryption == nil {
-			query.Encryption, err = (&components.Input{Certs: r.Fleet.Certs}).EncryptionFile()
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
 	a, err := archive.Open(file)
 	if err != nil {
 		return nil, err
 	}
-	m := a.Manifest()
-	query.Sum = a.Sum()
-	if err := errors.Join(r.trusted(m, filepath.Base(file)), a.Close()); err != nil {
+	m, query := a.Manifest(), verify.Query{Namespace: r.Namespace, Sum: a.Sum()}
+	if err := a.Close(); err != nil {
+		return nil, err
+	}
+	var certs *pki.Set
+	if r.Fleet != nil {
+		if query.Encryption, err = readEncryption(ctx, r.Fleet, m); err != nil {
+			return nil, err
+		}
+		certs = r.Fleet.Certs
+	}
+	if err := r.trusted(m, filepath.Base(file), certs); err != nil {
 		return nil, err
 	}
 	past := &ArchivedObjects{Archive: filepath.Base(file), Taken: m.Taken}
@@ -89,9 +80,33 @@ func (r Reader) Read(ctx context.Context, file string) (_ *ArchivedObjects, err 
 	})
 }
 
+// readEncryption loads the cluster's keys into f, and returns the EncryptionConfiguration that reads the archive of m.
+func readEncryption(ctx context.Context, f *fleet.Fleet, m archive.Manifest) ([]byte, error) {
+	if err := loadKeys(ctx, f); err != nil {
+		return nil, err
+	}
+	// Only the control planes have all of the operator's keys, and a keyring that is newer than the state directory's.
+	if !f.Cluster.HasFile(layout.APIServer, flagfile.Encryption) && m.Keyring.Serial <= f.Certs.Serial() {
+		return verify.EncryptionFor(f.Certs, nil)
+	}
+	if err := ConnectControlPlanes(ctx, f); err != nil {
+		return nil, err
+	}
+	installed, err := desired.ReadEncryption(ctx, f)
+	if err != nil {
+		return nil, err
+	}
+	return verify.EncryptionFor(f.Certs, installed)
+}
+
 // trusted refuses an archive that the cluster's CA has not signed. An attacker who can write to the store could add
-// RoleBindings to it.
-func (r Reader) trusted(m archive.Manifest, name string) error {
+// RoleBindings to it. certs are the cluster's keys, or nil.
+func (r Reader) trusted(m archive.Manifest, name string, certs *pki.Set) error {
+	status := certs.CAStatuses()[m.SignedBy()]
+	if r.CAHash == "" && status != pki.CAUnknown {
+		r.CAHash = m.SignedBy()
+	}
+	r.CAHash = cmp.Or(r.CAHash, certs.CAHash())
 	called, dated := schedule.ParseArchiveTime(name)
 	switch by := m.SignedBy(); {
 	case by != "" && r.CAHash != "" && by != r.CAHash:
@@ -100,6 +115,8 @@ func (r Reader) trusted(m archive.Manifest, name string) error {
 	case r.Listed != nil && (r.Listed.Snapshot != m.Snapshot || r.Listed.Etcd.Cluster != m.Etcd.Cluster):
 		return exit.New(exit.Input, name+" is not the archive that its store has listed",
 			"find out who can write there")
+	case status == pki.CARetired && !r.TrustRetired:
+		return archive.RetiredKeyError(name)
 	case r.Trust:
 	case by == "" || r.CAHash == "":
 		return exit.New(exit.Input, "nothing proves who made "+name,

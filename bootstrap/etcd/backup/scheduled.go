@@ -84,6 +84,7 @@ func (f turnFiles) maker(ctx context.Context, s schedule.Settings) (*schedule.Ru
 	return &schedule.Runner{
 		Settings: s, Member: member, Files: lasting, Kubernetes: runningHere(ctx, s), Credentials: f.credentials, History: f.history,
 		Due: schedule.IsDue, Free: scratch.FreeBytes,
+		ReadFiles: func() (map[string][]byte, error) { return readFiles(pki.ArchivedPaths()) },
 	}, nil
 }
 

@@ -67,10 +67,11 @@ func findSurvivor(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery, o
 		return nil, err
 	}
 	p, err := chooseSurvivor(f, lost.Left, opts.From)
-	if err == nil {
-		p.Voters, p.GivenUp = lost.Total, opts.Gone
+	if err != nil {
+		return nil, err
 	}
-	return p, err
+	p.Voters, p.GivenUp = lost.Total, opts.Gone
+	return p, guardSurvivorKeys(ctx, f, controlPlaneNamed(f, p.Survivor))
 }
 
 // explainNoRecovery returns why no recovery takes place although the quorum is not lost permanently: etcd has a leader,

@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/pki"
 )
 
 // checkAllData examines the etcd data on all control planes of the cluster that answer, except the named one.
@@ -109,4 +110,26 @@ func describeData(s *node.EtcdCheck) string {
 		said += ", last written to at " + s.Written.Format("2006-01-02 15:04:05 MST")
 	}
 	return said
+}
+
+// guardSurvivorKeys refuses a survivor that has missed a rotation. It would start with the former keys, and its Secrets
+// may be encrypted with a retired one. A restore handles both.
+func guardSurvivorKeys(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
+	if f.Certs.Serial() == 0 {
+		return nil
+	}
+	files, err := fleet.ReadFiles(ctx, m, []string{pki.KeyringPath})
+	var own *pki.Set
+	if text := files[pki.KeyringPath]; text != nil {
+		own, err = pki.FromKeyring(text)
+	}
+	if err != nil {
+		return fleet.NodeError(m.Node.Name, fmt.Errorf("read %s: %w", pki.KeyringPath, err))
+	}
+	if !f.Certs.Supersedes(own) {
+		return nil
+	}
+	return journal.RecoveryError(exit.Failed, m.Node.Name+" has missed a rotation of keys, and would bring the former keys back",
+		fmt.Sprintf("restore its data with the new keys: slipway etcd snapshot -f %s, then slipway restore -f %[1]s "+
+			"with the file that it names. A backup may be newer than that data", f.Cluster.File))
 }

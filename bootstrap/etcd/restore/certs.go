@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -17,25 +16,31 @@ import (
 )
 
 // findCerts finds the cluster's certificates and keys: in the state directory; if that is empty, in the archive if an
-// identity opens it; else on control planes that still have them. It issues what new machines lack, and saves nothing
-// yet.
+// identity opens it; else on control planes that still have them. If one of these places has newer keys than that,
+// they count. It issues what new machines lack, and saves nothing yet.
 func (r *Restore) findCerts(ctx context.Context) error {
-	known := true
 	certs, err := r.fleet.ReadStoredCerts()
-	if errors.Is(err, statedir.ErrEmpty) {
-		certs, known, err = r.recoverCerts(ctx)
-	} else if err == nil {
-		err = guardSameKeys(r.source, certs, r.fleet.Dir.Path())
+	if r.keysKnown = err == nil; errors.Is(err, statedir.ErrEmpty) {
+		certs, r.keysKnown, err = r.recoverCerts(ctx)
 	}
 	if err != nil {
 		return err
 	}
 	r.fleet.Certs, r.fleet.Restoring = certs, true
 	certs.FlagFiles = r.source.secrets[pki.FlagFilesPath]
+	if _, err := r.followMachines(ctx, r.fleet.ControlPlanes()); err != nil {
+		return err
+	}
+	if err := r.followArchive(); err != nil {
+		return err
+	}
 	if err := guardCluster(r.source, r.fleet.Certs); err != nil {
 		return err
 	}
-	if err := r.guardSigned(known); err != nil {
+	if err := r.guardSigned(); err != nil {
+		return err
+	}
+	if err := r.guardSealedKeys(); err != nil {
 		return err
 	}
 	if err := r.guardEncryptionKeys(ctx); err != nil {
@@ -68,7 +73,10 @@ func (r *Restore) recoverCerts(ctx context.Context) (certs *pki.Set, known bool,
 	default:
 		certs = found
 	}
-	known = found.CAHash() == certs.CAHash()
+	if known = found.CAHash() == certs.CAHash(); found != nil && !known {
+		_, err := certs.Follow(found) // succeeds if a rotation leads from one to the other
+		known = err == nil
+	}
 	if found != nil && !known && node.OriginalID(found.ClusterID()) == s.id {
 		return nil, false, exit.New(exit.Input,
 			s.path+" has the ID of the cluster on the machines, but another authority: somebody made it up",
@@ -79,25 +87,6 @@ func (r *Restore) recoverCerts(ctx context.Context) (certs *pki.Set, known bool,
 		id = found.ClusterID()
 	}
 	return certs, known, certs.SetClusterID(id)
-}
-
-// guardSameKeys refuses an archive whose keys differ from those in the state directory, if they cannot be issued again.
-func guardSameKeys(s *source, certs *pki.Set, dir string) error {
-	if s.secrets == nil || s.id != node.OriginalID(certs.ClusterID()) {
-		return nil
-	}
-	other, err := pki.Rebuild(map[string]map[string][]byte{s.node: s.secrets})
-	if err != nil {
-		return err
-	}
-	if string(other.EncryptionKey) != string(certs.EncryptionKey) ||
-		string(other.ServiceAccount.Key) != string(certs.ServiceAccount.Key) {
-		return exit.New(exit.Input,
-			fmt.Sprintf("%s and %s hold different keys of one cluster: "+
-				"Secrets and tokens of the one could not be read with the other", s.path, dir),
-			"move the state directory aside, to have it rebuilt from the archive")
-	}
-	return nil
 }
 
 // guardEncryptionKeys refuses an archive of a cluster with an encryption configuration of the operator's, unless its keys

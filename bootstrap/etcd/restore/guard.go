@@ -140,7 +140,8 @@ func guardCluster(s *source, certs *pki.Set) error {
 	if s.ca == "" {
 		return nil
 	}
-	if trusted, err := pki.FromCACertificate([]byte(s.ca)); err != nil || trusted.CAHash() != certs.CAHash() {
+	trusted, err := pki.FromCACertificate([]byte(s.ca))
+	if err != nil || certs.CAStatuses()[trusted.CAHash()] == pki.CAUnknown {
 		return exit.New(exit.Input, s.path+" is of another cluster: the authority that its pods trust is not the one here",
 			remedy)
 	}

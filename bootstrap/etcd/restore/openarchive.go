@@ -45,11 +45,12 @@ type snapshot struct {
 // origin describes the cluster that a source was taken from. A bare snapshot has only ca.
 type origin struct {
 	name, id string
-	node     string        // whose etcd member gave the snapshot
-	declared []byte        // the cluster file, as HCL
-	members  []config.Node // the etcd members
-	signedBy string        // hash of the authority that signed the archive; "" if unsigned
-	ca       string        // PEM; the authority that the pods of a bare snapshot trust
+	node     string          // whose etcd member gave the snapshot
+	declared []byte          // the cluster file, as HCL
+	members  []config.Node   // the etcd members
+	signedBy string          // hash of the authority that signed the archive; "" if unsigned
+	keyring  archive.Keyring // zero for a bare snapshot
+	ca       string          // PEM; the authority that the pods of a bare snapshot trust
 }
 
 // archiveMagic is how an archive begins: the name of its first entry.
@@ -100,7 +101,7 @@ func openArchive(path string, identities []string, largest int64) (_ *source, er
 			kubernetes: m.Versions.Kubernetes, etcd: m.Versions.Etcd,
 		},
 		origin: origin{name: m.Cluster.Name, id: m.Cluster.ID, node: m.Node, declared: a.ClusterFile(),
-			signedBy: m.SignedBy()},
+			signedBy: m.SignedBy(), keyring: m.Keyring},
 		close: a.Close,
 		write: func(w io.Writer) error { return a.WriteSnapshot(w, largest) },
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/rekey"
 	"github.com/slipway/slipway/internal/plan"
 )
 
@@ -27,10 +28,14 @@ func (r *Restore) steps() []plan.Step {
 			step.New("data", "etcd's data is moved aside and replaced", r.replaceData, fleet.Names(planes)...)),
 		step.New("install", "etcd and API servers start; then the cluster's objects, then workers", r.start,
 			fleet.Names(f.Machines)...),
+		step.If(len(f.Certs.Retired()) > 0, step.New("trust", "retired CAs are removed from the restored data",
+			func(ctx context.Context) error { return rekey.DropRetiredCAs(ctx, f) })),
 		step.New("nodes", "Nodes without a machine are deleted, and machines without a Node register", r.reconcileNodes,
 			fleet.Names(f.Machines)...),
 		r.removal.Steps(func(context.Context) error { return nil }),
 		step.New("ready", "all components are waited for until they use the restored data", r.waitReady),
+		r.reencryptSteps(),
+		r.formerCAsStep(),
 		step.If(len(f.Former) > 0, step.New("clean", "cleaned, if they answer", r.cleanFormer, fleet.Names(f.Former)...)),
 		step.New("finish", "the restore is recorded", r.finish),
 	)

@@ -29,6 +29,7 @@ type Options struct {
 	Identities   []string      // age or SSH key files that decrypt the cluster's keys in the archive
 	CAHash       string        // expected hash of the cluster's CA, as "sha256:…"; may be empty
 	Trust        bool          // accept an archive whose origin cannot be verified
+	TrustRetired bool          // accept an archive that a retired key has signed
 	ConfirmedSum string        // the [Plan.Sum] that the user has confirmed; "" if the user was not asked
 	Gone         []string      // former control planes whose machines are dead for good
 	Others       []config.Node // other control planes that this machine knows of, in a cluster made by hand
@@ -59,6 +60,9 @@ type Plan struct {
 	Copy     bool      `json:"copy,omitempty"`    // the original cluster may still be running
 	Warnings []string  `json:"warnings,omitempty"`
 
+	RetiredKey bool     `json:"retiredKey,omitempty"` // the CA that has signed the archive is retired
+	KeyNotes   []string `json:"keyNotes,omitempty"`   // what the operator must know about the keys of the restored cluster
+
 	Steps []plan.Step `json:"steps"` // what Run does, in this order
 }
 
@@ -76,19 +80,20 @@ func (p *Plan) RestoredSince() bool {
 
 // Restore restores one archive or snapshot to a cluster. Call [Restore.Plan], and then [Restore.Run].
 type Restore struct {
-	fleet    *fleet.Fleet
-	mode     mode
-	removal  *membership.Removal // of undeclared workers and load balancers
-	desired  *components.Input
-	options  Options
-	source   *source
-	journal  journal.Restore
-	history  history
-	inPlace  bool   // the file declares control planes of the cluster
-	copyOf   string // ID of the original if this run makes a new copy; else ""
-	signed   bool   // the archive is signed by the cluster's known CA
-	misnamed string // why the archive's name does not fit its time; "" if it does
-	replaces bool   // another restore is unfinished, and this one replaces it
+	fleet     *fleet.Fleet
+	mode      mode
+	removal   *membership.Removal // of undeclared workers and load balancers
+	desired   *components.Input
+	options   Options
+	source    *source
+	journal   journal.Restore
+	history   history
+	inPlace   bool   // the file declares control planes of the cluster
+	copyOf    string // ID of the original if this run makes a new copy; else ""
+	signed    bool   // the archive is signed by the cluster's known CA
+	keysKnown bool   // the state directory or a control plane vouches for the CA
+	misnamed  string // why the archive's name does not fit its time; "" if it does
+	replaces  bool   // another restore is unfinished, and this one replaces it
 }
 
 // New returns a [Restore] for the cluster of f. It does no I/O.
@@ -172,6 +177,9 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 	if err := errors.Join(guardRestoredData(ctx, r.fleet, j), r.findFormer(ctx)); err != nil {
 		return nil, err
 	}
+	if err := r.followFormer(ctx); err != nil {
+		return nil, err
+	}
 	live, err := r.observeLive(ctx)
 	if err != nil {
 		return nil, err
@@ -195,6 +203,7 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 		Cluster: r.fleet.Cluster.Name, ID: r.fleet.Certs.ClusterID(), File: s.path, Sum: s.fileSum, Taken: s.taken,
 		Signed: r.signed, Version: s.kubernetes, Revision: s.revision,
 		Base: j.Base, Live: live, Resumes: !j.Begun.IsZero(), HasData: j.HasData, Copy: j.Copy, Warnings: warnings,
+		RetiredKey: j.RetiredKey, KeyNotes: r.describeKeys(),
 	}
 	if r.misnamed != "" {
 		p.Warnings = append(p.Warnings, r.misnamed)

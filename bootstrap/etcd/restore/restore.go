@@ -104,6 +104,9 @@ func (r *Restore) start(ctx context.Context) error {
 	for _, m := range r.fleet.Machines {
 		m.Kube = nil // its connections lead to a server that was stopped
 	}
+	if err := r.setReadsRetired(ctx, r.needsRetiredKeys()); err != nil {
+		return err
+	}
 	if err := desired.CompareAll(ctx, r.fleet, r.desired); err != nil {
 		return err
 	}

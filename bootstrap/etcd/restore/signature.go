@@ -5,23 +5,35 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/pki"
 )
 
 // guardSigned refuses an archive that the cluster's own CA has not signed: anyone who can write to the backup storage
-// could put a forged one there, with another CA. known is whether the CA was read from the state directory or from a
-// machine. If only the archive has it, the user must give its hash.
-func (r *Restore) guardSigned(known bool) error {
-	s, options, hash := r.source, r.options, r.fleet.Certs.CAHash()
-	if options.CAHash != "" && options.CAHash != hash {
-		return exit.New(exit.Input, fmt.Sprintf("the authority of %s is another than --ca-hash says", s.path),
-			"do not restore it, unless the hash is mistyped: it is of another cluster, or somebody made it up")
+// could put a forged one there, with another CA. If only the archive has the CA, the user must give its hash. The
+// signature of a retired CA needs a consent that no other flag gives.
+func (r *Restore) guardSigned() error {
+	s, options, cas := r.source, r.options, r.fleet.Certs.CAStatuses()
+	if !r.keysKnown { // a forged keyring could name any CA as a former one
+		cas = map[string]pki.CAStatus{r.fleet.Certs.CAHash(): pki.CACurrent}
 	}
-	r.signed = s.signedBy == hash && (known || options.CAHash != "")
+	if options.CAHash != "" && cas[options.CAHash] == pki.CAUnknown {
+		return exit.New(exit.Input, fmt.Sprintf("the authority of %s is another than --ca-hash says", s.path),
+			"do not restore it, unless the hash is mistyped: it is of another cluster, or somebody made it up. "+
+				"If the CA was rotated, give the hash that it had when the archive was taken")
+	}
+	signer := cas[s.signedBy]
+	r.signed = signer != pki.CAUnknown && (r.keysKnown || options.CAHash != "")
+	r.journal.RetiredKey = signer == pki.CARetired
 	switch {
-	case s.signedBy != "" && s.signedBy != hash:
+	case signer == pki.CARetired && !options.TrustRetired:
+		return archive.RetiredKeyError(s.path)
+	case s.signedBy != "" && signer == pki.CAUnknown && r.hasSealedNewerKeys():
+		return r.sealedNewerKeysError()
+	case s.signedBy != "" && signer == pki.CAUnknown:
 		return exit.New(exit.Input, s.path+" is signed, and not by the authority of its cluster: somebody made it up",
 			"restore another one, and find out who can write to where it lay")
 	case r.signed, options.Trust, isInside(filepath.Join(r.fleet.Dir.Path(), "snapshots"), options.Path):

@@ -13,10 +13,14 @@ import (
 
 // RestoreRemedy returns a sentence with the command that finishes the interrupted restore j.
 func RestoreRemedy(f *fleet.Fleet, j *Restore) string {
-	if f.LocalNode == "" {
-		return fmt.Sprintf("slipway restore -f %s %s finishes it", f.Cluster.File, j.File)
+	source := j.File
+	if j.RetiredKey {
+		source += " --trust-retired-key"
 	}
-	command := "slipway restore " + j.File
+	if f.LocalNode == "" {
+		return fmt.Sprintf("slipway restore -f %s %s finishes it", f.Cluster.File, source)
+	}
+	command := "slipway restore " + source
 	if j.Kubernetes != f.Cluster.Kubernetes {
 		command += " --kubernetes " + j.Kubernetes
 	}
@@ -42,11 +46,12 @@ type Restore struct {
 	File       string       `json:"file"`
 	Taken      time.Time    `json:"taken"`
 	Kubernetes string       `json:"kubernetes"`
-	Members    string       `json:"members"`          // NAME=URL,… of all that get the data
-	Former     []FormerNode `json:"former,omitempty"` // earlier control planes, which are recorded nowhere else
-	Copy       bool         `json:"copy,omitempty"`   // the original cluster may still run
-	Bump       int64        `json:"bump"`             // added to the snapshot's revision
-	Base       int64        `json:"base"`             // the revision that the restored cluster begins with
+	Members    string       `json:"members"`              // NAME=URL,… of all that get the data
+	Former     []FormerNode `json:"former,omitempty"`     // earlier control planes, which are recorded nowhere else
+	Copy       bool         `json:"copy,omitempty"`       // the original cluster may still run
+	RetiredKey bool         `json:"retiredKey,omitempty"` // a retired key has signed the archive
+	Bump       int64        `json:"bump"`                 // added to the snapshot's revision
+	Base       int64        `json:"base"`                 // the revision that the restored cluster begins with
 	Begun      time.Time    `json:"begun"`
 	HasData    bool         `json:"seeded,omitempty"` // all control planes have the data, and may have served it since
 	Finished   time.Time    `json:"finished,omitzero"`

@@ -57,3 +57,10 @@ func wrongKeyError(path string, recipients []string, identities int) error {
 		path, strings.Join(sanitize.Lines(recipients, mostRecipients), ", "), tried).
 		WithRemedy("give the identity of one of these recipients with --identity")
 }
+
+// RetiredKeyError returns the refusal of the named archive, which a retired key has signed.
+func RetiredKeyError(name string) error {
+	return exit.New(exit.Input,
+		name+" is signed by a key that the cluster has retired. Whoever has stolen that key can forge an archive with any date",
+		"use an archive from after the rotation. If nobody else could write to where this one lay, add --trust-retired-key")
+}

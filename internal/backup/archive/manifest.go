@@ -23,7 +23,15 @@ type Manifest struct {
 	Snapshot   Snapshot  `json:"snapshot"`   // filled in by Create
 	Recipients []string  `json:"recipients"` // who can decrypt the keys; filled in by Create
 	Sums       Sums      `json:"sums,omitzero"`
+	Keyring    Keyring   `json:"keyring,omitzero"`
 	Signer     []byte    `json:"signer,omitempty"` // public signing key in PKIX form; filled in by Create
+}
+
+// Keyring says which keys a cluster had when an archive was taken. It is zero until a CA is extended or a key is rotated.
+type Keyring struct {
+	Serial int `json:"serial"` // pki.Set.Serial
+	// EncryptionKeys has the names of the keys that the API servers could read Secrets with. They wrote with the first.
+	EncryptionKeys []string `json:"encryptionKeys"`
 }
 
 // Sums holds the SHA-256 checksums, in hex, of an archive's cluster file and encrypted keys.

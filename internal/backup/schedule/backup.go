@@ -125,6 +125,9 @@ func (m *Runner) scratch() (*scratch.Dir, error) {
 // owner returns the [Owner] for this machine's cluster.
 func (m *Runner) owner(ctx context.Context) (Owner, error) {
 	certs, err := pki.FromCACertificate(m.Files[layout.PKI+"/ca.crt"])
+	if keyring := m.Files[pki.KeyringPath]; len(keyring) > 0 {
+		certs, err = pki.FromKeyring(keyring)
+	}
 	if err != nil {
 		return Owner{}, err
 	}

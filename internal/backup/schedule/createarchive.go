@@ -5,7 +5,6 @@ package schedule
 
 import (
 	"context"
-	"crypto"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -23,7 +22,7 @@ type Source struct {
 	Node       string
 	Member     *etcd.Client
 	Cluster    archive.Cluster
-	CAHash     string            // expected pki.Set.CAHash of Files; "" skips the check
+	Certs      *pki.Set          // the cluster's keys, which Files are checked against; nil skips the check
 	Kubernetes string            // version of the cluster
 	Slipway    string            // version of this program
 	Spec       []byte            // the cluster file
@@ -37,7 +36,11 @@ const scratchPrefix = ".slipway-backup-"
 // CreateArchive takes an etcd snapshot from the source, atomically writes an archive to path, and returns its manifest. It fails
 // if the member has no quorum, because its data could be stale.
 func CreateArchive(ctx context.Context, from Source, path string) (m archive.Manifest, err error) {
-	signer, err := from.check()
+	keys, err := from.rebuildKeys()
+	if err != nil {
+		return m, err
+	}
+	signer, err := keys.CASigner()
 	if err != nil {
 		return m, err
 	}
@@ -64,7 +67,7 @@ func CreateArchive(ctx context.Context, from Source, path string) (m archive.Man
 		return m, err
 	}
 	m = archive.Manifest{
-		Taken: now, Cluster: from.Cluster, Node: from.Node,
+		Taken: now, Cluster: from.Cluster, Node: from.Node, Keyring: DescribeKeyring(keys),
 		Versions: archive.Versions{Kubernetes: from.Kubernetes, Etcd: status.Version, Slipway: from.Slipway},
 		Etcd: archive.Etcd{
 			Cluster: hex(status.ClusterID), Member: hex(status.ID),
@@ -78,17 +81,31 @@ func CreateArchive(ctx context.Context, from Source, path string) (m archive.Man
 	return archive.Create(path, archive.Contents{Manifest: m, Spec: from.Spec, Secrets: from.Files, Recipients: from.Recipients, Signer: signer, Snapshot: snapshot})
 }
 
-// check verifies that the keys are complete and belong to the cluster. It returns the key that signs the archive.
-func (from Source) check() (crypto.Signer, error) {
+// rebuildKeys returns the keys in from.Files. It returns an error if they are incomplete, belong to another cluster,
+// or have been replaced by a rotation.
+func (from Source) rebuildKeys() (*pki.Set, error) {
 	set, err := pki.Rebuild(map[string]map[string][]byte{from.Node: from.Files})
-	if err != nil {
+	switch {
+	case err != nil:
 		return nil, fmt.Errorf("the keys on %s: %w", from.Node, err)
-	}
-	if from.CAHash != "" && from.CAHash != set.CAHash() {
+	case from.Certs == nil:
+	case set.CAStatuses()[from.Certs.CAHash()] == pki.CAUnknown && from.Certs.CAStatuses()[set.CAHash()] == pki.CAUnknown:
 		return nil, fmt.Errorf("the keys on %s are of another cluster than %s (%s)",
 			from.Node, from.Cluster.Name, from.Cluster.ID)
+	case from.Certs.Supersedes(set):
+		return nil, fmt.Errorf("%s has missed a rotation of keys: slipway apply gives it the new ones", from.Node)
 	}
-	return set.CASigner()
+	return set, nil
+}
+
+// DescribeKeyring returns what the manifest of an archive with these keys says about them.
+func DescribeKeyring(keys *pki.Set) (k archive.Keyring) {
+	if k.Serial = keys.Serial(); k.Serial > 0 {
+		for _, key := range keys.EncryptionKeys() {
+			k.EncryptionKeys = append(k.EncryptionKeys, key.Name)
+		}
+	}
+	return k
 }
 
 func hex(id uint64) string { return strconv.FormatUint(id, 16) }

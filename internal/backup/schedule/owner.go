@@ -15,10 +15,10 @@ import (
 // Owner identifies the archives that a cluster wrote and may delete. A restored copy shares the CA and the bucket with
 // the original, but has another etcd cluster ID. So neither deletes the other's archives.
 type Owner struct {
-	Cluster  string   // cluster ID, as in archive.Cluster
-	SignedBy string   // hash of the CA's public key
-	Writer   string   // current etcd cluster ID, in hex
-	Replaced []string // etcd cluster IDs of the clusters that this one has replaced
+	Cluster  string                  // cluster ID, as in archive.Cluster
+	CAs      map[string]pki.CAStatus // the cluster's present and former CAs, as pki.Set.CAStatuses returns them
+	Writer   string                  // current etcd cluster ID, in hex
+	Replaced []string                // etcd cluster IDs of the clusters that this one has replaced
 }
 
 // ReadOwner returns the [Owner] for the cluster with these certificates. It asks member for the etcd cluster ID and for
@@ -28,7 +28,7 @@ func ReadOwner(ctx context.Context, member *etcd.Client, certs *pki.Set) (Owner,
 	if err != nil {
 		return Owner{}, err
 	}
-	o := Owner{Cluster: node.OriginalID(certs.ClusterID()), SignedBy: certs.CAHash(), Writer: hex(status.ClusterID)}
+	o := Owner{Cluster: node.OriginalID(certs.ClusterID()), CAs: certs.CAStatuses(), Writer: hex(status.ClusterID)}
 	text, err := member.Get(ctx, o.replacedKey(), false)
 	if err != nil || text == nil {
 		return o, err
@@ -55,10 +55,10 @@ func (o Owner) Adopt(ctx context.Context, member *etcd.Client, writer string) er
 // replacedKey includes the etcd cluster ID, so that a restored copy does not inherit the list.
 func (o Owner) replacedKey() string { return "/slipway/backup/replaced/" + o.Writer }
 
-// SameCluster reports whether the archive has this cluster's ID and CA signature. That includes archives of restored copies
-// and of predecessors. It returns false for a nil m.
+// SameCluster reports whether the archive has this cluster's ID, and the signature of a CA that it has or has had. That
+// includes archives of restored copies and of predecessors. It returns false for a nil m.
 func (o Owner) SameCluster(m *archive.Manifest) bool {
-	return m != nil && m.Cluster.ID == o.Cluster && m.SignedBy() == o.SignedBy
+	return m != nil && m.Cluster.ID == o.Cluster && o.CAs[m.SignedBy()] != pki.CAUnknown
 }
 
 // Owns reports whether this cluster, or one that it has replaced, wrote the archive. Retention deletes only such

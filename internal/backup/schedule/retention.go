@@ -9,6 +9,7 @@ import (
 
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/store"
+	"github.com/slipway/slipway/pki"
 )
 
 // Retention is the policy by which [Prune] deletes old archives.
@@ -43,7 +44,8 @@ func (h History) Retention(owner Owner, made string, keep int, proofs bool) Rete
 // of the newest archive.
 //
 // Only intact, signed archives of the policy's [Owner] are counted or deleted. Copies under other names count once.
-// Archives dated in the future are ignored.
+// Archives dated in the future are ignored. Archives of a former CA do not count, because a thief of its key could
+// forge any number of them. They are deleted once the current CA has signed [Retention.Keep] archives.
 func Prune(ctx context.Context, s store.Store, how Retention) (deleted []string, withheld string, err error) {
 	if how.Keep < 1 {
 		return nil, "", errors.New("at least one archive must be kept")
@@ -75,13 +77,21 @@ func Prune(ctx context.Context, s store.Store, how Retention) (deleted []string,
 
 // sort returns the archives that count, newest first, and those among them to delete.
 func (how Retention) sort(all []ArchiveInfo) (own, old []ArchiveInfo) {
+	var former []ArchiveInfo
 	for _, a := range all { // newest first
 		copied := func(other ArchiveInfo) bool { return other.Manifest.Sums == a.Manifest.Sums }
-		if a.Error == "" && !a.InFuture && how.Owns(a.Manifest) && !slices.ContainsFunc(own, copied) {
+		switch {
+		case a.Error != "" || a.InFuture || !how.Owns(a.Manifest):
+		case how.CAs[a.Manifest.SignedBy()] != pki.CACurrent:
+			former = append(former, a)
+		case !slices.ContainsFunc(own, copied):
 			own = append(own, a)
 		}
 	}
-	old = slices.DeleteFunc(slices.Clone(own[min(how.Keep, len(own)):]), func(a ArchiveInfo) bool {
+	if len(own) < how.Keep {
+		return own, nil
+	}
+	old = slices.DeleteFunc(slices.Concat(own[how.Keep:], former), func(a ArchiveInfo) bool {
 		return a.Name == how.JustCreated || a.Manifest.Sums == how.LastVerified
 	})
 	return own, old

@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/store"
 	"github.com/slipway/slipway/internal/backup/store/storetest"
+	"github.com/slipway/slipway/pki"
 )
 
 // authority is the key that signs all archives here.
@@ -24,7 +25,7 @@ func authority() ed25519.PrivateKey { return ed25519.NewKeyFromSeed(make([]byte,
 // ours is the owner of archives that put writes for the cluster "ours".
 func ours() Owner {
 	der, _ := x509.MarshalPKIXPublicKey(authority().Public()) // which fails for no key of this kind
-	return Owner{Cluster: "ours", SignedBy: archive.Manifest{Signer: der}.SignedBy(), Writer: "e0"}
+	return Owner{Cluster: "ours", CAs: map[string]pki.CAStatus{archive.Manifest{Signer: der}.SignedBy(): pki.CACurrent}, Writer: "e0"}
 }
 
 // put writes an archive of the cluster, hours after the first.

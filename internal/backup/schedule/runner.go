@@ -21,6 +21,9 @@ type Runner struct {
 	// LeaderDelay is how long the etcd leader's machine waits, so that a follower gets the lock first. Zero means five
 	// seconds.
 	LeaderDelay time.Duration
+	// ReadFiles returns a new value for Files. A run calls it when it has the lock, because a rotation may have
+	// advanced during the wait. It may be nil.
+	ReadFiles func() (map[string][]byte, error)
 	// Due reports whether schedule has elapsed between since and now.
 	Due func(ctx context.Context, schedule string, since time.Time) (bool, error)
 	// Free returns the free bytes on the file system of path.
@@ -54,6 +57,11 @@ func (m *Runner) runIfDue(ctx context.Context, kind Kind, schedule string, work 
 			}
 			if done = !due; done {
 				return nil
+			}
+			if m.ReadFiles != nil {
+				if m.Files, err = m.ReadFiles(); err != nil {
+					return err
+				}
 			}
 			t.Began = time.Now().UTC()
 			err = work(ctx, t, h)

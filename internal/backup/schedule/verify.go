@@ -1,12 +1,14 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/slipway/slipway/internal/backup/store"
+	"github.com/slipway/slipway/pki"
 )
 
 // Verification summarizes the verification of one archive.
@@ -85,7 +87,8 @@ func (m *Runner) quota(ctx context.Context) (int64, error) {
 
 // newestOf returns the cluster's newest archive in all, even a damaged one. It fails if the last backup is unreadable,
 // and skips other unreadable files. Among copies with the same manifest it prefers the name in h, because an attacker
-// can put a signed manifest in front of other data.
+// can put a signed manifest in front of other data. It takes an archive of an outgoing CA only if there is no other, and
+// never one of a retired CA.
 func newestOf(all []ArchiveInfo, owner Owner, h History) (ArchiveInfo, error) {
 	unread := ""
 	for _, a := range all {
@@ -96,14 +99,19 @@ func newestOf(all []ArchiveInfo, owner Owner, h History) (ArchiveInfo, error) {
 			unread = fmt.Sprintf("; %s: %s", a.Name, a.Error)
 		}
 	}
-	first := slices.IndexFunc(all, func(a ArchiveInfo) bool { return owner.Owns(a.Manifest) })
-	if first < 0 {
+	own := slices.DeleteFunc(slices.Clone(all), func(a ArchiveInfo) bool { return !owner.Owns(a.Manifest) })
+	if len(own) == 0 {
 		return ArchiveInfo{}, fmt.Errorf("there is no archive of this cluster to prove%s", unread)
 	}
-	for _, a := range all[first:] {
-		if h.named(a.Name) && owner.Owns(a.Manifest) && a.Manifest.Sums == all[first].Manifest.Sums {
+	status := func(a ArchiveInfo) pki.CAStatus { return owner.CAs[a.Manifest.SignedBy()] }
+	best := slices.MaxFunc(own, func(a, b ArchiveInfo) int { return cmp.Compare(status(a), status(b)) })
+	if status(best) == pki.CARetired {
+		return ArchiveInfo{}, errors.New("a retired key has signed all archives: the next backup makes one that can be proven")
+	}
+	for _, a := range own {
+		if h.named(a.Name) && status(a) == status(best) && a.Manifest.Sums == best.Manifest.Sums {
 			return a, nil
 		}
 	}
-	return all[first], nil
+	return best, nil
 }

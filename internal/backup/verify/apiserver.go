@@ -95,7 +95,9 @@ func (r *run) writeServerFiles() (port int, token string, err error) {
 		"token": []byte(token + ",proof,proof,system:masters\n"), "sa.pub": public, "sa.key": private,
 		"egress.yaml": fmt.Appendf(nil, egress, r.dir.Path("nobody.sock")),
 	}
-	if r.keys != nil {
+	if r.encryption != nil {
+		files["encryption.yaml"] = r.encryption
+	} else if r.keys != nil {
 		set, err := flagfile.Decode(r.keys[pki.FlagFilesPath])
 		if err != nil {
 			return 0, "", fmt.Errorf("%s: %w", pki.FlagFilesPath, err)

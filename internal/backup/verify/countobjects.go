@@ -24,9 +24,9 @@ const metadataOnly = "application/json;as=PartialObjectMetadataList;g=meta.k8s.i
 
 // Resources that are listed and not stored, or stored under another name.
 var (
-	components = schema.GroupResource{Resource: "componentstatuses"}
-	newEvents  = schema.GroupResource{Group: "events.k8s.io", Resource: "events"} // the same as those of the core group
-	secrets    = schema.GroupResource{Resource: "secrets"}
+	componentStatuses = schema.GroupResource{Resource: "componentstatuses"}
+	newEvents         = schema.GroupResource{Group: "events.k8s.io", Resource: "events"} // the same as those of the core group
+	secrets           = schema.GroupResource{Resource: "secrets"}
 )
 
 // internals are the prefixes of etcd keys that hold the API server's internal state and no objects.

@@ -81,7 +81,7 @@ func (a *api) discover(elsewhere []string) ([]served, error) {
 		}
 		for _, x := range l.APIResources {
 			gr := schema.GroupResource{Group: gv.Group, Resource: x.Name}
-			if strings.Contains(x.Name, "/") || !slices.Contains(x.Verbs, "list") || gr == components ||
+			if strings.Contains(x.Name, "/") || !slices.Contains(x.Verbs, "list") || gr == componentStatuses ||
 				gr == newEvents || slices.Contains(elsewhere, l.GroupVersion) {
 				continue
 			}

@@ -31,13 +31,20 @@ func (r *run) openKeys(context.Context) error {
 	if err != nil {
 		return fmt.Errorf("archive %s: %s: %w", r.Path, whose, err)
 	}
-	if by := m.SignedBy(); by != "" && by != set.CAHash() {
+	// An archive's own keys name its signer as their CA. A machine's keys may be newer.
+	r.signer = set.CAStatuses()[m.SignedBy()]
+	if by := m.SignedBy(); by != "" && by != set.CAHash() && (!r.report.UsedLocalKeys || r.signer == pki.CAUnknown) {
 		return fmt.Errorf("archive %s: %s are of another cluster than the authority that signed it, or somebody made it up", r.Path, whose)
 	}
 	if r.report.UsedLocalKeys && r.CAHash == "" {
-		r.CAHash = set.CAHash()
+		r.CAHash = m.SignedBy()
 	}
 	r.keys = files
+	if set.Serial() > 0 {
+		if r.encryption, err = encryptionOfFiles(set, files); err != nil {
+			return err
+		}
+	}
 	did := "decrypt the keys"
 	if r.report.UsedLocalKeys {
 		did = "take this machine's keys"
@@ -55,7 +62,10 @@ func (r *run) checkSigner(context.Context) error {
 	case r.CAHash == "":
 		r.recordUnverified("who made it: it is signed, and no hash of your cluster's authority was given to compare the signer with")
 	case r.CAHash != by:
-		return fmt.Errorf("archive %s: it is signed by another authority than the one that was given: it is of another cluster, or somebody made it up", r.Path)
+		return fmt.Errorf("archive %s: it is signed by another authority than the one that was given: it is of another cluster, or somebody made it up. "+
+			"If the CA was rotated, give the hash that it had when the archive was taken", r.Path)
+	case r.signer == pki.CARetired:
+		r.recordUnverified("who made it: a retired key has signed it, and a thief of that key could forge an archive")
 	default:
 		r.recordStep("check the signature", "the cluster's authority has signed all of it", began)
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/slipway/slipway/internal/bundle/release"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/pki"
 )
 
 // Options configures [Archive] and [ReadObjects].
@@ -48,14 +49,16 @@ const prefix = "slipway-verify-"
 // run holds the state of one verification.
 type run struct {
 	Options
-	archive *archive.Archive
-	report  *Report
-	dir     *scratch.Dir
-	keys    map[string][]byte // nil without an identity and without Keys
-	cluster *config.Cluster
-	version string                            // of Kubernetes, whose programs run
-	sum     string                            // that the file must have; "" for any
-	use     func(context.Context, *api) error // takes the place of the census; nil in a proof
+	archive    *archive.Archive
+	report     *Report
+	dir        *scratch.Dir
+	keys       map[string][]byte // nil without an identity and without Keys
+	encryption []byte            // takes the place of the EncryptionConfiguration in keys, if those have a keyring
+	signer     pki.CAStatus      // what keys say of the CA that has signed the archive
+	cluster    *config.Cluster
+	version    string                            // of Kubernetes, whose programs run
+	sum        string                            // that the file must have; "" for any
+	use        func(context.Context, *api) error // takes the place of the census; nil in a proof
 }
 
 // Archive verifies the archive at o.Path by restoring it into a temporary etcd and API server and reading every object.

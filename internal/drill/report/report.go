@@ -26,6 +26,7 @@ type Report struct {
 
 	Recovery *Recovery `json:"recovery,omitempty"` // nil unless the drill injected a fault
 	Loss     *DataLoss `json:"loss,omitempty"`     // nil unless etcd was restored to an earlier state
+	Rotation *Rotation `json:"rotation,omitempty"` // nil unless keys were rotated
 
 	Met     bool        `json:"met"` // all goals were met
 	Goals   []Goal      `json:"goals"`

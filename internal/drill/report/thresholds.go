@@ -11,6 +11,7 @@ const (
 type thresholds struct {
 	outage float64 // longest allowed API outage in seconds; 0 for no limit
 	each   bool    // single requests that fail count, too
+	none   bool    // not one request may fail
 	breaks bool    // the cluster is broken, and has to come back
 	moves  float64 // seconds until a StatefulSet's pod must run elsewhere; 0 if none moves
 	anew   bool    // a watch from before has to end, and begin anew from a list
@@ -28,6 +29,8 @@ func thresholdsFor(drill string) thresholds {
 		return thresholds{outage: 10, breaks: true}
 	case "quorum-loss", "etcd-restore":
 		return thresholds{breaks: true, anew: true}
+	case "rotate":
+		return thresholds{outage: longestOutage, none: true}
 	}
 	return thresholds{outage: longestOutage, each: true}
 }

@@ -1,0 +1,83 @@
+package clustertest
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/slipway/slipway/bootstrap/etcd/restore"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/pki"
+)
+
+// rotateStoredKeys rotates keys in the state directory, as if the machines had missed it.
+func (f file) rotateStoredKeys(t *testing.T, w *World, keys ...pki.Key) {
+	succeed(t, w, f.command(t, w, "rotate", func(_ context.Context, f *fleet.Fleet) error {
+		if err := f.LoadCerts(); err != nil {
+			return err
+		}
+		return f.Dir.Save(fleettest.Rotated(t, f.Certs, 3, keys...))
+	}))
+}
+
+// Wherever a restore is interrupted, the API servers have the retired key while Secrets are rewritten, and lose it in the end.
+func TestRestoreWithRetiredKey(t *testing.T) {
+	t.Parallel()
+	f := declare("cp-1")
+	command := func(t *testing.T, w *World, rewritten *bool) Command {
+		return withOutage(f.command(t, w, "restore", func(ctx context.Context, f *fleet.Fleet) error {
+			r := restore.New(f, restore.Options{Path: archivePath(w), TrustRetired: true})
+			p, err := r.Plan(ctx)
+			if err != nil {
+				return err
+			}
+			at := slices.IndexFunc(p.Steps, func(s plan.Step) bool { return s.Name == "reencrypt" })
+			rewrite := p.Steps[at].Run
+			p.Steps[at].Run = func(ctx context.Context) error {
+				*rewritten = slices.Equal(keysOf(w, "cp-1"), []string{"key2", "key1"})
+				return rewrite(ctx)
+			}
+			return r.Run(ctx, p)
+		}))
+	}
+	var rewritten sync.Map // of *bool, by test
+	Sweep(t, Scenario{
+		Prepare: func(t *testing.T, w *World) {
+			f.create(t, w)
+			succeed(t, w, f.backup(t, w))
+			f.rotateStoredKeys(t, w, pki.Keys()...)
+		},
+		Only: func(s Step) bool { return strings.Contains(s.Name, "converge") },
+		Run: func(t *testing.T, w *World, fault Fault) *Process {
+			done := new(bool)
+			rewritten.Store(t, done)
+			return w.Run(command(t, w, done), fault)
+		},
+		Finish: func(t *testing.T, w *World, first *Process) {
+			done, _ := rewritten.Load(t)
+			if interrupted(t, first) {
+				succeed(t, w, command(t, w, done.(*bool)))
+			}
+			if keys := keysOf(w, "cp-1"); !*done.(*bool) || !slices.Equal(keys, []string{"key2"}) {
+				t.Errorf("the Secrets were rewritten with both keys: %t; the keys are now %v", *done.(*bool), keys)
+			}
+			f.check(t, w)
+		},
+	})
+}
+
+func TestRecoverRefusesFormerKeys(t *testing.T) {
+	t.Parallel()
+	f := declare("cp-1 cp-2 cp-3")
+	Test(t, func(t *testing.T, w *World) {
+		f.create(t, w)
+		f.rotateStoredKeys(t, w, pki.KeyEncryption)
+		w.PowerOff("cp-2")
+		w.PowerOff("cp-3")
+		fleettest.WantErrorContains(t, w.Run(f.recover(t, w, "cp-2", "cp-3"), Fault{}).Err, "cp-1 has missed a rotation")
+	})
+}

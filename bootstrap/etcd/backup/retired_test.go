@@ -1,0 +1,54 @@
+package backup
+
+import (
+	"errors"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/backup/store"
+	"github.com/slipway/slipway/pki"
+)
+
+// An archive of a retired key is listed as the cluster's own, is not chosen, and is read only with a consent.
+func TestArchiveOfRetiredKey(t *testing.T) {
+	f := fleettest.New(t)
+	old, _ := fleettest.NewArchive(t, f, func(c *archive.Contents) { c.Manifest.Taken = time.Now() })
+	f.Certs = fleettest.Rotated(t, f.Certs, 3, pki.KeyKubernetesCA)
+	current, _ := fleettest.NewArchive(t, f, fleettest.MadeWith(t, f.Certs))
+	folder := store.Dir(filepath.Join(f.Dir.Path(), "backups"))
+	if err := errors.Join(folder.Put(t.Context(), "old.slipway", old), folder.Put(t.Context(), "new.slipway", current),
+		f.Dir.Save(f.Certs)); err != nil {
+		t.Fatal(err)
+	}
+	list, err := List(t.Context(), f, false)
+	if err != nil || len(list.Archives) != 2 {
+		t.Fatalf("%+v, %v", list, err)
+	}
+	for _, a := range list.Archives {
+		if a.Foreign || a.Retired != (a.Name == "old.slipway") {
+			t.Errorf("%s: foreign %t, retired %t", a.Name, a.Foreign, a.Retired)
+		}
+		if err := (Reader{Trust: true}).trusted(*a.Manifest, a.Name, f.Certs); (err != nil) != a.Retired {
+			t.Errorf("%s with --trust-archive: %v", a.Name, err)
+		}
+		if err := (Reader{TrustRetired: true}).trusted(*a.Manifest, a.Name, f.Certs); err != nil {
+			t.Errorf("%s with --trust-retired-key: %v", a.Name, err)
+		}
+	}
+	if name, _, err := newest(t.Context(), f, list.Archives); name != "new.slipway" {
+		t.Errorf("%q is chosen: %v", name, err)
+	}
+}
+
+func TestTimersNeedNoKeyring(t *testing.T) {
+	if fleet.FileExists(pki.KeyringPath) {
+		t.Skip("this machine is a control plane")
+	}
+	if _, err := readFiles([]string{pki.KeyringPath}); err != nil {
+		t.Error(err)
+	}
+}
