@@ -12,6 +12,9 @@ import (
 // caAnnotations tells Prometheus about the CAs, because no metric does. The pods of control-plane-metrics carry them,
 // and docs/monitoring turns them into labels.
 func (in *Input) caAnnotations() map[string]string {
+	if in.Certs == nil { // see [Input.ManagedObjectFilter]
+		return nil
+	}
 	end, warning := in.Certs.CAsEnd(), in.Certs.CAWarningTime()
 	annotations := map[string]string{
 		"slipway.dev/ca-expires": end.UTC().Format(time.DateOnly),

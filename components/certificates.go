@@ -116,8 +116,7 @@ func (in *Input) programKubeconfig(n config.Node, name string) (node.Resource, e
 		cert, key = leaf.Current, leaf.Current
 	}
 	text, err := pki.RenewingKubeconfig(in.Cluster.Name, in.ServerURL(n), in.Certs.TrustBundle(pki.KubernetesCA), name, cert, key)
-	// It counts as secret, because the file that it replaces may embed a key.
-	return secretFile(layout.Kubernetes+"/"+name+".conf", text), err
+	return textFile(layout.Kubernetes+"/"+name+".conf", 0o600, text), err
 }
 
 // kubeconfig is the file in which the named leaf goes to the node.

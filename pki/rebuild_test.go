@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/pki/access"
 )
 
 // onNodes lays the set out as its machines hold it.
@@ -73,7 +74,7 @@ func TestRebuild(t *testing.T) {
 	nodes := onNodes(t, s, c)
 	for _, n := range c.Nodes {
 		have := slices.Sorted(maps.Keys(nodes[n.Name]))
-		wanted := slices.DeleteFunc(RebuildPaths(n.Role), func(path string) bool { return path == KeyringPath })
+		wanted := slices.DeleteFunc(RebuildPaths(n.Role), func(path string) bool { return path == KeyringPath || path == access.ListPath })
 		if diff := cmp.Diff(slices.Sorted(slices.Values(wanted)), have); diff != "" {
 			t.Errorf("paths to recover from %s: %s", n.Name, diff)
 		}

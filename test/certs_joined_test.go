@@ -8,12 +8,9 @@ import "testing"
 func TestExpiredJoinedWorker(t *testing.T) {
 	c := newCluster(t, "rejoin", "10.153.0", "cp-1=11", "w-2=22")
 	c.writeSingle("pki { lifetime = \"20m\" }\n" + nodeBlock("cp-1", "control-plane", "11"))
+	before := c.inventory("cp-1")
 	c.must("apply")
-	c.joinAndExpire("w-2")
-}
-
-// joinAndExpire joins the worker m by hand, lets its certificates expire, and joins it again.
-func (c *cluster) joinAndExpire(m string) {
+	const m = "w-2"
 	c.bring(m)
 	printed := c.parseJoin(c.must("join-command"))
 	c.put(printed.token, 0o600, m)
@@ -29,4 +26,9 @@ func (c *cluster) joinAndExpire(m string) {
 	c.by(m, 0, "is a node of the cluster", join)
 	c.awaitFreshCertificates(m)
 	c.kubectl("get", "--raw", "/api/v1/nodes/"+m+"/proxy/healthz")
+
+	c.must("destroy", "--yes", "--purge")
+	if left := diff(before, c.inventory("cp-1")); left != "" {
+		t.Errorf("destroy has left something on the control plane:\n%s", left)
+	}
 }

@@ -12,10 +12,10 @@ import (
 
 // TestDrillRotate replaces all keys of five nodes under load. Every goal must be met.
 func TestDrillRotate(t *testing.T) {
-	c := newCluster(t, "drillrot", "10.172.0", highlyAvailableMachines()...)
+	c := newCluster(t, "drillrot", "10.185.0", highlyAvailableMachines()...)
 	file := c.write(highlyAvailable())
 	c.must("apply", "-f", file)
-	c.becomesReady(highlyAvailableMachines()...)
+	c.becomesReady("cp-1", "cp-2", "cp-3", "w-1", "w-2")
 	before := c.caHash("w-1")
 	c.says(c.run("drill", "rotate", "-f", file), 3, "replaces all keys", "--agree drillrot")
 

@@ -10,7 +10,7 @@ import (
 
 // TestRestoreAfterRotation restores an archive from before a rotation of all keys, with a state directory of that time.
 func TestRestoreAfterRotation(t *testing.T) {
-	c := newCluster(t, "resrot", "10.171.0", "cp-1=11")
+	c := newCluster(t, "resrot", "10.184.0", "cp-1=11")
 	file := c.writeSingle(nodeBlock("cp-1", "control-plane", "11"))
 	c.must("apply", "-f", file)
 	c.kubectlInShell("create secret generic kept --from-literal=word=swordfish")

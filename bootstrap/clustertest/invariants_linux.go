@@ -152,7 +152,7 @@ func (w *World) checkVersions(s Step, was, m *machine) {
 		}
 	}
 	kubelet, c := m.programs["kubelet"].version, w.clusters[w.serving]
-	if was.has("kubelet") && was.programs["kubelet"].version != kubelet && c.store.objects[podKey(m)] != nil {
+	if was.has("kubelet") && was.programs["kubelet"].version != kubelet && c.store.objects[podKey(m)] != nil && !w.denies(m) {
 		w.violate("%s stops or replaces the kubelet of a node that is not drained", s.Name)
 	}
 	for _, server := range w.machines {

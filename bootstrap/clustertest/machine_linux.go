@@ -105,6 +105,8 @@ func (m *machine) diff(s node.State) (changes []node.Change) {
 			}
 		case !there:
 			action = node.Create
+		case id == node.KindFile.ID(access.ListPath) && m.hasAccess(r.File.Content):
+			continue
 		case r.Unit != nil && (m.stale[id] || slices.ContainsFunc(r.Unit.RestartOn, func(id node.ResourceID) bool { return changed[id] })):
 			action = node.Restart
 		case r.File != nil && (bytes.Equal(old.File.Content, r.File.Content) || isRenewal(old.File.Content, r.File)), reflect.DeepEqual(old, r):
@@ -227,6 +229,13 @@ func (m *machine) halt(h node.StopRequest) (any, error) {
 	return nil, nil
 }
 
+// hasAccess reports whether the machine's access list has all entries of the list in text.
+func (m *machine) hasAccess(text []byte) bool {
+	own, err := access.Decode(m.file(access.ListPath))
+	more, moreErr := access.Decode(text)
+	return errors.Join(err, moreErr) == nil && own.Covers(more, time.Now())
+}
+
 // mergeAccess models apiaccess.Store.
 func (m *machine) mergeAccess(text []byte) error {
 	own, err := access.Decode(m.file(access.ListPath))
@@ -234,4 +243,15 @@ func (m *machine) mergeAccess(text []byte) error {
 	r := node.Resource{File: &node.File{Path: access.ListPath, Content: own.Merge(more, time.Now()).Encode()}}
 	m.resources[r.ID()] = r
 	return errors.Join(err, moreErr)
+}
+
+// denies reports whether a control plane refuses the kubelet of worker, which then cannot be drained.
+func (w *World) denies(worker *machine) bool {
+	for _, m := range w.machines {
+		list, _ := access.Decode(m.file(access.ListPath)) // a damaged list denies nothing
+		if _, denied := list.FindDenial(access.NodePrefix + worker.name); denied {
+			return true
+		}
+	}
+	return false
 }

@@ -43,9 +43,6 @@ func (r *reading) compareKubeletFields(keep map[string]effective.Fields) {
 			if d.essential = essentialKubeletFields()[d.path]; isSameKubeletValue(d) {
 				continue
 			}
-			if (d.path == "rotateCertificates" || d.path == "serverTLSBootstrap") && d.is == true {
-				continue // a control plane renews them by a timer instead
-			}
 			if isReplaced(d) {
 				changed = append(changed, d.path.String())
 			} else {

@@ -52,6 +52,13 @@ func Read(ctx context.Context, f *fleet.Fleet) (*status.CertificateList, error) 
 		return nil, context.Cause(ctx)
 	}
 	list := build(f, machines)
+	if f.Certs != nil {
+		fleet.FollowAccessList(f)
+		if fleet.RequireAccessList(f) != nil {
+			list.Unchecked = append(list.Unchecked, "people: no control plane that answers has the list of them")
+		}
+		list.People = listPeople(f.Certs.Access)
+	}
 	if f.LocalNode != "" {
 		list.Unchecked = append(list.Unchecked, "other machines: run slipway certs list there")
 	}

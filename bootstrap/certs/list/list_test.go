@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/ui"
+	"github.com/slipway/slipway/pki/access"
 )
 
 // TestLargeCluster checks that the text for 500 workers is short, and still shows the few that differ.
@@ -52,5 +53,20 @@ func TestLargeCluster(t *testing.T) {
 			!strings.Contains(text, "w-8, w-9: the certificates could not be read") || strings.Contains(text, "w-499 +496") == all {
 			t.Errorf("all %v: %d lines:\n%.2000s", all, strings.Count(text, "\n"), text)
 		}
+	}
+}
+
+func TestListPeople(t *testing.T) {
+	var got []string
+	for _, p := range listPeople(access.List{
+		Grants: []access.Grant{{User: "carol"}, {User: "alice", Revoked: time.Now()}},
+		Denials: []access.Denial{
+			{User: "alice"}, {User: "bob"}, {User: "system:node:a", Removed: true}, {User: "system:node:b", Lifted: true},
+		},
+	}) {
+		got = append(got, fmt.Sprint(p.Name, ":", p.Revoked))
+	}
+	if want := "alice:true bob:true carol:false"; strings.Join(got, " ") != want {
+		t.Errorf("got %q, want %s", got, want)
 	}
 }

@@ -58,8 +58,11 @@ func Run(ctx context.Context, f *fleet.Fleet, r Request) (*Result, error) {
 				return err
 			}
 		}
-		// A state directory that cannot be written must not keep a revocation from the cluster.
-		return errors.Join(fleet.PublishAccessList(ctx, f), saveIfKept(f))
+		// The cluster is first: a state directory that cannot be written must not keep the revocation from it.
+		if err := fleet.PublishAccessList(ctx, f); err != nil {
+			return err
+		}
+		return saveIfKept(f)
 	})
 	if err != nil {
 		return nil, err

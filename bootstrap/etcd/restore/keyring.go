@@ -44,15 +44,20 @@ func (r *Restore) followMachines(ctx context.Context, machines []*fleet.Machine)
 	return changed, nil
 }
 
-// followFormer takes the keys of former control planes if these are newer, and judges the archive again.
+// followFormer takes the keys of former control planes if these are newer, and their revocations. It then judges the
+// archive again.
 func (r *Restore) followFormer(ctx context.Context) error {
-	if changed, err := r.followMachines(ctx, r.fleet.Former); err != nil || !changed {
+	changed, err := r.followMachines(ctx, r.fleet.Former)
+	if err != nil || !fleet.FollowAccessList(r.fleet) && !changed {
 		return err
 	}
 	if err := r.guardSigned(); err != nil {
 		return err
 	}
-	return keys.Ensure(ctx, r.fleet)
+	if err := keys.Ensure(ctx, r.fleet); err != nil {
+		return err
+	}
+	return keys.AdmitNodes(r.fleet, nil)
 }
 
 // followArchive gives r.fleet.Certs the keys of the archive if these are opened and newer. Only a holder of the known

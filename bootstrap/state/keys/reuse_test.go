@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/pki"
 )
 
 // applied returns a cluster that serves, and whose record holds certificates.
@@ -92,7 +93,7 @@ func TestGuardReuse(t *testing.T) {
 		"a worker shows its own certificate as the API server's": {func(f *fleet.Fleet) {
 			w := f.Machines[1]
 			w.Node.Role, f.Cluster.Nodes[1].Role = config.ControlPlane, config.ControlPlane
-			w.Facts.Certificates[layout.PKI+"/apiserver.crt"] = w.Facts.Certificates[layout.KubeletPKI+"/kubelet.crt"]
+			w.Facts.Certificates[layout.PKI+"/apiserver.crt"] = w.Facts.Certificates[pki.KubeletServerCurrent]
 		}, "w-1", "client"},
 	} {
 		t.Run(name, func(t *testing.T) {

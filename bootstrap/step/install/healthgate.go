@@ -56,7 +56,9 @@ func NewHealthGate(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink e
 		}),
 		// Such a DaemonSet may be between two pods on this node.
 		withAPI(f, func(ctx context.Context, c *kube.Client) (err error) {
-			dead, err = c.DeadDaemonSets(ctx)
+			if f.KubeletAPI == nil { // a kubelet may not list them
+				dead, err = c.DeadDaemonSets(ctx)
+			}
 			return err
 		}),
 	}

@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"context"
 	"testing"
 
 	"k8s.io/client-go/kubernetes/fake"
@@ -9,7 +8,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/keys"
-	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -28,12 +26,8 @@ func TestRemovalOrder(t *testing.T) {
 func TestRemovedWorkerIsRecorded(t *testing.T) {
 	f := fleettest.New(t)
 	client := fake.NewClientset()
-	f.KubeletAPI = &kube.Client{Typed: client}
 	worker := f.NewMachine(fleettest.NewNode("w-9", config.Worker, "10.0.0.29"))
-	worker.Host, worker.TornDown = fleettest.RedirectHost{}, true
-	r := NewRemoval(NoChanges(f, nil), nil)
-	r.Gone = []*fleet.Machine{worker}
-	if err := step.Run(t.Context(), f, r.Steps(func(context.Context) error { return nil })); err != nil {
+	if err := recordLeaving(t.Context(), f, &kube.Client{Typed: client}, []*fleet.Machine{worker}); err != nil {
 		t.Fatal(err)
 	}
 	err := keys.NewReuseGuard(f.Cluster, nil, keys.NodeNames(worker.Node), nil).Check(t.Context(), client, event.Discard)

@@ -55,7 +55,10 @@ func Enforce(m machine.Machine) error {
 		if err != nil {
 			return err
 		}
-		return errors.Join(writeClientCAs(m, list), writeAuthorization(m, list))
+		if err := writeClientCAs(m, list); err != nil {
+			return err
+		}
+		return writeAuthorization(m, list)
 	})
 }
 
@@ -65,7 +68,15 @@ func Update(m machine.Machine, more access.List) error {
 	if err := Store(m, more); err != nil {
 		return err
 	}
-	return errors.Join(Enforce(m), ReissueAdmin(m))
+	return repair(m)
+}
+
+// repair calls [Enforce] and [ReissueAdmin].
+func repair(m machine.Machine) error {
+	if err := Enforce(m); err != nil {
+		return err
+	}
+	return ReissueAdmin(m)
 }
 
 func writeClientCAs(m machine.Machine, list access.List) error {

@@ -40,7 +40,7 @@ func Follow(ctx context.Context, m machine.Machine) {
 	}()
 	go func() {
 		defer exit.OnPanic()
-		repeat(ctx, m, repairInterval, func() error { return errors.Join(Enforce(m), ReissueAdmin(m)) })
+		repeat(ctx, m, repairInterval, func() error { return repair(m) })
 	}()
 	repeat(ctx, m, connectInterval, func() error { return followEtcd(ctx, m) })
 }

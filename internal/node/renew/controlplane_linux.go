@@ -131,7 +131,7 @@ func findDueFiles(m machine.Machine, leaf pki.Leaf, renewer pki.Renewer) (due []
 	}
 	renewal, err := renewer.Renew(content)
 	if errors.Is(err, pki.ErrOtherCA) && leaf.Name == pki.Admin {
-		return nil, nil // the administrator may have a CA of its own
+		return nil, nil // the operator may have put another kubeconfig there
 	}
 	if err != nil {
 		return nil, err

@@ -1,0 +1,54 @@
+package clustertest
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/pki/access"
+)
+
+// A removed worker is denied until it is declared again. A revoked one stays denied, and can only be removed.
+func TestDeniedWorkers(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		const user = access.NodePrefix + "w-1"
+		with, without := declare("cp-1 w-1 w-2"), declare("cp-1 w-2")
+		connected := func(do func(context.Context, *fleet.Fleet) error) {
+			succeed(t, w, with.command(t, w, "certs revoke", func(ctx context.Context, f *fleet.Fleet) error {
+				must(t, fleet.RequireCluster(ctx, f))
+				return do(ctx, f)
+			}))
+		}
+		wantDenied := func(want bool, when string) {
+			connected(func(ctx context.Context, f *fleet.Fleet) error {
+				files, err := fleet.ReadFiles(ctx, f.Machines[0], []string{access.ListPath})
+				must(t, err)
+				list, err := access.Decode(files[access.ListPath])
+				if _, denied := list.FindDenial(user); denied != want {
+					t.Errorf("%s, cp-1 denies w-1: %t", when, denied)
+				}
+				return err
+			})
+		}
+		with.create(t, w)
+		succeed(t, w, without.apply(t, w))
+		wantDenied(true, "after its removal")
+		succeed(t, w, with.apply(t, w))
+		wantDenied(false, "after it was declared again")
+
+		connected(func(ctx context.Context, f *fleet.Fleet) error {
+			f.Certs.Access = f.Certs.Access.Revoke(user, time.Now())
+			return lock.WithCluster(ctx, f, "certs revoke", func(ctx context.Context) error { return fleet.PublishAccessList(ctx, f) })
+		})
+		if err := w.Run(with.apply(t, w), Fault{}).Err; err == nil || !strings.Contains(err.Error(), "were revoked") {
+			t.Fatalf("the apply ends with %v, want a refusal", err)
+		}
+		succeed(t, w, without.apply(t, w))
+		without.check(t, w)
+		wantDenied(true, "after the revoked node was removed")
+	})
+}
