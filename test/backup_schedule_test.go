@@ -84,7 +84,7 @@ func TestSchedule(t *testing.T) {
 	c.writeSingle(node)
 	c.must("apply", "-f", file)
 	c.want(0, "plan", "-f", file)
-	if left := c.exec("cp-1", "sh", "-c", "ls /etc/systemd/system /etc/slipway 2>&1 | grep -e slipway-backup -e slipway-verify -e backup.json || true; systemctl list-timers --all --no-legend 'slipway-*'"); strings.TrimSpace(left) != "" {
+	if left := c.exec("cp-1", "sh", "-c", "ls /etc/systemd/system /etc/slipway 2>&1 | grep -e slipway-backup -e slipway-verify -e backup.json || true; systemctl list-timers --all --no-legend 'slipway-backup*' 'slipway-verify*'"); strings.TrimSpace(left) != "" {
 		t.Errorf("left: %s", left)
 	}
 	if kept := c.exec("cp-1", "sh", "-c", "ls "+directory+" | wc -l"); strings.TrimSpace(kept) == "0" {

@@ -65,6 +65,10 @@ func TestCertsByHand(t *testing.T) {
 		t.Errorf("cluster-info lacks the extended CA:\n%s", info)
 	}
 
+	// The controller manager signs cluster-info again when it leads.
+	c.asAdmin("cp-1", "create", "deployment", "led", "--image=none", "--replicas=0")
+	c.asAdmin("cp-1", "wait", "deployment/led", "--for=condition=Available", "--timeout=90s")
+	time.Sleep(3 * time.Second)
 	says("cp-2", join+keyed, "is a control plane of the cluster", "exit 0")
 	lasts("cp-2", 1000)
 	says("cp-2", extend+" --lifetime 2000d", "one after the other: cp-1", "exit 0")

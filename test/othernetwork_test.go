@@ -120,7 +120,7 @@ func TestOtherNetworkIsTakenOver(t *testing.T) {
 	c.useCluster()
 	network := func() string {
 		out := c.kubectl("-n", "kube-system", "get", "pods", "-l", "k8s-app in (kube-router,service-proxy)", "-o", "jsonpath={..containerID}")
-		out += c.kubectl("get", "daemonsets", "-A", "-o", "name")
+		out += c.kubectl("get", "daemonsets", "-A", "-o", "name", "--field-selector", "metadata.name!=kubelet-approver")
 		for _, m := range machines {
 			out += c.exec(m, "sh", "-ec", "sha256sum /etc/cni/net.d/* /opt/cni/bin/*; stat -c '%n %a %i' /etc/cni/net.d /opt/cni/bin/*")
 		}

@@ -129,9 +129,10 @@ func (c *campaign) checkFingerprints(expected map[string]string) {
 // fingerprint describes Slipway's files on a machine. For the copy and the bystander, which suffer no faults, it adds
 // processes, images and objects.
 func (c *campaign) fingerprint(machine string) string {
-	// The program of a killed command may still work on the machine. A plan leaves the program in bin.
-	script := `for i in $(seq 60); do pgrep -f '^/var/lib/slipway/bin/' >/dev/null || break; sleep 1; done
-		find /etc/kubernetes /var/lib/slipway/*.json -type f -exec sha256sum {} + 2>/dev/null | sort -k2`
+	// The program of a killed command may still work on the machine. A plan leaves the program in bin. The access
+	// service always runs, and the renewal timer writes its outcome at any time.
+	script := `for i in $(seq 60); do pgrep -af '^/var/lib/slipway/bin/' | grep -qv ' --follow$' || break; sleep 1; done
+		find /etc/kubernetes /var/lib/slipway/*.json -type f ! -name renewal.json -exec sha256sum {} + 2>/dev/null | sort -k2`
 	if machine == campaignCopy || machine == campaignBystander {
 		script += `
 		pgrep -x etcd; systemctl show -p MainPID kubelet; ctr -n k8s.io images ls -q

@@ -34,7 +34,7 @@ func RequireAccessList(f *Fleet) error {
 		return nil
 	}
 	return UnfitError("", "no control plane that answers has an access list: an earlier Slipway installed them",
-		"run slipway apply once, or slipway upgrade on a cluster that was made by hand")
+		"run slipway apply once. A cluster that was made by hand gets the list with its next upgrade of Kubernetes")
 }
 
 // PublishAccessList merges f.Certs.Access into the lists of the connected control planes. One is enough, because they

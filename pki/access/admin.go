@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"fmt"
+	"math"
 	"regexp"
 	"strings"
 	"time"
@@ -39,6 +40,7 @@ func (l List) AdminName() string { return cmp.Or(l.Admin.Name, FirstAdmin) }
 // RevokeAdmin returns l with a new name for the administrator. The name is random, so a thief cannot have had a
 // certificate signed for it in advance.
 func (l List) RevokeAdmin(now time.Time) List {
-	l.Admin = Admin{Serial: l.Admin.Serial + 1, Name: FirstAdmin + "-" + strings.ToLower(rand.Text()[:10]), Since: stamp(now)}
+	serial := min(l.Admin.Serial, math.MaxInt-1) + 1 // a forged list must not make it overflow
+	l.Admin = Admin{Serial: serial, Name: FirstAdmin + "-" + strings.ToLower(rand.Text()[:10]), Since: stamp(now)}
 	return l
 }

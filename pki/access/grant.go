@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -47,6 +48,10 @@ func (g Grant) IsRevoked() bool { return !g.Revoked.IsZero() }
 
 func (g Grant) check() error {
 	errs := []error{checkName(g.User)}
+	// Its revocation would deny a part of the cluster, or make the list invalid.
+	if strings.HasPrefix(g.User, "system:") || strings.HasPrefix(g.User, FirstAdmin) {
+		errs = append(errs, fmt.Errorf("%.40q is not the name of a person", g.User))
+	}
 	for _, group := range g.Groups {
 		errs = append(errs, checkName(group))
 	}

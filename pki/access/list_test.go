@@ -3,6 +3,7 @@ package access_test
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -125,5 +126,21 @@ func TestAuthorization(t *testing.T) {
 	if found := conditions(l); slices.ContainsFunc(found, func(s string) bool { return len(s) > 100_000 }) ||
 		strings.Count(strings.Join(found, ""), access.NodePrefix) != 500 {
 		t.Error("an expression is too long for CEL, or a name is lost")
+	}
+}
+
+// TestForgedListsCanBeRevoked checks entries that a thief of etcd's keys could write. None may spoil a revocation.
+func TestForgedListsCanBeRevoked(t *testing.T) {
+	l, _ := grant(t, access.List{}, "alice", time.Hour)
+	for _, user := range []string{"system:thief", access.NodePrefix + "cp-1", access.FirstAdmin} {
+		l.Grants[0].User = user
+		if _, err := access.Decode(l.Encode()); err == nil {
+			t.Errorf("a grant for %s passes", user)
+		}
+	}
+	l = access.List{}.RevokeAdmin(now)
+	l.Admin.Serial = math.MaxInt
+	if _, err := access.Decode(l.RevokeAdmin(now).Encode()); err != nil {
+		t.Error(err)
 	}
 }

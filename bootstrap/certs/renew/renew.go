@@ -18,6 +18,7 @@ import (
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
+	"github.com/slipway/slipway/pki/access"
 )
 
 // Result names the certificates that one machine has renewed.
@@ -30,7 +31,7 @@ type Result struct {
 // control planes first. On a machine that was made by hand it renews only that machine's.
 //
 // A machine that does not answer does not stop the others, and is named in the error. Any other failure ends the run.
-// The results cover the machines that were renewed until then.
+// A revoked worker is skipped with a warning. The results cover the machines that were renewed until then.
 func Run(ctx context.Context, f *fleet.Fleet, names []string) (results []Result, err error) {
 	nodes, err := selectNodes(f, names)
 	if err != nil {
@@ -42,6 +43,10 @@ func Run(ctx context.Context, f *fleet.Fleet, names []string) (results []Result,
 	var unreachable error
 	err = lock.WithCluster(ctx, f, "certs renew", func(ctx context.Context) error {
 		for _, n := range nodes {
+			if _, denied := f.Certs.Access.FindDenial(access.NodePrefix + n.Name); denied {
+				fleet.Warn(f.Sink, n.Name+" gets no new certificates, because it was revoked or removed")
+				continue
+			}
 			m, err := reach(ctx, f, n)
 			if fleet.IsUnreachable(err) {
 				unreachable = errors.Join(unreachable, err)

@@ -52,7 +52,7 @@ func waitEnforced(ctx context.Context, f *fleet.Fleet, reviews []review) (enforc
 			}})
 		if done[slices.Index(planes, m)] = err == nil; err != nil {
 			return fmt.Errorf("%w. See journalctl -u %s there. If that service is missing, run slipway apply, "+
-				"or slipway upgrade on a cluster that was made by hand", err, layout.AccessService)
+				"or upgrade Kubernetes on a cluster that was made by hand", err, layout.AccessService)
 		}
 		return nil
 	})

@@ -91,3 +91,12 @@ func TestProblemsOfManyNodesAreOne(t *testing.T) {
 		t.Errorf("got %d problems, the first: %s", len(list), list[0].What)
 	}
 }
+
+func TestMachinesCannotWriteRemedies(t *testing.T) {
+	forged := ca(year, day)
+	forged.Name, forged.Issuer = "etcd-ca; rm -rf ~", "CN=other"
+	found := Judge(node.CertificateReport{Files: files{"/a": forged}}, now, Remedies{})
+	if len(found) != 1 || strings.Contains(found[0].Remedy, "rm -rf") {
+		t.Errorf("got %+v", found)
+	}
+}

@@ -2,9 +2,11 @@ package certificates
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/pki"
 )
 
 // Remedies chooses the commands that fit the way in which a cluster is managed. The zero value is for a cluster file
@@ -55,7 +57,7 @@ func (r Remedies) extend(ca node.Certificate, rotating bool) string {
 		return "kubeadm cannot extend a CA; after slipway apply --take-over, slipway certs extend can"
 	case rotating:
 		return "finish the rotation first; if this CA is not part of it, then: " + r.command("certs extend")
-	case ca.Subject != ca.Issuer:
+	case ca.Subject != ca.Issuer && slices.Contains(pki.Keys(), pki.Key(ca.Name)): // the machine chooses the name
 		return "another CA has signed it, so it can only be replaced: " + r.command("certs rotate "+ca.Name)
 	case r.ByHand:
 		return "on every machine, control planes first: slipway certs extend"

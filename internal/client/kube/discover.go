@@ -65,7 +65,8 @@ func Discover(ctx context.Context, endpoint, token string, hashes []string) (*Di
 	text := info.Data[bootstrapapi.KubeConfigKey]
 	if !jws.DetachedTokenIsValid(signature, text, id, secret) {
 		return nil, exit.New(exit.Input, "what "+endpoint+" says is not signed with this token",
-			"the token was mistyped, or another answers in the cluster's place: "+newToken)
+			"if the cluster's CA has changed within the last minute, try again. Otherwise the token was mistyped, "+
+				"or another answers in the cluster's place: "+newToken)
 	}
 	if err := d.read(text); err != nil {
 		return nil, err

@@ -137,6 +137,11 @@ func HasReissuedAdmin(m machine.Machine, wanted []byte) bool {
 		pki.IsReissueOf(found, wanted, list.AdminName(), ca, time.Now())
 }
 
+// GeneratedPaths returns the paths of the files that [Enforce] writes.
+func GeneratedPaths() []string {
+	return []string{access.ClientCAPath, access.AuthorizationPath, access.WebhookPath, webhookKeyPath}
+}
+
 // readPair reads the files path.crt and path.key.
 func readPair(m machine.Machine, path string) (pki.KeyPair, error) {
 	cert, err := os.ReadFile(m.Path(path + ".crt"))

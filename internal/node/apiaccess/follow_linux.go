@@ -60,12 +60,15 @@ func followEtcd(ctx context.Context, m machine.Machine) error {
 	}
 	defer client.Close()
 	var lastShared, lastOwn []byte
+	var lastExchange time.Time
 	return client.Poll(ctx, etcdKey, pollInterval, func(shared []byte) error {
 		own, _ := os.ReadFile(m.Path(access.ListPath)) // exchange reports why
-		if own != nil && bytes.Equal(own, lastOwn) && bytes.Equal(shared, lastShared) {
+		// Unchanged lists are merged again, too: a clock that was ahead may have dropped entries.
+		if own != nil && bytes.Equal(own, lastOwn) && bytes.Equal(shared, lastShared) &&
+			time.Since(lastExchange) < repairInterval {
 			return nil
 		}
-		lastShared, lastOwn = shared, own
+		lastShared, lastOwn, lastExchange = shared, own, time.Now()
 		missing, err := exchange(m, shared)
 		if missing != nil {
 			// This may overwrite what another control plane has just added. That one then adds it again.

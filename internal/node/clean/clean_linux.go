@@ -108,10 +108,10 @@ func tearDown(ctx context.Context, m machine.Machine, inv *inventory.Inventory, 
 	}
 	return errors.Join(err,
 		step(p, "files", func() error {
-			return releaseAll(ctx, p, func(e *inventory.Entry) bool {
+			return errors.Join(removeGeneratedCredentials(p), releaseAll(ctx, p, func(e *inventory.Entry) bool {
 				return !slices.Contains([]node.ResourceKind{node.KindUnit, node.KindImage, node.KindMount}, e.ID.Kind()) &&
 					!isMountSource(inv, e)
-			})
+			}))
 		}),
 		step(p, "data", func() error {
 			if err := removeBindMounts(ctx, p); err != nil {

@@ -19,7 +19,7 @@ import (
 
 // errNotPrepared is the error of a machine that an earlier release has set up.
 var errNotPrepared = errors.New("an earlier release of Slipway has set up this machine's certificates: " +
-	"run slipway apply first, or slipway upgrade in a cluster that was made by hand")
+	"run slipway apply first. A cluster that was made by hand gets the renewal with its next upgrade of Kubernetes")
 
 // All renews every certificate of m now, and returns their names. A control plane signs its own. A worker stores
 // those of r, and restarts its kubelet. Its pods keep running.
