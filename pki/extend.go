@@ -1,19 +1,22 @@
 package pki
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"maps"
 	"time"
 )
 
+// ErrRotating says that a rotation must finish first.
+var ErrRotating = errors.New("a rotation is unfinished")
+
 // Extend signs the three CAs again with their own keys, so that they are valid for lifetime from now. All certificates
-// that they have signed stay valid. It also works for a CA that has expired, and never shortens one. It reports whether
-// a CA has changed, and refuses while a rotation is unfinished. On error the Set is unchanged.
+// that they have signed stay valid. It also works for a CA that has expired, and never shortens one. The new certificates
+// are self-signed, and may sign a successor. Extend reports whether a CA has changed. It refuses during a rotation,
+// unless a CA has expired: the rotation cannot go on then. On error the Set is unchanged.
 func (s *Set) Extend(lifetime time.Duration, now time.Time) (bool, error) {
-	if s.history.Phase != NotRotating {
-		return false, errors.New("a rotation is unfinished")
+	if s.history.Phase != NotRotating && !now.After(s.CAsEnd()) {
+		return false, ErrRotating
 	}
 	extended := map[string]KeyPair{}
 	for _, a := range Authorities() {
@@ -25,9 +28,8 @@ func (s *Set) Extend(lifetime time.Duration, now time.Time) (bool, error) {
 		if now.Add(lifetime - lifetime/100).Before(cert.NotAfter) {
 			continue
 		}
-		if !bytes.Equal(cert.RawIssuer, cert.RawSubject) {
-			return false, fmt.Errorf("the %s CA is signed by %q, whose key Slipway does not have: replace it with "+
-				"slipway certs rotate %s", a.Name, cert.Issuer.CommonName, a.Key())
+		if cert.MaxPathLenZero {
+			cert.MaxPathLen, cert.MaxPathLenZero = -1, false
 		}
 		cert.NotAfter = now.Add(lifetime)
 		text, err := signCA(cert, cert, key)
@@ -39,7 +41,10 @@ func (s *Set) Extend(lifetime time.Duration, now time.Time) (bool, error) {
 	if len(extended) == 0 {
 		return false, nil
 	}
-	s.enter(NotRotating, now)
+	if s.history.Phase != NotRotating {
+		now = s.history.Since // the phase goes on
+	}
+	s.enter(s.history.Phase, now)
 	maps.Copy(s.authorities, extended)
 	return true, nil
 }

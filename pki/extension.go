@@ -41,7 +41,7 @@ func (s *Set) AdoptExtension(e Extension) (bool, error) {
 	case hasKeys && e.Serial <= s.Serial():
 		return false, nil
 	case s.history.Phase != NotRotating:
-		return false, errors.New("a rotation is unfinished")
+		return false, ErrRotating
 	case e.Serial-s.Serial() > mostExtensions:
 		return false, fmt.Errorf("its serial %d is implausible", e.Serial)
 	}

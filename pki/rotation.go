@@ -50,6 +50,11 @@ func (s *Set) BeginRotation(keys []Key, settings config.PKI, now time.Time) erro
 	if s.history.Phase != NotRotating || len(keys) == 0 {
 		return errors.New("a rotation needs a key, and the former rotation must have finished")
 	}
+	// Clients that have only the old CA would refuse the cross-signed one. Slipway's load balancers are among them.
+	if ca, err := s.authorities[KubernetesCA].certificate(); err == nil && ca.MaxPathLenZero && slices.Contains(keys, KeyKubernetesCA) {
+		return errors.New("the kubernetes CA has a path length of 0, so it cannot sign its successor: run slipway certs " +
+			"extend with a ca_lifetime that ends later than the CA, restart your pods, replace all kubeconfigs, and then rotate")
+	}
 	standby := map[Key]version{}
 	for _, key := range keys {
 		v, err := newVersion(key, s.active(key).Number+1, settings, now)

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"encoding/base64"
 	"errors"
+	"reflect"
 	"testing"
 	"time"
 
@@ -168,4 +169,43 @@ func FuzzFromKeyring(f *testing.F) {
 			}
 		}
 	})
+}
+
+// Neither an extension nor a rotation may wait for the other.
+func TestExtendExpiredCADuringRotation(t *testing.T) {
+	c := testCluster()
+	s, late := create(t, c), testNow.Add(11*year)
+	must(t, s.BeginRotation([]Key{KeyEncryption}, c.PKI, testNow))
+	before := s.Rotation()
+	if _, err := s.Extend(20*year, testNow); !errors.Is(err, ErrRotating) {
+		t.Errorf("before the CAs end: %v", err)
+	}
+	if changed, err := s.Extend(10*year, late); !changed || err != nil || !reflect.DeepEqual(s.Rotation(), before) {
+		t.Fatalf("changed %v, error %v, rotation %v", changed, err, s.Rotation())
+	}
+	ensure(t, copyOf(t, s), c, late)
+}
+
+func TestIntermediateCAIsExtendedAndThenRotated(t *testing.T) {
+	c := testCluster()
+	s := create(t, c)
+	root, rootKey, err := create(t, c).CA(EtcdCA).signer()
+	must(t, err)
+	ca, err := s.CA(KubernetesCA).parse()
+	must(t, err)
+	ca.MaxPathLen, ca.MaxPathLenZero = 0, true
+	intermediate, err := signCA(ca, root, rootKey)
+	must(t, err)
+	s.authorities[KubernetesCA] = KeyPair{Cert: intermediate, Key: s.CA(KubernetesCA).Key}
+	if s.BeginRotation(Keys(), c.PKI, testNow) == nil {
+		t.Fatal("a CA that cannot sign its successor is rotated")
+	}
+	_, err = s.Extend(20*year, testNow)
+	must(t, err)
+	if !accepts(s.TrustBundle(KubernetesCA), s.NodeLeaves("cp-1")[APIServer], testNow) {
+		t.Error("an existing certificate is refused")
+	}
+	if !accepts(s.TrustBundle(KubernetesCA), rotateAll(t, s, c)[2].NodeLeaves("cp-1")[APIServer], testNow) {
+		t.Error("a client with the extended CA refuses the API server")
+	}
 }

@@ -68,6 +68,7 @@ type Apply struct {
 	policyRisks     []string // NetworkPolicies that gain or lose their effect, and Services that an admission policy limits
 	history         history
 	unpublishedKeys bool // the keys have changed, and no control plane has them yet
+	caExpired       bool // a CA had expired before the keys were changed
 }
 
 // New returns an apply on f's cluster. It does no I/O.

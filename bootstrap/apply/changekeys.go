@@ -1,9 +1,11 @@
 package apply
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -13,7 +15,8 @@ import (
 )
 
 // KeyChange makes an apply a phase of a key rotation, or an extension of the CAs. Such an apply refuses a cluster file
-// with other changes, and needs every control plane.
+// with other changes, and needs every control plane. If a CA has expired, no other apply can run first. The rules of an
+// ordinary apply then decide which control planes may be skipped.
 type KeyChange struct {
 	// Command is the name under which the run is recorded, such as "certs rotate".
 	Command string
@@ -22,7 +25,7 @@ type KeyChange struct {
 }
 
 // changeKeys replaces the fleet's keys as the options say. The step of [rekey.PublishStep] saves them.
-func (a *Apply) changeKeys() error {
+func (a *Apply) changeKeys(ctx context.Context) error {
 	f, keys := a.fleet, a.options.Keys
 	if keys == nil {
 		return nil
@@ -31,12 +34,17 @@ func (a *Apply) changeKeys() error {
 		return exit.New(exit.Input, "the cluster has no record of an apply, so nothing was changed",
 			"run slipway apply -f "+f.Cluster.File+" first")
 	}
-	if err := fleet.ConnectErrors(f); err != nil {
+	a.caExpired = time.Now().After(f.Certs.CAsEnd())
+	if err := fleet.ConnectErrors(f); err != nil && !a.caExpired {
 		return errors.Join(err, exit.New(exit.Machine, "keys change only while every control plane answers",
 			"bring it back, or take it out of the file and apply; nothing was changed"))
 	}
 	if keys.Change == nil {
 		return nil
+	}
+	// An empty state directory must get the cluster's keys now. Later it would get the changed ones, even from a plan.
+	if err := fleet.EnsureKeys(ctx, f, false); err != nil {
+		return err
 	}
 	changed := f.Certs.Clone()
 	if err := keys.Change(changed); err != nil {
@@ -47,7 +55,7 @@ func (a *Apply) changeKeys() error {
 }
 
 // guardOnlyKeys refuses a [KeyChange] whose plan p does more than that. The pki block of the file may differ: it says how
-// new keys are made.
+// new keys are made. If a CA has expired, p may also finish what was applied last.
 func (a *Apply) guardOnlyKeys(p *plan.Plan) error {
 	if a.options.Keys == nil {
 		return nil
@@ -56,11 +64,11 @@ func (a *Apply) guardOnlyKeys(p *plan.Plan) error {
 		return strings.HasPrefix(setting, "pki") && !strings.HasPrefix(setting, "pki.extra_sans")
 	})
 	for _, program := range p.Programs {
-		if program.From != "" {
+		if program.From != "" && !a.caExpired {
 			other = append(other, "the image of "+program.Name)
 		}
 	}
-	if a.change != nil || a.takingOver || len(p.Members) > 0 {
+	if (a.change != nil || a.takingOver || len(p.Members) > 0) && !a.caExpired {
 		other = append(other, "an unfinished upgrade, takeover or change of etcd's members")
 	}
 	other = append(other, slices.DeleteFunc(slices.Clone(p.Risks), func(r string) bool { return strings.HasPrefix(r, RestartRisk) })...)

@@ -33,7 +33,7 @@ func (a *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 	if err := a.readRecord(ctx); err != nil {
 		return nil, err
 	}
-	if err := a.changeKeys(); err != nil {
+	if err := a.changeKeys(ctx); err != nil {
 		return nil, err
 	}
 	if err := a.guardFile(); err != nil {

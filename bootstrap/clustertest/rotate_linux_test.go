@@ -1,12 +1,19 @@
 package clustertest
 
 import (
+	"context"
 	"encoding/pem"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/slipway/slipway/bootstrap/certs/rotate"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/pki"
 )
 
 // publicKeysOf returns the PEM blocks of a file on the named machine. The first one signs.
@@ -80,4 +87,59 @@ func TestRotation(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestPlanOfRotationKeepsNoKeys(t *testing.T) {
+	t.Parallel()
+	own := declare("cp-1")
+	newcomer := own
+	newcomer.operator = "bob"
+	Test(t, func(t *testing.T, w *World) {
+		own.create(t, w)
+		succeed(t, w, newcomer.command(t, w, "certs rotate --dry-run", func(ctx context.Context, f *fleet.Fleet) error {
+			_, err := rotate.NewPlan(ctx, f, rotate.Options{})
+			return err
+		}))
+		succeed(t, w, newcomer.apply(t, w))
+		if keys := keysOf(w, "cp-1"); len(keys) != 1 {
+			t.Errorf("apply has begun a rotation: %v", keys)
+		}
+	})
+}
+
+func TestDamagedKeyringBringsNoOldKeysBack(t *testing.T) {
+	t.Parallel()
+	own := declare("cp-1")
+	colleague := own
+	colleague.operator = "bob"
+	Test(t, func(t *testing.T, w *World) {
+		own.create(t, w)
+		succeed(t, w, colleague.apply(t, w))
+		succeed(t, w, withOutage(own.rotateKeys(t, w)))
+		w.edit("cp-1", func(m *machine) {
+			m.resources[node.KindFile.ID(pki.KeyringPath)] = node.Resource{File: &node.File{Path: pki.KeyringPath, Content: []byte("{")}}
+		})
+		fleettest.WantErrorContains(t, w.Run(colleague.apply(t, w), Fault{}).Err, "which keys are the newest")
+	})
+}
+
+// No apply can remove the dead control plane first.
+func TestExtendExpiredCAWithoutOneControlPlane(t *testing.T) {
+	t.Parallel()
+	f := declare("cp-1 cp-2 cp-3")
+	Test(t, func(t *testing.T, w *World) {
+		f.create(t, w)
+		before := publicKeysOf(w, "cp-1", layout.PKI+"/ca.crt")
+		w.PowerOff("cp-3")
+		extend := withOutage(f.command(t, w, "certs extend", func(ctx context.Context, f *fleet.Fleet) error {
+			_, err := rotate.Extend(ctx, f)
+			return err
+		}))
+		fleettest.WantErrorContains(t, w.Run(extend, Fault{}).Err, "every control plane answers")
+		time.Sleep(11 * 365 * 24 * time.Hour)
+		fleettest.WantErrorContains(t, w.Run(extend, Fault{}).Err, "all other machines have the keys")
+		if slices.Equal(before, publicKeysOf(w, "cp-1", layout.PKI+"/ca.crt")) {
+			t.Error("cp-1 has the expired CA")
+		}
+	})
 }

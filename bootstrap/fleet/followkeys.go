@@ -14,7 +14,8 @@ func FollowKeys(f *Fleet) error {
 	if f.Certs == nil || f.Certs.EncryptionKey == nil { // a worker that joined by hand has no keys
 		return nil
 	}
-	before := f.Certs.Serial()
+	before, confirmed := f.Certs.Serial(), false
+	var unreadable error
 	for _, m := range f.connectedControlPlanes() {
 		if m.keyring == nil || m.CheckOwner() != nil {
 			continue
@@ -22,14 +23,21 @@ func FollowKeys(f *Fleet) error {
 		theirs, err := pki.FromKeyring(m.keyring)
 		if err != nil { // an apply writes it again
 			Warn(f.Sink, fmt.Sprintf("%s on %s is ignored: %v", pki.KeyringPath, m.Node.Name, err))
+			unreadable = UnfitError(m.Node.Name, fmt.Sprintf("%v, and no other control plane shows which keys are the newest", err),
+				"nothing was changed. Copy "+pki.KeyringPath+" from another control plane. Or delete it, and apply from "+
+					"a state directory that has seen the last rotation: older keys cannot read the Secrets")
 			continue
 		}
+		confirmed = true
 		if _, err := f.Certs.Follow(theirs); err != nil {
 			return UnfitError(m.Node.Name,
 				fmt.Sprintf("%v than those of the state directory or of another control plane", err),
 				fmt.Sprintf("nothing was changed. If a thief has had this machine, take it out of the file. If the cluster "+
 					"was restored without its latest keys, move the state directory away: mv %s %[1]s.old", f.Cluster.StateDir))
 		}
+	}
+	if unreadable != nil && !confirmed {
+		return unreadable
 	}
 	if !FollowAccessList(f) && f.Certs.Serial() == before {
 		return nil

@@ -134,7 +134,7 @@ func findPods(ctx context.Context, f *fleet.Fleet, client *kube.Client) (found D
 		return found, nil
 	}
 	counts := map[string]int{}
-	err := client.EachPod(ctx, func(p *corev1.Pod) error {
+	err := client.EachPod(ctx, "", func(p *corev1.Pod) error {
 		if p.Status.Phase == corev1.PodRunning && p.Namespace != metav1.NamespaceSystem && mountsToken(p) {
 			counts[p.Namespace]++
 		}

@@ -2,6 +2,7 @@ package rotate
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/apply"
@@ -18,25 +19,37 @@ type Extension struct {
 
 // PlanExtension returns what [Extend] would do. It changes nothing.
 func PlanExtension(ctx context.Context, f *fleet.Fleet) (Extension, error) {
-	return withExtension(ctx, f, func(*apply.Apply, *plan.Plan) error { return nil })
+	return withExtension(ctx, f, func(*fleet.Fleet, *apply.Apply, *plan.Plan) error { return nil })
 }
 
 // Extend signs the CAs again with their own keys, for the ca_lifetime of the cluster file, and gives all machines the new
 // certificates. It also repairs a cluster whose CAs have expired. Running it again completes an interrupted run.
 func Extend(ctx context.Context, f *fleet.Fleet) (Extension, error) {
-	return withExtension(ctx, f, func(a *apply.Apply, p *plan.Plan) error { return runWhole(ctx, a, p) })
+	return withExtension(ctx, f, func(f *fleet.Fleet, a *apply.Apply, p *plan.Plan) error {
+		if err := a.Run(ctx, p); err != nil {
+			return err
+		}
+		unmanaged, err := findUnmanagedNodes(ctx, f)
+		for _, d := range unmanaged {
+			d.Why = "is not in the cluster file, and stops working when its former CA certificate ends"
+			fleet.Warn(f.Sink, d.String())
+		}
+		return errors.Join(err, skippedError(a))
+	})
 }
 
-func withExtension(ctx context.Context, f *fleet.Fleet, do func(*apply.Apply, *plan.Plan) error) (e Extension, err error) {
+func withExtension(
+	ctx context.Context, f *fleet.Fleet, do func(*fleet.Fleet, *apply.Apply, *plan.Plan) error,
+) (e Extension, err error) {
 	err = withApply(ctx, f, extendCommand, func(keys *pki.Set) error {
-		if r := keys.Rotation(); r.Phase != pki.NotRotating {
-			return unfinishedError(r, f.Cluster)
-		}
 		_, err := keys.Extend(f.Cluster.PKI.CALifetime, time.Now())
+		if errors.Is(err, pki.ErrRotating) {
+			return unfinishedError(keys.Rotation(), f.Cluster)
+		}
 		return err
 	}, func(f *fleet.Fleet, a *apply.Apply, p *plan.Plan) error {
 		e = Extension{Until: f.Certs.CAsEnd(), Steps: p.Steps}
-		return do(a, p)
+		return do(f, a, p)
 	})
 	return e, err
 }

@@ -50,15 +50,12 @@ func Finish(ctx context.Context, f *fleet.Fleet, o Options) error {
 		return err
 	}
 	return withApply(ctx, f, rotateCommand, after(issuing, func(keys *pki.Set) error { return keys.FinishRotation(time.Now()) }),
-		func(_ *fleet.Fleet, a *apply.Apply, p *plan.Plan) error { return runWhole(ctx, a, p) })
-}
-
-// runWhole runs p, and returns an error if a machine was skipped.
-func runWhole(ctx context.Context, a *apply.Apply, p *plan.Plan) error {
-	if err := a.Run(ctx, p); err != nil {
-		return err
-	}
-	return skippedError(a)
+		func(_ *fleet.Fleet, a *apply.Apply, p *plan.Plan) error {
+			if err := a.Run(ctx, p); err != nil {
+				return err
+			}
+			return skippedError(a)
+		})
 }
 
 // skippedError returns an error with the code [exit.Skipped] if a has skipped machines.

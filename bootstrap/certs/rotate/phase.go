@@ -30,8 +30,8 @@ func withApply(
 	if err != nil {
 		return err
 	}
-	if err := a.GuardReverts(p); err != nil {
-		return err
+	if err := a.GuardReverts(p); err != nil { // only apply can overrule
+		return exit.New(exit.Input, err.Error(), "update the cluster file, for example with git pull, or apply it first")
 	}
 	return do(f, a, p)
 }

@@ -50,7 +50,7 @@ func NewPlan(ctx context.Context, f *fleet.Fleet, o Options) (*Plan, error) {
 	p := new(Plan)
 	err := withApply(ctx, f, rotateCommand, func(keys *pki.Set) error {
 		p.Resumes = keys.Rotation().Phase
-		return begin(keys, f.Cluster, o.Keys)
+		return begin(keys, f, o.Keys)
 	}, func(f *fleet.Fleet, _ *apply.Apply, first *plan.Plan) error {
 		p.Keys, p.Phases = f.Certs.Rotation().Keys, remainingPhases(f.Certs.Rotation())
 		p.Phases[0].Steps = first.Steps
@@ -84,17 +84,19 @@ func remainingPhases(r pki.Rotation) []Phase {
 }
 
 // begin begins a rotation of wanted, unless one is unfinished. That one must have the same keys, if any are named.
-func begin(keys *pki.Set, c *config.Cluster, wanted []pki.Key) error {
+func begin(keys *pki.Set, f *fleet.Fleet, wanted []pki.Key) error {
 	r := keys.Rotation()
 	if r.Phase == pki.NotRotating {
 		if len(wanted) == 0 {
 			wanted = pki.Keys()
 		}
-		return keys.BeginRotation(wanted, c.PKI, time.Now())
+		return keys.BeginRotation(wanted, f.Cluster.PKI, time.Now())
 	}
 	if slices.ContainsFunc(wanted, func(key pki.Key) bool { return !slices.Contains(r.Keys, key) }) {
-		return unfinishedError(r, c)
+		return unfinishedError(r, f.Cluster)
 	}
+	fleet.Warn(f.Sink, "this continues the unfinished rotation of "+JoinKeys(r.Keys)+", and makes no new keys. "+
+		"If keys were stolen since it began, finish it and rotate once more")
 	return nil
 }
 
@@ -117,7 +119,7 @@ func JoinKeys(keys []pki.Key) string {
 // catch up with a later apply. f needs no connections, and gets none.
 func Run(ctx context.Context, f *fleet.Fleet, o Options) error {
 	var trusted *pki.Set
-	err := withApply(ctx, f, rotateCommand, func(keys *pki.Set) error { return begin(keys, f.Cluster, o.Keys) },
+	err := withApply(ctx, f, rotateCommand, func(keys *pki.Set) error { return begin(keys, f, o.Keys) },
 		func(f *fleet.Fleet, a *apply.Apply, p *plan.Plan) error {
 			if err := a.Run(ctx, p); err != nil {
 				return err

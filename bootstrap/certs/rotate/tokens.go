@@ -91,8 +91,11 @@ func findPodsWithOldTokens(ctx context.Context, f *fleet.Fleet, machines []*flee
 	if err != nil {
 		return nil, err
 	}
-	pods := map[string][]string{}
-	return pods, client.EachPod(ctx, func(p *corev1.Pod) error {
+	pods, on := map[string][]string{}, ""
+	if len(machines) == 1 { // a tenth of all machines may poll at once
+		on = machines[0].Node.Name
+	}
+	return pods, client.EachPod(ctx, on, func(p *corev1.Pod) error {
 		if uids[p.UID] && p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil {
 			pods[p.Spec.NodeName] = append(pods[p.Spec.NodeName], p.Namespace+"/"+p.Name)
 		}

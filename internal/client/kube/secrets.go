@@ -29,9 +29,14 @@ func (c *Client) EachConfigMap(ctx context.Context, do func(*corev1.ConfigMap) e
 	return eachItem(ctx, "ConfigMaps", c.Typed.CoreV1().ConfigMaps("").List, do)
 }
 
-// EachPod calls do for the pods of all namespaces, and stops at the first error.
-func (c *Client) EachPod(ctx context.Context, do func(*corev1.Pod) error) error {
-	return eachItem(ctx, "pods", c.Typed.CoreV1().Pods("").List, do)
+// EachPod calls do for the pods of all namespaces on the named node, or on all if node is "". It stops at the first error.
+func (c *Client) EachPod(ctx context.Context, node string, do func(*corev1.Pod) error) error {
+	return eachItem(ctx, "pods", func(ctx context.Context, o metav1.ListOptions) (*corev1.PodList, error) {
+		if node != "" {
+			o.FieldSelector = "spec.nodeName=" + node
+		}
+		return c.Typed.CoreV1().Pods("").List(ctx, o)
+	}, do)
 }
 
 func eachItem[List runtime.Object, Item any](
