@@ -14,11 +14,17 @@ linters:
       rules:
         # The table in docs/architecture.md: imports go one way.
         leaves:
-          files: ["**/internal/base/event/*.go", "**/templates/*.go", "**/internal/base/blob/*.go", "**/internal/check/*.go", "**/internal/check/status/*.go", "!$test"]
+          files: ["**/internal/base/event/*.go", "**/templates/*.go", "**/internal/base/blob/*.go", "**/internal/check/*.go", "!$test"]
           list-mode: lax
           allow: [github.com/slipway/slipway/internal/base/durable, github.com/slipway/slipway/internal/check$]
           deny:
             - {pkg: github.com/slipway/slipway, desc: these packages import nothing of ours but internal/base/durable and internal/check}
+        status:
+          files: ["**/internal/check/status/*.go", "!$test"]
+          list-mode: lax
+          allow: [github.com/slipway/slipway/internal/check$, github.com/slipway/slipway/internal/node$]
+          deny:
+            - {pkg: github.com/slipway/slipway, desc: a status holds only problems and what machines report}
         hcl:
           files: ["**/*.go", "!**/internal/config/hclfile/*.go", "!**/internal/config/*.go", "!$test"]
           deny:

@@ -164,7 +164,7 @@ func (c *cluster) checkRefused(config *rest.Config, planes ...string) error {
 		if apierrors.IsUnauthorized(err) || apierrors.IsForbidden(err) && strings.Contains(err.Error(), "was revoked") {
 			return nil
 		}
-		return fmt.Errorf("%s does not refuse it: %v", plane, err)
+		return fmt.Errorf("%s does not refuse it: %w", plane, err)
 	})
 }
 

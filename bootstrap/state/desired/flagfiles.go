@@ -23,7 +23,7 @@ type installedFiles struct {
 // readInstalledFiles reads the files for flags from the connected control planes, including those that leave.
 func readInstalledFiles(ctx context.Context, f *fleet.Fleet) ([]installedFiles, error) {
 	planes := slices.DeleteFunc(slices.Concat(f.ControlPlanes(), f.Former), func(m *fleet.Machine) bool {
-		return m.Host == nil || m.ConnectErr != nil || m.IsRemote()
+		return m.Host == nil || m.ConnectErr != nil || f.LocalNode != "" && m.Node.Name != f.LocalNode
 	})
 	all := make([]installedFiles, len(planes))
 	return all, fleet.ForEach(planes, func(m *fleet.Machine) error {
