@@ -34,8 +34,8 @@ type review struct {
 	denied bool
 }
 
-// waitEnforced waits until each API server that is ready enforces f.Certs.Access, as far as reviews and its TLS
-// handshake show. It returns the names of the control planes that do, and of the others. It is an error if no API
+// waitEnforced waits until each API server that is ready enforces f.Certs.Access. It checks reviews and the TLS
+// handshake. It returns the names of the control planes that do, and of the others. It is an error if no API
 // server is ready, or if one that is does not enforce the list in time.
 func waitEnforced(ctx context.Context, f *fleet.Fleet, reviews []review) (enforcing, pending []string, err error) {
 	planes := f.ControlPlanes()

@@ -47,7 +47,7 @@ func (all Dependents) Err() error {
 		WithRemedy("repair these, and run the command again. With --force, they stop working")
 }
 
-// FindDependents returns the unfinished rotation, and what still uses its old keys, as far as the cluster shows it. It cannot
+// FindDependents returns the unfinished rotation, and what in the cluster still uses its old keys. It cannot
 // see credentials outside the cluster. It changes nothing, and finds nothing before the phase [pki.Issuing]. f needs no
 // connections, and gets none.
 func FindDependents(ctx context.Context, f *fleet.Fleet) (pki.Rotation, Dependents, error) {

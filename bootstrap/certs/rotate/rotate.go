@@ -142,7 +142,7 @@ func Run(ctx context.Context, f *fleet.Fleet, o Options) error {
 		})
 }
 
-// replaceUses replaces what the old keys have encrypted and signed, as far as Slipway can. All machines must have the
+// replaceUses encrypts all Secrets again, and replaces the tokens of running pods. All machines must have the
 // phase [pki.Issuing].
 func replaceUses(ctx context.Context, f *fleet.Fleet) error {
 	return lock.WithCluster(ctx, f, node.ApplyCommand, func(ctx context.Context) error {

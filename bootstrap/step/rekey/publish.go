@@ -20,7 +20,7 @@ import (
 )
 
 // PublishStep returns the step that writes the keyring of in to the control planes that lack it, and then saves the keys in
-// the state directory. It comes before any use of those keys, so that whoever continues an interrupted run finds them.
+// the state directory. It comes before any use of those keys, so that the next run finds them after an interruption.
 // There is no step if all have the keyring.
 func PublishStep(f *fleet.Fleet, in *components.Input) []plan.Step {
 	lacking := slices.DeleteFunc(f.ControlPlanes(), func(m *fleet.Machine) bool {
