@@ -64,7 +64,7 @@ func TestEnsureIssuesWhatDiffers(t *testing.T) {
 		}, 1, "w-1", Kubelet, "unreadable: tls: private key does not match public key"},
 		"authority": {func(_ *config.Cluster, s *Set) {
 			s.authorities[EtcdCA] = s.authorities[FrontProxyCA]
-		}, 12, "cp-3", EtcdServer, "not signed by the cluster's etcd authority"},
+		}, 12, "cp-3", EtcdServer, "not signed by the current etcd CA"},
 		"nothing": {func(*config.Cluster, *Set) {}, 0, "", "", ""},
 	} {
 		t.Run(name, func(t *testing.T) {

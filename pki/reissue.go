@@ -20,7 +20,7 @@ func (p place) reissueReason(kp KeyPair, cluster *config.Cluster, ca *x509.Certi
 		return "unreadable: " + err.Error()
 	}
 	if err := cert.CheckSignatureFrom(ca); err != nil {
-		return "not signed by the cluster's " + p.CA + " authority"
+		return "not signed by the current " + p.CA + " CA"
 	}
 	for _, reason := range []string{
 		p.subjectFault(cert),

@@ -70,13 +70,14 @@ END`)
 	})
 }
 
-// TestKilledRotations kills a rotation of all keys at ten random moments. Each time the same command continues it.
+// TestKilledRotations kills a rotation of all keys at ten random moments, or TORTURE_KILLS. Each time the same command
+// continues it.
 func TestKilledRotations(t *testing.T) {
 	c := newCluster(t, "killrot", "10.172.0", highlyAvailableMachines()...)
 	file := c.write(highlyAvailable())
 	c.must("apply", "-f", file)
 	before := c.loaded()
-	left := killsOf(t, "KILLS", 10)
+	left := killsOf(t, "TORTURE_KILLS", 10)
 	for left > 0 {
 		for _, command := range [][]string{{"certs", "rotate"}, {"certs", "rotate", "--finish", "--wait"}} {
 			args := append(command, "--yes", "-f", file)

@@ -31,7 +31,8 @@ func killsOf(t *testing.T, variable string, usual int) int {
 
 const finished = "finished"
 
-// killed runs the program and kills it with SIGKILL; the stages that it was in, or finished where it was faster.
+// killed runs the program, and kills it with SIGKILL after the given time. It returns the stages that were running, or
+// finished if the program succeeded before that. The test fails if the program fails by itself.
 func (c *cluster) killed(after time.Duration, args ...string) (doing string) {
 	c.t.Helper()
 	log, err := os.Create(filepath.Join(c.dir, "killed.log"))
@@ -49,6 +50,10 @@ func (c *cluster) killed(after time.Duration, args ...string) (doing string) {
 	timer.Stop()
 	if cmd.ProcessState.Success() {
 		return finished
+	}
+	if cmd.ProcessState.Exited() {
+		said, _ := os.ReadFile(log.Name()) // the test fails anyway
+		c.t.Errorf("slipway %s failed before it was killed: %v\n%s", strings.Join(args, " "), cmd.ProcessState, said)
 	}
 	return runningStages(c.t, log.Name())
 }

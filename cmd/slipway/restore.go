@@ -192,7 +192,7 @@ func restoreRows(p *restore.Plan, now time.Time) [][]string {
 	if !p.Signed {
 		signed = "NO: nothing proves who made it"
 	} else if p.RetiredKey {
-		signed = "by a RETIRED key: whoever has stolen it can forge an archive"
+		signed = "by a RETIRED key: a thief of that key can forge an archive"
 	}
 	rows := [][]string{
 		{"archive", filepath.Base(p.File)},

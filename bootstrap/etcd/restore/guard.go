@@ -36,7 +36,7 @@ func (r *Restore) guardInputs() error {
 	}
 	if ahead := time.Until(s.taken); ahead > preflight.MaxSkew {
 		return exit.New(exit.Input,
-			fmt.Sprintf("%s was taken %s from now, at %s: this machine's clock or that of whoever took it is wrong",
+			fmt.Sprintf("%s was taken %s from now, at %s: the clock is wrong, here or on the machine that took it",
 				s.path, ahead.Round(time.Second), s.taken.Local().Format(time.DateTime)),
 			"set the clock right: certificates and leases go by it")
 	}

@@ -40,7 +40,7 @@ func (r *Restore) guardSigned() error {
 	case s.signedBy == "":
 		return exit.New(exit.Input,
 			fmt.Sprintf("nothing proves who made %s: it bears no signature. "+
-				"Whoever could write to where it lay can have made it up, and restoring it would install his data", s.path),
+				"An attacker who can write to its folder or bucket could have forged it", s.path),
 			"restore one that is signed; or say that you know where this one comes from, "+
 				"such as an earlier Slipway or your own etcdctl: --trust-archive")
 	default:

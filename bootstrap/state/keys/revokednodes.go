@@ -31,8 +31,8 @@ func AdmitNodes(f *fleet.Fleet, allowed []string) error {
 				"take the node out of the cluster file, or give it another name. If you are sure that nobody else has "+
 					"its key: slipway certs revoke --undo node/"+name)
 		}
-		fleet.Warn(f.Sink, fmt.Sprintf("the name %s was denied on %s, and is allowed again. Whoever has kept a key of "+
-			"the former %[1]s can use it until its certificate expires. After a break-in, choose another name", name, day))
+		fleet.Warn(f.Sink, fmt.Sprintf("the name %s was denied on %s, and is allowed again. A key of "+
+			"the former %[1]s works again until its certificate expires. After a break-in, choose another name", name, day))
 		f.Certs.Access = f.Certs.Access.AdmitNode(name, time.Now())
 	}
 	return nil

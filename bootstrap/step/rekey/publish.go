@@ -26,7 +26,11 @@ func PublishStep(f *fleet.Fleet, in *components.Input) []plan.Step {
 	lacking := slices.DeleteFunc(f.ControlPlanes(), func(m *fleet.Machine) bool {
 		return m.HasKeyring() || m.Facts.Cluster == "" // a new machine gets it with the rest
 	})
-	return step.If(len(lacking) > 0 && in.KeyringFile() != nil, step.New("keys", "the control planes store the keys", func(ctx context.Context) error {
+	does := "the control planes store the keys"
+	if phase := f.Certs.Rotation().Phase; phase != pki.NotRotating {
+		does += " of the phase " + string(phase)
+	}
+	return step.If(len(lacking) > 0 && in.KeyringFile() != nil, step.New("keys", does, func(ctx context.Context) error {
 		if err := withdrawOfferedKeys(ctx, f); err != nil {
 			return err
 		}

@@ -61,6 +61,6 @@ func wrongKeyError(path string, recipients []string, identities int) error {
 // RetiredKeyError returns the refusal of the named archive, which a retired key has signed.
 func RetiredKeyError(name string) error {
 	return exit.New(exit.Input,
-		name+" is signed by a key that the cluster has retired. Whoever has stolen that key can forge an archive with any date",
+		name+" is signed by a key that the cluster has retired. A thief of that key can forge an archive with any date",
 		"use an archive from after the rotation. If nobody else could write to where this one lay, add --trust-retired-key")
 }

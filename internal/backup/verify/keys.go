@@ -58,7 +58,7 @@ func (r *run) checkSigner(context.Context) error {
 	began, by := time.Now(), r.report.Manifest.SignedBy()
 	switch {
 	case by == "":
-		r.recordUnverified("who made it: it bears no signature, so that whoever could write to where it lay can have made it up")
+		r.recordUnverified("who made it: it bears no signature, so it could be forged")
 	case r.CAHash == "":
 		r.recordUnverified("who made it: it is signed, and no hash of your cluster's authority was given to compare the signer with")
 	case r.CAHash != by:

@@ -108,10 +108,14 @@ func tearDown(ctx context.Context, m machine.Machine, inv *inventory.Inventory, 
 	}
 	return errors.Join(err,
 		step(p, "files", func() error {
-			return errors.Join(removeGeneratedCredentials(p), releaseAll(ctx, p, func(e *inventory.Entry) bool {
+			// The next call finds these keys only while the inventory lists their sources.
+			if err := removeGeneratedCredentials(p); err != nil {
+				return err
+			}
+			return releaseAll(ctx, p, func(e *inventory.Entry) bool {
 				return !slices.Contains([]node.ResourceKind{node.KindUnit, node.KindImage, node.KindMount}, e.ID.Kind()) &&
 					!isMountSource(inv, e)
-			}))
+			})
 		}),
 		step(p, "data", func() error {
 			if err := removeBindMounts(ctx, p); err != nil {

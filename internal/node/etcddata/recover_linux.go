@@ -74,7 +74,7 @@ func buildSingleMember(ctx context.Context, m machine.Machine, v node.EtcdRecove
 		return err
 	}
 	if found, err := filepath.Glob(filepath.Join(t.member(), "snap", "*.snap")); err != nil || len(found) == 0 {
-		return errors.Join(fmt.Errorf("etcd kept no snapshot in %s: whoever joined later would get another revision", t.member()), err)
+		return errors.Join(fmt.Errorf("etcd kept no snapshot in %s: a member that joins later would get another revision", t.member()), err)
 	}
 	if err := etcd.BumpRevision(t.database(), v.Revision); err != nil {
 		return err
