@@ -87,7 +87,24 @@ func TestKubeadmIsTakenOver(t *testing.T) {
 	c.sameObjects(before, c.everyObject(c.adminClient()))
 	timed("the settings are kept", c.settingsAreKept)
 	timed("goes on", func() { c.goesOn(machines) })
+	timed("kubeadm's keys are replaced", func() { c.rotatesKubeadmKeys(file, machines) })
 	timed("destroy", func() { c.takenDown(file, machines) })
+}
+
+// rotatesKubeadmKeys replaces all keys, and checks that nothing in the cluster still offers kubeadm's CA.
+func (c *cluster) rotatesKubeadmKeys(file string, machines []string) {
+	c.t.Helper()
+	oldCA := c.exec("cp-1", "base64", "-w0", "/etc/kubernetes/pki/ca.crt")
+	c.t.Log(c.must("certs", "rotate", "--yes", "-f", file))
+	c.t.Log(c.must("certs", "rotate", "--finish", "--wait", "--yes", "-f", file))
+	c.want(0, "plan", "-f", file)
+	c.becomesReady(machines...)
+	if got := c.kubectl("get", "secret", "precious", "-o", "jsonpath={.data.word}"); got != "bWFyemlwYW4=" {
+		c.t.Errorf("the Secret from before is %q", got)
+	}
+	if strings.Contains(c.kubectl("get", "configmaps", "--all-namespaces", "-o", "json"), oldCA) {
+		c.t.Error("a ConfigMap has a kubeconfig with the retired CA")
+	}
 }
 
 // goesOn uses the cluster as Slipway's: pods come and get addresses of their own, Secrets are sealed, old ones are read.

@@ -16,11 +16,20 @@ func rejoinStep(f *fleet.Fleet, registered map[string]bool) []plan.Step {
 	machines := unregistered(f, registered)
 	return step.If(len(machines) > 0,
 		step.New("rejoin", "the kubelet restarts if its Node is missing", func(ctx context.Context) error {
-			now, err := fleet.ListNodeNames(ctx, f)
+			client, err := f.AnyAPI(ctx)
+			if err != nil {
+				return err
+			}
+			now, err := client.NodeNames(ctx)
 			if err != nil {
 				return err
 			}
 			missing := slices.DeleteFunc(machines, func(m *fleet.Machine) bool { return now[m.Node.Name] })
+			for _, m := range missing {
+				if err := client.DeleteOrphanedPods(ctx, m.Node.Name); err != nil {
+					return err
+				}
+			}
 			return fleet.RestartKubelets(ctx, f, missing, "its Node was deleted")
 		}, fleet.Names(machines)...))
 }

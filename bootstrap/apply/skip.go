@@ -137,12 +137,13 @@ func (a *Apply) repairsExpiredCluster() bool {
 		slices.ContainsFunc(reached, (*fleet.Machine).HasExpiredCertificate)
 }
 
-// Incomplete returns an error that names the machines which were skipped because they did not answer, or nil if there
+// Incomplete returns an error with the code [exit.Skipped] that names the machines which did not answer, or nil if there
 // are none.
 func (a *Apply) Incomplete() error {
 	if why := fleet.SkipErrors(a.fleet); why != nil {
-		return errors.Join(why, exit.New(exit.Failed, "skipped: "+fleet.JoinWithAnd(fleet.SkipDisconnected(a.fleet)),
-			"all other machines were handled. Run it again when these answer, or take them out of the file"))
+		skipped := exit.New(exit.Failed, "skipped: "+fleet.JoinWithAnd(fleet.SkipDisconnected(a.fleet)),
+			"all other machines were handled. Run it again when these answer, or take them out of the file")
+		return exit.Wrap(errors.Join(why, skipped)).WithCode(exit.Skipped)
 	}
 	return nil
 }

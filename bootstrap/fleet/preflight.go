@@ -56,7 +56,7 @@ func Preflight(f *Fleet, observed []*Machine) (texts []string, err error) {
 	var warnings []string
 	about := map[string][]string{}
 	judged := *f.Cluster
-	if f.LocalNode != "" || f.Cluster.File == FlagsFileName {
+	if f.runsOnNode() {
 		judged.Etcd.AllowSlowDisk = true // there is no cluster file that could allow it; the user sees a warning
 	}
 	for _, p := range preflight.Check(&judged, f.Certs.ClusterID(), machines) {

@@ -17,7 +17,9 @@ import (
 
 // statusMTU lets each node send a packet of the pods' MTU to the next one, in a ring.
 func statusMTU(ctx context.Context, f *fleet.Fleet, mode mode, o *kube.Overview, s *status.Status) {
-	nodes := slices.DeleteFunc(o.NodeNetworks(), func(n kube.NodeNetwork) bool { return n.MTU < config.MinMTU })
+	nodes := slices.DeleteFunc(o.NodeNetworks(), func(n kube.NodeNetwork) bool {
+		return n.MTU < config.MinMTU || !n.Address.IsValid() // its flannel has announced nothing yet
+	})
 	if len(nodes) == 0 {
 		return
 	}

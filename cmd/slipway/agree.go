@@ -26,7 +26,7 @@ func agreed(cmd *cobra.Command, name, question string, args ...any) error {
 		return err
 	}
 	if answer != name {
-		return &exitError{exit.Input, fmt.Errorf("nothing was changed: the answer was not %q (--yes goes on without asking)", name)}
+		return exit.Errorf(exit.Input, "nothing was changed: the answer was not %q (--yes goes on without asking)", name)
 	}
 	return nil
 }
@@ -46,7 +46,7 @@ func ask(cmd *cobra.Command, in *bufio.Reader, question string) (string, error) 
 	select {
 	case <-cmd.Context().Done(): // Ctrl-C does not end the reading
 		fmt.Fprintln(cmd.ErrOrStderr())
-		return "", &exitError{exit.Input, errors.New("nothing was changed: interrupted")}
+		return "", exit.New(exit.Input, "nothing was changed: interrupted", "")
 	case answer, there := <-lines:
 		if !there {
 			return "", io.EOF

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -99,7 +98,7 @@ or a machine has changed since, or if somebody has applied since.`,
 					if unchanged, err = applied(cmd.Context(), a, stored, may); err != nil {
 						return err
 					}
-					return incomplete(a)
+					return a.Incomplete()
 				})
 				risky, isRisky := errors.AsType[*riskError](err)
 				reverting, isReverting := errors.AsType[*apply.RevertError](err)
@@ -154,7 +153,7 @@ func (e *riskError) Error() string { return strings.Join(e.risks, "; ") }
 // agreed shows the plan and its risks, and asks. It asks nobody but a person: what a script is fed with may be meant for others.
 func (e *riskError) agreed(cmd *cobra.Command, o *ui.Output, full bool) error {
 	if !canAsk(cmd, o) {
-		return &exitError{exit.Input, fmt.Errorf("nothing was changed: %w. Without a terminal, this needs --yes, or a plan that slipway plan --out has saved", e)}
+		return exit.Errorf(exit.Input, "nothing was changed: %w. Without a terminal, this needs --yes, or a plan that slipway plan --out has saved", e)
 	}
 	if err := o.Plan(e.plan, full); err != nil {
 		return err
@@ -183,13 +182,6 @@ func applied(ctx context.Context, a *apply.Apply, stored *plan.Plan, may func(ri
 	return p.Empty(), a.Run(ctx, p)
 }
 
-func incomplete(a *apply.Apply) error {
-	if err := a.Incomplete(); err != nil {
-		return &exitError{exit.Skipped, err}
-	}
-	return nil
-}
-
 // replaceOriginal gives a restored copy the identity of its original, after a question.
 func replaceOriginal(cmd *cobra.Command, o *ui.Output, flags *clusterFlags, yes bool) error {
 	var name string
@@ -201,7 +193,7 @@ func replaceOriginal(cmd *cobra.Command, o *ui.Output, flags *clusterFlags, yes 
 	case !errors.Is(err, apply.ErrNotAgreed):
 		return err
 	case !canAsk(cmd, o):
-		return &exitError{exit.Input, fmt.Errorf("nothing was changed: %w. Without a terminal, this needs --yes", err)}
+		return exit.Errorf(exit.Input, "nothing was changed: %w. Without a terminal, this needs --yes", err)
 	}
 	if err := agreed(cmd, name, "With --replaces-original, %v.\nType the cluster's name, %s, to go on: ", err, name); err != nil {
 		return err

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -58,7 +57,7 @@ func (f *archiveFlags) with(cmd *cobra.Command, needsCluster bool, work func(*ui
 		return err
 	}
 	if !needsCluster && len(f.identities) > 0 {
-		return coded(work(o))
+		return work(o)
 	}
 	f.events.Default = logOf(cmd).orDiscard()
 	return onClusterWith(cmd, &f.clusterFlags, !f.exclusive, &f.events, func(r *fleet.Fleet) error {
@@ -125,7 +124,7 @@ func readIdentities(paths []string) (all []archive.Identity, err error) {
 	for _, file := range paths {
 		found, err := archive.ReadIdentities(file)
 		if err != nil {
-			return nil, &exitError{exit.Input, fmt.Errorf("--identity: %w", err)}
+			return nil, exit.Errorf(exit.Input, "--identity: %w", err)
 		}
 		all = append(all, found...)
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -48,10 +47,10 @@ records its Go modules and their sums. With --like, build uses those of an exist
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := kubeversion.Known().Check(o.Kubernetes); err != nil {
-				return &exitError{exit.Input, fmt.Errorf("--kubernetes: %w", err)}
+				return exit.Errorf(exit.Input, "--kubernetes: %w", err)
 			}
 			if like != "" && o.Output == "" {
-				return &exitError{exit.Input, errors.New("--like needs --out: name a new file")}
+				return exit.New(exit.Input, "--like needs --out: name a new file", "")
 			}
 			if o.Output == "" {
 				o.Output = filepath.Join("build", bundle.FileName(o.Kubernetes, runtime.GOARCH))
@@ -80,7 +79,7 @@ func buildBundle(cmd *cobra.Command, o bundle.Options, like string, trusted []st
 	if like != "" {
 		// Its modfiles choose the code that is compiled, so it needs the same trust as a bundle that is installed.
 		if o.Like, err = bundle.OpenTrusted(like, trusted, feed); err != nil {
-			return coded(err)
+			return err
 		}
 		defer o.Like.Close()
 		o.Kubernetes = o.Like.Manifest().Kubernetes
@@ -153,7 +152,7 @@ bundle unless you give --trust-bundle.`,
 			feed := out.StartProgress(live.Options{Title: "verify " + args[0], Query: true})
 			defer feed.Close()
 			if err := bundle.CheckTrust(b, trusted, feed); err != nil {
-				return coded(err)
+				return err
 			}
 			err = b.Verify(cmd.Context(), feed)
 			feed.Close()

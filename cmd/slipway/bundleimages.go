@@ -36,12 +36,12 @@ The files are as docker save, podman save, skopeo and ctr images export write th
 			// The user will trust the new digest, so the old contents must be trusted already.
 			b, err := bundle.OpenTrusted(args[0], trusted, event.SinkFunc(func(e event.Event) { o.Warn("%s", e.Message) }))
 			if err != nil {
-				return coded(err)
+				return err
 			}
 			defer func() { err = errors.Join(err, b.Close()) }()
 			files, closeFiles, err := images.Open(b.Manifest().Arch, args[1:])
 			if err != nil {
-				return coded(err)
+				return err
 			}
 			defer func() { err = errors.Join(err, closeFiles()) }()
 			digest, err := bundle.AddImages(b, args[0], files...)

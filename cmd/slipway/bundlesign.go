@@ -31,7 +31,7 @@ A public key, or a private key with a passphrase, signs through the ssh-agent.`,
 			}
 			signer, err := release.ReadSigner(key, false)
 			if err != nil {
-				return &exitError{exit.Input, fmt.Errorf("--key: %w", err)}
+				return exit.Errorf(exit.Input, "--key: %w", err)
 			}
 			b, err := bundle.Open(args[0])
 			if err != nil {

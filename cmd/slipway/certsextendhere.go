@@ -55,7 +55,7 @@ func extendHere(
 		result, err = extendWorker(cmd, o, c, options)
 	}
 	if err != nil {
-		return coded(err)
+		return err
 	}
 	return o.Text(func(w io.Writer) error {
 		_, err := io.WriteString(w, describeExtension(here, result))

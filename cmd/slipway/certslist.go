@@ -55,7 +55,7 @@ On a machine that was created or joined by hand, no file is needed. It then list
 				return err
 			}
 			defer f.Close()
-			return coded(show(f))
+			return show(f)
 		},
 	}
 	flags.add(cmd)
@@ -70,5 +70,5 @@ func (f *clusterFlags) localNode(cmd *cobra.Command) (*config.Cluster, config.No
 		return nil, config.Node{}, nil
 	}
 	c, here, err := declaration.LoadLocalNode()
-	return c, here, coded(err)
+	return c, here, err
 }

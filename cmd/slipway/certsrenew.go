@@ -35,7 +35,7 @@ stay valid until they end. If a key was stolen, use slipway certs rotate.`,
 		Args: asUsed, ValidArgsFunction: declaredNames(&flags),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if err := refuseJoinedWorker(cmd); err != nil {
-				return coded(err)
+				return err
 			}
 			o, err := output(cmd)
 			if err != nil {

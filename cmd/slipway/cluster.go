@@ -80,11 +80,11 @@ func pointToFile(takes cobra.PositionalArgs) cobra.PositionalArgs {
 
 func (f *clusterFlags) load() (*config.Cluster, error) {
 	if err := f.safe(); err != nil {
-		return nil, &exitError{exit.Input, err}
+		return nil, exit.Wrap(err).WithCode(exit.Input)
 	}
 	c, err := config.Read(f.file, config.LoadOptions{Vars: f.vars, VarFiles: f.varFiles, NoSSH: f.noSSHFiles})
 	if err != nil {
-		return nil, &exitError{exit.Input, err}
+		return nil, exit.Wrap(err).WithCode(exit.Input)
 	}
 	c.TrustedBundles = f.trusted.plus(c.TrustedBundles)
 	return c, nil
@@ -137,16 +137,5 @@ func followNodes(
 	if _, err := journal.InheritDefaults(r); err != nil {
 		return feed, err
 	}
-	return feed, coded(work(r))
-}
-
-// coded gives err the exit code that its cause stands for.
-func coded(err error) error {
-	if known := new(exitError); err == nil || errors.As(err, &known) {
-		return err
-	}
-	if code := exit.Code(err); code != exit.Failed {
-		return &exitError{code, err}
-	}
-	return err
+	return feed, work(r)
 }

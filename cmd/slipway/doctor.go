@@ -94,12 +94,12 @@ func (f *doctorFlags) run(cmd *cobra.Command, object diagnose.Object) error {
 	}
 	answer := func(x *doctor.Examination, err error) error {
 		if err != nil {
-			return coded(err)
+			return err
 		}
 		unpacked := f.writeBundle(cmd.Context(), o, x)
 		d, err := diagnose.Explain(&x.Evidence, object)
 		if err != nil {
-			return coded(err)
+			return err
 		}
 		return cmp.Or(o.Diagnosis(d), unpacked, healthCode(d.Health))
 	}

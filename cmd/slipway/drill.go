@@ -92,7 +92,7 @@ func (f *drillFlags) check() error {
 		_ = t.Discard() // it was only to see whether it can be made
 	}
 	if len(wrong) > 0 {
-		return &exitError{exit.Input, errors.New(strings.Join(wrong, "; "))}
+		return exit.New(exit.Input, strings.Join(wrong, "; "), "")
 	}
 	return nil
 }
@@ -104,7 +104,7 @@ func (f *drillFlags) run(cmd *cobra.Command, c *config.Cluster, name string, ope
 		return nil, err
 	}
 	if err := c.CheckDrillAllowed(name, f.agree); err != nil {
-		return nil, &exitError{exit.Input, err}
+		return nil, exit.Wrap(err).WithCode(exit.Input)
 	}
 	klog.SetLogger(klog.Logger{}) // client-go writes to stderr otherwise, about connections whose end is what is looked for
 	f.how.Events = new(event.Relay)
@@ -128,7 +128,7 @@ func (f *drillFlags) run(cmd *cobra.Command, c *config.Cluster, name string, ope
 		for _, g := range report.Missed() {
 			missed = append(missed, fmt.Sprintf("%s: %s, and the goal is %s", g.Name, g.Got, g.Want))
 		}
-		err = &exitError{exit.Goals, errors.New("the drill went through, and missed " + strings.Join(missed, "; "))}
+		err = exit.New(exit.Goals, "the drill went through, and missed "+strings.Join(missed, "; "), "")
 	}
 	return report, err
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -107,7 +106,7 @@ func newDrillEtcd(d etcdDrill) *cobra.Command {
 				return err
 			}
 			if during := flags.how.Duration; d.during > 0 && (during < 5*time.Second || during > time.Hour) {
-				return &exitError{exit.Input, fmt.Errorf("--for %s is not between 5s and 1h", during)}
+				return exit.Errorf(exit.Input, "--for %s is not between 5s and 1h", during)
 			}
 			c, err := flags.load()
 			if err != nil {

@@ -86,7 +86,7 @@ func tellVersion(o *ui.Output, c, file *config.Cluster, write bool) error {
 // loadAt reads the file with another version in the place of the one that it declares, and as it is.
 func (f *drillFlags) loadAt(to, from string) (c, file *config.Cluster, err error) {
 	if err := kubeversion.Known().Check(to); err != nil {
-		return nil, nil, &exitError{exit.Input, fmt.Errorf("--to: %w", err)}
+		return nil, nil, exit.Errorf(exit.Input, "--to: %w", err)
 	}
 	if file, err = f.load(); err != nil {
 		return nil, nil, err
@@ -98,11 +98,11 @@ func (f *drillFlags) loadAt(to, from string) (c, file *config.Cluster, err error
 		}
 	} else if file.Kubernetes != to && file.Bundle != "" { // that of the version which the file declares
 		if options.Bundle, err = bundle.Find(filepath.Dir(file.Bundle), "", to); err != nil {
-			return nil, nil, &exitError{exit.Input, fmt.Errorf("%w; or name it: --bundle FILE", err)}
+			return nil, nil, exit.Errorf(exit.Input, "%w; or name it: --bundle FILE", err)
 		}
 	}
 	if c, err = config.Read(f.file, options); err != nil {
-		return nil, nil, &exitError{exit.Input, err}
+		return nil, nil, exit.Wrap(err).WithCode(exit.Input)
 	}
 	c.TrustedBundles = file.TrustedBundles
 	return c, file, nil

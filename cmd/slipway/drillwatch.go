@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -29,7 +28,7 @@ Exit code 0 if every goal is met, 7 if one was missed.`,
 				return err
 			}
 			if long < time.Second || long > 24*time.Hour {
-				return &exitError{exit.Input, fmt.Errorf("--for %s is not between 1s and 24h", long)}
+				return exit.Errorf(exit.Input, "--for %s is not between 1s and 24h", long)
 			}
 			c, err := flags.load()
 			if err != nil {

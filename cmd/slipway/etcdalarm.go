@@ -30,7 +30,7 @@ func newEtcdAlarmList() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			alarms, err := etcdAlarms(cmd, &flags, "alarm list", true, func(r *fleet.Fleet) ([]status.Alarm, error) { return admin.Alarms(cmd.Context(), r) })
 			if err == nil && len(alarms) > 0 {
-				return &exitError{code: exit.Failed}
+				return quietExit(exit.Failed)
 			}
 			return err
 		},

@@ -63,11 +63,11 @@ those of other clusters or from before a restore (slipway etcd backups --help), 
 				return err
 			}
 			if keep < 0 || keep == 0 && cmd.Flags().Changed("keep") {
-				return &exitError{exit.Input, fmt.Errorf("--keep is %d: at least one archive must be kept", keep)}
+				return exit.Errorf(exit.Input, "--keep is %d: at least one archive must be kept", keep)
 			}
 			how := backup.Options{Force: force, Keep: keep, Slipway: thisVersion(nil).Version}
 			if how.Recipients, err = readRecipients(recipients, recipientFiles); err != nil {
-				return &exitError{exit.Input, err}
+				return exit.Wrap(err).WithCode(exit.Input)
 			}
 			if len(args) > 0 {
 				var ok bool
@@ -78,7 +78,7 @@ those of other clusters or from before a restore (slipway etcd backups --help), 
 					how.Path = args[0]
 				}
 				if ok && force {
-					return &exitError{exit.Input, errors.New("--force replaces files: in an object store every archive gets a name of its own")}
+					return exit.New(exit.Input, "--force replaces files: in an object store every archive gets a name of its own", "")
 				}
 			}
 			c, here, err := flags.which(cmd)
@@ -87,7 +87,7 @@ those of other clusters or from before a restore (slipway etcd backups --help), 
 			}
 			if len(how.Recipients) == 0 {
 				if how.Recipients, err = declaredRecipients(c); err != nil {
-					return &exitError{exit.Input, err}
+					return exit.Wrap(err).WithCode(exit.Input)
 				}
 			}
 			var made *backup.Result

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -51,7 +50,7 @@ The exit code is 0 even if some archives are damaged.`,
 			}
 			list := &backup.ArchiveList{Archives: []backup.Archive{}}
 			if len(args) > 0 && replaces != "" {
-				return &exitError{exit.Input, errors.New("--replaces is said to a cluster: leave the place out")}
+				return exit.New(exit.Input, "--replaces is said to a cluster: leave the place out", "")
 			}
 			if len(args) > 0 {
 				s, ok, err := objects.bucket(args[0])

@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -34,10 +33,10 @@ database and at least --least-mib.`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if how.Threshold < 0 || how.Threshold > 1 {
-				return &exitError{exit.Input, fmt.Errorf("--threshold %g is not between 0 and 1", how.Threshold)}
+				return exit.Errorf(exit.Input, "--threshold %g is not between 0 and 1", how.Threshold)
 			}
 			if least < 0 {
-				return &exitError{exit.Input, fmt.Errorf("--least-mib %d is less than nothing", least)}
+				return exit.Errorf(exit.Input, "--least-mib %d is less than nothing", least)
 			}
 			how.MinFreeBytes = least << 20
 			return etcdFreed(cmd, &flags, "defrag", func(r *fleet.Fleet) ([]status.DefragResult, string, error) {

@@ -85,7 +85,7 @@ controllers make, such as the pods of Deployments. Exit code 2 if there are diff
 			if err := errors.Join(o.Differences(found), unreadKinds(before), unreadKinds(after)); err != nil || len(found) == 0 {
 				return err
 			}
-			return &exitError{code: exit.Changes}
+			return quietExit(exit.Changes)
 		})
 	}
 	return cmd

@@ -71,7 +71,7 @@ signature without --ca-hash. They are listed.`,
 				return err
 			}
 			if quota < 1 || quota > mostQuotaGiB {
-				return &exitError{exit.Input, fmt.Errorf("--quota-gib is %d, expected 1 to %d", quota, mostQuotaGiB)}
+				return exit.Errorf(exit.Input, "--quota-gib is %d, expected 1 to %d", quota, mostQuotaGiB)
 			}
 			how := verify.Options{Temp: scratch, Quota: quota << 30, CAHash: caHash}
 			if how.Identities, err = readIdentities(identities); err != nil {
@@ -83,7 +83,7 @@ signature without --ca-hash. They are listed.`,
 			}
 			defer func() { err = errors.Join(err, done()) }()
 			if _, err := os.Stat(file); err != nil {
-				return &exitError{exit.Input, err}
+				return exit.Wrap(err).WithCode(exit.Input)
 			}
 			how.Path = file
 			feed := o.StartProgress(live.Options{Title: "verify " + filepath.Base(args[0]), Query: true})
@@ -91,20 +91,20 @@ signature without --ca-hash. They are listed.`,
 			report, err := verify.Archive(cmd.Context(), how)
 			feed.Close()
 			if errors.Is(err, archive.ErrTooLarge) {
-				return fmt.Errorf("%w: if its cluster has a larger quota, and you know who made the archive, give it with --quota-gib", err)
+				err = fmt.Errorf("%w: if its cluster has a larger quota, and you know who made the archive, give it with --quota-gib", err)
 			}
 			if errors.Is(err, release.ErrUntrusted) {
-				return coded(err)
-			}
-			if err != nil {
 				return err
+			}
+			if err != nil { // a bad archive is this command's result, and no mistake of the user
+				return exit.New(exit.Failed, err.Error(), exit.Remedy(err))
 			}
 			report.Path = args[0]
 			if err := o.Value(report, func(w io.Writer) error { return writeProof(o, w, report) }); err != nil {
 				return err
 			}
 			if !report.Complete {
-				return &exitError{code: exit.Changes}
+				return quietExit(exit.Changes)
 			}
 			return nil
 		},

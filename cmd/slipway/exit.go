@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"os"
 
@@ -12,21 +13,21 @@ import (
 	"github.com/slipway/slipway/internal/ui"
 )
 
-// verdict is the exit code that err stands for. The error is nil where the code says it all.
+// quietExit ends the program with this exit code, and prints no error. The command has already shown its result.
+type quietExit int
+
+func (q quietExit) Error() string { return fmt.Sprintf("exit %d", int(q)) }
+
+// verdict returns the exit code for err, and the error to print, if any. begun is false if the arguments were refused.
 func verdict(begun bool, err error) (int, error) {
-	coded := new(exitError)
-	switch {
-	case err == nil:
-		return exit.Done, nil
-	case errors.As(err, &coded):
-		if coded.err == nil {
-			err = nil
-		}
-		return coded.code, err
-	case !begun:
-		return exit.Input, err // there is no such verb, or it takes no such flags or arguments
+	if quiet, ok := errors.AsType[quietExit](err); ok {
+		return int(quiet), nil
 	}
-	return exit.Failed, err
+	code := exit.Code(err)
+	if code == exit.Failed && !begun {
+		return exit.Input, err
+	}
+	return code, err
 }
 
 // reportError shows on stderr why the command failed, in the format that -o asks for; a format that is

@@ -71,7 +71,7 @@ all and writes no file. Nothing changes in the cluster before slipway apply --ta
 				}
 				text, warnings, err := takeover.Export(cmd.Context(), o)
 				if err != nil {
-					return coded(err)
+					return err
 				}
 				for _, w := range warnings {
 					fmt.Fprintln(cmd.ErrOrStderr(), "Warning:", w)

@@ -38,7 +38,7 @@ nothing, and exit code 2 means that a file is not formatted.`,
 				return err
 			}
 			if check && len(found.Files) > 0 {
-				return &exitError{code: exit.Changes}
+				return quietExit(exit.Changes)
 			}
 			return nil
 		},
@@ -68,7 +68,7 @@ func format(files []string, write bool) (found unformatted, err error) {
 	for _, file := range files {
 		differs, err := hclfile.Format(file, write)
 		if err != nil {
-			return found, &exitError{exit.Input, err}
+			return found, exit.Wrap(err).WithCode(exit.Input)
 		}
 		if differs {
 			found.Files = append(found.Files, file)

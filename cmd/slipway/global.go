@@ -40,7 +40,7 @@ func output(cmd *cobra.Command) (*ui.Output, error) {
 	}
 	format, err := ui.ParseFormat(name)
 	if err != nil {
-		return nil, &exitError{exit.Input, err}
+		return nil, exit.Wrap(err).WithCode(exit.Input)
 	}
 	o := ui.New(cmd.OutOrStdout(), cmd.ErrOrStderr(), format)
 	if o.Quiet, err = cmd.Flags().GetBool("quiet"); err != nil {

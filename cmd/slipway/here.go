@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"slices"
 
@@ -26,7 +25,7 @@ func (f *clusterFlags) which(cmd *cobra.Command) (c *config.Cluster, here string
 		return nil, "", err
 	}
 	if !slices.ContainsFunc(own.ControlPlanes(), func(n config.Node) bool { return n.Name == here }) {
-		return nil, "", &exitError{exit.Input, fmt.Errorf("this machine is a worker, and holds no keys of the cluster: run this on %s, or name the cluster's file with -f", own.ControlPlanes()[0].Name)}
+		return nil, "", exit.Errorf(exit.Input, "this machine is a worker, and holds no keys of the cluster: run this on %s, or name the cluster's file with -f", own.ControlPlanes()[0].Name)
 	}
 	own.TrustedBundles = f.trusted.plus(own.TrustedBundles)
 	return own, here, nil
@@ -54,5 +53,5 @@ func onClusterWith(
 		return err
 	}
 	defer r.Close()
-	return coded(work(r))
+	return work(r)
 }

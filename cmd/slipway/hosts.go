@@ -56,7 +56,7 @@ keys: then it asks once for each bastion on the way, and once for the machines.`
 			for behind := true; behind; {
 				keys, err := fleet.ScanHostKeys(cmd.Context(), c)
 				if err != nil {
-					return coded(err)
+					return err
 				}
 				if err := o.Table(keys, []string{"NAME", "ADDRESS", "TYPE", "FINGERPRINT", "KEY"}, hostKeyRows(keys)); err != nil {
 					return err
@@ -113,7 +113,7 @@ func rememberHostKeys(cmd *cobra.Command, o *ui.Output, keys []host.HostKey, yes
 		}
 	}
 	if err := host.AddKnownHosts(keys); err != nil {
-		return coded(err)
+		return err
 	}
 	o.Note("The keys were added to %s.", in)
 	return nil

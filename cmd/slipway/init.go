@@ -72,7 +72,7 @@ run slipway reset.`,
 			}
 			c, err := join.PrepareInit(b)
 			if err != nil {
-				return coded(err)
+				return err
 			}
 			if !b.Address.IsValid() && b.File == "" && b.Endpoint == "" {
 				warnOfAddresses(o, c.Nodes[0])
@@ -171,7 +171,7 @@ func balancerKind(name string) (config.LBKind, error) {
 	case "node-local", "node_local":
 		return config.NodeLocal, nil
 	}
-	return "", &exitError{exit.Input, errors.New("--load-balancer is " + name + ": expected vip, node-local or external")}
+	return "", exit.New(exit.Input, "--load-balancer is "+name+": expected vip, node-local or external", "")
 }
 
 // needRoot refuses to begin what only root can finish.
@@ -179,7 +179,7 @@ func needRoot(verb string) error {
 	if os.Geteuid() == 0 {
 		return nil
 	}
-	return &exitError{exit.Machine, errors.New("slipway " + verb + " changes this machine and needs root: run it with sudo")}
+	return exit.New(exit.Machine, "slipway "+verb+" changes this machine and needs root: run it with sudo", "")
 }
 
 func absolute(path string) (string, error) {

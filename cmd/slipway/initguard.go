@@ -14,8 +14,8 @@ import (
 )
 
 // errFolderInit is init typed as in Terraform, where it prepares a folder. Here it would turn the operator's own machine into a control plane.
-var errFolderInit = &exitError{exit.Input, usageError(errors.New("slipway init creates a cluster on this very machine, and not the one that cluster.hcl describes"),
-	"slipway apply creates that one, over SSH, and needs no init. To create a cluster on this machine, run init in another folder, or name the file that declares this machine: slipway init -f FILE")}
+var errFolderInit = exit.Wrap(usageError(errors.New("slipway init creates a cluster on this very machine, and not the one that cluster.hcl describes"),
+	"slipway apply creates that one, over SSH, and needs no init. To create a cluster on this machine, run init in another folder, or name the file that declares this machine: slipway init -f FILE")).WithCode(exit.Input)
 
 // initArguments refuses a cluster file as an argument.
 func initArguments(cmd *cobra.Command, args []string) error {

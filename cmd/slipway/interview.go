@@ -107,7 +107,7 @@ func interview(cmd *cobra.Command, path string) (scaffold.Answers, error) {
 		}
 	}
 	if len(faults) > 0 {
-		return answers, &exitError{exit.Input, errors.Join(faults...)}
+		return answers, exit.Wrap(errors.Join(faults...)).WithCode(exit.Input)
 	}
 	return answers, nil
 }
@@ -128,7 +128,7 @@ func (q question) ask(cmd *cobra.Command, in *bufio.Reader) (string, error) {
 	answer, err := ask(cmd, in, q.text+offered+": ")
 	if errors.Is(err, io.EOF) {
 		fmt.Fprintln(cmd.ErrOrStderr())
-		return "", &exitError{exit.Input, errors.New("nothing was written: there was no answer")}
+		return "", exit.New(exit.Input, "nothing was written: there was no answer", "")
 	}
 	return cmp.Or(answer, usual), err
 }

@@ -56,20 +56,20 @@ reset.`,
 				return err
 			}
 			if j.Endpoint, err = whole(args[0]); err != nil {
-				return &exitError{exit.Input, err}
+				return exit.Wrap(err).WithCode(exit.Input)
 			}
 			if err := readSecrets(&j, tokenFile, keyFile, cmd.InOrStdin()); err != nil {
-				return &exitError{exit.Input, err}
+				return exit.Wrap(err).WithCode(exit.Input)
 			}
 			if j.Taints, err = parseTaints(taints); err != nil {
-				return &exitError{exit.Input, err}
+				return exit.Wrap(err).WithCode(exit.Input)
 			}
 			if j.Bundle, err = absolute(j.Bundle); err != nil {
 				return err
 			}
 			klog.SetLogger(klog.Logger{}) // client-go's certificate store writes to stderr otherwise
 			feed := o.StartProgress(live.Options{Title: "join " + j.Endpoint})
-			err = coded(join.Join(cmd.Context(), j, feed, timeout))
+			err = join.Join(cmd.Context(), j, feed, timeout)
 			feed.Close()
 			if err != nil {
 				return err

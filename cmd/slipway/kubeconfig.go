@@ -55,7 +55,7 @@ stays. The context becomes the current one only if there is none yet.`,
 				return err
 			}
 			if err := flags.check(cmd); err != nil {
-				return &exitError{exit.Input, err}
+				return exit.Wrap(err).WithCode(exit.Input)
 			}
 			warnings := event.SinkFunc(func(e event.Event) {
 				if e.Kind == event.Warning {

@@ -4,7 +4,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -74,16 +73,16 @@ func newLabUp() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var err error
 			if c.Subnet, err = netip.ParsePrefix(subnet); err != nil {
-				return &exitError{exit.Input, fmt.Errorf("--subnet: %w", err)}
+				return exit.Errorf(exit.Input, "--subnet: %w", err)
 			}
 			if c.Nodes, err = labMachines(c.Subnet, nodes, controlPlanes, workers); err != nil {
-				return &exitError{exit.Input, err}
+				return exit.Wrap(err).WithCode(exit.Input)
 			}
 			if err := setLabKinds(c.Nodes, kinds); err != nil {
-				return &exitError{exit.Input, err}
+				return exit.Wrap(err).WithCode(exit.Input)
 			}
 			if cpus < 0 {
-				return &exitError{exit.Input, fmt.Errorf("--cpus: %g is less than 0", cpus)}
+				return exit.Errorf(exit.Input, "--cpus: %g is less than 0", cpus)
 			}
 			for i := range c.Nodes {
 				c.Nodes[i].CPUs, c.Nodes[i].LoopDisk = cpus, loopDisks
@@ -221,7 +220,7 @@ func newLabExec() *cobra.Command {
 			err = run.Run()
 			var exit *exec.ExitError
 			if errors.As(err, &exit) && exit.Exited() {
-				return &exitError{code: exit.ExitCode()} // the command has said why
+				return quietExit(exit.ExitCode()) // the command has said why
 			}
 			return err
 		},

@@ -3,7 +3,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/signal"
 	"syscall"
@@ -13,20 +12,6 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
-
-// exitError carries an exit code; with a nil err nothing is printed.
-type exitError struct {
-	code int
-	err  error
-}
-
-func (e *exitError) Error() string {
-	if e.err == nil {
-		return fmt.Sprintf("exit %d", e.code)
-	}
-	return e.err.Error()
-}
-func (e *exitError) Unwrap() error { return e.err }
 
 func main() {
 	defer exit.OnPanic()
@@ -75,7 +60,7 @@ Exit codes:
   5  etcd has lost its quorum
   6  a node failed after a change and was rolled back
   7  a drill missed a goal
-  8  machines that do not answer were skipped (plan, apply)
+  8  machines that do not answer were skipped (plan, apply, certs)
 
 Environment:
   SLIPWAY_FILE            used if --file is not given

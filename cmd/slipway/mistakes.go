@@ -25,7 +25,7 @@ func wrongFlag(cmd *cobra.Command, err error) error {
 			typed = "-" + short
 			for _, arg := range os.Args[1:] { // the parser has taken off the letters that it knows
 				if wrong := oneDash(cmd, arg); strings.HasSuffix(arg, short) && wrong != nil {
-					return &exitError{exit.Input, wrong}
+					return exit.Wrap(wrong).WithCode(exit.Input)
 				}
 			}
 		}
@@ -34,7 +34,7 @@ func wrongFlag(cmd *cobra.Command, err error) error {
 			remedy = "did you mean " + similar + "?"
 		}
 	}
-	return &exitError{exit.Input, usageError(fmt.Errorf("%w: see %s --help", err, cmd.CommandPath()), remedy)}
+	return exit.Wrap(usageError(fmt.Errorf("%w: see %s --help", err, cmd.CommandPath()), remedy)).WithCode(exit.Input)
 }
 
 // oneDash is the mistake of a long flag after a single dash, as Terraform has them: -out=FILE. It is nil if arg is none.

@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -79,13 +78,13 @@ func vacant(path string, overwrite bool) error {
 	}
 	_, err := os.Lstat(path)
 	if err == nil && !overwrite {
-		return &exitError{exit.Input, fmt.Errorf("%s exists already, and was not changed: name another file with --out, or replace it with --overwrite", path)}
+		return exit.Errorf(exit.Input, "%s exists already, and was not changed: name another file with --out, or replace it with --overwrite", path)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		_, err = os.Stat(filepath.Dir(path))
 	}
 	if err != nil {
-		return &exitError{exit.Input, fmt.Errorf("--out %s: %w", path, err)}
+		return exit.Errorf(exit.Input, "--out %s: %w", path, err)
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"io"
 	"os"
 	"slices"
@@ -66,7 +65,7 @@ func nodeVerb[In any](use, short, what string, run func(*cobra.Command, In) erro
 			// An unknown field is an older slipway on the machine than with the operator.
 			decoder.DisallowUnknownFields()
 			if err := decoder.Decode(&in); err != nil {
-				return &exitError{exit.Input, fmt.Errorf("read %s from standard input: %w", what, err)}
+				return exit.Errorf(exit.Input, "read %s from standard input: %w", what, err)
 			}
 			return run(cmd, in)
 		},

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
@@ -35,7 +34,7 @@ func newNodeEtcdRestore() *cobra.Command {
 			decoder := json.NewDecoder(cmd.InOrStdin())
 			decoder.DisallowUnknownFields()
 			if err := decoder.Decode(&s); err != nil {
-				return &exitError{exit.Input, fmt.Errorf("read what to restore from standard input: %w", err)}
+				return exit.Errorf(exit.Input, "read what to restore from standard input: %w", err)
 			}
 			return told(etcddata.Restore(cmd.Context(), toldMachine(), s, io.MultiReader(decoder.Buffered(), cmd.InOrStdin())))
 		},

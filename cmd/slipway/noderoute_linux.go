@@ -18,7 +18,7 @@ func newNodeRoute() *cobra.Command {
 			services, err := netip.ParsePrefix(args[0])
 			switch {
 			case err != nil:
-				return &exitError{exit.Input, err}
+				return exit.Wrap(err).WithCode(exit.Input)
 			case remove:
 				return network.DeleteServiceRoute(services, args[1])
 			}

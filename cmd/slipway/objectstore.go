@@ -61,7 +61,7 @@ func wrongFlags(err error) error {
 	if err == nil {
 		return nil
 	}
-	return &exitError{exit.Input, err}
+	return exit.Wrap(err).WithCode(exit.Input)
 }
 
 // fetched is the file at a path, or a copy of the object at s3://BUCKET/KEY in a folder that only this user can look into; done deletes the copy.

@@ -50,8 +50,7 @@ func TestFetched(t *testing.T) {
 
 	// What is not there is the caller's mistake, and leaves nothing behind.
 	_, _, err = flags.fetched(t.Context(), s.Path("b.slipway"), temp)
-	var coded *exitError
-	if !errors.As(err, &coded) || coded.code != exit.Input || !strings.Contains(err.Error(), "s3://archives/clusters/prod/b.slipway") {
+	if exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "s3://archives/clusters/prod/b.slipway") {
 		t.Error(err)
 	}
 	if left, err := filepath.Glob(filepath.Join(temp, "slipway-fetch-*")); err != nil || len(left) > 0 {

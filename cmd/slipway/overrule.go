@@ -35,7 +35,7 @@ func askOverrule(cmd *cobra.Command, o *ui.Output, p *plan.Plan, full bool) (str
 		return "", err
 	}
 	if answer != serial {
-		return "", coded(&apply.RevertError{Plan: p})
+		return "", &apply.RevertError{Plan: p}
 	}
 	return serial, nil
 }

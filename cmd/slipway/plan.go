@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -45,7 +44,7 @@ this state directory last did, plan says who and when, and what the file would u
 				if p, err = a.Plan(cmd.Context()); err != nil {
 					return err
 				}
-				skipped = incomplete(a)
+				skipped = a.Incomplete()
 				leaves, err = a.SealLeaves()
 				return err
 			})
@@ -60,7 +59,7 @@ this state directory last did, plan says who and when, and what the file would u
 			if err := cmp.Or(o.Plan(p, full), skipped); err != nil || p.Empty() {
 				return err
 			}
-			return &exitError{code: exit.Changes}
+			return quietExit(exit.Changes)
 		},
 	}
 	flags.add(cmd)
@@ -119,13 +118,13 @@ func readPlan(path string) (storedPlan, error) {
 	var s storedPlan
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return s, &exitError{exit.Input, usageError(err, "apply takes a plan that slipway plan --out has saved; the cluster's file is given with -f")}
+		return s, exit.Wrap(usageError(err, "apply takes a plan that slipway plan --out has saved; the cluster's file is given with -f")).WithCode(exit.Input)
 	}
 	if err := json.Unmarshal(text, &s); err != nil || s.Plan == nil {
-		return s, &exitError{exit.Input, fmt.Errorf("%s is not a plan that slipway plan --out wrote", path)}
+		return s, exit.Errorf(exit.Input, "%s is not a plan that slipway plan --out wrote", path)
 	}
 	if s.Plan.Format != plan.FormatVersion {
-		return s, &exitError{exit.Input, fmt.Errorf("%s has plan format %d, this slipway reads %d: plan again", path, s.Plan.Format, plan.FormatVersion)}
+		return s, exit.Errorf(exit.Input, "%s has plan format %d, this slipway reads %d: plan again", path, s.Plan.Format, plan.FormatVersion)
 	}
 	return s, nil
 }

@@ -44,7 +44,7 @@ func newPowerStatus() *cobra.Command {
 				return err
 			}
 			states, err := power.ReadStates(cmd.Context(), nodes...)
-			return coded(errors.Join(showPower(o, states...), err))
+			return errors.Join(showPower(o, states...), err)
 		},
 	}
 	flags.addFile(cmd)
@@ -98,7 +98,7 @@ func withBMCs(cmd *cobra.Command, flags *clusterFlags, names []string) (o *ui.Ou
 		return nil, nil, nil, err
 	}
 	if nodes, err = power.NodesWithBMC(c, names...); err != nil {
-		return nil, nil, nil, &exitError{exit.Input, err}
+		return nil, nil, nil, exit.Wrap(err).WithCode(exit.Input)
 	}
 	return o, c, nodes, nil
 }

@@ -43,7 +43,7 @@ Resetting the last control plane destroys the cluster.`,
 				}
 			}
 			feed := o.StartProgress(live.Options{Title: "reset " + name})
-			err = coded(join.Reset(cmd.Context(), feed, how))
+			err = join.Reset(cmd.Context(), feed, how)
 			feed.Close()
 			if err != nil {
 				return err

@@ -41,12 +41,12 @@ func (h *hereFlags) target(cmd *cobra.Command, file *clusterFlags, from *restore
 	if !h.on {
 		for _, name := range []string{"node-name", "address", "kubernetes", "bundle"} {
 			if cmd.Flags().Changed(name) {
-				return nil, fleet.Options{}, &exitError{exit.Input, errors.New("--" + name + " is for a restore on this very machine, with --here; else the file says it")}
+				return nil, fleet.Options{}, exit.New(exit.Input, "--"+name+" is for a restore on this very machine, with --here; else the file says it", "")
 			}
 		}
 		c, err := file.load()
 		if _, missing := os.Stat(file.file); err != nil && !cmd.Flags().Changed("file") && errors.Is(missing, fs.ErrNotExist) {
-			return nil, fleet.Options{}, &exitError{exit.Input, errors.New(file.file + " is not here: name the cluster's file with -f, or restore on this very machine, as the only control plane, with --here")}
+			return nil, fleet.Options{}, exit.New(exit.Input, file.file+" is not here: name the cluster's file with -f, or restore on this very machine, as the only control plane, with --here", "")
 		}
 		return c, file.options(), err
 	}
@@ -60,7 +60,7 @@ func (h *hereFlags) target(cmd *cobra.Command, file *clusterFlags, from *restore
 	h.Archive = from.Path
 	c, here, others, err := h.Cluster()
 	if err != nil {
-		return nil, fleet.Options{}, coded(err)
+		return nil, fleet.Options{}, err
 	}
 	remembered, err := declaration.LoadTrustedBundles()
 	if err != nil {

@@ -37,7 +37,7 @@ finish the upgrade: slipway upgrade plan shows what is left.`,
 			}
 			if !cmd.Flags().Changed("file") {
 				if err := declaration.GuardLocalRollback(); err != nil {
-					return coded(err)
+					return err
 				}
 			}
 			c, err := flags.load()

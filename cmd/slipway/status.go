@@ -97,7 +97,7 @@ func healthCode(h status.Health) error {
 	case status.Healthy:
 		return nil
 	case status.Down:
-		return &exitError{code: exit.Quorum}
+		return quietExit(exit.Quorum)
 	}
-	return &exitError{code: exit.Failed}
+	return quietExit(exit.Failed)
 }

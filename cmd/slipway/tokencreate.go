@@ -31,7 +31,7 @@ func (f *ticketFlags) print(cmd *cobra.Command, text func(join.Ticket) string) e
 		return err
 	}
 	if f.wanted.Lifetime != 0 && f.wanted.Lifetime < join.MinTokenLifetime {
-		return &exitError{exit.Input, fmt.Errorf("--ttl is %s: expected %s at the least, or 0 for ever", f.wanted.Lifetime, join.MinTokenLifetime)}
+		return exit.Errorf(exit.Input, "--ttl is %s: expected %s at the least, or 0 for ever", f.wanted.Lifetime, join.MinTokenLifetime)
 	}
 	return onCluster(cmd, &f.clusterFlags, func(r *fleet.Fleet) error {
 		t, err := join.CreateToken(cmd.Context(), r, f.wanted)

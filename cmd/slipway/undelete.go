@@ -113,9 +113,9 @@ func (f *undeleteFlags) run(cmd *cobra.Command, o *ui.Output, names []string) er
 	case err != nil:
 		return err
 	case !u.Complete():
-		return &exitError{code: exit.Failed}
+		return quietExit(exit.Failed)
 	case pending && f.onlyPlan:
-		return &exitError{code: exit.Changes}
+		return quietExit(exit.Changes)
 	}
 	return nil
 }

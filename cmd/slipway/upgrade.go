@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"path/filepath"
 	"strings"
 	"time"
@@ -63,7 +62,7 @@ func (f *byHand) place(verb string) (c *config.Cluster, here config.Node, err er
 	}
 	klog.SetLogger(klog.Logger{}) // client-go's elections write to stderr otherwise
 	if c, here, err = declaration.LoadLocalNode(); err != nil {
-		return nil, here, coded(err)
+		return nil, here, err
 	}
 	c.TrustedBundles = f.trusted.plus(c.TrustedBundles)
 	if f.bundle != "" {
@@ -78,7 +77,7 @@ func (f *byHand) place(verb string) (c *config.Cluster, here config.Node, err er
 func (f *byHand) controlPlane(verb string) (c *config.Cluster, here config.Node, err error) {
 	c, here, err = f.place(verb)
 	if err == nil && here.Role != config.ControlPlane {
-		err = &exitError{exit.Input, fmt.Errorf("this machine is a worker: run slipway %s on %s; on a worker it is slipway upgrade node, after the control planes", verb, c.ControlPlanes()[0].Name)}
+		err = exit.Errorf(exit.Input, "this machine is a worker: run slipway %s on %s; on a worker it is slipway upgrade node, after the control planes", verb, c.ControlPlanes()[0].Name)
 	}
 	return c, here, err
 }
@@ -155,7 +154,7 @@ again.`,
 			feed := o.StartProgress(live.Options{Title: "upgrade " + here.Name, Nodes: []string{here.Name}})
 			u, err = upgrade.Worker(cmd.Context(), c, here.Name, feed, flags.timeout)
 			feed.Close()
-			return flags.upgraded(o, feed, here.Name, u, coded(err))
+			return flags.upgraded(o, feed, here.Name, u, err)
 		},
 	}
 	flags.add(cmd)

@@ -66,7 +66,7 @@ machine is unfit.`,
 			if err != nil || !pending {
 				return err
 			}
-			return &exitError{code: exit.Changes}
+			return quietExit(exit.Changes)
 		},
 	}
 	flags.add(cmd)

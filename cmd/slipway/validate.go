@@ -44,18 +44,18 @@ plan renders them. Exit code 3 means that a file is wrong.`,
 			}
 			if len(refused) == 0 {
 				if refused, err = checkWithBundle(cmd.Context(), c); err != nil {
-					return coded(err)
+					return err
 				}
 			}
 			if err := c.Refuse(refused...); err != nil {
-				return coded(err)
+				return err
 			}
 			objects, err := manifests.Read(c)
 			if err != nil {
-				return coded(err)
+				return err
 			}
 			if err := charts.Validate(c); err != nil {
-				return coded(err)
+				return err
 			}
 			found := validated{flags.file, c.Name, c.Kubernetes, map[config.Role]int{}, len(objects)}
 			for _, n := range c.Nodes {

@@ -61,7 +61,7 @@ func Finish(ctx context.Context, f *fleet.Fleet, o Options) error {
 // skippedError returns an error with the code [exit.Skipped] if a has skipped machines.
 func skippedError(a *apply.Apply) error {
 	if err := a.Incomplete(); err != nil {
-		return exit.New(exit.Skipped, "all other machines have the keys: "+err.Error(), "run slipway apply when they answer")
+		return exit.Wrap(err).WithRemedy("all other machines have the keys. Run slipway apply when these answer")
 	}
 	return nil
 }

@@ -46,6 +46,15 @@ func joinWorker(
 	if err != nil {
 		return err
 	}
+	if expired {
+		kubelet, err := m.KubeletClient()
+		if err != nil {
+			return err
+		}
+		if err := kubelet.DeleteOrphanedPods(ctx, m.Node.Name); err != nil {
+			return err
+		}
+	}
 	if err := install.SendBlobs(ctx, f, f.Machines); err != nil {
 		return err
 	}

@@ -32,6 +32,13 @@ func Errorf(code int, format string, args ...any) *Error {
 // err must not be nil.
 func Wrap(err error) *Error { return &Error{err: err} }
 
+// WithCode returns a copy of e with the given exit code.
+func (e *Error) WithCode(code int) *Error {
+	c := *e
+	c.code = code
+	return &c
+}
+
 // WithRemedy returns a copy of e that says what the user should do next.
 func (e *Error) WithRemedy(remedy string) *Error {
 	c := *e

@@ -1,6 +1,8 @@
 // Package exit holds the exit codes of slipway, and [Error], which carries an exit code, a node and a remedy.
 package exit
 
+import "os/exec"
+
 // The exit codes that every verb keeps to.
 const (
 	Done     = 0
@@ -20,10 +22,11 @@ type Coder interface {
 	ExitCode() int
 }
 
-// gravest are the codes in the order in which they win where several errors are joined.
-var gravest = [...]int{Quorum, Reverted, Input, Machine}
+// gravest lists the codes in the order in which they win where several errors are joined.
+var gravest = [...]int{Quorum, Reverted, Input, Machine, Failed, Goals, Skipped, Changes}
 
-// Code is the exit code that err stands for: that of the outermost error that has one.
+// Code returns the exit code for err: that of the outermost [Coder], or [Failed] if there is none. Of joined errors, the
+// gravest decides. The exit status of another program does not count.
 func Code(err error) int {
 	if err == nil {
 		return Done
@@ -39,13 +42,19 @@ func Code(err error) int {
 }
 
 func collect(err error, found map[int]bool) {
-	if c, ok := err.(Coder); ok { //nolint:errorlint // each error of the tree is looked at
+	switch c := err.(type) { //nolint:errorlint // each error of the tree is looked at
+	case *exec.ExitError: // it has the method of a Coder
+	case Coder:
 		if code := c.ExitCode(); code != Done {
 			found[code] = true
 			return
 		}
 	}
-	for _, inner := range wrapped(err) {
-		collect(inner, found)
+	causes := wrapped(err)
+	if len(causes) == 0 {
+		found[Failed] = true
+	}
+	for _, cause := range causes {
+		collect(cause, found)
 	}
 }

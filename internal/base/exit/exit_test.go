@@ -3,6 +3,7 @@ package exit
 import (
 	"errors"
 	"fmt"
+	"os/exec"
 	"testing"
 )
 
@@ -27,6 +28,9 @@ func TestCode(t *testing.T) {
 		"wrapped":                 {fmt.Errorf("apply: %w", coded{Machine, nil}), Machine},
 		"the outermost":           {coded{Machine, coded{Quorum, nil}}, Machine},
 		"one that leaves it open": {coded{0, coded{Quorum, nil}}, Quorum},
+		"skipped":                 {fmt.Errorf("rotate: %w", coded{Skipped, plain}), Skipped},
+		"skipped, and a failure":  {errors.Join(coded{Skipped, nil}, plain), Failed},
+		"another program's":       {fmt.Errorf("systemctl: %w", exec.Command("sh", "-c", "exit 5").Run()), Failed},
 		"joined, the gravest":     {errors.Join(plain, coded{Machine, nil}, fmt.Errorf("b: %w", coded{Quorum, nil})), Quorum},
 	} {
 		if got := Code(test.err); got != test.want {

@@ -14,7 +14,7 @@ import (
 )
 
 // ForceDeletePods deletes all pods of the named node without a grace period, and returns how many. It skips terminating pods
-// that have finalizers. Use it only if the node's machine is dead.
+// that have finalizers. Use it only if the node's machine is dead, or its Node is gone.
 func (c *Client) ForceDeletePods(ctx context.Context, name string) (int, error) {
 	list, err := c.Typed.CoreV1().Pods("").List(ctx, metav1.ListOptions{
 		FieldSelector: fields.OneTermEqualSelector("spec.nodeName", name).String(),
@@ -43,6 +43,20 @@ func (c *Client) ForceDeletePods(ctx context.Context, name string) (int, error) 
 		})
 	}
 	return dropped, g.Wait()
+}
+
+// DeleteOrphanedPods deletes the pods of the named node if its Node has been deleted. Call it before the kubelet
+// registers again. Kubernetes deletes them only after 40 seconds, and a new Node of that name would keep them: with
+// addresses of the former pod range, and a pod network that still announces that range.
+func (c *Client) DeleteOrphanedPods(ctx context.Context, name string) error {
+	switch _, err := c.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{}); {
+	case err == nil:
+		return nil
+	case !apierrors.IsNotFound(err):
+		return fmt.Errorf("read the Node %s: %w", name, err)
+	}
+	_, err := c.ForceDeletePods(ctx, name)
+	return err
 }
 
 // AttachedVolumes returns the names of the PersistentVolumes that are attached to the named node.

@@ -56,7 +56,20 @@ func TestDropPods(t *testing.T) {
 	if !slices.Equal(slices.Compact(deleted), []string{"dead"}) {
 		t.Errorf("deleted %v", deleted)
 	}
+}
 
+func TestOnlyPodsOfADeletedNodeAreOrphans(t *testing.T) {
+	orphan, kept := podOn("w-1", "orphan"), podOn("w-2", "kept")
+	registered := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "w-2"}}
+	client := &Client{Typed: selecting(fake.NewClientset(registered, orphan, kept), orphan, kept)}
+	for pod, stays := range map[*corev1.Pod]bool{orphan: false, kept: true} {
+		if err := client.DeleteOrphanedPods(t.Context(), pod.Spec.NodeName); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := client.Typed.CoreV1().Pods("default").Get(t.Context(), pod.Name, metav1.GetOptions{}); (err == nil) != stays {
+			t.Errorf("%s: %v", pod.Name, err)
+		}
+	}
 }
 
 func TestAttached(t *testing.T) {
