@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/pki"
@@ -135,14 +135,14 @@ func findPods(ctx context.Context, f *fleet.Fleet, client *kube.Client) (found D
 	}
 	counts := map[string]int{}
 	err := client.EachPod(ctx, "", func(p *corev1.Pod) error {
-		if p.Status.Phase == corev1.PodRunning && p.Namespace != metav1.NamespaceSystem && mountsToken(p) {
+		if p.Status.Phase == corev1.PodRunning && !layout.IsOwnNamespace(p.Namespace) && mountsToken(p) {
 			counts[p.Namespace]++
 		}
 		return nil
 	})
 	for _, namespace := range slices.Sorted(maps.Keys(counts)) {
 		found = append(found, Dependent{
-			"namespace " + namespace, fmt.Sprintf("has %d pods that may trust the old CA until they restart", counts[namespace]),
+			"namespace " + namespace, fmt.Sprintf("has pods (%d) that may trust the old CA until they restart", counts[namespace]),
 			"after the last phase, kubectl -n " + namespace + " rollout restart deployment,statefulset,daemonset", false,
 		})
 	}

@@ -1,5 +1,7 @@
 package layout
 
+import "strings"
+
 // The programs of the control plane. Each is also the name of its static pod.
 const (
 	APIServer         = "kube-apiserver"
@@ -52,3 +54,8 @@ const (
 	// VolumeHelperPolicy is the admission policy that restricts the provisioner's helper pods.
 	VolumeHelperPolicy = "slipway-volume-helper"
 )
+
+// IsOwnNamespace reports whether Slipway's own pods run in the namespace of this name.
+func IsOwnNamespace(name string) bool {
+	return name == "kube-system" || strings.HasPrefix(name, "slipway-")
+}

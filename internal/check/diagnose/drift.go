@@ -68,7 +68,7 @@ func addonOf(name string) string {
 
 // configOf is what Slipway has declared for an object; nothing for those of users.
 func configOf(o metav1.Object) []part {
-	if n := o.GetNamespace(); n != metav1.NamespaceSystem && !strings.HasPrefix(n, "slipway-") {
+	if !layout.IsOwnNamespace(o.GetNamespace()) {
 		return nil
 	}
 	return []part{cfg.of(addonOf(o.GetName()))}

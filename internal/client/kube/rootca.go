@@ -76,7 +76,7 @@ func (c *Client) RestartPodsBefore(ctx context.Context, workload *unstructured.U
 	} else {
 		err = c.deleteDaemonPods(ctx, workload, len(list.Items), old)
 	}
-	return cmp.Or(err, fmt.Errorf("%d pods are left to replace", len(old)))
+	return cmp.Or(err, fmt.Errorf("pods left to replace: %d", len(old)))
 }
 
 // deleteDaemonPods deletes the first tenth of old, unless the DaemonSet, which has that many pods, still lacks one.

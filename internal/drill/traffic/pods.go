@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // Pods identifies the containers of running pods, by "namespace/name". The value changes if a pod is replaced, or if
@@ -25,7 +26,7 @@ func ListUserPods(ctx context.Context, client kubernetes.Interface) (Pods, error
 	}
 	pods := Pods{}
 	for _, p := range list.Items {
-		own := p.Namespace == metav1.NamespaceSystem || strings.HasPrefix(p.Namespace, "slipway-") && p.Namespace != Namespace
+		own := layout.IsOwnNamespace(p.Namespace) && p.Namespace != Namespace
 		if own || p.Spec.RestartPolicy != corev1.RestartPolicyAlways || p.DeletionTimestamp != nil {
 			continue
 		}
