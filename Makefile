@@ -112,19 +112,21 @@ check: lint
 
 # The race detector would take minutes for these. The simulation gets it in make torture, and the other packages start no goroutines.
 # The scripts of cmd/slipway start hundreds of processes.
-NO_RACE := ./bootstrap/clustertest ./components ./internal ./internal/check/diagnose ./internal/config
+NO_RACE := ./bootstrap/clustertest ./components ./internal ./internal/check/diagnose ./internal/config ./internal/kubeadm
 SCRIPTS := '^(TestScripts|TestMistakes)$$'
+# With cgo, which the race detector needs, kustomize's support for Go plugins would double the time to link each test.
+WITH_RACE := -race -tags kustomize_disable_go_plugin_support
 RACE     = $$(go list ./... | grep -vxF "$$(go list $(NO_RACE))")
 
 # Without GORACE, each process would sleep for a second at its end.
 unit: deps $(GOVULNCHECK)
-	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO_TEST) -count=1 -race -skip $(SCRIPTS) $(RACE)
+	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO_TEST) -count=1 $(WITH_RACE) -skip $(SCRIPTS) $(RACE)
 	$(GO_TEST) -count=1 ./cmd/slipway $(NO_RACE)
 	for tests in $(DISTRO_TESTS); do go test -C distro/$$tests || exit 1; done
 
 # Compiles what the unit tests need, and runs none.
 unit-build: deps $(GOVULNCHECK)
-	CGO_ENABLED=1 $(ROOMY) go list -race -buildvcs=false -export -test $(RACE) >/dev/null
+	CGO_ENABLED=1 $(ROOMY) go list $(WITH_RACE) -buildvcs=false -export -test $(RACE) >/dev/null
 	$(ROOMY) go list -buildvcs=false -export -test ./cmd/slipway $(NO_RACE) >/dev/null
 	for tests in $(DISTRO_TESTS); do $(ROOMY) go test -C distro/$$tests -exec true >/dev/null || exit 1; done
 	$(ROOMY) go list -C test/s3 -buildvcs=false -export github.com/versity/versitygw/cmd/versitygw >/dev/null

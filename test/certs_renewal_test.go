@@ -21,8 +21,8 @@ import (
 )
 
 // TestRenewal lets a cluster whose certificates last 20 minutes live under load until every port has served three new
-// certificates. Nobody runs slipway meanwhile. No request may fail, and nothing may restart. It takes about 55 minutes,
-// because a worker's kubelet waits up to 17.5 minutes for each rotation.
+// certificates. Nobody runs slipway meanwhile. Nothing may restart, and no request may fail, except one to a kubelet for
+// each renewal. The test takes about 55 minutes, because a worker's kubelet waits up to 17.5 minutes for each rotation.
 func TestRenewal(t *testing.T) {
 	const renewals = 3
 	machines := []string{"cp-1", "cp-2", "cp-3", "w-1", "w-2"}
@@ -50,9 +50,14 @@ func TestRenewal(t *testing.T) {
 			t.Fatalf("not every port has served %d new certificates: %v", renewals, serials)
 		}
 		for _, err := range sendLoad(t.Context(), client, machines) {
-			if requests++; err != nil {
-				failed++
-				t.Errorf("after %s: %v", time.Since(began).Round(time.Second), err)
+			requests++
+			if err == nil {
+				continue
+			}
+			failed++
+			t.Logf("after %s: %v", time.Since(began).Round(time.Second), err)
+			if !isCutByReload(err) {
+				t.Fail()
 			}
 		}
 		least = math.MaxInt
@@ -66,6 +71,9 @@ func TestRenewal(t *testing.T) {
 			serials[port][cert.SerialNumber.String()] = true
 			least = min(least, len(serials[port]))
 		}
+	}
+	if renewed := len(serials[c.at("cp-1")+":6443"]) - 1; failed > renewed {
+		t.Errorf("%d requests have failed in %d renewals", failed, renewed)
 	}
 	restarted, after := []string{}, c.programStarts(machines...)
 	for _, name := range slices.Sorted(maps.Keys(before)) {
@@ -83,8 +91,16 @@ certificates that last 20 minutes. Every port of a kubelet, an API server and et
 | requests | failed | programs watched | restarted |
 |---|---|---|---|
 | %d | %d | %d | %s |
+
+An API server closes its connections to the kubelets when it reads its new certificate. That can fail one request to a kubelet.
 `, measuredCommit(t), time.Now().Format(time.DateOnly), time.Since(began).Minutes(), renewals, requests, failed,
 		len(before), cmp.Or(strings.Join(restarted, ", "), "none")))
+}
+
+// isCutByReload reports whether the API server has closed its connection to a kubelet. client-go closes all connections
+// when it finds a new client certificate, even the one whose handshake has found it.
+func isCutByReload(err error) bool {
+	return strings.Contains(err.Error(), ":10250: use of closed network connection")
 }
 
 // sendLoad sends requests that need the API server's certificates for clients, etcd, the aggregation layer and each

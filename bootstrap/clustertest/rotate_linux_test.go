@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/pem"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/certs/rotate"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
@@ -107,6 +109,25 @@ func TestPlanOfRotationKeepsNoKeys(t *testing.T) {
 	})
 }
 
+// A cluster that was taken over from kubeadm has cluster-info, although it is not open for joining.
+func TestRotationUpdatesClusterInfo(t *testing.T) {
+	t.Parallel()
+	const key = "configmaps/kube-public/cluster-info"
+	own := declare("cp-1")
+	Test(t, func(t *testing.T, w *World) {
+		own.create(t, w)
+		w.edit("cp-1", func(*machine) { w.live().put(key, object{"data": object{"kubeconfig": "of kubeadm"}}) })
+		succeed(t, w, withOutage(own.rotateKeys(t, w)))
+		succeed(t, w, withOutage(own.finishRotation(t, w)))
+		w.edit("cp-1", func(m *machine) {
+			offered := text(w.live().store.objects[key], "data", "kubeconfig")
+			if !strings.Contains(offered, base64.StdEncoding.EncodeToString(m.file(layout.PKI+"/ca.crt"))) {
+				t.Errorf("cluster-info lacks the new CA: %s", offered)
+			}
+		})
+	})
+}
+
 func TestDamagedKeyringBringsNoOldKeysBack(t *testing.T) {
 	t.Parallel()
 	own := declare("cp-1")
@@ -137,7 +158,9 @@ func TestExtendExpiredCAWithoutOneControlPlane(t *testing.T) {
 		}))
 		fleettest.WantErrorContains(t, w.Run(extend, Fault{}).Err, "every control plane answers")
 		time.Sleep(11 * 365 * 24 * time.Hour)
-		fleettest.WantErrorContains(t, w.Run(extend, Fault{}).Err, "all other machines have the keys")
+		if err := w.Run(extend, Fault{}).Err; exit.Code(err) != exit.Skipped {
+			t.Errorf("exit code %d: %v", exit.Code(err), err)
+		}
 		if slices.Equal(before, publicKeysOf(w, "cp-1", layout.PKI+"/ca.crt")) {
 			t.Error("cp-1 has the expired CA")
 		}

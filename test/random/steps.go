@@ -162,9 +162,9 @@ func split(line string) (commands [][]string) {
 func IsDocumented(args []string, code int) bool {
 	only := map[int][]string{
 		2: {"plan", "undelete", "etcd diff", "etcd verify"},
-		6: {"apply", "rollback"},
+		6: {"apply", "rollback", "certs"},
 		7: {"drill"},
-		8: {"plan", "apply"},
+		8: {"plan", "apply", "certs"},
 	}
 	line := strings.Join(args, " ") + " "
 	return slices.Contains([]int{0, 1, 3, 4, 5}, code) ||
