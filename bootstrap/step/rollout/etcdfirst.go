@@ -15,23 +15,22 @@ import (
 // apiServerGrace is how long an API server may take to finish its requests.
 const apiServerGrace = 30 * time.Second
 
-// replacesEtcdFirst reports whether both etcd and the API server of m restart, outside an upgrade. If they restarted
-// together, the API server would accept requests that it cannot answer, and hang until it is killed.
+// replacesEtcdFirst reports whether both etcd and the API server of m restart, while another control plane serves. The
+// only API server of a cluster is never left without its manifest. Nor is one in an upgrade: a rollback needs it.
 func (r *Rollout) replacesEtcdFirst(m *fleet.Machine) bool {
 	changes := func(pod string) bool {
 		return slices.ContainsFunc(m.Changes, func(c node.Change) bool { return c.ID == node.StaticPodID(pod) })
 	}
-	return changes("etcd") && changes(layout.APIServer) && r.Change == nil
+	return changes("etcd") && changes(layout.APIServer) && r.Change == nil &&
+		slices.ContainsFunc(r.Fleet.ControlPlanes(), func(o *fleet.Machine) bool { return o != m && o.Host != nil && !r.joins(o) })
 }
 
-// replaceEtcd gives m its new etcd. If another control plane serves, it first stops the API server of m, which the next
-// converge starts again. The only API server of a cluster is never left without its manifest.
+// replaceEtcd stops the API server of m, and then gives m its new etcd. The next converge starts the API server again. If
+// both restarted together, the API server would accept requests that it cannot answer, and hang until it is killed.
 func (r *Rollout) replaceEtcd(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-	if slices.ContainsFunc(r.Fleet.ControlPlanes(), func(o *fleet.Machine) bool { return o != m && o.Host != nil && !r.joins(o) }) {
-		stop := node.StopRequest{Pods: []string{layout.APIServer}, AsideDir: node.StoppedManifestsDir, Grace: apiServerGrace}
-		if err := m.Agent.StopStaticPods(ctx, stop, sink); err != nil {
-			return err
-		}
+	stop := node.StopRequest{Pods: []string{layout.APIServer}, AsideDir: node.StoppedManifestsDir, Grace: apiServerGrace}
+	if err := m.Agent.StopStaticPods(ctx, stop, sink); err != nil {
+		return err
 	}
 	etcdOnly := install.WithoutKubelet(m.State)
 	etcdOnly.Resources = slices.DeleteFunc(etcdOnly.Resources, func(r node.Resource) bool {

@@ -19,7 +19,7 @@ import (
 const (
 	// fenceAgain is how long a BMC has to obey.
 	fenceAgain = time.Minute
-	// operationLease is held while slipway changes the cluster. It is components.TurnName.
+	// operationLease is held while slipway changes the cluster.
 	operationLease = "slipway-join"
 )
 
