@@ -44,6 +44,7 @@ func newCampaignClients(t *testing.T, kubeconfig, net string, now func() time.Du
 	if err != nil {
 		t.Fatal(err)
 	}
+	config.CAData, config.Insecure = nil, true // after two rotations, no certificate leads to this CA
 	l := &campaignClients{t: t, now: now, byHost: map[string]kubernetes.Interface{}, cancel: func() {}}
 	l.history.Created = map[string]time.Duration{}
 	for _, last := range []string{"11", "12", "13", "14", "100"} {

@@ -111,7 +111,9 @@ func (c *campaign) setUp() {
 	c.mustRun(as(random.Alice, "apply", "--yes"))
 	c.mustRun(as(random.Bystander, "apply", "--yes"))
 	c.mustRun(as(random.Bob, "apply"))
-	c.mustRun(as(random.Alice, "kubeconfig", "--out", c.path("kubeconfig")))
+	// A person's certificate outlives a rotation of the keys. The administrator's does not.
+	c.lab.kubectl("create", "clusterrolebinding", "load", "--clusterrole=cluster-admin", "--user=load")
+	c.mustRun(as(random.Alice, "kubeconfig", "--user", "load", "--out", c.path("kubeconfig")))
 	c.clients = newCampaignClients(c.t, c.path("kubeconfig"), c.lab.net, c.now)
 	c.identity, c.recipient = c.lab.key("identity")
 	c.mustRun(as(random.Alice, "etcd", "backup", "BACKUP", "--recipient", "RECIPIENT"))
