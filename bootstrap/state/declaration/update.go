@@ -62,7 +62,7 @@ func Update(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 	return nil
 }
 
-// updateClusterInfo gives the cluster-info that kubeadm has left the current CA, once that was rotated or extended.
+// updateClusterInfo writes the current CA into cluster-info, if that exists and the keys have ever changed.
 func updateClusterInfo(ctx context.Context, client *kube.Client, in *components.Input) error {
 	if in.Certs.Serial() == 0 {
 		return nil
