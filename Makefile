@@ -178,7 +178,7 @@ flags flags-check:
 	for v in $(SUPPORTED); do (cd distro/kube && go test -vet=off -ldflags "-s -w" -modfile=$${v%.*}.mod -run TestTable . ./configcheck -args $(UPDATE)) || exit 1; done
 
 # All of them take hours. Those that passed longest ago run first. RUN=TestKilledApplies runs one, and FOR=90m as many as fit into that time.
-torture: bundles flags-check
+torture: bundles lab-deps flags-check
 	go run ./cmd/torture --run '$(RUN)' --for $(or $(FOR),0)
 
 # An upgrade goes from one of these versions to the other.

@@ -15,7 +15,8 @@ import (
 	"time"
 )
 
-// TestAccidents is a bad day on a small cluster: things break and doctor finds them, a namespace is deleted and comes back.
+// TestAccidents is a bad day on a small cluster. The first apply fails in several ways. Later, things break and doctor
+// finds them, and a namespace is deleted and comes back.
 func TestAccidents(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "accidents", "10.73.0", "cp-1=11", "w-1=21")
@@ -25,7 +26,8 @@ func TestAccidents(t *testing.T) {
 	}
 	scheduled := fmt.Sprintf("backup {\n schedule = \"yearly\"\n verify = \"yearly\"\n recipients = [%q]\n}\n", bytes.TrimSpace(key))
 	const balanced = "load_balancer \"node_local\" {}\n" // its image has a shell, for the test's own pods
-	c.must("apply", "-f", c.writeSingle(scheduled+balanced+nodeBlock("cp-1", "control-plane", "11")+nodeBlock("w-1", "worker", "21")))
+	file := c.writeSingle(scheduled + balanced + nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21"))
+	c.step("failures name the machine and the remedy", func(*testing.T) { c.failuresNameTheRemedy(file) })
 	c.kubectl("create", "namespace", "shop")
 	c.createInShop(c.webShop(1))
 	c.inShop("rollout", "status", "deployment/web", "--timeout=3m")

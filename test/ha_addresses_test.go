@@ -1,15 +1,12 @@
-//go:build lab
+//go:build lab || torture
 
 package test
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -21,9 +18,9 @@ import (
 	"github.com/slipway/slipway/components"
 )
 
-// servicesHaveAddresses gives the cluster two addresses and asks for three. Whoever announces one loses power, and another machine takes over. One more
-// address is announced to a router. When the pools leave the file, everything of them goes.
-func (c *cluster) servicesHaveAddresses(file string, all []string) {
+// servicesHaveAddresses gives the cluster two addresses and asks for three. One more address is announced to a router.
+// It calls meanwhile when all are served. Then the pools leave the file, and everything of them must go.
+func (c *cluster) servicesHaveAddresses(file string, all []string, meanwhile func()) {
 	t := c.t
 	config := c.config()
 	config.Timeout = 30 * time.Second // MetalLB starts on all machines while the Services are created
@@ -73,8 +70,7 @@ func (c *cluster) servicesHaveAddresses(file string, all []string) {
 	}
 	c.routersLearn(all)
 	c.becomesHealthy(file)
-	c.announcerDies(c.net+".200", all)
-	c.becomesHealthy(file)
+	meanwhile()
 	c.kubectl("delete", "service", "routed")
 	eventually(t, time.Minute, "the router to forget "+routedAddress, func() error { return c.leadsTo() })
 
@@ -92,69 +88,6 @@ func (c *cluster) servicesHaveAddresses(file string, all []string) {
 	for _, name := range []string{"wish", "any", "late"} {
 		c.kubectl("delete", "service", name)
 	}
-}
-
-// announcerDies cuts the power of the machine that answers for the address of the Service any, and tells how long nobody did.
-func (c *cluster) announcerDies(address string, all []string) {
-	t := c.t
-	client := c.freshly()
-	var first string
-	// Speakers that have only just started do not know each other yet, and all answer.
-	eventually(t, time.Minute, "one machine to announce "+address, func() (err error) {
-		first, err = announcer(client, "any")
-		return err
-	})
-	if !slices.Contains(all, first) {
-		t.Fatalf("%q announces %s", first, address)
-	}
-	start := time.Now()
-	c.lab("kill", first)
-	off := time.Now()
-	eventually(t, 30*time.Second, address+" to answer again", func() error { return greets(address) })
-	t.Logf("%s answers again %.1f s after %s lost power, which took %.1f s", address, time.Since(start).Seconds(), first, off.Sub(start).Seconds())
-	eventually(t, time.Minute, "another machine to announce "+address, func() error {
-		now, err := announcer(client, "any")
-		if err == nil && now == first {
-			err = fmt.Errorf("it is %s still", now)
-		}
-		return err
-	})
-	eventually(t, time.Minute, "the router to send nothing to "+first, func() error {
-		return c.leadsTo(slices.DeleteFunc(slices.Clone(all), func(m string) bool { return m == first })...)
-	})
-	t.Logf("the router sends nothing to %s %.1f s after it lost power", first, time.Since(start).Seconds())
-	c.lab("start", first)
-	if strings.HasPrefix(first, "cp-") {
-		c.serverIsReady(first) // after so short a power cut, the API has its pods as ready still
-	}
-	eventually(t, 2*time.Minute, "the router to learn the way by "+first+" again", func() error { return c.leadsTo(all...) })
-	c.becomesReady(all...)
-}
-
-// announcer is the one machine that answers for the address of a Service.
-func announcer(client *kubernetes.Clientset, service string) (string, error) {
-	text, err := client.CoreV1().RESTClient().Get().AbsPath("/apis/metallb.io/v1beta1/namespaces", components.MetalLBNamespace, "servicel2statuses").DoRaw(context.Background())
-	if err != nil {
-		return "", err
-	}
-	var list struct {
-		Items []struct {
-			Status struct{ Node, ServiceName string }
-		}
-	}
-	if err := json.Unmarshal(text, &list); err != nil {
-		return "", err
-	}
-	var nodes []string
-	for _, s := range list.Items {
-		if s.Status.ServiceName == service {
-			nodes = append(nodes, s.Status.Node)
-		}
-	}
-	if len(nodes) != 1 {
-		return "", fmt.Errorf("these announce %s: %q", service, nodes)
-	}
-	return nodes[0], nil
 }
 
 // greets asks a server of servicesAnswer, from this machine.

@@ -50,7 +50,7 @@ func TestHighlyAvailableCluster(t *testing.T) {
 	})
 	c.part("status is healthy", func(t *testing.T) { c.becomesHealthy(file) })
 	c.part("services answer", func(t *testing.T) { c.servicesAnswer(all) })
-	c.part("Services get addresses", func(t *testing.T) { c.servicesHaveAddresses(file, all) })
+	c.part("Services get addresses", func(t *testing.T) { c.servicesHaveAddresses(file, all, func() {}) })
 	c.part("NetworkPolicies are enforced", func(t *testing.T) {
 		c.policiesAreEnforced("cp-2", "cp-3")
 		c.inShop("delete", "pods", "--all") // the policies stay, so the other parts run with the rules in place
@@ -161,18 +161,6 @@ func (c *cluster) serverHangs() {
 	c.answersAgain(client, "the API server hung")
 	c.exec("cp-2", "pkill", "-CONT", "-f", "^kube-apiserver")
 	c.serverIsReady("cp-2")
-}
-
-// serverIsReady waits for a control plane's own API server.
-func (c *cluster) serverIsReady(machine string) {
-	c.t.Helper()
-	eventually(c.t, 2*time.Minute, "the API server of "+machine, func() error {
-		out := c.exec(machine, "sh", "-c", "curl -sk -o /dev/null -w '%{http_code}' https://"+c.at(machine)+":6443/readyz || true")
-		if out != "200" {
-			return fmt.Errorf("readyz: %s", out)
-		}
-		return nil
-	})
 }
 
 // stateIsRebuilt loses the operator's directory and goes on with the same cluster.

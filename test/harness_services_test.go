@@ -126,3 +126,24 @@ func (c *cluster) imageTag(image string) string {
 	}
 	return tag
 }
+
+// serverIsReady waits for a control plane's own API server.
+func (c *cluster) serverIsReady(machine string) {
+	c.t.Helper()
+	eventually(c.t, 2*time.Minute, "the API server of "+machine, func() error {
+		out := c.exec(machine, "sh", "-c", "curl -sk -o /dev/null -w '%{http_code}' https://"+c.at(machine)+":6443/readyz || true")
+		if out != "200" {
+			return fmt.Errorf("readyz: %s", out)
+		}
+		return nil
+	})
+}
+
+// comesUp applies the file once, and wants all of the cluster to be well.
+func (c *cluster) comesUp(file string, nodes []string) {
+	c.t.Helper()
+	c.must("apply", "-f", file)
+	c.want(0, "plan", "-f", file)
+	c.becomesHealthy(file)
+	c.becomesReady(nodes...)
+}

@@ -3,6 +3,7 @@
 package test
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"path/filepath"
 	"strings"
@@ -10,7 +11,8 @@ import (
 	"time"
 )
 
-// TestRejoinByHand resets a control plane of a cluster that apply has adopted, and joins it again.
+// TestRejoinByHand resets a control plane of a cluster that apply has adopted, and joins it again. Then a machine loses
+// power, and all machines leave.
 func TestRejoinByHand(t *testing.T) {
 	b := newByHand(t)
 	b.step("init", func(*testing.T) { b.begins() })
@@ -18,6 +20,8 @@ func TestRejoinByHand(t *testing.T) {
 	b.step("control planes join", func(*testing.T) { b.controlPlanesJoin() })
 	b.step("apply adopts the cluster", func(*testing.T) { b.adopted(b.all()) })
 	b.step("a control plane leaves and joins again", func(*testing.T) { b.rejoins() })
+	b.step("the holder of the address loses power", func(*testing.T) { b.losesHolder() })
+	b.step("all machines leave", func(*testing.T) { b.leaves("cp-3", "w-2", "cp-2", "w-1", "cp-1") })
 }
 
 // rejoins lets a control plane leave the cluster, which was taken over by now, and join it again with what slipway makes on the
@@ -41,4 +45,26 @@ func (b *byHand) rejoins() {
 	}
 	b.must("apply", "-f", file)
 	b.want(0, "plan", "-f", file)
+}
+
+// losesHolder switches off the machine that holds the endpoint's address, and on again.
+func (b *byHand) losesHolder() {
+	holder := b.oneHolder(b.planes)
+	others := []string{}
+	for _, m := range b.planes {
+		if m != holder {
+			others = append(others, m)
+		}
+	}
+	b.lab("kill", holder)
+	b.answers("w-1", 60*time.Second)
+	b.oneHolder(others)
+	b.lab("start", holder)
+	eventually(b.t, 3*time.Minute, "the machine that was off to come back", func() error {
+		if out := b.asAdmin(others[0], "get", "nodes"); strings.Contains(out, "NotReady") {
+			return fmt.Errorf("nodes:\n%s", out)
+		}
+		return nil
+	})
+	b.oneHolder(b.planes)
 }

@@ -90,28 +90,6 @@ func (b *byHand) joinsAgain() {
 	}
 }
 
-// losesHolder switches off the machine that holds the endpoint's address, and on again.
-func (b *byHand) losesHolder() {
-	holder := b.oneHolder(b.planes)
-	others := []string{}
-	for _, m := range b.planes {
-		if m != holder {
-			others = append(others, m)
-		}
-	}
-	b.lab("kill", holder)
-	b.answers("w-1", 60*time.Second)
-	b.oneHolder(others)
-	b.lab("start", holder)
-	eventually(b.t, 3*time.Minute, "the machine that was off to come back", func() error {
-		if out := b.asAdmin(others[0], "get", "nodes"); strings.Contains(out, "NotReady") {
-			return fmt.Errorf("nodes:\n%s", out)
-		}
-		return nil
-	})
-	b.oneHolder(b.planes)
-}
-
 // oneHolder waits until exactly one of machines holds the endpoint's address. Two never may, nor in the moments after.
 func (c *cluster) oneHolder(machines []string) string {
 	c.t.Helper()

@@ -4,8 +4,7 @@ package test
 
 import "testing"
 
-// TestByHand lives such a cluster's life: begun, joined by two workers and two control planes, taken over by apply, left and
-// joined again, without the holder of its address for a while, and given up machine by machine.
+// TestByHand makes a cluster with init and join, attacks it, and lets apply adopt it. TestRejoinByHand has its later life.
 func TestByHand(t *testing.T) {
 	b := newByHand(t)
 	b.step("init", func(*testing.T) { b.begins() })
@@ -18,6 +17,5 @@ func TestByHand(t *testing.T) {
 	b.step("a second join changes nothing", func(*testing.T) { b.joinsAgain() })
 	b.step("apply adopts the cluster", func(*testing.T) { b.adopted(b.all()) })
 	b.step("a stolen name is refused", func(*testing.T) { b.refusesStolenName() })
-	b.step("the holder of the address loses power", func(*testing.T) { b.losesHolder() })
-	b.step("all machines leave", func(*testing.T) { b.leaves() })
+	b.step("a worker leaves", func(*testing.T) { b.leaves("w-2") })
 }

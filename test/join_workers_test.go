@@ -52,7 +52,7 @@ func (b *byHand) begins() {
 	b.first = b.exec("cp-1", "sha256sum", "/etc/kubernetes/manifests/etcd.yaml")
 
 	command := b.parseJoin(printed)
-	b.join, b.hash = command.withoutHash(), command.hash
+	b.join, b.hash = command.withoutHash()+command.hash, command.hash
 	b.put(command.token, 0o600, b.workers...)
 }
 
@@ -63,17 +63,16 @@ func (b *byHand) refusesWorkers() {
 	}
 	good := strings.TrimSpace(string(token))
 	b.put(good, 0o644, "w-1")
-	b.by("w-1", 3, "can be read by others", b.join+b.hash)
+	b.by("w-1", 3, "can be read by others", b.join)
 	b.put(good, 0o600, "w-1")
-	b.by("w-1", 3, "has the hash "+b.hash+", expected sha256:00", b.join+"sha256:00")
-	b.by("w-1", 4, "a node of this name already", b.join+b.hash+" --node-name cp-1")
+	b.by("w-1", 3, "has the hash "+b.hash+", expected sha256:00", strings.TrimSuffix(b.join, b.hash)+"sha256:00")
+	b.by("w-1", 4, "a node of this name already", b.join+" --node-name cp-1")
 	b.put("abcdef.0123456789abcdef", 0o600, "w-2")
-	b.by("w-2", 3, "knows no token abcdef", b.join+b.hash)
+	b.by("w-2", 3, "knows no token abcdef", b.join)
 	b.put(good, 0o600, "w-2")
 	for _, m := range b.workers {
 		b.unchanged(m, "a refused join")
 	}
-	b.join += b.hash
 }
 
 func (b *byHand) workersJoin() {
@@ -133,9 +132,9 @@ func (b *byHand) readsNoFiles() {
 	declare(declared)
 }
 
-// leaves takes one machine after the other out, the last of which is the cluster's end.
-func (b *byHand) leaves() {
-	for _, m := range []string{"cp-3", "w-2", "cp-2", "w-1", "cp-1"} {
+// leaves resets the machines, one after the other. Control planes must leave in the order cp-3, cp-2, cp-1.
+func (b *byHand) leaves(machines ...string) {
+	for _, m := range machines {
 		eventually(b.t, 2*time.Minute, "etcd whole again", func() error { return b.whole("cp-1") })
 		b.by(m, 0, "as it was found", "reset --yes --purge")
 		b.unchanged(m, "a reset")

@@ -6,16 +6,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"testing"
 )
 
-// TestFailuresNameTheMachineAndTheRemedy breaks one of two machines in the ways that machines break, and wants
-// an error that says which and what to do, an untouched rest, and an apply that finishes once it is mended.
-func TestFailuresNameTheMachineAndTheRemedy(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, "broken", "10.82.0", "cp-1=11", "w-1=21")
-	body := nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21")
-	file := c.writeSingle(body)
+// failuresNameTheRemedy breaks the bare machines cp-1 and w-1 in several ways. Each apply of file must name the machine and
+// a remedy, and leave the other machine alone. The last one must finish.
+func (c *cluster) failuresNameTheRemedy(file string) {
+	t := c.t
 	pristine := c.inventory("cp-1")
 	wants := func(out string, parts ...string) {
 		t.Helper()
