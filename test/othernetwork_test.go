@@ -120,7 +120,8 @@ func TestOtherNetworkIsTakenOver(t *testing.T) {
 	c.useCluster()
 	network := func() string {
 		out := c.kubectl("-n", "kube-system", "get", "pods", "-l", "k8s-app in (kube-router,service-proxy)", "-o", "jsonpath={..containerID}")
-		out += c.kubectl("get", "daemonsets", "-A", "-o", "name", "--field-selector", "metadata.name!=kubelet-approver")
+		const notSlipways = "metadata.name!=kubelet-approver,metadata.name!=slipway-cloud-controller"
+		out += c.kubectl("get", "daemonsets", "-A", "-o", "name", "--field-selector", notSlipways)
 		for _, m := range machines {
 			out += c.exec(m, "sh", "-ec", "sha256sum /etc/cni/net.d/* /opt/cni/bin/*; stat -c '%n %a %i' /etc/cni/net.d /opt/cni/bin/*")
 		}
@@ -134,6 +135,8 @@ func TestOtherNetworkIsTakenOver(t *testing.T) {
 	c.says(c.run("plan", "-f", file, "--take-over"), 3, "Changed pod network", "Changed proxy")
 	c.replaceIn(file, `"flannel"`, `"none"`)
 	c.replaceIn(file, `"nftables"`, `"none"`)
+	c.replaceIn(file, "  bundle =", "  accept_losses = [\"kube-scheduler.pod.env.GOGC\"]\n  bundle =") // customizeKubeadm sets it
+	c.convertEtcd(file)
 
 	before, objects, life := network(), c.everyObject(c.adminClient()), c.watch(machines)
 	c.says(c.run("apply", "-f", file, "--take-over"), 0, "the pod network is kube-router")
