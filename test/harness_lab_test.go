@@ -69,10 +69,12 @@ func (c *cluster) labUp(nodes ...string) {
 	there.must(append(up, flags...)...)
 }
 
-// lab runs a lab verb on a machine.
+// lab runs a lab verb on a machine. It uses the program that has made the lab, also while an earlier one has the cluster.
 func (c *cluster) lab(verb string, args ...string) string {
 	c.t.Helper()
-	return c.must(append([]string{"lab", verb, "--name", c.name, "--dir", c.labDir()}, args...)...)
+	current := *c
+	current.binary = filepath.Join(sourceTree(c.t), "bin", "slipway")
+	return current.must(append([]string{"lab", verb, "--name", c.name, "--dir", c.labDir()}, args...)...)
 }
 
 // exec runs a command on a machine and returns what it printed.
