@@ -50,6 +50,9 @@ func (in *Input) network() ([]runtime.Object, error) {
 				{Name: "netns", MountPath: "/run/netns", MountPropagation: ptr.To(corev1.MountPropagationHostToContainer)},
 				{Name: "run", MountPath: "/run/flannel"},
 				{Name: "xtables-lock", MountPath: "/run/xtables.lock"},
+				// flannel calls portmap again for running pods, and installs the plugin for NetworkPolicies.
+				{Name: "cni-plugins", MountPath: layout.CNIPlugins},
+				{Name: "cni-results", MountPath: "/var/lib/cni", ReadOnly: true},
 			},
 		}},
 		Volumes: []corev1.Volume{
@@ -58,6 +61,8 @@ func (in *Input) network() ([]runtime.Object, error) {
 			hostPath("netns", "/run/netns", corev1.HostPathDirectoryOrCreate),
 			hostPath("run", "/run/flannel", corev1.HostPathDirectoryOrCreate),
 			hostPath("xtables-lock", "/run/xtables.lock", corev1.HostPathFileOrCreate),
+			hostPath("cni-plugins", layout.CNIPlugins, corev1.HostPathDirectoryOrCreate),
+			hostPath("cni-results", "/var/lib/cni", corev1.HostPathDirectoryOrCreate),
 		},
 	}
 	role := clusterRole("flannel",

@@ -5,8 +5,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
-
-	"github.com/slipway/slipway/internal/base/layout"
 )
 
 const (
@@ -26,14 +24,6 @@ func (in *Input) enforcePolicies(pod *corev1.PodSpec, role *rbacv1.ClusterRole) 
 	}
 	c := &pod.Containers[0]
 	c.Command = append(c.Command, PolicyFlag)
-	c.VolumeMounts = append(c.VolumeMounts,
-		corev1.VolumeMount{Name: "cni-plugins", MountPath: layout.CNIPlugins},
-		corev1.VolumeMount{Name: "cni-results", MountPath: "/var/lib/cni", ReadOnly: true},
-	)
-	pod.Volumes = append(pod.Volumes,
-		hostPath("cni-plugins", layout.CNIPlugins, corev1.HostPathDirectoryOrCreate),
-		hostPath("cni-results", "/var/lib/cni", corev1.HostPathDirectoryOrCreate),
-	)
 	role.Rules = append(role.Rules,
 		rule("", []string{"pods"}, "get", "list", "watch"),
 		rule("", []string{"namespaces"}, "list", "watch"),

@@ -192,6 +192,7 @@ func (a *Apply) compareCluster(ctx context.Context, p *plan.Plan) error {
 			return err
 		}
 	}
+	planDeletedNodes(a.fleet, a.nodeNames(ctx), p)
 	a.members.PlanMembers(p)
 	if err := errors.Join(a.guardSkipped(p), a.compareManifests(ctx, p)); err != nil {
 		return err

@@ -6,9 +6,22 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 )
+
+// planDeletedNodes adds to p each Node that somebody has deleted, and that [rejoinStep] brings back.
+func planDeletedNodes(f *fleet.Fleet, registered map[string]bool, p *plan.Plan) {
+	if registered == nil {
+		return
+	}
+	for _, m := range unregistered(f, registered) {
+		p.Objects = append(p.Objects, plan.Object{ID: "Node " + m.Node.Name, Action: node.Create,
+			Reason: "it is missing: its kubelet registers again, and its pods are replaced"})
+	}
+}
 
 // rejoinStep returns the step that restarts the kubelets whose Nodes somebody has deleted: a kubelet registers only
 // when it starts. If registered is nil, the step names all machines for which that could be so.
@@ -34,11 +47,12 @@ func rejoinStep(f *fleet.Fleet, registered map[string]bool) []plan.Step {
 		}, fleet.Names(machines)...))
 }
 
-// unregistered returns the nodes of this cluster that need no change, but have no Node in the API.
+// unregistered returns the nodes of this cluster whose kubelets run, but that have no Node in the API.
 func unregistered(f *fleet.Fleet, registered map[string]bool) []*fleet.Machine {
 	var out []*fleet.Machine
 	for _, m := range f.WithRole(config.ControlPlane, config.Worker) {
-		if m.Facts.Cluster == f.Certs.ClusterID() && len(m.Changes) == 0 && !registered[m.Node.Name] {
+		runs := m.Facts.Cluster == f.Certs.ClusterID() && !install.StartsUnit(m.Changes, node.KubeletUnitID)
+		if runs && !registered[m.Node.Name] {
 			out = append(out, m)
 		}
 	}

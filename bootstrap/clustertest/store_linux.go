@@ -70,6 +70,15 @@ func (w *World) Write(name string) {
 	w.replicate()
 }
 
+// DeleteNode deletes the named Node, as kubectl delete node does.
+func (w *World) DeleteNode(name string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.settle()
+	w.live().put("nodes//"+name, nil)
+	w.replicate()
+}
+
 // Has reports whether the cluster serves the ConfigMap that Write has created.
 func (w *World) Has(name string) bool {
 	w.mu.Lock()

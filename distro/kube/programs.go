@@ -24,6 +24,7 @@ import (
 	"github.com/slipway/slipway/distro/kube/configcheck"
 	"github.com/slipway/slipway/distro/kube/flannel"
 	"github.com/slipway/slipway/distro/kube/metrics"
+	"github.com/slipway/slipway/distro/kube/proxyrules"
 )
 
 // programs are the mains of k8s.io/kubernetes/cmd/*, each returning its exit status. They are the
@@ -33,7 +34,7 @@ func programs() map[string]func() int {
 		"kube-apiserver":           func() int { return cli.Run(apiserver.NewAPIServerCommand()) },
 		"kube-controller-manager":  func() int { return cli.Run(controllermanager.NewControllerManagerCommand()) },
 		"kube-scheduler":           func() int { return cli.Run(scheduler.NewSchedulerCommand()) },
-		"kube-proxy":               func() int { return cli.Run(proxy.NewProxyCommand()) },
+		"kube-proxy":               runProxy,
 		"kubelet":                  func() int { return cli.Run(kubelet.NewKubeletCommand(context.Background())) },
 		"kubectl":                  runKubectl,
 		"kubelet-approver":         approver.Main,
@@ -42,6 +43,12 @@ func programs() map[string]func() int {
 		"flannel":                  flannel.Main,
 		"control-plane-metrics":    metrics.Main,
 	}
+}
+
+func runProxy() int {
+	command := proxy.NewProxyCommand()
+	go proxyrules.Keep(context.Background(), command.Flag("config").Value.String)
+	return cli.Run(command)
 }
 
 func runKubectl() int {

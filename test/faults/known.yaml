@@ -26,13 +26,13 @@
   first: ['w-1: its firewall', 'port 10250']
 - name: a route to another node's pods is deleted
   machine: w-1
-  do: ip route | grep -m1 flannel.1 >/opt/route; ip route del $(cat /opt/route)
-  undo: ip route replace $(cat /opt/route)
+  do: pkill -STOP -x flannel; ip route del $(ip route | grep -m1 flannel.1) # a flannel that runs puts it back
+  undo: pkill -CONT -x flannel || true
   first: ['w-1: it has no route']
 - name: the rules of Services are flushed
   machine: w-2
-  do: nft delete table ip kube-proxy
-  undo: crictl stop $(crictl ps -q --name kube-proxy)
+  do: pkill -STOP -x kube-proxy; nft delete table ip kube-proxy # a kube-proxy that runs puts them back
+  undo: pkill -CONT -x kube-proxy
   first: ["w-2: kube-proxy's rules are gone"]
 - name: a copy of a manifest lies beside it
   machine: cp-2

@@ -4,14 +4,19 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 
 	"github.com/google/renameio/v2"
 )
 
-// conflistName sorts first in the CNI directory, where container runtimes take the first file.
-const conflistName = "10-slipway.conflist"
+const (
+	// conflistName sorts first in the CNI directory, where container runtimes take the first file.
+	conflistName = "10-slipway.conflist"
+	networkName  = "slipway"
+	cniVersion   = "1.0.0"
+)
 
 // conflist is a CNI network configuration list:
 // https://github.com/containernetworking/cni/blob/v1.3.0/SPEC.md#configuration-format
@@ -41,7 +46,8 @@ type localIPAM struct {
 }
 
 type addrsRange struct {
-	Subnet string `json:"subnet"`
+	Subnet   string `json:"subnet"`
+	RangeEnd string `json:"rangeEnd,omitempty"`
 }
 
 type portmapPlugin struct {
@@ -54,22 +60,31 @@ type portmapPlugin struct {
 // newConflist describes this node's pods: a bridge with the node's range, and host ports. (The
 // runtime gives every pod its loopback by itself.)
 func newConflist(podRange string, mtu int, nftables bool) conflist {
-	firewall := "iptables"
-	if nftables {
-		firewall = "nftables"
-	}
-	return conflist{CNIVersion: "1.0.0", Name: "slipway", Plugins: []any{
+	return conflist{CNIVersion: cniVersion, Name: networkName, Plugins: []any{
 		bridgePlugin{
 			Type: "bridge", Bridge: "cni0", IsGateway: true, IsDefaultGateway: true,
 			HairpinMode: true, ForceAddress: true, MTU: mtu,
 			IPAM: localIPAM{Type: "host-local", DataDir: "/run/cni/networks",
 				Ranges: [][]addrsRange{{{Subnet: podRange}}}},
 		},
-		portmapPlugin{
-			Type: "portmap", Capabilities: map[string]bool{"portMappings": true},
-			SNAT: true, Backend: firewall,
-		},
+		newPortmap(nftables),
 	}}
+}
+
+func newPortmap(nftables bool) portmapPlugin {
+	p := portmapPlugin{Type: "portmap", Capabilities: map[string]bool{"portMappings": true}, SNAT: true, Backend: "iptables"}
+	if nftables {
+		p.Backend = "nftables"
+	}
+	return p
+}
+
+// closedConflist has no address for a new pod, because its range ends at the gateway. Pods can still end with it, which
+// they could not without any configuration.
+func closedConflist(podRange netip.Prefix, nftables bool) conflist {
+	list := newConflist(podRange.String(), leastMTU, nftables)
+	list.Plugins[0].(bridgePlugin).IPAM.Ranges[0][0].RangeEnd = podRange.Addr().Next().String()
+	return list
 }
 
 // writeConflist puts list into dir, whole or not at all, and leaves a file that already says so

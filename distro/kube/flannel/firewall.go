@@ -13,9 +13,11 @@ import (
 	"github.com/flannel-io/flannel/pkg/subnet"
 	"github.com/flannel-io/flannel/pkg/trafficmngr/iptables"
 	"k8s.io/klog/v2"
+
+	"github.com/slipway/slipway/distro/kube/repair"
 )
 
-// resyncSeconds is how often iptables rules that others removed are put back.
+// resyncSeconds is how often upstream compares each of its iptables rules.
 const resyncSeconds = 5
 
 // previous is what the rules on this machine were made for, if an earlier run left any.
@@ -24,36 +26,68 @@ type previous struct {
 	unchecked       bool // the earlier run was an older flannel, which accepted every lease
 }
 
-// raiseFirewall masquerades what pods send out of the cluster and lets their traffic be forwarded, with the tool that the configuration chooses.
-// Rules stay when this process ends: pods go on. Where an earlier run left none, there is no other tool to clean up after.
-func raiseFirewall(ctx context.Context, config *subnet.Config, was previous, own *lease.Lease) error {
+// firewall masquerades what pods send out of the cluster and lets their traffic be forwarded, with the tool that the
+// configuration chooses. Rules stay when this process ends: pods go on.
+type firewall struct {
+	config *subnet.Config
+	own    *lease.Lease
+
+	stopUpstream context.CancelFunc // ends the goroutines of the last write with iptables
+}
+
+// start writes the rules, and removes those of an earlier run that had other ranges or the other tool.
+func (f *firewall) start(ctx context.Context, was previous) error {
 	if err := checkBridgedTraffic(bridgeSysctl); err != nil {
 		return err
 	}
-	if err := raiseRules(ctx, config, was, own); err != nil || was.subnet.Empty() {
+	if err := f.write(ctx, was); err != nil || was.subnet.Empty() {
 		return err
 	}
-	if err := cleanOther(ctx, config.EnableNFTables); err != nil {
+	if err := cleanOther(ctx, f.config.EnableNFTables); err != nil {
 		klog.Errorf("rules of the other tool may be left: %v", err) // they do what the new ones do
 	}
 	return nil
 }
 
-func raiseRules(ctx context.Context, config *subnet.Config, was previous, own *lease.Lease) error {
-	if config.EnableNFTables {
-		return raiseTables(ctx, config.Network)
+// repair writes the rules again if some are gone.
+func (f *firewall) repair(ctx context.Context) error {
+	missing, err := repair.Missing(f.required()...)
+	if len(missing) == 0 {
+		return err
 	}
+	klog.Warningf("putting the rules in %s back", missing[0])
+	return f.write(ctx, previous{network: f.config.Network, subnet: f.own.Subnet})
+}
+
+func (f *firewall) required() []repair.Rule {
+	if f.config.EnableNFTables {
+		return []repair.Rule{{Table: flannelTable, Chain: masqueradeChain}}
+	}
+	return []repair.Rule{
+		{Table: "nat", Chain: "POSTROUTING", Mentions: iptablesMasquerade}, {Table: "nat", Chain: iptablesMasquerade},
+		{Table: "filter", Chain: "FORWARD", Mentions: iptablesForward}, {Table: "filter", Chain: iptablesForward},
+	}
+}
+
+func (f *firewall) write(ctx context.Context, was previous) error {
+	if f.config.EnableNFTables {
+		return raiseTables(ctx, f.config.Network)
+	}
+	if f.stopUpstream != nil {
+		f.stopUpstream()
+	}
+	ctx, f.stopUpstream = context.WithCancel(ctx)
 	var manager iptables.IPTablesManager
 	if err := manager.Init(ctx); err != nil {
 		return fmt.Errorf("firewall: %w", err)
 	}
 	var none ip.IP6Net
-	err := manager.SetupAndEnsureMasqRules(ctx, config.Network, was.subnet, was.network,
-		none, none, none, own, resyncSeconds, false)
+	err := manager.SetupAndEnsureMasqRules(ctx, f.config.Network, was.subnet, was.network,
+		none, none, none, f.own, resyncSeconds, false)
 	if err != nil {
 		return fmt.Errorf("masquerade rules: %w", err)
 	}
-	manager.SetupAndEnsureForwardRules(ctx, config.Network, none, resyncSeconds)
+	manager.SetupAndEnsureForwardRules(ctx, f.config.Network, none, resyncSeconds)
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"sync/atomic"
 	"time"
 )
@@ -13,7 +14,8 @@ import (
 // health answers /healthz while the process runs, and /readyz once pods of this node can start.
 type health struct {
 	ready    atomic.Bool
-	policies func() error // nil unless they are enforced; set before anything is served
+	podRange atomic.Pointer[netip.Prefix] // nil until it is read from the Node
+	policies func() error                 // nil unless they are enforced; set before anything is served
 }
 
 // listen takes address at once, so that a taken port is an error before anything else is done.

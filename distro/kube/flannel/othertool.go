@@ -14,7 +14,11 @@ import (
 	"k8s.io/klog/v2"
 )
 
-const iptablesMasquerade = "FLANNEL-POSTRTG"
+// Upstream's chains.
+const (
+	iptablesMasquerade = "FLANNEL-POSTRTG"
+	iptablesForward    = "FLANNEL-FWD"
+)
 
 // cleanOther removes the rules of the tool that is not used, once those of the other are there. A kernel without any NAT chain stops translating,
 // also for open connections.
@@ -41,7 +45,7 @@ func cleanOther(ctx context.Context, useNFTables bool) error {
 func cleanIPTables(tool *iptables.IPTables) error {
 	for _, c := range []struct{ table, from, comment, chain string }{
 		{"nat", "POSTROUTING", "flanneld masq", iptablesMasquerade},
-		{"filter", "FORWARD", "flanneld forward", "FLANNEL-FWD"},
+		{"filter", "FORWARD", "flanneld forward", iptablesForward},
 	} {
 		there, err := tool.ChainExists(c.table, c.chain)
 		if err == nil && there {

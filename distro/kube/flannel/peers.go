@@ -48,15 +48,20 @@ func announcementOf(n *corev1.Node) announcement {
 
 // nodeWatch follows the announcements of all nodes.
 type nodeWatch struct {
-	store   cache.Store
-	synced  cache.InformerSynced
-	changed chan struct{} // signals a changed announcement, but no heartbeat
+	store  cache.Store
+	synced cache.InformerSynced
+
+	// Both signal a changed announcement, but no heartbeat. The router reads one, and [ownLease.awaitLoss] the other.
+	changed, leaseChanged chan struct{}
 }
 
 // watchNodes follows the nodes until ctx ends. It does not wait for the first list.
 func watchNodes(ctx context.Context, client kubernetes.Interface) *nodeWatch {
-	w := &nodeWatch{changed: make(chan struct{}, 1)}
-	tell := func(any) { notify(w.changed) }
+	w := &nodeWatch{changed: make(chan struct{}, 1), leaseChanged: make(chan struct{}, 1)}
+	tell := func(any) {
+		notify(w.changed)
+		notify(w.leaseChanged)
+	}
 	store, informer := cache.NewInformerWithOptions(cache.InformerOptions{
 		ListerWatcher: cache.NewListWatchFromClient(client.CoreV1().RESTClient(), "nodes", "", fields.Everything()),
 		ObjectType:    &corev1.Node{},
@@ -85,6 +90,13 @@ func (w *nodeWatch) list() map[string]announcement {
 		all[n.Name] = announcementOf(n)
 	}
 	return all
+}
+
+// get returns the named Node, or nil.
+func (w *nodeWatch) get(name string) *corev1.Node {
+	o, _, _ := w.store.GetByKey(name) // this store never fails
+	n, _ := o.(*corev1.Node)
+	return n
 }
 
 // notify signals on c, unless a signal is pending.

@@ -44,7 +44,9 @@ func preparePolicies(o options, client kubernetes.Interface, state *health) (run
 	if err := installPlugin(imagePrograms, cniPrograms); err != nil {
 		return nil, fmt.Errorf("install the CNI plugin %s: %w", policyPluginName, err)
 	}
-	enforcer := policy.New(client, policy.Options{Node: o.nodeName, Bridge: podBridge, Results: cniResults, Socket: policySocket})
+	enforcer := policy.New(client, policy.Options{
+		Node: o.nodeName, Bridge: podBridge, Results: cniResults, Socket: policySocket, PodRange: state.podRange.Load,
+	})
 	state.policies = enforcer.Ready
 	return enforcer.Run, nil
 }

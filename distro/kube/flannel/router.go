@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/vishvananda/netlink"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/klog/v2"
 
 	"github.com/slipway/slipway/distro/kube/subnetlease"
@@ -22,8 +22,6 @@ const (
 	syncPause = 50 * time.Millisecond
 	// syncRetry is the time until the next sync after a failure.
 	syncRetry = 2 * time.Second
-	// hostGWResync is how often host-gw restores routes. Network managers delete routes that they do not know from their interface.
-	hostGWResync = 10 * time.Second
 )
 
 // router keeps the kernel's entries for other nodes equal to the accepted leases. It compares the whole state each time. So a claim that is
@@ -34,6 +32,8 @@ type router struct {
 	iface     string        // has own.Address
 	unchecked bool          // an older flannel's routes may still be there
 	changed   chan struct{} // signals that peers has a new result
+
+	tunnelIndex atomic.Int64 // of the VXLAN device at the last sync
 
 	rejected map[subnetlease.Rejection]bool // already logged
 	failure  string                         // already logged
@@ -54,20 +54,18 @@ func (r *router) peers() (mtus, []peer) {
 	return r.announced, r.accepted
 }
 
-// keep syncs whenever an announcement changes or relinked signals, until ctx ends.
-func (r *router) keep(ctx context.Context, nodes *nodeWatch, relinked <-chan struct{}) {
+// keep syncs whenever an announcement changes or disturbed signals, until ctx ends.
+func (r *router) keep(ctx context.Context, nodes *nodeWatch, disturbed <-chan struct{}) {
 	for {
 		var again <-chan time.Time
 		if r.failure != "" {
 			again = time.After(syncRetry)
-		} else if r.own.Backend == subnetlease.HostGW {
-			again = time.After(hostGWResync)
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-nodes.changed:
-		case <-relinked:
+		case <-disturbed:
 		case <-again:
 		}
 		r.syncAndLog(nodes.list())
@@ -88,7 +86,11 @@ func (r *router) syncAndLog(nodes map[string]announcement) {
 
 // sync makes the kernel's entries those of the accepted leases among nodes. A failure with one node does not affect the others.
 func (r *router) sync(nodes map[string]announcement) error {
+	devicesErr := r.repairDevices() // routes need a device that is up
 	tunnel, tunnelErr := readTunnel()
+	if tunnel.link != nil {
+		r.tunnelIndex.Store(int64(tunnel.link.Attrs().Index))
+	}
 	claims := make([]subnetlease.Claim, 0, len(nodes))
 	for _, n := range nodes {
 		claims = append(claims, n.claim)
@@ -103,10 +105,10 @@ func (r *router) sync(nodes map[string]announcement) error {
 	}
 	defer r.publish(nodes[r.own.Node].mtus, peers)
 	if tunnelErr != nil {
-		return tunnelErr
+		return errors.Join(devicesErr, tunnelErr)
 	}
 	r.report(rejected)
-	return r.program(tunnel, peers, claims)
+	return errors.Join(devicesErr, r.program(tunnel, peers, claims))
 }
 
 // program writes the entries for peers, and then deletes all others. So no packet for a peer finds a gap.
@@ -183,24 +185,4 @@ func (r *router) publish(announced mtus, peers []peer) {
 		r.announced, r.accepted = announced, peers
 		notify(r.changed)
 	}
-}
-
-// watchLinks signals on changed whenever one of the named interfaces may have changed, until ctx ends. The kernel drops the routes of an
-// interface that goes down or is deleted.
-func watchLinks(ctx context.Context, changed chan<- struct{}, names ...string) {
-	wait.UntilWithContext(ctx, func(ctx context.Context) {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		updates := make(chan netlink.LinkUpdate)
-		if err := netlink.LinkSubscribe(updates, ctx.Done()); err != nil {
-			klog.Errorf("follow changes of interfaces: %v", err)
-			return
-		}
-		notify(changed)               // for the time before the subscription
-		for update := range updates { // ends if the kernel had to drop updates
-			if slices.Contains(names, update.Attrs().Name) {
-				notify(changed)
-			}
-		}
-	}, syncRetry)
 }

@@ -3,19 +3,17 @@ package flannel
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/vishvananda/netns"
-	"golang.org/x/sys/unix"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 
@@ -196,36 +194,60 @@ func TestARejectionIsLoggedOnce(t *testing.T) {
 	}
 }
 
-func TestEntriesReturnWithTheTunnel(t *testing.T) {
-	bootMachine(t)
-	r, nodes := startRouter(subnetlease.VXLAN, previous{}), &nodeWatch{store: cache.NewStore(cache.MetaNamespaceKeyFunc)}
-	if err := nodes.store.Add(nodeOf(honest(2))); err != nil {
-		t.Fatal(err)
-	}
-	here := fmt.Sprintf("--net=/proc/%d/task/%d/ns/net", unix.Getpid(), unix.Gettid())
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	ns, err := netns.Get()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ns.Close()
-	relinked, done := make(chan struct{}, 1), make(chan error, 1)
-	go func() {
-		runtime.LockOSThread()
-		if err := netns.Set(ns); err != nil {
-			t.Error(err)
-		}
-		watchLinks(ctx, relinked, tunnelName)
-	}()
-	go func() {
-		const await = "until ip route | grep -q 10.244.2.0/24; do sleep 0.02; done; "
-		done <- exec.CommandContext(ctx, "nsenter", here, "sh", "-ec", await+"ip link del flannel.1; "+addTunnel+"; "+await).Run()
-		cancel()
-	}()
-	r.keep(ctx, nodes, relinked)
-	if err := <-done; err != nil {
-		t.Errorf("%v:%s", err, entries(t))
+// TestEntriesReturn lets another program remove each kind of state. Only the kernel's notifications tell the router.
+func TestEntriesReturn(t *testing.T) {
+	for name, fault := range map[string]string{
+		"the tunnel is new":    "ip link del flannel.1; " + addTunnel,
+		"the tunnel is down":   "ip link set flannel.1 down",
+		"the tunnel's address": "ip -4 address flush dev flannel.1",
+		"the tunnel's route":   "ip route del 10.244.2.0/24",
+		"an ARP entry":         "ip neigh del 10.244.2.0 dev flannel.1",
+		"an FDB entry":         "bridge fdb del 0e:53:0a:f4:02:00 dev flannel.1 dst 10.0.0.2",
+		"a plain route":        "ip route replace 10.244.3.0/24 via 10.0.0.77",
+		"the node's interface": "ip link set eth0 down; ip link set eth0 up",
+		"the node's address":   "ip address del 10.0.0.9/24 dev eth0; ip address add 10.0.0.9/24 dev eth0",
+		"the bridge is down":   "ip link set cni0 down",
+		"the bridge's address": "ip -4 address flush dev cni0",
+		"the bridge's route":   "ip route del 10.244.9.0/24",
+		"a former range":       "ip address add 10.244.8.1/24 dev cni0",
+		"forwarding":           "echo 0 >/proc/sys/net/ipv4/ip_forward",
+		"forwarding on eth0":   "echo 0 >/proc/sys/net/ipv4/conf/eth0/forwarding",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			bootMachine(t)
+			shell(t, "ip link add cni0 type bridge")
+			direct := honest(3)
+			direct.Backend = subnetlease.HostGW
+			r, nodes := startRouter(subnetlease.VXLAN, previous{}), &nodeWatch{store: cache.NewStore(cache.MetaNamespaceKeyFunc)}
+			if err := errors.Join(nodes.store.Add(nodeOf(honest(2))), nodes.store.Add(nodeOf(direct)), r.sync(nodes.list())); err != nil {
+				t.Fatal(err)
+			}
+			const state = `{ ip -4 route | sed 's/ linkdown//'; ip -4 -o address | awk '{print $2, $4}'; ip -4 neigh show nud permanent
+				bridge fdb show dev flannel.1; cat /proc/sys/net/ipv4/conf/eth0/forwarding; } | sort`
+			want := shell(t, state)
+			for _, entry := range []string{"flannel.1 10.244.9.0/32", "cni0 10.244.9.1/24", "10.244.9.0/24 dev cni0", "\n1\n"} {
+				if !strings.Contains("\n"+want, entry) {
+					t.Fatalf("%q is missing from\n%s", entry, want)
+				}
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			disturbed, err := r.watchKernel(ctx)
+			if err != nil {
+				t.Fatal(err)
+			}
+			script := exec.CommandContext(ctx, "sh", "-ec", fault+`; until [ "$(`+state+`)" = "$0" ]; do sleep 0.1; done`, strings.TrimSuffix(want, "\n"))
+			if err := script.Start(); err != nil {
+				t.Fatal(err)
+			}
+			done := make(chan error, 1)
+			go func() { done <- script.Wait(); cancel() }()
+			r.keep(ctx, nodes, disturbed)
+			if err := <-done; err != nil {
+				t.Errorf("%v: got\n%swant\n%s", err, shell(t, state), want)
+			}
+		})
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"path/filepath"
 	"sync"
 
 	"github.com/flannel-io/flannel/pkg/backend"
@@ -16,6 +17,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/klog/v2"
+
+	"github.com/slipway/slipway/distro/kube/repair"
 )
 
 // run brings the network up and keeps it until ctx ends, which is no error. The order is that of
@@ -70,26 +73,30 @@ func connect(ctx context.Context, o options, client kubernetes.Interface, config
 	if err != nil {
 		return err
 	}
+	state.podRange.Store(&leases.Subnet)
 	network, err := register(ctx, leases, iface)
 	if err != nil {
 		return err
 	}
 	routes := newRouter(prefixOf(config.Network.ToIPNet()), leases.Lease, iface.IfaceName, readPrevious(o.subnetFile))
-	routes.syncAndLog(nodes.list()) // the route to one node may fail, and pods must start all the same
-	relinked := make(chan struct{}, 1)
-	go watchLinks(ctx, relinked, tunnelName, iface.IfaceName)
-	go routes.keep(ctx, nodes, relinked)
-	own := network.Lease()
-	raise := func() error { return raiseFirewall(ctx, config, readPrevious(o.subnetFile), own) }
-	if err := raise(); err != nil {
+	disturbed, err := routes.watchKernel(ctx)
+	if err != nil {
 		return err
 	}
-	hostPorts := hostPortsUseNFTables(o.cniConfDir, readPrevious(o.subnetFile), config.EnableNFTables)
+	routes.syncAndLog(nodes.list()) // the route to one node may fail, and pods must start all the same
+	go routes.keep(ctx, nodes, disturbed)
+	own := network.Lease()
+	rules := firewall{config: config, own: own}
+	if err := rules.start(ctx, readPrevious(o.subnetFile)); err != nil {
+		return err
+	}
+	ports := hostPorts{results: cniResults, portmap: filepath.Join(cniPrograms, "portmap"),
+		nftables: hostPortsUseNFTables(o.cniConfDir, readPrevious(o.subnetFile), config.EnableNFTables)}
 	sized := links{client: client, own: leases.Lease, router: routes, fixed: o.mtu, configure: func(mtu int) error {
 		if err := writeSubnetFile(o.subnetFile, config, own.Subnet, mtu); err != nil {
 			return fmt.Errorf("write %s: %w", o.subnetFile, err)
 		}
-		return writeConflist(o.cniConfDir, newConflist(own.Subnet.String(), mtu, hostPorts).withPolicies(o.policies))
+		return writeConflist(o.cniConfDir, newConflist(own.Subnet.String(), mtu, ports.nftables).withPolicies(o.policies))
 	}}
 	if err := sized.start(ctx); err != nil {
 		return err
@@ -97,7 +104,23 @@ func connect(ctx context.Context, o options, client kubernetes.Interface, config
 	go sized.keep(ctx)
 	state.ready.Store(true)
 	klog.Infof("pods of node %s have %s, over %s %s", o.nodeName, own.Subnet, config.BackendType, iface.IfaceName)
-	return follow(ctx, leases, network, config.EnableNFTables, raise)
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return follow(ctx, leases, network) })
+	group.Go(func() error { return repair.Keep(ctx, rules.repair) })
+	group.Go(func() error { return repair.Keep(ctx, ports.repair) })
+	group.Go(func() error {
+		loss := leases.awaitLoss(ctx, nodes)
+		if loss == "" {
+			return nil
+		}
+		if loss == rangeLost { // a new Node is Ready at once, and its pods must not get addresses of the old range
+			if err := writeConflist(o.cniConfDir, closedConflist(leases.Subnet, ports.nftables)); err != nil {
+				return err
+			}
+		}
+		return repair.Restart(string(loss))
+	})
+	return group.Wait()
 }
 
 // register starts upstream's backend, which creates the VXLAN device if there is to be one, and announces the lease.
@@ -113,8 +136,8 @@ func register(ctx context.Context, own *ownLease, iface *backend.ExternalInterfa
 	return network, nil
 }
 
-// follow keeps the VXLAN device and the firewall up until ctx ends.
-func follow(ctx context.Context, leases subnet.Manager, network backend.Network, keep bool, raise func() error) error {
+// follow keeps the VXLAN device until ctx ends.
+func follow(ctx context.Context, leases subnet.Manager, network backend.Network) error {
 	group, ctx := errgroup.WithContext(ctx)
 	var none sync.WaitGroup
 	group.Go(func() error {
@@ -124,9 +147,6 @@ func follow(ctx context.Context, leases subnet.Manager, network backend.Network,
 		}
 		return nil
 	})
-	if keep {
-		group.Go(func() error { return keepTables(ctx, tablesRest, raise) })
-	}
 	group.Go(func() error {
 		// Tells the scheduler that the node's network is there. Only clouds ever say it is not.
 		if err := leases.CompleteLease(ctx, network.Lease(), &none); err != nil && ctx.Err() == nil {

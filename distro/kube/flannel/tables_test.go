@@ -2,12 +2,14 @@ package flannel
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"runtime"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -16,6 +18,8 @@ import (
 	"github.com/flannel-io/flannel/pkg/lease"
 	"github.com/flannel-io/flannel/pkg/trafficmngr/nftables"
 	"golang.org/x/sys/unix"
+
+	"github.com/slipway/slipway/distro/kube/repair"
 )
 
 // ownNetwork gives the test's thread, and the programs that it starts, a network of their own.
@@ -30,35 +34,28 @@ func ownNetwork(t *testing.T) {
 	}
 }
 
-// TestRulesComeBack: rules that somebody removes are put back soon, without anybody looking for them meanwhile.
+// TestRulesComeBack: each flush makes the kernel call for a repair, which puts the rule back.
 func TestRulesComeBack(t *testing.T) {
 	ownNetwork(t)
-	here := fmt.Sprintf("--net=/proc/%d/task/%d/ns/net", unix.Getpid(), unix.Gettid())
-	nft := func(args ...string) error {
-		out, err := exec.Command("nsenter", append([]string{here, "nft"}, args...)...).CombinedOutput()
-		if err != nil {
-			return fmt.Errorf("nft %v: %w: %s", args, err, out)
-		}
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	network := ip.IP4Net{IP: ip.MustParseIP4("10.244.0.0"), PrefixLen: 16}
-	flushed := make(chan error, 1)
-	raised := 0
-	err := keepTables(ctx, time.Millisecond, func() error {
-		if raised++; raised == 2 {
+	rules := firewall{config: testConfig(t), own: &lease.Lease{}}
+	rules.config.EnableNFTables = true
+	faults := []string{"nft flush ruleset", "nft flush table ip flannel-ipv4"}
+	err := repair.Keep(ctx, func(ctx context.Context) error {
+		if err := rules.repair(ctx); err != nil || !strings.Contains(shell(t, "nft list ruleset"), "masquerade") {
+			t.Fatalf("the rule is not back: %v", err)
+		}
+		if len(faults) == 0 {
 			cancel()
 			return nil
 		}
-		time.AfterFunc(time.Second, func() { flushed <- nft("flush ruleset") })
-		return raiseTables(ctx, network)
+		shell(t, faults[0])
+		faults = faults[1:]
+		return nil
 	})
-	if err != nil || raised != 2 {
-		t.Fatalf("raised %d times: %v", raised, err)
-	}
-	if err := <-flushed; err != nil {
-		t.Fatal(err)
+	if err != nil || !errors.Is(ctx.Err(), context.Canceled) {
+		t.Fatalf("%v, with the faults %q left", err, faults)
 	}
 }
 

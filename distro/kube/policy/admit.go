@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -79,11 +80,18 @@ func (e *Enforcer) admit(ctx context.Context, asked request) error {
 	}
 	var last error
 	err = wait.PollUntilContextTimeout(ctx, admitPoll, admitTimeout, true, func(ctx context.Context) (bool, error) {
-		last = e.lookUp(ctx, a)
+		if last = errors.New("the node's pod range is not known yet"); e.options.PodRange() != nil {
+			last = e.lookUp(ctx, a)
+		}
 		return last == nil, nil
 	})
 	if err != nil {
 		return cmp.Or(last, err)
+	}
+	// A Node that was deleted comes back with another range, and the CNI configuration may still have the old one.
+	pods := *e.options.PodRange()
+	if slices.ContainsFunc(a.addresses, func(address netip.Addr) bool { return address.Is4() && !pods.Contains(address) }) {
+		return fmt.Errorf("its addresses %v are not in the node's pod range %s", a.addresses, pods)
 	}
 	e.intact() // if not, the sync writes all rules again
 	if err := e.sync(ctx, a); err != nil {

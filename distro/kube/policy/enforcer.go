@@ -9,6 +9,7 @@ package policy
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,9 +17,11 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/klog/v2"
 	"sigs.k8s.io/knftables"
+
+	"github.com/slipway/slipway/distro/kube/repair"
 )
 
-// checkPeriod is how soon rules come back that another program has removed, and how soon a failure is tried again.
+// checkPeriod is how soon a failure is tried again.
 const checkPeriod = time.Second
 
 // Options say where an Enforcer finds the node's pods.
@@ -27,6 +30,9 @@ type Options struct {
 	Bridge  string // the device that all pods are attached to
 	Results string // folder in which the container runtime keeps the results of CNI plugins
 	Socket  string // where the CNI plugin asks whether a pod may start
+
+	// PodRange returns the IPv4 range of this node's pods, or nil while that is unknown. No pod starts outside it.
+	PodRange func() *netip.Prefix
 }
 
 // Enforcer keeps the kernel's rules as the cluster's NetworkPolicies say. While the cluster has no policy, it has no rules.
@@ -75,12 +81,16 @@ func (e *Enforcer) Run(ctx context.Context) error {
 	defer listener.Close()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	disturbed, err := repair.WatchRules(ctx)
+	if err != nil {
+		return err
+	}
 	go e.fast.run(ctx)
 	go e.slow.run(ctx)
 	served := make(chan error, 1)
 	go func() { served <- e.serve(ctx, listener) }()
-	check := time.NewTicker(checkPeriod)
-	defer check.Stop()
+	retry := time.NewTicker(checkPeriod)
+	defer retry.Stop()
 	for {
 		select {
 		case <-ctx.Done():
@@ -88,8 +98,12 @@ func (e *Enforcer) Run(ctx context.Context) error {
 		case err := <-served:
 			return err
 		case <-e.cluster.changed:
-		case <-check.C:
-			if e.intact() && *e.failure.Load() == nil {
+		case <-disturbed:
+			if e.intact() {
+				continue
+			}
+		case <-retry.C:
+			if *e.failure.Load() == nil {
 				continue
 			}
 		}

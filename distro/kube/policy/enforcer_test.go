@@ -2,6 +2,7 @@ package policy
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -24,6 +25,16 @@ func TestANewPodHasItsRulesAtOnce(t *testing.T) {
 	unknown := newHost(t, 0, 4)
 	n.attach("not-in-the-api", unknown)
 	cart.expect(false, unknown.addresses[0], "udp/80")
+}
+
+func TestNoPodStartsInAFormerRange(t *testing.T) {
+	n := newNode(t)
+	var asked request
+	must(t, json.Unmarshal([]byte(`{"Pod": {"Namespace": "shop", "Name": "web"}, "Result": {"ips": [{"address": "10.244.7.2/24"}],
+		"interfaces": [{"name": "cni0"}, {"name": "veth0"}, {"name": "eth0", "mac": "02:00:00:00:07:02", "sandbox": "/x"}]}}`), &asked))
+	if err := n.enforcer.admit(t.Context(), asked); err == nil || !strings.Contains(err.Error(), "pod range 10.244.0.0/24") {
+		t.Errorf("got %v", err)
+	}
 }
 
 // The API still has the addresses of pods that have ended, and of pods from before a reboot.

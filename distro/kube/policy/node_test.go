@@ -45,9 +45,11 @@ func newNode(t testing.TB) *testNode {
 		nft 'table ip proxy { chain services { type nat hook prerouting priority dstnat; ip daddr 10.96.0.2 tcp dport 8000 dnat to 10.244.0.2:80; }; }'`)
 	t.Cleanup(func() { shell(t, "nft flush ruleset; ip link delete cni0; ip link delete cni1") })
 	must(t, netlink.ConntrackTableFlush(netlink.ConntrackTable))
+	pods := netip.MustParsePrefix("10.244.0.0/24")
 	n := &testNode{
 		host: &host{t: t, namespace: nodeNamespace(t), addresses: addressesOf(0, 1)}, api: fake.NewSimpleClientset(),
-		options: Options{Node: "here", Bridge: "cni0", Results: t.TempDir(), Socket: filepath.Join(t.TempDir(), "socket")},
+		options: Options{Node: "here", Bridge: "cni0", Results: t.TempDir(), Socket: filepath.Join(t.TempDir(), "socket"),
+			PodRange: func() *netip.Prefix { return &pods }},
 	}
 	for _, name := range []string{"shop", "other"} {
 		must(t, n.api.Tracker().Add(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"name": name}}}))

@@ -1,0 +1,170 @@
+package flannel
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"k8s.io/klog/v2"
+
+	"github.com/slipway/slipway/distro/kube/repair"
+)
+
+// portmapTimeout ends a run of the plugin that hangs.
+const portmapTimeout = time.Minute
+
+// hostPorts puts the rules of host ports back. The CNI plugin portmap writes them once, when a pod starts. hostPorts
+// calls it again, with the arguments that the container runtime has saved.
+type hostPorts struct {
+	results  string // folder in which the runtime keeps the results of CNI plugins
+	portmap  string // path of the plugin
+	nftables bool   // the plugin's backend; otherwise iptables
+
+	complete bool      // the last pass has left every pod with its rules
+	restored []sandbox // pods whose rules were put back, and that have not ended yet
+}
+
+// sandbox is the runtime's record of a pod: https://github.com/containernetworking/cni/blob/v1.3.0/libcni/api.go
+type sandbox struct {
+	ContainerID, IfName, NetworkName, NetNS string
+	CapabilityArgs                          struct{ PortMappings []json.RawMessage }
+	Result                                  json.RawMessage
+}
+
+// repair writes the rules of the running pods again if the rules that lead to them are gone. The rules of one pod are no
+// sign of a loss: the runtime deletes those of a pod that ends before it deletes the record.
+func (h *hostPorts) repair(ctx context.Context) error {
+	if !h.nftables && usesLegacyNAT() { // portmap's rules may be there, where this image can neither see nor write them
+		return nil
+	}
+	pods, err := h.runningPods()
+	if err != nil {
+		return err
+	}
+	if err := h.cleanUp(ctx, pods); err != nil || len(pods) == 0 {
+		return err
+	}
+	shared, table := h.sharedRules()
+	lost, err := repair.Missing(shared...)
+	if err != nil || len(lost) == 0 && h.complete {
+		return err
+	}
+	var failures []error
+	for _, pod := range pods {
+		own, err := repair.Missing(repair.Rule{Table: table, Mentions: pod.ContainerID})
+		if len(lost)+len(own) > 0 {
+			err = h.restore(ctx, pod)
+		}
+		failures = append(failures, err)
+	}
+	err = errors.Join(failures...)
+	h.complete = err == nil
+	return err
+}
+
+// usesLegacyNAT reports whether the legacy iptables has a table nat. The kernel lists its tables only if it has that code.
+func usesLegacyNAT() bool {
+	tables, err := os.ReadFile("/proc/net/ip_tables_names")
+	return err == nil && bytes.Contains(tables, []byte("nat\n"))
+}
+
+// sharedRules returns the rules that portmap has for any host port, and the table with the rules of each pod.
+func (h *hostPorts) sharedRules() (rules []repair.Rule, table string) {
+	if h.nftables {
+		const table = "cni_hostport"
+		return []repair.Rule{{Table: table, Chain: "prerouting"}, {Table: table, Chain: "output"}}, table
+	}
+	return []repair.Rule{
+		{Table: "nat", Chain: "PREROUTING", Mentions: "CNI-HOSTPORT-DNAT"},
+		{Table: "nat", Chain: "OUTPUT", Mentions: "CNI-HOSTPORT-DNAT"},
+		{Table: "nat", Chain: "POSTROUTING", Mentions: "CNI-HOSTPORT-MASQ"},
+	}, "nat"
+}
+
+func (h *hostPorts) restore(ctx context.Context, pod sandbox) error {
+	klog.Warningf("putting the host ports of the pod sandbox %s back", pod.ContainerID)
+	if !slices.ContainsFunc(h.restored, pod.is) {
+		h.restored = append(h.restored, pod)
+	}
+	if err := h.run(ctx, "DEL", pod); err != nil { // ADD would repeat the rules that are left
+		return err
+	}
+	return h.run(ctx, "ADD", pod)
+}
+
+// cleanUp deletes the rules of restored pods that have ended. If a pod was ending while it was restored, the runtime has
+// not deleted them, and they would hide those of the next pod with that port.
+func (h *hostPorts) cleanUp(ctx context.Context, running []sandbox) (failure error) {
+	h.restored = slices.DeleteFunc(h.restored, func(pod sandbox) bool {
+		if slices.ContainsFunc(running, pod.is) {
+			return false
+		}
+		err := h.run(ctx, "DEL", pod)
+		failure = errors.Join(failure, err)
+		return err == nil
+	})
+	return failure
+}
+
+func (s sandbox) is(other sandbox) bool { return s.ContainerID == other.ContainerID }
+
+// runningPods returns the pods that have host ports. Records outlive a reboot, so a pod counts only while its veth exists.
+func (h *hostPorts) runningPods() (pods []sandbox, err error) {
+	files, err := os.ReadDir(h.results)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("look for pods with host ports: %w", err)
+	}
+	for _, file := range files {
+		var pod sandbox
+		var result struct{ Interfaces []struct{ Name string } } // the bridge, the node's end and the pod's end
+		text, err := os.ReadFile(filepath.Join(h.results, file.Name()))
+		if err == nil && bytes.Contains(text, []byte("HostPort")) { // few pods have one
+			err = errors.Join(json.Unmarshal(text, &pod), json.Unmarshal(pod.Result, &result))
+		}
+		if err != nil { // it is being written or removed, or a power cut has damaged it
+			klog.V(2).Infof("%s describes no pod: %v", file.Name(), err)
+			continue
+		}
+		if pod.NetworkName != networkName || len(pod.CapabilityArgs.PortMappings) == 0 || len(result.Interfaces) != 3 {
+			continue
+		}
+		if veth, err := findLink(result.Interfaces[1].Name); err != nil {
+			return nil, err
+		} else if veth != nil {
+			pods = append(pods, pod)
+		}
+	}
+	return pods, nil
+}
+
+// run calls portmap as the runtime does: https://github.com/containernetworking/cni/blob/v1.3.0/SPEC.md#parameters
+func (h *hostPorts) run(ctx context.Context, command string, pod sandbox) error {
+	config, err := json.Marshal(struct {
+		portmapPlugin
+		CNIVersion    string          `json:"cniVersion"`
+		Name          string          `json:"name"`
+		RuntimeConfig any             `json:"runtimeConfig"`
+		PrevResult    json.RawMessage `json:"prevResult"`
+	}{newPortmap(h.nftables), cniVersion, networkName, pod.CapabilityArgs, pod.Result})
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, portmapTimeout)
+	defer cancel()
+	plugin := exec.CommandContext(ctx, h.portmap)
+	plugin.Stdin = bytes.NewReader(config)
+	plugin.Env = append(os.Environ(), "CNI_COMMAND="+command, "CNI_CONTAINERID="+pod.ContainerID, "CNI_NETNS="+pod.NetNS,
+		"CNI_IFNAME="+pod.IfName, "CNI_PATH="+filepath.Dir(h.portmap))
+	if out, err := plugin.CombinedOutput(); err != nil {
+		return fmt.Errorf("host ports of the pod sandbox %s: %s %s: %w: %s", pod.ContainerID, h.portmap, command, err, out)
+	}
+	return nil
+}

@@ -1,0 +1,61 @@
+package repair
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
+	"k8s.io/client-go/util/retry"
+)
+
+// Rule describes a rule in the family ip of nftables. The tables of iptables are in that family, too.
+type Rule struct {
+	Table    string
+	Chain    string // "" for any
+	Mentions string // a part of its comment, or of the chain that it jumps to; "" for any rule
+}
+
+// String says where the rule should be.
+func (r Rule) String() string {
+	text := "table " + r.Table
+	if r.Chain != "" {
+		text += ", chain " + r.Chain
+	}
+	if r.Mentions != "" {
+		text += ", for " + r.Mentions
+	}
+	return text
+}
+
+// Missing returns those of rules that the kernel lacks. It starts no program.
+func Missing(rules ...Rule) (missing []Rule, err error) {
+	for _, r := range rules {
+		found, err := dumpRules(r.Table, r.Chain)
+		if err != nil {
+			return nil, fmt.Errorf("read the nftables rules in %s: %w", r, err)
+		}
+		if !slices.ContainsFunc(found, func(rule []byte) bool { return bytes.Contains(rule, []byte(r.Mentions)) }) {
+			missing = append(missing, r)
+		}
+	}
+	return missing, nil
+}
+
+// dumpRules returns a netlink message for each rule. A table or chain that does not exist has none.
+func dumpRules(table, chain string) (rules [][]byte, err error) {
+	interrupted := func(err error) bool { return errors.Is(err, nl.ErrDumpInterrupted) }
+	err = retry.OnError(retry.DefaultBackoff, interrupted, func() (err error) {
+		request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_GETRULE, unix.NLM_F_DUMP)
+		request.AddData(&nl.Nfgenmsg{NfgenFamily: unix.NFPROTO_IPV4, Version: nl.NFNETLINK_V0})
+		request.AddData(nl.NewRtAttr(unix.NFTA_RULE_TABLE, nl.ZeroTerminated(table)))
+		if chain != "" {
+			request.AddData(nl.NewRtAttr(unix.NFTA_RULE_CHAIN, nl.ZeroTerminated(chain)))
+		}
+		rules, err = request.Execute(unix.NETLINK_NETFILTER, 0)
+		return err
+	})
+	return rules, err
+}
