@@ -61,7 +61,7 @@ func (f *firewall) repair(ctx context.Context) error {
 
 func (f *firewall) required() []repair.Rule {
 	if f.config.EnableNFTables {
-		return []repair.Rule{{Table: flannelTable, Chain: masqueradeChain}}
+		return []repair.Rule{{Table: flannelTable, Chain: masqueradeChain}, {Table: flannelTable, Chain: loopbackChain}}
 	}
 	return []repair.Rule{
 		{Table: "nat", Chain: "POSTROUTING", Mentions: iptablesMasquerade}, {Table: "nat", Chain: iptablesMasquerade},

@@ -17,6 +17,7 @@ import (
 	"github.com/flannel-io/flannel/pkg/ip"
 	"github.com/flannel-io/flannel/pkg/lease"
 	"github.com/flannel-io/flannel/pkg/trafficmngr/nftables"
+	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
 	"github.com/slipway/slipway/distro/kube/repair"
@@ -56,6 +57,54 @@ func TestRulesComeBack(t *testing.T) {
 	})
 	if err != nil || !errors.Is(ctx.Err(), context.Canceled) {
 		t.Fatalf("%v, with the faults %q left", err, faults)
+	}
+}
+
+// A pod that can send any packet must not reach what listens on the node's loopback, although portmap allows that route.
+func TestPodsDoNotReachLoopback(t *testing.T) {
+	ownNetwork(t)
+	pod, err := net.ListenUDP("udp4", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer pod.Close()
+	ns, err := netns.Get()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ns.Close()
+	ownNetwork(t)
+	shell(t, fmt.Sprintf(`there=/proc/%d/fd/%d; ip link set lo up; ip link add cni0 up type veth peer eth0 netns $there
+		ip address add 10.244.9.1/24 dev cni0; echo 1 >/proc/sys/net/ipv4/conf/cni0/route_localnet
+		nsenter --net=$there sh -ec 'ip link set eth0 up; ip address add 10.244.9.2/24 dev eth0
+		echo 1 >/proc/sys/net/ipv4/conf/eth0/route_localnet; ip route add 127.0.0.1 via 10.244.9.1'`, os.Getpid(), int(ns)))
+	server, err := net.ListenUDP("udp4", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	firstToArrive := func(addresses ...string) string {
+		for _, to := range addresses {
+			if _, err := pod.WriteToUDP([]byte(to), &net.UDPAddr{IP: net.ParseIP(to), Port: server.LocalAddr().(*net.UDPAddr).Port}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		packet := make([]byte, 16)
+		if err := server.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+			t.Fatal(err)
+		}
+		n, err := server.Read(packet)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(packet[:n])
+	}
+	firstToArrive("127.0.0.1") // without the rules, it does
+	if err := raiseTables(t.Context(), testConfig(t).Network); err != nil {
+		t.Fatal(err)
+	}
+	if got := firstToArrive("127.0.0.1", "10.244.9.1"); got != "10.244.9.1" {
+		t.Errorf("the packet to %s has arrived", got)
 	}
 }
 
