@@ -47,12 +47,14 @@ func rejoinStep(f *fleet.Fleet, registered map[string]bool) []plan.Step {
 		}, fleet.Names(machines)...))
 }
 
-// unregistered returns the nodes of this cluster whose kubelets run, but that have no Node in the API.
+// unregistered returns the nodes of this cluster whose kubelets run, but that have no Node in the API. If
+// registered is nil, the step comes after the machines' changes, so a kubelet that those restart does not need it.
 func unregistered(f *fleet.Fleet, registered map[string]bool) []*fleet.Machine {
 	var out []*fleet.Machine
 	for _, m := range f.WithRole(config.ControlPlane, config.Worker) {
 		runs := m.Facts.Cluster == f.Certs.ClusterID() && !install.StartsUnit(m.Changes, node.KubeletUnitID)
-		if runs && !registered[m.Node.Name] {
+		restarts := slices.ContainsFunc(m.Changes, func(c node.Change) bool { return c.ID == node.KubeletUnitID })
+		if runs && !registered[m.Node.Name] && (registered != nil || !restarts) {
 			out = append(out, m)
 		}
 	}
