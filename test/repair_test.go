@@ -10,11 +10,13 @@ import (
 )
 
 // repairApps are the objects that the pods of the probes need.
-const repairApps = `{apiVersion: v1, kind: ConfigMap, metadata: {name: web}, data: {Corefile: ".:1053 {\n  health :8080\n}\n"}}
+const repairApps = `{apiVersion: v1, kind: ConfigMap, metadata: {name: web},
+  data: {Corefile: ".:1053 {\n  health :8080\n}\n"}}
 ---
 {apiVersion: v1, kind: Service, metadata: {name: far}, spec: {selector: {app: far}, ports: [{port: 8080}]}}
 ---
-{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: closed}, spec: {podSelector: {matchLabels: {app: closed}}}}`
+{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: closed},
+  spec: {podSelector: {matchLabels: {app: closed}}}}`
 
 // repairProbes runs the fault $1 on a worker. For each owner of state, it then prints when a probe has passed again.
 // The other arguments are the addresses of the machine, of the Service far, and of the pods far, near and closed.
@@ -40,8 +42,8 @@ probe policy "! $pod $get $closed:8080/health && $get $closed:8080/health" &
 wait
 `
 
-// TestRepair removes the rules, routes and addresses of a worker in many ways, and deletes its Node. It logs how long each
-// owner takes to put its part back. The time of "policy" includes 0.4 s for a connection that gets no answer.
+// TestRepair removes the rules, routes and addresses of a worker in many ways, and deletes its Node. It logs how long
+// each owner takes to put its part back. The time of "policy" includes 0.4 s for a connection that gets no answer.
 func TestRepair(t *testing.T) {
 	c := newCluster(t, "repair", "10.188.0", "cp-1=11", "w-1=21")
 	nodes := nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21",
@@ -49,9 +51,11 @@ func TestRepair(t *testing.T) {
 	file := c.writeSingle(nodes)
 	c.must("apply", "-f", file)
 	c.kubectl("create", "namespace", "shop")
-	c.createInShop(repairApps, c.pinnedApp("far", "cp-1", 0), c.pinnedApp("near", "w-1", 8080), c.pinnedApp("closed", "w-1", 0))
+	c.createInShop(repairApps, c.pinnedApp("far", "cp-1", 0),
+		c.pinnedApp("near", "w-1", 8080), c.pinnedApp("closed", "w-1", 0))
 	restarts := func() string {
-		return c.kubectl("get", "pods", "-n", "kube-system", "-l", "k8s-app in (flannel, kube-proxy)", "-o", "jsonpath={..restartCount}")
+		return c.kubectl("get", "pods", "-n", "kube-system", "-l", "k8s-app in (flannel, kube-proxy)",
+			"-o", "jsonpath={..restartCount}")
 	}
 	survives := func(faults ...string) {
 		c.heals("w-1", "true")
@@ -79,21 +83,25 @@ func TestRepair(t *testing.T) {
 			fmt.Sprintf("ip link set eth0 down; ip address flush eth0; sleep 1; ip link set eth0 up; "+
 				"ip address add %s/24 dev eth0; ip route add default via %s.1", c.at("w-1"), c.net),
 			"ip link delete flannel.1",
-			"for d in flannel.1 cni0; do ip address flush $d; ip link set $d down; done; sysctl -q net.ipv4.ip_forward=0")
+			"for d in flannel.1 cni0; do ip address flush $d; ip link set $d down; done; "+
+				"sysctl -q net.ipv4.ip_forward=0")
 	})
 	c.part("annotations", func(*testing.T) {
-		c.kubectl("annotate", "node", "w-1", "flannel.alpha.coreos.com/backend-data-", "flannel.alpha.coreos.com/public-ip-")
+		c.kubectl("annotate", "node", "w-1",
+			"flannel.alpha.coreos.com/backend-data-", "flannel.alpha.coreos.com/public-ip-")
 		survives()
 	})
 	c.part("deleted Node", func(t *testing.T) {
 		c.kubectl("delete", "node", "w-1")
 		c.says(c.run("plan", "-f", file), 2, "Node w-1", "registers again", "rejoin")
-		began := time.Now()
-		c.must("apply", "-f", file)
-		t.Logf("apply took %s", time.Since(began).Round(time.Second))
+		t.Log(c.must("apply", "-f", file))
 		c.heals("w-1", "true")
-		t.Logf("the new pods answered after %s", time.Since(began).Round(time.Second))
-		if n := c.kubectl("get", "node", "w-1", "-o", "jsonpath={.metadata.labels} {.spec.taints}"); strings.Count(n, `"blue"`) != 2 {
+		t.Log("the Node was created at",
+			c.kubectl("get", "node", "w-1", "-o", "jsonpath={.metadata.creationTimestamp}"), "\n",
+			c.kubectl("get", "pods", "--all-namespaces", "--field-selector=spec.nodeName=w-1", "-o",
+				"custom-columns=POD:.metadata.name,STARTED:..running.startedAt,RESTARTS:..restartCount"))
+		n := c.kubectl("get", "node", "w-1", "-o", "jsonpath={.metadata.labels} {.spec.taints}")
+		if strings.Count(n, `"blue"`) != 2 {
 			t.Errorf("the label or the taint is missing: %s", n)
 		}
 		c.want(0, "plan", "-f", file)
@@ -103,7 +111,7 @@ func TestRepair(t *testing.T) {
 		c.lab("kill", "w-1") // host ports change their tool only with a reboot
 		c.inShop("delete", "pods", "--field-selector=spec.nodeName=w-1", "--force")
 		c.lab("start", "w-1")
-		survives("iptables -t nat -F", "iptables -P FORWARD DROP; iptables -F", "systemctl restart nftables", flushes)
+		survives("systemctl restart nftables", "iptables -t nat -F", "iptables -P FORWARD DROP; iptables -F", flushes)
 	})
 	c.part("distributions", func(*testing.T) {
 		c.labUp("cp-1=11", "w-1=21", "w-2=22/like-ubuntu", "w-3=23/like-rocky")
@@ -146,7 +154,8 @@ func (c *cluster) heals(worker, fault string) {
 	addresses := []string{c.at(worker), c.inShop("get", "service", "far", "-o", "jsonpath={.spec.clusterIP}")}
 	for _, pod := range []string{"app=far", "app=near,node=" + worker, "app=closed,node=" + worker} {
 		eventually(c.t, 3*time.Minute, "the pod "+pod, func() error {
-			found := strings.Fields(c.inShop("get", "pods", "-l", pod, "--field-selector=status.phase=Running", "-o", "jsonpath={..podIP}"))
+			found := strings.Fields(c.inShop("get", "pods", "-l", pod, "--field-selector=status.phase=Running",
+				"-o", "jsonpath={..podIP}"))
 			if len(found) != 1 {
 				return fmt.Errorf("those that run have the addresses %q", found)
 			}
@@ -154,7 +163,8 @@ func (c *cluster) heals(worker, fault string) {
 			return nil
 		})
 	}
-	times := strings.TrimSpace(c.exec(worker, append([]string{"bash", "-ec", repairProbes, "bash", fault}, addresses...)...))
+	command := append([]string{"bash", "-ec", repairProbes, "bash", fault}, addresses...)
+	times := strings.TrimSpace(c.exec(worker, command...))
 	c.t.Logf("after %s:\n%s", fault, times)
 	if strings.Count(times, " ms") != 5 {
 		c.t.Fatalf("%s has not healed", worker)

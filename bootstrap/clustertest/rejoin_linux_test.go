@@ -11,8 +11,8 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// plan shows a Node that was deleted, and apply brings it back. That also holds if its machine has another change, which
-// does not restart the kubelet.
+// plan shows a Node that was deleted, and apply brings it back. That also holds if its machine has another change,
+// which does not restart the kubelet.
 func TestDeletedNode(t *testing.T) {
 	t.Parallel()
 	_, version := Versions()

@@ -72,7 +72,9 @@ func newConflist(podRange string, mtu int, nftables bool) conflist {
 }
 
 func newPortmap(nftables bool) portmapPlugin {
-	p := portmapPlugin{Type: "portmap", Capabilities: map[string]bool{"portMappings": true}, SNAT: true, Backend: "iptables"}
+	p := portmapPlugin{
+		Type: "portmap", Capabilities: map[string]bool{"portMappings": true}, SNAT: true, Backend: "iptables",
+	}
 	if nftables {
 		p.Backend = "nftables"
 	}

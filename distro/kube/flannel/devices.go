@@ -23,7 +23,8 @@ func (r *router) repairDevices() error {
 	if r.own.Backend == subnetlease.VXLAN {
 		failures = append(failures, r.repairDevice(tunnelName, netip.PrefixFrom(first, first.BitLen())))
 	}
-	return errors.Join(append(failures, r.repairDevice(podBridge, netip.PrefixFrom(first.Next(), r.own.Subnet.Bits())))...)
+	gateway := netip.PrefixFrom(first.Next(), r.own.Subnet.Bits())
+	return errors.Join(append(failures, r.repairDevice(podBridge, gateway))...)
 }
 
 // repairDevice brings the named device up if it exists, and makes address its only one in the pod network.

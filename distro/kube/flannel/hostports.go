@@ -39,8 +39,8 @@ type sandbox struct {
 	Result                                  json.RawMessage
 }
 
-// repair writes the rules of the running pods again if the rules that lead to them are gone. The rules of one pod are no
-// sign of a loss: the runtime deletes those of a pod that ends before it deletes the record.
+// repair writes the rules of the running pods again if the rules that lead to them are gone. The rules of one pod are
+// no sign of a loss: the runtime deletes those of a pod that ends before it deletes the record.
 func (h *hostPorts) repair(ctx context.Context) error {
 	if !h.nftables && usesLegacyNAT() { // portmap's rules may be there, where this image can neither see nor write them
 		return nil
@@ -70,7 +70,8 @@ func (h *hostPorts) repair(ctx context.Context) error {
 	return err
 }
 
-// usesLegacyNAT reports whether the legacy iptables has a table nat. The kernel lists its tables only if it has that code.
+// usesLegacyNAT reports whether the legacy iptables has a table nat. The kernel lists its tables only if it has that
+// code.
 func usesLegacyNAT() bool {
 	tables, err := os.ReadFile("/proc/net/ip_tables_names")
 	return err == nil && bytes.Contains(tables, []byte("nat\n"))
@@ -100,8 +101,8 @@ func (h *hostPorts) restore(ctx context.Context, pod sandbox) error {
 	return h.run(ctx, "ADD", pod)
 }
 
-// cleanUp deletes the rules of restored pods that have ended. If a pod was ending while it was restored, the runtime has
-// not deleted them, and they would hide those of the next pod with that port.
+// cleanUp deletes the rules of restored pods that have ended. If a pod was ending while it was restored, the runtime
+// has not deleted them, and they would hide those of the next pod with that port.
 func (h *hostPorts) cleanUp(ctx context.Context, running []sandbox) (failure error) {
 	h.restored = slices.DeleteFunc(h.restored, func(pod sandbox) bool {
 		if slices.ContainsFunc(running, pod.is) {
@@ -116,7 +117,8 @@ func (h *hostPorts) cleanUp(ctx context.Context, running []sandbox) (failure err
 
 func (s sandbox) is(other sandbox) bool { return s.ContainerID == other.ContainerID }
 
-// runningPods returns the pods that have host ports. Records outlive a reboot, so a pod counts only while its veth exists.
+// runningPods returns the pods that have host ports. Records outlive a reboot, so a pod counts only while its veth
+// exists.
 func (h *hostPorts) runningPods() (pods []sandbox, err error) {
 	files, err := os.ReadDir(h.results)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -164,7 +166,8 @@ func (h *hostPorts) run(ctx context.Context, command string, pod sandbox) error 
 	plugin.Env = append(os.Environ(), "CNI_COMMAND="+command, "CNI_CONTAINERID="+pod.ContainerID, "CNI_NETNS="+pod.NetNS,
 		"CNI_IFNAME="+pod.IfName, "CNI_PATH="+filepath.Dir(h.portmap))
 	if out, err := plugin.CombinedOutput(); err != nil {
-		return fmt.Errorf("host ports of the pod sandbox %s: %s %s: %w: %s", pod.ContainerID, h.portmap, command, err, out)
+		return fmt.Errorf("host ports of the pod sandbox %s: %s %s: %w: %s",
+			pod.ContainerID, h.portmap, command, err, out)
 	}
 	return nil
 }

@@ -25,7 +25,8 @@ func TestHostPortsComeBack(t *testing.T) {
 	files := map[string]string{h.portmap: recordingPortmap, filepath.Join(h.results, "torn"): `{"HostPort`}
 	for _, id := range []string{"pod-a", "pod-b", "rebooted"} {
 		files[filepath.Join(h.results, id)] = fmt.Sprintf(`{"containerId": %q, "networkName": "slipway",
-			"capabilityArgs": {"portMappings": [{"HostPort": 8080}]}, "result": {"interfaces": [{}, {"name": %[1]q}, {}]}}`, id)
+			"capabilityArgs": {"portMappings": [{"HostPort": 8080}]},
+			"result": {"interfaces": [{}, {"name": %[1]q}, {}]}}`, id)
 	}
 	for path, text := range files {
 		if err := os.WriteFile(path, []byte(text), 0o700); err != nil {

@@ -12,10 +12,12 @@ import (
 	"github.com/slipway/slipway/distro/kube/repair"
 )
 
-// watchKernel returns a channel that signals whenever the kernel may have lost what [router.sync] writes, until ctx ends.
+// watchKernel returns a channel that signals whenever the kernel may have lost what [router.sync] writes, until ctx
+// ends.
 func (r *router) watchKernel(ctx context.Context) (<-chan struct{}, error) {
 	return repair.Watch(ctx, unix.NETLINK_ROUTE, r.concerns,
-		unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV4_ROUTE, unix.RTNLGRP_NEIGH, unix.RTNLGRP_IPV4_NETCONF)
+		unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV4_ROUTE,
+		unix.RTNLGRP_NEIGH, unix.RTNLGRP_IPV4_NETCONF)
 }
 
 // concerns reports whether a notification is a reason to sync. One that cannot be read is. The kernel does not report

@@ -219,14 +219,19 @@ func TestEntriesReturn(t *testing.T) {
 			shell(t, "ip link add cni0 type bridge")
 			direct := honest(3)
 			direct.Backend = subnetlease.HostGW
-			r, nodes := startRouter(subnetlease.VXLAN, previous{}), &nodeWatch{store: cache.NewStore(cache.MetaNamespaceKeyFunc)}
-			if err := errors.Join(nodes.store.Add(nodeOf(honest(2))), nodes.store.Add(nodeOf(direct)), r.sync(nodes.list())); err != nil {
+			r := startRouter(subnetlease.VXLAN, previous{})
+			nodes := &nodeWatch{store: cache.NewStore(cache.MetaNamespaceKeyFunc)}
+			err := errors.Join(nodes.store.Add(nodeOf(honest(2))), nodes.store.Add(nodeOf(direct)), r.sync(nodes.list()))
+			if err != nil {
 				t.Fatal(err)
 			}
-			const state = `{ ip -4 route | sed 's/ linkdown//'; ip -4 -o address | awk '{print $2, $4}'; ip -4 neigh show nud permanent
-				bridge fdb show dev flannel.1; cat /proc/sys/net/ipv4/conf/eth0/forwarding; } | sort`
+			const state = `{ ip -4 route | sed 's/ linkdown//'; ip -4 -o address | awk '{print $2, $4}'
+				ip -4 neigh show nud permanent; bridge fdb show dev flannel.1
+				cat /proc/sys/net/ipv4/conf/eth0/forwarding; } | sort`
 			want := shell(t, state)
-			for _, entry := range []string{"flannel.1 10.244.9.0/32", "cni0 10.244.9.1/24", "10.244.9.0/24 dev cni0", "\n1\n"} {
+			for _, entry := range []string{
+				"flannel.1 10.244.9.0/32", "cni0 10.244.9.1/24", "10.244.9.0/24 dev cni0", "\n1\n",
+			} {
 				if !strings.Contains("\n"+want, entry) {
 					t.Fatalf("%q is missing from\n%s", entry, want)
 				}
@@ -237,7 +242,8 @@ func TestEntriesReturn(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			script := exec.CommandContext(ctx, "sh", "-ec", fault+`; until [ "$(`+state+`)" = "$0" ]; do sleep 0.1; done`, strings.TrimSuffix(want, "\n"))
+			script := exec.CommandContext(ctx, "sh", "-ec",
+				fault+`; until [ "$(`+state+`)" = "$0" ]; do sleep 0.1; done`, strings.TrimSuffix(want, "\n"))
 			if err := script.Start(); err != nil {
 				t.Fatal(err)
 			}

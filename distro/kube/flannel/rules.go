@@ -21,7 +21,8 @@ const loopbackChain = "loopback"
 // kubeProxyMark is on packets whose source kube-proxy translates.
 const kubeProxyMark = "0x4000"
 
-// raiseTables masquerades what the pods of network send out of it, except multicast, and writes [loopbackChain]. It changes the kernel in one transaction.
+// raiseTables masquerades what the pods of network send out of it, except multicast, and writes [loopbackChain]. It
+// changes the kernel in one transaction.
 // flannel's own package runs nft a dozen times, which delays a new node by seconds.
 //
 // Forwarding needs no rule: with nftables, an accept in this table could not overrule a drop in another.
@@ -48,7 +49,8 @@ func raiseTables(ctx context.Context, network ip.IP4Net) error {
 	tx.Add(guard)
 	tx.Flush(guard)
 	for _, rule := range []string{"ct state established,related accept", "ct status dnat accept", "drop"} {
-		tx.Add(&knftables.Rule{Chain: guard.Name, Rule: fmt.Sprintf("ip daddr 127.0.0.0/8 iifname %q %s", podBridge, rule)})
+		rule = fmt.Sprintf("ip daddr 127.0.0.0/8 iifname %q %s", podBridge, rule)
+		tx.Add(&knftables.Rule{Chain: guard.Name, Rule: rule})
 	}
 	if err := nft.Run(ctx, tx); err != nil {
 		return fmt.Errorf("nftables rules of table %s: %w", flannelTable, err)

@@ -96,7 +96,8 @@ func connect(ctx context.Context, o options, client kubernetes.Interface, config
 		if err := writeSubnetFile(o.subnetFile, config, own.Subnet, mtu); err != nil {
 			return fmt.Errorf("write %s: %w", o.subnetFile, err)
 		}
-		return writeConflist(o.cniConfDir, newConflist(own.Subnet.String(), mtu, ports.nftables).withPolicies(o.policies))
+		list := newConflist(own.Subnet.String(), mtu, ports.nftables)
+		return writeConflist(o.cniConfDir, list.withPolicies(o.policies))
 	}}
 	if err := sized.start(ctx); err != nil {
 		return err

@@ -60,7 +60,8 @@ func TestRulesComeBack(t *testing.T) {
 	}
 }
 
-// A pod that can send any packet must not reach what listens on the node's loopback, although portmap allows that route.
+// A pod that can send any packet must not reach what listens on the node's loopback, although portmap allows that
+// route.
 func TestPodsDoNotReachLoopback(t *testing.T) {
 	ownNetwork(t)
 	pod, err := net.ListenUDP("udp4", nil)
@@ -77,7 +78,8 @@ func TestPodsDoNotReachLoopback(t *testing.T) {
 	shell(t, fmt.Sprintf(`there=/proc/%d/fd/%d; ip link set lo up; ip link add cni0 up type veth peer eth0 netns $there
 		ip address add 10.244.9.1/24 dev cni0; echo 1 >/proc/sys/net/ipv4/conf/cni0/route_localnet
 		nsenter --net=$there sh -ec 'ip link set eth0 up; ip address add 10.244.9.2/24 dev eth0
-		echo 1 >/proc/sys/net/ipv4/conf/eth0/route_localnet; ip route add 127.0.0.1 via 10.244.9.1'`, os.Getpid(), int(ns)))
+		echo 1 >/proc/sys/net/ipv4/conf/eth0/route_localnet
+		ip route add 127.0.0.1 via 10.244.9.1'`, os.Getpid(), int(ns)))
 	server, err := net.ListenUDP("udp4", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -85,7 +87,8 @@ func TestPodsDoNotReachLoopback(t *testing.T) {
 	defer server.Close()
 	firstToArrive := func(addresses ...string) string {
 		for _, to := range addresses {
-			if _, err := pod.WriteToUDP([]byte(to), &net.UDPAddr{IP: net.ParseIP(to), Port: server.LocalAddr().(*net.UDPAddr).Port}); err != nil {
+			address := &net.UDPAddr{IP: net.ParseIP(to), Port: server.LocalAddr().(*net.UDPAddr).Port}
+			if _, err := pod.WriteToUDP([]byte(to), address); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -30,9 +30,12 @@ func TestANewPodHasItsRulesAtOnce(t *testing.T) {
 func TestNoPodStartsInAFormerRange(t *testing.T) {
 	n := newNode(t)
 	var asked request
-	must(t, json.Unmarshal([]byte(`{"Pod": {"Namespace": "shop", "Name": "web"}, "Result": {"ips": [{"address": "10.244.7.2/24"}],
-		"interfaces": [{"name": "cni0"}, {"name": "veth0"}, {"name": "eth0", "mac": "02:00:00:00:07:02", "sandbox": "/x"}]}}`), &asked))
-	if err := n.enforcer.admit(t.Context(), asked); err == nil || !strings.Contains(err.Error(), "pod range 10.244.0.0/24") {
+	must(t, json.Unmarshal([]byte(`{"Pod": {"Namespace": "shop", "Name": "web"},
+		"Result": {"ips": [{"address": "10.244.7.2/24"}],
+		"interfaces": [{"name": "cni0"}, {"name": "veth0"},
+		{"name": "eth0", "mac": "02:00:00:00:07:02", "sandbox": "/x"}]}}`), &asked))
+	err := n.enforcer.admit(t.Context(), asked)
+	if err == nil || !strings.Contains(err.Error(), "pod range 10.244.0.0/24") {
 		t.Errorf("got %v", err)
 	}
 }

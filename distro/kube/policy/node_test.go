@@ -48,8 +48,8 @@ func newNode(t testing.TB) *testNode {
 	pods := netip.MustParsePrefix("10.244.0.0/24")
 	n := &testNode{
 		host: &host{t: t, namespace: nodeNamespace(t), addresses: addressesOf(0, 1)}, api: fake.NewSimpleClientset(),
-		options: Options{Node: "here", Bridge: "cni0", Results: t.TempDir(), Socket: filepath.Join(t.TempDir(), "socket"),
-			PodRange: func() *netip.Prefix { return &pods }},
+		options: Options{Node: "here", Bridge: "cni0", Results: t.TempDir(),
+			Socket: filepath.Join(t.TempDir(), "socket"), PodRange: func() *netip.Prefix { return &pods }},
 	}
 	for _, name := range []string{"shop", "other"} {
 		must(t, n.api.Tracker().Add(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"name": name}}}))

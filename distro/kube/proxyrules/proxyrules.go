@@ -28,7 +28,7 @@ const (
 // Keep waits until kube-proxy has written its rules for IPv4. From then on, it restarts the process when some are gone.
 // configFile returns the value of --config. Keep logs its failures, because kube-proxy works without it.
 func Keep(ctx context.Context, configFile func() string) {
-	err := wait.PollUntilContextCancel(ctx, syncedPoll, false, func(context.Context) (bool, error) { return hasSynced() })
+	err := wait.PollUntilContextCancel(ctx, syncedPoll, false, hasSynced)
 	if err == nil {
 		err = keep(ctx, configFile(), repair.Restart)
 	}
@@ -55,7 +55,7 @@ func keep(ctx context.Context, configFile string, restart func(why string) error
 	})
 }
 
-func hasSynced() (bool, error) {
+func hasSynced(context.Context) (bool, error) {
 	families, err := legacyregistry.DefaultGatherer.Gather()
 	for _, family := range families {
 		if family.GetName() != syncedMetric {

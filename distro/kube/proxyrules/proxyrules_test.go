@@ -16,9 +16,11 @@ import (
 const (
 	nftablesRules = `for c in nat-prerouting nat-output nat-postrouting services masquerading; do
 		echo "table ip kube-proxy { chain $c { counter; }; }"; done | nft -f -`
-	iptablesRules = `printf '%s\n' '*nat' ':KUBE-SERVICES -' ':KUBE-POSTROUTING -' '-A KUBE-SERVICES' '-A KUBE-POSTROUTING' \
+	iptablesRules = `printf '%s\n' '*nat' ':KUBE-SERVICES -' ':KUBE-POSTROUTING -' \
+		'-A KUBE-SERVICES' '-A KUBE-POSTROUTING' \
 		'-A PREROUTING -j KUBE-SERVICES' '-A OUTPUT -j KUBE-SERVICES' '-A POSTROUTING -j KUBE-POSTROUTING' COMMIT \
-		'*filter' ':KUBE-FORWARD -' '-A KUBE-FORWARD' '-A FORWARD -j KUBE-FORWARD' '-A FORWARD' COMMIT | iptables-nft-restore`
+		'*filter' ':KUBE-FORWARD -' '-A KUBE-FORWARD' '-A FORWARD -j KUBE-FORWARD' '-A FORWARD' COMMIT |
+		iptables-nft-restore`
 )
 
 // Each case first makes a change that is no loss. The reason for the restart must name the later one.
@@ -40,12 +42,14 @@ func TestALossRestarts(t *testing.T) {
 			}
 			dir := t.TempDir()
 			config, began := filepath.Join(dir, "config.conf"), filepath.Join(dir, "began")
-			if out, err := exec.Command("sh", "-ec", c.rules+"; echo 'mode: "+c.mode+"' >"+config).CombinedOutput(); err != nil {
+			setUp := exec.Command("sh", "-ec", c.rules+"; echo 'mode: "+c.mode+"' >"+config)
+			if out, err := setUp.CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			other := exec.Command("sh", "-ec", "nft add table inet other; nft delete table inet other; sleep 0.5; touch "+began+"; "+c.fault)
+			other := exec.Command("sh", "-ec",
+				"nft add table inet other; nft delete table inet other; sleep 0.5; touch "+began+"; "+c.fault)
 			if err := other.Start(); err != nil {
 				t.Fatal(err)
 			}

@@ -9,8 +9,8 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// Restart logs why, and replaces the process with a new run of the same command. The process keeps its ID. So the kubelet
-// counts no restart, and never delays the next one. Restart returns only if it fails.
+// Restart logs why, and replaces the process with a new run of the same command. The process keeps its ID. So the
+// kubelet counts no restart, and never delays the next one. Restart returns only if it fails.
 func Restart(why string) error {
 	klog.Warningf("starting again: %s", why)
 	klog.Flush()

@@ -23,8 +23,8 @@ const (
 	retryAfter = time.Second
 )
 
-// Watch subscribes to groups of a netlink protocol until ctx ends. The channel signals after a message for which matters
-// is true, and after the kernel has dropped messages. Signals that wait are merged into one.
+// Watch subscribes to groups of a netlink protocol until ctx ends. The channel signals after a message for which
+// matters is true, and after the kernel has dropped messages. Signals that wait are merged into one.
 func Watch(
 	ctx context.Context, protocol int, matters func(syscall.NetlinkMessage) bool, groups ...uint,
 ) (<-chan struct{}, error) {
