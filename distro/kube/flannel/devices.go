@@ -52,6 +52,12 @@ func (r *router) repairDevice(name string, address netip.Prefix) error {
 			}
 		}
 	}
+	if !found && name == podBridge {
+		// A bridge takes the lowest MAC of its ports until one is set. The plugin sets it only if it adds the address.
+		if err := netlink.LinkSetHardwareAddr(link, link.Attrs().HardwareAddr); err != nil {
+			return fmt.Errorf("set the MAC of %s: %w", name, err)
+		}
+	}
 	if !found {
 		klog.Infof("%s gets the address %s", name, address)
 		err = netlink.AddrAdd(link, &netlink.Addr{IPNet: ipNetOf(address)}) // the kernel adds the route
