@@ -119,7 +119,7 @@ func connect(ctx context.Context, o options, client kubernetes.Interface, config
 				return err
 			}
 		}
-		return repair.Restart(string(loss))
+		return repair.Restart(ctx, string(loss))
 	})
 	return group.Wait()
 }

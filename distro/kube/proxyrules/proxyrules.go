@@ -21,8 +21,7 @@ import (
 const (
 	// syncedMetric has a value for an IP family once kube-proxy has written that family's rules.
 	syncedMetric = "kubeproxy_sync_proxy_rules_last_timestamp_seconds"
-	// syncedPoll is also the least time between two starts.
-	syncedPoll = 500 * time.Millisecond
+	syncedPoll   = 500 * time.Millisecond
 )
 
 // Keep waits until kube-proxy has written its rules for IPv4. From then on, it restarts the process when some are gone.
@@ -37,7 +36,7 @@ func Keep(ctx context.Context, configFile func() string) {
 	}
 }
 
-func keep(ctx context.Context, configFile string, restart func(why string) error) error {
+func keep(ctx context.Context, configFile string, restart func(ctx context.Context, why string) error) error {
 	text, err := os.ReadFile(configFile)
 	if err != nil {
 		return fmt.Errorf("read the file of --config: %w", err)
@@ -46,12 +45,12 @@ func keep(ctx context.Context, configFile string, restart func(why string) error
 	if err := yaml.Unmarshal(text, &config); err != nil {
 		return fmt.Errorf("%s: %w", configFile, err)
 	}
-	return repair.Keep(ctx, func(context.Context) error {
+	return repair.Keep(ctx, func(ctx context.Context) error {
 		missing, err := repair.Missing(required(config.Mode)...)
 		if len(missing) == 0 {
 			return err
 		}
-		return restart(fmt.Sprintf("another program has removed the rules in %s", missing[0]))
+		return restart(ctx, fmt.Sprintf("another program has removed the rules in %s", missing[0]))
 	})
 }
 

@@ -54,7 +54,7 @@ func TestALossRestarts(t *testing.T) {
 				t.Fatal(err)
 			}
 			why := ""
-			err := keep(ctx, config, func(reason string) error {
+			err := keep(ctx, config, func(_ context.Context, reason string) error {
 				if _, err := os.Stat(began); err != nil {
 					t.Errorf("a restart before the fault: %s", reason)
 				}
