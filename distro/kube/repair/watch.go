@@ -1,5 +1,5 @@
-// Package repair has the parts with which flannel, the enforcer of NetworkPolicies and kube-proxy put back what another
-// program has removed from the kernel. They wait for the kernel's notifications, so an idle node does no work.
+// Package repair helps flannel, the enforcer of NetworkPolicies and kube-proxy to put back what another program has
+// removed from the kernel. They wait for the kernel's notifications, so an idle node does no work.
 // See docs/decisions/0088-nodes-repair-their-network.md.
 package repair
 
@@ -21,6 +21,8 @@ const (
 	pause = 200 * time.Millisecond
 	// retryAfter is the time until the next attempt after a failure.
 	retryAfter = time.Second
+	// drainTime is more than a busy machine needs to read a full queue of notifications.
+	drainTime = 5 * time.Second
 )
 
 // Watch subscribes to groups of a netlink protocol until ctx ends. The channel signals after a message for which
@@ -35,6 +37,9 @@ func Watch(
 	context.AfterFunc(ctx, socket.Close)
 	changed := make(chan struct{}, 1)
 	go func() {
+		// The kernel reports only the first message that it drops until the queue is empty. So each message that is
+		// read soon after a failure may stand for a dropped one.
+		var failed time.Time
 		for {
 			messages, _, err := socket.Receive()
 			if ctx.Err() != nil {
@@ -44,7 +49,10 @@ func Watch(
 				klog.Errorf("read the kernel's notifications: %v", err)
 				time.Sleep(retryAfter)
 			}
-			if err != nil || slices.ContainsFunc(messages, matters) {
+			if err != nil {
+				failed = time.Now()
+			}
+			if slices.ContainsFunc(messages, matters) || time.Since(failed) < drainTime {
 				select {
 				case changed <- struct{}{}:
 				default:
