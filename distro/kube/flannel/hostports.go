@@ -28,8 +28,9 @@ type hostPorts struct {
 	portmap  string // path of the plugin
 	nftables bool   // the plugin's backend; otherwise iptables
 
-	complete bool      // the last pass has left every pod with its rules
-	restored []sandbox // pods whose rules were put back, and that have not ended yet
+	records  map[string]sandbox // by the name of the file
+	complete bool               // the last pass has left every pod with its rules
+	restored []sandbox          // pods whose rules were put back, and that have not ended yet
 }
 
 // sandbox is the runtime's record of a pod: https://github.com/containernetworking/cni/blob/v1.3.0/libcni/api.go
@@ -37,10 +38,12 @@ type sandbox struct {
 	ContainerID, IfName, NetworkName, NetNS string
 	CapabilityArgs                          struct{ PortMappings []json.RawMessage }
 	Result                                  json.RawMessage
+
+	veth string // the node's end of the pod's interface
 }
 
-// repair writes the rules of the running pods again if the rules that lead to them are gone. The rules of one pod are
-// no sign of a loss: the runtime deletes those of a pod that ends before it deletes the record.
+// repair writes the rules of the running pods again if portmap's shared rules are gone. It ignores the loss of one
+// pod's rules, because the runtime deletes those when the pod ends, and deletes the record only later.
 func (h *hostPorts) repair(ctx context.Context) error {
 	if !h.nftables && usesLegacyNAT() { // portmap's rules may be there, where this image can neither see nor write them
 		return nil
@@ -118,33 +121,49 @@ func (h *hostPorts) cleanUp(ctx context.Context, running []sandbox) (failure err
 func (s sandbox) is(other sandbox) bool { return s.ContainerID == other.ContainerID }
 
 // runningPods returns the pods that have host ports. Records outlive a reboot, so a pod counts only while its veth
-// exists.
+// exists. Each record is read once: it does not change, and it holds the pod's annotations, which can be large.
 func (h *hostPorts) runningPods() (pods []sandbox, err error) {
 	files, err := os.ReadDir(h.results)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("look for pods with host ports: %w", err)
 	}
+	records := make(map[string]sandbox, len(files))
 	for _, file := range files {
-		var pod sandbox
-		var result struct{ Interfaces []struct{ Name string } } // the bridge, the node's end and the pod's end
-		text, err := os.ReadFile(filepath.Join(h.results, file.Name()))
-		if err == nil && bytes.Contains(text, []byte("HostPort")) { // few pods have one
-			err = errors.Join(json.Unmarshal(text, &pod), json.Unmarshal(pod.Result, &result))
+		pod, known := h.records[file.Name()]
+		if !known {
+			if pod, err = readSandbox(filepath.Join(h.results, file.Name())); err != nil {
+				// It is being written or removed, or a power cut has damaged it.
+				klog.V(2).Infof("%s describes no pod: %v", file.Name(), err)
+				continue
+			}
 		}
-		if err != nil { // it is being written or removed, or a power cut has damaged it
-			klog.V(2).Infof("%s describes no pod: %v", file.Name(), err)
+		records[file.Name()] = pod
+		if pod.NetworkName != networkName || len(pod.CapabilityArgs.PortMappings) == 0 || pod.veth == "" {
 			continue
 		}
-		if pod.NetworkName != networkName || len(pod.CapabilityArgs.PortMappings) == 0 || len(result.Interfaces) != 3 {
-			continue
-		}
-		if veth, err := findLink(result.Interfaces[1].Name); err != nil {
+		if veth, err := findLink(pod.veth); err != nil {
 			return nil, err
 		} else if veth != nil {
 			pods = append(pods, pod)
 		}
 	}
+	h.records = records
 	return pods, nil
+}
+
+func readSandbox(path string) (pod sandbox, err error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return sandbox{}, err
+	}
+	if err := json.Unmarshal(text, &pod); err != nil {
+		return sandbox{}, err
+	}
+	var result struct{ Interfaces []struct{ Name string } } // the bridge, the node's end and the pod's end
+	if err = json.Unmarshal(pod.Result, &result); len(result.Interfaces) == 3 {
+		pod.veth = result.Interfaces[1].Name
+	}
+	return pod, err
 }
 
 // run calls portmap as the runtime does: https://github.com/containernetworking/cni/blob/v1.3.0/SPEC.md#parameters

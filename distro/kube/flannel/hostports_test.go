@@ -38,6 +38,7 @@ func TestHostPortsComeBack(t *testing.T) {
 		{"flannel starts late", "ip link add pod-a type bridge; ip link add pod-b type bridge", both},
 		{"nothing is lost", "", ""},
 		{"a flush", "nft flush ruleset", both},
+		{"a record is read only once", ": >" + h.results + "/pod-a; nft flush ruleset", both},
 		{"a flush, and one call fails", "nft flush ruleset; touch pod-b", "DEL pod-a; ADD pod-a; failed"},
 		{"that call is repeated", "rm pod-b", "DEL pod-b; ADD pod-b; "},
 		{"pods begin to end", "nft flush chain ip cni_hostport hostports", ""},
