@@ -52,7 +52,7 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 		step.New("record", "the apply is recorded in the cluster, for other operators", a.beginRecord),
 		rekey.PublishStep(f, a.desired),
 		a.members.RemoveDeadSteps(),
-		step.If(registered != nil, rejoinStep(f, registered)), // before a change restarts a kubelet that has old pods
+		step.If(registered != nil, rejoinStep(f, registered)), // before a kubelet can register with its old pods
 		machines,
 		step.If(a.removal.AppliedUnknown,
 			step.New("recall", "the nodes that were applied are read from the cluster", a.recallLate)),

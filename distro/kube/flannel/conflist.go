@@ -81,8 +81,8 @@ func newPortmap(nftables bool) portmapPlugin {
 	return p
 }
 
-// closedConflist has no address for a new pod, because its range ends at the gateway. Pods can still end with it, which
-// they could not without any configuration.
+// closedConflist returns a configuration with which no pod can start: its range ends at the gateway. Deleting the file
+// instead would also keep pods from ending.
 func closedConflist(podRange netip.Prefix, nftables bool) conflist {
 	list := newConflist(podRange.String(), leastMTU, nftables)
 	list.Plugins[0].(bridgePlugin).IPAM.Ranges[0][0].RangeEnd = podRange.Addr().Next().String()

@@ -20,8 +20,8 @@ func (r *router) watchKernel(ctx context.Context) (<-chan struct{}, error) {
 		unix.RTNLGRP_NEIGH, unix.RTNLGRP_IPV4_NETCONF)
 }
 
-// concerns reports whether a notification is a reason to sync. One that cannot be read is. The kernel does not report
-// the routes that go with an interface or an address.
+// concerns reports whether a notification is a reason to sync. It is true for one that cannot be parsed. Changes of
+// interfaces and addresses count, because the kernel deletes their routes without a notification.
 func (r *router) concerns(m syscall.NetlinkMessage) bool {
 	switch m.Header.Type {
 	case unix.RTM_NEWLINK, unix.RTM_DELLINK:

@@ -20,8 +20,8 @@ const (
 	annotationsLost leaseLoss = "the Node has lost flannel's annotations"
 )
 
-// lossIn judges this node's Node, which is nil if there is none. Annotations with other values are no loss: two
-// machines with one name would overwrite each other without end, and slipway status reports a lease that is wrong.
+// lossIn returns what the Node n has lost. n is nil if the Node does not exist. It ignores annotations with wrong
+// values, because two machines with one name would overwrite each other without end. slipway status reports those.
 func (o *ownLease) lossIn(n *corev1.Node) leaseLoss {
 	if n == nil {
 		return rangeLost

@@ -14,8 +14,8 @@ const (
 	masqueradeChain = "postrtg"
 )
 
-// loopbackChain keeps pods from the node's loopback addresses, which portmap makes routable on the bridge. The kubelet
-// has a chain in iptables for that, but does not put it back after each flush.
+// loopbackChain blocks pods from the node's loopback addresses, which portmap makes routable on the bridge. The
+// kubelet has a chain in iptables for that, but does not put it back after each flush.
 const loopbackChain = "loopback"
 
 // kubeProxyMark is on packets whose source kube-proxy translates.

@@ -80,7 +80,9 @@ func (e *Enforcer) admit(ctx context.Context, asked request) error {
 	}
 	var last error
 	err = wait.PollUntilContextTimeout(ctx, admitPoll, admitTimeout, true, func(ctx context.Context) (bool, error) {
-		if last = errors.New("the node's pod range is not known yet"); e.options.PodRange() != nil {
+		if e.options.PodRange() == nil {
+			last = errors.New("the node's pod range is not known yet")
+		} else {
 			last = e.lookUp(ctx, a)
 		}
 		return last == nil, nil
