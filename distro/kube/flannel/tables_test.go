@@ -2,12 +2,14 @@ package flannel
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"runtime"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -15,7 +17,10 @@ import (
 	"github.com/flannel-io/flannel/pkg/ip"
 	"github.com/flannel-io/flannel/pkg/lease"
 	"github.com/flannel-io/flannel/pkg/trafficmngr/nftables"
+	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"github.com/slipway/slipway/distro/kube/repair"
 )
 
 // ownNetwork gives the test's thread, and the programs that it starts, a network of their own.
@@ -30,35 +35,79 @@ func ownNetwork(t *testing.T) {
 	}
 }
 
-// TestRulesComeBack: rules that somebody removes are put back soon, without anybody looking for them meanwhile.
+// TestRulesComeBack: each flush makes the kernel call for a repair, which puts the rule back.
 func TestRulesComeBack(t *testing.T) {
 	ownNetwork(t)
-	here := fmt.Sprintf("--net=/proc/%d/task/%d/ns/net", unix.Getpid(), unix.Gettid())
-	nft := func(args ...string) error {
-		out, err := exec.Command("nsenter", append([]string{here, "nft"}, args...)...).CombinedOutput()
-		if err != nil {
-			return fmt.Errorf("nft %v: %w: %s", args, err, out)
-		}
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	network := ip.IP4Net{IP: ip.MustParseIP4("10.244.0.0"), PrefixLen: 16}
-	flushed := make(chan error, 1)
-	raised := 0
-	err := keepTables(ctx, time.Millisecond, func() error {
-		if raised++; raised == 2 {
+	rules := firewall{config: testConfig(t), own: &lease.Lease{}}
+	rules.config.EnableNFTables = true
+	faults := []string{"nft flush ruleset", "nft flush table ip flannel-ipv4"}
+	err := repair.Keep(ctx, func(ctx context.Context) error {
+		if err := rules.repair(ctx); err != nil || !strings.Contains(shell(t, "nft list ruleset"), "masquerade") {
+			t.Fatalf("the rule is not back: %v", err)
+		}
+		if len(faults) == 0 {
 			cancel()
 			return nil
 		}
-		time.AfterFunc(time.Second, func() { flushed <- nft("flush ruleset") })
-		return raiseTables(ctx, network)
+		shell(t, faults[0])
+		faults = faults[1:]
+		return nil
 	})
-	if err != nil || raised != 2 {
-		t.Fatalf("raised %d times: %v", raised, err)
+	if err != nil || !errors.Is(ctx.Err(), context.Canceled) {
+		t.Fatalf("%v, with the faults %q left", err, faults)
 	}
-	if err := <-flushed; err != nil {
+}
+
+// A pod that can send any packet must not reach what listens on the node's loopback, although portmap allows that
+// route.
+func TestPodsDoNotReachLoopback(t *testing.T) {
+	ownNetwork(t)
+	pod, err := net.ListenUDP("udp4", nil)
+	if err != nil {
 		t.Fatal(err)
+	}
+	defer pod.Close()
+	ns, err := netns.Get()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ns.Close()
+	ownNetwork(t)
+	shell(t, fmt.Sprintf(`there=/proc/%d/fd/%d; ip link set lo up; ip link add cni0 up type veth peer eth0 netns $there
+		ip address add 10.244.9.1/24 dev cni0; echo 1 >/proc/sys/net/ipv4/conf/cni0/route_localnet
+		nsenter --net=$there sh -ec 'ip link set eth0 up; ip address add 10.244.9.2/24 dev eth0
+		echo 1 >/proc/sys/net/ipv4/conf/eth0/route_localnet
+		ip route add 127.0.0.1 via 10.244.9.1'`, os.Getpid(), int(ns)))
+	server, err := net.ListenUDP("udp4", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	firstToArrive := func(addresses ...string) string {
+		for _, to := range addresses {
+			address := &net.UDPAddr{IP: net.ParseIP(to), Port: server.LocalAddr().(*net.UDPAddr).Port}
+			if _, err := pod.WriteToUDP([]byte(to), address); err != nil {
+				t.Fatal(err)
+			}
+		}
+		packet := make([]byte, 16)
+		if err := server.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+			t.Fatal(err)
+		}
+		n, err := server.Read(packet)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(packet[:n])
+	}
+	firstToArrive("127.0.0.1") // without the rules, it does
+	if err := raiseTables(t.Context(), testConfig(t).Network); err != nil {
+		t.Fatal(err)
+	}
+	if got := firstToArrive("127.0.0.1", "10.244.9.1"); got != "10.244.9.1" {
+		t.Errorf("the packet to %s has arrived", got)
 	}
 }
 
