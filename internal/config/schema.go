@@ -155,7 +155,7 @@ func fileType() *hclfile.BlockType {
 			optional("drain_timeout", cty.String),
 			optional("gate_timeout", cty.String),
 			optional("delete_bare_pods", cty.Bool),
-		}},
+		}, Blocks: []*hclfile.BlockType{checkType()}},
 		{Name: "drill", Once: true, Attrs: []hclfile.Attribute{
 			optional("allow", cty.List(cty.String)),
 		}},

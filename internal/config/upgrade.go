@@ -14,6 +14,7 @@ type Upgrade struct {
 	DrainTimeout   time.Duration // for draining one worker
 	GateTimeout    time.Duration // for a changed node to become healthy, before it is rolled back
 	DeleteBarePods bool          // a drain may delete pods that have no controller
+	Checks         []Check       // the user's checks between batches; none in a stored declaration
 }
 
 // defaultUpgrade returns the defaults of the upgrade block.
@@ -53,6 +54,7 @@ func readUpgrade(s hclfile.Section) Upgrade {
 	if t, ok := s.Duration("gate_timeout", 30*time.Second, maxUpgradeTimeout); ok {
 		u.GateTimeout = t
 	}
+	u.Checks = readChecks(s)
 	return u
 }
 

@@ -33,6 +33,8 @@ const (
 	DeclarationConfigMap = "slipway"
 	// RecordConfigMap holds the record of what was applied.
 	RecordConfigMap = "slipway-record"
+	// GateConfigMap holds how many pods the workloads had before a batch of nodes, until they have them again.
+	GateConfigMap = "slipway-gate"
 	// CertificatesSecret holds the encrypted certificate authorities for two hours, for control planes that join.
 	CertificatesSecret = "slipway-certs"
 )

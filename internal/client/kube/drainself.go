@@ -66,11 +66,11 @@ func (c *Client) podsToEvict(ctx context.Context, name string) ([]corev1.Pod, er
 	if err != nil {
 		return nil, fmt.Errorf("list the pods of %s: %w", name, err)
 	}
-	return slices.DeleteFunc(pods, func(p corev1.Pod) bool { return survivesDrain(&p) }), nil
+	return slices.DeleteFunc(pods, func(p corev1.Pod) bool { return SurvivesDrain(&p) }), nil
 }
 
-// survivesDrain reports whether a drain leaves the pod where it is.
-func survivesDrain(p *corev1.Pod) bool {
+// SurvivesDrain reports whether a drain leaves the pod where it is.
+func SurvivesDrain(p *corev1.Pod) bool {
 	if _, mirror := p.Annotations[corev1.MirrorPodAnnotationKey]; mirror {
 		return true
 	}

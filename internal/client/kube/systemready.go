@@ -128,6 +128,11 @@ func podNotReadyReason(p *corev1.Pod) string {
 	if p.DeletionTimestamp != nil || p.Status.Phase == corev1.PodSucceeded || replaced(p) {
 		return ""
 	}
+	return WhyNotReady(p)
+}
+
+// WhyNotReady returns why the pod is not Ready, or "" if it is. The text comes from the cluster, and is not sanitized.
+func WhyNotReady(p *corev1.Pod) string {
 	for _, s := range p.Status.ContainerStatuses {
 		if s.State.Waiting != nil {
 			return strings.TrimSpace(s.State.Waiting.Reason + " " + s.State.Waiting.Message)
