@@ -24,9 +24,10 @@ const (
 	VolumesClass = "local"
 
 	provisioner = "local-path-provisioner"
+	// VolumesNamespace is the namespace of the provisioner.
 	// Neither layout.LocalProvisioner nor the namespace is upstream's, so a user's own provisioner can run beside this one.
 	// In kube-system the provisioner could take the identity of anything that runs there: it may start pods, which reach the nodes' files.
-	volumesNamespace = "slipway-volumes"
+	VolumesNamespace = "slipway-volumes"
 	// volumesHelper runs on the volume's node, and has no rights in the cluster.
 	volumesHelper     = "local-path-helper"
 	volumesHelperPath = "/usr/local/bin/" + volumesHelper
@@ -58,10 +59,10 @@ func (in *Input) volumes() ([]runtime.Object, error) {
 	deployment.Spec.Template.Spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
 	helper := serviceAccount(volumesHelper)
 	helper.AutomountServiceAccountToken = ptr.To(false)
-	config.Namespace, account.Namespace, helper.Namespace, deployment.Namespace = volumesNamespace, volumesNamespace, volumesNamespace, volumesNamespace
-	subject := rbacv1.Subject{Kind: "ServiceAccount", Namespace: volumesNamespace, Name: provisioner}
+	config.Namespace, account.Namespace, helper.Namespace, deployment.Namespace = VolumesNamespace, VolumesNamespace, VolumesNamespace, VolumesNamespace
+	subject := rbacv1.Subject{Kind: "ServiceAccount", Namespace: VolumesNamespace, Name: provisioner}
 	out := []runtime.Object{
-		&corev1.Namespace{TypeMeta: typeMeta("v1", "Namespace"), ObjectMeta: meta("", volumesNamespace, map[string]string{
+		&corev1.Namespace{TypeMeta: typeMeta("v1", "Namespace"), ObjectMeta: meta("", VolumesNamespace, map[string]string{
 			"pod-security.kubernetes.io/enforce": "privileged", // whatever the cluster's default is
 		})},
 		account, helper, config,
@@ -75,7 +76,7 @@ func (in *Input) volumes() ([]runtime.Object, error) {
 		bind("slipway:"+provisioner, "slipway:"+provisioner, subject),
 	}
 	own := []rbacv1.PolicyRule{rule("", []string{"pods"}, "get", "list", "watch", "create", "delete"), rule("", []string{"pods/log"}, "get"), rule("", []string{"configmaps"}, "get", "list", "watch")}
-	out = append(out, grant(volumesNamespace, provisioner, own, subject)...)
+	out = append(out, grant(VolumesNamespace, provisioner, own, subject)...)
 	return append(append(out, in.confineProvisioner()...), deployment, volumesClass()), nil
 }
 
@@ -86,7 +87,7 @@ func (in *Input) retiredVolumes() []*unstructured.Unstructured {
 	}
 	class := object("storage.k8s.io/v1", "StorageClass", "", VolumesClass)
 	class.Object["provisioner"] = layout.LocalProvisioner // one of this name may be the user's
-	return []*unstructured.Unstructured{object("apps/v1", "Deployment", volumesNamespace, provisioner), class}
+	return []*unstructured.Unstructured{object("apps/v1", "Deployment", VolumesNamespace, provisioner), class}
 }
 
 // volumesClass waits with a volume until its pod has a node: the volume is there, and never anywhere else. kube.Client.Apply makes it the default
@@ -150,7 +151,7 @@ func (in *Input) provisionerPod() corev1.PodSpec {
 		Containers: []corev1.Container{{
 			Name: provisioner, Image: in.ref(provisioner), ImagePullPolicy: corev1.PullNever,
 			Command: []string{"/usr/local/bin/" + provisioner, "start", "--config=/etc/volumes/config.json", "--helper-pod-file=/etc/volumes/helperPod.yaml",
-				"--namespace=" + volumesNamespace, "--service-account-name=" + volumesHelper, "--provisioner-name=" + layout.LocalProvisioner},
+				"--namespace=" + VolumesNamespace, "--service-account-name=" + volumesHelper, "--provisioner-name=" + layout.LocalProvisioner},
 			Resources:     requests("10m", "40Mi"),
 			LivenessProbe: podProbe("/health", 8080, 10, 5), ReadinessProbe: podProbe("/health", 8080, 1, 3),
 			VolumeMounts: []corev1.VolumeMount{{Name: "config", MountPath: "/etc/volumes", ReadOnly: true}},

@@ -23,7 +23,7 @@ func (in *Input) confineProvisioner() []runtime.Object {
 func (in *Input) confineHelperPods() admissionPolicy {
 	return admissionPolicy{
 		name: layout.VolumeHelperPolicy, resources: []string{"pods"}, operations: []admission.OperationType{admission.Create},
-		namespace: volumesNamespace, appliesIf: fromServiceAccount(volumesNamespace, provisioner),
+		namespace: VolumesNamespace, appliesIf: fromServiceAccount(VolumesNamespace, provisioner),
 		variables: []admission.Variable{
 			{Name: "directories", Expression: celList(in.volumesDirectories())},
 			{Name: "formerDirectories", Expression: "[]"}, // kube.Client fills it in from the existing volumes
@@ -52,7 +52,7 @@ func (in *Input) confineVolumes() admissionPolicy {
 	return admissionPolicy{
 		name: "slipway-volumes", resources: []string{"persistentvolumes"},
 		operations: []admission.OperationType{admission.Create, admission.Update, admission.Delete},
-		appliesIf:  fromServiceAccount(volumesNamespace, provisioner),
+		appliesIf:  fromServiceAccount(VolumesNamespace, provisioner),
 		variables: []admission.Variable{
 			{Name: "path", Expression: `object.spec.?local.path.or(object.spec.?hostPath.path).orValue("")`},
 			{Name: "folder", Expression: `variables.path.substring(variables.path.lastIndexOf("/") + 1)`},
@@ -78,7 +78,7 @@ func (in *Input) keepVolumesOffControlPlanes() admissionPolicy {
 	}
 	return admissionPolicy{
 		name: "slipway-volume-nodes", resources: []string{"pods"}, operations: []admission.OperationType{admission.Create},
-		namespace: volumesNamespace, appliesIf: fromServiceAccount(volumesNamespace, provisioner),
+		namespace: VolumesNamespace, appliesIf: fromServiceAccount(VolumesNamespace, provisioner),
 		forEachNode: &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: layout.ControlPlaneRole, Operator: metav1.LabelSelectorOpExists}}},
 		rules: []admission.Validation{require(
 			`a volume on a control plane could fill the disk of etcd. To allow it, write volumes = "DIRECTORY" in the node's block of the cluster file`,

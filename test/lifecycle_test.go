@@ -25,7 +25,7 @@ var lifecycleNodes = []string{"cp-1", "cp-2", "cp-3", "w-1"}
 func TestLifecycle(t *testing.T) {
 	l := &lifecycle{cluster: newCluster(t, "life", "10.45.0", "cp-1=11", "cp-2=12", "cp-3=13", "w-1=21")}
 	l.people = newProvider(t, l.dir, l.net+".1")
-	l.step("a second bundle is linked", l.linkNextBundle)
+	l.step("a second bundle is linked", func(t *testing.T) { l.nextVersion, l.nextBundle = l.linkNextBundle(t) })
 	l.step("apply", func(*testing.T) {
 		l.file = l.write(planes(1, 2, 3))
 		l.must("apply", "-f", l.file)

@@ -3,34 +3,13 @@
 package test
 
 import (
-	"fmt"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 
-	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/client/etcd"
-	"github.com/slipway/slipway/internal/config/kubeversion"
 )
-
-// linkNextBundle builds the bundle of the source tree again, as the next patch release. It stays in the test's folder.
-func (l *lifecycle) linkNextBundle(t *testing.T) {
-	minor := kubeversion.MinorOf(kubernetesVersion())
-	patch, err := strconv.Atoi(strings.TrimPrefix(kubernetesVersion(), minor+"."))
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.nextVersion, l.nextBundle = fmt.Sprintf("%s.%d", minor, patch+1), filepath.Join(l.dir, "next.bundle")
-	_, err = bundle.Build(t.Context(), bundle.Options{
-		Kubernetes: kubernetesVersion(), Relabel: l.nextVersion, Output: l.nextBundle,
-		Distro: filepath.Join(l.root, "distro"), Cache: filepath.Join(l.root, "build", "cache"),
-	}, event.Discard)
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // writeNext writes the cluster file with the next version, and with more blocks.
 func (l *lifecycle) writeNext(blocks string) {

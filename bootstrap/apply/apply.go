@@ -57,6 +57,7 @@ type Apply struct {
 	change          *journal.VersionChange // nil if the Kubernetes version stays
 	takingOver      bool                   // a takeover from kubeadm begins, or is unfinished
 	down            error                  // why no API server answers; nil if one does, or if none ever has
+	nodes           rollout.Nodes
 	desired         *components.Input
 	members         *membership.Changes
 	removal         *membership.Removal
@@ -143,5 +144,5 @@ func (a *Apply) saveApplied() error {
 }
 
 func (a *Apply) rollout() *rollout.Rollout {
-	return &rollout.Rollout{Fleet: a.fleet, Change: a.change, Joining: a.members.Joining()}
+	return &rollout.Rollout{Fleet: a.fleet, Change: a.change, Joining: a.members.Joining(), Nodes: a.nodes}
 }

@@ -3,6 +3,7 @@ package apply
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -10,6 +11,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/bootstrap/step/podnetwork"
+	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/internal/plan"
 )
 
@@ -40,8 +42,8 @@ func (a *Apply) compareAPI(ctx context.Context, p *plan.Plan) (err error) {
 }
 
 // endOutage waits for the control planes that this run has started, and calls compareAPI. The plan could not show what
-// that finds, so the run ends if there is a risk, or if a change of the network would need a step.
-func (a *Apply) endOutage(ctx context.Context) error {
+// that finds, so the run ends if there is a risk, or if a change of the network or a drain would need a step.
+func (a *Apply) endOutage(ctx context.Context) (err error) {
 	if err := a.rollout().WaitControlPlanes(ctx); err != nil {
 		return err
 	}
@@ -54,9 +56,16 @@ func (a *Apply) endOutage(ctx context.Context) error {
 	if len(unplanned) == 0 && a.network != nil {
 		unplanned = []string{"The settings of the pod network change"}
 	}
+	roll := a.rollout()
+	if roll.Nodes, err = rollout.ObserveNodes(ctx, a.fleet); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(a.fleet.Machines, roll.CatchesUp) {
+		unplanned = append(unplanned, "Workers that have missed a change of version are drained")
+	}
 	if len(unplanned) > 0 {
 		return fmt.Errorf("the control planes run again, but the plan could not show these changes: %s. "+
 			"Run the same command again to make them", strings.Join(unplanned, "; "))
 	}
-	return a.guardSkipped(p)
+	return a.guardSkipped(ctx, p)
 }

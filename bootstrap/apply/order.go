@@ -25,8 +25,8 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 	if a.onlyWaits(p) {
 		return append(ready, connectivity.Step(f)...), nil
 	}
-	if a.isIdle(p) && a.history.log.Matches(a.history.inputs) && install.CheckReady(ctx, f, a.desired) == nil &&
-		connectivity.Check(ctx, f) == nil {
+	if a.isIdle(p) && !a.nodes.NeedFinish() && a.history.log.Matches(a.history.inputs) &&
+		install.CheckReady(ctx, f, a.desired) == nil && connectivity.Check(ctx, f) == nil {
 		return nil, nil
 	}
 
@@ -47,6 +47,7 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 		return nil, err
 	}
 	return slices.Concat(
+		a.rollout().ChecksStep(machines),
 		step.If(a.takingOver, takeover.BeginStep(f, interim)),
 		step.If(!a.snapshotWaits(), a.rollout().SnapshotStep(a.members.ChangesMembers())),
 		step.New("record", "the apply is recorded in the cluster, for other operators", a.beginRecord),
@@ -118,7 +119,7 @@ func (a *Apply) machineSteps(ctx context.Context, in *components.Input, register
 		planes,
 		a.members.JoinSteps(in),
 		a.network.Step(f, in),
-		install.ObjectsStep(f, in),
+		roll.ObjectsStep(in),
 		step.If(a.change != nil, step.New("addons", "the pods of kube-system are waited for",
 			func(ctx context.Context) error { return install.WaitSystem(ctx, f, in) })),
 		step.If(!roll.IsRollback(), workers),

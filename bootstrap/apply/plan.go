@@ -87,6 +87,11 @@ func (a *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 	if p.Steps, err = a.steps(ctx, p); err != nil {
 		return nil, err
 	}
+	outages, err := a.rollout().Outages(ctx, p.Steps)
+	if err != nil {
+		return nil, err
+	}
+	p.Warnings = append(p.Warnings, outages...)
 	step.Estimate(f.Dir, p.Steps)
 	return p, nil
 }
@@ -174,6 +179,11 @@ func (a *Apply) compareMachines(ctx context.Context, p *plan.Plan) (err error) {
 	if a.takingOver {
 		return takeover.Guard(ctx, f, p)
 	}
+	if a.down == nil && fleet.HasServed(f) {
+		if a.nodes, err = rollout.ObserveNodes(ctx, f); err != nil {
+			return err
+		}
+	}
 	return a.rollout().Preflight(ctx, a.down)
 }
 
@@ -193,7 +203,7 @@ func (a *Apply) compareCluster(ctx context.Context, p *plan.Plan) error {
 		}
 	}
 	a.members.PlanMembers(p)
-	if err := errors.Join(a.guardSkipped(p), a.compareManifests(ctx, p)); err != nil {
+	if err := errors.Join(a.guardSkipped(ctx, p), a.compareManifests(ctx, p)); err != nil {
 		return err
 	}
 	return a.compareRecord(p)

@@ -20,7 +20,7 @@ import (
 // connect connects to the machines. It skips unreachable ones if the options allow it. [Apply.guardSkipped] later
 // checks that the plan is safe without them.
 func (a *Apply) connect(ctx context.Context) error {
-	if a.options.SkipUnreachable && !a.options.TakeOver && a.change == nil {
+	if a.options.SkipUnreachable && !a.options.TakeOver {
 		a.fleet.SkipSilentWorkers()
 	}
 	err := a.fleet.Connect(ctx)
@@ -58,9 +58,9 @@ func (a *Apply) canSkip(away []*fleet.Machine) bool {
 }
 
 // guardSkipped refuses a plan that is not safe without the machines that are skipped.
-func (a *Apply) guardSkipped(p *plan.Plan) error {
-	if a.change != nil || a.network != nil || a.takingOver || updatesDaemonSet(p, "kube-proxy") ||
-		updatesDaemonSet(p, "flannel") {
+func (a *Apply) guardSkipped(ctx context.Context, p *plan.Plan) error {
+	if a.network != nil || a.takingOver ||
+		a.change == nil && (updatesDaemonSet(p, "kube-proxy") || updatesDaemonSet(p, "flannel")) {
 		a.fleet.RequireAllWorkers()
 	}
 	p.Skipped = fleet.SkipDisconnected(a.fleet)
@@ -73,11 +73,13 @@ func (a *Apply) guardSkipped(p *plan.Plan) error {
 				"bring it back, or take it out of the file; nothing was changed"))
 		}
 	}
-	return nil
+	if a.down != nil {
+		return nil // the rollout asks when the API is back
+	}
+	return a.rollout().GuardSkipped(ctx)
 }
 
-// updatesDaemonSet reports whether p updates a DaemonSet in kube-system whose name begins with name. Its pods are
-// replaced one by one, and a dead node blocks that.
+// updatesDaemonSet reports whether p updates a DaemonSet in kube-system whose name begins with name.
 func updatesDaemonSet(p *plan.Plan, name string) bool {
 	return slices.ContainsFunc(p.Objects, func(o plan.Object) bool {
 		return o.Action == node.Update && strings.HasPrefix(o.ID, "DaemonSet kube-system/"+name)
@@ -107,11 +109,13 @@ func (a *Apply) whyNeeded(p *plan.Plan, n config.Node) string {
 	member, known := admin.FindMember(a.members.Members, n)
 	switch {
 	case !a.fleet.SkipsWorkers():
-		return "a change of the version or of the network needs every node"
+		return "a takeover, or a change of kube-proxy or of the pod network, needs every node"
 	case a.fleet.Cluster.LoadBalancer.Kind == config.NodeLocal && len(a.members.StillRunning()) > 0:
 		return "its own load balancer would not learn that a control plane leaves"
 	case n.Role == config.Worker:
 		return ""
+	case a.change != nil:
+		return "a change of the version needs every control plane and load balancer"
 	case updatesDaemonSet(p, ""):
 		return "a DaemonSet on the control planes would change"
 	case a.members.Members == nil && !a.repairsExpiredCluster():
@@ -141,8 +145,12 @@ func (a *Apply) repairsExpiredCluster() bool {
 // are none.
 func (a *Apply) Incomplete() error {
 	if why := fleet.SkipErrors(a.fleet); why != nil {
+		again := "it again"
+		if a.options.Rollback {
+			again = "slipway apply"
+		}
 		skipped := exit.New(exit.Failed, "skipped: "+fleet.JoinWithAnd(fleet.SkipDisconnected(a.fleet)),
-			"all other machines were handled. Run it again when these answer, or take them out of the file")
+			"all other machines were handled. Run "+again+" when these answer, or take them out of the file")
 		return exit.Wrap(errors.Join(why, skipped)).WithCode(exit.Skipped)
 	}
 	return nil

@@ -70,7 +70,7 @@ func (f file) apply(t *testing.T, w *World) Command {
 
 func (f file) rollback(t *testing.T, w *World) Command {
 	return f.command(t, w, "rollback", func(ctx context.Context, f *fleet.Fleet) error {
-		return planAndRun(ctx, f, apply.Options{Rollback: true})
+		return planAndRun(ctx, f, apply.Options{Rollback: true, SkipUnreachable: true})
 	})
 }
 

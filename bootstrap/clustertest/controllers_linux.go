@@ -39,6 +39,7 @@ func (w *World) runControllers(c *cluster) {
 			}
 		}
 	}
+	w.runDatabase(c)
 }
 
 func podKey(m *machine) string { return "pods/default/app-" + m.name }

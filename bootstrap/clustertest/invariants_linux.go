@@ -104,10 +104,10 @@ func (w *World) checkStep(p *Process, s Step) (after func()) {
 	}
 }
 
-// cordoned returns the workers that take no pods.
+// cordoned returns the workers that are on, and take no pods.
 func (w *World) cordoned() (names []string) {
 	for _, m := range w.machines {
-		if !m.isControlPlane() && field(w.clusters[w.serving].store.objects[nodeKey(m)], "spec", "unschedulable") == true {
+		if !m.isControlPlane() && !m.off && field(w.clusters[w.serving].store.objects[nodeKey(m)], "spec", "unschedulable") == true {
 			names = append(names, m.name)
 		}
 	}
@@ -154,6 +154,9 @@ func (w *World) checkVersions(s Step, was, m *machine) {
 	kubelet, c := m.programs["kubelet"].version, w.clusters[w.serving]
 	if was.has("kubelet") && was.programs["kubelet"].version != kubelet && c.store.objects[podKey(m)] != nil && !w.denies(m) {
 		w.violate("%s stops or replaces the kubelet of a node that is not drained", s.Name)
+	}
+	if m.missed = (m.missed || m.off && !m.isControlPlane()) && was.programs["kubelet"].version == kubelet; m.missed {
+		return
 	}
 	for _, server := range w.machines {
 		api := server.programs["kube-apiserver"].version

@@ -27,6 +27,7 @@ type machine struct {
 	off           bool
 	broken        string // "PROGRAM VERSION" that does not work
 	disturbed     bool   // a step has started it or taken it down, and it has not been healthy since
+	missed        bool   // a worker was off during a step, and has kept its version since: it may have missed a rollback
 	disk
 }
 

@@ -49,11 +49,13 @@ finish the upgrade: slipway upgrade plan shows what is left.`,
 					return err
 				}
 			}
+			options := apply.Options{Rollback: true, Overrule: overrule, SkipUnreachable: true}
+			var skipped error
 			var p *plan.Plan
 			var from, to string
 			if !yes {
 				_, err = followOn(o, c, flags.timeout, "rollback", true, flags.options(), func(r *fleet.Fleet) (err error) {
-					back := apply.New(r, apply.Options{Rollback: true, Overrule: overrule})
+					back := apply.New(r, options)
 					p, err = back.Plan(cmd.Context())
 					if err != nil {
 						return err
@@ -72,20 +74,24 @@ finish the upgrade: slipway upgrade plan shows what is left.`,
 				}
 			}
 			feed, err := followOn(o, c, flags.timeout, "rollback", false, flags.options(), func(r *fleet.Fleet) error {
-				back := apply.New(r, apply.Options{Rollback: true, Overrule: overrule})
+				back := apply.New(r, options)
 				p, err := back.Plan(cmd.Context())
 				if err != nil {
 					return err
 				}
 				from, to = p.From, p.Kubernetes
-				return back.Run(cmd.Context(), p)
+				if err := back.Run(cmd.Context(), p); err != nil {
+					return err
+				}
+				skipped = back.Incomplete()
+				return nil
 			})
 			if err != nil {
 				return err
 			}
 			o.Times(feed.Times())
 			o.Note("The cluster is back from Kubernetes %s to %s. Write kubernetes = %q into %s, or the next apply upgrades again.", from, to, to, flags.file)
-			return nil
+			return skipped
 		},
 	}
 	flags.add(cmd)

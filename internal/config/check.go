@@ -27,6 +27,9 @@ func checkType() *hclfile.BlockType {
 }
 
 func readChecks(upgrade hclfile.Section) (checks []Check) {
+	if upgrade.Block == nil {
+		return nil
+	}
 	for _, b := range upgrade.Block.All("check") {
 		s, c := upgrade.Of(b), Check{Name: b.Label, Dir: upgrade.Dir()}
 		if !b.Unlabelled() && len(validation.IsDNS1123Label(c.Name)) > 0 {

@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
+	"github.com/slipway/slipway/bootstrap/step/workload"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -132,9 +133,18 @@ func (u *Upgrade) changeWorker(ctx context.Context, m *fleet.Machine) (changed b
 	if err := rollout.RunChecks(ctx, u.fleet, u.rollout().CheckDiskSpace, u.rollout().CheckBarePods); err != nil {
 		return false, err
 	}
+	gate, err := workload.NewSelfGate(ctx, u.fleet)
+	if err != nil {
+		return false, err
+	}
 	return true, step.Run(ctx, u.fleet, slices.Concat(
 		payloadSteps(u.fleet),
 		step.OnMachines(u.fleet, "workers", "drained, changed, Ready again, uncordoned", u.fleet.Machines,
-			u.rollout().RollWorker),
+			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+				if err := u.rollout().RollWorker(ctx, m, sink); err != nil {
+					return err
+				}
+				return gate.Pass(ctx, sink)
+			}),
 	))
 }

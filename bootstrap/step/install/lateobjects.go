@@ -25,15 +25,18 @@ func applyLate(ctx context.Context, f *fleet.Fleet, in *components.Input, on str
 	if err != nil {
 		return err
 	}
+	objects, err := in.Objects()
+	if err != nil {
+		return err
+	}
+	if err := rollWithoutSkipped(ctx, f, client, slices.DeleteFunc(slices.Clone(objects), IsLate)); err != nil {
+		return err
+	}
 	if on != "" {
 		_, err = client.CheckSystemPodsOn(ctx, on)
 	} else {
 		err = checkSystemReady(ctx, f, in, client)
 	}
-	if err != nil {
-		return err
-	}
-	objects, err := in.Objects()
 	if err != nil {
 		return err
 	}
@@ -49,9 +52,28 @@ func applyLate(ctx context.Context, f *fleet.Fleet, in *components.Input, on str
 	if err := client.Apply(ctx, workloads); err != nil {
 		return err
 	}
+	if err := rollWithoutSkipped(ctx, f, client, workloads); err != nil {
+		return err
+	}
 	return client.DeleteRetired(ctx, slices.DeleteFunc(in.RetiredObjects(), func(o *unstructured.Unstructured) bool {
 		return !IsLate(o)
 	}))
+}
+
+// rollWithoutSkipped calls [kube.Client.RollDaemonSetWithout] for the DaemonSets among objects, if machines are skipped.
+// It returns an error until they are rolled out on all other nodes.
+func rollWithoutSkipped(
+	ctx context.Context, f *fleet.Fleet, client *kube.Client, objects []*unstructured.Unstructured,
+) error {
+	away := fleet.SkipDisconnected(f)
+	for _, o := range objects {
+		if len(away) > 0 && o.GetKind() == "DaemonSet" {
+			if err := client.RollDaemonSetWithout(ctx, o.GetNamespace(), o.GetName(), away); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // splitLateObjects returns the late objects, with the workloads apart. first includes the CRDs and MetalLB's namespace,

@@ -17,7 +17,20 @@ import (
 
 // drains reports whether m is drained before its change.
 func (r *Rollout) drains(m *fleet.Machine) bool {
-	return r.drainsForVersion(m) || r.drainsForSettings(m)
+	return r.drainsForVersion(m) || r.drainsIfReady(m)
+}
+
+// drainsIfReady reports whether m is drained although the cluster's version stays. A node that is not Ready is then
+// changed without a drain, since the change may be its repair.
+func (r *Rollout) drainsIfReady(m *fleet.Machine) bool {
+	return r.CatchesUp(m) || r.drainsForSettings(m)
+}
+
+// CatchesUp reports whether m is a worker that has missed a change of version, and whose kubelet now restarts with the
+// cluster's.
+func (r *Rollout) CatchesUp(m *fleet.Machine) bool {
+	return m.Node.Role == config.Worker && r.Change == nil && slices.Contains(r.Nodes.OtherVersion, m.Node.Name) &&
+		install.RestartsKubelet(m.Changes)
 }
 
 // drainsForVersion reports whether m is a worker that gets another version. A kubelet of another minor version may not
@@ -36,11 +49,11 @@ func (r *Rollout) drainsForSettings(m *fleet.Machine) bool {
 		slices.ContainsFunc(m.Changes, components.ChangesOverlay)
 }
 
-// checkSettingsDrains refuses to drain nodes for new settings if that would delete pods without a controller.
-func (r *Rollout) checkSettingsDrains(ctx context.Context) error {
+// checkDrains refuses the drains of [Rollout.drainsIfReady] if they would delete pods without a controller.
+func (r *Rollout) checkDrains(ctx context.Context) error {
 	nodes := map[string]bool{}
 	for _, m := range r.Fleet.Machines {
-		if r.drainsForSettings(m) {
+		if r.drainsIfReady(m) {
 			nodes[m.Node.Name] = true
 		}
 	}
@@ -52,9 +65,8 @@ func (r *Rollout) checkSettingsDrains(ctx context.Context) error {
 	})
 }
 
-// whileDrained drains m if [Rollout.drains] says so, calls change, and uncordons m. New settings do not drain a node that
-// is not Ready, since they may be its repair. A node that could not be reverted stays cordoned. So does one whose change
-// was interrupted: the next run uncordons it.
+// whileDrained drains m if [Rollout.drains] says so, calls change, and uncordons m. A node that could not be reverted
+// stays cordoned. So does one whose change was interrupted: the next run uncordons it.
 func (r *Rollout) whileDrained(
 	ctx context.Context, m *fleet.Machine, gate *install.HealthGate, sink event.Sink, change func() error,
 ) error {
@@ -65,7 +77,7 @@ func (r *Rollout) whileDrained(
 		}
 		return client.Uncordon(ctx, m.Node.Name)
 	}
-	drained := r.drainsForVersion(m) || r.drainsForSettings(m) && gate.WasReady()
+	drained := r.drainsForVersion(m) || r.drainsIfReady(m) && gate.WasReady()
 	if drained {
 		client, err := r.Fleet.AnyAPI(ctx)
 		if err != nil {

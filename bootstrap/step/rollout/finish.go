@@ -5,16 +5,16 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/step/workload"
 )
 
-// Finish uncordons the nodes that an interrupted run has left cordoned, and saves a change of version as finished. Call
-// it when the cluster is ready.
+// Finish uncordons the nodes that an earlier run has left cordoned, unless they are skipped. It looks at the workloads
+// of an unfinished batch, and saves a change of version as finished. Call it when the cluster is ready.
 func (r *Rollout) Finish(ctx context.Context) error {
-	client, err := r.Fleet.AnyAPI(ctx)
-	if err != nil {
+	if err := r.uncordonExcept(ctx); err != nil {
 		return err
 	}
-	if err := client.Uncordon(ctx); err != nil { // those of an interrupted run
+	if err := workload.Finish(ctx, r.Fleet); err != nil {
 		return err
 	}
 	if r.Change == nil {

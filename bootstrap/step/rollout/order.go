@@ -19,7 +19,7 @@ func (r *Rollout) ControlPlaneSteps(machines, idle []*fleet.Machine, describe fu
 	steps := step.If(len(idle) > 0, step.New("machines", "changed and started at once, since they do not serve",
 		func(ctx context.Context) error { return r.startIdle(ctx, idle) }, fleet.Names(idle)...))
 	_, others := splitWorkers(machines)
-	for _, m := range holderLast(r.Fleet, others) {
+	for _, m := range slices.Concat(partition(holderLast(r.Fleet, others), r.Nodes.Unfinished)) {
 		if !r.joins(m) && !slices.Contains(idle, m) {
 			steps = append(steps, r.rollStep(m, describe(m)))
 		}
@@ -29,18 +29,22 @@ func (r *Rollout) ControlPlaneSteps(machines, idle []*fleet.Machine, describe fu
 
 // rollStep returns the step that changes one control plane or load balancer that serves.
 func (r *Rollout) rollStep(m *fleet.Machine, does string) plan.Step {
-	name, roll := "control-planes", r.RollControlPlane
+	name, roll := controlPlanesStep, r.RollControlPlane
 	if m.Node.Role == config.LoadBalancer {
 		name, roll = "balancers", r.rollBalancer
 	}
 	if r.drains(m) {
 		does = "drained; " + does
 	}
-	return step.OnMachines(r.Fleet, name, does, []*fleet.Machine{m}, roll)[0]
+	s := step.OnMachines(r.Fleet, name, does, []*fleet.Machine{m}, roll)[0]
+	change := s.Run
+	s.Run = func(ctx context.Context) error { return r.gateControlPlane(ctx, m, change) }
+	return s
 }
 
 // WorkerSteps returns the steps that change the workers among machines. Those for which disrupted returns false are
-// changed first and at once. The others follow in batches, and each must pass its health gate.
+// changed first and at once. The others follow in batches, and each must pass its health gate and that of
+// the workloads.
 func (r *Rollout) WorkerSteps(machines []*fleet.Machine, disrupted func(*fleet.Machine) bool) []plan.Step {
 	workers, _ := splitWorkers(machines)
 	busy := slices.DeleteFunc(slices.Clone(workers), func(m *fleet.Machine) bool { return !disrupted(m) })
@@ -49,13 +53,13 @@ func (r *Rollout) WorkerSteps(machines []*fleet.Machine, disrupted func(*fleet.M
 		func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 			return m.Agent.Converge(ctx, m.State, sink)
 		})
-	for batch := range slices.Chunk(busy, r.Fleet.Cluster.Upgrade.BatchSize(len(r.Fleet.Cluster.Workers()))) {
+	for i, batch := range r.batches(busy) {
 		does := "changed, Ready again"
 		if r.Change != nil || slices.ContainsFunc(batch, r.drains) {
 			does = "drained, changed, Ready again, uncordoned"
 		}
-		steps = append(steps, step.New("workers", does, func(ctx context.Context) error {
-			return r.rollBatch(ctx, batch, batch[0] == busy[0])
+		steps = append(steps, step.New(workersStep, does, func(ctx context.Context) error {
+			return r.rollBatch(ctx, batch, i == 0)
 		}, fleet.Names(batch)...)...)
 	}
 	return steps

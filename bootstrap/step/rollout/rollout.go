@@ -1,5 +1,5 @@
 // Package rollout provides the steps that change a serving cluster node by node. A node that fails its health gate is
-// reverted.
+// reverted. The next node waits for the user's workloads: see package workload.
 package rollout
 
 import (
@@ -14,6 +14,7 @@ type Rollout struct {
 	Fleet   *fleet.Fleet
 	Change  *journal.VersionChange // nil if the Kubernetes version stays
 	Joining []string               // control planes that join etcd after the others were changed
+	Nodes   Nodes
 }
 
 // IsRollback reports whether the rollout undoes a change of version.

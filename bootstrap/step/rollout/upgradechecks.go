@@ -20,11 +20,11 @@ import (
 // minCertificateLifetime is how long certificates must still be valid. The rollout of a large cluster may take hours.
 const minCertificateLifetime = 24 * time.Hour
 
-// Preflight returns an error if a change of version, a rollback or the drains for new settings must not begin. It lets an
+// Preflight returns an error if a change of version, a rollback or other drains must not begin. It lets an
 // unfinished upgrade continue, because this run may be the repair. down is the result of [FindOutage].
 func (r *Rollout) Preflight(ctx context.Context, down error) error {
 	if down == nil {
-		if err := r.checkSettingsDrains(ctx); err != nil {
+		if err := r.checkDrains(ctx); err != nil {
 			return err
 		}
 	}
@@ -87,8 +87,12 @@ func (r *Rollout) CheckMembers(ctx context.Context, _ *kube.Client, refuse func(
 
 func (r *Rollout) checkNodesReady(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
 	sick, err := client.NotReadyNodes(ctx)
+	skipped := fleet.SkipDisconnected(r.Fleet)
 	for _, n := range sick {
 		name, why, _ := strings.Cut(n, ": ")
+		if slices.Contains(skipped, name) {
+			continue
+		}
 		refuse(name, "is not Ready: "+why,
 			"journalctl -u kubelet on the machine; or take it out of the file and apply with the version that runs")
 	}
@@ -106,6 +110,11 @@ func (r *Rollout) CheckVersionSkew(ctx context.Context, client *kube.Client, ref
 	if err != nil {
 		return err
 	}
+	catchUp := "bring it to a newer version first"
+	if r.Fleet.LocalNode == "" {
+		catchUp = fmt.Sprintf("bring the machine back or take it out of the file, and first apply with kubernetes = %q",
+			r.Change.From)
+	}
 	for _, name := range slices.Sorted(maps.Keys(kubelets)) {
 		v, err := version.ParseSemantic(kubelets[name])
 		switch {
@@ -116,7 +125,7 @@ func (r *Rollout) CheckVersionSkew(ctx context.Context, client *kube.Client, ref
 				"no kubelet may be newer than an API server: take the node out first")
 		case target.Minor() > v.Minor()+3:
 			refuse(name, fmt.Sprintf("its kubelet is of %s, more than three minor versions older than %s",
-				kubelets[name], r.Change.To), "bring it to a newer version first")
+				kubelets[name], r.Change.To), catchUp)
 		}
 	}
 	return nil
@@ -168,6 +177,9 @@ func workersToDrain(ctx context.Context, f *fleet.Fleet, client *kube.Client) (m
 	workers := map[string]bool{}
 	for _, n := range f.Cluster.Workers() {
 		workers[n.Name] = true
+	}
+	for _, name := range fleet.SkipDisconnected(f) {
+		delete(workers, name)
 	}
 	if f.LocalNode == "" || f.KubeletAPI != nil {
 		return workers, nil

@@ -11,27 +11,28 @@ import (
 
 // rollBatch changes one batch of workers in parallel. first says that no batch came before it in this run.
 func (r *Rollout) rollBatch(ctx context.Context, batch []*fleet.Machine, first bool) error {
-	client, err := r.Fleet.AnyAPI(ctx)
-	if err != nil {
-		return err
-	}
-	// An interrupted run may have left other nodes cordoned. The pods of this batch need them.
-	if first && (r.Change != nil || slices.ContainsFunc(batch, r.drains)) {
-		if err := client.UncordonExcept(ctx, fleet.Names(batch)...); err != nil {
+	// An interrupted run may have left other nodes cordoned. The pods of this batch need them, and so do their own.
+	if first && (r.Change != nil || len(r.Nodes.Unfinished) > 0 || slices.ContainsFunc(batch, r.drains)) {
+		if err := r.uncordonExcept(ctx, fleet.Names(batch)...); err != nil {
 			return err
 		}
 	}
-	registered, err := client.NodeNames(ctx)
+	registered, err := fleet.ListNodeNames(ctx, r.Fleet)
 	if err != nil {
 		return err
 	}
 	fleet.SkipDisconnected(r.Fleet)
-	// A worker that dies of its change is not skipped, or the next batch would get that change, too.
-	return r.Fleet.RunParallelStageStrict("workers", batch, func(m *fleet.Machine, sink event.Sink) error {
-		if !registered[m.Node.Name] { // it has no Node to drain or to check
-			return m.Agent.Converge(ctx, m.State, sink)
-		}
-		return r.RollWorker(ctx, m, sink)
+	if batch = slices.DeleteFunc(slices.Clone(batch), (*fleet.Machine).Skipped); len(batch) == 0 {
+		return nil
+	}
+	return r.withWorkloadGate(ctx, fleet.Names(batch), func(ctx context.Context) error {
+		// A worker that dies of its change is not skipped, or the next batch would get that change, too.
+		return r.Fleet.RunParallelStageStrict(workersStep, batch, func(m *fleet.Machine, sink event.Sink) error {
+			if !registered[m.Node.Name] { // it has no Node to drain or to check
+				return m.Agent.Converge(ctx, m.State, sink)
+			}
+			return r.RollWorker(ctx, m, sink)
+		})
 	})
 }
 

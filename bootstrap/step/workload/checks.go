@@ -23,25 +23,25 @@ import (
 )
 
 // ChecksStep returns a step that waits until the user's checks pass, or none if the cluster file has no checks. It
-// belongs before the first change of a run. first are the nodes of the first batch.
-func ChecksStep(f *fleet.Fleet, first []string) []plan.Step {
+// belongs before the first change of a run.
+func ChecksStep(f *fleet.Fleet) []plan.Step {
 	var names []string
 	for _, c := range f.Cluster.Upgrade.Checks {
 		names = append(names, c.Name)
 	}
 	does := "your checks must pass now, and between batches: " + strings.Join(names, ", ")
 	return step.If(len(names) > 0, step.New("checks", does, func(ctx context.Context) error {
-		return f.RunStage("checks", func(sink event.Sink) error { return runChecks(ctx, f, sink, first) })
+		return f.RunStage("checks", func(sink event.Sink) error { return runChecks(ctx, f, sink) })
 	}))
 }
 
-// runChecks repeats each of the user's checks until it passes, one after the other. nodes are those of the batch.
-func runChecks(ctx context.Context, f *fleet.Fleet, sink event.Sink, nodes []string) error {
+// runChecks repeats each of the user's checks until it passes, one after the other.
+func runChecks(ctx context.Context, f *fleet.Fleet, sink event.Sink) error {
 	for _, c := range f.Cluster.Upgrade.Checks {
 		limited, cancel := context.WithTimeout(ctx, cmp.Or(c.Timeout, f.WaitTimeout()))
 		err := wait.Wait(limited, sink, wait.Condition{
 			Name: "check " + c.Name + " passes",
-			Test: func(ctx context.Context) error { return runCheck(ctx, f, c, nodes) },
+			Test: func(ctx context.Context) error { return runCheck(ctx, f, c) },
 		})
 		cancel()
 		if err != nil {
@@ -54,7 +54,7 @@ func runChecks(ctx context.Context, f *fleet.Fleet, sink event.Sink, nodes []str
 }
 
 // runCheck runs the command of c once, with a kubeconfig that is worthless afterwards.
-func runCheck(ctx context.Context, f *fleet.Fleet, c config.Check, nodes []string) (err error) {
+func runCheck(ctx context.Context, f *fleet.Fleet, c config.Check) (err error) {
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
 		return err
@@ -69,7 +69,7 @@ func runCheck(ctx context.Context, f *fleet.Fleet, c config.Check, nodes []strin
 		return err
 	}
 	defer func() { err = errors.Join(err, stop()) }()
-	return runShell(ctx, c, "KUBECONFIG="+dir.Path("kubeconfig"), "SLIPWAY_BATCH="+strings.Join(nodes, " "))
+	return runShell(ctx, c, "KUBECONFIG="+dir.Path("kubeconfig"))
 }
 
 // runShell runs the command of c with env added to the operator's environment. When ctx ends, it kills the command and

@@ -29,12 +29,9 @@ type Gate struct {
 // An earlier batch may not have passed its gate: see [Unfinished]. If nodes all belong to it, the new gate keeps its
 // measurement, and NewGate waits for nothing. Otherwise NewGate first waits for the workloads of that batch.
 //
-// The gate is open if none of the nodes is Ready, because the change may be their repair. It is also open with a
-// kubelet's credentials, which cannot read workloads.
+// The gate is open if none of the nodes is Ready, because the change may be their repair. NewGate needs an
+// administrator's API: see [SelfGate].
 func NewGate(ctx context.Context, f *fleet.Fleet, nodes ...string) (*Gate, error) {
-	if f.KubeletAPI != nil {
-		return new(Gate), nil
-	}
 	c, earlier, err := observe(ctx, f, nodes)
 	if err != nil {
 		return nil, err
@@ -50,7 +47,7 @@ func NewGate(ctx context.Context, f *fleet.Fleet, nodes ...string) (*Gate, error
 		g.record = &record{Nodes: map[string]boot{}}
 	}
 	if !earlier.excusesChecks(c.nodes) {
-		if err := runChecks(ctx, f, f.Sink, nodes); err != nil {
+		if err := runChecks(ctx, f, f.Sink); err != nil {
 			return nil, err
 		}
 	}
@@ -72,19 +69,22 @@ func NewGate(ctx context.Context, f *fleet.Fleet, nodes ...string) (*Gate, error
 	return g, nil
 }
 
+// IsOpen reports whether [Gate.Pass] has nothing to wait for.
+func (g *Gate) IsOpen() bool { return g.record == nil }
+
 // Pass must be called after the nodes are uncordoned, and after a reboot only once their Nodes show the new boot. It
 // waits until every workload has as many available pods as before, at most for the fleet's timeout. Then it waits for
 // the user's checks. Workloads that were scaled down or deleted meanwhile need fewer pods, or none.
 //
 // After an error the measurement stays in the cluster, and the next [NewGate] finds it.
 func (g *Gate) Pass(ctx context.Context, sink event.Sink) error {
-	if g.record == nil {
+	if g.IsOpen() {
 		return nil
 	}
 	if err := g.waitWorkloads(ctx, sink); err != nil {
 		return err
 	}
-	if err := runChecks(ctx, g.fleet, sink, g.record.names()); err != nil {
+	if err := runChecks(ctx, g.fleet, sink); err != nil {
 		return err
 	}
 	client, err := g.fleet.AnyAPI(ctx)
@@ -119,7 +119,7 @@ func Finish(ctx context.Context, f *fleet.Fleet) error {
 		return deleteRecord(ctx, c.client)
 	}
 	fleet.Warn(f.Sink, fmt.Sprintf("since %s went down, %s. The next rollout waits for that. To accept it: %s",
-		fleet.JoinWithAnd(earlier.names()), summarize(phrases), acceptCommand))
+		fleet.JoinWithAnd(earlier.names()), summarize(phrases), acceptCommand(f)))
 	return nil
 }
 
@@ -129,7 +129,7 @@ func observe(ctx context.Context, f *fleet.Fleet, nodes []string) (census, *reco
 	if err != nil {
 		return c, nil, err
 	}
-	earlier, err := loadRecord(ctx, c.client)
+	earlier, err := loadRecord(ctx, f, c.client)
 	return c, earlier, err
 }
 
@@ -197,7 +197,7 @@ func (g *Gate) waitWorkloads(ctx context.Context, sink event.Sink) error {
 	}
 	return exit.Wrap(err).WithRemedy("no further node goes down until these pods are back. Repair or scale down the " +
 		"workloads, and run the command again; --timeout gives them more time. To go on without them, first run: " +
-		acceptCommand)
+		acceptCommand(g.fleet))
 }
 
 // findShort is [census.findShort] with the Nodes as they are now.

@@ -122,5 +122,6 @@ func selects(b policyv1.PodDisruptionBudget, p *corev1.Pod) bool {
 
 // isAddon reports whether p belongs to an add-on such as the metrics server, whose replicas the user does not choose.
 func isAddon(p *corev1.Pod) bool {
-	return p.Labels["k8s-app"] != "" && (p.Namespace == metav1.NamespaceSystem || p.Namespace == components.MetalLBNamespace)
+	namespaces := []string{metav1.NamespaceSystem, components.MetalLBNamespace, components.VolumesNamespace}
+	return p.Labels["k8s-app"] != "" && slices.Contains(namespaces, p.Namespace)
 }

@@ -12,17 +12,19 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-const (
-	recordKey = "batch.json"
-	// acceptCommand deletes the record. The workloads then count as broken before.
-	acceptCommand = "slipway kubectl -- -n kube-system delete configmap " + layout.GateConfigMap
-)
+const recordKey = "batch.json"
+
+// acceptCommand returns the command that deletes the record. The workloads then count as broken before.
+func acceptCommand(f *fleet.Fleet) string {
+	return f.CommandLine("kubectl") + " -n kube-system delete configmap " + layout.GateConfigMap
+}
 
 // record describes a batch that has not passed its gate. It is kept in the cluster from before the drain, so that no
 // later run takes the damage of the batch for something that was broken before.
@@ -64,7 +66,7 @@ func (r *record) merge(baselines []baseline, boots map[string]boot) {
 }
 
 // loadRecord returns the cluster's record, or nil if there is none.
-func loadRecord(ctx context.Context, client *kube.Client) (*record, error) {
+func loadRecord(ctx context.Context, f *fleet.Fleet, client *kube.Client) (*record, error) {
 	o, err := client.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, layout.GateConfigMap, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil, nil
@@ -75,7 +77,7 @@ func loadRecord(ctx context.Context, client *kube.Client) (*record, error) {
 	r := new(record)
 	if json.Unmarshal([]byte(o.Data[recordKey]), r) != nil || len(r.Nodes) == 0 {
 		return nil, exit.New(exit.Failed, "the ConfigMap kube-system/"+layout.GateConfigMap+" is not as Slipway writes it",
-			"make sure that your workloads are available, and delete it: "+acceptCommand)
+			"make sure that your workloads are available, and delete it: "+acceptCommand(f))
 	}
 	return r, nil
 }

@@ -15,6 +15,9 @@ import (
 // cordonedAnnotation marks the nodes that Slipway cordoned, so that a later run uncordons only those.
 const cordonedAnnotation = "slipway.dev/cordoned"
 
+// IsCordonedBySlipway reports whether [Client.Uncordon] would change n.
+func IsCordonedBySlipway(n *corev1.Node) bool { return n.Annotations[cordonedAnnotation] != "" }
+
 // Cordon marks the node unschedulable, and records that Slipway did so. It leaves a node alone that is cordoned
 // already.
 func (c *Client) Cordon(ctx context.Context, name string) error {
@@ -49,7 +52,7 @@ func (c *Client) UncordonExcept(ctx context.Context, names ...string) error {
 
 func (c *Client) uncordon(ctx context.Context, nodes []corev1.Node) error {
 	for _, n := range nodes {
-		if n.Annotations[cordonedAnnotation] == "" {
+		if !IsCordonedBySlipway(&n) {
 			continue
 		}
 		if err := c.patchCordon(ctx, n.Name, false, nil); err != nil {

@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/kubectl/pkg/util/podutils"
 )
 
 // ReplaceDaemonPod deletes the node's pod of the named DaemonSet in kube-system if the pod is outdated. It returns an
@@ -43,6 +45,52 @@ func (c *Client) ReplaceDaemonPod(ctx context.Context, name, node string) error 
 		return fmt.Errorf("pod %s: %s", pod.Name, why)
 	}
 	return nil
+}
+
+// RollDaemonSetWithout does the work of a rolling update that a dead node blocks. The controller counts the pod on a
+// node in away as unavailable, and replaces no other. Each call deletes one outdated pod, if the others are Ready. It
+// returns an error until no pod outside away is outdated, so call it until it returns nil.
+func (c *Client) RollDaemonSetWithout(ctx context.Context, namespace, name string, away []string) error {
+	d, err := c.Typed.AppsV1().DaemonSets(namespace).Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return err
+	}
+	list, err := c.Typed.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{
+		LabelSelector: metav1.FormatLabelSelector(d.Spec.Selector),
+	})
+	if err != nil {
+		return err
+	}
+	pods := slices.DeleteFunc(list.Items, func(p corev1.Pod) bool { return !metav1.IsControlledBy(&p, d) })
+	isAway := func(p corev1.Pod) bool { return slices.Contains(away, p.Spec.NodeName) }
+	isDown := func(p corev1.Pod) bool { return p.DeletionTimestamp != nil || !podutils.IsPodReady(&p) }
+	blocked := slices.ContainsFunc(pods, func(p corev1.Pod) bool { return isAway(p) && isDown(p) })
+	if !blocked || d.Spec.UpdateStrategy.Type == appsv1.OnDeleteDaemonSetStrategyType {
+		return nil
+	}
+	revision, err := c.daemonRevision(ctx, d)
+	if err != nil {
+		return err
+	}
+	complete := len(pods) >= int(d.Status.DesiredNumberScheduled) // no deleted pod awaits its successor
+	pods = slices.DeleteFunc(pods, isAway)
+	next := slices.IndexFunc(pods, func(p corev1.Pod) bool {
+		return p.Labels[appsv1.DefaultDaemonSetUniqueLabelKey] != revision
+	})
+	if next < 0 {
+		return nil
+	}
+	if i := slices.IndexFunc(pods, isDown); i >= 0 {
+		return fmt.Errorf("pod %s: %s", pods[i].Name, cmp.Or(podNotReadyReason(&pods[i]), "terminating"))
+	}
+	if !complete {
+		return fmt.Errorf("DaemonSet %s lacks a pod", name)
+	}
+	exactly := metav1.NewPreconditionDeleteOptions(string(pods[next].UID))
+	if err := c.Typed.CoreV1().Pods(namespace).Delete(ctx, pods[next].Name, *exactly); err != nil {
+		return err
+	}
+	return fmt.Errorf("pod %s is being replaced", pods[next].Name)
 }
 
 // daemonRevision is the hash in the labels of d's current pods.

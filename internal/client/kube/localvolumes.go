@@ -42,6 +42,25 @@ func (c *Client) LocalVolumePods(ctx context.Context, pods []corev1.Pod) (tied [
 	return tied, nil
 }
 
+// HasLocalVolume reports whether a volume of p ties it to its node. The credentials of that node's kubelet suffice.
+func (c *Client) HasLocalVolume(ctx context.Context, p *corev1.Pod) (bool, error) {
+	for _, v := range p.Spec.Volumes {
+		if v.PersistentVolumeClaim == nil {
+			continue
+		}
+		claims := c.Typed.CoreV1().PersistentVolumeClaims(p.Namespace)
+		claim, err := claims.Get(ctx, v.PersistentVolumeClaim.ClaimName, metav1.GetOptions{})
+		if err != nil {
+			return false, err
+		}
+		volume, err := c.Typed.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
+		if err != nil || onlyNode(volume.Spec.NodeAffinity) != "" {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
 // onlyNode is the one node that a names; "" if it allows others.
 func onlyNode(a *corev1.VolumeNodeAffinity) string {
 	if a == nil || a.Required == nil || len(a.Required.NodeSelectorTerms) != 1 {

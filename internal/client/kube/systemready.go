@@ -38,11 +38,14 @@ func (c *Client) CheckSystemReadyExcept(ctx context.Context, away []string, only
 // CheckSystemReady returns what [Client.CheckSystemReadyExcept] does, without a request.
 func (o *Overview) CheckSystemReady(away []string, only ...string) error {
 	excused := map[string]int32{} // pods that are not ready, by workload
+	stuck := map[string]int32{}   // pods that cannot finish terminating, so that their DaemonSet makes no new ones
 	counts := func(workload string) bool { return len(only) == 0 || slices.Contains(only, workload) }
 	waiting := notReadyPods(slices.DeleteFunc(inSystem(o.Pods.Items), func(p corev1.Pod) bool { // pods first: they say why
 		if slices.Contains(away, p.Spec.NodeName) {
 			if podNotReadyReason(&p) != "" {
 				excused[WorkloadName(&p)]++
+			} else if p.DeletionTimestamp != nil {
+				stuck[WorkloadName(&p)]++
 			}
 			return true
 		}
@@ -50,7 +53,8 @@ func (o *Overview) CheckSystemReady(away []string, only ...string) error {
 		return !static && !counts(WorkloadName(&p))
 	}))
 	for _, d := range inSystem(o.DaemonSets.Items) {
-		d.Status.NumberReady += excused[d.Name]
+		d.Status.NumberReady += excused[d.Name] + stuck[d.Name]
+		d.Status.UpdatedNumberScheduled += stuck[d.Name]
 		if counts(d.Name) && !daemonReady(&d) {
 			waiting = append(waiting, fmt.Sprintf("DaemonSet %s: %d of %d ready", d.Name, d.Status.NumberReady, d.Status.DesiredNumberScheduled))
 		}

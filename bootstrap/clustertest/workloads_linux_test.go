@@ -1,0 +1,126 @@
+package clustertest
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/base/exit"
+)
+
+// impatient returns c with a short timeout, since every poll costs real time.
+func impatient(c Command) Command {
+	do := c.Do
+	c.Do = func(ctx context.Context, f *fleet.Fleet) error {
+		f.Timeout = 2 * databaseStartTime
+		return do(ctx, f)
+	}
+	return c
+}
+
+// The database does not start under the new kubelet of w-1. However the upgrade is interrupted, and whoever runs it
+// again, w-2 keeps the last replica. A rollback repairs the database.
+func TestWorkloadHoldsUpgradeBack(t *testing.T) {
+	t.Parallel()
+	from, to := upgradeFiles("cp-1 w-1 w-2")
+	colleague := to
+	colleague.operator = "colleague"
+	Sweep(t, Scenario{
+		Prepare: func(t *testing.T, w *World) {
+			from.create(t, w)
+			w.RunDatabase()
+			w.Break("w-1", "db", to.version)
+		},
+		Run:    func(t *testing.T, w *World, f Fault) *Process { return w.Run(impatient(withOutage(to.apply(t, w))), f) },
+		Only:   func(s Step) bool { return strings.Contains(s.Name, "w-1") || strings.Contains(s.Name, "slipway-gate") },
+		Always: []Fault{{Step: "w-1 converge #3", Mode: KillAfter}},
+		Finish: func(t *testing.T, w *World, first *Process) {
+			time.Sleep(5 * time.Minute) // the lock of a killed run expires
+			err := w.Run(impatient(withOutage(colleague.apply(t, w))), Fault{}).Err
+			fleettest.WantErrorContains(t, err, "since w-1 went down, StatefulSet default/db has 1 of 2 pods available")
+			if kubelet, _ := w.Runs("w-2"); kubelet != from.version {
+				t.Errorf("w-2 runs %q", kubelet)
+			}
+			if !first.Struck {
+				succeed(t, w, withOutage(to.rollback(t, w)))
+				from.check(t, w)
+			}
+		},
+	})
+}
+
+func TestChecksComeFirst(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		from, to := upgradeFiles("cp-1 w-1 w-2")
+		from.create(t, w)
+		w.RunDatabase()
+		to.extra = "upgrade {\n check \"ceph\" {\n run = \"echo HEALTH_WARN; false\"\n timeout = \"1s\"\n }\n}"
+		p := w.Run(to.apply(t, w), Fault{})
+		fleettest.WantErrorContains(t, p.Err, "check ceph passes", "HEALTH_WARN")
+		if len(p.PlanSteps) != 1 {
+			t.Errorf("more than the checks have run: %v", p.PlanSteps)
+		}
+		from.check(t, w)
+
+		succeed(t, w, withOutage(file{version: to.version, nodes: to.nodes}.apply(t, w)))
+		to.check(t, w)
+	})
+}
+
+// A worker is off while the version changes. It stays cordoned until an apply reaches it, and the invariants see to
+// it that it is drained then.
+func TestVersionChangeWithoutWorker(t *testing.T) {
+	t.Parallel()
+	from, to := upgradeFiles("cp-1 w-1 w-2")
+	for name, c := range map[string]struct {
+		before, without []string // commands before w-1 is off, and while it is
+		end             file
+	}{
+		"upgrade":              {without: []string{"apply"}, end: to},
+		"rollback":             {before: []string{"apply"}, without: []string{"rollback"}, end: from},
+		"upgrade and rollback": {without: []string{"apply", "rollback"}, end: from},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			Test(t, func(t *testing.T, w *World) {
+				from.create(t, w)
+				commands := map[string]func(*testing.T, *World) Command{"apply": to.apply, "rollback": to.rollback}
+				for _, name := range c.before {
+					succeed(t, w, withOutage(commands[name](t, w)))
+				}
+				w.PowerOff("w-1")
+				for _, name := range c.without {
+					if err := w.Run(withOutage(commands[name](t, w)), Fault{}).Err; exit.Code(err) != exit.Skipped {
+						t.Fatalf("%s ends with %v", name, err)
+					}
+				}
+				if kubelet, _ := w.Runs("w-2"); kubelet != c.end.version {
+					t.Errorf("w-2 runs %q", kubelet)
+				}
+				w.PowerOn("w-1")
+				if cordoned := w.cordoned(); len(cordoned) != 1 || cordoned[0] != "w-1" {
+					t.Errorf("%q are cordoned", cordoned)
+				}
+				time.Sleep(startTime)
+				if err := c.end.applyAsPlanned(t, w).Err; err != nil {
+					t.Fatal(err)
+				}
+				c.end.check(t, w)
+			})
+		})
+	}
+}
+
+func TestUpgradeNeedsEveryControlPlane(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		from, to := upgradeFiles("cp-1 cp-2 cp-3")
+		from.create(t, w)
+		w.PowerOff("cp-3")
+		fleettest.WantErrorContains(t, w.Run(to.apply(t, w), Fault{}).Err, "cp-3: it cannot be skipped")
+	})
+}

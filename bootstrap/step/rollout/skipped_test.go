@@ -1,0 +1,57 @@
+package rollout
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes/fake"
+	k8stesting "k8s.io/client-go/testing"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// withoutWorker returns an upgrade that skips w-1. The Node of w-1 is Ready, and has that version.
+func withoutWorker(kubelet string) (*Rollout, *fake.Clientset) {
+	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "w-1"}}
+	n.Status.NodeInfo.KubeletVersion = kubelet
+	n.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
+	api := fake.NewClientset(n)
+	f := &fleet.Fleet{Cluster: new(config.Cluster), Sink: event.Discard, KubeletAPI: &kube.Client{Typed: api}}
+	f.NewMachine(config.Node{Name: "w-1"}).Skip(exit.New(exit.Machine, "no route", ""))
+	return &Rollout{Fleet: f, Change: &journal.VersionChange{From: "1.30.3", To: "1.31.0"}}, api
+}
+
+func TestOnlyDeadWorkersAreSkipped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, api := withoutWorker("v1.30.3")
+		if err := r.GuardSkipped(t.Context()); err != nil {
+			t.Errorf("a worker that has just died: %v", err)
+		}
+		api.PrependReactor("get", "leases", func(k8stesting.Action) (bool, runtime.Object, error) {
+			renewed := metav1.NewMicroTime(time.Now().Truncate(10 * time.Second))
+			return true, &coordinationv1.Lease{Spec: coordinationv1.LeaseSpec{RenewTime: &renewed}}, nil
+		})
+		fleettest.WantErrorContains(t, r.GuardSkipped(t.Context()), "w-1: it cannot be skipped: its kubelet is at work")
+	})
+}
+
+func TestSkippedWorkerLimitsUpgrades(t *testing.T) {
+	r, _ := withoutWorker("v1.28.0")
+	if err := RunChecks(t.Context(), r.Fleet, r.CheckVersionSkew); err != nil {
+		t.Error(err)
+	}
+	r, _ = withoutWorker("v1.27.9")
+	err := RunChecks(t.Context(), r.Fleet, r.CheckVersionSkew)
+	fleettest.WantErrorContains(t, err, "w-1: its kubelet is of 1.27.9, more than three minor versions older")
+}

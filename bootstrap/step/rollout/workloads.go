@@ -1,0 +1,98 @@
+package rollout
+
+import (
+	"context"
+	"slices"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/bootstrap/step/workload"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// The names of the steps that take nodes down.
+const (
+	workersStep       = "workers"
+	controlPlanesStep = "control-planes"
+)
+
+// batches returns the batches of workers in their order. Those of an unfinished batch come first, and then those that
+// are not Ready: the gates of the others may wait for their repair.
+func (r *Rollout) batches(workers []*fleet.Machine) [][]*fleet.Machine {
+	c := r.Fleet.Cluster
+	unfinished, rest := partition(workers, r.Nodes.Unfinished)
+	ready, notReady := partition(rest, r.Nodes.Ready)
+	return slices.Concat(workload.Batches(c, unfinished), workload.Batches(c, notReady), workload.Batches(c, ready))
+}
+
+// gatesWorkloads reports whether the change of m must pass a [workload.Gate]. That of a control plane need not if only
+// its static pods restart.
+func (r *Rollout) gatesWorkloads(m *fleet.Machine) bool {
+	restartsRuntime := func(c node.Change) bool { return c.ID == node.ContainerdUnitID && c.Action == node.Restart }
+	return m.Node.Role == config.Worker || m.Node.Role == config.ControlPlane &&
+		(r.drains(m) || install.RestartsKubelet(m.Changes) || slices.ContainsFunc(m.Changes, restartsRuntime))
+}
+
+// withWorkloadGate calls change, which takes the named nodes down and brings them back. It then waits for their
+// workloads and for the user's checks. It does not wait if change fails: the next run does.
+func (r *Rollout) withWorkloadGate(ctx context.Context, nodes []string, change func(context.Context) error) error {
+	gate, err := workload.NewGate(ctx, r.Fleet, nodes...)
+	if err != nil {
+		return err
+	}
+	if err := change(ctx); err != nil || gate.IsOpen() {
+		return err
+	}
+	return r.Fleet.RunStage("workloads", func(sink event.Sink) error { return gate.Pass(ctx, sink) })
+}
+
+// gateControlPlane calls change, which rolls m, within a [workload.Gate] if m needs one. There is none while no API
+// server answers, since the change may be the repair.
+func (r *Rollout) gateControlPlane(ctx context.Context, m *fleet.Machine, change func(context.Context) error) error {
+	if !r.gatesWorkloads(m) {
+		return change(ctx)
+	}
+	if _, err := r.Fleet.AnyAPI(ctx); err != nil {
+		return change(ctx)
+	}
+	if len(r.Nodes.Unfinished) > 0 && r.drains(m) {
+		if err := r.uncordonExcept(ctx, m.Node.Name); err != nil {
+			return err
+		}
+	}
+	return r.withWorkloadGate(ctx, []string{m.Node.Name}, change)
+}
+
+// ChecksStep returns the step that runs the user's checks before any of steps changes something. There is none if no
+// step needs a gate. There is none either if the run may be what the checks wait for: a rollback, the rest of an
+// unfinished batch, or a change of a node that is not Ready. The gates then decide.
+func (r *Rollout) ChecksStep(steps []plan.Step) []plan.Step {
+	repairs := slices.ContainsFunc(fleet.WithChanges(r.Fleet.Machines), func(m *fleet.Machine) bool {
+		return m.Node.Role != config.LoadBalancer && !slices.Contains(r.Nodes.Ready, m.Node.Name)
+	})
+	gated := len(r.selectBatches(steps, r.gatesWorkloads)) > 0
+	return step.If(gated && !repairs && !r.IsRollback() && len(r.Nodes.Unfinished) == 0, workload.ChecksStep(r.Fleet))
+}
+
+// Outages returns the warnings of [workload.Outages] for the drains among steps.
+func (r *Rollout) Outages(ctx context.Context, steps []plan.Step) ([]string, error) {
+	return workload.Outages(ctx, r.Fleet, r.selectBatches(steps, r.drains))
+}
+
+// selectBatches returns, for each of steps that takes nodes down, the Ready ones for which keep is true. It leaves out
+// steps without any.
+func (r *Rollout) selectBatches(steps []plan.Step, keep func(*fleet.Machine) bool) (batches [][]string) {
+	ready, _ := partition(r.Fleet.Machines, r.Nodes.Ready)
+	ready = slices.DeleteFunc(ready, func(m *fleet.Machine) bool { return !keep(m) })
+	for _, s := range steps {
+		batch, _ := partition(ready, s.Nodes)
+		if len(batch) > 0 && (s.Name == workersStep || s.Name == controlPlanesStep) {
+			batches = append(batches, fleet.Names(batch))
+		}
+	}
+	return batches
+}

@@ -1,0 +1,65 @@
+package workload
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/config"
+)
+
+func TestBatchesFollowZones(t *testing.T) {
+	c := &config.Cluster{Upgrade: config.Upgrade{MaxUnavailable: "2"}}
+	var workers []*fleet.Machine
+	for i, zone := range []string{"b", "a", "b", "", "b", "a"} {
+		n := config.Node{Name: fmt.Sprint(i), Labels: map[string]string{corev1.LabelTopologyZone: zone}}
+		workers = append(workers, &fleet.Machine{Node: n})
+	}
+	var got [][]string
+	for _, batch := range Batches(c, workers) {
+		got = append(got, fleet.Names(batch))
+	}
+	if diff := cmp.Diff([][]string{{"0", "2"}, {"4"}, {"1", "5"}, {"3"}}, got); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestOutages(t *testing.T) {
+	budget := func(allowed int32, labels map[string]string) *policyv1.PodDisruptionBudget {
+		return &policyv1.PodDisruptionBudget{
+			ObjectMeta: named("keep"),
+			Spec:       policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: labels}},
+			Status:     policyv1.PodDisruptionBudgetStatus{DisruptionsAllowed: allowed, DesiredHealthy: 3, CurrentHealthy: 3},
+		}
+	}
+	addon := func(p *corev1.Pod) { p.Namespace, p.Labels = "kube-system", map[string]string{"k8s-app": "metrics"} }
+	for name, c := range map[string]struct {
+		objects objects
+		want    string
+	}{
+		"spread":                 {database(), ""},
+		"not drained":            {objects{replica("4")}, ""},
+		"a daemon":               {objects{newPod("DaemonSet", "a", "w-1")}, ""},
+		"an add-on":              {objects{replica("1", addon)}, ""},
+		"a budget allows it":     {append(database(), budget(1, nil)), ""},
+		"a budget of other pods": {append(database(), budget(0, map[string]string{"app": "other"})), ""},
+		"one Ready replica": {objects{replica("1"), replica("2", notReady)},
+			"StatefulSet shop/app will have an outage: its only Ready pod is on w-1"},
+		"all in one batch": {objects{replica("2"), replica("3")},
+			"StatefulSet shop/app may have an outage: all its 2 Ready pods are drained at once, from w-2 and w-3"},
+		"a tied pod": {append(database(), tiedReplica()...),
+			"pod shop/app-1 will be down until w-1 is back: a local volume ties it there"},
+		"a budget": {append(database(), budget(0, nil)),
+			"PodDisruptionBudget shop/keep blocks the drain of w-1: it wants 3 healthy pods, and has 3"},
+	} {
+		got, err := Outages(t.Context(), newCluster(t, c.objects...).Fleet, [][]string{{"w-1"}, {"w-2", "w-3"}})
+		if err != nil || fmt.Sprint(got) != "["+c.want+"]" {
+			t.Errorf("%s: %q, %v", name, got, err)
+		}
+	}
+}
