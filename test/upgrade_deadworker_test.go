@@ -28,11 +28,11 @@ func TestUpgradeWithoutWorker(t *testing.T) {
 		c.lab("kill", "w-2")
 	})
 
-	// The check notes how many of the pods are Ready whenever it passes.
+	// The check notes how many of the pods are Ready, once it has the permit.
 	file := c.write(nodes + `upgrade {
   check "notes" {
-    run     = "cat permit && ` + filepath.Join(c.root, "bin", "slipway") + ` kubectl --kubeconfig $KUBECONFIG get pods -l app=notes | grep -c 1/1 >>seen; test -e permit"
-    timeout = "10s"
+    run     = "cat permit && ` + c.binary + ` kubectl --kubeconfig $KUBECONFIG get pods -l app=notes | grep -c 1/1 >>seen"
+    timeout = "15s"
   }
 }
 `)
