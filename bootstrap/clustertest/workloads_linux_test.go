@@ -25,7 +25,7 @@ func impatient(c Command) Command {
 // again, w-2 keeps the last replica. A rollback repairs the database.
 func TestWorkloadHoldsUpgradeBack(t *testing.T) {
 	t.Parallel()
-	from, to := upgradeFiles("cp-1 w-1 w-2")
+	from, to := upgradeFiles("cp-1 cp-2 cp-3 w-1 w-2")
 	colleague := to
 	colleague.operator = "colleague"
 	Sweep(t, Scenario{
@@ -34,18 +34,18 @@ func TestWorkloadHoldsUpgradeBack(t *testing.T) {
 			w.RunDatabase()
 			w.Break("w-1", "db", to.version)
 		},
-		Run:    func(t *testing.T, w *World, f Fault) *Process { return w.Run(impatient(withOutage(to.apply(t, w))), f) },
+		Run:    func(t *testing.T, w *World, f Fault) *Process { return w.Run(impatient(to.apply(t, w)), f) },
 		Only:   func(s Step) bool { return strings.Contains(s.Name, "w-1") || strings.Contains(s.Name, "slipway-gate") },
 		Always: []Fault{{Step: "w-1 converge #3", Mode: KillAfter}},
 		Finish: func(t *testing.T, w *World, first *Process) {
 			time.Sleep(5 * time.Minute) // the lock of a killed run expires
-			err := w.Run(impatient(withOutage(colleague.apply(t, w))), Fault{}).Err
+			err := w.Run(impatient(colleague.apply(t, w)), Fault{}).Err
 			fleettest.WantErrorContains(t, err, "since w-1 went down, StatefulSet default/db has 1 of 2 pods available")
 			if kubelet, _ := w.Runs("w-2"); kubelet != from.version {
 				t.Errorf("w-2 runs %q", kubelet)
 			}
 			if !first.Struck {
-				succeed(t, w, withOutage(to.rollback(t, w)))
+				succeed(t, w, to.rollback(t, w))
 				from.check(t, w)
 			}
 		},
@@ -55,7 +55,7 @@ func TestWorkloadHoldsUpgradeBack(t *testing.T) {
 func TestChecksComeFirst(t *testing.T) {
 	t.Parallel()
 	Test(t, func(t *testing.T, w *World) {
-		from, to := upgradeFiles("cp-1 w-1 w-2")
+		from, to := upgradeFiles("cp-1 cp-2 cp-3 w-1 w-2")
 		from.create(t, w)
 		w.RunDatabase()
 		to.extra = "upgrade {\n check \"ceph\" {\n run = \"echo HEALTH_WARN; false\"\n timeout = \"1s\"\n }\n}"
@@ -66,7 +66,7 @@ func TestChecksComeFirst(t *testing.T) {
 		}
 		from.check(t, w)
 
-		succeed(t, w, withOutage(file{version: to.version, nodes: to.nodes}.apply(t, w)))
+		succeed(t, w, file{version: to.version, nodes: to.nodes}.apply(t, w))
 		to.check(t, w)
 	})
 }
@@ -75,7 +75,7 @@ func TestChecksComeFirst(t *testing.T) {
 // it that it is drained then.
 func TestVersionChangeWithoutWorker(t *testing.T) {
 	t.Parallel()
-	from, to := upgradeFiles("cp-1 w-1 w-2")
+	from, to := upgradeFiles("cp-1 cp-2 cp-3 w-1 w-2")
 	for name, c := range map[string]struct {
 		before, without []string // commands before w-1 is off, and while it is
 		end             file
@@ -90,11 +90,11 @@ func TestVersionChangeWithoutWorker(t *testing.T) {
 				from.create(t, w)
 				commands := map[string]func(*testing.T, *World) Command{"apply": to.apply, "rollback": to.rollback}
 				for _, name := range c.before {
-					succeed(t, w, withOutage(commands[name](t, w)))
+					succeed(t, w, commands[name](t, w))
 				}
 				w.PowerOff("w-1")
 				for _, name := range c.without {
-					if err := w.Run(withOutage(commands[name](t, w)), Fault{}).Err; exit.Code(err) != exit.Skipped {
+					if err := w.Run(commands[name](t, w), Fault{}).Err; exit.Code(err) != exit.Skipped {
 						t.Fatalf("%s ends with %v", name, err)
 					}
 				}
