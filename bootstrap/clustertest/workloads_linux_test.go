@@ -38,8 +38,11 @@ func TestWorkloadHoldsUpgradeBack(t *testing.T) {
 		Only:   func(s Step) bool { return strings.Contains(s.Name, "w-1") || strings.Contains(s.Name, "slipway-gate") },
 		Always: []Fault{{Step: "w-1 converge #3", Mode: KillAfter}},
 		Finish: func(t *testing.T, w *World, first *Process) {
-			time.Sleep(5 * time.Minute) // the lock of a killed run expires
-			err := w.Run(impatient(colleague.apply(t, w)), Fault{}).Err
+			err := first.Err
+			if first.Struck {
+				time.Sleep(5 * time.Minute) // the lock of a killed run expires
+				err = w.Run(impatient(colleague.apply(t, w)), Fault{}).Err
+			}
 			fleettest.WantErrorContains(t, err, "since w-1 went down, StatefulSet default/db has 1 of 2 pods available")
 			if kubelet, _ := w.Runs("w-2"); kubelet != from.version {
 				t.Errorf("w-2 runs %q", kubelet)

@@ -63,16 +63,23 @@ func Worker(
 	if err := u.declareWorker(m, u.change.To); err != nil {
 		return progress, err
 	}
+	gate, err := workload.NewSelfGate(ctx, f)
+	if err != nil {
+		return progress, err
+	}
 	if progress.Changed, err = u.changeWorker(ctx, m); err != nil {
 		return progress, err
 	}
 	if err := declaration.SaveLocal(u.fleet); err != nil {
 		return progress, err
 	}
-	if live, err = u.fleet.KubeletAPI.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{}); err == nil {
-		progress.Cordoned = live.Spec.Unschedulable
+	if live, err = u.fleet.KubeletAPI.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{}); err != nil {
+		return progress, err
 	}
-	return progress, err
+	if progress.Cordoned = live.Spec.Unschedulable; progress.Cordoned { // its pods cannot come back yet
+		return progress, nil
+	}
+	return progress, gate.Pass(ctx, f.Sink)
 }
 
 // declareWorker adds the worker m to the fleet's copy of the declaration, which has no workers, and sets its version.
@@ -133,18 +140,9 @@ func (u *Upgrade) changeWorker(ctx context.Context, m *fleet.Machine) (changed b
 	if err := rollout.RunChecks(ctx, u.fleet, u.rollout().CheckDiskSpace, u.rollout().CheckBarePods); err != nil {
 		return false, err
 	}
-	gate, err := workload.NewSelfGate(ctx, u.fleet)
-	if err != nil {
-		return false, err
-	}
 	return true, step.Run(ctx, u.fleet, slices.Concat(
 		payloadSteps(u.fleet),
 		step.OnMachines(u.fleet, "workers", "drained, changed, Ready again, uncordoned", u.fleet.Machines,
-			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-				if err := u.rollout().RollWorker(ctx, m, sink); err != nil {
-					return err
-				}
-				return gate.Pass(ctx, sink)
-			}),
+			u.rollout().RollWorker),
 	))
 }

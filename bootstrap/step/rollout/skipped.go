@@ -116,10 +116,21 @@ func findAlive(ctx context.Context, client *kube.Client, names []string) (string
 }
 
 // uncordonExcept uncordons the nodes that Slipway has cordoned, apart from the named ones and those that are skipped.
+// A worker that was skipped earlier stays cordoned, too, for as long as its kube-proxy does not run.
 func (r *Rollout) uncordonExcept(ctx context.Context, names ...string) error {
 	client, err := r.Fleet.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
-	return client.UncordonExcept(ctx, slices.Concat(names, fleet.SkipDisconnected(r.Fleet))...)
+	names = slices.Concat(names, fleet.SkipDisconnected(r.Fleet))
+	for _, name := range r.Nodes.Cordoned {
+		troubled, err := client.CheckSystemPodsOn(ctx, name)
+		if err != nil && len(troubled) == 0 {
+			return err
+		}
+		if slices.Contains(troubled, "kube-proxy") {
+			names = append(names, name)
+		}
+	}
+	return client.UncordonExcept(ctx, names...)
 }

@@ -55,3 +55,32 @@ func TestSkippedWorkerLimitsUpgrades(t *testing.T) {
 	err := RunChecks(t.Context(), r.Fleet, r.CheckVersionSkew)
 	fleettest.WantErrorContains(t, err, "w-1: its kubelet is of 1.27.9, more than three minor versions older")
 }
+
+func TestWorkersWithoutProxyStayCordoned(t *testing.T) {
+	r, api := withoutWorker("v1.30.3")
+	client := r.Fleet.KubeletAPI
+	r.Nodes.Cordoned = []string{"w-2"}
+	for _, o := range []runtime.Object{
+		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "w-2"}},
+		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "w-3"}},
+		&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "kube-proxy"}},
+	} {
+		if err := api.Tracker().Add(o); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := map[string]bool{"w-1": true, "w-2": true, "w-3": false}
+	for name := range want {
+		if err := client.Cordon(t.Context(), name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := r.uncordonExcept(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for name, cordoned := range want {
+		if n, err := api.CoreV1().Nodes().Get(t.Context(), name, metav1.GetOptions{}); err != nil || n.Spec.Unschedulable != cordoned {
+			t.Errorf("%s: want cordoned %t: %v", name, cordoned, err)
+		}
+	}
+}

@@ -43,3 +43,18 @@ func TestBatchesOfWorkers(t *testing.T) {
 		}
 	}
 }
+
+func TestRepairsComeFirst(t *testing.T) {
+	f := &fleet.Fleet{Cluster: &config.Cluster{Upgrade: config.Upgrade{MaxUnavailable: "2"}}}
+	for _, name := range []string{"w-1", "w-2", "w-3", "w-4"} {
+		f.Machines = append(f.Machines, &fleet.Machine{Node: config.Node{Name: name, Role: config.Worker}})
+	}
+	r := &Rollout{Fleet: f, Nodes: Nodes{Ready: []string{"w-1", "w-3", "w-4"}, Unfinished: []string{"w-4"}}}
+	var got []string
+	for _, s := range r.WorkerSteps(f.Machines, func(*fleet.Machine) bool { return true }) {
+		got = append(got, strings.Join(s.Nodes, "+"))
+	}
+	if strings.Join(got, " ") != "w-4 w-2 w-1+w-3" {
+		t.Errorf("the batches are %q", got)
+	}
+}

@@ -57,8 +57,8 @@ func (g *SelfGate) Pass(ctx context.Context, sink event.Sink) error {
 		},
 	})
 	if err != nil {
-		return exit.Wrap(err).WithRemedy("this node is changed. Look at these workloads with kubectl before you " +
-			"upgrade the next worker. Then run the command here again, which finishes")
+		return exit.Wrap(err).WithRemedy("this node is upgraded. Look at these workloads with kubectl before you " +
+			"upgrade the next worker")
 	}
 	return nil
 }
