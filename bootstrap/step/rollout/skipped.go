@@ -22,7 +22,7 @@ import (
 const silenceTime = 25 * time.Second
 
 // ObjectsStep returns [install.ObjectsStep]. In a change of version, the step first cordons the workers that are
-// skipped. They lack the new images of kube-proxy and the pod network, and must take no pods if they come back.
+// skipped.
 func (r *Rollout) ObjectsStep(in *components.Input) []plan.Step {
 	steps := install.ObjectsStep(r.Fleet, in)
 	if r.Change == nil {
@@ -41,9 +41,12 @@ func (r *Rollout) ObjectsStep(in *components.Input) []plan.Step {
 	return steps
 }
 
+// cordonSkipped cordons the workers that a change of version skips. They lack the new images of kube-proxy and the pod
+// network, and must take no pods if they come back. It also deletes their pods of CoreDNS. Kubernetes replaces those
+// only after five minutes, and until then CoreDNS's disruption budget would block the drain of the other replica.
 func (r *Rollout) cordonSkipped(ctx context.Context) error {
 	skipped := fleet.SkipDisconnected(r.Fleet)
-	if len(skipped) == 0 {
+	if r.Change == nil || len(skipped) == 0 {
 		return nil
 	}
 	if err := r.GuardSkipped(ctx); err != nil { // more may have been skipped since the plan
@@ -55,6 +58,12 @@ func (r *Rollout) cordonSkipped(ctx context.Context) error {
 	}
 	for _, name := range skipped {
 		if err := client.Cordon(ctx, name); err != nil && !apierrors.IsNotFound(err) {
+			return err
+		}
+		if r.Fleet.Cluster.NoCoreDNS {
+			continue
+		}
+		if err := client.DeleteSystemPodsOn(ctx, name, "coredns"); err != nil {
 			return err
 		}
 	}

@@ -84,3 +84,23 @@ func TestWorkersWithoutProxyStayCordoned(t *testing.T) {
 		}
 	}
 }
+
+func TestCoreDNSLeavesSkippedWorkers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, api := withoutWorker("v1.30.3")
+		for _, name := range []string{"coredns", "other"} {
+			meta := metav1.ObjectMeta{Namespace: "kube-system", Name: name + "-abc-1", GenerateName: name + "-abc-",
+				Labels: map[string]string{"pod-template-hash": "abc"}}
+			if err := api.Tracker().Add(&corev1.Pod{ObjectMeta: meta}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := r.cordonSkipped(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		left, err := api.CoreV1().Pods("kube-system").List(t.Context(), metav1.ListOptions{})
+		if err != nil || len(left.Items) != 1 || left.Items[0].Name != "other-abc-1" {
+			t.Errorf("%v, %v", left, err)
+		}
+	})
+}

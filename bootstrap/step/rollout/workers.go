@@ -17,6 +17,11 @@ func (r *Rollout) rollBatch(ctx context.Context, batch []*fleet.Machine, first b
 			return err
 		}
 	}
+	if first && r.IsRollback() { // its workers come before its objects
+		if err := r.cordonSkipped(ctx); err != nil {
+			return err
+		}
+	}
 	registered, err := fleet.ListNodeNames(ctx, r.Fleet)
 	if err != nil {
 		return err

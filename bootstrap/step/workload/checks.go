@@ -31,8 +31,12 @@ func ChecksStep(f *fleet.Fleet) []plan.Step {
 	}
 	does := "your checks must pass now, and between batches: " + strings.Join(names, ", ")
 	return step.If(len(names) > 0, step.New("checks", does, func(ctx context.Context) error {
-		return f.RunStage("checks", func(sink event.Sink) error { return runChecks(ctx, f, sink) })
+		return runChecksStage(ctx, f)
 	}))
+}
+
+func runChecksStage(ctx context.Context, f *fleet.Fleet) error {
+	return f.RunStage("checks", func(sink event.Sink) error { return runChecks(ctx, f, sink) })
 }
 
 // runChecks repeats each of the user's checks until it passes, one after the other.

@@ -41,13 +41,15 @@ func NewGate(ctx context.Context, f *fleet.Fleet, nodes ...string) (*Gate, error
 		if countReady(c.nodes) == 0 {
 			return new(Gate), nil
 		}
-		if err := g.waitWorkloads(ctx, f.Sink); err != nil {
-			return nil, err
+		if earlier != nil {
+			if err := f.RunStage("workloads", func(sink event.Sink) error { return g.waitWorkloads(ctx, sink) }); err != nil {
+				return nil, err
+			}
 		}
 		g.record = &record{Nodes: map[string]boot{}}
 	}
-	if !earlier.excusesChecks(c.nodes) {
-		if err := runChecks(ctx, f, f.Sink); err != nil {
+	if len(f.Cluster.Upgrade.Checks) > 0 && !earlier.excusesChecks(c.nodes) {
+		if err := runChecksStage(ctx, f); err != nil {
 			return nil, err
 		}
 	}
@@ -171,9 +173,6 @@ func (r *record) excusesChecks(nodes map[string]*corev1.Node) bool {
 
 // waitWorkloads waits until all workloads of the record have recovered at the same time.
 func (g *Gate) waitWorkloads(ctx context.Context, sink event.Sink) error {
-	if g.record == nil || len(g.record.Workloads) == 0 {
-		return nil
-	}
 	limited, cancel := g.fleet.WithTimeout(ctx)
 	defer cancel()
 	var short []baseline // only those are polled, since a batch may touch hundreds

@@ -89,10 +89,18 @@ func pendingRequest(e *Evidence, name string) string {
 	return ""
 }
 
+// uncordonRemedy returns how n takes pods again. A node that Slipway has cordoned may lack a part of its change.
+func uncordonRemedy(n *corev1.Node) string {
+	if kube.IsCordonedBySlipway(n) {
+		return "finish the command that has cordoned it; after an upgrade without this node: slipway apply"
+	}
+	return "kubectl uncordon " + n.Name
+}
+
 // closedToPods finds cordons, and taints that people have set.
 func closedToPods(e *Evidence, n *corev1.Node) (out []*finding) {
 	if n.Spec.Unschedulable && (e.Status == nil || e.Status.Operation == "") {
-		out = append(out, warning(cordon.of(n.Name), "the node is cordoned").seen("it is marked unschedulable, and takes no new pods").fix("kubectl uncordon %s", n.Name))
+		out = append(out, warning(cordon.of(n.Name), "the node is cordoned").seen("it is marked unschedulable, and takes no new pods").fix("%s", uncordonRemedy(n)))
 	}
 	for _, t := range n.Spec.Taints {
 		if !strings.Contains(t.Key, "kubernetes.io/") && t.Effect != corev1.TaintEffectPreferNoSchedule {

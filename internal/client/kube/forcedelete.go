@@ -45,6 +45,24 @@ func (c *Client) ForceDeletePods(ctx context.Context, name string) (int, error) 
 	return dropped, g.Wait()
 }
 
+// DeleteSystemPodsOn deletes the node's pods of a workload in kube-system, with their usual grace period.
+func (c *Client) DeleteSystemPodsOn(ctx context.Context, node, workload string) error {
+	pods, err := c.podsOn(ctx, metav1.NamespaceSystem, node)
+	if err != nil {
+		return fmt.Errorf("list pods of %s: %w", node, err)
+	}
+	for _, p := range pods {
+		if WorkloadName(&p) != workload || p.DeletionTimestamp != nil {
+			continue
+		}
+		err := c.Typed.CoreV1().Pods(p.Namespace).Delete(ctx, p.Name, metav1.DeleteOptions{})
+		if err != nil && !apierrors.IsNotFound(err) {
+			return fmt.Errorf("delete pod %s/%s: %w", p.Namespace, p.Name, err)
+		}
+	}
+	return nil
+}
+
 // DeleteOrphanedPods deletes the pods of the named node if its Node has been deleted. Call it before the kubelet
 // registers again. Kubernetes deletes them only after 40 seconds, and a new Node of that name would keep them: with
 // addresses of the former pod range, and a pod network that still announces that range.

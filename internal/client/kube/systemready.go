@@ -38,7 +38,7 @@ func (c *Client) CheckSystemReadyExcept(ctx context.Context, away []string, only
 // CheckSystemReady returns what [Client.CheckSystemReadyExcept] does, without a request.
 func (o *Overview) CheckSystemReady(away []string, only ...string) error {
 	excused := map[string]int32{} // pods that are not ready, by workload
-	stuck := map[string]int32{}   // pods that cannot finish terminating, so that their DaemonSet makes no new ones
+	stuck := map[string]int32{}   // pods that cannot finish terminating; a DaemonSet does not replace them
 	counts := func(workload string) bool { return len(only) == 0 || slices.Contains(only, workload) }
 	waiting := notReadyPods(slices.DeleteFunc(inSystem(o.Pods.Items), func(p corev1.Pod) bool { // pods first: they say why
 		if slices.Contains(away, p.Spec.NodeName) {
@@ -60,7 +60,7 @@ func (o *Overview) CheckSystemReady(away []string, only ...string) error {
 		}
 	}
 	for _, d := range inSystem(o.Deployments.Items) {
-		if want := *d.Spec.Replicas - excused[d.Name]; counts(d.Name) && (d.Status.ObservedGeneration < d.Generation || d.Status.UpdatedReplicas < want || d.Status.ReadyReplicas < want) {
+		if want := *d.Spec.Replicas - excused[d.Name] - stuck[d.Name]; counts(d.Name) && (d.Status.ObservedGeneration < d.Generation || d.Status.UpdatedReplicas < want || d.Status.ReadyReplicas < want) {
 			waiting = append(waiting, fmt.Sprintf("Deployment %s: %d of %d ready", d.Name, d.Status.ReadyReplicas, want))
 		}
 	}
