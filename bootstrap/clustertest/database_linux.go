@@ -12,7 +12,8 @@ const (
 )
 
 // RunDatabase starts a StatefulSet without a disruption budget. Each of its two pods is tied to one of w-1 and w-2.
-// From now on, no step may take its last Ready pod. [World.Break] knows it as the program "db", of the kubelet's version.
+// From now on, no step may take its last Ready pod. [World.Break] knows it as the program "db",
+// of the kubelet's version.
 func (w *World) RunDatabase() {
 	w.edit("w-1", func(*machine) { w.live().put(databaseKey, object{"spec": object{"replicas": 2}}) })
 	time.Sleep(databaseStartTime)

@@ -60,8 +60,8 @@ func applyLate(ctx context.Context, f *fleet.Fleet, in *components.Input, on str
 	}))
 }
 
-// rollWithoutSkipped calls [kube.Client.RollDaemonSetWithout] for the DaemonSets among objects, if machines are skipped.
-// It returns an error until they are rolled out on all other nodes.
+// rollWithoutSkipped calls [kube.Client.RollDaemonSetWithout] for the DaemonSets among objects, if machines
+// are skipped. It returns an error until they are rolled out on all other nodes.
 func rollWithoutSkipped(
 	ctx context.Context, f *fleet.Fleet, client *kube.Client, objects []*unstructured.Unstructured,
 ) error {

@@ -42,7 +42,8 @@ func NewGate(ctx context.Context, f *fleet.Fleet, nodes ...string) (*Gate, error
 			return new(Gate), nil
 		}
 		if earlier != nil {
-			if err := f.RunStage("workloads", func(sink event.Sink) error { return g.waitWorkloads(ctx, sink) }); err != nil {
+			err := f.RunStage("workloads", func(sink event.Sink) error { return g.waitWorkloads(ctx, sink) })
+			if err != nil {
 				return nil, err
 			}
 		}

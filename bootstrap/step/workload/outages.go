@@ -69,8 +69,9 @@ func findOutages(ctx context.Context, client *kube.Client, batches [][]string, s
 			if !selects(b, p) {
 				return false
 			}
-			blocked = append(blocked, fmt.Sprintf("PodDisruptionBudget %s/%s blocks the drain of %s: it wants %d healthy "+
-				"pods, and has %d", b.Namespace, b.Name, p.Spec.NodeName, b.Status.DesiredHealthy, b.Status.CurrentHealthy))
+			blocked = append(blocked, fmt.Sprintf(
+				"PodDisruptionBudget %s/%s blocks the drain of %s: it wants %d healthy pods, and has %d",
+				b.Namespace, b.Name, p.Spec.NodeName, b.Status.DesiredHealthy, b.Status.CurrentHealthy))
 			return true
 		})
 	})
@@ -84,7 +85,8 @@ func findOutages(ctx context.Context, client *kube.Client, batches [][]string, s
 		case len(nodes) == 1:
 			outages = append(outages, fmt.Sprintf("%s will have an outage: its only Ready pod is on %s", w, nodes[0]))
 		default:
-			outages = append(outages, fmt.Sprintf("%s may have an outage: all its %d Ready pods are drained at once, from %s",
+			outages = append(outages, fmt.Sprintf(
+				"%s may have an outage: all its %d Ready pods are drained at once, from %s",
 				w, len(nodes), fleet.JoinWithAnd(slices.Compact(slices.Sorted(slices.Values(nodes))))))
 		}
 	}
@@ -105,8 +107,8 @@ func findOutages(ctx context.Context, client *kube.Client, batches [][]string, s
 func describeTied(ctx context.Context, client *kube.Client, pods []corev1.Pod) (sentences []string, err error) {
 	tied, err := client.LocalVolumePods(ctx, pods)
 	for _, p := range tied {
-		sentences = append(sentences, fmt.Sprintf("pod %s/%s will be down until %s is back: a local volume ties it there",
-			p.Namespace, p.Name, p.Node))
+		sentences = append(sentences, fmt.Sprintf(
+			"pod %s/%s will be down until %s is back: a local volume ties it there", p.Namespace, p.Name, p.Node))
 	}
 	return slices.Compact(sentences), err
 }

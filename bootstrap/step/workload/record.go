@@ -67,7 +67,8 @@ func (r *record) merge(baselines []baseline, boots map[string]boot) {
 
 // loadRecord returns the cluster's record, or nil if there is none.
 func loadRecord(ctx context.Context, f *fleet.Fleet, client *kube.Client) (*record, error) {
-	o, err := client.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, layout.GateConfigMap, metav1.GetOptions{})
+	configMaps := client.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem)
+	o, err := configMaps.Get(ctx, layout.GateConfigMap, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil, nil
 	}
@@ -76,7 +77,8 @@ func loadRecord(ctx context.Context, f *fleet.Fleet, client *kube.Client) (*reco
 	}
 	r := new(record)
 	if json.Unmarshal([]byte(o.Data[recordKey]), r) != nil || len(r.Nodes) == 0 {
-		return nil, exit.New(exit.Failed, "the ConfigMap kube-system/"+layout.GateConfigMap+" is not as Slipway writes it",
+		return nil, exit.New(exit.Failed,
+			"the ConfigMap kube-system/"+layout.GateConfigMap+" is not as Slipway writes it",
 			"make sure that your workloads are available, and delete it: "+acceptCommand(f))
 	}
 	return r, nil
@@ -104,7 +106,8 @@ func (r *record) save(ctx context.Context, client *kube.Client) error {
 
 // deleteRecord deletes the cluster's record. A missing one is not an error.
 func deleteRecord(ctx context.Context, client *kube.Client) error {
-	err := client.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem).Delete(ctx, layout.GateConfigMap, metav1.DeleteOptions{})
+	configMaps := client.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem)
+	err := configMaps.Delete(ctx, layout.GateConfigMap, metav1.DeleteOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("delete the ConfigMap %s: %w", layout.GateConfigMap, err)
 	}

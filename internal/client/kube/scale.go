@@ -11,8 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// ReadScale returns how many replicas an object of any kind wants, or -1 if its kind has no scale subresource. An object
-// that is being deleted wants 0. The error is a NotFound error if the object or its API version does not exist.
+// ReadScale returns how many replicas an object of any kind wants, or -1 if its kind has no scale subresource.
+// An object that is being deleted wants 0. The error is NotFound if the object or its API version does not exist.
 func (c *Client) ReadScale(ctx context.Context, kind schema.GroupVersionKind, namespace, name string) (int, error) {
 	served, err := c.Typed.Discovery().ServerResourcesForGroupVersion(kind.GroupVersion().String())
 	if err != nil {
