@@ -114,6 +114,14 @@ func startedAt(second int64) func(*corev1.Pod) {
 	}
 }
 
+// inSystem moves a pod to kube-system, with the label of an add-on and that image.
+func inSystem(image string) func(*corev1.Pod) {
+	return func(p *corev1.Pod) {
+		p.Namespace, p.Labels = "kube-system", map[string]string{"k8s-app": "dns"}
+		p.Spec.Containers = []corev1.Container{{Image: image}}
+	}
+}
+
 // revision makes a pod one of the Deployment "app".
 func revision(hash string) func(*corev1.Pod) {
 	return func(p *corev1.Pod) {

@@ -11,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/kube"
 )
@@ -55,10 +54,11 @@ func findOutages(ctx context.Context, client *kube.Client, batches [][]string, s
 		if !isReady(p) || kube.SurvivesDrain(p) || slices.Contains(skipped, p.Spec.NodeName) {
 			return
 		}
-		if w, ok := ownerOf(p); ok && !isAddon(p) {
+		if w, ok := ownerOf(p); ok {
 			nodesOf[w] = append(nodesOf[w], p.Spec.NodeName)
 		}
-		if batchOf[p.Spec.NodeName] == nil {
+		// The budget of CoreDNS counts a pod on a skipped worker, which an upgrade replaces before its first drain.
+		if batchOf[p.Spec.NodeName] == nil || isAddon(p) && len(skipped) > 0 {
 			return
 		}
 		evicted = append(evicted, corev1.Pod{
@@ -120,10 +120,4 @@ func selects(b policyv1.PodDisruptionBudget, p *corev1.Pod) bool {
 	}
 	selector, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
 	return err == nil && selector.Matches(labels.Set(p.Labels))
-}
-
-// isAddon reports whether p belongs to an add-on such as the metrics server, whose replicas the user does not choose.
-func isAddon(p *corev1.Pod) bool {
-	namespaces := []string{metav1.NamespaceSystem, components.MetalLBNamespace, components.VolumesNamespace}
-	return p.Labels["k8s-app"] != "" && slices.Contains(namespaces, p.Namespace)
 }

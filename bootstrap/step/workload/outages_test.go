@@ -37,7 +37,6 @@ func TestOutages(t *testing.T) {
 			Status:     policyv1.PodDisruptionBudgetStatus{DisruptionsAllowed: allowed, DesiredHealthy: 3, CurrentHealthy: 3},
 		}
 	}
-	addon := func(p *corev1.Pod) { p.Namespace, p.Labels = "kube-system", map[string]string{"k8s-app": "metrics"} }
 	for name, c := range map[string]struct {
 		objects objects
 		want    string
@@ -45,9 +44,11 @@ func TestOutages(t *testing.T) {
 		"spread":                 {database(), ""},
 		"not drained":            {objects{replica("4")}, ""},
 		"a daemon":               {objects{newPod("DaemonSet", "a", "w-1")}, ""},
-		"an add-on":              {objects{replica("1", addon)}, ""},
+		"an add-on":              {objects{replica("1", inSystem("slipway.local/coredns:1"))}, ""},
 		"a budget allows it":     {append(database(), budget(1, nil)), ""},
 		"a budget of other pods": {append(database(), budget(0, map[string]string{"app": "other"})), ""},
+		"the user's own add-on": {objects{replica("1", inSystem("example.com/dns:1"))},
+			"StatefulSet kube-system/app will have an outage: its only Ready pod is on w-1"},
 		"one Ready replica": {objects{replica("1"), replica("2", notReady)},
 			"StatefulSet shop/app will have an outage: its only Ready pod is on w-1"},
 		"all in one batch": {objects{replica("2"), replica("3")},

@@ -5,16 +5,20 @@ package workload
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/kubectl/pkg/util/podutils"
 
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/node"
 )
 
 // workload names a controller of long-running pods. It may be of any kind, also a custom resource.
@@ -37,7 +41,10 @@ func (w workload) is(kind string) bool {
 }
 
 // ownerOf returns the workload of p. A Deployment stands for its ReplicaSets, which change when it is rolled. ok is
-// false for a pod without a controller, a static pod, and a pod that is meant to end, such as that of a Job.
+// false for a pod without a valid controller, a static pod, and a pod that is meant to end, such as that of a Job.
+//
+// It is also false for the Deployments of Slipway's add-ons. They may lack their image until a rollback has applied the
+// cluster's objects, which comes after the workers. The end of every run waits for them.
 func ownerOf(p *corev1.Pod) (w workload, ok bool) {
 	owner := metav1.GetControllerOf(p)
 	_, static := p.Annotations[corev1.MirrorPodAnnotationKey]
@@ -50,7 +57,22 @@ func ownerOf(p *corev1.Pod) (w workload, ok bool) {
 			w.Kind, w.Name = "Deployment", name
 		}
 	}
-	return w, true
+	return w, w.isValid() && (!isAddon(p) || w.is("DaemonSet"))
+}
+
+// isValid reports whether an object can have the name and kind of w. A tenant may write any owner into a pod. The
+// client would refuse to read it, or it would not fit into the record.
+func (w workload) isValid() bool {
+	return len(validation.IsDNS1123Subdomain(w.Name)) == 0 &&
+		len(w.APIVersion)+len(w.Kind) <= validation.DNS1123SubdomainMaxLength
+}
+
+// isAddon reports whether p belongs to one of Slipway's add-ons, such as CoreDNS.
+func isAddon(p *corev1.Pod) bool {
+	namespaces := []string{metav1.NamespaceSystem, components.MetalLBNamespace, components.VolumesNamespace}
+	isOwn := func(c corev1.Container) bool { return strings.HasPrefix(c.Image, node.OwnRegistry+"/") }
+	return p.Labels["k8s-app"] != "" && slices.Contains(namespaces, p.Namespace) &&
+		slices.ContainsFunc(p.Spec.Containers, isOwn)
 }
 
 // isReady reports whether p is Ready and not being deleted.
