@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -125,5 +126,26 @@ func TestUpgradeNeedsEveryControlPlane(t *testing.T) {
 		from.create(t, w)
 		w.PowerOff("cp-3")
 		fleettest.WantErrorContains(t, w.Run(to.apply(t, w), Fault{}).Err, "cp-3: it cannot be skipped")
+	})
+}
+
+// The database does not start on w-1, and the operator tries a setting of all kubelets as the repair. That apply changes
+// the control planes first, and must get as far as w-1.
+func TestRepairReachesUnfinishedBatch(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		from, to := upgradeFiles("cp-1 cp-2 cp-3 w-1 w-2")
+		from.create(t, w)
+		w.RunDatabase()
+		w.Break("w-1", "db", to.version)
+		repair := to
+		repair.extra = "kubelet { max_pods = 50 }"
+		for _, f := range []file{to, repair} {
+			p := w.Run(impatient(f.apply(t, w)), Fault{})
+			fleettest.WantErrorContains(t, p.Err, "since w-1 went down")
+			if last := p.PlanSteps[len(p.PlanSteps)-1]; !slices.Equal(last.Nodes, []string{"w-1"}) {
+				t.Errorf("with %q, the run ends at %s of %s", f.extra, last.Subject, last.Nodes)
+			}
+		}
 	})
 }

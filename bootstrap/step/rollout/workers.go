@@ -6,6 +6,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/bootstrap/step/workload"
 	"github.com/slipway/slipway/internal/base/event"
 )
 
@@ -30,7 +31,11 @@ func (r *Rollout) rollBatch(ctx context.Context, batch []*fleet.Machine, first b
 	if batch = slices.DeleteFunc(slices.Clone(batch), (*fleet.Machine).Skipped); len(batch) == 0 {
 		return nil
 	}
-	return r.withWorkloadGate(ctx, fleet.Names(batch), func(ctx context.Context) error {
+	gate, err := workload.NewGate(ctx, r.Fleet, fleet.Names(batch)...)
+	if err != nil {
+		return err
+	}
+	return r.withWorkloadGate(ctx, gate, func(ctx context.Context) error {
 		// A worker that dies of its change is not skipped, or the next batch would get that change, too.
 		return r.Fleet.RunParallelStageStrict(workersStep, batch, func(m *fleet.Machine, sink event.Sink) error {
 			if !registered[m.Node.Name] { // it has no Node to drain or to check

@@ -37,13 +37,9 @@ func (r *Rollout) gatesWorkloads(m *fleet.Machine) bool {
 		(r.drains(m) || install.RestartsKubelet(m.Changes) || slices.ContainsFunc(m.Changes, restartsRuntime))
 }
 
-// withWorkloadGate calls change, which takes the named nodes down and brings them back. It then waits for their
+// withWorkloadGate calls change, which takes the nodes of gate down and brings them back. It then waits for their
 // workloads and for the user's checks. It does not wait if change fails: the next run does.
-func (r *Rollout) withWorkloadGate(ctx context.Context, nodes []string, change func(context.Context) error) error {
-	gate, err := workload.NewGate(ctx, r.Fleet, nodes...)
-	if err != nil {
-		return err
-	}
+func (r *Rollout) withWorkloadGate(ctx context.Context, gate *workload.Gate, change func(context.Context) error) error {
 	if err := change(ctx); err != nil || gate.IsOpen() {
 		return err
 	}
@@ -59,12 +55,30 @@ func (r *Rollout) gateControlPlane(ctx context.Context, m *fleet.Machine, change
 	if _, err := r.Fleet.AnyAPI(ctx); err != nil {
 		return change(ctx)
 	}
-	if len(r.Nodes.Unfinished) > 0 && r.drains(m) {
+	if len(r.Nodes.Unfinished) > 0 { // the workloads of that batch may need its nodes
 		if err := r.uncordonExcept(ctx, m.Node.Name); err != nil {
 			return err
 		}
 	}
-	return r.withWorkloadGate(ctx, []string{m.Node.Name}, change)
+	var gate *workload.Gate
+	var err error
+	if r.repeatsWorkersLater() {
+		gate, err = workload.NewGateAhead(ctx, r.Fleet, m.Node.Name)
+	} else {
+		gate, err = workload.NewGate(ctx, r.Fleet, m.Node.Name)
+	}
+	if err != nil {
+		return err
+	}
+	return r.withWorkloadGate(ctx, gate, change)
+}
+
+// repeatsWorkersLater reports whether workers of an unfinished batch are changed again, after the control planes.
+func (r *Rollout) repeatsWorkersLater() bool {
+	unfinished, _ := partition(r.Fleet.Machines, r.Nodes.Unfinished)
+	return !r.IsRollback() && slices.ContainsFunc(unfinished, func(m *fleet.Machine) bool {
+		return m.Node.Role == config.Worker && install.NeedsRollout(m.Changes)
+	})
 }
 
 // ChecksStep returns the step that runs the user's checks before any of steps changes something. There is none if no

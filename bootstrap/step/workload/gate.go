@@ -20,6 +20,7 @@ import (
 type Gate struct {
 	fleet  *fleet.Fleet
 	record *record // nil if there is nothing to wait for
+	ahead  bool    // the cluster's record is that of another batch: see [NewGateAhead]
 }
 
 // NewGate must be called before nodes are drained, restarted or rebooted, with the cluster's lock. It waits until the
@@ -36,7 +37,7 @@ func NewGate(ctx context.Context, f *fleet.Fleet, nodes ...string) (*Gate, error
 	if err != nil {
 		return nil, err
 	}
-	g := &Gate{f, earlier}
+	g := &Gate{fleet: f, record: earlier}
 	if !earlier.covers(nodes) {
 		if countReady(c.nodes) == 0 {
 			return new(Gate), nil
@@ -84,10 +85,20 @@ func (g *Gate) Pass(ctx context.Context, sink event.Sink) error {
 	if g.IsOpen() {
 		return nil
 	}
-	if err := g.waitWorkloads(ctx, sink); err != nil {
-		return err
+	if g.ahead {
+		return g.waitHealthy(ctx, sink)
 	}
-	if err := runChecks(ctx, g.fleet, sink); err != nil {
+	if len(g.fleet.Cluster.Upgrade.Checks) > 0 {
+		client, err := g.fleet.AnyAPI(ctx)
+		if err != nil {
+			return err
+		}
+		g.record.Changed = time.Now().UTC().Truncate(time.Second)
+		if err := g.record.save(ctx, client); err != nil {
+			return err
+		}
+	}
+	if err := g.waitHealthy(ctx, sink); err != nil {
 		return err
 	}
 	client, err := g.fleet.AnyAPI(ctx)
@@ -95,6 +106,14 @@ func (g *Gate) Pass(ctx context.Context, sink event.Sink) error {
 		return err
 	}
 	return deleteRecord(ctx, client)
+}
+
+// waitHealthy waits for the workloads of the record, and then for the user's checks.
+func (g *Gate) waitHealthy(ctx context.Context, sink event.Sink) error {
+	if err := g.waitWorkloads(ctx, sink); err != nil {
+		return err
+	}
+	return runChecks(ctx, g.fleet, sink)
 }
 
 // Unfinished returns the nodes of a batch that has not passed its gate, or nil. A run should take those first, in a
@@ -114,7 +133,7 @@ func Finish(ctx context.Context, f *fleet.Fleet) error {
 	if earlier == nil {
 		return err
 	}
-	_, phrases, err := (&Gate{f, earlier}).findShort(ctx, earlier.Workloads)
+	_, phrases, err := (&Gate{fleet: f, record: earlier}).findShort(ctx, earlier.Workloads)
 	if err != nil {
 		return err
 	}
@@ -153,16 +172,17 @@ func countReady(nodes map[string]*corev1.Node) (ready int) {
 	return ready
 }
 
-// blameTime is how long a failing check is put down to a batch whose nodes are back in service.
+// blameTime is how long after the change of a batch a failing check may be its fault.
 const blameTime = 24 * time.Hour
 
-// excusesChecks reports whether nodes may go down although the user's checks fail: they belong to the batch of r, which
-// may be the cause. It is false for a nil record.
+// excusesChecks reports whether nodes may go down although the user's checks fail. They must belong to the batch of r,
+// and that batch must be a possible cause: it was changed lately, or one of nodes is still out of service. It is false
+// for a nil record.
 func (r *record) excusesChecks(nodes map[string]*corev1.Node) bool {
 	if r == nil {
 		return false
 	}
-	excused := time.Since(r.Saved) < blameTime
+	excused := time.Since(r.Changed) < blameTime
 	for name, n := range nodes {
 		if !r.covers([]string{name}) {
 			return false

@@ -125,6 +125,52 @@ func TestInterruptedBatch(t *testing.T) {
 	})
 }
 
+func TestOwnersThatDoNotCount(t *testing.T) {
+	for name, change := range map[string]func(*corev1.Pod){
+		"a name that the client refuses": func(p *corev1.Pod) { p.OwnerReferences[0].Name = "a/b" },
+		"a kind that fills the record":   func(p *corev1.Pod) { p.OwnerReferences[0].Kind = strings.Repeat("K", 1<<20) },
+		"an add-on":                      inSystem("slipway.local/coredns:1"),
+	} {
+		if _, ok := ownerOf(replica("1", change)); ok {
+			t.Errorf("%s counts", name)
+		}
+	}
+}
+
+// The batch of w-1 has lost a replica, and is changed again later in the run.
+func TestGateAhead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		web := newPod("ReplicaSet", "web", "cp-1")
+		k := newCluster(t, append(database(), newNode("cp-1", ""), &appsv1.ReplicaSet{ObjectMeta: named("app")}, web)...)
+		k.gate("w-1")
+		k.put(deleted{replica("1")})
+
+		_, err := NewGateAhead(t.Context(), k.Fleet, "w-2")
+		fleettest.WantErrorContains(t, err, "since w-1 went down", "2 of 3")
+
+		g, err := NewGateAhead(t.Context(), k.Fleet, "cp-1")
+		k.must(err)
+		k.must(g.Pass(t.Context(), k.Sink))
+		k.put(deleted{web})
+		fleettest.WantErrorContains(t, g.Pass(t.Context(), k.Sink), "since cp-1 went down", "0 of 1")
+		fleettest.WantErrorContains(t, k.gate("w-1").Pass(t.Context(), k.Sink), "0 of 1", "2 of 3")
+	})
+}
+
+// A check fails after a run has ended without a change of w-1, for example because a budget has blocked the drain.
+// Only a change of w-1 lets that node go down again.
+func TestChecksHoldUnchangedBatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := newCluster(t, database()...)
+		g := k.gate("w-1")
+		k.Cluster.Upgrade.Checks = []config.Check{{Name: "ceph", Run: "false"}}
+		_, err := NewGate(t.Context(), k.Fleet, "w-1")
+		fleettest.WantErrorContains(t, err, "check ceph passes")
+		fleettest.WantErrorContains(t, g.Pass(t.Context(), k.Sink), "check ceph passes")
+		k.gate("w-1")
+	})
+}
+
 func TestPodsOfSkippedWorkersDoNotCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := newCluster(t, database()...)
@@ -148,7 +194,7 @@ func TestExcusedChecks(t *testing.T) {
 		"in service for long":     {newNode("w-1", ""), 2 * blameTime, false},
 		"out of service for long": {cordoned, 2 * blameTime, true},
 	} {
-		r := &record{Nodes: map[string]boot{"w-1": {}}, Saved: time.Now().Add(-c.age)}
+		r := &record{Nodes: map[string]boot{"w-1": {}}, Changed: time.Now().Add(-c.age)}
 		if got := r.excusesChecks(map[string]*corev1.Node{c.node.Name: c.node}); got != c.want {
 			t.Errorf("%s: %t", name, got)
 		}

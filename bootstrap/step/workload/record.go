@@ -30,7 +30,7 @@ func acceptCommand(f *fleet.Fleet) string {
 // later run takes the damage of the batch for something that was broken before.
 type record struct {
 	Nodes     map[string]boot `json:"nodes"`
-	Saved     time.Time       `json:"saved"`
+	Changed   time.Time       `json:"changed,omitzero"` // when [Gate.Pass] began, if there are checks
 	Workloads []baseline      `json:"workloads"`
 }
 
@@ -86,7 +86,6 @@ func loadRecord(ctx context.Context, f *fleet.Fleet, client *kube.Client) (*reco
 
 // save creates or replaces the cluster's record.
 func (r *record) save(ctx context.Context, client *kube.Client) error {
-	r.Saved = time.Now().UTC().Truncate(time.Second)
 	text, err := json.Marshal(r)
 	if err != nil {
 		return err
