@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
+	"github.com/slipway/slipway/bootstrap/step/workload"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -62,16 +63,23 @@ func Worker(
 	if err := u.declareWorker(m, u.change.To); err != nil {
 		return progress, err
 	}
+	gate, err := workload.NewSelfGate(ctx, f)
+	if err != nil {
+		return progress, err
+	}
 	if progress.Changed, err = u.changeWorker(ctx, m); err != nil {
 		return progress, err
 	}
 	if err := declaration.SaveLocal(u.fleet); err != nil {
 		return progress, err
 	}
-	if live, err = u.fleet.KubeletAPI.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{}); err == nil {
-		progress.Cordoned = live.Spec.Unschedulable
+	if live, err = u.fleet.KubeletAPI.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{}); err != nil {
+		return progress, err
 	}
-	return progress, err
+	if progress.Cordoned = live.Spec.Unschedulable; progress.Cordoned { // its pods cannot come back yet
+		return progress, nil
+	}
+	return progress, gate.Pass(ctx, f.Sink)
 }
 
 // declareWorker adds the worker m to the fleet's copy of the declaration, which has no workers, and sets its version.

@@ -38,11 +38,14 @@ func (c *Client) CheckSystemReadyExcept(ctx context.Context, away []string, only
 // CheckSystemReady returns what [Client.CheckSystemReadyExcept] does, without a request.
 func (o *Overview) CheckSystemReady(away []string, only ...string) error {
 	excused := map[string]int32{} // pods that are not ready, by workload
+	stuck := map[string]int32{}   // pods that cannot finish terminating; a DaemonSet does not replace them
 	counts := func(workload string) bool { return len(only) == 0 || slices.Contains(only, workload) }
 	waiting := notReadyPods(slices.DeleteFunc(inSystem(o.Pods.Items), func(p corev1.Pod) bool { // pods first: they say why
 		if slices.Contains(away, p.Spec.NodeName) {
 			if podNotReadyReason(&p) != "" {
 				excused[WorkloadName(&p)]++
+			} else if p.DeletionTimestamp != nil {
+				stuck[WorkloadName(&p)]++
 			}
 			return true
 		}
@@ -50,13 +53,14 @@ func (o *Overview) CheckSystemReady(away []string, only ...string) error {
 		return !static && !counts(WorkloadName(&p))
 	}))
 	for _, d := range inSystem(o.DaemonSets.Items) {
-		d.Status.NumberReady += excused[d.Name]
+		d.Status.NumberReady += excused[d.Name] + stuck[d.Name]
+		d.Status.UpdatedNumberScheduled += stuck[d.Name]
 		if counts(d.Name) && !daemonReady(&d) {
 			waiting = append(waiting, fmt.Sprintf("DaemonSet %s: %d of %d ready", d.Name, d.Status.NumberReady, d.Status.DesiredNumberScheduled))
 		}
 	}
 	for _, d := range inSystem(o.Deployments.Items) {
-		if want := *d.Spec.Replicas - excused[d.Name]; counts(d.Name) && (d.Status.ObservedGeneration < d.Generation || d.Status.UpdatedReplicas < want || d.Status.ReadyReplicas < want) {
+		if want := *d.Spec.Replicas - excused[d.Name] - stuck[d.Name]; counts(d.Name) && (d.Status.ObservedGeneration < d.Generation || d.Status.UpdatedReplicas < want || d.Status.ReadyReplicas < want) {
 			waiting = append(waiting, fmt.Sprintf("Deployment %s: %d of %d ready", d.Name, d.Status.ReadyReplicas, want))
 		}
 	}
@@ -128,6 +132,11 @@ func podNotReadyReason(p *corev1.Pod) string {
 	if p.DeletionTimestamp != nil || p.Status.Phase == corev1.PodSucceeded || replaced(p) {
 		return ""
 	}
+	return WhyNotReady(p)
+}
+
+// WhyNotReady returns why the pod is not Ready, or "" if it is. The text comes from the cluster, and is not sanitized.
+func WhyNotReady(p *corev1.Pod) string {
 	for _, s := range p.Status.ContainerStatuses {
 		if s.State.Waiting != nil {
 			return strings.TrimSpace(s.State.Waiting.Reason + " " + s.State.Waiting.Message)
