@@ -41,17 +41,24 @@ func IsUnreachable(err error) bool {
 
 // Skip leaves a machine out of all later stages and waits. It may be called from any goroutine.
 func (m *Machine) Skip(why error) {
+	if m.skip(why) {
+		m.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: "does not answer, and is skipped"})
+	}
+}
+
+// skip records why m is skipped. It returns false if m was skipped already.
+func (m *Machine) skip(why error) bool {
 	s := &m.fleet.skipped
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.why == nil {
 		s.why = map[string]error{}
 	}
-	if !m.skipped.Swap(true) {
-		s.why[m.Node.Name] = why
-		m.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name,
-			Message: "does not answer, and is skipped"})
+	if m.skipped.Swap(true) {
+		return false
 	}
+	s.why[m.Node.Name] = why
+	return true
 }
 
 // Skipped reports whether [Machine.Skip] was called for m.

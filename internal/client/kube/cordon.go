@@ -31,6 +31,17 @@ func (c *Client) Cordon(ctx context.Context, name string) error {
 	return c.patchCordon(ctx, name, true, "yes")
 }
 
+// IsCordonedByOthers reports whether the node is unschedulable, and [Client.Cordon] has not made it so.
+func IsCordonedByOthers(n *corev1.Node) bool {
+	return n.Spec.Unschedulable && n.Annotations[cordonedAnnotation] == ""
+}
+
+// SetUnschedulable cordons or uncordons the node as an operator would: [Client.Uncordon] leaves it alone. A missing node is
+// not an error.
+func (c *Client) SetUnschedulable(ctx context.Context, name string, unschedulable bool) error {
+	return c.patchCordon(ctx, name, unschedulable, nil)
+}
+
 // Uncordon makes the named nodes schedulable again if Slipway cordoned them. Without names it looks at all nodes, which
 // a kubelet's credentials do not allow.
 func (c *Client) Uncordon(ctx context.Context, names ...string) error {

@@ -30,6 +30,12 @@ func RestartAPIServer(ctx context.Context, m machine.Machine, _ struct{}) error 
 	if !kubeletWorks(ctx, m) {
 		return errors.New("the kubelet does not run, and could not start the API server again: systemctl start kubelet")
 	}
+	return EndAPIServer(ctx, m)
+}
+
+// EndAPIServer sends SIGTERM to the machine's API server, if one runs, and waits until that process has ended. The caller
+// must hold the machine's lock.
+func EndAPIServer(ctx context.Context, m machine.Machine) error {
 	old, err := StaticPodProcesses(m, []string{layout.APIServer})
 	if err != nil {
 		return err
