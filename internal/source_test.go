@@ -64,7 +64,7 @@ func TestGoroutinesCatchPanics(t *testing.T) {
 var harmless = regexp.MustCompile(`(^|\.)(` + strings.Join([]string{
 	`New|Errorf|Join|UnfitError|Ignore|Err`, // they make or filter an error
 	`([gG]uard|check|require|read|unread|status)\w*|Stat|Fstatat|Unmarshal|alive|systemReady|resume|findFormer|compareManifests`, // they only read
-	`Close|Sync|SyncDir|Unlock|Cleanup|kill|end|yieldAddress|MkdirAll|Remove|SetNestedField`,                                     // they release something, or lose nothing
+	`Close|Sync|SyncDir|Unlock|Cleanup|kill|end|[yY]ieldAddress|MkdirAll|Remove|SetNestedField`,                                  // they release something, or lose nothing
 }, "|") + `)$`)
 
 // independent matches the files whose joined calls write, where no call depends on the success of another.

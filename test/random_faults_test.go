@@ -78,8 +78,17 @@ func (c *campaign) heal(s random.Step) {
 		c.clients.awaitAnswer(90 * time.Second) // machines that have just started need time for an election
 	}
 	c.healed = c.followRemedies(campaignCommand{s, []string{"apply", "--yes"}})
+	c.bringBack(s)
 	c.firstFault, c.lostData = random.Open, nil
 	c.makeVolumes()
+}
+
+// bringBack ends the maintenance of all machines that are out. The others are left as they are.
+func (c *campaign) bringBack(s random.Step) {
+	s.File = c.healed.File
+	for _, name := range s.File.Nodes() {
+		c.mustRun(campaignCommand{s, []string{"node", "in", name}})
+	}
 }
 
 // followRemedies runs cmd until it succeeds, and returns it as it was run last.

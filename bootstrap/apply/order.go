@@ -156,5 +156,8 @@ func (a *Apply) finish(ctx context.Context) error {
 	if err := a.rollout().Finish(ctx); err != nil {
 		return err
 	}
+	if err := forgetAway(ctx, a.fleet); err != nil {
+		return err
+	}
 	return a.mode.markApplied(ctx, a.fleet, a.desired)
 }

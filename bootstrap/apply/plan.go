@@ -203,6 +203,9 @@ func (a *Apply) compareCluster(ctx context.Context, p *plan.Plan) error {
 		}
 	}
 	a.members.PlanMembers(p)
+	if err := a.guardAway(ctx, p); err != nil {
+		return err
+	}
 	if err := errors.Join(a.guardSkipped(ctx, p), a.compareManifests(ctx, p)); err != nil {
 		return err
 	}

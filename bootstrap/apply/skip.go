@@ -28,8 +28,10 @@ func (a *Apply) connect(ctx context.Context) error {
 		return nil
 	}
 	away := slices.DeleteFunc(slices.Clone(a.fleet.Machines), func(m *fleet.Machine) bool { return m.ConnectErr == nil })
-	if err = admin.ExplainUnreached(ctx, a.fleet, err); exit.Code(err) == exit.Quorum || !a.fleet.SkipsWorkers() ||
-		!a.canSkip(away) {
+	if err = admin.ExplainUnreached(ctx, a.fleet, err); exit.Code(err) == exit.Quorum || !a.fleet.SkipsWorkers() {
+		return err
+	}
+	if away = a.skipAway(ctx, away); !a.canSkip(away) {
 		return err
 	}
 	for _, m := range away {
@@ -142,9 +144,9 @@ func (a *Apply) repairsExpiredCluster() bool {
 }
 
 // Incomplete returns an error with the code [exit.Skipped] that names the machines which did not answer, or nil if there
-// are none.
+// are none, or if all of them are out for maintenance.
 func (a *Apply) Incomplete() error {
-	if why := fleet.SkipErrors(a.fleet); why != nil {
+	if why := fleet.SkipErrors(a.fleet); why != nil && !fleet.SkipsOnlyAway(a.fleet) {
 		again := "it again"
 		if a.options.Rollback {
 			again = "slipway apply"

@@ -128,6 +128,8 @@ func (s *session) runAgent(ctx context.Context, args []string, in []byte) ([]byt
 		answer, err = decode(in, func(s node.State) (any, error) { return m.diff(s), nil })
 	case "await":
 		answer, err = decode(in, m.await)
+	case "maintenance":
+		answer, err = decode(in, m.maintenanceStatus)
 	case "probe": // the network works
 		answer = node.ProbeResult{}
 	case "missing": // every machine has all blobs
@@ -212,6 +214,10 @@ func (s *session) change(ctx context.Context, verb string, env map[string]string
 			return nil, errors.New("the machine was never whole")
 		}
 		return nil, m.converge(*m.last)
+	case "start-job":
+		return decode(in, func(r node.JobRequest) (any, error) { return nil, s.w.startJob(m, r) })
+	case "end-boot":
+		return decode(in, func(r node.RebootRequest) (any, error) { s.w.reboot(m, r); return nil, nil })
 	case "halt":
 		return decode(in, m.halt)
 	case "clean":

@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/restore"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/maintain"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/config"
@@ -135,6 +136,36 @@ func (f file) rotateKeys(t *testing.T, w *World) Command {
 func (f file) finishRotation(t *testing.T, w *World) Command {
 	return f.command(t, w, "certs rotate --finish", func(ctx context.Context, f *fleet.Fleet) error {
 		return rotate.Finish(ctx, f, rotate.Options{})
+	})
+}
+
+func (f file) maintain(t *testing.T, w *World, o maintain.Options) Command {
+	return f.command(t, w, "maintain", func(ctx context.Context, f *fleet.Fleet) error {
+		m, err := maintain.PlanMaintain(ctx, f, o)
+		if err != nil {
+			return err
+		}
+		return m.Run(ctx)
+	})
+}
+
+func (f file) nodeOut(t *testing.T, w *World, name string) Command {
+	return f.command(t, w, "node out", func(ctx context.Context, f *fleet.Fleet) error {
+		p, err := maintain.PlanOut(ctx, f, name)
+		if err != nil {
+			return err
+		}
+		return p.Run(ctx)
+	})
+}
+
+func (f file) nodeIn(t *testing.T, w *World, name string) Command {
+	return f.command(t, w, "node in", func(ctx context.Context, f *fleet.Fleet) error {
+		p, err := maintain.PlanIn(ctx, f, name, false)
+		if err != nil {
+			return err
+		}
+		return p.Run(ctx)
 	})
 }
 

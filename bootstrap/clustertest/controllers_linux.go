@@ -52,20 +52,25 @@ func (w *World) reportNode(c *cluster, m *machine, reports bool) object {
 	if n == nil && (!reports || kubelet.registered) {
 		return nil
 	}
+	if !m.rebootAt.IsZero() { // a reboot ends before Kubernetes notices it
+		return n
+	}
 	ready, version := "Unknown", text(n, "status", "nodeInfo", "kubeletVersion")
+	boot := text(n, "status", "nodeInfo", "bootID")
 	if reports {
+		boot = m.bootID()
 		if ready, version = "False", "v"+kubelet.version; m.works("kubelet") {
 			ready = "True"
 		}
 		kubelet.registered = true
 		m.programs["kubelet"] = kubelet
 	}
-	if summary := ready + version; text(n, "status", "phase") != summary {
+	if summary := ready + version + boot; text(n, "status", "phase") != summary {
 		return c.put(nodeKey(m), merge(n, object{"status": object{
 			"phase":      summary,
 			"conditions": []object{{"type": "Ready", "status": ready}},
 			"addresses":  []object{{"type": "InternalIP", "address": m.address}},
-			"nodeInfo":   object{"kubeletVersion": version},
+			"nodeInfo":   object{"kubeletVersion": version, "bootID": boot},
 		}}))
 	}
 	return n

@@ -29,6 +29,7 @@ type machine struct {
 	disturbed     bool   // a step has started it or taken it down, and it has not been healthy since
 	missed        bool   // a worker was off during a step, and has kept its version since: it may have missed a rollback
 	disk
+	uptime
 }
 
 // disk is what Slipway has put on a machine, and what runs because of it.

@@ -192,6 +192,9 @@ func (s state) clone() state {
 
 // settle lets etcd and the controllers react to the last change, and to the time that has passed.
 func (w *World) settle() {
+	for _, m := range w.machines {
+		m.followReboot()
+	}
 	w.runEtcd()
 	w.checkClusters()
 	if c := w.live(); c != nil && slices.ContainsFunc(w.machines, w.servesAPI) {

@@ -23,6 +23,7 @@ type scenario struct {
 	rotates bool // the cluster's keys change meanwhile
 	// extraLoad runs once the canary does. It returns more load, which runs until its context ends. It may be nil.
 	extraLoad func(context.Context, *drilling) (func(context.Context), error)
+	noBudget  bool // the canary has no disruption budget
 	weight    int  // extra bytes in each write
 	away      bool // nobody reaches the victims meanwhile: the canary must not run there
 }
@@ -127,7 +128,7 @@ func (d *drilling) prepare(ctx context.Context, about *report.Report) error {
 		}
 		d.canary.url, err = traffic.DeployCanary(ctx, client.Typed, traffic.Canary{
 			Image: d.canary.image, Replicas: traffic.CanaryReplicas,
-			OnControlPlanes: len(d.fleet.Cluster.Workers()) < 2, AvoidNodes: d.avoidedNodes(),
+			OnControlPlanes: len(d.fleet.Cluster.Workers()) < 2, AvoidNodes: d.avoidedNodes(), NoBudget: d.scenario.noBudget,
 		})
 		if err != nil {
 			return err

@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -18,8 +19,11 @@ import (
 // apiTimeout is the default limit for a series of requests to the API, whose server may die meanwhile.
 const apiTimeout = time.Minute
 
-// statusNodes fills in s.Nodes, and runs all checks that need the API.
-func statusNodes(ctx context.Context, f *fleet.Fleet, mode mode, overview func() (*kube.Overview, error), s *status.Status) {
+// statusNodes fills in s.Nodes, and runs all checks that need the API. It returns the machines that are out for
+// maintenance, which it does not test.
+func statusNodes(
+	ctx context.Context, f *fleet.Fleet, mode mode, overview func() (*kube.Overview, error), s *status.Status,
+) absences {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(f.Timeout, apiTimeout))
 	defer cancel()
 	for _, m := range f.Machines {
@@ -35,18 +39,20 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, mode mode, overview func()
 			Remedy: "journalctl -u kubelet and /var/log/pods on a control plane show why; " +
 				mode.repairRemedy("mends what differs"),
 		})
-		return
+		return nil
 	}
 	o, err := overview()
 	if err != nil {
 		s.Problems = append(s.Problems, fromError(err))
-		return
+		return nil
 	}
+	away := readAbsences(ctx, client, s)
+	present := away.leaveOut(o)
 	var tests sync.WaitGroup
 	var failed []check.Problem
 	tests.Go(func() {
 		defer exit.OnPanic()
-		s.Function, failed = testFunction(ctx, f, mode, client, o)
+		s.Function, failed = testFunction(ctx, f, mode, client, present)
 	})
 	noNetwork := statusNoNetwork(ctx, f, s)
 	for _, n := range o.NodeInfo() {
@@ -74,8 +80,8 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, mode mode, overview func()
 		s.Problems = append(s.Problems, fromError(err))
 	}
 	statusSubnetLeases(o, s)
-	statusMTU(ctx, f, mode, o, s)
-	if err := o.CheckSystemReady(nil); err != nil {
+	statusMTU(ctx, f, mode, present, s)
+	if err := o.CheckSystemReady(slices.Collect(maps.Keys(away))); err != nil {
 		s.Problems = append(s.Problems, check.Problem{
 			Topic: check.TopicPods, What: err.Error(), Remedy: "kubectl -n kube-system describe pod",
 		})
@@ -84,6 +90,7 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, mode mode, overview func()
 	statusAddresses(ctx, f, client, s)
 	tests.Wait()
 	s.Problems = append(s.Problems, failed...)
+	return away
 }
 
 func fill(n *status.Node, info kube.NodeInfo) {

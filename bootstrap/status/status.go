@@ -105,7 +105,7 @@ func (r *Reading) Status(ctx context.Context) *status.Status {
 		defer exit.OnPanic()
 		statusBackups(ctx, f, &kept)
 	})
-	statusNodes(ctx, f, mode, r.Overview, s)
+	away := statusNodes(ctx, f, mode, r.Overview, s)
 	statusVolumes(f, s)
 	all.Wait()
 	s.Etcd, s.ControlPlane, s.Backups = parts.Etcd, parts.ControlPlane, kept.Backups
@@ -119,6 +119,7 @@ func (r *Reading) Status(ctx context.Context) *status.Status {
 			What: "it is not known whether an operation is unfinished", Evidence: []string{err.Error()},
 		})
 	}
+	away.report(f, s)
 	s.Health, s.EndOfLife = health(s), endOfLife(kubeversion.Known(), s)
 	return s
 }

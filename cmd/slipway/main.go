@@ -85,6 +85,7 @@ Environment:
 		newPlan(),
 		newApply(),
 		newRollback(),
+		newMaintain(),
 		newDestroy(),
 		group(newPower()),
 		newValidate(),

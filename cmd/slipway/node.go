@@ -16,8 +16,8 @@ import (
 )
 
 func newNode() *cobra.Command {
-	cmd := &cobra.Command{Use: "node", Short: "Tell the cluster that a node's machine is dead"}
-	cmd.AddCommand(newNodeLost())
+	cmd := &cobra.Command{Use: "node", Short: "Take a machine out of service and bring it back, or declare it dead"}
+	cmd.AddCommand(newNodeOut(), newNodeIn(), newNodeLost())
 	for _, verb := range agentVerbs() {
 		verb.Hidden = true
 		run := verb.RunE

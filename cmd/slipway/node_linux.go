@@ -45,6 +45,7 @@ func agentVerbs() []*cobra.Command {
 			newNodeStore(), newNodeFetch(), newNodeLoadImages(), newNodeRemoveImages(), newNodeDeleteImages(),
 			newNodeMergeAccess(), newNodeRestartAPIServer(),
 			newNodeKill(), newNodeSever(), newNodeFill(), newNodeMend(), newNodeRenew(),
+			newNodeStartJob(), newNodeMaintenance(), newNodeReboot(),
 		),
 	)
 }

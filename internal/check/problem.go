@@ -54,6 +54,7 @@ type Topic string
 // The topics of problems.
 const (
 	TopicMachine      Topic = "machine"      // a machine cannot be reached
+	TopicAway         Topic = "away"         // a machine is out for maintenance
 	TopicNode         Topic = "node"         // a node has not joined, is not Ready, or cannot run or release pods
 	TopicPods         Topic = "pods"         // system pods are not ready
 	TopicAPI          Topic = "api"          // no API server is ready

@@ -14,7 +14,7 @@ type Drill struct {
 
 // drills are those that a file can allow.
 func drills() []string {
-	return []string{"upgrade", "rotate", "watch", "leader-loss", "node-loss", "disk-full", "quorum-loss", "etcd-restore", "machine-loss"}
+	return []string{"upgrade", "rotate", "maintain", "watch", "leader-loss", "node-loss", "disk-full", "quorum-loss", "etcd-restore", "machine-loss"}
 }
 
 func readDrill(s hclfile.Section) (d Drill) {
@@ -35,11 +35,14 @@ func (c *Cluster) CheckDrillAllowed(drill, named string) error {
 	if slices.Contains(c.Drill.Allow, drill) || named == c.Name {
 		return nil
 	}
-	does := "puts load on"
-	if drill == "rotate" {
+	does := "breaks"
+	switch drill {
+	case "upgrade", "watch":
+		does = "puts load on"
+	case "rotate":
 		does = "replaces all keys of"
-	} else if drill != "upgrade" && drill != "watch" {
-		does = "breaks"
+	case "maintain":
+		does = "reboots all machines of"
 	}
 	o := Objection{At: c.Places.Cluster, Summary: "Drill not agreed to",
 		Detail: fmt.Sprintf("This drill %s %q, and nobody should do so by mistake. If the cluster is there for it, write drill { allow = [%q] } into the file; to agree this once, name it: --agree %s.", does, c.Name, drill, c.Name)}

@@ -61,6 +61,9 @@ func (s statusText) readiness(n status.Node) string {
 
 // remarks is what stands out about a node.
 func (s statusText) remarks(n status.Node) string {
+	if n.Away {
+		return s.Warn.Render("out for maintenance")
+	}
 	var out []string
 	if !n.Reachable && !n.Undeclared {
 		out = append(out, s.Bad.Render("no SSH"))

@@ -137,6 +137,7 @@ func (m *model) hasAllData() bool    { return !m.dataLost }
 func (m *model) needsRecovery() bool { return m.quorumLost }
 func (m *model) mayUpgrade() bool    { return !m.head().Upgraded }
 func (m *model) mayRollBack() bool   { return m.head().Upgraded }
+func (m *model) takeOut()            { m.broken = true } // a machine may stay out until Heal
 func (m *model) loseData()           { m.broken, m.dataLost = true, true }
 func (m *model) loseQuorum()         { m.dataLost, m.quorumLost = true, true }
 func (m *model) recover()            { m.quorumLost = false }

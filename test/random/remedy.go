@@ -38,6 +38,8 @@ func FindRemedy(output string, lost []string) (Remedy, bool) {
 		return Remedy{Flags: []string{"--abandon"}}, true
 	case says(`slipway rollback finishes it`):
 		return Remedy{First: []string{"rollback", "--yes"}}, true
+	case says(`First run slipway node in (\S+)`):
+		return Remedy{First: []string{"node", "in", match[1], "--force"}}, true
 	case says(`Write kubernetes = "([^"]+)"`):
 		return Remedy{Kubernetes: match[1]}, true
 	}

@@ -70,6 +70,10 @@ var kinds = []kind{
 	{line: "image load IMAGE", weight: 3, changes: true},
 	{line: "image remove example.com/random:1 --yes", weight: 2, changes: true},
 	{line: "node lost NODE --yes", weight: 2, changes: true},
+	{line: "node out NODE --yes", weight: 2, changes: true, takes: 15 * time.Second, effect: (*model).takeOut},
+	{line: "node in NODE", weight: 1, changes: true, takes: 15 * time.Second},
+	{line: "maintain --run true --yes", weight: 2, changes: true, takes: 90 * time.Second, effect: (*model).takeOut},
+	{line: "maintain NODE --reboot always --yes", weight: 2, changes: true, takes: time.Minute, effect: (*model).takeOut},
 
 	{line: "etcd status", weight: 2},
 	{line: "etcd members", weight: 1},
@@ -129,7 +133,7 @@ var Excluded = map[string]string{
 	"init": byHand, "join": byHand, "reset": byHand, "upgrade": byHand,
 	"power": needsBMC, "drill machine-loss": needsBMC,
 	"drill etcd-restore": repeats, "drill quorum-loss": repeats, "drill upgrade": repeats, "drill disk-full": repeats,
-	"drill rotate": repeats,
+	"drill rotate": repeats, "drill maintain": repeats,
 	"etcd restore": "it is another name of restore",
 	"helm":         "the campaign has no charts",
 }

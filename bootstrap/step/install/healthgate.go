@@ -121,11 +121,17 @@ func (g *HealthGate) Pass(ctx context.Context, timeout time.Duration, kubeletRes
 // Services answer through it. Workloads and Services that were broken before are excused.
 func (g *HealthGate) Conditions() []wait.Condition {
 	name := g.machine.Node.Name
+	ready := wait.Condition{Name: "the node is Ready at its version", Node: name,
+		Test: withAPI(g.fleet, func(ctx context.Context, c *kube.Client) error {
+			return c.CheckNodeVersion(ctx, name, g.fleet.Cluster.Kubernetes)
+		})}
+	return append([]wait.Condition{ready}, g.functionConditions()...)
+}
+
+// functionConditions returns the checks that kube-system runs on the node, and that Services answer through it.
+func (g *HealthGate) functionConditions() []wait.Condition {
+	name := g.machine.Node.Name
 	out := []wait.Condition{
-		{Name: "the node is Ready at its version", Node: name,
-			Test: withAPI(g.fleet, func(ctx context.Context, c *kube.Client) error {
-				return c.CheckNodeVersion(ctx, name, g.fleet.Cluster.Kubernetes)
-			})},
 		{Name: "kube-system runs on it", Node: name, Test: func(ctx context.Context) error {
 			_, err := g.checkSystemPods(ctx)
 			return err

@@ -9,10 +9,8 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step/install"
-	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/wait"
-	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -159,26 +157,12 @@ func (r *Rollout) handOver(ctx context.Context, m *fleet.Machine, sink event.Sin
 			sink.Emit(event.Event{Kind: event.Warning, Message: err.Error()}) // it moves when the balancer stops
 		}
 	}
-	if !slices.ContainsFunc(m.Changes, func(c node.Change) bool { return restartsEtcd(c.ID) }) || m.CheckEtcdHealthy(ctx) != nil {
+	if !slices.ContainsFunc(m.Changes, func(c node.Change) bool { return restartsEtcd(c.ID) }) {
 		return nil
 	}
-	client, err := m.Etcd()
-	if err != nil {
-		return err
-	}
-	return errors.Join(client.MoveLeader(ctx), client.Close())
+	return MoveLeader(ctx, m)
 }
 
-// yieldAddress makes m give up the shared address for the given time. 0 ends that. It does nothing if no other machine
-// could take the address.
 func (r *Rollout) yieldAddress(ctx context.Context, m *fleet.Machine, long time.Duration) error {
-	holders := slices.DeleteFunc(r.Fleet.Cluster.LoadBalancers(), func(n config.Node) bool {
-		return slices.Contains(r.Joining, n.Name)
-	})
-	if r.Fleet.Cluster.LoadBalancer.Kind != config.VIP || len(holders) < 2 ||
-		!slices.ContainsFunc(holders, func(n config.Node) bool { return n.Name == m.Node.Name }) {
-		return nil
-	}
-	return m.Agent.YieldAddress(ctx,
-		node.YieldRequest{File: components.YieldFile, Address: r.Fleet.Cluster.Endpoint.Addr(), For: long})
+	return YieldAddress(ctx, r.Fleet, m, long, r.Joining...)
 }

@@ -51,16 +51,24 @@ func (r *Rollout) drainsForSettings(m *fleet.Machine) bool {
 
 // checkDrains refuses the drains of [Rollout.drainsIfReady] if they would delete pods without a controller.
 func (r *Rollout) checkDrains(ctx context.Context) error {
-	nodes := map[string]bool{}
-	for _, m := range r.Fleet.Machines {
-		if r.drainsIfReady(m) {
-			nodes[m.Node.Name] = true
-		}
-	}
-	if len(nodes) == 0 || r.Fleet.Cluster.Upgrade.DeleteBarePods || !fleet.HasServed(r.Fleet) {
+	if !fleet.HasServed(r.Fleet) {
 		return nil
 	}
-	return RunChecks(ctx, r.Fleet, func(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
+	drained := slices.DeleteFunc(slices.Clone(r.Fleet.Machines), func(m *fleet.Machine) bool { return !r.drainsIfReady(m) })
+	return GuardBarePods(ctx, r.Fleet, fleet.Names(drained))
+}
+
+// GuardBarePods refuses to drain the named nodes if that would delete pods without a controller, unless the cluster file
+// allows it.
+func GuardBarePods(ctx context.Context, f *fleet.Fleet, names []string) error {
+	if len(names) == 0 || f.Cluster.Upgrade.DeleteBarePods {
+		return nil
+	}
+	nodes := map[string]bool{}
+	for _, name := range names {
+		nodes[name] = true
+	}
+	return RunChecks(ctx, f, func(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
 		return refuseBarePods(ctx, client, nodes, refuse)
 	})
 }

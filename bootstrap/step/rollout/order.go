@@ -19,7 +19,7 @@ func (r *Rollout) ControlPlaneSteps(machines, idle []*fleet.Machine, describe fu
 	steps := step.If(len(idle) > 0, step.New("machines", "changed and started at once, since they do not serve",
 		func(ctx context.Context) error { return r.startIdle(ctx, idle) }, fleet.Names(idle)...))
 	_, others := splitWorkers(machines)
-	for _, m := range slices.Concat(partition(holderLast(r.Fleet, others), r.Nodes.Unfinished)) {
+	for _, m := range slices.Concat(partition(HolderLast(r.Fleet, others), r.Nodes.Unfinished)) {
 		if !r.joins(m) && !slices.Contains(idle, m) {
 			steps = append(steps, r.rollStep(m, describe(m)))
 		}
@@ -77,8 +77,8 @@ func splitWorkers(machines []*fleet.Machine) (workers, others []*fleet.Machine) 
 	return workers, others
 }
 
-// holderLast puts the machine that has the shared address last: the address then moves once, to one that is done.
-func holderLast(f *fleet.Fleet, machines []*fleet.Machine) []*fleet.Machine {
+// HolderLast puts the machine that has the shared address last: the address then moves once, to one that is done.
+func HolderLast(f *fleet.Fleet, machines []*fleet.Machine) []*fleet.Machine {
 	out := slices.Clone(machines)
 	slices.SortStableFunc(out, func(a, b *fleet.Machine) int {
 		return cmp.Compare(holdsSharedAddress(f, a), holdsSharedAddress(f, b))

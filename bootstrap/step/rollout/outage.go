@@ -77,7 +77,7 @@ func (r *Rollout) startIdle(ctx context.Context, machines []*fleet.Machine) erro
 	if err := install.Converge(ctx, r.Fleet, idle); err != nil {
 		return err
 	}
-	for _, m := range holderLast(r.Fleet, serving) {
+	for _, m := range HolderLast(r.Fleet, serving) {
 		if err := r.rollStep(m, "").Run(ctx); err != nil {
 			return err
 		}

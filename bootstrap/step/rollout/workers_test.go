@@ -14,11 +14,11 @@ func TestTheHolderComesLast(t *testing.T) {
 	r := fleettest.New(t)
 	a, b, c := r.Machines[0], r.Machines[1], r.Machines[2]
 	a.Facts.Addresses["10.0.0.100"] = "eth0"
-	if got := fleet.Names(holderLast(r, []*fleet.Machine{a, b, c})); strings.Join(got, " ") != "w-1 lb-1 cp-1" {
+	if got := fleet.Names(HolderLast(r, []*fleet.Machine{a, b, c})); strings.Join(got, " ") != "w-1 lb-1 cp-1" {
 		t.Errorf("the order is %v", got)
 	}
 	r.Cluster.LoadBalancer.Kind = config.NodeLocal
-	if got := fleet.Names(holderLast(r, []*fleet.Machine{a, b, c})); strings.Join(got, " ") != "cp-1 w-1 lb-1" {
+	if got := fleet.Names(HolderLast(r, []*fleet.Machine{a, b, c})); strings.Join(got, " ") != "cp-1 w-1 lb-1" {
 		t.Errorf("without a shared address the order is %v", got)
 	}
 }

@@ -25,6 +25,7 @@ func Cluster(e *Evidence) *status.Diagnosis {
 
 // runChecks runs every check. Of two findings about one part, the earlier is the cause.
 func runChecks(e *Evidence) (all []*finding) {
+	all = checkAway(e)
 	for i := range e.Machines {
 		all = append(all, checkMachine(e, &e.Machines[i])...)
 	}
@@ -89,6 +90,8 @@ func report(e *Evidence, all []*finding) *status.Diagnosis {
 	for _, f := range all {
 		switch {
 		case f.cause != nil:
+		case f.intended:
+			warnings = merge(warnings, f, consequences[f])
 		case !f.Warning || len(consequences[f]) > 0:
 			failures = merge(failures, f, consequences[f])
 		case !f.harmless:
@@ -116,7 +119,7 @@ func merge(shown []status.Finding, f *finding, consequences []*finding) []status
 			evidence = slices.Concat(evidence, consequences[j].Evidence) // it shows whether f is really to blame
 		}
 		i, shown = len(shown), append(shown, status.Finding{
-			Warning: f.Warning && len(consequences) == 0, What: what, Remedy: remedy, Evidence: sanitize.Lines(unique(evidence), mostEvidence),
+			Warning: f.intended || f.Warning && len(consequences) == 0, What: what, Remedy: remedy, Evidence: sanitize.Lines(unique(evidence), mostEvidence),
 		})
 	}
 	s := &shown[i]

@@ -99,7 +99,7 @@ func uncordonRemedy(n *corev1.Node) string {
 
 // closedToPods finds cordons, and taints that people have set.
 func closedToPods(e *Evidence, n *corev1.Node) (out []*finding) {
-	if n.Spec.Unschedulable && (e.Status == nil || e.Status.Operation == "") {
+	if n.Spec.Unschedulable && (e.Status == nil || e.Status.Operation == "") && !isAway(e, n.Name) {
 		out = append(out, warning(cordon.of(n.Name), "the node is cordoned").seen("it is marked unschedulable, and takes no new pods").fix("%s", uncordonRemedy(n)))
 	}
 	for _, t := range n.Spec.Taints {

@@ -54,6 +54,7 @@ type Node struct {
 	Joined     bool     `json:"joined"`    // the API has a Node of this name
 	Ready      bool     `json:"ready"`
 	Cordoned   bool     `json:"cordoned,omitempty"`
+	Away       bool     `json:"away,omitempty"`       // out for maintenance
 	Undeclared bool     `json:"undeclared,omitempty"` // in the cluster and not in the file
 	Version    string   `json:"version,omitempty"`    // of the kubelet, 1.30.3
 	Runtime    string   `json:"runtime,omitempty"`    // "containerd 2.4.2"

@@ -43,6 +43,9 @@ func (r *Report) judge() {
 	if r.Rotation != nil {
 		r.Rotation.judge(add)
 	}
+	if r.Database != nil {
+		r.Database.judge(add)
+	}
 	if r.Failure != "" {
 		add(false, r.Drill, "goes through", r.Failure)
 	}
@@ -103,6 +106,8 @@ func (r *Report) judgeAPI(b thresholds, add adding) {
 	if b.each {
 		add(r.API.share() < failedShare, "API: failed requests", "under 0.1 %",
 			fmt.Sprintf("%d of %d, %.3f %%", r.API.Failed, r.API.Requests, 100*r.API.share()))
+	}
+	if b.each || b.retried {
 		add(r.API.FailedTwice == 0, "API: failed with one retry", "none", count(r.API.FailedTwice))
 	}
 }

@@ -155,13 +155,14 @@ func (r *Recorder) Report(about Report) *Report {
 		broken := *r.recovery
 		out.Recovery = &broken
 	}
-	out.ignoreUnreachablePolls()
-	out.Outages = outages(out.Samples)
-	out.measureRecovery()
 	for _, s := range r.stages {
 		out.Stages = append(out.Stages, s.ended(out.Seconds))
 	}
 	slices.SortStableFunc(out.Stages, func(a, b Stage) int { return cmp.Compare(a.Start, b.Start) })
+	out.ignoreUnreachablePolls()
+	out.ignorePollsWhileRebooting()
+	out.Outages = outages(out.Samples)
+	out.measureRecovery()
 	out.attribute()
 	out.judge()
 	return out

@@ -108,6 +108,15 @@
   first: 'failure w-1: the machine does not answer'
   effect: 'w-1: the node is not Ready'
 
+- name: a machine is off, and out for maintenance
+  patch:
+    Machines: {w-1: {Unreached: timeout}}
+    Leases: {items: {w-1: {spec: {renewTime: NOW-5m}}}}
+    Nodes: {items: {w-1: {spec: {unschedulable: true}, status: {conditions: {Ready: {status: Unknown, message: silent}}}}}}
+    Status: {problems: [{node: w-1, topic: away, what: is out for maintenance, remedy: slipway node in w-1, warning: true}]}
+  first: 'warning w-1: the machine is out for maintenance'
+  effect: 'w-1: the machine does not answer'
+
 - name: etcd's data is gone
   patch:
     Machines: {cp-1: {drift: [{id: file /var/lib/etcd/member/slipway-0123456789abcdef, action: create}]}}

@@ -1,0 +1,160 @@
+package maintain
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/maintenance"
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/redact"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// UnknownError says that the command has begun on a machine, and has left no exit code. Only the operator can tell
+// whether it may run again: see [Options.Repeat] and [Options.AssumeDone].
+type UnknownError struct {
+	Node   string
+	Output string // path on the machine
+}
+
+func (e *UnknownError) Error() string {
+	return "it is not known how the command has ended: the machine has rebooted meanwhile, or the command was " +
+		"killed. Its output is in " + e.Output + " on the machine"
+}
+
+func unknownError(m *fleet.Machine, job string) error {
+	name := m.Node.Name
+	return exit.Wrap(&UnknownError{Node: name, Output: node.JobsDir + "/" + job + "/output"}).WithCode(exit.Input).
+		WithRemedy("run this again with --repeat " + name + " to repeat the command there, or with --assume-done " +
+			name +
+			" to go on without that")
+}
+
+// newJobID returns an ID that sorts by time.
+func newJobID() string {
+	return time.Now().UTC().Format("20060102-150405-") + strings.ToLower(rand.Text()[:4])
+}
+
+// beginWork returns the task's work on m, and first notes it in the cluster if it is new.
+func (t *task) beginWork(ctx context.Context, m *fleet.Machine, sink event.Sink) (maintenance.Work, error) {
+	if a, _ := t.absence(m); a.Work.Task == t.digest {
+		return a.Work, nil
+	}
+	s, err := waitIdle(ctx, t.fleet, m, "", sink) // an earlier task's command may still run
+	if err != nil {
+		return maintenance.Work{}, err
+	}
+	w := maintenance.Work{Task: t.digest, Boot: sanitize.Line(s.Boot)}
+	if t.Command != "" {
+		w.Job = newJobID()
+	}
+	return w, t.updateAbsence(ctx, m, func(a *maintenance.Absence) { a.Work = w })
+}
+
+// runCommand runs the operator's command on m unless it has begun, waits for its end, and saves its output. It fails
+// unless the exit code is 0.
+func (t *task) runCommand(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+	f := t.fleet
+	w, err := t.beginWork(ctx, m, sink)
+	if err != nil || w.Job == "" {
+		return err
+	}
+	s, err := waitIdle(ctx, f, m, w.Job, sink)
+	if err != nil {
+		return err
+	}
+	if s.JobBoot == "" {
+		err := await(ctx, sink, bootTimeout(f), "the command starts", func(ctx context.Context) error {
+			err := m.Agent.StartJob(ctx, node.JobRequest{ID: w.Job, Command: t.Command})
+			if refused, is := errors.AsType[*host.RunError](err); is && refused.Status > 0 {
+				return permanent{err}
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		if _, err = waitIdle(ctx, f, m, w.Job, sink); err != nil {
+			return err
+		}
+	}
+	if s, err = waitUp(ctx, f, m, node.MaintenanceRequest{Job: w.Job, Output: true}, sink); err != nil {
+		return err
+	}
+	path := filepath.Join(f.Dir.Path(), "maintenance", m.Node.Name, w.Job+".log")
+	if err := saveOutput(path, s.Output); err != nil {
+		return err
+	}
+	t.results[m.Node.Name].Output = path
+	switch {
+	case s.JobBoot == "":
+		return exit.New(exit.Machine, "the command has not begun, as on a full disk",
+			"journalctl -u "+node.JobUnitPrefix+w.Job+" on the machine shows why. Then run this again")
+	case s.ExitCode == nil:
+		return unknownError(m, w.Job)
+	case *s.ExitCode == 0:
+		return nil
+	}
+	name := m.Node.Name
+	failed := exit.New(exit.Failed, fmt.Sprintf("the command has ended with exit code %d%s", *s.ExitCode,
+		quoteEnd(s.Output)),
+		fmt.Sprintf("its output is in %s. The machine stays out. Run this again to repeat the command there, or add "+
+			"--assume-done %s if you have finished it by hand. To give up: %s", path, name,
+			f.CommandLine("node in "+name)))
+	return errors.Join(failed, t.updateAbsence(ctx, m, func(a *maintenance.Absence) { a.Work.Failed = true }))
+}
+
+// waitIdle waits until m is up and runs no command, and returns its status with that of job. A command may take any
+// time.
+func waitIdle(
+	ctx context.Context, f *fleet.Fleet, m *fleet.Machine, job string, sink event.Sink,
+) (node.MaintenanceStatus, error) {
+	quiet := event.SinkFunc(func(e event.Event) {
+		if e.Kind != event.Done {
+			sink.Emit(e)
+		}
+	})
+	for began := time.Now(); ; {
+		s, err := waitUp(ctx, f, m, node.MaintenanceRequest{Job: job}, quiet)
+		if err != nil || s.Running == "" {
+			return s, err
+		}
+		sink.Emit(event.Event{Kind: event.Waiting, Subject: "the command ends",
+			Message: "it runs as " + node.JobUnitPrefix + sanitize.Line(s.Running) + ".service"})
+		select {
+		case <-ctx.Done():
+			return s, fmt.Errorf("the command goes on running on the machine: %w", ctx.Err())
+		case <-time.After(min(time.Since(began)/4+200*time.Millisecond, 5*time.Second)):
+		}
+	}
+}
+
+func saveOutput(path string, output []byte) error {
+	err := durable.MkdirAll(filepath.Dir(path), 0o700)
+	if err == nil {
+		err = durable.WriteFile(path, output, 0o600)
+	}
+	if err != nil {
+		return fmt.Errorf("save the command's output: %w", err)
+	}
+	return nil
+}
+
+// quoteEnd returns the last three lines of output, after a colon. It returns "" if there are none.
+func quoteEnd(output []byte) string {
+	lines := strings.Split(strings.TrimSpace(string(output[max(0, len(output)-500):])), "\n")
+	if end := sanitize.Line(strings.Join(lines[max(0, len(lines)-3):], "\n")); end != "" {
+		return ": " + redact.LikelySecrets(end)
+	}
+	return ""
+}

@@ -1,0 +1,193 @@
+package maintain
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/maintenance"
+	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/bootstrap/step/rollout"
+	"github.com/slipway/slipway/bootstrap/step/workload"
+	"github.com/slipway/slipway/distro/kube/lost"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// PlanIn plans slipway node in: the named machine passes its health gate, is uncordoned, and loses its mark. With force
+// it passes no gate, and need not answer. PlanIn changes nothing, and waits until the machine is up. The plan has no
+// steps if the machine is in service.
+func PlanIn(ctx context.Context, f *fleet.Fleet, name string, force bool) (*Plan, error) {
+	p, chosen, err := connect(ctx, f, []string{name})
+	if err != nil {
+		return nil, err
+	}
+	m, out := chosen[0], &Plan{command: "node in", progress: p}
+	_, away := p.absence(m)
+	if away && !force {
+		err := f.RunParallelStageStrict("machine", chosen, func(m *fleet.Machine, sink event.Sink) error {
+			_, err := waitUp(ctx, f, m, node.MaintenanceRequest{}, sink)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	dropUnconnected(f)
+	unfinished, err := workload.Unfinished(ctx, f)
+	if err != nil {
+		return nil, err
+	}
+	does := "healthy again, back in service"
+	if force {
+		does = "back in service, unchecked"
+	}
+	bringBack := func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+		if !force {
+			if err := p.waitHealthy(ctx, m, false, sink); err != nil {
+				return err
+			}
+		}
+		return p.release(ctx, m, nil)
+	}
+	out.Steps = slices.Concat(
+		step.If(away, step.OnMachines(f, "in", does, chosen, bringBack)),
+		step.If(!force && slices.Contains(unfinished, name), p.workloadsStep()),
+	)
+	return out, nil
+}
+
+// workloadsStep returns the step that passes the workloads' gate for a batch that an earlier command has taken out. It
+// does nothing while a machine of that batch is away.
+func (p *progress) workloadsStep() []plan.Step {
+	f := p.fleet
+	return step.New("workloads", "they are available as before", func(ctx context.Context) error {
+		names, err := workload.Unfinished(ctx, f)
+		away := func(name string) bool { _, is := p.record.Away[name]; return is }
+		if err != nil || len(names) == 0 || slices.ContainsFunc(names, away) {
+			return err
+		}
+		gate, err := workload.NewGate(ctx, f, names...)
+		if err != nil {
+			return err
+		}
+		return f.RunStage("workloads", func(sink event.Sink) error { return gate.Pass(ctx, sink) })
+	})
+}
+
+// waitHealthy waits until m works as it did before it went out. rebooted says that its Node's status, if it is of the
+// machine's present boot, cannot be old.
+func (p *progress) waitHealthy(ctx context.Context, m *fleet.Machine, rebooted bool, sink event.Sink) error {
+	f := p.fleet
+	s, err := waitIdle(ctx, f, m, "", sink)
+	if err != nil {
+		return err
+	}
+	if err = p.waitGate(ctx, m, s.Boot, rebooted, sink); err == nil || ctx.Err() != nil {
+		return err
+	}
+	return exit.Wrap(err).WithRemedy(fmt.Sprintf("it stays out. %s looks for the cause, and %s repairs what "+
+		"Slipway has installed. Then run this again. To take it as it is: %s", f.CommandLine("doctor"),
+		f.CommandLine("apply"),
+		f.CommandLine("node in "+m.Node.Name+" --force")))
+}
+
+func (p *progress) waitGate(ctx context.Context, m *fleet.Machine, boot string, rebooted bool, sink event.Sink) error {
+	f := p.fleet
+	ctx, cancel := context.WithTimeout(ctx, max(f.WaitTimeout(), install.GateTimeout(f)))
+	defer cancel()
+	if m.Node.Role == config.LoadBalancer {
+		return wait.Wait(ctx, sink, wait.Condition{
+			Name: "its load balancer runs", Test: func(ctx context.Context) error { return checkBalancer(ctx, m) },
+		})
+	}
+	first := []wait.Condition{{Name: "the node is Ready in this boot", Test: withAPI(f,
+		func(ctx context.Context, client *kube.Client) error { return checkBoot(ctx, f, client, m, boot) })}}
+	if !rebooted {
+		first = append(first, newHeartbeat(f, m))
+	}
+	if m.Node.Role == config.ControlPlane {
+		first = append(first, m.ReadyConditions()...)
+	}
+	if err := wait.Wait(ctx, sink, first...); err != nil {
+		return err
+	}
+	a, _ := p.absence(m)
+	return wait.Wait(ctx, sink, install.ReturnConditions(f, m, a.BrokenPods, a.BrokenServices)...)
+}
+
+// checkBoot returns nil if m's Node is Ready and in service, and its status is from that boot.
+func checkBoot(ctx context.Context, f *fleet.Fleet, client *kube.Client, m *fleet.Machine, boot string) error {
+	n, err := client.Typed.CoreV1().Nodes().Get(ctx, m.Node.Name, metav1.GetOptions{})
+	switch {
+	case apierrors.IsNotFound(err):
+		return errors.New("it has no Node")
+	case err != nil:
+		return err
+	case n.Status.NodeInfo.BootID != boot:
+		return errors.New("its kubelet has not reported since the machine has started")
+	case kube.NotReadyReason(n) != "":
+		return errors.New("it is not Ready: " + sanitize.Line(kube.NotReadyReason(n)))
+	case lost.Rebooted(n) && f.Cluster.Cloud == config.OwnCloud: // its BMC has reported that it was off
+		return errors.New("the cloud controller has not put it back in service yet")
+	}
+	return nil
+}
+
+// newHeartbeat returns the condition that m's kubelet renews its Lease. A Node stays Ready for a while without a
+// kubelet.
+func newHeartbeat(f *fleet.Fleet, m *fleet.Machine) wait.Condition {
+	var first *time.Time
+	test := func(ctx context.Context, client *kube.Client) error {
+		last, err := client.LastHeartbeat(ctx, m.Node.Name)
+		if err != nil {
+			return err
+		}
+		if first == nil {
+			first = &last
+		}
+		if last.Equal(*first) {
+			return errors.New("it has not renewed its lease yet")
+		}
+		return nil
+	}
+	return wait.Condition{Name: "its kubelet is at work", Test: withAPI(f, test)}
+}
+
+// release lets m hold the shared address again, uncordons it unless it was cordoned before, and removes its mark. also
+// changes the record in the same write, and may be nil.
+func (p *progress) release(ctx context.Context, m *fleet.Machine, also func(maintenance.Record)) error {
+	f := p.fleet
+	if m.Host != nil {
+		if err := rollout.YieldAddress(ctx, f, m, 0); err != nil {
+			return err
+		}
+	}
+	if a, _ := p.absence(m); drains(f, m) && !a.WasCordoned {
+		err := retryAPI(ctx, f, "it is uncordoned", func(ctx context.Context, client *kube.Client) error {
+			return client.SetUnschedulable(ctx, m.Node.Name, false)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return p.update(ctx, func(r maintenance.Record) {
+		delete(r.Away, m.Node.Name)
+		if also != nil {
+			also(r)
+		}
+	})
+}

@@ -1,0 +1,173 @@
+package maintain
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/state/maintenance"
+	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/bootstrap/step/workload"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// PlanOut plans slipway node out: the named machine is marked as away and drained, and stays so until [PlanIn]. The
+// machine need not answer. PlanOut changes nothing. It refuses a second control plane or load balancer.
+func PlanOut(ctx context.Context, f *fleet.Fleet, name string) (*Plan, error) {
+	p, chosen, err := connect(ctx, f, []string{name})
+	if err != nil {
+		return nil, err
+	}
+	m := chosen[0]
+	if err := requireMember(f, m); err != nil && !fleet.IsUnreachable(err) {
+		return nil, fleet.NodeError(name, err)
+	}
+	dropUnconnected(f)
+	risks, err := p.assess(ctx, [][]*fleet.Machine{chosen}, true)
+	if err != nil {
+		return nil, err
+	}
+	run := func(ctx context.Context) error {
+		if _, away := p.absence(m); !away { // the workloads are measured for the way back
+			if _, err := workload.NewGate(ctx, f, name); err != nil {
+				return err
+			}
+		}
+		return f.RunParallelStageStrict("drain", chosen, func(m *fleet.Machine, sink event.Sink) error {
+			return p.takeOut(ctx, m, true, sink)
+		})
+	}
+	return &Plan{
+		Steps: step.New("out", join(describeOut(f, m), "marked as out for maintenance"), run, name),
+		Risks: risks, command: "node out", progress: p,
+	}, nil
+}
+
+// drains reports whether m is cordoned and drained. The pods of a cluster's only node have nowhere to go.
+func drains(f *fleet.Fleet, m *fleet.Machine) bool {
+	return m.Node.Role != config.LoadBalancer && len(f.Cluster.ControlPlanes())+len(f.Cluster.Workers()) > 1
+}
+
+// describeOut returns what [progress.takeOut] does to m, for a plan. It may be "".
+func describeOut(f *fleet.Fleet, m *fleet.Machine) string {
+	var drained, handsOver string
+	if drains(f, m) {
+		drained = "drained"
+	}
+	if m.Node.Role != config.Worker && len(declaredPeers(f, m)) > 1 {
+		handsOver = "handed over"
+	}
+	return join(drained, handsOver)
+}
+
+// takeOut marks m as away, drains it, and hands over the endpoint and etcd's leadership. With manual, the mark stays
+// until slipway node in. It is idempotent. If it fails for a machine that had no mark, it puts that one back in
+// service.
+func (p *progress) takeOut(ctx context.Context, m *fleet.Machine, manual bool, sink event.Sink) error {
+	if err := waitDispensable(ctx, p.fleet, m, sink); err != nil {
+		return err
+	}
+	a, away := p.absence(m)
+	if !away {
+		var err error
+		if a, err = newAbsence(ctx, p.fleet, m, manual, sink); err != nil {
+			return err
+		}
+	}
+	if !away || manual && !a.Manual {
+		a.Manual = manual
+		if err := p.update(ctx, func(r maintenance.Record) { r.Away[m.Node.Name] = a }); err != nil {
+			return err
+		}
+	}
+	err := drain(ctx, p.fleet, m, sink)
+	if err == nil {
+		err = handOver(ctx, p.fleet, m, sink)
+	}
+	if err != nil && !away && ctx.Err() == nil {
+		return errors.Join(err, p.release(ctx, m, nil))
+	}
+	return err
+}
+
+// newAbsence returns the mark for m, with the state of its node now. Unless manual is set, it refuses a node that is
+// not Ready.
+func newAbsence(
+	ctx context.Context, f *fleet.Fleet, m *fleet.Machine, manual bool, sink event.Sink,
+) (a maintenance.Absence, err error) {
+	a = maintenance.Absence{Since: time.Now().UTC().Truncate(time.Second), Manual: manual}
+	if a.Operator, err = lock.Operator(f); err != nil || m.Node.Role == config.LoadBalancer {
+		return a, err
+	}
+	if m.Host != nil {
+		gate, err := install.NewHealthGate(ctx, f, m, sink)
+		if err != nil {
+			return a, err
+		}
+		if !gate.WasReady() && !manual {
+			return a, notReadyError(f, m, errors.New("it is not Ready"))
+		}
+		a.BrokenPods, a.BrokenServices = gate.Excuses()
+	}
+	err = retryAPI(ctx, f, "its Node is read", func(ctx context.Context, client *kube.Client) error {
+		n, err := client.Typed.CoreV1().Nodes().Get(ctx, m.Node.Name, metav1.GetOptions{})
+		if apierrors.IsNotFound(err) {
+			return nil
+		}
+		a.WasCordoned = err == nil && kube.IsCordonedByOthers(n)
+		return err
+	})
+	return a, err
+}
+
+// notReadyError refuses to maintain a machine that could not pass its gate afterwards.
+func notReadyError(f *fleet.Fleet, m *fleet.Machine, why error) error {
+	return exit.Wrap(why).WithCode(exit.Machine).WithRemedy(fmt.Sprintf("repair it, or take it out first: %s. "+
+		"Then slipway maintain leaves it alone, unless you name it", f.CommandLine("node out "+m.Node.Name)))
+}
+
+// drain cordons m's node and evicts its pods. The cordon also keeps the cloud controller from fencing the machine. A
+// node that is not Ready is only cordoned: its pods could not end.
+func drain(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
+	if !drains(f, m) {
+		return nil
+	}
+	name, notReady := m.Node.Name, ""
+	err := retryAPI(ctx, f, "it is cordoned", func(ctx context.Context, client *kube.Client) error {
+		n, err := client.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
+		if apierrors.IsNotFound(err) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		notReady = kube.NotReadyReason(n)
+		return client.SetUnschedulable(ctx, name, true)
+	})
+	if err != nil {
+		return err
+	}
+	if notReady != "" {
+		fleet.Warn(sink, "it is not Ready, so pods that are still on it stay there")
+		return nil
+	}
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	if err := client.Drain(ctx, name, f.Cluster.Upgrade.DrainTimeout); err != nil {
+		return exit.Wrap(err).WithRemedy("kubectl get pdb -A shows budgets that allow no disruption; " +
+			"upgrade { drain_timeout } in the cluster file allows more time. Then run this again")
+	}
+	return nil
+}

@@ -1,0 +1,127 @@
+// Package maintain takes machines out of service and brings them back. slipway node out and slipway node in each do one
+// half. slipway maintain does both, machine after machine, with the operator's command and a reboot in between.
+//
+// All progress is in the cluster (package maintenance) and on the machines, so any operator can resume a run.
+package maintain
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"sync"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/state/maintenance"
+	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// Plan is what one of the package's commands will do. The caller must show Risks to the operator before [Plan.Run].
+type Plan struct {
+	Steps []plan.Step // none if there is nothing to do
+	Risks []string    // outages to expect, as sentences
+	Notes []string    // what is left out or resumed, as sentences
+
+	command  string // such as "node out"
+	progress *progress
+}
+
+// Run runs the steps with the cluster's lock, and stops at the first that fails. Call it once.
+func (p *Plan) Run(ctx context.Context) error {
+	if len(p.Steps) == 0 {
+		return nil
+	}
+	f := p.progress.fleet
+	return lock.WithCluster(ctx, f, p.command, func(ctx context.Context) error {
+		now, err := maintenance.Load(ctx, f)
+		if err != nil {
+			return err
+		}
+		if !reflect.DeepEqual(now, p.progress.record) {
+			return exit.New(exit.Failed, "another command has taken a machine out or in since the plan was made",
+				"nothing was changed: run this again")
+		}
+		return step.Run(ctx, f, p.Steps)
+	})
+}
+
+// progress is the cluster's record of maintenance during one command. It is safe for concurrent use.
+type progress struct {
+	fleet  *fleet.Fleet
+	mu     sync.Mutex // guards record
+	saving sync.Mutex // held during a write
+	record maintenance.Record
+}
+
+// absence returns the mark of m, and whether it has one.
+func (p *progress) absence(m *fleet.Machine) (maintenance.Absence, bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	a, away := p.record.Away[m.Node.Name]
+	return a, away
+}
+
+// update changes the record and writes it to the cluster. It needs the cluster's lock.
+func (p *progress) update(ctx context.Context, change func(maintenance.Record)) error {
+	p.saving.Lock()
+	defer p.saving.Unlock()
+	p.mu.Lock()
+	change(p.record)
+	p.mu.Unlock()
+	return retryAPI(ctx, p.fleet, "the progress is saved", p.record.Write)
+}
+
+// updateAbsence is [progress.update] for the mark of m, which must have one.
+func (p *progress) updateAbsence(ctx context.Context, m *fleet.Machine, change func(*maintenance.Absence)) error {
+	return p.update(ctx, func(r maintenance.Record) {
+		a := r.Away[m.Node.Name]
+		change(&a)
+		r.Away[m.Node.Name] = a
+	})
+}
+
+// retryAPI repeats an idempotent request until an API server takes it, at most for the fleet's timeout.
+func retryAPI(ctx context.Context, f *fleet.Fleet, what string, do func(context.Context, *kube.Client) error) error {
+	return await(ctx, event.Discard, f.WaitTimeout(), what, withAPI(f, do))
+}
+
+// withAPI returns a test that calls do with a client of any ready API server.
+func withAPI(f *fleet.Fleet, do func(context.Context, *kube.Client) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		client, err := f.AnyAPI(ctx)
+		if err != nil {
+			return err
+		}
+		return do(ctx, client)
+	}
+}
+
+// permanent is the error of a test that will not pass by waiting.
+type permanent struct{ error }
+
+// await repeats test until it passes, or fails with a [permanent] error, or the timeout is over.
+func await(
+	ctx context.Context, sink event.Sink, timeout time.Duration, what string, test func(context.Context) error,
+) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var final error
+	err := wait.Wait(ctx, sink, wait.Condition{Name: what, Test: func(ctx context.Context) error {
+		err := test(ctx)
+		if p, ok := errors.AsType[permanent](err); ok {
+			final = p.error
+			cancel()
+		}
+		return err
+	}})
+	if final != nil {
+		return final
+	}
+	return err
+}
