@@ -45,29 +45,29 @@ func newJobID() string {
 	return time.Now().UTC().Format("20060102-150405-") + strings.ToLower(rand.Text()[:4])
 }
 
-// beginWork returns the task's work on m, and first notes it in the cluster if it is new.
-func (t *task) beginWork(ctx context.Context, m *fleet.Machine, sink event.Sink) (maintenance.Work, error) {
+// beginWork notes the task's work on m in the cluster, unless that has begun.
+func (t *task) beginWork(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 	if a, _ := t.absence(m); a.Work.Task == t.digest {
-		return a.Work, nil
+		return nil
 	}
 	s, err := waitIdle(ctx, t.fleet, m, "", sink) // an earlier task's command may still run
 	if err != nil {
-		return maintenance.Work{}, err
+		return err
 	}
 	w := maintenance.Work{Task: t.digest, Boot: sanitize.Line(s.Boot)}
 	if t.Command != "" {
 		w.Job = newJobID()
 	}
-	return w, t.updateAbsence(ctx, m, func(a *maintenance.Absence) { a.Work = w })
+	return t.updateAbsence(ctx, m, func(a *maintenance.Absence) { a.Work = w })
 }
 
 // runCommand runs the operator's command on m unless it has begun, waits for its end, and saves its output. It fails
 // unless the exit code is 0.
 func (t *task) runCommand(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-	f := t.fleet
-	w, err := t.beginWork(ctx, m, sink)
-	if err != nil || w.Job == "" {
-		return err
+	a, _ := t.absence(m)
+	f, w := t.fleet, a.Work
+	if w.Job == "" { // it counts as done
+		return nil
 	}
 	s, err := waitIdle(ctx, f, m, w.Job, sink)
 	if err != nil {

@@ -96,9 +96,14 @@ func (t *task) runBatch(ctx context.Context, batch []*fleet.Machine, stayOut boo
 		left = slices.DeleteFunc(passed, func(m *fleet.Machine) bool { return m == nil })
 	}
 	stage("drain", func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-		return t.takeOut(ctx, m, false, sink)
+		if err := t.takeOut(ctx, m, false, sink); err != nil {
+			return err
+		}
+		return t.beginWork(ctx, m, sink)
 	})
-	stage("command", t.runCommand)
+	if t.Command != "" {
+		stage("command", t.runCommand)
+	}
 	stage("reboot", t.rebootIfDue)
 	stage("return", t.bringBack)
 	if err != nil {
