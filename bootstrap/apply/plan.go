@@ -204,6 +204,9 @@ func (a *Apply) compareCluster(ctx context.Context, p *plan.Plan) error {
 	}
 	planDeletedNodes(a.fleet, a.nodeNames(ctx), p)
 	a.members.PlanMembers(p)
+	if err := a.guardAway(ctx, p); err != nil {
+		return err
+	}
 	if err := errors.Join(a.guardSkipped(ctx, p), a.compareManifests(ctx, p)); err != nil {
 		return err
 	}
