@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/x509"
 	"encoding/pem"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -106,4 +107,17 @@ func (s *Set) DeployedAPIServerNames(deployed map[string][]byte) []string {
 		names = append(names, ip.String())
 	}
 	return names
+}
+
+// DeployedAddress returns the address in the serving certificate of the kubelet on n's machine, or the zero value unless
+// it has exactly one. deployed holds DER certificates, keyed by the paths of [CertificatePaths].
+func DeployedAddress(n config.Node, deployed map[string][]byte) netip.Addr {
+	table := Leaves()
+	l := table[slices.IndexFunc(table, func(l Leaf) bool { return l.Name == KubeletServing })]
+	cert, err := x509.ParseCertificate(deployed[l.CertificatePath(n.Role)])
+	if err != nil || len(cert.IPAddresses) != 1 {
+		return netip.Addr{}
+	}
+	address, _ := netip.AddrFromSlice(cert.IPAddresses[0]) // the parser has checked its length
+	return address.Unmap()
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/manifests"
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/bootstrap/step/podnetwork"
+	"github.com/slipway/slipway/bootstrap/step/readdress"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/node"
@@ -60,6 +61,7 @@ type Apply struct {
 	desired         *components.Input
 	members         *membership.Changes
 	removal         *membership.Removal
+	moves           readdress.Moves
 	network         *podnetwork.Change   // nil if the network stays
 	manifests       *manifests.Manifests // nil if they are left alone
 	charts          *charts.Charts       // nil if the manifests are
@@ -115,6 +117,7 @@ func (a *Apply) begin(ctx context.Context) error {
 			return err
 		}
 	}
+	a.keepHostKeys(ctx)
 	return a.saveApplied()
 }
 

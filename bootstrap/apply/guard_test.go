@@ -32,27 +32,27 @@ func TestGuardNodes(t *testing.T) {
 	role := func(n config.Node) string {
 		return "Changed role: " + n.Name + " was applied as a " + string(n.Role) + ". Write role = \"" + string(n.Role) + "\", or take the block out of the file, apply, and put it back with its new role."
 	}
-	readdressed := func(n config.Node) string {
-		return "Changed address: " + n.Name + " was applied as " + n.Address.String() + ", and a node's address cannot be changed in place. Write address = \"" +
-			n.Address.String() + "\", or take the block out of the file, apply, and put it back with its new address."
-	}
+	cp2on3, w9 := cp2, w1named
+	cp2on3.Address = cp3.Address
 	for name, test := range map[string]struct {
 		before, now []config.Node
 		want        []string
 	}{
-		"a first time":    {nil, []config.Node{cp1, cp2, cp3}, nil},
-		"the same":        {[]config.Node{cp1, cp2, cp3, w1}, []config.Node{cp3, cp1, cp2, w1}, nil},
-		"other workers":   {[]config.Node{cp1, w1}, []config.Node{cp1, w2}, nil},
-		"more":            {[]config.Node{cp1, w1}, []config.Node{cp1, cp2, cp3, w1}, nil},
-		"fewer":           {[]config.Node{cp1, cp2, cp3}, []config.Node{cp1}, nil},
-		"one by another":  {[]config.Node{cp1, cp2, cp3}, []config.Node{cp1, cp2, fleettest.NewNode("cp-4", config.ControlPlane, "10.0.0.14")}, nil},
-		"another":         {[]config.Node{cp1}, []config.Node{cp2}, []string{replaced}},
-		"turned worker":   {[]config.Node{cp1, cp2, cp3}, []config.Node{cp1, worker, cp3}, []string{role(cp2)}},
-		"turned into one": {[]config.Node{cp1, worker, w1}, []config.Node{cp1, cp2, w1}, []string{role(worker)}},
-		"a control plane's address": {[]config.Node{cp1, cp2, cp3}, []config.Node{cp1, moved, cp3},
-			[]string{`Changed address: The address of a control plane cannot be changed in place: cp-2 was applied as 10.0.0.12. Write address = "10.0.0.12", or replace the node by one of another name, which joins etcd anew.`}},
-		"a worker's address": {[]config.Node{cp1, w1}, []config.Node{cp1, w1moved}, []string{readdressed(w1)}},
-		"swapped addresses":  {[]config.Node{cp1, w1, w2}, []config.Node{cp1, w1swapped, w2swapped}, []string{readdressed(w1), readdressed(w2)}},
+		"a first time":              {nil, []config.Node{cp1, cp2, cp3}, nil},
+		"the same":                  {[]config.Node{cp1, cp2, cp3, w1}, []config.Node{cp3, cp1, cp2, w1}, nil},
+		"other workers":             {[]config.Node{cp1, w1}, []config.Node{cp1, w2}, nil},
+		"more":                      {[]config.Node{cp1, w1}, []config.Node{cp1, cp2, cp3, w1}, nil},
+		"fewer":                     {[]config.Node{cp1, cp2, cp3}, []config.Node{cp1}, nil},
+		"one by another":            {[]config.Node{cp1, cp2, cp3}, []config.Node{cp1, cp2, fleettest.NewNode("cp-4", config.ControlPlane, "10.0.0.14")}, nil},
+		"another":                   {[]config.Node{cp1}, []config.Node{cp2}, []string{replaced}},
+		"turned worker":             {[]config.Node{cp1, cp2, cp3}, []config.Node{cp1, worker, cp3}, []string{role(cp2)}},
+		"turned into one":           {[]config.Node{cp1, worker, w1}, []config.Node{cp1, cp2, w1}, []string{role(worker)}},
+		"a control plane's address": {[]config.Node{cp1, cp2, cp3}, []config.Node{cp1, moved, cp3}, nil},
+		"the address of a member that leaves": {[]config.Node{cp1, cp2, cp3}, []config.Node{cp1, cp2on3},
+			[]string{"Address in use: etcd knows 10.0.0.13 as the address of cp-3, which leaves the cluster. Give cp-2 another address until cp-3 has left."}},
+		"a worker's address":             {[]config.Node{cp1, w1}, []config.Node{cp1, w1moved}, nil},
+		"swapped addresses":              {[]config.Node{cp1, w1, w2}, []config.Node{cp1, w1swapped, w2swapped}, nil},
+		"a new node at a former address": {[]config.Node{cp1, w1}, []config.Node{cp1, w1moved, w9}, nil},
 		"a worker's name": {[]config.Node{cp1, w1}, []config.Node{cp1, w1named},
 			[]string{`Changed name: The machine at 10.0.0.21 was applied as w-1, and a node cannot be renamed in place. Write node "w-1", or take the block out of the file, apply, and put it back with its new name.`}},
 		"a worker's role": {[]config.Node{cp1, w1}, []config.Node{cp1, w1lb},
@@ -107,9 +107,9 @@ func TestGuardShowsTheLine(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("HOME", dir)
 	path := filepath.Join(dir, "cluster.hcl")
-	write := func(address string) *config.Cluster {
+	write := func(name string) *config.Cluster {
 		text := "cluster \"test\" { kubernetes = \"" + kubeversion.Default() + "\" }\nnode \"cp-1\" {\n  role = \"control-plane\"\n  address = \"10.0.0.11\"\n}\n" +
-			"node \"w-1\" {\n  role = \"worker\"\n  address = \"" + address + "\"\n}\n"
+			"node \"" + name + "\" {\n  role = \"worker\"\n  address = \"10.0.0.21\"\n}\n"
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -120,14 +120,14 @@ func TestGuardShowsTheLine(t *testing.T) {
 		return c
 	}
 	r := newApply(t)
-	r.fleet.Cluster = write("10.0.0.21")
+	r.fleet.Cluster = write("w-1")
 	if err := r.removal.SaveApplied(r.rollout().Applied()); err != nil {
 		t.Fatal(err)
 	}
-	r.fleet.Cluster = write("10.0.0.22")
+	r.fleet.Cluster = write("w-9")
 	r.fleet.Machines = nil
 	_, err := r.Plan(t.Context())
-	if err == nil || !strings.Contains(err.Error(), "cluster.hcl line 6") || !strings.Contains(err.Error(), `node "w-1" {`) || !strings.Contains(err.Error(), "Changed address") {
+	if err == nil || !strings.Contains(err.Error(), "cluster.hcl line 6") || !strings.Contains(err.Error(), `node "w-9" {`) || !strings.Contains(err.Error(), "Changed name") {
 		t.Errorf("%v", err)
 	}
 }

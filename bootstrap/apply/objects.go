@@ -35,6 +35,9 @@ func (a *Apply) compareAPI(ctx context.Context, p *plan.Plan) (err error) {
 	if err := membership.FindLosses(ctx, a.fleet, p); err != nil || a.takingOver {
 		return err
 	}
+	if err := compareReinstalled(ctx, a.fleet, p); err != nil {
+		return err
+	}
 	a.network, err = podnetwork.Find(a.fleet.Cluster, p)
 	return err
 }
@@ -45,10 +48,14 @@ func (a *Apply) endOutage(ctx context.Context) error {
 	if err := a.rollout().WaitControlPlanes(ctx); err != nil {
 		return err
 	}
+	a.reuse.WarnLate(ctx, a.fleet)
 	p := new(plan.Plan)
 	a.removal.PlanGone(p)
 	if err := a.compareAPI(ctx, p); err != nil {
 		return err
+	}
+	for _, text := range p.Warnings {
+		fleet.Warn(a.fleet.Sink, text)
 	}
 	unplanned := apiRisks(a, p)
 	if len(unplanned) == 0 && a.network != nil {

@@ -51,6 +51,7 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 		step.If(!a.snapshotWaits(), a.rollout().SnapshotStep(a.members.ChangesMembers())),
 		step.New("record", "the apply is recorded in the cluster, for other operators", a.beginRecord),
 		rekey.PublishStep(f, a.desired),
+		a.members.PeerURLsStep(),
 		a.members.RemoveDeadSteps(),
 		machines,
 		step.If(a.removal.AppliedUnknown,
@@ -83,6 +84,8 @@ func (a *Apply) machineSteps(ctx context.Context, in *components.Input, register
 	if !fleet.HasServed(f) {
 		return install.Steps(f, in, changed), nil
 	}
+	firewall := install.FirewallStep(f, changed)
+	move, changed := a.moveSteps(ctx, changed)
 	idle, err := roll.FindIdle(ctx, changed, a.down != nil)
 	if err != nil {
 		return nil, err
@@ -93,9 +96,8 @@ func (a *Apply) machineSteps(ctx context.Context, in *components.Input, register
 	workers := roll.WorkerSteps(changed, func(m *fleet.Machine) bool {
 		// A kubelet that runs may register before its turn comes.
 		mayHaveNode := m.Facts.Cluster != "" && (registered == nil || !install.StartsUnit(m.Changes, node.KubeletUnitID))
-		return install.NeedsRollout(m.Changes) && (registered[m.Node.Name] || mayHaveNode)
+		return install.NeedsRollout(m.Changes) && (registered[m.Node.Name] || mayHaveNode) && !hasNoKubelet(m)
 	})
-	firewall := install.FirewallStep(f, changed)
 	var outage []plan.Step
 	if a.down != nil { // the control planes start before anything else
 		later := func(m *fleet.Machine) bool { return m.Node.Role == config.Worker || a.members.Joins(m) }
@@ -103,22 +105,29 @@ func (a *Apply) machineSteps(ctx context.Context, in *components.Input, register
 		outage = slices.Concat(
 			install.SendStep(f, first),
 			planes,
+			a.members.AfterOutageStep(),
 			step.New("control-plane",
 				"waited for, since no API server answers; then the cluster's objects are compared", a.endOutage),
 			step.If(a.snapshotWaits(), roll.SnapshotStep(false)),
+			// The pod network of those that join must find the endpoint.
+			step.If(a.moves.Any() && a.change == nil && len(roll.Joining) > 0, install.EarlyObjectsStep(f, in)),
 		)
 		planes, changed = nil, slices.DeleteFunc(changed, func(m *fleet.Machine) bool { return !later(m) })
 	}
 	return slices.Concat(
 		firewall,
+		move,
 		outage,
+		reinstalledStep(f, reinstalled(f, registered)),
 		install.SendStep(f, changed),
 		install.ImagesStep(f, changed),
 		step.If(roll.IsRollback(), workers), // no kubelet may be newer than an API server
 		planes,
+		step.If(a.down == nil, a.moves.ReleaseStep()),
 		a.members.JoinSteps(in),
 		a.network.Step(f, in),
 		install.ObjectsStep(f, in),
+		a.moves.NodeSteps(a.commitAddresses),
 		step.If(a.change != nil, step.New("addons", "the pods of kube-system are waited for",
 			func(ctx context.Context) error { return install.WaitSystem(ctx, f, in) })),
 		step.If(!roll.IsRollback(), workers),
@@ -132,7 +141,7 @@ func (a *Apply) snapshotWaits() bool { return a.down != nil && !a.members.Change
 // isIdle reports whether p changes nothing, and no earlier operation is unfinished.
 func (a *Apply) isIdle(p *plan.Plan) bool {
 	locked := slices.ContainsFunc(a.fleet.Machines, func(m *fleet.Machine) bool { return m.Facts.Operation != nil })
-	return p.Empty() && !a.takingOver && a.change == nil && !locked && len(a.options.Forget) == 0
+	return p.Empty() && !a.takingOver && a.change == nil && !locked && len(a.options.Forget) == 0 && !a.moves.Any()
 }
 
 // onlyWaits reports whether p comes from an old file that makes no difference. That file must not be recorded.

@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -12,9 +13,11 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/membership"
+	"github.com/slipway/slipway/bootstrap/step/readdress"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/bootstrap/step/takeover"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/plan"
 )
@@ -116,6 +119,9 @@ func (a *Apply) observe(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if a.moves, err = readdress.Find(ctx, f); err != nil {
+		return err
+	}
 	if err := setDefaults(f); err != nil {
 		return err
 	}
@@ -131,7 +137,7 @@ func (a *Apply) observe(ctx context.Context) (err error) {
 		guardInterruptedRecovery(ctx, f, down)); err != nil {
 		return err
 	}
-	if err := a.guardVersion(); err != nil {
+	if err := cmp.Or(a.guardVersion(), a.guardMoves()); err != nil {
 		return err
 	}
 	if a.takingOver {
@@ -139,8 +145,11 @@ func (a *Apply) observe(ctx context.Context) (err error) {
 	} else if a.members, err = a.mode.compareMembers(ctx, f, entries); err != nil {
 		return err
 	}
+	if a.members.Deferred != nil && !down { // an API server has answered a moment ago
+		return exit.Wrap(a.members.Deferred).WithRemedy("run the same command again")
+	}
 	a.removal = membership.NewRemoval(a.members, a.options.Forget)
-	a.removal.AppliedUnknown = nodesUnknown
+	a.removal.AppliedUnknown, a.removal.KeepAddresses = nodesUnknown, a.moves.Any() && fleet.HasServed(f)
 	if err := keys.AdmitNodes(f, a.options.AllowReuse); err != nil {
 		return err
 	}
@@ -193,7 +202,8 @@ func (a *Apply) compareCluster(ctx context.Context, p *plan.Plan) error {
 		}
 	}
 	a.members.PlanMembers(p)
-	if err := errors.Join(a.guardSkipped(p), a.compareManifests(ctx, p)); err != nil {
+	p.Warnings = append(p.Warnings, a.moves.Describe()...)
+	if err := errors.Join(a.guardSkipped(p), a.guardMoves(), a.compareManifests(ctx, p)); err != nil {
 		return err
 	}
 	return a.compareRecord(p)

@@ -49,10 +49,10 @@ func TestRecall(t *testing.T) {
 func TestRecallGuards(t *testing.T) {
 	r := newApply(t)
 	r.fleet.Machines[0].Facts.Cluster = r.fleet.Certs.ClusterID()
-	fleettest.ServeNodes(t, r.fleet, fleettest.NewAPINode("cp-1", "control-plane", "10.0.0.11"), fleettest.NewAPINode("cp-2", "control-plane", "10.0.0.12"), fleettest.NewAPINode("w-1", "worker", "10.0.0.29"))
+	fleettest.ServeNodes(t, r.fleet, fleettest.NewAPINode("cp-1", "control-plane", "10.0.0.11"), fleettest.NewAPINode("cp-2", "control-plane", "10.0.0.12"), fleettest.NewAPINode("w-9", "worker", "10.0.0.21"))
 	_, err := r.recall(t.Context())
 	got := fleettest.Objections(t, err)
-	if len(got) != 1 || !strings.HasPrefix(got[0], "Changed address: w-1 was applied as 10.0.0.29") {
+	if len(got) != 1 || !strings.HasPrefix(got[0], "Changed name: The machine at 10.0.0.21 was applied as w-9") {
 		t.Errorf("%q", got)
 	}
 }

@@ -57,6 +57,10 @@ func (a *Apply) risks(p *plan.Plan) []string {
 		risk(RestartRisk, changing),
 		risk("These images are no longer in the bundle, and are deleted from the nodes", images),
 	)
+	if m := a.members.Survivor(); m != nil {
+		risks = append(risks, "Most members of etcd have new addresses. etcd continues from the latest data, which "+
+			m.Node.Name+" has. The other members move their data aside, and join again")
+	}
 	if a.history.olderBundle != "" {
 		risks = append(risks, a.history.olderBundle)
 	}

@@ -108,7 +108,7 @@ func (s apiServer) serve(r *http.Request, body object) (any, error) {
 	switch {
 	case name == "" && r.Method == http.MethodGet && listKinds()[resource] != nil:
 		return list(c.store, resource, namespace, r.URL.Query().Get("fieldSelector")), nil
-	case subresource == "proxy" && s.w.at(Address(name).String()).works("kubelet"):
+	case subresource == "proxy" && s.w.named(name).works("kubelet"):
 		static := object{"annotations": object{"kubernetes.io/config.source": "file"}}
 		return object{"items": []object{{"metadata": static, "status": object{"phase": "Running"}}}}, nil
 	case r.Method == http.MethodPost && subresource == "":

@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,27 +31,36 @@ type file struct {
 	nodes    string // names, separated by spaces
 	extra    string // more blocks
 	operator string // name of the state directory; "" for the one that has made the cluster
+
+	endpoint  string            // "" for Endpoint; may be noEndpoint
+	addresses map[string]string // of the nodes that have moved
 }
+
+const noEndpoint = "none"
 
 func (f file) command(t *testing.T, w *World, name string, do func(context.Context, *fleet.Fleet) error) Command {
 	t.Helper()
+	endpoint, balancer := fmt.Sprintf("endpoint = %q", cmp.Or(f.endpoint, Endpoint)), `load_balancer "vip" {}`
+	if f.endpoint == noEndpoint {
+		endpoint, balancer = "", ""
+	}
 	text := fmt.Sprintf(`
 		cluster "prod" {
 		  kubernetes = %q
-		  endpoint   = %q
+		  %s
 		  bundle     = %q
 		  state      = %q
 		}
-		load_balancer "vip" {}
+		%s
 		volumes { enabled = false }
 		%s
-		`, f.version, Endpoint, w.Bundle(f.version), filepath.Join(w.Dir, "state"+f.operator), f.extra)
+		`, f.version, endpoint, w.Bundle(f.version), filepath.Join(w.Dir, "state"+f.operator), balancer, f.extra)
 	for name := range strings.FieldsSeq(f.nodes) {
 		role := config.ControlPlane
 		if strings.HasPrefix(name, "w-") {
 			role = config.Worker
 		}
-		text += fmt.Sprintf("node %q {\n role = %q\n address = %q\n}\n", name, role, Address(name))
+		text += fmt.Sprintf("node %q {\n role = %q\n address = %q\n}\n", name, role, cmp.Or(f.addresses[name], Address(name).String()))
 	}
 	c, err := config.Read(filepath.Join(w.Dir, "cluster.hcl"), config.LoadOptions{Text: []byte(text), NoSSH: true})
 	must(t, err)

@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"cmp"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -19,6 +20,7 @@ func (w *World) runControllers(c *cluster) {
 	for _, m := range w.machines {
 		// The kubelet of a control plane knows only the API server beside it.
 		reports := m.has("kubelet") && (!m.isControlPlane() || w.servesAPI(m) || m.broken == staleMember)
+		reports = reports && m.programs["kubelet"].address == m.address && w.findsAPI(m)
 		n := w.reportNode(c, m, reports)
 		if reports && m.works("kubelet") {
 			renew(c, "leases/kube-node-lease/"+m.name)
@@ -51,6 +53,10 @@ func (w *World) reportNode(c *cluster, m *machine, reports bool) object {
 	if n == nil && (!reports || kubelet.registered) {
 		return nil
 	}
+	wasUnnoticed := m.unnoticed
+	if m.unnoticed = m.unnoticed && !(reports && m.works("kubelet")); m.unnoticed {
+		return n
+	}
 	ready, version := "Unknown", text(n, "status", "nodeInfo", "kubeletVersion")
 	if reports {
 		if ready, version = "False", "v"+kubelet.version; m.works("kubelet") {
@@ -59,11 +65,11 @@ func (w *World) reportNode(c *cluster, m *machine, reports bool) object {
 		kubelet.registered = true
 		m.programs["kubelet"] = kubelet
 	}
-	if summary := ready + version; text(n, "status", "phase") != summary {
+	if summary := ready + version + kubelet.address; wasUnnoticed || text(n, "status", "phase") != summary {
 		return c.put(nodeKey(m), merge(n, object{"status": object{
 			"phase":      summary,
 			"conditions": []object{{"type": "Ready", "status": ready}},
-			"addresses":  []object{{"type": "InternalIP", "address": m.address}},
+			"addresses":  []object{{"type": "InternalIP", "address": cmp.Or(kubelet.address, m.address)}},
 			"nodeInfo":   object{"kubeletVersion": version},
 		}}))
 	}

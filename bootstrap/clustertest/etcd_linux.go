@@ -50,10 +50,11 @@ func (w *World) memberOn(m *machine) *member {
 	return w.clusters[m.data.token].find(withID(m.data.member))
 }
 
-// runs reports whether a member of c runs.
+// runs reports whether a member of c runs where the others look for it. The only member may run anywhere.
 func (w *World) runs(c *cluster, e member) bool {
-	m := w.at(e.peer)
-	return w.clusters[m.data.token] == c && m.data.member == e.id && w.memberOn(m) != nil
+	return slices.ContainsFunc(w.machines, func(m *machine) bool {
+		return w.clusters[m.data.token] == c && m.data.member == e.id && w.memberOn(m) != nil && (m.isPeer(e) || len(c.members) == 1)
+	})
 }
 
 // live returns the cluster that has a quorum, or nil.
@@ -67,7 +68,7 @@ func (w *World) live() *cluster {
 // votes reports whether m's member is a voter in a cluster with a quorum.
 func (w *World) votes(m *machine) bool {
 	e := w.memberOn(m)
-	return e != nil && !e.learner && w.clusters[m.data.token].leader != 0
+	return e != nil && !e.learner && w.clusters[m.data.token].leader != 0 && w.runs(w.clusters[m.data.token], *e)
 }
 
 func (w *World) servesAPI(m *machine) bool { return m.works("kube-apiserver") && w.votes(m) }
@@ -119,7 +120,7 @@ func (w *World) bootstrap(m *machine) {
 // replicate gives the members of a cluster with a quorum its latest data.
 func (w *World) replicate() {
 	for _, m := range w.machines {
-		if e, c := w.memberOn(m), w.clusters[m.data.token]; e != nil && c.leader != 0 {
+		if e, c := w.memberOn(m), w.clusters[m.data.token]; e != nil && c.leader != 0 && w.runs(c, *e) {
 			e.name, e.started, m.data.store = m.name, true, c.store
 		}
 	}

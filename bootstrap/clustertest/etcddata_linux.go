@@ -104,7 +104,7 @@ func (w *World) recoverData(m *machine, r node.EtcdRecoverRequest) error {
 		return fmt.Errorf("raise the revision to %d: it is at %d", r.Revision, m.data.revision())
 	}
 	s := &store{r.Revision, m.data.store.objects}
-	c := w.newCluster(r.ID, r.Member+"=https://"+m.address+":2380", s)
+	c := w.newCluster(r.ID, r.Member+"="+w.clusters[m.data.token].find(withID(m.data.member)).peer, s)
 	m.replaceData(etcdData{mark: m.data.mark, origin: r.ID, token: r.ID, member: c.members[0].id, store: s})
 	return nil
 }

@@ -85,12 +85,21 @@ func (s etcdServer) change(c *cluster, method string, in, out any) error {
 			return rpctypes.ErrGRPCMemberNotLearner
 		}
 		effect = func() { c.find(withID(target.id)).learner = false }
+	case *pb.MemberUpdateRequest:
+		if c.find(func(e member) bool { return e.peer == in.PeerURLs[0] }) != nil {
+			return rpctypes.ErrGRPCPeerURLExist
+		}
+		effect = func() { c.find(withID(target.id)).peer = in.PeerURLs[0] }
 	case *pb.MemberRemoveRequest:
 		effect = func() { c.members = slices.DeleteFunc(c.members, withID(target.id)) }
 	default:
 		return s.w.unknown(method)
 	}
-	return s.step(Step{Name: "etcd " + method + " " + s.w.at(target.peer).name}, func() error {
+	name := target.name
+	if name == "" { // it has not started yet
+		name = s.w.at(target.peer).name
+	}
+	return s.step(Step{Name: "etcd " + method + " " + name}, func() error {
 		s.w.requireSnapshot("the members change")
 		effect()
 		return nil

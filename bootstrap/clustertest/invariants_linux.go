@@ -121,7 +121,7 @@ func (w *World) healthy(m *machine) bool {
 			return false
 		}
 	}
-	return m.proxies() && (!m.isControlPlane() || w.servesAPI(m))
+	return m.proxies() && w.findsAPI(m) && (!m.isControlPlane() || w.servesAPI(m))
 }
 
 // holdsLock reports whether p has the Lease, or may do without and the control planes keep its operation. They must keep no other.
@@ -209,6 +209,7 @@ func (w *World) CheckDeclared(version string, nodes ...string) {
 		if slices.Contains(nodes, m.name) {
 			facts = map[string]bool{
 				"has no Node":          n == nil,
+				"is unknown to etcd":   m.isControlPlane() && e == nil,
 				"is not healthy":       !w.healthy(m),
 				"is cordoned":          field(n, "spec", "unschedulable") == true,
 				"is half changed":      m.last == nil || len(m.diff(*m.last)) > 0,

@@ -27,6 +27,7 @@ type machine struct {
 	off           bool
 	broken        string // "PROGRAM VERSION" that does not work
 	disturbed     bool   // a step has started it or taken it down, and it has not been healthy since
+	unnoticed     bool   // it was reinstalled, and its Node keeps the former status until the kubelet works
 	disk
 }
 
@@ -46,6 +47,7 @@ type disk struct {
 // program is the kubelet or a static pod.
 type program struct {
 	version    string
+	address    string            // that it needs on its machine; "" for none
 	settings   map[string]string // flags and annotations of a pod
 	started    time.Time
 	registered bool // a kubelet has created or found its Node
@@ -67,7 +69,8 @@ func (m *machine) has(name string) bool {
 
 func (m *machine) works(name string) bool {
 	p := m.programs[name]
-	return m.has(name) && m.has("kubelet") && time.Since(p.started) >= startTime && m.broken != name+" "+p.version
+	return m.has(name) && m.has("kubelet") && time.Since(p.started) >= startTime && m.broken != name+" "+p.version &&
+		(p.address == "" || p.address == m.address)
 }
 
 // proxies reports whether Services answer through m.
@@ -192,6 +195,7 @@ func (m *machine) make(r node.Resource) {
 	}
 	if name := id.StaticPod(); name != "" && !r.IsHost() {
 		p := program{version: string(podVersion.FindSubmatch(r.File.Content)[1]), settings: map[string]string{}, started: time.Now()}
+		p.address = firstGroup(ownAddress, r.File.Content)
 		for _, found := range podSetting.FindAllSubmatch(r.File.Content, -1) {
 			p.settings[string(found[1])] = string(found[2])
 		}
@@ -208,7 +212,8 @@ func (m *machine) startKubelet() {
 	if node.Hash([]byte("kube "+newer)) == binary.Blob.Digest {
 		version = newer
 	}
-	m.programs["kubelet"] = program{version: version, started: time.Now()}
+	m.programs["kubelet"] = program{version: version, started: time.Now(),
+		address: firstGroup(ownAddress, m.file(layout.Units+"/"+layout.KubeletService))}
 }
 
 func (m *machine) stopPod(name string) {

@@ -35,6 +35,9 @@ var errRefused = errors.New("connection refused")
 
 func (c connector) Host(ctx context.Context, n config.Node) (host.Host, error) {
 	s := &session{Process: c.Process, m: c.w.at(n.Address.String())}
+	if s.m == nil {
+		return nil, &host.UnreachableError{Host: n.Address.String(), Phase: host.PhaseConnect, Err: errOff}
+	}
 	err := s.request(ctx, func() error { return nil })
 	if lost, ok := errors.AsType[*host.UnreachableError](err); ok {
 		lost.Phase = host.PhaseConnect
@@ -76,7 +79,7 @@ const refusalTime = 500 * time.Millisecond
 
 func (w *World) listener(from *machine, address string) (serve func(net.Conn), err error) {
 	to, api := w.at(address), slices.IndexFunc(w.machines, w.servesAPI)
-	balances := func(m *machine) bool { return m.works("haproxy") && m.works("keepalived") }
+	balances := func(m *machine) bool { return m.holdsEndpoint(address) }
 	switch {
 	case strings.HasSuffix(address, ":2379") && w.memberOn(to) != nil:
 		return func(net.Conn) {}, nil
@@ -85,14 +88,14 @@ func (w *World) listener(from *machine, address string) (serve func(net.Conn), e
 		return serveHTTPS(to, layout.EtcdKeys+"/peer", list), err
 	case strings.HasSuffix(address, ":53") && from.proxies():
 		return serveDNS, nil
-	case api >= 0 && address == Endpoint && slices.ContainsFunc(w.machines, balances),
+	case api >= 0 && slices.ContainsFunc(w.machines, balances),
 		api >= 0 && address == serviceIP+":6443" && from.proxies():
 		return serveHTTPS(w.machines[api], layout.PKI+"/apiserver", nil), nil
 	}
 	return nil, fmt.Errorf("%s: %w", address, errRefused)
 }
 
-// Endpoint is the shared address that a cluster file must declare.
+// Endpoint is the shared address of a cluster file, unless a test moves it.
 const Endpoint = "10.0.0.100:6443"
 
 // serveHTTPS answers one request with body, and shows the certificate that m has at pair.

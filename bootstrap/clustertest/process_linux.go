@@ -54,7 +54,8 @@ type Command struct {
 type Process struct {
 	Steps     []Step        // that have had their effect
 	PlanSteps []event.Event // the steps of its plan that it has begun
-	Struck    bool          // by its fault
+	Warnings  []string
+	Struck    bool // by its fault
 	Err       error
 
 	w          *World
@@ -81,7 +82,7 @@ func (w *World) Run(c Command, fault Fault) *Process {
 	w.settle()
 	p.needsLease = !c.Outage && slices.ContainsFunc(w.machines, w.servesAPI)
 	w.mu.Unlock()
-	f, err := fleet.Open(c.Cluster, event.SinkFunc(p.notePlanStep), fleet.Options{Connector: connector{p}, Timeout: 20 * time.Second})
+	f, err := fleet.Open(c.Cluster, event.SinkFunc(p.noteEvent), fleet.Options{Connector: connector{p}, Timeout: 20 * time.Second})
 	if p.Err = err; err == nil {
 		f.Binary = agent.BinaryFromDigest(strings.Repeat("0", 64))
 		p.Err = c.Do(ctx, f)
@@ -99,12 +100,16 @@ func (w *World) Run(c Command, fault Fault) *Process {
 	return p
 }
 
-// notePlanStep is the sink of the process's events.
-func (p *Process) notePlanStep(e event.Event) {
-	if e.Kind == event.Step {
-		p.w.mu.Lock()
-		defer p.w.mu.Unlock()
+// noteEvent is the sink of the process's events.
+func (p *Process) noteEvent(e event.Event) {
+	p.w.mu.Lock()
+	defer p.w.mu.Unlock()
+	switch e.Kind {
+	case event.Step:
 		p.PlanSteps = append(p.PlanSteps, e)
+	case event.Warning:
+		p.Warnings = append(p.Warnings, e.Message)
+	default:
 	}
 }
 

@@ -47,7 +47,7 @@ type state struct {
 	guarded  bool                // the cluster has data, and the invariants apply
 }
 
-// Address returns the address of the named machine.
+// Address returns the address that the named machine has at first.
 func Address(name string) netip.Addr {
 	last := 10 + name[len(name)-1] - '0'
 	if strings.HasPrefix(name, "w-") {
@@ -109,8 +109,12 @@ func (w *World) edit(name string, change func(*machine)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.settle()
-	change(w.at(Address(name).String()))
+	change(w.named(name))
 	w.settle()
+}
+
+func (w *World) named(name string) *machine {
+	return w.machines[slices.IndexFunc(w.machines, func(m *machine) bool { return m.name == name })]
 }
 
 // PowerOff switches a machine off. It keeps its disk.
@@ -126,6 +130,12 @@ func (w *World) Reinstall(name string, owner node.Owner) {
 		must(w.t, rmtree.RemoveAll(m.Root))
 		must(w.t, inventory.Write(m.Machine, &inventory.Inventory{Cluster: owner.Cluster, ClusterName: owner.ClusterName, Node: owner.Node}))
 	})
+}
+
+// ReinstallUnnoticed is [World.Reinstall] within the time for which Kubernetes believes the last status of a Node.
+func (w *World) ReinstallUnnoticed(name string) {
+	w.edit(name, func(m *machine) { m.disk, m.unnoticed = emptyDisk(), true })
+	w.Reinstall(name, node.Owner{})
 }
 
 // staleMember is what Break notes for "member".

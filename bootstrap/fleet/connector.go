@@ -1,7 +1,9 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
+	"errors"
 
 	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/etcd"
@@ -42,6 +44,13 @@ func (n network) Host(ctx context.Context, node config.Node) (host.Host, error) 
 		return agent.New(h, f.Binary).TunnelCommand(ctx)
 	}
 	h, err := host.Connect(ctx, options)
+	if key, refused := errors.AsType[*host.HostKeyError](err); refused && key.Known == "" {
+		former, readErr := formerSSHAddress(f, node)
+		if err = cmp.Or(readErr, err); former != "" {
+			options.FormerAddress = former
+			h, err = host.Connect(ctx, options)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

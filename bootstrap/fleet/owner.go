@@ -126,5 +126,6 @@ func ownerRemedy(owner, request node.Owner, stateDir string) string {
 		return check + "The machine belongs to the original of this copy. If the copy takes its place for good, " +
 			"add --replaces-original to apply or restore. " + aside
 	}
-	return check + "To free the machine, run slipway reset on it. " + aside
+	return check + "If all control planes were reinstalled, slipway restore brings the cluster back. " +
+		"To free the machine, run slipway reset on it. " + aside
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -19,5 +20,16 @@ func (m *Machine) StopPods(ctx context.Context, sink event.Sink, names ...string
 	defer cancel()
 	return m.Agent.StopStaticPods(ctx, node.StopRequest{
 		Pods: names, AsideDir: node.StoppedManifestsDir, RestartKubelet: true, Grace: StopGrace,
+	}, sink)
+}
+
+// StopControlPlane stops the kubelet on m, etcd, and the pods that depend on etcd. The load balancer keeps running. The
+// next converge starts them again.
+func StopControlPlane(ctx context.Context, m *Machine, sink event.Sink) error {
+	ctx, cancel := m.fleet.WithTimeout(ctx)
+	defer cancel()
+	return m.Agent.StopStaticPods(ctx, node.StopRequest{
+		Pods:     []string{layout.APIServer, layout.ControllerManager, layout.Scheduler, "etcd"},
+		AsideDir: node.StoppedManifestsDir, StopKubelet: true,
 	}, sink)
 }

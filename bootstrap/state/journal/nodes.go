@@ -61,8 +61,8 @@ func NodeObjection(n config.Node, summary, detail string, args ...any) config.Ob
 }
 
 // GuardNodes compares the declared nodes with the applied ones in before. It returns an objection for each changed
-// role, address or name, and one if all control planes are replaced. Certificates, etcd's membership and API objects
-// depend on those values.
+// role or name, for each new address that cannot be applied, and one if all control planes are replaced. Certificates,
+// etcd's membership and API objects depend on those values.
 func GuardNodes(f *fleet.Fleet, before []config.Node) (out []config.Objection) {
 	was, at := map[string]config.Node{}, map[string]config.Node{}
 	kept, running := false, false
@@ -75,22 +75,21 @@ func GuardNodes(f *fleet.Fleet, before []config.Node) (out []config.Objection) {
 	for _, n := range f.Cluster.Nodes {
 		old, known := was[n.Name]
 		other := at[n.Address.String()]
+		leaves := other.Name != "" && !f.Declares(other.Name)
 		switch {
 		case known && old.Role != n.Role:
 			out = append(out, NodeObjection(n, "Changed role",
 				"%s was applied as a %s. Write role = %q, or take the block out of the file, apply, and put it "+
 					"back with its new role.", n.Name, old.Role, old.Role))
-		case known && old.Role == config.ControlPlane && old.Address != n.Address:
+		case known && old.Address != n.Address && f.LocalNode != "":
 			out = append(out, NodeObjection(n, "Changed address",
-				"The address of a control plane cannot be changed in place: %s was applied as %s. Write address "+
-					"= %q, or replace the node by one of another name, which joins etcd anew.", n.Name, old.Address,
-				old.Address))
-		case known && old.Address != n.Address:
-			out = append(out, NodeObjection(n, "Changed address",
-				"%s was applied as %s, and a node's address cannot be changed in place. Write address = %q, or "+
-					"take the block out of the file, apply, and put it back with its new address.", n.Name, old.Address,
-				old.Address))
-		case other.Name != "" && other.Name != n.Name && !known:
+				"%s was applied as %s, and only slipway apply changes an address. Use that address, or write a cluster "+
+					"file with slipway export and apply it.", n.Name, old.Address))
+		case known && leaves && n.Role == config.ControlPlane && other.Role == config.ControlPlane:
+			out = append(out, NodeObjection(n, "Address in use",
+				"etcd knows %s as the address of %s, which leaves the cluster. Give %s another address until %[2]s has left.",
+				n.Address, other.Name, n.Name))
+		case leaves && !known:
 			out = append(out, NodeObjection(n, "Changed name",
 				"The machine at %s was applied as %s, and a node cannot be renamed in place. Write node %q, or "+
 					"take the block out of the file, apply, and put it back with its new name.", n.Address, other.Name,

@@ -29,6 +29,7 @@ type ReuseGuard struct {
 	newWorkers    []string             // names to check against the certificates that tokens have asked for
 	controlPlanes []string             // those that the cluster has already
 	workers       []issued.Certificate // of applied workers, which are recorded only when they leave
+	deferred      bool                 // the record could not be read, because the control planes have moved
 }
 
 // NewReuseGuard returns a guard for the names and addresses that the API servers of c get, except for those in allowed.
@@ -52,6 +53,7 @@ func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed []string) (ReuseGua
 	names := without(pki.APIServerNames(f.Cluster), []string{"localhost", "127.0.0.1", "::1"}) // no worker gets these
 	var planes []config.Node
 	var deployed []string
+	moved := false
 	for _, n := range f.Cluster.ControlPlanes() {
 		if slices.Contains(fleet.SkipDisconnected(f), n.Name) { // this apply gives it nothing
 			names = without(names, NodeNames(n))
@@ -60,8 +62,10 @@ func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed []string) (ReuseGua
 	for _, m := range f.ControlPlanes() {
 		has := f.Certs.DeployedAPIServerNames(m.Facts.Certificates)
 		deployed = append(deployed, has...)
-		if m.FromKubeadm || slices.Contains(has, m.Node.Name) {
+		if m.FromKubeadm {
 			names, planes = without(names, NodeNames(m.Node)), append(planes, m.Node)
+		} else if slices.Contains(has, m.Node.Name) {
+			planes, moved = append(planes, m.Node), moved || len(without(NodeNames(m.Node), has)) > 0
 		}
 	}
 	planes = append(planes, slices.DeleteFunc(slices.Clone(applied),
@@ -77,9 +81,12 @@ func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed []string) (ReuseGua
 		return ReuseGuard{}, nil
 	}
 	client, err := f.AnyAPI(ctx)
+	g.workers = workerCertificates(f.Cluster, applied)
 	if err == nil {
-		g.workers = workerCertificates(f.Cluster, applied)
 		return g, g.Check(ctx, client.Typed, f.Sink)
+	}
+	if g.deferred = moved; moved { // the API can start only with the new addresses
+		return g, g.refuse(nil)
 	}
 	// An apply must be able to repair a cluster that is down, also if its machines have lost their certificates.
 	if names = without(g.names, NodeNames(planes...)); len(names) == 0 || len(deployed) == 0 {
@@ -93,9 +100,10 @@ func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed []string) (ReuseGua
 
 func (g ReuseGuard) isEmpty() bool { return len(g.names)+len(g.newWorkers) == 0 }
 
-// Recheck runs [ReuseGuard.Check] again through any API server of f, without warnings.
+// Recheck runs [ReuseGuard.Check] again through any API server of f, without warnings. It does nothing if only
+// [ReuseGuard.WarnLate] can check.
 func (g ReuseGuard) Recheck(ctx context.Context, f *fleet.Fleet) error {
-	if g.isEmpty() {
+	if g.isEmpty() || g.deferred {
 		return nil
 	}
 	client, err := f.AnyAPI(ctx)
@@ -103,6 +111,18 @@ func (g ReuseGuard) Recheck(ctx context.Context, f *fleet.Fleet) error {
 		return err
 	}
 	return g.Check(ctx, client.Typed, event.Discard)
+}
+
+// WarnLate makes the check that had to wait until the API runs at new addresses. It is too late to refuse them, so a
+// finding is a warning.
+func (g ReuseGuard) WarnLate(ctx context.Context, f *fleet.Fleet) {
+	if !g.deferred {
+		return
+	}
+	g.deferred = false
+	if err := g.Recheck(ctx, f); err != nil {
+		fleet.Warn(f.Sink, err.Error()+". Unless nobody else has that key, choose another address, or run slipway certs rotate")
+	}
 }
 
 // Check returns a [fleet.ErrUnfit] that lists the workers' certificates for the guarded names, or nil if there are
@@ -118,6 +138,18 @@ func (g ReuseGuard) Check(ctx context.Context, client kubernetes.Interface, sink
 	if err != nil {
 		return err
 	}
+	if err := g.refuse(list); err != nil {
+		return err
+	}
+	if !complete && len(g.names) > 0 {
+		fleet.Warn(sink, "an earlier kubelet-approver kept no record of certificates: whether a token got one for "+
+			strings.Join(g.names, ", ")+" is not fully known")
+	}
+	return nil
+}
+
+// refuse returns the error of [ReuseGuard.Check] for the certificates in list and those of the applied workers.
+func (g ReuseGuard) refuse(list []issued.Certificate) error {
 	var taken, found []string
 	for _, c := range slices.Concat(list, g.workers) {
 		held := slices.DeleteFunc(slices.Clone(g.names), func(name string) bool { return !holds(c, name) })
@@ -133,10 +165,6 @@ func (g ReuseGuard) Check(ctx context.Context, client kubernetes.Interface, sink
 			fmt.Sprintf("a worker's certificate could pose as %s: %s",
 				strings.Join(taken, ", "), strings.Join(found[:min(len(found), 10)], "; ")),
 			"choose another name or address, or wait until then. If you are sure that nobody else has the key, add "+allowFlags(taken))
-	}
-	if !complete && len(g.names) > 0 {
-		fleet.Warn(sink, "an earlier kubelet-approver kept no record of certificates: whether a token got one for "+
-			strings.Join(g.names, ", ")+" is not fully known")
 	}
 	return nil
 }

@@ -20,6 +20,7 @@ type State struct {
 	Nodes      []Node                          `json:"nodes"`
 	Members    map[string]components.EtcdEntry `json:"members,omitempty"`
 	Upgrade    journal.VersionChange           `json:"upgrade,omitzero"` // the last change of version, which may be unfinished
+	Rebuild    journal.Rebuild                 `json:"rebuild,omitzero"` // zero unless it is unfinished
 	TakingOver bool                            `json:"takingOver,omitempty"`
 	Served     time.Time                       `json:"served,omitzero"` // when the cluster was last healthy after an apply
 }
@@ -59,7 +60,7 @@ func readState(dir *statedir.Dir) (*State, error) {
 	var takeOver journal.TakeOver
 	for name, into := range map[string]any{
 		journal.AppliedFile: &s.Applied, journal.MembersFile: &s.Members, journal.VersionChangeFile: &s.Upgrade,
-		journal.ServedFile: &s.Served, journal.TakeOverFile: &takeOver,
+		journal.ServedFile: &s.Served, journal.TakeOverFile: &takeOver, journal.RebuildFile: &s.Rebuild,
 	} {
 		if _, err := dir.Get(name, into); err != nil {
 			return nil, err
@@ -92,7 +93,7 @@ func writeState(f *fleet.Fleet, s *State) error {
 			return err
 		}
 	}
-	return nil
+	return journal.SaveRebuild(f.Dir, s.Rebuild)
 }
 
 // writeNodes replaces the nodes in the state directory. Users and key files differ between operators, so the SSH

@@ -37,6 +37,13 @@ func ObjectsStep(f *fleet.Fleet, in *components.Input) []plan.Step {
 	})
 }
 
+// EarlyObjectsStep is like [ObjectsStep], but waits only for one API server.
+func EarlyObjectsStep(f *fleet.Fleet, in *components.Input) []plan.Step {
+	return step.New("objects", "the cluster's objects are applied", func(ctx context.Context) error {
+		return applyEarlyObjects(ctx, f, in, closed())
+	})
+}
+
 // closed returns a closed channel, for a wait whose time runs from now.
 func closed() <-chan struct{} {
 	c := make(chan struct{})

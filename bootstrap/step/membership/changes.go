@@ -22,6 +22,10 @@ type Changes struct {
 	joining   map[string]string // by node name: declared control planes without a vote, and how each joins
 	staleData map[string]bool   // by node name: those of joining that still have the data of a removed member
 	lostData  []etcd.Member     // members of declared control planes whose data is gone
+	moved     []etcd.Member     // members whose control planes have new addresses, with their former URLs
+	rebuild   *rebuild          // nil unless most members have moved
+	// Deferred says why no member votes, if members must change all the same. [Changes.AfterOutageStep] does that.
+	Deferred error
 }
 
 // NoChanges returns Changes for a command that leaves etcd's members as they are.
@@ -70,5 +74,6 @@ func (c *Changes) needed() bool { return len(c.joining)+len(c.lostData)+len(c.fl
 // was removed before.
 func (c *Changes) ChangesMembers() bool {
 	known := func(m *fleet.Machine) bool { _, known := c.memberOf(m.Node); return known }
-	return c.Members != nil && (len(c.joining)+len(c.lostData) > 0 || slices.ContainsFunc(c.fleet.Former, known))
+	return c.Members != nil &&
+		(len(c.joining)+len(c.lostData)+len(c.moved) > 0 || slices.ContainsFunc(c.fleet.Former, known))
 }

@@ -18,8 +18,8 @@ import (
 )
 
 // Compare connects to the former control planes, and compares etcd's members with the declared ones: which join,
-// which leave, and which have lost their data. It adds to entries those that the changes need, and changes no machine.
-// There are no changes if no cluster serves. It returns an error if etcd has lost its quorum.
+// which leave, which have moved, and which have lost their data. It adds to entries those that the changes need, and
+// changes no machine. It returns an error if etcd has lost its quorum.
 func Compare(ctx context.Context, f *fleet.Fleet, entries Entries) (*Changes, error) {
 	c := NoChanges(f, entries)
 	return c, c.compare(ctx)
@@ -43,18 +43,16 @@ func (c *Changes) compare(ctx context.Context) error {
 	}
 	client, members, err := votingClient(ctx, c.fleet)
 	if err != nil {
-		if len(c.fleet.Former) > 0 {
-			return fleet.UnfitError(c.fleet.Former[0].Node.Name,
-				"it is out of the file, and of the control planes that are in it none is at work: "+err.Error(),
-				"put it back into the file and apply, which mends what can be mended")
-		}
-		return guardNewcomers(ctx, c.fleet, err) // this apply repairs the machines, and the next one compares the members
+		return c.compareStopped(ctx, err)
 	}
-	c.Members = members
+	c.Members, c.moved = withDeclaredPeers(c.fleet, members)
 	if err := client.Close(); err != nil {
 		return err
 	}
 	if err := c.guardUnknownVoters(); err != nil {
+		return err
+	}
+	if err := c.guardMoved(ctx); err != nil {
 		return err
 	}
 	if err := c.findHealthy(ctx); err != nil {

@@ -35,6 +35,10 @@ const (
 // last.
 func (c *Changes) order(declared []*fleet.Machine) (out []memberChange) {
 	voters, healthy := c.countVoters("")
+	if c.Deferred != nil { // the others will have started
+		voters = len(declared) - len(c.joining)
+		healthy = voters
+	}
 	add := func(kind changeKind, m *fleet.Machine, does string) {
 		out = append(out, memberChange{kind, m, does, voters, tolerated(healthy, voters)})
 	}

@@ -21,6 +21,11 @@ func (r *Removal) SaveApplied(was journal.Applied) error {
 	if err := r.fleet.Dir.Put(journal.AppliedFile, was); err != nil {
 		return err
 	}
+	if r.members.rebuild == nil { // etcd has a quorum again, or was restored
+		if err := journal.SaveRebuild(r.fleet.Dir, journal.Rebuild{}); err != nil {
+			return err
+		}
+	}
 	return SaveEntries(r.fleet.Dir, r.members.Entries)
 }
 
@@ -40,6 +45,12 @@ func (r *Removal) rememberNodes() error {
 			return k.Name == n.Name
 		})
 	})
+	for _, k := range known {
+		moves := func(n config.Node) bool { return r.KeepAddresses && n.Name == k.Name && n.Address != k.Address }
+		if i := slices.IndexFunc(nodes, moves); i >= 0 {
+			nodes[i] = k
+		}
+	}
 	for _, m := range r.Gone {
 		if m.FormerClusterID != "" {
 			left = append(left, statedir.RemovedNode{Node: m.Node, Cluster: m.FormerClusterID})

@@ -24,6 +24,8 @@ type Removal struct {
 	// AppliedUnknown is set while nobody knows which nodes were applied. Nothing is recorded then: it would say that
 	// there were none.
 	AppliedUnknown bool
+	// KeepAddresses is set while nodes move. They are recorded with their former addresses until then.
+	KeepAddresses bool
 }
 
 // NewRemoval returns a Removal without nodes. forget names machines that are given up if they do not answer.

@@ -34,6 +34,8 @@ type Options struct {
 	// a name, the settings for IP apply, and a ProxyCommand connects to IP.
 	Alias string
 	IP    netip.Addr
+	// FormerAddress is where the machine was before, or "". Its keys in known_hosts count if Address has none.
+	FormerAddress string
 	// Asker asks for passphrases and passwords. If it is nil, a login that needs one fails.
 	Asker *askpass.Asker
 	// TunnelCommand returns a command that runs [ServeTunnels] on h, as root. It is called when sshd forbids

@@ -61,6 +61,7 @@ type knownKeys struct {
 	file      string // where a new key belongs
 	entries   []knownLine
 	portless  []knownLine // for the name without its port, which OpenSSH accepts if there are no entries
+	former    []knownLine // plain keys of the server's former address, if there are no other lines
 	revoked   []knownLine
 }
 
@@ -100,6 +101,14 @@ func findKnownKeys(t target, read func(file string) ([]knownLine, error)) (*know
 			}
 		}
 	}
+	if len(k.entries)+len(k.portless) == 0 && t.formerAddress != "" {
+		t.HostName, t.formerAddress = t.formerAddress, ""
+		was, err := findKnownKeys(t, read)
+		if err != nil {
+			return nil, err
+		}
+		k.former = slices.DeleteFunc(slices.Concat(was.entries, was.portless), func(l knownLine) bool { return l.marker != "" })
+	}
 	return k, nil
 }
 
@@ -121,7 +130,7 @@ func (k *knownKeys) algorithms() []string {
 		ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256,
 	}
 	var certificates, onFile []string
-	for _, e := range slices.Concat(k.entries, k.portless) {
+	for _, e := range slices.Concat(k.entries, k.portless, k.former) {
 		switch t := e.key.Type(); {
 		case e.marker == markerAuthority:
 			certificates = []string{ssh.CertAlgoED25519v01, ssh.CertAlgoECDSA256v01, ssh.CertAlgoECDSA384v01,
@@ -150,7 +159,7 @@ func (k *knownKeys) check(host string, key ssh.PublicKey) *HostKeyError {
 			return out
 		}
 	}
-	for _, l := range slices.Concat(k.entries, k.portless) {
+	for _, l := range slices.Concat(k.entries, k.portless, k.former) {
 		if l.marker == "" && sameKey(l.key, key) || l.marker == markerAuthority && k.checkCertificate(cert, l.key) == nil {
 			return nil
 		}

@@ -24,6 +24,7 @@ type target struct {
 	proxyCommand string // "" to connect by TCP
 	// moreKnownHosts is a file that counts if KnownHosts says nothing about the server. New keys belong there.
 	moreKnownHosts string
+	formerAddress  string // as Options.FormerAddress
 }
 
 func (t target) addr() string { return net.JoinHostPort(t.HostName, strconv.Itoa(t.Port)) }
@@ -68,6 +69,7 @@ func (o *Options) resolve(ctx context.Context) (r route, err error) {
 		return nil, err
 	}
 	r = append(r, o.declared(h, o.PrivateKey))
+	r[len(r)-1].formerAddress = o.FormerAddress
 	if o.Direct {
 		return r, nil
 	}

@@ -18,6 +18,7 @@ type HostKey struct {
 	File        string `json:"knownHosts"`        // path of the known_hosts file
 	Known       bool   `json:"known"`             // File has this key already
 	Bastion     bool   `json:"bastion,omitempty"` // the key is a bastion's
+	Moved       bool   `json:"-"`                 // File has this key only under Options.FormerAddress
 
 	host     string // as in HostKeyError
 	target   target
@@ -78,10 +79,11 @@ func (d *dialer) hostKey(ctx context.Context, name string, via *link, hop target
 		if refused != nil && !refused.unknown() {
 			return refused
 		}
-		key = plain(key)
+		key, hop.formerAddress = plain(key), "" // AddKnownHosts asks for the present address only
 		k = HostKey{
 			Address: known.name, Type: key.Type(), Fingerprint: ssh.FingerprintSHA256(key),
 			File: known.file, Known: refused == nil, host: name, target: hop, key: key,
+			Moved: refused == nil && len(known.former) > 0,
 		}
 		return nil
 	})

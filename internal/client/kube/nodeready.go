@@ -7,7 +7,9 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/util/retry"
 )
 
 // CheckNodesReady returns nil if every named node is registered and Ready.
@@ -60,6 +62,29 @@ func (c *Client) CheckNodeVersion(ctx context.Context, name, version string) err
 	}
 	if why := NotReadyReason(n); why != "" {
 		return fmt.Errorf("it is not Ready: %s", why)
+	}
+	return nil
+}
+
+// ResetNodeReady sets the Ready condition of a Node to Unknown, as Kubernetes does after a minute without heartbeats.
+// The kubelet's next report replaces it. A Node that is missing or not Ready is left alone.
+func (c *Client) ResetNodeReady(ctx context.Context, name string) error {
+	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
+		n, err := c.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
+		if err != nil || NotReadyReason(n) != "" {
+			return err
+		}
+		for i := range n.Status.Conditions {
+			if ready := &n.Status.Conditions[i]; ready.Type == corev1.NodeReady {
+				ready.Status, ready.LastTransitionTime = corev1.ConditionUnknown, metav1.Now()
+				ready.Reason, ready.Message = "Reinstalled", "the kubelet of the reinstalled machine has not reported yet"
+			}
+		}
+		_, err = c.Typed.CoreV1().Nodes().UpdateStatus(ctx, n, metav1.UpdateOptions{FieldManager: FieldManager})
+		return err
+	})
+	if err != nil && !apierrors.IsNotFound(err) {
+		return fmt.Errorf("reset the status of node %s: %w", name, err)
 	}
 	return nil
 }

@@ -1,0 +1,64 @@
+package apply
+
+import (
+	"context"
+	"slices"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// hasNoKubelet reports whether no kubelet of this cluster has run on m since its system was installed.
+func hasNoKubelet(m *fleet.Machine) bool {
+	return !m.FromKubeadm && len(m.Facts.Certificates) == 0 && install.StartsUnit(m.Changes, node.KubeletUnitID)
+}
+
+// reinstalled returns the machines that have a Node, but no kubelet. If registered is nil, all without a kubelet count.
+func reinstalled(f *fleet.Fleet, registered map[string]bool) []*fleet.Machine {
+	return slices.DeleteFunc(f.WithRole(config.ControlPlane, config.Worker), func(m *fleet.Machine) bool {
+		return !hasNoKubelet(m) || registered != nil && !registered[m.Node.Name]
+	})
+}
+
+// reinstalledStep returns the step that discards the Ready condition which the former systems of machines have left.
+// It must precede their kubelets. The Nodes stay, with their labels, taints and pod ranges.
+func reinstalledStep(f *fleet.Fleet, machines []*fleet.Machine) []plan.Step {
+	return step.If(len(machines) > 0, step.New("reinstalled", "its Node is not Ready until the new kubelet says so",
+		func(ctx context.Context) error {
+			client, err := f.AnyAPI(ctx)
+			if err != nil {
+				return err
+			}
+			return fleet.ForEach(machines, func(m *fleet.Machine) error { return client.ResetNodeReady(ctx, m.Node.Name) })
+		}, fleet.Names(machines)...))
+}
+
+// compareReinstalled adds to p a warning for each reinstalled machine, with the claims whose volumes were on it.
+func compareReinstalled(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
+	if len(reinstalled(f, nil)) == 0 {
+		return nil
+	}
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	registered, err := client.NodeNames(ctx)
+	if err != nil {
+		return err
+	}
+	names := fleet.Names(reinstalled(f, registered))
+	if len(names) == 0 {
+		return nil
+	}
+	claims, err := client.StrandedClaims(ctx, names)
+	for _, name := range names {
+		p.Warnings = append(p.Warnings, name+": the machine was reinstalled, and joins again")
+		p.Warnings = append(p.Warnings, risk(name+": these claims have lost their data, unless the disk with their volumes "+
+			"was kept. Delete such a claim and its pods to get an empty volume", claims[name])...)
+	}
+	return err
+}

@@ -1,0 +1,83 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"golang.org/x/crypto/ssh"
+
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// AnswersAs reports whether a machine with the identity of m answers over SSH as the node former: it belongs to the same
+// cluster and node, or known_hosts does not vouch for it and it has m's host key. AnswersAs changes nothing on that
+// machine. An error means that the question stays open, as after a refused login.
+func AnswersAs(ctx context.Context, m *Machine, former config.Node) (bool, error) {
+	other := &Machine{fleet: m.fleet, Node: former}
+	other.Node.SSH.Timeout = min(cmp.Or(former.SSH.Timeout, probeTimeout), probeTimeout)
+	err := other.connect(ctx, true)
+	key, strangeKey := errors.AsType[*host.HostKeyError](err)
+	switch {
+	case err == nil:
+		other.disconnect(nil)
+		return other.Facts.Cluster != "" && other.CheckOwner() == nil, nil
+	case ctx.Err() != nil, host.IsInconclusive(err), stalledAfterHandshake(err):
+		return false, err
+	case strangeKey:
+		return hasHostKey(ctx, m, key.Presented)
+	case IsUnreachable(err):
+		return false, nil
+	}
+	return false, err
+}
+
+// hasHostKey reports whether one of m's SSH host keys has that fingerprint.
+func hasHostKey(ctx context.Context, m *Machine, fingerprint string) (bool, error) {
+	files, err := ReadFiles(ctx, m, []string{
+		"/etc/ssh/ssh_host_ed25519_key.pub", "/etc/ssh/ssh_host_ecdsa_key.pub", "/etc/ssh/ssh_host_rsa_key.pub",
+	})
+	for _, text := range files {
+		if key, _, _, _, err := ssh.ParseAuthorizedKey(text); err == nil && ssh.FingerprintSHA256(key) == fingerprint {
+			return true, nil
+		}
+	}
+	return false, err
+}
+
+// formerSSHAddress returns the address at which SSH reached n when it was applied, or "" if that has not changed.
+func formerSSHAddress(f *Fleet, n config.Node) (string, error) {
+	if f.Dir == nil {
+		return "", nil
+	}
+	applied, err := f.Dir.Nodes()
+	i := slices.IndexFunc(applied, func(a config.Node) bool { return a.Name == n.Name && a.Address != n.Address })
+	if i < 0 {
+		return "", err
+	}
+	return sshRoute(applied[i]).Address, nil
+}
+
+// KeepHostKeys adds the new addresses of machines to known_hosts, if that has their keys only under the addresses with
+// which they were applied. It never adds a key that known_hosts did not have for that node.
+func KeepHostKeys(ctx context.Context, f *Fleet, machines []*Machine) error {
+	if f.Connector != nil { // it does not use SSH
+		return nil
+	}
+	found := make([][]host.HostKey, len(machines))
+	err := ForEach(machines, func(m *Machine) (err error) {
+		o := sshRoute(m.Node)
+		o.Shared, o.Config, o.Asker = &f.ssh, f.operator.config, f.operator.asker
+		if o.FormerAddress, err = formerSSHAddress(f, m.Node); err != nil || o.FormerAddress == "" {
+			return err
+		}
+		found[slices.Index(machines, m)], err = host.ScanHostKeys(ctx, o)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return host.AddKnownHosts(slices.DeleteFunc(slices.Concat(found...), func(k host.HostKey) bool { return !k.Moved }))
+}

@@ -1,0 +1,188 @@
+package membership
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// rebuild continues etcd from the member with the latest data, after most members have changed their addresses. They
+// cannot find each other then, and without a quorum nobody can tell them the new addresses.
+type rebuild struct {
+	fleet    *fleet.Fleet
+	survivor *fleet.Machine
+	voters   int             // at most so many members vote; 0 if an earlier run has chosen the survivor
+	noted    journal.Rebuild // zero until the choice is recorded
+}
+
+// findRebuild returns the rebuild that is unfinished or needed. It returns nil if etcd finds a quorum when its members
+// start: it has one member, or a majority keeps its addresses.
+func findRebuild(ctx context.Context, f *fleet.Fleet, moved map[string]config.Node) (*rebuild, error) {
+	r := &rebuild{fleet: f}
+	if found, err := f.Dir.Get(journal.RebuildFile, &r.noted); err != nil {
+		return nil, err
+	} else if found {
+		if r.survivor = f.Observed(r.noted.Survivor); r.survivor == nil || r.survivor.Facts.Cluster == "" {
+			return nil, fleet.UnfitError(r.noted.Survivor,
+				"an unfinished apply continues etcd from its data, but it is missing or was reinstalled",
+				"bring it back and apply again. If it is lost for good, slipway restore makes the cluster again from an archive")
+		}
+		return r, nil
+	}
+	applied, err := f.Dir.Nodes()
+	if err != nil {
+		return nil, err
+	}
+	if applied == nil {
+		applied = f.Cluster.Nodes
+	}
+	staying, moves := 0, false
+	for _, n := range applied {
+		m := f.Observed(n.Name)
+		if n.Role != config.ControlPlane || m != nil && m.Facts.Cluster != "" && isEmpty(m) { // that has no vote
+			continue
+		}
+		r.voters++
+		if m != nil && hasMoved(moved, m) {
+			moves = true
+		} else if m != nil && m.Facts.EtcdData == node.EtcdDataPresent {
+			staying++
+		}
+	}
+	if !moves || r.voters == 1 || 2*staying > r.voters {
+		return nil, nil
+	}
+	members, err := r.checkData(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r.survivor = admin.WithLatestData(members)
+	return r, nil
+}
+
+// members returns the declared control planes that belong to the cluster.
+func (r *rebuild) members() []*fleet.Machine {
+	return slices.DeleteFunc(r.fleet.ControlPlanes(), func(m *fleet.Machine) bool { return m.Facts.Cluster == "" })
+}
+
+// checkData returns the members whose etcd starts from a copy of its data. It fails unless they are a majority of the
+// voters: only then one of them is certain to have every acknowledged write.
+func (r *rebuild) checkData(ctx context.Context) ([]*fleet.Machine, error) {
+	members := r.members()
+	err := r.fleet.RunParallelStage("etcd-data", members, func(m *fleet.Machine, sink event.Sink) error {
+		found, err := admin.CheckData(ctx, m)
+		if err == nil && found.Broken+found.Untried != "" {
+			fleet.Warn(sink, "its etcd data cannot be used: "+found.Broken+found.Untried)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	members = slices.DeleteFunc(members, func(m *fleet.Machine) bool {
+		return !m.DataCheck.HasData || m.DataCheck.Broken+m.DataCheck.Untried != ""
+	})
+	if r.voters > 0 && 2*len(members) <= r.voters {
+		return nil, fleet.UnfitError("",
+			fmt.Sprintf("control planes have new addresses, and only %d of etcd's %d voters have usable data: "+
+				"acknowledged writes could be lost", len(members), r.voters),
+			"bring the others back with their disks, and apply again. If they are lost for good, slipway restore makes "+
+				"the cluster again from an archive; or give a member its former address, and run slipway etcd recover")
+	}
+	return members, nil
+}
+
+// Survivor returns the control plane from whose data etcd is rebuilt, or nil if there is no rebuild.
+func (c *Changes) Survivor() *fleet.Machine {
+	if c == nil || c.rebuild == nil {
+		return nil
+	}
+	return c.rebuild.survivor
+}
+
+// RebuildSteps returns the steps that make [Changes.Survivor] the only member of etcd, and leave it stopped. All former
+// data stays on its machine. record must copy the state directory's journal to the cluster's record.
+func (c *Changes) RebuildSteps(record func(context.Context) error) []plan.Step {
+	r := c.rebuild
+	if r == nil {
+		return nil
+	}
+	f, name := c.fleet, r.survivor.Node.Name
+	note := func(ctx context.Context, noted journal.Rebuild) error {
+		if err := journal.SaveRebuild(f.Dir, noted); err != nil {
+			return err
+		}
+		return record(ctx)
+	}
+	return slices.Concat(
+		step.OnMachines(f, "stop", "the kubelet and the control plane stop", r.members(), fleet.StopControlPlane),
+		step.New("snapshot", "it still has the latest data, which is copied to the state directory",
+			func(ctx context.Context) error {
+				if err := r.confirmSurvivor(ctx); err != nil {
+					return err
+				}
+				return note(ctx, r.noted)
+			}, name),
+		step.OnMachines(f, "fence", "etcd's data is moved aside",
+			slices.DeleteFunc(r.members(), func(m *fleet.Machine) bool { return m == r.survivor }),
+			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+				return admin.MoveDataAside(ctx, f, m, sink)
+			}),
+		step.OnMachines(f, "recover", "its member becomes the only one", []*fleet.Machine{r.survivor},
+			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+				request := node.EtcdRecoverRequest{ID: r.noted.ID, Member: name, Revision: r.noted.Revision}
+				if err := m.Agent.RecoverEtcd(ctx, request, sink); err != nil {
+					return err
+				}
+				return note(ctx, journal.Rebuild{})
+			}),
+	)
+}
+
+// confirmSurvivor compares the data of the stopped members, because they may have written since the plan was made.
+// Unless an earlier run has done so, it then takes a snapshot and sets r.noted.
+func (r *rebuild) confirmSurvivor(ctx context.Context) error {
+	for _, m := range r.members() {
+		m.DataCheck = nil
+	}
+	members, err := r.checkData(ctx)
+	if err != nil || len(members) == 0 { // an earlier run was interrupted while it exchanged the survivor's data
+		return err
+	}
+	own, latest := r.survivor.DataCheck, admin.WithLatestData(members)
+	if !slices.Contains(members, r.survivor) || latest.DataCheck.Last != own.Last {
+		remedy := "run slipway apply again, which chooses again"
+		if r.noted.ID != "" {
+			remedy = "mount the disk with the etcd data of " + r.noted.Survivor + ", and apply again. " +
+				"If that is lost for good, slipway restore makes the cluster again from an archive"
+		}
+		return fleet.UnfitError(latest.Node.Name, "it has later etcd data than "+r.survivor.Node.Name+" by now", remedy)
+	}
+	if r.noted.ID != "" {
+		return nil
+	}
+	now := time.Now()
+	path, err := fleet.PrepareOutputPath(r.fleet, "", "snapshots", admin.SnapshotName(now, admin.BeforeRecover), false)
+	if err != nil {
+		return err
+	}
+	taken, err := admin.SnapshotFromDisk(ctx, r.survivor, path)
+	if err != nil {
+		return err
+	}
+	r.fleet.Sink.Emit(event.Event{Kind: event.Changed, Node: taken.Member, Subject: "snapshot",
+		Message: fmt.Sprintf("%s, %d bytes", path, taken.Bytes)})
+	r.noted = journal.Rebuild{ID: "move-" + now.UTC().Format("20060102T150405Z"), Survivor: r.survivor.Node.Name,
+		Revision: journal.RevisionBeyond(own.Revision, now)}
+	return nil
+}
