@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node/inventory"
 )
@@ -39,7 +40,7 @@ func firstGroup(pattern *regexp.Regexp, text []byte) string {
 func (m *machine) holdsEndpoint(address string) bool {
 	shared, _, _ := strings.Cut(address, ":")
 	return m.works("haproxy") && m.works("keepalived") &&
-		strings.Contains(string(m.file(layout.Balancer+"/keepalived.conf")), " "+shared+"/32 ")
+		strings.Contains(string(m.file(components.KeepalivedFile)), " "+shared+"/32 ")
 }
 
 // findsAPI reports whether the kubelet of m knows a shared address, or the present address of a control plane.

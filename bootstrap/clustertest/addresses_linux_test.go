@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -21,8 +22,8 @@ func (f file) moved(moves ...string) file {
 
 // move gives the machines the addresses of f.
 func (f file) move(w *World) {
-	for name, address := range f.addresses {
-		w.Move(name, address)
+	for _, name := range slices.Sorted(maps.Keys(f.addresses)) {
+		w.Move(name, f.addresses[name])
 	}
 }
 
@@ -35,6 +36,8 @@ func sweepMove(t *testing.T, from, to file, always ...Fault) {
 			to.move(w)
 		},
 		Always: always,
+		// After an outage the Lease is taken in the background, at a random moment.
+		Only: func(s Step) bool { return !s.Lock || !strings.HasPrefix(s.Name, "API") },
 		Run: func(t *testing.T, w *World, f Fault) *Process {
 			if f.Step == "" {
 				return to.applyAsPlanned(t, w)
@@ -68,7 +71,8 @@ func TestWholeClusterMoves(t *testing.T) {
 	from := declare("cp-1 cp-2 cp-3 w-1")
 	to := from.moved("cp-1=10.0.1.11", "cp-2=10.0.1.12", "cp-3=10.0.1.13", "w-1=10.0.1.21")
 	to.endpoint = "10.0.1.100:6443"
-	sweepMove(t, from, to, Fault{Step: "cp-1 etcd-recover #1", Mode: KillBefore})
+	// cp-1 moves first, and misses what the others write afterwards.
+	sweepMove(t, from, to, Fault{Step: "cp-2 etcd-recover #1", Mode: KillBefore})
 }
 
 func TestOnlyControlPlaneMoves(t *testing.T) {

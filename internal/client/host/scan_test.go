@@ -3,8 +3,10 @@ package host_test
 import (
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -166,5 +168,37 @@ func TestTwoKeysForOneAddress(t *testing.T) {
 	}
 	if _, err := os.Stat(file); err == nil {
 		t.Error("known_hosts was written")
+	}
+}
+
+// The key of a machine's former address counts for the new one, unless known_hosts has another key for that.
+func TestFormerAddress(t *testing.T) {
+	server := hosttest.ServeInProcess(t, "")
+	_, other := hosttest.NewKey(t, t.TempDir(), "other", "ed25519")
+	line := func(address string, key ssh.PublicKey) string {
+		return knownhosts.Line([]string{net.JoinHostPort(address, strconv.Itoa(server.Port))}, key) + "\n"
+	}
+	own := line("192.0.2.1", server.HostKeys[0])
+	for name, test := range map[string]struct {
+		known    string
+		accepted bool
+	}{
+		"its own key":                    {own, true},
+		"the key of another machine":     {line("192.0.2.2", server.HostKeys[0]), false},
+		"another key than before":        {line("192.0.2.1", other), false},
+		"another key at the new address": {own + line(server.Address, other), false},
+	} {
+		o := server.Options(t, "w-1")
+		o.KnownHosts, o.FormerAddress = writeFile(t, filepath.Join(t.TempDir(), "known_hosts"), test.known), "192.0.2.1"
+		keys, err := host.ScanHostKeys(t.Context(), o)
+		if accepted := err == nil && keys[0].Known && keys[0].Moved; accepted != test.accepted {
+			t.Fatalf("%s: scanned %+v, %v", name, keys, err)
+		}
+		if test.accepted {
+			connect(t, o)
+			remember(t, keys)
+			o.FormerAddress = ""
+			connect(t, o)
+		}
 	}
 }
