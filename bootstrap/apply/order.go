@@ -119,6 +119,7 @@ func (a *Apply) machineSteps(ctx context.Context, in *components.Input, register
 		move,
 		outage,
 		reinstalledStep(f, reinstalled(f, registered)),
+		step.If(a.moves.OnlyWorkers(), a.moves.NodeSteps(a.commitAddresses)),
 		install.SendStep(f, changed),
 		install.ImagesStep(f, changed),
 		step.If(roll.IsRollback(), workers), // no kubelet may be newer than an API server
@@ -127,7 +128,7 @@ func (a *Apply) machineSteps(ctx context.Context, in *components.Input, register
 		a.members.JoinSteps(in),
 		a.network.Step(f, in),
 		install.ObjectsStep(f, in),
-		a.moves.NodeSteps(a.commitAddresses),
+		step.If(!a.moves.OnlyWorkers(), a.moves.NodeSteps(a.commitAddresses)),
 		step.If(a.change != nil, step.New("addons", "the pods of kube-system are waited for",
 			func(ctx context.Context) error { return install.WaitSystem(ctx, f, in) })),
 		step.If(!roll.IsRollback(), workers),

@@ -31,16 +31,25 @@ func (v Moves) Workers() []*fleet.Machine {
 	planes := len(v.ControlPlanes())
 	all := planes == len(v.fleet.Cluster.ControlPlanes())
 	return slices.DeleteFunc(v.fleet.WithRole(config.Worker), func(m *fleet.Machine) bool {
-		newEndpoint := slices.ContainsFunc(m.Changes, func(c node.Change) bool {
-			return c.ID == node.KindFile.ID(layout.KubeletConf)
-		})
-		follows := all || planes > 0 && newEndpoint
+		follows := all || planes > 0 && getsNewEndpoint(m)
 		return m.Facts.Cluster == "" || !v.has(m) && !follows
 	})
 }
 
+func getsNewEndpoint(m *fleet.Machine) bool {
+	return slices.ContainsFunc(m.Changes, func(c node.Change) bool { return c.ID == node.KindFile.ID(layout.KubeletConf) })
+}
+
+// OnlyWorkers reports whether only workers move, and the endpoint stays. [Moves.NodeSteps] need no other step then, and
+// should come first: the others may depend on pods of these workers, such as admission webhooks.
+func (v Moves) OnlyWorkers() bool {
+	return !slices.ContainsFunc(v.Machines(), func(m *fleet.Machine) bool {
+		return m.Node.Role != config.Worker || getsNewEndpoint(m)
+	})
+}
+
 // NodeSteps returns the steps that change [Moves.Workers], restart the pods that know former addresses, and call commit
-// to record the new ones. The API must have the cluster's objects by then.
+// to record the new ones. Unless [Moves.OnlyWorkers], the API must have the cluster's objects by then.
 func (v Moves) NodeSteps(commit func() error) []plan.Step {
 	if !v.Any() {
 		return nil
@@ -50,6 +59,12 @@ func (v Moves) NodeSteps(commit func() error) []plan.Step {
 		install.SendStep(f, fleet.WithChanges(workers)),
 		step.OnMachines(f, "move", "changed at once, since they are cut off from the cluster", fleet.WithChanges(workers),
 			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+				// A kubelet that has not reached the API would keep its old load balancer running.
+				if pods := install.ChangedPods(m.Changes); len(pods) > 0 {
+					if err := m.StopPods(ctx, sink, pods...); err != nil {
+						return err
+					}
+				}
 				return m.Agent.Converge(ctx, m.State, sink)
 			}),
 		step.OnMachines(f, "host-pods", "pods in the host's network restart", slices.Concat(v.ControlPlanes(), workers),
