@@ -4,9 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
-
-	"golang.org/x/crypto/ssh"
 
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
@@ -27,24 +26,19 @@ func AnswersAs(ctx context.Context, m *Machine, former config.Node) (bool, error
 	case ctx.Err() != nil, host.IsInconclusive(err), stalledAfterHandshake(err):
 		return false, err
 	case strangeKey:
-		return hasHostKey(ctx, m, key.Presented)
+		return hasHostKey(ctx, m, key)
 	case IsUnreachable(err):
 		return false, nil
 	}
 	return false, err
 }
 
-// hasHostKey reports whether one of m's SSH host keys has that fingerprint.
-func hasHostKey(ctx context.Context, m *Machine, fingerprint string) (bool, error) {
+// hasHostKey reports whether the refused key is one of m's SSH host keys.
+func hasHostKey(ctx context.Context, m *Machine, refused *host.HostKeyError) (bool, error) {
 	files, err := ReadFiles(ctx, m, []string{
 		"/etc/ssh/ssh_host_ed25519_key.pub", "/etc/ssh/ssh_host_ecdsa_key.pub", "/etc/ssh/ssh_host_rsa_key.pub",
 	})
-	for _, text := range files {
-		if key, _, _, _, err := ssh.ParseAuthorizedKey(text); err == nil && ssh.FingerprintSHA256(key) == fingerprint {
-			return true, nil
-		}
-	}
-	return false, err
+	return slices.ContainsFunc(slices.Collect(maps.Values(files)), refused.IsAbout), err
 }
 
 // formerSSHAddress returns the address at which SSH reached n when it was applied, or "" if that has not changed.

@@ -199,6 +199,12 @@ func TestFormerAddress(t *testing.T) {
 			remember(t, keys)
 			o.FormerAddress = ""
 			connect(t, o)
+			continue
+		}
+		_, err = host.Connect(t.Context(), o)
+		refused, ok := errors.AsType[*host.HostKeyError](err)
+		if !ok || !refused.IsAbout(ssh.MarshalAuthorizedKey(server.HostKeys[0])) || refused.IsAbout(ssh.MarshalAuthorizedKey(other)) {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

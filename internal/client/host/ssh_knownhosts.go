@@ -48,6 +48,12 @@ func (e *HostKeyError) Error() string {
 	}
 }
 
+// IsAbout reports whether the presented key is the one in public, the content of a .pub file.
+func (e *HostKeyError) IsAbout(public []byte) bool {
+	key, _, _, _, err := ssh.ParseAuthorizedKey(public)
+	return err == nil && ssh.FingerprintSHA256(key) == e.Presented
+}
+
 // unknown reports whether known_hosts says nothing of the machine: the key may be added.
 func (e *HostKeyError) unknown() bool { return !e.Revoked && e.Err == nil && e.Known == "" }
 
