@@ -33,7 +33,9 @@ func reinstalledStep(f *fleet.Fleet, machines []*fleet.Machine) []plan.Step {
 			if err != nil {
 				return err
 			}
-			return fleet.ForEach(machines, func(m *fleet.Machine) error { return client.ResetNodeReady(ctx, m.Node.Name) })
+			return fleet.ForEach(machines, func(m *fleet.Machine) error {
+				return client.ResetNodeReady(ctx, m.Node.Name)
+			})
 		}, fleet.Names(machines)...))
 }
 
@@ -57,8 +59,8 @@ func compareReinstalled(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error
 	claims, err := client.StrandedClaims(ctx, names)
 	for _, name := range names {
 		p.Warnings = append(p.Warnings, name+": the machine was reinstalled, and joins again")
-		p.Warnings = append(p.Warnings, risk(name+": these claims have lost their data, unless the disk with their volumes "+
-			"was kept. Delete such a claim and its pods to get an empty volume", claims[name])...)
+		p.Warnings = append(p.Warnings, risk(name+": these claims have lost their data, "+
+			"unless their disk was kept. Delete such a claim and its pods to get an empty volume", claims[name])...)
 	}
 	return err
 }

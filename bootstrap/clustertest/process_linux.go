@@ -82,7 +82,8 @@ func (w *World) Run(c Command, fault Fault) *Process {
 	w.settle()
 	p.needsLease = !c.Outage && slices.ContainsFunc(w.machines, w.servesAPI)
 	w.mu.Unlock()
-	f, err := fleet.Open(c.Cluster, event.SinkFunc(p.noteEvent), fleet.Options{Connector: connector{p}, Timeout: 20 * time.Second})
+	f, err := fleet.Open(c.Cluster, event.SinkFunc(p.noteEvent),
+		fleet.Options{Connector: connector{p}, Timeout: 20 * time.Second})
 	if p.Err = err; err == nil {
 		f.Binary = agent.BinaryFromDigest(strings.Repeat("0", 64))
 		p.Err = c.Do(ctx, f)

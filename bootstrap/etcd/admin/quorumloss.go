@@ -83,7 +83,9 @@ func CheckQuorum(
 		// The name comes first, because the machine may have a new address.
 		at := slices.IndexFunc(machines, func(m *fleet.Machine) bool { return m.Node.Name == member.Name })
 		if at < 0 {
-			at = slices.IndexFunc(machines, func(m *fleet.Machine) bool { return components.PeerURL(m.Node) == member.Peer })
+			at = slices.IndexFunc(machines, func(m *fleet.Machine) bool {
+				return components.PeerURL(m.Node) == member.Peer
+			})
 		}
 		name := member.Name
 		switch {

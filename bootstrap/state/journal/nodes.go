@@ -87,7 +87,8 @@ func GuardNodes(f *fleet.Fleet, before []config.Node) (out []config.Objection) {
 					"file with slipway export and apply it.", n.Name, old.Address))
 		case known && leaves && n.Role == config.ControlPlane && other.Role == config.ControlPlane:
 			out = append(out, NodeObjection(n, "Address in use",
-				"etcd knows %s as the address of %s, which leaves the cluster. Give %s another address until %[2]s has left.",
+				"etcd knows %s as the address of %s, which leaves the cluster. "+
+					"Give %s another address until %[2]s has left.",
 				n.Address, other.Name, n.Name))
 		case leaves && !known:
 			out = append(out, NodeObjection(n, "Changed name",

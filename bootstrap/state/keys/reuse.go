@@ -121,7 +121,7 @@ func (g ReuseGuard) WarnLate(ctx context.Context, f *fleet.Fleet) {
 	}
 	g.deferred = false
 	if err := g.Recheck(ctx, f); err != nil {
-		fleet.Warn(f.Sink, err.Error()+". Unless nobody else has that key, choose another address, or run slipway certs rotate")
+		fleet.Warn(f.Sink, err.Error()+". If somebody else may have that key, choose another address")
 	}
 }
 

@@ -52,7 +52,8 @@ func (c *Changes) compareStopped(ctx context.Context, why error) error {
 	}
 	if len(c.joining) == len(f.ControlPlanes()) {
 		return fleet.UnfitError(fleet.JoinWithAnd(c.Joining()), "the cluster has served, but etcd has no data there",
-			"if another control plane has data, bring it back. Otherwise slipway restore makes the cluster again from an archive")
+			"if another control plane has data, bring it back. "+
+				"Otherwise slipway restore makes the cluster again from an archive")
 	}
 	if moves || c.rebuild != nil || len(c.joining) > 0 {
 		c.Deferred = why
@@ -95,8 +96,8 @@ func (c *Changes) AfterOutageStep() []plan.Step {
 	}))
 }
 
-// waitForQuorum waits until a member votes. It returns an [*admin.QuorumLostError] as soon as a member shows that too few
-// voters have data.
+// waitForQuorum waits until a member votes. It returns an [*admin.QuorumLostError] as soon as a member shows that
+// too few voters have data.
 func waitForQuorum(ctx context.Context, f *fleet.Fleet) error {
 	return f.RunStage("quorum", func(sink event.Sink) error {
 		ctx, cancel := f.WithTimeout(ctx)
@@ -107,7 +108,8 @@ func waitForQuorum(ctx context.Context, f *fleet.Fleet) error {
 			if err == nil {
 				return client.Close()
 			}
-			if found := admin.CheckQuorum(ctx, f, admin.ExplainMissingData); errors.As(found, new(*admin.QuorumLostError)) {
+			found := admin.CheckQuorum(ctx, f, admin.ExplainMissingData)
+			if errors.As(found, new(*admin.QuorumLostError)) {
 				lost = found
 				cancel()
 			}

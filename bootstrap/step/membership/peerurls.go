@@ -22,7 +22,8 @@ func withDeclaredPeers(f *fleet.Fleet, members []etcd.Member) (declared, moved [
 	declared = slices.Clone(members)
 	for _, m := range f.ControlPlanes() {
 		i := slices.IndexFunc(members, func(e etcd.Member) bool { return e.Name == m.Node.Name })
-		if peer := components.PeerURL(m.Node); i >= 0 && members[i].Peer != peer && m.Facts.Cluster == f.Certs.ClusterID() {
+		peer := components.PeerURL(m.Node)
+		if i >= 0 && members[i].Peer != peer && m.Facts.Cluster == f.Certs.ClusterID() {
 			declared[i].Peer, moved = peer, append(moved, members[i])
 		}
 	}
@@ -68,7 +69,8 @@ func (c *Changes) updatePeerURLs(ctx context.Context) error {
 		// etcd refuses a URL that another member has. So members that swap addresses first get one that leads nowhere.
 		for _, member := range moved {
 			if slices.ContainsFunc(declared, func(d etcd.Member) bool { return d.Peer == member.Peer }) {
-				if err := client.UpdatePeerURL(ctx, member.ID, fmt.Sprintf("https://%x.invalid:2380", member.ID)); err != nil {
+				nowhere := fmt.Sprintf("https://%x.invalid:2380", member.ID)
+				if err := client.UpdatePeerURL(ctx, member.ID, nowhere); err != nil {
 					return err
 				}
 			}
@@ -80,7 +82,8 @@ func (c *Changes) updatePeerURLs(ctx context.Context) error {
 			if err := client.UpdatePeerURL(ctx, member.ID, member.Peer); err != nil {
 				return err
 			}
-			sink.Emit(event.Event{Kind: event.Changed, Node: member.Name, Subject: "etcd member", Message: "is at " + member.Peer})
+			sink.Emit(event.Event{Kind: event.Changed, Node: member.Name, Subject: "etcd member",
+				Message: "is at " + member.Peer})
 		}
 		return nil
 	})

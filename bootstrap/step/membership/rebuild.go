@@ -35,7 +35,8 @@ func findRebuild(ctx context.Context, f *fleet.Fleet, moved map[string]config.No
 		if r.survivor = f.Observed(r.noted.Survivor); r.survivor == nil || r.survivor.Facts.Cluster == "" {
 			return nil, fleet.UnfitError(r.noted.Survivor,
 				"an unfinished apply continues etcd from its data, but it is missing or was reinstalled",
-				"bring it back and apply again. If it is lost for good, slipway restore makes the cluster again from an archive")
+				"bring it back and apply again. "+
+					"If it is lost for good, slipway restore makes the cluster again from an archive")
 		}
 		return r, nil
 	}

@@ -43,7 +43,8 @@ func Find(ctx context.Context, f *fleet.Fleet) (Moves, error) {
 // guard refuses the move of m if two machines could act as its node afterwards.
 func (v Moves) guard(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 	name, was := m.Node.Name, v.former[m.Node.Name]
-	keep := fmt.Sprintf("nothing was changed. If the node has not moved, update the cluster file: address = %q. ", was.Address)
+	keep := fmt.Sprintf("nothing was changed. If the node has not moved, update the cluster file: address = %q. ",
+		was.Address)
 	if _, has := m.Facts.Addresses[was.Address.String()]; has {
 		return fleet.UnfitError(name, "the machine still has its former address "+was.Address.String(),
 			keep+"Otherwise remove that address from the machine and from its network settings, and apply again")
@@ -53,10 +54,12 @@ func (v Moves) guard(ctx context.Context, m *fleet.Machine, sink event.Sink) err
 		switch answers, err := fleet.AnswersAs(ctx, m, was); {
 		case answers:
 			return fleet.UnfitError(name,
-				fmt.Sprintf("it still answers at %s, so the machine at %s is a copy or another one", was.Address, m.Node.Address),
+				fmt.Sprintf("it still answers at %s, so the machine at %s is a copy or another one",
+					was.Address, m.Node.Address),
 				keep+"If a copy takes the node's place, switch the original off for good, and apply again")
 		case host.IsInconclusive(err):
-			fleet.Warn(sink, fmt.Sprintf("make sure that no copy of it runs at %s, which could not be asked: %v", was.Address, err))
+			fleet.Warn(sink, fmt.Sprintf("make sure that no copy of it runs at %s, which could not be asked: %v",
+				was.Address, err))
 		case err != nil:
 			return fleet.UnfitError(name, fmt.Sprintf("it may still run at %s: %v", was.Address, err),
 				keep+"Otherwise switch that machine off, or remove that address from known_hosts, and apply again")
@@ -89,8 +92,8 @@ func (v Moves) has(m *fleet.Machine) bool {
 // Describe returns a sentence for each move.
 func (v Moves) Describe() (lines []string) {
 	for _, m := range v.Machines() {
-		lines = append(lines,
-			fmt.Sprintf("%s: its address changes from %s to %s", m.Node.Name, v.former[m.Node.Name].Address, m.Node.Address))
+		lines = append(lines, fmt.Sprintf("%s: its address changes from %s to %s",
+			m.Node.Name, v.former[m.Node.Name].Address, m.Node.Address))
 	}
 	return lines
 }

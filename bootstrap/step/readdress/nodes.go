@@ -37,7 +37,9 @@ func (v Moves) Workers() []*fleet.Machine {
 }
 
 func getsNewEndpoint(m *fleet.Machine) bool {
-	return slices.ContainsFunc(m.Changes, func(c node.Change) bool { return c.ID == node.KindFile.ID(layout.KubeletConf) })
+	return slices.ContainsFunc(m.Changes, func(c node.Change) bool {
+		return c.ID == node.KindFile.ID(layout.KubeletConf)
+	})
 }
 
 // OnlyWorkers reports whether only workers move, and the endpoint stays. [Moves.NodeSteps] need no other step then, and

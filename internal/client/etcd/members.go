@@ -112,8 +112,8 @@ func MembersFromPeer(ctx context.Context, a Access) ([]Member, error) {
 // memberListLimit is far more than a list of members takes.
 const memberListLimit = 1 << 20
 
-// UpdatePeerURL tells the cluster where to reach the member with that ID. It needs quorum, and fails if another member has
-// that URL.
+// UpdatePeerURL tells the cluster where to reach the member with that ID. It needs quorum, and fails if another
+// member has that URL.
 func (c *Client) UpdatePeerURL(ctx context.Context, id uint64, peer string) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

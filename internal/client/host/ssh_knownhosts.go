@@ -113,7 +113,8 @@ func findKnownKeys(t target, read func(file string) ([]knownLine, error)) (*know
 		if err != nil {
 			return nil, err
 		}
-		k.former = slices.DeleteFunc(slices.Concat(was.entries, was.portless), func(l knownLine) bool { return l.marker != "" })
+		k.former = slices.DeleteFunc(slices.Concat(was.entries, was.portless),
+			func(l knownLine) bool { return l.marker != "" })
 	}
 	return k, nil
 }

@@ -30,8 +30,8 @@ func (c *Client) DeleteHostNetworkPods(ctx context.Context, namespace, node stri
 	return nil
 }
 
-// CheckHostNetworkPodsEnded returns an error while a pod of kube-system that [Client.DeleteHostNetworkPods] has deleted is
-// still on the node.
+// CheckHostNetworkPodsEnded returns an error while a pod of kube-system that [Client.DeleteHostNetworkPods] has
+// deleted is still on the node.
 func (c *Client) CheckHostNetworkPodsEnded(ctx context.Context, node string) error {
 	pods, err := c.podsOn(ctx, metav1.NamespaceSystem, node)
 	for _, p := range pods {
@@ -44,5 +44,6 @@ func (c *Client) CheckHostNetworkPodsEnded(ctx context.Context, node string) err
 
 func isReplaceableHostPod(p corev1.Pod) bool {
 	owner := metav1.GetControllerOf(&p)
-	return p.Spec.HostNetwork && owner != nil && slices.Contains([]string{"DaemonSet", "ReplicaSet", "StatefulSet"}, owner.Kind)
+	return p.Spec.HostNetwork && owner != nil &&
+		slices.Contains([]string{"DaemonSet", "ReplicaSet", "StatefulSet"}, owner.Kind)
 }
