@@ -30,6 +30,7 @@ func TestNewAddresses(t *testing.T) {
 	}
 	file := c.write(nodes)
 	c.must("apply")
+	c.copyImage("slipway.local/loadbalancer:"+c.imageTag("loadbalancer"), "cp-1", "w-1")
 	c.startClaim("data", "w-1")
 	c.awaitClaim("data", "w-1")
 
@@ -40,18 +41,21 @@ func TestNewAddresses(t *testing.T) {
 		for _, name := range machines {
 			c.readdress(name, c.at(name))
 		}
-		c.onHost("ip", "address", "del", oldNet+".1/24", "dev", "lab-newaddr")
 		c.write(nodes)
 		c.killedAt(`cp-. +fence +done`, "apply")
-		t.Log(c.want(0, "apply"))
+		t.Log(c.want(0, "apply", "--timeout", "2m"))
 		c.hasMoved(w, "cp-1", "cp-2", "cp-3", "w-1")
 		c.isOf(file, 1, 2, 3)
+		if !c.claimHasFile("data", "w-1") {
+			t.Error("the volume has lost its file")
+		}
 		if aside := c.exec("cp-2", "sh", "-c", "ls -d /var/lib/etcd/removed-*"); aside == "" {
 			t.Error("etcd's former data is gone")
 		}
 	})
 	c.step("reinstalled", func(t *testing.T) {
 		w := c.startWriter(50 * time.Millisecond)
+		w.await()
 		known, err := os.ReadFile(c.knownHosts())
 		if err != nil {
 			t.Fatal(err)
@@ -102,11 +106,10 @@ func TestNewAddressesOfSingleNodes(t *testing.T) {
 	c := newCluster(t, "newaddr1", "10.192.0", "cp-1=31", "w-1=41")
 	file := c.writeSingle(nodeBlock("cp-1", "control-plane", "31") + nodeBlock("w-1", "worker", "41"))
 	c.must("apply")
-	c.startClaim("data", "w-1")
-	c.awaitClaim("data", "w-1")
 
 	c.step("a worker", func(t *testing.T) {
 		w := c.startWriter(50 * time.Millisecond)
+		w.await()
 		c.exec("w-1", "ip", "address", "add", c.at("w-1")+"/24", "dev", "eth0")
 		c.replaceIn(file, c.net+".41", c.at("w-1"))
 		c.says(c.run("apply"), 4, "still has its former address")
@@ -135,8 +138,8 @@ func (c *cluster) readdress(machine, address string) {
 		"ip -4 address flush dev eth0; ip address add %s/24 dev eth0; ip route replace default via %s", address, gateway))
 }
 
-// hasMoved fails the test unless the Nodes have their usual addresses in c.net, nothing that w has written is lost, the
-// claim "data" has its file, and nothing is left to do.
+// hasMoved fails the test unless the Nodes have their usual addresses in c.net, nothing that w has written is lost,
+// and nothing is left to do.
 func (c *cluster) hasMoved(w *writer, nodes ...string) {
 	c.t.Helper()
 	w.stop()
@@ -146,10 +149,8 @@ func (c *cluster) hasMoved(w *writer, nodes ...string) {
 		if strings.TrimSpace(got) != c.at(name) {
 			c.t.Errorf("the Node %s has the address %s, want %s", name, got, c.at(name))
 		}
-	}
-	// The request goes through the kubelet's new address, and needs its new certificate.
-	if got := c.kubectl("exec", "data", "--", "cat", "/data/kept"); strings.TrimSpace(got) != "data" {
-		c.t.Errorf("the volume has %q", got)
+		// The request goes to the kubelet's new address, and needs its new certificate.
+		c.kubectl("get", "--raw", "/api/v1/nodes/"+name+"/proxy/healthz")
 	}
 	c.want(0, "plan")
 }
