@@ -54,7 +54,7 @@ func (w *World) reportNode(c *cluster, m *machine, reports bool) object {
 		return nil
 	}
 	wasUnnoticed := m.unnoticed
-	if m.unnoticed = m.unnoticed && !(reports && m.works("kubelet")); m.unnoticed {
+	if m.unnoticed = m.unnoticed && (!reports || !m.works("kubelet")); m.unnoticed {
 		return n
 	}
 	ready, version := "Unknown", text(n, "status", "nodeInfo", "kubeletVersion")

@@ -41,7 +41,8 @@ func (c *Changes) compareStopped(ctx context.Context, why error) error {
 		return err
 	}
 	served, err := f.Dir.Get(journal.ServedFile, new(time.Time))
-	if err != nil || !served && c.rebuild == nil && !(moves && fleet.HasServed(f)) { // the first apply is unfinished
+	served = served || c.rebuild != nil || moves && fleet.HasServed(f)
+	if err != nil || !served { // the first apply is unfinished
 		return err
 	}
 	c.joining, c.staleData = map[string]string{}, map[string]bool{}
