@@ -155,13 +155,13 @@ func TestMoveNeedsMostOfTheData(t *testing.T) {
 	Test(t, func(t *testing.T, w *World) {
 		from := declare("cp-1 cp-2 cp-3")
 		from.create(t, w)
-		w.PowerOff("cp-3") // it misses a write
+		w.PowerOff("cp-1") // it misses a write
 		w.Write("late")
-		to := declare("cp-2 cp-3 cp-4").moved("cp-2=10.0.1.12", "cp-3=10.0.1.13")
-		w.PowerOff("cp-1")
+		to := declare("cp-1 cp-2 cp-4").moved("cp-1=10.0.1.11", "cp-2=10.0.1.12")
+		w.PowerOff("cp-3")
 		to.move(w)
-		w.PowerOn("cp-3")
-		refuses(t, w, declare("cp-3").moved("cp-3=10.0.1.13"), "only 1 of etcd's 3 voters")
+		w.PowerOn("cp-1")
+		refuses(t, w, declare("cp-1").moved("cp-1=10.0.1.11"), "only 1 of etcd's 3 voters")
 		succeed(t, w, to.apply(t, w))
 		if to.check(t, w); !w.Has("late") {
 			t.Error("an acknowledged write is lost")
