@@ -36,11 +36,14 @@ func TestNewAddresses(t *testing.T) {
 
 	c.step("the whole cluster", func(t *testing.T) {
 		w := c.startWriter(50 * time.Millisecond)
-		w.await()
+		for range 25 {
+			w.await()
+		}
 		c.net = newNet
 		for _, name := range machines {
 			c.readdress(name, c.at(name))
 		}
+		w.stop()
 		c.write(nodes)
 		c.killedAt(`cp-. +fence +done`, "apply")
 		t.Log(c.want(0, "apply", "--timeout", "2m"))

@@ -59,7 +59,8 @@ func (v Moves) NodeSteps(commit func() error) []plan.Step {
 	f, workers := v.fleet, v.Workers()
 	return slices.Concat(
 		install.SendStep(f, fleet.WithChanges(workers)),
-		step.OnMachines(f, "move", "changed at once, since they are cut off from the cluster", fleet.WithChanges(workers),
+		step.OnMachines(f, "move-workers", "changed at once, since they are cut off from the cluster",
+			fleet.WithChanges(workers),
 			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 				// A kubelet that has not reached the API would keep its old load balancer running.
 				if pods := install.ChangedPods(m.Changes); len(pods) > 0 {
