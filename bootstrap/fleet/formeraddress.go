@@ -12,7 +12,7 @@ import (
 )
 
 // AnswersAs reports whether a machine with the identity of m answers over SSH as the node former: it belongs to the same
-// cluster and node, or known_hosts does not vouch for it and it has m's host key. AnswersAs changes nothing on that
+// cluster and node, or it presents m's host key, which known_hosts refuses there. AnswersAs changes nothing on that
 // machine. An error means that the question stays open, as after a refused login.
 func AnswersAs(ctx context.Context, m *Machine, former config.Node) (bool, error) {
 	other := &Machine{fleet: m.fleet, Node: former}
@@ -42,6 +42,7 @@ func hasHostKey(ctx context.Context, m *Machine, refused *host.HostKeyError) (bo
 }
 
 // formerSSHAddress returns the address at which SSH reached n when it was applied, or "" if that has not changed.
+// It also returns "" if another declared node has that address now, because known_hosts may have that node's key for it.
 func formerSSHAddress(f *Fleet, n config.Node) (string, error) {
 	if f.Dir == nil {
 		return "", nil
@@ -51,7 +52,11 @@ func formerSSHAddress(f *Fleet, n config.Node) (string, error) {
 	if i < 0 {
 		return "", err
 	}
-	return sshRoute(applied[i]).Address, nil
+	former := sshRoute(applied[i]).Address
+	if slices.ContainsFunc(f.Cluster.Nodes, func(o config.Node) bool { return sshRoute(o).Address == former }) {
+		return "", nil
+	}
+	return former, nil
 }
 
 // KeepHostKeys adds the new addresses of machines to known_hosts, if that has their keys only under the addresses with
