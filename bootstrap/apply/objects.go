@@ -35,7 +35,7 @@ func (a *Apply) compareAPI(ctx context.Context, p *plan.Plan) (err error) {
 	if err := membership.FindLosses(ctx, a.fleet, p); err != nil || a.takingOver {
 		return err
 	}
-	if err := compareReinstalled(ctx, a.fleet, p); err != nil {
+	if err := a.compareReinstalled(ctx, p); err != nil {
 		return err
 	}
 	a.network, err = podnetwork.Find(a.fleet.Cluster, p)

@@ -105,7 +105,7 @@ func (a *Apply) machineSteps(ctx context.Context, in *components.Input, register
 		outage = slices.Concat(
 			install.SendStep(f, first),
 			planes,
-			a.members.AfterOutageStep(),
+			a.members.AfterOutageStep(a.saveProgress),
 			step.New("control-plane",
 				"waited for, since no API server answers; then the cluster's objects are compared", a.endOutage),
 			step.If(a.snapshotWaits(), roll.SnapshotStep(false)),
@@ -118,7 +118,7 @@ func (a *Apply) machineSteps(ctx context.Context, in *components.Input, register
 		firewall,
 		move,
 		outage,
-		reinstalledStep(f, reinstalled(f, registered)),
+		reinstalledStep(f, a.reinstalled(registered)),
 		step.If(a.moves.OnlyWorkers(), a.moves.NodeSteps(a.commitAddresses)),
 		install.SendStep(f, changed),
 		install.ImagesStep(f, changed),

@@ -54,14 +54,22 @@ func (a *Apply) recordProgress(ctx context.Context) error {
 	return a.history.log.End(ctx, false)
 }
 
+// saveProgress saves what was applied so far, in the state directory and in the cluster's record.
+func (a *Apply) saveProgress(ctx context.Context) error {
+	if err := a.removal.SaveApplied(a.rollout().Applied()); err != nil {
+		return err
+	}
+	return a.recordProgress(ctx)
+}
+
 // commitAddresses saves the declared addresses as applied. Until then, each run finds the same moves.
 func (a *Apply) commitAddresses() error {
 	a.removal.KeepAddresses = false
 	return a.removal.SaveApplied(a.rollout().Applied())
 }
 
-// keepHostKeys lets known_hosts follow the machines to their new addresses. A file that cannot be written, as in CI,
-// must not keep the cluster down.
+// keepHostKeys adds the new addresses to known_hosts. A failure is only a warning, because the file may be read-only, as
+// in CI.
 func (a *Apply) keepHostKeys(ctx context.Context) {
 	if err := fleet.KeepHostKeys(ctx, a.fleet, a.moves.Machines()); err != nil {
 		fleet.Warn(a.fleet.Sink, "run slipway hosts scan, since known_hosts lacks the new addresses: "+err.Error())

@@ -18,9 +18,11 @@ func hasNoKubelet(m *fleet.Machine) bool {
 }
 
 // reinstalled returns the machines that have a Node, but no kubelet. If registered is nil, all without a kubelet count.
-func reinstalled(f *fleet.Fleet, registered map[string]bool) []*fleet.Machine {
-	return slices.DeleteFunc(f.WithRole(config.ControlPlane, config.Worker), func(m *fleet.Machine) bool {
-		return !hasNoKubelet(m) || registered != nil && !registered[m.Node.Name]
+// A control plane counts only if it joins etcd. The others have their data, or have never been installed.
+func (a *Apply) reinstalled(registered map[string]bool) []*fleet.Machine {
+	return slices.DeleteFunc(slices.Clone(a.fleet.Machines), func(m *fleet.Machine) bool {
+		return m.Node.Role != config.Worker && !a.members.Joins(m) || !hasNoKubelet(m) ||
+			registered != nil && !registered[m.Node.Name]
 	})
 }
 
@@ -40,11 +42,11 @@ func reinstalledStep(f *fleet.Fleet, machines []*fleet.Machine) []plan.Step {
 }
 
 // compareReinstalled adds to p a warning for each reinstalled machine, with the claims whose volumes were on it.
-func compareReinstalled(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
-	if len(reinstalled(f, nil)) == 0 {
+func (a *Apply) compareReinstalled(ctx context.Context, p *plan.Plan) error {
+	if len(a.reinstalled(nil)) == 0 {
 		return nil
 	}
-	client, err := f.AnyAPI(ctx)
+	client, err := a.fleet.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
@@ -52,7 +54,9 @@ func compareReinstalled(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error
 	if err != nil {
 		return err
 	}
-	names := fleet.Names(reinstalled(f, registered))
+	// A machine that still has its inventory has lost only its certificates, and not its volumes.
+	hasInventory := func(m *fleet.Machine) bool { return m.Facts.Cluster != "" }
+	names := fleet.Names(slices.DeleteFunc(a.reinstalled(registered), hasInventory))
 	if len(names) == 0 {
 		return nil
 	}

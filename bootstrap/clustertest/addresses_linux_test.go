@@ -162,10 +162,52 @@ func TestMoveNeedsMostOfTheData(t *testing.T) {
 		to.move(w)
 		w.PowerOn("cp-1")
 		refuses(t, w, declare("cp-1").moved("cp-1=10.0.1.11"), "only 1 of etcd's 3 voters")
+		// Neither the new cp-4 nor, after the rebuild, the dead cp-3 may count as a voter without data.
+		killAt(t, w, to, "cp-1 record #1")
+		killAt(t, w, to, "cp-2 converge #1")
 		succeed(t, w, to.apply(t, w))
 		if to.check(t, w); !w.Has("late") {
 			t.Error("an acknowledged write is lost")
 		}
+	})
+}
+
+// killAt kills an apply of f before a step, and waits until its lock has expired.
+func killAt(t *testing.T, w *World, f file, step string) {
+	t.Helper()
+	if p := w.Run(f.apply(t, w), Fault{Step: step, Mode: KillBefore}); !p.Struck {
+		t.Fatalf("the apply ends with %v before %q, after %v", p.Err, step, p.Steps)
+	}
+	time.Sleep(5 * time.Minute)
+}
+
+func TestOnlyControlPlaneMovesAndOthersJoin(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		declare("cp-1").create(t, w)
+		to := declare("cp-1 cp-2 cp-3").moved("cp-1=10.0.0.31")
+		to.move(w)
+		killAt(t, w, to, "cp-1 record #1")
+		succeed(t, w, to.apply(t, w))
+		to.check(t, w)
+	})
+}
+
+// A control plane that the first apply has not reached was not reinstalled. Nor was a worker that has its inventory.
+func TestNotReinstalled(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		f := declare("cp-1 cp-2 cp-3 w-1")
+		repair := func() {
+			if p := succeed(t, w, f.apply(t, w)); p.warnedOf("was reinstalled") {
+				t.Errorf("the apply warns of %q", p.Warnings)
+			}
+		}
+		w.Run(f.apply(t, w), Fault{Step: "cp-2 converge #1", Mode: Fail})
+		w.DeleteManifest("cp-1", "etcd")
+		repair()
+		w.edit("w-1", func(m *machine) { m.disk = emptyDisk() })
+		repair()
 	})
 }
 
@@ -203,5 +245,8 @@ func TestReinstalledMachines(t *testing.T) {
 		if p.Err == nil || !strings.Contains(p.Err.Error(), "lost its quorum") || hasStep(p, "cp-2 converge") {
 			t.Fatalf("the apply ends with %v after %v", p.Err, p.Steps)
 		}
+		succeed(t, w, f.recover(t, w)) // as the error says
+		succeed(t, w, f.apply(t, w))
+		f.check(t, w)
 	})
 }

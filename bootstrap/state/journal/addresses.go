@@ -42,7 +42,7 @@ func MovedNodes(f *fleet.Fleet) (map[string]config.Node, error) {
 const RebuildFile = "rebuild"
 
 // Rebuild is the decision to continue etcd from the data of one member, after most members have changed their
-// addresses. It is recorded before the data of the other members is moved aside, and until that member is the only one.
+// addresses. It is recorded before the data of the other members is moved aside, and kept until etcd has a quorum.
 type Rebuild struct {
 	ID       string `json:"id"`
 	Survivor string `json:"survivor"` // name of the control plane

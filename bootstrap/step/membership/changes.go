@@ -24,7 +24,8 @@ type Changes struct {
 	lostData  []etcd.Member     // members of declared control planes whose data is gone
 	moved     []etcd.Member     // members whose control planes have new addresses, with their former URLs
 	rebuild   *rebuild          // nil unless most members have moved
-	// Deferred says why no member votes, if members must change all the same. [Changes.AfterOutageStep] does that.
+	// Deferred is set if members must change, but none votes. It holds the reason. [Changes.AfterOutageStep] makes the
+	// changes, and clears it.
 	Deferred error
 }
 

@@ -18,8 +18,8 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// compareStopped finds the changes while no member votes, for the reason why. The members that have data start first.
-// Control planes without data join afterwards: started with their first flags, they could found an empty cluster.
+// compareStopped finds the changes while no member votes. why is the reason for that. The members that have data start
+// first. Control planes without data join afterwards, because their initial flags could create an empty cluster.
 func (c *Changes) compareStopped(ctx context.Context, why error) error {
 	f := c.fleet
 	moved, err := journal.MovedNodes(f)
@@ -74,10 +74,15 @@ func isEmpty(m *fleet.Machine) bool {
 
 // AfterOutageStep returns the step that changes etcd's members once this run has started them. It updates their
 // addresses, and removes those that join again or have left the file. There is none unless c.Deferred is set.
-func (c *Changes) AfterOutageStep() []plan.Step {
+// The step calls save when etcd has a quorum. save must call [Removal.SaveApplied], and update the cluster's record.
+func (c *Changes) AfterOutageStep(save func(context.Context) error) []plan.Step {
 	const does = "with a quorum and after a snapshot, etcd learns new addresses and removes members that have no data"
 	return step.If(c.Deferred != nil, step.New("members", does, func(ctx context.Context) error {
 		if err := waitForQuorum(ctx, c.fleet); err != nil {
+			return err
+		}
+		c.Deferred, c.rebuild = nil, nil
+		if err := save(ctx); err != nil {
 			return err
 		}
 		if _, err := admin.RequireSnapshot(ctx, c.fleet, admin.BeforeMembers); err != nil {

@@ -66,7 +66,7 @@ func (c *Changes) updatePeerURLs(ctx context.Context) error {
 		}
 		defer func() { err = errors.Join(err, client.Close()) }()
 		declared, moved := withDeclaredPeers(c.fleet, members)
-		// etcd refuses a URL that another member has. So members that swap addresses first get one that leads nowhere.
+		// etcd refuses a URL that another member has. So members that swap addresses first get a placeholder.
 		for _, member := range moved {
 			if slices.ContainsFunc(declared, func(d etcd.Member) bool { return d.Peer == member.Peer }) {
 				nowhere := fmt.Sprintf("https://%x.invalid:2380", member.ID)

@@ -50,7 +50,7 @@ func findRebuild(ctx context.Context, f *fleet.Fleet, moved map[string]config.No
 	staying, moves := 0, false
 	for _, n := range applied {
 		m := f.Observed(n.Name)
-		if n.Role != config.ControlPlane || m != nil && m.Facts.Cluster != "" && isEmpty(m) { // that has no vote
+		if n.Role != config.ControlPlane || m != nil && m.Facts.Cluster != "" && isEmpty(m) { // it has yet to join
 			continue
 		}
 		r.voters++
@@ -77,7 +77,7 @@ func (r *rebuild) members() []*fleet.Machine {
 }
 
 // checkData returns the members whose etcd starts from a copy of its data. It fails unless they are a majority of the
-// voters: only then one of them is certain to have every acknowledged write.
+// voters. Only a majority is certain to include a member with every acknowledged write.
 func (r *rebuild) checkData(ctx context.Context) ([]*fleet.Machine, error) {
 	members := r.members()
 	err := r.fleet.RunParallelStage("etcd-data", members, func(m *fleet.Machine, sink event.Sink) error {
@@ -119,20 +119,17 @@ func (c *Changes) RebuildSteps(record func(context.Context) error) []plan.Step {
 		return nil
 	}
 	f, name := c.fleet, r.survivor.Node.Name
-	note := func(ctx context.Context, noted journal.Rebuild) error {
-		if err := journal.SaveRebuild(f.Dir, noted); err != nil {
-			return err
-		}
-		return record(ctx)
-	}
 	return slices.Concat(
 		step.OnMachines(f, "stop", "the kubelet and the control plane stop", r.members(), fleet.StopControlPlane),
-		step.New("snapshot", "it still has the latest data, which is copied to the state directory",
+		step.New("snapshot", "the members' data is compared again, and the latest is copied to the state directory",
 			func(ctx context.Context) error {
 				if err := r.confirmSurvivor(ctx); err != nil {
 					return err
 				}
-				return note(ctx, r.noted)
+				if err := journal.SaveRebuild(f.Dir, r.noted); err != nil {
+					return err
+				}
+				return record(ctx)
 			}, name),
 		step.OnMachines(f, "fence", "etcd's data is moved aside",
 			slices.DeleteFunc(r.members(), func(m *fleet.Machine) bool { return m == r.survivor }),
@@ -142,10 +139,7 @@ func (c *Changes) RebuildSteps(record func(context.Context) error) []plan.Step {
 		step.OnMachines(f, "recover", "its member becomes the only one", []*fleet.Machine{r.survivor},
 			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 				request := node.EtcdRecoverRequest{ID: r.noted.ID, Member: name, Revision: r.noted.Revision}
-				if err := m.Agent.RecoverEtcd(ctx, request, sink); err != nil {
-					return err
-				}
-				return note(ctx, journal.Rebuild{})
+				return m.Agent.RecoverEtcd(ctx, request, sink)
 			}),
 	)
 }

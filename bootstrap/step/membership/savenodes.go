@@ -40,10 +40,12 @@ func (r *Removal) rememberNodes() error {
 		return err
 	}
 	skipped := fleet.SkipDisconnected(r.fleet)
-	nodes = slices.DeleteFunc(nodes, func(n config.Node) bool { // one that was never reached may have a mistyped address
-		return slices.Contains(skipped, n.Name) && !slices.ContainsFunc(known, func(k config.Node) bool {
-			return k.Name == n.Name
-		})
+	nodes = slices.DeleteFunc(nodes, func(n config.Node) bool {
+		// A new node that was never reached may have a mistyped address. A new control plane that waits for etcd must
+		// not count as a voter in the next run.
+		waits := r.KeepAddresses && r.members.Deferred != nil && r.members.joining[n.Name] != ""
+		isNew := !slices.ContainsFunc(known, func(k config.Node) bool { return k.Name == n.Name })
+		return isNew && (waits || slices.Contains(skipped, n.Name))
 	})
 	for _, k := range known {
 		moves := func(n config.Node) bool { return r.KeepAddresses && n.Name == k.Name && n.Address != k.Address }

@@ -24,7 +24,7 @@ type Removal struct {
 	// AppliedUnknown is set while nobody knows which nodes were applied. Nothing is recorded then: it would say that
 	// there were none.
 	AppliedUnknown bool
-	// KeepAddresses is set while nodes move. They are recorded with their former addresses until then.
+	// KeepAddresses is set until a move is complete. Nodes are recorded with their former addresses meanwhile.
 	KeepAddresses bool
 }
 
