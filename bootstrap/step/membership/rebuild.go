@@ -25,6 +25,10 @@ type rebuild struct {
 	noted    journal.Rebuild // zero until the choice is recorded
 }
 
+// survivorLost is the remedy if the survivor's data is lost during a rebuild.
+const survivorLost = "If its data is lost for good, run slipway restore with the snapshot " +
+	"that the unfinished apply has saved in its state directory"
+
 // findRebuild returns the rebuild that is unfinished or needed. It returns nil if etcd finds a quorum when its members
 // start: it has one member, or a majority keeps its addresses.
 func findRebuild(ctx context.Context, f *fleet.Fleet, moved map[string]config.Node) (*rebuild, error) {
@@ -35,8 +39,7 @@ func findRebuild(ctx context.Context, f *fleet.Fleet, moved map[string]config.No
 		if r.survivor = f.Observed(r.noted.Survivor); r.survivor == nil || r.survivor.Facts.Cluster == "" {
 			return nil, fleet.UnfitError(r.noted.Survivor,
 				"an unfinished apply continues etcd from its data, but it is missing or was reinstalled",
-				"bring it back and apply again. "+
-					"If it is lost for good, slipway restore makes the cluster again from an archive")
+				"bring it back and apply again. "+survivorLost)
 		}
 		return r, nil
 	}
@@ -158,8 +161,7 @@ func (r *rebuild) confirmSurvivor(ctx context.Context) error {
 	if !slices.Contains(members, r.survivor) || latest.DataCheck.Last != own.Last {
 		remedy := "run slipway apply again, which chooses again"
 		if r.noted.ID != "" {
-			remedy = "mount the disk with the etcd data of " + r.noted.Survivor + ", and apply again. " +
-				"If that is lost for good, slipway restore makes the cluster again from an archive"
+			remedy = "mount the disk with the etcd data of " + r.noted.Survivor + ", and apply again. " + survivorLost
 		}
 		return fleet.UnfitError(latest.Node.Name, "it has later etcd data than "+r.survivor.Node.Name+" by now", remedy)
 	}
