@@ -37,6 +37,9 @@ func (a *Apply) compareAPI(ctx context.Context, p *plan.Plan) (err error) {
 	if err := membership.FindLosses(ctx, a.fleet, p); err != nil || a.takingOver {
 		return err
 	}
+	if err := a.compareReinstalled(ctx, p); err != nil {
+		return err
+	}
 	a.network, err = podnetwork.Find(a.fleet.Cluster, p)
 	return err
 }
@@ -47,10 +50,14 @@ func (a *Apply) endOutage(ctx context.Context) (err error) {
 	if err := a.rollout().WaitControlPlanes(ctx); err != nil {
 		return err
 	}
+	a.reuse.WarnLate(ctx, a.fleet)
 	p := new(plan.Plan)
 	a.removal.PlanGone(p)
 	if err := a.compareAPI(ctx, p); err != nil {
 		return err
+	}
+	for _, text := range p.Warnings {
+		fleet.Warn(a.fleet.Sink, text)
 	}
 	unplanned := apiRisks(a, p)
 	if len(unplanned) == 0 && a.network != nil {
