@@ -17,6 +17,12 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeflags"
 )
 
+// frequentPings makes client-go notice a dead connection within 7 seconds, and not within 45. A move of the shared
+// address closes no connection. Until kube-proxy notices it, Services send requests to pods that have ended.
+var frequentPings = []corev1.EnvVar{
+	{Name: "HTTP2_READ_IDLE_TIMEOUT_SECONDS", Value: "2"}, {Name: "HTTP2_PING_TIMEOUT_SECONDS", Value: "5"},
+}
+
 // kubeProxy makes Services reachable on every node. Its settings name the API server by the shared
 // endpoint, since the Service address that pods use works only once kube-proxy does.
 func (in *Input) kubeProxy() ([]runtime.Object, error) {
@@ -48,7 +54,7 @@ func (in *Input) kubeProxy() ([]runtime.Object, error) {
 		Containers: []corev1.Container{{
 			Name: "kube-proxy", Image: in.ref("kube-proxy"), ImagePullPolicy: corev1.PullNever,
 			Command:         []string{"/usr/local/bin/kube-proxy", "--config=/var/lib/kube-proxy/config.conf", "--hostname-override=$(NODE_NAME)"},
-			Env:             []corev1.EnvVar{fieldEnv("NODE_NAME", "spec.nodeName")},
+			Env:             append([]corev1.EnvVar{fieldEnv("NODE_NAME", "spec.nodeName")}, frequentPings...),
 			Resources:       requests("50m", "64Mi"),
 			SecurityContext: &corev1.SecurityContext{Privileged: ptr.To(true)},
 			VolumeMounts: []corev1.VolumeMount{

@@ -139,10 +139,6 @@ func checkBalancer(ctx context.Context, m *fleet.Machine) error {
 // takeOverTimeout is how long another machine may take to answer at the shared address.
 const takeOverTimeout = 15 * time.Second
 
-// reconnectTime is how long client-go may take to notice that the shared address has moved: it pings after 30 seconds
-// of silence, and waits 15 for the answer. Until then kube-proxy would send requests to pods that a drain has ended.
-const reconnectTime = 45 * time.Second
-
 // handOver moves the shared address and etcd's leadership away from m. It fails if the endpoint does not answer then,
 // and lets m have the address again.
 func handOver(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
@@ -157,11 +153,7 @@ func handOver(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.
 	if !rollout.SharesAddress(f, m) {
 		return nil
 	}
-	facts, err := m.Agent.GatherFacts(ctx, node.FactsRequest{})
-	if err != nil {
-		return err
-	}
-	err = rollout.YieldAddress(ctx, f, m, fleet.YieldDuration)
+	err := rollout.YieldAddress(ctx, f, m, fleet.YieldDuration)
 	if err == nil {
 		endpoint := f.EndpointCondition()
 		err = await(ctx, sink, takeOverTimeout, endpoint.Name, endpoint.Test)
@@ -169,14 +161,5 @@ func handOver(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.
 	if err != nil {
 		return errors.Join(err, rollout.YieldAddress(context.WithoutCancel(ctx), f, m, 0))
 	}
-	if _, held := facts.Addresses[f.Cluster.Endpoint.Addr().String()]; !held {
-		return nil
-	}
-	moved := time.Now()
-	return await(ctx, sink, 2*reconnectTime, "clients have connected again", func(context.Context) error {
-		if time.Since(moved) < reconnectTime {
-			return fmt.Errorf("the address has moved, and idle watches take up to %s to notice", reconnectTime)
-		}
-		return nil
-	})
+	return nil
 }
