@@ -90,6 +90,7 @@ func TestMaintain(t *testing.T) {
 	c.step("out and in", func(t *testing.T) {
 		c.must("node", "out", "cp-1", "-f", file, "--yes")
 		c.says(c.run("node", "out", "cp-2", "-f", file, "--yes"), 4, "only one control plane", "node in cp-1")
+		c.says(c.run("drill", "leader-loss", "-f", file, "--agree", "maintain"), 4, "node in cp-1")
 		c.lab("kill", "cp-1")
 		eventually(t, 2*time.Minute, "a healthy status", func() error { return c.succeeds("status", "-f", file) })
 		c.says(c.run("status", "-f", file), 0, "out for maintenance", "node in cp-1")

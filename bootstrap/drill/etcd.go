@@ -45,6 +45,9 @@ func breakCluster(ctx context.Context, f *fleet.Fleet, name string, o Options, s
 	if err := guardHealthy(ctx, f); err != nil {
 		return nil, err
 	}
+	if err := guardInService(ctx, f, f.Cluster.ControlPlanes()); err != nil {
+		return nil, err
+	}
 	defer func() {
 		late, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTimeout)
 		defer cancel()

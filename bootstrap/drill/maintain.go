@@ -7,7 +7,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/maintain"
-	"github.com/slipway/slipway/bootstrap/state/maintenance"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -31,15 +30,8 @@ func Maintain(ctx context.Context, f *fleet.Fleet, o Options, withoutGate bool) 
 	if err := errors.Join(guardVersionChange(f), guardHealthy(ctx, f)); err != nil {
 		return nil, err
 	}
-	r, err := maintenance.Load(ctx, f)
-	if err != nil {
+	if err := guardInService(ctx, f, f.Cluster.Nodes); err != nil {
 		return nil, err
-	}
-	for _, n := range f.Cluster.Nodes {
-		if a, away := r.Away[n.Name]; away {
-			return nil, fleet.UnfitError(n.Name, "it is "+a.String(),
-				"bring it back first: "+f.CommandLine("node in "+n.Name))
-		}
 	}
 	m, err := maintain.PlanMaintain(ctx, f, maintain.Options{
 		Reboot: maintain.Always, Again: true, WithoutGate: withoutGate,

@@ -8,8 +8,10 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/state/maintenance"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // guardVersionChange refuses while a change of version is unfinished.
@@ -36,4 +38,19 @@ func guardHealthy(ctx context.Context, f *fleet.Fleet) error {
 		}
 		return nil
 	})
+}
+
+// guardInService returns an error if one of nodes is out for maintenance. It may be switched off at any moment.
+func guardInService(ctx context.Context, f *fleet.Fleet, nodes []config.Node) error {
+	r, err := maintenance.Load(ctx, f)
+	if err != nil {
+		return err
+	}
+	for _, n := range nodes {
+		if a, away := r.Away[n.Name]; away {
+			return fleet.UnfitError(n.Name, "it is "+a.String(),
+				"bring it back first: "+f.CommandLine("node in "+n.Name))
+		}
+	}
+	return nil
 }
