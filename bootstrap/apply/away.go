@@ -3,7 +3,6 @@ package apply
 import (
 	"context"
 	"maps"
-	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/maintenance"
@@ -34,7 +33,7 @@ func (a *Apply) skipAway(ctx context.Context, silent []*fleet.Machine) (others [
 
 // guardAway adds a warning to p for each machine that is out for maintenance and answers. Such a machine is changed
 // like any other, because it may need a repair before it can come back. It may be switched off at any moment, so
-// guardAway refuses to restart another control plane or load balancer.
+// guardAway refuses to restart another control plane or load balancer, and to remove a control plane that runs.
 func (a *Apply) guardAway(ctx context.Context, p *plan.Plan) error {
 	f := a.fleet
 	if a.down != nil || a.takingOver || !fleet.HasServed(f) {
@@ -52,16 +51,28 @@ func (a *Apply) guardAway(ctx context.Context, p *plan.Plan) error {
 		}
 		p.Warnings = append(p.Warnings, name+" is "+absence.String()+", and stays so until "+
 			f.CommandLine("node in "+name))
-		peers := f.WithRole(m.Node.Role)
-		if i := slices.IndexFunc(peers, func(o *fleet.Machine) bool {
-			return o != m && o.Facts.Cluster != "" && install.NeedsRollout(o.Changes)
-		}); i >= 0 && m.Node.Role != config.Worker {
-			return fleet.UnfitError(name, "it is out for maintenance, and "+peers[i].Node.Name+
-				" would restart meanwhile",
+		if risk := a.findRiskWithout(m); risk != "" {
+			return fleet.UnfitError(name, "it is out for maintenance, and "+risk+" meanwhile",
 				"nothing was changed. First run "+f.CommandLine("node in "+name)+"; add --force if it needs this apply")
 		}
 	}
 	return nil
+}
+
+// findRiskWithout returns what the apply would do that is safe only while m serves, or "".
+func (a *Apply) findRiskWithout(m *fleet.Machine) string {
+	if m.Node.Role == config.Worker {
+		return ""
+	}
+	if leaving := a.members.StillRunning(); m.Node.Role == config.ControlPlane && len(leaving) > 0 {
+		return leaving[0].Name + " would leave"
+	}
+	for _, o := range a.fleet.WithRole(m.Node.Role) {
+		if o != m && o.Facts.Cluster != "" && install.NeedsRollout(o.Changes) {
+			return o.Node.Name + " would restart"
+		}
+	}
+	return ""
 }
 
 // forgetAway removes the marks of machines that have left the cluster. A later node of the same name is not away.
