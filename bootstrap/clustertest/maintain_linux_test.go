@@ -102,6 +102,7 @@ func TestMaintainDecisions(t *testing.T) {
 			}
 			wantMaintained(t, w, "w-1", 5, 3)
 		}
+		refuse(t, w, command(maintain.Options{Command: "crash "}, "w-1"), "--repeat w-1")
 		crash.Repeat = []string{"w-1"}
 		refuse(t, w, command(crash, "w-1", "w-2"), "--repeat w-1")
 		crash.Repeat, crash.AssumeDone = nil, []string{"w-1"}
@@ -115,6 +116,13 @@ func TestMaintainDecisions(t *testing.T) {
 		refuse(t, w, command(maintain.Options{Command: "crash"}, "w-1", "w-2"), "--repeat w-1")
 		succeed(t, w, f.nodeIn(t, w, "w-1"))
 		w.CheckDeclared(version, strings.Fields(f.nodes)...)
+
+		// node out ends only after a command that an interrupted run has left.
+		began := time.Now()
+		w.Run(command(maintain.Options{Command: "slow"}, "w-1"), Fault{Step: "w-1 start-job #1", Mode: KillAfter})
+		if succeed(t, w, f.nodeOut(t, w, "w-1")); time.Since(began) < slowJobTime {
+			t.Errorf("node out has ended after %s, and the command still runs", time.Since(began))
+		}
 	})
 }
 
@@ -148,6 +156,7 @@ func TestNodeOutAndIn(t *testing.T) {
 		refuse(t, w, f.maintain(t, w, reboot), "node in cp-1")
 		changed.extra = `component "kube-scheduler" { flags = { v = "2" } }`
 		refuse(t, w, changed.apply(t, w), "node in cp-1")
+		refuse(t, w, file{version: version, nodes: "cp-1 w-1"}.apply(t, w), "cp-2 would leave")
 		succeed(t, w, f.nodeIn(t, w, "cp-1"))
 		if !w.IsCordoned("cp-1") {
 			t.Error("cp-1 has lost the operator's cordon")

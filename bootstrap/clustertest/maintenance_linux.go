@@ -12,6 +12,7 @@ import (
 // How long the parts of maintenance take.
 const (
 	jobTime      = 3 * time.Second
+	slowJobTime  = 3 * time.Minute
 	shutdownTime = 2 * time.Second
 	offTime      = 15 * time.Second
 )
@@ -23,8 +24,8 @@ type uptime struct {
 	jobs     []job
 }
 
-// job is one run of an operator's command. The simulation knows "patch", which makes a reboot required, "fail", and
-// "crash", which resets the machine.
+// job is one run of an operator's command. The simulation knows "patch", which makes a reboot required, "fail",
+// "slow", and "crash", which resets the machine.
 type job struct {
 	node.JobRequest
 	boot    string
@@ -52,7 +53,11 @@ func (m *machine) followReboot() {
 func (m *machine) maintenanceStatus(ask node.MaintenanceRequest) (node.MaintenanceStatus, error) {
 	s := node.MaintenanceStatus{Boot: m.bootID(), ShuttingDown: !m.rebootAt.IsZero()}
 	for _, j := range m.jobs {
-		runs := j.boot == s.Boot && time.Since(j.started) < jobTime
+		takes := jobTime
+		if j.Command == "slow" {
+			takes = slowJobTime
+		}
+		runs := j.boot == s.Boot && time.Since(j.started) < takes
 		if runs {
 			s.Running = j.ID
 		}

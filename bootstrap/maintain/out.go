@@ -44,7 +44,11 @@ func PlanOut(ctx context.Context, f *fleet.Fleet, name string) (*Plan, error) {
 			}
 		}
 		return f.RunParallelStageStrict("drain", chosen, func(m *fleet.Machine, sink event.Sink) error {
-			return p.takeOut(ctx, m, true, sink)
+			err := p.takeOut(ctx, m, true, sink)
+			if a, _ := p.absence(m); err == nil && m.Host != nil && a.Work.Job != "" {
+				_, err = waitIdle(ctx, f, m, "", sink) // nobody must switch it off in the middle of a patch
+			}
+			return err
 		})
 	}
 	return &Plan{

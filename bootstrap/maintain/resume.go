@@ -44,7 +44,7 @@ type observation struct {
 	work   maintenance.Work // to go on with; zero if the task begins anew there
 }
 
-// observe asks the machines how they stand. It waits for those that are out, which may be rebooting, and refuses others
+// observe reads the status of the machines. It waits for those that are out, which may be rebooting, and refuses others
 // that are unfit.
 func (t *task) observe(
 	ctx context.Context, machines []*fleet.Machine, resumes bool,
@@ -80,19 +80,17 @@ func (t *task) observe(
 }
 
 // resumeWork returns what is left of w, the work that an earlier run has begun on m. It is zero if the task begins
-// anew.
+// anew. An unknown outcome needs an answer even if it is another task's: that may differ only in a flag or a space.
 func (t *task) resumeWork(
 	m *fleet.Machine, w maintenance.Work, s node.MaintenanceStatus, resumes bool,
 ) (none maintenance.Work, _ error) {
 	failed := s.ExitCode != nil && *s.ExitCode != 0
 	switch name := m.Node.Name; {
-	case w.Task != t.digest:
-		return none, nil
 	case (s.IsUnknown() || failed) && slices.Contains(t.AssumeDone, name):
 		return maintenance.Work{Task: t.digest, Boot: s.Boot}, nil
-	case s.IsUnknown() && !slices.Contains(t.Repeat, name):
+	case s.IsUnknown() && t.Command != "" && !slices.Contains(t.Repeat, name):
 		return none, unknownError(m, w.Job)
-	case s.IsUnknown(), w.Failed, !resumes && s.Running == "":
+	case w.Task != t.digest, s.IsUnknown(), w.Failed, !resumes && s.Running == "":
 		return none, nil
 	}
 	return w, nil
