@@ -44,8 +44,8 @@ func (p *progress) assess(ctx context.Context, batches [][]*fleet.Machine, goDow
 	return append(risks, outages...), err
 }
 
-// guardOthers refuses to take out m, which is the first of its role among all, unless the others of that role serve. A
-// machine that is out already may be worked on.
+// guardOthers refuses to take out m unless the other machines of its role serve. all are the machines of the plan, and
+// m is the first of its role among them. A machine that is out already may be worked on.
 func (p *progress) guardOthers(ctx context.Context, m *fleet.Machine, all []*fleet.Machine) error {
 	f := p.fleet
 	for _, n := range declaredPeers(f, m) {

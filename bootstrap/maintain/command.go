@@ -36,8 +36,7 @@ func unknownError(m *fleet.Machine, job string) error {
 	name := m.Node.Name
 	return exit.Wrap(&UnknownError{Node: name, Output: node.JobsDir + "/" + job + "/output"}).WithCode(exit.Input).
 		WithRemedy("run this again with --repeat " + name + " to repeat the command there, or with --assume-done " +
-			name +
-			" to go on without that")
+			name + " to go on without that")
 }
 
 // newJobID returns an ID that sorts by time.

@@ -88,8 +88,8 @@ func (p *progress) workloadsStep() []plan.Step {
 	})
 }
 
-// waitHealthy waits until m works as it did before it went out. rebooted says that its Node's status, if it is of the
-// machine's present boot, cannot be old.
+// waitHealthy waits until m works as it did before it went out. Unless m has just rebooted, it also waits for a
+// new heartbeat, because the Node's status may be old.
 func (p *progress) waitHealthy(ctx context.Context, m *fleet.Machine, rebooted bool, sink event.Sink) error {
 	f := p.fleet
 	s, err := waitIdle(ctx, f, m, "", sink)
@@ -101,8 +101,7 @@ func (p *progress) waitHealthy(ctx context.Context, m *fleet.Machine, rebooted b
 	}
 	return exit.Wrap(err).WithRemedy(fmt.Sprintf("it stays out. %s looks for the cause, and %s repairs what "+
 		"Slipway has installed. Then run this again. To take it as it is: %s", f.CommandLine("doctor"),
-		f.CommandLine("apply"),
-		f.CommandLine("node in "+m.Node.Name+" --force")))
+		f.CommandLine("apply"), f.CommandLine("node in "+m.Node.Name+" --force")))
 }
 
 func (p *progress) waitGate(ctx context.Context, m *fleet.Machine, boot string, rebooted bool, sink event.Sink) error {

@@ -33,7 +33,7 @@ func (t *task) rebootIfDue(ctx context.Context, m *fleet.Machine, sink event.Sin
 		return err
 	}
 	switch {
-	case s.Scheduled && t.Reboot == Never: // it would strike when other machines are out
+	case s.Scheduled && t.Reboot == Never: // it could go down while other machines are out
 		return exit.New(exit.Machine, "a shutdown of the machine is scheduled, and --reboot is never",
 			"let it happen, or run shutdown -c on the machine. Then run this again")
 	case s.Scheduled:
@@ -47,7 +47,7 @@ func (t *task) rebootIfDue(ctx context.Context, m *fleet.Machine, sink event.Sin
 	default:
 		return nil
 	}
-	// The command may have taken an hour.
+	// The command may have taken an hour, so the quorum and the handover may be out of date.
 	if err := waitDispensable(ctx, f, m, sink); err != nil {
 		return err
 	}

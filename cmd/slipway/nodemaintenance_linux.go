@@ -14,7 +14,7 @@ func newNodeStartJob() *cobra.Command {
 }
 
 func newNodeMaintenance() *cobra.Command {
-	return nodeQuestion("maintenance", "Print the boot, and how a job stands", "an ask", maintenance.Status)
+	return nodeQuestion("maintenance", "Print the boot ID and the status of a job", "an ask", maintenance.Status)
 }
 
 // newNodeReboot is not named "reboot": people would take that for a command that drains a node first.
