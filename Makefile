@@ -13,7 +13,7 @@ BUNDLE     := build/slipway-$(KUBERNETES)-amd64.bundle
 LINT       := build/tools/golangci-lint
 LINT_VERSION := v2.15.0
 NFPM       := build/tools/nfpm
-NFPM_VERSION := v2.47.0
+NFPM_VERSION := v2.48.0
 GOVULNCHECK := build/tools/govulncheck
 GOVULNCHECK_VERSION := v1.10.0
 # The program tells its version and commit, where git knows them.
