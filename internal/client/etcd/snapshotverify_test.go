@@ -18,12 +18,24 @@ func alone(t *testing.T) *Client {
 	t.Helper()
 	dir := t.TempDir()
 	t.Chdir(dir) // etcd takes the host and port of a URL for the name of a socket
-	at := func(name string) []url.URL { return []url.URL{{Scheme: "unix", Host: name}} }
+	startMember(t, dir, "1", "1=unix://peer:1", embed.ClusterStateFlagNew)
+	c, err := ConnectSocket(filepath.Join(dir, "client:1"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+// startMember starts a member whose name is a number. It listens on the sockets client:NUMBER and peer:NUMBER.
+func startMember(t *testing.T, dir, number, cluster, state string) {
+	t.Helper()
+	at := func(name string) []url.URL { return []url.URL{{Scheme: "unix", Host: name + ":" + number}} }
 	config := embed.NewConfig()
-	config.Name, config.Dir = "alone", filepath.Join(dir, "data")
-	config.ListenClientUrls, config.AdvertiseClientUrls = at("client:1"), at("client:1")
-	config.ListenPeerUrls, config.AdvertisePeerUrls = at("peer:1"), at("peer:1")
-	config.InitialCluster = "alone=" + config.AdvertisePeerUrls[0].String()
+	config.Name, config.Dir = number, filepath.Join(dir, "data"+number)
+	config.ListenClientUrls, config.AdvertiseClientUrls = at("client"), at("client")
+	config.ListenPeerUrls, config.AdvertisePeerUrls = at("peer"), at("peer")
+	config.InitialCluster, config.ClusterState = cluster, state
 	config.LogLevel, config.LogOutputs = "panic", []string{"stderr"}
 	member, err := embed.StartEtcd(config)
 	if err != nil {
@@ -35,12 +47,6 @@ func alone(t *testing.T) *Client {
 	case <-time.After(time.Minute):
 		t.Fatal("etcd is not ready")
 	}
-	c, err := ConnectSocket(filepath.Join(dir, "client:1"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	return c
 }
 
 // otherwise is a member whose own data has another hash than what it gives away.
