@@ -34,10 +34,10 @@ func (in *Input) network() ([]runtime.Object, error) {
 			Name: "flannel", Image: in.ref("flannel"), ImagePullPolicy: corev1.PullNever,
 			Command: []string{"/usr/local/bin/flannel", "--net-conf=/etc/flannel/net-conf.json", "--node-name=$(NODE_NAME)", "--node-ip=$(NODE_IP)",
 				fmt.Sprintf("--healthz=127.0.0.1:%d", layout.FlannelHealthPort)},
-			Env: []corev1.EnvVar{
+			Env: append([]corev1.EnvVar{
 				fieldEnv("NODE_NAME", "spec.nodeName"), fieldEnv("NODE_IP", "status.hostIP"),
 				host, port,
-			},
+			}, frequentPings...),
 			// Ready once pods of the node can start, so that a rolling update waits for one node before it takes the next.
 			LivenessProbe:   probe(httpGet(corev1.URISchemeHTTP, "127.0.0.1", layout.FlannelHealthPort, "/healthz"), 10, 6),
 			ReadinessProbe:  probe(httpGet(corev1.URISchemeHTTP, "127.0.0.1", layout.FlannelHealthPort, "/readyz"), 1, 3),

@@ -3,6 +3,7 @@
 package test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -66,9 +67,16 @@ func (b *byHand) controlPlanesJoin() {
 			b.t.Errorf("%s sees %d voters, want 3", m, n)
 		}
 	}
-	for _, words := range []string{"healthy", "5/5 nodes ready"} {
-		b.by("cp-1", 0, words, "status") // which began alone, and knows the others from the API
-	}
+	// cp-1 began alone, and knows the others from the API. Its flannel may still be reconnecting: each join restarts the
+	// load balancer.
+	eventually(b.t, time.Minute, "a healthy status", func() error {
+		out := b.said("cp-1", "status")
+		if !strings.HasSuffix(out, "exit 0\n") || !strings.Contains(out, "healthy") || !strings.Contains(out, "5/5 nodes ready") {
+			b.t.Log(out)
+			return errors.New(out)
+		}
+		return nil
+	})
 	b.by("cp-2", 0, "server: https://10.92.0.100:6443", "kubeconfig")
 }
 

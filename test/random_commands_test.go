@@ -41,6 +41,9 @@ func (cmd campaignCommand) version() string {
 func (c *campaign) runCommands(s random.Step) {
 	for _, args := range s.Commands {
 		code, output := c.run(campaignCommand{s, args})
+		if args[0] == "stop" && (s.Mistake == "" || s.Mistake == random.OriginalWorker) {
+			c.restorePower()
+		}
 		if s.Mistake == "" || s.Mistake == random.OriginalWorker { // most commands do not need the workers
 			continue
 		}

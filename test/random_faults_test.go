@@ -3,6 +3,7 @@
 package test
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -57,6 +58,20 @@ func (c *campaign) isOff(machine string) bool {
 	return c.faults[machine] == random.CutPower || c.faults[machine] == random.LoseMachines
 }
 
+// restorePower switches on the machines that slipway stop has shut down. The cluster stays stopped until slipway start.
+func (c *campaign) restorePower() {
+	c.stopped = true
+	for _, name := range slices.DeleteFunc(campaignMachines(), c.isOff) {
+		eventually(c.t, 3*time.Minute, name+" is on", func() error {
+			state := c.lab.run("lab", "exec", "--dir", c.lab.labDir(), name, "--", "systemctl", "is-system-running")
+			if slices.Contains([]string{"running", "degraded", "starting"}, strings.TrimSpace(state.stdout)) {
+				return nil
+			}
+			return errors.New(state.stdout + c.lab.run("lab", "start", "--dir", c.lab.labDir(), name).stderr)
+		})
+	}
+}
+
 // heal ends all faults. Then the operators finish what is unfinished, and one applies the team's file. A command may only
 // fail if its error has a remedy, which they follow.
 func (c *campaign) heal(s random.Step) {
@@ -76,6 +91,10 @@ func (c *campaign) heal(s random.Step) {
 		c.followRemedies(*c.unfinished)
 	} else if len(c.lostData) < 2 {
 		c.clients.awaitAnswer(90 * time.Second) // machines that have just started need time for an election
+	}
+	if c.stopped { // it may fail for want of an apply; bringBack then does the rest
+		c.run(campaignCommand{s, []string{"start", "--wait", "20s"}})
+		c.stopped = false
 	}
 	c.healed = c.followRemedies(campaignCommand{s, []string{"apply", "--yes"}})
 	c.bringBack(s)

@@ -60,6 +60,7 @@ type campaign struct {
 	firstFault time.Duration            // since the last healing; random.Open for none
 	lostData   []string                 // machines whose etcd data was destroyed since then
 	unfinished *campaignCommand         // a restore or a recovery
+	stopped    bool                     // slipway stop has run since then
 	healed     campaignCommand          // the apply that ended the last healing
 
 	claims       []string // whose volumes must have their file

@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"bytes"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -146,7 +147,9 @@ func (s *session) runAgent(ctx context.Context, args []string, in []byte) ([]byt
 		if !slices.Contains([]string{"claim", "release", "record", "merge-access"}, verb) { // these are on all control planes
 			s.checkPlanned(m.name, verb)
 		}
-		err = s.step(Step{Name: m.name + " " + verb, Lock: verb == "claim" || verb == "release"}, func() (err error) {
+		// The lock could not be released after the control planes have powered off.
+		unlocked := verb == "claim" || verb == "release" || m.isControlPlane() && bytes.Contains(in, []byte(`"powerOff":true`))
+		err = s.step(Step{Name: m.name + " " + verb, Lock: unlocked}, func() (err error) {
 			answer, err = s.change(ctx, verb, env, in)
 			return err
 		})

@@ -95,7 +95,8 @@ func (w *World) checkStep(p *Process, s Step) (after func()) {
 			m.disturbed = m.disturbed || !w.healthy(m) && (healthy[m.name] || !was.has("kubelet") && m.has("kubelet"))
 			w.checkVersions(s, was, m)
 		}
-		if cordoned := w.cordoned(); len(cordoned) > 1 {
+		stops := strings.HasSuffix(p.command.Name, "stop") || strings.HasSuffix(p.command.Name, "start")
+		if cordoned := w.cordoned(); len(cordoned) > 1 && !stops {
 			w.violate("%s are cordoned at the same time", strings.Join(cordoned, " and "))
 		}
 		if live != nil && w.live() == nil && !p.command.Outage {

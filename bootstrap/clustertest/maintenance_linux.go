@@ -21,6 +21,7 @@ const (
 type uptime struct {
 	boots    int       // how often it has rebooted
 	rebootAt time.Time // when a reboot was asked for; zero if none is under way
+	staysOff bool      // it was asked to power off, and nobody has switched it on since
 	jobs     []job
 }
 
@@ -40,7 +41,7 @@ func (m *machine) followReboot() {
 	if m.rebootAt.IsZero() || since < shutdownTime {
 		return
 	}
-	if m.off = since < shutdownTime+offTime; m.off {
+	if m.off = m.staysOff || since < shutdownTime+offTime; m.off {
 		return
 	}
 	for name, p := range m.programs {
@@ -96,6 +97,11 @@ func (w *World) reboot(m *machine, r node.RebootRequest) {
 	if r.Boot != m.bootID() || !m.rebootAt.IsZero() {
 		return
 	}
+	if r.PowerOff {
+		w.checkStopped(m)
+		m.rebootAt, m.staysOff = time.Now(), true
+		return
+	}
 	w.checkOut(m, "reboots")
 	if c := w.live(); m.isControlPlane() && len(c.members) > 1 && c.leader == m.data.member {
 		w.violate("%s reboots while it leads etcd", m.name)
@@ -115,6 +121,24 @@ func (w *World) checkOut(m *machine, does string) {
 			w.violate("%s %s before %s is back", m.name, does, o.name)
 		}
 	}
+}
+
+// checkStopped reports a violation if m powers off before its workload has ended, or before a worker.
+func (w *World) checkStopped(m *machine) {
+	if w.clusters[w.serving].store.objects[podKey(m)] != nil {
+		w.violate("%s powers off, and still has a pod", m.name)
+	}
+	for _, o := range w.machines {
+		if m.isControlPlane() && !o.isControlPlane() && o.last != nil && !o.off {
+			w.violate("%s powers off before %s", m.name, o.name)
+		}
+	}
+}
+
+// IsOff reports whether the named machine is off.
+func (w *World) IsOff(name string) (off bool) {
+	w.edit(name, func(m *machine) { m.followReboot(); off = m.off })
+	return off
 }
 
 // Maintained returns how often the named machine has run an operator's command, and how often it has rebooted.

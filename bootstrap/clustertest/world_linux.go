@@ -121,7 +121,14 @@ func (w *World) named(name string) *machine {
 func (w *World) PowerOff(name string) { w.edit(name, func(m *machine) { m.off = true }) }
 
 // PowerOn switches a machine on again.
-func (w *World) PowerOn(name string) { w.edit(name, func(m *machine) { m.off = false }) }
+func (w *World) PowerOn(name string) {
+	w.edit(name, func(m *machine) {
+		if m.staysOff {
+			m.rebootAt = time.Now().Add(-shutdownTime)
+		}
+		m.off, m.staysOff = m.staysOff, false
+	})
+}
 
 // Reinstall gives a machine an empty disk and switches it on. The machine then belongs to owner, which may be zero.
 func (w *World) Reinstall(name string, owner node.Owner) {

@@ -24,13 +24,7 @@ func bootTimeout(f *fleet.Fleet) time.Duration { return cmp.Or(f.Timeout, 15*tim
 // all that slipway node out has not taken out. A machine that cannot be reached has a [fleet.Machine.ConnectErr].
 // The connections survive reboots.
 func connect(ctx context.Context, f *fleet.Fleet, names []string) (p *progress, chosen []*fleet.Machine, err error) {
-	for _, name := range names {
-		if !f.Declares(name) {
-			return nil, nil, exit.New(exit.Input, fmt.Sprintf("%s has no node %q", f.Cluster.File, name),
-				"name one of "+fleet.JoinNodeNames(f.Cluster.Nodes))
-		}
-	}
-	if err := errors.Join(journal.GuardRestore(f), journal.GuardRecovery(f)); err != nil {
+	if err := guardCommand(f, names); err != nil {
 		return nil, nil, err
 	}
 	p = &progress{fleet: f}
@@ -65,6 +59,17 @@ func connect(ctx context.Context, f *fleet.Fleet, names []string) (p *progress, 
 		})
 	})
 	return p, chosen, err
+}
+
+// guardCommand refuses names that the file does not declare, and a cluster whose restore or recovery is unfinished.
+func guardCommand(f *fleet.Fleet, names []string) error {
+	for _, name := range names {
+		if !f.Declares(name) {
+			return exit.New(exit.Input, fmt.Sprintf("%s has no node %q", f.Cluster.File, name),
+				"name one of "+fleet.JoinNodeNames(f.Cluster.Nodes))
+		}
+	}
+	return errors.Join(journal.GuardRestore(f), journal.GuardRecovery(f))
 }
 
 // reach connects to m, or sets its ConnectErr.

@@ -70,22 +70,25 @@ func PlanIn(ctx context.Context, f *fleet.Fleet, name string, force bool) (*Plan
 	return out, nil
 }
 
-// workloadsStep returns the step that passes the workloads' gate for a batch that an earlier command has taken out. It
-// does nothing while a machine of that batch is away.
+// workloadsStep returns the step that calls [progress.passGate].
 func (p *progress) workloadsStep() []plan.Step {
+	return step.New("workloads", "they are available as before", p.passGate)
+}
+
+// passGate passes the workloads' gate for a batch that an earlier command has taken out. It does nothing while a machine
+// of that batch is away.
+func (p *progress) passGate(ctx context.Context) error {
 	f := p.fleet
-	return step.New("workloads", "they are available as before", func(ctx context.Context) error {
-		names, err := workload.Unfinished(ctx, f)
-		away := func(name string) bool { _, is := p.record.Away[name]; return is }
-		if err != nil || len(names) == 0 || slices.ContainsFunc(names, away) {
-			return err
-		}
-		gate, err := workload.NewGate(ctx, f, names...)
-		if err != nil {
-			return err
-		}
-		return f.RunStage("workloads", func(sink event.Sink) error { return gate.Pass(ctx, sink) })
-	})
+	names, err := workload.Unfinished(ctx, f)
+	away := func(name string) bool { _, is := p.record.Away[name]; return is }
+	if err != nil || len(names) == 0 || slices.ContainsFunc(names, away) {
+		return err
+	}
+	gate, err := workload.NewGate(ctx, f, names...)
+	if err != nil {
+		return err
+	}
+	return f.RunStage("workloads", func(sink event.Sink) error { return gate.Pass(ctx, sink) })
 }
 
 // waitHealthy waits until m works as it did before it went out. Unless m has just rebooted, it also waits for a
@@ -108,24 +111,30 @@ func (p *progress) waitGate(ctx context.Context, m *fleet.Machine, boot string, 
 	f := p.fleet
 	ctx, cancel := context.WithTimeout(ctx, max(f.WaitTimeout(), install.GateTimeout(f)))
 	defer cancel()
-	if m.Node.Role == config.LoadBalancer {
-		return wait.Wait(ctx, sink, wait.Condition{
-			Name: "its load balancer runs", Test: func(ctx context.Context) error { return checkBalancer(ctx, m) },
-		})
-	}
-	first := []wait.Condition{{Name: "the node is Ready in this boot", Test: withAPI(f,
-		func(ctx context.Context, client *kube.Client) error { return checkBoot(ctx, f, client, m, boot) })}}
-	if !rebooted {
+	first, isNode := upConditions(f, m, boot), m.Node.Role != config.LoadBalancer
+	if isNode && !rebooted {
 		first = append(first, newHeartbeat(f, m))
 	}
-	if m.Node.Role == config.ControlPlane {
-		first = append(first, m.ReadyConditions()...)
-	}
-	if err := wait.Wait(ctx, sink, first...); err != nil {
+	if err := wait.Wait(ctx, sink, first...); err != nil || !isNode {
 		return err
 	}
 	a, _ := p.absence(m)
 	return wait.Wait(ctx, sink, install.ReturnConditions(f, m, a.BrokenPods, a.BrokenServices)...)
+}
+
+// upConditions returns the checks that m does the work of its role in that boot.
+func upConditions(f *fleet.Fleet, m *fleet.Machine, boot string) []wait.Condition {
+	if m.Node.Role == config.LoadBalancer {
+		return []wait.Condition{{
+			Name: "its load balancer runs", Test: func(ctx context.Context) error { return checkBalancer(ctx, m) },
+		}}
+	}
+	conditions := []wait.Condition{{Name: "the node is Ready in this boot", Test: withAPI(f,
+		func(ctx context.Context, client *kube.Client) error { return checkBoot(ctx, f, client, m, boot) })}}
+	if m.Node.Role == config.ControlPlane {
+		conditions = append(conditions, m.ReadyConditions()...)
+	}
+	return conditions
 }
 
 // checkBoot returns nil if m's Node is Ready and in service, and its status is from that boot.
@@ -175,7 +184,7 @@ func (p *progress) release(ctx context.Context, m *fleet.Machine, also func(main
 			return err
 		}
 	}
-	if a, _ := p.absence(m); drains(f, m) && !a.WasCordoned {
+	if a, _ := p.absence(m); (drains(f, m) || a.Stopped) && !a.WasCordoned {
 		err := retryAPI(ctx, f, "it is uncordoned", func(ctx context.Context, client *kube.Client) error {
 			return client.SetUnschedulable(ctx, m.Node.Name, false)
 		})

@@ -24,10 +24,7 @@ func (t *task) order(
 ) (batches [][]*fleet.Machine, local *fleet.Machine) {
 	isWorker := func(m *fleet.Machine) bool { return m.Node.Role == config.Worker }
 	interrupted, rest := partition(machines, t.isInterrupted)
-	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // only Linux has it, and only Linux can be a node
-	here, rest := partition(rest, func(m *fleet.Machine) bool {
-		return seen[m].status.Boot == strings.TrimSpace(string(boot))
-	})
+	here, rest := partition(rest, func(m *fleet.Machine) bool { return isOwnBoot(seen[m].status.Boot) })
 	manual, rest := partition(rest, func(m *fleet.Machine) bool { _, away := t.absence(m); return away })
 	workers, others := partition(interrupted, isWorker)
 	batches = slices.Collect(slices.Chunk(others, 1))
@@ -41,6 +38,12 @@ func (t *task) order(
 		local = here[0]
 	}
 	return slices.AppendSeq(batches, slices.Chunk(here, 1)), local
+}
+
+// isOwnBoot reports whether this process runs on the machine that has that boot ID.
+func isOwnBoot(boot string) bool {
+	own, err := os.ReadFile("/proc/sys/kernel/random/boot_id") // only Linux has it, and only Linux can be a node
+	return err == nil && boot == strings.TrimSpace(string(own))
 }
 
 // batchStep returns the step that maintains one batch.

@@ -1,5 +1,6 @@
 // Package maintain takes machines out of service and brings them back. slipway node out and slipway node in each do one
 // half. slipway maintain does both, machine after machine, with the operator's command and a reboot in between.
+// slipway stop and slipway start do the halves for all machines at once.
 //
 // All progress is in the cluster (package maintenance) and on the machines, so any operator can resume a run.
 package maintain
@@ -30,6 +31,8 @@ type Plan struct {
 
 	command  string // such as "node out"
 	progress *progress
+	// stepsLock says that each step takes the cluster's lock itself if it needs it.
+	stepsLock bool
 }
 
 // Run runs the steps with the cluster's lock, and stops at the first that fails. Call it once.
@@ -38,6 +41,9 @@ func (p *Plan) Run(ctx context.Context) error {
 		return nil
 	}
 	f := p.progress.fleet
+	if p.stepsLock {
+		return step.Run(ctx, f, p.Steps)
+	}
 	return lock.WithCluster(ctx, f, p.command, func(ctx context.Context) error {
 		now, err := maintenance.Load(ctx, f)
 		if err != nil {
@@ -57,6 +63,24 @@ type progress struct {
 	mu     sync.Mutex // guards record
 	saving sync.Mutex // held during a write
 	record maintenance.Record
+}
+
+// withLock calls do with the cluster's lock, after reading the record again.
+func (p *progress) withLock(ctx context.Context, command string, do func(context.Context) error) error {
+	return lock.WithCluster(ctx, p.fleet, command, func(ctx context.Context) error {
+		if err := p.load(ctx); err != nil {
+			return err
+		}
+		return do(ctx)
+	})
+}
+
+// load reads the record from the cluster. No other goroutine may use p meanwhile.
+func (p *progress) load(ctx context.Context) error {
+	return retryAPI(ctx, p.fleet, "the record is read", func(ctx context.Context, client *kube.Client) (err error) {
+		p.record, err = maintenance.Read(ctx, client)
+		return err
+	})
 }
 
 // absence returns the mark of m, and whether it has one.

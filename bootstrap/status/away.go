@@ -39,8 +39,9 @@ func (all absences) leaveOut(o *kube.Overview) *kube.Overview {
 	return &present
 }
 
-// report replaces the problems of each machine that is away by one that says so. That is only a warning, unless slipway
-// maintain has left the machine out and does not run any more. Call it when s has all other problems and its operation.
+// report replaces the problems of each machine that is away by one that says so. That is only a warning, unless the
+// machine is stopped, or slipway maintain has left it out and does not run any more. Call it when s has all other
+// problems and its operation.
 func (all absences) report(f *fleet.Fleet, s *status.Status) {
 	for _, n := range s.Nodes {
 		if !n.Away {
@@ -49,12 +50,15 @@ func (all absences) report(f *fleet.Fleet, s *status.Status) {
 		s.Problems = slices.DeleteFunc(s.Problems, func(p check.Problem) bool {
 			return p.Node == n.Name && p.Topic != check.TopicCertificates
 		})
-		a, in := all[n.Name], f.CommandLine("node in "+n.Name)
+		a := all[n.Name]
+		in := a.EndCommand(f, n.Name)
 		p := check.Problem{
 			Topic: check.TopicAway, Node: n.Name, What: "is " + a.String(), Warning: true,
 			Remedy: "when the work is done: " + in,
 		}
 		switch {
+		case a.Stopped:
+			p.Warning, p.Remedy = false, "it takes no pods until "+in
 		case a.Manual:
 		case strings.HasPrefix(s.Operation, "slipway maintain "):
 			p.Remedy = "slipway maintain brings it back"

@@ -86,6 +86,8 @@ Environment:
 		newApply(),
 		newRollback(),
 		newMaintain(),
+		newStop(),
+		newStart(),
 		newDestroy(),
 		group(newPower()),
 		newValidate(),

@@ -136,7 +136,7 @@ func askOutcome(cmd *cobra.Command, unknown *maintain.UnknownError, options *mai
 	return true
 }
 
-// planner makes the plan of maintain, node out or node in.
+// planner makes the plan of maintain, node out or stop.
 type planner func(*fleet.Fleet) (*maintain.Plan, error)
 
 // showPlan makes a plan and prints it. The plan cannot be run any more.

@@ -19,7 +19,7 @@ func newNodeMaintenance() *cobra.Command {
 
 // newNodeReboot is not named "reboot": people would take that for a command that drains a node first.
 func newNodeReboot() *cobra.Command {
-	return nodeVerb("end-boot", "Reboot the machine", "a boot", func(cmd *cobra.Command, r node.RebootRequest) error {
+	return nodeVerb("end-boot", "Reboot or power off", "a boot", func(cmd *cobra.Command, r node.RebootRequest) error {
 		return maintenance.Reboot(cmd.Context(), toldMachine(), r)
 	})
 }

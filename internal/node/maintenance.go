@@ -57,9 +57,13 @@ func (s MaintenanceStatus) IsUnknown() bool {
 	return s.JobBoot != "" && s.Running == "" && s.ExitCode == nil
 }
 
-// RebootRequest asks a machine to reboot.
+// RebootRequest asks a machine to reboot, or to power off.
 type RebootRequest struct {
 	Boot string `json:"boot"` // the boot to end; a machine in another boot does nothing
 	// EndAPIServer lets the API server finish its requests first. A shutdown would stop its etcd at the same moment.
 	EndAPIServer bool `json:"endAPIServer,omitempty"`
+	PowerOff     bool `json:"powerOff,omitempty"` // the machine stays off
+	// KeepPods bypasses the kubelet's graceful shutdown, which marks pods as failed. systemd ends their processes, and
+	// they start again with the machine.
+	KeepPods bool `json:"keepPods,omitempty"`
 }

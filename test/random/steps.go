@@ -72,6 +72,8 @@ var kinds = []kind{
 	{line: "node lost NODE --yes", weight: 2, changes: true},
 	{line: "node out NODE --yes", weight: 2, changes: true, takes: 15 * time.Second, effect: (*model).takeOut},
 	{line: "node in NODE", weight: 1, changes: true, takes: 15 * time.Second},
+	{line: "stop --yes", weight: 2, actors: team, changes: true, takes: 30 * time.Second, effect: (*model).takeOut},
+	{line: "start --wait 20s", weight: 2, actors: team, changes: true, takes: 15 * time.Second},
 	{line: "maintain --run true --yes", weight: 2, changes: true, takes: 90 * time.Second, effect: (*model).takeOut},
 	{line: "maintain NODE --reboot always --yes", weight: 2, changes: true, takes: time.Minute, effect: (*model).takeOut},
 

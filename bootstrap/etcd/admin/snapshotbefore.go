@@ -19,6 +19,7 @@ const (
 	beforeDefrag   = "defrag"
 	BeforeRestore  = "restore"  // a restore replaces the data of a running cluster
 	BeforeRecover  = "recover"  // slipway etcd recover
+	BeforeStop     = "stop"     // slipway stop, in a cluster without a backup block
 	BeforeUndelete = "undelete" // an undelete overwrites objects
 )
 

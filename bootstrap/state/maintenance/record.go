@@ -1,5 +1,5 @@
-// Package maintenance keeps in the cluster which machines are out for maintenance, and how far slipway maintain has
-// come. The record is a ConfigMap, because a kubelet could write an annotation of its own Node.
+// Package maintenance keeps in the cluster which machines are out for maintenance or stopped, and how far slipway
+// maintain has come. The record is a ConfigMap, because a kubelet could write an annotation of its own Node.
 package maintenance
 
 import (
@@ -37,9 +37,12 @@ type Absence struct {
 	Operator string    `json:"operator"`
 	// Manual says that the machine stays out until slipway node in. Otherwise slipway maintain brings it back.
 	Manual bool `json:"manual,omitempty"`
+	// Stopped says that slipway stop has made the mark, and slipway start removes it. Manual is then set, too.
+	Stopped bool `json:"stopped,omitempty"`
 
 	// How the node was before. It comes back that way.
 	WasCordoned    bool     `json:"wasCordoned,omitempty"`
+	WasDown        bool     `json:"wasDown,omitempty"`    // slipway start does not wait for it
 	BrokenPods     []string `json:"brokenPods,omitempty"` // workloads of kube-system that did not run on it
 	BrokenServices bool     `json:"brokenServices,omitempty"`
 
@@ -48,8 +51,20 @@ type Absence struct {
 
 // String says since when and for whom the machine is out.
 func (a Absence) String() string {
-	return fmt.Sprintf("out for maintenance since %s, by %s", a.Since.UTC().Format("2006-01-02 15:04 MST"),
+	state := "out for maintenance"
+	if a.Stopped {
+		state = "stopped"
+	}
+	return fmt.Sprintf("%s since %s, by %s", state, a.Since.UTC().Format("2006-01-02 15:04 MST"),
 		sanitize.Line(a.Operator))
+}
+
+// EndCommand returns the command line that ends the absence of the named machine.
+func (a Absence) EndCommand(f *fleet.Fleet, name string) string {
+	if a.Stopped {
+		return f.CommandLine("start")
+	}
+	return f.CommandLine("node in " + name)
 }
 
 // Work is what slipway maintain has begun on a machine. It is written before the machine is asked.

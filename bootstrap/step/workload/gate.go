@@ -73,6 +73,24 @@ func NewGate(ctx context.Context, f *fleet.Fleet, nodes ...string) (*Gate, error
 	return g, nil
 }
 
+// Measure saves the state of the workloads on nodes in the cluster, as [NewGate] does, but waits for nothing. If an
+// earlier batch has not passed its gate, nodes join it. Measure needs the cluster's lock.
+func Measure(ctx context.Context, f *fleet.Fleet, nodes ...string) error {
+	c, r, err := observe(ctx, f, nodes)
+	if err != nil {
+		return err
+	}
+	baselines, boots, _, err := c.measure(ctx)
+	if err != nil || len(baselines) == 0 {
+		return err
+	}
+	if r == nil {
+		r = &record{Nodes: map[string]boot{}}
+	}
+	r.merge(baselines, boots)
+	return r.save(ctx, c.client)
+}
+
 // IsOpen reports whether [Gate.Pass] has nothing to wait for.
 func (g *Gate) IsOpen() bool { return g.record == nil }
 

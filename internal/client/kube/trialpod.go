@@ -15,7 +15,8 @@ import (
 	"github.com/slipway/slipway/internal/base/sanitize"
 )
 
-// ErrNoTrial means that a [TrialPod] cannot tell anything about its node: admission refuses the pod, or the node is full.
+// ErrNoTrial means that a [TrialPod] cannot tell anything about its node: admission refuses the pod, or workloads
+// fill the node.
 var ErrNoTrial = errors.New("no pod could be tried")
 
 // TrialPod is a short-lived pod in kube-system, which shows that a node can start new pods.
@@ -42,12 +43,27 @@ func (t *TrialPod) CheckStarted(ctx context.Context, c *Client) error {
 	case err != nil:
 		return err
 	case p.Status.Reason == "OutOfpods":
-		return fmt.Errorf("%w: the node is full", ErrNoTrial)
+		return t.explainFull(ctx, c)
 	case !podutils.IsPodReady(p):
 		return fmt.Errorf("pod %s/%s does not run: %s", p.Namespace, p.Name, cmp.Or(t.lastWarning(ctx, c), podNotReadyReason(p), p.Status.Message))
 	}
 	t.started = true
 	return nil
+}
+
+// explainFull returns [ErrNoTrial] if workloads fill the node. A node that is full without any is at fault.
+func (t *TrialPod) explainFull(ctx context.Context, c *Client) error {
+	pods, err := c.podsOn(ctx, metav1.NamespaceAll, t.Node)
+	if err != nil {
+		return err
+	}
+	for _, p := range pods {
+		owner := metav1.GetControllerOf(&p)
+		if p.Status.Phase == corev1.PodRunning && (owner == nil || owner.Kind != "DaemonSet" && owner.Kind != "Node") {
+			return fmt.Errorf("%w: the node is full", ErrNoTrial)
+		}
+	}
+	return errors.New("its static pods and DaemonSets fill it: max_pods leaves no room for another pod")
 }
 
 func (t *TrialPod) create(ctx context.Context, c *Client) error {

@@ -58,8 +58,8 @@ func isShuttingDown(ctx context.Context) bool {
 	return strings.TrimSpace(state) == "stopping"
 }
 
-// Reboot asks systemd for a reboot, and returns. It does nothing if the boot in r has ended or is ending. It refuses
-// while a job runs. It locks the machine.
+// Reboot asks systemd to reboot or to power off, and returns. It does nothing if the boot in r has ended or is ending.
+// It refuses while a job runs. It locks the machine.
 func Reboot(ctx context.Context, m machine.Machine, r node.RebootRequest) error {
 	release, err := lock.Acquire(ctx, m)
 	if err != nil {
@@ -79,6 +79,14 @@ func Reboot(ctx context.Context, m machine.Machine, r node.RebootRequest) error 
 			return err
 		}
 	}
-	_, err = machine.Output(ctx, nil, "systemctl", "reboot")
+	action := "reboot"
+	if r.PowerOff {
+		action = "poweroff"
+	}
+	args := []string{"systemctl", action}
+	if r.KeepPods { // without logind, from which the kubelet learns of a shutdown
+		args = []string{"systemctl", "start", "--no-block", "--job-mode=replace-irreversibly", action + ".target"}
+	}
+	_, err = machine.Output(ctx, nil, args...)
 	return err
 }

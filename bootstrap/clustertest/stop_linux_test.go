@@ -1,0 +1,106 @@
+package clustertest
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/maintain"
+)
+
+// stop returns the command slipway stop. Its backup fails with backupErr, unless that is nil.
+func (f file) stop(t *testing.T, w *World, force bool, backupErr error) Command {
+	return withOutage(f.command(t, w, "stop", func(ctx context.Context, f *fleet.Fleet) error {
+		p, err := maintain.PlanStop(ctx, f, maintain.StopOptions{Force: force, Backup: func(ctx context.Context) error {
+			_, err := admin.RequireSnapshot(ctx, f, admin.BeforeStop)
+			return errors.Join(err, backupErr)
+		}})
+		if err != nil {
+			return err
+		}
+		return p.Run(ctx)
+	}))
+}
+
+func (f file) start(t *testing.T, w *World, minWorkers int) Command {
+	return withOutage(f.command(t, w, "start", func(ctx context.Context, f *fleet.Fleet) error {
+		return maintain.Start(ctx, f, maintain.StartOptions{MinWorkers: minWorkers, Wait: time.Minute})
+	}))
+}
+
+// powerOn switches the named machines on, and fails the test unless they were off.
+func powerOn(t *testing.T, w *World, names string) {
+	t.Helper()
+	for name := range strings.FieldsSeq(names) {
+		if !w.IsOff(name) {
+			t.Errorf("%s is still on", name)
+		}
+		w.PowerOn(name)
+	}
+}
+
+// Wherever stop is interrupted, running it again finishes, and a colleague without a state directory starts the cluster.
+func TestStop(t *testing.T) {
+	t.Parallel()
+	version, _ := Versions()
+	own := file{version: version, nodes: "cp-1 cp-2 cp-3 w-1 w-2"}
+	colleague := file{version: version, nodes: own.nodes, operator: "bob"}
+	Sweep(t, Scenario{
+		Prepare: own.create,
+		Run:     func(t *testing.T, w *World, f Fault) *Process { return w.Run(own.stop(t, w, false, nil), f) },
+		Always:  []Fault{{Step: "cp-1 end-boot #1", Mode: KillAfter}},
+		Finish: func(t *testing.T, w *World, first *Process) {
+			if interrupted(t, first) {
+				succeed(t, w, own.stop(t, w, false, nil))
+			}
+			w.requireSnapshot("the cluster stops")
+			powerOn(t, w, own.nodes)
+			succeed(t, w, colleague.start(t, w, -1))
+			w.CheckDeclared(version, strings.Fields(own.nodes)...)
+		},
+	})
+}
+
+func TestStopDecisions(t *testing.T) {
+	t.Parallel()
+	version, _ := Versions()
+	f := file{version: version, nodes: "cp-1 w-1 w-2"}
+	Test(t, func(t *testing.T, w *World) {
+		f.create(t, w)
+		wantCordoned := func(names string) {
+			t.Helper()
+			for name := range strings.FieldsSeq(f.nodes) {
+				if is := w.IsCordoned(name); is != strings.Contains(names, name) {
+					t.Fatalf("%s is cordoned: %t; want only %q", name, is, names)
+				}
+			}
+		}
+
+		// A failed backup ends the run, unless it is forced. Then it is still an error.
+		refuse(t, w, f.stop(t, w, false, errors.New("the disk is full")), "stop --force")
+		wantCordoned("")
+		refuse(t, w, f.stop(t, w, true, errors.New("the disk is full")), "the disk is full")
+
+		// The workloads wait for enough workers, and not for the last.
+		powerOn(t, w, "cp-1 w-1")
+		refuse(t, w, f.start(t, w, -1), "start --min-workers 1")
+		wantCordoned(f.nodes)
+		refuse(t, w, f.start(t, w, 1), "the workloads start without w-2")
+		wantCordoned("w-2")
+		powerOn(t, w, "w-2")
+		succeed(t, w, f.start(t, w, -1))
+		w.CheckDeclared(version, strings.Fields(f.nodes)...)
+
+		// What was out or cordoned before stays so.
+		succeed(t, w, f.nodeOut(t, w, "w-1"))
+		w.Cordon("w-2")
+		succeed(t, w, f.stop(t, w, false, nil))
+		powerOn(t, w, "cp-1 w-2")
+		succeed(t, w, f.start(t, w, -1))
+		wantCordoned("w-1 w-2")
+	})
+}

@@ -1,0 +1,72 @@
+package maintain
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/distro/kube/bmc"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// powerOnPause is the time between two requests to the BMC of a machine that does not answer. The machine may have been
+// shutting down at the first, and the BMC may be starting, too.
+const powerOnPause = 15 * time.Second
+
+// dialPause is the time between two attempts to connect. sshd locks out a client that fails too often.
+const dialPause = 2 * time.Second
+
+// starter switches one machine on, and connects to it.
+type starter struct {
+	*fleet.Machine
+	boot    string    // its boot ID, once it is up
+	dialed  time.Time // when connecting was tried last
+	asked   time.Time // when its BMC was asked last
+	gaveUp  bool      // its BMC is not asked again: failed logins lock the account
+	failure string    // of its BMC, as it was reported
+}
+
+// checkUp returns nil if the machine answers, and is not shutting down. Until then it switches the machine on from time
+// to time, if that has a BMC. A refused login is no reason to give up: a machine that boots refuses some.
+func (s *starter) checkUp(ctx context.Context, f *fleet.Fleet, sink event.Sink) error {
+	if s.boot == "" {
+		s.powerOn(ctx, sink)
+	}
+	if s.boot = ""; s.Host == nil && time.Since(s.dialed) >= dialPause {
+		reach(ctx, s.Machine)
+		s.dialed = time.Now()
+	}
+	if err := requireMember(f, s.Machine); err != nil {
+		return err
+	}
+	status, err := s.Agent.MaintenanceStatus(ctx, node.MaintenanceRequest{})
+	if err == nil && status.ShuttingDown {
+		err = errors.New("it is shutting down")
+	}
+	if err == nil {
+		s.boot = status.Boot
+	}
+	return err
+}
+
+// powerOn asks the machine's BMC to switch it on, if that is due. A failure is only a warning: somebody may press the
+// button.
+func (s *starter) powerOn(ctx context.Context, sink event.Sink) {
+	if s.Node.BMC == nil || s.gaveUp || time.Since(s.asked) < powerOnPause {
+		return
+	}
+	s.asked = time.Now()
+	b, err := fleet.ReadBMCLogin(s.Node)
+	if err == nil {
+		err = b.Switch(ctx, bmc.On)
+	}
+	if e, is := errors.AsType[*bmc.Error](err); is && e.Reason == bmc.LoginRefused {
+		s.gaveUp = true
+	}
+	if err != nil && ctx.Err() == nil && err.Error() != s.failure {
+		s.failure = err.Error()
+		fleet.Warn(event.On(sink, s.Node.Name, ""), "its BMC has not switched it on: "+s.failure)
+	}
+}

@@ -1,0 +1,242 @@
+package maintain
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/maintenance"
+	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/statedir"
+)
+
+// StartOptions are the arguments of slipway start.
+type StartOptions struct {
+	Except []string // machines that are neither switched on nor waited for, and stay marked
+	// MinWorkers is how many workers must be back before the workloads start. Negative means more than half.
+	MinWorkers int
+	// Wait is how long the other machines may take once enough workers are back.
+	Wait time.Duration
+}
+
+// startup is one run of slipway start.
+type startup struct {
+	*progress
+	StartOptions
+	machines []*starter // all of the file, apart from Except
+	late     error      // why some are not back
+	missing  []string   // their names
+}
+
+// Start switches the cluster's machines on through their BMCs, waits until they are back, and undoes [PlanStop]. It
+// leaves machines alone that were down or out for maintenance before. It also works after a power cut without a stop.
+//
+// If some machines are not back in time, the workloads start without them, and Start returns an error that names them.
+// They stay cordoned until Start runs again.
+func Start(ctx context.Context, f *fleet.Fleet, o StartOptions) error {
+	if err := guardCommand(f, o.Except); err != nil {
+		return err
+	}
+	if workers := len(f.Cluster.Workers()); o.MinWorkers > workers {
+		return fleet.FlagErrorf("min-workers", "%s has only %d workers", f.Cluster.File, workers)
+	}
+	if err := f.LoadCerts(); err != nil && !errors.Is(err, statedir.ErrEmpty) {
+		return err
+	}
+	s := &startup{progress: &progress{fleet: f}, StartOptions: o}
+	f.Declare(f.Cluster.Nodes)
+	for _, m := range f.Machines {
+		if !slices.Contains(o.Except, m.Node.Name) {
+			s.machines = append(s.machines, &starter{Machine: m})
+		}
+	}
+	err := step.Run(ctx, f, slices.Concat(
+		step.New("start-control-planes", "switched on, until the API answers", s.startAPI),
+		step.New("start-machines", "switched on, until their nodes are Ready", s.startMachines),
+		step.New("release", "the nodes take pods, and the workloads are available as before", s.release),
+	))
+	if err != nil || s.late == nil {
+		return err
+	}
+	return exit.Wrap(s.late).WithCode(exit.Machine).WithRemedy("the workloads start without " +
+		fleet.JoinWithAnd(s.missing) + ". Look at the console there, and then run " + f.CommandLine("start") + " again")
+}
+
+// startAPI switches on control planes and load balancers, and waits until an API server is ready.
+func (s *startup) startAPI(ctx context.Context) error {
+	f := s.fleet
+	first := map[*fleet.Machine]*starter{}
+	var machines []*fleet.Machine
+	for _, m := range s.machines {
+		if m.Node.Role != config.Worker {
+			first[m.Machine], machines = m, append(machines, m.Machine)
+		}
+	}
+	err := f.RunStage("api", func(sink event.Sink) error {
+		return await(ctx, sink, bootTimeout(f), "an API server is ready", func(ctx context.Context) error {
+			down := fleet.ForEach(machines, func(m *fleet.Machine) error { return first[m].checkUp(ctx, f, sink) })
+			if fleet.IsForeign(down) {
+				return permanent{down}
+			}
+			if err := fleet.RequireCluster(ctx, f); err != nil {
+				if down == nil || fleet.IsForeign(err) {
+					return permanent{err}
+				}
+				return down // those may have the keys
+			}
+			if _, err := f.AnyAPI(ctx); err != nil {
+				return cmp.Or(down, err)
+			}
+			return nil
+		})
+	})
+	if err != nil && exit.Remedy(err) == "" {
+		return exit.Wrap(err).WithCode(exit.Machine).WithRemedy("switch on more than half of the control planes, and " +
+			"run this again. If they are on, " + f.CommandLine("doctor") + " looks for the cause")
+	}
+	return err
+}
+
+// startMachines switches on the machines that slipway stop has shut down, and waits until they work. It gives up on the
+// last ones when [StartOptions.Wait] has passed since enough workers were back, and fails if too few are.
+func (s *startup) startMachines(ctx context.Context) error {
+	f := s.fleet
+	dropUnconnected(f) // the goroutines connect to the others, so requests must not look at those
+	if err := s.load(ctx); err != nil {
+		return err
+	}
+	awaited, workers := s.chooseAwaited()
+	need := min(workers/2+1, workers)
+	if s.MinWorkers >= 0 {
+		need = s.MinWorkers
+	}
+	patient, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	timer := time.AfterFunc(s.Wait+bootTimeout(f), giveUp)
+	defer timer.Stop()
+	if need == 0 {
+		timer.Reset(s.Wait)
+	}
+	var mu sync.Mutex
+	back := 0
+	s.late = f.RunParallelStageStrict("boot", slices.SortedFunc(maps.Keys(awaited), byName),
+		func(m *fleet.Machine, sink event.Sink) error {
+			err := s.waitBack(patient, awaited[m], sink)
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				s.missing = append(s.missing, m.Node.Name)
+			} else if m.Node.Role == config.Worker {
+				if back++; back == need {
+					timer.Reset(s.Wait)
+				}
+			}
+			return err
+		})
+	if slices.Sort(s.missing); ctx.Err() != nil || fleet.IsForeign(s.late) {
+		return cmp.Or(s.late, ctx.Err())
+	}
+	if back < need {
+		few := fmt.Errorf("%d workers are back, and the workloads wait for %d", back, need)
+		return exit.Wrap(errors.Join(few, s.late)).WithCode(exit.Machine).WithRemedy("switch more on, and run this " +
+			"again. To start the workloads on these: " + f.CommandLine(fmt.Sprint("start --min-workers ", back)))
+	}
+	return nil
+}
+
+func byName(a, b *fleet.Machine) int { return cmp.Compare(a.Node.Name, b.Node.Name) }
+
+// chooseAwaited returns the machines that must come back, and how many of them are workers. It warns of the others.
+func (s *startup) chooseAwaited() (awaited map[*fleet.Machine]*starter, workers int) {
+	awaited = map[*fleet.Machine]*starter{}
+	for _, m := range s.machines {
+		sink := event.On(s.fleet.Sink, m.Node.Name, "")
+		switch a, away := s.absence(m.Machine); {
+		case away && !a.Stopped:
+			fleet.Warn(sink, "is "+a.String()+", and stays so until "+a.EndCommand(s.fleet, m.Node.Name))
+		case a.WasDown:
+			fleet.Warn(sink, "was down before the cluster was stopped, and is not waited for")
+		default:
+			if awaited[m.Machine] = m; m.Node.Role == config.Worker {
+				workers++
+			}
+		}
+	}
+	return awaited, workers
+}
+
+// waitBack waits until m is up, and does the work of its role.
+func (s *startup) waitBack(ctx context.Context, m *starter, sink event.Sink) error {
+	f := s.fleet
+	err := await(ctx, sink, bootTimeout(f), "the machine is up", func(ctx context.Context) error {
+		err := m.checkUp(ctx, f, sink)
+		if fleet.IsForeign(err) || errors.Is(err, fleet.ErrUnfit) {
+			return permanent{err}
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	ctx, cancel := f.WithTimeout(ctx)
+	defer cancel()
+	return wait.Wait(ctx, sink, upConditions(f, m.Machine, m.boot)...)
+}
+
+// release uncordons the stopped nodes that are not missing, removes their marks, and waits for the workloads.
+func (s *startup) release(ctx context.Context) error {
+	return s.withLock(ctx, "start", func(ctx context.Context) error {
+		var back, open []string
+		for name, a := range s.record.Away {
+			if a.Stopped && !slices.Contains(s.missing, name) && !slices.Contains(s.Except, name) {
+				if back = append(back, name); !a.WasCordoned {
+					open = append(open, name)
+				}
+			}
+		}
+		if err := setUnschedulable(ctx, s.fleet, open, false); err != nil {
+			return err
+		}
+		if len(back) > 0 {
+			err := s.update(ctx, func(r maintenance.Record) {
+				maps.DeleteFunc(r.Away, func(name string, _ maintenance.Absence) bool { return slices.Contains(back, name) })
+			})
+			if err != nil {
+				return err
+			}
+		}
+		return s.passGate(ctx)
+	})
+}
+
+// parallelCordons is how many Nodes are changed at once.
+const parallelCordons = 64
+
+// setUnschedulable cordons or uncordons the named nodes. It does so in parallel: the first node that opens would
+// otherwise get all pods that wait.
+func setUnschedulable(ctx context.Context, f *fleet.Fleet, names []string, unschedulable bool) error {
+	return retryAPI(ctx, f, "the Nodes are changed", func(ctx context.Context, client *kube.Client) error {
+		var group errgroup.Group
+		group.SetLimit(parallelCordons)
+		for _, name := range names {
+			group.Go(func() error {
+				defer exit.OnPanic()
+				return client.SetUnschedulable(ctx, name, unschedulable)
+			})
+		}
+		return group.Wait()
+	})
+}

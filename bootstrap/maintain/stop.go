@@ -1,0 +1,267 @@
+package maintain
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/state/maintenance"
+	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/workload"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// StopOptions are the arguments of slipway stop.
+type StopOptions struct {
+	// Backup saves the cluster's data. It may replace the fleet's machines by its control planes.
+	Backup func(context.Context) error
+	// Force goes on after a step has failed, and reports the failures at the end. The lock of another command still
+	// stops the run.
+	Force bool
+}
+
+// Stop is the plan of slipway stop.
+type Stop struct {
+	Plan
+	// Out are the control planes and load balancers that are out for maintenance. slipway start cannot know that before
+	// it switches them on.
+	Out []string
+}
+
+// shutdown is one run of slipway stop.
+type shutdown struct {
+	*progress
+	StopOptions
+	boots     map[*fleet.Machine]string // the boot IDs of the machines that answer
+	podsEnded bool                      // the kubelets need not end pods
+	failures  []error                   // that Force has passed over
+}
+
+// PlanStop plans slipway stop: a backup, the end of the workloads, and the shutdown of all machines that answer. Without
+// an API server, only the machines are shut down. PlanStop changes nothing. It refuses machines of another cluster.
+func PlanStop(ctx context.Context, f *fleet.Fleet, o StopOptions) (*Stop, error) {
+	if err := guardCommand(f, nil); err != nil {
+		return nil, err
+	}
+	s := &shutdown{progress: &progress{fleet: f}, StopOptions: o, boots: map[*fleet.Machine]string{}}
+	out := &Stop{Plan: Plan{progress: s.progress, stepsLock: true}}
+	var client *kube.Client
+	err := f.RunStage("connect", func(event.Sink) (err error) {
+		if out.Risks, err = s.connect(ctx); err != nil || len(f.ControlPlanes()) == 0 {
+			return err
+		}
+		_ = fleet.ConfirmOutage(ctx, func(ctx context.Context) (err error) { // the plan says that there is none
+			client, err = f.AnyAPI(ctx)
+			return err
+		})
+		return ctx.Err()
+	})
+	if err != nil || len(f.Machines) == 0 {
+		return out, err
+	}
+	if client == nil {
+		out.Risks = append(out.Risks, "No API server answers, so there is no backup, and each kubelet ends its own pods")
+	} else if out.Steps, err = s.planCluster(ctx, client, out); err != nil {
+		return nil, err
+	}
+	out.Steps = append(out.Steps, s.planMachines(out)...)
+	last := &out.Steps[len(out.Steps)-1]
+	run := last.Run
+	last.Run = func(ctx context.Context) error {
+		err := run(ctx)
+		return errors.Join(append(s.failures, err)...)
+	}
+	return out, nil
+}
+
+// connect leaves the machines that answer in the fleet, and returns a sentence about each of the others.
+func (s *shutdown) connect(ctx context.Context) (risks []string, err error) {
+	f := s.fleet
+	if err := fleet.RequireCluster(ctx, f); err != nil {
+		return nil, err
+	}
+	f.Declare(f.Cluster.Nodes)
+	err = fleet.ForEach(f.Machines, func(m *fleet.Machine) error {
+		if m.Host != nil {
+			m.KeepConnected()
+		} else if m.ConnectErr == nil {
+			reach(ctx, m)
+		}
+		if fleet.IsForeign(m.ConnectErr) {
+			return m.ConnectErr
+		}
+		var status node.MaintenanceStatus
+		if m.ConnectErr = requireMember(f, m); m.ConnectErr == nil {
+			status, m.ConnectErr = m.Agent.MaintenanceStatus(ctx, node.MaintenanceRequest{})
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		switch {
+		case m.ConnectErr == nil:
+			s.boots[m] = status.Boot
+		case fleet.IsUnreachable(m.ConnectErr):
+		case !s.Force && m.Host == nil: // it is up, and refuses the login
+			return m.ConnectErr
+		default:
+			risks = append(risks, m.Node.Name+" stays on: "+m.ConnectErr.Error())
+		}
+		return ctx.Err()
+	})
+	if silent, _ := partition(f.Machines, func(m *fleet.Machine) bool {
+		return fleet.IsUnreachable(m.ConnectErr)
+	}); len(silent) > 0 {
+		risks = append(risks, "What does not answer is not shut down: "+summarize(silent))
+	}
+	f.Drop(func(m *fleet.Machine) bool { return m.ConnectErr != nil })
+	return slices.Sorted(slices.Values(risks)), err
+}
+
+// planCluster returns the steps that need the API.
+func (s *shutdown) planCluster(ctx context.Context, client *kube.Client, out *Stop) (steps []plan.Step, err error) {
+	if s.record, err = maintenance.Read(ctx, client); err != nil {
+		return nil, err
+	}
+	nodes, err := client.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("list the nodes: %w", err)
+	}
+	for _, n := range nodes.Items {
+		if !s.fleet.Declares(n.Name) {
+			out.Risks = append(out.Risks, fmt.Sprintf("The node %s is not in %s. Its workloads end, and its machine stays on",
+				sanitize.Line(n.Name), s.fleet.Cluster.File))
+		}
+	}
+	for _, n := range s.fleet.Cluster.Nodes {
+		if a, away := s.record.Away[n.Name]; away && !a.Stopped && n.Role != config.Worker {
+			out.Out = append(out.Out, n.Name)
+		}
+	}
+	// A backup from after the cordons would restore a stopped cluster.
+	resumes := slices.ContainsFunc(slices.Collect(maps.Values(s.record.Away)),
+		func(a maintenance.Absence) bool { return a.Stopped })
+	if resumes {
+		out.Notes = append(out.Notes, "An earlier slipway stop has begun, so no new backup is taken.")
+	}
+	return slices.Concat(
+		step.If(!resumes, s.lockedStep("backup", "etcd's data, to the state directory", s.Backup)),
+		s.lockedStep("cordon", "all nodes take no pods, and are not fenced", s.cordon),
+		s.lockedStep("workloads", "their pods end, and the replacements wait", s.endPods),
+	), nil
+}
+
+// lockedStep returns a step that calls run with the cluster's lock.
+func (s *shutdown) lockedStep(name, does string, run func(context.Context) error) []plan.Step {
+	return step.New(name, does, func(ctx context.Context) error {
+		return s.tolerate(ctx, s.withLock(ctx, "stop", run))
+	})
+}
+
+// tolerate returns nil in place of an error that Force passes over. Otherwise it adds the ways to go on.
+func (s *shutdown) tolerate(ctx context.Context, err error) error {
+	switch {
+	case err == nil || ctx.Err() != nil || errors.Is(err, lock.ErrHeld):
+		return err
+	case s.Force:
+		s.failures = append(s.failures, err)
+		return nil
+	}
+	return exit.Wrap(err).WithRemedy(fmt.Sprintf("to go on all the same: %s. To bring the cluster back: %s",
+		s.fleet.CommandLine("stop --force"), s.fleet.CommandLine("start")))
+}
+
+// cordon measures the workloads, marks all machines and Nodes that have no mark as stopped, and cordons them.
+func (s *shutdown) cordon(ctx context.Context) error {
+	f := s.fleet
+	operator, err := lock.Operator(f)
+	if err != nil {
+		return err
+	}
+	nodes, err := listNodes(ctx, f)
+	if err != nil {
+		return err
+	}
+	mark := maintenance.Absence{Since: time.Now().UTC().Truncate(time.Second), Operator: operator, Manual: true, Stopped: true}
+	marks := map[string]maintenance.Absence{}
+	for _, n := range f.Cluster.Nodes {
+		mark.WasDown = n.Role != config.LoadBalancer || !s.answers(n.Name)
+		marks[n.Name] = mark
+	}
+	for _, n := range nodes {
+		mark.WasDown, mark.WasCordoned = kube.NotReadyReason(&n) != "" && !s.answers(n.Name), kube.IsCordonedByOthers(&n)
+		marks[n.Name] = mark
+	}
+	maps.DeleteFunc(marks, func(name string, _ maintenance.Absence) bool { _, away := s.record.Away[name]; return away })
+	if len(marks) > 0 {
+		if err := workload.Measure(ctx, f, slices.Sorted(maps.Keys(marks))...); err != nil {
+			return err
+		}
+		if err := s.update(ctx, func(r maintenance.Record) { maps.Copy(r.Away, marks) }); err != nil {
+			return err
+		}
+	}
+	var open []string
+	for _, n := range nodes {
+		if !kube.IsCordonedByOthers(&n) {
+			open = append(open, n.Name)
+		}
+	}
+	return setUnschedulable(ctx, f, open, true)
+}
+
+// answers reports whether the named machine has answered when the plan was made.
+func (s *shutdown) answers(name string) bool {
+	return slices.Contains(fleet.Names(slices.Collect(maps.Keys(s.boots))), name)
+}
+
+// endPods ends the workloads on the nodes whose kubelets are at work.
+func (s *shutdown) endPods(ctx context.Context) error {
+	f := s.fleet
+	nodes, err := listNodes(ctx, f)
+	if err != nil {
+		return err
+	}
+	var working []string
+	for _, n := range nodes {
+		if !n.Spec.Unschedulable {
+			return fmt.Errorf("%s is not cordoned, and would get all pods", sanitize.Line(n.Name))
+		}
+		if kube.NotReadyReason(&n) == "" && (s.answers(n.Name) || !f.Declares(n.Name)) {
+			working = append(working, n.Name)
+		}
+	}
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(f.Timeout, f.Cluster.Upgrade.DrainTimeout))
+	defer cancel()
+	err = f.RunStage("workloads", func(sink event.Sink) error { return workload.End(ctx, client, working, sink) })
+	s.podsEnded = err == nil
+	return err
+}
+
+func listNodes(ctx context.Context, f *fleet.Fleet) (nodes []corev1.Node, err error) {
+	err = retryAPI(ctx, f, "the Nodes are read", func(ctx context.Context, client *kube.Client) error {
+		list, err := client.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+		if err == nil {
+			nodes = list.Items
+		}
+		return err
+	})
+	return nodes, err
+}

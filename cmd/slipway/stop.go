@@ -1,0 +1,158 @@
+package main
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/backup"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/maintain"
+	"github.com/slipway/slipway/internal/config"
+)
+
+func newStop() *cobra.Command {
+	var flags clusterFlags
+	var yes, force bool
+	cmd := &cobra.Command{
+		Use:   "stop",
+		Short: "Shut the whole cluster down, as for a planned power cut",
+		Long: `Stop saves a backup, cordons all nodes, ends your workloads, and shuts down the workers and then the
+control planes. The workloads stay stopped until slipway start, even if the machines start earlier.
+
+Each pod gets its grace period. Disruption budgets do not apply. Pods without a controller, those of
+DaemonSets and critical pods end with their machine, and start again with it.
+
+It shows the plan and asks. Machines that do not answer are left out. After a failure or an
+interruption, run it again to finish, or run slipway start to bring the cluster back.`,
+		Example: `  slipway stop -f cluster.hcl
+
+  # from a UPS: no questions, at most a minute for each wait, and past any failure
+  slipway stop -f /srv/prod/cluster.hcl --yes --force --timeout 1m`,
+		Args: asUsed,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			o, err := output(cmd)
+			if err != nil {
+				return err
+			}
+			c, err := flags.load()
+			if err != nil {
+				return err
+			}
+			var stop *maintain.Stop
+			var saved string
+			makePlan := func(f *fleet.Fleet) (_ *maintain.Plan, err error) {
+				options := maintain.StopOptions{Force: force, Backup: func(ctx context.Context) (err error) {
+					saved, err = saveBeforeStop(ctx, f)
+					return err
+				}}
+				if stop, err = maintain.PlanStop(cmd.Context(), f, options); err != nil {
+					return nil, err
+				}
+				return &stop.Plan, nil
+			}
+			shown, err := showPlan(o, &flags, c, "stop", makePlan)
+			if err != nil {
+				return err
+			}
+			if len(shown.Steps) == 0 {
+				o.Note("No machine answers, so there is nothing to shut down.")
+				return nil
+			}
+			if !yes {
+				if err := confirm(cmd, o, c.Name, "Stop all workloads, and shut these machines down?"); err != nil {
+					return err
+				}
+			}
+			err = runPlan(cmd, o, &flags, c, "stop", makePlan, shown, yes)
+			if saved != "" {
+				o.Note("The backup is %s.", saved)
+			}
+			if err != nil {
+				return err
+			}
+			start := "slipway start -f " + flags.file
+			if len(stop.Out) > 0 {
+				start += " --except " + strings.Join(stop.Out, ",")
+			}
+			o.Note("%s is stopped. To bring it back: %s", c.Name, start)
+			return nil
+		},
+	}
+	flags.add(cmd)
+	yesFlag(cmd, &yes)
+	breakLockFlag(cmd, &flags.breakLock)
+	cmd.Flags().BoolVar(&force, "force", false, "go on if the backup fails, pods do not end, or a machine stays on")
+	return cmd
+}
+
+// saveBeforeStop writes an archive to the state directory, and returns its path. Without a backup block, which names
+// the recipients, it writes a snapshot of etcd.
+func saveBeforeStop(ctx context.Context, f *fleet.Fleet) (path string, err error) {
+	if f.Cluster.Backup == nil {
+		return admin.RequireSnapshot(ctx, f, admin.BeforeStop)
+	}
+	how := backup.Options{Slipway: thisVersion(nil).Version}
+	if how.Recipients, err = declaredRecipients(f.Cluster); err != nil {
+		return "", err
+	}
+	made, err := backup.Create(ctx, f, how)
+	if err != nil {
+		return "", err
+	}
+	return made.Path, nil
+}
+
+func newStart() *cobra.Command {
+	var flags clusterFlags
+	var options maintain.StartOptions
+	cmd := &cobra.Command{
+		Use:   "start",
+		Short: "Bring a stopped cluster back",
+		Long: `Start switches on the control planes and load balancers, and then the workers. It uses their BMCs;
+switch machines without a bmc block on yourself. When all nodes are Ready, it uncordons them at once,
+and waits until your workloads are available as before.
+
+If some machines are late, the workloads start without them once enough workers are back and --wait
+has passed. Start then fails, and names those machines. Run it again when they are up.
+
+Workers that were down or out for maintenance before slipway stop are left alone. Start also works
+after a power cut that nobody had planned.`,
+		Example: "  slipway start -f cluster.hcl",
+		Args:    asUsed,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			o, err := output(cmd)
+			if err != nil {
+				return err
+			}
+			if !cmd.Flags().Changed("min-workers") {
+				options.MinWorkers = -1
+			} else if options.MinWorkers < 0 {
+				return fleet.FlagErrorf("min-workers", "%d is negative", options.MinWorkers)
+			}
+			c, err := flags.load()
+			if err != nil {
+				return err
+			}
+			_, err = followOn(o, c, flags.timeout, "start", true, flags.options(), func(f *fleet.Fleet) error {
+				return maintain.Start(cmd.Context(), f, options)
+			})
+			if err == nil {
+				o.Note("%s is back.", c.Name)
+			}
+			return err
+		},
+	}
+	flags.add(cmd)
+	set := cmd.Flags()
+	set.StringSliceVar(&options.Except, "except", nil, "node that is neither switched on nor waited for")
+	set.IntVar(&options.MinWorkers, "min-workers", 0,
+		"workers that must be back before the workloads start (default more than half)")
+	options.Wait = 2 * time.Minute
+	set.Var((*waiting)(&options.Wait), "wait", "how long the other machines may take once enough workers are back")
+	flags.completeNames(cmd, "except", func(c *config.Cluster) []string { return nodeNames(c.Nodes) })
+	return cmd
+}
