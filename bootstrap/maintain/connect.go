@@ -17,6 +17,8 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
+var errShuttingDown = errors.New("it is shutting down")
+
 // bootTimeout returns how long a machine may be silent. Servers test their memory for many minutes.
 func bootTimeout(f *fleet.Fleet) time.Duration { return cmp.Or(f.Timeout, 15*time.Minute) }
 
@@ -144,7 +146,7 @@ func waitUp(
 			return permanent{err}
 		}
 		if s, err = m.Agent.MaintenanceStatus(ctx, ask); err == nil && s.ShuttingDown {
-			return errors.New("it is shutting down")
+			return errShuttingDown
 		}
 		return err
 	})

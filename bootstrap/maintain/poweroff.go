@@ -79,7 +79,7 @@ func (s *shutdown) waitSilent(ctx context.Context, m *fleet.Machine, sink event.
 		case status.Boot != s.boots[m]:
 			return permanent{exit.New(exit.Machine, "it has started again", "run this again")}
 		case status.ShuttingDown:
-			return errors.New("it is shutting down")
+			return errShuttingDown
 		case refusal != nil:
 			return permanent{refusal}
 		}

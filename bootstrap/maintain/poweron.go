@@ -28,22 +28,25 @@ type starter struct {
 	failure string    // of its BMC, as it was reported
 }
 
-// checkUp returns nil if the machine answers, and is not shutting down. Until then it switches the machine on from time
-// to time, if that has a BMC. A refused login is no reason to give up: a machine that boots refuses some.
-func (s *starter) checkUp(ctx context.Context, f *fleet.Fleet, sink event.Sink) error {
+// connect switches the machine on and connects to it, as far as either is due. It returns an error unless there is a
+// connection to a member of the cluster. A refused login is no reason to give up: a machine that boots refuses some.
+func (s *starter) connect(ctx context.Context, f *fleet.Fleet, sink event.Sink) error {
 	if s.boot == "" {
 		s.powerOn(ctx, sink)
 	}
-	if s.boot = ""; s.Host == nil && time.Since(s.dialed) >= dialPause {
+	if s.Host == nil && time.Since(s.dialed) >= dialPause {
 		reach(ctx, s.Machine)
 		s.dialed = time.Now()
 	}
-	if err := requireMember(f, s.Machine); err != nil {
-		return err
-	}
+	return requireMember(f, s.Machine)
+}
+
+// checkUp returns nil if the machine answers, and is not shutting down. It needs a connection.
+func (s *starter) checkUp(ctx context.Context) error {
+	s.boot = ""
 	status, err := s.Agent.MaintenanceStatus(ctx, node.MaintenanceRequest{})
 	if err == nil && status.ShuttingDown {
-		err = errors.New("it is shutting down")
+		err = errShuttingDown
 	}
 	if err == nil {
 		s.boot = status.Boot

@@ -71,7 +71,7 @@ func reboot(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, boot string, 
 		case s.Boot != boot:
 			return nil
 		case s.ShuttingDown:
-			return errors.New("it is shutting down")
+			return errShuttingDown
 		case refusal != nil:
 			return permanent{exit.Wrap(refusal).WithRemedy("reboot it by hand, and run this again")}
 		}

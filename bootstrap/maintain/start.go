@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -87,7 +88,7 @@ func (s *startup) startAPI(ctx context.Context) error {
 	}
 	err := f.RunStage("api", func(sink event.Sink) error {
 		return await(ctx, sink, bootTimeout(f), "an API server is ready", func(ctx context.Context) error {
-			down := fleet.ForEach(machines, func(m *fleet.Machine) error { return first[m].checkUp(ctx, f, sink) })
+			down := fleet.ForEach(machines, func(m *fleet.Machine) error { return first[m].connect(ctx, f, sink) })
 			if fleet.IsForeign(down) {
 				return permanent{down}
 			}
@@ -97,7 +98,16 @@ func (s *startup) startAPI(ctx context.Context) error {
 				}
 				return down // those may have the keys
 			}
-			if _, err := f.AnyAPI(ctx); err != nil {
+			var leaving atomic.Bool // a stop has just been interrupted, and the API is about to end
+			down = errors.Join(down, fleet.ForEach(machines, func(m *fleet.Machine) error {
+				if m.Host == nil {
+					return nil
+				}
+				err := first[m].checkUp(ctx)
+				leaving.CompareAndSwap(false, errors.Is(err, errShuttingDown))
+				return err
+			}))
+			if _, err := f.AnyAPI(ctx); err != nil || leaving.Load() {
 				return cmp.Or(down, err)
 			}
 			return nil
@@ -182,7 +192,10 @@ func (s *startup) chooseAwaited() (awaited map[*fleet.Machine]*starter, workers 
 func (s *startup) waitBack(ctx context.Context, m *starter, sink event.Sink) error {
 	f := s.fleet
 	err := await(ctx, sink, bootTimeout(f), "the machine is up", func(ctx context.Context) error {
-		err := m.checkUp(ctx, f, sink)
+		err := m.connect(ctx, f, sink)
+		if err == nil {
+			return m.checkUp(ctx)
+		}
 		if fleet.IsForeign(err) || errors.Is(err, fleet.ErrUnfit) {
 			return permanent{err}
 		}
