@@ -95,7 +95,10 @@ func TestStopDecisions(t *testing.T) {
 		succeed(t, w, f.start(t, w, -1))
 		w.CheckDeclared(version, strings.Fields(f.nodes)...)
 
-		// What was out or cordoned before stays so.
+		// A late machine can be taken out. What was out or cordoned before a stop stays so.
+		succeed(t, w, f.stop(t, w, false, nil))
+		powerOn(t, w, "cp-1 w-2")
+		refuse(t, w, f.start(t, w, 1), "the workloads start without w-1")
 		succeed(t, w, f.nodeOut(t, w, "w-1"))
 		w.Cordon("w-2")
 		succeed(t, w, f.stop(t, w, false, nil))

@@ -88,8 +88,8 @@ func (p *progress) takeOut(ctx context.Context, m *fleet.Machine, manual bool, s
 			return err
 		}
 	}
-	if !away || manual && !a.Manual {
-		a.Manual = manual
+	if !away || manual && (!a.Manual || a.Stopped) {
+		a.Manual, a.Stopped = manual, false
 		if err := p.update(ctx, func(r maintenance.Record) { r.Away[m.Node.Name] = a }); err != nil {
 			return err
 		}

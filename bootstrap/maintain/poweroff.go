@@ -39,9 +39,15 @@ func (s *shutdown) planMachines(out *Stop) []plan.Step {
 	// The control planes go without the lock, which could not be released afterwards.
 	return slices.Concat(
 		newStep("stop-workers", workers, func(ctx context.Context) error {
-			return s.tolerate(ctx, lock.WithCluster(ctx, f, "stop", func(ctx context.Context) error {
+			locked := false
+			err := s.tolerate(ctx, lock.WithCluster(ctx, f, "stop", func(ctx context.Context) error {
+				locked = true
 				return s.powerOffAll(ctx, workers)
 			}))
+			if err == nil && !locked { // Force has passed over a lock that cannot be read
+				err = s.tolerate(ctx, s.powerOffAll(ctx, workers))
+			}
+			return err
 		}),
 		newStep("stop-control-planes", others, func(ctx context.Context) error {
 			return s.tolerate(ctx, s.powerOffAll(ctx, others))
@@ -70,6 +76,8 @@ func (s *shutdown) waitSilent(ctx context.Context, m *fleet.Machine, sink event.
 	return await(ctx, sink, s.fleet.WaitTimeout(), "the machine has shut down", func(ctx context.Context) error {
 		status, err := m.Agent.MaintenanceStatus(ctx, node.MaintenanceRequest{})
 		switch {
+		case err != nil && asked.IsZero(): // the path to it may have failed
+			return err
 		case errors.Is(err, syscall.ECONNREFUSED) && time.Since(asked) < refusalTime:
 			return errors.New("sshd has stopped, and the kernel still runs")
 		case isSilence(err):
@@ -79,6 +87,7 @@ func (s *shutdown) waitSilent(ctx context.Context, m *fleet.Machine, sink event.
 		case status.Boot != s.boots[m]:
 			return permanent{exit.New(exit.Machine, "it has started again", "run this again")}
 		case status.ShuttingDown:
+			asked = time.Now()
 			return errShuttingDown
 		case refusal != nil:
 			return permanent{refusal}
@@ -97,19 +106,23 @@ func isSilence(err error) bool {
 	return is && e.Phase == host.PhaseConnect
 }
 
-// waitPowerOff waits until m's BMC reports that it is off, if it has one. It only warns of a BMC that gives no answer.
+// waitPowerOff waits until m's BMC reports that it is off, if it has one. It only warns of a BMC that never answers.
 func waitPowerOff(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
-	if m.Node.BMC == nil {
+	if !hasBMC(f, m) {
 		return nil
 	}
 	b, err := fleet.ReadBMCLogin(m.Node)
 	if err == nil {
+		var on error // a later failure to read does not disprove it
 		stillOn := await(ctx, sink, f.WaitTimeout(), "its BMC reports that it is off", func(ctx context.Context) error {
 			var seen bmc.Machine
-			if seen, err = b.Read(ctx); err == nil && seen.Power != bmc.Off {
-				return fmt.Errorf("it reports %s", seen.Power)
+			if seen, err = b.Read(ctx); err == nil {
+				if seen.Power == bmc.Off {
+					return nil
+				}
+				on = fmt.Errorf("it reports %s", seen.Power)
 			}
-			return nil
+			return on
 		})
 		if stillOn != nil {
 			return stillOn

@@ -32,7 +32,7 @@ type starter struct {
 // connection to a member of the cluster. A refused login is no reason to give up: a machine that boots refuses some.
 func (s *starter) connect(ctx context.Context, f *fleet.Fleet, sink event.Sink) error {
 	if s.boot == "" {
-		s.powerOn(ctx, sink)
+		s.powerOn(ctx, f, sink)
 	}
 	if s.Host == nil && time.Since(s.dialed) >= dialPause {
 		reach(ctx, s.Machine)
@@ -54,10 +54,15 @@ func (s *starter) checkUp(ctx context.Context) error {
 	return err
 }
 
+// hasBMC reports whether m has a BMC. Those in the file of a restored copy belong to the original's machines.
+func hasBMC(f *fleet.Fleet, m *fleet.Machine) bool {
+	return m.Node.BMC != nil && (f.Certs == nil || !node.IsCopyID(f.Certs.ClusterID()))
+}
+
 // powerOn asks the machine's BMC to switch it on, if that is due. A failure is only a warning: somebody may press the
 // button.
-func (s *starter) powerOn(ctx context.Context, sink event.Sink) {
-	if s.Node.BMC == nil || s.gaveUp || time.Since(s.asked) < powerOnPause {
+func (s *starter) powerOn(ctx context.Context, f *fleet.Fleet, sink event.Sink) {
+	if !hasBMC(f, s.Machine) || s.gaveUp || time.Since(s.asked) < powerOnPause {
 		return
 	}
 	s.asked = time.Now()

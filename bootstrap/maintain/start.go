@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -73,7 +75,15 @@ func Start(ctx context.Context, f *fleet.Fleet, o StartOptions) error {
 		return err
 	}
 	return exit.Wrap(s.late).WithCode(exit.Machine).WithRemedy("the workloads start without " +
-		fleet.JoinWithAnd(s.missing) + ". Look at the console there, and then run " + f.CommandLine("start") + " again")
+		fleet.JoinWithAnd(s.missing) + ". Look at the console there, and then run " + startCommand(f, o.Except) + " again")
+}
+
+// startCommand returns the command line of slipway start with these flags, which leaves the machines in except off.
+func startCommand(f *fleet.Fleet, except []string, flags ...string) string {
+	if len(except) > 0 {
+		flags = append(flags, "--except", strings.Join(except, ","))
+	}
+	return f.CommandLine(strings.Join(append([]string{"start"}, flags...), " "))
 }
 
 // startAPI switches on control planes and load balancers, and waits until an API server is ready.
@@ -162,7 +172,7 @@ func (s *startup) startMachines(ctx context.Context) error {
 	if back < need {
 		few := fmt.Errorf("%d workers are back, and the workloads wait for %d", back, need)
 		return exit.Wrap(errors.Join(few, s.late)).WithCode(exit.Machine).WithRemedy("switch more on, and run this " +
-			"again. To start the workloads on these: " + f.CommandLine(fmt.Sprint("start --min-workers ", back)))
+			"again. To start the workloads on these: " + startCommand(f, s.Except, "--min-workers", fmt.Sprint(back)))
 	}
 	return nil
 }
@@ -215,6 +225,10 @@ func (s *startup) release(ctx context.Context) error {
 		var back, open []string
 		for name, a := range s.record.Away {
 			if a.Stopped && !slices.Contains(s.missing, name) && !slices.Contains(s.Except, name) {
+				if !s.fleet.Declares(name) {
+					fleet.Warn(s.fleet.Sink, fmt.Sprintf("the node %s is not in %s: it is released unchecked",
+						sanitize.Line(name), s.fleet.Cluster.File))
+				}
 				if back = append(back, name); !a.WasCordoned {
 					open = append(open, name)
 				}
@@ -230,6 +244,9 @@ func (s *startup) release(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
+		}
+		if len(s.record.Away) > 0 {
+			fleet.Warn(s.fleet.Sink, "a machine is still away, so the workloads and your checks may not be waited for")
 		}
 		return s.passGate(ctx)
 	})

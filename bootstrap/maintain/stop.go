@@ -48,8 +48,9 @@ type shutdown struct {
 	*progress
 	StopOptions
 	boots     map[*fleet.Machine]string // the boot IDs of the machines that answer
-	podsEnded bool                      // the kubelets need not end pods
-	failures  []error                   // that Force has passed over
+	podsEnded bool                      // the workloads have had their time to end
+	except    []string                  // see [Stop.Out]
+	failures  []error                   // reported at the end
 }
 
 // PlanStop plans slipway stop: a backup, the end of the workloads, and the shutdown of all machines that answer. Without
@@ -72,13 +73,17 @@ func PlanStop(ctx context.Context, f *fleet.Fleet, o StopOptions) (*Stop, error)
 		return ctx.Err()
 	})
 	if err != nil || len(f.Machines) == 0 {
-		return out, err
+		return out, cmp.Or(err, errors.Join(s.failures...))
 	}
 	if client == nil {
 		out.Risks = append(out.Risks, "No API server answers, so there is no backup, and each kubelet ends its own pods")
 	} else if out.Steps, err = s.planCluster(ctx, client, out); err != nil {
-		return nil, err
+		if !o.Force {
+			return nil, err
+		}
+		s.failures = append(s.failures, err)
 	}
+	s.except = out.Out
 	out.Steps = append(out.Steps, s.planMachines(out)...)
 	last := &out.Steps[len(out.Steps)-1]
 	run := last.Run
@@ -102,12 +107,14 @@ func (s *shutdown) connect(ctx context.Context) (risks []string, err error) {
 		} else if m.ConnectErr == nil {
 			reach(ctx, m)
 		}
-		if fleet.IsForeign(m.ConnectErr) {
+		if fleet.IsForeign(m.ConnectErr) && !s.Force {
 			return m.ConnectErr
 		}
 		var status node.MaintenanceStatus
 		if m.ConnectErr = requireMember(f, m); m.ConnectErr == nil {
-			status, m.ConnectErr = m.Agent.MaintenanceStatus(ctx, node.MaintenanceRequest{})
+			limited, cancel := f.WithTimeout(ctx) // its disk may hang
+			defer cancel()
+			status, m.ConnectErr = m.Agent.MaintenanceStatus(limited, node.MaintenanceRequest{})
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -119,6 +126,7 @@ func (s *shutdown) connect(ctx context.Context) (risks []string, err error) {
 			return m.ConnectErr
 		default:
 			risks = append(risks, m.Node.Name+" stays on: "+m.ConnectErr.Error())
+			s.failures = append(s.failures, fleet.NodeError(m.Node.Name, fmt.Errorf("it stays on: %w", m.ConnectErr)))
 		}
 		return ctx.Err()
 	})
@@ -152,8 +160,10 @@ func (s *shutdown) planCluster(ctx context.Context, client *kube.Client, out *St
 		}
 	}
 	// A backup from after the cordons would restore a stopped cluster.
-	resumes := slices.ContainsFunc(slices.Collect(maps.Values(s.record.Away)),
-		func(a maintenance.Absence) bool { return a.Stopped })
+	resumes := !slices.ContainsFunc(s.fleet.Cluster.Nodes, func(n config.Node) bool {
+		_, away := s.record.Away[n.Name]
+		return !away
+	})
 	if resumes {
 		out.Notes = append(out.Notes, "An earlier slipway stop has begun, so no new backup is taken.")
 	}
@@ -164,10 +174,16 @@ func (s *shutdown) planCluster(ctx context.Context, client *kube.Client, out *St
 	), nil
 }
 
-// lockedStep returns a step that calls run with the cluster's lock.
+// lockedStep returns a step that calls run with the cluster's lock. With --timeout, the lock and run have twice that time.
 func (s *shutdown) lockedStep(name, does string, run func(context.Context) error) []plan.Step {
 	return step.New(name, does, func(ctx context.Context) error {
-		return s.tolerate(ctx, s.withLock(ctx, "stop", run))
+		limited := ctx
+		if timeout := s.fleet.Timeout; timeout > 0 {
+			var cancel context.CancelFunc
+			limited, cancel = context.WithTimeout(ctx, 2*timeout)
+			defer cancel()
+		}
+		return s.tolerate(ctx, s.withLock(limited, "stop", run))
 	})
 }
 
@@ -181,7 +197,7 @@ func (s *shutdown) tolerate(ctx context.Context, err error) error {
 		return nil
 	}
 	return exit.Wrap(err).WithRemedy(fmt.Sprintf("to go on all the same: %s. To bring the cluster back: %s",
-		s.fleet.CommandLine("stop --force"), s.fleet.CommandLine("start")))
+		s.fleet.CommandLine("stop --force"), startCommand(s.fleet, s.except)))
 }
 
 // cordon measures the workloads, marks all machines and Nodes that have no mark as stopped, and cordons them.
@@ -250,9 +266,8 @@ func (s *shutdown) endPods(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(f.Timeout, f.Cluster.Upgrade.DrainTimeout))
 	defer cancel()
-	err = f.RunStage("workloads", func(sink event.Sink) error { return workload.End(ctx, client, working, sink) })
-	s.podsEnded = err == nil
-	return err
+	s.podsEnded = true
+	return f.RunStage("workloads", func(sink event.Sink) error { return workload.End(ctx, client, working, sink) })
 }
 
 func listNodes(ctx context.Context, f *fleet.Fleet) (nodes []corev1.Node, err error) {
