@@ -20,8 +20,8 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// refusalTime is how long a machine that refuses connections counts as shutting down. systemd gives each unit 90 seconds
-// to stop. A forwarded port is refused for ever.
+// refusalTime is how long a machine without a BMC counts as shutting down while it refuses connections. systemd gives
+// each unit 90 seconds to stop. A forwarded port is refused for ever.
 const refusalTime = 2 * time.Minute
 
 // planMachines returns the steps that shut down the workers, then the other machines, and then the one that this
@@ -78,7 +78,7 @@ func (s *shutdown) waitSilent(ctx context.Context, m *fleet.Machine, sink event.
 		switch {
 		case err != nil && asked.IsZero(): // the path to it may have failed
 			return err
-		case errors.Is(err, syscall.ECONNREFUSED) && time.Since(asked) < refusalTime:
+		case errors.Is(err, syscall.ECONNREFUSED) && !hasBMC(s.fleet, m) && time.Since(asked) < refusalTime:
 			return errors.New("sshd has stopped, and the kernel still runs")
 		case isSilence(err):
 			return nil
