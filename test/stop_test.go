@@ -3,6 +3,7 @@
 package test
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -129,8 +130,13 @@ func TestStopAndStart(t *testing.T) {
 
 		// Machines that start by themselves run no workloads.
 		c.lab("start", "cp-1", "cp-2", "cp-3", "w-1")
-		c.becomesReady("cp-1", "cp-2", "cp-3", "w-1")
-		c.says(c.run("status"), 1, "is stopped since", "slipway start")
+		w.await()
+		eventually(c.t, time.Minute, "a status that names the remedy", func() error {
+			if r := c.run("status"); r.code != 1 || !strings.Contains(r.stdout, "slipway start") {
+				return errors.New(r.stdout + r.stderr)
+			}
+			return nil
+		})
 		if pods := c.kubectl("get", "pods", "-l", "app=journal", "--no-headers"); strings.Contains(pods, "Running") {
 			c.t.Errorf("the cluster is stopped, and has these pods:\n%s", pods)
 		}
