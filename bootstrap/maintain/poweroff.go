@@ -28,7 +28,7 @@ const refusalTime = 2 * time.Minute
 // process runs on. There is at least one.
 func (s *shutdown) planMachines(out *Stop) []plan.Step {
 	f := s.fleet
-	local, rest := partition(f.Machines, func(m *fleet.Machine) bool { return isOwnBoot(s.boots[m]) })
+	local, rest := partition(f.Machines, func(m *fleet.Machine) bool { return isOwnBoot(s.boots[m.Node.Name]) })
 	workers, others := partition(rest, func(m *fleet.Machine) bool { return m.Node.Role == config.Worker })
 	if len(local) > 0 {
 		out.Notes = append(out.Notes, "Slipway runs on "+local[0].Node.Name+", which therefore comes last.")
@@ -66,7 +66,7 @@ func (s *shutdown) powerOffAll(ctx context.Context, machines []*fleet.Machine) e
 }
 
 func (s *shutdown) askPowerOff(ctx context.Context, m *fleet.Machine) error {
-	return m.Agent.Reboot(ctx, node.RebootRequest{Boot: s.boots[m], PowerOff: true, KeepPods: s.podsEnded})
+	return m.Agent.Reboot(ctx, node.RebootRequest{Boot: s.boots[m.Node.Name], PowerOff: true, KeepPods: s.podsEnded})
 }
 
 // waitSilent shuts m down, and waits until nothing answers at its address.
@@ -84,7 +84,7 @@ func (s *shutdown) waitSilent(ctx context.Context, m *fleet.Machine, sink event.
 			return nil
 		case err != nil:
 			return err
-		case status.Boot != s.boots[m]:
+		case status.Boot != s.boots[m.Node.Name]:
 			return permanent{exit.New(exit.Machine, "it has started again", "run this again")}
 		case status.ShuttingDown:
 			asked = time.Now()

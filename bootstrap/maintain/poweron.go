@@ -28,8 +28,8 @@ type starter struct {
 	failure string    // of its BMC, as it was reported
 }
 
-// connect switches the machine on and connects to it, as far as either is due. It returns an error unless there is a
-// connection to a member of the cluster. A refused login is no reason to give up: a machine that boots refuses some.
+// connect switches the machine on and connects to it. Both attempts are rate limited. It returns an error unless the
+// machine is connected and belongs to the cluster. Callers retry a refused login: a booting machine refuses some.
 func (s *starter) connect(ctx context.Context, f *fleet.Fleet, sink event.Sink) error {
 	if s.boot == "" {
 		s.powerOn(ctx, f, sink)
@@ -59,8 +59,8 @@ func hasBMC(f *fleet.Fleet, m *fleet.Machine) bool {
 	return m.Node.BMC != nil && (f.Certs == nil || !node.IsCopyID(f.Certs.ClusterID()))
 }
 
-// powerOn asks the machine's BMC to switch it on, if that is due. A failure is only a warning: somebody may press the
-// button.
+// powerOn asks the machine's BMC to switch it on, at most once per [powerOnPause]. A failure is only a warning, because
+// somebody may switch it on by hand.
 func (s *starter) powerOn(ctx context.Context, f *fleet.Fleet, sink event.Sink) {
 	if !hasBMC(f, s.Machine) || s.gaveUp || time.Since(s.asked) < powerOnPause {
 		return

@@ -47,19 +47,20 @@ type Stop struct {
 type shutdown struct {
 	*progress
 	StopOptions
-	boots     map[*fleet.Machine]string // the boot IDs of the machines that answer
-	podsEnded bool                      // the workloads have had their time to end
-	except    []string                  // see [Stop.Out]
-	failures  []error                   // reported at the end
+	boots     map[string]string // the boot IDs of the machines that answer, by name
+	podsEnded bool              // the workloads have had their time to end
+	except    []string          // see [Stop.Out]
+	failures  []error           // reported at the end
 }
 
 // PlanStop plans slipway stop: a backup, the end of the workloads, and the shutdown of all machines that answer. Without
-// an API server, only the machines are shut down. PlanStop changes nothing. It refuses machines of another cluster.
+// an API server, only the machines are shut down. PlanStop changes nothing. It refuses machines of another cluster;
+// with Force it skips those that are no control planes, and reports them.
 func PlanStop(ctx context.Context, f *fleet.Fleet, o StopOptions) (*Stop, error) {
 	if err := guardCommand(f, nil); err != nil {
 		return nil, err
 	}
-	s := &shutdown{progress: &progress{fleet: f}, StopOptions: o, boots: map[*fleet.Machine]string{}}
+	s := &shutdown{progress: &progress{fleet: f}, StopOptions: o, boots: map[string]string{}}
 	out := &Stop{Plan: Plan{progress: s.progress, stepsLock: true}}
 	var client *kube.Client
 	err := f.RunStage("connect", func(event.Sink) (err error) {
@@ -120,7 +121,7 @@ func (s *shutdown) connect(ctx context.Context) (risks []string, err error) {
 		defer s.mu.Unlock()
 		switch {
 		case m.ConnectErr == nil:
-			s.boots[m] = status.Boot
+			s.boots[m.Node.Name] = status.Boot
 		case fleet.IsUnreachable(m.ConnectErr):
 		case !s.Force && m.Host == nil: // it is up, and refuses the login
 			return m.ConnectErr
@@ -241,7 +242,8 @@ func (s *shutdown) cordon(ctx context.Context) error {
 
 // answers reports whether the named machine has answered when the plan was made.
 func (s *shutdown) answers(name string) bool {
-	return slices.Contains(fleet.Names(slices.Collect(maps.Keys(s.boots))), name)
+	_, has := s.boots[name]
+	return has
 }
 
 // endPods ends the workloads on the nodes whose kubelets are at work.
