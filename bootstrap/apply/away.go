@@ -49,10 +49,10 @@ func (a *Apply) guardAway(ctx context.Context, p *plan.Plan) error {
 		if !away {
 			continue
 		}
-		p.Warnings = append(p.Warnings, name+" is "+absence.String()+", and stays so until "+absence.EndCommand(f, name))
+		p.Warnings = append(p.Warnings, name+" is "+absence.String()+", and stays so until "+r.EndCommand(f, name))
 		if risk := a.findRiskWithout(m); risk != "" {
 			return fleet.UnfitError(name, "it is out for maintenance, and "+risk+" meanwhile",
-				"nothing was changed. First run "+absence.EndCommand(f, name)+". If it needs this apply: "+
+				"nothing was changed. First run "+r.EndCommand(f, name)+". If it needs this apply: "+
 					f.CommandLine("node in "+name+" --force"))
 		}
 	}

@@ -55,7 +55,7 @@ func (p *progress) guardOthers(ctx context.Context, m *fleet.Machine, all []*fle
 		})
 		if away && !alone && (a.Manual || n.Name != m.Node.Name) {
 			return fleet.UnfitError("", fmt.Sprintf("%s is %s, and only one %s goes out at a time", n.Name, a,
-				strings.ReplaceAll(string(n.Role), "-", " ")), "bring it back first: "+a.EndCommand(f, n.Name))
+				strings.ReplaceAll(string(n.Role), "-", " ")), "bring it back first: "+p.record.EndCommand(f, n.Name))
 		}
 	}
 	return explainIndispensable(f, fleet.ConfirmOutage(ctx, func(ctx context.Context) error {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -75,15 +74,8 @@ func Start(ctx context.Context, f *fleet.Fleet, o StartOptions) error {
 		return err
 	}
 	return exit.Wrap(s.late).WithCode(exit.Machine).WithRemedy("the workloads start without " +
-		fleet.JoinWithAnd(s.missing) + ". Look at the console there, and then run " + startCommand(f, o.Except) + " again")
-}
-
-// startCommand returns the command line of slipway start with these flags, which leaves the machines in except off.
-func startCommand(f *fleet.Fleet, except []string, flags ...string) string {
-	if len(except) > 0 {
-		flags = append(flags, "--except", strings.Join(except, ","))
-	}
-	return f.CommandLine(strings.Join(append([]string{"start"}, flags...), " "))
+		fleet.JoinWithAnd(s.missing) + ". Look at the console there, and then run " +
+		maintenance.StartCommand(f, o.Except) + " again")
 }
 
 // startAPI switches on control planes and load balancers, and waits until an API server is ready.
@@ -172,7 +164,8 @@ func (s *startup) startMachines(ctx context.Context) error {
 	if back < need {
 		few := fmt.Errorf("%d workers are back, and the workloads wait for %d", back, need)
 		return exit.Wrap(errors.Join(few, s.late)).WithCode(exit.Machine).WithRemedy("switch more on, and run this " +
-			"again. To start the workloads on these: " + startCommand(f, s.Except, "--min-workers", fmt.Sprint(back)))
+			"again. To start the workloads on these: " +
+			maintenance.StartCommand(f, s.Except, "--min-workers", fmt.Sprint(back)))
 	}
 	return nil
 }
@@ -186,7 +179,7 @@ func (s *startup) chooseAwaited() (awaited map[*fleet.Machine]*starter, workers 
 		sink := event.On(s.fleet.Sink, m.Node.Name, "")
 		switch a, away := s.absence(m.Machine); {
 		case away && !a.Stopped:
-			fleet.Warn(sink, "is "+a.String()+", and stays so until "+a.EndCommand(s.fleet, m.Node.Name))
+			fleet.Warn(sink, "is "+a.String()+", and stays so until "+s.record.EndCommand(s.fleet, m.Node.Name))
 		case a.WasDown:
 			fleet.Warn(sink, "was down before the cluster was stopped, and is not waited for")
 		default:

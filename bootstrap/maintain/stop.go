@@ -38,9 +38,8 @@ type StopOptions struct {
 // Stop is the plan of slipway stop.
 type Stop struct {
 	Plan
-	// Out are the control planes and load balancers that are out for maintenance. slipway start cannot know that before
-	// it switches them on.
-	Out []string
+	// StartCommand is the command line that brings the cluster back.
+	StartCommand string
 }
 
 // shutdown is one run of slipway stop.
@@ -49,7 +48,7 @@ type shutdown struct {
 	StopOptions
 	boots     map[string]string // the boot IDs of the machines that answer, by name
 	podsEnded bool              // the workloads have had their time to end
-	except    []string          // see [Stop.Out]
+	undo      string            // see [Stop.StartCommand]
 	failures  []error           // reported at the end
 }
 
@@ -84,7 +83,8 @@ func PlanStop(ctx context.Context, f *fleet.Fleet, o StopOptions) (*Stop, error)
 		}
 		s.failures = append(s.failures, err)
 	}
-	s.except = out.Out
+	s.undo = maintenance.StartCommand(f, s.record.StayOff(f.Cluster))
+	out.StartCommand = s.undo
 	out.Steps = append(out.Steps, s.planMachines(out)...)
 	last := &out.Steps[len(out.Steps)-1]
 	run := last.Run
@@ -155,11 +155,6 @@ func (s *shutdown) planCluster(ctx context.Context, client *kube.Client, out *St
 				sanitize.Line(n.Name), s.fleet.Cluster.File))
 		}
 	}
-	for _, n := range s.fleet.Cluster.Nodes {
-		if a, away := s.record.Away[n.Name]; away && !a.Stopped && n.Role != config.Worker {
-			out.Out = append(out.Out, n.Name)
-		}
-	}
 	// A backup from after the cordons would restore a stopped cluster.
 	resumes := !slices.ContainsFunc(s.fleet.Cluster.Nodes, func(n config.Node) bool {
 		_, away := s.record.Away[n.Name]
@@ -198,7 +193,7 @@ func (s *shutdown) tolerate(ctx context.Context, err error) error {
 		return nil
 	}
 	return exit.Wrap(err).WithRemedy(fmt.Sprintf("to go on all the same: %s. To bring the cluster back: %s",
-		s.fleet.CommandLine("stop --force"), startCommand(s.fleet, s.except)))
+		s.fleet.CommandLine("stop --force"), s.undo))
 }
 
 // cordon measures the workloads, marks all machines and Nodes that have no mark as stopped, and cordons them.

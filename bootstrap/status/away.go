@@ -51,7 +51,7 @@ func (all absences) report(f *fleet.Fleet, s *status.Status) {
 			return p.Node == n.Name && p.Topic != check.TopicCertificates
 		})
 		a := all[n.Name]
-		in := a.EndCommand(f, n.Name)
+		in := maintenance.Record{Away: all}.EndCommand(f, n.Name)
 		p := check.Problem{
 			Topic: check.TopicAway, Node: n.Name, What: "is " + a.String(), Warning: true,
 			Remedy: "when the work is done: " + in,

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -28,5 +29,15 @@ func TestAway(t *testing.T) {
 			p[1].Warning != c.warning {
 			t.Errorf("%s: %+v", name, p)
 		}
+	}
+}
+
+// Somebody may be working inside a machine that is out.
+func TestRemedyOfAStoppedClusterLeavesMachinesOff(t *testing.T) {
+	c := &config.Cluster{Nodes: []config.Node{{Name: "cp-1", Role: config.ControlPlane}, {Name: "cp-2", Role: config.ControlPlane}}}
+	s := &status.Status{Nodes: []status.Node{{Name: "cp-1", Away: true}}}
+	absences{"cp-1": {Manual: true, Stopped: true}, "cp-2": {Manual: true}}.report(&fleet.Fleet{Cluster: c}, s)
+	if remedy := s.Problems[0].Remedy; !strings.Contains(remedy, "slipway start --except cp-2") {
+		t.Error(remedy)
 	}
 }

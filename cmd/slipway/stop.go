@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -74,11 +73,7 @@ interruption, run it again to finish, or run slipway start to bring the cluster 
 			if err != nil {
 				return err
 			}
-			start := "slipway start -f " + flags.file
-			if len(stop.Out) > 0 {
-				start += " --except " + strings.Join(stop.Out, ",")
-			}
-			o.Note("%s is stopped. To bring it back: %s", c.Name, start)
+			o.Note("%s is stopped. To bring it back: %s", c.Name, stop.StartCommand)
 			return nil
 		},
 	}

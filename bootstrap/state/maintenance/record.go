@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -16,6 +17,7 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -60,11 +62,30 @@ func (a Absence) String() string {
 }
 
 // EndCommand returns the command line that ends the absence of the named machine.
-func (a Absence) EndCommand(f *fleet.Fleet, name string) string {
-	if a.Stopped {
-		return f.CommandLine("start")
+func (r Record) EndCommand(f *fleet.Fleet, name string) string {
+	if r.Away[name].Stopped {
+		return StartCommand(f, r.StayOff(f.Cluster))
 	}
 	return f.CommandLine("node in " + name)
+}
+
+// StayOff returns the control planes and load balancers that are out for maintenance. slipway start would switch them
+// on before it can read the record, so its command line must name them.
+func (r Record) StayOff(c *config.Cluster) (names []string) {
+	for _, n := range c.Nodes {
+		if a, away := r.Away[n.Name]; away && !a.Stopped && n.Role != config.Worker {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// StartCommand returns the command line of slipway start with these flags, which leaves the machines in except off.
+func StartCommand(f *fleet.Fleet, except []string, flags ...string) string {
+	if len(except) > 0 {
+		flags = append(flags, "--except", strings.Join(except, ","))
+	}
+	return f.CommandLine(strings.Join(append([]string{"start"}, flags...), " "))
 }
 
 // Work is what slipway maintain has begun on a machine. It is written before the machine is asked.
