@@ -20,7 +20,7 @@ GOVULNCHECK_VERSION := v1.10.0
 VCS        := $(if $(shell git rev-parse HEAD 2>/dev/null),true,false)
 PACKAGES   := curl gcc libc6-dev libseccomp-dev mmdebstrap systemd-container openssh-server openssh-client \
               debian-archive-keyring e2fsprogs iproute2 iptables mount nftables openssl procps sudo xfsprogs zstd \
-              fish opendoas tcsh zsh
+              fish haproxy opendoas tcsh zsh
 LAB_PACKAGES := bird2
 VM_PACKAGES := vagrant vagrant-libvirt qemu-system-x86 qemu-utils libvirt-daemon libvirt-daemon-driver-qemu dnsmasq-base iptables \
                mmdebstrap syslinux mtools dosfstools fdisk e2fsprogs

@@ -2,7 +2,8 @@ package components
 
 import (
 	"net/netip"
-	"strconv"
+	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -15,36 +16,57 @@ import (
 // manyBalancers is the number of nodes above which workers check API servers less often. Each check is a TLS handshake there.
 const manyBalancers = 100
 
-// haproxy offers all API servers. One alone is not tested: there is no other while it is slow, and to cut its clients off would
-// only give it more to do. For the same reason a balancer alone holds the address whatever it has to offer.
+// unreadyGrace is how long an API server keeps its sessions while it is unready and another is ready. A kubelet whose
+// session hangs for this time must still renew its Lease before the cloud controller fences it, after 40 seconds.
+const unreadyGrace = 10 * time.Second
+
+// haproxy returns the files and the static pod of the balancer on n.
 func (in *Input) haproxy(n config.Node) ([]node.Resource, error) {
+	files, err := in.haproxyFiles(n)
+	if err != nil {
+		return nil, err
+	}
+	pod := staticPod{
+		name: "haproxy", node: n.Name, image: in.Payload.Images["loadbalancer"], cpu: "50m",
+		command: []string{"/usr/sbin/haproxy", "-W", "-db", "-f", layout.Balancer + "/haproxy.cfg"},
+		mounts:  []mount{{path: layout.Balancer}, {path: layout.PKI + "/ca.crt", file: true}},
+		// A restart cuts connections, so a rotation causes only one.
+		inputs: append(slices.Clone(files), textFile(layout.PKI+"/ca.crt", 0o644, in.Certs.SettledCA())),
+		// The kubelet must not restart a balancer because it has no API server to offer.
+		liveness: httpGet(corev1.URISchemeHTTP, "127.0.0.1", layout.HAProxyHealthPort, "/livez"),
+	}
+	manifest, err := in.manifestOf(pod)
+	return slices.Concat([]node.Resource{dir(layout.Balancer, 0o755)}, files, []node.Resource{manifest}), err
+}
+
+// haproxyFiles returns the configuration of the balancer on n. A single API server gets no health checks, because there
+// is no other to choose.
+func (in *Input) haproxyFiles(n config.Node) (files []node.Resource, err error) {
+	const script = "haproxy-sessions.lua"
 	type server struct{ Name, Address string }
 	var servers []server
 	for _, cp := range in.Cluster.ControlPlanes() {
 		servers = append(servers, server{cp.Name, netip.AddrPortFrom(cp.Address, layout.APIServerPort).String()})
 	}
-	host, port := in.sharedEndpoint()
 	interval := "1s"
 	if n.Role == config.Worker && len(in.Cluster.Nodes) > manyBalancers {
 		interval = "5s"
 	}
-	text, err := templates.Render("haproxy.cfg", map[string]any{
-		"Interval": interval,
-		"Bind":     joinHostPort(host, port), "Health": "127.0.0.1:" + strconv.Itoa(layout.HAProxyHealthPort), "Servers": servers,
-	})
-	if err != nil {
-		return nil, err
+	data := map[string]any{
+		"Servers": servers, "Majority": len(servers)/2 + 1, "Interval": interval, "Grace": unreadyGrace,
+		"Bind": joinHostPort(in.sharedEndpoint()), "Health": layout.Loopback(layout.HAProxyHealthPort),
+		"CA": layout.PKI + "/ca.crt", "Script": layout.Balancer + "/" + script,
 	}
-	config := textFile(layout.Balancer+"/haproxy.cfg", 0o644, text)
-	pod := staticPod{
-		name: "haproxy", node: n.Name, image: in.Payload.Images["loadbalancer"], cpu: "50m",
-		command: []string{"/usr/sbin/haproxy", "-W", "-db", "-f", config.File.Path},
-		mounts:  []mount{{path: layout.Balancer}, {path: layout.PKI + "/ca.crt", file: true}},
-		// A restart cuts connections, so a rotation causes only one.
-		inputs: []node.Resource{config, textFile(layout.PKI+"/ca.crt", 0o644, in.Certs.SettledCA())},
-		// Of the balancer alone: one without an API server to offer must not be killed for it.
-		liveness: httpGet(corev1.URISchemeHTTP, "127.0.0.1", layout.HAProxyHealthPort, "/livez"),
+	names := []string{"haproxy.cfg"}
+	if len(servers) > 1 {
+		names = []string{script, "haproxy.cfg"} // HAProxy may restart between the two writes
 	}
-	manifest, err := in.manifestOf(pod)
-	return []node.Resource{dir(layout.Balancer, 0o755), config, manifest}, err
+	for _, name := range names {
+		text, err := templates.Render(name, data)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, textFile(layout.Balancer+"/"+name, 0o644, text))
+	}
+	return files, nil
 }

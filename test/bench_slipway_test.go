@@ -165,6 +165,7 @@ func (c *cluster) sharedFiles(machine string) map[string][]byte {
 	if strings.HasPrefix(machine, "cp-") {
 		paths = append(paths,
 			"/etc/kubernetes/loadbalancer/haproxy.cfg", "/etc/kubernetes/loadbalancer/keepalived.conf", "/etc/kubernetes/loadbalancer/check.sh",
+			"/etc/kubernetes/loadbalancer/haproxy-sessions.lua",
 			"/etc/kubernetes/manifests/haproxy.yaml", "/etc/kubernetes/manifests/keepalived.yaml")
 	}
 	files := map[string][]byte{}

@@ -1,0 +1,34 @@
+-- Written by slipway. Changes made by hand are undone by the next apply.
+-- This script cuts the sessions of an API server that is dead, or that has been unready for the grace period while
+-- another was ready. It counts its own rounds, so neither a step of the clock nor a stall of HAProxy shortens the period.
+local round_ms, grace_ms = 250, {{ .Grace.Milliseconds }}
+
+local function is_down(server)
+  return server:get_stats().status:find("^DOWN") ~= nil
+end
+
+local function cut(name, server, reason)
+  local sessions = server:get_stats().scur
+  if sessions > 0 then
+    core.log(core.warning, string.format("cutting %d sessions of %s, which is %s", sessions, name, reason))
+    server:shut_sess()
+  end
+end
+
+core.register_task(function()
+  local ready, alive = core.backends.apiservers, core.backends.alive
+  local unready_ms = {}
+  while true do
+    core.msleep(round_ms)
+    local any_ready = ready:get_stats().act > 0
+    for name, server in pairs(ready.servers) do
+      local unready, twin = is_down(server), alive.servers[name]
+      unready_ms[name] = unready and any_ready and (unready_ms[name] or 0) + round_ms or 0
+      local reason = unready and is_down(twin) and "dead" or unready_ms[name] >= grace_ms and "still unready"
+      if reason then
+        cut(name, server, reason)
+        cut(name, twin, reason)
+      end
+    end
+  end
+end)

@@ -1,0 +1,251 @@
+package templates
+
+import (
+	"bufio"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"log"
+	"maps"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"k8s.io/client-go/util/cert"
+
+	"github.com/slipway/slipway/internal/base/needtest"
+)
+
+// The answers of an API server to /readyz.
+const (
+	ready    = "ok"
+	unready  = "[-]etcd-readiness failed"
+	stopping = "[-]shutdown failed"
+	slow     = "" // none
+)
+
+func TestUnreadyServerKeepsItsSessions(t *testing.T) {
+	for name, answer := range map[string]string{"unready": unready, "stopping": stopping, "slow": slow} {
+		t.Run(name, func(t *testing.T) {
+			b := startBalancer(t, time.Hour)
+			sessions := b.awaitOffered("a", "b", "c")
+			b.set(answer, "a")
+			b.awaitOffered("b", "c")
+			b.requireOpen(sessions, "a", "b", "c")
+			b.set(ready, "a")
+			b.awaitOffered("a", "b", "c")
+		})
+	}
+}
+
+func TestSessionsEndAfterTheGracePeriod(t *testing.T) {
+	b := startBalancer(t, time.Second)
+	sessions := b.awaitOffered("a", "b", "c")
+	b.set(stopping, "b")
+	b.set(unready, "a")
+	b.awaitCut(sessions["a"])
+	b.requireOpen(sessions, "b", "c")
+}
+
+func TestDeadServerGetsNoGracePeriod(t *testing.T) {
+	b := startBalancer(t, time.Hour)
+	sessions := b.awaitOffered("a", "b", "c")
+	b.servers["a"].listener.Close() // its sessions stay open, as they do after a power cut
+	b.awaitCut(sessions["a"])
+	b.requireOpen(sessions, "b", "c")
+}
+
+func TestAllServersAreUnready(t *testing.T) {
+	const grace = 3 * time.Second
+	b := startBalancer(t, grace)
+	before := b.awaitOffered("a", "b", "c")
+	b.set(unready, "a", "b", "c")
+	time.Sleep(2 * grace)
+	b.requireOpen(before, "a", "b", "c")
+	during := b.awaitOffered("a", "b", "c")
+	b.awaitHealth(http.StatusOK)
+
+	b.set(ready, "a")
+	b.awaitCut(before["b"])
+	b.awaitCut(during["b"])
+	b.requireOpen(during, "a")
+}
+
+func TestIsolatedBalancerGivesUpTheAddress(t *testing.T) {
+	b := startBalancer(t, time.Hour)
+	sessions := b.awaitOffered("a", "b", "c")
+	for _, name := range []string{"b", "c"} {
+		b.servers[name].listener.Close()
+		b.awaitCut(sessions[name])
+	}
+	b.awaitHealth(http.StatusOK)
+	b.set(unready, "a")
+	b.awaitHealth(http.StatusServiceUnavailable)
+}
+
+// apiServer answers /readyz as the test says, and all other requests with its name.
+type apiServer struct {
+	Name, Address string
+	listener      net.Listener
+	readyz        atomic.Value
+}
+
+func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	switch answer := s.readyz.Load().(string); {
+	case r.URL.Path != "/readyz":
+		fmt.Fprint(w, s.Name)
+	case answer == slow:
+		<-r.Context().Done()
+	case answer == ready:
+		fmt.Fprint(w, answer)
+	default:
+		http.Error(w, answer, http.StatusInternalServerError)
+	}
+}
+
+// balancer is a real HAProxy in front of the servers a, b and c.
+type balancer struct {
+	t                *testing.T
+	servers          map[string]*apiServer
+	endpoint, health *net.TCPListener
+}
+
+func startBalancer(t *testing.T, grace time.Duration) *balancer {
+	program, dir := needtest.Program(t, "/usr/sbin/haproxy", "haproxy"), t.TempDir()
+	t.Parallel()
+	b := &balancer{t: t, servers: map[string]*apiServer{}}
+	chain, key, err := cert.GenerateSelfSignedCertKey("kubernetes", nil, nil)
+	b.check(err)
+	pair, err := tls.X509KeyPair(chain, key)
+	b.check(err)
+	for _, name := range []string{"a", "b", "c"} {
+		s := &apiServer{Name: name, listener: b.listen()}
+		s.Address, b.servers[name] = s.listener.Addr().String(), s
+		s.readyz.Store(ready)
+		server := &http.Server{Handler: s, ErrorLog: log.New(io.Discard, "", 0)}
+		go server.Serve(tls.NewListener(s.listener, &tls.Config{Certificates: []tls.Certificate{pair}}))
+		t.Cleanup(func() { server.Close() })
+	}
+	ca, script := filepath.Join(dir, "ca.crt"), filepath.Join(dir, "haproxy-sessions.lua")
+	b.check(os.WriteFile(ca, chain, 0o600))
+	for _, name := range []string{"haproxy.cfg", filepath.Base(script)} {
+		text, err := Render(name, map[string]any{
+			"Servers": b.servers, "Majority": 2, "Interval": "1s", "Grace": grace, "CA": ca, "Script": script,
+			"Bind": "fd@3", "Health": "fd@4",
+		})
+		b.check(err)
+		b.check(os.WriteFile(filepath.Join(dir, name), text, 0o600))
+	}
+	cmd := exec.CommandContext(t.Context(), program, "-db", "-f", filepath.Join(dir, "haproxy.cfg"))
+	cmd.Stdout = t.Output()
+	cmd.Stderr = cmd.Stdout
+	b.endpoint, b.health = b.listen(), b.listen()
+	for _, l := range []*net.TCPListener{b.endpoint, b.health} {
+		file, err := l.File()
+		b.check(err)
+		defer file.Close()
+		cmd.ExtraFiles = append(cmd.ExtraFiles, file)
+	}
+	b.check(cmd.Start())
+	t.Cleanup(func() { _ = cmd.Wait() }) // the end of the test kills it
+	time.Sleep(2 * time.Second)          // until a server's first check, one failure marks it as down
+	return b
+}
+
+func (b *balancer) check(err error) {
+	b.t.Helper()
+	if err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+func (b *balancer) listen() *net.TCPListener {
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	b.check(err)
+	b.t.Cleanup(func() { l.Close() })
+	return l
+}
+
+func (b *balancer) set(answer string, names ...string) {
+	for _, name := range names {
+		b.servers[name].readyz.Store(answer)
+	}
+}
+
+func (b *balancer) await(what string, holds func() bool) {
+	b.t.Helper()
+	for start := time.Now(); !holds(); time.Sleep(200 * time.Millisecond) {
+		if time.Since(start) > time.Minute {
+			b.t.Fatal("waited in vain until ", what)
+		}
+	}
+}
+
+// awaitOffered waits until new connections go to exactly these servers, and returns a session with each.
+func (b *balancer) awaitOffered(names ...string) (sessions map[string]net.Conn) {
+	b.t.Helper()
+	b.await(fmt.Sprint("new connections go to ", names), func() bool {
+		sessions = map[string]net.Conn{}
+		for range 9 {
+			raw, err := net.Dial("tcp", b.endpoint.Addr().String())
+			b.check(err)
+			b.t.Cleanup(func() { raw.Close() })
+			conn := tls.Client(raw, &tls.Config{InsecureSkipVerify: true})
+			name, err := askName(conn)
+			b.check(err)
+			sessions[name] = conn
+		}
+		return slices.Equal(slices.Sorted(maps.Keys(sessions)), names)
+	})
+	return sessions
+}
+
+func (b *balancer) awaitCut(session net.Conn) {
+	b.t.Helper()
+	b.await("the session is cut", func() bool { _, err := askName(session); return err != nil })
+}
+
+func (b *balancer) awaitHealth(code int) {
+	b.t.Helper()
+	b.await(fmt.Sprint("/healthz answers ", code), func() bool {
+		answer, err := http.Get("http://" + b.health.Addr().String() + "/healthz")
+		b.check(err)
+		defer answer.Body.Close()
+		return answer.StatusCode == code
+	})
+}
+
+// requireOpen gives the script time for several rounds, and then uses the sessions with the named servers.
+func (b *balancer) requireOpen(sessions map[string]net.Conn, names ...string) {
+	b.t.Helper()
+	time.Sleep(time.Second)
+	for _, name := range names {
+		if _, err := askName(sessions[name]); err != nil {
+			b.t.Errorf("the session with %s has ended: %v", name, err)
+		}
+	}
+}
+
+func askName(session net.Conn) (string, error) {
+	if err := session.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+		return "", err
+	}
+	if _, err := io.WriteString(session, "GET / HTTP/1.1\r\nHost: kubernetes\r\n\r\n"); err != nil {
+		return "", err
+	}
+	answer, err := http.ReadResponse(bufio.NewReader(session), nil)
+	if err != nil {
+		return "", err
+	}
+	defer answer.Body.Close()
+	var name strings.Builder
+	_, err = io.Copy(&name, answer.Body)
+	return name.String(), err
+}
