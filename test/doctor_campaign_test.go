@@ -24,6 +24,7 @@ type injected struct {
 	Machine  string   // where Do and Undo run
 	Do, Undo string   // scripts
 	First    []string // regular expressions that all match a finding which names the root cause
+	Remedies int      // how many remedies, each of the finding that is then first, must end the fault; 0 runs none
 }
 
 const faultTools = ownMember + `export KUBECONFIG=/etc/kubernetes/admin.conf
@@ -65,6 +66,13 @@ func TestDoctor(t *testing.T) {
 				if hit {
 					right++
 				}
+				if hit && f.Remedies > 0 {
+					for range f.Remedies {
+						c.runRemedy(f.Machine)
+					}
+					c.doctorFindsNothing()
+					after += ", and its remedy repaired it"
+				}
 				rows = append(rows, fmt.Sprintf("| %s | %s | %s | %s |", f.Name, file, first, after))
 				t.Log(rows[len(rows)-1])
 			})
@@ -87,6 +95,21 @@ func TestDoctor(t *testing.T) {
 		c.says(r, 5, "✗ cp-1, cp-2: the machine does not answer", "effects cp-3: etcd has no leader")
 		c.recordedFindings("two of three control planes are off")
 	})
+}
+
+// runRemedy runs the command at the end of the first finding's remedy: slipway here, and any other on the machine.
+func (c *cluster) runRemedy(machine string) {
+	found := c.findings()
+	if len(found) == 0 {
+		c.t.Fatal("the fault has ended by itself")
+	}
+	parts := strings.Split(found[0].Remedy, ": ")
+	command := parts[len(parts)-1]
+	if args, isOwn := strings.CutPrefix(command, "slipway "); isOwn {
+		c.must(strings.Fields(args)...)
+	} else {
+		c.exec(machine, "sh", "-ec", faultTools+command)
+	}
 }
 
 func readFaults(t *testing.T, name string) (faults []injected) {

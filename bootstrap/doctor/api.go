@@ -98,7 +98,7 @@ func (x *Examination) followUp(whole context.Context, explained diagnose.Object)
 	defer cancel()
 	var nodes []string
 	for _, n := range x.Nodes.Items {
-		if explained.Kind != "node" || explained.Name == n.Name {
+		if x.Status == nil && (explained.Kind != "node" || explained.Name == n.Name) { // status asks the kubelets, too
 			nodes = append(nodes, n.Name)
 		}
 	}
@@ -172,12 +172,7 @@ func (x *Examination) tryHostPath(ctx context.Context) (err error) {
 }
 
 func (x *Examination) askKubelet(ctx context.Context, name string) (string, error) {
-	answer, err := x.api.Typed.CoreV1().RESTClient().Get().Resource("nodes").Name(name).
-		SubResource("proxy", "healthz").Stream(ctx)
-	if err != nil {
-		return "", err
-	}
-	return "", answer.Close()
+	return "", x.api.CheckKubelet(ctx, name)
 }
 
 func (x *Examination) dial(ctx context.Context, d diagnose.Dial) (string, error) {

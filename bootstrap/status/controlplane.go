@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
@@ -18,39 +20,58 @@ import (
 // errUnreached is the error of each part on a machine that could not be reached. The reason is reported once, with the machine.
 var errUnreached = errors.New("the machine cannot be reached")
 
-// statusControlPlane asks each component on each machine for its health.
-func statusControlPlane(ctx context.Context, f *fleet.Fleet, mode mode, o *kube.Overview, s *status.Status) {
-	balancers := f.Cluster.LoadBalancers()
-	etcd := map[string]status.Member{}
-	for _, m := range s.Etcd {
-		etcd[m.Node] = m
+// statusControlPlane asks etcd and the other components of all machines for their health, in parallel.
+func statusControlPlane(
+	ctx context.Context, f *fleet.Fleet, mode mode, overview func() (*kube.Overview, error), s *status.Status,
+) {
+	machines := f.WithRole(config.ControlPlane, config.LoadBalancer)
+	s.ControlPlane = make([]status.ControlPlane, len(machines))
+	var all sync.WaitGroup
+	for i, m := range machines {
+		all.Go(func() {
+			defer exit.OnPanic()
+			s.ControlPlane[i] = askComponents(ctx, f, m)
+		})
 	}
-	for _, m := range f.Machines {
-		if m.Node.Role == config.Worker {
-			continue
+	statusEtcd(ctx, f, mode, s)
+	all.Wait()
+	o, _ := overview() // statusNodes reports the error
+	for i, m := range machines {
+		c := &s.ControlPlane[i]
+		if j := slices.IndexFunc(s.Etcd, func(e status.Member) bool { return e.Node == c.Node }); j >= 0 {
+			c.Etcd = &status.Component{Healthy: s.Etcd[j].Healthy, Leader: s.Etcd[j].Leader}
 		}
-		c := status.ControlPlane{Node: m.Node.Name}
-		if m.Node.Role == config.ControlPlane {
-			c.Etcd = &status.Component{Healthy: etcd[m.Node.Name].Healthy, Leader: etcd[m.Node.Name].Leader}
-			c.APIServer = component(statusAPI(ctx, f, m))
+		if o != nil && c.Scheduler != nil {
+			c.ControllerManager.Leader = o.Leader(layout.ControllerManager) == c.Node
+			c.Scheduler.Leader = o.Leader(layout.Scheduler) == c.Node
 		}
-		if m.Node.Role == config.ControlPlane && !m.IsRemote() {
-			c.ControllerManager = component(listening(ctx, m, layout.Loopback(layout.ControllerManagerPort)))
-			c.Scheduler = component(listening(ctx, m, layout.Loopback(layout.SchedulerPort)))
-			c.ControllerManager.Leader = o.Leader(layout.ControllerManager) == m.Node.Name
-			c.Scheduler.Leader = o.Leader(layout.Scheduler) == m.Node.Name
-		}
-		if slices.ContainsFunc(balancers, func(n config.Node) bool { return n.Name == m.Node.Name }) && !m.IsRemote() {
-			c.HAProxy = component(listening(ctx, m, layout.Loopback(layout.HAProxyHealthPort)))
-			c.Keepalived = component(alive(m, keepalived))
-			_, c.Keepalived.Leader = m.Facts.Addresses[f.Cluster.Endpoint.Addr().String()]
-		}
-		s.ControlPlane = append(s.ControlPlane, c)
 		if !connectionFailed(m) {
-			s.Problems = append(s.Problems, componentProblems(mode, c)...)
+			s.Problems = append(s.Problems, componentProblems(mode, *c)...)
 		}
 	}
 	s.Problems = append(s.Problems, mode.endpointProblems(s.ControlPlane)...)
+}
+
+// askComponents returns the health of the components on m, except etcd.
+func askComponents(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) status.ControlPlane {
+	c := status.ControlPlane{Node: m.Node.Name}
+	if m.Node.Role == config.ControlPlane {
+		_, err := connectReadyAPI(ctx, f, m)
+		c.APIServer = component(err)
+	}
+	if m.IsRemote() {
+		return c
+	}
+	if m.Node.Role == config.ControlPlane {
+		c.ControllerManager = component(listening(ctx, m, layout.Loopback(layout.ControllerManagerPort)))
+		c.Scheduler = component(listening(ctx, m, layout.Loopback(layout.SchedulerPort)))
+	}
+	if slices.ContainsFunc(f.Cluster.LoadBalancers(), func(n config.Node) bool { return n.Name == m.Node.Name }) {
+		c.HAProxy = component(listening(ctx, m, layout.Loopback(layout.HAProxyHealthPort)))
+		c.Keepalived = component(alive(m, keepalived))
+		_, c.Keepalived.Leader = m.Facts.Addresses[f.Cluster.Endpoint.Addr().String()]
+	}
+	return c
 }
 
 // componentProblems reports the unhealthy components of one machine, except etcd, which [statusEtcd] reports.
@@ -81,17 +102,6 @@ func component(err error) *status.Component {
 		return &status.Component{Message: err.Error()}
 	}
 	return &status.Component{Healthy: true}
-}
-
-func statusAPI(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
-	switch {
-	case m.IsRemote():
-		_, err := f.ConnectReadyAPI(ctx, m.Node.Address)
-		return err
-	case m.Host == nil:
-		return errUnreached
-	}
-	return m.CheckAPIReady(ctx)
 }
 
 // keepalived is the program that holds the shared address. It listens nowhere, so its process is looked for.

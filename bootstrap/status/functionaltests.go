@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -11,26 +12,27 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step/connectivity"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// testFunction tests API writes, admission, DNS, Services and the traffic between pods. Healthy components do not
-// prove that these work.
+// newNode is how long a node may take to get its kubelet's serving certificate.
+const newNode = 30 * time.Second
+
+// testFunction tests the API servers, DNS, Services and the traffic between pods. Healthy components do not prove that
+// these work.
 func testFunction(
 	ctx context.Context, f *fleet.Fleet, mode mode, client *kube.Client, o *kube.Overview,
 ) (*status.FunctionalTests, []check.Problem) {
-	var writes, webhooks error
+	var scores status.APITests
+	var failed []check.Problem
 	var api sync.WaitGroup
 	api.Go(func() {
 		defer exit.OnPanic()
-		writes = client.CheckWritable(ctx)
-	})
-	api.Go(func() {
-		defer exit.OnPanic()
-		webhooks = client.CheckWebhooks(ctx)
+		scores, failed = testAPIServers(ctx, f, mode, client, o)
 	})
 	function, problems := connectivity.Test(ctx, f, client, o)
 	isProxy := func(d appsv1.DaemonSet) bool { return d.Namespace == metav1.NamespaceSystem && d.Name == "kube-proxy" }
@@ -42,21 +44,82 @@ func testFunction(
 		})
 	}
 	api.Wait()
-	function.Writes = writes == nil && webhooks == nil
-	if writes != nil {
-		problems = append(problems, check.Problem{
-			Topic: check.TopicWrites, Webhook: kube.FailedWebhook(writes),
-			What: "the API accepts no writes", Evidence: []string{sanitize.Line(writes.Error())},
+	function.APITests = scores
+	return function, append(problems, failed...)
+}
+
+// testAPIServers tests writes, tokens, webhooks and kubelets through each API server that is ready.
+func testAPIServers(
+	ctx context.Context, f *fleet.Fleet, mode mode, client *kube.Client, o *kube.Overview,
+) (scores status.APITests, problems []check.Problem) {
+	var writes, tokens status.Score
+	tests := []apiTest{{
+		run: func(ctx context.Context, s apiServer) error { return s.client.CheckWritable(ctx) }, score: &writes,
+		problem: check.Problem{
+			Topic: check.TopicWrites, What: "the API accepts no writes",
 			Remedy: "slipway etcd status shows whether etcd is full",
-		})
-	}
-	if webhooks != nil {
-		problems = append(problems, check.Problem{
-			Topic: check.TopicAdmission, Webhook: kube.FailedWebhook(webhooks),
-			What: "a new pod is not admitted", Evidence: []string{sanitize.Line(webhooks.Error())},
+		},
+	}, {
+		run: func(ctx context.Context, s apiServer) error { return s.client.CheckPodAdmission(ctx) }, score: &writes,
+		problem: check.Problem{
+			Topic: check.TopicAdmission, What: "a new pod is not admitted",
 			Remedy: "start the webhook's pods, or delete it: " +
 				"kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations",
-		})
+		},
+	}, {
+		run: func(ctx context.Context, s apiServer) error {
+			return s.client.CheckTokens(ctx, f.Cluster.ServiceAccountIssuer(), f.Certs.ServiceAccountBundle())
+		},
+		score: &tokens,
+		problem: check.Problem{
+			Topic: check.TopicTokens, What: "the tokens of pods do not work",
+			Remedy: mode.repairRemedy("restores the API server's keys and flags") +
+				". After that, restart the API server on its machine: crictl stop -t 30 $(crictl ps -q --name '^kube-apiserver$')",
+		},
+	}}
+	webhooks, err := client.BlockingWebhooks(ctx)
+	if err != nil {
+		problems = append(problems, fromError(err))
 	}
-	return function, problems
+	for _, w := range webhooks {
+		tests = append(tests, webhookTest(f, w, &scores.Webhooks))
+	}
+	for _, n := range o.Nodes.Items {
+		silent := slices.ContainsFunc(f.Machines, func(m *fleet.Machine) bool { return m.Node.Name == n.Name && connectionFailed(m) })
+		if !silent && kube.NotReadyReason(&n) == "" && time.Since(n.CreationTimestamp.Time) > newNode {
+			tests = append(tests, kubeletTest(n.Name, &scores.Kubelets))
+		}
+	}
+	problems = append(problems, runAPITests(ctx, findAPIServers(ctx, f), tests)...)
+	scores.Writes, scores.Tokens = writes.AllPassed(), tokens.AllPassed()
+	return scores, problems
+}
+
+// webhookTest connects to w from the machine of an API server.
+func webhookTest(f *fleet.Fleet, w kube.Webhook, score *status.Score) apiTest {
+	proxied := f.Cluster.HasFile(layout.APIServer, "egress-selector-config-file")
+	return apiTest{
+		run: func(ctx context.Context, s apiServer) error {
+			if s.machine.Host == nil || proxied {
+				return errNotTried
+			}
+			return s.client.CheckWebhook(ctx, w, s.machine.Host.Dial)
+		},
+		score: score,
+		problem: check.Problem{
+			Topic: check.TopicWebhook, Webhook: w.Name,
+			What:   sanitize.Line("the admission webhook " + w.Name + " fails, and blocks writes"),
+			Remedy: sanitize.Line("repair its server; if that is gone for good: kubectl delete " + w.Object),
+		},
+	}
+}
+
+func kubeletTest(name string, score *status.Score) apiTest {
+	return apiTest{
+		run: func(ctx context.Context, s apiServer) error { return s.client.CheckKubelet(ctx, name) }, score: score,
+		problem: check.Problem{
+			Topic: check.TopicKubelet, Node: name, What: "kubectl logs and exec fail",
+			Remedy: "check port 10250 of the machine, and kubectl get csr",
+		},
+	}
 }

@@ -32,6 +32,7 @@ func statusNodes(
 			Reachable: m.Facts.Hostname != "" || m.IsRemote(), OS: m.Facts.OS, Kernel: m.Facts.Kernel,
 		})
 	}
+	s.NodesUnknown = true
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
 		s.Problems = append(s.Problems, check.Problem{
@@ -46,6 +47,7 @@ func statusNodes(
 		s.Problems = append(s.Problems, fromError(err))
 		return nil
 	}
+	s.NodesUnknown = false
 	away := readAbsences(ctx, client, s)
 	present := away.leaveOut(o)
 	var tests sync.WaitGroup

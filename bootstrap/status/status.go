@@ -97,9 +97,7 @@ func (r *Reading) Status(ctx context.Context) *status.Status {
 	var all sync.WaitGroup
 	all.Go(func() {
 		defer exit.OnPanic()
-		statusEtcd(ctx, f, mode, &parts)
-		o, _ := r.Overview() // statusNodes reports the error
-		statusControlPlane(ctx, f, mode, cmp.Or(o, new(kube.Overview)), &parts)
+		statusControlPlane(ctx, f, mode, r.Overview, &parts)
 	})
 	all.Go(func() {
 		defer exit.OnPanic()

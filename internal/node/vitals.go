@@ -28,7 +28,19 @@ type ProgramStatus struct {
 	Detail    string `json:"detail,omitempty"`
 	LastError string `json:"said,omitempty"`     // the last error in its log
 	Restarts  int    `json:"restarts,omitempty"` // 0 unless the last was a few minutes ago
+	Stall     Stall  `json:"stall,omitempty"`    // why it does not answer, if that is known
+	PID       int    `json:"pid,omitempty"`      // of a program that does not answer
 }
+
+// Stall is what keeps a process from working.
+type Stall string
+
+// The kinds of [Stall].
+const (
+	Suspended    Stall = "suspended"
+	WaitsForDisk Stall = "disk"
+	WaitsForCPU  Stall = "cpu"
+)
 
 // TwoManifests is the [ProgramStatus.Trouble] of a static pod that two files declare.
 const TwoManifests = "has two manifests"

@@ -58,13 +58,20 @@ func (s statusText) findings(d *status.Diagnosis) string {
 			section("remedy", s.Accent.Render(f.Remedy))
 		}
 	}
-	if len(d.Unchecked) > 0 {
-		b.WriteString("\n" + s.Dim.Render("Not checked") + "\n")
-		for _, line := range firstOf(d.Unchecked, 10) {
-			b.WriteString(s.hanging("  "+s.Dot+" ", line))
-		}
+	return b.String() + s.footnotes("Still settling: these may pass by themselves", d.Settling) +
+		s.footnotes("Not checked", d.Unchecked)
+}
+
+// footnotes returns the first lines as a list under a title, or "" if there are none.
+func (s statusText) footnotes(title string, lines []string) string {
+	if len(lines) == 0 {
+		return ""
 	}
-	return b.String()
+	text := "\n" + s.Dim.Render(title) + "\n"
+	for _, line := range firstOf(lines, 10) {
+		text += s.hanging("  "+s.Dot+" ", line)
+	}
+	return text
 }
 
 // hanging wraps text on a terminal, and indents it by the width of what stands before it.

@@ -32,7 +32,7 @@ func (s statusText) dashboard(st *status.Status) string {
 		parts = append(parts, look.Clean(st.EndOfLife)+"\n")
 	}
 	if len(st.Nodes) > 0 {
-		parts = append(parts, s.nodeTable(st.Nodes))
+		parts = append(parts, s.nodeTable(st.Nodes, st.NodesUnknown))
 	}
 	if len(st.ControlPlane) > 0 {
 		parts = append(parts, s.componentTable(st.ControlPlane))
@@ -71,7 +71,9 @@ func (s statusText) headline(st *status.Status) string {
 	if st.Endpoint != "" {
 		about = append(about, "https://"+st.Endpoint)
 	}
-	about = append(about, fmt.Sprintf("%d/%d nodes ready", ready, len(st.Nodes)))
+	if !st.NodesUnknown {
+		about = append(about, fmt.Sprintf("%d/%d nodes ready", ready, len(st.Nodes)))
+	}
 	return fmt.Sprintf("%s  %s  %s\n", s.Bold.Render(look.Clean(st.Cluster)), verdict, s.Dim.Render(strings.Join(about, " "+s.Dot+" ")))
 }
 

@@ -39,9 +39,11 @@ func (s statusText) function(f *status.FunctionalTests) string {
 		if c.Tried == 0 {
 			return ""
 		}
-		return fmt.Sprintf("%s %s %d/%d", mark(c.Passed == c.Tried), name, c.Passed, c.Tried)
+		return fmt.Sprintf("%s %s %d/%d", mark(c.AllPassed()), name, c.Passed, c.Tried)
 	}
-	text := s.Bold.Render("Tested") + mark(f.Writes) + " API writes" + count("DNS", f.Names) + count("Services", f.Services) + count("pod paths", f.Paths)
+	text := s.Bold.Render("Tested") + mark(f.Writes) + " API writes" + mark(f.Tokens) + " tokens" +
+		count("webhooks", f.Webhooks) + count("kubelets", f.Kubelets) +
+		count("DNS", f.Names) + count("Services", f.Services) + count("pod paths", f.Paths)
 	if f.Services.Tried < f.Ready {
 		text += s.Dim.Render(fmt.Sprintf("  from %d of %d nodes", f.Services.Tried, f.Ready))
 	}

@@ -13,16 +13,16 @@ import (
 const mostNodes = 20
 
 // nodeTable counts many nodes by role and state, failures first.
-func (s statusText) nodeTable(nodes []status.Node) string {
+func (s statusText) nodeTable(nodes []status.Node, unknown bool) string {
 	if len(nodes) <= mostNodes {
-		return s.eachNode(nodes)
+		return s.eachNode(nodes, unknown)
 	}
 	type group struct{ role, ready, version, remarks string }
 	var groups []group
 	names := map[group][]string{}
 	rank := func(n status.Node) int { return slices.Index([]bool{!n.Ready, s.remarks(n) != "", true}, true) }
 	for _, n := range slices.SortedStableFunc(slices.Values(nodes), func(a, b status.Node) int { return rank(a) - rank(b) }) {
-		g := group{n.Role, s.readiness(n), look.Clean(n.Version), s.remarks(n)}
+		g := group{n.Role, s.readiness(n, unknown), look.Clean(n.Version), s.remarks(n)}
 		if names[g] = append(names[g], look.Clean(n.Name)); len(names[g]) == 1 {
 			groups = append(groups, g)
 		}
@@ -34,7 +34,7 @@ func (s statusText) nodeTable(nodes []status.Node) string {
 	return s.Table([]string{"nodes", "role", "ready", "version", "", "names"}, rows)
 }
 
-func (s statusText) eachNode(nodes []status.Node) string {
+func (s statusText) eachNode(nodes []status.Node, unknown bool) string {
 	var rows [][]string
 	for _, n := range nodes {
 		pods := ""
@@ -42,15 +42,17 @@ func (s statusText) eachNode(nodes []status.Node) string {
 			pods = fmt.Sprint(n.Pods)
 		}
 		rows = append(rows, []string{
-			s.Bold.Render(look.Clean(n.Name)), n.Role, n.Address, s.readiness(n), look.Clean(n.Version), look.Clean(n.Runtime),
+			s.Bold.Render(look.Clean(n.Name)), n.Role, n.Address, s.readiness(n, unknown), look.Clean(n.Version), look.Clean(n.Runtime),
 			pods, s.remarks(n),
 		})
 	}
 	return s.Table([]string{"node", "role", "address", "ready", "version", "runtime", "pods", ""}, rows)
 }
 
-func (s statusText) readiness(n status.Node) string {
+func (s statusText) readiness(n status.Node, unknown bool) string {
 	switch {
+	case unknown:
+		return s.Dim.Render("unknown")
 	case n.Ready:
 		return s.Good.Render(s.OK)
 	case !n.Joined && n.Reachable:

@@ -19,7 +19,7 @@ func (o *Output) Watch() func(*status.Status, *status.Diagnosis) error {
 		judged := *st
 		judged.Health = d.Health
 		text := s.headline(&judged) + s.Dim.Render("at "+st.Time.Format(time.TimeOnly)+" "+s.Dot+" Ctrl-C ends") + "\n"
-		text += s.findings(d) + "\n" + s.nodeTable(st.Nodes) + "\n" + s.componentTable(st.ControlPlane) + "\n" + s.etcdTable(st.Etcd)
+		text += s.findings(d) + "\n" + s.nodeTable(st.Nodes, st.NodesUnknown) + "\n" + s.componentTable(st.ControlPlane) + "\n" + s.etcdTable(st.Etcd)
 		if st.Function != nil {
 			text += "\n" + s.function(st.Function)
 		}

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"golang.org/x/sync/errgroup"
-	admissionv1 "k8s.io/api/admissionregistration/v1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -83,29 +82,14 @@ func stays(p *corev1.Pod) bool {
 // findWebhookPods returns the pods behind the admission webhooks that refuse requests while they are down. Such a
 // webhook may refuse its own replacement, or the uncordoning of the nodes.
 func findWebhookPods(ctx context.Context, client *kube.Client) (map[types.UID]bool, error) {
-	api := client.Typed.AdmissionregistrationV1()
-	validating, err := api.ValidatingWebhookConfigurations().List(ctx, metav1.ListOptions{})
+	webhooks, err := client.BlockingWebhooks(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("list the validating webhooks: %w", err)
-	}
-	mutating, err := api.MutatingWebhookConfigurations().List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("list the mutating webhooks: %w", err)
+		return nil, err
 	}
 	services := map[types.NamespacedName]bool{}
-	add := func(s *admissionv1.ServiceReference, policy *admissionv1.FailurePolicyType) {
-		if s != nil && ptr.Deref(policy, admissionv1.Fail) == admissionv1.Fail {
+	for _, w := range webhooks {
+		if s := w.Client.Service; s != nil {
 			services[types.NamespacedName{Namespace: s.Namespace, Name: s.Name}] = true
-		}
-	}
-	for _, c := range validating.Items {
-		for _, w := range c.Webhooks {
-			add(w.ClientConfig.Service, w.FailurePolicy)
-		}
-	}
-	for _, c := range mutating.Items {
-		for _, w := range c.Webhooks {
-			add(w.ClientConfig.Service, w.FailurePolicy)
 		}
 	}
 	pods := map[types.UID]bool{}

@@ -39,7 +39,7 @@ func TestEnd(t *testing.T) {
 			ObjectMeta: metav1.ObjectMeta{Name: "policy"},
 			Webhooks: []admissionv1.MutatingWebhook{{ClientConfig: admissionv1.WebhookClientConfig{
 				Service: &admissionv1.ServiceReference{Namespace: "default", Name: "policy"},
-			}}},
+			}, Rules: make([]admissionv1.RuleWithOperations, 1)}},
 		},
 		&discoveryv1.EndpointSlice{
 			ObjectMeta: metav1.ObjectMeta{

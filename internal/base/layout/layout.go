@@ -23,6 +23,7 @@ const (
 	EtcdMark       = EtcdMember + "/slipway-"      // prefix of the marker file that identifies the member; 16 hex digits follow
 	EtcdStarted    = ".started"                    // suffix of a marker's name; distro/etcd creates that file once it has a log
 	CNIPlugins     = "/opt/cni/bin"                // directory of the CNI plugin binaries
+	PodAddresses   = "/run/cni/networks/slipway"   // directory with a file for each address that a pod has
 	PodNetworks    = "/etc/cni/net.d"              // directory of the CNI configuration
 	Containerd     = "/var/lib/containerd"         // containerd's data directory
 	ContainerdConf = "/etc/containerd/config.toml" // containerd's configuration file

@@ -3,7 +3,6 @@ package diagnose
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/slipway/slipway/internal/base/redact"
 	"github.com/slipway/slipway/internal/base/sanitize"
@@ -18,24 +17,32 @@ const (
 
 // Cluster runs all checks on the evidence, and returns the root causes of the problems of the whole cluster.
 func Cluster(e *Evidence) *status.Diagnosis {
-	all := runChecks(e)
+	all, settling := runChecks(e)
 	link(all)
-	return report(e, all)
+	d := report(e, all)
+	d.Settling = sanitize.Lines(unique(settling), mostConsequences)
+	return d
 }
 
-// runChecks runs every check. Of two findings about one part, the earlier is the cause.
-func runChecks(e *Evidence) (all []*finding) {
+// runChecks runs every check. Of two findings about one part, the earlier is the cause. Of the findings that are not
+// due yet, it returns only the headlines.
+func runChecks(e *Evidence) (all []*finding, settling []string) {
 	all = checkAway(e)
 	for i := range e.Machines {
 		all = append(all, checkMachine(e, &e.Machines[i])...)
 	}
 	for _, more := range []func(*Evidence) []*finding{
 		checkControlPlane, checkObjectDrift, checkNodes, checkDaemons, checkWebhooks, checkAPIServices, checkGuardedDNS, checkEgress, checkControllers,
-		checkSubnetLeases, checkPods, checkClaims, checkServices, checkNamespaces, checkUpgrade, checkPodSecurity, checkStatus,
+		checkSubnetLeases, checkPodAddresses, checkPods, checkClaims, checkServices, checkNamespaces, checkUpgrade, checkPodSecurity, checkStatus,
 	} {
 		all = append(all, more(e)...)
 	}
-	return slices.DeleteFunc(all, func(f *finding) bool { return e.Now.Before(f.due) })
+	for _, f := range all {
+		if e.Now.Before(f.due) && !f.harmless {
+			settling = append(settling, f.headline())
+		}
+	}
+	return slices.DeleteFunc(all, func(f *finding) bool { return e.Now.Before(f.due) }), settling
 }
 
 // link gives each finding its cause, if there is one: the nearest among the parts that it needs.
@@ -130,7 +137,7 @@ func merge(shown []status.Finding, f *finding, consequences []*finding) []status
 		s.Nodes = append(s.Nodes, name)
 	}
 	for _, c := range consequences[:min(len(consequences), mostConsequences)] {
-		if line := sanitize.Line(strings.TrimPrefix(c.Node+": "+c.What, ": ")); line != what && !slices.Contains(s.Consequences, line) {
+		if line := sanitize.Line(c.headline()); line != what && !slices.Contains(s.Consequences, line) {
 			s.Consequences = append(s.Consequences, line)
 		}
 	}

@@ -31,6 +31,9 @@ func checkControlPlane(e *Evidence) (out []*finding) {
 		if l := find(e.Leases.Items, metav1.NamespaceSystem, leader.name); l != nil && l.Spec.RenewTime != nil {
 			holder, _, _ := strings.Cut(ptr.Deref(l.Spec.HolderIdentity, ""), "_")
 			renewed := l.Spec.RenewTime.Add(-skewOf(e, holder))
+			if e.Now.Sub(renewed) < leaseOverdue {
+				continue
+			}
 			out = append(out, failure(leader.does.of(""), "no %s is at work", leader.name).since(renewed).
 				seen(fmt.Sprintf("its Lease is held by %q, and was renewed %s", holder, e.ago(renewed))).
 				maybeFrom(ofControlPlanes(e, programKind(leader.name))...).fix("kubectl -n kube-system logs -l component=%s --prefix", leader.name))

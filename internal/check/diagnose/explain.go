@@ -29,7 +29,7 @@ func Explain(e *Evidence, o Object) (*status.Diagnosis, error) {
 	if o == (Object{}) {
 		return Cluster(e), nil
 	}
-	all := runChecks(e)
+	all, _ := runChecks(e)
 	steps := stepsOf(e, o, all)
 	if steps == nil && len(e.Namespaces.Items) == 0 {
 		d := Cluster(e)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/slipway/slipway/internal/base/sanitize"
@@ -69,6 +70,9 @@ func (f *finding) since(t time.Time) *finding {
 	f.due = t.Add(gracePeriod)
 	return f
 }
+
+// headline returns what is wrong, after the name of the node if there is one.
+func (f *finding) headline() string { return strings.TrimPrefix(f.Node+": "+f.What, ": ") }
 
 // labelled returns "label: text", or "" if text is empty.
 func labelled(label, text string) string {

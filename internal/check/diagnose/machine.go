@@ -83,18 +83,18 @@ func checkGauges(m *Machine) (out []*finding) {
 func checkPrograms(e *Evidence, m *Machine) (out []*finding) {
 	for _, p := range m.Services {
 		if p.Trouble != "" {
-			out = append(out, broken(m, p).fix("on the machine: journalctl -u %s -n 50, then systemctl restart %[1]s", word(p.Name)))
+			out = append(out, broken(m, p, fmt.Sprintf("on the machine: journalctl -u %s -n 50, then systemctl restart %[1]s", word(p.Name))))
 		}
 	}
 	for _, p := range m.StaticPods {
 		logs := "on the machine: tail /var/log/pods/*_" + word(p.Name) + "-*/*/*.log, and look at its file in " + layout.Manifests
 		switch {
 		case p.Trouble == node.TwoManifests:
-			out = append(out, broken(m, p).fix("on the machine: move the copy out of %s", layout.Manifests))
+			out = append(out, broken(m, p, "on the machine: move the copy out of "+layout.Manifests))
 		case p.Trouble != "" && p.Name == "etcd":
-			out = append(out, brokenEtcd(e, broken(m, p).fix("%s", logs), p))
+			out = append(out, brokenEtcd(e, broken(m, p, logs), p))
 		case p.Trouble != "":
-			out = append(out, broken(m, p).fix("%s", logs))
+			out = append(out, broken(m, p, logs))
 		case p.Name == layout.Scheduler && strings.Contains(p.LastError, "forbidden"):
 			out = append(out, suspect(scheduling.of(""), "kube-scheduler lacks permissions").seen("log: "+p.LastError).
 				fix("kubectl describe clusterrole,clusterrolebinding system:kube-scheduler; an API server restores both when it starts"))
@@ -106,6 +106,21 @@ func checkPrograms(e *Evidence, m *Machine) (out []*finding) {
 	return out
 }
 
-func broken(m *Machine, p node.ProgramStatus) *finding {
-	return failure(programKind(p.Name).of(m.Name), "%s %s", p.Name, p.Trouble).seen(p.Detail, labelled("log", p.LastError))
+// broken returns the finding about a program that fails. A stall has a remedy of its own.
+func broken(m *Machine, p node.ProgramStatus, remedy string) *finding {
+	f := failure(programKind(p.Name).of(m.Name), "%s %s", p.Name, p.Trouble).seen(p.Detail)
+	switch p.Stall {
+	case node.Suspended:
+		f.What += ": a signal has suspended it"
+		return f.fix("on the machine: kill -CONT %d", p.PID)
+	case node.WaitsForDisk:
+		f.What += ": it waits for a disk"
+		return f.seen(m.Kernel...).fix("on the machine: stop the heavy writers that systemd-cgtop --order=io shows; " +
+			"if there are none, journalctl -k shows a failing disk or mount")
+	case node.WaitsForCPU:
+		f.What += ": it gets almost no CPU time"
+		return f.fix("on the machine: stop or limit the programs that systemd-cgtop --order=cpu shows first; "+
+			"if the machine is idle, remove the CPU limit of %s", word(p.Name))
+	}
+	return f.seen(labelled("log", p.LastError)).fix("%s", remedy)
 }

@@ -24,13 +24,17 @@ func checkNodes(e *Evidence) (out []*finding) {
 			}
 		}
 		if why := e.Kubelets[n.Name]; why != "" {
-			out = append(out, failure(kubeletPort.of(n.Name), "the API server cannot use the kubelet: kubectl logs and exec fail").
-				seen(why, pendingRequest(e, n.Name)).since(n.CreationTimestamp.Time).maybeFrom(cfg.of("approver"), systemWorkload("kubelet-approver")).
-				fix("check port 10250 of the machine, and kubectl get csr"))
+			out = append(out, unusableKubelet(e, n.Name, why).since(n.CreationTimestamp.Time))
 		}
 		out = append(out, closedToPods(e, n)...)
 	}
 	return out
+}
+
+func unusableKubelet(e *Evidence, name, why string) *finding {
+	return failure(kubeletPort.of(name), "the API server cannot use the kubelet: kubectl logs and exec fail").
+		seen(why, pendingRequest(e, name)).maybeFrom(cfg.of("approver"), systemWorkload("kubelet-approver")).
+		fix("check port 10250 of the machine, and kubectl get csr")
 }
 
 func notReady(e *Evidence, n *corev1.Node) *finding {
@@ -39,7 +43,7 @@ func notReady(e *Evidence, n *corev1.Node) *finding {
 		return f.seen(why).maybeFrom(cni.of(n.Name))
 	} else if beat := heartbeat(e, n.Name); why != "" {
 		f.seen(why)
-	} else if beat.IsZero() {
+	} else if beat.IsZero() || e.Now.Sub(beat) < leaseOverdue {
 		return nil
 	} else {
 		f.What = "the kubelet has stopped reporting"

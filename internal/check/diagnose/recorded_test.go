@@ -29,7 +29,7 @@ import (
 //	go test ./internal/check/diagnose -import /tmp/evidence -update
 var (
 	update     = flag.Bool("update", false, "rewrite the golden files")
-	importFrom = flag.String("import", "", "replace the recordings with the files that TestDoctor wrote to this `directory`")
+	importFrom = flag.String("import", "", "add or replace the recordings that TestDoctor wrote to this `directory`")
 )
 
 // archive is a JSON object with the evidence of each recording, by name.
@@ -47,14 +47,11 @@ type recordings map[string]json.RawMessage
 // stored keeps the archive for all tests, none of which is parallel.
 var stored recordings
 
-// readRecordings reads the archive once. With -import, it writes the archive first.
+// readRecordings reads the archive once. With -import, it also adds recordings to it.
 func readRecordings(t *testing.T) recordings {
 	t.Helper()
 	if stored != nil {
 		return stored
-	}
-	if *importFrom != "" {
-		writeArchive(t, *importFrom)
 	}
 	file, err := os.Open(archive)
 	must(t, err)
@@ -63,20 +60,23 @@ func readRecordings(t *testing.T) recordings {
 	must(t, err)
 	defer r.Close()
 	must(t, json.NewDecoder(r).Decode(&stored))
+	if *importFrom != "" {
+		stored.addAndSave(t, *importFrom)
+	}
 	return stored
 }
 
-func writeArchive(t *testing.T, dir string) {
+func (all recordings) addAndSave(t *testing.T, dir string) {
 	t.Helper()
 	files, err := os.ReadDir(dir)
 	must(t, err)
-	all := map[string]any{}
 	for _, f := range files {
 		text, err := os.ReadFile(filepath.Join(dir, f.Name()))
 		must(t, err)
 		evidence := decode(t, anonymize(text))
 		dropManagedFields(evidence)
-		all[strings.TrimSuffix(f.Name(), ".json")] = evidence
+		all[strings.TrimSuffix(f.Name(), ".json")], err = json.Marshal(evidence)
+		must(t, err)
 	}
 	text, err := json.Marshal(all)
 	must(t, err)
@@ -208,6 +208,9 @@ func describe(title string, d *status.Diagnosis) string {
 			fmt.Fprintf(&b, "  effect   %s\n", line)
 		}
 		fmt.Fprintf(&b, "  remedy   %s\n", f.Remedy)
+	}
+	for _, line := range d.Settling {
+		fmt.Fprintf(&b, "settling %s\n", line)
 	}
 	return b.String()
 }

@@ -48,6 +48,15 @@ func place(e *Evidence, f *finding, p check.Problem) {
 	case check.TopicEndpoint:
 		f.part, f.needs = endpoint.of(""), slices.Concat(ofControlPlanes(e, keepalived), ofControlPlanes(e, haproxy), ofControlPlanes(e, firewall))
 		f.maybeFrom(api.of(""))
+	case check.TopicKubelet:
+		*f = *unusableKubelet(e, p.Node, p.Message())
+		onNodes(apiServer)
+	case check.TopicTokens:
+		if onNodes(apiServer); p.Nodes == nil {
+			f.maybeFrom(ofControlPlanes(e, apiServer)...)
+		}
+	case check.TopicWebhook:
+		f.maybeFrom(webhook.of(p.Webhook))
 	case check.TopicWrites:
 		f.maybeFrom(webhook.of(anyOne)).maybeFrom(ofControlPlanes(e, etcdVote)...)
 	case check.TopicAdmission:

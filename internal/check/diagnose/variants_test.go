@@ -29,7 +29,8 @@ type variant struct {
 // settled makes a recording's objects old enough for all checks.
 const settled = `{
 	"Nodes":    {"items": {"*": {"metadata": {"creationTimestamp": "NOW-1h"}}}},
-	"Pods":     {"items": {"*": {"metadata": {"creationTimestamp": "NOW-1h"}}}},
+	"Pods":     {"items": {"*": {"metadata": {"creationTimestamp": "NOW-1h"}},
+		"local-path-provisioner-*": {"status": {"conditions": {"Ready": {"status": "True"}}}}}},
 	"Services": {"items": {"*": {"metadata": {"creationTimestamp": "NOW-1h"}}}}
 }`
 

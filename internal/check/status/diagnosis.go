@@ -10,6 +10,7 @@ type Diagnosis struct {
 	Health    Health    `json:"health"`              // warnings leave it healthy
 	Path      []Step    `json:"path,omitempty"`      // for one object: its steps, up to the first that fails
 	Findings  []Finding `json:"findings"`            // failures first, and among them the deepest cause
+	Settling  []string  `json:"settling,omitempty"`  // problems that are too new to be findings
 	Unchecked []string  `json:"unchecked,omitempty"` // what could not be examined, and why
 }
 

@@ -11,12 +11,14 @@ import (
 // Status is the report of "slipway status": the state of one cluster at one moment. A value that could not be read
 // is zero, and Problems says why.
 type Status struct {
-	Cluster      string         `json:"cluster"`
-	Kubernetes   string         `json:"kubernetes"` // the declared version, such as "1.30.3"
-	Endpoint     string         `json:"endpoint"`   // "10.0.0.100:6443"
-	Time         time.Time      `json:"time"`
-	Health       Health         `json:"health"`
-	Nodes        []Node         `json:"nodes"`        // in the file's order, undeclared ones last
+	Cluster    string    `json:"cluster"`
+	Kubernetes string    `json:"kubernetes"` // the declared version, such as "1.30.3"
+	Endpoint   string    `json:"endpoint"`   // "10.0.0.100:6443"
+	Time       time.Time `json:"time"`
+	Health     Health    `json:"health"`
+	Nodes      []Node    `json:"nodes"` // in the file's order, undeclared ones last
+	// NodesUnknown says that the API could not be read, so nothing is known about whether nodes have joined or are Ready.
+	NodesUnknown bool           `json:"nodesUnknown,omitempty"`
 	ControlPlane []ControlPlane `json:"controlPlane"` // one per control-plane or load-balancer node
 	Etcd         []Member       `json:"etcd"`
 	Certificates []Certificate  `json:"certificates"`

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -31,18 +30,14 @@ func (c *Client) CheckReadable(ctx context.Context) error {
 // CheckWritable returns nil if the API server accepts a write. It renews the Lease kube-system/slipway-status, because
 // a dry run would not reach etcd.
 func (c *Client) CheckWritable(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
 	lease := coordination.Lease(statusName, metav1.NamespaceSystem).WithSpec(coordination.LeaseSpec().WithRenewTime(metav1.NowMicro()))
 	_, err := c.Typed.CoordinationV1().Leases(metav1.NamespaceSystem).Apply(ctx, lease, metav1.ApplyOptions{FieldManager: FieldManager, Force: true})
 	return err
 }
 
-// CheckWebhooks returns an error if an admission webhook for pods fails or times out. It creates a pod in the
+// CheckPodAdmission returns an error if an admission webhook for pods fails or times out. It creates a pod in the
 // namespace default as a dry run. A policy that rejects the pod is not an error.
-func (c *Client) CheckWebhooks(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 15*time.Second) // a webhook has 10 s by default
-	defer cancel()
+func (c *Client) CheckPodAdmission(ctx context.Context) error {
 	_, err := c.Typed.CoreV1().Pods(metav1.NamespaceDefault).Create(ctx, &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: statusName},
 		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "none", Image: "none:1", SecurityContext: &corev1.SecurityContext{
@@ -52,12 +47,22 @@ func (c *Client) CheckWebhooks(ctx context.Context) error {
 		}}}},
 	}, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("no answer within 15 s: %w", err)
+		return fmt.Errorf("no answer in time: %w", err)
 	}
 	if strings.Contains(fmt.Sprint(err), "failed calling webhook") {
 		return err
 	}
 	return nil
+}
+
+// CheckKubelet returns nil if the API server can use the kubelet of the named node, as kubectl logs and exec do.
+func (c *Client) CheckKubelet(ctx context.Context, node string) error {
+	answer, err := c.Typed.CoreV1().RESTClient().Get().Resource("nodes").Name(node).
+		SubResource("proxy", "healthz").Stream(ctx)
+	if err != nil {
+		return err
+	}
+	return answer.Close()
 }
 
 var failedWebhook = regexp.MustCompile(`failed calling webhook "([^"]+)"`)

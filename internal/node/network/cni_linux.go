@@ -23,7 +23,7 @@ import (
 
 const (
 	ourNetwork    = "10-slipway.conflist" // what the pod network's agent writes
-	ourIPAMDir    = "/run/cni/networks/slipway"
+	ourIPAMDir    = layout.PodAddresses
 	otherIPAMDirs = "/var/lib/cni/networks" // the default of the host-local plugin
 	inFlight      = 3 * time.Second         // a pod that is being given its address by the network before
 	retiredHint   = ".replaced-by-slipway"

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
@@ -27,19 +28,19 @@ func services(ctx context.Context, m machine.Machine) ([]node.ProgramStatus, err
 	var both errgroup.Group
 	both.Go(func() (err error) {
 		defer exit.OnPanic()
-		out[0], err = service(ctx, "containerd", func() error { _, err := latestContainers(ctx, m); return err })
+		out[0], err = service(ctx, m, "containerd", func() error { _, err := latestContainers(ctx, m); return err })
 		return err
 	})
 	both.Go(func() (err error) {
 		defer exit.OnPanic()
-		out[1], err = service(ctx, "kubelet",
+		out[1], err = service(ctx, m, "kubelet",
 			func() error { return askHealth(ctx, "http://"+layout.Loopback(layout.KubeletHealthPort)+"/healthz") })
 		return err
 	})
 	return out, both.Wait()
 }
 
-func service(ctx context.Context, name string, answers func() error) (node.ProgramStatus, error) {
+func service(ctx context.Context, m machine.Machine, name string, answers func() error) (node.ProgramStatus, error) {
 	p := node.ProgramStatus{Name: name}
 	said, err := machine.Output(ctx, nil, "systemctl", "show",
 		"--property=LoadState,ActiveState,SubState,Result,ExecMainStatus,DropInPaths", name)
@@ -60,6 +61,14 @@ func service(ctx context.Context, name string, answers func() error) (node.Progr
 	default:
 		if err := answers(); err != nil {
 			p.Trouble, p.Detail = "runs, but does not answer", err.Error()
+			pid, err := machine.Output(ctx, nil, "systemctl", "show", "--property=MainPID", "--value", name)
+			if err == nil {
+				p.PID, err = strconv.Atoi(strings.TrimSpace(pid))
+			}
+			if err != nil {
+				return p, err
+			}
+			p.Stall = findStall(m, p.PID)
 		}
 	}
 	said, err = machine.Output(ctx, nil, "journalctl", "--quiet", "--output=cat", "--lines=30",

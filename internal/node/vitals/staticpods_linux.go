@@ -56,7 +56,7 @@ func staticPods(ctx context.Context, m machine.Machine) ([]node.ProgramStatus, e
 			declared[pod.Name] = file
 			all.Go(func() {
 				defer exit.OnPanic()
-				out[i] = staticPod(ctx, pod, containers[pod.Spec.Containers[0].Name], unlisted == nil)
+				out[i] = staticPod(ctx, m, pod, containers[pod.Spec.Containers[0].Name], unlisted == nil)
 			})
 		}
 	}
@@ -65,7 +65,9 @@ func staticPods(ctx context.Context, m machine.Machine) ([]node.ProgramStatus, e
 }
 
 // staticPod judges by the pod's probe alone unless containers were listed.
-func staticPod(ctx context.Context, pod *corev1.Pod, c *runtimeapi.ContainerStatus, listed bool) node.ProgramStatus {
+func staticPod(
+	ctx context.Context, m machine.Machine, pod *corev1.Pod, c *runtimeapi.ContainerStatus, listed bool,
+) node.ProgramStatus {
 	p := node.ProgramStatus{Name: pod.Name}
 	switch address := healthURL(pod); {
 	case listed && c == nil:
@@ -76,6 +78,9 @@ func staticPod(ctx context.Context, pod *corev1.Pod, c *runtimeapi.ContainerStat
 	case address != "":
 		if err := askHealth(ctx, address); errors.Is(err, context.DeadlineExceeded) {
 			p.Trouble, p.Detail = "runs, but does not answer", err.Error()
+			if pids, err := pods.CgroupProcesses(m, c.GetId()); c != nil && err == nil && len(pids) > 0 {
+				p.PID, p.Stall = pids[0], findStall(m, pids[0])
+			}
 		} else if err != nil {
 			p.Trouble, p.Detail = "is not healthy", err.Error()
 		}

@@ -1,0 +1,100 @@
+package kube
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+
+	admissionv1 "k8s.io/api/admissionregistration/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+)
+
+// Webhook is one admission webhook.
+type Webhook struct {
+	Name   string
+	Object string // the kind and the name of its configuration, as kubectl takes them
+	Client admissionv1.WebhookClientConfig
+}
+
+// BlockingWebhooks returns the admission webhooks that refuse requests while they are down.
+func (c *Client) BlockingWebhooks(ctx context.Context) (out []Webhook, _ error) {
+	api := c.Typed.AdmissionregistrationV1()
+	add := func(w Webhook, policy *admissionv1.FailurePolicyType, rules []admissionv1.RuleWithOperations) {
+		if ptr.Deref(policy, admissionv1.Fail) == admissionv1.Fail && len(rules) > 0 {
+			out = append(out, w)
+		}
+	}
+	validating, err := api.ValidatingWebhookConfigurations().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("list validating webhooks: %w", err)
+	}
+	for _, config := range validating.Items {
+		for _, w := range config.Webhooks {
+			add(Webhook{w.Name, "validatingwebhookconfiguration " + config.Name, w.ClientConfig}, w.FailurePolicy, w.Rules)
+		}
+	}
+	mutating, err := api.MutatingWebhookConfigurations().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("list mutating webhooks: %w", err)
+	}
+	for _, config := range mutating.Items {
+		for _, w := range config.Webhooks {
+			add(Webhook{w.Name, "mutatingwebhookconfiguration " + config.Name, w.ClientConfig}, w.FailurePolicy, w.Rules)
+		}
+	}
+	return out, nil
+}
+
+// CheckWebhook returns nil if w's server accepts a connection from dial, and has a certificate that an API server would
+// accept. It sends no request. It does not verify the certificate of a URL without a CA bundle, because the API server
+// then uses the CAs of its own machine.
+func (c *Client) CheckWebhook(
+	ctx context.Context, w Webhook, dial func(ctx context.Context, network, address string) (net.Conn, error),
+) error {
+	address, name, err := c.resolveWebhook(ctx, w.Client)
+	if err != nil {
+		return err
+	}
+	verified := false // a server that wants the API server's own certificate ends the handshake afterwards
+	config := &tls.Config{
+		ServerName: name, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12,
+		InsecureSkipVerify: w.Client.Service == nil && len(w.Client.CABundle) == 0,
+		VerifyConnection:   func(tls.ConnectionState) error { verified = true; return nil },
+	}
+	if !config.RootCAs.AppendCertsFromPEM(w.Client.CABundle) && !config.InsecureSkipVerify {
+		return errors.New("its caBundle has no certificate")
+	}
+	raw, err := dial(ctx, "tcp", address)
+	if err != nil {
+		return err
+	}
+	conn := tls.Client(raw, config)
+	defer conn.Close()
+	if err := conn.HandshakeContext(ctx); !verified {
+		return fmt.Errorf("%s: %w", address, err)
+	}
+	return nil
+}
+
+// resolveWebhook returns the address to which an API server connects, and the name that it expects in the certificate.
+func (c *Client) resolveWebhook(ctx context.Context, w admissionv1.WebhookClientConfig) (address, name string, _ error) {
+	if ref := w.Service; ref != nil {
+		s, err := c.Typed.CoreV1().Services(ref.Namespace).Get(ctx, ref.Name, metav1.GetOptions{})
+		if err != nil {
+			return "", "", fmt.Errorf("in the namespace %s: %w", ref.Namespace, err)
+		}
+		host, port := cmp.Or(s.Spec.ClusterIP, s.Spec.ExternalName), ptr.Deref(ref.Port, 443)
+		return net.JoinHostPort(host, fmt.Sprint(port)), ref.Name + "." + ref.Namespace + ".svc", nil
+	}
+	u, err := url.Parse(ptr.Deref(w.URL, ""))
+	if err != nil {
+		return "", "", err
+	}
+	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443")), u.Hostname(), nil
+}
