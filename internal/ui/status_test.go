@@ -78,6 +78,7 @@ func degraded() *status.Status {
 func TestStatus(t *testing.T) {
 	for name, st := range map[string]*status.Status{
 		"healthy": healthy(), "degraded": degraded(),
+		"down":   {Cluster: "prod", Kubernetes: "1.30.3", Health: status.Down, NodesUnknown: true, Nodes: degraded().Nodes[4:5]},
 		"absent": {Cluster: "prod", Kubernetes: "1.30.3", Health: status.Absent, Nodes: degraded().Nodes[4:5]},
 	} {
 		t.Run(name, func(t *testing.T) {
