@@ -42,6 +42,8 @@ func (c *changingNetwork) findsBlackHole(*testing.T) {
 	mend := c.drop("ip protocol icmp")
 	c.statusSays(file, 1, "no answer to pings on 2", "pods do not reach other nodes")
 	mend()
+	// The kernel remembers the smaller path MTUs of earlier steps. It would send fragments, which pass the filter.
+	c.t.Log(c.exec("cp-1", "sh", "-ec", "ip route get $0; ip route flush cache", c.at("w-1")))
 	// Not TCP: the lab's cables carry its segments in larger pieces.
 	mend = c.drop("iif eth0 ip protocol udp ip length > 1400")
 	c.statusSays(file, 1, "the MTU is 1450, but only 1350 bytes get through", "write mtu = 1350")
