@@ -117,6 +117,8 @@ func (before Inventory) Compare(after Inventory) report.ObjectCheck {
 		case was.content == is.content:
 		case is.written.After(was.written) || is.writer != was.writer:
 			out.Others = append(out.Others, fmt.Sprintf("%s, by %s", id, is.writer))
+		case is.writer == "" && is.version != was.version: // the API server does not track the writers of every object
+			out.Others = append(out.Others, id+", by an unknown client")
 		default:
 			out.Changed = append(out.Changed, id+": holds something else, and nobody wrote it")
 		}

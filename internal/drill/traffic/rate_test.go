@@ -125,6 +125,7 @@ func TestCompareInventories(t *testing.T) {
 	late := early.Add(time.Hour)
 	one, two := [32]byte{1}, [32]byte{2}
 	before := Inventory{
+		"ConfigMap a/untracked": {uid: "10", version: "1", content: one},
 		"ConfigMap a/same":      {uid: "1", version: "1", content: one, writer: "kubectl", written: early},
 		"ConfigMap a/gone":      {uid: "2", version: "1", content: one},
 		"ConfigMap a/anew":      {uid: "3", version: "1", content: one},
@@ -135,6 +136,7 @@ func TestCompareInventories(t *testing.T) {
 		"ConfigMap a/relabeled": {uid: "8", version: "1", content: one, writer: "kubectl", written: early},
 	}
 	after := Inventory{
+		"ConfigMap a/untracked": {uid: "10", version: "2", content: two},
 		"ConfigMap a/same":      {uid: "1", version: "1", content: one, writer: "kubectl", written: early},
 		"ConfigMap a/anew":      {uid: "33", version: "9", content: one},
 		"Secret a/silently":     {uid: "4", version: "1", content: two, writer: "kubectl", written: early},
@@ -145,10 +147,10 @@ func TestCompareInventories(t *testing.T) {
 		"ConfigMap a/new":       {uid: "9"},
 	}
 	want := report.ObjectCheck{
-		Compared: 8, ByDesign: 1,
+		Compared: 9, ByDesign: 1,
 		Lost:    []string{"ConfigMap a/anew: another object has its name, with uid 33", "ConfigMap a/gone: gone"},
 		Changed: []string{"Secret a/silently: holds something else, and nobody wrote it"},
-		Others:  []string{"ConfigMap a/edited, by helm"},
+		Others:  []string{"ConfigMap a/edited, by helm", "ConfigMap a/untracked, by an unknown client"},
 	}
 	if d := cmp.Diff(want, before.Compare(after)); d != "" {
 		t.Error(d)
