@@ -43,14 +43,18 @@ func (m instance) nspawnArgs() []string {
 	return args
 }
 
-// awaitArgs runs a command to its end and, when that was a reboot, the lab's restart command after
-// it: nspawn ends with 133 instead of rebooting.
+// awaitArgs returns a command line that runs nspawn and acts on its end. After a reboot (exit code 133), it runs the
+// lab's restart command. After a shutdown, it sets the link down, because the network namespace would still answer.
 func (m instance) awaitArgs(command []string) []string {
 	const await = `n=$1; shift; restart=; while [ "$n" -gt 0 ]; do restart="$restart '$1'"; shift; n=$((n-1)); done
 "$@"
-[ $? = 133 ] && eval "exec $restart"`
+case $? in
+133) eval "exec $restart" ;;
+0) ip link set "$0" down ;;
+esac
+exit`
 	restart := append(slices.Clone(m.lab.state.Restart), m.Name)
-	args := append([]string{"/bin/sh", "-c", await, "sh", strconv.Itoa(len(restart))}, restart...)
+	args := append([]string{"/bin/sh", "-c", await, m.network().veth, strconv.Itoa(len(restart))}, restart...)
 	return append(args, command...)
 }
 
