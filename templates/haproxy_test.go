@@ -90,6 +90,16 @@ func TestIsolatedBalancerGivesUpTheAddress(t *testing.T) {
 	b.awaitHealth(http.StatusServiceUnavailable)
 }
 
+func TestBalancerOfAnotherClusterGivesUpTheAddress(t *testing.T) {
+	b := startBalancer(t, time.Hour)
+	own := b.certificate.Load()
+	b.issueCertificate()
+	b.awaitHealth(http.StatusServiceUnavailable)
+	b.set(unready, "a", "b", "c")
+	b.certificate.Store(own)
+	b.awaitHealth(http.StatusOK)
+}
+
 // apiServer answers /readyz as the test says, and all other requests with its name.
 type apiServer struct {
 	Name, Address string
@@ -115,22 +125,24 @@ type balancer struct {
 	t                *testing.T
 	servers          map[string]*apiServer
 	endpoint, health *net.TCPListener
+	certificate      atomic.Pointer[tls.Certificate] // of all servers
 }
 
 func startBalancer(t *testing.T, grace time.Duration) *balancer {
 	program, dir := needtest.Program(t, "/usr/sbin/haproxy", "haproxy"), t.TempDir()
 	t.Parallel()
 	b := &balancer{t: t, servers: map[string]*apiServer{}}
-	chain, key, err := cert.GenerateSelfSignedCertKey("kubernetes", nil, nil)
-	b.check(err)
-	pair, err := tls.X509KeyPair(chain, key)
-	b.check(err)
+	chain := b.issueCertificate()
+	config := &tls.Config{
+		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return b.certificate.Load(), nil },
+		SessionTicketsDisabled: true,
+	}
 	for _, name := range []string{"a", "b", "c"} {
 		s := &apiServer{Name: name, listener: b.listen()}
 		s.Address, b.servers[name] = s.listener.Addr().String(), s
 		s.readyz.Store(ready)
 		server := &http.Server{Handler: s, ErrorLog: log.New(io.Discard, "", 0)}
-		go server.Serve(tls.NewListener(s.listener, &tls.Config{Certificates: []tls.Certificate{pair}}))
+		go server.Serve(tls.NewListener(s.listener, config))
 		t.Cleanup(func() { server.Close() })
 	}
 	ca, script := filepath.Join(dir, "ca.crt"), filepath.Join(dir, "haproxy-sessions.lua")
@@ -157,6 +169,16 @@ func startBalancer(t *testing.T, grace time.Duration) *balancer {
 	t.Cleanup(func() { _ = cmd.Wait() }) // the end of the test kills it
 	time.Sleep(2 * time.Second)          // until a server's first check, one failure marks it as down
 	return b
+}
+
+// issueCertificate gives the servers a certificate from a new CA, and returns both in PEM.
+func (b *balancer) issueCertificate() []byte {
+	chain, key, err := cert.GenerateSelfSignedCertKey("kubernetes", nil, nil)
+	b.check(err)
+	pair, err := tls.X509KeyPair(chain, key)
+	b.check(err)
+	b.certificate.Store(&pair)
+	return chain
 }
 
 func (b *balancer) check(err error) {

@@ -15,6 +15,24 @@ local function cut(name, server, reason)
   end
 end
 
+-- A server counts as alive only if its certificate was valid at the last handshake. Otherwise the balancer of a former
+-- cluster would hold the address. A check that times out changes nothing.
+local verified = {}
+
+local function admit(name, server, twin)
+  local result = server:get_stats().check_status or ""
+  if result:find("L7") then
+    verified[name] = true
+  elseif result:find("L6RSP") then
+    verified[name] = false
+  end
+  if verified[name] then
+    twin:set_ready()
+  elseif is_down(server) then
+    twin:set_drain()
+  end
+end
+
 core.register_task(function()
   local ready, alive = core.backends.apiservers, core.backends.alive
   local unready_ms = {}
@@ -23,6 +41,7 @@ core.register_task(function()
     local any_ready = ready:get_stats().act > 0
     for name, server in pairs(ready.servers) do
       local unready, twin = is_down(server), alive.servers[name]
+      admit(name, server, twin)
       unready_ms[name] = unready and any_ready and (unready_ms[name] or 0) + round_ms or 0
       local reason = unready and is_down(twin) and "dead" or unready_ms[name] >= grace_ms and "still unready"
       if reason then
