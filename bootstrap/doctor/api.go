@@ -98,7 +98,8 @@ func (x *Examination) followUp(whole context.Context, explained diagnose.Object)
 	defer cancel()
 	var nodes []string
 	for _, n := range x.Nodes.Items {
-		if x.Status == nil && (explained.Kind != "node" || explained.Name == n.Name) { // status asks the kubelets, too
+		// status has asked the kubelets of the Ready nodes.
+		if explained.Kind == "node" && explained.Name == n.Name || explained.Kind != "node" && x.Status == nil {
 			nodes = append(nodes, n.Name)
 		}
 	}

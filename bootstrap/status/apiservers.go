@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -19,12 +20,9 @@ import (
 
 const (
 	// apiTestTimeout limits one test at one server. It is longer than the 10 seconds that a webhook has by default.
-	apiTestTimeout   = 12 * time.Second
+	apiTestTimeout   = 15 * time.Second
 	parallelAPITests = 300
 )
-
-// errNotTried is the result of an [apiTest] that cannot run at a server.
-var errNotTried = errors.New("not tried")
 
 // apiServer is a ready API server and its machine.
 type apiServer struct {
@@ -53,9 +51,15 @@ func connectReadyAPI(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (*ku
 	return m.API()
 }
 
-// findAPIServers returns the API servers that are ready, in the order of the cluster file.
-func findAPIServers(ctx context.Context, f *fleet.Fleet) []apiServer {
-	machines := f.ControlPlanes()
+// findAPIServers returns the API servers that are ready, in the order of the cluster file. It leaves out the control
+// planes that are not among the Nodes in service, unless none is.
+func findAPIServers(ctx context.Context, f *fleet.Fleet, inService []corev1.Node) []apiServer {
+	machines := slices.DeleteFunc(f.ControlPlanes(), func(m *fleet.Machine) bool {
+		return !slices.ContainsFunc(inService, func(n corev1.Node) bool { return n.Name == m.Node.Name })
+	})
+	if len(machines) == 0 {
+		machines = f.ControlPlanes()
+	}
 	servers := make([]apiServer, len(machines))
 	_ = fleet.ForEach(machines, func(m *fleet.Machine) error { // statusControlPlane reports those that are not ready
 		client, err := connectReadyAPI(ctx, f, m)
@@ -75,9 +79,13 @@ func runAPITests(ctx context.Context, servers []apiServer, tests []apiTest) (pro
 		for j, server := range servers {
 			all.Go(func() error {
 				defer exit.OnPanic()
+				if ctx.Err() != nil { // other tests have hung, and report that
+					results[i][j] = kube.ErrUntested
+					return nil
+				}
 				ctx, cancel := context.WithTimeout(ctx, apiTestTimeout)
 				defer cancel()
-				// The first attempt may use a connection to a machine that has rebooted.
+				// A machine that has rebooted resets the API server's old connection at the first attempt.
 				if err := test.run(ctx, server); err != nil && test.run(ctx, server) != nil {
 					results[i][j] = err
 				}
@@ -98,7 +106,7 @@ func (t apiTest) record(servers []apiServer, results []error) []check.Problem {
 	var failed []string
 	var first error
 	for i, err := range results {
-		if err != nil && !errors.Is(err, errNotTried) {
+		if err != nil && !errors.Is(err, kube.ErrUntested) {
 			failed, first = append(failed, servers[i].machine.Node.Name), cmp.Or(first, err)
 		}
 	}

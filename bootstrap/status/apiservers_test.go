@@ -8,6 +8,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -24,8 +25,8 @@ func TestRunAPITests(t *testing.T) {
 		"all pass":           {nil, "", status.Score{Passed: 1, Tried: 1}},
 		"one fails":          {map[string]error{"cp-2": refused}, "it fails through cp-2: refused", status.Score{Tried: 1}},
 		"all fail":           {map[string]error{"cp-1": refused, "cp-2": refused}, "it fails: refused", status.Score{Tried: 1}},
-		"the only try fails": {map[string]error{"cp-1": errNotTried, "cp-2": refused}, "it fails: refused", status.Score{Tried: 1}},
-		"none is tried":      {map[string]error{"cp-1": errNotTried, "cp-2": errNotTried}, "", status.Score{}},
+		"the only try fails": {map[string]error{"cp-1": kube.ErrUntested, "cp-2": refused}, "it fails: refused", status.Score{Tried: 1}},
+		"none is tried":      {map[string]error{"cp-1": kube.ErrUntested, "cp-2": kube.ErrUntested}, "", status.Score{}},
 	} {
 		var score status.Score
 		var got string

@@ -52,7 +52,7 @@ func testFunction(
 func testAPIServers(
 	ctx context.Context, f *fleet.Fleet, mode mode, client *kube.Client, o *kube.Overview,
 ) (scores status.APITests, problems []check.Problem) {
-	var writes, tokens status.Score
+	var writes status.Score
 	tests := []apiTest{{
 		run: func(ctx context.Context, s apiServer) error { return s.client.CheckWritable(ctx) }, score: &writes,
 		problem: check.Problem{
@@ -70,7 +70,7 @@ func testAPIServers(
 		run: func(ctx context.Context, s apiServer) error {
 			return s.client.CheckTokens(ctx, f.Cluster.ServiceAccountIssuer(), f.Certs.ServiceAccountBundle())
 		},
-		score: &tokens,
+		score: &scores.Tokens,
 		problem: check.Problem{
 			Topic: check.TopicTokens, What: "the tokens of pods do not work",
 			Remedy: mode.repairRemedy("restores the API server's keys and flags") +
@@ -90,8 +90,8 @@ func testAPIServers(
 			tests = append(tests, kubeletTest(n.Name, &scores.Kubelets))
 		}
 	}
-	problems = append(problems, runAPITests(ctx, findAPIServers(ctx, f), tests)...)
-	scores.Writes, scores.Tokens = writes.AllPassed(), tokens.AllPassed()
+	problems = append(problems, runAPITests(ctx, findAPIServers(ctx, f, o.Nodes.Items), tests)...)
+	scores.Writes = writes.AllPassed()
 	return scores, problems
 }
 
@@ -101,7 +101,7 @@ func webhookTest(f *fleet.Fleet, w kube.Webhook, score *status.Score) apiTest {
 	return apiTest{
 		run: func(ctx context.Context, s apiServer) error {
 			if s.machine.Host == nil || proxied {
-				return errNotTried
+				return kube.ErrUntested
 			}
 			return s.client.CheckWebhook(ctx, w, s.machine.Host.Dial)
 		},

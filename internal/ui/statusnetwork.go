@@ -41,7 +41,7 @@ func (s statusText) function(f *status.FunctionalTests) string {
 		}
 		return fmt.Sprintf("%s %s %d/%d", mark(c.AllPassed()), name, c.Passed, c.Tried)
 	}
-	text := s.Bold.Render("Tested") + mark(f.Writes) + " API writes" + mark(f.Tokens) + " tokens" +
+	text := s.Bold.Render("Tested") + mark(f.Writes) + " API writes" + count("tokens", f.Tokens) +
 		count("webhooks", f.Webhooks) + count("kubelets", f.Kubelets) +
 		count("DNS", f.Names) + count("Services", f.Services) + count("pod paths", f.Paths)
 	if f.Services.Tried < f.Ready {

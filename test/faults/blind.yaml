@@ -81,6 +81,7 @@
   first: ['cp-2|10\.72\.0\.12', 'etcd|2379', 'apiserver-etcd-client|certificate|x509']
 
 - name: leaked address leases have used up a node's pod range
+  remedies: 1
   machine: cp-1
   do: |
     range=$(kubectl get node cp-1 -o 'jsonpath={.spec.podCIDR}')
@@ -90,6 +91,7 @@
       lease=/run/cni/networks/slipway/${range%.*}.$i
       if [ ! -e "$lease" ]; then
         printf '%064x\r\neth0' "$i" >"$lease"
+        touch -d yesterday "$lease"
         echo "$lease" >>/opt/leaked-leases
       fi
     done

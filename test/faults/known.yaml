@@ -1,10 +1,36 @@
 # Faults that the author of the checks has chosen. doctor_campaign_test.go explains the fields.
+- name: a webhook for ConfigMaps is dead
+  remedies: 1
+  machine: cp-1
+  do: |
+    kubectl create -f - <<EOF
+    apiVersion: admissionregistration.k8s.io/v1
+    kind: ValidatingWebhookConfiguration
+    metadata: {name: lint}
+    webhooks:
+    - {name: lint.example.com, sideEffects: None, admissionReviewVersions: [v1], clientConfig: {url: "https://127.0.0.1:9/lint"},
+       rules: [{operations: [CREATE], apiGroups: [""], apiVersions: [v1], resources: [configmaps]}]}
+    EOF
+  undo: kubectl delete validatingwebhookconfiguration lint --ignore-not-found
+  first: ['the admission webhook lint.example.com fails', 'refused']
+- name: one API server has another service account key
+  remedies: 2
+  machine: cp-2
+  do: cd /etc/kubernetes/pki; cp -p sa.pub /opt; cat front-proxy-ca.crt >sa.pub; pkill -KILL -f '^kube-apiserver'
+  undo: cmp -s /opt/sa.pub /etc/kubernetes/pki/sa.pub || { mv /opt/sa.pub /etc/kubernetes/pki; pkill -f '^kube-apiserver'; }
+  first: ['cp-2: .*sa.pub was changed', 'rejects a token']
+- name: etcd gets almost no CPU time
+  machine: cp-3
+  do: crictl update --cpu-period 1000000 --cpu-quota 1000 $(crictl ps -q --name '^etcd$')
+  undo: crictl update --cpu-period 100000 --cpu-quota 10000000 $(crictl ps -q --name '^etcd$')
+  first: ['cp-3: etcd .* almost no CPU time']
 - name: the kubelet is stopped
   machine: w-1
   do: systemctl stop kubelet
   undo: systemctl start kubelet
   first: ['w-1: kubelet is stopped']
 - name: containerd hangs
+  remedies: 1
   machine: w-2
   do: pkill -STOP -x containerd
   undo: pkill -CONT -x containerd
@@ -15,6 +41,7 @@
   undo: umount -l /var/log/pods
   first: ['w-1: .* run out of inodes in /var/log/pods']
 - name: a CNI plugin is deleted
+  remedies: 1
   machine: w-2
   do: mv /opt/cni/bin/portmap /opt/
   undo: mv /opt/portmap /opt/cni/bin/
@@ -40,6 +67,7 @@
   undo: rm /etc/kubernetes/manifests/kube-scheduler.yaml.bak; systemctl restart kubelet
   first: ['cp-2: kube-scheduler has two manifests']
 - name: a node was left cordoned
+  remedies: 1
   machine: cp-1
   do: kubectl cordon w-2
   undo: kubectl uncordon w-2

@@ -8,8 +8,10 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 )
 
-// releaseAddresses deletes the leases of the host-local plugin that name no sandbox. It deletes none if crictl fails.
-const releaseAddresses = `pods=$(crictl pods -q) && grep -LF "$pods" ` + layout.PodAddresses + `/*.*.*.* | xargs -r rm`
+// releaseAddresses deletes the leases of the host-local plugin that name no sandbox. It spares new ones, whose sandbox
+// may be starting. It deletes none if crictl fails.
+const releaseAddresses = `pods=$(crictl pods -q) && find ` + layout.PodAddresses +
+	` -name '*.*.*.*' -mmin +5 ! -exec grep -qF "$pods" {} \; -delete`
 
 // checkPodAddresses finds nodes whose new pods get no address, and tells a range that is too small from a leak.
 func checkPodAddresses(e *Evidence) (out []*finding) {
@@ -31,11 +33,14 @@ func checkPodAddresses(e *Evidence) (out []*finding) {
 		if refusals[n.Name] == "" || err != nil || !cidr.Addr().Is4() {
 			continue
 		}
+		if strings.HasSuffix(refusals[n.Name], "-"+cidr.Addr().Next().String()) { // flannel has closed the range
+			continue
+		}
 		size := 1<<(32-cidr.Bits()) - 3 // without the network, the gateway and the broadcast address
 		f := failure(cni.of(n.Name), "addresses of former pods have leaked, and new pods get none").
 			seen(fmt.Sprintf("pods use %d of the %d addresses of %s", used[n.Name], size, cidr), refusals[n.Name])
 		switch {
-		case used[n.Name] >= size:
+		case used[n.Name] >= size*9/10: // the others may belong to pods that start or end
 			f.What = "pods use all addresses of the node's range"
 			f.fix("move pods to other nodes, and lower the kubelet's max_pods to %d", size)
 		case e.Status != nil && e.Status.Network != nil: // it is Slipway's pod network

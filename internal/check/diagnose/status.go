@@ -16,7 +16,8 @@ func checkStatus(e *Evidence) (out []*finding) {
 		// Other checks say more about these.
 		if p.Topic == check.TopicMachine || p.Topic == check.TopicAPI || p.Topic == check.TopicCertificates ||
 			p.Topic == check.TopicAway || p.Topic == check.TopicPods && len(e.Pods.Items) > 0 ||
-			p.Topic == check.TopicSubnetLease && len(e.IgnoredLeases) > 0 {
+			p.Topic == check.TopicSubnetLease && len(e.IgnoredLeases) > 0 ||
+			p.Topic == check.TopicKubelet && e.Kubelets[p.Node] != "" {
 			continue
 		}
 		f := failure(symptom.of(""), "%s", p.What).seen(p.Evidence...) // every problem of status degrades the cluster

@@ -12,7 +12,7 @@ type FunctionalTests struct {
 // APITests holds the results of the tests that must pass through every ready API server.
 type APITests struct {
 	Writes   bool  `json:"writes"`   // the API accepts writes and admits a new pod
-	Tokens   bool  `json:"tokens"`   // it issues and accepts the tokens of service accounts
+	Tokens   Score `json:"tokens"`   // it issues and accepts the tokens of service accounts
 	Webhooks Score `json:"webhooks"` // admission webhooks that can block a write
 	Kubelets Score `json:"kubelets"` // kubelets of Ready nodes
 }

@@ -2,8 +2,11 @@ package kube
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
 	"regexp"
 	"strings"
 
@@ -11,9 +14,13 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	coordination "k8s.io/client-go/applyconfigurations/coordination/v1"
+	"k8s.io/client-go/rest"
 )
 
 const statusName = "slipway-status"
+
+// ErrUntested is the result of a check that can say nothing, neither good nor bad.
+var ErrUntested = errors.New("not tested")
 
 // CheckReadable returns nil if the API server is ready and can read an object. [Client.CheckReady] alone still succeeds just after
 // the server has lost etcd.
@@ -56,13 +63,29 @@ func (c *Client) CheckPodAdmission(ctx context.Context) error {
 }
 
 // CheckKubelet returns nil if the API server can use the kubelet of the named node, as kubectl logs and exec do.
+// The kubelet writes the answer, so CheckKubelet follows no redirect and reads only the start.
 func (c *Client) CheckKubelet(ctx context.Context, node string) error {
-	answer, err := c.Typed.CoreV1().RESTClient().Get().Resource("nodes").Name(node).
-		SubResource("proxy", "healthz").Stream(ctx)
+	core := c.Typed.CoreV1().RESTClient().(*rest.RESTClient)
+	at := core.Get().Resource("nodes").Name(node).SubResource("proxy", "healthz").URL()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, at.String(), nil)
 	if err != nil {
 		return err
 	}
-	return answer.Close()
+	client := *core.Client
+	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	answer, err := client.Do(request)
+	if err != nil {
+		return err
+	}
+	defer answer.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(answer.Body, 4<<10))
+	if err != nil || answer.StatusCode == http.StatusOK {
+		return err
+	}
+	if refusal := new(apierrors.StatusError); json.Unmarshal(text, &refusal.ErrStatus) == nil && refusal.Error() != "" {
+		return refusal
+	}
+	return fmt.Errorf("%s: %s", answer.Status, text)
 }
 
 var failedWebhook = regexp.MustCompile(`failed calling webhook "([^"]+)"`)

@@ -8,16 +8,21 @@ import (
 
 	"gopkg.in/go-jose/go-jose.v2/jwt"
 	authenticationv1 "k8s.io/api/authentication/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/keyutil"
 )
 
 // CheckTokens returns nil if the API server issues service account tokens under the name issuer, signs them with one of
 // publicKeys (PEM), and accepts them. It requests one token, whose audience makes it useless as a credential.
+// It returns [ErrUntested] if a policy refuses that request.
 func (c *Client) CheckTokens(ctx context.Context, issuer string, publicKeys []byte) error {
 	audiences := []string{statusName}
 	issued, err := c.Typed.CoreV1().ServiceAccounts(metav1.NamespaceSystem).CreateToken(ctx, "default",
 		&authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{Audiences: audiences}}, metav1.CreateOptions{})
+	if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) {
+		return ErrUntested
+	}
 	if err != nil {
 		return fmt.Errorf("request a token: %w", err)
 	}

@@ -11,15 +11,17 @@ import (
 	"net/url"
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 )
 
 // Webhook is one admission webhook.
 type Webhook struct {
-	Name   string
-	Object string // the kind and the name of its configuration, as kubectl takes them
-	Client admissionv1.WebhookClientConfig
+	Name       string
+	Object     string // the kind and the name of its configuration, as kubectl takes them
+	Client     admissionv1.WebhookClientConfig
+	Namespaces *metav1.LabelSelector // whose objects it gets; nil for all
 }
 
 // BlockingWebhooks returns the admission webhooks that refuse requests while they are down.
@@ -36,7 +38,8 @@ func (c *Client) BlockingWebhooks(ctx context.Context) (out []Webhook, _ error) 
 	}
 	for _, config := range validating.Items {
 		for _, w := range config.Webhooks {
-			add(Webhook{w.Name, "validatingwebhookconfiguration " + config.Name, w.ClientConfig}, w.FailurePolicy, w.Rules)
+			add(Webhook{w.Name, "validatingwebhookconfiguration " + config.Name, w.ClientConfig, w.NamespaceSelector},
+				w.FailurePolicy, w.Rules)
 		}
 	}
 	mutating, err := api.MutatingWebhookConfigurations().List(ctx, metav1.ListOptions{})
@@ -45,7 +48,8 @@ func (c *Client) BlockingWebhooks(ctx context.Context) (out []Webhook, _ error) 
 	}
 	for _, config := range mutating.Items {
 		for _, w := range config.Webhooks {
-			add(Webhook{w.Name, "mutatingwebhookconfiguration " + config.Name, w.ClientConfig}, w.FailurePolicy, w.Rules)
+			add(Webhook{w.Name, "mutatingwebhookconfiguration " + config.Name, w.ClientConfig, w.NamespaceSelector},
+				w.FailurePolicy, w.Rules)
 		}
 	}
 	return out, nil
@@ -53,10 +57,13 @@ func (c *Client) BlockingWebhooks(ctx context.Context) (out []Webhook, _ error) 
 
 // CheckWebhook returns nil if w's server accepts a connection from dial, and has a certificate that an API server would
 // accept. It sends no request. It does not verify the certificate of a URL without a CA bundle, because the API server
-// then uses the CAs of its own machine.
+// then uses the CAs of its own machine. It returns [ErrUntested] if w selects no namespace, or its Service is headless.
 func (c *Client) CheckWebhook(
 	ctx context.Context, w Webhook, dial func(ctx context.Context, network, address string) (net.Conn, error),
 ) error {
+	if err := c.requireNamespace(ctx, w.Namespaces); err != nil {
+		return err
+	}
 	address, name, err := c.resolveWebhook(ctx, w.Client)
 	if err != nil {
 		return err
@@ -82,12 +89,28 @@ func (c *Client) CheckWebhook(
 	return nil
 }
 
+// requireNamespace returns [ErrUntested] if selector matches no namespace. Service meshes turn webhooks off that way.
+func (c *Client) requireNamespace(ctx context.Context, selector *metav1.LabelSelector) error {
+	parsed, err := metav1.LabelSelectorAsSelector(selector)
+	if err != nil || parsed.String() == "" {
+		return err
+	}
+	found, err := c.Typed.CoreV1().Namespaces().List(ctx, metav1.ListOptions{LabelSelector: parsed.String(), Limit: 1})
+	if err == nil && len(found.Items) == 0 {
+		return ErrUntested
+	}
+	return err
+}
+
 // resolveWebhook returns the address to which an API server connects, and the name that it expects in the certificate.
 func (c *Client) resolveWebhook(ctx context.Context, w admissionv1.WebhookClientConfig) (address, name string, _ error) {
 	if ref := w.Service; ref != nil {
 		s, err := c.Typed.CoreV1().Services(ref.Namespace).Get(ctx, ref.Name, metav1.GetOptions{})
 		if err != nil {
 			return "", "", fmt.Errorf("in the namespace %s: %w", ref.Namespace, err)
+		}
+		if s.Spec.ClusterIP == corev1.ClusterIPNone {
+			return "", "", ErrUntested
 		}
 		host, port := cmp.Or(s.Spec.ClusterIP, s.Spec.ExternalName), ptr.Deref(ref.Port, 443)
 		return net.JoinHostPort(host, fmt.Sprint(port)), ref.Name + "." + ref.Namespace + ".svc", nil

@@ -2,6 +2,7 @@ package kube
 
 import (
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"net/http/httptest"
@@ -56,6 +57,10 @@ func TestCheckWebhook(t *testing.T) {
 		if !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: got %v, want %s", name, err, c.want)
 		}
+	}
+	off := Webhook{Client: config{Service: service("gone")}, Namespaces: &metav1.LabelSelector{MatchLabels: map[string]string{"never": "true"}}}
+	if err := client.CheckWebhook(t.Context(), off, nil); !errors.Is(err, ErrUntested) {
+		t.Errorf("a webhook for no namespace: %v", err)
 	}
 }
 
