@@ -9,8 +9,9 @@ import (
 )
 
 // drop lets w-1 silently drop what arrives and matches, until the function that it returns is called.
+// The filter sees packets after their reassembly: cp-1 remembers the smaller MTUs of earlier steps, and sends fragments.
 func (c *changingNetwork) drop(match string) (mend func()) {
-	c.exec("w-1", "nft", "add table fault; add chain fault in { type filter hook prerouting priority -500; }; add rule fault in "+match+" drop")
+	c.exec("w-1", "nft", "add table fault; add chain fault in { type filter hook prerouting priority -350; }; add rule fault in "+match+" drop")
 	return func() { c.exec("w-1", "nft", "delete table fault") }
 }
 
@@ -42,8 +43,6 @@ func (c *changingNetwork) findsBlackHole(*testing.T) {
 	mend := c.drop("ip protocol icmp")
 	c.statusSays(file, 1, "no answer to pings on 2", "pods do not reach other nodes")
 	mend()
-	// The kernel remembers the smaller path MTUs of earlier steps. It would send fragments, which pass the filter.
-	c.t.Log(c.exec("cp-1", "sh", "-ec", "ip route get $0; ip route flush cache", c.at("w-1")))
 	// Not TCP: the lab's cables carry its segments in larger pieces.
 	mend = c.drop("iif eth0 ip protocol udp ip length > 1400")
 	c.statusSays(file, 1, "the MTU is 1450, but only 1350 bytes get through", "write mtu = 1350")
