@@ -1,6 +1,7 @@
 package traffic
 
 import (
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -148,12 +149,18 @@ func (s *faulty) watch(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusOK)
 	flush := w.(http.Flusher)
 	flush.Flush()
-	stop := time.AfterFunc(300*time.Millisecond, s.cond.Broadcast)
-	defer stop.Stop()
-	end := time.Now().Add(300 * time.Millisecond)
+	ctx, cancel := context.WithTimeout(r.Context(), 300*time.Millisecond)
+	defer cancel()
+	// Without the lock, the broadcast could come between the check of ctx and Wait, and be lost.
+	stop := context.AfterFunc(ctx, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.cond.Broadcast()
+	})
+	defer stop()
 	for next, sent := max(from-1, s.sent), 0; sent < 5; {
 		if next >= len(s.events) {
-			if time.Now().After(end) {
+			if ctx.Err() != nil {
 				return
 			}
 			s.cond.Wait()
