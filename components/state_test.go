@@ -89,6 +89,29 @@ func TestOnlyControlPlanesHoldAuthorities(t *testing.T) {
 	})
 }
 
+// TestPodInputsPrecedeTheirManifests guards the order in which a machine finds edited inputs and repairs them.
+func TestPodInputsPrecedeTheirManifests(t *testing.T) {
+	each(t, func(t *testing.T, in *Input, n config.Node) {
+		s, err := in.State(n)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, r := range s.Resources {
+			if r.ID().StaticPod() == "" || r.IsHost() {
+				continue
+			}
+			if len(r.File.RestartOn) == 0 {
+				t.Errorf("%s has no inputs", r.ID())
+			}
+			for _, id := range r.File.RestartOn {
+				if !slices.Contains(ids(s.Resources[:i]), id) {
+					t.Errorf("%s does not precede %s", id, r.ID())
+				}
+			}
+		}
+	})
+}
+
 // TestUnitsRestartOnWhatIsThere: a misspelt ID would never restart anything.
 func TestUnitsRestartOnWhatIsThere(t *testing.T) {
 	each(t, func(t *testing.T, in *Input, n config.Node) {

@@ -65,7 +65,14 @@ func (in *Input) manifestOf(p staticPod) (node.Resource, error) {
 	if err != nil {
 		return node.Resource{}, err
 	}
-	return textFile(path.Join(layout.Manifests, p.name+".yaml"), 0o600, text), nil
+	manifest := textFile(path.Join(layout.Manifests, p.name+".yaml"), 0o600, text)
+	manifest.File.RestartOn = ids(readOnce(p.inputs))
+	return manifest, nil
+}
+
+// readOnce returns the files among inputs that a program reads only at its start. It reads a renewed certificate again.
+func readOnce(inputs []node.Resource) []node.Resource {
+	return slices.DeleteFunc(slices.Clone(inputs), func(r node.Resource) bool { return r.File == nil || r.File.Renewal != nil })
 }
 
 // uid identifies the pod as it is to the kubelet, which otherwise makes one up from its own in-memory form of it: another version
@@ -150,12 +157,10 @@ func httpGet(scheme corev1.URIScheme, host string, port int, path string) *corev
 func fingerprint(inputs []node.Resource, image node.Image) string {
 	h := sha256.New()
 	h.Write([]byte(image.Manifest.Digest))
-	for _, r := range inputs {
-		if r.File != nil && r.File.Renewal == nil { // programs read a renewed certificate by themselves
-			sum := sha256.Sum256(r.File.Content)
-			h.Write([]byte(r.File.Path))
-			h.Write(sum[:])
-		}
+	for _, r := range readOnce(inputs) {
+		sum := sha256.Sum256(r.File.Content)
+		h.Write([]byte(r.File.Path))
+		h.Write(sum[:])
 	}
 	return hex.EncodeToString(h.Sum(nil))[:32]
 }

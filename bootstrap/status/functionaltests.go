@@ -73,8 +73,7 @@ func testAPIServers(
 		score: &scores.Tokens,
 		problem: check.Problem{
 			Topic: check.TopicTokens, What: "the tokens of pods do not work",
-			Remedy: mode.repairRemedy("restores the API server's keys and flags") +
-				". After that, restart the API server on its machine: crictl stop -t 30 $(crictl ps -q --name '^kube-apiserver$')",
+			Remedy: mode.repairRemedy("restores the API server's keys and flags, and restarts it"),
 		},
 	}}
 	tests = append(tests, keyTests(f, mode)...)

@@ -8,7 +8,7 @@ import (
 // Action is what a Change does to its resource.
 type Action string
 
-// The actions of a [Change]. Start and Restart apply to systemd units only.
+// The actions of a [Change]. Start applies to systemd units, and Restart to those and to static pods.
 const (
 	Create  Action = "create"
 	Update  Action = "update"

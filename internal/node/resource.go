@@ -47,6 +47,9 @@ type File struct {
 	Once string `json:"once,omitempty"`
 	// Data is the data directory of the static pod whose manifest this file is, or nil.
 	Data *DataDir `json:"data,omitempty"`
+	// RestartOn are the files that the static pod whose manifest this file is reads at its start. They are earlier in the
+	// state. If one of them was edited on the machine, its repair restarts the pod.
+	RestartOn []ResourceID `json:"restartOn,omitempty"`
 	// Renewal is set for a certificate that the machine renews by itself. A renewed one is no difference.
 	Renewal *Renewal `json:"renewal,omitempty"`
 }

@@ -14,7 +14,7 @@
   undo: kubectl delete validatingwebhookconfiguration lint --ignore-not-found
   first: ['the admission webhook lint.example.com fails', 'refused']
 - name: one API server has another service account key
-  remedies: 2
+  remedies: 1
   machine: cp-2
   do: cd /etc/kubernetes/pki; cp -p sa.pub /opt; cat front-proxy-ca.crt >sa.pub; pkill -KILL -f '^kube-apiserver'
   undo: cmp -s /opt/sa.pub /etc/kubernetes/pki/sa.pub || { mv /opt/sa.pub /etc/kubernetes/pki; pkill -f '^kube-apiserver'; }

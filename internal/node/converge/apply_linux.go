@@ -19,7 +19,7 @@ import (
 
 // apply deletes orphans and makes resources, in order.
 func apply(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s node.State, total int) error {
-	p := resource.NewPass(m, inv, s)
+	p := newPass(m, inv, s)
 	defer p.ResetImages()
 	done := 0
 	report := func(id node.ResourceID, a node.Action, reason string) {

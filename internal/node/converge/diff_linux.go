@@ -42,12 +42,19 @@ func Diff(ctx context.Context, m machine.Machine, s node.State) ([]node.Change, 
 	return append(unfinished, changes...), err
 }
 
-func diff(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s node.State) ([]node.Change, error) {
+// newPass returns a pass for s that knows the last complete state, if the machine has one. Without it, changes hide more
+// of their text, and no file counts as edited.
+func newPass(m machine.Machine, inv *inventory.Inventory, s node.State) *resource.Pass {
 	p := resource.NewPass(m, inv, s)
-	defer p.ResetImages()
-	if applied, err := readLast(m); err == nil { // without it, the changes only hide more
+	if applied, err := readLast(m); err == nil {
 		p.Applied = applied.Resources
 	}
+	return p
+}
+
+func diff(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s node.State) ([]node.Change, error) {
+	p := newPass(m, inv, s)
+	defer p.ResetImages()
 	deletes, err := orphanChanges(p, s)
 	if err != nil {
 		return nil, err

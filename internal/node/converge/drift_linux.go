@@ -14,7 +14,7 @@ import (
 )
 
 // Drift returns how the machine differs from its last complete state, or nil if it has none. It skips units and images,
-// because systemd or containerd may hang. It fails while a partial state is applied.
+// because systemd or containerd may hang. It lists no restarts, and fails while a partial state is applied.
 func Drift(ctx context.Context, m machine.Machine) ([]node.Change, error) {
 	s, err := readLast(m)
 	if err != nil {
@@ -30,5 +30,6 @@ func Drift(ctx context.Context, m machine.Machine) ([]node.Change, error) {
 	s.Resources = slices.DeleteFunc(s.Resources, func(r node.Resource) bool { return r.Unit != nil || r.Image != nil })
 	p := resource.NewPass(m, inv, s)
 	p.Applied = s.Resources
-	return p.Diff(ctx, s)
+	changes, err := p.Diff(ctx, s)
+	return slices.DeleteFunc(changes, func(c node.Change) bool { return c.Action == node.Restart }), err
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/slipway/slipway/internal/node/pods"
 )
 
-// chownGrace is how long the kubelet may take to stop a pod whose data gets another owner.
-const chownGrace = time.Minute
+// stopGrace is how long the kubelet may take to stop a pod whose files are about to be repaired.
+const stopGrace = time.Minute
 
 // chownData makes the pod's user the owner of its data. It stops the pod first, because the old process would go on
 // creating files that the new one cannot read. That removes the manifest f, which the caller writes afterwards, or the
@@ -29,7 +29,7 @@ func (f file) chownData(ctx context.Context, p *Pass) error {
 		return err
 	}
 	if len(running) > 0 || p.Exists(f.Path) {
-		if err := pods.StopLocked(ctx, p.Machine, node.StopRequest{Pods: []string{pod}, AsideDir: node.StoppedManifestsDir, Grace: chownGrace}); err != nil {
+		if err := pods.StopLocked(ctx, p.Machine, node.StopRequest{Pods: []string{pod}, AsideDir: node.StoppedManifestsDir, Grace: stopGrace}); err != nil {
 			return fmt.Errorf("stop %s to give its data to another user: %w", pod, err)
 		}
 	}

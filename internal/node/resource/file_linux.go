@@ -50,6 +50,8 @@ func (f file) diff(_ context.Context, p *Pass) (*node.Change, error) {
 	same := bytes.Equal(got, f.Content) || f.Renewal != nil && pki.IsRenewalOf(got, f.Content, f.Renewal.CA, time.Now())
 	if !same {
 		c.Before, c.After = p.RedactFound(f.File, got), p.showWanted(f.File)
+		applied := p.appliedFile(f.Path)
+		p.edited[node.KindFile.ID(f.Path)] = applied != nil && bytes.Equal(applied.Content, f.Content)
 	}
 	if is, want := files.AttributesOf(info), files.FormatAttributes(fs.FileMode(f.Mode), f.User, f.Group); is != want {
 		c.Reason = is + ", want " + want
@@ -61,7 +63,7 @@ func (f file) diff(_ context.Context, p *Pass) (*node.Change, error) {
 		}
 	}
 	if c.Reason == "" && same {
-		return nil, nil
+		return f.diffInputs(p), nil
 	}
 	return &c, nil
 }
@@ -88,6 +90,9 @@ func (f file) apply(ctx context.Context, p *Pass) error {
 		if err := f.chownData(ctx, p); err != nil {
 			return err
 		}
+	}
+	if err := f.stopReaders(ctx, p); err != nil {
+		return err
 	}
 	switch {
 	case f.Link != "":

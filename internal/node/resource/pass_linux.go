@@ -75,6 +75,7 @@ type Pass struct {
 	resources map[node.ResourceID]node.Resource // by ID
 	unitNames []string
 	differs   map[node.ResourceID]bool      // IDs found to differ
+	edited    map[node.ResourceID]bool      // files that the state leaves as they were applied, but whose content differs
 	taking    bool                          // State.TakeOver, on a machine that another tool's cluster was on
 	units     map[string]unitStatus         // nil: not asked yet
 	labels    map[labeledPath]selinux.Label // nil: not asked yet, or no SELinux
@@ -91,7 +92,7 @@ func NewPass(m machine.Machine, inv *inventory.Inventory, s node.State) *Pass {
 		Machine: m, Inventory: inv, resources: map[node.ResourceID]node.Resource{}, differs: map[node.ResourceID]bool{},
 		taking: s.TakeOver && (inv.Found == nil || inventory.TakenOver(m, s.Cluster)),
 	}
-	p.digestKey, p.onlyLabelDiffers = s.DigestKey, map[node.ResourceID]bool{}
+	p.digestKey, p.onlyLabelDiffers, p.edited = s.DigestKey, map[node.ResourceID]bool{}, map[node.ResourceID]bool{}
 	for _, r := range s.Resources {
 		p.resources[r.ID()] = r
 		if r.Unit != nil {
@@ -99,6 +100,16 @@ func NewPass(m machine.Machine, inv *inventory.Inventory, s node.State) *Pass {
 		}
 	}
 	return p
+}
+
+// appliedFile returns the file at path as it was last applied, or nil.
+func (p *Pass) appliedFile(path string) *node.File {
+	for _, r := range p.Applied {
+		if r.File != nil && r.File.Path == path {
+			return r.File
+		}
+	}
+	return nil
 }
 
 // SaveOriginal records in the new entry e how the machine was before r, and copies a file that r will replace, so that

@@ -35,12 +35,7 @@ func (p *Pass) showWanted(f *node.File) string {
 // RedactFound returns the text that a diff shows for found, the current content of the file f. It hides values that
 // Slipway did not write, because they may be passwords. For a secret or binary file it returns a keyed digest.
 func (p *Pass) RedactFound(f *node.File, found []byte) string {
-	var applied *node.File
-	for _, r := range p.Applied {
-		if r.File != nil && r.File.Path == f.Path {
-			applied = r.File
-		}
-	}
+	applied := p.appliedFile(f.Path)
 	if f.Secret || applied != nil && applied.Secret || !utf8.Valid(found) {
 		return digest(p.digestKey, found)
 	}
