@@ -70,7 +70,7 @@ func TestMembership(t *testing.T) {
 		c.write(planes(1, 2, 3, 4, 6))
 		c.labUp(append(machines, "cp-3=13", "cp-6=16")...)
 		go func() { // as soon as it is a learner
-			for range 600 {
+			for t.Context().Err() == nil {
 				if r := c.run("lab", "exec", "--name", c.name, "--dir", c.labDir(), "cp-1", "--", "sh", "-c", ownMember+"etcdctl member list"); strings.Contains(r.stdout, "10.62.0.13:2380") {
 					c.run("lab", "cut", "--name", c.name, "--dir", c.labDir(), "cp-3")
 					return
@@ -78,16 +78,11 @@ func TestMembership(t *testing.T) {
 				time.Sleep(200 * time.Millisecond)
 			}
 		}()
-		r := c.run("apply", "-f", file, "--timeout", "40s")
-		if r.code == 0 {
-			t.Fatalf("apply did not notice:\n%s", r.stderr)
-		}
+		c.says(c.run("apply", "-f", file, "--timeout", "90s"), 1, "cp-3 has no vote in etcd yet")
 		if got := c.membersAt("cp-1"); strings.Contains(got, "cp-6") || !strings.Contains(got, "(learner)") {
 			t.Errorf("members are %q", got)
 		}
-		if err := allReady(c.client(), "cp-1", "cp-2", "cp-4", "w-1"); err != nil {
-			t.Errorf("the others: %v\n%s", err, r.stderr)
-		}
+		c.becomesReady("cp-1", "cp-2", "cp-4", "w-1")
 		c.unlost(before)
 		c.lab("mend", "cp-3")
 		c.becomes(1, 2, 3, 4, 6)
