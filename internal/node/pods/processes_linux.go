@@ -88,7 +88,11 @@ func StaticPodProcesses(m machine.Machine, pods []string) ([]int, error) {
 		}
 		for _, dir := range logs {
 			name := filepath.Dir(dir)
-			pids, err := CgroupProcesses(m, "pod"+name[strings.LastIndex(name, "_")+1:])
+			cgroup := "pod" + name[strings.LastIndex(name, "_")+1:]
+			if workloadCgroup.MatchString(cgroup) { // such as etcd-backup-x, with a container named etcd
+				continue
+			}
+			pids, err := CgroupProcesses(m, cgroup)
 			if err != nil {
 				return nil, err
 			}

@@ -59,3 +59,13 @@ func TestHaltRefuses(t *testing.T) {
 		t.Error("it was moved")
 	}
 }
+
+func TestStopSparesWorkloadsWithSimilarNames(t *testing.T) {
+	const uid = "0a1b2c3d-0000-4000-8000-0123456789ab"
+	m := nodetest.New(t)
+	nodetest.Write(t, m, "/var/log/pods/kube-system_etcd-backup-x_"+uid+"/etcd/0.log", "")
+	nodetest.StartPod(t, m, "pod"+uid+"/etcd")
+	if found, err := StaticPodProcesses(m, []string{"etcd"}); err != nil || len(found) > 0 {
+		t.Errorf("the processes of the static pod are %v, %v; want none", found, err)
+	}
+}
