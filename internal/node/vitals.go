@@ -84,6 +84,7 @@ type NetworkVitals struct {
 
 // PolicyRoute is a route in a table that a routing rule puts before the main table, as VPN clients do.
 type PolicyRoute struct {
+	From     netip.Prefix `json:"from,omitzero"` // the sources that the rule selects; zero for all
 	To       netip.Prefix `json:"to"`
 	Table    int          `json:"table"`
 	Priority int          `json:"priority"` // of the rule

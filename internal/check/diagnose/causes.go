@@ -70,7 +70,7 @@ func link(all []*finding) {
 				seen[p], candidates, queue = true, append(candidates, byPart[p]...), append(queue, p.needs()...)
 			}
 		}
-		candidates = slices.DeleteFunc(candidates, func(c *finding) bool { return c.root() == f })
+		candidates = slices.DeleteFunc(candidates, func(c *finding) bool { return c.root() == f || f.specific && c.harmless })
 		if len(candidates) > 0 {
 			f.cause = candidates[max(0, slices.IndexFunc(candidates, func(c *finding) bool { return !c.harmless }))]
 		}

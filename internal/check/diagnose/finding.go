@@ -17,6 +17,7 @@ type finding struct {
 	check.Problem
 	harmless bool      // only with Warning: the state is normal; see [suspect]
 	intended bool      // only with Warning: it stays a warning, whatever it explains
+	specific bool      // its own text and remedy are better than a guess, so no suspect is its cause
 	part     part      // what the problem is about
 	needs    []part    // possible causes, beside those of [part.needs]
 	due      time.Time // the finding is dropped before this time, since the problem may pass by itself

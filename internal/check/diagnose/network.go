@@ -56,7 +56,16 @@ func checkNetwork(e *Evidence, m *Machine) (out []*finding) {
 
 // checkPolicyRoutes suspects the first routing rule whose table has a route to the pods of another node.
 func checkPolicyRoutes(e *Evidence, m *Machine) []*finding {
+	var own netip.Prefix
+	for i := range e.Nodes.Items {
+		if n := &e.Nodes.Items[i]; n.Name == m.Name {
+			own, _ = netip.ParsePrefix(n.Spec.PodCIDR) // without a range, the node has no pods
+		}
+	}
 	for _, r := range m.Network.PolicyRoutes {
+		if r.From.IsValid() && !r.From.Overlaps(own) {
+			continue
+		}
 		for i := range e.Nodes.Items {
 			other := &e.Nodes.Items[i]
 			pods, err := netip.ParsePrefix(other.Spec.PodCIDR)

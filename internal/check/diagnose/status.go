@@ -56,6 +56,7 @@ func place(e *Evidence, f *finding, p check.Problem) {
 		onNodes(hardware, containerRuntime, cni, kubelet, resolver)
 		f.fix("repair what the evidence names; if Slipway has put it there: %s", e.Repair)
 	case check.TopicTokens, check.TopicServerKeys:
+		f.specific = true // the server has answered, so the way to it works
 		if onNodes(apiServer); p.Nodes == nil {
 			f.maybeFrom(ofControlPlanes(e, apiServer)...)
 		}

@@ -3,10 +3,10 @@ package vitals
 import (
 	"cmp"
 	"context"
+	"net"
 	"net/netip"
 	"net/url"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/vishvananda/netlink"
@@ -55,16 +55,12 @@ func apiProxy(ctx context.Context, m machine.Machine) (string, error) {
 
 // policyRoutes returns the IPv4 routes of the tables that a routing rule puts before the main table.
 func policyRoutes(context.Context, machine.Machine) (out []node.PolicyRoute, err error) {
-	const mainPriority, most = 32766, 1000
+	const most = 1000
 	rules, err := netdump.Retry(func() ([]netlink.Rule, error) { return netlink.RuleList(netlink.FAMILY_V4) })
 	if err != nil {
 		return nil, machine.Ignore(unix.EOPNOTSUPP, err)
 	}
-	for _, rule := range rules {
-		usual := slices.Contains([]int{unix.RT_TABLE_UNSPEC, unix.RT_TABLE_LOCAL, unix.RT_TABLE_MAIN}, rule.Table)
-		if usual || rule.Priority >= mainPriority {
-			continue
-		}
+	for _, rule := range rulesBeforeMain(rules) {
 		routes, err := netdump.Retry(func() ([]netlink.Route, error) {
 			return netlink.RouteListFiltered(netlink.FAMILY_V4, &netlink.Route{Table: rule.Table}, netlink.RT_FILTER_TABLE)
 		})
@@ -72,10 +68,46 @@ func policyRoutes(context.Context, machine.Machine) (out []node.PolicyRoute, err
 			return nil, err
 		}
 		for _, r := range routes {
-			if to, err := netip.ParsePrefix(r.Dst.String()); err == nil && r.Type != unix.RTN_THROW && len(out) < most {
-				out = append(out, node.PolicyRoute{To: to, Table: rule.Table, Priority: rule.Priority})
+			if route, ok := selectRoute(rule, r); ok && len(out) < most {
+				out = append(out, route)
 			}
 		}
 	}
 	return out, nil
+}
+
+// rulesBeforeMain returns the rules that may take a pod's packet before the main table does. rules are in the kernel's
+// order. See ip-rule(8).
+func rulesBeforeMain(rules []netlink.Rule) (out []netlink.Rule) {
+	for _, r := range rules {
+		special := r.Mark != 0 || r.OifName != "" || r.IifName != "" && r.IifName != "cni0"
+		switch {
+		case special && !r.Invert, r.Table == unix.RT_TABLE_UNSPEC, r.Table == unix.RT_TABLE_LOCAL:
+		case r.Table != unix.RT_TABLE_MAIN:
+			out = append(out, r)
+		case r.Src == nil && r.Dst == nil && !r.Invert: // wg-quick adds such a rule, which leaves out only default routes
+			return out
+		}
+	}
+	return out
+}
+
+// selectRoute returns the part of route for which rule looks its table up. ok is false if there is none.
+func selectRoute(rule netlink.Rule, route netlink.Route) (r node.PolicyRoute, ok bool) {
+	r = node.PolicyRoute{To: prefixOf(route.Dst), Table: rule.Table, Priority: rule.Priority}
+	if !rule.Invert {
+		r.From = prefixOf(rule.Src)
+		if to := prefixOf(rule.Dst); to.IsValid() && !to.Overlaps(r.To) {
+			return r, false
+		} else if to.Bits() > r.To.Bits() {
+			r.To = to
+		}
+	}
+	return r, r.To.IsValid() && route.Type != unix.RTN_THROW
+}
+
+// prefixOf returns the zero Prefix for nil.
+func prefixOf(n *net.IPNet) netip.Prefix {
+	p, _ := netip.ParsePrefix(n.String())
+	return p
 }

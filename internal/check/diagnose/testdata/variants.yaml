@@ -16,6 +16,12 @@
   patch:
     Machines: {w-1: {network: {apiProxy: "proxy:3128", policyRoutes: [{to: 0.0.0.0/0, table: 52, priority: 5270}]}}}
 
+- name: a routing rule is not blamed for a Secret that cannot be decrypted
+  from: a secret is encrypted with a key that no api server has
+  patch:
+    Machines: {cp-1: {network: {policyRoutes: [{to: 0.0.0.0/0, table: 52, priority: 5270}]}}}
+  first: 'failure Secrets cannot be listed'
+
 - name: a file system is read-only
   patch:
     Machines: {w-1: {gauges: [{kind: disk space, path: /var, readOnly: true}]}}
