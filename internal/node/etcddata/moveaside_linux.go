@@ -23,12 +23,12 @@ const AsidePrefix = "removed-"
 // MoveAside moves the member's data to [layout.Removed], or to a directory in [layout.Etcd] if that is on another disk.
 // If purge is set, it deletes the data instead. Missing data is not an error.
 func MoveAside(m machine.Machine, purge bool) error {
+	if purge {
+		return purgeMember(m)
+	}
 	member := m.Path(layout.EtcdMember)
 	if _, err := os.Lstat(member); err != nil {
 		return machine.Ignore(os.ErrNotExist, err)
-	}
-	if purge {
-		return purgeMember(m)
 	}
 	now := time.Now().UTC().Format("20060102T150405Z")
 	aside := m.Path(layout.Removed, now, "etcd")
