@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/bootstrap/step/membership"
 )
 
@@ -13,5 +14,6 @@ func newApply(t *testing.T) *Apply {
 	r := New(fleettest.New(t), Options{})
 	r.members = membership.NoChanges(r.fleet, membership.Entries{})
 	r.removal = membership.NewRemoval(r.members, nil)
+	r.history.log = new(record.Log)
 	return r
 }

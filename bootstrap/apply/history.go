@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
@@ -150,8 +151,13 @@ func (a *Apply) GuardReverts(p *plan.Plan) error {
 // beginRecord records the run before it changes a machine. It then reserves the names and addresses of the file, and
 // checks that no worker has got a certificate for one of them since the plan was made.
 func (a *Apply) beginRecord(ctx context.Context) error {
+	creating, err := a.finishesCreation()
+	if err != nil {
+		return err
+	}
 	// The first record ends the check of unknownRemovals, which has not seen the objects during an outage.
-	if a.down == nil || a.history.log.HasState() {
+	// A cluster that is still being created has no objects of other operators.
+	if a.down == nil || a.history.log.HasState() || creating {
 		if err := a.history.log.Begin(ctx, a.command(), a.history.inputs); err != nil {
 			return err
 		}
@@ -163,10 +169,28 @@ func (a *Apply) beginRecord(ctx context.Context) error {
 	return a.reuse.Recheck(ctx, a.fleet)
 }
 
+// finishesCreation reports whether this state directory has begun to create the cluster, and no apply has finished since.
+func (a *Apply) finishesCreation() (bool, error) {
+	if a.fleet.LocalNode != "" || a.removal.AppliedUnknown {
+		return false, nil
+	}
+	served, errServed := a.fleet.Dir.Get(journal.ServedFile, new(time.Time))
+	recalled, errRecalled := a.fleet.Dir.Get(journal.RecalledFile, new([]string))
+	return !served && !recalled, errors.Join(errServed, errRecalled)
+}
+
+// rollbackCommand is the name under which a rollback is recorded.
+const rollbackCommand = "rollback"
+
+// rollbackUnfinished reports whether the record's last entry is a rollback that has failed or was interrupted.
+func (h *history) rollbackUnfinished() bool {
+	return h.log.Unfinished() && h.log.Last().Command == rollbackCommand
+}
+
 // command returns the name under which the run is recorded.
 func (a *Apply) command() string {
 	if a.options.Rollback {
-		return "rollback"
+		return rollbackCommand
 	}
 	if a.options.Keys != nil {
 		return a.options.Keys.Command

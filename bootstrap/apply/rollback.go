@@ -26,6 +26,8 @@ func (a *Apply) startRollback(j *journal.VersionChange, was string) error {
 	case j.Inferred:
 		return nothingToRollBack(fmt.Sprintf("the change from %s to %s is not in the cluster's record, "+
 			"so only the state directory that began it can take it back", j.From, j.To))
+	case j.Back && a.history.rollbackUnfinished():
+		// The journal may be finished already, because the last steps of a rollback come after that.
 	case j.Back && !j.Finished.IsZero():
 		return nothingToRollBack(fmt.Sprintf("the change from %s to %s was taken back already", j.From, j.To))
 	case !j.Unfinished() && was != j.To:

@@ -16,6 +16,8 @@ func TestCreate(t *testing.T) {
 		Prepare: func(*testing.T, *World) {},
 		Run:     func(t *testing.T, w *World, fault Fault) *Process { return w.Run(f.apply(t, w), fault) },
 		Only:    func(s Step) bool { return !strings.HasPrefix(s.Name, "API") || strings.Contains(s.Name, "daemonsets") },
+		// One member of etcd has data and no quorum, and no machine has the record.
+		Always: []Fault{{Step: "cp-3 converge #1", Mode: KillAfter}},
 		Finish: func(t *testing.T, w *World, first *Process) {
 			if interrupted(t, first) {
 				succeed(t, w, f.apply(t, w))

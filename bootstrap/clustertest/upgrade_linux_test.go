@@ -36,6 +36,8 @@ func TestRollback(t *testing.T) {
 					}
 				},
 				Run: func(t *testing.T, w *World, f Fault) *Process { return w.Run(to.rollback(t, w), f) },
+				// The journal in the state directory is finished, and the record is not.
+				Always: []Fault{{Step: "cp-3 record #2", Mode: KillBefore}},
 				Finish: func(t *testing.T, w *World, first *Process) {
 					if interrupted(t, first) {
 						err := w.Run(to.rollback(t, w), Fault{}).Err
