@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/node"
 )
 
 func declare(nodes string) file { return file{version: kubeversion.Default(), nodes: nodes} }
@@ -78,6 +79,23 @@ func TestBrokenLearnerGetsNoVote(t *testing.T) {
 			t.Fatalf("the apply ends with %v, want that cp-2 has no vote", err)
 		}
 		w.Break("cp-2", "", "")
+		succeed(t, w, to.apply(t, w))
+		to.check(t, w)
+	})
+}
+
+// etcd allows one learner at a time. So one that an earlier run has left joins first, wherever the file has it.
+func TestLeftLearnerJoinsFirst(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		declare("cp-1 cp-2 cp-3").create(t, w)
+		to := declare("cp-1 cp-2 cp-4")
+		w.Break("cp-4", "etcd", to.version)
+		if err := w.Run(to.apply(t, w), Fault{}).Err; err == nil || !strings.Contains(err.Error(), "cp-4 has no vote") {
+			t.Fatalf("the apply ends with %v, want that cp-4 has no vote", err)
+		}
+		w.Break("cp-4", "", "")
+		w.Reinstall("cp-1", node.Owner{})
 		succeed(t, w, to.apply(t, w))
 		to.check(t, w)
 	})

@@ -110,10 +110,7 @@ func (c *Changes) planEntries() {
 			return components.PeerURL(g.Node) == m.Peer && c.dead(g)
 		})
 	})
-	for _, m := range c.fleet.ControlPlanes() {
-		if !c.Joins(m) {
-			continue
-		}
+	for _, m := range c.joinOrder(c.fleet.ControlPlanes()) {
 		self := etcd.Member{Name: m.Node.Name, Peer: components.PeerURL(m.Node)}
 		if member, known := admin.FindMember(members, m.Node); known && member.Client != "" {
 			continue // it has started, and keeps its entry

@@ -62,11 +62,9 @@ func (c *Changes) order(declared []*fleet.Machine) (out []memberChange) {
 		}
 		add(kindRemove, m, "its member, which has lost its data, is removed")
 	}
-	for _, m := range declared {
-		if why, yes := c.joining[m.Node.Name]; yes {
-			voters, healthy = voters+1, healthy+1
-			add(kindJoin, m, "enters "+why+", votes when it has caught up")
-		}
+	for _, m := range c.joinOrder(declared) {
+		voters, healthy = voters+1, healthy+1
+		add(kindJoin, m, "enters "+c.joining[m.Node.Name]+", votes when it has caught up")
 	}
 	for _, m := range c.fleet.Former {
 		switch _, known := c.memberOf(m.Node); {
@@ -78,6 +76,22 @@ func (c *Changes) order(declared []*fleet.Machine) (out []memberChange) {
 		}
 	}
 	return out
+}
+
+// joinOrder returns those of the declared control planes that join. A learner that an earlier run has left comes
+// first, because etcd accepts no other until that one votes. The others keep the order of the file.
+func (c *Changes) joinOrder(declared []*fleet.Machine) []*fleet.Machine {
+	var learners, others []*fleet.Machine
+	for _, m := range declared {
+		switch member, known := c.memberOf(m.Node); {
+		case !c.Joins(m):
+		case known && member.Learner:
+			learners = append(learners, m)
+		default:
+			others = append(others, m)
+		}
+	}
+	return append(learners, others...)
 }
 
 // countVoters counts the voters, and the healthy ones among them, without the member that has the given peer URL.

@@ -22,7 +22,7 @@ func TestMemberSteps(t *testing.T) {
 	}{
 		"one grows to three": {Changes{Members: fleettest.Members(1), Healthy: fleettest.PeerURLs(1), joining: map[string]string{"cp-2": "as a learner", "cp-3": "as a learner"}}, []int{1, 2, 3},
 			[]string{"cp-2 enters 2 voters 0", "cp-3 enters 3 voters 1"}, 0},
-		"three grow to five": {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.PeerURLs(1, 2, 3), joining: map[string]string{"cp-4": "", "cp-5": ""}}, []int{1, 2, 3, 4, 5},
+		"three grow to five": {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.PeerURLs(1, 2, 3), joining: map[string]string{"cp-4": "as a learner", "cp-5": "as a learner"}}, []int{1, 2, 3, 4, 5},
 			[]string{"cp-4 enters 4 voters 1", "cp-5 enters 5 voters 2"}, 0},
 		"five shrink to three": {Changes{Members: fleettest.Members(1, 2, 3, 4, 5), Healthy: fleettest.PeerURLs(1, 2, 3, 4, 5), fleet: &fleet.Fleet{Former: []*fleet.Machine{fleettest.NewControlPlane(4), fleettest.NewControlPlane(5)}}}, []int{1, 2, 3},
 			[]string{"cp-4 leaves 4 voters 1", "cp-5 leaves 3 voters 1"}, 1},
@@ -30,8 +30,10 @@ func TestMemberSteps(t *testing.T) {
 			[]string{"cp-3 drops 2 voters 0", "cp-4 enters 3 voters 1"}, 0},
 		"a live one is replaced": {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.PeerURLs(1, 2, 3), fleet: &fleet.Fleet{Former: []*fleet.Machine{fleettest.NewControlPlane(3)}}, joining: map[string]string{"cp-4": "as a learner"}}, []int{1, 2, 4},
 			[]string{"cp-4 enters 4 voters 1", "cp-3 leaves 3 voters 1"}, 0},
-		"one comes back empty": {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.PeerURLs(1, 2), lostData: fleettest.Members(3), joining: map[string]string{"cp-3": ""}}, []int{1, 2, 3},
+		"one comes back empty": {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.PeerURLs(1, 2), lostData: fleettest.Members(3), joining: map[string]string{"cp-3": "anew"}}, []int{1, 2, 3},
 			[]string{"cp-3 drops 2 voters 0", "cp-3 enters 3 voters 1"}, 0},
+		"one comes back empty while another is a learner": {Changes{Members: append(fleettest.Members(1, 2, 3), learner), Healthy: fleettest.PeerURLs(2, 3), lostData: fleettest.Members(1), joining: map[string]string{"cp-1": "anew", "cp-4": "as the learner that it is"}}, []int{1, 2, 3, 4},
+			[]string{"cp-1 drops 2 voters 0", "cp-4 enters 3 voters 1", "cp-1 enters 4 voters 1"}, 0},
 		"a learner is gone": {Changes{Members: append(fleettest.Members(1, 2, 3), learner), Healthy: fleettest.PeerURLs(1, 2, 3), fleet: &fleet.Fleet{Former: []*fleet.Machine{fleettest.NewControlPlane(4)}}}, []int{1, 2, 3},
 			[]string{"cp-4 drops 3 voters 1"}, 0},
 	} {
