@@ -22,7 +22,8 @@ func (c *Client) CheckSystemReady(ctx context.Context, only ...string) error {
 	return c.CheckSystemReadyExcept(ctx, nil, only...)
 }
 
-// CheckSystemReadyExcept is like [Client.CheckSystemReady], but ignores the pods on the nodes in away.
+// CheckSystemReadyExcept is like [Client.CheckSystemReady], but ignores the pods on the nodes in away. It also
+// ignores replicas that wait for a node which Slipway has cordoned: the caller uncordons that node only afterwards.
 func (c *Client) CheckSystemReadyExcept(ctx context.Context, away []string, only ...string) error {
 	o := new(Overview)
 	group, ctx := errgroup.WithContext(ctx)
@@ -32,7 +33,42 @@ func (c *Client) CheckSystemReadyExcept(ctx context.Context, away []string, only
 	if err := group.Wait(); err != nil {
 		return err
 	}
+	if slices.ContainsFunc(o.Pods.Items, isUnschedulable) {
+		nodes, err := c.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
+		if err != nil {
+			return fmt.Errorf("list nodes: %w", err)
+		}
+		cordoned := slices.DeleteFunc(nodes.Items, func(n corev1.Node) bool { return !IsCordonedBySlipway(&n) })
+		o.excuseDisplaced(len(cordoned))
+	}
 	return o.CheckSystemReady(away, only...)
+}
+
+// excuseDisplaced counts up to limit unschedulable pods of each Deployment as ready. CoreDNS runs at most one replica on
+// a node, so in a cluster of two nodes its second replica waits while one is cordoned. A Deployment is not excused
+// during its rollout, or if no replica is ready.
+func (o *Overview) excuseDisplaced(limit int) {
+	for i := range o.Deployments.Items {
+		d, excused := &o.Deployments.Items[i], 0
+		if d.Status.ReadyReplicas == 0 || d.Status.UpdatedReplicas < d.Status.Replicas {
+			continue
+		}
+		o.Pods.Items = slices.DeleteFunc(o.Pods.Items, func(p corev1.Pod) bool {
+			if excused == limit || !isUnschedulable(p) || WorkloadName(&p) != d.Name {
+				return false
+			}
+			excused++
+			d.Status.ReadyReplicas++
+			return true
+		})
+	}
+}
+
+// isUnschedulable reports whether the scheduler has found no node for p.
+func isUnschedulable(p corev1.Pod) bool {
+	return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+		return c.Type == corev1.PodScheduled && c.Reason == corev1.PodReasonUnschedulable
+	})
 }
 
 // CheckSystemReady returns what [Client.CheckSystemReadyExcept] does, without a request.
