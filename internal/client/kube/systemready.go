@@ -26,10 +26,10 @@ func (c *Client) CheckSystemReady(ctx context.Context, only ...string) error {
 // ignores replicas that wait for a node which Slipway has cordoned: the caller uncordons that node only afterwards.
 func (c *Client) CheckSystemReadyExcept(ctx context.Context, away []string, only ...string) error {
 	o := new(Overview)
-	group, ctx := errgroup.WithContext(ctx)
-	startList(ctx, group, "pods", c.Typed.CoreV1().Pods(metav1.NamespaceSystem).List, &o.Pods)
-	startList(ctx, group, "DaemonSets", c.Typed.AppsV1().DaemonSets(metav1.NamespaceSystem).List, &o.DaemonSets)
-	startList(ctx, group, "Deployments", c.Typed.AppsV1().Deployments(metav1.NamespaceSystem).List, &o.Deployments)
+	group, listCtx := errgroup.WithContext(ctx)
+	startList(listCtx, group, "pods", c.Typed.CoreV1().Pods(metav1.NamespaceSystem).List, &o.Pods)
+	startList(listCtx, group, "DaemonSets", c.Typed.AppsV1().DaemonSets(metav1.NamespaceSystem).List, &o.DaemonSets)
+	startList(listCtx, group, "Deployments", c.Typed.AppsV1().Deployments(metav1.NamespaceSystem).List, &o.Deployments)
 	if err := group.Wait(); err != nil {
 		return err
 	}
