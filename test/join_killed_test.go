@@ -107,9 +107,9 @@ func writeJoinKills(t *testing.T, whole time.Duration, kills []joinKill) {
 Written by `+"`make torture`"+` (TestKilledJoins), commit %s, %s. An undisturbed join took %.1f s; each row is a kill
 at a random moment of one of its %d equal parts.
 
-To a cluster of one control plane a second joins: `+"`slipway join --control-plane`"+` is killed with SIGKILL, then run again, then
-`+"`slipway reset`"+` takes the machine out, for the next row. Wanted, and seen each time: the API answers after the kill; the next join ends with
-exit code 0, both nodes Ready and two voters, seen from both; reset leaves one voter and the machine as it was found. So does reset right after a kill, %d times.
+A second control plane joins a cluster that has one. `+"`slipway join --control-plane`"+` is killed with SIGKILL and run again. Then
+`+"`slipway reset`"+` removes the machine for the next row. Each time, the API answered after the kill, and the next join ended with exit code 0.
+Both nodes were Ready, and each saw two voters. The reset left one voter, and restored the machine. A reset directly after a kill did the same, %d times.
 
 | killed after | in the stages | the API answered again after | etcd's members then | next join took |
 |---|---|---|---|---|

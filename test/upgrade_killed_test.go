@@ -64,8 +64,8 @@ func writeKilledUpgrades(t *testing.T, versions []string, kills []killedUpgrade,
 	fmt.Fprintf(&b, `# Torture: upgrades killed at random moments
 
 Written by `+"`make torture`"+` (TestKilledUpgrades), commit %s, %s. Three control planes and two workers with 500 ConfigMaps and Secrets and 20 Deployments go from
-%s. `+"`slipway apply`"+` is killed with SIGKILL, and run again, and killed again; the last of each version is left alone. Wanted, and seen: exit code 0,
-every node Ready at the version and schedulable, all 520 objects with the same uid and data, all Deployments available, and nothing left to do.
+%s. `+"`slipway apply`"+` is killed with SIGKILL several times for each version. Then it runs to its end, with exit code 0.
+Every node was Ready and schedulable at the new version. All 520 objects kept their UID and data, all Deployments were available, and nothing was left to do.
 
 | to | killed after | in the stages |
 |---|---|---|

@@ -71,7 +71,7 @@ func isUnschedulable(p corev1.Pod) bool {
 	})
 }
 
-// CheckSystemReady returns what [Client.CheckSystemReadyExcept] does, without a request.
+// CheckSystemReady is like [Client.CheckSystemReadyExcept], but sends no request and excuses no unschedulable replica.
 func (o *Overview) CheckSystemReady(away []string, only ...string) error {
 	excused := map[string]int32{} // pods that are not ready, by workload
 	stuck := map[string]int32{}   // pods that cannot finish terminating; a DaemonSet does not replace them
