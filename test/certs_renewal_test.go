@@ -20,14 +20,14 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// TestRenewal lets a cluster whose certificates last 20 minutes live under load until every port has served three new
-// certificates. Nobody runs slipway meanwhile. Nothing may restart, and no request may fail, except one to a kubelet for
-// each renewal. The test takes about 55 minutes, because a worker's kubelet waits up to 17.5 minutes for each rotation.
+// TestRenewal runs a cluster under load until every port has served three new certificates. They last 10 minutes, which
+// is the least that the cluster file allows. Nobody runs slipway meanwhile. Nothing may restart, and no request may fail,
+// except one to a kubelet for each renewal. A worker's kubelet waits up to 8.5 minutes for each rotation.
 func TestRenewal(t *testing.T) {
 	const renewals = 3
 	machines := []string{"cp-1", "cp-2", "cp-3", "w-1", "w-2"}
 	c := newCluster(t, "renewal", "10.152.0", highlyAvailableMachines()...)
-	c.write("pki { lifetime = \"20m\" }\n" + highlyAvailable())
+	c.write("pki { lifetime = \"10m\" }\n" + highlyAvailable())
 	c.must("apply")
 	c.becomesReady(machines...)
 
@@ -46,7 +46,7 @@ func TestRenewal(t *testing.T) {
 	serials := map[string]map[string]bool{}
 	var requests, failed int
 	for least := 0; least <= renewals; time.Sleep(500 * time.Millisecond) {
-		if time.Since(began) > 65*time.Minute {
+		if time.Since(began) > 35*time.Minute {
 			t.Fatalf("not every port has served %d new certificates: %v", renewals, serials)
 		}
 		for _, err := range sendLoad(t.Context(), client, machines) {
@@ -86,7 +86,7 @@ func TestRenewal(t *testing.T) {
 	writeResult(t, "renewal", fmt.Sprintf(`# Renewal without an operator
 
 Written by `+"`make torture`"+` (TestRenewal), commit %s, %s. Three control planes and two workers ran for %.0f minutes with
-certificates that last 20 minutes. Every port of a kubelet, an API server and etcd served at least %d new certificates.
+certificates that last 10 minutes. Every port of a kubelet, an API server and etcd served at least %d new certificates.
 
 | requests | failed | programs watched | restarted |
 |---|---|---|---|
