@@ -29,8 +29,9 @@ func TestMissingDataDiskInEveryOrder(t *testing.T) {
 			c.unplug(missing)
 			var up []string
 			for _, k := range order {
-				up = append(up, planes[k])
-				c.lab("start", planes[k])
+				next := []string{missing, old, fresh}[k]
+				up = append(up, next)
+				c.lab("start", next)
 				c.neverForgets(up, written, 15*time.Second)
 			}
 			c.has(fresh, written)
