@@ -151,13 +151,11 @@ func (a *Apply) GuardReverts(p *plan.Plan) error {
 // beginRecord records the run before it changes a machine. It then reserves the names and addresses of the file, and
 // checks that no worker has got a certificate for one of them since the plan was made.
 func (a *Apply) beginRecord(ctx context.Context) error {
-	creating, err := a.finishesCreation()
+	record, err := a.mayRecord()
 	if err != nil {
 		return err
 	}
-	// The first record ends the check of unknownRemovals, which has not seen the objects during an outage.
-	// A cluster that is still being created has no objects of other operators.
-	if a.down == nil || a.history.log.HasState() || creating {
+	if record {
 		if err := a.history.log.Begin(ctx, a.command(), a.history.inputs); err != nil {
 			return err
 		}
@@ -169,8 +167,13 @@ func (a *Apply) beginRecord(ctx context.Context) error {
 	return a.reuse.Recheck(ctx, a.fleet)
 }
 
-// finishesCreation reports whether this state directory has begun to create the cluster, and no apply has finished since.
-func (a *Apply) finishesCreation() (bool, error) {
+// mayRecord reports whether this run may write the record. The first record ends the check of unknownRemovals, which
+// cannot see the objects during an outage. So it waits for the API, unless this state directory is still creating the
+// cluster: such a cluster has no objects of other operators.
+func (a *Apply) mayRecord() (bool, error) {
+	if a.down == nil || a.history.log.HasState() {
+		return true, nil
+	}
 	if a.fleet.LocalNode != "" || a.removal.AppliedUnknown {
 		return false, nil
 	}
