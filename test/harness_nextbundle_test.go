@@ -4,13 +4,12 @@ package test
 
 import (
 	"fmt"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 
-	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
@@ -22,12 +21,10 @@ func (c *cluster) linkNextBundle(t *testing.T) (version, path string) {
 		t.Fatal(err)
 	}
 	version, path = fmt.Sprintf("%s.%d", minor, patch+1), filepath.Join(c.dir, "next.bundle")
-	_, err = bundle.Build(t.Context(), bundle.Options{
-		Kubernetes: kubernetesVersion(), Relabel: version, Output: path,
-		Distro: filepath.Join(c.root, "distro"), Cache: filepath.Join(c.root, "build", "cache"),
-	}, event.Discard)
-	if err != nil {
-		t.Fatal(err)
+	build := exec.CommandContext(t.Context(), "go", "run", "./test/relabel", "--kubernetes", kubernetesVersion(), "--as", version, "--out", path)
+	build.Dir = c.root
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", build, err, out)
 	}
 	return version, path
 }
