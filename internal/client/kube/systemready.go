@@ -23,7 +23,7 @@ func (c *Client) CheckSystemReady(ctx context.Context, only ...string) error {
 }
 
 // CheckSystemReadyExcept is like [Client.CheckSystemReady], but ignores the pods on the nodes in away. It also
-// ignores replicas that wait for a node which Slipway has cordoned: the caller uncordons that node only afterwards.
+// ignores replicas that have no room until such a node returns, or until Slipway uncordons one.
 func (c *Client) CheckSystemReadyExcept(ctx context.Context, away []string, only ...string) error {
 	o := new(Overview)
 	group, listCtx := errgroup.WithContext(ctx)
@@ -38,46 +38,18 @@ func (c *Client) CheckSystemReadyExcept(ctx context.Context, away []string, only
 		if err != nil {
 			return fmt.Errorf("list nodes: %w", err)
 		}
-		cordoned := slices.DeleteFunc(nodes.Items, func(n corev1.Node) bool { return !IsCordonedBySlipway(&n) })
-		o.excuseDisplaced(len(cordoned))
+		o.Nodes = *nodes
 	}
 	return o.CheckSystemReady(away, only...)
 }
 
-// excuseDisplaced counts up to limit unschedulable pods of each Deployment as ready. CoreDNS runs at most one replica on
-// a node, so in a cluster of two nodes its second replica waits while one is cordoned. A Deployment is not excused
-// during its rollout, or if no replica is ready.
-func (o *Overview) excuseDisplaced(limit int) {
-	for i := range o.Deployments.Items {
-		d, excused := &o.Deployments.Items[i], 0
-		if d.Status.ReadyReplicas == 0 || d.Status.UpdatedReplicas < d.Status.Replicas {
-			continue
-		}
-		o.Pods.Items = slices.DeleteFunc(o.Pods.Items, func(p corev1.Pod) bool {
-			if excused == limit || !isUnschedulable(p) || WorkloadName(&p) != d.Name {
-				return false
-			}
-			excused++
-			d.Status.ReadyReplicas++
-			return true
-		})
-	}
-}
-
-// isUnschedulable reports whether the scheduler has found no node for p.
-func isUnschedulable(p corev1.Pod) bool {
-	return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
-		return c.Type == corev1.PodScheduled && c.Reason == corev1.PodReasonUnschedulable
-	})
-}
-
-// CheckSystemReady is like [Client.CheckSystemReadyExcept], but sends no request and excuses no unschedulable replica.
+// CheckSystemReady is like [Client.CheckSystemReadyExcept], but sends no request.
 func (o *Overview) CheckSystemReady(away []string, only ...string) error {
 	excused := map[string]int32{} // pods that are not ready, by workload
 	stuck := map[string]int32{}   // pods that cannot finish terminating; a DaemonSet does not replace them
 	counts := func(workload string) bool { return len(only) == 0 || slices.Contains(only, workload) }
 	waiting := notReadyPods(slices.DeleteFunc(inSystem(o.Pods.Items), func(p corev1.Pod) bool { // pods first: they say why
-		if slices.Contains(away, p.Spec.NodeName) {
+		if slices.Contains(away, p.Spec.NodeName) || o.isDisplaced(&p, away) {
 			if podNotReadyReason(&p) != "" {
 				excused[WorkloadName(&p)]++
 			} else if p.DeletionTimestamp != nil {

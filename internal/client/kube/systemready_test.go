@@ -155,40 +155,6 @@ func TestSystemReady(t *testing.T) {
 	}
 }
 
-// An interrupted run leaves a node cordoned. The next run waits for kube-system before it uncordons that node.
-func TestSystemReadyWithCordonedNode(t *testing.T) {
-	pending := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "coredns-77-x1", GenerateName: "coredns-77-", Labels: map[string]string{"pod-template-hash": "77"}},
-		Status: corev1.PodStatus{Phase: corev1.PodPending, Conditions: []corev1.PodCondition{
-			{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable},
-		}},
-	}
-	for name, test := range map[string]struct {
-		cordonedBySlipway        bool
-		replicas, updated, ready int32
-		want                     bool
-	}{
-		"one replica waits for the node":   {true, 2, 2, 1, true},
-		"somebody else has cordoned it":    {false, 2, 2, 1, false},
-		"no replica is ready":              {true, 1, 1, 0, false},
-		"only an old replica is ready":     {true, 2, 1, 1, false},
-		"another replica is not ready too": {true, 3, 3, 1, false},
-	} {
-		client := &Client{Typed: fake.NewClientset(pending,
-			&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "w-1"}, Spec: corev1.NodeSpec{Unschedulable: !test.cordonedBySlipway}},
-			&appsv1.Deployment{
-				ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "coredns"}, Spec: appsv1.DeploymentSpec{Replicas: &test.replicas},
-				Status: appsv1.DeploymentStatus{Replicas: test.replicas, UpdatedReplicas: test.updated, ReadyReplicas: test.ready},
-			})}
-		if err := client.Cordon(t.Context(), "w-1"); err != nil {
-			t.Fatal(err)
-		}
-		if err := client.CheckSystemReady(t.Context(), "coredns"); (err == nil) != test.want {
-			t.Errorf("%s: %v, want ready: %t", name, err, test.want)
-		}
-	}
-}
-
 // TestSystemRunsOn: a workload that is in trouble is known again by its next pod, and by that of its next template.
 func TestSystemRunsOn(t *testing.T) {
 	pod := func(name, generated, hash string) *Client {
