@@ -78,7 +78,7 @@ func TestMembership(t *testing.T) {
 				time.Sleep(200 * time.Millisecond)
 			}
 		}()
-		c.says(c.run("apply", "-f", file, "--timeout", "90s"), 1, "cp-3 has no vote in etcd yet")
+		c.says(c.run("apply", "-f", file, "--timeout", "90s"), 4, "cp-3 has no vote in etcd yet")
 		if got := c.membersAt("cp-1"); strings.Contains(got, "cp-6") || !strings.Contains(got, "(learner)") {
 			t.Errorf("members are %q", got)
 		}
