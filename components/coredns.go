@@ -122,14 +122,16 @@ func (in *Input) corednsDeployment(data map[string]string) *appsv1.Deployment {
 		Affinity: &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{
 			RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{
 				LabelSelector: &metav1.LabelSelector{MatchLabels: labels}, TopologyKey: "kubernetes.io/hostname",
+				// A new replica may start beside an old one. Otherwise an update could not finish while only one node takes pods.
+				MatchLabelKeys: []string{appsv1.DefaultDeploymentUniqueLabelKey},
 			}},
 		}},
 	}
 	return in.addon("coredns", labels, pod, data, max(1, min(2, in.addonNodes())))
 }
 
-// addon is a Deployment of the cluster's own, allowed on control planes. During an update one replica
-// goes before its successor comes: with one replica per node there is no room for a third.
+// addon is a Deployment of the cluster's own, allowed on control planes. During an update, a replica
+// stops before its successor starts, so the update needs no spare room.
 func (in *Input) addon(name string, labels map[string]string, pod corev1.PodSpec, data map[string]string, replicas int) *appsv1.Deployment {
 	pod.PriorityClassName = "system-cluster-critical"
 	pod.NodeSelector = map[string]string{"kubernetes.io/os": "linux"}

@@ -124,3 +124,27 @@ func (c *cluster) succeeds(args ...string) error {
 	}
 	return nil
 }
+
+// TestApplyWhileOnlyWorkerIsOut changes CoreDNS in a cluster of two nodes: while the worker is out, and then while it is
+// also off. apply must replace the replica on the control plane, and must not wait for the other one.
+func TestApplyWhileOnlyWorkerIsOut(t *testing.T) {
+	c := newCluster(t, "alone", "10.193.0", "cp-1=11", "w-1=21")
+	file := c.writePair()
+	c.must("apply")
+	changeDNS := func(domain string) {
+		t.Helper()
+		before := strings.Fields(c.kubectl("-n", "kube-system", "get", "pods", "-l", "k8s-app=kube-dns", "-o", "name"))
+		c.replaceIn(c.writePair(), "ssh {", "dns {\n forward \""+domain+"\" { servers = [\"192.0.2.53\"] }\n}\nssh {")
+		c.must("apply", "--timeout", "90s")
+		c.kubectl(append([]string{"-n", "kube-system", "wait", "--for=delete", "--timeout=1m"}, before...)...)
+		c.says(result{stdout: c.kubectl("-n", "kube-system", "get", "pods", "-l", "k8s-app=kube-dns")}, 0, "1/1 Running", "0/1 Pending")
+	}
+	c.must("node", "out", "w-1", "--yes")
+	changeDNS("first.example")
+	c.lab("kill", "w-1")
+	changeDNS("second.example")
+	c.lab("start", "w-1")
+	c.must("node", "in", "w-1")
+	c.becomesHealthy(file)
+	c.want(0, "plan")
+}

@@ -85,22 +85,3 @@ func TestUpgradeWithoutWorker(t *testing.T) {
 		c.keepsNotes(2)
 	})
 }
-
-// TestUpgradeWithoutOnlyWorker upgrades a cluster of two nodes while the worker is off, and changes CoreDNS. CoreDNS has
-// no room for its rolling update until the worker returns, so apply must not wait for it.
-func TestUpgradeWithoutOnlyWorker(t *testing.T) {
-	c := newCluster(t, "alone", "10.188.0", "cp-1=11", "w-1=21")
-	t.Setenv("KUBERNETES", previousVersion)
-	c.must("apply", "-f", c.writePair())
-	c.lab("kill", "w-1")
-
-	t.Setenv("KUBERNETES", defaultVersion)
-	file := c.writePair()
-	c.replaceIn(file, "ssh {", "dns {\n forward \"corp.example\" { servers = [\"192.0.2.53\"] }\n}\nssh {")
-	c.says(c.run("apply"), 8, "skipped: w-1")
-	c.says(result{stdout: c.kubectl("-n", "kube-system", "get", "pods", "-l", "k8s-app=kube-dns")}, 0, "1/1 Running", "0/1 Pending")
-
-	c.lab("start", "w-1")
-	c.kubectl("wait", "--for=condition=Ready", "node/w-1", "--timeout=2m")
-	c.recoversByOneApply(file)
-}

@@ -8,35 +8,34 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// isDisplaced reports whether p can start only when a node returns that is in away, or that Slipway has cordoned. That is
-// so if p is unschedulable, and every node that could take it has a Ready pod of the same workload. There must be at
-// least one such node.
+// isDisplaced reports whether p can start only when one of the nodes in away or cordoned returns. That is so if p is
+// unschedulable, and every node that could take it has a Ready pod of the same ReplicaSet. At least one such pod must run
+// on a node that is not away.
 //
 // For example, CoreDNS runs two replicas on different nodes. In a cluster of two nodes, one replica is displaced while the
-// worker is drained or dead. A rolling update then cannot finish either, because it must keep the last Ready replica.
-func (o *Overview) isDisplaced(p *corev1.Pod, away []string) bool {
-	if !isUnschedulable(*p) {
+// worker is drained.
+func (o *Overview) isDisplaced(p *corev1.Pod, away, cordoned []string) bool {
+	if len(away)+len(cordoned) == 0 || p.GenerateName == "" || !isUnschedulable(*p) {
 		return false
 	}
 	hasReplica := map[string]bool{} // by node
 	for i := range o.Pods.Items {
 		r := &o.Pods.Items[i]
-		if r.Namespace == p.Namespace && WorkloadName(r) == WorkloadName(p) && r.DeletionTimestamp == nil && WhyNotReady(r) == "" {
+		if r.Namespace == p.Namespace && r.GenerateName == p.GenerateName && r.DeletionTimestamp == nil && WhyNotReady(r) == "" {
 			hasReplica[r.Spec.NodeName] = true
 		}
 	}
-	nodeMissing, served := len(away) > 0, false
+	served := false
 	for i := range o.Nodes.Items {
 		switch n := &o.Nodes.Items[i]; {
-		case slices.Contains(away, n.Name) || IsCordonedBySlipway(n):
-			nodeMissing = true
+		case slices.Contains(away, n.Name):
 		case hasReplica[n.Name]:
 			served = true
 		case !n.Spec.Unschedulable && tolerates(p, n):
 			return false
 		}
 	}
-	return nodeMissing && served
+	return served
 }
 
 // isUnschedulable reports whether the scheduler has found no node for p.

@@ -28,11 +28,10 @@ func TestSystemReadyWithDisplacedReplica(t *testing.T) {
 	pending := replica("", "new", corev1.PodCondition{
 		Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable,
 	})
-	current, old, leaving := replica("cp-1", "new", ready), replica("cp-1", "old", ready), replica("cp-1", "old", ready)
+	current, old, leaving := replica("cp-1", "new", ready), replica("cp-1", "old", ready), replica("cp-1", "new", ready)
 	leaving.DeletionTimestamp = new(metav1.Now())
 	worker, free := node("w-1", corev1.NodeSpec{}), node("w-2", corev1.NodeSpec{})
-	cordoned, drained := node("w-1", corev1.NodeSpec{Unschedulable: true}), node("w-1", corev1.NodeSpec{Unschedulable: true})
-	drained.Annotations = map[string]string{cordonedAnnotation: "true"}
+	drained := node("w-1", corev1.NodeSpec{Unschedulable: true})
 	tainted := node("w-2", corev1.NodeSpec{Taints: []corev1.Taint{{Key: "gpu", Effect: corev1.TaintEffectNoSchedule}}})
 
 	type objects = []runtime.Object
@@ -42,13 +41,13 @@ func TestSystemReadyWithDisplacedReplica(t *testing.T) {
 		replicas, updated, ready int32
 		want                     bool
 	}{
-		"Slipway has drained the worker": {objects{drained, current}, nil, 2, 2, 1, true},
+		"the worker is drained":          {objects{drained, current}, nil, 2, 2, 1, true},
 		"the worker is skipped":          {objects{worker, current}, []string{"w-1"}, 2, 2, 1, true},
-		"an update has no room":          {objects{drained, old}, nil, 2, 1, 1, true},
+		"only an old replica is ready":   {objects{drained, old}, nil, 2, 1, 1, false},
 		"the other worker has a taint":   {objects{drained, tainted, current}, nil, 2, 2, 1, true},
 		"the other worker could take it": {objects{drained, free, current}, nil, 2, 2, 1, false},
-		"an update is making room":       {objects{drained, leaving}, nil, 2, 1, 1, false},
-		"somebody else has cordoned it":  {objects{cordoned, current}, nil, 2, 2, 1, false},
+		"the ready replica terminates":   {objects{drained, leaving}, nil, 2, 2, 1, false},
+		"no node is missing":             {objects{tainted, current}, nil, 2, 2, 1, false},
 		"no replica is ready":            {objects{drained}, nil, 1, 1, 0, false},
 		"the only ready replica is away": {objects{drained, current}, []string{"cp-1"}, 2, 2, 1, false},
 		"a third replica is missing":     {objects{drained, current}, nil, 3, 3, 1, false},

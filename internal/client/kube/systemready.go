@@ -23,7 +23,7 @@ func (c *Client) CheckSystemReady(ctx context.Context, only ...string) error {
 }
 
 // CheckSystemReadyExcept is like [Client.CheckSystemReady], but ignores the pods on the nodes in away. It also
-// ignores replicas that have no room until such a node returns, or until Slipway uncordons one.
+// ignores replicas that have no room until such a node returns, or until a node is uncordoned.
 func (c *Client) CheckSystemReadyExcept(ctx context.Context, away []string, only ...string) error {
 	o := new(Overview)
 	group, listCtx := errgroup.WithContext(ctx)
@@ -40,21 +40,35 @@ func (c *Client) CheckSystemReadyExcept(ctx context.Context, away []string, only
 		}
 		o.Nodes = *nodes
 	}
-	return o.CheckSystemReady(away, only...)
+	var cordoned []string
+	for _, n := range o.Nodes.Items {
+		if n.Spec.Unschedulable {
+			cordoned = append(cordoned, n.Name)
+		}
+	}
+	return o.checkSystemReady(away, cordoned, only)
 }
 
-// CheckSystemReady is like [Client.CheckSystemReadyExcept], but sends no request.
-func (o *Overview) CheckSystemReady(away []string, only ...string) error {
+// CheckSystemReady is like [Client.CheckSystemReadyExcept], but sends no request. It checks all workloads, and
+// a cordoned node excuses nothing.
+func (o *Overview) CheckSystemReady(away []string) error { return o.checkSystemReady(away, nil, nil) }
+
+func (o *Overview) checkSystemReady(away, cordoned, only []string) error {
 	excused := map[string]int32{} // pods that are not ready, by workload
 	stuck := map[string]int32{}   // pods that cannot finish terminating; a DaemonSet does not replace them
+	displaced := map[string]int32{}
 	counts := func(workload string) bool { return len(only) == 0 || slices.Contains(only, workload) }
 	waiting := notReadyPods(slices.DeleteFunc(inSystem(o.Pods.Items), func(p corev1.Pod) bool { // pods first: they say why
-		if slices.Contains(away, p.Spec.NodeName) || o.isDisplaced(&p, away) {
+		if slices.Contains(away, p.Spec.NodeName) {
 			if podNotReadyReason(&p) != "" {
 				excused[WorkloadName(&p)]++
 			} else if p.DeletionTimestamp != nil {
 				stuck[WorkloadName(&p)]++
 			}
+			return true
+		}
+		if o.isDisplaced(&p, away, cordoned) {
+			displaced[WorkloadName(&p)]++
 			return true
 		}
 		_, static := p.Annotations[corev1.MirrorPodAnnotationKey]
@@ -68,6 +82,7 @@ func (o *Overview) CheckSystemReady(away []string, only ...string) error {
 		}
 	}
 	for _, d := range inSystem(o.Deployments.Items) {
+		d.Status.ReadyReplicas += displaced[d.Name]
 		if want := *d.Spec.Replicas - excused[d.Name] - stuck[d.Name]; counts(d.Name) && (d.Status.ObservedGeneration < d.Generation || d.Status.UpdatedReplicas < want || d.Status.ReadyReplicas < want) {
 			waiting = append(waiting, fmt.Sprintf("Deployment %s: %d of %d ready", d.Name, d.Status.ReadyReplicas, want))
 		}
