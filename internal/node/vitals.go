@@ -42,6 +42,9 @@ const (
 	WaitsForCPU  Stall = "cpu"
 )
 
+// NotInstalled is the [ProgramStatus.Trouble] of a service that has no unit.
+const NotInstalled = "is not installed"
+
 // TwoManifests is the [ProgramStatus.Trouble] of a static pod that two files declare.
 const TwoManifests = "has two manifests"
 

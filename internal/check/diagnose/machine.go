@@ -23,7 +23,13 @@ func checkMachine(e *Evidence, m *Machine) []*finding {
 	if m.Unreached != "" {
 		return []*finding{unreached(e, m)}
 	}
-	all := slices.Concat(checkGauges(m), checkCertificates(e, m), checkDrift(e, m), checkPrograms(e, m), checkNetwork(e, m))
+	all := checkGauges(m)
+	if isBare(m) {
+		all = append(all, failure(hardware.of(m.Name), "Kubernetes is not installed on the machine").
+			seen("it has neither containerd nor a kubelet").fix("slipway apply; in a cluster made by hand: slipway join-command"))
+	} else {
+		all = slices.Concat(all, checkCertificates(e, m), checkDrift(e, m), checkPrograms(e, m), checkNetwork(e, m))
+	}
 	if m.Skew.Abs() > mostSkew {
 		all = append(all, warning(symptom.of(""), "its clock is %s off that of this computer", m.Skew.Abs().Round(time.Second)).
 			seen("it says "+m.Time.UTC().Format(time.DateTime)+" UTC").fix("timedatectl set-ntp true, on the one that is wrong"))
@@ -53,6 +59,12 @@ func unreached(e *Evidence, m *Machine) *finding {
 		return f.fix("check its power, its network and its sshd")
 	}
 	return f.fix("check its power and its network; if it is off and stays off: slipway node lost %s", m.Name)
+}
+
+// isBare reports whether none of the services of a node is installed on m.
+func isBare(m *Machine) bool {
+	isInstalled := func(p node.ProgramStatus) bool { return p.Trouble != node.NotInstalled }
+	return len(m.Services) > 0 && !slices.ContainsFunc(m.Services, isInstalled)
 }
 
 func checkGauges(m *Machine) (out []*finding) {

@@ -51,7 +51,7 @@ func service(ctx context.Context, m machine.Machine, name string, answers func()
 	p.Detail = strings.Join(slices.DeleteFunc(slices.Clone(state), func(s string) bool { return strings.HasSuffix(s, "=") }), " ")
 	switch {
 	case slices.Contains(state, "LoadState=not-found"):
-		p.Trouble = "is not installed"
+		p.Trouble = node.NotInstalled
 		return p, nil
 	case slices.Contains(state, "ActiveState=inactive"):
 		p.Trouble = "is stopped"

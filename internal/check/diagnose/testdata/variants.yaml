@@ -22,6 +22,11 @@
     Machines: {cp-1: {network: {policyRoutes: [{to: 0.0.0.0/0, table: 52, priority: 5270}]}}}
   first: 'failure Secrets cannot be listed'
 
+- name: an apply has not reached a machine
+  patch:
+    Machines: {w-1: {services: {"*": {trouble: is not installed}}}}
+  first: 'failure w-1: Kubernetes is not installed'
+
 - name: a file system is read-only
   patch:
     Machines: {w-1: {gauges: [{kind: disk space, path: /var, readOnly: true}]}}
