@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -16,6 +17,17 @@ import (
 // Drain cordons the node and evicts its pods within timeout. It respects PodDisruptionBudgets, skips DaemonSet pods,
 // and also evicts pods without a controller or with emptyDir data. A missing node is not an error.
 func (c *Client) Drain(ctx context.Context, name string, timeout time.Duration) error {
+	return c.drain(ctx, name, timeout, 0)
+}
+
+// DrainDisconnected is like [Client.Drain], for a node whose kubelet cannot reach the API. It waits for an evicted pod
+// only until its grace period is over. The pod may still run then, so the caller must stop it on the machine.
+func (c *Client) DrainDisconnected(ctx context.Context, name string, timeout time.Duration) error {
+	return c.drain(ctx, name, timeout, 1)
+}
+
+// drain stops waiting for a pod overdueSeconds after its grace period. With 0, it waits until the pod is gone.
+func (c *Client) drain(ctx context.Context, name string, timeout time.Duration, overdueSeconds int) error {
 	n, err := c.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil
@@ -26,14 +38,18 @@ func (c *Client) Drain(ctx context.Context, name string, timeout time.Duration) 
 	var complaints bytes.Buffer
 	helper := &drain.Helper{
 		Ctx: ctx, Client: c.Typed, Timeout: timeout, GracePeriodSeconds: -1,
-		Force: true, IgnoreAllDaemonSets: true, DeleteEmptyDirData: true,
-		Out: &complaints, ErrOut: &complaints,
+		Force: true, IgnoreAllDaemonSets: true, DeleteEmptyDirData: true, SkipWaitForDeleteTimeoutSeconds: overdueSeconds,
+		Out: io.Discard, ErrOut: &complaints, // each has a lock of its own, so they cannot share a buffer
+		EvictErrorRetryDelay: evictionRetryInterval, // the default is to retry a refused eviction at once
 	}
 	if err := drain.RunCordonOrUncordon(helper, n, true); err != nil {
 		return fmt.Errorf("cordon %s: %w", name, err)
 	}
 	if err := drain.RunNodeDrain(helper, name); err != nil {
-		return fmt.Errorf("drain %s: %w: %s", name, err, lastLine(complaints.String()))
+		if refusal := lastLine(complaints.String()); strings.HasPrefix(refusal, "error") {
+			return fmt.Errorf("drain %s: %w: %s", name, err, refusal)
+		}
+		return fmt.Errorf("drain %s: %w", name, err)
 	}
 	return nil
 }
