@@ -68,6 +68,21 @@ func TestMemberStaysForTheQuorum(t *testing.T) {
 	})
 }
 
+// An API server that has lost its member would let requests hang.
+func TestAPIServerStopsBeforeItsMemberLeaves(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		declare("cp-1 cp-2 cp-3").create(t, w)
+		to := declare("cp-1")
+		p := w.Run(to.apply(t, w), Fault{Step: "etcd MemberRemove cp-2 #1", Mode: KillBefore})
+		if _, api := w.Runs("cp-2"); !p.Struck || api != "" {
+			t.Fatalf("the apply ends with %v, and cp-2 runs the API server %q", p.Err, api)
+		}
+		succeed(t, w, to.apply(t, w))
+		to.check(t, w)
+	})
+}
+
 // A learner that does not run gets no vote: one voter of two is no quorum.
 func TestBrokenLearnerGetsNoVote(t *testing.T) {
 	t.Parallel()

@@ -23,6 +23,17 @@ func (m *Machine) StopPods(ctx context.Context, sink event.Sink, names ...string
 	}, sink)
 }
 
+// apiServerGrace is how long an API server may take to finish its requests.
+const apiServerGrace = 30 * time.Second
+
+// StopAPIServer lets the API server on m finish its requests, and waits until it has ended. The next converge starts it
+// again. Call it before m's etcd member stops: an API server without etcd accepts requests, and lets them hang.
+func StopAPIServer(ctx context.Context, m *Machine, sink event.Sink) error {
+	return m.Agent.StopStaticPods(ctx, node.StopRequest{
+		Pods: []string{layout.APIServer}, AsideDir: node.StoppedManifestsDir, Grace: apiServerGrace,
+	}, sink)
+}
+
 // StopControlPlane stops the kubelet on m, etcd, and the pods that depend on etcd. The load balancer keeps running. The
 // next converge starts them again.
 func StopControlPlane(ctx context.Context, m *Machine, sink event.Sink) error {

@@ -70,9 +70,9 @@ func votesUnreached(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) bool 
 }
 
 // removeControlPlane removes a control plane that is no longer declared. Its kubelet knows only the API server on the
-// same machine, so the order matters. A member that votes: drain the node, hand over the shared address and etcd's
-// leadership, remove the member, delete the Node. A member that does not vote: that API server does not work, so the
-// machine is cleaned first.
+// same machine, so the order matters. A member that votes: drain the node, hand over the shared address, stop the API
+// server, hand over etcd's leadership, remove the member, delete the Node. A member that does not vote: that API server
+// does not work, so the machine is cleaned first.
 func (c *Changes) removeControlPlane(ctx context.Context, client *kube.Client, m *fleet.Machine, sink event.Sink) error {
 	if c.dead(m) {
 		if err := m.Clean(ctx, false, sink); err != nil {
@@ -84,11 +84,18 @@ func (c *Changes) removeControlPlane(ctx context.Context, client *kube.Client, m
 	if c.refusal(m) != "" { // before anything is drained
 		return c.removeMember(ctx, m, sink)
 	}
-	if err := client.Drain(ctx, m.Node.Name, c.fleet.WaitTimeout()); err != nil {
+	drain := client.Drain
+	if m.CheckAPIReady(ctx) != nil { // an interrupted run may have stopped it
+		drain = client.DrainDisconnected
+	}
+	if err := drain(ctx, m.Node.Name, c.fleet.WaitTimeout()); err != nil {
 		return err
 	}
 	if err := m.YieldVirtualIP(ctx); err != nil {
 		sink.Emit(event.Event{Kind: event.Warning, Message: err.Error()}) // the address moves when the balancer stops
+	}
+	if err := fleet.StopAPIServer(ctx, m, sink); err != nil { // a machine with a broken disk must be able to leave
+		fleet.Warn(sink, "requests may hang until the load balancers notice that it has left: "+err.Error())
 	}
 	own, err := m.Etcd()
 	if err != nil {

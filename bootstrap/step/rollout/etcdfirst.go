@@ -3,7 +3,6 @@ package rollout
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step/install"
@@ -11,9 +10,6 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 )
-
-// apiServerGrace is how long an API server may take to finish its requests.
-const apiServerGrace = 30 * time.Second
 
 // replacesEtcdFirst reports whether both etcd and the API server of m restart, while another control plane serves. The
 // only API server of a cluster is never left without its manifest. Nor is one in an upgrade: a rollback needs it.
@@ -28,8 +24,7 @@ func (r *Rollout) replacesEtcdFirst(m *fleet.Machine) bool {
 // replaceEtcd stops the API server of m, and then gives m its new etcd. The next converge starts the API server again. If
 // both restarted together, the API server would accept requests that it cannot answer, and hang until it is killed.
 func (r *Rollout) replaceEtcd(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-	stop := node.StopRequest{Pods: []string{layout.APIServer}, AsideDir: node.StoppedManifestsDir, Grace: apiServerGrace}
-	if err := m.Agent.StopStaticPods(ctx, stop, sink); err != nil {
+	if err := fleet.StopAPIServer(ctx, m, sink); err != nil {
 		return err
 	}
 	etcdOnly := install.WithoutKubelet(m.State)
