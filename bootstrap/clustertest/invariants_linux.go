@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/lock"
@@ -67,7 +68,7 @@ func (w *World) checkStep(p *Process, s Step) (after func()) {
 	for _, m := range w.machines {
 		healthy[m.name] = w.healthy(m)
 		left := !m.has("kubelet") || m.isControlPlane() && w.clusters[w.serving].find(m.isPeer) == nil
-		if m.disturbed = m.disturbed && !healthy[m.name] && !left; m.disturbed {
+		if m.disturbed = m.disturbed && !healthy[m.name] && !left; m.disturbed && !w.isLeaving(p, m) {
 			down = append(down, m.name)
 		}
 	}
@@ -103,6 +104,13 @@ func (w *World) checkStep(p *Process, s Step) (after func()) {
 			w.violate("%s costs etcd its quorum", s.Name)
 		}
 	}
+}
+
+// isLeaving reports whether m has left the file of p, and its API server is stopped. That server will not come back, so
+// no change needs to wait for it. Its member must still vote.
+func (w *World) isLeaving(p *Process, m *machine) bool {
+	declared := slices.ContainsFunc(p.command.Cluster.Nodes, func(n config.Node) bool { return n.Name == m.name })
+	return !declared && !m.has("kube-apiserver") && w.votes(m)
 }
 
 // cordoned returns the workers that are on, and take no pods.
