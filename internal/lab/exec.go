@@ -69,7 +69,7 @@ func (m instance) command(ctx context.Context, args ...string) (*exec.Cmd, error
 	if term, set := os.LookupEnv("TERM"); set {
 		cmd.Env = append(cmd.Env, "TERM="+term)
 	}
-	cmd.Cancel = func() error { return killLeaves(cmd.Process.Pid) }
+	cmd.Cancel = func() error { return killCommand(cmd.Process.Pid) }
 	cmd.WaitDelay = 5 * time.Second // for what the program left in the background with our pipes
 	return cmd, nil
 }

@@ -72,12 +72,19 @@ func testExec(t *testing.T, l *Lab) {
 	if got := inMachine(t, l, "a", "pwd; cat /proc/self/cgroup"); !strings.HasPrefix(got, "/\n") || strings.Contains(got, "..") {
 		t.Errorf("commands run outside of the machine's folder or cgroup:\n%s", got)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-	defer cancel()
-	if _, err := l.Exec(ctx, "a", "sleep", "1234"); err == nil {
-		t.Error("a cancelled command went on")
+	// The cancellation comes before, while and after nsenter forks.
+	for after := time.Millisecond; after < 200*time.Millisecond; after += after / 2 {
+		ctx, cancel := context.WithTimeout(t.Context(), after)
+		cmd, err := l.Command(ctx, "a", "sh", "-c", "sleep 1234; sleep 1234")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if cmd.Run() == nil {
+			t.Error("a cancelled command succeeded")
+		}
+		cancel()
 	}
-	if got := inMachine(t, l, "a", "ps -e -o args="); strings.Contains(got, "sleep 1234") {
-		t.Error("a cancelled command outlived its caller")
-	}
+	eventually(t, "the cancelled commands end", func() bool {
+		return !strings.Contains(inMachine(t, l, "a", "ps -e -o args="), "sleep 1234")
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -80,24 +81,50 @@ func findProcesses(is func(pid int) bool) ([]int, error) {
 	return found, nil
 }
 
-// killLeaves kills the childless descendants of a process, or the process itself if it has none. Parents such as
-// nsenter then reap their children and exit. Otherwise the machine could wait for zombies that only the host's init can
-// reap.
-func killLeaves(pid int) error {
+// killCommand kills all descendants of pid, or pid itself if it has none. pid is nsenter, or the shell that becomes it.
+// nsenter must stay to reap its child. Otherwise the machine could wait for a zombie that only the host's init can reap.
+func killCommand(pid int) error {
+	found, err := killDescendants(pid)
+	if found {
+		return errors.Join(err, sendSignal(pid, unix.SIGCONT))
+	}
+	return errors.Join(err, sendSignal(pid, unix.SIGKILL))
+}
+
+// killDescendants kills the descendants of pid, and reports whether there were any. It first suspends pid, so that pid
+// cannot fork during the search, and leaves it suspended.
+func killDescendants(pid int) (found bool, err error) {
+	if err := suspend(pid); err != nil {
+		return false, err
+	}
 	children, err := findProcesses(func(child int) bool {
 		return strings.Contains(statusOf(child), fmt.Sprintf("\nPPid:\t%d\n", pid))
 	})
-	if err != nil {
+	for _, child := range children {
+		_, failed := killDescendants(child)
+		err = errors.Join(err, failed, sendSignal(child, unix.SIGKILL))
+	}
+	return len(children) > 0, err
+}
+
+// suspend sends SIGSTOP to pid, and waits until the process has stopped or ended. It gives up after two seconds, because
+// a process cannot stop while it waits for a stalled disk.
+func suspend(pid int) error {
+	if err := sendSignal(pid, unix.SIGSTOP); err != nil {
 		return err
 	}
-	if len(children) == 0 {
-		if err := unix.Kill(pid, unix.SIGKILL); err != nil && !errors.Is(err, unix.ESRCH) {
-			return err
+	for deadline := time.Now().Add(2 * time.Second); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+		if _, state, _ := strings.Cut(statusOf(pid), "\nState:\t"); state == "" || state[0] == 'T' || state[0] == 'Z' {
+			break
 		}
 	}
-	var faults []error
-	for _, child := range children {
-		faults = append(faults, killLeaves(child))
+	return nil
+}
+
+// sendSignal sends a signal to pid. It is no error if the process has ended.
+func sendSignal(pid int, signal unix.Signal) error {
+	if err := unix.Kill(pid, signal); !errors.Is(err, unix.ESRCH) {
+		return err
 	}
-	return errors.Join(faults...)
+	return nil
 }
