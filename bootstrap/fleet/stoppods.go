@@ -29,6 +29,8 @@ const apiServerGrace = 30 * time.Second
 // StopAPIServer lets the API server on m finish its requests, and waits until it has ended. The next converge starts it
 // again. Call it before m's etcd member stops: an API server without etcd accepts requests, and lets them hang.
 func StopAPIServer(ctx context.Context, m *Machine, sink event.Sink) error {
+	ctx, cancel := m.fleet.WithTimeout(ctx)
+	defer cancel()
 	return m.Agent.StopStaticPods(ctx, node.StopRequest{
 		Pods: []string{layout.APIServer}, AsideDir: node.StoppedManifestsDir, Grace: apiServerGrace,
 	}, sink)
