@@ -88,7 +88,8 @@ func staticPod(
 	if time.Since(time.Unix(0, c.GetCreatedAt())) < restartWindow {
 		p.Restarts = int(c.GetMetadata().GetAttempt())
 	}
-	if c != nil && (p.Trouble != "" || p.Name == layout.Scheduler) { // which stays healthy when it may not do its work
+	// The scheduler and the controller manager stay healthy when they lack permissions.
+	if c != nil && (p.Trouble != "" || p.Name == layout.Scheduler || p.Name == layout.ControllerManager) {
 		said, err := pods.LogTail(c.LogPath)
 		if err != nil {
 			said = err.Error()
