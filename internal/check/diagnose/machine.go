@@ -110,9 +110,6 @@ func checkPrograms(e *Evidence, m *Machine) (out []*finding) {
 		case p.Name == layout.Scheduler && strings.Contains(p.LastError, "forbidden"):
 			out = append(out, suspect(scheduling.of(""), "kube-scheduler lacks permissions").seen("log: "+p.LastError).
 				fix("kubectl describe clusterrole,clusterrolebinding system:kube-scheduler; an API server restores both when it starts"))
-		case p.Name == layout.ControllerManager && strings.Contains(p.LastError, "forbidden"):
-			out = append(out, suspect(controllers.of(""), "a controller of kube-controller-manager lacks permissions").seen("log: "+p.LastError).
-				fix("restart one API server: it restores the roles system:controller:* and their bindings"))
 		}
 		if p.Trouble == "" && p.Restarts >= mostRestarts {
 			out = append(out, warning(remark.of(""), "%s has restarted in the last minutes", p.Name).seen(fmt.Sprint(p.Restarts, " restarts so far")).fix("%s", logs))

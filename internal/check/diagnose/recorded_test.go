@@ -110,7 +110,7 @@ func anonymize(text []byte) []byte {
 func dropManagedFields(value any) {
 	switch v := value.(type) {
 	case map[string]any:
-		delete(v, "fieldsV1")
+		delete(v, "managedFields")
 		for _, field := range v {
 			dropManagedFields(field)
 		}

@@ -9,8 +9,6 @@ import (
 	"golang.org/x/sync/errgroup"
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	appsv1 "k8s.io/api/apps/v1"
-	autoscalingv2 "k8s.io/api/autoscaling/v2"
-	batchv1 "k8s.io/api/batch/v1"
 	certificatesv1 "k8s.io/api/certificates/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -48,8 +46,6 @@ type Workloads struct {
 	Deployments  appsv1.DeploymentList
 	DaemonSets   appsv1.DaemonSetList
 	StatefulSets appsv1.StatefulSetList
-	Jobs         batchv1.JobList
-	Autoscalers  autoscalingv2.HorizontalPodAutoscalerList
 	Budgets      policyv1.PodDisruptionBudgetList
 }
 
@@ -99,8 +95,6 @@ func (c *Client) Snapshot(ctx context.Context, overview func(context.Context) (*
 		"api/v1/persistentvolumeclaims":                          &s.Claims,
 		"apis/storage.k8s.io/v1/storageclasses":                  &s.Classes,
 		"apis/apps/v1/statefulsets":                              &s.StatefulSets,
-		"apis/batch/v1/jobs":                                     &s.Jobs,
-		"apis/autoscaling/v2/horizontalpodautoscalers":           &s.Autoscalers,
 		"apis/policy/v1/poddisruptionbudgets":                    &s.Budgets,
 		"apis/discovery.k8s.io/v1/endpointslices":                &s.Slices,
 		"apis/certificates.k8s.io/v1/certificatesigningrequests": &s.Requests,

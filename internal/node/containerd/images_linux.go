@@ -4,17 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 
-	containersapi "github.com/containerd/containerd/api/services/containers/v1"
 	contentapi "github.com/containerd/containerd/api/services/content/v1"
 	imagesapi "github.com/containerd/containerd/api/services/images/v1"
 	snapshotsapi "github.com/containerd/containerd/api/services/snapshots/v1"
-	"github.com/containerd/containerd/api/types"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"github.com/slipway/slipway/internal/node/machine"
 )
@@ -77,36 +73,6 @@ func (c Client) Remove(ctx context.Context, ref string) error {
 	ctx, cancel := c.call(ctx)
 	defer cancel()
 	_, err := imagesapi.NewImagesClient(c.conn).Delete(ctx, &imagesapi.DeleteImageRequest{Name: ref})
-	if status.Code(err) == codes.NotFound {
-		return nil
-	}
-	return err
-}
-
-// IsImageUsed reports whether a container was created from the image reference ref. The container need not run.
-func (c Client) IsImageUsed(ctx context.Context, ref string) (bool, error) {
-	ctx, cancel := c.call(ctx)
-	defer cancel()
-	// A list of all sandboxes of a full node could exceed the size of one message.
-	stream, err := containersapi.NewContainersClient(c.conn).ListStream(ctx,
-		&containersapi.ListContainersRequest{Filters: []string{fmt.Sprintf("image==%q", ref)}})
-	if err == nil {
-		_, err = stream.Recv()
-	}
-	if err != nil && !errors.Is(err, io.EOF) {
-		return false, fmt.Errorf("ask containerd for the containers of %s: %w", ref, err)
-	}
-	return err == nil, nil
-}
-
-// Unpin lets the kubelet's garbage collection delete the image ref once no pod uses it. A missing image is not an error.
-func (c Client) Unpin(ctx context.Context, ref string) error {
-	ctx, cancel := c.call(ctx)
-	defer cancel()
-	_, err := imagesapi.NewImagesClient(c.conn).Update(ctx, &imagesapi.UpdateImageRequest{
-		Image:      &imagesapi.Image{Name: ref, Target: new(types.Descriptor)},
-		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"labels." + pinnedLabel}},
-	})
 	if status.Code(err) == codes.NotFound {
 		return nil
 	}

@@ -126,21 +126,12 @@ func (p *Pass) ImportImages(ctx context.Context, changes []node.Change) error {
 	return inventory.Write(p.Machine, p.Inventory)
 }
 
-// releaseImage deletes the image from containerd, which must run. If a container still uses the image, it only unpins it,
-// and leaves it to the kubelet's garbage collection. In an upgrade, DaemonSets change later than the control planes, and
-// their old pods must be able to restart until then.
+// releaseImage deletes the image from containerd, which must run.
 func (p *Pass) releaseImage(ctx context.Context, ref string) error {
 	client, err := containerd.Dial(p.Machine)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	used, err := client.IsImageUsed(ctx, ref)
-	if err != nil {
-		return err
-	}
-	if used {
-		return client.Unpin(ctx, ref)
-	}
 	return client.Remove(ctx, ref)
 }

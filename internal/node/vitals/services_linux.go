@@ -47,17 +47,11 @@ func service(ctx context.Context, m machine.Machine, name string, answers func()
 	if err != nil {
 		return p, err
 	}
-	if p.Settings, err = unitSettings(ctx, m, name); err != nil {
-		return p, err
-	}
 	state := strings.Fields(said)
 	p.Detail = strings.Join(slices.DeleteFunc(slices.Clone(state), func(s string) bool { return strings.HasSuffix(s, "=") }), " ")
 	switch {
 	case slices.Contains(state, "LoadState=not-found"):
 		p.Trouble = node.NotInstalled
-		return p, nil
-	case slices.Contains(state, "LoadState=masked") && !slices.Contains(state, "ActiveState=active"):
-		p.Trouble = "is masked"
 		return p, nil
 	case slices.Contains(state, "ActiveState=inactive"):
 		p.Trouble = "is stopped"

@@ -88,8 +88,7 @@ func staticPod(
 	if time.Since(time.Unix(0, c.GetCreatedAt())) < restartWindow {
 		p.Restarts = int(c.GetMetadata().GetAttempt())
 	}
-	// The scheduler and the controller manager stay healthy when they lack permissions.
-	if c != nil && (p.Trouble != "" || p.Name == layout.Scheduler || p.Name == layout.ControllerManager) {
+	if c != nil && (p.Trouble != "" || p.Name == layout.Scheduler) { // which stays healthy when it may not do its work
 		said, err := pods.LogTail(c.LogPath)
 		if err != nil {
 			said = err.Error()
