@@ -99,9 +99,7 @@ func (b bmc) ensureSecrets() error {
 func (b bmc) stop() error {
 	pids, err := b.processes()
 	for _, pid := range pids {
-		if failed := unix.Kill(pid, unix.SIGKILL); !errors.Is(failed, unix.ESRCH) {
-			err = errors.Join(err, failed)
-		}
+		err = errors.Join(err, sendSignal(pid, unix.SIGKILL))
 	}
 	return err
 }

@@ -84,7 +84,7 @@ func (d drive) cutPower() error {
 	// The processes are stopped, so that none sees the disk fail. They are killed after the cut: a container that ends
 	// unmounts its overlay, and that would sync the disk.
 	for _, pid := range pids {
-		if err := unix.Kill(pid, unix.SIGSTOP); err != nil && !errors.Is(err, unix.ESRCH) {
+		if err := sendSignal(pid, unix.SIGSTOP); err != nil {
 			return fmt.Errorf("cut the power of %s: stop process %d: %w", d.Name, pid, err)
 		}
 	}

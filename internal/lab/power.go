@@ -147,7 +147,7 @@ func (m instance) powerOff() error {
 			return fmt.Errorf("power off %s: processes %v do not die", m.Name, pids)
 		}
 		for _, pid := range pids {
-			if err := unix.Kill(pid, unix.SIGKILL); err != nil && !errors.Is(err, unix.ESRCH) {
+			if err := sendSignal(pid, unix.SIGKILL); err != nil {
 				return fmt.Errorf("power off %s: kill %d: %w", m.Name, pid, err)
 			}
 		}

@@ -84,27 +84,30 @@ func findProcesses(is func(pid int) bool) ([]int, error) {
 // killCommand kills all descendants of pid, or pid itself if it has none. pid is nsenter, or the shell that becomes it.
 // nsenter must stay to reap its child. Otherwise the machine could wait for a zombie that only the host's init can reap.
 func killCommand(pid int) error {
-	found, err := killDescendants(pid)
-	if found {
+	descendants, err := suspendTree(pid)
+	for _, d := range descendants {
+		err = errors.Join(err, sendSignal(d, unix.SIGKILL))
+	}
+	if len(descendants) > 0 {
 		return errors.Join(err, sendSignal(pid, unix.SIGCONT))
 	}
 	return errors.Join(err, sendSignal(pid, unix.SIGKILL))
 }
 
-// killDescendants kills the descendants of pid, and reports whether there were any. It first suspends pid, so that pid
-// cannot fork during the search, and leaves it suspended.
-func killDescendants(pid int) (found bool, err error) {
+// suspendTree suspends pid and its descendants, and returns the descendants, children before their parents. It suspends
+// each process before it lists its children, so none can fork during the search.
+func suspendTree(pid int) (descendants []int, err error) {
 	if err := suspend(pid); err != nil {
-		return false, err
+		return nil, err
 	}
 	children, err := findProcesses(func(child int) bool {
 		return strings.Contains(statusOf(child), fmt.Sprintf("\nPPid:\t%d\n", pid))
 	})
 	for _, child := range children {
-		_, failed := killDescendants(child)
-		err = errors.Join(err, failed, sendSignal(child, unix.SIGKILL))
+		below, failed := suspendTree(child)
+		descendants, err = append(descendants, below...), errors.Join(err, failed)
 	}
-	return len(children) > 0, err
+	return append(descendants, children...), err
 }
 
 // suspend sends SIGSTOP to pid, and waits until the process has stopped or ended. It gives up after two seconds, because
