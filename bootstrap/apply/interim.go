@@ -36,7 +36,9 @@ func (a *Apply) compareInterim(ctx context.Context, interim *components.Input, l
 		step.New("diff", "the machines are compared again, without "+fleet.JoinNodeNames(leaving),
 			func(ctx context.Context) error {
 				f.DeclareFormer(nil)
-				return desired.CompareAll(ctx, f, a.desired)
+				err := desired.CompareAll(ctx, f, a.desired)
+				install.SpareOldImages(f) // the plan has its step already
+				return err
 			}),
 		roll.ControlPlaneSteps(machines, nil, func(m *fleet.Machine) string {
 			if a.desired.RunsBalancer(m.Node) {

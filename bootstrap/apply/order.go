@@ -41,7 +41,7 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 			return nil, err
 		}
 	}
-	registered := a.nodeNames(ctx)
+	registered, deleteOldImages := a.nodeNames(ctx), install.SpareOldImages(f)
 	machines, err := a.machineSteps(ctx, interim, registered)
 	if err != nil {
 		return nil, err
@@ -64,6 +64,7 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 		step.If(!f.Cluster.Network.HasFlannel(),
 			step.New("pod-network", "your manifests or charts bring the pod network", a.installUserNetwork)),
 		ready,
+		deleteOldImages,
 		step.If(a.takingOver, takeover.FinishSteps(f, a.desired)),
 		a.encryptionStep(),
 		rekey.FormerCAsStep(f, a.desired),

@@ -116,6 +116,17 @@ func TestThePlanOfAnOutage(t *testing.T) {
 		"record", "machines cp-1,lb-1", "control-plane", "workers w-1", "objects", "addons", "ready", "finish", "test")
 }
 
+func TestOldImagesStayUntilAllPodsAreReplaced(t *testing.T) {
+	r := serving(t)
+	const old node.ResourceID = "image slipway.local/kube-proxy:v1.29.4"
+	w := r.fleet.Machines[1]
+	w.Changes = append(restartKubelet(), node.Change{ID: old, Action: node.Delete}, node.Change{ID: "image example.com/shop:1", Action: node.Delete})
+	checkOrder(t, stepsOf(t, r), "record", "objects", "workers w-1", "ready", "old-images w-1", "finish", "test")
+	if !slices.Equal(w.State.Spared, []node.ResourceID{old}) {
+		t.Errorf("the worker's own step spares %q, want %q", w.State.Spared, old)
+	}
+}
+
 // TestNewWorkersAreNotBatched: a new worker of a node-local cluster gets a static pod and starts units, but has no
 // pods to disturb. Only registered workers go in batches.
 func TestNewWorkersAreNotBatched(t *testing.T) {

@@ -217,6 +217,13 @@ func (s *session) change(ctx context.Context, verb string, env map[string]string
 			return nil, errors.New("the machine was never whole")
 		}
 		return nil, m.converge(*m.last)
+	case "delete-images":
+		last := *m.last
+		for _, id := range last.Spared {
+			delete(m.resources, id)
+		}
+		last.Spared, m.last = nil, &last
+		return nil, nil
 	case "start-job":
 		return decode(in, func(r node.JobRequest) (any, error) { return nil, s.w.startJob(m, r) })
 	case "end-boot":
