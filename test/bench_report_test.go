@@ -30,7 +30,7 @@ Each figure is that of the run with the middle ratio, and in brackets the least 
 |---|---|---|---|
 | slipway, bare machines to all ready | {{.Shared.Slipway}} | {{.Own.Slipway}} | |
 | kubeadm, the same | {{.Shared.Kubeadm}} | {{.Own.Kubeadm}} | |
-| ratio | {{.Shared.Ratio}} | {{.Own.Ratio}} | under 0.45: {{met .RatioMet}} |
+| ratio | {{.Shared.Ratio}} | {{.Own.Ratio}} | 0.35: {{met .SharedMet}}; with quotas 0.40: {{met .OwnMet}} |
 | a second apply, whole process | {{seconds .Again.Median}} ({{seconds .Again.Least}} to {{seconds .Again.Most}}, {{.Again.Count}} applies) | | under 2 s: {{met .Again.Met}} |
 | memory of slipway's process, at most | {{.Memory}} MiB | | under 150 MiB: {{met .MemoryMet}} |
 
@@ -140,7 +140,7 @@ func (b *bench) report(shared, own []pair) (string, error) {
 	data := map[string]any{
 		"Shape": benchShape(), "Runs": len(shared), "Commit": commit, "Date": time.Now().UTC().Format("2006-01-02"), "Machine": machine, "Kubernetes": kubernetesVersion(),
 		"Pair":   map[string]side{"Slipway": sideOf(p.slipway.course), "Kubeadm": sideOf(p.kubeadm)},
-		"Shared": summary(shared), "Own": summary(own), "OwnCPUs": ownCPUs, "RatioMet": max(p.ratio(), middle(own).ratio()) < 0.45,
+		"Shared": summary(shared), "Own": summary(own), "OwnCPUs": ownCPUs, "SharedMet": p.ratio() <= 0.35, "OwnMet": middle(own).ratio() <= 0.40,
 		"Again":  map[string]any{"Median": median.Seconds(), "Least": again[0].Seconds(), "Most": again[len(again)-1].Seconds(), "Count": len(again), "Met": median < 2*time.Second},
 		"Before": before,
 		"Memory": memory >> 20, "MemoryMet": memory < 150<<20,

@@ -4,8 +4,10 @@ package test
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"runtime"
+	"slices"
 	"text/template"
 	"time"
 
@@ -22,6 +24,12 @@ the clock starts, and the clock stops when every node is Ready at the new versio
 kube-system is ready. Meanwhile clients write to and read from the API, {{.Rate}} requests a second through the shared address, each by a
 connection of its own. Before either started, the processors were {{percent .Slipway.Before}} and {{percent .Kubeadm.Before}} busy with the clusters at rest and other work.
 
+| slipway | kubeadm | ratio | slowest answer, slipway | slowest answer, kubeadm |
+|---|---|---|---|---|
+{{range .Rows}}{{.}}
+{{end}}
+The rest of this page describes the run with the middle ratio.
+
 | | slipway | kubeadm |
 |---|---|---|
 | time | {{seconds .Slipway.Total}} | {{seconds .Kubeadm.Total}} |
@@ -32,7 +40,7 @@ connection of its own. Before either started, the processors were {{percent .Sli
 | longest outage | {{.Slipway.Outage}} | {{.Kubeadm.Outage}} |
 | slowest answer, retry included | {{seconds .Slipway.Slowest}} | {{seconds .Kubeadm.Slowest}} |
 
-Slipway's time is **{{printf "%.2f" .Ratio}}** of kubeadm's. Goal, under 0.50: {{if .Met}}met{{else}}**missed**{{end}}.
+Slipway's time is **{{printf "%.2f" .Ratio}}** of kubeadm's. Goal, 0.15: {{if .Met}}met{{else}}**missed**{{end}}.
 {{range .Sides}}
 ## {{.Name}}, stage by stage
 
@@ -60,7 +68,13 @@ is waited for between machines but the node, where slipway also waits for kube-s
 `
 
 // report is docs/results/bench-upgrade.md. Numbers are the measured ones; words hold whatever they are.
-func (u *upgradeBench) report(slipway, kubeadm upgradeRun) (string, error) {
+func (u *upgradeBench) report(pairs []upgradePair) (string, error) {
+	var rows []string
+	for _, p := range pairs {
+		rows = append(rows, p.row())
+	}
+	p := slices.SortedFunc(slices.Values(pairs), func(a, b upgradePair) int { return cmp.Compare(a.ratio(), b.ratio()) })[len(pairs)/2]
+	slipway, kubeadm, ratio := p.slipway, p.kubeadm, p.ratio()
 	commit, err := labtest.Commit(u.to.root)
 	if err != nil {
 		return "", err
@@ -80,11 +94,10 @@ func (u *upgradeBench) report(slipway, kubeadm upgradeRun) (string, error) {
 		side
 		Name, End string
 	}
-	ratio := slipway.total.Seconds() / kubeadm.total.Seconds()
 	data := map[string]any{
 		"From": previousVersion, "To": defaultVersion, "Commit": commit, "Date": time.Now().UTC().Format(time.DateOnly), "Machine": machine, "Rate": askedRate,
-		"Shape":   benchShape(),
-		"Slipway": figures(slipway), "Kubeadm": figures(kubeadm), "Ratio": ratio, "Met": ratio < 0.5, "Waits": waitsOf(slipway.events, 12),
+		"Shape": benchShape(), "Rows": rows,
+		"Slipway": figures(slipway), "Kubeadm": figures(kubeadm), "Ratio": ratio, "Met": ratio <= 0.15, "Waits": waitsOf(slipway.events, 12),
 		"Sides": []stages{
 			{sideOf(slipway.course), "slipway", "the whole process of `slipway apply`, from its start to its exit"},
 			{sideOf(kubeadm.course), "kubeadm", ""},

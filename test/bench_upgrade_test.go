@@ -27,6 +27,17 @@ type upgradeRun struct {
 	seen   *report.Report
 }
 
+// upgradePair is one measurement of both sides.
+type upgradePair struct{ slipway, kubeadm upgradeRun }
+
+func (p upgradePair) ratio() float64 { return p.slipway.total.Seconds() / p.kubeadm.total.Seconds() }
+
+// row returns the pair's line in the table of all runs.
+func (p upgradePair) row() string {
+	return fmt.Sprintf("| %.1f s | %.1f s | %.2f | %.0f ms | %.0f ms |",
+		p.slipway.total.Seconds(), p.kubeadm.total.Seconds(), p.ratio(), 1000*p.slipway.seen.API.Max, 1000*p.kubeadm.seen.API.Max)
+}
+
 // TestBenchUpgrade takes equal clusters from one minor version to the next, first with slipway, then by kubeadm's procedure, and
 // writes how long it took to docs/results/bench-upgrade.md. It fails when one of them does not get there, never because of a duration.
 func TestBenchUpgrade(t *testing.T) {
@@ -34,18 +45,22 @@ func TestBenchUpgrade(t *testing.T) {
 	if err := u.pack(); err != nil {
 		t.Fatal(err)
 	}
-	var slipway, kubeadm upgradeRun
-	var files map[string]map[string][]byte
-	if !t.Run("slipway", func(t *testing.T) { slipway, files = u.slipway(t) }) ||
-		!t.Run("kubeadm", func(t *testing.T) { kubeadm = u.kubeadm(t, files) }) {
-		t.FailNow()
+	pairs := make([]upgradePair, benchRuns(t))
+	for i := range pairs {
+		p := &pairs[i]
+		var files map[string]map[string][]byte
+		if !t.Run("slipway", func(t *testing.T) { p.slipway, files = u.slipway(t) }) ||
+			!t.Run("kubeadm", func(t *testing.T) { p.kubeadm = u.kubeadm(t, files) }) {
+			t.FailNow()
+		}
+		t.Log(p.row())
 	}
-	text, err := u.report(slipway, kubeadm)
+	text, err := u.report(pairs)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Log("\n" + text)
-	writeResult(t, "bench-upgrade", text, "BENCH_MACHINES")
+	writeResult(t, "bench-upgrade", text, "BENCH_MACHINES", "BENCH_RUNS")
 }
 
 // slipway is slipway's side. It also gives the files that kubeadm's machines get, too.
