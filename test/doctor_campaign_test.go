@@ -55,7 +55,7 @@ func TestDoctor(t *testing.T) {
 	})
 	var rows []string
 	right := 0
-	for _, file := range []string{"known", "blind-again", "blind", "blind-third"} {
+	for _, file := range []string{"known", "blind-again", "blind", "blind-third", "blind-fourth", "blind-fifth"} {
 		for _, f := range readFaults(t, file) {
 			c.part(f.Name, func(t *testing.T) {
 				defer c.doctorFindsNothing()

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/status"
@@ -136,8 +138,20 @@ func (x *Examination) compareObjects(ctx context.Context, f *fleet.Fleet) error 
 		return err
 	}
 	objects, err := in.Objects()
-	if err == nil {
-		x.Drift, err = client.Diff(ctx, objects)
+	if err != nil {
+		return err
 	}
-	return err
+	if x.Drift, err = client.Diff(ctx, objects); !apierrors.IsInvalid(err) {
+		return err
+	}
+	for i, o := range objects { // find the objects that no apply can restore
+		changes, err := client.Diff(ctx, objects[i:i+1])
+		if apierrors.IsInvalid(err) {
+			changes = []kube.Change{{ID: kube.ID(o), Refusal: err.Error()}}
+		} else if err != nil {
+			return err
+		}
+		x.Drift = append(x.Drift, changes...)
+	}
+	return nil
 }

@@ -12,8 +12,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step/connectivity"
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/base/layout"
-	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -77,13 +75,11 @@ func testAPIServers(
 		},
 	}}
 	tests = append(tests, keyTests(f, mode)...)
-	webhooks, err := client.BlockingWebhooks(ctx)
+	extensions, err := extensionTests(ctx, f, mode, client, &scores.Webhooks)
 	if err != nil {
 		problems = append(problems, fromError(err))
 	}
-	for _, w := range webhooks {
-		tests = append(tests, webhookTest(f, w, &scores.Webhooks))
-	}
+	tests = append(tests, extensions...)
 	for _, n := range o.Nodes.Items {
 		silent := slices.ContainsFunc(f.Machines, func(m *fleet.Machine) bool { return m.Node.Name == n.Name && connectionFailed(m) })
 		if !silent && kube.NotReadyReason(&n) == "" && time.Since(n.CreationTimestamp.Time) > newNode {
@@ -119,25 +115,6 @@ func keyTests(f *fleet.Fleet, mode mode) []apiTest {
 			Remedy: mode.repairRemedy("issues the right one"),
 		},
 	})
-}
-
-// webhookTest connects to w from the machine of an API server.
-func webhookTest(f *fleet.Fleet, w kube.Webhook, score *status.Score) apiTest {
-	proxied := f.Cluster.HasFile(layout.APIServer, "egress-selector-config-file")
-	return apiTest{
-		run: func(ctx context.Context, s apiServer) error {
-			if s.machine.Host == nil || proxied {
-				return kube.ErrUntested
-			}
-			return s.client.CheckWebhook(ctx, w, s.machine.Host.Dial)
-		},
-		score: score,
-		problem: check.Problem{
-			Topic: check.TopicWebhook, Webhook: w.Name,
-			What:   sanitize.Line("the admission webhook " + w.Name + " fails, and blocks writes"),
-			Remedy: sanitize.Line("repair its server; if that is gone for good: kubectl delete " + w.Object),
-		},
-	}
 }
 
 func kubeletTest(name string, score *status.Score) apiTest {

@@ -66,7 +66,7 @@ const (
 	TopicEndpoint     Topic = "endpoint"     // no machine holds the virtual IP address, or several do
 	TopicWrites       Topic = "writes"       // the API accepts no writes
 	TopicAdmission    Topic = "admission"    // admission of a new pod fails
-	TopicWebhook      Topic = "webhook"      // the server of an admission webhook fails
+	TopicWebhook      Topic = "webhook"      // the server of a webhook fails
 	TopicTokens       Topic = "tokens"       // an API server does not issue or accept the tokens of service accounts
 	TopicKubelet      Topic = "kubelet"      // an API server cannot use a kubelet
 	TopicPodTraffic   Topic = "paths"        // pods do not reach the pods of other nodes

@@ -2,6 +2,8 @@ package node
 
 import (
 	"net/netip"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -23,13 +25,22 @@ type Vitals struct {
 
 // ProgramStatus is the health of one systemd service or static pod.
 type ProgramStatus struct {
-	Name      string `json:"name"`
-	Trouble   string `json:"trouble,omitempty"` // continues a sentence that begins with Name; "" if it works
-	Detail    string `json:"detail,omitempty"`
-	LastError string `json:"said,omitempty"`     // the last error in its log
-	Restarts  int    `json:"restarts,omitempty"` // 0 unless the last was a few minutes ago
-	Stall     Stall  `json:"stall,omitempty"`    // why it does not answer, if that is known
-	PID       int    `json:"pid,omitempty"`      // of a program that does not answer
+	Name      string   `json:"name"`
+	Trouble   string   `json:"trouble,omitempty"` // continues a sentence that begins with Name; "" if it works
+	Detail    string   `json:"detail,omitempty"`
+	LastError string   `json:"said,omitempty"`     // the last error in its log
+	Restarts  int      `json:"restarts,omitempty"` // 0 unless the last was a few minutes ago
+	Stall     Stall    `json:"stall,omitempty"`    // why it does not answer, if that is known
+	PID       int      `json:"pid,omitempty"`      // of a program that does not answer
+	Settings  Settings `json:"settings,omitempty"`
+}
+
+// Settings holds values that are usually equal on all machines of a cluster, by a name that a user can read.
+type Settings map[string]string
+
+// SetList sets a value that is a list without order. The value of an empty list is "".
+func (s Settings) SetList(name string, items []string) {
+	s[name] = strings.Join(slices.Compact(slices.Sorted(slices.Values(items))), ", ")
 }
 
 // Stall is what keeps a process from working.
@@ -83,6 +94,7 @@ type NetworkVitals struct {
 	Firewall     []string       `json:"firewall,omitempty"` // rules of others that drop packets
 	PolicyRoutes []PolicyRoute  `json:"policyRoutes,omitempty"`
 	APIProxy     string         `json:"apiProxy,omitempty"` // the host and port of a proxy between the kubelet and the API
+	Settings     Settings       `json:"settings,omitempty"`
 }
 
 // PolicyRoute is a route in a table that a routing rule puts before the main table, as VPN clients do.
@@ -101,9 +113,10 @@ type ResolverStatus struct {
 
 // Link is a network interface.
 type Link struct {
-	Name string `json:"name"`
-	MTU  int    `json:"mtu"`
-	Down bool   `json:"down,omitempty"`
+	Name      string         `json:"name"`
+	MTU       int            `json:"mtu"`
+	Down      bool           `json:"down,omitempty"`
+	Addresses []netip.Prefix `json:"addresses,omitempty"`
 }
 
 // Route is an entry of the main routing table.

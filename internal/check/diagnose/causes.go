@@ -27,13 +27,15 @@ func Cluster(e *Evidence) *status.Diagnosis {
 // runChecks runs every check. Of two findings about one part, the earlier is the cause. Of the findings that are not
 // due yet, it returns only the headlines.
 func runChecks(e *Evidence) (all []*finding, settling []string) {
-	all = checkAway(e)
+	all = append(checkAway(e), checkAddresses(e)...)
 	for i := range e.Machines {
 		all = append(all, checkMachine(e, &e.Machines[i])...)
 	}
 	for _, more := range []func(*Evidence) []*finding{
-		checkControlPlane, checkObjectDrift, checkNodes, checkDaemons, checkWebhooks, checkAPIServices, checkGuardedDNS, checkEgress, checkControllers,
-		checkSubnetLeases, checkPodAddresses, checkPods, checkClaims, checkServices, checkNamespaces, checkUpgrade, checkPodSecurity, checkStatus,
+		checkControlPlane, checkObjectDrift, checkAddedFields, checkNodes, checkDaemons,
+		checkWebhooks, checkAPIServices, checkGuardedDNS, checkEgress, checkControllers,
+		checkSubnetLeases, checkPodAddresses, checkRejectedPods, checkPods, checkClaims, checkServices, checkNamespaces, checkUpgrade,
+		checkPodSecurity, checkStatus, checkAutoscalers, checkJobs,
 	} {
 		all = append(all, more(e)...)
 	}
@@ -87,6 +89,7 @@ func (f *finding) root() *finding {
 // report lists the roots among the findings. Those that say the same of several nodes become one.
 func report(e *Evidence, all []*finding) *status.Diagnosis {
 	slices.SortStableFunc(all, func(a, b *finding) int { return cmp.Compare(a.part.kind, b.part.kind) })
+	addOutliers(e, all)
 	consequences := map[*finding][]*finding{}
 	for _, f := range all {
 		if f.cause != nil {

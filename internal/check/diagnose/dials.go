@@ -30,7 +30,7 @@ func DialsToTry(e *Evidence, explained Object) (out []Dial) {
 				case port.Protocol != corev1.ProtocolTCP || target == 0 || p.Status.PodIP == "":
 				case asked:
 					out = slices.Insert(out, 0, dialPod(p, port))
-				case j == 0 && s.Spec.ClusterIP != corev1.ClusterIPNone && !slices.Contains(declaredPorts(p), target):
+				case (j == 0 || workloadOf(p) != workloadOf(s.ready[j-1])) && s.Spec.ClusterIP != corev1.ClusterIPNone && !slices.Contains(declaredPorts(p), target):
 					out = append(out, dialPod(p, port))
 				}
 			}

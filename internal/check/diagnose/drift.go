@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
@@ -45,10 +46,16 @@ func checkDrift(e *Evidence, m *Machine) (out []*finding) {
 func checkObjectDrift(e *Evidence) (out []*finding) {
 	for _, c := range e.Drift {
 		f := warning(cfg.of(addonOf(c.ID)), "%s differs from the cluster file", c.ID).fix("slipway plan shows all differences; put it back: %s", e.Repair)
-		if c.Create {
+		switch {
+		case c.Refusal != "":
+			f.seen(c.Refusal).fix("undo the change with kubectl edit")
+			if holdsNoData.MatchString(c.ID) && immutableField.MatchString(c.Refusal) {
+				f.fix("the field cannot change, so delete the object, and then: %s", e.Repair)
+			}
+		case c.Create:
 			f.What = c.ID + " is missing"
 			f.seen("the cluster file asks for it")
-		} else {
+		default:
 			f.seen(changedLines(c.Before, c.After)...)
 		}
 		out = append(out, f)
@@ -56,9 +63,14 @@ func checkObjectDrift(e *Evidence) (out []*finding) {
 	return out
 }
 
+var (
+	holdsNoData    = regexp.MustCompile(`^(Service|Deployment|DaemonSet|(Cluster)?RoleBinding) `)
+	immutableField = regexp.MustCompile(`immutable|may not change|cannot change`)
+)
+
 // addonOf tells by its name which of Slipway's add-ons an object belongs to. For others it is the name itself.
 func addonOf(name string) string {
-	for _, addon := range []string{"dns", "kube-proxy", "flannel", "metrics", "local", "metallb", "approver", "cloud"} {
+	for _, addon := range []string{"dns", "kube-proxy", "flannel", "metrics", "local", "metallb", "approver", "cloud", "kubelet-client"} {
 		if strings.Contains(strings.Replace(name, "node-proxier", "kube-proxy", 1), addon) {
 			return addon
 		}

@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -92,6 +93,9 @@ func checkGauges(m *Machine) (out []*finding) {
 	return out
 }
 
+// deniedController matches RBAC's refusal of a controller. Quotas and admission also say "forbidden".
+var deniedController = regexp.MustCompile(`User \\*"system:(serviceaccount:kube-system:[a-z-]+|kube-controller-manager)\\*" cannot`)
+
 func checkPrograms(e *Evidence, m *Machine) (out []*finding) {
 	for _, p := range m.Services {
 		if p.Trouble != "" {
@@ -110,6 +114,9 @@ func checkPrograms(e *Evidence, m *Machine) (out []*finding) {
 		case p.Name == layout.Scheduler && strings.Contains(p.LastError, "forbidden"):
 			out = append(out, suspect(scheduling.of(""), "kube-scheduler lacks permissions").seen("log: "+p.LastError).
 				fix("kubectl describe clusterrole,clusterrolebinding system:kube-scheduler; an API server restores both when it starts"))
+		case p.Name == layout.ControllerManager && deniedController.MatchString(p.LastError):
+			out = append(out, suspect(controllers.of(""), "a controller of kube-controller-manager lacks permissions").seen("log: "+p.LastError).
+				fix("restart one API server: it restores the roles system:controller:* and their bindings"))
 		}
 		if p.Trouble == "" && p.Restarts >= mostRestarts {
 			out = append(out, warning(remark.of(""), "%s has restarted in the last minutes", p.Name).seen(fmt.Sprint(p.Restarts, " restarts so far")).fix("%s", logs))

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/slipway/slipway/distro/kube/lost"
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
@@ -18,6 +19,11 @@ func checkNodes(e *Evidence) (out []*finding) {
 			out = append(out, f)
 		}
 		for _, c := range n.Status.Conditions {
+			if c.Type == corev1.NodeNetworkUnavailable && c.Status == corev1.ConditionTrue {
+				out = append(out, failure(pressure.of(n.Name), "the condition NetworkUnavailable keeps pods away").
+					seen(c.Reason+": "+c.Message).since(c.LastTransitionTime.Time).maybeFrom(cni.of(n.Name)).
+					fix("restart the pod network on this node; with flannel: %s", restartOn("flannel", n.Name)))
+			}
 			if strings.HasSuffix(string(c.Type), "Pressure") && c.Status == corev1.ConditionTrue {
 				out = append(out, failure(pressure.of(n.Name), "the kubelet evicts pods because of %s", c.Type).seen(c.Message).
 					maybeFrom(kubelet.of(n.Name)).fix("kubectl describe node %s shows what it lacks", n.Name))
@@ -33,7 +39,7 @@ func checkNodes(e *Evidence) (out []*finding) {
 
 func unusableKubelet(e *Evidence, name, why string) *finding {
 	return failure(kubeletPort.of(name), "the API server cannot use the kubelet: kubectl logs and exec fail").
-		seen(why, pendingRequest(e, name)).maybeFrom(cfg.of("approver"), systemWorkload("kubelet-approver")).
+		seen(why, pendingRequest(e, name)).maybeFrom(cfg.of("kubelet-client"), cfg.of("approver"), systemWorkload("kubelet-approver")).
 		fix("check port 10250 of the machine, and kubectl get csr")
 }
 
@@ -101,13 +107,21 @@ func uncordonRemedy(n *corev1.Node) string {
 	return "kubectl uncordon " + n.Name
 }
 
+// isUsualTaint reports whether a controller manages t, or t follows from the role of n.
+func isUsualTaint(n *corev1.Node, t corev1.Taint) bool {
+	_, hasRole := n.Labels[t.Key]
+	return strings.HasPrefix(t.Key, "node.kubernetes.io/") && (t.Key != corev1.TaintNodeOutOfService || lost.Is(n)) ||
+		strings.HasPrefix(t.Key, "node.cloudprovider.kubernetes.io/") ||
+		strings.HasPrefix(t.Key, "node-role.kubernetes.io/") && hasRole
+}
+
 // closedToPods finds cordons, and taints that people have set.
 func closedToPods(e *Evidence, n *corev1.Node) (out []*finding) {
 	if n.Spec.Unschedulable && (e.Status == nil || e.Status.Operation == "") && !isAway(e, n.Name) {
 		out = append(out, warning(cordon.of(n.Name), "the node is cordoned").seen("it is marked unschedulable, and takes no new pods").fix("%s", uncordonRemedy(n)))
 	}
 	for _, t := range n.Spec.Taints {
-		if !strings.Contains(t.Key, "kubernetes.io/") && t.Effect != corev1.TaintEffectPreferNoSchedule {
+		if !isUsualTaint(n, t) && t.Effect != corev1.TaintEffectPreferNoSchedule {
 			out = append(out, suspect(cordon.of(n.Name), "the taint %s keeps pods away", t.ToString()).
 				fix("give the pods a toleration, or: kubectl taint node %s %s-", n.Name, t.Key))
 		}

@@ -112,6 +112,7 @@ func readerOf(resourceID string) kind {
 		word string
 		kind kind
 	}{
+		{"image ", containerRuntime}, {"bin/kube", kubelet},
 		{"apiserver", apiServer}, {"containerd", containerRuntime}, {"runc", containerRuntime}, {"kubelet", kubelet}, {"swap", kubelet},
 		{layout.PKI + "/ca.crt", kubelet}, {"/etcd/", etcdProcess}, {"/etcd.yaml", etcdProcess}, {layout.Etcd, etcdProcess},
 		{"controller-manager", controllerManager}, {"scheduler", scheduler}, {"haproxy", haproxy}, {"keepalived", keepalived},

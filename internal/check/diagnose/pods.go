@@ -77,7 +77,7 @@ func (p podCase) sandbox() *finding {
 func (p podCase) images() *finding {
 	for _, c := range containers(p.Pod) {
 		if w := c.State.Waiting; w != nil && strings.Contains(w.Reason, "Image") {
-			return p.fails("cannot pull the image %s", c.Image).seen(w.Reason + ": " + w.Message).maybeFrom(hardware.of(p.Spec.NodeName)).
+			return p.fails("cannot pull the image %s", c.Image).seen(w.Reason + ": " + w.Message).maybeFrom(containerRuntime.of(p.Spec.NodeName)).
 				fix("check the image's name and the registry's login; without a registry: slipway image load FILE")
 		}
 	}
@@ -87,7 +87,7 @@ func (p podCase) images() *finding {
 func (p podCase) start() *finding {
 	for _, c := range containers(p.Pod) {
 		if w := c.State.Waiting; w != nil && strings.HasSuffix(w.Reason, "Error") {
-			return p.fails("cannot start its container %s", c.Name).seen(w.Reason+": "+w.Message, tinyLimit(p.Pod, c.Name)).maybeFrom(containerRuntime.of(p.Spec.NodeName))
+			return p.fails("cannot start its container %s", c.Name).seen(w.Reason+": "+w.Message, startHint(p.Pod, c)).maybeFrom(containerRuntime.of(p.Spec.NodeName))
 		}
 	}
 	return nil
@@ -104,7 +104,8 @@ func (p podCase) crash() *finding {
 		if (c.Ready || c.State.Running != nil) && !flaps {
 			continue
 		}
-		f := p.fails("crashes").seen(lastExit(c), tinyLimit(p.Pod, c.Name), p.log(c)).fix("kubectl -n %s logs %s -c %s --previous", p.Namespace, p.Name, word(c.Name))
+		f := p.fails("crashes").seen(lastExit(c), startHint(p.Pod, c), p.e.lastWarning(p, "FailedPostStartHook"), p.log(c)).
+			fix("kubectl -n %s logs %s -c %s --previous", p.Namespace, p.Name, word(c.Name))
 		switch probe := p.e.lastWarning(p, "Unhealthy"); {
 		case last.Reason == "OOMKilled":
 			f.What = "pod " + id(p) + " runs out of memory"
@@ -112,8 +113,11 @@ func (p podCase) crash() *finding {
 		case strings.Contains(probe, "Liveness") || strings.Contains(probe, "Startup"):
 			f.seen(probe)
 			// A container that the kubelet stops exits cleanly, or dies of SIGKILL or SIGTERM.
-			if strings.Contains(probe, "Liveness") && slices.Contains([]int32{0, 137, 143}, last.ExitCode) {
-				f.What = "pod " + id(p) + " is restarted because its liveness probe fails"
+			if slices.Contains([]int32{0, 137, 143}, last.ExitCode) {
+				f.What = "pod " + id(p) + " is restarted because its startup probe fails"
+				if strings.Contains(probe, "Liveness") {
+					f.What = "pod " + id(p) + " is restarted because its liveness probe fails"
+				}
 				f.fix("check the probe's port, path and delays, and the log: %s", f.Remedy)
 			}
 		}
@@ -128,6 +132,9 @@ func (p podCase) ready() *finding {
 		return nil
 	}
 	from, probe := cmp.Or(ready.LastTransitionTime, p.CreationTimestamp).Time, p.e.lastWarning(p, "Unhealthy")
+	if ready.Reason == "ReadinessGatesNotReady" {
+		probe = ready.Message
+	}
 	if probe == "" || strings.Contains(probe, "Startup") { // it may just be slow to start
 		from = from.Add(2 * time.Minute)
 	}

@@ -3,7 +3,9 @@ package diagnose
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -70,11 +72,19 @@ func lastExit(c corev1.ContainerStatus) string {
 	return text
 }
 
-// tinyLimit is "" unless a container's memory limit may kill runc itself, which then reports something else.
-func tinyLimit(p *corev1.Pod, name string) string {
-	for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
-		if limit := c.Resources.Limits.Memory(); c.Name == name && !limit.IsZero() && limit.Value() < 16<<20 {
-			return "its memory limit is only " + limit.String() + ", which may be too little to start"
+// startHint returns what in the spec of a container may keep it from starting, or "". runc's error does not say that.
+func startHint(p *corev1.Pod, s corev1.ContainerStatus) string {
+	all := slices.Concat(p.Spec.InitContainers, p.Spec.Containers)
+	i := slices.IndexFunc(all, func(c corev1.Container) bool { return c.Name == s.Name })
+	if i < 0 {
+		return ""
+	}
+	if limit := all[i].Resources.Limits.Memory(); !limit.IsZero() && limit.Value() < 16<<20 {
+		return "its memory limit is only " + limit.String() + ", which may be too little to start"
+	}
+	for _, m := range all[i].VolumeMounts {
+		if strings.Contains(lastExit(s), "stat "+path.Clean(m.MountPath)+"/") {
+			return fmt.Sprintf("the volume %s is mounted at %s, and hides the image's files there", m.Name, m.MountPath)
 		}
 	}
 	return ""

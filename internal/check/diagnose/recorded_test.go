@@ -110,7 +110,9 @@ func anonymize(text []byte) []byte {
 func dropManagedFields(value any) {
 	switch v := value.(type) {
 	case map[string]any:
-		delete(v, "managedFields")
+		if manager, _ := v["manager"].(string); !strings.HasPrefix(manager, "kubectl") {
+			delete(v, "fieldsV1")
+		}
 		for _, field := range v {
 			dropManagedFields(field)
 		}

@@ -5,11 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/utils/ptr"
 
 	"github.com/slipway/slipway/internal/base/layout"
 )
@@ -45,37 +42,4 @@ func (p podCase) placement() *finding {
 		}
 	}
 	return f
-}
-
-// checkControllers finds workloads whose pods are not even created.
-func checkControllers(e *Evidence) (out []*finding) {
-	refused := func(title string, o metav1.Object, why string) {
-		if why == "" {
-			return
-		}
-		f := failure(workload.of(id(o)), "%s %s cannot create pods", title, id(o)).seen(why).maybeFrom(configOf(o)...).
-			fix("change its pods, or what refuses them: kubectl -n %s describe %s %s", o.GetNamespace(), strings.ToLower(title), o.GetName())
-		if strings.Contains(why, "failed calling webhook") {
-			f.maybeFrom(webhook.of(anyOne))
-		}
-		out = append(out, f)
-	}
-	for _, d := range e.Deployments.Items {
-		for _, c := range d.Status.Conditions {
-			if c.Type == appsv1.DeploymentReplicaFailure && c.Status == corev1.ConditionTrue {
-				refused("Deployment", &d, c.Message)
-			}
-		}
-	}
-	for _, s := range e.StatefulSets.Items {
-		if s.Status.Replicas < ptr.Deref(s.Spec.Replicas, 1) {
-			refused("StatefulSet", &s, e.lastWarning(&s, "FailedCreate"))
-		}
-	}
-	for _, d := range e.DaemonSets.Items {
-		if d.Status.CurrentNumberScheduled < d.Status.DesiredNumberScheduled {
-			refused("DaemonSet", &d, e.lastWarning(&d, "FailedCreate"))
-		}
-	}
-	return out
 }

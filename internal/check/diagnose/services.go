@@ -115,11 +115,41 @@ func (s serviceCase) ports() *finding {
 		}
 		for _, p := range s.ready {
 			if why := s.e.Dials[dialPod(p, port)]; strings.Contains(why, "refused") {
-				return s.fails("has the targetPort %s, but nothing listens there in pod %s", target.String(), p.Name).seen(why, fmt.Sprint("the pod declares ", declaredPorts(p)))
+				return s.fails("has the targetPort %s, but nothing listens there in pod %s", target.String(), p.Name).
+					seen(why, fmt.Sprint("the pod declares ", declaredPorts(p)), s.mixedWorkloads())
 			}
+		}
+		if declared := declaredProtocols(s.ready[0], port); len(declared) > 0 && !slices.Contains(declared, port.Protocol) {
+			f := s.fails("uses the protocol %s for port %d, but its pods declare %s", port.Protocol, port.Port, declared[0])
+			f.Warning = true // a pod need not declare all its ports
+			return f
 		}
 	}
 	return nil
+}
+
+// mixedWorkloads names the workloads of the ready pods if there are several. Otherwise it returns "".
+func (s serviceCase) mixedWorkloads() string {
+	var names []string
+	for _, p := range s.ready {
+		names = append(names, kube.WorkloadName(p))
+	}
+	if names = unique(names); len(names) < 2 {
+		return ""
+	}
+	return fmt.Sprintf("its selector %s matches the labels of %s", labels.Set(s.Spec.Selector), strings.Join(names, " and "))
+}
+
+// declaredProtocols returns the protocols with which p declares the target of port.
+func declaredProtocols(p *corev1.Pod, port corev1.ServicePort) (out []corev1.Protocol) {
+	for _, c := range p.Spec.Containers {
+		for _, declared := range c.Ports {
+			if declared.ContainerPort == kube.PodPort(p, port.TargetPort) {
+				out = append(out, declared.Protocol)
+			}
+		}
+	}
+	return out
 }
 
 func (s serviceCase) endpoints() *finding {

@@ -21,6 +21,7 @@ type Change struct {
 	Create        bool
 	Delete        bool
 	Before, After string // YAML, with the values of Secrets hidden
+	Refusal       string `json:",omitempty"` // why the API would refuse the update; only doctor sets it
 	// ConflictingManagers names the other tools that also apply this object of a user's manifest, with different values.
 	ConflictingManagers []string `json:"HandedOver"`
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"regexp"
 	"strings"
 
@@ -63,10 +64,14 @@ func (c *Client) CheckPodAdmission(ctx context.Context) error {
 }
 
 // CheckKubelet returns nil if the API server can use the kubelet of the named node, as kubectl logs and exec do.
-// The kubelet writes the answer, so CheckKubelet follows no redirect and reads only the start.
 func (c *Client) CheckKubelet(ctx context.Context, node string) error {
+	return c.getProxied(ctx, c.Typed.CoreV1().RESTClient().Get().Resource("nodes").Name(node).SubResource("proxy", "healthz").URL())
+}
+
+// getProxied returns nil if a request that the API server passes on succeeds. An untrusted server writes the answer, so
+// getProxied follows no redirect and reads only the start.
+func (c *Client) getProxied(ctx context.Context, at *url.URL) error {
 	core := c.Typed.CoreV1().RESTClient().(*rest.RESTClient)
-	at := core.Get().Resource("nodes").Name(node).SubResource("proxy", "healthz").URL()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, at.String(), nil)
 	if err != nil {
 		return err

@@ -9,6 +9,8 @@ import (
 	"golang.org/x/sync/errgroup"
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	appsv1 "k8s.io/api/apps/v1"
+	autoscalingv2 "k8s.io/api/autoscaling/v2"
+	batchv1 "k8s.io/api/batch/v1"
 	certificatesv1 "k8s.io/api/certificates/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -16,6 +18,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	storagev1 "k8s.io/api/storage/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
@@ -46,6 +49,8 @@ type Workloads struct {
 	Deployments  appsv1.DeploymentList
 	DaemonSets   appsv1.DaemonSetList
 	StatefulSets appsv1.StatefulSetList
+	Jobs         batchv1.JobList
+	Autoscalers  autoscalingv2.HorizontalPodAutoscalerList
 	Budgets      policyv1.PodDisruptionBudgetList
 }
 
@@ -67,7 +72,8 @@ type Extensions struct {
 type APIService struct {
 	Metadata struct{ Name string }
 	Spec     struct {
-		Service struct{ Namespace, Name string }
+		Group, Version string
+		Service        struct{ Namespace, Name string }
 	}
 	Status struct{ Conditions []metav1.Condition }
 }
@@ -95,6 +101,8 @@ func (c *Client) Snapshot(ctx context.Context, overview func(context.Context) (*
 		"api/v1/persistentvolumeclaims":                          &s.Claims,
 		"apis/storage.k8s.io/v1/storageclasses":                  &s.Classes,
 		"apis/apps/v1/statefulsets":                              &s.StatefulSets,
+		"apis/batch/v1/jobs":                                     &s.Jobs,
+		"apis/autoscaling/v2/horizontalpodautoscalers":           &s.Autoscalers,
 		"apis/policy/v1/poddisruptionbudgets":                    &s.Budgets,
 		"apis/discovery.k8s.io/v1/endpointslices":                &s.Slices,
 		"apis/certificates.k8s.io/v1/certificatesigningrequests": &s.Requests,
@@ -105,12 +113,19 @@ func (c *Client) Snapshot(ctx context.Context, overview func(context.Context) (*
 		all.Go(func() error {
 			defer exit.OnPanic()
 			request := c.Typed.Discovery().RESTClient().Get().AbsPath(at)
-			if into == &s.Warnings {
+			optional := into == &s.Jobs || into == &s.Autoscalers
+			switch {
+			case optional:
+				request.Param("limit", "1000")
+			case into == &s.Warnings:
 				request.Param("fieldSelector", "type=Warning").Param("limit", "5000") // anybody can make any number
-			} else {
+			default:
 				request.Param("resourceVersion", "0")
 			}
 			text, err := request.DoRaw(listCtx)
+			if optional && apierrors.IsNotFound(err) { // --runtime-config has turned the API off
+				return nil
+			}
 			if err != nil {
 				return fmt.Errorf("list %s: %w", at, err)
 			}

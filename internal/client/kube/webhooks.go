@@ -16,7 +16,7 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// Webhook is one admission webhook.
+// Webhook is one admission webhook or conversion webhook.
 type Webhook struct {
 	Name       string
 	Object     string // the kind and the name of its configuration, as kubectl takes them

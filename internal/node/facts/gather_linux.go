@@ -87,7 +87,7 @@ func Gather(ctx context.Context, m machine.Machine, ask node.FactsRequest) (node
 	if f.Firewall, err = firewall.Inspect(ctx, m, ask.Firewall); err != nil {
 		return f, err
 	}
-	if f.Ports, err = listeners(m, ask.Ports); err != nil {
+	if f.Ports, err = Listeners(m, ask.Ports); err != nil {
 		return f, err
 	}
 	if f.Running, err = running(m, ask.Programs); err != nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// listeners tells which of the TCP ports are listened on here, and by which process.
-func listeners(m machine.Machine, ports []int) (map[int]string, error) {
+// Listeners tells which of the TCP ports are listened on here, and by which process.
+func Listeners(m machine.Machine, ports []int) (map[int]string, error) {
 	out := map[int]string{}
 	inodes := map[string]int{} // socket → port
 	for _, table := range []string{"tcp", "tcp6"} {

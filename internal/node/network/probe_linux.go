@@ -46,6 +46,10 @@ func Probe(ctx context.Context, m machine.Machine, ask node.ProbeRequest) (node.
 	if found.Service == "" && onHost.Service != "" {
 		found.Service = "from the host network: " + onHost.Service
 	}
+	// The tested Service has no pod behind the bridge, so it answers in spite of this setting.
+	if found.Service == "" && m.Exists("/sys/class/net/cni0/bridge") && m.FirstLine("/proc/sys/net/bridge/bridge-nf-call-iptables") == "0" {
+		found.Service = "net.bridge.bridge-nf-call-iptables is 0, so pods get no answer from a Service's pods on their own node"
+	}
 	if found.DNS == "" && onHost.DNS != "" {
 		found.DNS = "from the host network: " + onHost.DNS
 	}

@@ -50,6 +50,9 @@ func cniTrouble(_ context.Context, m machine.Machine) (string, error) {
 			return fmt.Sprintf("the CNI configuration %s needs %s/%s, which is missing", file, layout.CNIPlugins,
 				p.Type), nil
 		}
+		if why := notExecutable(m, layout.CNIPlugins+"/"+p.Type); p.Type != "" && why != "" {
+			return why, nil
+		}
 	}
 	return "", nil
 }
@@ -111,13 +114,21 @@ func answersDNS(ctx context.Context, server string) bool {
 	return !failed || !e.IsTimeout && !strings.Contains(e.Err, server)
 }
 
-// links leaves out those of pods.
+// links leaves out those of pods, and the one that has the addresses of all Services.
 func links(context.Context, machine.Machine) (out []node.Link, err error) {
 	all, err := net.Interfaces()
 	for _, i := range all {
-		if i.Flags&net.FlagLoopback == 0 && !strings.HasPrefix(i.Name, "veth") {
-			out = append(out, node.Link{Name: i.Name, MTU: i.MTU, Down: i.Flags&net.FlagUp == 0})
+		if i.Flags&net.FlagLoopback != 0 || isPodLink(i.Name) || i.Name == "kube-ipvs0" {
+			continue
 		}
+		link := node.Link{Name: i.Name, MTU: i.MTU, Down: i.Flags&net.FlagUp == 0}
+		addresses, unlisted := i.Addrs()
+		for _, a := range addresses {
+			if n, ok := a.(*net.IPNet); ok {
+				link.Addresses = append(link.Addresses, prefixOf(n))
+			}
+		}
+		out, err = append(out, link), errors.Join(err, unlisted)
 	}
 	return out, err
 }

@@ -37,7 +37,12 @@ func services(ctx context.Context, m machine.Machine) ([]node.ProgramStatus, err
 			func() error { return askHealth(ctx, "http://"+layout.Loopback(layout.KubeletHealthPort)+"/healthz") })
 		return err
 	})
-	return out, both.Wait()
+	failed := both.Wait()
+	for i := range out {
+		settings, err := unitSettings(ctx, m, out[i].Name)
+		out[i].Settings, failed = settings, errors.Join(failed, err)
+	}
+	return out, failed
 }
 
 func service(ctx context.Context, m machine.Machine, name string, answers func() error) (node.ProgramStatus, error) {
@@ -52,6 +57,9 @@ func service(ctx context.Context, m machine.Machine, name string, answers func()
 	switch {
 	case slices.Contains(state, "LoadState=not-found"):
 		p.Trouble = node.NotInstalled
+		return p, nil
+	case slices.Contains(state, "LoadState=masked") && !slices.Contains(state, "ActiveState=active"):
+		p.Trouble = "is masked"
 		return p, nil
 	case slices.Contains(state, "ActiveState=inactive"):
 		p.Trouble = "is stopped"

@@ -85,10 +85,14 @@ func staticPod(
 			p.Trouble, p.Detail = "is not healthy", err.Error()
 		}
 	}
+	if listed && c.GetState() != runtimeapi.ContainerState_CONTAINER_RUNNING {
+		p.Detail += takenPorts(m, pod.Name)
+	}
 	if time.Since(time.Unix(0, c.GetCreatedAt())) < restartWindow {
 		p.Restarts = int(c.GetMetadata().GetAttempt())
 	}
-	if c != nil && (p.Trouble != "" || p.Name == layout.Scheduler) { // which stays healthy when it may not do its work
+	// The scheduler and the controller manager stay healthy when they lack permissions.
+	if c != nil && (p.Trouble != "" || p.Name == layout.Scheduler || p.Name == layout.ControllerManager) {
 		said, err := pods.LogTail(c.LogPath)
 		if err != nil {
 			said = err.Error()
@@ -96,6 +100,28 @@ func staticPod(
 		p.LastError = sanitize.LastError(said)
 	}
 	return p
+}
+
+// takenPorts names the processes that listen on the ports of a static pod that does not run. Each starts with "; ".
+func takenPorts(m machine.Machine, pod string) string {
+	ports := map[string][]int{
+		"etcd":                   {layout.EtcdClientPort, layout.EtcdPeerPort, layout.EtcdMetricsPort},
+		layout.APIServer:         {layout.APIServerPort},
+		layout.ControllerManager: {layout.ControllerManagerPort},
+		layout.Scheduler:         {layout.SchedulerPort},
+	}[pod]
+	holders, err := facts.Listeners(m, ports)
+	if err != nil {
+		return "; " + err.Error()
+	}
+	var text strings.Builder
+	for _, port := range ports {
+		// HAProxy has the API server's port on the endpoint's address.
+		if holder := holders[port]; holder != "" && !strings.HasPrefix(holder, "haproxy ") {
+			fmt.Fprintf(&text, "; its port %d is in use by %s", port, holder)
+		}
+	}
+	return text.String()
 }
 
 // healthURL is "" for a pod that has no HTTP probe on the machine's own network.

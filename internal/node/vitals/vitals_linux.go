@@ -39,6 +39,8 @@ func Collect(ctx context.Context, m machine.Machine, volumes string) node.Vitals
 	n := &v.Network
 	var member etcd.Metrics
 	var rules ruleset
+	var images []node.Change
+	var legacy []string
 	for _, finish := range []func() error{
 		start(ctx, m, "name", &v.Name, nodeName),
 		start(ctx, m, "services", &v.Services, services),
@@ -61,6 +63,9 @@ func Collect(ctx context.Context, m machine.Machine, volumes string) node.Vitals
 		start(ctx, m, "routes", &n.Routes,
 			func(context.Context, machine.Machine) ([]node.Route, error) { return facts.ListRoutes() }),
 		start(ctx, m, "firewall", &rules, readRuleset),
+		start(ctx, m, "iptables-legacy", &legacy, legacyDrops),
+		start(ctx, m, "network settings", &n.Settings, networkSettings),
+		start(ctx, m, "images", &images, missingImages),
 	} {
 		if err := finish(); errors.Is(err, errHung) {
 			v.Hung = append(v.Hung, err.Error())
@@ -71,7 +76,11 @@ func Collect(ctx context.Context, m machine.Machine, volumes string) node.Vitals
 	if v.Fsync = member.Fsync; member.Quota > 0 {
 		v.Gauges = append(v.Gauges, node.Gauge{Kind: node.EtcdQuota, Used: member.Size, Total: member.Quota})
 	}
-	n.Firewall, n.NoProxyRules, n.NoForwarding = rules.drops, rules.noProxy, m.FirstLine("/proc/sys/net/ipv4/ip_forward") == "0"
+	if n.Settings != nil {
+		n.Settings.SetList("firewall rules for NAT", rules.rewrites)
+	}
+	v.Drift, n.Firewall = append(v.Drift, images...), append(rules.drops, legacy...)
+	n.NoProxyRules, n.NoForwarding = rules.noProxy, m.FirstLine("/proc/sys/net/ipv4/ip_forward") == "0"
 	return v
 }
 

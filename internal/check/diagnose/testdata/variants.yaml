@@ -1151,3 +1151,42 @@
   explain: node cp-1
   first: 'failure cp-1: the machine does not answer'
   stop: the machine answers
+
+# Controllers
+
+- name: a Job has failed
+  patch:
+    Jobs: {items: [{metadata: {namespace: shop, name: report}, status: {conditions: [{type: Failed, status: "True", reason: DeadlineExceeded, lastTransitionTime: NOW-5m}]}}]}
+  first: 'warning Job shop/report has failed'
+
+- name: a Job failed long ago
+  patch:
+    Jobs: {items: [{metadata: {namespace: shop, name: report}, status: {conditions: [{type: Failed, status: "True", lastTransitionTime: NOW-2h}]}}]}
+
+- name: an autoscaler waits for its first metrics
+  patch:
+    Autoscalers: {items: [{metadata: {namespace: shop, name: web}, status: {conditions: [{type: ScalingActive, status: "False", reason: FailedGetResourceMetric, lastTransitionTime: NOW-2m}]}}]}
+  first: 'warning HorizontalPodAutoscaler shop/web cannot scale'
+
+- name: an autoscaler gets no metrics
+  patch:
+    Autoscalers: {items: [{metadata: {namespace: shop, name: web}, status: {conditions: [{type: ScalingActive, status: "False", reason: FailedGetResourceMetric, lastTransitionTime: NOW-9m}]}}]}
+  first: 'failure HorizontalPodAutoscaler shop/web cannot scale'
+
+- name: a rollout is paused
+  patch:
+    Deployments: {items: {web: {metadata: {managedFields: [{manager: kubectl}]}, spec: {paused: true}, status: {updatedReplicas: 0}}}}
+  first: 'warning the rollout of Deployment shop/web is paused'
+
+- name: a controller has lost its role
+  patch:
+    Deployments: &ignored {items: {web: {metadata: {generation: 9, creationTimestamp: NOW-1h, managedFields: [{manager: kubectl}]}}}}
+    Machines: {cp-1: {staticPods: {kube-controller-manager: {said: 'forbidden: User "system:serviceaccount:kube-system:deployment-controller" cannot update'}}}}
+  first: 'failure .*kube-controller-manager lacks permissions'
+  effect: 'no controller acts on Deployment shop/web'
+
+- name: a quota is no missing role
+  patch:
+    Deployments: *ignored
+    Machines: {cp-1: {staticPods: {kube-controller-manager: {said: 'pods "x" is forbidden: exceeded quota'}}}}
+  first: 'failure no controller acts on Deployment shop/web'
