@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"slices"
+	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
@@ -17,16 +19,20 @@ import (
 const addressMap = issued.AddressMap
 
 // rememberAddress keeps the address as the node's if it has none yet and judge agrees. A node that has another is refused.
-func (a *approver) rememberAddress(ctx context.Context, node string, address netip.Addr, judge func(approved map[string]string) error) error {
+// In a dual-stack cluster, that holds for each IP family, and a space separates the two addresses.
+func (a *approver) rememberAddress(
+	ctx context.Context, c *cluster, node string, address netip.Addr, judge func(approved map[string]string) error,
+) error {
 	return a.editAddresses(ctx, func(approved map[string]string) error {
-		switch first := approved[node]; first {
-		case address.String():
+		first := approved[node]
+		switch known := strings.Fields(first); {
+		case slices.Contains(known, address.String()):
 			return nil
-		case "":
+		case len(known) == 0, len(known) == 1 && c.isDualStack() && strings.Contains(first, ":") != address.Is6():
 			if err := judge(approved); err != nil {
 				return err
 			}
-			approved[node] = address.String()
+			approved[node] = strings.Join(append(known, address.String()), " ")
 			return nil
 		default:
 			return refuse("%s is not the address of node %s: it joined with %s. If it has moved: slipway reset there, then join again", address, node, first)

@@ -29,6 +29,8 @@ type cluster struct {
 	Ranges        []netip.Prefix        `json:"ranges"`    // of pods and Services
 	Domain        string                `json:"domain"`    // of Services
 
+	SecondaryAddresses map[string]netip.Addr `json:"secondaryAddresses"` // of declared nodes, in a dual-stack cluster
+
 	SigningDuration time.Duration `json:"signingDuration"` // of the controller manager; 0 for its default
 }
 
@@ -83,21 +85,25 @@ func (c *cluster) judgeAddress(address netip.Addr) error {
 		return refuse("%s is an address of the API servers", address)
 	}
 	for name, declared := range c.Addresses {
-		if declared == address {
+		if declared == address || c.SecondaryAddresses[name] == address {
 			return refuse("%s is the declared address of node %s", address, name)
 		}
 	}
 	return nil
 }
 
-// onlyAddress is the one address of a request; invalid if it has none.
-func onlyAddress(list []net.IP) (netip.Addr, error) {
-	if len(list) == 0 {
-		return netip.Addr{}, nil
+func (c *cluster) isDualStack() bool { return len(c.SecondaryAddresses) > 0 }
+
+// requestedAddresses returns the addresses of a request, IPv4 first. It refuses more than one, except for one of each
+// IP family in a dual-stack cluster.
+func (c *cluster) requestedAddresses(list []net.IP) (out []netip.Addr, _ error) {
+	for _, ip := range list {
+		address, _ := netip.AddrFromSlice(ip) // the parser has checked its length
+		out = append(out, address.Unmap())
 	}
-	address, ok := netip.AddrFromSlice(list[0])
-	if !ok || len(list) > 1 {
-		return netip.Addr{}, refuse("a node has one address, and the request has %v", list)
+	slices.SortFunc(out, netip.Addr.Compare)
+	if isPair := c.isDualStack() && len(out) == 2 && out[0].Is4() && out[1].Is6(); len(out) > 1 && !isPair {
+		return nil, refuse("a node has one address in each of the cluster's IP families, and the request has %v", list)
 	}
-	return address.Unmap(), nil
+	return out, nil
 }

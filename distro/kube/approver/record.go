@@ -16,7 +16,8 @@ import (
 )
 
 func (a *approver) record(c *cluster) issued.Record {
-	return issued.Record{Client: a.client, Lifetime: cmp.Or(c.SigningDuration, issued.DefaultLifetime), ControlPlanes: c.ControlPlanes}
+	return issued.Record{Client: a.client, Lifetime: cmp.Or(c.SigningDuration, issued.DefaultLifetime), ControlPlanes: c.ControlPlanes,
+		DualStack: c.isDualStack()}
 }
 
 // beginRecord records the traces of certificates that earlier approvers left, before a new decision can erase them.
@@ -42,12 +43,16 @@ func (a *approver) recordRequest(ctx context.Context, c *cluster, csr *certifica
 		lifetime = min(lifetime, time.Duration(*s)*time.Second)
 	}
 	entry, _ := issued.Requested(csr, request.Subject.CommonName, time.Now().Add(lifetime)) // judge has checked the signer
-	var err error
-	if entry.Address, err = onlyAddress(request.IPAddresses); err != nil {
+	addresses, err := c.requestedAddresses(request.IPAddresses)
+	if err != nil {
 		return err
 	}
+	entries := []issued.Certificate{entry} // the record merges this one with the next
+	for _, entry.Address = range addresses {
+		entries = append(entries, entry)
+	}
 	if csr.Spec.Username == request.Subject.CommonName {
-		err = record.Add(ctx, entry)
+		err = record.Add(ctx, entries...)
 	} else if err = record.AddJoining(ctx, entry); errors.Is(err, issued.ErrFull) {
 		return refuse("%v", issued.ErrFull)
 	}

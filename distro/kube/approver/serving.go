@@ -17,7 +17,7 @@ import (
 const controlPlaneLabel = "node-role.kubernetes.io/control-plane"
 
 // judgeServing decides about a kubelet's serving certificate. The authority that signs it signs those of the API servers too, so it may
-// hold nothing but the node's name and its one address. A kubelet writes the addresses in its Node itself: they prove nothing.
+// hold nothing but the node's name and its one address in each IP family. A kubelet writes the addresses in its Node itself: they prove nothing.
 //
 // Upstream leaves this decision to whoever runs the cluster:
 // https://kubernetes.io/docs/reference/access-authn-authz/kubelet-tls-bootstrapping/#certificate-rotation
@@ -49,15 +49,17 @@ func (a *approver) judgeServing(ctx context.Context, csr *certificatesv1.Certifi
 			return "", refuse("%q is not the name of node %s", wanted, name)
 		}
 	}
-	address, err := onlyAddress(request.IPAddresses)
+	addresses, err := cluster.requestedAddresses(request.IPAddresses)
 	if err != nil {
 		return "", err
 	}
-	if !address.IsValid() {
+	if len(addresses) == 0 {
 		return "It holds the node's own name only.", a.recordRequest(ctx, cluster, csr, request)
 	}
-	if err := a.judgeAddress(ctx, cluster, node, address); err != nil {
-		return "", err
+	for _, address := range addresses {
+		if err := a.judgeAddress(ctx, cluster, node, address); err != nil {
+			return "", err
+		}
 	}
 	return "It holds the node's own name and address only.", a.recordRequest(ctx, cluster, csr, request)
 }
@@ -65,7 +67,7 @@ func (a *approver) judgeServing(ctx context.Context, csr *certificatesv1.Certifi
 // judgeAddress wants the address to be the one that the cluster's file declares for the node, or else the one that was approved first.
 func (a *approver) judgeAddress(ctx context.Context, c *cluster, node *corev1.Node, address netip.Addr) error {
 	if declared, ok := c.Addresses[node.Name]; ok {
-		if declared != address {
+		if declared != address && c.SecondaryAddresses[node.Name] != address {
 			return refuse("%s is not the address of node %s: it is declared as %s", address, node.Name, declared)
 		}
 		return nil
@@ -73,7 +75,7 @@ func (a *approver) judgeAddress(ctx context.Context, c *cluster, node *corev1.No
 	if err := c.judgeAddress(address); err != nil {
 		return err
 	}
-	return a.rememberAddress(ctx, node.Name, address, func(approved map[string]string) error {
+	return a.rememberAddress(ctx, c, node.Name, address, func(approved map[string]string) error {
 		all, err := a.nodes.List(labels.Everything())
 		if err != nil {
 			return err
@@ -82,7 +84,8 @@ func (a *approver) judgeAddress(ctx context.Context, c *cluster, node *corev1.No
 			return fmt.Errorf("the Node %s does not have the address %s yet", node.Name, address)
 		}
 		for _, other := range all {
-			if other.Name != node.Name && (approved[other.Name] == address.String() || approved[other.Name] == "" && hasAddress(other, address)) {
+			known := strings.Fields(approved[other.Name])
+			if other.Name != node.Name && (slices.Contains(known, address.String()) || len(known) == 0 && hasAddress(other, address)) {
 				return refuse("%s is the address of node %s, too", address, other.Name)
 			}
 		}

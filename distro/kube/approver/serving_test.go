@@ -108,3 +108,31 @@ func TestDeclaredAddress(t *testing.T) {
 		}
 	}
 }
+
+func TestDualStackAddresses(t *testing.T) {
+	a := deciding(t, node("w-1", "10.0.0.21"), node("w-3", "10.0.0.23", "fd00::23", "fd00::99"), node("w-4", "10.0.0.24"))
+	want := func(node, first, second, begins string) {
+		t.Helper()
+		csr := serving(t, node, first, func(_ *spec, r *x) { r.IPAddresses = append(r.IPAddresses, net.ParseIP(second)) })
+		if got := decides(t, a, csr); !strings.HasPrefix(got, begins) {
+			t.Errorf("%s at %s and %s: %q, want %q", node, first, second, got, begins)
+		}
+	}
+	want("w-3", "10.0.0.23", "fd00::23", "refused: a node has one address")
+	configMaps := a.client.CoreV1().ConfigMaps(metav1.NamespaceSystem)
+	facts, err := configMaps.Get(t.Context(), clusterMap, metav1.GetOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	facts.Data[clusterKey] = strings.Replace(facts.Data[clusterKey], "{", `{"secondaryAddresses": {"w-1": "fd00::21"},`, 1)
+	if _, err := configMaps.Update(t.Context(), facts, metav1.UpdateOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	want("w-1", "10.0.0.21", "fd00::21", "approved")
+	want("w-1", "10.0.0.21", "fd00::23", "refused: fd00::23 is not the address of node w-1")
+	want("w-3", "fd00::23", "10.0.0.23", "approved")
+	want("w-3", "10.0.0.23", "fd00::23", "approved")
+	want("w-3", "10.0.0.23", "fd00::99", "refused: fd00::99 is not the address of node w-3")
+	want("w-3", "fd00::23", "fd00::99", "refused: a node has one address")
+	want("w-4", "10.0.0.24", "fd00::21", "refused: fd00::21 is the declared address of node w-1")
+}

@@ -59,13 +59,16 @@ type portmapPlugin struct {
 
 // newConflist describes this node's pods: a bridge with the node's range, and host ports. (The
 // runtime gives every pod its loopback by itself.)
-func newConflist(podRange string, mtu int, nftables bool) conflist {
+func newConflist(subnets []netip.Prefix, mtu int, nftables bool) conflist {
+	var ranges [][]addrsRange
+	for _, subnet := range subnets {
+		ranges = append(ranges, []addrsRange{{Subnet: bridgeAddress(subnet).Masked().String()}})
+	}
 	return conflist{CNIVersion: cniVersion, Name: networkName, Plugins: []any{
 		bridgePlugin{
 			Type: "bridge", Bridge: "cni0", IsGateway: true, IsDefaultGateway: true,
 			HairpinMode: true, ForceAddress: true, MTU: mtu,
-			IPAM: localIPAM{Type: "host-local", DataDir: "/run/cni/networks",
-				Ranges: [][]addrsRange{{{Subnet: podRange}}}},
+			IPAM: localIPAM{Type: "host-local", DataDir: "/run/cni/networks", Ranges: ranges},
 		},
 		newPortmap(nftables),
 	}}
@@ -83,9 +86,9 @@ func newPortmap(nftables bool) portmapPlugin {
 
 // closedConflist returns a configuration with which no pod can start: its range ends at the gateway. Deleting the file
 // instead would also keep pods from ending.
-func closedConflist(podRange netip.Prefix, nftables bool) conflist {
-	list := newConflist(podRange.String(), leastMTU, nftables)
-	list.Plugins[0].(bridgePlugin).IPAM.Ranges[0][0].RangeEnd = podRange.Addr().Next().String()
+func closedConflist(subnets []netip.Prefix, nftables bool) conflist {
+	list := newConflist(subnets, familyOf(subnets[len(subnets)-1].Addr()).leastMTU, nftables)
+	list.Plugins[0].(bridgePlugin).IPAM.Ranges[0][0].RangeEnd = subnets[0].Addr().Next().String()
 	return list
 }
 

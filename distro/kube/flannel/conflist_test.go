@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"flag"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"testing"
@@ -15,7 +16,7 @@ func TestConflist(t *testing.T) {
 	for name, nftables := range map[string]bool{"nftables": true, "iptables": false} {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "not", "there", "yet")
-			if err := writeConflist(dir, newConflist("10.244.3.0/24", 1450, nftables).withPolicies(nftables)); err != nil {
+			if err := writeConflist(dir, newConflist([]netip.Prefix{netip.MustParsePrefix("10.244.3.0/24")}, 1450, nftables).withPolicies(nftables)); err != nil {
 				t.Fatal(err)
 			}
 			got, err := os.ReadFile(filepath.Join(dir, conflistName))
@@ -47,7 +48,7 @@ func TestUnchangedConflistIsLeftAlone(t *testing.T) {
 	dir := t.TempDir()
 	write := func(mtu int) os.FileInfo {
 		t.Helper()
-		if err := writeConflist(dir, newConflist("10.244.3.0/24", mtu, true)); err != nil {
+		if err := writeConflist(dir, newConflist([]netip.Prefix{netip.MustParsePrefix("10.244.3.0/24")}, mtu, true)); err != nil {
 			t.Fatal(err)
 		}
 		info, err := os.Stat(filepath.Join(dir, conflistName))

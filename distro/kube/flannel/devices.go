@@ -16,16 +16,35 @@ import (
 	"github.com/slipway/slipway/distro/kube/subnetlease"
 )
 
-// repairDevices puts back what upstream's backend and the CNI plugin bridge set only once: their devices are up and
-// have their addresses, and the machine forwards packets. It creates no device, and goes on after a failure.
+// repairDevices makes sure that the tunnel exists, that it and the bridge are up and have their addresses, and that the
+// machine forwards packets. The CNI plugin creates the bridge. repairDevices goes on after a failure.
 func (r *router) repairDevices() error {
-	failures := []error{enableForwarding("all", r.iface, podBridge, tunnelName)}
-	first := r.own.Subnet.Addr()
-	if r.own.Backend == subnetlease.VXLAN {
-		failures = append(failures, r.repairDevice(tunnelName, netip.PrefixFrom(first, first.BitLen())))
+	f, first := r.family(), r.own.Subnet.Addr()
+	forwarders := []string{"all"}
+	if f == ipv4 { // an interface's own setting does not stop IPv6
+		forwarders = append(forwarders, r.iface, podBridge, f.tunnel)
 	}
-	gateway := netip.PrefixFrom(first.Next(), r.own.Subnet.Bits())
-	return errors.Join(append(failures, r.repairDevice(podBridge, gateway))...)
+	failures := []error{enableForwarding(f, forwarders)}
+	if r.own.Backend == subnetlease.VXLAN {
+		failures = append(failures, ensureTunnel(r.own, r.iface))
+		failures = append(failures, r.repairDevice(f.tunnel, netip.PrefixFrom(first, first.BitLen())))
+	}
+	if f == ipv6 { // packets for the rest of the range must not return to the router that has sent them
+		err := netlink.RouteAdd(&netlink.Route{Dst: ipNetOf(r.own.Subnet), Type: unix.RTN_UNREACHABLE})
+		if err != nil && !errors.Is(err, unix.EEXIST) {
+			failures = append(failures, fmt.Errorf("mark the unused part of %s as unreachable: %w", r.own.Subnet, err))
+		}
+	}
+	return errors.Join(append(failures, r.repairDevice(podBridge, bridgeAddress(r.own.Subnet)))...)
+}
+
+// bridgeAddress returns the gateway of the pods in a node's range, with the length of their subnet. For IPv6, that has
+// only 512 addresses. Packets to the unused addresses of a /64 could fill the kernel's table of 1,024 neighbours.
+func bridgeAddress(subnet netip.Prefix) netip.Prefix {
+	if subnet.Addr().Is6() {
+		return netip.PrefixFrom(subnet.Addr().Next(), max(subnet.Bits(), 119))
+	}
+	return netip.PrefixFrom(subnet.Addr().Next(), subnet.Bits())
 }
 
 // repairDevice brings the named device up if it exists, and makes address its only one in the pod network.
@@ -39,7 +58,7 @@ func (r *router) repairDevice(name string, address netip.Prefix) error {
 			return fmt.Errorf("bring %s up: %w", name, err)
 		}
 	}
-	present, err := netdump.Addresses(link, netlink.FAMILY_V4)
+	present, err := netdump.Addresses(link, r.family().af)
 	if err != nil {
 		return fmt.Errorf("list the addresses of %s: %w", name, err)
 	}
@@ -61,10 +80,14 @@ func (r *router) repairDevice(name string, address netip.Prefix) error {
 	}
 	if !found {
 		klog.Infof("%s gets the address %s", name, address)
-		err = netlink.AddrAdd(link, &netlink.Addr{IPNet: ipNetOf(address)}) // the kernel adds the route
+		err = netlink.AddrAdd(link, &netlink.Addr{IPNet: ipNetOf(address), Flags: unix.IFA_F_NODAD}) // the kernel adds the route
 	} else if !address.IsSingleIP() {
-		err = netlink.RouteAdd(&netlink.Route{LinkIndex: link.Attrs().Index, Dst: ipNetOf(address.Masked()),
-			Src: address.Addr().AsSlice(), Scope: netlink.SCOPE_LINK, Protocol: unix.RTPROT_KERNEL})
+		direct := &netlink.Route{LinkIndex: link.Attrs().Index, Dst: ipNetOf(address.Masked()),
+			Scope: netlink.SCOPE_LINK, Protocol: unix.RTPROT_KERNEL, Priority: r.family().prefixMetric}
+		if address.Addr().Is4() {
+			direct.Src = address.Addr().AsSlice()
+		}
+		err = netlink.RouteAdd(direct)
 	}
 	if err != nil && !errors.Is(err, unix.EEXIST) {
 		return fmt.Errorf("give %s the address %s and its route: %w", name, address, err)
@@ -72,10 +95,10 @@ func (r *router) repairDevice(name string, address netip.Prefix) error {
 	return nil
 }
 
-// enableForwarding turns IPv4 forwarding on for those of the named interfaces that exist. "all" is net.ipv4.ip_forward.
-func enableForwarding(names ...string) error {
+// enableForwarding turns forwarding on for those of the named interfaces that exist.
+func enableForwarding(f family, names []string) error {
 	for _, name := range names {
-		path := "/proc/sys/net/ipv4/conf/" + name + "/forwarding"
+		path := "/proc/sys/net/" + f.name + "/conf/" + name + "/forwarding"
 		value, err := os.ReadFile(path)
 		if err == nil && strings.TrimSpace(string(value)) == "0" {
 			klog.Warningf("turning %s on", path)

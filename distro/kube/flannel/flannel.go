@@ -1,9 +1,9 @@
 // Package flannel gives a node its pod network: it claims the node's pod range, connects it with the
 // other nodes' ranges over VXLAN or by plain routes, masquerades what leaves the cluster, and writes
-// the CNI configuration that lets pods start. It supports only IPv4.
+// the CNI configuration that lets pods start. Each IP family has its own lease, tunnel and rules.
 //
-// Upstream's packages keep the VXLAN device and the iptables rules. The nftables rules are upstream's,
-// written faster. The routes to other nodes are ours, because upstream believes every Node. The main is
+// Upstream's packages keep the iptables rules. The nftables rules are upstream's,
+// written faster. The tunnels and routes are ours, because upstream believes every Node. The main is
 // ours too: upstream's needs a cloud backend and a CNI plugin that no module proxy serves.
 package flannel
 
@@ -12,6 +12,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"net/netip"
 	"os"
 	"os/signal"
 	"runtime/debug"
@@ -24,8 +25,8 @@ import (
 type options struct {
 	netConf    string // flannel's net-conf.json
 	nodeName   string
-	nodeIP     string // the address by which other nodes reach this one
-	mtu        int    // of pods; 0: detected
+	nodeIP     netip.Addr // the primary address by which other nodes reach this one
+	mtu        int        // of pods; 0: detected
 	cniConfDir string
 	subnetFile string
 	kubeconfig string // empty: the pod's service account
@@ -75,7 +76,7 @@ func parse(flags *flag.FlagSet, args []string) (options, error) {
 	var o options
 	flags.StringVar(&o.netConf, "net-conf", "/etc/kube-flannel/net-conf.json", "`FILE` with the network's configuration, in flannel's format")
 	flags.StringVar(&o.nodeName, "node-name", os.Getenv("NODE_NAME"), "`NAME` of this machine's Node object; the environment's NODE_NAME unless given")
-	flags.StringVar(&o.nodeIP, "node-ip", "", "`ADDRESS` of this machine by which the other nodes reach it; it chooses the interface")
+	flags.TextVar(&o.nodeIP, "node-ip", netip.Addr{}, "`ADDRESS` of this machine by which the other nodes reach it; that of a second IP family comes from the Node")
 	flags.IntVar(&o.mtu, "mtu", 0, "MTU of pods in `BYTES`; detected from the paths to the other nodes unless given")
 	flags.StringVar(&o.cniConfDir, "cni-conf-dir", "/etc/cni/net.d", "`DIR` in which the container runtime looks for CNI configuration")
 	flags.StringVar(&o.subnetFile, "subnet-file", "/run/flannel/subnet.env", "`FILE` for this node's range, as flannel writes it")
@@ -93,7 +94,7 @@ func parse(flags *flag.FlagSet, args []string) (options, error) {
 		return o, fmt.Errorf("unexpected argument %q: all is said by flags", flags.Arg(0))
 	case o.nodeName == "":
 		return o, errors.New("whose network? give --node-name or set NODE_NAME")
-	case o.nodeIP == "":
+	case !o.nodeIP.IsValid():
 		return o, errors.New("which interface? give --node-ip, this machine's address among the nodes")
 	}
 	return o, nil

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -39,7 +40,8 @@ type sandbox struct {
 	CapabilityArgs                          struct{ PortMappings []json.RawMessage }
 	Result                                  json.RawMessage
 
-	veth string // the node's end of the pod's interface
+	veth     string // the node's end of the pod's interface
+	families []int  // the address families in which it has host ports
 }
 
 // repair writes the rules of the running pods again if portmap's shared rules are gone. It ignores the loss of one
@@ -56,13 +58,17 @@ func (h *hostPorts) repair(ctx context.Context) error {
 		return err
 	}
 	shared, table := h.sharedRules()
-	lost, err := repair.Missing(shared...)
+	var families []int
+	for _, pod := range pods {
+		families = append(families, pod.families...)
+	}
+	lost, err := missingRules(slices.Compact(slices.Sorted(slices.Values(families))), shared...)
 	if err != nil || len(lost) == 0 && h.complete {
 		return err
 	}
 	var failures []error
 	for _, pod := range pods {
-		own, err := repair.Missing(repair.Rule{Table: table, Mentions: pod.ContainerID})
+		own, err := missingRules(pod.families, repair.Rule{Table: table, Mentions: pod.ContainerID})
 		if len(lost)+len(own) > 0 {
 			err = h.restore(ctx, pod)
 		}
@@ -71,6 +77,16 @@ func (h *hostPorts) repair(ctx context.Context) error {
 	err = errors.Join(failures...)
 	h.complete = err == nil
 	return err
+}
+
+// missingRules returns those of rules that the kernel lacks in one of the address families.
+func missingRules(families []int, rules ...repair.Rule) ([]repair.Rule, error) {
+	for _, af := range families {
+		if missing, err := repair.Missing(af, rules...); len(missing) > 0 || err != nil {
+			return missing, err
+		}
+	}
+	return nil, nil
 }
 
 // usesLegacyNAT reports whether the legacy iptables has a table nat. The kernel lists its tables only if it has that
@@ -159,9 +175,21 @@ func readSandbox(path string) (pod sandbox, err error) {
 	if err := json.Unmarshal(text, &pod); err != nil {
 		return sandbox{}, err
 	}
-	var result struct{ Interfaces []struct{ Name string } } // the bridge, the node's end and the pod's end
+	var result struct {
+		Interfaces []struct{ Name string } // the bridge, the node's end and the pod's end
+		IPs        []struct{ Address netip.Prefix }
+	}
 	if err = json.Unmarshal(pod.Result, &result); len(result.Interfaces) == 3 {
 		pod.veth = result.Interfaces[1].Name
+	}
+	for _, ip := range result.IPs {
+		f := familyOf(ip.Address.Addr())
+		if slices.ContainsFunc(pod.CapabilityArgs.PortMappings, func(text json.RawMessage) bool {
+			var port struct{ HostIP netip.Addr }
+			return json.Unmarshal(text, &port) == nil && (!port.HostIP.IsValid() || familyOf(port.HostIP) == f)
+		}) {
+			pod.families = append(pod.families, f.af)
+		}
 	}
 	return pod, err
 }

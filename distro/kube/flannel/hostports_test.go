@@ -26,7 +26,7 @@ func TestHostPortsComeBack(t *testing.T) {
 	for _, id := range []string{"pod-a", "pod-b", "rebooted"} {
 		files[filepath.Join(h.results, id)] = fmt.Sprintf(`{"containerId": %q, "networkName": "slipway",
 			"capabilityArgs": {"portMappings": [{"HostPort": 8080}]},
-			"result": {"interfaces": [{}, {"name": %[1]q}, {}]}}`, id)
+			"result": {"ips": [{"address": "10.244.9.2/24"}], "interfaces": [{}, {"name": %[1]q}, {}]}}`, id)
 	}
 	for path, text := range files {
 		if err := os.WriteFile(path, []byte(text), 0o700); err != nil {

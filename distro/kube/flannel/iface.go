@@ -2,32 +2,29 @@ package flannel
 
 import (
 	"fmt"
-	"net"
+	"net/netip"
 
-	"github.com/flannel-io/flannel/pkg/backend"
-	"github.com/flannel-io/flannel/pkg/ip"
+	"github.com/vishvananda/netlink"
+
+	"github.com/slipway/slipway/distro/kube/netdump"
 )
 
-// externalInterface is the interface that holds address, which is also the one announced to other
-// nodes. The default route's interface would be wrong on a machine with several (a Vagrant VM's
-// first one is NAT).
-func externalInterface(address string) (*backend.ExternalInterface, error) {
-	addr := net.ParseIP(address)
-	switch {
-	case addr == nil:
-		return nil, fmt.Errorf("--node-ip %q is not an IP address", address)
-	case addr.To4() == nil:
-		return nil, fmt.Errorf("--node-ip %s: IPv6 is not supported yet, give the node's IPv4 address", address)
-	}
-	iface, err := ip.GetInterfaceByIP(addr.To4())
+// externalInterface returns the interface that has the node's address. That of the default route would be wrong on a
+// machine with several, such as a Vagrant VM.
+func externalInterface(address netip.Addr) (*netlink.LinkAttrs, error) {
+	all, err := netdump.Addresses(nil, familyOf(address).af)
 	if err != nil {
-		return nil, fmt.Errorf("--node-ip %s must be an address of this machine: %w", address, err)
+		return nil, fmt.Errorf("list addresses: %w", err)
 	}
-	if iface.MTU == 0 {
-		return nil, fmt.Errorf("interface %s with address %s has no MTU", iface.Name, address)
+	for _, a := range all {
+		if addrOf(a.IP) != address {
+			continue
+		}
+		link, err := netlink.LinkByIndex(a.LinkIndex)
+		if err != nil {
+			return nil, fmt.Errorf("the interface of %s: %w", address, err)
+		}
+		return link.Attrs(), nil
 	}
-	return &backend.ExternalInterface{
-		Iface: iface, IfaceName: iface.Name,
-		IfaceAddr: addr.To4(), ExtAddr: addr.To4(),
-	}, nil
+	return nil, fmt.Errorf("the node's address %s must be an address of this machine", address)
 }

@@ -18,19 +18,22 @@ type leaseLoss string
 const (
 	rangeLost       leaseLoss = "the Node was deleted, or has another pod range"
 	annotationsLost leaseLoss = "the Node has lost flannel's annotations"
+	addressLost     leaseLoss = "the Node has another secondary address"
 )
 
 // lossIn returns what the Node n has lost. n is nil if the Node does not exist. It ignores annotations with wrong
 // values, because two machines with one name would overwrite each other without end. slipway status reports those.
 func (o *ownLease) lossIn(n *corev1.Node) leaseLoss {
-	if n == nil {
+	if n == nil || subnetlease.ClaimOf(n).PodCIDRs != subnetlease.ClaimOf(o.node).PodCIDRs {
 		return rangeLost
 	}
-	switch c := subnetlease.ClaimOf(n); {
-	case c.PodCIDRs != subnetlease.ClaimOf(o.node).PodCIDRs:
-		return rangeLost
-	case !c.Announced || c.Backend == "" || c.Data == "" || c.Address == "":
-		return annotationsLost
+	for i, network := range o.networks {
+		if c := subnetlease.ClaimOf(n).In(network, len(o.networks) > 1); !c.Announced || c.Backend == "" || c.Data == "" || c.Address == "" {
+			return annotationsLost
+		}
+		if address := o.addressFor(network, n); address.IsValid() && address != o.leases[i].Address {
+			return addressLost
+		}
 	}
 	return ""
 }
@@ -39,13 +42,13 @@ func (o *ownLease) lossIn(n *corev1.Node) leaseLoss {
 func (o *ownLease) awaitLoss(ctx context.Context, nodes *nodeWatch) leaseLoss {
 	for {
 		var again <-chan time.Time
-		if o.lossIn(nodes.get(o.Node)) != "" { // the watch may be older than the announcement
-			n, err := o.client.CoreV1().Nodes().Get(ctx, o.Node, metav1.GetOptions{})
+		if o.lossIn(nodes.get(o.node.Name)) != "" { // the watch may be older than the announcement
+			n, err := o.client.CoreV1().Nodes().Get(ctx, o.node.Name, metav1.GetOptions{})
 			switch {
 			case apierrors.IsNotFound(err):
 				return rangeLost
 			case err != nil:
-				klog.Errorf("read the Node %s: %v", o.Node, err)
+				klog.Errorf("read the Node %s: %v", o.node.Name, err)
 			case o.lossIn(n) != "":
 				return o.lossIn(n)
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"net/netip"
 	"testing"
 	"time"
 
@@ -48,7 +49,10 @@ func TestALostLeaseIsNoticed(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			lease := &ownLease{Lease: subnetlease.Lease{Node: own.Name}, client: client, node: own}
+			lease, err := newOwnLease(client, testConfig(), own, netip.MustParseAddr(own.Status.Addresses[0].Address))
+			if err != nil {
+				t.Fatal(err)
+			}
 			if got := lease.awaitLoss(ctx, nodes); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
 			}

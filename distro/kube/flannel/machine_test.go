@@ -3,6 +3,7 @@ package flannel
 import (
 	"flag"
 	"io"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,21 +11,11 @@ import (
 )
 
 func TestExternalInterface(t *testing.T) {
-	iface, err := externalInterface("127.0.0.1")
-	if err != nil {
-		t.Fatal(err)
+	if iface, err := externalInterface(netip.MustParseAddr("127.0.0.1")); err != nil || iface.Name != "lo" || iface.MTU == 0 {
+		t.Errorf("got %+v, %v", iface, err)
 	}
-	if iface.IfaceName != "lo" || iface.ExtAddr.String() != "127.0.0.1" || iface.Iface.MTU == 0 {
-		t.Errorf("got %+v", iface)
-	}
-	for address, problem := range map[string]string{
-		"203.0.113.77": "must be an address of this machine",
-		"fd00::1":      "IPv6 is not supported yet",
-		"eth0":         "is not an IP address",
-	} {
-		if _, err := externalInterface(address); err == nil || !strings.Contains(err.Error(), problem) {
-			t.Errorf("%s: error %v does not say %q", address, err, problem)
-		}
+	if _, err := externalInterface(netip.MustParseAddr("203.0.113.77")); err == nil {
+		t.Error("found an address that this machine lacks")
 	}
 }
 
@@ -54,7 +45,7 @@ func TestReadPrevious(t *testing.T) {
 	if was.network.String() != "10.244.0.0/16" || was.subnet.String() != "10.244.3.0/24" {
 		t.Errorf("got %v and %v", was.network, was.subnet)
 	}
-	if was := readPrevious(path + "-none"); !was.network.Empty() || !was.subnet.Empty() {
+	if was := readPrevious(path + "-none"); was != (previous{}) {
 		t.Errorf("without a file: %v", was)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -25,8 +26,7 @@ const (
 // links keeps the node's interfaces fit for the paths to the other nodes: their MTU, and whether there is a tunnel.
 type links struct {
 	client    kubernetes.Interface
-	own       subnetlease.Lease
-	router    *router
+	routers   []*router
 	fixed     int                 // the pods' MTU; 0: it is detected
 	configure func(mtu int) error // for new pods
 
@@ -50,7 +50,7 @@ func (l *links) keep(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-l.router.changed:
+		case <-l.routers[0].changed:
 			rest = lookAgain
 		case <-time.After(rest):
 			rest = lookRest
@@ -66,31 +66,40 @@ func (l *links) keep(ctx context.Context) {
 }
 
 func (l *links) look(ctx context.Context) error {
-	iface, err := externalInterface(l.own.Address.String())
-	if err != nil {
-		return err
+	link, found, floor := math.MaxInt, math.MaxInt, 0
+	tunnels := map[family]bool{}
+	for _, r := range l.routers {
+		iface, err := externalInterface(r.own.Address)
+		if err != nil {
+			return err
+		}
+		f := r.family()
+		_, others := r.peers()
+		tunnels[f] = r.own.Backend == subnetlease.VXLAN || slices.ContainsFunc(others, func(p peer) bool { return p.Backend == subnetlease.VXLAN })
+		found = min(found, podMTU(f, l.fixed, iface.MTU, tunnels[f], others, func() []int { return pathMTUs(r.own.Address, others) }))
+		link, floor = min(link, iface.MTU), max(floor, f.leastMTU) // below its floor, the kernel turns IPv6 off
 	}
-	link := iface.Iface.MTU
-	announced, others := l.router.peers()
-	tunnel := l.own.Backend == subnetlease.VXLAN || slices.ContainsFunc(others, func(p peer) bool { return p.Backend == subnetlease.VXLAN })
-	found := podMTU(l.fixed, link, tunnel, others, func() []int { return pathMTUs(l.own.Address, others) })
-	if mtu := l.settle(found, time.Now()); mtu != l.mtu {
+	if mtu := l.settle(max(found, floor), time.Now()); mtu != l.mtu {
 		if err := l.configure(mtu); err != nil {
 			return fmt.Errorf("configure new pods: %w", err)
 		}
-		klog.Infof("pods have MTU %d; %s has %d", mtu, iface.IfaceName, link)
+		klog.Infof("pods have MTU %d; the node has %d", mtu, link)
 		l.mtu = mtu
 	}
-	if tunnel {
-		err = resizeLink(tunnelName, l.mtu)
-	} else {
-		err = removeTunnel()
+	var failures []error
+	for f, needed := range tunnels {
+		if needed {
+			failures = append(failures, resizeLink(f.tunnel, l.mtu))
+		} else {
+			failures = append(failures, removeTunnel(f))
+		}
 	}
-	err = errors.Join(err, resizePods(podNamespaces, l.mtu))
+	failures = append(failures, resizePods(podNamespaces, l.mtu))
+	announced, _ := l.routers[0].peers()
 	if now := (mtus{linkMTU: link, podMTU: l.mtu}); now != announced {
-		err = errors.Join(err, announceMTUs(ctx, l.client, l.own.Node, now))
+		failures = append(failures, announceMTUs(ctx, l.client, l.routers[0].own.Node, now))
 	}
-	return err
+	return errors.Join(failures...)
 }
 
 // settle returns the MTU to use now: a smaller one at once, a larger one once it has held.

@@ -28,7 +28,7 @@ func TestPodMTU(t *testing.T) {
 		"fixed":                   {fixed: 1400, link: 1500, peer: 1300, tunnel: true, want: 1400},
 		"fixed beyond the link":   {fixed: 1500, link: 1500, tunnel: true, want: 1450},
 	} {
-		if got := podMTU(c.fixed, c.link, c.tunnel, []peer{{linkMTU: c.peer}}, func() []int { return []int{c.path} }); got != c.want {
+		if got := podMTU(ipv4, c.fixed, c.link, c.tunnel, []peer{{linkMTU: c.peer}}, func() []int { return []int{c.path} }); got != c.want {
 			t.Errorf("%s: got %d, want %d", name, got, c.want)
 		}
 	}

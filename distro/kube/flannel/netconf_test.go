@@ -11,16 +11,15 @@ func TestLoadNetConf(t *testing.T) {
 	for name, c := range map[string]struct{ text, problem string }{
 		"vxlan":          {`{"Network": "10.244.0.0/16", "EnableNFTables": true, "Backend": {"Type": "vxlan"}}`, ""},
 		"host-gw":        {`{"Network": "10.244.0.0/16", "Backend": {"Type": "host-gw"}}`, ""},
-		"no backend":     {`{"Network": "10.244.0.0/16"}`, `Backend Type is "udp"`},
+		"no backend":     {`{"Network": "10.244.0.0/16"}`, `Backend Type is ""`},
 		"cloud backend":  {`{"Network": "10.244.0.0/16", "Backend": {"Type": "tencent-vpc"}}`, `choose "vxlan" or "host-gw"`},
 		"another VNI":    {`{"Network": "10.244.0.0/16", "Backend": {"Type": "vxlan", "VNI": 2}}`, "leave VNI"},
 		"no network":     {`{"Backend": {"Type": "vxlan"}}`, "no Network"},
-		"dual stack":     {`{"Network": "10.244.0.0/16", "EnableIPv6": true, "IPv6Network": "fd00::/48", "Backend": {"Type": "vxlan"}}`, "IPv6 is not supported yet"},
-		"IPv6 network":   {`{"Network": "10.244.0.0/16", "IPv6Network": "fd00::/48", "Backend": {"Type": "vxlan"}}`, "IPv6 is not supported yet"},
-		"no IPv4":        {`{"EnableIPv4": false, "Network": "10.244.0.0/16", "Backend": {"Type": "vxlan"}}`, "only IPv4 is supported"},
+		"dual stack":     {`{"Network": "10.244.0.0/16", "EnableIPv6": true, "IPv6Network": "fd00::/48", "Backend": {"Type": "vxlan"}}`, ""},
+		"only IPv6":      {`{"IPv6Network": "fd00::/48", "Backend": {"Type": "vxlan"}}`, ""},
 		"not JSON":       {`Network: 10.244.0.0/16`, "invalid character"},
 		"IPv6 as IPv4":   {`{"Network": "fd00::/48", "Backend": {"Type": "vxlan"}}`, "network configuration"},
-		"Backend a text": {`{"Network": "10.244.0.0/16", "Backend": "vxlan"}`, "decoding Backend"},
+		"Backend a text": {`{"Network": "10.244.0.0/16", "Backend": "vxlan"}`, "cannot unmarshal"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "net-conf.json")

@@ -4,15 +4,10 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/netip"
-	"sync"
 	"time"
 
-	"github.com/flannel-io/flannel/pkg/ip"
-	"github.com/flannel-io/flannel/pkg/lease"
-	"github.com/flannel-io/flannel/pkg/subnet"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -30,52 +25,91 @@ const (
 	announceTimeout = 30 * time.Second
 )
 
-// ownLease is the [subnet.Manager] of upstream's backends. It gives them this node's lease and no other, so they only keep the VXLAN device.
-// Upstream's manager believes every Node, and its VXLAN backend blocks for a minute on an entry that the kernel refuses.
+// ownLease is this node's part of the pod network.
 type ownLease struct {
-	subnetlease.Lease
-	client kubernetes.Interface
-	config *subnet.Config
-	node   *corev1.Node // as it was at the start
+	networks []netip.Prefix      // of all pods, one for each IP family
+	leases   []subnetlease.Lease // one in each of networks
+	client   kubernetes.Interface
+	node     *corev1.Node // as it was at the start
+	primary  netip.Addr
 }
 
-// newOwnLease returns the lease of node, which has the given address. It fails if the node's range is outside the pod range.
-func newOwnLease(client kubernetes.Interface, config *subnet.Config, node *corev1.Node, address netip.Addr) (*ownLease, error) {
-	claim := subnetlease.ClaimOf(node)
-	pods, ok := claim.Subnet(prefixOf(config.Network.ToIPNet()))
-	if !ok {
-		return nil, fmt.Errorf("the podCIDR %q of node %s is not inside the pod range %s: run slipway status", claim.PodCIDRs, node.Name, config.Network)
-	}
+// newOwnLease returns the leases of node, which has the given primary address. It fails if a range of the node is
+// outside the pod range, or if the node lacks an address.
+func newOwnLease(client kubernetes.Interface, config *netConf, node *corev1.Node, primary netip.Addr) (*ownLease, error) {
 	if node.Annotations[overwriteAnnotation] != "" {
-		klog.Warningf("the annotation %s has no effect: other nodes accept only this node's own address, %s", overwriteAnnotation, address)
+		klog.Warningf("the annotation %s has no effect: other nodes accept only this node's own address, %s", overwriteAnnotation, primary)
 	}
-	own := subnetlease.Lease{Node: node.Name, Subnet: pods, Address: address, Backend: config.BackendType}
-	if own.Backend == subnetlease.VXLAN {
-		own.MAC = subnetlease.DeriveMAC(pods)
+	o := &ownLease{networks: config.networks(), client: client, node: node, primary: primary}
+	for _, network := range o.networks {
+		claim := subnetlease.ClaimOf(node).In(network, len(o.networks) > 1)
+		pods, ok := claim.Subnet(network)
+		if !ok {
+			return nil, fmt.Errorf("the podCIDR %q of node %s is not inside the pod range %s: run slipway status", claim.PodCIDRs, node.Name, network)
+		}
+		l := subnetlease.Lease{Node: node.Name, Subnet: pods, Address: o.addressFor(network, node), Backend: config.Backend.Type}
+		if !l.Address.IsValid() {
+			return nil, fmt.Errorf("node %s has no InternalIP in the IP family of %s: check the --node-ip of its kubelet", node.Name, network)
+		}
+		if l.Backend == subnetlease.VXLAN {
+			l.MAC = subnetlease.DeriveMAC(pods)
+		}
+		o.leases = append(o.leases, l)
 	}
-	return &ownLease{Lease: own, client: client, config: config, node: node}, nil
+	return o, nil
 }
 
-// AcquireLease prepares the tunnel, and then announces the lease to the other nodes. It ignores the MAC in attrs: the device of an older flannel
-// still has a random one, and upstream fails if that changes during this call. [router.sync] changes it.
-func (o *ownLease) AcquireLease(ctx context.Context, attrs *lease.LeaseAttrs) (*lease.Lease, error) {
-	if err := prepareTunnel(ctx, o.Lease); err != nil {
-		return nil, err
+// addressFor returns this node's address in the IP family of network, or the zero value. n has the secondary address.
+func (o *ownLease) addressFor(network netip.Prefix, n *corev1.Node) netip.Addr {
+	if o.primary.Is4() == network.Addr().Is4() {
+		return o.primary
 	}
-	if err := o.announce(ctx); err != nil {
-		return nil, err
+	for _, a := range n.Status.Addresses {
+		if address, err := netip.ParseAddr(a.Address); err == nil && a.Type == corev1.NodeInternalIP && address.Is4() == network.Addr().Is4() {
+			return address
+		}
 	}
-	return &lease.Lease{EnableIPv4: true, Subnet: ip.FromIPNet(ipNetOf(o.Subnet)), Attrs: *attrs}, nil
+	return netip.Addr{}
 }
 
-// announce writes the lease into the Node, unless it is there.
+func (o *ownLease) subnets() (out []netip.Prefix) {
+	for _, l := range o.leases {
+		out = append(out, l.Subnet)
+	}
+	return out
+}
+
+// register prepares the tunnels, and then announces the leases to the other nodes. It returns a router for each lease.
+// All of them signal their changes on one channel.
+func (o *ownLease) register(ctx context.Context, was previous) (routers []*router, _ error) {
+	changed := make(chan struct{}, 1)
+	for i, l := range o.leases {
+		iface, err := externalInterface(l.Address)
+		if err != nil {
+			return nil, err
+		}
+		if err := prepareTunnel(ctx, l, iface.Name); err != nil {
+			return nil, err
+		}
+		r := newRouter(o.networks[i], l, iface.Name, was)
+		r.dualStack, r.changed = len(o.leases) > 1, changed
+		routers = append(routers, r)
+	}
+	return routers, o.announce(ctx)
+}
+
+// announce writes the leases into the Node, unless they are there.
 func (o *ownLease) announce(ctx context.Context) error {
-	want := map[string]string{
-		subnetlease.ManagedAnnotation: "true", subnetlease.BackendAnnotation: o.Backend,
-		subnetlease.AddressAnnotation: o.Address.String(), subnetlease.DataAnnotation: "null",
-	}
-	if o.Backend == subnetlease.VXLAN {
-		want[subnetlease.DataAnnotation] = o.MAC.BackendData()
+	want := map[string]string{subnetlease.ManagedAnnotation: "true"}
+	for _, l := range o.leases {
+		address, data := subnetlease.AddressAnnotation, subnetlease.DataAnnotation
+		if l.Address.Is6() {
+			address, data = subnetlease.IPv6AddressAnnotation, subnetlease.IPv6DataAnnotation
+		}
+		want[subnetlease.BackendAnnotation], want[address], want[data] = l.Backend, l.Address.String(), "null"
+		if l.Backend == subnetlease.VXLAN {
+			want[data] = l.MAC.BackendData()
+		}
 	}
 	differs := false
 	for key, value := range want {
@@ -90,50 +124,27 @@ func (o *ownLease) announce(ctx context.Context) error {
 	}
 	var last error
 	err = wait.PollUntilContextTimeout(ctx, announceRetry, announceTimeout, true, func(ctx context.Context) (bool, error) {
-		_, last = o.client.CoreV1().Nodes().Patch(ctx, o.Node, types.MergePatchType, patch, metav1.PatchOptions{}, "status")
+		_, last = o.client.CoreV1().Nodes().Patch(ctx, o.node.Name, types.MergePatchType, patch, metav1.PatchOptions{}, "status")
 		return last == nil, nil
 	})
 	if err != nil {
-		return cmp.Or(ctx.Err(), fmt.Errorf("announce the lease of node %s: %w", o.Node, last))
+		return cmp.Or(ctx.Err(), fmt.Errorf("announce the lease of node %s: %w", o.node.Name, last))
 	}
 	return nil
 }
 
-// CompleteLease sets the Node's condition NetworkUnavailable to false.
-func (o *ownLease) CompleteLease(ctx context.Context, _ *lease.Lease, _ *sync.WaitGroup) error {
+// markAvailable sets the Node's condition NetworkUnavailable to false. It only logs a failure, because only clouds set
+// the condition to true.
+func (o *ownLease) markAvailable(ctx context.Context) {
 	now := metav1.Now()
 	patch, err := json.Marshal(map[string]any{"status": map[string]any{"conditions": []corev1.NodeCondition{{
 		Type: corev1.NodeNetworkUnavailable, Status: corev1.ConditionFalse, LastTransitionTime: now, LastHeartbeatTime: now,
 		Reason: "FlannelIsUp", Message: "Flannel is running on this node",
 	}}}})
 	if err == nil {
-		_, err = o.client.CoreV1().Nodes().PatchStatus(ctx, o.Node, patch)
+		_, err = o.client.CoreV1().Nodes().PatchStatus(ctx, o.node.Name, patch)
 	}
-	return err
-}
-
-// WatchLeases sends nothing, and closes receiver when ctx ends.
-func (o *ownLease) WatchLeases(ctx context.Context, receiver chan []lease.LeaseWatchResult) error {
-	<-ctx.Done()
-	close(receiver)
-	return nil
-}
-
-// GetStoredMacAddresses returns the MAC for a new VXLAN device.
-func (o *ownLease) GetStoredMacAddresses(context.Context) (v4, v6 string) { return o.MAC.String(), "" }
-
-func (o *ownLease) GetNetworkConfig(context.Context) (*subnet.Config, error) { return o.config, nil }
-
-// The backends do not call the remaining methods.
-
-func (o *ownLease) Name() string                                      { return "lease of node " + o.Node }
-func (o *ownLease) GetStoredPublicIP(context.Context) (v4, v6 string) { return o.Address.String(), "" }
-func (o *ownLease) RenewLease(context.Context, *lease.Lease) error    { return errors.ErrUnsupported }
-
-func (o *ownLease) WatchLease(context.Context, ip.IP4Net, ip.IP6Net, chan []lease.LeaseWatchResult) error {
-	return errors.ErrUnsupported
-}
-
-func (o *ownLease) HandleSubnetFile(string, *subnet.Config, bool, ip.IP4Net, ip.IP6Net, int) error {
-	return errors.ErrUnsupported
+	if err != nil && ctx.Err() == nil {
+		klog.Warningf("set the node's condition NetworkUnavailable: %v", err)
+	}
 }

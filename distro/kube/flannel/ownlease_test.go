@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/flannel-io/flannel/pkg/subnet"
 	"github.com/vishvananda/netns"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -22,12 +21,9 @@ import (
 	"github.com/slipway/slipway/distro/kube/subnetlease"
 )
 
-func testConfig(t *testing.T) *subnet.Config {
-	t.Helper()
-	config, err := subnet.ParseConfig(`{"Network": "10.244.0.0/16", "Backend": {"Type": "vxlan"}}`)
-	if err != nil {
-		t.Fatal(err)
-	}
+func testConfig() *netConf {
+	config := &netConf{Network: netip.MustParsePrefix("10.244.0.0/16")}
+	config.Backend.Type = subnetlease.VXLAN
 	return config
 }
 
@@ -85,21 +81,18 @@ func TestUpgradeToTheDerivedMAC(t *testing.T) {
 
 	node := nodeOf(withRandomMAC(honest(9)))
 	node.Annotations[overwriteAnnotation] = "192.0.2.1"
-	iface, err := externalInterface("10.0.0.9")
+	own, err := newOwnLease(client, testConfig(), node, netip.MustParseAddr("10.0.0.9"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	own, err := newOwnLease(client, testConfig(t), node, netip.MustParseAddr("10.0.0.9"))
+	routers, err := own.register(t.Context(), previous{})
 	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := register(t.Context(), own, iface); err != nil {
 		t.Fatal(err)
 	}
 	if got := <-patches; got[subnetlease.DataAnnotation] != `{"VNI":1,"VtepMAC":"0e:53:0a:f4:09:00"}` || got[subnetlease.AddressAnnotation] != "10.0.0.9" {
 		t.Errorf("announced %v", got)
 	}
-	got := mustSync(t, newRouter(netip.MustParsePrefix("10.244.0.0/16"), own.Lease, "eth0", previous{}), honest(2)) + shell(t, "ip link")
+	got := mustSync(t, routers[0], honest(2)) + shell(t, "ip link")
 	if !strings.Contains(got, "10.244.2.0 dev flannel.1 lladdr") || !strings.Contains(got, "link/ether 0e:53:0a:f4:09:00") {
 		t.Errorf("want the derived MAC and the peer's ARP entry, got%s", got)
 	}
@@ -143,7 +136,7 @@ func TestTheWatchKeepsWhatAClaimNeeds(t *testing.T) {
 	})
 	nodes := watchNodes(t.Context(), client)
 	select {
-	case <-nodes.changed:
+	case <-nodes.changed[ipv4]:
 	case <-time.After(time.Minute):
 		t.Fatal("a new node causes no signal")
 	}

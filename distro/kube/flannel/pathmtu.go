@@ -15,23 +15,22 @@ import (
 )
 
 const (
-	leastMTU      = 576 // every IPv4 host takes packets of this size
-	vxlanOverhead = 50
-	vxlanPort     = 8472
-	udpHeaders    = 28 // with that of IP
+	vxlanPort    = 8472
+	udpHeader    = 8
+	vxlanHeaders = udpHeader + 8 + 14 // UDP, VXLAN and Ethernet
 
 	// leastPeerMTU bounds how far another node can lower the MTU of all pods, by its annotation or by forged ICMP. VPNs go no lower.
 	leastPeerMTU = 1280
 
-	routerPatience = 250 * time.Millisecond
+	reportTimeout = 250 * time.Millisecond
 )
 
 // podMTU is the size of the largest packet that a pod can send to all peers. The node's own interface has the MTU link, and paths tells that of the
 // way to each peer, or 0. A fixed size other than 0 is taken instead, if the interface can carry it.
-func podMTU(fixed, link int, tunnel bool, peers []peer, paths func() []int) int {
+func podMTU(f family, fixed, link int, tunnel bool, peers []peer, paths func() []int) int {
 	overhead := 0
 	if tunnel {
-		overhead = vxlanOverhead
+		overhead = f.ipHeader + vxlanHeaders
 	}
 	if fixed > 0 {
 		return min(fixed, link-overhead)
@@ -44,7 +43,7 @@ func podMTU(fixed, link int, tunnel bool, peers []peer, paths func() []int) int 
 			}
 		}
 	}
-	return max(least-overhead, leastMTU)
+	return max(least-overhead, f.leastMTU)
 }
 
 // pathMTUs are those of the ways to all peers. A peer to which there is no way has 0.
@@ -80,7 +79,7 @@ func pathMTU(from, to netip.Addr) (int, error) {
 	}
 	mtu := min(link.Attrs().MTU, cmp.Or(configured[0].MTU, math.MaxUint16))
 	routed := taken[0].Gw != nil || taken[0].Via != nil
-	for round := 0; routed && mtu > leastMTU && round < 4; round++ { // a hostile peer could report one byte less each time
+	for round := 0; routed && mtu > familyOf(from).leastMTU && round < 4; round++ { // a hostile peer could report one byte less each time
 		reported, err := probe(from, to, mtu)
 		if err != nil || reported == 0 || reported >= mtu {
 			return mtu, err
@@ -90,24 +89,28 @@ func pathMTU(from, to netip.Addr) (int, error) {
 	return mtu, nil
 }
 
-// probe sends one packet that must not be fragmented, and returns the MTU that a router reports for it (RFC 1191), or 0. Firewalls let VXLAN's port
+// probe sends one packet that must not be fragmented, and returns the MTU that a router reports for it (RFC 1191 and 8201), or 0. Firewalls let VXLAN's port
 // pass, and the receiver drops the packet, which is all zeros.
 func probe(from, to netip.Addr, size int) (int, error) {
-	socket, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	level, discover, receiveErrors := unix.IPPROTO_IP, unix.IP_MTU_DISCOVER, unix.IP_RECVERR
+	if from.Is6() {
+		level, discover, receiveErrors = unix.IPPROTO_IPV6, unix.IPV6_MTU_DISCOVER, unix.IPV6_RECVERR
+	}
+	socket, err := unix.Socket(familyOf(from).af, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return 0, err
 	}
 	defer unix.Close(socket)
 	err = errors.Join(
-		unix.SetsockoptInt(socket, unix.IPPROTO_IP, unix.IP_MTU_DISCOVER, unix.IP_PMTUDISC_PROBE),
-		unix.SetsockoptInt(socket, unix.IPPROTO_IP, unix.IP_RECVERR, 1),
-		unix.Bind(socket, &unix.SockaddrInet4{Addr: from.As4()}),
-		unix.Sendto(socket, make([]byte, size-udpHeaders), 0, &unix.SockaddrInet4{Addr: to.As4(), Port: vxlanPort}),
+		unix.SetsockoptInt(socket, level, discover, unix.IP_PMTUDISC_PROBE), // IPv6 has the same value
+		unix.SetsockoptInt(socket, level, receiveErrors, 1),
+		unix.Bind(socket, sockaddr(from, 0)),
+		unix.Sendto(socket, make([]byte, size-familyOf(from).ipHeader-udpHeader), 0, sockaddr(to, vxlanPort)),
 	)
 	if err != nil {
 		return 0, err
 	}
-	time.Sleep(routerPatience)
+	time.Sleep(reportTimeout)
 	control := make([]byte, 128)
 	_, n, _, _, err := unix.Recvmsg(socket, make([]byte, 1), control, unix.MSG_ERRQUEUE)
 	if errors.Is(err, unix.EAGAIN) {
@@ -124,4 +127,11 @@ func probe(from, to netip.Addr, size int) (int, error) {
 		return 0, err
 	}
 	return int(report.Info), nil
+}
+
+func sockaddr(a netip.Addr, port int) unix.Sockaddr {
+	if a.Is4() {
+		return &unix.SockaddrInet4{Addr: a.As4(), Port: port}
+	}
+	return &unix.SockaddrInet6{Addr: a.As16(), Port: port}
 }

@@ -38,7 +38,7 @@ type peer struct {
 
 func announcementOf(n *corev1.Node) announcement {
 	size := func(annotation string) int {
-		if mtu, err := strconv.Atoi(n.Annotations[annotation]); err == nil && mtu >= leastMTU {
+		if mtu, err := strconv.Atoi(n.Annotations[annotation]); err == nil && mtu >= ipv4.leastMTU {
 			return mtu
 		}
 		return 0
@@ -51,15 +51,20 @@ type nodeWatch struct {
 	store  cache.Store
 	synced cache.InformerSynced
 
-	// Both signal a changed announcement, but no heartbeat. The router reads one, and [ownLease.awaitLoss] the other.
-	changed, leaseChanged chan struct{}
+	// These signal a changed announcement, but no heartbeat.
+	changed      map[family]chan struct{} // for the routers
+	leaseChanged chan struct{}            // for [ownLease.awaitLoss]
 }
 
 // watchNodes follows the nodes until ctx ends. It does not wait for the first list.
 func watchNodes(ctx context.Context, client kubernetes.Interface) *nodeWatch {
-	w := &nodeWatch{changed: make(chan struct{}, 1), leaseChanged: make(chan struct{}, 1)}
+	w := &nodeWatch{
+		changed:      map[family]chan struct{}{ipv4: make(chan struct{}, 1), ipv6: make(chan struct{}, 1)},
+		leaseChanged: make(chan struct{}, 1),
+	}
 	tell := func(any) {
-		notify(w.changed)
+		notify(w.changed[ipv4])
+		notify(w.changed[ipv6])
 		notify(w.leaseChanged)
 	}
 	store, informer := cache.NewInformerWithOptions(cache.InformerOptions{

@@ -24,10 +24,11 @@ const (
 	syncRetry = 2 * time.Second
 )
 
-// router keeps the kernel's entries for other nodes equal to the accepted leases. It compares the whole state each time. So a claim that is
+// router keeps the kernel's entries of one IP family equal to the accepted leases. It compares the whole state each time. So a claim that is
 // withdrawn cannot take another node's entries with it, and no entry of an earlier run stays.
 type router struct {
 	network   netip.Prefix // of all pods
+	dualStack bool
 	own       subnetlease.Lease
 	iface     string        // has own.Address
 	unchecked bool          // an older flannel's routes may still be there
@@ -44,7 +45,20 @@ type router struct {
 }
 
 func newRouter(network netip.Prefix, own subnetlease.Lease, iface string, was previous) *router {
-	return &router{network: network, own: own, iface: iface, unchecked: was.unchecked, changed: make(chan struct{}, 1)}
+	return &router{network: network, own: own, iface: iface, unchecked: was.unchecked}
+}
+
+func (r *router) family() family { return familyOf(r.network.Addr()) }
+
+// start syncs once, and goes on in the background until ctx ends.
+func (r *router) start(ctx context.Context, nodes *nodeWatch) error {
+	disturbed, err := r.watchKernel(ctx)
+	if err != nil {
+		return err
+	}
+	r.syncAndLog(nodes.list()) // the route to one node may fail, and pods must start all the same
+	go r.keep(ctx, nodes, disturbed)
+	return nil
 }
 
 // peers returns, as of the last sync, the MTUs that this node has announced and the other nodes with accepted leases.
@@ -64,7 +78,7 @@ func (r *router) keep(ctx context.Context, nodes *nodeWatch, disturbed <-chan st
 		select {
 		case <-ctx.Done():
 			return
-		case <-nodes.changed:
+		case <-nodes.changed[r.family()]:
 		case <-disturbed:
 		case <-again:
 		}
@@ -87,13 +101,13 @@ func (r *router) syncAndLog(nodes map[string]announcement) {
 // sync makes the kernel's entries those of the accepted leases among nodes. A failure with one node does not affect the others.
 func (r *router) sync(nodes map[string]announcement) error {
 	devicesErr := r.repairDevices() // routes need a device that is up
-	tunnel, tunnelErr := readTunnel()
+	tunnel, tunnelErr := readTunnel(r.family())
 	if tunnel.link != nil {
 		r.tunnelIndex.Store(int64(tunnel.link.Attrs().Index))
 	}
 	claims := make([]subnetlease.Claim, 0, len(nodes))
 	for _, n := range nodes {
-		claims = append(claims, n.claim)
+		claims = append(claims, n.claim.In(r.network, r.dualStack))
 	}
 	leases, rejected := subnetlease.Resolve(r.network, claims, tunnel.fdb)
 	var peers []peer
@@ -123,9 +137,9 @@ func (r *router) program(t tunnel, peers []peer, claims []subnetlease.Claim) err
 		// Two nodes use plain routes if either has host-gw. Both learn that from the same lease, so both directions change together.
 		if r.own.Backend == subnetlease.HostGW || p.Backend == subnetlease.HostGW {
 			routes = append(routes, route{to: p.Subnet, via: p.Address, link: iface.Attrs().Index})
-		} else if t.link != nil { // or else upstream is about to create it again
+		} else if t.link != nil { // or else the next sync creates it again
 			tunneled = append(tunneled, p)
-			routes = append(routes, route{to: p.Subnet, via: p.Subnet.Addr(), link: t.link.Attrs().Index, onLink: true})
+			routes = append(routes, route{to: p.Subnet, via: nextHop(p.Subnet), link: t.link.Attrs().Index, onLink: p.Address.Is4()})
 		}
 	}
 	var failures []error
@@ -133,7 +147,7 @@ func (r *router) program(t tunnel, peers []peer, claims []subnetlease.Claim) err
 		failures = append(failures, t.setMAC(r.own.MAC))
 	}
 	failures = append(failures, t.add(tunneled))
-	present, err := listRoutes()
+	present, err := listRoutes(r.family())
 	if err != nil {
 		return errors.Join(append(failures, err)...)
 	}
@@ -146,7 +160,7 @@ func (r *router) program(t tunnel, peers []peer, claims []subnetlease.Claim) err
 func (r *router) owns(rt route, t tunnel, iface netlink.Link, claims []subnetlease.Claim) bool {
 	switch {
 	case t.link != nil && rt.link == t.link.Attrs().Index:
-		return rt.via == rt.to.Addr()
+		return rt.via == nextHop(rt.to)
 	case rt.link != iface.Attrs().Index:
 		return false
 	case rt.to.Bits() > r.network.Bits() && r.network.Contains(rt.to.Addr()):

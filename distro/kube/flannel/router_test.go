@@ -157,8 +157,8 @@ func TestEntriesOfAnOlderFlannelGo(t *testing.T) {
 	}
 
 	// From now on, a claim that describes a route of the machine's owner does not delete it.
-	config := testConfig(t)
-	if err := writeSubnetFile(path, config, config.Network, 1450); err != nil {
+	config := testConfig()
+	if err := writeSubnetFile(path, config, config.networks(), 1450); err != nil {
 		t.Fatal(err)
 	}
 	direct.PodCIDRs, direct.Address = "0.0.0.0/0", "10.0.0.254"
@@ -197,7 +197,7 @@ func TestARejectionIsLoggedOnce(t *testing.T) {
 // TestEntriesReturn lets another program remove each kind of state. Only the kernel's notifications tell the router.
 func TestEntriesReturn(t *testing.T) {
 	for name, fault := range map[string]string{
-		"the tunnel is new":    "ip link del flannel.1; " + addTunnel,
+		"the tunnel is gone":   "ip link del flannel.1",
 		"the tunnel is down":   "ip link set flannel.1 down",
 		"the tunnel's address": "ip -4 address flush dev flannel.1",
 		"the tunnel's route":   "ip route del 10.244.2.0/24",
@@ -269,11 +269,11 @@ func TestMixedBackends(t *testing.T) {
 			other.Backend = c.other
 			r := startRouter(c.own, previous{})
 			mustSync(t, r, other)
-			if err := removeTunnel(); err != nil {
+			if err := removeTunnel(ipv4); err != nil {
 				t.Fatal(err)
 			}
 			got := shell(t, "ip route; ip link")
-			if strings.Contains(got, "10.244.2.0/24 via 10.0.0.2 dev eth0") != c.direct || strings.Contains(got, tunnelName) == c.direct {
+			if strings.Contains(got, "10.244.2.0/24 via 10.0.0.2 dev eth0") != c.direct || strings.Contains(got, ipv4.tunnel) == c.direct {
 				t.Errorf("want a plain route instead of the tunnel: %v, got\n%s", c.direct, got)
 			}
 			if err := r.sync(nil); err != nil || strings.Contains(shell(t, "ip route"), "10.244.2.0") {

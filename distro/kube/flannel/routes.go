@@ -29,14 +29,14 @@ func (r route) toNetlink() *netlink.Route {
 }
 
 // listRoutes returns the routes of the kind that flannel makes. Those of DHCP clients and routing daemons have another protocol.
-func listRoutes() ([]route, error) {
-	all, err := netdump.Routes(netlink.FAMILY_V4)
+func listRoutes(f family) ([]route, error) {
+	all, err := netdump.Routes(f.af)
 	if err != nil {
 		return nil, fmt.Errorf("list routes: %w", err)
 	}
 	var routes []route
 	for _, r := range all {
-		if r.Dst != nil && r.Gw != nil && r.Protocol == unix.RTPROT_BOOT && r.Priority == 0 {
+		if r.Dst != nil && r.Gw != nil && r.Protocol == unix.RTPROT_BOOT && r.Priority == f.routeMetric {
 			routes = append(routes, route{to: prefixOf(r.Dst), via: addrOf(r.Gw), link: r.LinkIndex, onLink: r.Flags&unix.RTNH_F_ONLINK != 0})
 		}
 	}

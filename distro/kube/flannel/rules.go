@@ -3,16 +3,13 @@ package flannel
 import (
 	"context"
 	"fmt"
+	"net/netip"
 
-	"github.com/flannel-io/flannel/pkg/ip"
 	"sigs.k8s.io/knftables"
 )
 
-// The table and chain have flannel's names, so that our rule replaces those of a flannel that ran on the node before.
-const (
-	flannelTable    = "flannel-ipv4"
-	masqueradeChain = "postrtg"
-)
+// masqueradeChain has upstream's name.
+const masqueradeChain = "postrtg"
 
 // loopbackChain blocks pods from the node's loopback addresses, which portmap makes routable on the bridge. The
 // kubelet has a chain in iptables for that, but does not put it back after each flush.
@@ -21,13 +18,14 @@ const loopbackChain = "loopback"
 // kubeProxyMark is on packets whose source kube-proxy translates.
 const kubeProxyMark = "0x4000"
 
-// raiseTables masquerades what the pods of network send out of it, except multicast, and writes [loopbackChain]. It
-// changes the kernel in one transaction.
+// raiseTables writes the table of one IP family. With masquerade, the pods of network leave it with the node's address,
+// except for multicast. It changes the kernel in one transaction.
 // flannel's own package runs nft a dozen times, which delays a new node by seconds.
 //
 // Forwarding needs no rule: with nftables, an accept in this table could not overrule a drop in another.
-func raiseTables(ctx context.Context, network ip.IP4Net) error {
-	nft, err := knftables.New(knftables.IPv4Family, flannelTable)
+func raiseTables(ctx context.Context, network netip.Prefix, masquerade bool) error {
+	f := familyOf(network.Addr())
+	nft, err := knftables.New(f.nftables, f.table())
 	if err != nil {
 		return fmt.Errorf("nftables: %w", err)
 	}
@@ -39,8 +37,21 @@ func raiseTables(ctx context.Context, network ip.IP4Net) error {
 	tx.Add(&knftables.Table{})
 	tx.Add(chain)
 	tx.Flush(chain)
-	tx.Add(&knftables.Rule{Chain: chain.Name, Rule: fmt.Sprintf(
-		"ip saddr %[1]s ip daddr != %[1]s ip daddr != 224.0.0.0/4 meta mark != %[2]s masquerade fully-random", network, kubeProxyMark)})
+	if masquerade {
+		tx.Add(&knftables.Rule{Chain: chain.Name, Rule: fmt.Sprintf(
+			"%[1]s saddr %[2]s %[1]s daddr != %[2]s %[1]s daddr != %[3]s meta mark != %[4]s masquerade fully-random",
+			f.nftables, network, f.multicast, kubeProxyMark)})
+	}
+	if f == ipv4 { // IPv6 never routes to loopback
+		guardLoopback(tx)
+	}
+	if err := nft.Run(ctx, tx); err != nil {
+		return fmt.Errorf("nftables rules of table %s: %w", f.table(), err)
+	}
+	return nil
+}
+
+func guardLoopback(tx *knftables.Transaction) {
 	guard := &knftables.Chain{
 		Name: loopbackChain,
 		Type: knftables.PtrTo(knftables.FilterType), Hook: knftables.PtrTo(knftables.InputHook),
@@ -52,8 +63,4 @@ func raiseTables(ctx context.Context, network ip.IP4Net) error {
 		rule = fmt.Sprintf("ip daddr 127.0.0.0/8 iifname %q %s", podBridge, rule)
 		tx.Add(&knftables.Rule{Chain: guard.Name, Rule: rule})
 	}
-	if err := nft.Run(ctx, tx); err != nil {
-		return fmt.Errorf("nftables rules of table %s: %w", flannelTable, err)
-	}
-	return nil
 }

@@ -40,7 +40,7 @@ func TestRulesComeBack(t *testing.T) {
 	ownNetwork(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	rules := firewall{config: testConfig(t), own: &lease.Lease{}}
+	rules := firewall{config: testConfig(), network: testConfig().Network}
 	rules.config.EnableNFTables = true
 	faults := []string{"nft flush ruleset", "nft flush table ip flannel-ipv4"}
 	err := repair.Keep(ctx, func(ctx context.Context) error {
@@ -103,7 +103,7 @@ func TestPodsDoNotReachLoopback(t *testing.T) {
 		return string(packet[:n])
 	}
 	firstToArrive("127.0.0.1") // without the rules, it does
-	if err := raiseTables(t.Context(), testConfig(t).Network); err != nil {
+	if err := raiseTables(t.Context(), testConfig().Network, true); err != nil {
 		t.Fatal(err)
 	}
 	if got := firstToArrive("127.0.0.1", "10.244.9.1"); got != "10.244.9.1" {
@@ -134,7 +134,7 @@ func TestRuleActsLikeFlannels(t *testing.T) {
 		t.Errorf("flannel masquerades %q, want %q", got, want)
 	}
 	for _, before := range []string{"flannel's rules", "our rule"} {
-		if err := raiseTables(t.Context(), network); err != nil {
+		if err := raiseTables(t.Context(), testConfig().Network, true); err != nil {
 			t.Fatal(err)
 		}
 		if got := masqueraded(t); !slices.Equal(got, want) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"os"
 	"slices"
 
 	"github.com/vishvananda/netlink"
@@ -18,34 +19,42 @@ import (
 	"github.com/slipway/slipway/distro/kube/subnetlease"
 )
 
-const (
-	tunnelName = "flannel.1"
-	// macChangeTable is in nftables' family netdev, on a node whose tunnel has changed its MAC since the machine started.
-	macChangeTable = "flannel-mac-change"
-)
+// macChangeTable is in nftables' family netdev, on a node whose tunnel has changed its MAC since the machine started.
+const macChangeTable = "flannel-mac-change"
+
+// nextHop returns the gateway of the route through the tunnel to a node's range. It only selects a permanent neighbour.
+// For IPv6 it is link-local, because the kernel refuses a gateway that a route of another device covers.
+func nextHop(subnet netip.Prefix) netip.Addr {
+	if subnet.Addr().Is4() {
+		return subnet.Addr()
+	}
+	address, mac := [16]byte{0xfe, 0x80}, subnetlease.DeriveMAC(subnet)
+	copy(address[10:], mac[:])
+	return netip.AddrFrom16(address)
+}
 
 // tunnel is the VXLAN device and its permanent entries, as read from the kernel. The zero value stands for a missing device.
 type tunnel struct {
 	link netlink.Link
-	arp  map[netip.Addr]subnetlease.MAC // by the first address of a node's range
+	arp  map[netip.Addr]subnetlease.MAC // by the [nextHop] of a node's range
 	fdb  map[subnetlease.MAC]netip.Addr // the addresses of nodes
 }
 
-func readTunnel() (tunnel, error) {
-	link, err := findLink(tunnelName)
+func readTunnel(f family) (tunnel, error) {
+	link, err := findLink(f.tunnel)
 	if link == nil {
 		return tunnel{}, err
 	}
 	t := tunnel{link: link, arp: map[netip.Addr]subnetlease.MAC{}, fdb: map[subnetlease.MAC]netip.Addr{}}
-	for _, family := range []int{unix.AF_INET, unix.AF_BRIDGE} {
-		entries, err := netdump.Retry(func() ([]netlink.Neigh, error) { return netlink.NeighList(link.Attrs().Index, family) })
+	for _, af := range []int{f.af, unix.AF_BRIDGE} {
+		entries, err := netdump.Retry(func() ([]netlink.Neigh, error) { return netlink.NeighList(link.Attrs().Index, af) })
 		if err != nil {
-			return tunnel{}, fmt.Errorf("list the neighbours of %s: %w", tunnelName, err)
+			return tunnel{}, fmt.Errorf("list the neighbours of %s: %w", f.tunnel, err)
 		}
 		for _, e := range entries {
 			switch {
 			case e.State&netlink.NUD_PERMANENT == 0 || len(e.HardwareAddr) != len(subnetlease.MAC{}):
-			case family == unix.AF_INET:
+			case af == f.af:
 				t.arp[addrOf(e.IP)] = subnetlease.MAC(e.HardwareAddr)
 			default:
 				t.fdb[subnetlease.MAC(e.HardwareAddr)] = addrOf(e.IP)
@@ -71,7 +80,7 @@ func (t tunnel) setMAC(mac subnetlease.MAC) error {
 		return nil
 	}
 	if err := netlink.LinkSetHardwareAddr(t.link, mac[:]); err != nil {
-		return fmt.Errorf("set MAC %s on %s: %w", mac, tunnelName, err)
+		return fmt.Errorf("set MAC %s on %s: %w", mac, t.link.Attrs().Name, err)
 	}
 	clear(t.arp)
 	return nil
@@ -85,11 +94,11 @@ func (t tunnel) add(peers []peer) error {
 		if t.fdb[p.MAC] != p.Address {
 			err = netlink.NeighSet(t.fdbEntry(p.Address, p.MAC))
 		}
-		if err == nil && t.arp[p.Subnet.Addr()] != p.MAC {
-			err = netlink.NeighSet(t.arpEntry(p.Subnet.Addr(), p.MAC))
+		if err == nil && t.arp[nextHop(p.Subnet)] != p.MAC {
+			err = netlink.NeighSet(t.arpEntry(nextHop(p.Subnet), p.MAC))
 		}
 		if err != nil {
-			failures = append(failures, fmt.Errorf("add node %s to %s: %w", p.Node, tunnelName, err))
+			failures = append(failures, fmt.Errorf("add node %s to %s: %w", p.Node, t.link.Attrs().Name, err))
 		}
 	}
 	return errors.Join(failures...)
@@ -99,7 +108,7 @@ func (t tunnel) add(peers []peer) error {
 func (t tunnel) prune(peers []peer) error {
 	arp, fdb := maps.Clone(t.arp), maps.Clone(t.fdb)
 	for _, p := range peers {
-		delete(arp, p.Subnet.Addr())
+		delete(arp, nextHop(p.Subnet))
 		delete(fdb, p.MAC)
 	}
 	var stale []*netlink.Neigh
@@ -112,14 +121,57 @@ func (t tunnel) prune(peers []peer) error {
 	var failures []error
 	for _, entry := range stale {
 		if err := netlink.NeighDel(entry); err != nil && !errors.Is(err, unix.ENOENT) {
-			failures = append(failures, fmt.Errorf("delete the entry for %s from %s: %w", entry.HardwareAddr, tunnelName, err))
+			failures = append(failures, fmt.Errorf("delete the entry for %s from %s: %w", entry.HardwareAddr, t.link.Attrs().Name, err))
 		}
 	}
 	return errors.Join(failures...)
 }
 
-// prepareTunnel makes the device, if there is one, ready for packets before the other nodes learn of the lease own.
-func prepareTunnel(ctx context.Context, own subnetlease.Lease) error {
+// ensureTunnel creates the VXLAN device of the lease own, over the interface iface. It keeps a device that has the right
+// settings, whatever its MAC, and replaces any other.
+func ensureTunnel(own subnetlease.Lease, iface string) error {
+	name := familyOf(own.Address).tunnel
+	lower, err := netlink.LinkByName(iface)
+	if err != nil {
+		return fmt.Errorf("interface %s: %w", iface, err)
+	}
+	old, err := findLink(name)
+	if err != nil {
+		return err
+	}
+	if v, ok := old.(*netlink.Vxlan); ok && v.VxlanId == subnetlease.VNI && v.Port == vxlanPort && !v.GBP &&
+		v.VtepDevIndex == lower.Attrs().Index && (v.SrcAddr == nil || addrOf(v.SrcAddr) == own.Address) {
+		return nil
+	}
+	if old != nil {
+		klog.Warningf("replacing %s, which has other settings", name)
+		if err := netlink.LinkDel(old); err != nil {
+			return fmt.Errorf("delete %s: %w", name, err)
+		}
+	}
+	err = netlink.LinkAdd(&netlink.Vxlan{
+		LinkAttrs: netlink.LinkAttrs{Name: name, HardwareAddr: own.MAC[:]},
+		VxlanId:   subnetlease.VNI, VtepDevIndex: lower.Attrs().Index, SrcAddr: own.Address.AsSlice(), Port: vxlanPort,
+	})
+	if err != nil {
+		return fmt.Errorf("create %s: %w", name, err)
+	}
+	// The other nodes must not become this one's routers. The file is missing if IPv6 is off.
+	if err := os.WriteFile("/proc/sys/net/ipv6/conf/"+name+"/accept_ra", []byte("0"), 0); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// prepareTunnel makes the device, if there is to be one, ready for packets before the other nodes learn of the lease own.
+// The device of an older flannel keeps its random MAC until [router.sync].
+func prepareTunnel(ctx context.Context, own subnetlease.Lease, iface string) error {
+	if own.Backend == subnetlease.VXLAN {
+		if err := ensureTunnel(own, iface); err != nil {
+			return err
+		}
+	}
+	tunnelName := familyOf(own.Address).tunnel
 	link, err := findLink(tunnelName)
 	if link == nil {
 		return err
@@ -129,7 +181,7 @@ func prepareTunnel(ctx context.Context, own subnetlease.Lease) error {
 	}
 	if old := link.Attrs().HardwareAddr; own.Backend == subnetlease.VXLAN && !bytes.Equal(old, own.MAC[:]) {
 		klog.Infof("%s changes its MAC from %s to %s", tunnelName, old, own.MAC)
-		if err := acceptMACs(ctx, old.String(), own.MAC.String()); err != nil {
+		if err := acceptMACs(ctx, tunnelName, old.String(), own.MAC.String()); err != nil {
 			klog.Warningf("packets from other nodes are lost until they have seen the new MAC: %v", err)
 		}
 	}
@@ -137,7 +189,7 @@ func prepareTunnel(ctx context.Context, own subnetlease.Lease) error {
 }
 
 // acceptMACs makes the device receive frames for both MACs. Each node learns of a new MAC at another time, and late if its flannel is down.
-func acceptMACs(ctx context.Context, old, next string) error {
+func acceptMACs(ctx context.Context, tunnelName, old, next string) error {
 	nft, err := knftables.New(knftables.NetDevFamily, macChangeTable)
 	if err != nil {
 		return fmt.Errorf("nftables: %w", err)
@@ -158,19 +210,19 @@ func acceptMACs(ctx context.Context, old, next string) error {
 }
 
 // removeTunnel deletes the VXLAN device, unless a route to a node still leads through it.
-func removeTunnel() error {
-	link, err := findLink(tunnelName)
+func removeTunnel(f family) error {
+	link, err := findLink(f.tunnel)
 	if link == nil {
 		return err
 	}
-	routes, err := listRoutes()
-	if err != nil || slices.ContainsFunc(routes, func(r route) bool { return r.link == link.Attrs().Index && r.via == r.to.Addr() }) {
+	routes, err := listRoutes(f)
+	if err != nil || slices.ContainsFunc(routes, func(r route) bool { return r.link == link.Attrs().Index && r.via == nextHop(r.to) }) {
 		return err
 	}
 	if err := netlink.LinkDel(link); err != nil {
-		return fmt.Errorf("delete %s: %w", tunnelName, err)
+		return fmt.Errorf("delete %s: %w", f.tunnel, err)
 	}
-	klog.Infof("deleted %s: no node uses VXLAN any more", tunnelName)
+	klog.Infof("deleted %s: no node uses VXLAN any more", f.tunnel)
 	return nil
 }
 

@@ -25,10 +25,11 @@ const (
 )
 
 // Limits of the list, in bytes. A ConfigMap holds 1 MiB. A name that has joined can add one more entry, for its serving certificate,
-// which is at most 1.3 times as long as its first. So a token cannot bring the list to maxSize.
+// which is at most 1.3 times as long as its first. So a token cannot bring the list to maxSize. With dual-stack, a name can add two.
 const (
-	joinSize = 400 << 10
-	maxSize  = 1000 << 10
+	joinSize          = 400 << 10
+	dualStackJoinSize = 270 << 10
+	maxSize           = 1000 << 10
 )
 
 // ErrFull means that the record has no room for a certificate.
@@ -42,6 +43,8 @@ type Record struct {
 	Lifetime time.Duration
 	// ControlPlanes are the names of the present control planes. Their own certificates are not recorded.
 	ControlPlanes []string
+	// DualStack is set if a serving certificate can have two addresses.
+	DualStack bool
 }
 
 // Add records certificates, and drops those that have ended. It creates the ConfigMap if that is missing.
@@ -54,7 +57,7 @@ func (r Record) Add(ctx context.Context, certificates ...Certificate) error {
 func (r Record) AddJoining(ctx context.Context, c Certificate) error {
 	return r.edit(ctx, func(data map[string]string) error {
 		err := add(data, []Certificate{c})
-		if err == nil && len(data[listKey]) > joinSize {
+		if size := len(data[listKey]); err == nil && (size > joinSize || r.DualStack && size > dualStackJoinSize) {
 			return ErrFull
 		}
 		return err

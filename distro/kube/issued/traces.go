@@ -47,9 +47,11 @@ func (r Record) traces(ctx context.Context) (list []Certificate, err error) {
 		list = append(list, Certificate{Kind: Client, Name: n.Name, NotAfter: end})
 	}
 	addresses, _, err := r.get(ctx, AddressMap)
-	for name, text := range addresses.Data {
-		address, _ := netip.ParseAddr(text) // the name counts without an address, too
-		list = append(list, Certificate{Kind: Serving, Name: name, Address: address, NotAfter: end})
+	for name, texts := range addresses.Data {
+		for text := range strings.SplitSeq(texts, " ") {
+			address, _ := netip.ParseAddr(text) // the name counts without an address, too
+			list = append(list, Certificate{Kind: Serving, Name: name, Address: address, NotAfter: end})
+		}
 	}
 	return slices.DeleteFunc(list, r.irrelevant), err
 }

@@ -92,7 +92,7 @@ func (e *Enforcer) admit(ctx context.Context, asked request) error {
 	}
 	// A Node that was deleted comes back with another range, and the CNI configuration may still have the old one.
 	pods := *e.options.PodRange()
-	if slices.ContainsFunc(a.addresses, func(ip netip.Addr) bool { return ip.Is4() && !pods.Contains(ip) }) {
+	if slices.ContainsFunc(a.addresses, func(ip netip.Addr) bool { return ip.Is4() == pods.Addr().Is4() && !pods.Contains(ip) }) {
 		return fmt.Errorf("its addresses %v are not in the node's pod range %s", a.addresses, pods)
 	}
 	e.intact() // if not, the sync writes all rules again

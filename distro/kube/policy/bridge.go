@@ -3,6 +3,8 @@ package policy
 import (
 	"errors"
 	"fmt"
+	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 
@@ -18,6 +20,7 @@ func bridgeTable(r rules, attached []*attachment) *table {
 	for d := range r.isolated {
 		t.declare(string(d), "ifname")
 	}
+	t.declare("own-link-local", "ifname . ipv6_addr")
 	t.declare("own-mac", "ifname . ether_addr")
 	for _, f := range families() {
 		t.declare(f.set("own"), "ifname . "+f.addressType)
@@ -28,8 +31,9 @@ func bridgeTable(r rules, attached []*attachment) *table {
 		"iifname . ether saddr != @own-mac counter drop",
 		"iifname . ip saddr @own-ip accept",
 		"iifname . arp saddr ip @own-ip accept",
+		"icmpv6 type nd-neighbor-advert jump adverts",
 		"iifname . ip6 saddr @own-ip6 accept",
-		"icmpv6 type nd-neighbor-solicit ip6 saddr fe80::/10 accept",
+		"icmpv6 type nd-neighbor-solicit iifname . ip6 saddr @own-link-local accept",
 		"counter drop", // also all between link-local addresses, which pods have without IPv6, too
 	)
 	// The filter table takes the address in a packet for its receiver. That is wrong for a broadcast, and for a frame to the MAC address of another pod.
@@ -45,8 +49,12 @@ func bridgeTable(r rules, attached []*attachment) *table {
 		port := strconv.Quote(a.port)
 		t.insert("pods", port, "")
 		t.insert("own-mac", port+" . "+a.mac.String(), "")
+		t.insert("own-link-local", port+" . "+linkLocalOf(a.mac).String(), "")
 		for _, address := range a.addresses {
 			t.insert(familyOf(address).set("own"), port+" . "+address.String(), "")
+			if address.Is6() { // the target of an advertisement, which may differ from its source: RFC 4861, section 4.4
+				t.add("adverts", fmt.Sprintf("iifname %s @th,64,128 %#x return", port, address.AsSlice()))
+			}
 			for d, pods := range r.isolated {
 				if _, isolated := pods[address]; isolated {
 					t.insert(string(d), port, "")
@@ -54,7 +62,15 @@ func bridgeTable(r rules, attached []*attachment) *table {
 			}
 		}
 	}
+	t.add("adverts", "counter drop")
 	return t
+}
+
+// linkLocalOf returns the address that the kernel derives from mac (RFC 4291, appendix A).
+func linkLocalOf(mac net.HardwareAddr) netip.Addr {
+	var m [6]byte
+	copy(m[:], mac)
+	return netip.AddrFrom16([16]byte{0xfe, 0x80, 8: m[0] ^ 2, m[1], m[2], 0xff, 0xfe, m[3], m[4], m[5]})
 }
 
 // ignoreLinkLocal keeps the bridge from learning MAC addresses from frames to 01:80:c2:00:00:0x. Those pass no hook of the bridge, so one of them

@@ -86,3 +86,28 @@ func (h *host) send(frame []byte) {
 		must(h.t, unix.Sendto(socket, frame, 0, device))
 	})
 }
+
+// A pod sends from its own address, and advertises that of another pod.
+func TestForgedNeighborAdvertisement(t *testing.T) {
+	n := newNode(t)
+	web, thief := n.localPod("web", 2), n.localPod("thief", 4)
+	mac, err := net.ParseMAC(thief.mac)
+	must(t, err)
+	const advertisement, override, targetMAC = 136, 0x20, 2
+	packet := slices.Concat([]byte{advertisement, 4: override, 7: 0}, web.addresses[1].AsSlice(), []byte{targetMAC, 1}, mac)
+	for _, works := range []bool{true, false} {
+		shell(t, "ip neigh replace %s lladdr %s dev cni0 nud stale", web.addresses[1], web.mac)
+		thief.inside(func() {
+			socket, err := unix.Socket(unix.AF_INET6, unix.SOCK_RAW, unix.IPPROTO_ICMPV6)
+			must(t, err)
+			defer unix.Close(socket)
+			must(t, unix.SetsockoptInt(socket, unix.IPPROTO_IPV6, unix.IPV6_UNICAST_HOPS, 255))
+			must(t, unix.Sendto(socket, packet, 0, &unix.SockaddrInet6{Addr: n.addresses[1].As16()}))
+		})
+		thief.expect(true, n.addresses[1], "tcp/80") // the advertisement has arrived before this
+		if got := shell(t, "ip neigh show %s", web.addresses[1]); strings.Contains(got, thief.mac) != works {
+			t.Errorf("the attack should work: %t; the node has %s", works, got)
+		}
+		n.enforce("test", onlyDB)
+	}
+}

@@ -31,7 +31,7 @@ type Options struct {
 	Results string // folder in which the container runtime keeps the results of CNI plugins
 	Socket  string // where the CNI plugin asks whether a pod may start
 
-	// PodRange returns the IPv4 range of this node's pods, or nil while that is unknown. No pod starts outside it.
+	// PodRange returns a range of this node's pods, or nil while that is unknown. No pod starts with another address of its family.
 	PodRange func() *netip.Prefix
 }
 

@@ -11,8 +11,8 @@ const (
 	// midstream is a packet of a TCP connection that closeConnections has closed. Judged as a new connection, a packet of the server's would
 	// open it again from the other side.
 	midstream = "ct state new tcp flags & (syn | ack) != syn"
-	// neighbours is IPv6's counterpart of ARP.
-	neighbours = "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert }"
+	// neighbours is IPv6's counterpart of ARP. A packet that was routed has a lower hop limit.
+	neighbours = "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } ip6 hoplimit 255"
 	// tunnelPort is that of flannel's VXLAN. A pod that could send there could wrap a packet with any sender's address.
 	tunnelPort = 8472
 )

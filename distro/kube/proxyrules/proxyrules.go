@@ -8,8 +8,11 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
+	"golang.org/x/sys/unix"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/component-base/metrics/legacyregistry"
 	"k8s.io/klog/v2"
@@ -24,37 +27,70 @@ const (
 	syncedPoll   = 500 * time.Millisecond
 )
 
-// Keep waits until kube-proxy has written its rules for IPv4. From then on, it restarts the process when some are gone.
+// Keep waits until kube-proxy has written its rules. From then on, it restarts the process when some are gone.
 // configFile returns the value of --config. Keep logs its failures, because kube-proxy works without it.
 func Keep(ctx context.Context, configFile func() string) {
-	err := wait.PollUntilContextCancel(ctx, syncedPoll, false, hasSynced)
+	var c config
+	err := wait.PollUntilContextCancel(ctx, syncedPoll, false, func(context.Context) (bool, error) {
+		synced, err := syncedFamilies()
+		if len(synced) == 0 { // the flags may not be parsed yet
+			return false, err
+		}
+		c, err = readConfig(configFile())
+		return !slices.ContainsFunc(c.families(), func(af int) bool { return !synced[af] }), err
+	})
 	if err == nil {
-		err = keep(ctx, configFile(), repair.Restart)
+		err = keep(ctx, c, repair.Restart)
 	}
 	if err != nil {
 		klog.Errorf("rules that another program removes will not be put back: %v", err)
 	}
 }
 
-func keep(ctx context.Context, configFile string, restart func(ctx context.Context, why string) error) error {
-	text, err := os.ReadFile(configFile)
+// config is a part of the KubeProxyConfiguration.
+type config struct{ Mode, ClusterCIDR string }
+
+func readConfig(path string) (c config, _ error) {
+	text, err := os.ReadFile(path)
 	if err != nil {
-		return fmt.Errorf("read the file of --config: %w", err)
+		return c, fmt.Errorf("read the file of --config: %w", err)
 	}
-	var config struct{ Mode string }
-	if err := yaml.Unmarshal(text, &config); err != nil {
-		return fmt.Errorf("%s: %w", configFile, err)
+	if err := yaml.Unmarshal(text, &c); err != nil {
+		return c, fmt.Errorf("%s: %w", path, err)
 	}
-	return repair.Keep(ctx, func(ctx context.Context) error {
-		missing, err := repair.Missing(required(config.Mode)...)
-		if len(missing) == 0 {
-			return err
+	return c, nil
+}
+
+// families returns the address families of the pods, or IPv4 if they have no range.
+func (c config) families() (out []int) {
+	for cidr := range strings.SplitSeq(c.ClusterCIDR, ",") {
+		af := unix.AF_INET
+		if strings.Contains(cidr, ":") {
+			af = unix.AF_INET6
 		}
-		return restart(ctx, fmt.Sprintf("another program has removed the rules in %s", missing[0]))
+		out = append(out, af)
+	}
+	return out
+}
+
+func keep(ctx context.Context, c config, restart func(ctx context.Context, why string) error) error {
+	return repair.Keep(ctx, func(ctx context.Context) error {
+		for _, af := range c.families() {
+			missing, err := repair.Missing(af, required(c.Mode)...)
+			if err != nil {
+				return err
+			}
+			if len(missing) > 0 {
+				return restart(ctx, fmt.Sprintf("another program has removed the rules in %s", missing[0]))
+			}
+		}
+		return nil
 	})
 }
 
-func hasSynced(context.Context) (bool, error) {
+// syncedFamilies returns the address families for which kube-proxy has written rules.
+func syncedFamilies() (map[int]bool, error) {
+	byLabel, synced := map[string]int{"IPv4": unix.AF_INET, "IPv6": unix.AF_INET6}, map[int]bool{}
 	families, err := legacyregistry.DefaultGatherer.Gather()
 	for _, family := range families {
 		if family.GetName() != syncedMetric {
@@ -62,13 +98,13 @@ func hasSynced(context.Context) (bool, error) {
 		}
 		for _, metric := range family.GetMetric() {
 			for _, label := range metric.GetLabel() {
-				if label.GetValue() == "IPv4" && metric.GetGauge().GetValue() > 0 {
-					return true, nil
+				if af, ok := byLabel[label.GetValue()]; ok && metric.GetGauge().GetValue() > 0 {
+					synced[af] = true
 				}
 			}
 		}
 	}
-	return false, err
+	return synced, err
 }
 
 // required returns rules that kube-proxy has in a mode, whichever Services there are.

@@ -54,7 +54,11 @@ func TestALossRestarts(t *testing.T) {
 				t.Fatal(err)
 			}
 			why := ""
-			err := keep(ctx, config, func(_ context.Context, reason string) error {
+			read, err := readConfig(config)
+			if err != nil {
+				t.Fatal(err)
+			}
+			err = keep(ctx, read, func(_ context.Context, reason string) error {
 				if _, err := os.Stat(began); err != nil {
 					t.Errorf("a restart before the fault: %s", reason)
 				}

@@ -11,7 +11,7 @@ import (
 	"github.com/slipway/slipway/distro/kube/netdump"
 )
 
-// Rule describes a rule in the family ip of nftables. The tables of iptables are in that family, too.
+// Rule describes a rule in the family ip or ip6 of nftables. The tables of iptables are in these families, too.
 type Rule struct {
 	Table    string
 	Chain    string // "" for any
@@ -30,10 +30,10 @@ func (r Rule) String() string {
 	return text
 }
 
-// Missing returns those of rules that the kernel lacks. It starts no program.
-func Missing(rules ...Rule) (missing []Rule, err error) {
+// Missing returns those of rules that the kernel lacks in the family af, which is AF_INET or AF_INET6. It starts no program.
+func Missing(af int, rules ...Rule) (missing []Rule, err error) {
 	for _, r := range rules {
-		found, err := dumpRules(r.Table, r.Chain)
+		found, err := dumpRules(af, r.Table, r.Chain)
 		if err != nil {
 			return nil, fmt.Errorf("read the nftables rules in %s: %w", r, err)
 		}
@@ -45,10 +45,10 @@ func Missing(rules ...Rule) (missing []Rule, err error) {
 }
 
 // dumpRules returns a netlink message for each rule. A table or chain that does not exist has none.
-func dumpRules(table, chain string) ([][]byte, error) {
+func dumpRules(af int, table, chain string) ([][]byte, error) {
 	return netdump.Retry(func() ([][]byte, error) {
 		request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_GETRULE, unix.NLM_F_DUMP)
-		request.AddData(&nl.Nfgenmsg{NfgenFamily: unix.NFPROTO_IPV4, Version: nl.NFNETLINK_V0})
+		request.AddData(&nl.Nfgenmsg{NfgenFamily: uint8(af), Version: nl.NFNETLINK_V0})
 		request.AddData(nl.NewRtAttr(unix.NFTA_RULE_TABLE, nl.ZeroTerminated(table)))
 		if chain != "" {
 			request.AddData(nl.NewRtAttr(unix.NFTA_RULE_CHAIN, nl.ZeroTerminated(chain)))

@@ -16,6 +16,9 @@ const (
 	BackendAnnotation = "flannel.alpha.coreos.com/backend-type"
 	DataAnnotation    = "flannel.alpha.coreos.com/backend-data"
 	AddressAnnotation = "flannel.alpha.coreos.com/public-ip"
+
+	IPv6DataAnnotation    = "flannel.alpha.coreos.com/backend-v6-data"
+	IPv6AddressAnnotation = "flannel.alpha.coreos.com/public-ipv6"
 )
 
 // The supported backends.
@@ -34,6 +37,10 @@ type Claim struct {
 	Data       string
 	Address    string
 	OwnAddress bool // the Node's status lists Address
+
+	// The last three fields for IPv6. See [Claim.In].
+	data6, address6 string
+	ownAddress6     bool
 }
 
 // ClaimOf returns the claim of n.
@@ -51,11 +58,28 @@ func ClaimOf(n *corev1.Node) Claim {
 		kind = corev1.NodeExternalIP
 	}
 	c.OwnAddress = slices.Contains(n.Status.Addresses, corev1.NodeAddress{Type: kind, Address: c.Address})
+	c.data6, c.address6 = n.Annotations[IPv6DataAnnotation], n.Annotations[IPv6AddressAnnotation]
+	c.ownAddress6 = slices.Contains(n.Status.Addresses, corev1.NodeAddress{Type: kind, Address: c.address6})
 	return c
 }
 
-// Subnet returns the node's pod range. It returns false unless the claim is one IPv4 range inside network.
+// In returns the claim for the IP family of network. A node has one lease in each family. Only in a dual-stack cluster
+// may it have a pod range of the other family.
+func (c Claim) In(network netip.Prefix, dualStack bool) Claim {
+	is6 := network.Addr().Is6()
+	if is6 {
+		c.Data, c.Address, c.OwnAddress = c.data6, c.address6, c.ownAddress6
+	}
+	if first, second, both := strings.Cut(c.PodCIDRs, ","); both && dualStack {
+		if c.PodCIDRs = first; strings.Contains(first, ":") != is6 {
+			c.PodCIDRs = second
+		}
+	}
+	return c
+}
+
+// Subnet returns the node's pod range. It returns false unless the claim is one range inside network.
 func (c Claim) Subnet(network netip.Prefix) (netip.Prefix, bool) {
 	subnet, err := netip.ParsePrefix(c.PodCIDRs)
-	return subnet.Masked(), err == nil && subnet.Addr().Is4() && subnet.Bits() >= network.Bits() && network.Contains(subnet.Addr())
+	return subnet.Masked(), err == nil && subnet.Bits() >= network.Bits() && network.Contains(subnet.Addr())
 }

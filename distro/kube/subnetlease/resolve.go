@@ -88,9 +88,13 @@ func resolveSubnets(network netip.Prefix, claims []Claim) (map[string]netip.Pref
 // parseLease checks the annotations of the node that holds subnet.
 func parseLease(network, subnet netip.Prefix, c Claim) (Lease, error) {
 	address, err := netip.ParseAddr(c.Address)
+	version, usable := 4, address.Is4() && address.As4()[0] != 0 && (address.IsGlobalUnicast() || address.IsLinkLocalUnicast())
+	if network.Addr().Is6() {
+		version, usable = 6, address.Unmap().Is6() && address.Zone() == "" && address.IsGlobalUnicast()
+	}
 	switch {
-	case err != nil || !address.Is4() || address.As4()[0] == 0 || !address.IsGlobalUnicast() && !address.IsLinkLocalUnicast():
-		return Lease{}, fmt.Errorf("its address %.60q is not an IPv4 address that another machine can have", c.Address)
+	case err != nil || !usable:
+		return Lease{}, fmt.Errorf("its address %.60q is not an IPv%d address that another machine can have", c.Address, version)
 	case network.Contains(address):
 		return Lease{}, fmt.Errorf("its address %s is inside the pod range %s", address, network)
 	case !c.OwnAddress:
