@@ -128,7 +128,7 @@ func (in *Input) apiserverCommand(n config.Node) []string {
 		"--service-account-issuer=" + c.ServiceAccountIssuer(),
 		"--service-account-key-file=" + layout.PKI + "/sa.pub",
 		"--service-account-signing-key-file=" + layout.PKI + "/sa.key",
-		"--service-cluster-ip-range=" + c.Network.Services.String(),
+		"--service-cluster-ip-range=" + config.CommaList(c.Network.ServiceRanges()),
 		"--service-node-port-range=" + c.Network.NodePorts,
 		"--audit-policy-file=" + auditPolicyPath,
 		"--audit-log-path=" + auditLogDir + "/audit.log",

@@ -1,6 +1,8 @@
 package components
 
 import (
+	"slices"
+
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/backup/store"
@@ -64,11 +66,15 @@ func (in *Input) timed(template, name string, data map[string]any) ([]node.Resou
 }
 
 func (in *Input) backupSettings(n config.Node) schedule.Settings {
-	b := in.Cluster.Backup
+	b, spec := in.Cluster.Backup, *in.Cluster
+	// A control plane that leaves may be known only from etcd. Without its second address, no restore could read the file.
+	spec.Nodes = slices.DeleteFunc(slices.Clone(spec.Nodes), func(n config.Node) bool {
+		return spec.Network.IsDualStack() && n.Role != config.LoadBalancer && !n.SecondaryAddress.IsValid()
+	})
 	s := schedule.Settings{
 		Node: n.Name, Etcd: httpsURL(n.Address, layout.EtcdClientPort),
 		Cluster: archive.Cluster{Name: in.Cluster.Name, ID: node.OriginalID(in.Certs.ClusterID())}, Kubernetes: in.Cluster.Kubernetes,
-		Schedule: b.Schedule, Verify: b.Verify, Retain: b.Retain, Recipients: b.Recipients, Directory: b.Directory, Spec: string(config.Write(in.Cluster)),
+		Schedule: b.Schedule, Verify: b.Verify, Retain: b.Retain, Recipients: b.Recipients, Directory: b.Directory, Spec: string(config.Write(&spec)),
 	}
 	if b.S3 != nil {
 		s.Bucket = &store.Bucket{

@@ -39,7 +39,7 @@ func (in *Input) controllerManager(n config.Node) ([]node.Resource, error) {
 			"--cluster-signing-key-file=" + layout.PKI + "/ca.key",
 			"--cluster-name=" + c.Name,
 			"--cluster-cidr=" + c.Network.PodRange(),
-			"--service-cluster-ip-range=" + c.Network.Services.String(),
+			"--service-cluster-ip-range=" + config.CommaList(c.Network.ServiceRanges()),
 			"--allocate-node-cidrs=" + strconv.FormatBool(c.Network.Pods.IsValid()),
 			"--controllers=*,bootstrapsigner,tokencleaner",
 			"--use-service-account-credentials=true",

@@ -89,13 +89,18 @@ func approverFacts(c *config.Cluster) (string, error) {
 		Ranges        []netip.Prefix        `json:"ranges"`
 		Domain        string                `json:"domain"`
 
+		SecondaryAddresses map[string]netip.Addr `json:"secondaryAddresses,omitempty"`
+
 		SigningDuration time.Duration `json:"signingDuration"`
 	}{
 		Addresses: map[string]netip.Addr{}, APINames: pki.APIServerNames(c), Domain: c.Network.DNS,
-		Ranges: c.Network.Ranges(), SigningDuration: SigningDuration(c),
+		Ranges: c.Network.Ranges(), SigningDuration: SigningDuration(c), SecondaryAddresses: map[string]netip.Addr{},
 	}
 	for _, n := range c.Nodes {
 		facts.Addresses[n.Name] = n.Address.Unmap()
+		if n.SecondaryAddress.IsValid() {
+			facts.SecondaryAddresses[n.Name] = n.SecondaryAddress
+		}
 		if n.Role == config.ControlPlane {
 			facts.ControlPlanes = append(facts.ControlPlanes, n.Name)
 		}

@@ -27,7 +27,7 @@ func ReservedRanges(c *config.Cluster) []netip.Prefix {
 	for _, n := range c.Nodes {
 		names = append(names, n.SSHAddress)
 		if n.Role == config.LoadBalancer {
-			names = append(names, n.Address.String())
+			names = append(names, n.Address.String(), n.SecondaryAddress.String())
 		}
 		if n.BMC != nil {
 			names = append(names, (&url.URL{Host: n.BMC.Address}).Hostname())

@@ -2,7 +2,6 @@ package components
 
 import (
 	"fmt"
-	"net/netip"
 	"slices"
 
 	rbacv1 "k8s.io/api/rbac/v1"
@@ -17,7 +16,7 @@ import (
 // FirewallRules returns the connections that cluster c needs, for the machine of n. Tool is not set.
 // docs/manual/firewalls.md lists them.
 func FirewallRules(c *config.Cluster, n config.Node) node.Firewall {
-	return node.Firewall{Address: n.Address, Groups: FirewallGroups(c), Flows: flows(c)}
+	return node.Firewall{Address: n.Address, SecondaryAddress: n.SecondaryAddress, Groups: FirewallGroups(c), Flows: flows(c)}
 }
 
 // FirewallGroups returns the addresses of the declared machines of c, of its endpoint and of its pods.
@@ -26,7 +25,9 @@ func FirewallGroups(c *config.Cluster) node.AddressGroups {
 	for _, n := range c.Nodes {
 		groups.Add(n.Address, node.Machines)
 		if n.Role != config.LoadBalancer {
-			groups.Add(n.Address, node.Nodes)
+			for _, address := range n.Addresses() {
+				groups.Add(address, node.Nodes)
+			}
 		}
 		if n.Role == config.ControlPlane {
 			groups.Add(n.Address, node.ControlPlanes)
@@ -39,7 +40,7 @@ func FirewallGroups(c *config.Cluster) node.AddressGroups {
 		groups.Add(c.Endpoint.Addr(), node.Endpoint)
 	}
 	if c.Network.Pods.IsValid() {
-		groups[node.Pods] = []netip.Prefix{c.Network.Pods}
+		groups[node.Pods] = c.Network.PodRanges()
 	}
 	return groups
 }

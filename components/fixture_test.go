@@ -23,7 +23,7 @@ var update = flag.Bool("update", false, "write the golden files anew")
 
 // cases are the folders of testdata, the one that the others are compared with first.
 func cases() []string {
-	return []string{"vip", "balancer-nodes", "node-local", "external", "direct", "ipv6"}
+	return []string{"vip", "balancer-nodes", "node-local", "external", "direct", "ipv6", "dual-stack"}
 }
 
 // fixedVersion accepts the version that the files in testdata name. It never has to change.

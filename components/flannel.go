@@ -2,6 +2,7 @@ package components
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
@@ -9,18 +10,19 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // network is the pod network: flannel's backends under a main of our own, one pod per node.
 func (in *Input) network() ([]runtime.Object, error) {
-	if !in.Cluster.Network.HasFlannel() {
+	n := in.Cluster.Network
+	if in.Payload.NoIPv6 && (n.HasIPv6() || n.Masquerade != "") {
+		return nil, errors.New("the bundle is too old for IPv6 and for network.masquerade: use a bundle of this version of slipway")
+	}
+	if !n.HasFlannel() {
 		return nil, nil
 	}
-	n := in.Cluster.Network
-	conf, err := json.MarshalIndent(map[string]any{
-		"Network": n.Pods.String(), "EnableNFTables": n.Proxy == "nftables",
-		"Backend": map[string]any{"Type": n.Backend},
-	}, "", "  ")
+	conf, err := json.MarshalIndent(flannelConfig(n), "", "  ")
 	if err != nil {
 		return nil, err
 	}
@@ -83,4 +85,20 @@ func (in *Input) network() ([]runtime.Object, error) {
 		configMap("flannel", data),
 		daemonSet("flannel", map[string]string{"k8s-app": "flannel"}, pod, in.inputsOf("flannel", data)),
 	), nil
+}
+
+// flannelConfig returns the fields of net-conf.json.
+func flannelConfig(n config.Network) map[string]any {
+	fields := map[string]any{"EnableNFTables": n.Proxy == "nftables", "Backend": map[string]any{"Type": n.Backend}}
+	for _, pods := range n.PodRanges() {
+		if pods.Addr().Is4() {
+			fields["Network"] = pods
+		} else {
+			fields["IPv6Network"] = pods
+		}
+	}
+	if routed := n.RoutedRanges(); len(routed) > 0 {
+		fields["NoMasquerade"] = routed
+	}
+	return fields
 }

@@ -2,6 +2,7 @@ package components
 
 import (
 	"fmt"
+	"net/netip"
 	"path"
 	"slices"
 	"strings"
@@ -16,19 +17,24 @@ import (
 // a pod's veth.
 const podInterfaces = "cni0 flannel* kube-ipvs0 veth????????"
 
-// serviceRoute gives a machine a route to the service range, if it has none of its own.
+// serviceRoute gives a machine routes to the service ranges, if it lacks one.
 func (in *Input) serviceRoute(n config.Node) ([]node.Resource, error) {
-	facts, services := in.Facts[n.Name], in.Cluster.Network.Services
+	facts := in.Facts[n.Name]
 	if n.Role == config.LoadBalancer || !facts.Layout.NoServiceRoute && !facts.Layout.OwnServiceRoute {
 		return nil, nil
 	}
-	device := "lo"             // it never goes down, which would delete the route
-	if services.Addr().Is6() { // the kernel rejects all packets on an IPv6 route through lo
-		if device = facts.Addresses[n.Address.String()]; !layout.IsPlainPath("/" + device) {
-			return nil, fmt.Errorf("no interface with a plain name has the address %s", n.Address)
+	var routes []string
+	for i, services := range in.Cluster.Network.ServiceRanges() {
+		device := "lo"             // it never goes down, which would delete the route
+		if services.Addr().Is6() { // the kernel rejects all packets on an IPv6 route through lo
+			address := [...]netip.Addr{n.Address, n.SecondaryAddress}[i]
+			if device = facts.Addresses[address.String()]; !layout.IsPlainPath("/" + device) {
+				return nil, fmt.Errorf("no interface with a plain name has the address %s", address)
+			}
 		}
+		routes = append(routes, services.String()+" "+device)
 	}
-	return service(layout.RouteService, map[string]any{"Program": in.agentCommand(n), "Services": services, "Device": device}, nil)
+	return service(layout.RouteService, map[string]any{"Program": in.agentCommand(n), "Routes": routes}, nil)
 }
 
 // networkManagers makes NetworkManager and systemd-networkd leave the cluster's interfaces, its routes and the virtual

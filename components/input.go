@@ -68,6 +68,8 @@ type Payload struct {
 	NoEnforcer bool
 	// NoCloud is set for an old bundle that has no cloud controller.
 	NoCloud bool
+	// NoIPv6 is set for an old bundle whose flannel and approver know only IPv4.
+	NoIPv6 bool
 	// CRDs are MetalLB's CustomResourceDefinitions as a YAML stream. A bundle of format 2 has none.
 	CRDs string
 }

@@ -92,7 +92,7 @@ func (in *Input) program(n config.Node, name string) node.Resource {
 func (in *Input) kubeletArgs(n config.Node) []string {
 	args := []string{
 		"--hostname-override=" + n.Name,
-		"--node-ip=" + n.Address.String(),
+		"--node-ip=" + config.CommaList(n.Addresses()),
 	}
 	if n.Role == config.LoadBalancer {
 		return args

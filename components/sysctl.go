@@ -2,12 +2,15 @@ package components
 
 import (
 	"fmt"
+	"regexp"
 	"strconv"
 	"time"
 
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
+
+var acceptRAKey = regexp.MustCompile(`^net\.ipv6\.conf\.[\w/-]+\.accept_ra$`)
 
 func (in *Input) sysctls(n config.Node) []node.Sysctl {
 	var out []node.Sysctl
@@ -25,8 +28,20 @@ func (in *Input) sysctls(n config.Node) []node.Sysctl {
 	out = append(out,
 		node.Sysctl{Key: "net.ipv4.ip_forward", Value: "1"},
 		node.Sysctl{Key: "net.bridge.bridge-nf-call-iptables", Value: "1"},
-		node.Sysctl{Key: "net.bridge.bridge-nf-call-ip6tables", Value: "1", Optional: true},
+		node.Sysctl{Key: "net.bridge.bridge-nf-call-ip6tables", Value: "1", Optional: !in.Cluster.Network.HasIPv6()},
 	)
+	if in.Cluster.Network.HasIPv6() {
+		// These come first. Forwarding deletes the routes from router advertisements, unless accept_ra is 2.
+		for _, key := range in.Facts[n.Name].Layout.AcceptRA {
+			if acceptRAKey.MatchString(key) {
+				out = append(out, node.Sysctl{Key: key, Value: "2", Optional: true})
+			}
+		}
+		out = append(out,
+			node.Sysctl{Key: "net.ipv6.conf.all.forwarding", Value: "1"},
+			node.Sysctl{Key: "net.ipv6.conf.default.disable_ipv6", Value: "0"}, // for the bridge and the tunnel
+		)
+	}
 	out = append(out, in.conntrackTimeouts(n)...)
 	if in.Facts[n.Name].Container != "" {
 		return out // the rest belongs to the kernel as a whole, which is not this machine's own

@@ -102,6 +102,6 @@ spec:
 
 // answering are commands that answer every request on port 8080 with a word.
 func answering(word string) string {
-	return `printf 'defaults\n  mode http\n  timeout client 5s\n  timeout server 5s\n  timeout connect 1s\nfrontend f\n  bind :8080\n` +
+	return `printf 'defaults\n  mode http\n  timeout client 5s\n  timeout server 5s\n  timeout connect 1s\nfrontend f\n  bind :::8080 v4v6\n` +
 		`  http-request return status 200 content-type text/plain string %s\n' ` + word + ` >/tmp/c && exec haproxy -db -f /tmp/c`
 }

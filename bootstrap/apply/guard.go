@@ -53,6 +53,6 @@ func refuseInvalid(f *fleet.Fleet, was journal.Applied, objections []config.Obje
 	if err != nil {
 		return err
 	}
-	return f.Cluster.Refuse(slices.Concat(journal.GuardIPFamily(f), objections, refused, skipped,
+	return f.Cluster.Refuse(slices.Concat(objections, refused, skipped,
 		journal.GuardNodes(f, before), journal.GuardApplied(f, was))...)
 }

@@ -71,12 +71,11 @@ func (d *drilling) loadNode(ctx context.Context) string {
 
 // hasEndpoint reports whether m has the endpoint's address now.
 func (d *drilling) hasEndpoint(ctx context.Context, m *fleet.Machine) bool {
-	if d.fleet.Cluster.LoadBalancer.Kind != config.VIP || !d.fleet.Cluster.Endpoint.Addr().Is4() {
+	if d.fleet.Cluster.LoadBalancer.Kind != config.VIP {
 		return false
 	}
-	return m.Host.Run(ctx, host.Command{
-		Args: []string{"grep", "-qwF", d.fleet.Cluster.Endpoint.Addr().String(), "/proc/net/fib_trie"},
-	}) == nil
+	address, table := kernelEntry(d.fleet.Cluster.Endpoint.Addr())
+	return m.Host.Run(ctx, host.Command{Args: []string{"grep", "-qwF", address, table}}) == nil
 }
 
 // peer is the address that the SSH connection to m comes from, as m sees it, and the port on m.

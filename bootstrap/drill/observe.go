@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -149,12 +150,17 @@ func (h *holders) report(node string, has bool) {
 // bare machines may lack the ip command. It ends when nobody reads its output any more.
 const addressScript = `while :; do if grep -qwF "$0" "$1"; then echo 1; else echo 0; fi; sleep 1; done`
 
+// kernelEntry returns the file in which the kernel lists a local address, and the form that a has there.
+func kernelEntry(a netip.Addr) (address, table string) {
+	if a.Is6() {
+		return fmt.Sprintf("%x", a.As16()), "/proc/net/if_inet6"
+	}
+	return a.String(), "/proc/net/fib_trie"
+}
+
 // followAddress records whether one machine has the endpoint's address, until ctx ends.
 func (d *drilling) followAddress(ctx context.Context, c *connection, h *holders) {
-	address, table := d.fleet.Cluster.Endpoint.Addr().String(), "/proc/net/fib_trie"
-	if a := d.fleet.Cluster.Endpoint.Addr(); a.Is6() {
-		address, table = fmt.Sprintf("%x", a.As16()), "/proc/net/if_inet6"
-	}
+	address, table := kernelEntry(d.fleet.Cluster.Endpoint.Addr())
 	for ctx.Err() == nil {
 		in, out := io.Pipe()
 		go func() {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -104,12 +103,12 @@ run slipway reset.`,
 	flags.StringVar(&b.Name, "name", "", `the cluster's name (default "kubernetes")`)
 	flags.StringVar(&b.Kubernetes, "kubernetes", "", "Kubernetes version (default: the bundle's)")
 	flags.StringVar(&b.Node, "node-name", "", "the node's name (default: the host's)")
-	flags.TextVar(&b.Address, "address", netip.Addr{}, "this machine's address in the cluster (default: the one in the endpoint's network, or that of the default route)")
+	flags.Var(familyFlag{&b.Address, &b.SecondaryAddress}, "address", "this machine's address in the cluster, or two for dual-stack (default: the one in the endpoint's network, or that of the default route)")
 	flags.StringVar(&b.Endpoint, "endpoint", "", "shared address of the API, such as 10.0.0.100:6443")
 	flags.StringVar(&balancer, "load-balancer", "", "vip, node-local or external (default: vip if there is an endpoint)")
 	network := config.DefaultNetwork(4)
-	flags.TextVar(&b.Pods, "pods", netip.Prefix{}, fmt.Sprintf("pod range (default %s)", network.Pods))
-	flags.TextVar(&b.Services, "services", netip.Prefix{}, fmt.Sprintf("service range (default %s)", network.Services))
+	flags.Var(familyFlag{&b.Pods, &b.SecondaryPods}, "pods", fmt.Sprintf("pod range, or two for dual-stack (default %s)", network.Pods))
+	flags.Var(familyFlag{&b.Services, &b.SecondaryServices}, "services", fmt.Sprintf("service range, or two for dual-stack (default %s)", network.Services))
 	flags.StringVar(&b.Proxy, "proxy", "", "kube-proxy's mode: nftables, iptables or ipvs (default nftables)")
 	flags.StringSliceVar(&b.ExtraSANs, "extra-san", nil, "additional name or address for the API server's certificate")
 	flags.StringVar(&b.DataDirectory, "data-directory", "", "directory for this node's data of containerd, the kubelet and etcd (default /var/lib)")

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/netip"
 	"os"
 	"strconv"
 	"strings"
@@ -93,7 +92,7 @@ reset.`,
 	flags.StringVar(&j.Bundle, "bundle", "", "bundle file (default: found beside the program, in . or in ./build)")
 	(*trustFlag)(&j.TrustedBundles).add(cmd)
 	flags.StringVar(&j.Node, "node-name", "", "the node's name (default: the host's)")
-	flags.TextVar(&j.Address, "address", netip.Addr{}, "this machine's address in the cluster (default: the one that leads to ENDPOINT)")
+	flags.Var(familyFlag{&j.Address, &j.SecondaryAddress}, "address", "this machine's address in the cluster, or two for dual-stack (default: the one that leads to ENDPOINT)")
 	flags.StringToStringVar(&j.Labels, "label", nil, "label of the node: key=value")
 	flags.StringSliceVar(&taints, "taint", nil, "taint of the node: key=value:Effect (default: none; for a control plane the usual one)")
 	flags.StringVar(&j.DataDirectory, "data-directory", "", "directory for this node's data of containerd, the kubelet and etcd (default: the cluster's)")

@@ -101,6 +101,8 @@ func newLabUp() *cobra.Command {
 	f.Float64Var(&cpus, "cpus", 0, "processors that each machine may use, such as 0.5 (default no limit)")
 	f.BoolVar(&loopDisks, "loop-disks", false, "keep each machine's disk in a file, so that lab kill loses what was not synced")
 	f.BoolVar(&c.NAT, "nat", false, "two interfaces per machine, as Vagrant makes them: eth0 is 10.0.2.15 everywhere, eth1 has the address")
+	f.BoolVar(&c.IPv6Only, "ipv6-only", false, "machines have no IPv4: 10.77.0.11 becomes fd00:a4d::10.77.0.11")
+	cmd.MarkFlagsMutuallyExclusive("nat", "ipv6-only")
 	f.StringVar(&c.Cache, "cache", "", "folder that holds the base systems (default build/cache)")
 	f.StringVar(&c.Mirror, "mirror", "", "Debian mirror to build the base system from (default mmdebstrap's own)")
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) (err error) {

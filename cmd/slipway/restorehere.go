@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"io/fs"
-	"net/netip"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -26,7 +25,7 @@ func (h *hereFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.BoolVar(&h.on, "here", false, "restore on this machine, as the only control plane (default on a control plane of a cluster made by hand)")
 	flags.StringVar(&h.Node, "node-name", "", "with --here: the node's name (default: the host's)")
-	flags.TextVar(&h.Address, "address", netip.Addr{}, "with --here: this machine's address in the cluster (default: the one in the endpoint's network, or that of the default route)")
+	flags.Var(familyFlag{&h.Address, &h.SecondaryAddress}, "address", "with --here: this machine's address in the cluster, or two for dual-stack (default: the one in the endpoint's network, or that of the default route)")
 	flags.StringVar(&h.Kubernetes, "kubernetes", "", "with --here: Kubernetes version, to return to the one before an upgrade (default: the cluster's)")
 	flags.StringVar(&h.Bundle, "bundle", "", "with --here: bundle file (default: found beside the program, in . or in ./build)")
 	cmd.MarkFlagsMutuallyExclusive("here", "file")

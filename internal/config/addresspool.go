@@ -60,7 +60,7 @@ func (d *draft) readAddressPools(top hclfile.Section) {
 				d.Errorf(it.At, "Bad addresses", "%s", wrong)
 				continue
 			}
-			if want := family(d.Nodes); want != 0 && familyOf(r.First) != want {
+			if want := family(d.Nodes); want != 0 && familyOf(r.First) != want && !d.Network.IsDualStack() {
 				d.Errorf(it.At, "Mixed address families", "%s is IPv%d while the nodes' addresses are IPv%d. Use the nodes' family.", it.Value, familyOf(r.First), want)
 				continue
 			}
@@ -71,7 +71,7 @@ func (d *draft) readAddressPools(top hclfile.Section) {
 			p.Ranges = append(p.Ranges, r)
 			others = append(others, taken{r, it.Value + " of the pool " + p.Name, it.At, false})
 		}
-		p.Peers = d.readPeers(s, routers)
+		p.Peers = d.readPeers(s, p.Ranges, routers)
 		d.AddressPools = append(d.AddressPools, p)
 	}
 	for router, declared := range routers {
@@ -89,16 +89,18 @@ func (d *draft) takenAddresses() (out []taken) {
 		}
 	}
 	for i, n := range d.Nodes {
-		one(n.Address, "the address "+n.Address.String()+" of node "+n.Name, d.nodes[i].address, false)
+		for _, a := range n.Addresses() {
+			one(a, "the address "+a.String()+" of node "+n.Name, d.nodes[i].address, false)
+		}
 		if a, err := netip.ParseAddr(n.SSHAddress); err == nil {
 			one(a, "the ssh_address "+n.SSHAddress+" of node "+n.Name, d.nodes[i].head, true)
 		}
 	}
 	one(d.Endpoint.Addr(), "the endpoint "+d.Endpoint.Addr().String(), d.endpointAt, d.LoadBalancer.Kind == External)
-	if p := d.Network.Pods; p.IsValid() {
+	for _, p := range d.Network.PodRanges() {
 		out = append(out, taken{rangeOf(p), "the range of pods, " + p.String(), d.podsAt, false})
 	}
-	if p := d.Network.Services; p.IsValid() {
+	for _, p := range d.Network.ServiceRanges() {
 		out = append(out, taken{rangeOf(p), "the range of services, " + p.String(), d.servicesAt, false})
 	}
 	return out

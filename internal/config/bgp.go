@@ -48,11 +48,11 @@ type declaredPeer struct {
 }
 
 // readPeers reads the bgp blocks of a pool. The routers of all pools are kept in seen.
-func (d *draft) readPeers(pool hclfile.Section, seen map[netip.Addr]declaredPeer) (out []Peer) {
+func (d *draft) readPeers(pool hclfile.Section, ranges []AddressRange, seen map[netip.Addr]declaredPeer) (out []Peer) {
 	for _, b := range pool.Block.All("bgp") {
 		s := pool.Of(b)
-		if family(d.Nodes) == 6 {
-			d.Errorf(s.Head(), "BGP with IPv6", "MetalLB announces only IPv4 addresses by BGP, and the nodes have IPv6 addresses. Remove the block, and choose addresses in the nodes' own network.")
+		if slices.ContainsFunc(ranges, func(r AddressRange) bool { return r.First.Is6() }) {
+			d.Errorf(s.Head(), "BGP with IPv6", "MetalLB announces only IPv4 addresses by BGP, and this pool has IPv6 addresses. Remove the block, and choose addresses in the nodes' own network.")
 		}
 		p := d.readSession(s)
 		routers, ok := s.List("routers")

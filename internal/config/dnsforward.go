@@ -83,9 +83,9 @@ func (n Network) answers(domain string) string {
 	}
 	zone := reverseRange(domain)
 	switch {
-	case domain == "arpa" || zone.Overlaps(n.Services):
+	case domain == "arpa" || slices.ContainsFunc(n.ServiceRanges(), zone.Overlaps):
 		return "Services"
-	case zone.Overlaps(n.Pods):
+	case slices.ContainsFunc(n.PodRanges(), zone.Overlaps):
 		return "pods"
 	}
 	return ""

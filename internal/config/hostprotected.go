@@ -29,6 +29,11 @@ func (d *draft) sysctlRefusal(key, value string) string {
 		"kernel.keys.root_maxkeys": {kubelet, "1000000"}, "kernel.keys.root_maxbytes": {kubelet, "25000000"},
 		"kernel.modules_disabled": {"to load modules, Slipway needs", "0"},
 	}
+	if d.Network.HasIPv6() {
+		for _, conf := range []string{"net.ipv6.conf.all.", "net.ipv6.conf.default."} {
+			fixed[conf+"forwarding"], fixed[conf+"disable_ipv6"] = [2]string{network, "1"}, [2]string{network, "0"}
+		}
+	}
 	if f, ok := fixed[key]; ok && value != f[1] {
 		return fmt.Sprintf("%s cannot be %s: %s %s. Remove it.", key, value, f[0], f[1])
 	}

@@ -1,8 +1,10 @@
 package config
 
 import (
+	"fmt"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strconv"
 
 	"github.com/hashicorp/hcl/v2"
@@ -23,6 +25,10 @@ type Network struct {
 	MTU       int    // of pods; 0: the nodes detect it
 	DNS       string // cluster domain, cluster.local
 	NodePorts string // "30000-32767"
+	// SecondaryPods and SecondaryServices are the ranges of the other IP family in a dual-stack cluster.
+	SecondaryPods, SecondaryServices netip.Prefix `json:",omitzero"`
+	// Masquerade is "" for all IP families, "ipv4" or "ipv6" for only one, and "false" for none.
+	Masquerade string `json:",omitzero"`
 	// IgnorePolicies is policies = false: NetworkPolicies have no effect.
 	IgnorePolicies bool
 
@@ -63,18 +69,11 @@ func (d *draft) readNetwork(s hclfile.Section) {
 		d.podsAt, d.servicesAt, d.Places.DNS = d.clusterAt, d.clusterAt, d.clusterAt
 	}
 	d.Places.Pods, d.Places.Services = d.podsAt, d.servicesAt
-	pods, said := s.Text("pods")
-	if pods == None {
-		n.Pods = netip.Prefix{}
-	} else if said {
-		n.Pods, _ = prefix(s, "pods", n.Pods)
-	}
-	if s.Has("services") {
-		n.Services, _ = prefix(s, "services", n.Services)
-	}
+	noPodRange := d.readRanges(s, &n)
 	n.Proxy = s.Choice("proxy", n.Proxy, "nftables", "iptables", "ipvs", None)
 	n.Backend = s.Choice("backend", n.Backend, "vxlan", "host-gw")
-	n.MTU, _ = s.Int("mtu", MinMTU, 65535, "The MTU of pods")
+	n.MTU, _ = s.Int("mtu", n.LeastMTU(), 65535, "The MTU of pods")
+	n.Masquerade = readMasquerade(s, n)
 	if dns, ok := s.Text("dns"); ok {
 		if wrong := validation.IsDNS1123Subdomain(dns); len(wrong) > 0 {
 			d.Errorf(s.At("dns"), "Bad cluster domain", "%q is not a DNS domain: expected lower-case names joined by dots, such as cluster.local.", dns)
@@ -91,7 +90,7 @@ func (d *draft) readNetwork(s hclfile.Section) {
 	if enforced, ok := s.Bool("policies"); ok {
 		n.IgnorePolicies = !enforced
 	}
-	d.Network = d.readPlugin(s, n, pods == None)
+	d.Network = d.readPlugin(s, n, noPodRange)
 	if allowed, ok := s.Bool("external_ips"); ok {
 		d.Network.DenyExternalIPs, d.Network.ExternalIPsSet = !allowed, true
 	}
@@ -100,30 +99,41 @@ func (d *draft) readNetwork(s hclfile.Section) {
 // MinMTU is the smallest MTU that the network block accepts, in bytes. Every IPv4 host takes packets of this size.
 const MinMTU = 576
 
-// Overhead returns the bytes that the flannel backend adds to each packet between nodes: 50 for VXLAN, otherwise 0.
-func (n Network) Overhead() int {
-	if n.Backend == "vxlan" {
-		return 50
+// LeastMTU returns the smallest MTU that pods can have, in bytes. IPv6 needs more than [MinMTU].
+func (n Network) LeastMTU() int {
+	if n.HasIPv6() {
+		return 1280
 	}
-	return 0
+	return MinMTU
 }
 
-// prefix reads a range. What cannot be read is the zero Prefix, which later checks pass over.
-func prefix(s hclfile.Section, name string, otherwise netip.Prefix) (netip.Prefix, bool) {
-	text, ok := s.Text(name)
-	if !ok {
-		return otherwise, false
+// Overhead returns the most bytes that the flannel backend adds to a packet between nodes.
+func (n Network) Overhead() int {
+	switch {
+	case n.Backend != "vxlan":
+		return 0
+	case n.HasIPv6():
+		return 70
 	}
-	p, err := netip.ParsePrefix(text)
-	if err != nil || p.Addr().Is4In6() {
-		s.Errorf(s.At(name), "Bad range", "%q is not a range in CIDR form, such as %q.", text, otherwise.String())
-		return netip.Prefix{}, false
+	return 50
+}
+
+// RoutedRanges returns the pod ranges whose traffic leaves the cluster without masquerading.
+func (n Network) RoutedRanges() []netip.Prefix {
+	return slices.DeleteFunc(n.PodRanges(), func(p netip.Prefix) bool {
+		return n.Masquerade == "" || n.Masquerade == fmt.Sprint("ipv", familyOf(p.Addr()))
+	})
+}
+
+func readMasquerade(s hclfile.Section, n Network) string {
+	if n.Masquerade = s.Choice("masquerade", "true", "true", "false", "ipv4", "ipv6"); n.Masquerade == "true" {
+		return ""
 	}
-	if p != p.Masked() {
-		s.Errorf(s.At(name), "Bad range", "%s has bits set beyond its /%d. Did you mean %q?", p, p.Bits(), p.Masked().String())
-		return netip.Prefix{}, false
+	if len(n.RoutedRanges()) > 0 && n.Backend != "host-gw" {
+		s.Errorf(s.At("masquerade"), "Routed pods need host-gw",
+			"With VXLAN, other nodes would answer a pod through the tunnel, and reverse path filters drop such traffic. Write backend = \"host-gw\", or remove masquerade.")
 	}
-	return p, true
+	return n.Masquerade
 }
 
 // checkNodePorts reads "30000-32767" and refuses ports that the machines themselves need.
@@ -155,31 +165,15 @@ func (d *draft) checkNodePorts(at hcl.Range, text string) {
 	}
 }
 
-// family is 4 or 6, that of the first node with an address; 0 if there is none.
-func family(nodes []Node) int {
-	for _, n := range nodes {
-		if n.Address.IsValid() {
-			return familyOf(n.Address)
-		}
-	}
-	return 0
-}
-
-func familyOf(a netip.Addr) int {
-	if a.Is4() {
-		return 4
-	}
-	return 6
-}
-
 func (w writer) network(n Network) {
 	w.settings("network", func(b writer) {
 		b.plugin(n)
-		b.prefix("pods", n.Pods)
-		b.prefix("services", n.Services)
+		b.perFamily("pods", CommaList(n.PodRanges()))
+		b.perFamily("services", CommaList(n.ServiceRanges()))
 		b.text("proxy", n.Proxy)
 		b.text("backend", n.Backend)
 		b.number("mtu", n.MTU)
+		b.text("masquerade", n.Masquerade)
 		b.text("dns", n.DNS)
 		b.text("node_ports", n.NodePorts)
 		if n.HasFlannel() {

@@ -1,8 +1,6 @@
 package config
 
 import (
-	"net/netip"
-
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
@@ -13,7 +11,7 @@ const (
 )
 
 // flannelOnly are the attributes that mean nothing to another pod network.
-var flannelOnly = [...]string{"backend", "policies", "mtu"}
+var flannelOnly = [...]string{"backend", "policies", "mtu", "masquerade"}
 
 // HasFlannel reports whether Slipway runs the pod network. If not, the user brings one.
 func (n Network) HasFlannel() bool { return n.Plugin != None }
@@ -21,21 +19,8 @@ func (n Network) HasFlannel() bool { return n.Plugin != None }
 // HasProxy reports whether Slipway runs kube-proxy.
 func (n Network) HasProxy() bool { return n.Proxy != None }
 
-// PodRange returns the pod range in CIDR form, or "" if the cluster has none (pods = "none").
-func (n Network) PodRange() string {
-	if !n.Pods.IsValid() {
-		return ""
-	}
-	return n.Pods.String()
-}
-
-// Ranges returns the pod range, if the cluster has one, followed by the Service range.
-func (n Network) Ranges() []netip.Prefix {
-	if !n.Pods.IsValid() {
-		return []netip.Prefix{n.Services}
-	}
-	return []netip.Prefix{n.Pods, n.Services}
-}
+// PodRange returns the pod ranges as a [CommaList], or "" if the cluster has none (pods = "none").
+func (n Network) PodRange() string { return CommaList(n.PodRanges()) }
 
 // readPlugin comes after the block's other attributes, and refuses those that do not suit the plugin.
 func (d *draft) readPlugin(s hclfile.Section, n Network, noPodRange bool) Network {
@@ -57,8 +42,8 @@ func (d *draft) readPlugin(s hclfile.Section, n Network, noPodRange bool) Networ
 			d.Errorf(s.At(name), "Setting of flannel", "%s has no effect with plugin = \"none\". Remove it here, and set it in your own pod network.", name)
 		}
 	}
-	// Without flannel's defaults.
-	return Network{Plugin: None, Pods: n.Pods, Services: n.Services, Proxy: n.Proxy, DNS: n.DNS, NodePorts: n.NodePorts}
+	n.Backend, n.MTU, n.Masquerade, n.IgnorePolicies = "", 0, "", false // flannel's defaults
+	return n
 }
 
 func (w writer) plugin(n Network) {

@@ -18,11 +18,13 @@ func (d *draft) checkNodes() {
 		} else {
 			names[n.Name] = i
 		}
-		if first, twice := addresses[n.Address]; twice && n.Address.IsValid() {
-			d.Errorf(d.nodes[i].address, "Second node of the same address", "%s is the address of node %q (line %d) already. Every node is a machine of its own.", n.Address, d.Nodes[first].Name, d.nodes[first].address.Start.Line)
+		own := n.Addresses()
+		if j := slices.IndexFunc(own, func(a netip.Addr) bool { _, twice := addresses[a]; return twice }); j >= 0 {
+			first := addresses[own[j]]
+			d.Errorf(d.nodes[i].address, "Second node of the same address", "%s is the address of node %q (line %d) already. Every node is a machine of its own.", own[j], d.Nodes[first].Name, d.nodes[first].address.Start.Line)
 			continue
 		}
-		addresses[n.Address] = i
+		addresses[n.Address], addresses[n.SecondaryAddress] = i, i
 		if n.SSHAddress == "" && !n.Address.IsValid() || d.opts.Growing { // a stored declaration has no SSH ports
 			continue
 		}

@@ -36,6 +36,9 @@ type Node struct {
 	DataDirectory string    // see [Cluster.DataDir]; "" for the cluster's
 	BMC           *BMC      // nil: none
 	Range         hcl.Range // where it was declared
+
+	// SecondaryAddress is that of the other IP family in a dual-stack cluster. Only pods and Services use it.
+	SecondaryAddress netip.Addr `json:",omitzero"`
 }
 
 // place holds the source positions of one node.
@@ -109,7 +112,7 @@ func (d *draft) readNode(b *hclfile.Block, in instance) {
 	}
 	n.Role = readRole(s)
 	d.partial = d.partial || n.Role == ""
-	n.Address = nodeAddress(s)
+	n.Address, n.SecondaryAddress, _ = readPerFamily(s, "address", func(it hclfile.Item) netip.Addr { return nodeAddress(s, it) })
 	if host, ok := s.Text("ssh_address"); ok {
 		if !validHost(host) {
 			d.Errorf(s.At("ssh_address"), "Bad SSH address", "%q is neither an IP address nor a DNS name. The port is set by ssh { port = … }.", host)
@@ -157,19 +160,15 @@ func readRole(s hclfile.Section) Role {
 	return Role(s.Choice("role", "", roles...))
 }
 
-// nodeAddress reads the address; the zero Addr when there is none to go on with.
-func nodeAddress(s hclfile.Section) netip.Addr {
-	text, ok := s.Text("address")
-	if !ok {
-		return netip.Addr{}
-	}
-	a, err := netip.ParseAddr(text)
+// nodeAddress returns the zero Addr after an error.
+func nodeAddress(s hclfile.Section, it hclfile.Item) netip.Addr {
+	a, err := netip.ParseAddr(it.Value)
 	if err != nil {
-		s.Errorf(s.At("address"), "Bad address", "%q is not an IP address, such as 10.0.0.11. %s", text, addressRemedy(text))
+		s.Errorf(it.At, "Bad address", "%q is not an IP address, such as 10.0.0.11. %s", it.Value, addressRemedy(it.Value))
 		return netip.Addr{}
 	}
 	if wrong := unusable(a); wrong != "" {
-		s.Errorf(s.At("address"), "Bad address", "%s Use the address that the other nodes reach the machine at.", wrong)
+		s.Errorf(it.At, "Bad address", "%s Use the address that the other nodes reach the machine at.", wrong)
 		return netip.Addr{}
 	}
 	return a
@@ -192,7 +191,7 @@ func addressRemedy(text string) string {
 func (w writer) node(n Node) {
 	b := w.block("node", n.Name)
 	b.text("role", string(n.Role))
-	b.text("address", n.Address.String())
+	b.perFamily("address", CommaList(n.Addresses()))
 	b.text("ssh_address", n.SSHAddress)
 	b.pairs("labels", n.Labels)
 	b.text("volumes", n.Volumes)

@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"maps"
-	"net/netip"
 	"slices"
 	"time"
 
@@ -108,12 +107,6 @@ func (w writer) append(b *hclwrite.Block) {
 func (w writer) text(name, value string) {
 	if value != "" {
 		w.body.SetAttributeValue(name, cty.StringVal(value))
-	}
-}
-
-func (w writer) prefix(name string, value netip.Prefix) {
-	if value.IsValid() {
-		w.text(name, value.String())
 	}
 }
 

@@ -103,6 +103,7 @@ network {
   proxy      = "iptables"
   backend    = "host-gw"
   mtu        = 1400
+  masquerade = false
   dns        = "example.org"
   node_ports = "31000-32000"
   policies   = false

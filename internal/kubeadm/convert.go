@@ -245,7 +245,7 @@ func (r *reading) readNodes() {
 			continue
 		}
 		if n.Address.Is6() {
-			r.refuse("Slipway's pod network is IPv4 only so far", "%s has the IPv6 address %s", l.Name, n.Address)
+			r.refuse("Slipway takes over only IPv4 clusters so far", "%s has the IPv6 address %s", l.Name, n.Address)
 		}
 		r.cluster.Nodes = append(r.cluster.Nodes, n)
 	}
@@ -289,7 +289,7 @@ func (r *reading) oneRange(name, text string) netip.Prefix {
 	case err != nil:
 		r.refuse("see the ConfigMap kube-system/kubeadm-config", "its %s is %q, which is no range", name, text)
 	case p.Addr().Is6():
-		r.refuse("Slipway's pod network is IPv4 only so far", "its %s is %s", name, text)
+		r.refuse("Slipway takes over only IPv4 clusters so far", "its %s is %s", name, text)
 	default:
 		return p.Masked()
 	}

@@ -119,7 +119,7 @@ func ServeBMC(ctx context.Context, l *Lab) error {
 	go func() {
 		defer exit.OnPanic()
 		// If a nameserver of the host has the port, the machines use that one.
-		fmt.Fprintln(os.Stderr, "the resolver has ended:", serveDNS(ctx, netip.AddrPortFrom(l.bridge().address, 53)))
+		fmt.Fprintln(os.Stderr, "the resolver has ended:", serveDNS(ctx, netip.AddrPortFrom(l.bridge().primary(l.bridge().address), 53)))
 	}()
 	server := &http.Server{
 		Handler: emulator.BMC{User: "admin", Password: password, Systems: b.systems, Switch: b.power}.Handler(), ReadTimeout: time.Minute,

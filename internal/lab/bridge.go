@@ -18,14 +18,15 @@ import (
 
 // bridge is the Linux bridge that connects a lab's machines. The host has an address on it too.
 type bridge struct {
-	name    string
-	owner   string // the lab's folder
-	subnet  netip.Prefix
-	address netip.Addr
+	name     string
+	owner    string // the lab's folder
+	subnet   netip.Prefix
+	address  netip.Addr
+	ipv6Only bool // see Config.IPv6Only
 }
 
 func (l *Lab) bridge() bridge {
-	return bridge{name: "lab-" + l.state.Name, owner: l.dir, subnet: l.state.Subnet, address: gateway(l.state.Subnet)}
+	return bridge{name: "lab-" + l.state.Name, owner: l.dir, subnet: l.state.Subnet, address: gateway(l.state.Subnet), ipv6Only: l.state.IPv6Only}
 }
 
 // gateway is the bridge's address: the first one of the subnet.
@@ -52,6 +53,14 @@ func (b bridge) address6(a netip.Addr) netip.Addr {
 	copy(six[2:], subnet[:])
 	copy(six[12:], host[:])
 	return netip.AddrFrom16(six)
+}
+
+// primary returns the address that the machines use for a: a itself, or its counterpart in an IPv6-only lab.
+func (b bridge) primary(a netip.Addr) netip.Addr {
+	if b.ipv6Only {
+		return b.address6(a)
+	}
+	return a
 }
 
 // families returns the host's IP families, as named below /proc/sys/net.

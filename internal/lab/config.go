@@ -29,6 +29,9 @@ type Config struct {
 	// machine, and the default route; eth1 with the machine's own address.
 	NAT bool
 
+	// IPv6Only leaves the machines without IPv4, except on loopback. Each has only the IPv6 counterpart of its address.
+	IPv6Only bool
+
 	// Restart is a command that is given a machine's name when that machine has rebooted itself, and
 	// calls Lab.Restart. Without one a machine that reboots stays off until Start.
 	Restart []string

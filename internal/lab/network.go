@@ -66,7 +66,10 @@ func (n network) plugIn() error {
 	if err != nil {
 		return fmt.Errorf("loopback of %s: %w", n.machine.Name, err)
 	}
-	cable := cable{outside: n.veth, bridge: bridge.Attrs().Index, inside: "eth0", mac: mac(n.machine.Address), addrs: n.bridge.cidrs(n.machine.Address), router: n.bridge.address}
+	cable := cable{outside: n.veth, bridge: bridge.Attrs().Index, inside: "eth0", mac: mac(n.machine.Address), addrs: n.bridge.cidrs(n.machine.Address), router: n.bridge.primary(n.bridge.address)}
+	if n.bridge.ipv6Only {
+		cable.addrs = cable.addrs[1:]
+	}
 	if n.nat {
 		cable.inside, cable.router = "eth1", netip.Addr{}
 		nat := &net.IPNet{IP: natAddress.Addr().AsSlice(), Mask: net.CIDRMask(natAddress.Bits(), 32)}

@@ -94,7 +94,7 @@ func (m instance) install(ctx context.Context) error {
 		{"etc/hostname", m.Name + "\n", 0o644},
 		{"etc/hosts", "127.0.0.1\tlocalhost\n127.0.1.1\t" + m.Name + "\n::1\tlocalhost ip6-localhost ip6-loopback\n", 0o644},
 		{"etc/machine-id", hex.EncodeToString(id) + "\n", 0o444},
-		{"etc/resolv.conf", "nameserver " + m.lab.bridge().address.String() + "\n", 0o644},
+		{"etc/resolv.conf", "nameserver " + m.lab.bridge().primary(m.lab.bridge().address).String() + "\n", 0o644},
 		{"etc/ssh/ssh_host_ed25519_key", string(hostKey), 0o600},
 		{"root/.ssh/authorized_keys", string(login), 0o600},
 		{"home/ops/.ssh/authorized_keys", string(login), 0o600},

@@ -69,7 +69,7 @@ func (l *Lab) writeClientFiles() error {
 			return err
 		}
 		fmt.Fprintln(&hosts, knownhosts.Line([]string{m.Address.String(), l.bridge().address6(m.Address).String(), m.Name}, key))
-		fmt.Fprintf(&config, "Host %s\n\tHostName %s\n", m.Name, m.Address)
+		fmt.Fprintf(&config, "Host %s\n\tHostName %s\n", m.Name, l.bridge().primary(m.Address))
 	}
 	fmt.Fprintf(&config, "Host *\n\tUser root\n\tIdentityFile \"%s\"\n\tIdentitiesOnly yes\n\tUserKnownHostsFile \"%s\"\n",
 		l.PrivateKeyPath(), l.KnownHostsPath())

@@ -30,6 +30,7 @@ type state struct {
 	Name     string            `json:"name"`
 	Subnet   netip.Prefix      `json:"subnet"`
 	NAT      bool              `json:"nat,omitempty"`
+	IPv6Only bool              `json:"ipv6Only,omitempty"`
 	Bases    map[string]string `json:"bases"` // root of the base system, by kind
 	Parents  cgroupParents     `json:"cgroups,omitempty"`
 	Restart  []string          `json:"restart,omitempty"` // Config.Restart

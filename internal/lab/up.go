@@ -61,7 +61,7 @@ func declare(c Config, bases map[string]string) (*Lab, error) {
 	if err := makeFolder(c.Dir, 0o755); err != nil {
 		return nil, err
 	}
-	l := &Lab{dir: c.Dir, state: state{Version: stateVersion, Name: c.Name, Subnet: c.Subnet, NAT: c.NAT}}
+	l := &Lab{dir: c.Dir, state: state{Version: stateVersion, Name: c.Name, Subnet: c.Subnet, NAT: c.NAT, IPv6Only: c.IPv6Only}}
 	unlock, err := l.lock()
 	if err != nil {
 		return nil, err
@@ -74,6 +74,8 @@ func declare(c Config, bases map[string]string) (*Lab, error) {
 		}
 	case err != nil:
 		return nil, err
+	case former.state.IPv6Only != c.IPv6Only:
+		return nil, fmt.Errorf("%s holds a lab with --ipv6-only=%v: take it down first, or use another --dir", c.Dir, former.state.IPv6Only)
 	case former.state.Name != c.Name || former.state.Subnet != c.Subnet || former.state.NAT != c.NAT:
 		return nil, fmt.Errorf("%s holds lab %s on %s (NAT %v), not %s on %s (NAT %v): take it down first, or use another --dir",
 			c.Dir, former.state.Name, former.state.Subnet, former.state.NAT, c.Name, c.Subnet, c.NAT)

@@ -43,7 +43,7 @@ func (m instance) ready(ctx context.Context, sink event.Sink) error {
 			}
 		}
 	}
-	sink.Emit(event.Event{Kind: event.Done, Node: m.Name, Subject: "machine", Message: fmt.Sprintf("%s answers after %.1f s", m.Address, time.Since(begin).Seconds())})
+	sink.Emit(event.Event{Kind: event.Done, Node: m.Name, Subject: "machine", Message: fmt.Sprintf("%s answers after %.1f s", m.lab.bridge().primary(m.Address), time.Since(begin).Seconds())})
 	return nil
 }
 
@@ -51,7 +51,7 @@ func (m instance) ready(ctx context.Context, sink event.Sink) error {
 func (m instance) sshAnswers(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", net.JoinHostPort(m.Address.String(), "22"))
+	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", net.JoinHostPort(m.lab.bridge().primary(m.Address).String(), "22"))
 	if err != nil {
 		return err
 	}

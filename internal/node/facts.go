@@ -98,14 +98,14 @@ func (f Facts) Owner() Owner {
 
 // FactsRequest lists the additional checks to make while gathering [Facts].
 type FactsRequest struct {
-	Ports         []int        `json:"ports"`                   // TCP ports to check for listeners
-	Routes        []string     `json:"routes"`                  // addresses that must have a route from here
-	Programs      []string     `json:"programs"`                // names of processes to look for, at most 15 bytes each
-	Disks         []string     `json:"disks,omitempty"`         // more paths to measure as DiskFree
-	Volumes       string       `json:"volumes,omitempty"`       // directory of local volumes, whose disk must be mounted
-	DataDirectory string       `json:"dataDirectory,omitempty"` // the declared one; "" for none
-	Services      netip.Prefix `json:"services,omitzero"`       // the service range, to check for a route
-	// Servers are IPv4 addresses and ports to check for an established TCP connection from the machine.
+	Ports         []int          `json:"ports"`                   // TCP ports to check for listeners
+	Routes        []string       `json:"routes"`                  // addresses that must have a route from here
+	Programs      []string       `json:"programs"`                // names of processes to look for, at most 15 bytes each
+	Disks         []string       `json:"disks,omitempty"`         // more paths to measure as DiskFree
+	Volumes       string         `json:"volumes,omitempty"`       // directory of local volumes, whose disk must be mounted
+	DataDirectory string         `json:"dataDirectory,omitempty"` // the declared one; "" for none
+	Services      []netip.Prefix `json:"services,omitempty"`      // the service ranges, to check for routes
+	// Servers are addresses and ports to check for an established TCP connection from the machine.
 	Servers []netip.AddrPort `json:"servers,omitempty"`
 	// Certificates are paths of PEM files and of kubeconfigs, whose names end in .conf.
 	Certificates      []string            `json:"certificates,omitempty"`

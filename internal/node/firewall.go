@@ -19,6 +19,9 @@ type Firewall struct {
 	Groups  AddressGroups `json:"groups"`  // of the declared machines; those that the API knows are added on the machine
 	Flows   []Flow        `json:"flows"`   // of the whole cluster; the machine picks those that concern it
 
+	// SecondaryAddress is that of the other IP family in a dual-stack cluster.
+	SecondaryAddress netip.Addr `json:"secondaryAddress,omitzero"`
+
 	// Provisional means that no apply keeps Groups up to date. A group that is read from the API then replaces the
 	// one in Groups.
 	Provisional bool `json:"provisional,omitempty"`
@@ -30,6 +33,14 @@ type Firewall struct {
 	// Unmanaged hands Slipway's rules over to the machine's owner: they stay as they are, also when the resource is
 	// removed. Only Tool is set beside it.
 	Unmanaged bool `json:"unmanaged,omitempty"`
+}
+
+// AddressFor returns the machine's address in the IP family of peer, or the zero value if it has none.
+func (f Firewall) AddressFor(peer netip.Addr) netip.Addr {
+	if peer.Is4() == f.Address.Is4() {
+		return f.Address
+	}
+	return f.SecondaryAddress
 }
 
 // Group names a set of addresses that is one end of a [Flow].

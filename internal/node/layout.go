@@ -24,10 +24,12 @@ type Layout struct {
 	// MissingTools lists those of nft and iptables of which the machine has no usable one of its own.
 	MissingTools []string `json:"missingTools,omitempty"`
 
-	// NoServiceRoute is set if no route leads to [FactsRequest.Services] now.
+	// NoServiceRoute is set if no route leads to one of [FactsRequest.Services] now.
 	NoServiceRoute bool `json:"noServiceRoute,omitempty"`
 	// OwnServiceRoute is set if [layout.RouteService] is installed.
 	OwnServiceRoute bool `json:"ownServiceRoute,omitempty"`
+	// AcceptRA lists the parameters accept_ra of the interfaces on which the kernel follows IPv6 router advertisements.
+	AcceptRA []string `json:"acceptRA,omitempty"`
 	// NetworkManagers lists the units of NetworkManager and systemd-networkd that are active or enabled.
 	NetworkManagers []string `json:"networkManagers,omitempty"`
 	// NetworkFiles has the name of the .network file of each interface that systemd-networkd manages.

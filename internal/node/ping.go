@@ -2,7 +2,7 @@ package node
 
 import "net/netip"
 
-// PingRequest asks a machine whether packets of a given size reach an IPv4 address without fragmentation.
+// PingRequest asks a machine whether packets of a given size reach an address without fragmentation.
 type PingRequest struct {
 	To   netip.Addr `json:"to"`
 	Size int        `json:"size"` // bytes, with the IP header

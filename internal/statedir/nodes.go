@@ -17,6 +17,8 @@ type storedNode struct {
 	SSH        config.SSH  `json:"ssh"`            // paths of keys, never keys
 	BMC        *config.BMC `json:"bmc,omitempty"`  // the path of the password, never the password
 	Left       string      `json:"left,omitempty"` // ID of its former cluster, until the machine is cleaned
+
+	SecondaryAddress netip.Addr `json:"secondaryAddress,omitzero"`
 }
 
 // RemovedNode is a node that is no longer part of its cluster, but whose machine has not been cleaned yet.
@@ -29,10 +31,10 @@ type RemovedNode struct {
 func (d *Dir) PutNodes(nodes []config.Node, left ...RemovedNode) error {
 	out := make([]storedNode, 0, len(nodes)+len(left))
 	for _, n := range nodes {
-		out = append(out, storedNode{n.Name, n.Role, n.Address, n.SSHAddress, n.SSH, n.BMC, ""})
+		out = append(out, storedNode{n.Name, n.Role, n.Address, n.SSHAddress, n.SSH, n.BMC, "", n.SecondaryAddress})
 	}
 	for _, n := range left {
-		out = append(out, storedNode{n.Name, n.Role, n.Address, n.SSHAddress, n.SSH, n.BMC, n.Cluster})
+		out = append(out, storedNode{n.Name, n.Role, n.Address, n.SSHAddress, n.SSH, n.BMC, n.Cluster, n.SecondaryAddress})
 	}
 	return d.Put(nodesName, out)
 }
@@ -57,7 +59,8 @@ func (d *Dir) nodes() (nodes []config.Node, left []RemovedNode, err error) {
 	}
 	nodes = make([]config.Node, 0, len(kept))
 	for _, n := range kept {
-		one := config.Node{Name: n.Name, Role: n.Role, Address: n.Address, SSHAddress: n.SSHAddress, SSH: n.SSH, BMC: n.BMC}
+		one := config.Node{Name: n.Name, Role: n.Role, Address: n.Address, SSHAddress: n.SSHAddress, SSH: n.SSH, BMC: n.BMC,
+			SecondaryAddress: n.SecondaryAddress}
 		if n.Left == "" {
 			nodes = append(nodes, one)
 		} else {

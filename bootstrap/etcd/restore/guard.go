@@ -73,7 +73,7 @@ func (r *Restore) guardClusterFile() error {
 	if err != nil {
 		return err
 	}
-	objections = append(append(objections, journal.GuardIPFamily(r.fleet)...), journal.GuardApplied(r.fleet, was)...)
+	objections = append(objections, journal.GuardApplied(r.fleet, was)...)
 	before, err := r.fleet.Dir.Nodes()
 	if err != nil {
 		return err

@@ -20,11 +20,12 @@ import (
 
 // LocalOptions configures a restore on the local machine, without a cluster file or SSH.
 type LocalOptions struct {
-	Archive    string     // path of the archive
-	Node       string     // node name; "" for the current name, or else the host name
-	Address    netip.Addr // zero for the current address, or else that of [declaration.CompleteLocalNode]
-	Kubernetes string     // version; "" for that of the machine's cluster or of the archive
-	Bundle     string     // path of the bundle; "" to search for it
+	Archive          string     // path of the archive
+	Node             string     // node name; "" for the current name, or else the host name
+	Address          netip.Addr // zero for the current address, or else that of [declaration.CompleteLocalNode]
+	SecondaryAddress netip.Addr // for dual-stack; the zero value detects it
+	Kubernetes       string     // version; "" for that of the machine's cluster or of the archive
+	Bundle           string     // path of the bundle; "" to search for it
 }
 
 // Cluster returns the cluster with the local machine as its only node, and the name of that node. It reads the cluster
@@ -59,8 +60,9 @@ func (h LocalOptions) fromMachine(c *config.Cluster, here string) (*config.Clust
 			"restore on a control plane, or on a machine that is in no cluster: slipway reset makes this one such")
 	case h.Node != "" && h.Node != here:
 		return nil, "", nil, fleet.FlagErrorf("node-name", "this machine is %s in its cluster", here)
-	case h.Address.IsValid() && h.Address != self.Address:
-		return nil, "", nil, fleet.FlagErrorf("address", "this machine has the address %s in its cluster", self.Address)
+	case h.Address.IsValid() && !slices.Contains(self.Addresses(), h.Address),
+		h.SecondaryAddress.IsValid() && !slices.Contains(self.Addresses(), h.SecondaryAddress):
+		return nil, "", nil, fleet.FlagErrorf("address", "this machine has the address %s in its cluster", config.CommaList(self.Addresses()))
 	}
 	if err := h.guardSameCluster(c); err != nil {
 		return nil, "", nil, err
@@ -151,8 +153,11 @@ func (h LocalOptions) fromArchive() (*config.Cluster, string, []config.Node, err
 // localNode returns this machine as a node of c, with the labels and taints of the node of the same name. If there is
 // none, it takes the taints of from, the node on which the archive was made.
 func (h LocalOptions) localNode(c *config.Cluster, from string) (config.Node, error) {
-	self, err := declaration.CompleteLocalNode(config.Node{Name: h.Node, Role: config.ControlPlane, Address: h.Address},
-		c.EndpointText())
+	self, err := declaration.CompleteLocalNode(
+		config.Node{Name: h.Node, Role: config.ControlPlane, Address: h.Address, SecondaryAddress: h.SecondaryAddress}, c.EndpointText())
+	if err == nil {
+		self, err = declaration.FitIPFamilies(self, c.Network)
+	}
 	if err != nil {
 		return self, err
 	}

@@ -119,11 +119,11 @@ func keepAddresses(object any) (any, error) {
 // members are the machines that the API knows.
 type members struct {
 	declared node.AddressGroups    // from the declaration, if there is one
-	nodes    map[string]netip.Addr // by the name of the Node
+	nodes    map[string]netip.Addr // by the name of the Node, with "/secondary" for its second address
 }
 
 // membersOf reads the objects of the two watches. A kubelet can write anything into its Node. So each Node counts with
-// one address, and only the declaration names control planes.
+// one address of each IP family, and only the declaration names control planes.
 func membersOf(nodes, declarations []any) (members, error) {
 	found := members{nodes: map[string]netip.Addr{}}
 	for _, object := range declarations {
@@ -142,8 +142,8 @@ func membersOf(nodes, declarations []any) (members, error) {
 	}
 	for _, object := range nodes {
 		n := object.(*corev1.Node)
-		if address := kube.InternalAddress(n); address.IsValid() {
-			found.nodes[n.Name] = address
+		for i, address := range kube.InternalAddresses(n) {
+			found.nodes[n.Name+[]string{"", "/secondary"}[i]] = address
 		}
 	}
 	return found, nil

@@ -59,6 +59,9 @@ func NodeFromAPI(f *fleet.Fleet, l kube.ExportedNode) (config.Node, error) {
 	if n.Address, err = netip.ParseAddr(l.Address); err != nil {
 		return n, fmt.Errorf("node %s: its kubelet tells no InternalIP: %w", l.Name, err)
 	}
+	if f.Cluster.Network.IsDualStack() {
+		n.SecondaryAddress = l.SecondaryAddress
+	}
 	for _, t := range l.Taints {
 		n.Taints = append(n.Taints, config.Taint{Key: t.Key, Value: t.Value, Effect: string(t.Effect)})
 	}

@@ -25,20 +25,23 @@ import (
 
 // InitOptions are the settings of slipway init. The zero value takes all settings from this machine and its bundle.
 type InitOptions struct {
-	File          string // cluster file; if set, only Bundle and TrustedBundles also count
-	Bundle        string // path of the bundle; "" to look beside the program
-	Name          string // cluster name; "" for "kubernetes"
-	Kubernetes    string
-	Node          string     // node name; "" for the host name
-	Address       netip.Addr // node address; the zero value detects it
-	Endpoint      string
-	LoadBalancer  config.LBKind // "" for a virtual IP if there is an endpoint, else none
-	Pods          netip.Prefix
-	Services      netip.Prefix
-	Proxy         string
-	ExtraSANs     []string
-	DataDirectory string // of this node; "" for the default
-	Single        bool   // workloads run on this control plane, too
+	File              string // cluster file; if set, only Bundle and TrustedBundles also count
+	Bundle            string // path of the bundle; "" to look beside the program
+	Name              string // cluster name; "" for "kubernetes"
+	Kubernetes        string
+	Node              string     // node name; "" for the host name
+	Address           netip.Addr // node address; the zero value detects it
+	SecondaryAddress  netip.Addr // for dual-stack; the zero value detects it
+	Endpoint          string
+	LoadBalancer      config.LBKind // "" for a virtual IP if there is an endpoint, else none
+	Pods              netip.Prefix
+	Services          netip.Prefix
+	SecondaryPods     netip.Prefix
+	SecondaryServices netip.Prefix
+	Proxy             string
+	ExtraSANs         []string
+	DataDirectory     string // of this node; "" for the default
+	Single            bool   // workloads run on this control plane, too
 
 	TrustedBundles []string // digests of bundles and fingerprints of keys, besides those in File
 }

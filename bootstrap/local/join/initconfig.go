@@ -55,8 +55,10 @@ func (o InitOptions) load() (*config.Cluster, error) {
 func (o InitOptions) fromFlags() (c *config.Cluster, err error) {
 	c = &config.Cluster{
 		Name: cmp.Or(o.Name, "kubernetes"), Kubernetes: o.Kubernetes,
-		Network: config.Network{Pods: o.Pods, Services: o.Services, Proxy: o.Proxy},
-		PKI:     config.PKI{ExtraSANs: o.ExtraSANs},
+		Network: config.Network{
+			Pods: o.Pods, SecondaryPods: o.SecondaryPods, Services: o.Services, SecondaryServices: o.SecondaryServices, Proxy: o.Proxy,
+		},
+		PKI: config.PKI{ExtraSANs: o.ExtraSANs},
 	}
 	c.LoadBalancer.Kind = cmp.Or(o.LoadBalancer, config.Direct)
 	if o.Endpoint != "" {
@@ -65,7 +67,7 @@ func (o InitOptions) fromFlags() (c *config.Cluster, err error) {
 			return nil, fleet.FlagErrorf("endpoint", "%w", err)
 		}
 	}
-	n := config.Node{Name: o.Node, Role: config.ControlPlane, Address: o.Address, Taints: []config.Taint{}}
+	n := config.Node{Name: o.Node, Role: config.ControlPlane, Address: o.Address, SecondaryAddress: o.SecondaryAddress, Taints: []config.Taint{}}
 	if n.DataDirectory, err = cleanDataDirectory(o.DataDirectory); err != nil {
 		return nil, err
 	}
@@ -73,6 +75,9 @@ func (o InitOptions) fromFlags() (c *config.Cluster, err error) {
 		n.Taints = []config.Taint{declaration.ControlPlaneTaint}
 	}
 	if n, err = declaration.CompleteLocalNode(n, o.Endpoint); err != nil {
+		return nil, err
+	}
+	if n, err = declaration.FitIPFamilies(n, c.Network); err != nil {
 		return nil, err
 	}
 	c.Nodes = []config.Node{n}

@@ -17,14 +17,15 @@ import (
 
 // Options are the settings of slipway join: which cluster this machine joins, and as which node.
 type Options struct {
-	Endpoint string     // host and port of the API
-	Token    string     // a bootstrap token
-	CAHashes []string   // hashes of the cluster's CA, as "sha256:…"
-	Bundle   string     // path of the bundle; "" to look beside the program
-	Node     string     // node name; "" for the host name
-	Address  netip.Addr // node address; the zero value detects it
-	Labels   map[string]string
-	Taints   []config.Taint
+	Endpoint         string     // host and port of the API
+	Token            string     // a bootstrap token
+	CAHashes         []string   // hashes of the cluster's CA, as "sha256:…"
+	Bundle           string     // path of the bundle; "" to look beside the program
+	Node             string     // node name; "" for the host name
+	Address          netip.Addr // node address; the zero value detects it
+	SecondaryAddress netip.Addr // for dual-stack; the zero value detects it
+	Labels           map[string]string
+	Taints           []config.Taint
 
 	DataDirectory string // of this node; "" for the cluster's
 
@@ -90,6 +91,9 @@ func Join(ctx context.Context, o Options, sink event.Sink, timeout time.Duration
 	}
 	before, err := readDeclaration(ctx, client, o.Bundle, n.Name)
 	if err != nil {
+		return err
+	}
+	if n, err = declaration.FitIPFamilies(n, before.Network); err != nil {
 		return err
 	}
 	var c *config.Cluster

@@ -18,7 +18,7 @@ import (
 
 // localNode returns the node that this machine becomes. It refuses labels that a kubelet may not set.
 func (o Options) localNode() (n config.Node, err error) {
-	n = config.Node{Name: o.Node, Role: config.Worker, Address: o.Address, Labels: o.Labels, Taints: o.Taints}
+	n = config.Node{Name: o.Node, Role: config.Worker, Address: o.Address, SecondaryAddress: o.SecondaryAddress, Labels: o.Labels, Taints: o.Taints}
 	if n.DataDirectory, err = cleanDataDirectory(o.DataDirectory); err != nil {
 		return n, err
 	}

@@ -11,6 +11,7 @@ import (
 func Payload(m bundle.Manifest) components.Payload {
 	p := components.Payload{Binaries: map[string]node.Binary{}, Images: map[string]node.Image{}}
 	p.NoEnforcer, p.NoCloud = m.Versions[bundle.PolicyPlugin] == "", m.Versions[bundle.CloudController] == ""
+	p.NoIPv6 = m.Versions[bundle.FlannelIPv6] == ""
 	for _, b := range m.Binaries {
 		p.Binaries[b.Name] = *b.Resource("").Binary
 	}

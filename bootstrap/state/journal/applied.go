@@ -42,7 +42,7 @@ func (a Applied) SetDefaults(c *config.Cluster) {
 func AppliedFrom(c *config.Cluster) Applied {
 	n := c.Network
 	return Applied{
-		Kubernetes: c.Kubernetes, Pods: cmp.Or(n.PodRange(), config.None), Services: n.Services.String(), DNS: n.DNS,
+		Kubernetes: c.Kubernetes, Pods: cmp.Or(n.PodRange(), config.None), Services: config.CommaList(n.ServiceRanges()), DNS: n.DNS,
 		Plugin: n.Plugin, NoProxy: !n.HasProxy(), DenyExternalIPs: n.DenyExternalIPs, Reserve: c.Kubelet.Reserves(),
 	}
 }

@@ -33,11 +33,13 @@ type Node struct {
 	SSHAddress string      `json:"sshAddress,omitempty"`
 	SSHPort    int         `json:"sshPort,omitempty"`
 	Left       string      `json:"left,omitempty"` // ID of the cluster that it has left
+
+	SecondaryAddress netip.Addr `json:"secondaryAddress,omitzero"`
 }
 
 func newNode(n config.Node, left string) Node {
 	return Node{Name: n.Name, Role: n.Role, Address: n.Address, SSHAddress: n.SSHAddress, SSHPort: n.SSH.Port,
-		Left: left}
+		SecondaryAddress: n.SecondaryAddress, Left: left}
 }
 
 // readState collects the State from a state directory. It returns nil if the directory does not know the nodes.
@@ -119,7 +121,8 @@ func writeNodes(f *fleet.Fleet, recorded []Node) error {
 	})
 	var nodes []config.Node
 	for _, r := range recorded {
-		n := config.Node{Name: r.Name, Role: r.Role, Address: r.Address, SSHAddress: r.SSHAddress, SSH: f.Cluster.SSH}
+		n := config.Node{Name: r.Name, Role: r.Role, Address: r.Address, SSHAddress: r.SSHAddress, SSH: f.Cluster.SSH,
+			SecondaryAddress: r.SecondaryAddress}
 		n.SSH.Port = cmp.Or(r.SSHPort, n.SSH.Port)
 		if i := slices.IndexFunc(known, func(k config.Node) bool { return k.Address == r.Address }); i >= 0 {
 			n.SSHAddress, n.SSH = known[i].SSHAddress, known[i].SSH

@@ -85,8 +85,10 @@ func probeAll(ctx context.Context, f *fleet.Fleet, vantages []vantage) (probes [
 			ask.DNS = netip.AddrPortFrom((&components.Input{Cluster: f.Cluster}).DNSAddress(), 53)
 		}
 		for _, peer := range vantages {
-			if peer != v && peer.address.Is4() {
-				p.peers, ask.Peers = append(p.peers, peer), append(ask.Peers, peer.address)
+			for _, peer.address = range []netip.Addr{peer.address, peer.secondary} {
+				if peer.node != v.node && peer.address.IsValid() {
+					p.peers, ask.Peers = append(p.peers, peer), append(ask.Peers, peer.address)
+				}
 			}
 		}
 		probes = append(probes, p)

@@ -3,6 +3,7 @@ package connectivity
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -29,6 +30,7 @@ func judgeProbes(probes []*probe) (function *status.FunctionalTests, problems []
 	function = new(status.FunctionalTests)
 	var services, names failing
 	var broken [][2]string
+	var silentAddresses []netip.Addr
 	for _, p := range probes {
 		if p.err != nil {
 			problems = append(problems, check.Problem{
@@ -47,11 +49,17 @@ func judgeProbes(probes []*probe) (function *status.FunctionalTests, problems []
 			}
 			if function.Paths.Add(!silent); silent {
 				broken = append(broken, [2]string{p.node, peer.node})
+				silentAddresses = append(silentAddresses, peer.address)
 			}
 		}
 	}
 	if len(broken) > 0 {
-		problems = append(problems, brokenPaths(broken))
+		problem := brokenPaths(slices.Compact(broken))
+		if !slices.ContainsFunc(silentAddresses, netip.Addr.Is4) {
+			problem.What += " over IPv6"
+			problem.Remedy = "look at firewalls (nft list ruleset) and ip -6 route; IPv6 needs ICMPv6, and VXLAN needs UDP port 8472"
+		}
+		problems = append(problems, problem)
 	}
 	if len(services.nodes) > 0 {
 		problems = append(problems, check.Problem{
@@ -77,9 +85,9 @@ func judgeProbes(probes []*probe) (function *status.FunctionalTests, problems []
 
 // refusesPings reports whether a machine answers nobody, as its own firewall may want. Its own pings then test the same paths.
 func refusesPings(probes []*probe, peer vantage) bool {
-	return slices.ContainsFunc(probes, func(p *probe) bool { return p.vantage == peer }) &&
+	return slices.ContainsFunc(probes, func(p *probe) bool { return p.node == peer.node }) &&
 		!slices.ContainsFunc(probes, func(p *probe) bool {
-			return p.vantage != peer && p.err == nil && !slices.Contains(p.found.Silent, peer.address)
+			return p.node != peer.node && p.err == nil && !slices.Contains(p.found.Silent, peer.address)
 		})
 }
 

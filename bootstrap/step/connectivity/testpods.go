@@ -21,7 +21,8 @@ type vantage struct {
 	address netip.Addr // what the others ping; zero for nothing
 	noDNS   bool       // a NetworkPolicy may rightly keep it from the cluster's DNS
 
-	noHostDNS bool // the same for its machine, if the vantage is a pod
+	secondary netip.Addr // what they also ping in a dual-stack cluster
+	noHostDNS bool       // as noDNS, for its machine, if the vantage is a pod
 }
 
 // findVantages returns a vantage for each of nodes that can be tested. It avoids the pods of used if a node has
@@ -60,7 +61,7 @@ func chooseVantages(nodes []kube.NodeNetwork, pods []corev1.Pod, policies []netw
 	for _, n := range nodes {
 		v := vantage{node: n.Name, noDNS: guardedDNS}
 		if n.Tunnel {
-			v.address = n.Pods.Addr()
+			v.address, v.secondary = n.Pods.Addr(), n.SecondaryPods.Addr()
 		}
 		for _, p := range pods {
 			if p.Spec.NodeName != n.Name || !ordinary(&p) || selected(&p, policies) {
@@ -68,6 +69,9 @@ func chooseVantages(nodes []kube.NodeNetwork, pods []corev1.Pod, policies []netw
 			}
 			if address, err := netip.ParseAddr(p.Status.PodIP); err == nil {
 				v = vantage{node: n.Name, pod: address, address: address, noHostDNS: guardedDNS}
+				if len(p.Status.PodIPs) > 1 {
+					v.secondary, _ = netip.ParseAddr(p.Status.PodIPs[1].IP) // the API server has checked it
+				}
 				break
 			}
 		}

@@ -64,9 +64,7 @@ func nodeAddresses(ctx context.Context, f *fleet.Fleet) (addresses []netip.Addr)
 		return nil
 	}
 	for i := range nodes.Items {
-		if address := kube.InternalAddress(&nodes.Items[i]); address.IsValid() {
-			addresses = append(addresses, address)
-		}
+		addresses = append(addresses, kube.InternalAddresses(&nodes.Items[i])...)
 	}
 	return addresses
 }

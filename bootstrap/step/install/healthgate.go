@@ -210,7 +210,7 @@ func CheckServices(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error 
 			return h.Dial(ctx, "tcp", net.JoinHostPort((&components.Input{Cluster: f.Cluster}).DNSAddress().String(), "53"))
 		}}
 	name := "kubernetes.default.svc." + f.Cluster.Network.DNS + "."
-	if _, err := resolver.LookupNetIP(ctx, "ip4", name); err != nil {
+	if _, err := resolver.LookupNetIP(ctx, "ip", name); err != nil {
 		return fmt.Errorf("the cluster's DNS does not answer from it: %w", err)
 	}
 	return nil

@@ -65,8 +65,12 @@ func (c *Change) run(ctx context.Context, f *fleet.Fleet, in *components.Input) 
 			if m := gate.machines[name]; m != nil && (c.unfinished || c.from.proxy != c.to.proxy) {
 				steps = append(steps, wait.Condition{Name: "waiting connections use the new rules",
 					Test: func(ctx context.Context) error {
-						_, err := m.Agent.DeleteStaleConntrack(ctx, f.Cluster.Network.Services)
-						return err
+						for _, services := range f.Cluster.Network.ServiceRanges() {
+							if _, err := m.Agent.DeleteStaleConntrack(ctx, services); err != nil {
+								return err
+							}
+						}
+						return nil
 					}})
 			}
 			if err := waitInOrder(ctx, f, event.On(sink, name, stage), steps); err != nil {

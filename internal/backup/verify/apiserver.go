@@ -20,6 +20,7 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/flagfile"
 	"github.com/slipway/slipway/pki"
 )
@@ -138,7 +139,8 @@ func (r *run) apiserverFlags(port int) []string {
 		"--token-auth-file=" + r.dir.Path("token"), "--anonymous-auth=false", "--authorization-mode=AlwaysAllow",
 		"--service-account-issuer=" + r.cluster.ServiceAccountIssuer(),
 		"--service-account-key-file=" + r.dir.Path("sa.pub"), "--service-account-signing-key-file=" + r.dir.Path("sa.key"),
-		"--service-cluster-ip-range=" + r.cluster.Network.Services.String(), "--service-node-port-range=" + r.cluster.Network.NodePorts,
+		"--service-cluster-ip-range=" + config.CommaList(r.cluster.Network.ServiceRanges()),
+		"--service-node-port-range=" + r.cluster.Network.NodePorts,
 		"--egress-selector-config-file=" + r.dir.Path("egress.yaml"), "--endpoint-reconciler-type=none",
 		"--disable-admission-plugins=MutatingAdmissionWebhook,ValidatingAdmissionWebhook",
 		// What is read is what the archive holds, at its revision: nothing may be compacted, and nothing cached.

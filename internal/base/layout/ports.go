@@ -15,6 +15,9 @@ const (
 // VXLANPort is the UDP port of flannel's VXLAN backend.
 const VXLANPort = 8472
 
+// IsFlannelTunnel reports whether name is that of flannel's VXLAN device for IPv4 or for IPv6.
+func IsFlannelTunnel(name string) bool { return name == "flannel.1" || name == "flannel-v6.1" }
+
 // TCP ports of health checks and metrics. Slipway reaches them at the node's loopback address.
 const (
 	EtcdMetricsPort       = 2381 // plain HTTP

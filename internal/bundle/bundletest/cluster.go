@@ -16,7 +16,7 @@ func WriteCluster(t testing.TB, path, kubernetes string) {
 	t.Helper()
 	m := bundle.Manifest{
 		Format: bundle.FormatVersion, Kubernetes: kubernetes, Arch: "amd64",
-		Versions: map[string]string{bundle.CloudController: kubernetes, bundle.PolicyPlugin: "1.0.0"},
+		Versions: map[string]string{bundle.CloudController: kubernetes, bundle.PolicyPlugin: "1.0.0", bundle.FlannelIPv6: "1.0.0"},
 	}
 	blobs := map[string][]byte{}
 	add := func(name string) (version string, blob node.Blob) {

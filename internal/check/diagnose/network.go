@@ -12,6 +12,7 @@ import (
 
 	"github.com/slipway/slipway/distro/kube/subnetlease"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -48,7 +49,7 @@ func checkNetwork(e *Evidence, m *Machine) (out []*finding) {
 	add(!m.ResolverUnused && n.Resolver.Unfit != "", warning(resolver.of(m.Name), "pods cannot use its resolver").seen(n.Resolver.Unfit).fix(useResolver))
 	add(!m.ResolverUnused && n.Resolver.Silent != "", warning(remark.of(""), "names outside the cluster do not resolve").seen(n.Resolver.Silent).fix(useResolver))
 	for _, l := range n.Links {
-		add(l.Down && (l.Name == "flannel.1" || l.Name == "cni0"), failure(podNetwork.of(m.Name), "the interface %s is down", l.Name).
+		add(l.Down && (layout.IsFlannelTunnel(l.Name) || l.Name == "cni0"), failure(podNetwork.of(m.Name), "the interface %s is down", l.Name).
 			seen("all traffic of pods passes it").fix("ip link set %s up; %s", l.Name, restartOn("flannel", m.Name)))
 	}
 	return slices.Concat(out, checkRoutes(e, m), checkPolicyRoutes(e, m))
@@ -105,9 +106,9 @@ func widestMachine(e *Evidence) Machine {
 
 // tooNarrow reports whether a machine's MTU is smaller than that of others, and too small for the packets of its overlay.
 func tooNarrow(e *Evidence, m *Machine) bool {
-	const vxlanHeaders = 50
+	headers := map[string]int{"flannel.1": 50, "flannel-v6.1": 70}
 	return m.MTU > 0 && m.MTU < widestMachine(e).MTU &&
-		slices.ContainsFunc(m.Network.Links, func(l node.Link) bool { return l.Name == "flannel.1" && l.MTU+vxlanHeaders > m.MTU })
+		slices.ContainsFunc(m.Network.Links, func(l node.Link) bool { return layout.IsFlannelTunnel(l.Name) && l.MTU+headers[l.Name] > m.MTU })
 }
 
 func restartOn(app, nodeName string) string {
@@ -122,24 +123,25 @@ func checkRoutes(e *Evidence, m *Machine) []*finding {
 	}
 	for i := range e.Nodes.Items {
 		other := &e.Nodes.Items[i]
-		to, err := netip.ParsePrefix(other.Spec.PodCIDR)
-		if err != nil || other == own || other.Annotations[subnetlease.BackendAnnotation] == "" || !to.Addr().Is4() {
+		if other == own || other.Annotations[subnetlease.BackendAnnotation] == "" {
 			continue
 		}
 		if slices.ContainsFunc(e.IgnoredLeases, func(r subnetlease.Rejection) bool { return r.Node == other.Name }) {
 			continue
 		}
 		f := failure(podNetwork.of(m.Name), "it has no route to the pods of %s", other.Name).fix("%s", restartOn("flannel", m.Name))
-		routed := false
-		for _, r := range m.Network.Routes {
-			if r.Captures(to) {
-				f.What = "a foreign route takes the packets for the pods of " + other.Name
-				return []*finding{f.seen(fmt.Sprintf("route %s leads to %s", r.To, cmp.Or(r.Link, "a blackhole"))).fix("ip route del %s; %s", r.To, f.Remedy)}
+		for _, to := range kube.PodRanges(other) {
+			routed := false
+			for _, r := range m.Network.Routes {
+				if r.Captures(to) {
+					f.What = "a foreign route takes the packets for the pods of " + other.Name
+					return []*finding{f.seen(fmt.Sprintf("route %s leads to %s", r.To, cmp.Or(r.Link, "a blackhole"))).fix("ip route del %s; %s", r.To, f.Remedy)}
+				}
+				routed = routed || r.To == to
 			}
-			routed = routed || r.To == to
-		}
-		if !routed && min(e.Now.Sub(own.CreationTimestamp.Time), e.Now.Sub(other.CreationTimestamp.Time)) > gracePeriod {
-			return []*finding{f.seen("ip route has no entry for "+to.String(), interfaces(m))}
+			if !routed && min(e.Now.Sub(own.CreationTimestamp.Time), e.Now.Sub(other.CreationTimestamp.Time)) > gracePeriod {
+				return []*finding{f.seen("ip route has no entry for "+to.String(), interfaces(m))}
+			}
 		}
 	}
 	return nil

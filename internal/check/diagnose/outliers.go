@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -37,7 +39,7 @@ func addOutliers(e *Evidence, all []*finding) {
 func findOutliers(e *Evidence) map[string][]string {
 	podRanges := map[netip.Prefix]bool{}
 	for i := range e.Nodes.Items {
-		if r, err := netip.ParsePrefix(e.Nodes.Items[i].Spec.PodCIDR); err == nil {
+		for _, r := range kube.PodRanges(&e.Nodes.Items[i]) {
 			podRanges[r] = true
 		}
 	}
@@ -86,7 +88,7 @@ func settingsOf(m *Machine, podRanges map[netip.Prefix]bool) node.Settings {
 		switch {
 		case r.To.Bits() == 0:
 			routes = append(routes, "default route")
-		case !podRanges[r.To]:
+		case !podRanges[r.To] && r.Link != "cni0" && !layout.IsFlannelTunnel(r.Link):
 			routes = append(routes, fmt.Sprint(r.To, " to ", cmp.Or(r.Link, "a blackhole")))
 		}
 	}

@@ -22,7 +22,7 @@ func (j *judge) firewall() {
 	commandsShown := false
 	for _, b := range facts.Blocks {
 		// In these modes flannel appends its own rules to that chain. Another pod network has other interfaces.
-		acceptsItself := b.Chain == "ip filter FORWARD" && b.Rule == "" && b.Tool == "" && c.Network.Proxy != "nftables"
+		acceptsItself := (b.Chain == "ip filter FORWARD" || b.Chain == "ip6 filter FORWARD") && b.Rule == "" && b.Tool == "" && c.Network.Proxy != "nftables"
 		if b.Routed && (acceptsItself || !c.Network.HasFlannel()) {
 			continue
 		}
@@ -51,10 +51,19 @@ func (j *judge) firewall() {
 		j.warn("write the range of your pod network as pods in the network block",
 			"its firewall gets no rules for pods, because their addresses are unknown")
 	}
-	if facts.Source.IsValid() && j.othersFilter {
-		report(fmt.Sprintf("give the node the address %s, or give the machine's routes to the others src %s",
-			facts.Source, j.machine.Node.Address),
-			"it reaches the other machines from %s, and their firewalls admit only %s", facts.Source, j.machine.Node.Address)
+	// With IPv6, the kernel often prefers an address from SLAAC. etcd compares the source with the peer's certificate.
+	n, declared := j.machine.Node, j.machine.Node.Address
+	if facts.Source.Is4() != declared.Is4() {
+		declared = n.SecondaryAddress
+	}
+	isMember := n.Address.Is6() && declared == n.Address && n.Role == config.ControlPlane && len(c.ControlPlanes()) > 1
+	if facts.Source.IsValid() && (j.othersFilter || isMember) {
+		admit := "their firewalls admit"
+		if isMember {
+			admit = "etcd admits"
+		}
+		report(fmt.Sprintf("give the node the address %s, or give the machine's routes to the others src %s", facts.Source, declared),
+			"it reaches the other machines from %s, and %s only %s", facts.Source, admit, declared)
 	}
 }
 

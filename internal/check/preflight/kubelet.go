@@ -62,8 +62,17 @@ func (j *judge) kubeletSettings() {
 			j.fail(rule.remedy+block, "%s", rule.what)
 		}
 	}
-	if k.MaxPods > 250 && j.cluster.Network.HasFlannel() && j.cluster.Flags[layout.ControllerManager]["node-cidr-mask-size"] == "" {
-		j.warn("lower maxPods"+block, "maxPods is %d, and the node has addresses for about 250 pods", k.MaxPods)
+	network, flags := j.cluster.Network, j.cluster.Flags[layout.ControllerManager]
+	for _, pods := range network.PodRanges() {
+		room := 250
+		if pods.Addr().Is6() {
+			room = 500
+		} else if flags["node-cidr-mask-size"]+flags["node-cidr-mask-size-ipv4"] != "" {
+			continue
+		}
+		if int(k.MaxPods) > room && network.HasFlannel() {
+			j.warn("lower maxPods"+block, "maxPods is %d, and the node has addresses for about %d pods", k.MaxPods, room)
+		}
 	}
 }
 

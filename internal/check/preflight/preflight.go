@@ -45,7 +45,7 @@ const manyNodes = 100
 // its routes to the other nodes and to its BGP routers.
 func FactsRequest(c *config.Cluster, n config.Node) node.FactsRequest {
 	ask := node.FactsRequest{Ports: RequiredPorts(c, n), Sync: n.Role == config.ControlPlane}
-	ask.DataDirectory, ask.Services = c.DataDir(n), c.Network.Services
+	ask.DataDirectory, ask.Services = c.DataDir(n), c.Network.ServiceRanges()
 	if !c.Volumes.Disabled && n.Role != config.LoadBalancer {
 		ask.Volumes = c.VolumesDir(n)
 	}
@@ -63,6 +63,9 @@ func FactsRequest(c *config.Cluster, n config.Node) node.FactsRequest {
 		if other.Name != n.Name && (len(c.Nodes) <= manyNodes || other.Role != config.Worker || !asked[near]) {
 			asked[near] = true
 			ask.Routes = append(ask.Routes, other.Address.String())
+			if n.SecondaryAddress.IsValid() && other.SecondaryAddress.IsValid() {
+				ask.Routes = append(ask.Routes, other.SecondaryAddress.String())
+			}
 		}
 	}
 	for _, p := range config.Peers(c.AddressPools) {

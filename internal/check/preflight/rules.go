@@ -92,9 +92,11 @@ func (j *judge) size() {
 
 func (j *judge) addresses() {
 	f, n := j.machine.Facts, j.machine.Node
-	if _, present := f.Addresses[n.Address.String()]; !present {
-		j.fail("correct the node's address (in the file, or by --address), or configure it on the machine; ssh_address is for reaching it by another",
-			"address %s is on none of its interfaces (it has %s)", n.Address, strings.Join(slices.Sorted(maps.Keys(f.Addresses)), ", "))
+	for _, address := range n.Addresses() {
+		if _, present := f.Addresses[address.String()]; !present {
+			j.fail("correct the node's address (in the file, or by --address), or configure it on the machine; ssh_address is for reaching it by another",
+				"address %s is on none of its interfaces (it has %s)", address, strings.Join(slices.Sorted(maps.Keys(f.Addresses)), ", "))
+		}
 	}
 	if vip := j.cluster.LoadBalancer; vip.Kind == config.VIP && vip.Interface != "" && f.MTU[vip.Interface] == 0 {
 		for _, lb := range j.cluster.LoadBalancers() {
@@ -109,6 +111,8 @@ func (j *judge) addresses() {
 	asked := n.Role != config.LoadBalancer && j.cluster.UsesResolvers()
 	if asked && len(f.Resolvers) == 0 {
 		j.warn("add a nameserver line to /etc/resolv.conf, then apply again", "no resolver outside the machine: the cluster's DNS will answer the cluster's own names only")
+	} else if asked && n.Address.Is6() && !j.cluster.Network.IsDualStack() && !strings.Contains(strings.Join(f.Resolvers, " "), ":") {
+		j.warn("add an IPv6 nameserver to /etc/resolv.conf, then apply again", "its nameservers have only IPv4, which pods lack: names outside the cluster will not resolve")
 	} else if asked && f.UnfitResolver != "" {
 		j.warn("remove that nameserver from the file, then apply again", "pods cannot use its resolver: %s", f.UnfitResolver)
 	}

@@ -2,6 +2,7 @@ package kube
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -13,11 +14,12 @@ import (
 // ExportedNode holds what a cluster file would declare about a Node. It omits the labels and taints that Kubernetes sets
 // itself.
 type ExportedNode struct {
-	Name         string
-	Address      string // its InternalIP
-	ControlPlane bool
-	Labels       map[string]string // nil where there are none
-	Taints       []corev1.Taint
+	Name             string
+	Address          string     // its InternalIP
+	SecondaryAddress netip.Addr // its InternalIP of the other IP family, if any
+	ControlPlane     bool
+	Labels           map[string]string // nil where there are none
+	Taints           []corev1.Taint
 }
 
 // ExportNodes returns all nodes without the labels and taints that Kubernetes sets. Control planes come first, and each
@@ -46,6 +48,9 @@ func (c *Client) ExportNodes(ctx context.Context) ([]ExportedNode, error) {
 func liveNode(n *corev1.Node) ExportedNode {
 	m := nodeSummary(n)
 	out := ExportedNode{Name: n.Name, Address: m.Address, ControlPlane: slices.Contains(m.Roles, "control-plane")}
+	if all := InternalAddresses(n); len(all) > 1 {
+		out.SecondaryAddress = all[1]
+	}
 	for key, value := range n.Labels {
 		if kubernetesOwn(key) {
 			continue

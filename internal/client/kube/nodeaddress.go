@@ -4,25 +4,29 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// InternalAddress returns the first internal address of n. It returns the zero value if there is none, or if no machine
-// can have it. The node's kubelet chooses the address.
-func InternalAddress(n *corev1.Node) netip.Addr {
+// InternalAddresses returns the first internal address of n in each IP family, the primary one first. The list ends
+// before an address that no machine can have. The node's kubelet chooses the addresses.
+func InternalAddresses(n *corev1.Node) (out []netip.Addr) {
 	for _, a := range n.Status.Addresses {
 		if a.Type != corev1.NodeInternalIP {
 			continue
 		}
-		if address, err := netip.ParseAddr(a.Address); err == nil && address.IsGlobalUnicast() && address.Zone() == "" {
-			return address.Unmap()
+		address, err := netip.ParseAddr(a.Address)
+		if err != nil || !address.IsGlobalUnicast() || address.Zone() != "" {
+			break
 		}
-		break
+		if address = address.Unmap(); len(out) == 0 || len(out) == 1 && out[0].Is4() != address.Is4() {
+			out = append(out, address)
+		}
 	}
-	return netip.Addr{}
+	return out
 }
 
 // CheckNodeAddress returns an error while the named Node has another internal address. A missing Node is no error.
@@ -31,8 +35,8 @@ func (c *Client) CheckNodeAddress(ctx context.Context, name string, address neti
 	switch {
 	case apierrors.IsNotFound(err):
 		return nil
-	case err == nil && InternalAddress(n) != address.Unmap():
-		return fmt.Errorf("it has %s, not %s", InternalAddress(n), address)
+	case err == nil && slices.Index(InternalAddresses(n), address.Unmap()) != 0:
+		return fmt.Errorf("it has %s, not %s", InternalAddresses(n), address)
 	}
 	return err
 }

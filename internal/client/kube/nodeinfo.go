@@ -44,7 +44,7 @@ func info(n *corev1.Node, pods int) NodeInfo {
 		OS:      n.Status.NodeInfo.OSImage, Kernel: n.Status.NodeInfo.KernelVersion,
 	}
 	for _, a := range n.Status.Addresses {
-		if a.Type == corev1.NodeInternalIP {
+		if a.Type == corev1.NodeInternalIP && i.Address == "" {
 			i.Address = a.Address
 		}
 	}

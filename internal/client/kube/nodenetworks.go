@@ -21,6 +21,8 @@ type NodeNetwork struct {
 	Pods    netip.Prefix // its pod CIDR
 	Tunnel  bool         // its backend is VXLAN
 	MTU     int          // of its pods
+
+	SecondaryPods netip.Prefix // in a dual-stack cluster; Address and Pods are of the primary IP family
 }
 
 // NodeNetworks returns the pod networks of the Ready nodes, sorted by name. It omits nodes whose subnet leases flannel
@@ -50,14 +52,24 @@ func (o *Overview) NodeNetworks() (out []NodeNetwork) {
 
 func nodeNetwork(n *corev1.Node) NodeNetwork {
 	out := NodeNetwork{Name: n.Name, Tunnel: n.Annotations[subnetlease.BackendAnnotation] == subnetlease.VXLAN}
-	if address, err := netip.ParseAddr(n.Annotations[subnetlease.AddressAnnotation]); err == nil {
+	var ranges [2]netip.Prefix
+	copy(ranges[:], PodRanges(n))
+	out.Pods, out.SecondaryPods = ranges[0], ranges[1]
+	if address, err := netip.ParseAddr(subnetlease.ClaimOf(n).In(out.Pods, false).Address); err == nil {
 		out.Address = address
-	}
-	if pods, err := netip.ParsePrefix(n.Spec.PodCIDR); err == nil {
-		out.Pods = pods
 	}
 	if mtu, err := strconv.ParseUint(n.Annotations["slipway.dev/pod-mtu"], 10, 16); err == nil {
 		out.MTU = int(mtu)
+	}
+	return out
+}
+
+// PodRanges returns the pod range of n in each IP family, the primary one first.
+func PodRanges(n *corev1.Node) (out []netip.Prefix) {
+	for _, text := range append([]string{n.Spec.PodCIDR}, n.Spec.PodCIDRs[min(1, len(n.Spec.PodCIDRs)):]...) {
+		if pods, err := netip.ParsePrefix(text); err == nil {
+			out = append(out, pods)
+		}
 	}
 	return out
 }

@@ -22,19 +22,22 @@ func (c *Client) ignoredLeases(ctx context.Context, nodes []corev1.Node) ([]subn
 	} else if err != nil {
 		return nil, fmt.Errorf("read flannel's configuration: %w", err)
 	}
-	var conf struct{ Network netip.Prefix }
+	var conf struct{ Network, IPv6Network netip.Prefix }
 	if json.Unmarshal([]byte(config.Data["net-conf.json"]), &conf) != nil {
 		return nil, nil
 	}
-	claims, fits := make([]subnetlease.Claim, len(nodes)), false
-	for i := range nodes {
-		claims[i] = subnetlease.ClaimOf(&nodes[i])
-		_, inside := claims[i].Subnet(conf.Network)
-		fits = fits || inside
+	var all []subnetlease.Rejection
+	for _, network := range []netip.Prefix{conf.Network, conf.IPv6Network} {
+		claims, fits := make([]subnetlease.Claim, len(nodes)), false
+		for i := range nodes {
+			claims[i] = subnetlease.ClaimOf(&nodes[i]).In(network, conf.Network.IsValid() && conf.IPv6Network.IsValid())
+			_, inside := claims[i].Subnet(network)
+			fits = fits || inside
+		}
+		if fits {
+			_, rejected := subnetlease.Resolve(network, claims, nil)
+			all = append(all, rejected...)
+		}
 	}
-	if !fits {
-		return nil, nil
-	}
-	_, rejected := subnetlease.Resolve(conf.Network, claims, nil)
-	return rejected, nil
+	return all, nil
 }

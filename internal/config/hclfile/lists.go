@@ -19,6 +19,9 @@ func (s Section) List(name string) ([]Item, bool) {
 		return nil, false
 	}
 	expr := s.Block.attrs[name].Expr
+	if v.Type().IsPrimitiveType() { // see [Attribute.OrList]
+		return []Item{{Value: v.AsString(), At: expr.Range()}}, true
+	}
 	tuple, literal := expr.(*hclsyntax.TupleConsExpr)
 	var items []Item
 	for i, e := range v.AsValueSlice() {

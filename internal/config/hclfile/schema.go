@@ -27,6 +27,7 @@ type Attribute struct {
 	Required     bool
 	OperatorOnly bool // allowed only in the operator's own file: it is a local path, or is computed
 	Multiline    bool // the text may have several lines
+	OrList       bool // a list of Type is allowed, too; [Section.List] reads both forms
 }
 
 // LanguageBlocks returns the schemas of the variable and locals blocks, which any file may have.

@@ -91,6 +91,9 @@ func (s Section) Value(name string) (cty.Value, bool) {
 		return v, true
 	}
 	got := v.Type()
+	if want.OrList && (got.IsTupleType() || got.IsListType()) {
+		want.Type = cty.List(want.Type)
+	}
 	v, err := convert.Convert(v, want.Type)
 	if err != nil {
 		s.Errorf(expr.Range(), Headline(fmt.Sprintf("Wrong type for %q", name)), "It must be %s, and this is %s.", describe(want.Type), DescribeType(got))

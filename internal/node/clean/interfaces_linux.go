@@ -18,7 +18,7 @@ import (
 // removeLinks removes interfaces that were not found at the start, routes to other nodes' pods,
 // and virtual addresses whose holder was killed before it could.
 func removeLinks(m machine.Machine, found, addresses []string) error {
-	errs := []error{removePodRoutes(m), removeAddresses(addresses)}
+	errs := []error{removePodRoutes(m, "FLANNEL_NETWORK="), removePodRoutes(m, "FLANNEL_IPV6_NETWORK="), removeAddresses(addresses)}
 	links, err := netdump.Links()
 	if err != nil {
 		return err
@@ -46,20 +46,20 @@ func removeLinks(m machine.Machine, found, addresses []string) error {
 	return errors.Join(errs...)
 }
 
-// removePodRoutes removes host-gw's routes, which lie on the machine's own interface. The range of
-// pods is known from what the pod network's agent wrote.
-func removePodRoutes(m machine.Machine) error {
-	_, pods, err := net.ParseCIDR(m.Field("/run/flannel/subnet.env", "FLANNEL_NETWORK="))
+// removePodRoutes removes host-gw's routes, which lie on the machine's own interface, and the unreachable part of
+// its IPv6 range. The range of pods follows key in flannel's subnet file.
+func removePodRoutes(m machine.Machine, key string) error {
+	_, pods, err := net.ParseCIDR(m.Field("/run/flannel/subnet.env", key))
 	if err != nil {
-		return nil // never ran here, or no IPv4
+		return nil // never ran here, or not with this IP family
 	}
-	routes, err := netdump.Routes(netlink.FAMILY_V4)
+	routes, err := netdump.Routes(nl.GetIPFamily(pods.IP))
 	if err != nil {
 		return err
 	}
 	var errs []error
 	for _, r := range routes {
-		if r.Dst == nil || !pods.Contains(r.Dst.IP) || r.Gw == nil {
+		if r.Dst == nil || !pods.Contains(r.Dst.IP) || r.Gw == nil && (r.Type != unix.RTN_UNREACHABLE || pods.IP.To4() != nil) {
 			continue
 		}
 		if err := netlink.RouteDel(&r); err != nil && !errors.Is(err, unix.ESRCH) {

@@ -2,8 +2,10 @@ package facts
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"net/netip"
+	"os"
 	"slices"
 
 	"github.com/slipway/slipway/internal/node/machine"
@@ -14,19 +16,21 @@ func connected(m machine.Machine, servers []netip.AddrPort) ([]netip.AddrPort, e
 	if len(servers) == 0 {
 		return nil, nil
 	}
-	established, err := sockets(m, "tcp", "01")
-	if err != nil {
-		return nil, err
-	}
 	open := map[string]bool{}
-	for _, s := range established {
-		open[s.remote] = true
+	for _, table := range []string{"tcp", "tcp6"} {
+		established, err := sockets(m, table, "01")
+		if err != nil && !errors.Is(err, os.ErrNotExist) { // a kernel may lack IPv6
+			return nil, err
+		}
+		for _, s := range established {
+			open[s.remote] = true
+		}
 	}
 	return slices.DeleteFunc(slices.Clone(servers), func(s netip.AddrPort) bool {
-		if !s.Addr().Is4() {
-			return true
+		var text []byte // as the kernel prints it
+		for word := range slices.Chunk(s.Addr().AsSlice(), 4) {
+			text = fmt.Appendf(text, "%08X", binary.NativeEndian.Uint32(word))
 		}
-		address := s.Addr().As4()
-		return !open[fmt.Sprintf("%08X:%04X", binary.NativeEndian.Uint32(address[:]), s.Port())] // as the kernel prints it
+		return !open[fmt.Sprintf("%s:%04X", text, s.Port())]
 	}), nil
 }

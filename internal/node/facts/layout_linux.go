@@ -49,9 +49,12 @@ func gatherLayout(
 		return l, err
 	}
 	l.MissingTools = findMissingTools(ctx, m, inv)
-	if ask.Services.IsValid() {
-		_, err := routeTo(ask.Services.Addr().Next().AsSlice())
-		l.NoServiceRoute = err != nil
+	for _, services := range ask.Services {
+		_, err := routeTo(services.Addr().Next().AsSlice())
+		l.NoServiceRoute = l.NoServiceRoute || err != nil
+	}
+	if l.AcceptRA, err = acceptRAKeys(m, inv); err != nil {
+		return l, err
 	}
 	if systemd {
 		err = findNetworkManagers(ctx, m, &l)

@@ -30,7 +30,7 @@ func gatherNetwork(f *node.Facts, routes []string) error {
 		f.MTU[l.Attrs().Name] = l.Attrs().MTU
 		names[l.Attrs().Index] = l.Attrs().Name
 		// Interfaces share a port only if they have different IDs, and none takes its ID from each packet.
-		if v, ok := l.(*netlink.Vxlan); ok && v.Port == layout.VXLANPort && (v.FlowBased || v.VxlanId == 1) && v.Name != "flannel.1" {
+		if v, ok := l.(*netlink.Vxlan); ok && v.Port == layout.VXLANPort && (v.FlowBased || v.VxlanId == 1) && !layout.IsFlannelTunnel(v.Name) {
 			f.RivalTunnels = append(f.RivalTunnels, v.Name)
 		}
 	}
@@ -116,7 +116,7 @@ func Nameservers(m machine.Machine, path string) (servers []string, ok bool) {
 	return servers, true
 }
 
-// ListRoutes returns the IPv4 routes of the main table.
+// ListRoutes returns the routes of the main table, without the link-local ones of IPv6.
 func ListRoutes() (out []node.Route, err error) {
 	interfaces, err := net.Interfaces()
 	if err != nil {
@@ -126,9 +126,9 @@ func ListRoutes() (out []node.Route, err error) {
 	for _, i := range interfaces {
 		names[i.Index] = i.Name
 	}
-	all, err := netdump.Routes(netlink.FAMILY_V4)
+	all, err := netdump.Routes(netlink.FAMILY_ALL)
 	for _, r := range all {
-		if to, err := netip.ParsePrefix(r.Dst.String()); err == nil {
+		if to, err := netip.ParsePrefix(r.Dst.String()); err == nil && (to.Addr().Is4() || !to.Addr().IsLinkLocalUnicast()) {
 			drops := slices.Contains([]int{unix.RTN_BLACKHOLE, unix.RTN_UNREACHABLE, unix.RTN_PROHIBIT}, r.Type)
 			out = append(out, node.Route{To: to, Link: names[r.LinkIndex], Drops: drops})
 		}

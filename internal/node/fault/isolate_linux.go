@@ -3,6 +3,7 @@ package fault
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/binaryutil"
@@ -101,6 +102,9 @@ func dropTraffic(s node.IsolateRequest, c *nftables.Conn) error {
 			rule(metaIs(way.link, linkName(link)), expr.VerdictAccept)
 		}
 		rule(ssh(s, way.out), expr.VerdictAccept)
+		if s.Peer.Is6() {
+			rule(neighborDiscovery(s.Address), expr.VerdictAccept)
+		}
 		rule([]expr.Any{&expr.Meta{Key: expr.MetaKeyNFPROTO, Register: 1}, &expr.Lookup{SourceRegister: 1, SetName: set.Name, SetID: set.ID}}, expr.VerdictDrop)
 	}
 	return nil
@@ -130,6 +134,18 @@ func dropARP(s node.IsolateRequest, c *nftables.Conn) error {
 		}})
 	}
 	return nil
+}
+
+// neighborDiscovery matches the solicitations and advertisements that SSH over IPv6 needs: all but those for the virtual
+// IP address. Source: RFC 4861, sections 4.3 and 4.4.
+func neighborDiscovery(virtual netip.Addr) []expr.Any {
+	const solicitation, advertisement, targetOffset = 135, 136, 8
+	target := virtual.As16()
+	return append(metaIs(expr.MetaKeyL4PROTO, []byte{unix.IPPROTO_ICMPV6}),
+		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Len: 1},
+		&expr.Range{Op: expr.CmpOpEq, Register: 1, FromData: []byte{solicitation}, ToData: []byte{advertisement}},
+		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: targetOffset, Len: uint32(len(target))},
+		&expr.Cmp{Op: expr.CmpOpNeq, Register: 1, Data: target[:]})
 }
 
 // ssh matches packets of the peer's SSH connections, from it or to it.

@@ -107,7 +107,8 @@ func (r *ruleset) findBlocks(f node.Firewall, podBridge string) (blocks []node.F
 		forward: {*nftables.ChainHookPrerouting, *nftables.ChainHookForward},
 		output:  {*nftables.ChainHookOutput},
 	}
-	openings, link := openingsOf(f), linkOf(f.Address)
+	openings := openingsOf(f)
+	links := map[netip.Addr]*net.Interface{f.Address: linkOf(f.Address), f.SecondaryAddress: linkOf(f.SecondaryAddress)}
 	var bridge *net.Interface
 	if podBridge != "" {
 		bridge = &net.Interface{Name: podBridge, Index: math.MaxInt32}
@@ -121,15 +122,16 @@ func (r *ruleset) findBlocks(f node.Firewall, podBridge string) (blocks []node.F
 			if !slices.Contains(hooks[o.direction], *chain.Hooknum) {
 				continue
 			}
-			for _, p := range samples(f, o, link, bridge) {
-				if chain.Table.Family != nftables.TableFamilyINet && chain.Table.Family != p.family() {
+			blocked := map[nftables.TableFamily]bool{}
+			for _, p := range samples(f, o, links, bridge) {
+				if blocked[p.family()] || chain.Table.Family != nftables.TableFamilyINet && chain.Table.Family != p.family() {
 					continue
 				}
 				if rule, dropped := r.drops(chain, &p); dropped {
 					block.Rule = cmp.Or(block.Rule, rule)
 					block.Flows = append(block.Flows, o.flow.Name)
 					block.Remedy = append(block.Remedy, acceptCommand(block.Chain, o, p.to.Is4()))
-					break
+					blocked[p.family()] = true
 				}
 			}
 		}
@@ -140,10 +142,10 @@ func (r *ruleset) findBlocks(f node.Firewall, podBridge string) (blocks []node.F
 	return blocks
 }
 
-// samples returns packets that o must let pass. link has the machine's address, and pods are behind bridge. Either may
+// samples returns packets that o must let pass. links have the machine's addresses, and pods are behind bridge. Either may
 // be nil. There are no samples of what the cluster can do without: an optional flow, connections from any address, and
 // those to any port of a machine.
-func samples(f node.Firewall, o opening, link, bridge *net.Interface) (out []packet) {
+func samples(f node.Firewall, o opening, links map[netip.Addr]*net.Interface, bridge *net.Interface) (out []packet) {
 	protocol, ports := protocolNumber(o.flow.Protocol), o.flow.Ports
 	switch {
 	case o.direction == forward:
@@ -155,16 +157,17 @@ func samples(f node.Firewall, o opening, link, bridge *net.Interface) (out []pac
 	}
 	for _, peer := range o.peers[:min(len(o.peers), 2*mostListed)] {
 		isPod := slices.Contains(f.Groups[node.Pods], peer)
-		p := packet{from: peer.Addr(), to: f.Address, protocol: protocol, in: link}
+		own := f.AddressFor(peer.Addr())
+		p := packet{from: peer.Addr(), to: own, protocol: protocol, in: links[own]}
 		switch {
 		case o.direction == output:
-			p = packet{from: f.Address, to: peer.Addr(), protocol: protocol, out: link}
+			p = packet{from: own, to: peer.Addr(), protocol: protocol, out: links[own]}
 		case o.direction == forward:
 			p.from, p.to, p.in = peer.Addr().Next().Next(), netipx.PrefixLastIP(peer).Prev(), bridge
 		case isPod:
 			p.from, p.in = peer.Addr().Next().Next(), bridge
 		}
-		if !peer.IsValid() || p.from.Is4() != p.to.Is4() || p.from == p.to {
+		if !peer.IsValid() || !own.IsValid() || p.from == p.to {
 			continue
 		}
 		for _, r := range ports {
@@ -187,14 +190,16 @@ func linkOf(address netip.Addr) *net.Interface {
 	return nil
 }
 
-// otherSource returns the address from which the machine reaches another one of the cluster, unless that is f.Address.
+// otherSource returns the address from which the machine reaches another one of the cluster, unless that is a declared one.
 func otherSource(f node.Firewall) netip.Addr {
-	for _, peer := range f.Groups[node.Machines][:min(len(f.Groups[node.Machines]), mostListed)] {
+	machines, nodes := f.Groups[node.Machines], f.Groups[node.Nodes] // only nodes has secondary addresses
+	for _, peer := range slices.Concat(machines[:min(len(machines), mostListed)], nodes[:min(len(nodes), mostListed)]) {
+		own := f.AddressFor(peer.Addr())
 		routes, err := netlink.RouteGet(peer.Addr().AsSlice())
-		if err != nil || len(routes) == 0 || peer.Addr() == f.Address { // other facts report a missing route
+		if err != nil || len(routes) == 0 || !own.IsValid() || peer.Addr() == own { // other facts report a missing route
 			continue
 		}
-		if source, ok := netip.AddrFromSlice(routes[0].Src); ok && source.Unmap() != f.Address {
+		if source, ok := netip.AddrFromSlice(routes[0].Src); ok && source.Unmap() != own {
 			return source.Unmap()
 		}
 	}
@@ -213,7 +218,8 @@ func findLegacyBlocks(ctx context.Context, m machine.Machine, f node.Firewall) [
 	}
 	block := node.FirewallBlock{Chain: "ip filter FORWARD", Routed: true}
 	for _, o := range openingsOf(f) {
-		if o.direction == forward && !strings.Contains(rules, o.peers[0].String()) {
+		// The peers are sorted, IPv4 first.
+		if o.direction == forward && o.peers[0].Addr().Is4() && !strings.Contains(rules, o.peers[0].String()) {
 			block.Flows = append(block.Flows, o.flow.Name)
 			block.Remedy = append(block.Remedy, strings.Replace(acceptCommand(block.Chain, o, true), "iptables", "iptables-legacy", 1))
 		}

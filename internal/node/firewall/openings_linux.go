@@ -42,7 +42,7 @@ func openingsOf(f node.Firewall) (out []opening) {
 				o.peers = append(o.peers, netip.Prefix{})
 			}
 			for _, p := range f.Groups[g] {
-				if !p.IsSingleIP() || p.Addr() != f.Address { // loopback is always open
+				if !p.IsSingleIP() || p.Addr() != f.AddressFor(p.Addr()) { // loopback is always open
 					o.peers = append(o.peers, p)
 				}
 			}
@@ -78,11 +78,11 @@ func withMembers(f node.Firewall, members node.AddressGroups) node.Firewall {
 	groups := node.AddressGroups{}
 	for g, declared := range f.Groups {
 		if f.Provisional && len(members[g]) > 0 { // the machine's own Node may not exist yet
-			declared = slices.DeleteFunc(slices.Clone(declared), func(p netip.Prefix) bool { return !p.Contains(f.Address) })
+			declared = slices.DeleteFunc(slices.Clone(declared), func(p netip.Prefix) bool { return !p.Contains(f.AddressFor(p.Addr())) })
 		}
 		// A kubelet may write any address. ufw fails at one of a family that it has turned off.
 		added := slices.DeleteFunc(slices.Clone(members[g]), func(p netip.Prefix) bool {
-			return p.Addr().Is4() != f.Address.Is4() || contains(f.Groups[node.Pods], p.Addr())
+			return !f.AddressFor(p.Addr()).IsValid() || contains(f.Groups[node.Pods], p.Addr())
 		})
 		groups[g] = summarize(slices.Concat(declared, added))
 	}

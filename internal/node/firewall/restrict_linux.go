@@ -144,17 +144,24 @@ func (t *table) restrict(in, routed *nftables.Chain, f node.Firewall, flow node.
 			})...)
 		}
 	}
-	is4 := f.Address.Is4() // all nodes have addresses of one family
-	t.rule(own, append(t.lookup(own.Name+"-from", is4, source, sourcesOf(f, flow), false), &expr.Verdict{Kind: expr.VerdictAccept})...)
-	t.rule(own, &expr.Counter{}, &expr.Verdict{Kind: expr.VerdictDrop})
-	if flow.AnyAddress { // a node has addresses in the range of pods, too
+	if flow.AnyAddress {
 		jump(in, nil)
-		jump(routed, t.lookup("pods-"+own.Name, is4, destination, f.Groups[node.Pods], true))
-		return
 	}
-	servers := t.lookup(own.Name+"-to", is4, destination, f.Groups[flow.To], false)
-	jump(in, servers)
-	jump(routed, servers)
+	for i, address := range []netip.Addr{f.Address, f.SecondaryAddress} {
+		if !address.IsValid() {
+			continue
+		}
+		name, is4 := own.Name+[]string{"", "-secondary"}[i], address.Is4()
+		t.rule(own, append(t.lookup(name+"-from", is4, source, sourcesOf(f, flow), false), &expr.Verdict{Kind: expr.VerdictAccept})...)
+		if flow.AnyAddress { // a node has addresses in the range of pods, too
+			jump(routed, t.lookup("pods-"+name, is4, destination, f.Groups[node.Pods], true))
+			continue
+		}
+		servers := t.lookup(name+"-to", is4, destination, f.Groups[flow.To], false)
+		jump(in, servers)
+		jump(routed, servers)
+	}
+	t.rule(own, &expr.Counter{}, &expr.Verdict{Kind: expr.VerdictDrop})
 }
 
 // The two addresses in an IP header, in their order.

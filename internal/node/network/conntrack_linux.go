@@ -16,8 +16,9 @@ import (
 // had rules, and returns how many. The kernel would keep them for two minutes and misroute every retry. kube-proxy does
 // this for UDP only.
 func DeleteStaleConntrack(_ context.Context, _ machine.Machine, services netip.Prefix) (uint, error) {
+	family := netlink.InetFamily(nl.GetIPFamily(services.Addr().AsSlice()))
 	n, err := netdump.Retry(func() (uint, error) {
-		return netlink.ConntrackDeleteFilters(netlink.ConntrackTable, netlink.FAMILY_V4, untranslated{services})
+		return netlink.ConntrackDeleteFilters(netlink.ConntrackTable, family, untranslated{services})
 	})
 	if err != nil {
 		return n, fmt.Errorf("delete conntrack entries for %s: %w", services, err)
@@ -29,7 +30,7 @@ type untranslated struct{ services netip.Prefix }
 
 func (u untranslated) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
 	tcp, isTCP := flow.ProtoInfo.(*netlink.ProtoInfoTCP)
-	to, ok := netip.AddrFromSlice(flow.Forward.DstIP.To4())
-	return isTCP && ok && tcp.State == nl.TCP_CONNTRACK_SYN_SENT && u.services.Contains(to) &&
+	to, ok := netip.AddrFromSlice(flow.Forward.DstIP)
+	return isTCP && ok && tcp.State == nl.TCP_CONNTRACK_SYN_SENT && u.services.Contains(to.Unmap()) &&
 		flow.Reverse.SrcIP.Equal(flow.Forward.DstIP)
 }

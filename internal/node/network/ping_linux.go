@@ -8,12 +8,14 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"net/netip"
 	"os"
 	"syscall"
 	"time"
 
 	"golang.org/x/net/icmp"
 	"golang.org/x/net/ipv4"
+	"golang.org/x/net/ipv6"
 	"golang.org/x/sys/unix"
 
 	"github.com/slipway/slipway/internal/node"
@@ -21,8 +23,7 @@ import (
 )
 
 const (
-	echoHeaders = 28 // IP and ICMP
-	smallEcho   = 84 // ping's own size
+	smallEcho = 84 // ping's own size
 	// A size is too large once so many small packets have overtaken one of it. Time alone proves nothing: the machine
 	// may be busy.
 	overtaken = 10
@@ -31,21 +32,37 @@ const (
 	echoTimeout = 400 * time.Millisecond
 )
 
+// icmpVersion holds what differs between ICMP and ICMPv6.
+type icmpVersion struct {
+	network          string
+	headers          int // bytes of IP and ICMP
+	request, reply   icmp.Type
+	level, mtuOption int // for setsockopt
+}
+
+func icmpFor(to netip.Addr) icmpVersion {
+	if to.Is4() {
+		return icmpVersion{"ip4:icmp", 28, ipv4.ICMPTypeEcho, ipv4.ICMPTypeEchoReply, unix.IPPROTO_IP, unix.IP_MTU_DISCOVER}
+	}
+	return icmpVersion{"ip6:ipv6-icmp", 48, ipv6.ICMPTypeEchoRequest, ipv6.ICMPTypeEchoReply, unix.IPPROTO_IPV6, unix.IPV6_MTU_DISCOVER}
+}
+
 var errSilent = errors.New("small packets are not answered")
 
 // Ping measures the path MTU to ask.To with ICMP echoes: the largest packet up to ask.Size that is answered without
 // fragmentation. On a healthy path it takes one round trip.
 func Ping(ctx context.Context, _ machine.Machine, ask node.PingRequest) (node.PingResult, error) {
-	if !ask.To.Is4() || ask.Size <= smallEcho || ask.Size > math.MaxUint16 {
-		return node.PingResult{}, fmt.Errorf("ping %s with %d bytes: expected an IPv4 address, and %d to %d bytes",
+	if !ask.To.IsValid() || ask.Size <= smallEcho || ask.Size > math.MaxUint16 {
+		return node.PingResult{}, fmt.Errorf("ping %s with %d bytes: expected an IP address, and %d to %d bytes",
 			ask.To, ask.Size, smallEcho+1, math.MaxUint16)
 	}
-	conn, err := (&net.ListenConfig{Control: neverFragment}).ListenPacket(ctx, "ip4:icmp", "0.0.0.0")
+	version := icmpFor(ask.To)
+	conn, err := (&net.ListenConfig{Control: version.neverFragment}).ListenPacket(ctx, version.network, "")
 	if err != nil {
 		return node.PingResult{}, fmt.Errorf("ping %s: %w", ask.To, err)
 	}
 	defer conn.Close()
-	e := echo{conn: conn, to: &net.IPAddr{IP: ask.To.AsSlice()}, mark: []byte(rand.Text()), largest: smallEcho}
+	e := echo{version: version, conn: conn, to: &net.IPAddr{IP: ask.To.AsSlice()}, mark: []byte(rand.Text()), largest: smallEcho}
 	for size, lost := ask.Size, ask.Size+1; e.largest+1 < lost; size = (e.largest + lost) / 2 {
 		if err := e.try(size); errors.Is(err, errSilent) {
 			return node.PingResult{}, nil
@@ -60,16 +77,17 @@ func Ping(ctx context.Context, _ machine.Machine, ask node.PingRequest) (node.Pi
 }
 
 // neverFragment also makes the socket ignore what the kernel has learnt of the path before.
-func neverFragment(_, _ string, raw syscall.RawConn) error {
+func (v icmpVersion) neverFragment(_, _ string, raw syscall.RawConn) error {
 	var set error
 	err := raw.Control(func(fd uintptr) {
-		set = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_MTU_DISCOVER, unix.IP_PMTUDISC_PROBE)
+		set = unix.SetsockoptInt(int(fd), v.level, v.mtuOption, unix.IP_PMTUDISC_PROBE) // IPv6 has the same value
 	})
 	return errors.Join(err, set)
 }
 
 // echo exchanges ICMP echoes with one address.
 type echo struct {
+	version icmpVersion
 	conn    net.PacketConn
 	to      net.Addr
 	mark    []byte // tells our packets from those of others
@@ -101,9 +119,9 @@ func (e *echo) try(size int) error {
 }
 
 func (e *echo) send(size int) error {
-	data := make([]byte, size-echoHeaders)
+	data := make([]byte, size-e.version.headers)
 	copy(data, e.mark)
-	packet, err := (&icmp.Message{Type: ipv4.ICMPTypeEcho, Body: &icmp.Echo{ID: os.Getpid(), Seq: e.round, Data: data}}).Marshal(nil)
+	packet, err := (&icmp.Message{Type: e.version.request, Body: &icmp.Echo{ID: os.Getpid(), Seq: e.round, Data: data}}).Marshal(nil)
 	if err != nil {
 		return err
 	}
@@ -125,12 +143,12 @@ func (e *echo) receive() error {
 		if err != nil {
 			return err
 		}
-		message, err := icmp.ParseMessage(unix.IPPROTO_ICMP, packet[:n])
-		if err != nil || message.Type != ipv4.ICMPTypeEchoReply {
+		message, err := icmp.ParseMessage(e.version.reply.Protocol(), packet[:n])
+		if err != nil || message.Type != e.version.reply {
 			continue // the socket gets all ICMP of the machine
 		}
 		if body, ok := message.Body.(*icmp.Echo); ok && bytes.HasPrefix(body.Data, e.mark) {
-			e.largest = max(e.largest, len(body.Data)+echoHeaders)
+			e.largest = max(e.largest, len(body.Data)+e.version.headers)
 			if body.Seq == e.round {
 				return nil
 			}

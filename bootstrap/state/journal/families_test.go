@@ -1,0 +1,19 @@
+package journal
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/config"
+)
+
+func TestAFamilyCannotBeAdded(t *testing.T) {
+	c, six := &config.Cluster{Network: config.DefaultNetwork(4)}, config.DefaultNetwork(6)
+	was := AppliedFrom(c)
+	c.Network.SecondaryPods, c.Network.SecondaryServices = six.Pods, six.Services
+	got := GuardApplied(&fleet.Fleet{Cluster: c}, was)
+	if len(got) != 1 || !strings.Contains(got[0].Detail, "made with IPv4, and the file has IPv4 and IPv6") {
+		t.Errorf("got %+v", got)
+	}
+}
