@@ -62,6 +62,11 @@ func TestDualStack(t *testing.T) {
 		defer c.inNetworkOf("cp-1", "nft", "delete table ip6 broken")
 		c.says(c.run("status"), 1, "over IPv6")
 	})
+	c.part("status sees that the bridge bypasses netfilter", func(*testing.T) {
+		c.exec("cp-1", "sysctl", "net.bridge.bridge-nf-call-iptables=0")
+		defer c.exec("cp-1", "sysctl", "net.bridge.bridge-nf-call-iptables=1")
+		c.says(c.run("status"), 1, "bridge-nf-call-iptables")
+	})
 	c.runUpstreamTests(file)
 	c.part("the families cannot change", func(*testing.T) {
 		defer write("")

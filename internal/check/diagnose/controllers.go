@@ -72,7 +72,7 @@ func checkProgress(d *appsv1.Deployment) []*finding {
 			fix("kubectl -n %s rollout resume deployment %s", d.Namespace, d.Name)}
 	case d.Status.ObservedGeneration < d.Generation, d.Status.Replicas < wanted && d.Spec.Strategy.RollingUpdate != nil:
 		return []*finding{failure(symptom.of(""), "no controller acts on Deployment %s", id(d)).seen(replicas).since(lastWrite(d)).
-			maybeFrom(workload.of(id(d)), controllers.of(""), controllerManager.of(anyOne)).
+			maybeFrom(workload.of(id(d)), controllers.of(""), controllerRoles, controllerManager.of(anyOne)).
 			fix("kubectl -n kube-system logs -l component=kube-controller-manager --prefix")}
 	}
 	return nil

@@ -93,8 +93,11 @@ func checkGauges(m *Machine) (out []*finding) {
 	return out
 }
 
+// controllerRoles explains only failures that have no other evidence, because an error in a log may be old.
+var controllerRoles = cfg.of("controller roles")
+
 // deniedController matches RBAC's refusal of a controller. Quotas and admission also say "forbidden".
-var deniedController = regexp.MustCompile(`User \\*"system:(serviceaccount:kube-system:[a-z-]+|kube-controller-manager)\\*" cannot`)
+var deniedController = regexp.MustCompile(`User \\*"system:serviceaccount:kube-system:[a-z-]+\\*" cannot`)
 
 func checkPrograms(e *Evidence, m *Machine) (out []*finding) {
 	for _, p := range m.Services {
@@ -115,7 +118,7 @@ func checkPrograms(e *Evidence, m *Machine) (out []*finding) {
 			out = append(out, suspect(scheduling.of(""), "kube-scheduler lacks permissions").seen("log: "+p.LastError).
 				fix("kubectl describe clusterrole,clusterrolebinding system:kube-scheduler; an API server restores both when it starts"))
 		case p.Name == layout.ControllerManager && deniedController.MatchString(p.LastError):
-			out = append(out, suspect(controllers.of(""), "a controller of kube-controller-manager lacks permissions").seen("log: "+p.LastError).
+			out = append(out, suspect(controllerRoles, "a controller of kube-controller-manager lacks permissions").seen("log: "+p.LastError).
 				fix("restart one API server: it restores the roles system:controller:* and their bindings"))
 		}
 		if p.Trouble == "" && p.Restarts >= mostRestarts {

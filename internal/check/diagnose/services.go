@@ -161,7 +161,7 @@ func (s serviceCase) endpoints() *finding {
 		f.Warning, f.harmless = true, true
 		return f
 	}
-	return f.since(condition(s.ready[0], corev1.PodReady).LastTransitionTime.Time).maybeFrom(controllers.of(""))
+	return f.since(condition(s.ready[0], corev1.PodReady).LastTransitionTime.Time).maybeFrom(controllers.of(""), controllerRoles)
 }
 
 func hasEndpoints(e *Evidence, namespace, name string) bool {

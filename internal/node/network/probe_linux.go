@@ -47,7 +47,8 @@ func Probe(ctx context.Context, m machine.Machine, ask node.ProbeRequest) (node.
 		found.Service = "from the host network: " + onHost.Service
 	}
 	// The tested Service has no pod behind the bridge, so it answers in spite of this setting.
-	if found.Service == "" && m.Exists("/sys/class/net/cni0/bridge") && m.FirstLine("/proc/sys/net/bridge/bridge-nf-call-iptables") == "0" {
+	_, noBridge := net.InterfaceByName("cni0")
+	if found.Service == "" && noBridge == nil && m.FirstLine("/proc/sys/net/bridge/bridge-nf-call-iptables") == "0" {
 		found.Service = "net.bridge.bridge-nf-call-iptables is 0, so pods get no answer from a Service's pods on their own node"
 	}
 	if found.DNS == "" && onHost.DNS != "" {
