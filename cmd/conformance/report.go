@@ -26,8 +26,11 @@ const junitFile = "junit_01.xml"
 type junit struct {
 	Suites []struct {
 		Tests []struct {
-			Name   string `xml:"name,attr"`
-			Status string `xml:"status,attr"`
+			Name    string `xml:"name,attr"`
+			Status  string `xml:"status,attr"`
+			Skipped struct {
+				Message string `xml:"message,attr"`
+			} `xml:"skipped"`
 		} `xml:"testcase"`
 	} `xml:"testsuite"`
 }
@@ -38,8 +41,8 @@ type tally struct{ passed, failed int }
 // group is the part of Kubernetes' community that looks after a test.
 var group = regexp.MustCompile(`\[(sig-[a-z-]+)\]`)
 
-// read counts the tests that ran, by group, and names those that failed.
-func read(path string) (groups map[string]tally, failed []string, err error) {
+// read counts the tests that ran, by group, and returns a warning for each that failed or skipped itself.
+func read(path string) (groups map[string]tally, warnings []string, err error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, nil, err
@@ -52,6 +55,9 @@ func read(path string) (groups map[string]tally, failed []string, err error) {
 	for _, suite := range file.Suites {
 		for _, test := range suite.Tests {
 			name, isTest := strings.CutPrefix(test.Name, "[It] ")
+			if why, ok := strings.CutPrefix(test.Skipped.Message, "skipped - "); ok {
+				warnings = append(warnings, "skipped: "+name+": "+why)
+			}
 			if test.Status == "skipped" || test.Status == "pending" || !isTest && test.Status == "passed" {
 				continue
 			}
@@ -64,17 +70,17 @@ func read(path string) (groups map[string]tally, failed []string, err error) {
 				t.passed++
 			} else {
 				t.failed++
-				failed = append(failed, name)
+				warnings = append(warnings, "failed: "+name)
 			}
 			groups[of] = t
 		}
 	}
-	return groups, failed, nil
+	return groups, warnings, nil
 }
 
 // report shows the results, and completes what the conformance programme asks for.
 func (s *suite) report(out *ui.Output) error {
-	groups, failed, err := read(filepath.Join(s.results, junitFile))
+	groups, warnings, err := read(filepath.Join(s.results, junitFile))
 	if err != nil {
 		return err
 	}
@@ -89,8 +95,8 @@ func (s *suite) report(out *ui.Output) error {
 	if err := out.Table(groups, []string{"tests of", "passed", "failed"}, rows); err != nil {
 		return err
 	}
-	for _, name := range failed {
-		out.Warn("failed: %s", name)
+	for _, w := range warnings {
+		out.Warn("%s", w)
 	}
 	out.Note("The results are in %s", s.results)
 	if s.complete() {

@@ -9,11 +9,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
 
 	"github.com/google/renameio/v2"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
@@ -32,12 +35,13 @@ type suite struct {
 	sink                               event.Sink
 
 	tests   string // their version, such as 1.30.3
+	nodes   int    // that take ordinary pods
 	results string // folder; "" as long as there are none
 }
 
 // run makes the tests and runs them. The error says whether all went well.
 func (s *suite) run(ctx context.Context) error {
-	if err := s.findVersion(); err != nil {
+	if err := s.inspectCluster(ctx); err != nil {
 		return err
 	}
 	made, err := bundle.BuildTestSuite(ctx, bundle.Options{Kubernetes: s.tests, Distro: "distro", Cache: filepath.Join("build", "cache"),
@@ -55,8 +59,8 @@ func (s *suite) run(ctx context.Context) error {
 	return s.withImages(ctx, made.Path, filepath.Join(bin, "e2e.test"), func(variable string) error { return s.test(ctx, bin, variable) })
 }
 
-// findVersion finds the tests for the cluster's version: those of the same minor version.
-func (s *suite) findVersion() error {
+// inspectCluster chooses the tests of the cluster's minor version, and counts its nodes.
+func (s *suite) inspectCluster(ctx context.Context) error {
 	config, err := clientcmd.BuildConfigFromFlags("", s.kubeconfig)
 	if err != nil {
 		return err
@@ -74,6 +78,15 @@ func (s *suite) findVersion() error {
 		return fmt.Errorf("%s has Kubernetes %s, and there are tests for %s", config.Host, server.GitVersion, kubeversion.Known())
 	}
 	s.tests = minor.Newest
+	nodes, err := client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return fmt.Errorf("list the nodes of %s: %w", config.Host, err)
+	}
+	for _, n := range nodes.Items {
+		if !slices.ContainsFunc(n.Spec.Taints, func(t corev1.Taint) bool { return t.Effect != corev1.TaintEffectPreferNoSchedule }) {
+			s.nodes++
+		}
+	}
 	return nil
 }
 
@@ -121,6 +134,7 @@ func (s *suite) test(ctx context.Context, bin string, variables ...string) (err 
 	cmd := exec.CommandContext(ctx, filepath.Join(bin, "ginkgo"), "run", "-v", "--fail-on-empty", "--procs="+strconv.Itoa(s.processes), "--no-color", "--timeout=24h",
 		"--focus="+cmp.Or(s.focus, conformance), "--skip="+s.skip, filepath.Join(bin, "e2e.test"), "--",
 		"--kubeconfig="+kubeconfig, "--kubectl-path="+filepath.Join(bin, "kubectl"), "--provider=skeleton", "--disable-log-dump",
+		"--num-nodes="+strconv.Itoa(s.nodes), // without it, all processes but the first skip the tests that need two nodes
 		"--report-dir="+results)
 	cmd.Env = append(os.Environ(), variables...)
 	cmd.Stdout, cmd.Stderr = io.MultiWriter(log, &progress{sink: sink}), log

@@ -7,6 +7,7 @@
     <testcase name="[It] [sig-node] Pods should get a host IP [NodeConformance] [Conformance]" classname="Kubernetes e2e suite" status="failed" time="5"><failure type="failed">no address</failure></testcase>
     <testcase name="[It] [sig-apps] Job should delete a job [Conformance]" classname="Kubernetes e2e suite" status="timedout" time="5"></testcase>
     <testcase name="[It] [sig-storage] CSI Volumes" classname="Kubernetes e2e suite" status="skipped" time="0"><skipped message="skipped"></skipped></testcase>
+    <testcase name="[It] [sig-network] Services" status="skipped"><skipped message="skipped - too few nodes"></skipped></testcase>
     <testcase name="[SynchronizedAfterSuite]" classname="Kubernetes e2e suite" status="passed" time="0"></testcase>
   </testsuite>
 </testsuites>
