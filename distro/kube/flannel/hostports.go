@@ -62,13 +62,13 @@ func (h *hostPorts) repair(ctx context.Context) error {
 	for _, pod := range pods {
 		families = append(families, pod.families...)
 	}
-	lost, err := missingRules(slices.Compact(slices.Sorted(slices.Values(families))), shared...)
+	lost, err := repair.MissingInAny(slices.Compact(slices.Sorted(slices.Values(families))), shared...)
 	if err != nil || len(lost) == 0 && h.complete {
 		return err
 	}
 	var failures []error
 	for _, pod := range pods {
-		own, err := missingRules(pod.families, repair.Rule{Table: table, Mentions: pod.ContainerID})
+		own, err := repair.MissingInAny(pod.families, repair.Rule{Table: table, Mentions: pod.ContainerID})
 		if len(lost)+len(own) > 0 {
 			err = h.restore(ctx, pod)
 		}
@@ -77,16 +77,6 @@ func (h *hostPorts) repair(ctx context.Context) error {
 	err = errors.Join(failures...)
 	h.complete = err == nil
 	return err
-}
-
-// missingRules returns those of rules that the kernel lacks in one of the address families.
-func missingRules(families []int, rules ...repair.Rule) ([]repair.Rule, error) {
-	for _, af := range families {
-		if missing, err := repair.Missing(af, rules...); len(missing) > 0 || err != nil {
-			return missing, err
-		}
-	}
-	return nil, nil
 }
 
 // usesLegacyNAT reports whether the legacy iptables has a table nat. The kernel lists its tables only if it has that

@@ -75,16 +75,11 @@ func (c config) families() (out []int) {
 
 func keep(ctx context.Context, c config, restart func(ctx context.Context, why string) error) error {
 	return repair.Keep(ctx, func(ctx context.Context) error {
-		for _, af := range c.families() {
-			missing, err := repair.Missing(af, required(c.Mode)...)
-			if err != nil {
-				return err
-			}
-			if len(missing) > 0 {
-				return restart(ctx, fmt.Sprintf("another program has removed the rules in %s", missing[0]))
-			}
+		missing, err := repair.MissingInAny(c.families(), required(c.Mode)...)
+		if len(missing) == 0 {
+			return err
 		}
-		return nil
+		return restart(ctx, fmt.Sprintf("another program has removed the rules in %s", missing[0]))
 	})
 }
 

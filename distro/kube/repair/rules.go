@@ -44,6 +44,16 @@ func Missing(af int, rules ...Rule) (missing []Rule, err error) {
 	return missing, nil
 }
 
+// MissingInAny calls [Missing] for each address family, until one lacks rules or fails. It returns that result.
+func MissingInAny(families []int, rules ...Rule) ([]Rule, error) {
+	for _, af := range families {
+		if missing, err := Missing(af, rules...); len(missing) > 0 || err != nil {
+			return missing, err
+		}
+	}
+	return nil, nil
+}
+
 // dumpRules returns a netlink message for each rule. A table or chain that does not exist has none.
 func dumpRules(af int, table, chain string) ([][]byte, error) {
 	return netdump.Retry(func() ([][]byte, error) {
