@@ -3,6 +3,7 @@ package config
 import (
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/hashicorp/hcl/v2"
@@ -50,9 +51,9 @@ func CommaList[T ipValue](values []T) string {
 // QuoteList returns a result of [CommaList] as a value of the cluster file: a text, or a list of texts.
 func QuoteList(list string) string {
 	if !strings.Contains(list, ",") {
-		return `"` + list + `"`
+		return strconv.Quote(list)
 	}
-	return `["` + strings.NewReplacer(", ", `", "`, ",", `", "`).Replace(list) + `"]`
+	return "[" + strings.NewReplacer(", ", `", "`, ",", `", "`).Replace(strconv.Quote(list)) + "]"
 }
 
 func valid[T ipValue](values ...T) []T {
