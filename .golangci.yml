@@ -1,6 +1,6 @@
 version: "2"
 run:
-  build-tags: [lab, torture, bench, vm] # those of tests
+  build-tags: [lab, torture, bench, vm, emulated] # those of tests
 linters:
   enable:
     - bodyclose

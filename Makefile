@@ -3,13 +3,22 @@
 # make check  the linter and the unit tests that need no root: run it before each commit
 # make test   the linter, all unit tests and the tests on a lab
 # make test-vm  clusters in emulated VMs: with Vagrant, SELinux and AppArmor; not part of make test, since it takes 40 minutes
+# make test-arm64  an emulated arm64 machine in a lab; not part of make test either
 # Everything works on a fresh Debian 12 machine as root with Go, git and make.
 
 SHELL      := /bin/bash
 SUPPORTED  := $(shell awk '/^[0-9]/ && !/end-of-life/ { print $$1 }' internal/config/kubeversion/minors.txt)
 KUBERNETES ?= $(lastword $(SUPPORTED))
 SLIPWAY    := bin/slipway
-BUNDLE     := build/slipway-$(KUBERNETES)-amd64.bundle
+HOST_ARCH  := $(shell go env GOHOSTARCH)
+CROSS_ARCH := $(filter-out $(HOST_ARCH),amd64 arm64)
+# ARCH=amd64, arm64 or all chooses the machines for make build, bundle and bundles.
+ARCH       := $(HOST_ARCH)
+ARCHS      := $(patsubst all,$(HOST_ARCH) $(CROSS_ARCH),$(ARCH))
+CROSS      := $(filter $(CROSS_ARCH),$(ARCHS))
+BUNDLE     := build/slipway-$(KUBERNETES)-$(firstword $(ARCHS)).bundle
+# The programs for machines that cannot run bin/slipway: those that were asked for, and those that exist and must not go stale.
+AGENTS     := $(sort $(if $(filter linux,$(shell go env GOHOSTOS)),$(CROSS),$(ARCHS)) $(subst $(SLIPWAY)-linux-,,$(wildcard $(SLIPWAY)-linux-*)))
 LINT       := build/tools/golangci-lint
 LINT_VERSION := v2.15.0
 NFPM       := build/tools/nfpm
@@ -18,14 +27,16 @@ GOVULNCHECK := build/tools/govulncheck
 GOVULNCHECK_VERSION := v1.10.0
 # The program tells its version and commit, where git knows them.
 VCS        := $(if $(shell git rev-parse HEAD 2>/dev/null),true,false)
-PACKAGES   := curl gcc libc6-dev libseccomp-dev mmdebstrap systemd-container openssh-server openssh-client \
+PACKAGES   := curl gcc libc6-dev:$(HOST_ARCH) libseccomp-dev:$(HOST_ARCH) mmdebstrap systemd-container openssh-server openssh-client \
               debian-archive-keyring e2fsprogs iproute2 iptables mount nftables openssl procps sudo xfsprogs zstd \
               fish haproxy opendoas tcsh zsh
+CROSS_PACKAGES := gcc-$(if $(filter arm64,$(CROSS_ARCH)),aarch64,x86-64)-linux-gnu libc6-dev:$(CROSS_ARCH) libseccomp-dev:$(CROSS_ARCH)
 LAB_PACKAGES := bird2
 VM_PACKAGES := vagrant vagrant-libvirt qemu-system-x86 qemu-utils libvirt-daemon libvirt-daemon-driver-qemu dnsmasq-base iptables \
                mmdebstrap syslinux mtools dosfstools fdisk e2fsprogs
 VM_BOX     := build/vm/bookworm.box
 VM_DISK    := build/vm/trixie/root.img
+ARM64_DISK := build/vm/arm64/root.img
 
 export CGO_ENABLED = 0
 # Tests and labs must not depend on the ~/.ssh/config of whoever runs them.
@@ -34,7 +45,7 @@ export SLIPWAY_SSH_CONFIG = none
 export GOFLAGS = -trimpath -gcflags=all=-dwarf=false
 ROOMY := GOGC=$(or $(GOGC),400) GOMEMLIMIT=$(or $(GOMEMLIMIT),2GiB)
 
-.PHONY: up down build bundle bundles vulncheck release deps vm-deps lab-deps lint check unit unit-build lab-test node-test meanwhile test test-vm torture bench conformance fuzz clean
+.PHONY: up down build bundle bundles vulncheck release deps vm-deps lab-deps cross-deps multiarch arm64-deps lint check unit unit-build lab-test node-test meanwhile test test-vm test-arm64 torture bench conformance fuzz clean
 
 build: $(SLIPWAY)
 
@@ -42,21 +53,28 @@ build: $(SLIPWAY)
 .PHONY: $(SLIPWAY)
 $(SLIPWAY):
 	$(ROOMY) go build -buildvcs=$(VCS) -ldflags "-s -w" -o $@ ./cmd/slipway
+	@for a in $(AGENTS); do GOOS=linux GOARCH=$$a $(ROOMY) go build -buildvcs=$(VCS) -ldflags "-s -w" -o $@-linux-$$a ./cmd/slipway || exit 1; done
 
 # Debian's packages, once per machine: nothing is asked of the network when all are there.
 deps: WANTED = $(PACKAGES)
 vm-deps: WANTED = $(VM_PACKAGES)
 lab-deps: WANTED = $(LAB_PACKAGES)
-deps vm-deps lab-deps:
+arm64-deps: WANTED = qemu-system-arm qemu-user-static
+cross-deps: WANTED = $(CROSS_PACKAGES)
+cross-deps: deps multiarch
+deps vm-deps lab-deps arm64-deps cross-deps:
 	@missing=; for p in $(WANTED); do dpkg-query -W -f '$${db:Status-Status}' $$p 2>/dev/null | grep -qx installed || missing="$$missing $$p"; done; \
 	if [ -n "$$missing" ]; then echo "installing$$missing"; apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $$missing; fi
 
-bundle: deps $(SLIPWAY)
-	$(SLIPWAY) bundle build --kubernetes $(KUBERNETES)
+multiarch:
+	@dpkg --print-foreign-architectures | grep -qx $(CROSS_ARCH) || dpkg --add-architecture $(CROSS_ARCH)
+
+bundle: deps $(if $(CROSS),cross-deps) $(SLIPWAY)
+	for a in $(ARCHS); do $(SLIPWAY) bundle build --kubernetes $(KUBERNETES) --arch $$a || exit 1; done
 
 # One for each version of Kubernetes that is supported.
-bundles: deps $(SLIPWAY)
-	for v in $(SUPPORTED); do $(SLIPWAY) bundle build --kubernetes $$v || exit 1; done
+bundles: deps $(if $(CROSS),cross-deps) $(SLIPWAY)
+	for v in $(SUPPORTED); do for a in $(ARCHS); do $(SLIPWAY) bundle build --kubernetes $$v --arch $$a || exit 1; done; done
 
 $(NFPM):
 	GOBIN=$(CURDIR)/build/tools $(ROOMY) go install -ldflags "-s -w" github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM_VERSION)
@@ -70,7 +88,7 @@ vulncheck: $(SLIPWAY) $(GOVULNCHECK) $(if $(filter command,$(origin BUNDLE)),,bu
 
 # The folder that users install from: build/release/VERSION. KEY signs it; docs/releasing.md says more. FLAGS are those of cmd/release.
 # ONLY_BUNDLE=VERSION releases the bundle of that version of Kubernetes alone.
-release: deps $(GOVULNCHECK) $(if $(ONLY_BUNDLE),,$(NFPM))
+release: deps cross-deps $(GOVULNCHECK) $(if $(ONLY_BUNDLE),,$(NFPM))
 	@[ -n "$(KEY)" ] || { echo "which key signs the release? make release KEY=FILE (a new one: ssh-keygen -t ed25519 -f FILE)"; exit 1; }
 	go run ./cmd/release --key $(KEY) $(if $(VULNDB),--vulndb '$(VULNDB)') $(if $(ONLY_BUNDLE),--only-bundle $(ONLY_BUNDLE)) $(FLAGS)
 
@@ -161,6 +179,14 @@ $(VM_DISK): test/vm/trixie.sh | vm-deps
 test-vm: bundle vm-deps $(VM_BOX) $(VM_DISK)
 	go test -vet=off -tags vm -c -o build/vm/vm.test ./test
 	cd test && vm/libvirt.sh ../$(VM_BOX) ../build/vm/vm.test -test.count=1 -test.timeout 110m -test.v -test.run '$(RUN)'
+
+$(ARM64_DISK): test/vm/arm64.sh | deps arm64-deps
+	test/vm/arm64.sh $(@D)
+
+# An emulated arm64 machine as a worker among lab machines, and as a control plane. It needs an amd64 computer.
+test-arm64: lab-deps arm64-deps $(ARM64_DISK)
+	$(MAKE) bundle ARCH=all
+	go test -vet=off -tags lab,emulated -count=1 -timeout 110m -v -run '$(or $(RUN),^TestARM64)' ./test
 
 # Writes all modfiles again. With KUBERNETES=VERSION on the command line, that becomes the newest known patch of its minor version. See distro/README.md.
 .PHONY: pin

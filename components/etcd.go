@@ -124,11 +124,15 @@ func (in *Input) etcdCommand(n config.Node) []string {
 		state = "existing"
 	}
 	certs := layout.EtcdPKI + "/" // in the container
+	clients := "https://" + layout.Loopback(layout.EtcdClientPort) + "," + httpsURL(n.Address, layout.EtcdClientPort)
+	if n.Address.Is6() { // kubeadm's API server connects there, until a takeover has replaced it
+		clients += "," + httpsURL(netip.IPv6Loopback(), layout.EtcdClientPort)
+	}
 	return []string{
 		"etcd",
 		"--name=" + n.Name,
 		"--data-dir=" + layout.Etcd,
-		"--listen-client-urls=https://" + layout.Loopback(layout.EtcdClientPort) + "," + httpsURL(n.Address, layout.EtcdClientPort),
+		"--listen-client-urls=" + clients,
 		"--advertise-client-urls=" + httpsURL(n.Address, layout.EtcdClientPort),
 		"--listen-peer-urls=" + PeerURL(n),
 		"--initial-advertise-peer-urls=" + PeerURL(n),

@@ -72,7 +72,7 @@ func payload() Payload {
 		sum := sha256.Sum256([]byte(name))
 		return node.Blob{Digest: "sha256:" + hex.EncodeToString(sum[:]), Size: int64(len(name))}
 	}
-	p := Payload{Binaries: map[string]node.Binary{}, Images: map[string]node.Image{}}
+	p := Payload{Arch: "amd64", Binaries: map[string]node.Binary{}, Images: map[string]node.Image{}}
 	for _, name := range []string{"containerd", "containerd-shim-runc-v2", "ctr", "crictl", "runc", "bridge", "host-local", "loopback", "portmap"} {
 		p.Binaries[name] = node.Binary{SHA256: blob(name).Digest[7:], Size: 1000, Blob: blob(name + " packed")}
 	}

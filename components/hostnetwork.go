@@ -2,7 +2,6 @@ package components
 
 import (
 	"fmt"
-	"net/netip"
 	"path"
 	"slices"
 	"strings"
@@ -24,10 +23,10 @@ func (in *Input) serviceRoute(n config.Node) ([]node.Resource, error) {
 		return nil, nil
 	}
 	var routes []string
-	for i, services := range in.Cluster.Network.ServiceRanges() {
+	for _, services := range in.Cluster.Network.ServiceRanges() {
 		device := "lo"             // it never goes down, which would delete the route
 		if services.Addr().Is6() { // the kernel rejects all packets on an IPv6 route through lo
-			address := [...]netip.Addr{n.Address, n.SecondaryAddress}[i]
+			address := n.AddressFor(services.Addr())
 			if device = facts.Addresses[address.String()]; !layout.IsPlainPath("/" + device) {
 				return nil, fmt.Errorf("no interface with a plain name has the address %s", address)
 			}

@@ -20,6 +20,9 @@ type Input struct {
 	Facts       map[string]node.Facts // by node name
 	Unreachable []string              // names of unreachable nodes, which may have no Facts
 	Payload     Payload
+	// Platforms replaces Payload and ProgramPath in the state of each machine, by the architecture in its Facts. If it is
+	// nil, those two apply to all machines. API objects are the same for all architectures.
+	Platforms map[string]Platform
 
 	// Joined is set for a worker that ran `slipway join`. It has requested its first certificates itself, and
 	// Certs holds only the CA certificate.
@@ -61,9 +64,11 @@ type Logins struct {
 
 // Payload lists the binaries, images and CRDs that the bundle provides.
 type Payload struct {
+	Arch     string
 	Binaries map[string]node.Binary // Path is filled in here, by the component that installs it
 	Images   map[string]node.Image
-	Added    []string // names of the Images that the user added; all nodes that run pods get them
+	Sources  map[string]string // for each image, a digest that all architectures share; "" in an old bundle
+	Added    []string          // names of the Images that the user added; all nodes that run pods get them
 	// NoEnforcer is set for an old bundle that cannot enforce NetworkPolicies.
 	NoEnforcer bool
 	// NoCloud is set for an old bundle that has no cloud controller.

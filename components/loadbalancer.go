@@ -32,6 +32,10 @@ func (in *Input) RunsBalancer(n config.Node) bool {
 // BalancerState returns a partial state for n that has only the resources of its load balancer: HAProxy and, for a virtual
 // IP, keepalived.
 func (in *Input) BalancerState(n config.Node) (node.State, error) {
+	in, err := in.forMachine(n)
+	if err != nil {
+		return node.State{}, err
+	}
 	resources, err := in.loadBalancer(n)
 	if err != nil {
 		return node.State{}, fmt.Errorf("%s: %w", n.Name, err)

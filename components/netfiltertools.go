@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/internal/base/arch"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/templates"
@@ -31,7 +32,9 @@ func (in *Input) netfilterTools(n config.Node) ([]node.Resource, error) {
 	root := fmt.Sprintf("/opt/cni/slipway-tools-%.12s", strings.TrimPrefix(image.Manifest.Digest, "sha256:"))
 	out := []node.Resource{{File: &node.File{Path: root, LayerOf: &node.ImageFile{Ref: image.Ref, Path: "/usr/sbin/nft"}}}}
 	for _, c := range commands {
-		script, err := templates.Render("netfilter-tool.sh", map[string]any{"Name": c[0], "Root": root, "Command": c[1]})
+		script, err := templates.Render("netfilter-tool.sh", map[string]any{
+			"Name": c[0], "Root": root, "Command": c[1], "Triplet": arch.Triplet(in.Payload.Arch), "Loader": arch.Loader(in.Payload.Arch),
+		})
 		if err != nil {
 			return nil, err
 		}

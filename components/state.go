@@ -13,6 +13,10 @@ import (
 // do not need follow the kubelet. It returns an error if the bundle lacks a part, or if the cluster file sets a
 // protected flag.
 func (in *Input) State(n config.Node) (node.State, error) {
+	in, err := in.forMachine(n)
+	if err != nil {
+		return node.State{}, err
+	}
 	s := node.State{Version: node.StateVersion, Cluster: in.Certs.ClusterID(), ClusterName: in.Cluster.Name, Node: n.Name}
 	if len(in.Certs.EncryptionKey) > 0 { // a worker that joined by itself has none
 		// One key for each role: plans can group equal changes, and a worker cannot test guesses about a control plane's files.
@@ -34,7 +38,7 @@ func (in *Input) State(n config.Node) (node.State, error) {
 		s.Resources = append(s.Resources, resources...)
 	}
 	s.KeepsHost = in.Cluster.KeepsHosts()
-	s, err := s.WithHost(in.host(n))
+	s, err = s.WithHost(in.host(n))
 	if err != nil {
 		return node.State{}, exit.Errorf(exit.Input, "%s: %w", n.Name, err)
 	}

@@ -59,7 +59,7 @@ func (in *Input) manifestOf(p staticPod) (node.Resource, error) {
 		return node.Resource{}, err
 	}
 	all := append(slices.Clone(p.inputs), textFile("the pod itself", 0, spec))
-	mark := fingerprint(all, p.image)
+	mark := fingerprint(all, p.image.Manifest.Digest)
 	pod.Annotations, pod.UID = map[string]string{InputsAnnotation: mark}, p.uid(mark)
 	text, err := encode(pod)
 	if err != nil {
@@ -154,9 +154,9 @@ func httpGet(scheme corev1.URIScheme, host string, port int, path string) *corev
 
 // fingerprint is a hash over the paths and contents of files, and of the image itself, which may be
 // another under the same name. It reveals nothing of a secret key.
-func fingerprint(inputs []node.Resource, image node.Image) string {
+func fingerprint(inputs []node.Resource, imageDigest string) string {
 	h := sha256.New()
-	h.Write([]byte(image.Manifest.Digest))
+	h.Write([]byte(imageDigest))
 	for _, r := range readOnce(inputs) {
 		sum := sha256.Sum256(r.File.Content)
 		h.Write([]byte(r.File.Path))
@@ -171,7 +171,8 @@ func (in *Input) inputsOf(image string, data map[string]string) map[string]strin
 	for _, name := range slices.Sorted(maps.Keys(data)) {
 		files = append(files, textFile(name, 0, []byte(data[name])))
 	}
-	return map[string]string{InputsAnnotation: fingerprint(files, in.Payload.Images[image])}
+	digest := cmp.Or(in.Payload.Sources[image], in.Payload.Images[image].Manifest.Digest)
+	return map[string]string{InputsAnnotation: fingerprint(files, digest)}
 }
 
 // StaticPodState returns a partial state that only writes text as the manifest of the named static pod. cluster is the

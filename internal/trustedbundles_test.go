@@ -11,8 +11,7 @@ import (
 // TestBundlesAreOpenedTrusted lists the code that opens a bundle without bundle.OpenTrusted, so that no new path skips the check.
 func TestBundlesAreOpenedTrusted(t *testing.T) {
 	allowed := map[string]string{
-		"bootstrap/fleet/fleettest/fleet.go":  "tests",
-		"bootstrap/images/images.go":          "it has just written the file",
+		"bootstrap/images/load.go":            "it has just written the file",
 		"cmd/conformance/machines.go":         "never released",
 		"cmd/release/bundles.go":              "it has just built the file",
 		"cmd/slipway/bundle.go":               "inspect and verify run nothing",

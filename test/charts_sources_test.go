@@ -19,6 +19,7 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/registry"
 
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/client/helm"
 	"github.com/slipway/slipway/internal/config"
@@ -28,7 +29,7 @@ import (
 func TestChartSources(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("XDG_CACHE_HOME", dir)
-	b, err := bundle.Open(bundlePath(sourceTree(t), kubernetesVersion()))
+	b, err := bundle.OpenSet(bundle.Search{Kubernetes: kubernetesVersion(), Path: bundlePath(sourceTree(t), kubernetesVersion())}, event.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -59,9 +59,7 @@ func (c *cluster) examine() (*diagnose.Evidence, error) {
 		return nil, err
 	}
 	defer f.Close()
-	if f.Binary, err = agent.BinaryFromFile(c.binary); err != nil {
-		return nil, err
-	}
+	f.Binaries = agent.BinariesOf(c.binary)
 	x, err := doctor.ExamineCluster(c.t.Context(), f, diagnose.Object{})
 	return &x.Evidence, err
 }

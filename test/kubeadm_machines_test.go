@@ -143,9 +143,11 @@ for file in /opt/*images.tar; do ctr -n k8s.io images import --label io.cri-cont
 
 // balance is an external balancer on the operator's side of the lab: it hands connections to one machine after the other,
 // and to the next where one refuses.
-func (c *cluster) balance(backends ...string) string {
+func (c *cluster) balance(backends ...string) string { return c.balanceAt(c.net+".1", backends...) }
+
+func (c *cluster) balanceAt(address string, backends ...string) string {
 	c.t.Helper()
-	listener, err := net.Listen("tcp", c.net+".1:6443")
+	listener, err := net.Listen("tcp", net.JoinHostPort(address, "6443"))
 	if err != nil {
 		c.t.Fatal(err)
 	}

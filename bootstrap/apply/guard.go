@@ -30,7 +30,7 @@ func (a *Apply) guardFile() error {
 // guardSettings refuses values with which the bundle's kubelet or kube-proxy would not start.
 func (a *Apply) guardSettings(ctx context.Context) error {
 	f := a.fleet
-	objections, err := upstream.Check(ctx, f.Cluster, f.Bundle)
+	objections, err := upstream.Check(ctx, f.Cluster, f.Bundles)
 	if errors.Is(err, upstream.ErrUnavailable) {
 		fleet.Warn(f.Sink, err.Error())
 		return nil

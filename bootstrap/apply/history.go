@@ -92,9 +92,17 @@ func (a *Apply) compareOperators(p *plan.Plan) error {
 		p.Reverts = h.reverts
 		p.Warnings = append(p.Warnings, h.reverts...)
 	}
-	if !a.options.Rollback && len(fleet.WithChanges(a.fleet.Machines)) > 0 {
-		if h.olderBundle = h.log.DescribeOlderBundle(a.fleet.Bundle.Manifest()); h.olderBundle != "" {
+	if a.options.Rollback {
+		return nil
+	}
+	for _, arch := range slices.Sorted(maps.Keys(fleet.NamesByArch(fleet.WithChanges(a.fleet.Machines)))) {
+		b, err := a.fleet.Bundles.For(arch)
+		if err != nil {
+			return err
+		}
+		if h.olderBundle = h.log.DescribeOlderBundle(b.Manifest()); h.olderBundle != "" {
 			p.Warnings = append(p.Warnings, h.olderBundle)
+			break
 		}
 	}
 	return nil

@@ -20,7 +20,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
 	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/host"
@@ -172,14 +171,15 @@ func TestThePlanShowsWhatLeavingTakes(t *testing.T) {
 func compareUnchanged(t *testing.T, r *Apply) {
 	t.Helper()
 	f, path := r.fleet, filepath.Join(t.TempDir(), "cluster.bundle")
-	bundletest.WriteCluster(t, path, f.Cluster.Kubernetes)
-	b, err := bundle.Open(path)
-	if err = errors.Join(err, f.Bundle.Close()); err != nil {
+	bundletest.WriteCluster(t, path, f.Cluster.Kubernetes, "amd64")
+	f.Bundles.Close()
+	f.Cluster.Bundle = path
+	err := f.OpenBundle()
+	if err != nil {
 		t.Fatal(err)
 	}
-	f.Bundle = b
 	for _, m := range f.Machines {
-		m.Agent, m.Facts.EtcdUser = agent.New(unchanged{}, f.Binary), node.Account{Name: "etcd", User: 379, Group: 379}
+		m.Agent, m.Facts.EtcdUser = agent.New(unchanged{}, f.Binaries), node.Account{Name: "etcd", User: 379, Group: 379}
 	}
 	if r.desired, err = desired.Read(t.Context(), f, r.members.Entries); err != nil {
 		t.Fatal(err)

@@ -83,11 +83,16 @@ func (s *session) Run(ctx context.Context, c host.Command) (err error) {
 }
 
 func (s *session) run(ctx context.Context, args []string, in []byte) (out []byte, err error) {
+	if err := s.m.checkAgent(fmt.Append(nil, args)); err != nil {
+		return nil, err
+	}
 	switch m := s.m; {
 	case args[0] == "env":
 		return s.runAgent(ctx, args, in)
 	case args[0] == "test": // every machine has the program
 	case slices.Contains(args, "slipway-tokens"): // no pod has a token
+	case args[0] == "uname":
+		out = m.uname()
 	case args[0] == "touch":
 		m.touchOperation()
 	case slices.Contains(args, "slipway-fetch"):
@@ -211,7 +216,10 @@ func (s *session) change(ctx context.Context, verb string, env map[string]string
 	defer release()
 	switch verb {
 	case "converge":
-		return decode(in, func(s node.State) (any, error) { return nil, m.converge(s) })
+		return decode(in, func(wanted node.State) (any, error) {
+			s.w.checkArch(m, wanted)
+			return nil, m.converge(wanted)
+		})
 	case "revert":
 		if m.last == nil {
 			return nil, errors.New("the machine was never whole")
@@ -279,7 +287,7 @@ var clientCertificate = regexp.MustCompile(`client-certificate-data: (.*)`)
 
 func (m *machine) facts(ask node.FactsRequest) (node.Facts, error) {
 	f := node.Facts{
-		Time: time.Now(), Hostname: m.name, MachineID: m.name, Arch: "amd64", Systemd: true, Cgroup: 2, CPUs: 2, MemoryBytes: 4 << 30,
+		Time: time.Now(), Hostname: m.name, MachineID: m.name, Arch: m.arch(), Systemd: true, Cgroup: 2, CPUs: 2, MemoryBytes: 4 << 30,
 		Addresses: map[string]string{m.address: "eth0"}, MTU: map[string]int{"eth0": 1500}, Resolvers: []string{"192.0.2.53"},
 		EtcdUser: node.Account{Name: "etcd", User: 900, Group: 900}, EtcdData: m.dataState(), Copy: m.file(layout.Copy) != nil,
 		Certificates: map[string][]byte{},

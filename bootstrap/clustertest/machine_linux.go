@@ -211,7 +211,7 @@ func (m *machine) startKubelet() {
 		return
 	}
 	version, newer := Versions()
-	if node.Hash([]byte("kube "+newer)) == binary.Blob.Digest {
+	if node.Hash([]byte("kube "+newer+" "+m.arch())) == binary.Blob.Digest {
 		version = newer
 	}
 	m.programs["kubelet"] = program{version: version, started: time.Now(),

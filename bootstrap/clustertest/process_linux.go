@@ -85,7 +85,7 @@ func (w *World) Run(c Command, fault Fault) *Process {
 	f, err := fleet.Open(c.Cluster, event.SinkFunc(p.noteEvent),
 		fleet.Options{Connector: connector{p}, Timeout: 20 * time.Second})
 	if p.Err = err; err == nil {
-		f.Binary = agent.BinaryFromDigest(strings.Repeat("0", 64))
+		f.Binaries = agent.BinariesWithoutContent()
 		p.Err = c.Do(ctx, f)
 		f.Close()
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/distro/addons/rmtree"
+	"github.com/slipway/slipway/internal/base/arch"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -23,7 +24,7 @@ import (
 	"github.com/slipway/slipway/internal/node/inventory"
 )
 
-// World is the machines cp-1 to cp-4, w-1 and w-2, all that runs on them, and the operators' files.
+// World is the machines cp-1 to cp-4, w-1 and w-2, all that runs on them, and the operators' files. cp-2 and w-2 are arm64.
 // Use it inside a synctest bubble. Its methods may be called while a command runs.
 type World struct {
 	// Dir has the bundles, the operators' state directories, and a folder for each machine.
@@ -59,8 +60,12 @@ func Address(name string) netip.Addr {
 // Versions returns the two versions of Kubernetes that a World has bundles for.
 func Versions() (older, newer string) { return versiontest.Previous(), kubeversion.Default() }
 
-// Bundle returns the path of the bundle for a version.
-func (w *World) Bundle(version string) string { return filepath.Join(w.Dir, version+".bundle") }
+// Bundle returns the path of the amd64 bundle for a version.
+func (w *World) Bundle(version string) string { return w.bundleFor(version, arch.AMD64) }
+
+func (w *World) bundleFor(version, architecture string) string {
+	return filepath.Join(w.Dir, version+"-"+architecture+".bundle")
+}
 
 func newWorld(t *testing.T) *World {
 	// In memory, fsync costs nothing.
@@ -76,8 +81,10 @@ func newWorld(t *testing.T) *World {
 		w.machines = append(w.machines, m)
 	}
 	older, newer := Versions()
-	bundletest.WriteCluster(t, w.Bundle(older), older)
-	bundletest.WriteCluster(t, w.Bundle(newer), newer)
+	for _, architecture := range arch.Names() {
+		bundletest.WriteCluster(t, w.bundleFor(older, architecture), older, architecture)
+		bundletest.WriteCluster(t, w.bundleFor(newer, architecture), newer, architecture)
+	}
 	return w
 }
 

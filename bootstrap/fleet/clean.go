@@ -11,7 +11,7 @@ import (
 // Clean removes the cluster and all that Slipway installed from m. It moves etcd's data aside, or deletes it if purge
 // is set. The machine refuses if it belongs to another cluster by now.
 func (m *Machine) Clean(ctx context.Context, purge bool, sink event.Sink) error {
-	program, err := m.Agent.BinaryPath()
+	program, err := m.Agent.BinaryPath(ctx)
 	if err != nil {
 		return err
 	}

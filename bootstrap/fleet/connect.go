@@ -174,7 +174,7 @@ func (m *Machine) run(ctx context.Context, c host.Command) error {
 
 // setHost sets m.Host to h, and m.Agent to an agent that uses h.
 func (m *Machine) setHost(h host.Host) {
-	m.Host, m.Agent = h, agent.New(h, m.fleet.Binary)
+	m.Host, m.Agent = h, agent.New(h, m.fleet.Binaries)
 	m.Agent.Peer = agent.Peer{Peers: m.fleet.peers, Name: m.Node.Name, Address: m.Node.Address,
 		Seed: m.Node.Role == config.ControlPlane, Sink: m.fleet.Sink}
 	if m.Node.Role == config.Worker && m.fleet.skipped.allowed { // one that hangs must not hold up the others

@@ -41,7 +41,7 @@ func (n network) Host(ctx context.Context, node config.Node) (host.Host, error) 
 	f := n.fleet
 	options.Shared, options.Config, options.Asker = &f.ssh, f.operator.config, f.operator.asker
 	options.TunnelCommand = func(ctx context.Context, h host.Host) ([]string, error) {
-		return agent.New(h, f.Binary).TunnelCommand(ctx)
+		return agent.New(h, f.Binaries).TunnelCommand(ctx)
 	}
 	h, err := host.Connect(ctx, options)
 	if key, refused := errors.AsType[*host.HostKeyError](err); refused && key.Known == "" {

@@ -4,7 +4,6 @@ package fleet
 
 import (
 	"fmt"
-	"path/filepath"
 	"time"
 
 	"github.com/slipway/slipway/internal/base/event"
@@ -49,10 +48,11 @@ type Fleet struct {
 	// TrustedBundles starts as Cluster.TrustedBundles, and stays when a stored declaration replaces Cluster.
 	TrustedBundles []string
 
-	Binary agent.Binary   // the program that is sent to machines
-	Bundle *bundle.Bundle // nil until OpenBundle
-	Dir    *statedir.Dir  // nil if the command has no state directory
-	Certs  *pki.Set       // nil until the keys are loaded
+	Binaries agent.Binaries // the program that is sent to machines
+	Bundles  *bundle.Set    // nil until OpenBundle
+	Bundle   *bundle.Bundle // one of Bundles, for what they all share, such as versions and names of images
+	Dir      *statedir.Dir  // nil if the command has no state directory
+	Certs    *pki.Set       // nil until the keys are loaded
 	// Restoring is set while a restore replaces the data of etcd, and all API servers.
 	Restoring bool
 
@@ -74,7 +74,7 @@ type Fleet struct {
 
 // New returns a fleet without a state directory. It connects to nothing and does not open the bundle.
 func New(c *config.Cluster, sink event.Sink, o Options) (*Fleet, error) {
-	binary, err := agent.Self()
+	binaries, err := agent.Self()
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +82,7 @@ func New(c *config.Cluster, sink event.Sink, o Options) (*Fleet, error) {
 	if o.Observer != nil {
 		sink = event.Tee(o.Observer, sink)
 	}
-	return &Fleet{Cluster: c, TrustedBundles: c.TrustedBundles, Sink: sink, Options: o, Binary: binary,
+	return &Fleet{Cluster: c, TrustedBundles: c.TrustedBundles, Sink: sink, Options: o, Binaries: binaries,
 		operator: operator}, nil
 }
 
@@ -116,39 +116,11 @@ func (f *Fleet) ReadStoredCerts() (*pki.Set, error) {
 	return f.Dir.Load()
 }
 
-// OpenBundle finds the bundle, opens it, and sets f.Bundle. It refuses a bundle that is not trusted or is for another
-// Kubernetes version. Commands that install nothing need not call it.
-func (f *Fleet) OpenBundle() (err error) {
-	f.Bundle, err = OpenBundle(f.Cluster, f.Binary.Path, f.TrustedBundles, f.Sink)
-	return err
-}
-
-// OpenBundle opens the bundle that c names, or else the one that [bundle.Find] finds for the executable. It refuses a
-// bundle that is not trusted, or that is for another version. The caller must close it.
-func OpenBundle(c *config.Cluster, executable string, trusted []string, sink event.Sink) (_ *bundle.Bundle, err error) {
-	path := c.Bundle
-	if path == "" {
-		if path, err = bundle.Find(filepath.Dir(c.File), executable, c.Kubernetes); err != nil {
-			return nil, err
-		}
-	}
-	b, err := bundle.OpenTrusted(path, trusted, sink)
-	if err != nil {
-		return nil, err
-	}
-	if v := b.Manifest().Kubernetes; v != c.Kubernetes {
-		_ = b.Close() // it was only read
-		return nil, fmt.Errorf("bundle %s is for Kubernetes %s, and the cluster of %s: name another bundle or build one",
-			path, v, c.Kubernetes)
-	}
-	return b, nil
-}
-
 // Fork returns a new fleet for the same cluster that reports to sink. It shares f's options and state directory, and
 // has no machines, keys or bundle. The caller must call [Fleet.Disconnect] on it before closing f.
 func (f *Fleet) Fork(sink event.Sink) *Fleet {
 	return &Fleet{Cluster: f.Cluster, TrustedBundles: f.TrustedBundles, Sink: sink, Options: f.Options,
-		Binary: f.Binary, Dir: f.Dir, operator: f.operator}
+		Binaries: f.Binaries, Dir: f.Dir, operator: f.operator}
 }
 
 // Close calls [Fleet.Disconnect] and unlocks the state directory.
@@ -172,7 +144,7 @@ func (f *Fleet) Disconnect() {
 		}
 	}
 	f.ssh.Close()
-	if f.Bundle != nil {
-		_ = f.Bundle.Close() // read only
+	if f.Bundles != nil {
+		f.Bundles.Close()
 	}
 }

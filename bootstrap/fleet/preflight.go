@@ -3,6 +3,7 @@ package fleet
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/slipway/slipway/internal/check/preflight"
@@ -47,6 +48,10 @@ func FlagWarnings(f *Fleet) (out []string, err error) {
 // Preflight checks the facts of the observed machines. The error lists all that forbids installing on them.
 // Each warning appears once, with the names of all machines that it is about.
 func Preflight(f *Fleet, observed []*Machine) (texts []string, err error) {
+	bundles, err := f.SelectBundles()
+	if err != nil {
+		return nil, err
+	}
 	var machines []preflight.Machine
 	for _, m := range observed {
 		machines = append(machines, preflight.Machine{Node: m.Node, Facts: m.Facts, Skew: m.Skew,
@@ -74,11 +79,11 @@ func Preflight(f *Fleet, observed []*Machine) (texts []string, err error) {
 		texts = append(texts, strings.Join(about[text], ", ")+": "+text)
 	}
 	old, err := FlagWarnings(f)
-	return append(texts, old...), errors.Join(append(unfit, err)...)
+	return slices.Concat(texts, addedImageWarnings(observed, bundles), old), errors.Join(append(unfit, err)...)
 }
 
 // PayloadBytes returns the size in bytes of the programs and images that m's role gets from the bundle. It returns 0 if m
-// belongs to a cluster already.
+// belongs to a cluster already. Architectures differ little in size, so it counts in f.Bundle for all of them.
 func PayloadBytes(f *Fleet, m *Machine) (bytes int64) {
 	if m.Facts.Cluster != "" {
 		return 0

@@ -30,9 +30,9 @@ func TestPreflight(t *testing.T) {
 		t.Error(diff)
 	}
 
-	r.Machines[0].Facts.Arch, r.Machines[1].Facts.DiskFree["/"] = "arm64", 0
+	r.Machines[0].Facts.Systemd, r.Machines[1].Facts.DiskFree["/"] = false, 0
 	_, err = fleet.Preflight(r, r.Machines)
-	if !errors.Is(err, fleet.ErrUnfit) || err.Error() != "cp-1: architecture is arm64\nw-1: 0 MiB free below /, 512 MiB are needed" {
+	if !errors.Is(err, fleet.ErrUnfit) || err.Error() != "cp-1: systemd is not in charge of this machine\nw-1: 0 MiB free below /, 512 MiB are needed" {
 		t.Errorf("%v", err)
 	}
 }

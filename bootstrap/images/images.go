@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -15,9 +14,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/base/scratch"
-	"github.com/slipway/slipway/internal/bundle"
-	"github.com/slipway/slipway/internal/bundle/imagefile"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
@@ -28,26 +24,6 @@ type inputError struct{ error }
 
 // ExitCode is for exit.Code.
 func (inputError) ExitCode() int { return exit.Input }
-
-// Open opens the named image archives, such as docker save writes, and reads their images for the architecture arch.
-// The caller must call closeAll.
-func Open(arch string, names []string) (files []*imagefile.File, closeAll func() error, err error) {
-	closeAll = func() error {
-		var errs []error
-		for _, f := range files {
-			errs = append(errs, f.Close())
-		}
-		return errors.Join(errs...)
-	}
-	for _, name := range names {
-		f, err := imagefile.Open(name, arch)
-		if err != nil {
-			return nil, nil, inputError{errors.Join(err, closeAll())}
-		}
-		files = append(files, f)
-	}
-	return files, closeAll, nil
-}
 
 // reach connects to the named nodes, or to all that run pods if none is named.
 func reach(ctx context.Context, f *fleet.Fleet, names []string) error {
@@ -70,50 +46,6 @@ func reach(ctx context.Context, f *fleet.Fleet, names []string) error {
 		return n.Role == config.LoadBalancer || len(names) > 0 && !slices.Contains(names, n.Name)
 	}))
 	return f.RunParallelStage("connect", f.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.Reach(ctx) })
-}
-
-// Load imports all images in the named archive files on the given nodes, or on all control planes and workers if nodes
-// is empty. A node receives only the blobs that it lacks. Load returns the references of the images.
-func Load(ctx context.Context, f *fleet.Fleet, names, nodes []string) (refs []string, err error) {
-	if err := reach(ctx, f, nodes); err != nil {
-		return nil, err
-	}
-	facts, err := f.Machines[0].Agent.GatherFacts(ctx, node.FactsRequest{})
-	if err != nil {
-		return nil, err
-	}
-	arch := facts.Arch
-	files, closeFiles, err := Open(arch, names)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, closeFiles()) }()
-	dir, err := scratch.New(os.TempDir(), "slipway-images-")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, dir.Remove()) }()
-	if err := bundle.WriteImages(dir.Path("images.bundle"), arch, files...); err != nil {
-		return nil, err
-	}
-	packed, err := bundle.Open(dir.Path("images.bundle"))
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, packed.Close()) }()
-	var images []node.Image
-	var needed []node.Change
-	for _, i := range packed.Manifest().Images {
-		resource := i.Resource()
-		images, refs = append(images, *resource.Image), append(refs, i.Ref)
-		needed = append(needed, node.Change{ID: resource.ID(), Action: node.Create, Blobs: resource.Blobs()})
-	}
-	return refs, f.RunParallelStage("images", f.Machines, func(m *fleet.Machine, sink event.Sink) error {
-		if err := m.Agent.SendBlobs(ctx, packed, needed, sink); err != nil {
-			return err
-		}
-		return m.Agent.LoadImages(ctx, images, sink)
-	})
 }
 
 // Image is a container image with the nodes that have it.

@@ -46,7 +46,7 @@ func Helm(ctx context.Context, f *fleet.Fleet, args ...string) (*exec.Cmd, error
 	if err := f.OpenBundle(); err != nil {
 		return nil, err
 	}
-	program, err := helm.Find(ctx, f.Bundle)
+	program, err := helm.Find(ctx, f.Bundles)
 	if err != nil {
 		return nil, err
 	}
@@ -102,9 +102,9 @@ func keep(dir string, kubeconfig []byte) (string, error) {
 }
 
 func findKubectl(f *fleet.Fleet) (string, error) {
-	why := openBundle(f)
+	b, why := openBundle(f)
 	if why == nil {
-		return f.Bundle.Unpack("kube", "kubectl")
+		return b.Unpack("kube", "kubectl")
 	}
 	if !errors.Is(why, fs.ErrNotExist) { // a bundle that is damaged, or that others can change
 		return "", why
@@ -118,12 +118,12 @@ func findKubectl(f *fleet.Fleet) (string, error) {
 
 // openBundle opens the cluster's bundle. The error is fs.ErrNotExist if there is none whose programs run on this
 // machine, and says why.
-func openBundle(f *fleet.Fleet) error {
+func openBundle(f *fleet.Fleet) (*bundle.Bundle, error) {
 	if runtime.GOOS != "linux" {
-		return bundle.AbsentError("the programs in a bundle run on Linux only")
+		return nil, bundle.AbsentError("the programs in a bundle run on Linux only")
 	}
 	if err := f.OpenBundle(); err != nil {
-		return err
+		return nil, err
 	}
-	return f.Bundle.CheckRunsHere()
+	return f.Bundles.For(runtime.GOARCH)
 }

@@ -66,9 +66,7 @@ func (s *suite) withImages(ctx context.Context, path, tests string, do func(vari
 	}
 	defer f.Close()
 	// Where sshd forbids forwarding, the agent opens the connections. This program is no agent.
-	if f.Binary, err = agent.BinaryFromFile(filepath.Join("bin", "slipway")); err != nil {
-		return err
-	}
+	f.Binaries = agent.BinariesOf(filepath.Join("bin", "slipway"))
 	if err := f.Connect(ctx); err != nil {
 		return err
 	}

@@ -88,11 +88,13 @@ func (m *maker) checkFlaws(ctx context.Context) error {
 		programs = append(programs, p)
 	}
 	for _, version := range m.kubernetes {
-		found, err := vulncheck.ReadBundle(ctx, filepath.Join(m.dir, bundle.FileName(version, runtime.GOARCH)))
-		if err != nil {
-			return err
+		for _, arch := range m.architectures {
+			found, err := vulncheck.ReadBundle(ctx, filepath.Join(m.dir, bundle.FileName(version, arch)))
+			if err != nil {
+				return err
+			}
+			programs = append(programs, found...)
 		}
-		programs = append(programs, found...)
 	}
 	report, err := m.checker.Check(ctx, programs)
 	if err != nil {

@@ -7,11 +7,11 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"runtime"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
+	"github.com/slipway/slipway/internal/base/arch"
 	"github.com/slipway/slipway/internal/bundle/vulncheck"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
@@ -30,10 +30,10 @@ func newRelease() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "release --key FILE",
 		Short: "Make the folder from which users install Slipway",
-		Long: `Release compiles slipway for each platform and builds a bundle for each version of Kubernetes. It stops
-at a known flaw that is not accepted. It adds packages, licences, a list of parts and release notes,
-and signs everything. Run it in the source tree. The same commit, Go release, key and database of
-flaws give the same bytes.`,
+		Long: `Release compiles slipway for each platform and builds a bundle for each version of Kubernetes and each
+architecture. It stops at a known flaw that is not accepted. It adds packages, licences, a list of parts
+and release notes, and signs everything. Run it in the source tree. The same commit, Go release, key
+and database of flaws give the same bytes.`,
 		Example: `  ssh-keygen -t ed25519 -f ~/.ssh/slipway-release
   go run ./cmd/release --key ~/.ssh/slipway-release`,
 		Args:          cobra.NoArgs,
@@ -51,6 +51,7 @@ flaws give the same bytes.`,
 	f.StringVar(&m.govulncheck, "govulncheck", filepath.Join("build", "tools", "govulncheck"), "the program govulncheck")
 	f.StringVar(&m.out, "out", filepath.Join("build", "release"), "folder for the release's own folder")
 	f.StringSliceVar(&m.platforms, "platforms", []string{"linux/amd64", "linux/arm64", "darwin/amd64", "darwin/arm64"}, "systems for which slipway is compiled")
+	f.StringSliceVar(&m.architectures, "arch", arch.Names(), "architectures of the machines that the release supports")
 	f.StringSliceVar(&m.kubernetes, "kubernetes", kubeversion.Known().Maintained().Newest(), "versions of Kubernetes for which there is a bundle")
 	f.StringVar(&m.nfpm, "nfpm", filepath.Join("build", "tools", "nfpm"), "the program nfpm, which makes .deb and .rpm packages")
 	cmd.MarkFlagsMutuallyExclusive("only-bundle", "kubernetes")
@@ -58,9 +59,3 @@ flaws give the same bytes.`,
 	_ = cmd.MarkFlagRequired("key") // fails only for a flag that does not exist
 	return cmd
 }
-
-// machines is the platform of a cluster's machines.
-const machines = "linux/amd64"
-
-// host is the platform of this computer.
-func host() string { return runtime.GOOS + "/" + runtime.GOARCH }

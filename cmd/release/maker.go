@@ -1,15 +1,20 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/slipway/slipway/internal/base/arch"
+	"github.com/slipway/slipway/internal/bundle/compile"
 	"github.com/slipway/slipway/internal/bundle/release"
 	"github.com/slipway/slipway/internal/bundle/vulncheck"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -17,13 +22,14 @@ import (
 
 // options say what to release.
 type options struct {
-	keyFile    string
-	unsigned   bool
-	out        string
-	platforms  []string
-	kubernetes []string
-	onlyBundle string // version of Kubernetes whose bundle is released alone, or ""
-	nfpm       string
+	keyFile       string
+	unsigned      bool
+	out           string
+	platforms     []string
+	architectures []string // of machines
+	kubernetes    []string
+	onlyBundle    string // version of Kubernetes whose bundle is released alone, or ""
+	nfpm          string
 	flawPolicy
 }
 
@@ -115,12 +121,17 @@ func (m *maker) prepare(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if host() != machines {
-		return fmt.Errorf("bundles are built on %s, and this is %s", machines, host())
+	if runtime.GOOS != "linux" || !slices.Contains(m.architectures, runtime.GOARCH) {
+		return fmt.Errorf("a release is made on Linux with one of the architectures in --arch, and this is %s/%s", runtime.GOOS, runtime.GOARCH)
+	}
+	for _, name := range m.architectures {
+		if err := cmp.Or(arch.Check(name), compile.CheckCrossTools(name)); err != nil {
+			return err
+		}
 	}
 	for _, p := range m.platforms {
 		if _, _, ok := strings.Cut(p, "/"); !ok {
-			return fmt.Errorf("platform %q: expected a system and an architecture, such as %s", p, machines)
+			return fmt.Errorf("platform %q: expected a system and an architecture, such as linux/amd64", p)
 		}
 	}
 	if m.checker, err = m.openChecker(ctx); err != nil {

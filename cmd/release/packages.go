@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"text/template"
 	"time"
@@ -55,7 +56,7 @@ func (m *maker) packages(ctx context.Context) error {
 
 // helpTexts has the program write its man pages and what shells complete.
 func (m *maker) helpTexts(ctx context.Context) error {
-	program := m.program(machines)
+	program := m.agent(runtime.GOARCH)
 	if out, err := exec.CommandContext(ctx, program, "man", "--out", filepath.Join(m.scratch, "man")).CombinedOutput(); err != nil {
 		return fmt.Errorf("man pages: %w\n%s", err, out)
 	}

@@ -17,9 +17,10 @@ import (
 // parts is all that a release is made of.
 type parts struct {
 	programs []program
-	debian   map[string]string   // package → version
-	in       map[string][]string // file of the release → Debian packages in it
+	debian   map[string][]debianPackage // by the file of the release that has them
 }
+
+type debianPackage struct{ name, version, arch string }
 
 // program is a compiled program, and the modules that are in it.
 type program struct {
@@ -34,23 +35,24 @@ type module struct{ path, version string }
 func (m module) String() string { return m.path + "@" + m.version }
 
 // addBundle notes a bundle's programs and Debian packages.
-func (p *parts) addBundle(file string, made bundle.Report) error {
+func (p *parts) addBundle(file, arch string, made bundle.Report) error {
 	for _, name := range slices.Sorted(maps.Keys(made.Executables)) {
 		if err := p.addProgram(name, file, made.Executables[name]); err != nil {
 			return err
 		}
 	}
-	linked, err := linkedLibraries()
+	linked, err := linkedLibraries(arch)
 	if err != nil {
 		return err
 	}
 	if p.debian == nil {
-		p.debian, p.in = map[string]string{}, map[string][]string{}
+		p.debian = map[string][]debianPackage{}
 	}
-	maps.Copy(p.debian, made.Debian)
-	maps.Copy(p.debian, linked)
-	p.in[file] = slices.Sorted(maps.Keys(made.Debian))
-	p.in[file] = append(p.in[file], slices.Sorted(maps.Keys(linked))...)
+	for _, versions := range []map[string]string{made.Debian, linked} {
+		for _, name := range slices.Sorted(maps.Keys(versions)) {
+			p.debian[file] = append(p.debian[file], debianPackage{name, versions[name], arch})
+		}
+	}
 	return nil
 }
 
@@ -101,10 +103,10 @@ func (p *parts) modules() []module {
 func linkedPackages() []string { return []string{"libc6-dev", "libseccomp-dev"} }
 
 // linkedLibraries are these packages with their versions.
-func linkedLibraries() (map[string]string, error) {
+func linkedLibraries(arch string) (map[string]string, error) {
 	versions := map[string]string{}
 	for _, name := range linkedPackages() {
-		version, err := exec.Command("dpkg-query", "-W", "-f", "${Version}", name).Output()
+		version, err := exec.Command("dpkg-query", "-W", "-f", "${Version}", name+":"+arch).Output()
 		if err != nil {
 			return nil, fmt.Errorf("version of %s: %w", name, err)
 		}

@@ -2,16 +2,17 @@ package main
 
 import (
 	"context"
+	"crypto/sha256"
 	"debug/buildinfo"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
+	"runtime"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
@@ -21,31 +22,31 @@ import (
 	"github.com/slipway/slipway/internal/client/agent"
 )
 
-// compile makes a slipway for each platform. The machines' one comes first: those for other systems carry it.
+// compile makes a slipway for each platform. Each one embeds the agents, so all operators give machines the same bytes.
 func (m *maker) compile(ctx context.Context) error {
-	if err := m.goBuild(ctx, machines); err != nil {
-		return err
+	for _, arch := range m.architectures {
+		if err := m.goBuild(ctx, "linux/"+arch, m.agent(arch)); err != nil {
+			return err
+		}
 	}
-	info, err := buildinfo.ReadFile(m.program(machines))
+	info, err := buildinfo.ReadFile(m.agent(runtime.GOARCH))
 	if err != nil {
 		return err
 	}
 	if err := m.dateFrom(release.BuildFromInfo(info)); err != nil {
 		return err
 	}
-	others := slices.DeleteFunc(slices.Clone(m.platforms), func(p string) bool { return p == machines })
-	if len(others) > 0 {
-		overlay, err := m.carry()
-		if err != nil {
-			return err
-		}
-		for _, platform := range others {
-			if err := m.goBuild(ctx, platform, "-overlay="+overlay); err != nil {
+	writeOverlay := sync.OnceValues(m.writeOverlay)
+	for _, platform := range m.platforms {
+		if !m.isOnlyAgent(platform) {
+			overlay, err := writeOverlay()
+			if err != nil {
+				return err
+			}
+			if err := m.goBuild(ctx, platform, m.program(platform), "-overlay="+overlay); err != nil {
 				return err
 			}
 		}
-	}
-	for _, platform := range m.platforms {
 		if err := m.parts.addProgram("slipway for "+platform, m.archiveName(platform), m.program(platform)); err != nil {
 			return err
 		}
@@ -68,17 +69,28 @@ func (m *maker) dateFrom(source release.Build) (err error) {
 	return err
 }
 
+// agent returns the path of the slipway that runs on machines of an architecture.
+func (m *maker) agent(arch string) string { return filepath.Join(m.scratch, "agent-"+arch, "slipway") }
+
+// isOnlyAgent reports whether all machines have that platform. Its program then need not embed anything.
+func (m *maker) isOnlyAgent(platform string) bool {
+	return len(m.architectures) == 1 && platform == "linux/"+m.architectures[0]
+}
+
 // program is where the slipway for a platform is.
 func (m *maker) program(platform string) string {
+	if m.isOnlyAgent(platform) {
+		return m.agent(m.architectures[0])
+	}
 	return filepath.Join(m.scratch, strings.ReplaceAll(platform, "/", "-"), "slipway")
 }
 
-func (m *maker) goBuild(ctx context.Context, platform string, flags ...string) error {
+func (m *maker) goBuild(ctx context.Context, platform, path string, flags ...string) error {
 	system, arch, _ := strings.Cut(platform, "/")
 	known := exec.CommandContext(ctx, "git", "rev-parse", "HEAD").Run() == nil
 	args := append([]string{"build", fmt.Sprintf("-buildvcs=%t", known)}, flags...)
 	args = append(args, "-ldflags=-s -w -X github.com/slipway/slipway/internal/bundle/release.key="+m.signer.EncodedPublicKey(),
-		"-o", m.program(platform), "./cmd/slipway")
+		"-o", path, "./cmd/slipway")
 	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Env = compile.GoEnv("GOOS="+system, "GOARCH="+arch)
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -87,41 +99,39 @@ func (m *maker) goBuild(ctx context.Context, platform string, flags ...string) e
 	return nil
 }
 
-// carry compresses the machines' program, and tells go build by an overlay to find it in the source tree.
-func (m *maker) carry() (overlay string, err error) {
-	packed := filepath.Join(m.scratch, filepath.Base(agent.EmbeddedPath))
-	if err := compress(m.program(machines), packed); err != nil {
-		return "", err
-	}
-	place, err := filepath.Abs(filepath.Join("internal", "client", "agent", agent.EmbeddedPath))
+// writeOverlay compresses the agents, and returns the path of an overlay with which go build embeds them.
+func (m *maker) writeOverlay() (overlay string, err error) {
+	source, err := filepath.Abs(filepath.Join("internal", "client", "agent"))
 	if err != nil {
 		return "", err
 	}
-	text, err := json.Marshal(map[string]map[string]string{"Replace": {place: packed}})
+	// With one goroutine, the result is the same everywhere.
+	packer, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedBetterCompression), zstd.WithEncoderConcurrency(1))
+	if err != nil {
+		return "", err
+	}
+	replace := map[string]string{}
+	for _, arch := range m.architectures {
+		program, err := os.ReadFile(m.agent(arch))
+		if err != nil {
+			return "", err
+		}
+		packed, sum := agent.EmbeddedPaths(arch)
+		for name, content := range map[string][]byte{
+			packed: packer.EncodeAll(program, nil),
+			sum:    fmt.Appendf(nil, "%x %d", sha256.Sum256(program), len(program)),
+		} {
+			path := filepath.Join(m.scratch, filepath.Base(name))
+			if err := os.WriteFile(path, content, 0o600); err != nil {
+				return "", err
+			}
+			replace[filepath.Join(source, name)] = path
+		}
+	}
+	text, err := json.Marshal(map[string]map[string]string{"Replace": replace})
 	if err != nil {
 		return "", err
 	}
 	overlay = filepath.Join(m.scratch, "overlay.json")
 	return overlay, os.WriteFile(overlay, text, 0o600)
-}
-
-func compress(from, to string) (err error) {
-	in, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	out, err := os.Create(to)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, out.Close()) }()
-	enc, err := zstd.NewWriter(out, zstd.WithEncoderLevel(zstd.SpeedBetterCompression), zstd.WithEncoderConcurrency(1)) // the same bytes everywhere
-	if err != nil {
-		return err
-	}
-	if _, err := io.Copy(enc, in); err != nil {
-		return err
-	}
-	return enc.Close()
 }

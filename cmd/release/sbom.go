@@ -51,15 +51,19 @@ func (m *maker) writeParts(context.Context) error {
 			PackageLicenseConcluded: unknown, PackageLicenseDeclared: strings.Join(m.licenses.ids[module.String()], " AND "),
 			PackageExternalReferences: locator("pkg:golang/" + module.String())})
 	}
-	for _, name := range slices.Sorted(maps.Keys(m.parts.debian)) {
-		version := m.parts.debian[name]
-		doc.Packages = append(doc.Packages, &v2_3.Package{PackageName: name, PackageVersion: version,
-			PackageSPDXIdentifier: id("deb", name, version), PackageDownloadLocation: unknown, PackageLicenseConcluded: unknown, PackageLicenseDeclared: unknown,
-			PackageExternalReferences: locator("pkg:deb/debian/" + name + "@" + strings.ReplaceAll(version, "+", "%2B") + "?arch=amd64&distro=debian-12")})
-	}
-	for _, file := range slices.Sorted(maps.Keys(m.parts.in)) {
-		for _, name := range m.parts.in[file] {
-			relate(doc, files[file], common.TypeRelationshipContains, id("deb", name, m.parts.debian[name]))
+	listed := map[debianPackage]bool{}
+	for _, file := range slices.Sorted(maps.Keys(m.parts.debian)) {
+		for _, p := range m.parts.debian[file] {
+			element := id("deb", p.name, p.version, p.arch)
+			relate(doc, files[file], common.TypeRelationshipContains, element)
+			if listed[p] {
+				continue
+			}
+			listed[p] = true
+			purl := fmt.Sprintf("pkg:deb/debian/%s@%s?arch=%s&distro=debian-12", p.name, strings.ReplaceAll(p.version, "+", "%2B"), p.arch)
+			doc.Packages = append(doc.Packages, &v2_3.Package{PackageName: p.name, PackageVersion: p.version,
+				PackageSPDXIdentifier: element, PackageDownloadLocation: unknown, PackageLicenseConcluded: unknown, PackageLicenseDeclared: unknown,
+				PackageExternalReferences: locator(purl)})
 		}
 	}
 	var out bytes.Buffer

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/slipway/slipway/internal/base/arch"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/bundle/release"
@@ -23,8 +24,8 @@ func newBundle() *cobra.Command {
 		Use:   "bundle",
 		Short: "Build, inspect, verify and sign bundles",
 		Long: `A bundle is one file with everything that the machines of a cluster run, binaries and OCI images,
-for one Kubernetes version. The machines download nothing. Build compiles it from this project's
-source tree; the same inputs give the same bytes.`,
+for one Kubernetes version and one architecture. The machines download nothing. Build compiles it
+from this project's source tree; the same inputs give the same bytes.`,
 	}
 	cmd.AddCommand(newBundleBuild(), newBundleInspect(), newBundleVerify(), newBundleSign(), newBundleAddImage())
 	return cmd
@@ -39,7 +40,7 @@ func newBundleBuild() *cobra.Command {
 		Short: "Compile the distribution into a bundle",
 		Long: `Build compiles each part of the distribution, unpacks the Debian packages that some images need, and
 writes the bundle. Unchanged parts come from the cache. It needs Go, a C compiler, and Debian's
-packages libseccomp-dev and mmdebstrap.
+packages libseccomp-dev and mmdebstrap. For another architecture, run make cross-deps first.
 
 It builds any patch release that Go can fetch, also one that is newer than this source tree. The bundle
 records its Go modules and their sums. With --like, build uses those of an existing bundle again.`,
@@ -49,11 +50,14 @@ records its Go modules and their sums. With --like, build uses those of an exist
 			if err := kubeversion.Known().Check(o.Kubernetes); err != nil {
 				return exit.Errorf(exit.Input, "--kubernetes: %w", err)
 			}
+			if err := arch.Check(o.Arch); err != nil {
+				return exit.Errorf(exit.Input, "--arch: %w", err)
+			}
 			if like != "" && o.Output == "" {
 				return exit.New(exit.Input, "--like needs --out: name a new file", "")
 			}
 			if o.Output == "" {
-				o.Output = filepath.Join("build", bundle.FileName(o.Kubernetes, runtime.GOARCH))
+				o.Output = filepath.Join("build", bundle.FileName(o.Kubernetes, o.Arch))
 			}
 			out, err := output(cmd)
 			if err != nil {
@@ -64,12 +68,14 @@ records its Go modules and their sums. With --like, build uses those of an exist
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.Kubernetes, "kubernetes", kubeversion.Default(), "any patch release of Kubernetes "+kubeversion.Known().String())
-	f.StringVar(&like, "like", "", "bundle whose version and Go modules are used, to build it again")
+	f.StringVar(&o.Arch, "arch", runtime.GOARCH, "architecture of the machines: "+strings.Join(arch.Names(), " or "))
+	f.StringVar(&like, "like", "", "bundle whose version, architecture and Go modules are used, to build it again")
 	f.StringVar(&o.Distro, "distro", "distro", "folder of the distribution's modules")
 	f.StringVar(&o.Cache, "cache", filepath.Join("build", "cache"), "folder for files that the next build reuses")
 	f.StringVar(&o.Output, "out", "", "the bundle's file (default build/slipway-VERSION-ARCH.bundle)")
 	trusted.add(cmd)
 	cmd.MarkFlagsMutuallyExclusive("kubernetes", "like")
+	cmd.MarkFlagsMutuallyExclusive("arch", "like")
 	return cmd
 }
 
@@ -83,6 +89,7 @@ func buildBundle(cmd *cobra.Command, o bundle.Options, like string, trusted []st
 		}
 		defer o.Like.Close()
 		o.Kubernetes = o.Like.Manifest().Kubernetes
+		o.Arch = o.Like.Manifest().Arch
 	}
 	report, err := bundle.Build(cmd.Context(), o, feed)
 	feed.Close()

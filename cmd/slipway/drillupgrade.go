@@ -97,7 +97,7 @@ func (f *drillFlags) loadAt(to, from string) (c, file *config.Cluster, err error
 			return nil, nil, err
 		}
 	} else if file.Kubernetes != to && file.Bundle != "" { // that of the version which the file declares
-		if options.Bundle, err = bundle.Find(filepath.Dir(file.Bundle), "", to); err != nil {
+		if options.Bundle, err = bundle.Find(filepath.Dir(file.Bundle), "", to, bundle.AnyArch); err != nil {
 			return nil, nil, exit.Errorf(exit.Input, "%w; or name it: --bundle FILE", err)
 		}
 	}

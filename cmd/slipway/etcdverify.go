@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"time"
 
@@ -120,7 +121,7 @@ signature without --ca-hash. They are listed.`,
 	return cmd
 }
 
-// bundleOf opens the bundle that the flag names, or else finds that of the version.
+// bundleOf opens the bundle for this computer's architecture: the one at path or beside it, or else that of the version.
 func bundleOf(path string, trusted []string, sink event.Sink) func(string) (*bundle.Bundle, error) {
 	return func(version string) (*bundle.Bundle, error) {
 		if path == "" {
@@ -132,13 +133,17 @@ func bundleOf(path string, trusted []string, sink event.Sink) func(string) (*bun
 				return nil, err
 			}
 		}
-		return bundle.OpenTrusted(path, trusted, sink)
+		local, err := bundle.FindBeside(path, runtime.GOARCH)
+		if err != nil {
+			return nil, err
+		}
+		return bundle.OpenTrusted(local, trusted, sink)
 	}
 }
 
 // findSameMinor finds the bundle of a version, or else the newest one of its minor version.
 func findSameMinor(self, version string) (string, error) {
-	bundles, err := bundle.List(".", self)
+	bundles, err := bundle.List(".", self, runtime.GOARCH)
 	if err != nil {
 		return "", err
 	}
@@ -146,7 +151,7 @@ func findSameMinor(self, version string) (string, error) {
 	if len(bundles) > 0 && bundles[version] == "" {
 		version = slices.MaxFunc(slices.Collect(maps.Keys(bundles)), kubeversion.Compare)
 	}
-	return bundle.Find(".", self, version)
+	return bundle.Find(".", self, version, runtime.GOARCH)
 }
 
 // writeProof shows a report to people.

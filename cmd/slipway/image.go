@@ -33,6 +33,8 @@ func newImageLoad() *cobra.Command {
 kubelet never deletes them. Nodes that join later do not have them: slipway bundle add-image gives
 images to every node.
 
+Each node gets the images for its architecture. Load names the nodes that an image does not fit.
+
 The files are as docker save, podman save, skopeo and ctr images export write them.`,
 		Example: `  docker save registry.example.com/team/app:1.4 -o app.tar
   slipway image load app.tar -f cluster.hcl --node w-1 --node w-2`,

@@ -77,12 +77,12 @@ func checkWithBundle(ctx context.Context, c *config.Cluster) ([]config.Objection
 	if err != nil {
 		return nil, err
 	}
-	b, unusable := fleet.OpenBundle(c, self, c.TrustedBundles, event.Discard)
+	bundles, unusable := fleet.OpenBundles(c, self, c.TrustedBundles, event.Discard)
 	if unusable != nil {
 		return nil, nil //nolint:nilerr // validate needs no bundle
 	}
-	defer b.Close() //nolint:errcheck // it was only read
-	objections, err := upstream.Check(ctx, c, b)
+	defer bundles.Close()
+	objections, err := upstream.Check(ctx, c, bundles)
 	if errors.Is(err, upstream.ErrUnavailable) {
 		return nil, nil
 	}

@@ -9,7 +9,7 @@ go build -C "$from" -trimpath -buildvcs=false -ldflags "-s -w" -o "$to/hello" .
 cd "$to"
 tar -cf layer.tar --owner=0 --group=0 hello
 cat >config.json <<END
-{"architecture": "amd64", "os": "linux", "rootfs": {"type": "layers", "diff_ids": ["sha256:$(sha256sum layer.tar | cut -d ' ' -f 1)"]}}
+{"architecture": "$(go env GOARCH)", "os": "linux", "rootfs": {"type": "layers", "diff_ids": ["sha256:$(sha256sum layer.tar | cut -d ' ' -f 1)"]}}
 END
 cat >manifest.json <<END
 [{"Config": "config.json", "RepoTags": ["example.com/hello:1"], "Layers": ["layer.tar"]}]

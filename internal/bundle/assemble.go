@@ -34,7 +34,7 @@ func (b *builder) assemble(ctx context.Context) (Manifest, blobSet, error) {
 	if err != nil {
 		return Manifest{}, nil, err
 	}
-	m := Manifest{Format: FormatVersion, Kubernetes: b.Kubernetes, Arch: b.arch, Versions: versions, Needs: formatSince}
+	m := Manifest{Format: FormatVersion, Kubernetes: b.Kubernetes, Arch: b.arch(), Versions: versions, Needs: formatSince}
 	blobs := blobSet{}
 	if m.Modules, err = b.recordModules(blobs); err != nil {
 		return Manifest{}, nil, err
@@ -56,10 +56,11 @@ func (b *builder) assemble(ctx context.Context) (Manifest, blobSet, error) {
 		for name := range strings.SplitSeq(r.version, "+") {
 			version = append(version, versions[name])
 		}
-		image, err := r.assemble(strings.Join(version, "-"), b.arch, layers, blobs)
+		image, err := r.assemble(strings.Join(version, "-"), b.arch(), layers, blobs)
 		if err != nil {
 			return Manifest{}, nil, fmt.Errorf("image %s: %w", r.name, err)
 		}
+		image.Source = b.imageSource(r)
 		m.Images = append(m.Images, image)
 	}
 	for _, r := range b.binaries {

@@ -16,6 +16,7 @@ import (
 	"github.com/gofrs/flock"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/slipway/slipway/internal/base/arch"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -28,6 +29,7 @@ import (
 // Options configures [Build].
 type Options struct {
 	Kubernetes string // any patch release of a known minor version
+	Arch       string // of the machines; "" for that of this computer
 	Distro     string // directory of the distribution's modules and package lists
 	Cache      string // directory; made as needed, and used by one build at a time
 	Output     string // path of the bundle to write
@@ -38,6 +40,8 @@ type Options struct {
 	// that one. Only the linker runs again, so tests get a bundle to upgrade to in seconds.
 	Relabel string
 }
+
+func (o Options) arch() string { return cmp.Or(o.Arch, runtime.GOARCH) }
 
 // Report describes a finished build: the bundle, and the size and build time of each part.
 type Report struct {
@@ -70,12 +74,15 @@ func Build(ctx context.Context, o Options, sink event.Sink) (Report, error) {
 	if o.Like != nil && sameFile(o.Like.path, o.Output) {
 		return Report{}, fmt.Errorf("%s is the bundle that is built again: name another file for the result", o.Output)
 	}
+	if err := cmp.Or(arch.Check(o.arch()), compile.CheckCrossTools(o.arch())); err != nil {
+		return Report{}, err
+	}
 	parts, err := Parts(ctx, o, sink)
 	if err != nil {
 		return Report{}, err
 	}
 	o.Kubernetes = cmp.Or(o.Relabel, o.Kubernetes)
-	d := debian.Unpacker{Lists: filepath.Join(o.Distro, "debian"), Cache: filepath.Join(o.Cache, "debian"), Arch: runtime.GOARCH}
+	d := debian.Unpacker{Lists: filepath.Join(o.Distro, "debian"), Cache: filepath.Join(o.Cache, "debian"), Arch: o.arch()}
 	// Without a stage: parts, packages and blobs are what there is to follow.
 	return build(ctx, o, recipeOf(parts), d.Unpack, sink)
 }
@@ -91,7 +98,7 @@ func build(ctx context.Context, o Options, r recipe, unpack unpackFunc, sink eve
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
 
-	b := builder{Options: o, recipe: r, arch: runtime.GOARCH, sink: sink,
+	b := builder{Options: o, recipe: r, sink: sink,
 		parts: map[string]compile.Executable{}, roots: map[string]debian.Root{}}
 	tasks, taskCtx := errgroup.WithContext(ctx)
 	tasks.Go(func() error {
@@ -139,7 +146,6 @@ func build(ctx context.Context, o Options, r recipe, unpack unpackFunc, sink eve
 type builder struct {
 	Options
 	recipe
-	arch  string
 	sink  event.Sink
 	parts map[string]compile.Executable // by name
 	roots map[string]debian.Root        // by list
@@ -147,7 +153,7 @@ type builder struct {
 
 // compileAll compiles one part after the other: go build keeps all processors busy by itself.
 func (b *builder) compileAll(ctx context.Context, report *Report) error {
-	c := compile.Compiler{Distro: b.Distro, Cache: filepath.Join(b.Cache, "parts"), Arch: b.arch}
+	c := compile.Compiler{Distro: b.Distro, Cache: filepath.Join(b.Cache, "parts"), Arch: b.arch()}
 	for _, p := range b.recipe.parts {
 		start := b.start("part " + p.Name)
 		made, err := c.Compile(ctx, p, b.sink)
@@ -264,7 +270,7 @@ func (b *builder) versions() (map[string]string, error) {
 	for _, name := range b.packages {
 		for _, root := range b.roots {
 			if v := root.Versions[name]; v != "" {
-				versions[name] = v
+				versions[name] = sourceVersion(v)
 			}
 		}
 		if versions[name] == "" {

@@ -24,7 +24,7 @@ func (b *builder) recordCRDs(ctx context.Context, blobs blobSet) (node.Blob, err
 	if b.crds.part == "" {
 		return node.Blob{}, nil
 	}
-	found, err := compile.Compiler{Distro: b.Distro, Arch: b.arch}.FindPackage(ctx, b.parts[b.crds.part].Part, b.crds.pkg)
+	found, err := compile.Compiler{Distro: b.Distro, Arch: b.arch()}.FindPackage(ctx, b.parts[b.crds.part].Part, b.crds.pkg)
 	if err != nil {
 		return node.Blob{}, err
 	}

@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -8,17 +9,27 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
 
+	"github.com/slipway/slipway/internal/base/arch"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
-// usualArch is the architecture of released bundles, whatever the operator's computer has.
-const usualArch = "amd64"
+// AnyArch makes [Find] and [List] accept a bundle of any architecture.
+const AnyArch = ""
+
+// preferredArch returns the architecture that [AnyArch] prefers: that of this computer, if it can run a bundle's programs.
+func preferredArch() string {
+	if runtime.GOOS == "linux" {
+		return runtime.GOARCH
+	}
+	return arch.AMD64
+}
 
 // FileName returns the conventional file name of the bundle for a Kubernetes version and an architecture.
 func FileName(kubernetes, arch string) string {
@@ -34,10 +45,10 @@ func ReadVersion(path string) (string, error) {
 	return b.Manifest().Kubernetes, b.Close()
 }
 
-// Find returns the path of the bundle of a Kubernetes version, as List finds it. If there is none, the error is
-// an [AbsentError] that names the places, the other versions there, and how to get the bundle.
-func Find(specDir, exePath, version string) (string, error) {
-	bundles, err := List(specDir, exePath)
+// Find returns the path of the bundle of a Kubernetes version and an architecture, as List finds it. If there is none,
+// the error is an [AbsentError] that names the places, the other versions there, and how to get the bundle.
+func Find(specDir, exePath, version, architecture string) (string, error) {
+	bundles, err := List(specDir, exePath, architecture)
 	if err != nil || bundles[version] != "" {
 		return bundles[version], err
 	}
@@ -53,17 +64,49 @@ func Find(specDir, exePath, version string) (string, error) {
 	if minor, _ := kubeversion.Known().Find(version); minor.EndOfLife {
 		name += " (end of life: only for a cluster that runs it already)"
 	}
-	return "", AbsentError(fmt.Sprintf("no bundle for Kubernetes %s: looked for %s in %s%s; copy it there from a release, or build it in Slipway's source tree: slipway bundle build --kubernetes %s",
-		name, FileName(version, usualArch), strings.Join(dirs, ", "), others, version))
+	architecture = cmp.Or(architecture, preferredArch())
+	return "", AbsentError(fmt.Sprintf("no bundle for Kubernetes %s: looked for %s in %s%s; %s",
+		name, FileName(version, architecture), strings.Join(dirs, ", "), others, howToGet(version, architecture)))
+}
+
+// FindBeside returns path if that bundle is for the architecture. Otherwise it returns the file in the same directory whose
+// name differs only in the architecture. If the name has none, it returns the file with the conventional name. The error
+// is an [AbsentError] if that file is missing.
+func FindBeside(path, architecture string) (string, error) {
+	b, err := Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer b.Close()
+	m := b.manifest
+	if m.Arch == architecture {
+		return path, nil
+	}
+	dir, name := filepath.Split(path)
+	other := dir + FileName(m.Kubernetes, architecture)
+	if strings.Contains(name, m.Arch) {
+		other = dir + strings.ReplaceAll(name, m.Arch, architecture)
+	}
+	if _, err = os.Stat(other); errors.Is(err, fs.ErrNotExist) {
+		return "", AbsentError(fmt.Sprintf("no bundle for %s: %s is for %s machines, and %s is missing; %s --out %[4]q",
+			architecture, path, m.Arch, other, howToGet(m.Kubernetes, architecture)))
+	}
+	return other, err
+}
+
+// howToGet returns the remedy for a missing bundle.
+func howToGet(kubernetes, architecture string) string {
+	return fmt.Sprintf("copy it there from a release, or build it in Slipway's source tree: slipway bundle build --kubernetes %s --arch %s",
+		kubernetes, architecture)
 }
 
 var fileName = regexp.MustCompile(`^slipway-([0-9.]+)-(.+)\.bundle$`)
 
-// List returns the paths of bundles by their Kubernetes version, which it takes from the files' names. It looks beside
-// the cluster file, in the working directory, in ./build, beside the executable, and in the source tree that holds the
-// executable. The first place wins, and in it the usual architecture. List does not pass over a file that other users
+// List returns the paths of an architecture's bundles by their Kubernetes version. It takes both from the files' names. It
+// looks beside the cluster file, in the working directory, in ./build, beside the executable, and in the source tree that holds the
+// executable. The first place wins. List does not pass over a file that other users
 // may have put there: Open refuses it.
-func List(specDir, exePath string) (map[string]string, error) {
+func List(specDir, exePath, architecture string) (map[string]string, error) {
 	dirs, err := places(specDir, exePath)
 	if err != nil {
 		return nil, err
@@ -77,10 +120,10 @@ func List(specDir, exePath string) (map[string]string, error) {
 		}
 		for _, entry := range entries {
 			match := fileName.FindStringSubmatch(entry.Name())
-			if match == nil || !kubeversion.Valid(match[1]) {
+			if match == nil || !kubeversion.Valid(match[1]) || architecture != AnyArch && match[2] != architecture {
 				continue
 			}
-			if found := bundles[match[1]]; found == "" || filepath.Dir(found) == dir && match[2] == usualArch {
+			if found := bundles[match[1]]; found == "" || filepath.Dir(found) == dir && match[2] == preferredArch() {
 				bundles[match[1]] = filepath.Join(dir, entry.Name())
 			}
 		}

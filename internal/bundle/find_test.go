@@ -19,7 +19,7 @@ func TestFindLooksInOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Chdir(at("work"))
-	find := func() (string, error) { return Find(at("spec"), at("bin", "slipway"), "1.30.3") }
+	find := func() (string, error) { return Find(at("spec"), at("bin", "slipway"), "1.30.3", AnyArch) }
 
 	_, err := find()
 	if err == nil {

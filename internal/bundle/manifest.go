@@ -1,5 +1,5 @@
 // Package bundle reads and builds the one file that holds everything a cluster of one Kubernetes
-// version needs on its machines: binaries and OCI images, content-addressed.
+// version needs on its machines of one architecture: binaries and OCI images, content-addressed.
 //
 // A bundle is an uncompressed tar archive: "manifest.json" first, "manifest.json.sig" if the bundle is signed, then one
 // entry "blobs/sha256/HEX" per blob, in order of digest. Blobs are compressed one by one (zstd), so that any one can be
@@ -13,12 +13,12 @@ const (
 	// Kubernetes that it knows, also one that was made later. Raise the format, and set formatSince, if an older
 	// Slipway could not use the new bundles: if the manifest gets a field, or if a program needs other flags, files or
 	// permissions.
-	FormatVersion = 4
+	FormatVersion = 5
 	// HardenedFormat is the first format whose flannel checks what other nodes announce, and whose approver records
 	// the names that it grants.
 	HardenedFormat = 4
 	// formatSince is the date of the first Slipway that reads FormatVersion.
-	formatSince = "2026-12-26"
+	formatSince = "2026-12-29"
 	// oldestFormat is the oldest format that this Slipway reads. Clusters still run such bundles, and roll back to them.
 	oldestFormat = 2
 )
@@ -30,7 +30,7 @@ type Manifest struct {
 	Digest     string            `json:"digest"`
 	Format     int               `json:"format"`
 	Kubernetes string            `json:"kubernetes"` // with its patch
-	Arch       string            `json:"arch"`       // amd64
+	Arch       string            `json:"arch"`       // amd64 or arm64
 	Versions   map[string]string `json:"versions"`   // part → version: etcd 3.6.14, containerd 2.4.2, haproxy 2.6.12-1+deb12u2 …
 	// Needs is the date of the oldest Slipway that reads this format. A Slipway that cannot read it shows the date.
 	Needs    string    `json:"needs,omitempty"`
@@ -61,4 +61,7 @@ type Image struct {
 	Added    bool        `json:"added,omitempty"` // the user's own; its Name is its Ref
 	Manifest node.Blob   `json:"manifest"`
 	Blobs    []node.Blob `json:"blobs"` // config first, then layers in order
+	// Source is a digest of what the image was built from. It is the same for all architectures. Added images have none,
+	// nor have bundles before format 5.
+	Source string `json:"source,omitempty"`
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 
@@ -21,7 +20,7 @@ func BuildTestSuite(ctx context.Context, o Options, sink event.Sink) (Report, er
 	if err != nil {
 		return Report{}, err
 	}
-	agnhost, err := compile.Compiler{Distro: o.Distro, Arch: runtime.GOARCH}.FindPackage(ctx, all[0],
+	agnhost, err := compile.Compiler{Distro: o.Distro, Arch: o.arch()}.FindPackage(ctx, all[0],
 		"k8s.io/kubernetes/test/images/agnhost")
 	if err != nil {
 		return Report{}, fmt.Errorf("find the source of Kubernetes %s: %w", o.Kubernetes, err)
@@ -30,7 +29,7 @@ func BuildTestSuite(ctx context.Context, o Options, sink event.Sink) (Report, er
 	if err != nil {
 		return Report{}, err
 	}
-	d := debian.Unpacker{Lists: filepath.Join(o.Distro, "debian"), Cache: filepath.Join(o.Cache, "debian"), Arch: runtime.GOARCH}
+	d := debian.Unpacker{Lists: filepath.Join(o.Distro, "debian"), Cache: filepath.Join(o.Cache, "debian"), Arch: o.arch()}
 	return build(ctx, o, r, d.Unpack, sink)
 }
 

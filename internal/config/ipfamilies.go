@@ -22,6 +22,14 @@ type ipValue interface {
 // Addresses returns the node's address in each IP family, the primary one first.
 func (n Node) Addresses() []netip.Addr { return valid(n.Address, n.SecondaryAddress) }
 
+// AddressFor returns the node's address in the IP family of other, or the zero value if it has none.
+func (n Node) AddressFor(other netip.Addr) netip.Addr {
+	if other.Is4() == n.Address.Is4() {
+		return n.Address
+	}
+	return n.SecondaryAddress
+}
+
 // PodRanges returns the pod range of each IP family, the primary one first. There is none with pods = "none".
 func (n Network) PodRanges() []netip.Prefix { return valid(n.Pods, n.SecondaryPods) }
 

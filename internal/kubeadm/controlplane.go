@@ -171,7 +171,7 @@ func kubeadmFlags(r *reading, name string, n config.Node) map[string]string {
 		layout.APIServer: serving + `advertise-address=ADDRESS secure-port=6443 service-cluster-ip-range=SERVICES
 			allow-privileged=true authorization-mode=Node,RBAC ?enable-admission-plugins=NodeRestriction
 			enable-bootstrap-token-auth=true tls-cert-file=PKI/apiserver.crt tls-private-key-file=PKI/apiserver.key
-			etcd-servers=https://127.0.0.1:2379 etcd-cafile=PKI/etcd/ca.crt
+			etcd-servers=https://LOOPBACK:2379 etcd-cafile=PKI/etcd/ca.crt
 			etcd-certfile=PKI/apiserver-etcd-client.crt etcd-keyfile=PKI/apiserver-etcd-client.key
 			kubelet-client-certificate=PKI/apiserver-kubelet-client.crt kubelet-client-key=PKI/apiserver-kubelet-client.key
 			?kubelet-preferred-address-types=InternalIP,ExternalIP,Hostname ?kubelet-certificate-authority=PKI/ca.crt
@@ -188,9 +188,9 @@ func kubeadmFlags(r *reading, name string, n config.Node) map[string]string {
 			controllers=*,bootstrapsigner,tokencleaner ?secure-port=10257 ?profiling=false`,
 		layout.Scheduler: client + "?secure-port=10259 ?profiling=false",
 		"etcd": `name=NODE data-dir=/var/lib/etcd initial-cluster=* ?initial-cluster-state=* ?initial-cluster-token=*
-			listen-client-urls=https://127.0.0.1:2379,https://ADDRESS:2379 advertise-client-urls=https://ADDRESS:2379
-			listen-peer-urls=https://ADDRESS:2380 initial-advertise-peer-urls=https://ADDRESS:2380
-			listen-metrics-urls=http://127.0.0.1:2381 ?snapshot-count=10000
+			listen-client-urls=https://LOOPBACK:2379,https://HOST:2379 advertise-client-urls=https://HOST:2379
+			listen-peer-urls=https://HOST:2380 initial-advertise-peer-urls=https://HOST:2380
+			listen-metrics-urls=http://LOOPBACK:2381 ?snapshot-count=10000
 			client-cert-auth=true cert-file=PKI/etcd/server.crt key-file=PKI/etcd/server.key trusted-ca-file=PKI/etcd/ca.crt
 			peer-client-cert-auth=true peer-cert-file=PKI/etcd/peer.crt peer-key-file=PKI/etcd/peer.key
 			peer-trusted-ca-file=PKI/etcd/ca.crt ?auto-tls=false ?peer-auto-tls=false
@@ -201,7 +201,9 @@ func kubeadmFlags(r *reading, name string, n config.Node) map[string]string {
 		return nil
 	}
 	c := &r.cluster
-	expand := strings.NewReplacer("PKI", layout.PKI, "ADDRESS", n.Address.String(), "NODE", n.Name, "CLUSTER", cmp.Or(r.config.ClusterName, c.Name),
+	host, loopback := urlHosts(n)
+	expand := strings.NewReplacer("HOST", host, "LOOPBACK", loopback,
+		"PKI", layout.PKI, "ADDRESS", n.Address.String(), "NODE", n.Name, "CLUSTER", cmp.Or(r.config.ClusterName, c.Name),
 		"SERVICES", r.config.Networking.ServiceSubnet, "PODS", r.config.Networking.PodSubnet,
 		"ALLOCATE", strconv.FormatBool(r.config.Networking.PodSubnet != ""), "ISSUER", c.ServiceAccountIssuer(),
 		"CONF", "/etc/kubernetes/"+strings.TrimPrefix(name, "kube-")+".conf")
@@ -211,4 +213,12 @@ func kubeadmFlags(r *reading, name string, n config.Node) map[string]string {
 		flags[flag] = expand.Replace(value)
 	}
 	return flags
+}
+
+// urlHosts returns n's address and the loopback address of its IP family, as they are written in URLs.
+func urlHosts(n config.Node) (host, loopback string) {
+	if n.Address.Is6() {
+		return "[" + n.Address.String() + "]", "[::1]"
+	}
+	return n.Address.String(), "127.0.0.1"
 }

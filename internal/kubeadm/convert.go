@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/arch"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -216,8 +217,8 @@ func (r *reading) runs(part, version string) {
 func (r *reading) readNodes() {
 	for i := range r.nodes {
 		n, info := &r.nodes[i], r.nodes[i].Status.NodeInfo
-		if info.OperatingSystem != "linux" || info.Architecture != "amd64" {
-			r.refuse("drain the node and take it out of the cluster", "%s is a machine of %s on %s, and Slipway's bundles are for linux on amd64", n.Name, info.OperatingSystem, info.Architecture)
+		if info.OperatingSystem != "linux" || arch.Check(info.Architecture) != nil {
+			r.refuse("drain the node and take it out of the cluster", "%s is a machine of %s on %s, and Slipway's bundles are for linux on amd64 and arm64", n.Name, info.OperatingSystem, info.Architecture)
 		}
 		if !strings.HasPrefix(info.ContainerRuntimeVersion, "containerd://") {
 			r.refuse("move the node to containerd first", "%s runs its containers with %s, and Slipway with containerd", n.Name, info.ContainerRuntimeVersion)
@@ -227,12 +228,9 @@ func (r *reading) readNodes() {
 			n.Spec.ProviderID != "" && r.runsCloudController() {
 			r.cluster.Cloud = config.ExternalCloud
 		}
-		if len(n.Spec.PodCIDRs) > 1 {
-			r.refuse("Slipway's clusters are of one family so far", "%s has two ranges of pods", n.Name)
-		}
 	}
 	for _, l := range r.live {
-		n := config.Node{Name: l.Name, Role: config.Worker, Labels: l.Labels}
+		n := config.Node{Name: l.Name, Role: config.Worker, Labels: l.Labels, SecondaryAddress: l.SecondaryAddress}
 		if l.ControlPlane {
 			n.Role, n.Taints = config.ControlPlane, []config.Taint{}
 		}
@@ -243,9 +241,6 @@ func (r *reading) readNodes() {
 		if n.Address, err = netip.ParseAddr(l.Address); err != nil {
 			r.refuse("start its kubelet", "%s tells no InternalIP", l.Name)
 			continue
-		}
-		if n.Address.Is6() {
-			r.refuse("Slipway takes over only IPv4 clusters so far", "%s has the IPv6 address %s", l.Name, n.Address)
 		}
 		r.cluster.Nodes = append(r.cluster.Nodes, n)
 	}
@@ -268,30 +263,4 @@ func (r *reading) controlPlane(a netip.Addr) *kube.ExportedNode {
 		return nil
 	}
 	return &r.live[i]
-}
-
-func (r *reading) ranges() {
-	n := r.config.Networking
-	r.cluster.Network.DNS = cmp.Or(n.DNSDomain, "cluster.local")
-	if n.PodSubnet != "" { // many networks have ranges of their own
-		r.cluster.Network.Pods = r.oneRange("podSubnet", n.PodSubnet)
-	}
-	r.cluster.Network.Services = r.oneRange("serviceSubnet", n.ServiceSubnet)
-}
-
-func (r *reading) oneRange(name, text string) netip.Prefix {
-	p, err := netip.ParsePrefix(text)
-	switch {
-	case text == "":
-		r.refuse("make a cluster with Slipway and move the workloads: the ranges of a cluster cannot be changed", "it has no %s", name)
-	case strings.Contains(text, ","):
-		r.refuse("Slipway's clusters are of one family so far", "its %s is %s, of two families", name, text)
-	case err != nil:
-		r.refuse("see the ConfigMap kube-system/kubeadm-config", "its %s is %q, which is no range", name, text)
-	case p.Addr().Is6():
-		r.refuse("Slipway takes over only IPv4 clusters so far", "its %s is %s", name, text)
-	default:
-		return p.Masked()
-	}
-	return netip.Prefix{}
 }

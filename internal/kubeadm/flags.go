@@ -70,8 +70,9 @@ func isReplacedByFile(p program, flag string) bool {
 // isLocalEtcd reports whether each of the comma-separated URLs leads to a member on a control plane.
 func isLocalEtcd(urls string, planes []config.Node) bool {
 	return !slices.ContainsFunc(strings.Split(urls, ","), func(url string) bool {
-		return !strings.HasPrefix(url, "https://127.0.0.1:") && !slices.ContainsFunc(planes, func(n config.Node) bool {
-			return strings.HasPrefix(url, "https://"+n.Address.String()+":")
+		return !slices.ContainsFunc(planes, func(n config.Node) bool {
+			host, loopback := urlHosts(n)
+			return strings.HasPrefix(url, "https://"+host+":") || strings.HasPrefix(url, "https://"+loopback+":")
 		})
 	})
 }
@@ -126,7 +127,8 @@ func (r *reading) keepFlag(p program, all []program, flag string, agreed bool) (
 		}
 		return file.Etcd.QuotaBytes == n, "see etcd { quota_gib }, which takes 2 to 8 whole GiB"
 	case "etcd listen-metrics-urls": // a machine's own address holds on no other machine
-		own := fmt.Sprintf("http://127.0.0.1:%[1]d,http://%[2]s:%[1]d", layout.EtcdMetricsPort, p.node.Address)
+		host, loopback := urlHosts(p.node)
+		own := fmt.Sprintf("http://%[2]s:%[1]d,http://%[3]s:%[1]d", layout.EtcdMetricsPort, loopback, host)
 		if hasItems(own, value) {
 			r.tell("etcd serves its metrics on the control planes' addresses, and will serve them on all addresses")
 			value, agreed = fmt.Sprint("http://0.0.0.0:", layout.EtcdMetricsPort), true

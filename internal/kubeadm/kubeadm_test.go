@@ -50,7 +50,7 @@ func TestRefused(t *testing.T) {
 	for want, edit := range map[string][]string{
 		"Kubernetes 1.20.0":                     {"v${DEFAULT_VERSION}", "v1.20.0"},
 		"kubelet of w-1 is of version 1.20.2":   {"kubeletVersion: v${DEFAULT_VERSION} # w-1", "kubeletVersion: v1.20.2"},
-		"linux on arm64":                        {"architecture: amd64 # w-1", "architecture: arm64"},
+		"linux on s390x":                        {"architecture: amd64 # w-1", "architecture: s390x"},
 		"cri-o://1.30":                          {"containerRuntimeVersion: containerd://2.1.0 # w-1", "containerRuntimeVersion: cri-o://1.30"},
 		"its etcd is external":                  {"      local:\n        dataDir: /var/lib/etcd", "      external:\n        endpoints: [\"https://10.0.0.9:2379\"]"},
 		"of two families":                       {"podSubnet: 10.244.0.0/16", "podSubnet: 10.244.0.0/16,fd00::/48", "cidr=10.244.0.0/16", "cidr=fd00::/48,10.244.0.0/16"},

@@ -118,13 +118,14 @@ func isReplaced(d difference) bool {
 // compareKubeletFlags judges the flags that are no fields of the kubelet's configuration.
 func (r *reading) compareKubeletFlags(n config.Node, k effective.Kubelet, file *config.Cluster) {
 	same := map[string]string{
-		"hostname-override": n.Name, "node-ip": n.Address.String(), "kubeconfig": layout.KubeletConf,
+		"hostname-override": n.Name, "node-ip": config.CommaList(n.Addresses()), "kubeconfig": layout.KubeletConf,
 		"cert-dir": layout.KubeletPKI, "root-dir": layout.Kubelet, "cloud-provider": "",
 	}
 	for _, f := range k.Flags {
 		value, known := same[f.Name]
 		switch {
 		case known && strings.EqualFold(strings.TrimSuffix(f.Value, "/"), value):
+		case f.Name == "node-ip" && f.Value == "::": // the kubelet has chosen the IPv6 address that the file has
 		case f.Name == "config" || f.Name == "config-dir": // their files were read
 		case f.Name == "node-labels" || f.Name == "register-with-taints" || f.Name == "bootstrap-kubeconfig":
 			// They apply only when a node registers. The file has the Node's labels and taints.

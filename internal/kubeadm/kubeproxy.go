@@ -51,6 +51,9 @@ func (r *reading) compareProxy() {
 	}
 	schema, keep := effective.ProxySchema(), effective.Fields{}
 	for _, d := range differences("", proxyName, schema, schema.Resolve(r.proxy), schema.Resolve(rendered)) {
+		if d.path == "bindAddress" && d.is == "::" { // as with 0.0.0.0, kube-proxy uses the addresses of its Node
+			continue
+		}
 		r.compareField(d, keep)
 	}
 	if len(keep) > 0 {

@@ -72,10 +72,10 @@ func (r *reading) flannelBackend() (backend, other string) {
 	switch n := r.cluster.Network; {
 	case !n.HasProxy():
 		return "", "flannel without kube-proxy"
+	case n.HasIPv6() || conf.EnableIPv6 || conf.IPv6Network != "": // Slipway's accepts no random tunnel MACs in IPv6
+		return "", "flannel with IPv6"
 	case !n.Pods.IsValid() || conf.Network.Masked() != n.Pods:
 		return "", "flannel with another range than the podSubnet"
-	case conf.EnableIPv6 || conf.IPv6Network != "":
-		return "", "flannel with IPv6"
 	case backend != "vxlan" && backend != "host-gw":
 		return "", fmt.Sprintf("flannel with the backend %q", backend)
 	}

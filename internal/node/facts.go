@@ -51,6 +51,9 @@ type Facts struct {
 
 	Operation *Operation `json:"operation,omitempty"` // the operation that has claimed the machine; nil for none
 
+	// MissingControllers are the cgroup controllers that the kubelet needs and that are off, such as "memory".
+	MissingControllers []string `json:"missingControllers,omitempty"`
+
 	// GlobalProxy is set if systemd gives an HTTPS proxy to all services.
 	GlobalProxy bool `json:"globalProxy,omitempty"`
 

@@ -57,6 +57,7 @@ type FileSystem struct {
 	Type       string `json:"type,omitempty"`
 	ReadOnly   bool   `json:"readOnly,omitempty"`
 	NoExec     bool   `json:"noExec,omitempty"`
+	SDCard     bool   `json:"sdCard,omitempty"` // it is on an SD card or an eMMC chip
 	Inodes     int64  `json:"inodes,omitempty"` // 0 if their number has no limit
 	FreeInodes int64  `json:"freeInodes,omitempty"`
 }

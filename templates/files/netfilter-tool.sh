@@ -1,6 +1,6 @@
 #!/bin/sh
 # Written by slipway. This machine has no usable {{ .Name }} of its own, so this runs the one in an image of the cluster.
 root={{ .Root }}
-lib=lib/x86_64-linux-gnu
+lib=lib/{{ .Triplet }}
 export XTABLES_LIBDIR=$root/usr/$lib/xtables
-exec $root/$lib/ld-linux-x86-64.so.2 --library-path $root/$lib:$root/usr/$lib $root{{ .Command }} "$@"
+exec $root/$lib/{{ .Loader }} --library-path $root/$lib:$root/usr/$lib $root{{ .Command }} "$@"

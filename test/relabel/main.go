@@ -18,6 +18,7 @@ func main() {
 	o := bundle.Options{Distro: "distro", Cache: "build/cache"}
 	flag.StringVar(&o.Kubernetes, "kubernetes", "", "the version that is compiled")
 	flag.StringVar(&o.Relabel, "as", "", "the version that the bundle claims to be")
+	flag.StringVar(&o.Arch, "arch", "", "the architecture, if it is not that of this computer")
 	flag.StringVar(&o.Output, "out", "", "the file to write")
 	flag.Parse()
 	if _, err := bundle.Build(context.Background(), o, event.Discard); err != nil {

@@ -42,7 +42,7 @@ func (holder) Dial(context.Context, string, string) (net.Conn, error) {
 // makeHolder makes m such a machine.
 func makeHolder(m *fleet.Machine, says map[string]string) {
 	m.Host = holder{m.Host, says}
-	m.Agent = agent.New(m.Host, agent.BinaryFromDigest(strings.Repeat("0", 64)))
+	m.Agent = agent.New(m.Host, agent.BinariesWithoutContent())
 }
 
 // TestGuardLiving: a recovery is not gone on with while those that were lost are back with their data and may be the cluster.

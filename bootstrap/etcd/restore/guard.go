@@ -108,6 +108,11 @@ func guardVersions(f *fleet.Fleet, s *source) error {
 			fmt.Sprintf("%s is of Kubernetes %s, and the file says %s", s.path, s.kubernetes, f.Cluster.Kubernetes),
 			fmt.Sprintf("write kubernetes = %q into the file, restore, and upgrade afterwards", s.kubernetes))
 	}
+	return guardEtcdVersion(f, s)
+}
+
+// guardEtcdVersion refuses data that a newer etcd than the bundle's has written.
+func guardEtcdVersion(f *fleet.Fleet, s *source) error {
 	ours := f.Bundle.Manifest().Versions["etcd"]
 	if s.etcd == "" || ours == "" {
 		return nil

@@ -171,7 +171,8 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 		return nil, err
 	}
 	warnings, err := fleet.Preflight(r.fleet, r.fleet.Machines)
-	if err := errors.Join(err, guardDiskSpace(r.fleet, s.size)); err != nil {
+	// The machines may need another bundle than the one that was checked before.
+	if err := errors.Join(err, guardEtcdVersion(r.fleet, s), guardDiskSpace(r.fleet, s.size)); err != nil {
 		return nil, err
 	}
 	if err := errors.Join(guardRestoredData(ctx, r.fleet, j), r.findFormer(ctx)); err != nil {

@@ -168,7 +168,7 @@ func (l *EtcdLab) LocalFleet() *fleet.Fleet {
 	if err != nil {
 		l.T.Fatal(err)
 	}
-	r := &fleet.Fleet{Cluster: l.Cluster, Sink: &Log{}, Dir: dir, Binary: agent.BinaryFromDigest(strings.Repeat("0", 64)),
+	r := &fleet.Fleet{Cluster: l.Cluster, Sink: &Log{}, Dir: dir, Binaries: agent.BinariesWithoutContent(),
 		Options: fleet.Options{LocalNode: "cp-1", Timeout: 20 * time.Second}}
 	l.T.Cleanup(r.Close)
 	return r

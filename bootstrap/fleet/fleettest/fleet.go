@@ -14,7 +14,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -60,7 +59,7 @@ func New(t *testing.T) *fleet.Fleet {
 	}
 	path := filepath.Join(t.TempDir(), "b.bundle")
 	bundletest.Write(t, path, c.Kubernetes, "one", "two")
-	b, err := bundle.Open(path)
+	bundles, err := bundle.OpenSet(bundle.Search{Kubernetes: c.Kubernetes, Path: path}, event.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,8 +68,8 @@ func New(t *testing.T) *fleet.Fleet {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &fleet.Fleet{Cluster: c, Sink: event.Discard, Binary: agent.BinaryFromDigest(strings.Repeat("0", 64)),
-		Bundle: b, Dir: dir}
+	r := &fleet.Fleet{Cluster: c, Sink: event.Discard, Binaries: agent.BinariesWithoutContent(),
+		Bundles: bundles, Bundle: bundles.First(), Dir: dir}
 	t.Cleanup(r.Close)
 	if r.Certs, err = pki.Create(c, time.Now()); err != nil {
 		t.Fatal(err)

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -97,13 +98,13 @@ func bundleVersion(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	bundles, err := bundle.List(".", self)
+	bundles, err := bundle.List(".", self, runtime.GOARCH)
 	if err != nil {
 		return "", err
 	}
 	maps.DeleteFunc(bundles, func(version, _ string) bool { return !kubeversion.Known().Accepts(version) })
 	if len(bundles) == 0 {
-		_, err := bundle.Find(".", self, kubeversion.Default())
+		_, err := bundle.Find(".", self, kubeversion.Default(), runtime.GOARCH)
 		return "", fmt.Errorf("no bundle was found: name one with --bundle (%w)", err)
 	}
 	return bundleVersion(bundles[slices.MaxFunc(slices.Collect(maps.Keys(bundles)), kubeversion.Compare)])

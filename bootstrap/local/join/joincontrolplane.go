@@ -51,7 +51,7 @@ func joinControlPlane(
 		if err := claim(ctx, m, sink); err != nil {
 			return err
 		}
-		return m.Agent.SendBlobs(ctx, f.Bundle, m.Changes, sink)
+		return m.SendBlobs(ctx, sink)
 	})
 	if err != nil {
 		return err

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -24,10 +23,6 @@ import (
 // at a time and waits for each, because two keepalived that do not list each other would both take the virtual IP.
 // Each update runs in a pod, because this machine has no other access to the node.
 func updateBalancers(ctx context.Context, f *fleet.Fleet, api *kube.Client, this *fleet.Machine, sink event.Sink) error {
-	program, err := this.Agent.BinaryPath()
-	if err != nil {
-		return err
-	}
 	toUpdate, err := balancerNodes(ctx, f, api)
 	if err != nil {
 		return err
@@ -40,7 +35,7 @@ func updateBalancers(ctx context.Context, f *fleet.Fleet, api *kube.Client, this
 		if name == this.Node.Name {
 			continue
 		}
-		if err := updateBalancer(ctx, f, api, name, versions[name], program, sink); err != nil {
+		if err := updateBalancer(ctx, f, api, name, versions[name], sink); err != nil {
 			return fleet.NodeError(name, err)
 		}
 	}
@@ -73,16 +68,16 @@ func balancerNodes(ctx context.Context, f *fleet.Fleet, api *kube.Client) (toUpd
 // updateBalancer runs slipway on one node, from the image that the node has, and waits until its load balancer runs
 // with the new settings.
 func updateBalancer(
-	ctx context.Context, f *fleet.Fleet, api *kube.Client, name, version, program string, sink event.Sink,
+	ctx context.Context, f *fleet.Fleet, api *kube.Client, name, version string, sink event.Sink,
 ) error {
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	once := kube.OneShot{
 		Name: "slipway-balancer-" + name, Node: name, Image: bundle.ImageRef("kube", version),
-		Command: []string{path.Join(kube.HostMount, program), "node", "balancer", name, "--root", kube.HostMount},
+		Command: []string{"node", "balancer", name, "--root", kube.HostMount},
 		Env:     map[string]string{DeclarationVariable: string(config.Write(f.Cluster))},
 	}
-	output, err := RunOnce(ctx, api, once, "its balancer is told of the control planes", program, sink)
+	output, err := RunOnce(ctx, api, f.Binaries, once, "its balancer is told of the control planes", sink)
 	if errors.Is(err, kube.ErrRunning) {
 		return fmt.Errorf("%w; a control plane that does not answer must come back, or leave by slipway reset, or, if it is gone for good, be taken out by slipway etcd remove, before others join or leave", err)
 	}

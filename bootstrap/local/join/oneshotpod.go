@@ -4,18 +4,31 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// RunOnce runs the pod once on another node, waits for it to end, deletes it, and returns its output. what names the
-// wait in events, and program is the path of the slipway binary that the pod runs. The error is [kube.ErrRunning] if
-// the pod has not ended when ctx does.
+// RunOnce runs slipway in a pod on another node, waits for it to end, deletes the pod, and returns its output.
+// once.Command has only the arguments: the program is the node's copy of one of the binaries. what names the wait in
+// events. The error is [kube.ErrRunning] if the pod has not ended when ctx does.
 func RunOnce(
-	ctx context.Context, api *kube.Client, once kube.OneShot, what, program string, sink event.Sink,
+	ctx context.Context, api *kube.Client, binaries agent.Binaries, once kube.OneShot, what string, sink event.Sink,
 ) (output string, err error) {
+	n, err := api.Typed.CoreV1().Nodes().Get(ctx, once.Node, metav1.GetOptions{})
+	if err != nil {
+		return "", fmt.Errorf("read its architecture: %w", err)
+	}
+	program, err := binaries.InstallPath(n.Status.NodeInfo.Architecture)
+	if err != nil {
+		return "", err
+	}
+	once.Command = append([]string{path.Join(kube.HostMount, program)}, once.Command...)
 	if err := api.StartOneShot(ctx, once); err != nil {
 		return "", err
 	}

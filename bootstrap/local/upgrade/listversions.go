@@ -3,6 +3,7 @@ package upgrade
 import (
 	"context"
 	"maps"
+	"runtime"
 	"slices"
 
 	"github.com/slipway/slipway/internal/bundle"
@@ -46,7 +47,7 @@ func (u *Upgrade) ListVersions(ctx context.Context) (list Versions, err error) {
 	case j.Unfinished() && !u.openForJoining:
 		list.From, list.UnderWay = j.From, j.To
 	}
-	bundles, err := bundle.List(".", u.fleet.Binary.Path)
+	bundles, err := bundle.List(".", u.fleet.Binaries.Path, runtime.GOARCH)
 	if err != nil {
 		return list, err
 	}

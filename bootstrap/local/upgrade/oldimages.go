@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"context"
-	"path"
 	"slices"
 	"sync"
 
@@ -48,14 +47,10 @@ func (u *Upgrade) deleteSparedImages(ctx context.Context, client *kube.Client) e
 func (u *Upgrade) deleteImagesOn(ctx context.Context, client *kube.Client, name string, sink event.Sink) error {
 	ctx, cancel := u.fleet.WithTimeout(ctx)
 	defer cancel()
-	program, err := u.fleet.Machines[0].Agent.BinaryPath()
-	if err != nil {
-		return err
-	}
-	_, err = join.RunOnce(ctx, client, kube.OneShot{
+	_, err := join.RunOnce(ctx, client, u.fleet.Binaries, kube.OneShot{
 		Name: "slipway-settle-" + name, Node: name, Image: bundle.ImageRef("kube", u.change.To),
-		Command: []string{path.Join(kube.HostMount, program), "node", "delete-images-in-pod", "--root", kube.HostMount},
-	}, "it gives up the images of the version before", program, sink)
+		Command: []string{"node", "delete-images-in-pod", "--root", kube.HostMount},
+	}, "it gives up the images of the version before", sink)
 	return err
 }
 

@@ -36,13 +36,15 @@ func Input(f *fleet.Fleet, entries map[string]components.EtcdEntry) *components.
 	return in
 }
 
-// Read returns [Input] with the digest of this program and the credentials that the cluster file names.
+// Read returns [Input] with the programs for each architecture, and the credentials that the cluster file names.
 // It reads them from the operator's files. It also asks the control planes for the files of their flags.
 func Read(ctx context.Context, f *fleet.Fleet, entries map[string]components.EtcdEntry) (_ *components.Input, err error) {
-	in := Input(f, entries)
-	if in.ProgramPath, err = f.Binary.InstallPath(); err != nil {
+	platforms, err := readPlatforms(f)
+	if err != nil {
 		return nil, err
 	}
+	in := Input(f, entries)
+	in.Platforms = platforms
 	if in.ObjectStore, err = ReadObjectStore(f.Cluster); err != nil {
 		return nil, err
 	}

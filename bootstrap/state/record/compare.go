@@ -112,7 +112,7 @@ func (l *Log) DescribeOlderBundle(m bundle.Manifest) string {
 	if len(lower) > 0 {
 		return "The bundle is older than the installed one, and downgrades " + sanitize.Line(strings.Join(lower, ", "))
 	}
-	if e, earlier := l.superseded(func(e Entry) string { return e.Bundle }, m.Digest); earlier && m.Kubernetes == l.last.Kubernetes {
+	if e, earlier := l.superseded(func(e Entry) string { return e.bundleFor(m.Arch) }, m.Digest); earlier && m.Kubernetes == l.last.Kubernetes {
 		return fmt.Sprintf("The bundle is older than the installed one: it was last applied as serial %d", e.Serial)
 	}
 	return ""

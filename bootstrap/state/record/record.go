@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/slipway/slipway/internal/base/arch"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/pki"
 )
@@ -31,6 +32,16 @@ type Entry struct {
 	Slipway    string    `json:"slipway"`          // release
 	Bundle     string    `json:"bundle,omitempty"` // digest; "" if none was installed
 	Kubernetes string    `json:"kubernetes"`
+	// Bundles has the digests of the installed bundles, by architecture. Bundle is one of them.
+	Bundles map[string]string `json:"bundles,omitempty"`
+}
+
+// bundleFor returns the digest of the bundle that e has installed on machines of an architecture, or "".
+func (e Entry) bundleFor(architecture string) string {
+	if e.Bundles == nil && architecture == arch.AMD64 { // older releases knew no other
+		return e.Bundle
+	}
+	return e.Bundles[architecture]
 }
 
 // String returns one line that says who ran which command, and when.

@@ -69,7 +69,7 @@ type operator struct {
 func (tm *team) operator() *operator {
 	f := fleettest.New(tm.t)
 	f.Certs = tm.origin.Certs
-	f.Machines[0].Host, f.Machines[0].Agent = tm.plane, agent.New(tm.plane, f.Binary)
+	f.Machines[0].Host, f.Machines[0].Agent = tm.plane, agent.New(tm.plane, f.Binaries)
 	return &operator{tm, f, map[string][]byte{}}
 }
 
@@ -298,7 +298,7 @@ func TestOlderReleaseAndBundle(t *testing.T) {
 	for _, c := range []struct{ digest, etcd, want string }{
 		{"new", "3.6.16", ""}, {"next", "3.6.17", ""}, {"old", "3.6.16", "serial 1"}, {"other", "3.6.9", "etcd from 3.6.16 to 3.6.9"},
 	} {
-		got := l.DescribeOlderBundle(bundle.Manifest{Digest: c.digest, Kubernetes: "1.30.3", Versions: map[string]string{"etcd": c.etcd}})
+		got := l.DescribeOlderBundle(bundle.Manifest{Arch: "amd64", Digest: c.digest, Kubernetes: "1.30.3", Versions: map[string]string{"etcd": c.etcd}})
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%+v: %q", c, got)
 		}

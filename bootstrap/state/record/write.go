@@ -21,7 +21,9 @@ func (l *Log) Begin(ctx context.Context, command string, in Inputs) error {
 	if err := l.advance(command); err != nil {
 		return err
 	}
-	l.setInputs(in)
+	if err := l.setInputs(in); err != nil {
+		return err
+	}
 	return l.write(ctx, true)
 }
 
@@ -38,7 +40,9 @@ func (l *Log) Add(ctx context.Context, command string, in Inputs) error {
 	if err := l.advance(command); err != nil {
 		return err
 	}
-	l.setInputs(in)
+	if err := l.setInputs(in); err != nil {
+		return err
+	}
 	return l.write(ctx, false)
 }
 
@@ -76,15 +80,24 @@ func (l *Log) advance(command string) error {
 	return nil
 }
 
-func (l *Log) setInputs(in Inputs) {
+func (l *Log) setInputs(in Inputs) error {
+	bundles, err := l.fleet.SelectBundles()
+	if err != nil {
+		return err
+	}
 	r, bundle := l.last, l.fleet.Bundle.Manifest()
 	r.File, r.Bundle, r.Kubernetes, r.Versions = in.digest, bundle.Digest, l.fleet.Cluster.Kubernetes, bundle.Versions
+	r.Bundles = map[string]string{}
+	for _, b := range bundles {
+		r.Bundles[b.Manifest().Arch] = b.Manifest().Digest
+	}
 	l.informed = l.informed || in.objects
 	isNew := len(r.History) == 0 && l.fleet.IsNewCluster()
 	for _, key := range in.changed(r) {
 		r.set(key, in.values[key], isNew)
 	}
 	r.dropOldSettings()
+	return nil
 }
 
 func (l *Log) write(ctx context.Context, unfinished bool) (err error) {

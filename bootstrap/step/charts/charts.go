@@ -76,7 +76,7 @@ func New(ctx context.Context, f *fleet.Fleet) (c *Charts, err error) {
 
 func (c *Charts) findHelm(ctx context.Context) (err error) {
 	if c.helm.Path == "" {
-		c.helm, err = helm.Find(ctx, c.fleet.Bundle)
+		c.helm, err = helm.Find(ctx, c.fleet.Bundles)
 	}
 	return err
 }

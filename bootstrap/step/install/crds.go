@@ -28,8 +28,8 @@ func RequireCRDs(ctx context.Context, f *fleet.Fleet, in *components.Input, clie
 		}
 		return fmt.Errorf("address_pool needs %s. Slipway has not installed it in this cluster, "+
 			"and the bundle %s is too old to hold it. "+
-			"Get a newer bundle, or build one: slipway bundle build --kubernetes %s", kube.ID(crd), f.Bundle.Path(),
-			f.Bundle.Manifest().Kubernetes)
+			"Get a newer bundle, or build one: slipway bundle build --kubernetes %s --arch %s", kube.ID(crd), f.Bundle.Path(),
+			f.Bundle.Manifest().Kubernetes, f.Bundle.Manifest().Arch)
 	}
 	return nil
 }

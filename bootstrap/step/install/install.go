@@ -105,7 +105,7 @@ func Install(ctx context.Context, f *fleet.Fleet, in *components.Input, machines
 // SendBlobs copies from the bundle to machines the programs and images that their changes need. It installs nothing.
 func SendBlobs(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) error {
 	return f.RunParallelStage("payload", machines, func(m *fleet.Machine, sink event.Sink) error {
-		return m.Agent.SendBlobs(ctx, f.Bundle, m.Changes, sink)
+		return m.SendBlobs(ctx, sink)
 	})
 }
 

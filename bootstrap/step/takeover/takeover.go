@@ -136,9 +136,9 @@ func guardLive(f *fleet.Fleet, live *config.Cluster) (out []config.Objection) {
 			out = append(out, config.Objection{At: at.Cluster, Summary: "Undeclared node",
 				Detail: fmt.Sprintf("%s (%s) is a node of the cluster, and the file does not declare it. Put it in, "+
 					"as slipway export writes it, or take it out of the cluster first.", n.Name, n.Address)})
-		case f.Cluster.Nodes[i].Address != n.Address || f.Cluster.Nodes[i].Role != n.Role:
+		case !slices.Equal(f.Cluster.Nodes[i].Addresses(), n.Addresses()) || f.Cluster.Nodes[i].Role != n.Role:
 			out = append(out, journal.NodeObjection(f.Cluster.Nodes[i], "Another node",
-				"In the cluster %s is a %s at %s. Write that.", n.Name, n.Role, n.Address))
+				"In the cluster %s is a %s at %s. Write that.", n.Name, n.Role, config.CommaList(n.Addresses())))
 		}
 	}
 	return append(out, guardSharedAddress(f)...)

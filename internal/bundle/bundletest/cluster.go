@@ -11,11 +11,12 @@ import (
 )
 
 // WriteCluster writes to path a bundle that names every program and image that a cluster needs. The kubelet, the control
-// plane, etcd and kube-proxy differ between versions of Kubernetes. The other parts do not.
-func WriteCluster(t testing.TB, path, kubernetes string) {
+// plane, etcd and kube-proxy differ between versions of Kubernetes. The other parts do not. The media type of each blob
+// is the architecture. edits change the manifest before it is written.
+func WriteCluster(t testing.TB, path, kubernetes, arch string, edits ...func(*bundle.Manifest)) {
 	t.Helper()
 	m := bundle.Manifest{
-		Format: bundle.FormatVersion, Kubernetes: kubernetes, Arch: "amd64",
+		Format: bundle.FormatVersion, Kubernetes: kubernetes, Arch: arch,
 		Versions: map[string]string{bundle.CloudController: kubernetes, bundle.PolicyPlugin: "1.0.0", bundle.FlannelIPv6: "1.0.0"},
 	}
 	blobs := map[string][]byte{}
@@ -24,8 +25,8 @@ func WriteCluster(t testing.TB, path, kubernetes string) {
 		if strings.HasPrefix(name, "kube") || name == "etcd" {
 			version = kubernetes
 		}
-		content := name + " " + version
-		blob = node.Blob{Digest: digest.FromString(content).String(), Size: int64(len(content))}
+		content := name + " " + version + " " + arch
+		blob = node.Blob{Digest: digest.FromString(content).String(), Size: int64(len(content)), MediaType: arch}
 		blobs[blob.Digest] = []byte(content)
 		return version, blob
 	}
@@ -37,7 +38,10 @@ func WriteCluster(t testing.TB, path, kubernetes string) {
 	for name := range strings.FieldsSeq("kube kube-proxy etcd pause flannel coredns metrics-server local-path-provisioner loadbalancer") {
 		version, blob := add(name)
 		m.Images = append(m.Images,
-			bundle.Image{Name: name, Ref: bundle.ImageRef(name, version), Roles: roles, Manifest: blob})
+			bundle.Image{Name: name, Ref: bundle.ImageRef(name, version), Roles: roles, Manifest: blob, Source: version})
+	}
+	for _, edit := range edits {
+		edit(&m)
 	}
 	write(t, path, m, blobs)
 }

@@ -31,12 +31,19 @@ type Compiler struct {
 type Executable struct {
 	Part
 	Path   string // file in the cache
+	Source string // digest of its sources and of the release of Go; the same for all architectures
 	Cached bool   // an earlier build had the same inputs, so nothing was compiled
 }
 
 // Compile compiles p into the cache, unless the same inputs were compiled before. It reports its progress to sink.
 func (c Compiler) Compile(ctx context.Context, p Part, sink event.Sink) (Executable, error) {
-	key, err := c.key(ctx, p)
+	// GOFLAGS and the CGO ones change the result; paths of caches do not.
+	key, err := c.hashInputs(ctx, p, "GOVERSION", "GOOS", "GOARCH", "GOAMD64", "GOARM64", "GOFLAGS", "GOEXPERIMENT",
+		"CC", "CGO_ENABLED", "CGO_CFLAGS", "CGO_LDFLAGS")
+	if err != nil {
+		return Executable{}, fmt.Errorf("compile %s: %w", p.Name, err)
+	}
+	source, err := c.hashInputs(ctx, p, "GOVERSION", "GOEXPERIMENT")
 	if err != nil {
 		return Executable{}, fmt.Errorf("compile %s: %w", p.Name, err)
 	}
@@ -45,7 +52,7 @@ func (c Compiler) Compile(ctx context.Context, p Part, sink event.Sink) (Executa
 		return Executable{}, err
 	}
 	if _, err := os.Stat(path); err == nil {
-		return Executable{p, path, true}, nil
+		return Executable{p, path, source, true}, nil
 	}
 	if err := os.MkdirAll(c.Cache, 0o755); err != nil {
 		return Executable{}, err
@@ -57,7 +64,7 @@ func (c Compiler) Compile(ctx context.Context, p Part, sink event.Sink) (Executa
 	if err := durable.Sync(unfinished); err != nil {
 		return Executable{}, err
 	}
-	return Executable{p, path, false}, durable.Rename(unfinished, path)
+	return Executable{p, path, source, false}, durable.Rename(unfinished, path)
 }
 
 func (c Compiler) build(ctx context.Context, p Part, out string, sink event.Sink) error {
@@ -102,7 +109,7 @@ func (c Compiler) command(ctx context.Context, p Part, args ...string) *exec.Cmd
 	cmd.Dir = filepath.Join(c.Distro, p.Dir)
 	cmd.Env = GoEnv("GOOS=linux", "GOARCH="+c.Arch)
 	if p.CGO {
-		cmd.Env = append(cmd.Env, "CGO_ENABLED=1")
+		cmd.Env = append(append(cmd.Env, "CGO_ENABLED=1"), crossEnv(c.Arch)...)
 	}
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = 10 * time.Second
@@ -133,16 +140,14 @@ func watch(stderr io.Reader, p Part, sink event.Sink) (problems []string) {
 	}
 }
 
-// key identifies all that p is made of: its row, its module's files, and the toolchain with its settings.
+// hashInputs returns a digest of p, of its module's files, and of the named variables of go env.
 // Other modules are pinned by go.sum, which is one of those files.
-func (c Compiler) key(ctx context.Context, p Part) (string, error) {
+func (c Compiler) hashInputs(ctx context.Context, p Part, variables ...string) (string, error) {
 	hash := sha256.New()
 	if err := json.NewEncoder(hash).Encode(p); err != nil {
 		return "", err
 	}
-	// GOFLAGS and the CGO ones change the result; paths of caches do not.
-	env, err := c.command(ctx, p, "env", "GOVERSION", "GOOS", "GOARCH", "GOAMD64", "GOARM64", "GOFLAGS", "GOEXPERIMENT",
-		"CC", "CGO_ENABLED", "CGO_CFLAGS", "CGO_LDFLAGS").Output()
+	env, err := c.command(ctx, p, append([]string{"env"}, variables...)...).Output()
 	if err != nil {
 		return "", fmt.Errorf("go env in %s: %w", filepath.Join(c.Distro, p.Dir), err)
 	}

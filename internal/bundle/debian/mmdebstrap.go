@@ -64,7 +64,8 @@ func (d Unpacker) bootstrap(ctx context.Context, versions map[string]string, pat
 
 // mmdebstrap runs it and returns what it printed.
 func (d Unpacker) mmdebstrap(ctx context.Context, args ...string) ([]byte, error) {
-	args = append([]string{"--variant=extract", "--architectures=" + d.Arch}, args...)
+	// No program of a package runs, so another architecture needs no emulator.
+	args = append([]string{"--variant=extract", "--skip=check/qemu", "--architectures=" + d.Arch}, args...)
 	cmd := exec.CommandContext(ctx, "mmdebstrap", args...)
 	cmd.Env = append(os.Environ(), "SOURCE_DATE_EPOCH=0", "LC_ALL=C")
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // so that it sweeps up behind it

@@ -15,12 +15,15 @@ import (
 	digest "github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/node"
 )
 
 // File is an open tar archive of container images.
 type File struct {
 	Images []node.Image // the references and blobs of the images
+	// Foreign has the images that were left out because of their platform: for each reference, what it is for.
+	Foreign map[string]string
 
 	file    *os.File
 	entries map[string]*io.SectionReader // of the archive, by name
@@ -31,13 +34,13 @@ type File struct {
 const maxDocument = 16 << 20
 
 // Open opens an image archive in OCI or Docker format, and lists its images for linux/arch. It returns an error if an
-// image has no name or is not available for that platform. The caller must close the file.
+// image has no name. The caller must close the file.
 func Open(name, arch string) (_ *File, err error) {
 	file, err := os.Open(name)
 	if err != nil {
 		return nil, err
 	}
-	f := &File{file: file, entries: map[string]*io.SectionReader{}, blobs: map[string]*io.SectionReader{}}
+	f := &File{Foreign: map[string]string{}, file: file, entries: map[string]*io.SectionReader{}, blobs: map[string]*io.SectionReader{}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(fmt.Errorf("%s: %w", name, err), f.Close())
@@ -129,7 +132,7 @@ func (f *File) add(manifest node.Blob, m ocispec.Manifest, config ocispec.Image,
 		return errors.New("an image in it has no name: save it by its name, not by its ID")
 	}
 	if config.OS != "linux" || config.Architecture != arch {
-		return fmt.Errorf("%s is for %s/%s, and the machines are linux/%s", names[0], config.OS, config.Architecture, arch)
+		return f.addForeign(sanitize.Line(config.OS+"/"+config.Architecture), names...)
 	}
 	if len(config.RootFS.DiffIDs) != len(m.Layers) || len(m.Layers) == 0 {
 		return fmt.Errorf("%s has %d layers, and its configuration tells of %d: it is no image that can run",
@@ -150,6 +153,18 @@ func (f *File) add(manifest node.Blob, m ocispec.Manifest, config ocispec.Image,
 			return fmt.Errorf("%q: %w", name, err)
 		}
 		f.Images = append(f.Images, node.Image{Ref: ref.String(), Manifest: manifest, Blobs: blobs})
+	}
+	return nil
+}
+
+// addForeign notes an image that is only for other platforms.
+func (f *File) addForeign(platforms string, names ...string) error {
+	for _, name := range names {
+		ref, err := reference.ParseDockerRef(name)
+		if err != nil {
+			return fmt.Errorf("%q: %w", name, err)
+		}
+		f.Foreign[ref.String()] = platforms
 	}
 	return nil
 }

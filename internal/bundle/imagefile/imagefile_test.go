@@ -126,19 +126,30 @@ func checkBlobs(t *testing.T, f *File) {
 	}
 }
 
+func TestOtherPlatformsAreLeftOut(t *testing.T) {
+	layout, _ := oci(t, "app:1")
+	for want, entries := range map[string][]entry{"linux/amd64": docker(t, "amd64", "app:1"), "other platforms": layout} {
+		f, err := Open(write(t, entries...), "arm64")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close()
+		if len(f.Images) > 0 || f.Foreign["docker.io/library/app:1"] != want {
+			t.Errorf("images %v, foreign %v, want %s", f.Images, f.Foreign, want)
+		}
+	}
+}
+
 func TestRefusals(t *testing.T) {
-	foreign, _ := oci(t, "app:1")
 	for name, test := range map[string]struct {
 		entries []entry
 		arch    string
 		want    string
 	}{
-		"another platform":     {docker(t, "arm64", "app:1"), "amd64", "is for linux/arm64, and the machines are linux/amd64"},
-		"without its platform": {foreign, "arm64", "--platform linux/arm64"},
-		"no name":              {docker(t, "amd64"), "amd64", "save it by its name"},
-		"a bad name":           {docker(t, "amd64", "App:1"), "amd64", "must be lowercase"},
-		"a layer is missing":   {append(docker(t, "amd64", "app:1")[:1:1], docker(t, "amd64", "app:1")[3]), "amd64", "lacks a/layer.tar"},
-		"no image":             {[]entry{{name: "notes.txt", content: "x"}}, "amd64", "docker save NAME:TAG"},
+		"no name":            {docker(t, "amd64"), "amd64", "save it by its name"},
+		"a bad name":         {docker(t, "amd64", "App:1"), "amd64", "must be lowercase"},
+		"a layer is missing": {append(docker(t, "amd64", "app:1")[:1:1], docker(t, "amd64", "app:1")[3]), "amd64", "lacks a/layer.tar"},
+		"no image":           {[]entry{{name: "notes.txt", content: "x"}}, "amd64", "docker save NAME:TAG"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, err := Open(write(t, test.entries...), test.arch); err == nil || !strings.Contains(err.Error(), test.want) {

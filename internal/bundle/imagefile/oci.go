@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
@@ -49,28 +50,37 @@ func (f *File) readOCI(arch string) error {
 		return err
 	}
 	for _, d := range index.Manifests {
-		name := nameOf(d)
-		d, err := f.forPlatform(d, arch)
-		if err != nil {
-			return fmt.Errorf("%s: %w", name, err)
-		}
-		var m ocispec.Manifest
-		var config ocispec.Image
-		if _, err := f.document(blobPath(d), &m); err != nil {
-			return fmt.Errorf("%s: %w", name, err)
-		}
-		if _, err := f.document(blobPath(m.Config), &config); err != nil {
-			return fmt.Errorf("%s: %w", name, err)
-		}
-		if m.MediaType == "" {
-			return fmt.Errorf("%s: its manifest does not say what it is (mediaType)", name)
-		}
-		if err := f.add(blobOf(d), m, config, arch, []string{name}); err != nil {
-			return err
+		if err := f.readImage(d, arch); err != nil {
+			return fmt.Errorf("%s: %w", nameOf(d), err)
 		}
 	}
 	return nil
 }
+
+// readImage adds the image that an entry of the archive's index names.
+func (f *File) readImage(entry ocispec.Descriptor, arch string) error {
+	d, err := f.forPlatform(entry, arch)
+	if errors.Is(err, errForeign) {
+		return f.addForeign("other platforms", nameOf(entry))
+	} else if err != nil {
+		return err
+	}
+	var m ocispec.Manifest
+	var config ocispec.Image
+	if _, err := f.document(blobPath(d), &m); err != nil {
+		return err
+	}
+	if _, err := f.document(blobPath(m.Config), &config); err != nil {
+		return err
+	}
+	if m.MediaType == "" {
+		return errors.New("its manifest does not say what it is (mediaType)")
+	}
+	return f.add(blobOf(d), m, config, arch, []string{nameOf(entry)})
+}
+
+// errForeign means that the archive lacks an image for the wanted platform.
+var errForeign = errors.New("it is for other platforms")
 
 // forPlatform finds the manifest for the machines where there is one for each of several platforms.
 func (f *File) forPlatform(d ocispec.Descriptor, arch string) (ocispec.Descriptor, error) {
@@ -84,12 +94,15 @@ func (f *File) forPlatform(d ocispec.Descriptor, arch string) (ocispec.Descripto
 	if err := json.Unmarshal(what.Manifests, &each); err != nil {
 		return d, err
 	}
-	for _, one := range each {
-		if p := one.Platform; p != nil && p.OS == "linux" && p.Architecture == arch && f.entries[blobPath(one)] != nil {
-			return one, nil
-		}
+	each = slices.DeleteFunc(each, func(one ocispec.Descriptor) bool {
+		p := one.Platform
+		return p == nil || p.OS != "linux" || p.Architecture != arch || f.entries[blobPath(one)] == nil
+	})
+	if len(each) == 0 {
+		return d, errForeign
 	}
-	return d, errors.New("it is there for other platforms than linux/" + arch + ": save it with --platform linux/" + arch)
+	// Later variants, such as amd64/v3 and arm64/v9, do not run on every processor.
+	return slices.MinFunc(each, func(a, b ocispec.Descriptor) int { return strings.Compare(a.Platform.Variant, b.Platform.Variant) }), nil
 }
 
 func blobPath(d ocispec.Descriptor) string { return path.Join("blobs/sha256", d.Digest.Encoded()) }

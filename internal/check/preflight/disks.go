@@ -41,10 +41,16 @@ const (
 // slowDisk judges the disk of a machine that is to become a control plane. One that is taken over runs etcd on it already.
 func (j *judge) slowDisk() {
 	took := j.machine.Facts.SyncTime
-	if j.ours || j.machine.FromKubeadm || j.machine.Node.Role != config.ControlPlane || took <= slowSync {
+	if j.ours || j.machine.FromKubeadm || j.machine.Node.Role != config.ControlPlane {
 		return
 	}
 	const remedy = "give etcd a faster disk, such as an SSD of its own at /var/lib/etcd"
+	if j.machine.Facts.Layout.FileSystems[layout.Etcd].SDCard {
+		j.warn(remedy, "etcd would be on an SD card or eMMC, which its constant writes wear out, and which may lose synced data in a power cut")
+	}
+	if took <= slowSync {
+		return
+	}
 	what := fmt.Sprintf("its disk is slow for etcd: 99 of 100 small writes to /var/lib/etcd are synced within %s, and that should be 10ms", took.Round(time.Millisecond))
 	if took > tooSlowSync && !j.cluster.Etcd.AllowSlowDisk {
 		j.fail(remedy+", try again when the machine has less to do, or write etcd { allow_slow_disk = true }", "%s", what)

@@ -36,8 +36,13 @@ func TestFindings(t *testing.T) {
 		damage func(*config.Cluster, *Machine)
 		want   []check.Problem
 	}{
-		"architecture": {"w-1", func(_ *config.Cluster, m *Machine) { m.Facts.Arch = "arm64" },
-			fails("w-1", "architecture is arm64", "use an amd64 machine: bundles are built for amd64 so far")},
+		"memory cgroup": {"w-1", func(_ *config.Cluster, m *Machine) { m.Facts.MissingControllers = []string{"memory"} },
+			fails("w-1", "the memory cgroup is off, and the kubelet needs it", "on a Raspberry Pi, append cgroup_enable=memory to the line in "+
+				"/boot/firmware/cmdline.txt; elsewhere, remove cgroup_disable=memory from the kernel's parameters; then reboot")},
+		"SD card": {"cp-1", func(_ *config.Cluster, m *Machine) {
+			m.Facts.Layout.FileSystems = map[string]node.FileSystem{"/var/lib/etcd": {SDCard: true}}
+		}, warns("cp-1", "etcd would be on an SD card or eMMC, which its constant writes wear out, and which may lose synced data in a power cut",
+			"give etcd a faster disk, such as an SSD of its own at /var/lib/etcd")},
 		"no systemd": {"w-1", func(_ *config.Cluster, m *Machine) { m.Facts.Systemd = false },
 			fails("w-1", "systemd is not in charge of this machine", "use a distribution that runs systemd, such as Debian 12 or later")},
 		"a slow disk": {"cp-1", func(_ *config.Cluster, m *Machine) { m.Facts.SyncTime = 12 * time.Millisecond },

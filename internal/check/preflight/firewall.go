@@ -52,10 +52,7 @@ func (j *judge) firewall() {
 			"its firewall gets no rules for pods, because their addresses are unknown")
 	}
 	// With IPv6, the kernel often prefers an address from SLAAC. etcd compares the source with the peer's certificate.
-	n, declared := j.machine.Node, j.machine.Node.Address
-	if facts.Source.Is4() != declared.Is4() {
-		declared = n.SecondaryAddress
-	}
+	n, declared := j.machine.Node, j.machine.Node.AddressFor(facts.Source)
 	isMember := n.Address.Is6() && declared == n.Address && n.Role == config.ControlPlane && len(c.ControlPlanes()) > 1
 	if facts.Source.IsValid() && (j.othersFilter || isMember) {
 		admit := "their firewalls admit"

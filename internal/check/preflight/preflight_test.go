@@ -57,7 +57,7 @@ func TestEverythingAtOnce(t *testing.T) {
 	c := cluster()
 	machines := fit(c)
 	for i := range machines {
-		machines[i].Facts.Arch, machines[i].Facts.Systemd = "arm64", false
+		machines[i].Facts.MissingControllers, machines[i].Facts.Systemd = []string{"memory"}, false
 	}
 	if found := Check(c, "", machines); len(found) != 6 {
 		t.Errorf("%d findings: %+v", len(found), found)

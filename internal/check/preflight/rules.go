@@ -1,6 +1,7 @@
 package preflight
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -57,8 +58,13 @@ func (j *judge) schedules() {
 
 func (j *judge) platform() {
 	f := j.machine.Facts
-	if f.Arch != "amd64" {
-		j.fail("use an amd64 machine: bundles are built for amd64 so far", "architecture is %s", f.Arch)
+	for _, name := range f.MissingControllers {
+		remedy := fmt.Sprintf("on a Raspberry Pi, append cgroup_enable=%s to the line in /boot/firmware/cmdline.txt; "+
+			"elsewhere, remove cgroup_disable=%[1]s from the kernel's parameters; then reboot", name)
+		if f.Container != "" {
+			remedy = "delegate that controller to the container"
+		}
+		j.fail(remedy, "the %s cgroup is off, and the kubelet needs it", name)
 	}
 	if !f.Systemd {
 		j.fail("use a distribution that runs systemd, such as Debian 12 or later", "systemd is not in charge of this machine")

@@ -32,12 +32,19 @@ const checkTimeout = time.Minute
 // Check validates the configurations that c gives the kubelets and kube-proxy. It returns an objection for each
 // problem, at the field that the problem names. The fields must have passed preflight.CheckFlags.
 //
-// Check does nothing if c has no such settings. Otherwise it unpacks a program of b into the user's cache directory,
+// Check does nothing if c has no such settings. Otherwise it unpacks a bundle's program into the user's cache directory,
 // and runs it. The error wraps [ErrUnavailable] if that fails.
-func Check(ctx context.Context, c *config.Cluster, b *bundle.Bundle) ([]config.Objection, error) {
+func Check(ctx context.Context, c *config.Cluster, bundles *bundle.Set) ([]config.Objection, error) {
 	files, err := render(c)
 	if err != nil || len(files) == 0 {
 		return nil, err
+	}
+	b, err := bundles.Local()
+	if err == nil {
+		err = b.CheckRunsHere()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
 	program, err := b.Unpack("kube", "kubectl") // one copy serves both purposes
 	if err != nil {

@@ -34,14 +34,15 @@ type Agent struct {
 	// IdleTimeout is how long a request may neither read nor write before it fails. 0 means no limit.
 	IdleTimeout time.Duration
 
-	binary        Binary
+	binaries      Binaries
 	installMu     sync.Mutex
+	binary        Binary // for the machine's architecture; ensureBinary sets it
 	installedPath string // "" until the binary is known to be on the machine
 }
 
-// New returns an agent that runs the binary b on h. It does not contact the machine.
-func New(h host.Host, b Binary) *Agent {
-	return &Agent{Host: h, binary: b, Peer: Peer{Peers: NewPeers(), Sink: event.Discard}}
+// New returns an agent that runs one of the binaries on h. It does not contact the machine.
+func New(h host.Host, binaries Binaries) *Agent {
+	return &Agent{Host: h, binaries: binaries, Peer: Peer{Peers: NewPeers(), Sink: event.Discard}}
 }
 
 // call runs one `slipway node` command on the machine. It installs the binary first if that is missing.
@@ -87,5 +88,5 @@ func (a *Agent) request(ctx context.Context, in, out any, verb ...string) error 
 	return nil
 }
 
-// BinaryPath returns the path of the slipway binary on the machine. The file exists only after the first request.
-func (a *Agent) BinaryPath() (string, error) { return a.binary.InstallPath() }
+// BinaryPath returns the path of the slipway binary on the machine. It installs the binary if that is missing.
+func (a *Agent) BinaryPath(ctx context.Context) (string, error) { return a.ensureBinary(ctx) }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -36,7 +37,7 @@ func scripted(t *testing.T, script string) *Agent {
 	if err := os.WriteFile(path, []byte("#!/bin/sh\n"+script), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	a := New(unprivileged{host.NewLocal()}, Binary{})
+	a := New(unprivileged{host.NewLocal()}, BinariesWithoutContent())
 	a.installedPath = path
 	return a
 }
@@ -210,24 +211,24 @@ func TestBinaryIsNamedByItsDigest(t *testing.T) {
 	if err := os.WriteFile(path, []byte("abc"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	b, err := BinaryFromFile(path)
+	b, err := BinariesOf(path).For(runtime.GOARCH)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if digest, err := b.SHA256(); err != nil || digest != "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad" {
 		t.Errorf("%s, %v", digest, err)
 	}
-	if got, err := New(nil, b).BinaryPath(); err != nil || got != "/var/lib/slipway/bin/slipway-ba7816bf8f01cfea" {
+	if got, err := b.InstallPath(); err != nil || got != "/var/lib/slipway/bin/slipway-ba7816bf8f01cfea" {
 		t.Errorf("path %s, %v", got, err)
 	}
-	if _, err := BinaryFromFile(path + "-gone"); err == nil {
+	if _, err := BinariesOf(path + "-gone").For(runtime.GOARCH); err == nil {
 		t.Error("a binary that is not there is no error")
 	}
 	self, err := Self()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if digest, err := self.SHA256(); err != nil || len(digest) != 64 {
-		t.Errorf("%s, %v", digest, err)
+	if _, err := self.InstallPath(runtime.GOARCH); err != nil {
+		t.Error(err)
 	}
 }

@@ -2,24 +2,34 @@ package agent
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
-	"strings"
+	"os"
+	"path/filepath"
+	"runtime"
 	"testing"
 	"testing/fstest"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/slipway/slipway/internal/base/arch"
+	"github.com/slipway/slipway/internal/base/safefile"
 )
 
-// A slipway for macOS or arm64 sends the program that it carries, and names it by the digest that machines will compute.
+// A released slipway sends the program that it carries, and names it by the digest that machines will compute.
 func TestCarriedProgram(t *testing.T) {
 	const program = "the program for linux/amd64"
 	packer, err := zstd.NewWriter(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := embeddedBinary(fstest.MapFS{EmbeddedPath: {Data: packer.EncodeAll([]byte(program), nil)}}, "/usr/local/bin/slipway")
+	packedPath, sumPath := EmbeddedPaths("amd64")
+	b, err := embeddedBinary(fstest.MapFS{
+		packedPath: {Data: packer.EncodeAll([]byte(program), nil)},
+		sumPath:    {Data: fmt.Appendf(nil, "%x %d", sha256.Sum256([]byte(program)), len(program))},
+	}, "amd64")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,8 +50,27 @@ func TestCarriedProgram(t *testing.T) {
 	}
 }
 
-func TestNoCarriedProgram(t *testing.T) {
-	if _, err := embeddedBinary(fstest.MapFS{}, "slipway"); err == nil || !strings.Contains(err.Error(), "Use one from a release") {
-		t.Errorf("the error has no remedy: %v", err)
+func TestBinaryBeside(t *testing.T) {
+	program, err := os.ReadFile("/proc/self/exe")
+	if err != nil {
+		t.Fatal(err)
+	}
+	exe := filepath.Join(t.TempDir(), "slipway")
+	if err := os.WriteFile(exe, program, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range arch.Names() {
+		if err := os.Link(exe, exe+"-linux-"+name); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := binaryBeside(exe, name); (err == nil) != (name == runtime.GOARCH) {
+			t.Errorf("this program as the one for %s: %v", name, err)
+		}
+	}
+	if err := os.Chmod(exe, 0o777); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := binaryBeside(exe, runtime.GOARCH); !errors.Is(err, safefile.ErrUnsafe) {
+		t.Errorf("a file that others can change: %v", err)
 	}
 }

@@ -6,23 +6,59 @@ import (
 	"io"
 	"strings"
 
+	"github.com/slipway/slipway/internal/base/arch"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/host"
 )
 
-// checkArchitecture returns an error unless the machine can run the binary, which is built for amd64.
-func (a *Agent) checkArchitecture(ctx context.Context) error {
+// chooseBinary sets a.binary for the machine's architecture. It returns the binary's path there, and whether it is
+// installed. It asks for the architecture only if the machine lacks the most likely binary.
+func (a *Agent) chooseBinary(ctx context.Context) (path string, installed bool, err error) {
+	if a.binary, err = a.binaries.likely(); err != nil {
+		return "", false, err
+	}
+	if path, installed, err = a.findInstalled(ctx); installed || err != nil {
+		return path, installed, err
+	}
+	architecture, err := a.askArchitecture(ctx)
+	if err != nil {
+		return "", false, err
+	}
+	if a.binary, err = a.binaries.For(architecture); err != nil {
+		return "", false, err
+	}
+	if chosen, err := a.binary.InstallPath(); chosen == path || err != nil {
+		return path, false, err
+	}
+	return a.findInstalled(ctx)
+}
+
+// findInstalled returns the path of a.binary on the machine, and whether the file is there.
+func (a *Agent) findInstalled(ctx context.Context) (path string, installed bool, err error) {
+	if path, err = a.binary.InstallPath(); err != nil {
+		return "", false, err
+	}
+	err = a.run(ctx, host.Command{Args: []string{"test", "-x", path}, Root: true})
+	if _, missing := asRunError(err); missing {
+		return path, false, nil
+	}
+	return path, err == nil, err
+}
+
+// askArchitecture returns the architecture of the machine's kernel. It refuses one that is not supported.
+func (a *Agent) askArchitecture(ctx context.Context) (string, error) {
 	out := host.LimitedBuffer{Limit: 1 << 20}
 	if err := a.run(ctx, host.Command{Args: []string{"uname", "-m"}, Stdout: &out}); err != nil {
-		return err
+		return "", err
 	}
-	if machine := sanitize.Line(string(out.Bytes())); machine != "x86_64" {
-		return exit.Errorf(exit.Machine, "%s: architecture is %s, says uname -m", a.Host, machine).
-			WithRemedy("use an amd64 machine: bundles are built for amd64 so far")
+	machine := sanitize.Line(string(out.Bytes()))
+	if architecture := arch.FromUname(machine); architecture != "" {
+		return architecture, nil
 	}
-	return nil
+	return "", exit.Errorf(exit.Machine, "%s: architecture is %s, says uname -m", a.Host, machine).
+		WithRemedy("use an amd64 or arm64 machine with a 64-bit system")
 }
 
 // chooseDirectory is the start of the installation script. It sets $dir to the directory of $2 if programs can run

@@ -21,10 +21,6 @@ func mountedMachine(t *testing.T, more string) *Agent {
 	if err := os.WriteFile(source, []byte("#!/bin/sh\nprintf '{\"hostname\":\"%s\"}' $(realpath $0)"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	b, err := BinaryFromFile(source)
-	if err != nil {
-		t.Fatal(err)
-	}
 	server := hosttest.Serve(t, hosttest.Setup{Mounts: `mount -t tmpfs -o mode=755,noexec none /var/lib
 for d in /opt /usr/local; do mount -t tmpfs -o mode=755 none $d; done; mkdir /usr/local/lib /usr/local/bin
 mount --rbind /etc /etc; mount -o remount,bind,ro /etc
@@ -34,7 +30,7 @@ mount --rbind /etc /etc; mount -o remount,bind,ro /etc
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = h.Close() })
-	return New(h, b)
+	return New(h, BinariesOf(source))
 }
 
 func TestBinaryGoesWhereItCanRun(t *testing.T) {
@@ -73,12 +69,14 @@ func TestNoDirectoryCanRunTheBinary(t *testing.T) {
 }
 
 func TestArchitectureIsAskedBeforeTheUpload(t *testing.T) {
-	a := mountedMachine(t, `printf '#!/bin/sh\necho aarch64\n' >/usr/local/bin/uname; chmod +x /usr/local/bin/uname`)
-	_, err := a.Observe(t.Context(), node.FactsRequest{})
-	if exit.Code(err) != exit.Machine || !strings.Contains(err.Error(), "architecture is aarch64") {
-		t.Fatalf("error %v", err)
+	for machine, want := range map[string]string{"armv7l": "architecture is armv7l", "aarch64": "no program for arm64 machines"} {
+		a := mountedMachine(t, `printf '#!/bin/sh\necho `+machine+`\n' >/usr/local/bin/uname; chmod +x /usr/local/bin/uname`)
+		_, err := a.Observe(t.Context(), node.FactsRequest{})
+		if exit.Code(err) != exit.Machine || !strings.Contains(err.Error(), want) {
+			t.Fatalf("error %v", err)
+		}
+		wantNoFiles(t, a)
 	}
-	wantNoFiles(t, a)
 }
 
 func wantNoFiles(t *testing.T, a *Agent) {

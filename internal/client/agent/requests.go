@@ -25,9 +25,13 @@ func (a *Agent) GatherFacts(ctx context.Context, ask node.FactsRequest) (node.Fa
 }
 
 // Observe returns the machine's facts and whether it still matches its last applied state. It needs one round trip if
-// the machine has the binary.
+// the machine has the binary and the most common architecture.
 func (a *Agent) Observe(ctx context.Context, ask node.FactsRequest) (seen node.Observation, err error) {
-	path, err := a.BinaryPath()
+	likely, err := a.binaries.likely()
+	if err != nil {
+		return seen, err
+	}
+	path, err := likely.InstallPath()
 	if err != nil {
 		return seen, err
 	}

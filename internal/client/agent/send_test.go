@@ -3,6 +3,7 @@ package agent
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -26,11 +27,11 @@ func installsProgram(t *testing.T) {
 	if err := os.WriteFile(source, []byte(program), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	b, err := BinaryFromFile(source)
+	b, err := BinariesOf(source).For(runtime.GOARCH)
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, dir := New(unprivileged{host.NewLocal()}, b), t.TempDir()
+	a, dir := &Agent{Host: unprivileged{host.NewLocal()}, binary: b}, t.TempDir()
 	err = a.install(t.Context(), filepath.Join(dir, "damaged"), "sh", "cat", strings.NewReader(program[1:]))
 	if err == nil || !strings.Contains(err.Error(), "exit status 1: the binary arrived damaged") {
 		t.Errorf("a damaged program: %v", err)

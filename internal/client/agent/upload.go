@@ -12,7 +12,6 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/bundle"
-	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/relay"
 )
@@ -25,17 +24,15 @@ func (a *Agent) ensureBinary(ctx context.Context) (string, error) {
 	if a.installedPath != "" {
 		return a.installedPath, nil
 	}
-	path, err := a.binary.InstallPath()
-	if err != nil {
-		return path, err
-	}
-	err = a.share(ctx, true, relay.Member{
-		Missing: func() ([]string, error) {
-			err := a.run(ctx, host.Command{Args: []string{"test", "-x", path}, Root: true})
-			if _, lacks := asRunError(err); lacks {
-				return []string{path}, a.checkArchitecture(ctx)
+	var path string
+	err := a.share(ctx, true, relay.Member{
+		// The path has the binary's digest, so only a machine of the same architecture can pass it on.
+		Missing: func() (missing []string, err error) {
+			var installed bool
+			if path, installed, err = a.chooseBinary(ctx); installed || err != nil {
+				return nil, err
 			}
-			return nil, err
+			return []string{path}, nil
 		},
 		Upload: func([]string) error { return a.uploadProgram(ctx, path) },
 	}, func(keys relay.Keys, from netip.AddrPort, _ []string) error {

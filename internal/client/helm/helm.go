@@ -26,9 +26,13 @@ type Program struct {
 	Cache string // folder for downloaded charts
 }
 
-// Find unpacks helm from b into the user's cache directory. Where b's programs cannot run, such as on macOS, it returns
-// the helm in PATH.
-func Find(ctx context.Context, b *bundle.Bundle) (Program, error) {
+// Find unpacks helm from a bundle into the user's cache directory. Where no bundle's programs can run, such as on macOS,
+// it returns the helm in PATH.
+func Find(ctx context.Context, bundles *bundle.Set) (Program, error) {
+	b, err := bundles.Local()
+	if err != nil {
+		return Program{}, err
+	}
 	caches, err := os.UserCacheDir()
 	if err != nil {
 		return Program{}, fmt.Errorf("find the folder for helm: %w", err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/pelletier/go-toml"
 
+	"github.com/slipway/slipway/internal/base/arch"
 	"github.com/slipway/slipway/internal/base/layout"
 )
 
@@ -64,10 +65,11 @@ func readContainerd(ctx context.Context, source Source) (c Containerd, err error
 			c.Config[p], defaults[p] = cmp.Or(c.Config[p], old), now
 		}
 	}
-	legacy := legacyDefaults()
-	maps.DeleteFunc(c.Config, func(p Path, value any) bool {
-		return Equal(value, defaults[p]) || value == "" || legacy[p] != nil && Equal(value, legacy[p])
-	})
+	maps.DeleteFunc(c.Config, func(p Path, value any) bool { return Equal(value, defaults[p]) || value == "" })
+	for _, architecture := range arch.Names() {
+		legacy := legacyDefaults(architecture)
+		maps.DeleteFunc(c.Config, func(p Path, value any) bool { return legacy[p] != nil && Equal(value, legacy[p]) })
+	}
 	var patterns []string
 	for _, dir := range c.RegistryDirs() {
 		patterns = append(patterns, path.Join(dir, "*/*"))
@@ -204,10 +206,10 @@ io.containerd.nri.v1.nri: {disable: false}}`)
 
 // legacyDefaults returns former defaults of settings that containerd no longer has. Files that were made with
 // "containerd config default" keep them for years.
-func legacyDefaults() Fields {
+func legacyDefaults(architecture string) Fields {
 	return builtIn(`plugins: {
 io.containerd.runtime.v1.linux: {runtime: runc, shim: containerd-shim},
 io.containerd.internal.v1.tracing: {sampling_ratio: 1, service_name: containerd},
-io.containerd.transfer.v1.local: {unpack_config: [{differ: "", platform: linux/amd64, snapshotter: overlayfs}]},
+io.containerd.transfer.v1.local: {unpack_config: [{differ: "", platform: linux/` + architecture + `, snapshotter: overlayfs}]},
 io.containerd.cri.v1.runtime: {enable_cdi: true}}`)
 }

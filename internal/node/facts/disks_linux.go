@@ -79,6 +79,12 @@ func describeFileSystem(m machine.Machine, path string) (node.FileSystem, error)
 			out.Type = node.XFSWithoutFtype
 		}
 	}
+	var on unix.Stat_t
+	if err := unix.Stat(m.Path(there), &on); err != nil {
+		return out, fmt.Errorf("look at %s: %w", there, err)
+	}
+	const mmcBlockMajor = 179 // Documentation/admin-guide/devices.txt of Linux
+	out.SDCard = unix.Major(on.Dev) == mmcBlockMajor
 	out.MountPoint, err = resource.MountPoint(m, there)
 	return out, err
 }

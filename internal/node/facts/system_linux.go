@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
@@ -63,14 +61,6 @@ func hasCapability(m machine.Machine, c int) (bool, error) {
 		return false, fmt.Errorf("CapBnd of /proc/self/status: %w", err)
 	}
 	return set&(1<<c) != 0, nil
-}
-
-func cgroupVersion(m machine.Machine) int {
-	var st unix.Statfs_t
-	if unix.Statfs(m.Path("/sys/fs/cgroup"), &st) == nil && st.Type == unix.CGROUP2_SUPER_MAGIC {
-		return 2
-	}
-	return 1
 }
 
 // initialNetNS tells the machine's first network namespace by what can be set only there.

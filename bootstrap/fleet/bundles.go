@@ -1,0 +1,92 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// OpenBundle sets f.Bundles and f.Bundle. It refuses a bundle that is not trusted or is for another Kubernetes version.
+// Commands that install nothing need not call it.
+func (f *Fleet) OpenBundle() (err error) {
+	if f.Bundles, err = OpenBundles(f.Cluster, f.Binaries.Path, f.TrustedBundles, f.Sink); err == nil {
+		f.Bundle = f.Bundles.First()
+	}
+	return err
+}
+
+// OpenBundles opens the bundles that c names, or else those that [bundle.Find] finds for the executable. The caller
+// must close the set.
+func OpenBundles(c *config.Cluster, executable string, trusted []string, sink event.Sink) (*bundle.Set, error) {
+	return bundle.OpenSet(bundle.Search{
+		Kubernetes: c.Kubernetes, Path: c.Bundle, SpecDir: filepath.Dir(c.File), Executable: executable, Trusted: trusted,
+	}, sink)
+}
+
+// NamesByArch returns the names of the machines whose facts are known, by their architecture.
+func NamesByArch(machines []*Machine) map[string][]string {
+	names := map[string][]string{}
+	for _, m := range machines {
+		if m.Facts.Arch != "" {
+			names[m.Facts.Arch] = append(names[m.Facts.Arch], m.Node.Name)
+		}
+	}
+	return names
+}
+
+// SelectBundles returns a bundle for each architecture in the facts of f's machines, and sets f.Bundle to the first.
+// It fails if one is missing, or if they are from different sources. Call it after [Fleet.OpenBundle].
+func (f *Fleet) SelectBundles() (selected []*bundle.Bundle, err error) {
+	names := NamesByArch(f.Machines)
+	for _, arch := range slices.Sorted(maps.Keys(names)) {
+		b, err := f.Bundles.For(arch)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", JoinWithAnd(names[arch]), err)
+		}
+		selected = append(selected, b)
+		if parts := selected[0].Manifest().DifferingParts(b.Manifest()); len(parts) > 0 {
+			return nil, exit.Errorf(exit.Input, "the bundles %s and %s were not built from the same sources: they differ in %s",
+				selected[0].Path(), b.Path(), strings.Join(parts, ", ")).
+				WithRemedy("replace both files, with those of one release or with those from: make bundle ARCH=all KUBERNETES=" + f.Cluster.Kubernetes)
+		}
+	}
+	if len(selected) > 0 && f.Bundle != selected[0] {
+		f.Bundle = selected[0]
+	}
+	return selected, nil
+}
+
+// addedImageWarnings names the nodes whose bundle lacks images that the user has added to another of the bundles.
+func addedImageWarnings(machines []*Machine, bundles []*bundle.Bundle) (warnings []string) {
+	var all []string
+	for _, b := range bundles {
+		all = append(all, b.Manifest().AddedImages()...)
+	}
+	names := NamesByArch(slices.DeleteFunc(slices.Clone(machines), func(m *Machine) bool { return m.Node.Role == config.LoadBalancer }))
+	for _, b := range bundles {
+		own, nodes := b.Manifest().AddedImages(), names[b.Manifest().Arch]
+		missing := slices.DeleteFunc(slices.Clone(all), func(ref string) bool { return slices.Contains(own, ref) })
+		if len(missing) > 0 && len(nodes) > 0 {
+			warnings = append(warnings, fmt.Sprintf("%s: bundle %s lacks %s (add that with slipway bundle add-image, or keep "+
+				"its pods away with a nodeSelector for kubernetes.io/arch)", strings.Join(nodes, ", "), b.Path(), JoinWithAnd(missing)))
+		}
+	}
+	return warnings
+}
+
+// SendBlobs transfers the blobs that m.Changes need from the bundle of m's architecture. It reports progress to sink.
+func (m *Machine) SendBlobs(ctx context.Context, sink event.Sink) error {
+	b, err := m.fleet.Bundles.For(m.Facts.Arch)
+	if err != nil {
+		return err
+	}
+	return m.Agent.SendBlobs(ctx, b, m.Changes, sink)
+}

@@ -1,0 +1,164 @@
+package agent
+
+import (
+	"debug/buildinfo"
+	"embed"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"sync"
+
+	"github.com/slipway/slipway/internal/base/arch"
+	"github.com/slipway/slipway/internal/base/blob"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/safefile"
+	"github.com/slipway/slipway/internal/bundle/release"
+)
+
+//go:embed program
+var embedded embed.FS
+
+// fileName returns the name of the executable for Linux on an architecture.
+func fileName(architecture string) string { return "slipway-linux-" + architecture }
+
+// EmbeddedPaths returns where a release embeds the executable for an architecture, relative to this package. The file
+// packed is the executable, compressed with zstd. The file sum has its SHA-256 in hex, a space, and its size in bytes.
+func EmbeddedPaths(architecture string) (packed, sum string) {
+	return "program/" + fileName(architecture) + ".zst", "program/" + fileName(architecture) + ".sum"
+}
+
+// Binaries are the slipway executables for machines, one for each architecture. They are safe for concurrent use.
+type Binaries struct {
+	Path string // of the running executable, beside which bundles are looked for
+
+	byArch map[string]func() (Binary, error)
+}
+
+func newBinaries(path string, find func(architecture string) (Binary, error)) Binaries {
+	b := Binaries{Path: path, byArch: map[string]func() (Binary, error){}}
+	for _, name := range arch.Names() {
+		b.byArch[name] = sync.OnceValues(func() (Binary, error) { return find(name) })
+	}
+	return b
+}
+
+// Self returns [BinariesOf] the running executable.
+func Self() (Binaries, error) {
+	exe, err := os.Executable()
+	if err != nil {
+		return Binaries{}, fmt.Errorf("find the running executable: %w", err)
+	}
+	return BinariesOf(exe), nil
+}
+
+// BinariesOf returns the executables that go with exe, which is a slipway for this computer. A release embeds them.
+// Otherwise machines like this computer get exe itself, and others get the file slipway-linux-ARCH beside it.
+func BinariesOf(exe string) Binaries {
+	return newBinaries(exe, func(architecture string) (Binary, error) {
+		if b, err := embeddedBinary(embedded, architecture); !errors.Is(err, fs.ErrNotExist) {
+			return b, err
+		}
+		if runtime.GOOS == "linux" && runtime.GOARCH == architecture {
+			return newBinary(exe, func() (io.ReadCloser, error) { return os.Open(exe) })
+		}
+		b, err := binaryBeside(exe, architecture)
+		if err != nil {
+			return b, exit.Errorf(exit.Machine, "this slipway has no program for %s machines: %w", architecture, err).
+				WithRemedy("use a slipway from a release, or run in the source tree: make build ARCH=all")
+		}
+		return b, nil
+	})
+}
+
+// BinariesWithoutContent returns executables that have only a digest, for machines that have them already. Installing
+// one fails.
+func BinariesWithoutContent() Binaries {
+	return newBinaries("", func(architecture string) (Binary, error) {
+		open := func() (io.ReadCloser, error) { return nil, errors.New("the program has no content") }
+		is := identity{digest: fmt.Sprintf("%x%054d", architecture, 0)}
+		return Binary{open: open, packed: open, identity: func() (identity, error) { return is, nil }}, nil
+	})
+}
+
+// For returns the executable for an architecture.
+func (b Binaries) For(architecture string) (Binary, error) {
+	if err := arch.Check(architecture); err != nil {
+		return Binary{}, err
+	}
+	return b.byArch[architecture]()
+}
+
+// InstallPath returns the path of the executable on machines of an architecture.
+func (b Binaries) InstallPath(architecture string) (string, error) {
+	binary, err := b.For(architecture)
+	if err != nil {
+		return "", err
+	}
+	return binary.InstallPath()
+}
+
+// likely returns the executable of the most common architecture that there is one for.
+func (b Binaries) likely() (binary Binary, err error) {
+	for _, name := range arch.Names() {
+		if binary, err = b.For(name); err == nil {
+			break
+		}
+	}
+	return binary, err
+}
+
+// embeddedBinary returns the executable at [EmbeddedPaths] in files. It unpacks nothing until a machine needs it.
+func embeddedBinary(files fs.FS, architecture string) (Binary, error) {
+	packedPath, sumPath := EmbeddedPaths(architecture)
+	sum, err := fs.ReadFile(files, sumPath)
+	if err != nil {
+		return Binary{}, err
+	}
+	var is identity
+	if _, err := fmt.Sscan(string(sum), &is.digest, &is.size); err != nil {
+		return Binary{}, fmt.Errorf("%s: %w", sumPath, err)
+	}
+	open := func() (io.ReadCloser, error) {
+		packed, err := files.Open(packedPath)
+		if err != nil {
+			return nil, err
+		}
+		program, err := blob.Decompress(packed)
+		if err != nil {
+			return nil, err
+		}
+		return program.IOReadCloser(), nil
+	}
+	return Binary{open: open, packed: packer(packedPath, open), identity: func() (identity, error) { return is, nil }}, nil
+}
+
+// binaryBeside returns the executable for an architecture in the directory of exe. It refuses a file that other users
+// could have changed, or that is from another commit than exe.
+func binaryBeside(exe, architecture string) (Binary, error) {
+	path := filepath.Join(filepath.Dir(exe), fileName(architecture))
+	b, err := newBinary(path, func() (io.ReadCloser, error) { return safefile.Open(path) })
+	if err != nil {
+		return Binary{}, err
+	}
+	found, err := buildinfo.ReadFile(path)
+	if err != nil {
+		return Binary{}, err
+	}
+	own, err := buildinfo.ReadFile(exe)
+	if err != nil {
+		return Binary{}, err
+	}
+	if !slices.Contains(found.Settings, debug.BuildSetting{Key: "GOARCH", Value: architecture}) {
+		return Binary{}, fmt.Errorf("%s is for another architecture", path)
+	}
+	if is, want := release.BuildFromInfo(found), release.BuildFromInfo(own); is != want {
+		return Binary{}, fmt.Errorf("%s has version %s, expected %s", path, is.Version, want.Version)
+	}
+	return b, nil
+}
