@@ -92,8 +92,9 @@ func TestARM64ControlPlane(t *testing.T) {
 	identity, recipient := c.key("identity")
 	hash := c.caHash("cp-1")
 	c.must("etcd", "backup", "--recipient", recipient, "amd64.slipway")
-	restore := func(archive, nodes string) {
-		c.must("restore", "-f", c.write(common+nodes), archive, "--identity", identity, "--ca-hash", hash, "--yes", "--timeout", "15m")
+	restore := func(nodes string, args ...string) {
+		c.must(append([]string{"restore", "-f", c.write(common + nodes), "--identity", identity, "--ca-hash", hash, "--yes",
+			"--timeout", "15m"}, args...)...)
 		c.becomesHealthy(file)
 		c.want(0, "plan")
 		c.inShop("get", "service", "web")
@@ -103,7 +104,7 @@ func TestARM64ControlPlane(t *testing.T) {
 		c.copyToARM(identity, filepath.Join(c.dir, "amd64.slipway"))
 		t.Log(c.onARM("./slipway-linux-arm64 etcd verify amd64.slipway --identity identity --ca-hash " + hash))
 	})
-	c.step("restore onto arm64", func(*testing.T) { restore("amd64.slipway", arm) })
+	c.step("restore onto arm64", func(*testing.T) { restore(arm, "amd64.slipway", "--replaces-original") })
 	c.step("amd64 reads an archive of arm64", func(*testing.T) {
 		c.must("etcd", "defrag", "--all") // writes the database again, with the machine's page size
 		c.onARM("test $(od -An -tu4 -j24 -N4 /var/lib/etcd/member/snap/db) = 16384")
@@ -113,7 +114,7 @@ func TestARM64ControlPlane(t *testing.T) {
 		c.must("undelete", "--from", "arm64.slipway", "-n", "shop", "--identity", identity, "--yes")
 		c.inShop("get", "service", "web")
 	})
-	c.step("restore onto both", func(*testing.T) { restore("arm64.slipway", first+arm+nodeBlock("cp-3", "control-plane", "13")) })
+	c.step("restore onto both", func(*testing.T) { restore(first+arm+nodeBlock("cp-3", "control-plane", "13"), "arm64.slipway") })
 }
 
 // TestARM64ByHand joins an arm64 worker without SSH. A control plane that joins later must update its load balancer.
