@@ -128,7 +128,7 @@ func TestARM64ByHand(t *testing.T) {
 	join := c.parseJoin(c.by("cp-1", 0, "slipway join", "init -f node.hcl --bundle slipway.bundle"))
 	c.bootARM()
 	c.copyToARM()
-	c.onARM(fmt.Sprintf("umask 077; echo %s >token; ./slipway-linux-arm64 join %s --ca-hash %s --token-file token --name w-2",
+	c.onARM(fmt.Sprintf("umask 077; echo %s >token; ./slipway-linux-arm64 join %s --ca-hash %s --token-file token",
 		join.token, join.endpoint, join.hash))
 	c.by("cp-2", 0, "", c.ticket("cp-2")+keyed)
 	c.onARM("grep -rF " + c.at("cp-2") + " /etc --include haproxy.cfg")
