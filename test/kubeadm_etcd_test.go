@@ -76,7 +76,7 @@ func (c *cluster) convertEtcd(file string) {
 	if remedy == nil {
 		c.t.Fatalf("the refusal has no remedy:\n%s", out)
 	}
-	c.kubectl(strings.Fields(remedy[1])...)
+	c.kubectl(strings.Fields(strings.ReplaceAll(remedy[1], "'", ""))...)
 	eventually(c.t, time.Minute, "a plan after the conversion", func() error {
 		if r := c.run("plan", "-f", file, "--take-over"); r.code != 2 {
 			return fmt.Errorf("exit %d: %s", r.code, r.stderr)
