@@ -183,7 +183,7 @@ test-vm: bundle vm-deps $(VM_BOX) $(VM_DISK)
 $(ARM64_DISK): test/vm/arm64.sh | deps arm64-deps
 	test/vm/arm64.sh $(@D)
 
-# An emulated arm64 machine as a worker among lab machines, and as a control plane. It needs an amd64 computer.
+# An emulated arm64 machine joins lab machines as a worker, and verifies their archive. It needs an amd64 computer.
 test-arm64: lab-deps arm64-deps $(ARM64_DISK)
 	$(MAKE) bundle ARCH=all
 	go test -vet=off -tags lab,emulated -count=1 -timeout 110m -v -run '$(or $(RUN),^TestARM64)' ./test
