@@ -62,9 +62,16 @@ func TestDoctor(t *testing.T) {
 				defer c.exec(f.Machine, "sh", "-ec", tools+f.Undo)
 				c.exec(f.Machine, "sh", "-ec", tools+f.Do)
 				first, after, hit := c.firstFinding(f)
-				var byStatus, byDoctor struct{ Health status.Health }
+				var byStatus, byDoctor struct {
+					Health   status.Health
+					Problems []struct{ What string }
+				}
 				c.run("status", "-o", "json").decode(t, &byStatus)
 				c.run("doctor", "-o", "json").decode(t, &byDoctor)
+				t.Logf("status: %+v", byStatus)
+				if byStatus.Health == status.Healthy && len(byStatus.Problems) > 0 {
+					byStatus.Health += ", with a warning"
+				}
 				if hit {
 					right++
 				}

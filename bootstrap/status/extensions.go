@@ -19,7 +19,7 @@ const definitionsTimeout = 3 * time.Second
 // extensionTests returns a test for each server that the API servers call: admission webhooks, conversion webhooks and
 // aggregated APIs. score counts the webhooks. After an error, it returns the tests that it has so far.
 func extensionTests(
-	ctx context.Context, f *fleet.Fleet, mode mode, client *kube.Client, score *status.Score,
+	ctx context.Context, f *fleet.Fleet, mode mode, client *kube.Client, aggregated []kube.APIService, score *status.Score,
 ) (tests []apiTest, _ error) {
 	admission, err := client.BlockingWebhooks(ctx)
 	if err != nil {
@@ -44,7 +44,6 @@ func extensionTests(
 			Remedy: "repair or reinstall its server. Deleting the CustomResourceDefinition would delete all its objects",
 		}})
 	}
-	aggregated, err := client.AggregatedAPIs(ctx)
 	for _, a := range aggregated {
 		tests = append(tests, apiTest{
 			run: func(ctx context.Context, s apiServer) error { return s.client.CheckFrontProxy(ctx, a) }, score: new(status.Score),
@@ -54,7 +53,7 @@ func extensionTests(
 			},
 		})
 	}
-	return tests, err
+	return tests, nil
 }
 
 // webhookCheck returns a check that connects to w from the machine of an API server.

@@ -23,14 +23,14 @@ const newNode = 30 * time.Second
 // testFunction tests the API servers, DNS, Services and the traffic between pods. Healthy components do not prove that
 // these work.
 func testFunction(
-	ctx context.Context, f *fleet.Fleet, mode mode, client *kube.Client, o *kube.Overview,
+	ctx context.Context, f *fleet.Fleet, mode mode, client *kube.Client, o *kube.Overview, aggregated []kube.APIService,
 ) (*status.FunctionalTests, []check.Problem) {
 	var scores status.APITests
 	var failed []check.Problem
 	var api sync.WaitGroup
 	api.Go(func() {
 		defer exit.OnPanic()
-		scores, failed = testAPIServers(ctx, f, mode, client, o)
+		scores, failed = testAPIServers(ctx, f, mode, client, o, aggregated)
 	})
 	function, problems := connectivity.Test(ctx, f, client, o)
 	isProxy := func(d appsv1.DaemonSet) bool { return d.Namespace == metav1.NamespaceSystem && d.Name == "kube-proxy" }
@@ -48,7 +48,7 @@ func testFunction(
 
 // testAPIServers tests writes, tokens, webhooks and kubelets through each API server that is ready.
 func testAPIServers(
-	ctx context.Context, f *fleet.Fleet, mode mode, client *kube.Client, o *kube.Overview,
+	ctx context.Context, f *fleet.Fleet, mode mode, client *kube.Client, o *kube.Overview, aggregated []kube.APIService,
 ) (scores status.APITests, problems []check.Problem) {
 	var writes status.Score
 	tests := []apiTest{{
@@ -75,7 +75,7 @@ func testAPIServers(
 		},
 	}}
 	tests = append(tests, keyTests(f, mode)...)
-	extensions, err := extensionTests(ctx, f, mode, client, &scores.Webhooks)
+	extensions, err := extensionTests(ctx, f, mode, client, aggregated, &scores.Webhooks)
 	if err != nil {
 		problems = append(problems, fromError(err))
 	}

@@ -51,11 +51,15 @@ func statusNodes(
 	s.NodesUnknown = false
 	away := readAbsences(ctx, client, s)
 	present := away.leaveOut(o)
+	aggregated, err := client.AggregatedAPIs(ctx)
+	if err != nil {
+		s.Problems = append(s.Problems, fromError(err))
+	}
 	var tests sync.WaitGroup
 	var failed []check.Problem
 	tests.Go(func() {
 		defer exit.OnPanic()
-		s.Function, failed = testFunction(ctx, f, mode, client, present)
+		s.Function, failed = testFunction(ctx, f, mode, client, present, aggregated)
 	})
 	noNetwork := statusNoNetwork(ctx, f, s)
 	for _, n := range o.NodeInfo() {
@@ -85,7 +89,8 @@ func statusNodes(
 	s.Problems = append(s.Problems, podObstacles(f, present)...)
 	statusSubnetLeases(o, s)
 	statusMTU(ctx, f, mode, present, s)
-	if err := o.CheckSystemReady(slices.Collect(maps.Keys(away))); err != nil {
+	absent := slices.Collect(maps.Keys(away))
+	if err := o.CheckSystemReady(absent); err != nil {
 		s.Problems = append(s.Problems, check.Problem{
 			Topic: check.TopicPods, What: err.Error(), Remedy: "kubectl -n kube-system describe pod",
 		})
@@ -93,7 +98,7 @@ func statusNodes(
 	statusPolicies(f, mode, o, s)
 	statusAddresses(ctx, f, client, s)
 	tests.Wait()
-	s.Problems = append(s.Problems, failed...)
+	s.Problems = slices.Concat(s.Problems, failed, unavailableAPIs(aggregated, o, absent, s.Time), failingWorkloads(o, absent, s.Time))
 	return away
 }
 

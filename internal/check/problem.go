@@ -57,6 +57,7 @@ const (
 	TopicAway         Topic = "away"         // a machine is out for maintenance
 	TopicNode         Topic = "node"         // a node has not joined, is not Ready, or cannot run or release pods
 	TopicPods         Topic = "pods"         // system pods are not ready
+	TopicWorkloads    Topic = "workloads"    // workloads outside kube-system, or aggregated APIs, fail
 	TopicPodStart     Topic = "pod start"    // a Ready node cannot start pods
 	TopicServerKeys   Topic = "server keys"  // an API server has the wrong certificate, or cannot decrypt Secrets
 	TopicAPI          Topic = "api"          // no API server is ready

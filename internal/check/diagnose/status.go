@@ -15,7 +15,8 @@ func checkStatus(e *Evidence) (out []*finding) {
 	for _, p := range e.Status.Problems {
 		// Other checks say more about these.
 		if p.Topic == check.TopicMachine || p.Topic == check.TopicAPI || p.Topic == check.TopicCertificates ||
-			p.Topic == check.TopicAway || p.Topic == check.TopicPods && len(e.Pods.Items) > 0 ||
+			p.Topic == check.TopicAway || p.Topic == check.TopicWorkloads ||
+			p.Topic == check.TopicPods && len(e.Pods.Items) > 0 ||
 			p.Topic == check.TopicSubnetLease && len(e.IgnoredLeases) > 0 ||
 			p.Topic == check.TopicKubelet && e.Kubelets[p.Node] != "" {
 			continue

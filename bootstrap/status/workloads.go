@@ -1,0 +1,57 @@
+package status
+
+import (
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/check"
+	"github.com/slipway/slipway/internal/client/kube"
+)
+
+const (
+	// settleTime is how long a workload may take to start before it is reported.
+	settleTime = 30 * time.Second
+	// aggregatorDelay is how long the API servers may take to notice that an APIService works again.
+	aggregatorDelay = time.Minute
+)
+
+// failingWorkloads warns of the users' workloads that do not run. They do not degrade the cluster, because any tenant
+// could then change the exit code of status.
+func failingWorkloads(o *kube.Overview, away []string, now time.Time) []check.Problem {
+	failing := o.FailingWorkloads(now.Add(-settleTime), away)
+	if failing == "" {
+		return nil
+	}
+	return []check.Problem{{
+		Topic: check.TopicWorkloads, What: "some workloads do not run", Evidence: []string{sanitize.Line(failing)},
+		Remedy: "slipway doctor names the cause", Warning: true,
+	}}
+}
+
+// unavailableAPIs reports the aggregated APIs that are unavailable. One of them is enough to block the deletion of every
+// namespace. The problem is only a warning while a machine is away, or while the API's server may just have started.
+func unavailableAPIs(apis []kube.APIService, o *kube.Overview, away []string, now time.Time) (problems []check.Problem) {
+	for _, a := range apis {
+		c := meta.FindStatusCondition(a.Status.Conditions, "Available")
+		if c == nil || c.Status == metav1.ConditionTrue || now.Sub(c.LastTransitionTime.Time) < settleTime {
+			continue
+		}
+		justStarted := slices.ContainsFunc(o.Pods.Items, func(p corev1.Pod) bool {
+			return p.Namespace == a.Spec.Service.Namespace && kube.WhyNotReady(&p) == "" &&
+				now.Sub(kube.ReadinessChanged(&p)) < aggregatorDelay
+		})
+		problems = append(problems, check.Problem{
+			Topic:    check.TopicWorkloads,
+			What:     sanitize.Line("APIService " + a.Metadata.Name + " is unavailable, so namespaces cannot be deleted"),
+			Evidence: []string{sanitize.Line(c.Message)},
+			Remedy:   sanitize.Line("repair its server; if that is gone for good: kubectl delete apiservice " + a.Metadata.Name),
+			Warning:  justStarted || len(away) > 0,
+		})
+	}
+	return problems
+}

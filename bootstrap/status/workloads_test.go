@@ -1,0 +1,63 @@
+package status
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/slipway/slipway/internal/client/kube"
+)
+
+func TestWorkloadsAndAggregatedAPIs(t *testing.T) {
+	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
+	times := strings.NewReplacer("OLD", `"2026-01-01T11:00:00Z"`, "NEW", `"2026-01-01T11:59:50Z"`)
+	pod := func(namespace, spec, ready, since string) string {
+		return "{metadata: {namespace: " + namespace + ", generateName: web-, creationTimestamp: OLD}, spec: {" + spec +
+			"}, status: {conditions: [{type: Ready, status: '" + ready + "', lastTransitionTime: " + since + "}]}}"
+	}
+	pods := func(all ...string) string { return "Pods: {items: [" + strings.Join(all, ",") + "]}\n" }
+	api := func(available, since string) string {
+		return "APIs: [{metadata: {name: v1.x}, spec: {service: {namespace: shop}}, status: {conditions: " +
+			"[{type: Available, status: '" + available + "', message: gone, lastTransitionTime: " + since + "}]}}]\n"
+	}
+	const failing = "warning: some workloads do not run: shop/web: "
+	const unavailable = "APIService v1.x is unavailable, so namespaces cannot be deleted: gone"
+	broken := pod("shop", "nodeName: w-1", "False", "OLD")
+	for name, c := range map[string]struct{ overview, away, want string }{
+		"ready pod":            {pods(pod("shop", "", "True", "OLD")), "", ""},
+		"two broken replicas":  {pods(broken, broken), "", failing + "not ready"},
+		"restarting pod":       {pods(pod("shop", "", "False", "NEW")), "", ""},
+		"new pod":              {pods("{metadata: {creationTimestamp: NEW}}"), "", ""},
+		"ended pod":            {pods("{status: {phase: Failed}}"), "", ""},
+		"gated pod":            {pods(pod("shop", "schedulingGates: [{name: a}]", "False", "OLD")), "", ""},
+		"system pod":           {pods(pod("kube-system", "", "False", "OLD")), "", ""},
+		"pod in maintenance":   {pods(broken), "w-1", ""},
+		"available API":        {api("True", "OLD"), "", ""},
+		"new API":              {api("False", "NEW"), "", ""},
+		"dead API":             {api("False", "OLD") + pods(pod("shop", "", "True", "OLD"), pod("b", "", "True", "NEW")), "", unavailable},
+		"API that has started": {api("False", "OLD") + pods(pod("shop", "", "True", "NEW")), "", "warning: " + unavailable},
+		"API in maintenance":   {api("False", "OLD"), "w-1", "warning: " + unavailable},
+		"refused pods": {"Deployments: {items: [{metadata: {namespace: shop, name: web}, status: {conditions: " +
+			"[{type: ReplicaFailure, status: 'True', message: over quota, lastTransitionTime: OLD}]}}]}", "", failing + "over quota"},
+	} {
+		var cluster struct {
+			kube.Overview
+			APIs []kube.APIService
+		}
+		o, away, got := &cluster.Overview, strings.Fields(c.away), ""
+		if err := yaml.UnmarshalStrict([]byte(times.Replace(c.overview)), &cluster); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		for _, p := range append(failingWorkloads(o, away, now), unavailableAPIs(cluster.APIs, o, away, now)...) {
+			if p.Warning {
+				got += "warning: "
+			}
+			got += p.Message()
+		}
+		if got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
