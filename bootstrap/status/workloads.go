@@ -18,9 +18,11 @@ const (
 	settleTime = 30 * time.Second
 	// aggregatorDelay is how long the API servers may take to notice that an APIService works again.
 	aggregatorDelay = time.Minute
+
+	askDoctor = "if that lasts, slipway doctor names the cause"
 )
 
-// failingWorkloads warns of the users' workloads that do not run. They do not degrade the cluster, because any tenant
+// failingWorkloads warns of workloads that are not ready. They do not degrade the cluster, because any tenant
 // could then change the exit code of status.
 func failingWorkloads(o *kube.Overview, away []string, now time.Time) []check.Problem {
 	failing := o.FailingWorkloads(now.Add(-settleTime), away)
@@ -28,13 +30,14 @@ func failingWorkloads(o *kube.Overview, away []string, now time.Time) []check.Pr
 		return nil
 	}
 	return []check.Problem{{
-		Topic: check.TopicWorkloads, What: "some workloads do not run", Evidence: []string{sanitize.Line(failing)},
-		Remedy: "slipway doctor names the cause", Warning: true,
+		Topic: check.TopicWorkloads, What: "some workloads are not ready", Evidence: []string{sanitize.Line(failing)},
+		Remedy: askDoctor, Warning: true,
 	}}
 }
 
 // unavailableAPIs reports the aggregated APIs that are unavailable. One of them is enough to block the deletion of every
-// namespace. The problem is only a warning while a machine is away, or while the API's server may just have started.
+// namespace. If the API's Service exists, the problem is only a warning while a machine is away, or while the API's
+// server may just have started.
 func unavailableAPIs(apis []kube.APIService, o *kube.Overview, away []string, now time.Time) (problems []check.Problem) {
 	for _, a := range apis {
 		c := meta.FindStatusCondition(a.Status.Conditions, "Available")
@@ -43,14 +46,14 @@ func unavailableAPIs(apis []kube.APIService, o *kube.Overview, away []string, no
 		}
 		justStarted := slices.ContainsFunc(o.Pods.Items, func(p corev1.Pod) bool {
 			return p.Namespace == a.Spec.Service.Namespace && kube.WhyNotReady(&p) == "" &&
-				now.Sub(kube.ReadinessChanged(&p)) < aggregatorDelay
+				p.Spec.RestartPolicy == corev1.RestartPolicyAlways && now.Sub(kube.ReadinessChanged(&p)) < aggregatorDelay
 		})
 		problems = append(problems, check.Problem{
 			Topic:    check.TopicWorkloads,
 			What:     sanitize.Line("APIService " + a.Metadata.Name + " is unavailable, so namespaces cannot be deleted"),
 			Evidence: []string{sanitize.Line(c.Message)},
-			Remedy:   sanitize.Line("repair its server; if that is gone for good: kubectl delete apiservice " + a.Metadata.Name),
-			Warning:  justStarted || len(away) > 0,
+			Remedy:   askDoctor,
+			Warning:  c.Reason != "ServiceNotFound" && (justStarted || len(away) > 0),
 		})
 	}
 	return problems

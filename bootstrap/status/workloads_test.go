@@ -22,12 +22,13 @@ func TestWorkloadsAndAggregatedAPIs(t *testing.T) {
 		return "APIs: [{metadata: {name: v1.x}, spec: {service: {namespace: shop}}, status: {conditions: " +
 			"[{type: Available, status: '" + available + "', message: gone, lastTransitionTime: " + since + "}]}}]\n"
 	}
-	const failing = "warning: some workloads do not run: shop/web: "
+	const failing = "warning: some workloads are not ready: shop/web"
 	const unavailable = "APIService v1.x is unavailable, so namespaces cannot be deleted: gone"
+	const server = "restartPolicy: Always"
 	broken := pod("shop", "nodeName: w-1", "False", "OLD")
 	for name, c := range map[string]struct{ overview, away, want string }{
 		"ready pod":            {pods(pod("shop", "", "True", "OLD")), "", ""},
-		"two broken replicas":  {pods(broken, broken), "", failing + "not ready"},
+		"two broken replicas":  {pods(broken, broken), "", failing},
 		"restarting pod":       {pods(pod("shop", "", "False", "NEW")), "", ""},
 		"new pod":              {pods("{metadata: {creationTimestamp: NEW}}"), "", ""},
 		"ended pod":            {pods("{status: {phase: Failed}}"), "", ""},
@@ -36,11 +37,15 @@ func TestWorkloadsAndAggregatedAPIs(t *testing.T) {
 		"pod in maintenance":   {pods(broken), "w-1", ""},
 		"available API":        {api("True", "OLD"), "", ""},
 		"new API":              {api("False", "NEW"), "", ""},
-		"dead API":             {api("False", "OLD") + pods(pod("shop", "", "True", "OLD"), pod("b", "", "True", "NEW")), "", unavailable},
-		"API that has started": {api("False", "OLD") + pods(pod("shop", "", "True", "NEW")), "", "warning: " + unavailable},
+		"dead API":             {api("False", "OLD") + pods(pod("shop", server, "True", "OLD"), pod("b", server, "True", "NEW")), "", unavailable},
+		"API that has started": {api("False", "OLD") + pods(pod("shop", server, "True", "NEW")), "", "warning: " + unavailable},
+		"API beside a Job":     {api("False", "OLD") + pods(pod("shop", "restartPolicy: Never", "True", "NEW")), "", unavailable},
+		"API without Service":  {api("False", "OLD, reason: ServiceNotFound"), "w-1", unavailable},
 		"API in maintenance":   {api("False", "OLD"), "w-1", "warning: " + unavailable},
+		"crash loop": {pods("{metadata: {namespace: shop, name: web, creationTimestamp: NEW}, status: {containerStatuses: " +
+			"[{state: {waiting: {reason: CrashLoopBackOff, message: secret}}}]}}"), "", failing},
 		"refused pods": {"Deployments: {items: [{metadata: {namespace: shop, name: web}, status: {conditions: " +
-			"[{type: ReplicaFailure, status: 'True', message: over quota, lastTransitionTime: OLD}]}}]}", "", failing + "over quota"},
+			"[{type: ReplicaFailure, status: 'True', message: over quota, lastTransitionTime: OLD}]}}]}", "", failing},
 	} {
 		var cluster struct {
 			kube.Overview

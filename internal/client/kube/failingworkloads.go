@@ -2,6 +2,7 @@ package kube
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -9,36 +10,33 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// FailingWorkloads describes the workloads outside kube-system that have been failing since before the given time, or
+// FailingWorkloads names the workloads outside kube-system that have been failing since before the given time, or
 // returns "" if there are none. A workload fails if one of its pods is not Ready, or if it is a Deployment that cannot
 // create pods. Pods do not count if they belong to a Job, have ended, have scheduling gates, or are on a node in away.
-// The text comes from the cluster, and is not sanitized.
+// A crash loop counts at any age. The text has no reasons, because their messages can quote Secrets.
 func (o *Overview) FailingWorkloads(before time.Time, away []string) string {
-	reasons := map[string]string{} // by namespace/name
+	var names []string
 	for i := range o.Pods.Items {
 		p := &o.Pods.Items[i]
 		if p.Namespace == metav1.NamespaceSystem || p.Status.Phase == corev1.PodFailed ||
 			len(p.Spec.SchedulingGates) > 0 || slices.Contains(away, p.Spec.NodeName) {
 			continue
 		}
-		if why := podNotReadyReason(p); why != "" && ReadinessChanged(p).Before(before) {
-			reasons[p.Namespace+"/"+WorkloadName(p)] = why
+		why := podNotReadyReason(p)
+		if why != "" && ReadinessChanged(p).Before(before) || strings.HasPrefix(why, "CrashLoopBackOff") {
+			names = append(names, p.Namespace+"/"+WorkloadName(p))
 		}
 	}
 	for _, d := range o.Deployments.Items {
 		for _, c := range d.Status.Conditions {
 			if d.Namespace != metav1.NamespaceSystem && c.Type == appsv1.DeploymentReplicaFailure &&
 				c.Status == corev1.ConditionTrue && c.LastTransitionTime.Time.Before(before) {
-				reasons[d.Namespace+"/"+d.Name] = c.Message
+				names = append(names, d.Namespace+"/"+d.Name)
 			}
 		}
 	}
-	var lines []string
-	for name, why := range reasons {
-		lines = append(lines, name+": "+why)
-	}
-	slices.Sort(lines)
-	return summarize(lines)
+	slices.Sort(names)
+	return summarize(slices.Compact(names))
 }
 
 // ReadinessChanged returns when the pod's Ready condition last changed. Without that condition, it returns when the
