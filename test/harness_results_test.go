@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -40,17 +41,20 @@ func measuredCommit(t *testing.T) string {
 	return commit
 }
 
-// writeResult writes a page of docs/results. The variables are those that make the run another than the usual one. Each that is set is part of the
-// page's name, as in bench-machines-cp-1-w-1.md: a small run never overwrites the page of the usual one.
+// writeResult writes a page of docs/results. If one of the environment variables is set, the run is not the usual one,
+// and the page goes to build/results instead.
 func writeResult(t *testing.T, name, text string, variables ...string) {
 	t.Helper()
-	for _, variable := range variables {
-		if value := os.Getenv(variable); value != "" {
-			_, what, _ := strings.Cut(strings.ToLower(variable), "_")
-			name += "-" + what + "-" + strings.ReplaceAll(value, ",", "-")
-		}
+	dir := filepath.Join(sourceTree(t), "docs", "results")
+	if slices.ContainsFunc(variables, func(v string) bool { return os.Getenv(v) != "" }) {
+		dir = filepath.Join(sourceTree(t), "build", "results")
 	}
-	if err := os.WriteFile(filepath.Join(sourceTree(t), "docs", "results", name+".md"), []byte(text), 0o644); err != nil {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
+	page := filepath.Join(dir, name+".md")
+	if err := os.WriteFile(page, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	t.Log("wrote", page)
 }
