@@ -141,6 +141,12 @@ func (x *Examination) compareObjects(ctx context.Context, f *fleet.Fleet) error 
 	if err != nil {
 		return err
 	}
+	x.Specs = map[string]any{}
+	for _, o := range objects {
+		if o.GetKind() == "Service" || kube.IsWorkload(o) {
+			x.Specs[kube.ID(o)] = o.Object["spec"]
+		}
+	}
 	if x.Drift, err = client.Diff(ctx, objects); !apierrors.IsInvalid(err) {
 		return err
 	}

@@ -80,9 +80,10 @@ func testAPIServers(
 		problems = append(problems, fromError(err))
 	}
 	tests = append(tests, extensions...)
+	now := clusterTime(f, time.Now())
 	for _, n := range o.Nodes.Items {
 		silent := slices.ContainsFunc(f.Machines, func(m *fleet.Machine) bool { return m.Node.Name == n.Name && connectionFailed(m) })
-		if !silent && kube.NotReadyReason(&n) == "" && time.Since(n.CreationTimestamp.Time) > newNode {
+		if !silent && kube.NotReadyReason(&n) == "" && now.Sub(n.CreationTimestamp.Time) > newNode {
 			tests = append(tests, kubeletTest(n.Name, &scores.Kubelets))
 		}
 	}

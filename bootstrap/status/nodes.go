@@ -98,7 +98,8 @@ func statusNodes(
 	statusPolicies(f, mode, o, s)
 	statusAddresses(ctx, f, client, s)
 	tests.Wait()
-	s.Problems = slices.Concat(s.Problems, failed, unavailableAPIs(aggregated, o, absent, s.Time), failingWorkloads(o, absent, s.Time))
+	now := clusterTime(f, s.Time)
+	s.Problems = slices.Concat(s.Problems, failed, unavailableAPIs(aggregated, o, absent, now), failingWorkloads(o, absent, now))
 	return away
 }
 

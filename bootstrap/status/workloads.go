@@ -5,8 +5,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check"
@@ -14,8 +12,6 @@ import (
 )
 
 const (
-	// settleTime is how long a workload may take to start before it is reported.
-	settleTime = 30 * time.Second
 	// aggregatorDelay is how long the API servers may take to notice that an APIService works again.
 	aggregatorDelay = time.Minute
 
@@ -25,7 +21,7 @@ const (
 // failingWorkloads warns of workloads that are not ready. They do not degrade the cluster, because any tenant
 // could then change the exit code of status.
 func failingWorkloads(o *kube.Overview, away []string, now time.Time) []check.Problem {
-	failing := o.FailingWorkloads(now.Add(-settleTime), away)
+	failing := o.FailingWorkloads(now.Add(-check.GracePeriod), away)
 	if failing == "" {
 		return nil
 	}
@@ -40,8 +36,8 @@ func failingWorkloads(o *kube.Overview, away []string, now time.Time) []check.Pr
 // server may just have started.
 func unavailableAPIs(apis []kube.APIService, o *kube.Overview, away []string, now time.Time) (problems []check.Problem) {
 	for _, a := range apis {
-		c := meta.FindStatusCondition(a.Status.Conditions, "Available")
-		if c == nil || c.Status == metav1.ConditionTrue || now.Sub(c.LastTransitionTime.Time) < settleTime {
+		c := a.Unavailable()
+		if c == nil || now.Sub(c.LastTransitionTime.Time) < check.GracePeriod {
 			continue
 		}
 		justStarted := slices.ContainsFunc(o.Pods.Items, func(p corev1.Pod) bool {

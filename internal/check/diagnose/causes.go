@@ -40,11 +40,11 @@ func runChecks(e *Evidence) (all []*finding, settling []string) {
 		all = append(all, more(e)...)
 	}
 	for _, f := range all {
-		if e.Now.Before(f.due) && !f.harmless {
+		if e.age(f.due) < 0 && !f.harmless {
 			settling = append(settling, f.headline())
 		}
 	}
-	return slices.DeleteFunc(all, func(f *finding) bool { return e.Now.Before(f.due) }), settling
+	return slices.DeleteFunc(all, func(f *finding) bool { return e.age(f.due) < 0 }), settling
 }
 
 // link gives each finding its cause, if there is one: the nearest among the parts that it needs.

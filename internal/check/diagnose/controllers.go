@@ -93,7 +93,7 @@ func checkRejectedPods(e *Evidence) (out []*finding) {
 	count := map[part]int{}
 	for i := range e.Pods.Items {
 		p := podCase{e, &e.Pods.Items[i]}
-		if p.Status.Phase != corev1.PodFailed || p.Status.Reason == "" || e.Now.Sub(p.CreationTimestamp.Time) > 2*time.Minute {
+		if p.Status.Phase != corev1.PodFailed || p.Status.Reason == "" || e.age(p.CreationTimestamp.Time) > 2*time.Minute {
 			continue
 		}
 		if count[workloadOf(p.Pod)]++; count[workloadOf(p.Pod)] == 2 {
@@ -109,7 +109,7 @@ func checkRejectedPods(e *Evidence) (out []*finding) {
 func checkJobs(e *Evidence) (out []*finding) {
 	for _, j := range e.Jobs.Items {
 		for _, c := range j.Status.Conditions {
-			if c.Type != batchv1.JobFailed || c.Status != corev1.ConditionTrue || e.Now.Sub(c.LastTransitionTime.Time) > recentFailure {
+			if c.Type != batchv1.JobFailed || c.Status != corev1.ConditionTrue || e.age(c.LastTransitionTime.Time) > recentFailure {
 				continue
 			}
 			out = append(out, warning(symptom.of(""), "Job %s has failed", id(&j)).seen(c.Reason+": "+c.Message).
@@ -130,7 +130,7 @@ func checkAutoscalers(e *Evidence) (out []*finding) {
 					seen(c.Reason+": "+c.Message).since(c.LastTransitionTime.Time).
 					maybeFrom(apiService.of(anyOne), cfg.of("metrics"), workload.of(a.Namespace+"/"+a.Spec.ScaleTargetRef.Name)).
 					fix("correct its target or its metrics: kubectl -n %s edit hpa %s", a.Namespace, a.Name)
-				f.Warning = e.Now.Sub(c.LastTransitionTime.Time) < 5*time.Minute
+				f.Warning = e.age(c.LastTransitionTime.Time) < 5*time.Minute
 				out = append(out, f)
 			}
 		}

@@ -30,8 +30,8 @@ func checkControlPlane(e *Evidence) (out []*finding) {
 	}{{layout.ControllerManager, controllers}, {layout.Scheduler, scheduling}} {
 		if l := find(e.Leases.Items, metav1.NamespaceSystem, leader.name); l != nil && l.Spec.RenewTime != nil {
 			holder, _, _ := strings.Cut(ptr.Deref(l.Spec.HolderIdentity, ""), "_")
-			renewed := l.Spec.RenewTime.Add(-skewOf(e, holder))
-			if e.Now.Sub(renewed) < leaseOverdue {
+			renewed := e.clusterTime(holder, l.Spec.RenewTime.Time)
+			if e.age(renewed) < leaseOverdue {
 				continue
 			}
 			out = append(out, failure(leader.does.of(""), "no %s is at work", leader.name).since(renewed).

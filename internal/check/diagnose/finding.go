@@ -66,9 +66,9 @@ func (f *finding) maybeFrom(parts ...part) *finding {
 	return f
 }
 
-// since suppresses f until the problem, which began at t, has lasted for [gracePeriod].
+// since suppresses f until the problem, which began at t, has lasted for [check.GracePeriod].
 func (f *finding) since(t time.Time) *finding {
-	f.due = t.Add(gracePeriod)
+	f.due = t.Add(check.GracePeriod)
 	return f
 }
 

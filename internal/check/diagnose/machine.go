@@ -49,7 +49,7 @@ func checkMachine(e *Evidence, m *Machine) []*finding {
 
 func unreached(e *Evidence, m *Machine) *finding {
 	f := failure(hardware.of(m.Name), "the machine does not answer").seen(m.Unreached)
-	if beat := heartbeat(e, m.Name); e.Now.Sub(beat) < 12*time.Second { // a kubelet reports every 10 s
+	if beat := heartbeat(e, m.Name); e.age(beat) < 12*time.Second { // a kubelet reports every 10 s
 		f.part, f.What = symptom.of(""), "the machine cannot be examined over SSH, although its kubelet runs"
 		return f.fix("check sshd, the firewall and the disk on its console")
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/slipway/slipway/distro/kube/subnetlease"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
@@ -139,7 +140,7 @@ func checkRoutes(e *Evidence, m *Machine) []*finding {
 				}
 				routed = routed || r.To == to
 			}
-			if !routed && min(e.Now.Sub(own.CreationTimestamp.Time), e.Now.Sub(other.CreationTimestamp.Time)) > gracePeriod {
+			if !routed && min(e.age(own.CreationTimestamp.Time), e.age(other.CreationTimestamp.Time)) > check.GracePeriod {
 				return []*finding{f.seen("ip route has no entry for "+to.String(), interfaces(m))}
 			}
 		}
@@ -178,7 +179,7 @@ func checkDaemons(e *Evidence) (out []*finding) {
 		}
 		var without []string
 		for _, n := range e.Nodes.Items {
-			if !has[n.Name] && e.Now.Sub(n.CreationTimestamp.Time) > gracePeriod {
+			if !has[n.Name] && e.age(n.CreationTimestamp.Time) > check.GracePeriod {
 				without = append(without, n.Name)
 			}
 		}

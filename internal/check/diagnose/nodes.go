@@ -1,12 +1,9 @@
 package diagnose
 
 import (
-	"cmp"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/distro/kube/lost"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -49,7 +46,7 @@ func notReady(e *Evidence, n *corev1.Node) *finding {
 		return f.seen(why).maybeFrom(cni.of(n.Name))
 	} else if beat := heartbeat(e, n.Name); why != "" {
 		f.seen(why)
-	} else if beat.IsZero() || e.Now.Sub(beat) < leaseOverdue {
+	} else if beat.IsZero() || e.age(beat) < leaseOverdue {
 		return nil
 	} else {
 		f.What = "the kubelet has stopped reporting"
@@ -63,31 +60,6 @@ func notReady(e *Evidence, n *corev1.Node) *finding {
 		}
 	}
 	return f
-}
-
-// heartbeat is when a kubelet last renewed its Lease, by the clock of this computer; zero if that is not known.
-func heartbeat(e *Evidence, name string) time.Time {
-	l := find(e.Leases.Items, corev1.NamespaceNodeLease, name)
-	if l == nil || l.Spec.RenewTime == nil {
-		return time.Time{}
-	}
-	return l.Spec.RenewTime.Add(-skewOf(e, name))
-}
-
-// skewOf takes the clock of a machine that was not examined to be like that of the API servers, which renew a Lease every 10 s.
-func skewOf(e *Evidence, name string) time.Duration {
-	for i := range e.Machines {
-		if m := &e.Machines[i]; m.Name == name && m.Unreached == "" {
-			return m.Skew
-		}
-	}
-	var newest time.Time
-	for i := range e.Leases.Items {
-		if l := &e.Leases.Items[i]; l.Namespace == metav1.NamespaceSystem && l.Spec.RenewTime != nil && l.Spec.RenewTime.After(newest) {
-			newest = l.Spec.RenewTime.Time
-		}
-	}
-	return cmp.Or(newest, e.Now).Sub(e.Now)
 }
 
 func pendingRequest(e *Evidence, name string) string {

@@ -100,7 +100,7 @@ func (p podCase) crash() *finding {
 		if last == nil || c.RestartCount == 0 || finished {
 			continue
 		}
-		flaps := c.State.Running != nil && c.RestartCount > 1 && p.e.Now.Sub(last.StartedAt.Time) < time.Minute
+		flaps := c.State.Running != nil && c.RestartCount > 1 && p.e.age(last.StartedAt.Time) < time.Minute
 		if (c.Ready || c.State.Running != nil) && !flaps {
 			continue
 		}

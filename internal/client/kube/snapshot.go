@@ -19,6 +19,7 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
@@ -76,6 +77,14 @@ type APIService struct {
 		Service        struct{ Namespace, Name string }
 	}
 	Status struct{ Conditions []metav1.Condition }
+}
+
+// Unavailable returns the condition that says why the API is unavailable, or nil if there is none.
+func (a APIService) Unavailable() *metav1.Condition {
+	if c := meta.FindStatusCondition(a.Status.Conditions, "Available"); c != nil && c.Status != metav1.ConditionTrue {
+		return c
+	}
+	return nil
 }
 
 // Snapshot reads all lists in parallel, from the API server's cache. It takes those of an [Overview] from overview,

@@ -239,6 +239,27 @@
     Machines: {w-1: {Skew: -300000000000}}
   first: 'warning w-1: its clock is 5m0s off'
 
+- name: an edit that was undone is no cause
+  from: rules of a former service proxy still send a node's traffic to pods that are gone
+  patch:
+    Services: &edited
+      items:
+        kube-dns:
+          metadata:
+            managedFields:
+              - {manager: slipway}
+              - {manager: kubectl-edit, fieldsV1: {"f:spec": {"f:ports": {'k:{"port":53,"protocol":"UDP"}': {"f:name": {}}}}}}
+    Specs: {Service kube-system/kube-dns: {ports: [{name: dns, port: 53, protocol: UDP, targetPort: 53}]}}
+  first: failure names do not resolve on w-2
+
+- name: an added field may be a cause
+  from: rules of a former service proxy still send a node's traffic to pods that are gone
+  patch:
+    Services: *edited
+    Specs: {Service kube-system/kube-dns: {ports: [{name: dns, port: 53, protocol: TCP}]}}
+  first: failure Service kube-system/kube-dns was edited
+  effect: names do not resolve on w-2
+
 - name: a node lacks its network
   patch:
     Nodes: {items: {w-1: {status: {conditions: {Ready: {status: "False", message: NetworkPluginNotReady}}}}}}
