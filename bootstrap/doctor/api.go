@@ -46,6 +46,8 @@ func (x *Examination) readAPI(
 		defer exit.OnPanic()
 		x.skip("removed APIs and slow webhooks", x.readUsage(ctx))
 	})
+	x.Skew, err = client.ClockSkew(ctx)
+	x.skip("the API server's clock", err)
 	overview := client.ReadOverview
 	if reading != nil {
 		overview = func(context.Context) (*kube.Overview, error) { return reading.Overview() }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/desired"
@@ -67,6 +68,9 @@ func ExamineCluster(ctx context.Context, f *fleet.Fleet, explained diagnose.Obje
 		x.Status = reading.Status(ctx)
 	}
 	all.Wait()
+	if skew, ok := fleet.MedianSkew(f.ControlPlanes()); ok { // the API server that answered may have the only wrong clock
+		x.Skew = skew
+	}
 	return x.followUp(ctx, explained)
 }
 
@@ -141,23 +145,31 @@ func (x *Examination) compareObjects(ctx context.Context, f *fleet.Fleet) error 
 	if err != nil {
 		return err
 	}
+	if x.Drift, err = diffObjects(ctx, client, objects); err != nil {
+		return err
+	}
 	x.Specs = map[string]any{}
 	for _, o := range objects {
 		if o.GetKind() == "Service" || kube.IsWorkload(o) {
 			x.Specs[kube.ID(o)] = o.Object["spec"]
 		}
 	}
-	if x.Drift, err = client.Diff(ctx, objects); !apierrors.IsInvalid(err) {
-		return err
+	return nil
+}
+
+// diffObjects is like [kube.Client.Diff], but it returns an object that no apply can restore as a change with a refusal.
+func diffObjects(ctx context.Context, client *kube.Client, objects []*unstructured.Unstructured) (all []kube.Change, _ error) {
+	if changes, err := client.Diff(ctx, objects); !apierrors.IsInvalid(err) {
+		return changes, err
 	}
-	for i, o := range objects { // find the objects that no apply can restore
+	for i, o := range objects {
 		changes, err := client.Diff(ctx, objects[i:i+1])
 		if apierrors.IsInvalid(err) {
 			changes = []kube.Change{{ID: kube.ID(o), Refusal: err.Error()}}
 		} else if err != nil {
-			return err
+			return all, err
 		}
-		x.Drift = append(x.Drift, changes...)
+		all = append(all, changes...)
 	}
-	return nil
+	return all, nil
 }

@@ -21,7 +21,7 @@ func statusBackups(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 	if f.Cluster.Backup == nil {
 		return
 	}
-	seen := backupsSeen{block: *f.Cluster.Backup, now: time.Now()}
+	seen := backupsSeen{block: *f.Cluster.Backup, now: clusterTime(f, time.Now())}
 	var mu sync.Mutex
 	// Machines and members that do not answer are told of already.
 	_ = fleet.ForEach(f.ControlPlanes(), func(m *fleet.Machine) error {

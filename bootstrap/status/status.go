@@ -172,3 +172,9 @@ func health(s *status.Status) status.Health {
 	}
 	return status.Healthy
 }
+
+// clusterTime converts t from this computer's clock to that of the control planes, which date the cluster's objects.
+func clusterTime(f *fleet.Fleet, t time.Time) time.Time {
+	skew, _ := fleet.MedianSkew(f.ControlPlanes()) // 0 if it is not known
+	return t.Add(skew)
+}

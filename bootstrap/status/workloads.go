@@ -21,7 +21,7 @@ const (
 // failingWorkloads warns of workloads that are not ready. They do not degrade the cluster, because any tenant
 // could then change the exit code of status.
 func failingWorkloads(o *kube.Overview, away []string, now time.Time) []check.Problem {
-	failing := o.FailingWorkloads(now.Add(-check.GracePeriod), away)
+	failing := o.FailingWorkloads(now, check.GracePeriod, away)
 	if failing == "" {
 		return nil
 	}
@@ -42,7 +42,7 @@ func unavailableAPIs(apis []kube.APIService, o *kube.Overview, away []string, no
 		}
 		justStarted := slices.ContainsFunc(o.Pods.Items, func(p corev1.Pod) bool {
 			return p.Namespace == a.Spec.Service.Namespace && kube.WhyNotReady(&p) == "" &&
-				p.Spec.RestartPolicy == corev1.RestartPolicyAlways && now.Sub(kube.ReadinessChanged(&p)) < aggregatorDelay
+				p.Spec.RestartPolicy == corev1.RestartPolicyAlways && now.Sub(kube.ReadinessChanged(&p)).Abs() < aggregatorDelay
 		})
 		problems = append(problems, check.Problem{
 			Topic:    check.TopicWorkloads,

@@ -30,6 +30,7 @@ func TestWorkloadsAndAggregatedAPIs(t *testing.T) {
 		"ready pod":            {pods(pod("shop", "", "True", "OLD")), "", ""},
 		"two broken replicas":  {pods(broken, broken), "", failing},
 		"restarting pod":       {pods(pod("shop", "", "False", "NEW")), "", ""},
+		"fast clock":           {pods(pod("shop", "", "False", `"2026-01-01T15:00:00Z"`)), "", failing},
 		"new pod":              {pods("{metadata: {creationTimestamp: NEW}}"), "", ""},
 		"ended pod":            {pods("{status: {phase: Failed}}"), "", ""},
 		"gated pod":            {pods(pod("shop", "schedulingGates: [{name: a}]", "False", "OLD")), "", ""},

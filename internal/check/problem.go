@@ -8,7 +8,11 @@ import (
 	"bytes"
 	"encoding/json"
 	"strings"
+	"time"
 )
+
+// GracePeriod is how long Kubernetes may take to do something, such as starting a pod, before that is a problem.
+const GracePeriod = 30 * time.Second
 
 // Problem is one thing that is wrong with a machine or a cluster, with what the user should do about it.
 // Its texts are for people. Code decides by Topic and the fields after it.

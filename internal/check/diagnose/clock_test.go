@@ -32,7 +32,7 @@ func TestWrongLocalClock(t *testing.T) {
 			if c.onlyKubeconfig {
 				e.Machines, e.Status = nil, nil
 			}
-			e.Now = e.Now.Add(offset)
+			e.Now, e.Skew = e.Now.Add(offset), e.Skew-offset
 			for i := range e.Machines {
 				e.Machines[i].Skew -= offset
 			}

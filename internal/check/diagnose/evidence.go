@@ -20,21 +20,21 @@ import (
 
 // Evidence is everything that was observed of a cluster and its machines. Any part may be missing.
 type Evidence struct {
-	Name     string    // of the cluster, or of the only machine examined
-	Now      time.Time // when the API was read, by this computer's clock
+	Name     string        // of the cluster, or of the only machine examined
+	Now      time.Time     // when the API was read, by this computer's clock
+	Skew     time.Duration // the cluster's clock minus that of this computer
 	Machines []Machine
 	Status   *status.Status // nil without the cluster's file and keys
 	Gaps
 	kube.Snapshot
 	Usage kube.Metrics
 	Drift []kube.Change  // how Slipway's own objects differ from the cluster file
-	Specs map[string]any // the declared specs of Slipway's Services and workloads, by [kube.ID]
+	Specs map[string]any // the declared specs of the Services and workloads that Drift covers, by [kube.ID]
 	Answers
 	Repair   string // the command that remedies suggest for restoring the declared state
 	Remedies certificates.Remedies
 
 	podsIn map[string][]*corev1.Pod // by namespace
-	skew   *time.Duration           // the cached result of clusterSkew
 }
 
 // Gaps records which parts of the [Evidence] could not be collected, and why.

@@ -100,7 +100,7 @@ func (p podCase) crash() *finding {
 		if last == nil || c.RestartCount == 0 || finished {
 			continue
 		}
-		flaps := c.State.Running != nil && c.RestartCount > 1 && p.e.age(last.StartedAt.Time) < time.Minute
+		flaps := c.State.Running != nil && c.RestartCount > 1 && p.e.age(p.e.clusterTime(p.Spec.NodeName, last.StartedAt.Time)) < time.Minute
 		if (c.Ready || c.State.Running != nil) && !flaps {
 			continue
 		}
@@ -131,7 +131,10 @@ func (p podCase) ready() *finding {
 	if ready.Status == corev1.ConditionTrue {
 		return nil
 	}
-	from, probe := cmp.Or(ready.LastTransitionTime, p.CreationTimestamp).Time, p.e.lastWarning(p, "Unhealthy")
+	from, probe := p.CreationTimestamp.Time, p.e.lastWarning(p, "Unhealthy")
+	if !ready.LastTransitionTime.IsZero() {
+		from = p.e.clusterTime(p.Spec.NodeName, ready.LastTransitionTime.Time)
+	}
 	if ready.Reason == "ReadinessGatesNotReady" {
 		probe = ready.Message
 	}

@@ -161,7 +161,8 @@ func (s serviceCase) endpoints() *finding {
 		f.Warning, f.harmless = true, true
 		return f
 	}
-	return f.since(condition(s.ready[0], corev1.PodReady).LastTransitionTime.Time).maybeFrom(controllers.of(""), controllerRoles)
+	readySince := s.e.clusterTime(s.ready[0].Spec.NodeName, condition(s.ready[0], corev1.PodReady).LastTransitionTime.Time)
+	return f.since(readySince).maybeFrom(controllers.of(""), controllerRoles)
 }
 
 func hasEndpoints(e *Evidence, namespace, name string) bool {

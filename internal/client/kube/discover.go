@@ -76,7 +76,7 @@ func Discover(ctx context.Context, endpoint, token string, hashes []string) (*Di
 
 // info reads cluster-info, and the server's clock from the answer.
 func (d *Discovery) info(ctx context.Context, config *rest.Config) (*corev1.ConfigMap, error) {
-	config.Wrap(func(rt http.RoundTripper) http.RoundTripper { return skewRecorder{rt, d} })
+	config.Wrap(func(rt http.RoundTripper) http.RoundTripper { return skewRecorder{rt, &d.Skew} })
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return nil, err
@@ -94,27 +94,6 @@ func (d *Discovery) info(ctx context.Context, config *rest.Config) (*corev1.Conf
 		return nil, fmt.Errorf("ask %s which cluster it is: %w", config.Host, err)
 	}
 	return info, nil
-}
-
-// skewRecorder measures the server's clock skew from the Date header.
-type skewRecorder struct {
-	http.RoundTripper
-	into *Discovery
-}
-
-func (t skewRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
-	asked := time.Now()
-	answer, err := t.RoundTripper.RoundTrip(r)
-	if err != nil {
-		return answer, err
-	}
-	said, dateErr := http.ParseTime(answer.Header.Get("Date")) // of whole seconds; a server without a date has no skew
-	if earliest, latest := asked.Add(-time.Second), time.Now(); dateErr == nil && said.Before(earliest) {
-		t.into.Skew = said.Sub(earliest)
-	} else if dateErr == nil && said.After(latest) {
-		t.into.Skew = said.Sub(latest)
-	}
-	return answer, err
 }
 
 func (d *Discovery) read(text string) error {

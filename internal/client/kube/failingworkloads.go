@@ -10,11 +10,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// FailingWorkloads names the workloads outside kube-system that have been failing since before the given time, or
+// FailingWorkloads names the workloads outside kube-system that have been failing for longer than grace, or
 // returns "" if there are none. A workload fails if one of its pods is not Ready, or if it is a Deployment that cannot
 // create pods. Pods do not count if they belong to a Job, have ended, have scheduling gates, or are on a node in away.
 // A crash loop counts at any age. The text has no reasons, because their messages can quote Secrets.
-func (o *Overview) FailingWorkloads(before time.Time, away []string) string {
+func (o *Overview) FailingWorkloads(now time.Time, grace time.Duration, away []string) string {
 	var names []string
 	for i := range o.Pods.Items {
 		p := &o.Pods.Items[i]
@@ -23,14 +23,15 @@ func (o *Overview) FailingWorkloads(before time.Time, away []string) string {
 			continue
 		}
 		why := podNotReadyReason(p)
-		if why != "" && ReadinessChanged(p).Before(before) || strings.HasPrefix(why, "CrashLoopBackOff") {
+		// A kubelet whose clock is far ahead must not hide its pods.
+		if why != "" && now.Sub(ReadinessChanged(p)).Abs() > grace || strings.HasPrefix(why, "CrashLoopBackOff") {
 			names = append(names, p.Namespace+"/"+WorkloadName(p))
 		}
 	}
 	for _, d := range o.Deployments.Items {
 		for _, c := range d.Status.Conditions {
 			if d.Namespace != metav1.NamespaceSystem && c.Type == appsv1.DeploymentReplicaFailure &&
-				c.Status == corev1.ConditionTrue && c.LastTransitionTime.Time.Before(before) {
+				c.Status == corev1.ConditionTrue && now.Sub(c.LastTransitionTime.Time) > grace {
 				names = append(names, d.Namespace+"/"+d.Name)
 			}
 		}
