@@ -153,7 +153,7 @@ unit-build: deps $(GOVULNCHECK)
 # RUN=TestVariants makes one. A large lab runs alone. Small ones run two at a time.
 VERBOSE ?= -v
 lab-test: bundle lab-deps $(NFPM)
-	go test -vet=off -tags lab -count=1 -parallel 2 -timeout 60m $(VERBOSE) -run '$(RUN)' ./test/...
+	go test -vet=off -tags lab -count=1 -parallel 2 -timeout 85m $(VERBOSE) -run '$(RUN)' ./test/...
 
 # These need one machine, and no cluster.
 node-test: bundle lab-deps

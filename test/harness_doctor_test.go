@@ -19,19 +19,32 @@ func (c *cluster) findings() []status.Finding {
 	return d.Findings
 }
 
-// doctorFindsNothing waits until all that is left is true of any lab: earlier steps have restarted programs.
-// Most labs also have no Pod Security level, and their shared disk is slow while others write.
+// doctorFindsNothing waits until doctor has no unexpected finding.
 func (c *cluster) doctorFindsNothing() {
 	c.t.Helper()
-	eventually(c.t, 4*time.Minute, "doctor finds nothing", func() error {
-		for _, f := range c.findings() {
-			if !strings.Contains(f.What, "has restarted") &&
-				!strings.Contains(f.What, "no Pod Security level") && !strings.Contains(f.What, "disk is slow") {
-				return fmt.Errorf("%+v", f)
-			}
-		}
-		return nil
+	eventually(c.t, 4*time.Minute, "doctor finds nothing", func() error { return unexpectedFinding(c.findings()) })
+}
+
+// doctorFindsNothingOn is like [cluster.doctorFindsNothing], but it runs doctor on a machine that has joined by hand.
+func (c *cluster) doctorFindsNothingOn(machine string) {
+	c.t.Helper()
+	eventually(c.t, 4*time.Minute, "doctor finds nothing on "+machine, func() error {
+		var d status.Diagnosis
+		c.run("lab", "exec", "--name", c.name, "--dir", c.labDir(), machine, "--", "/opt/slipway", "doctor", "-o", "json").decode(c.t, &d)
+		return unexpectedFinding(d.Findings)
 	})
+}
+
+// unexpectedFinding returns the first finding that a healthy lab cannot have. In any lab, earlier steps may have
+// restarted programs, Pod Security may have no level, and the shared disk is slow while others write.
+func unexpectedFinding(findings []status.Finding) error {
+	for _, f := range findings {
+		if !strings.Contains(f.What, "has restarted") &&
+			!strings.Contains(f.What, "no Pod Security level") && !strings.Contains(f.What, "disk is slow") {
+			return fmt.Errorf("%+v", f)
+		}
+	}
+	return nil
 }
 
 func (c *cluster) imageRef(name string) string {

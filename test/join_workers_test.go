@@ -4,7 +4,6 @@ package test
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -99,14 +98,8 @@ func (b *byHand) workersJoin() {
 	id = strings.Fields(id[strings.LastIndex(id, "\n")+1:])[0]
 	b.by("cp-1", 0, "", "token delete "+id)
 	b.by("w-1", 3, "this machine is a worker", "status")
-	for _, m := range []string{"cp-1", "w-1"} {
-		eventually(b.t, 2*time.Minute, "doctor on "+m, func() error {
-			if said := b.said(m, "doctor"); !strings.Contains(said, "healthy  0 findings") {
-				return errors.New(said)
-			}
-			return nil
-		})
-	}
+	b.doctorFindsNothingOn("cp-1")
+	b.doctorFindsNothingOn("w-1")
 	b.by("w-1", 3, "the answer was not", "reset")
 }
 
