@@ -1,6 +1,7 @@
 package components
 
 import (
+	"slices"
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
@@ -25,7 +26,7 @@ func (in *Input) controllerManager(n config.Node) ([]node.Resource, error) {
 		name: layout.ControllerManager, node: n.Name, image: in.Payload.Images["kube"], cpu: "200m",
 		mounts: []mount{{path: layout.PKI}, {path: path, file: true}},
 		inputs: append(in.certFiles(n, pki.ControllerManager), kubeconfig),
-		command: in.flagged(append([]string{
+		command: in.flagged(slices.Concat([]string{
 			layout.ControllerManager,
 			"--kubeconfig=" + path,
 			"--authentication-kubeconfig=" + path,
@@ -49,7 +50,7 @@ func (in *Input) controllerManager(n config.Node) ([]node.Resource, error) {
 			"--kube-api-qps=100",
 			"--kube-api-burst=200",
 			"--profiling=false",
-		}, signingDurationFlag(c)...)),
+		}, in.leaseFlags(layout.ControllerManager), signingDurationFlag(c))),
 		liveness: httpGet(corev1.URISchemeHTTPS, "127.0.0.1", layout.ControllerManagerPort, "/healthz"),
 	}
 	files, err := in.addFlagFiles(&pod, node.Account{})

@@ -23,7 +23,7 @@ func (in *Input) scheduler(n config.Node) ([]node.Resource, error) {
 		name: layout.Scheduler, node: n.Name, image: in.Payload.Images["kube"], cpu: "100m",
 		mounts: []mount{{path: path, file: true}, {path: pki.SchedulerDir}},
 		inputs: append(in.leafKeys(n, pki.Scheduler), kubeconfig),
-		command: in.flagged([]string{
+		command: in.flagged(append([]string{
 			layout.Scheduler,
 			"--kubeconfig=" + path,
 			"--authentication-kubeconfig=" + path,
@@ -31,7 +31,7 @@ func (in *Input) scheduler(n config.Node) ([]node.Resource, error) {
 			"--bind-address=127.0.0.1",
 			"--leader-elect=true",
 			"--profiling=false",
-		}),
+		}, in.leaseFlags(layout.Scheduler)...)),
 		liveness: httpGet(corev1.URISchemeHTTPS, "127.0.0.1", layout.SchedulerPort, "/livez"),
 	}
 	files, err := in.addFlagFiles(&pod, node.Account{})

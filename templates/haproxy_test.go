@@ -28,7 +28,8 @@ const (
 	ready    = "ok"
 	unready  = "[-]etcd-readiness failed"
 	stopping = "[-]shutdown failed"
-	slow     = "" // none
+	slow     = ""     // none
+	busy     = "busy" // ready and unready in turn
 )
 
 func TestUnreadyServerKeepsItsSessions(t *testing.T) {
@@ -52,6 +53,17 @@ func TestSessionsEndAfterTheGracePeriod(t *testing.T) {
 	b.set(unready, "a")
 	b.awaitCut(sessions["a"])
 	b.requireOpen(sessions, "b", "c")
+}
+
+func TestBusyServerKeepsItsSessions(t *testing.T) {
+	b := startBalancer(t, 6*time.Second)
+	sessions := b.awaitOffered("a", "b", "c")
+	b.set(unready, "a", "b")
+	b.awaitOffered("c")
+	b.set(busy, "a")
+	b.awaitCut(sessions["b"])
+	b.requireOpen(sessions, "a", "c")
+	b.awaitOffered("c")
 }
 
 func TestDeadServerGetsNoGracePeriod(t *testing.T) {
@@ -105,6 +117,7 @@ type apiServer struct {
 	Name, Address string
 	listener      net.Listener
 	readyz        atomic.Value
+	checks        atomic.Int64 // counts the checks while the server is busy
 }
 
 func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -113,7 +126,7 @@ func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, s.Name)
 	case answer == slow:
 		<-r.Context().Done()
-	case answer == ready:
+	case answer == ready, answer == busy && s.checks.Add(1)%2 == 1:
 		fmt.Fprint(w, answer)
 	default:
 		http.Error(w, answer, http.StatusInternalServerError)

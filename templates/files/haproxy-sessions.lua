@@ -1,5 +1,5 @@
 -- Written by slipway. Changes made by hand are undone by the next apply.
--- This script cuts the sessions of an API server that is dead, or that has been unready for the grace period while
+-- This script cuts the sessions of an API server that is dead, or that has failed every check for the grace period while
 -- another was ready. It counts its own rounds, so neither a step of the clock nor a stall of HAProxy shortens the period.
 local round_ms, grace_ms = 250, {{ .Grace.Milliseconds }}
 -- Connections that still wait for a dead server go to another one within this time. They must not be cut before.
@@ -43,8 +43,11 @@ core.register_task(function()
     local any_ready = ready:get_stats().act > 0
     for name, server in pairs(ready.servers) do
       local unready, twin = is_down(server), alive.servers[name]
-      admit(name, core.backends.checks.servers[name], twin)
-      unready_ms[name] = unready and any_ready and (unready_ms[name] or 0) + round_ms or 0
+      local checked = core.backends.checks.servers[name]
+      admit(name, checked, twin)
+      -- After one good check the status is "DOWN 1/2". Such a server is busy, but it still serves its sessions.
+      local failing = checked:get_stats().status == "DOWN"
+      unready_ms[name] = failing and any_ready and (unready_ms[name] or 0) + round_ms or 0
       dead_ms[name] = unready and is_down(twin) and (dead_ms[name] or 0) + round_ms or 0
       local reason = dead_ms[name] > redispatch_ms and "dead" or unready_ms[name] >= grace_ms and "still unready"
       if reason then
