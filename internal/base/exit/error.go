@@ -83,13 +83,15 @@ func (e *Error) ExitCode() int {
 
 // Node returns the node that err is about: the first non-empty result of a Node method in the tree of err, or "".
 func Node(err error) string {
-	return first(err, interface{ Node() string }.Node)
+	type withNode interface{ Node() string }
+	return first(err, withNode.Node)
 }
 
 // Remedy returns what the user should do about err: the first non-empty result of a Remedy method in the tree of
 // err, or "".
 func Remedy(err error) string {
-	return first(err, interface{ Remedy() string }.Remedy)
+	type withRemedy interface{ Remedy() string }
+	return first(err, withRemedy.Remedy)
 }
 
 // first returns the first non-empty result of get for the errors of type T in the tree of err, outermost first.
