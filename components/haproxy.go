@@ -16,7 +16,7 @@ import (
 // manyBalancers is the number of nodes above which workers check API servers less often. Each check is a TLS handshake there.
 const manyBalancers = 100
 
-// unreadyGrace is how long an API server keeps its sessions while it is unready and another is ready. A kubelet whose
+// unreadyGrace is how long an API server keeps its sessions while it fails its checks and another is ready. A kubelet whose
 // session hangs for this time must still renew its Lease before the cloud controller fences it, after 40 seconds.
 const unreadyGrace = 10 * time.Second
 
