@@ -17,9 +17,6 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// newNode is how long a node may take to get its kubelet's serving certificate.
-const newNode = 30 * time.Second
-
 // testFunction tests the API servers, DNS, Services and the traffic between pods. Healthy components do not prove that
 // these work.
 func testFunction(
@@ -83,7 +80,8 @@ func testAPIServers(
 	now := clusterTime(f, time.Now())
 	for _, n := range o.Nodes.Items {
 		silent := slices.ContainsFunc(f.Machines, func(m *fleet.Machine) bool { return m.Node.Name == n.Name && connectionFailed(m) })
-		if !silent && kube.NotReadyReason(&n) == "" && now.Sub(n.CreationTimestamp.Time) > newNode {
+		isNew := now.Sub(n.CreationTimestamp.Time) <= check.GracePeriod // its kubelet may lack a serving certificate
+		if !silent && !isNew && kube.NotReadyReason(&n) == "" {
 			tests = append(tests, kubeletTest(n.Name, &scores.Kubelets))
 		}
 	}

@@ -39,7 +39,7 @@ On a node it needs no file and no SSH: run it there as root. With --kubeconfig i
 cluster through its API alone. Both also work for clusters that kubeadm made.
 
 Exit code 0 if there are no findings or only warnings, 1 if something fails, 5 if no API server
-answers.`,
+is ready.`,
 		Example: `  slipway doctor
   slipway doctor pod web-0 -n shop       why does this pod not run?
   slipway doctor service web -n shop     why does this Service not answer?

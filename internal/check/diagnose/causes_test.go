@@ -32,7 +32,7 @@ func TestRoots(t *testing.T) {
 		"equal findings are one":            {`machines: [{Name: a, kernel: [x]}, {Name: b, kernel: [x]}]`, "[a b] its kernel"},
 		"failures come before warnings":     {`machines: [{Name: b, skew: 60000000000}]` + silent, "not Ready", "clock is 1m0s off"},
 		"an expired certificate": {`{noAPI: refused, machines: [{Name: a, time: "2026-01-01T00:00:00Z", certificates: {files: {/pki/apiserver.crt: {name: apiserver, notAfter: "2025-01-01T00:00:00Z"}}}}]}`,
-			"has expired [no API server answers]"},
+			"has expired [no API server is ready]"},
 		"an ignored lease needs no route": {`{ignoredLeases: [{node: b, reason: forged}], machines: [{Name: a, network: {routes: [{to: 10.0.0.0/24}]}}],
   nodes: {items: [{metadata: {name: a}, status: &ready {conditions: [{type: Ready, status: "True"}]}},
   {metadata: {name: b, annotations: {flannel.alpha.coreos.com/backend-type: vxlan}}, spec: {podCIDR: 10.0.0.11/32}, status: *ready}]}}`,

@@ -17,7 +17,7 @@ const slowFsync = 100 * time.Millisecond
 
 func checkControlPlane(e *Evidence) (out []*finding) {
 	if e.NoAPI != "" {
-		out = append(out, failure(api.of(""), "no API server answers").seen(e.NoAPI).maybeFrom(ofControlPlanes(e, apiServer)...).
+		out = append(out, failure(api.of(""), "no API server is ready").seen(e.NoAPI).maybeFrom(ofControlPlanes(e, apiServer)...).
 			fix("run slipway doctor on a control plane, or with the cluster file"))
 	}
 	if e.Unlisted != "" {

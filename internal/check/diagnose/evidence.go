@@ -39,7 +39,7 @@ type Evidence struct {
 
 // Gaps records which parts of the [Evidence] could not be collected, and why.
 type Gaps struct {
-	NoAPI     string   // the error, if no API server answers
+	NoAPI     string   // the error, if no API server is ready
 	Unlisted  string   // the error, if the API answers but its objects cannot be listed
 	Unchecked []string // other skipped checks, as "what: why"
 }

@@ -1021,7 +1021,7 @@
   from: two of three control planes are off
   explain: pod shop/web
   first: 'failure cp-1, cp-2: the machine does not answer'
-  effect: no API server answers
+  effect: no API server is ready
   stop: the API can be read
 
 - name: a healthy Service
