@@ -9,8 +9,8 @@ import (
 // leaseFlags returns the timing of the leader election for the controller manager or the scheduler.
 //
 // A leader exits if it cannot renew its Lease before the deadline, by default 10 seconds. Its successor then reads all
-// objects, which slows a busy API server until the successor misses the deadline, too. A longer deadline avoids that
-// cycle. See docs/decisions/0090-the-control-plane-comes-first.md.
+// objects, which slows a busy API server until the successor misses the deadline, too. A longer deadline makes that
+// cycle less likely. See docs/decisions/0090-the-control-plane-comes-first.md.
 //
 // The result is empty if the cluster file sets any part of the timing, because the values depend on each other.
 func (in *Input) leaseFlags(program string) []string {

@@ -22,10 +22,11 @@ import (
 )
 
 // settleTimeout is how long the tests may fail after a change. kube-proxy and flannel follow it within seconds. A node
-// that has just died counts as Ready for 50 seconds.
-const settleTimeout = time.Minute
+// that has just died may count as Ready for 80 seconds: a restarted controller manager waits 30 for its Lease, and then 50
+// for the node.
+const settleTimeout = 2 * time.Minute
 
-// Step returns the last step of an apply. It fails unless the network passes [Check] within a minute.
+// Step returns the last step of an apply. It fails unless the network passes [Check] within two minutes.
 func Step(f *fleet.Fleet) []plan.Step {
 	return step.New("test", "DNS, Services and the paths between pods are tried", func(ctx context.Context) error {
 		return waitFor(ctx, f, func(ctx context.Context) error { return Check(ctx, f) })
@@ -60,7 +61,7 @@ func Check(ctx context.Context, f *fleet.Fleet) error {
 // mostPeers is the number of other nodes that a machine which has joined sends pings to.
 const mostPeers = 3
 
-// WaitJoined waits at most a minute until the network works for the named node, on which the command runs. client needs
+// WaitJoined waits at most two minutes until the network works for the named node, on which the command runs. client needs
 // only a kubelet's rights. The node has no pods yet, so the tests run on the machine. They are skipped if the pod
 // network is the user's.
 //
