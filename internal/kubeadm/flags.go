@@ -60,6 +60,9 @@ func (r *reading) compareFlags(p program, all []program) {
 		r.tell("the API servers answer requests without credentials only for their health and for cluster-info, " +
 			"write an audit log, and have the admission plugin NodeRestriction")
 	}
+	if p.name == layout.ControllerManager {
+		r.tell("the Leases of the controller manager and the scheduler last 30 seconds instead of 15, unless you have set their timing")
+	}
 }
 
 // isReplacedByFile reports whether p lacks a flag of kubeadm's because a file takes its place.

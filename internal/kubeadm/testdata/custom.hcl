@@ -2,6 +2,7 @@
 # flannel: Slipway's own DaemonSet kube-system/flannel takes the place of kube-flannel/kube-flannel-ds, over the same device and with the same ranges
 # the API servers answer requests without credentials only for their health and for cluster-info, write an audit log, and have the admission plugin NodeRestriction
 # kube-apiserver.pod.resources: cp-1, cp-2, cp-3: resources.requests.cpu is "900m" (Slipway's pod takes the place of this one)
+# the Leases of the controller manager and the scheduler last 30 seconds instead of 15, unless you have set their timing
 # cp-1, cp-2, cp-3: Slipway registers the node, issues and renews its certificates, and restricts the kubelet's own server, so these fields change: address, enableProfilingHandler, failCgroupV1, registerWithTaints, tlsCertFile, tlsCipherSuites, tlsMinVersion, tlsPrivateKeyFile
 # w-1: Slipway registers the node, issues and renews its certificates, and restricts the kubelet's own server, so these fields change: address, enableProfilingHandler, failCgroupV1, registerWithTaints, rotateCertificates, serverTLSBootstrap, tlsCipherSuites, tlsMinVersion
 cluster "kubernetes" {

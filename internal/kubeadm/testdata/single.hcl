@@ -1,5 +1,6 @@
 # flannel: Slipway's own DaemonSet kube-system/flannel takes the place of kube-flannel/kube-flannel-ds, over the same device and with the same ranges
 # the API servers answer requests without credentials only for their health and for cluster-info, write an audit log, and have the admission plugin NodeRestriction
+# the Leases of the controller manager and the scheduler last 30 seconds instead of 15, unless you have set their timing
 # cp-1: Slipway registers the node, issues and renews its certificates, and restricts the kubelet's own server, so these fields change: address, enableProfilingHandler, failCgroupV1, registerWithTaints, rotateCertificates, tlsCertFile, tlsCipherSuites, tlsMinVersion, tlsPrivateKeyFile
 # w-1, w-2, w-3: Slipway registers the node, issues and renews its certificates, and restricts the kubelet's own server, so these fields change: address, enableProfilingHandler, failCgroupV1, registerWithTaints, serverTLSBootstrap, tlsCipherSuites, tlsMinVersion
 cluster "kubernetes" {
