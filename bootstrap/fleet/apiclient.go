@@ -26,6 +26,18 @@ func (m *Machine) API() (*kube.Client, error) {
 	return client, err
 }
 
+// Candidates returns the controller manager and the scheduler of m, an observed control plane. It sends no request.
+func (m *Machine) Candidates() []kube.Candidate {
+	candidate := func(name string, port int) kube.Candidate {
+		a := adminAccess(m.fleet, m.Node.Address)
+		a.Server, a.Dial = "https://"+layout.Loopback(port), m.dialer()
+		return kube.Candidate{Name: name, Hostname: m.Facts.Hostname, Access: a}
+	}
+	return []kube.Candidate{
+		candidate(layout.ControllerManager, layout.ControllerManagerPort), candidate(layout.Scheduler, layout.SchedulerPort),
+	}
+}
+
 // ConnectReadyAPI returns an administrator's client of the API server at address, without an SSH tunnel. It fails unless that
 // server is ready.
 func (f *Fleet) ConnectReadyAPI(ctx context.Context, address netip.Addr) (*kube.Client, error) {

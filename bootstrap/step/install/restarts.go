@@ -60,8 +60,8 @@ func ChangedPods(changes []node.Change) (names []string) {
 	return names
 }
 
-// changesPod reports whether the static pod of that name is among the changes.
-func changesPod(changes []node.Change, name string) bool {
+// ChangesPod reports whether the static pod of that name is among the changes.
+func ChangesPod(changes []node.Change, name string) bool {
 	return slices.ContainsFunc(changes, func(c node.Change) bool { return c.ID == node.StaticPodID(name) })
 }
 

@@ -18,6 +18,12 @@ func WaitControlPlane(ctx context.Context, m *fleet.Machine, timeout time.Durati
 	if err := WaitStaticPods(ctx, m, timeout, sink); err != nil { // first, or the old pods would answer
 		return err
 	}
+	return WaitServing(ctx, m, timeout, sink)
+}
+
+// WaitServing waits at most for timeout until m's etcd member and API server are ready. Call it after [WaitStaticPods].
+// It gives up early if a changed pod keeps crashing.
+func WaitServing(ctx context.Context, m *fleet.Machine, timeout time.Duration, sink event.Sink) error {
 	return waitWithPods(ctx, m, m.State, timeout, sink, m.ReadyConditions()...)
 }
 
@@ -74,7 +80,7 @@ const podPollTimeout = 3 * time.Second
 // isCrashLooping reports whether a changed pod has exited [tooManyCrashes] times.
 func isCrashLooping(found node.WaitResult, changes []node.Change) bool {
 	for pod, times := range found.Exits {
-		if times >= tooManyCrashes && changesPod(changes, pod) {
+		if times >= tooManyCrashes && ChangesPod(changes, pod) {
 			return true
 		}
 	}

@@ -14,10 +14,7 @@ import (
 // replacesEtcdFirst reports whether both etcd and the API server of m restart, while another control plane serves. The
 // only API server of a cluster is never left without its manifest. Nor is one in an upgrade: a rollback needs it.
 func (r *Rollout) replacesEtcdFirst(m *fleet.Machine) bool {
-	changes := func(pod string) bool {
-		return slices.ContainsFunc(m.Changes, func(c node.Change) bool { return c.ID == node.StaticPodID(pod) })
-	}
-	return changes("etcd") && changes(layout.APIServer) && r.Change == nil &&
+	return install.ChangesPod(m.Changes, "etcd") && install.ChangesPod(m.Changes, layout.APIServer) && r.Change == nil &&
 		slices.ContainsFunc(r.Fleet.ControlPlanes(), func(o *fleet.Machine) bool { return o != m && o.Host != nil && !r.joins(o) })
 }
 
