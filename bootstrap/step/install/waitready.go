@@ -22,9 +22,7 @@ func WaitReady(ctx context.Context, f *fleet.Fleet, in *components.Input, on str
 		{Name: "every pod of kube-system runs", Test: func(ctx context.Context) error { return applyLate(ctx, f, in, on) }},
 	}
 	return f.RunStage("ready", func(sink event.Sink) error {
-		ctx, cancel := f.WithTimeout(ctx)
-		defer cancel()
-		err := wait.Wait(ctx, sink, append(conditions, baseConditions(f)...)...)
+		err := waitRollout(ctx, f, in, sink, append(conditions, baseConditions(f)...)...)
 		if err != nil && !f.Cluster.Network.HasFlannel() {
 			return &unreadyError{err, f.Cluster.Network}
 		}
@@ -115,8 +113,21 @@ func GateTimeout(f *fleet.Fleet) time.Duration {
 
 // WaitSystem waits until Slipway's pods in kube-system run, and then applies the late objects (see [IsLate]).
 func WaitSystem(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
-	return WaitStage(ctx, f, "addons", wait.Condition{
-		Name: "every pod of kube-system runs",
-		Test: func(ctx context.Context) error { return applyLate(ctx, f, in, "") },
+	return f.RunStage("addons", func(sink event.Sink) error {
+		return waitRollout(ctx, f, in, sink, wait.Condition{
+			Name: "every pod of kube-system runs",
+			Test: func(ctx context.Context) error { return applyLate(ctx, f, in, "") },
+		})
 	})
+}
+
+// waitRollout waits for conditions. It gives up when Slipway's DaemonSets have made no progress for the fleet's timeout.
+func waitRollout(ctx context.Context, f *fleet.Fleet, in *components.Input, sink event.Sink, conditions ...wait.Condition) error {
+	objects, err := in.Objects()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := fleet.WithRolloutTimeout(ctx, f, objects)
+	defer cancel()
+	return wait.Wait(ctx, sink, conditions...)
 }

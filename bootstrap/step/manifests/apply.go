@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -158,7 +159,9 @@ func (m *Manifests) waitAvailable(ctx context.Context, client *kube.Client, sink
 		return !kube.IsWorkload(o.Unstructured) || !m.applied[usermanifest.Key(o.Unstructured)]
 	})
 	conditions, last := make([]wait.Condition, len(workloads)), make([]error, len(workloads))
+	objects := make([]*unstructured.Unstructured, len(workloads))
 	for i, o := range workloads {
+		objects[i] = o.Unstructured
 		conditions[i] = wait.Condition{
 			Name: fmt.Sprintf("%s of %s is available", kube.ID(o.Unstructured), o.Place),
 			Test: func(ctx context.Context) error {
@@ -167,7 +170,7 @@ func (m *Manifests) waitAvailable(ctx context.Context, client *kube.Client, sink
 			},
 		}
 	}
-	ctx, cancel := m.fleet.WithTimeout(ctx)
+	ctx, cancel := fleet.WithRolloutTimeout(ctx, m.fleet, objects)
 	defer cancel()
 	err := wait.Wait(ctx, sink, conditions...)
 	for i, o := range workloads {

@@ -112,3 +112,12 @@ func (c *Client) daemonRevision(ctx context.Context, d *appsv1.DaemonSet) (strin
 	}
 	return newest.Labels[appsv1.DefaultDaemonSetUniqueLabelKey], nil
 }
+
+// OutdatedDaemonPods returns how many nodes lack a pod of the DaemonSet's current template, according to its status.
+func (c *Client) OutdatedDaemonPods(ctx context.Context, namespace, name string) (int32, error) {
+	d, err := c.Typed.AppsV1().DaemonSets(namespace).Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return 0, err
+	}
+	return max(0, d.Status.DesiredNumberScheduled-d.Status.UpdatedNumberScheduled), nil
+}

@@ -78,7 +78,8 @@ func (o *Overview) checkSystemReady(away, cordoned, only []string) error {
 		d.Status.NumberReady += excused[d.Name] + stuck[d.Name]
 		d.Status.UpdatedNumberScheduled += stuck[d.Name]
 		if counts(d.Name) && !daemonReady(&d) {
-			waiting = append(waiting, fmt.Sprintf("DaemonSet %s: %d of %d ready", d.Name, d.Status.NumberReady, d.Status.DesiredNumberScheduled))
+			waiting = append(waiting, fmt.Sprintf("DaemonSet %s: %d of %d ready, %d up to date",
+				d.Name, d.Status.NumberReady, d.Status.DesiredNumberScheduled, d.Status.UpdatedNumberScheduled))
 		}
 	}
 	for _, d := range inSystem(o.Deployments.Items) {
