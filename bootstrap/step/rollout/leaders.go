@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -51,20 +52,21 @@ func (r *Rollout) waitControlPlane(ctx context.Context, m *fleet.Machine, succes
 		return err
 	}
 	election, cancel := context.WithCancel(ctx)
+	var waiting sync.WaitGroup
+	defer waiting.Wait()
 	defer cancel()
-	elected := make(chan error)
-	go func() {
+	var missing error
+	waiting.Go(func() {
 		defer exit.OnPanic()
-		elected <- wait.Wait(election, sink, successors...)
-	}()
+		missing = wait.Wait(election, sink, successors...)
+	})
 	if err := install.WaitServing(ctx, m, timeout, sink); err != nil {
-		cancel()
-		<-elected
 		return err
 	}
 	defer time.AfterFunc(successorTimeout, cancel).Stop()
-	if err := <-elected; err != nil && ctx.Err() == nil {
-		sink.Emit(event.Event{Kind: event.Warning, Message: "continuing without a new leader: " + err.Error()})
+	waiting.Wait()
+	if missing != nil && ctx.Err() == nil {
+		sink.Emit(event.Event{Kind: event.Warning, Message: "continuing without a new leader: " + missing.Error()})
 	}
 	return nil
 }
