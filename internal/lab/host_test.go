@@ -130,7 +130,8 @@ func traces(t *testing.T, name, dir string) []string {
 	}
 	for _, pid := range pids {
 		status := statusOf(pid)
-		if !strings.Contains(status, "\nState:\tZ") { // dead, only not yet reaped by the host's init
+		// The host's init may reap a zombie at any moment. Its state is then X, and after that it has no status.
+		if _, state, _ := strings.Cut(status, "\nState:\t"); state != "" && state[0] != 'Z' && state[0] != 'X' {
 			cgroup, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 			found = append(found, fmt.Sprintf("process %d %s %s", pid, status, cgroup))
 		}
