@@ -34,7 +34,8 @@ END`)
 	})
 	c.lab("kill", "w-2")
 	c.step("the new keys are used", func(*testing.T) {
-		c.says(c.run("certs", "rotate", "--yes", "-f", file), 0, "Secret default/lasting", "node w-2")
+		// With one control plane, no other candidate can take the Lease during the restart.
+		c.says(c.run("certs", "rotate", "--yes", "-f", file), 0, "Secret default/lasting", "node w-2", "Lease kube-controller-manager released")
 	})
 	c.part("the last phase waits for what needs the old keys", func(*testing.T) {
 		c.says(c.run("certs", "rotate", "--finish", "--yes", "-f", file), 1, "Secret default/lasting", "node w-2")

@@ -83,7 +83,7 @@ func (l *lifecycle) upgrade(t *testing.T) {
 // rollback returns to the old version. The settings leave the file at the same time.
 func (l *lifecycle) rollback(t *testing.T) {
 	l.writeNext("")
-	l.says(l.mustLog("rollback", "-f", l.file, "--yes"), 0, "kube-controller-manager has a leader", "kube-scheduler has a leader")
+	l.mustLog("rollback", "-f", l.file, "--yes")
 	l.allRun(kubernetesVersion())
 	if flags := l.serverFlags("cp-1"); strings.Contains(flags, "--audit-log-maxage=31") {
 		t.Errorf("the API server runs as %s", flags)

@@ -46,7 +46,7 @@ func (r *Rollout) RollControlPlane(ctx context.Context, m *fleet.Machine, sink e
 // convergeInPhases converges m to partial states, and waits after each. In an upgrade the static pods change first,
 // under the running kubelet. In a rollback they change last, because no kubelet may be newer than its API server.
 func (r *Rollout) convergeInPhases(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-	successors := r.successorConditions(ctx, m)
+	successors := r.successorConditions(ctx, m, sink)
 	if r.replacesEtcdFirst(m) {
 		if err := r.replaceEtcd(ctx, m, sink); err != nil {
 			return err

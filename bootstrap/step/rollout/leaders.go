@@ -19,7 +19,7 @@ const successorTimeout = 30 * time.Second
 // Call it before the restart. A condition releases the Lease of the ended leader, and holds when there is a successor.
 //
 // The controller manager never releases its Lease itself. The scheduler does so only if its API server still runs.
-func (r *Rollout) successorConditions(ctx context.Context, m *fleet.Machine) (conditions []wait.Condition) {
+func (r *Rollout) successorConditions(ctx context.Context, m *fleet.Machine, sink event.Sink) (conditions []wait.Condition) {
 	for _, candidate := range m.Candidates() {
 		if !install.ChangesPod(m.Changes, candidate.Name) {
 			continue
@@ -38,7 +38,11 @@ func (r *Rollout) successorConditions(ctx context.Context, m *fleet.Machine) (co
 				if err != nil {
 					return err
 				}
-				return client.ReplaceLeader(ctx, candidate, identity)
+				released, err := client.ReplaceLeader(ctx, candidate, identity)
+				if released {
+					sink.Emit(event.Event{Kind: event.Changed, Subject: "Lease " + candidate.Name, Message: "released"})
+				}
+				return err
 			}})
 	}
 	return conditions

@@ -81,24 +81,25 @@ var errNoLeader = errors.New("its Lease has no holder")
 // identity must come from [Client.LeaderIdentity]. The process has ended if the candidate answers that it does not
 // lead, because a leader never steps down without an exit.
 //
-// ReplaceLeader returns nil if another process holds the Lease, or if the candidate leads. Callers poll it.
-func (c *Client) ReplaceLeader(ctx context.Context, candidate Candidate, identity string) error {
+// ReplaceLeader reports whether this call has released the Lease. It returns an error until another process holds the
+// Lease or the candidate leads, so callers poll it.
+func (c *Client) ReplaceLeader(ctx context.Context, candidate Candidate, identity string) (released bool, err error) {
 	leases := c.Typed.CoordinationV1().Leases(metav1.NamespaceSystem)
 	lease, err := leases.Get(ctx, candidate.Name, metav1.GetOptions{})
 	if err != nil {
-		return err
+		return false, err
 	}
 	if holder := ptr.Deref(lease.Spec.HolderIdentity, ""); holder == "" {
-		return errNoLeader
+		return false, errNoLeader
 	} else if holder != identity {
-		return nil
+		return false, nil
 	}
 	if leads, err := candidate.isLeading(ctx); leads || err != nil {
-		return err
+		return false, err
 	}
 	lease.Spec.HolderIdentity = nil
 	if _, err := leases.Update(ctx, lease, metav1.UpdateOptions{}); err != nil { // fails if the Lease has changed since Get
-		return err
+		return false, err
 	}
-	return errNoLeader
+	return true, errNoLeader
 }

@@ -54,8 +54,8 @@ func TestReplaceLeader(t *testing.T) {
 		"a successor holds the Lease":   {"cp-1_new", "0", "cp-1_new", true},
 	} {
 		client, candidate := newElection(t, c.holder, c.status)
-		if err := client.ReplaceLeader(t.Context(), candidate, "cp-1_old"); (err == nil) != c.done {
-			t.Errorf("%s: got error %v", name, err)
+		if released, err := client.ReplaceLeader(t.Context(), candidate, "cp-1_old"); (err == nil) != c.done || released != (c.holder != c.want) {
+			t.Errorf("%s: got %t, %v", name, released, err)
 		}
 		lease, err := client.Typed.CoordinationV1().Leases(metav1.NamespaceSystem).Get(t.Context(), "manager", metav1.GetOptions{})
 		if err != nil {
