@@ -22,7 +22,7 @@ import (
 
 // TestBenchThousand measures the operator's side of a second apply, of status and of doctor.
 // One control plane and one worker are real, and so are the Node objects.
-// All other workers are simulated. The real worker's kubelet answers for them, and they have no pods. It logs the figures.
+// All other workers are simulated. The real worker's kubelet answers for them, and they have no pods. It writes docs/results/large-clusters.md.
 func TestBenchThousand(t *testing.T) {
 	c := newCluster(t, "many", "10.76.0", "cp-1=11", "w-1=21")
 	file := "network { pods = \"10.128.0.0/12\" }\ncomponent \"kube-controller-manager\" { flags = { node-monitor-grace-period = \"1h\" } }\n" +
@@ -35,7 +35,7 @@ func TestBenchThousand(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := 2
+	n, rows := 2, ""
 	for _, size := range []int{500, 1000} {
 		for ; n < size; n++ {
 			name, block := s.add(n)
@@ -49,6 +49,8 @@ func TestBenchThousand(t *testing.T) {
 		r := c.run("apply", "-f", c.writeSingle(file), "--quiet", "--timeout", "90s")
 		c.says(r, 0)
 		t.Logf("%d nodes, with new certificates and labels: %s", size, r.took)
+		times := map[string][]string{}
+		var memory int64 // MiB
 		for range 3 {
 			s.sessions.Store(0)
 			cmd, began := exec.Command(c.binary, "apply"), time.Now()
@@ -58,9 +60,8 @@ func TestBenchThousand(t *testing.T) {
 			if err != nil || !bytes.Contains(said, []byte("No changes")) || s.sessions.Load() > int64(size-2+forNetworkTest) {
 				t.Fatalf("%v, %d sessions\n%s", err, s.sessions.Load(), said)
 			}
-			used := cmd.ProcessState
-			t.Logf("%d nodes, second apply: %.1f s, %.1f s of processor time, %d MiB", size, time.Since(began).Seconds(),
-				(used.UserTime() + used.SystemTime()).Seconds(), used.SysUsage().(*syscall.Rusage).Maxrss>>10)
+			times["apply"] = append(times["apply"], fmt.Sprintf("%.1f", time.Since(began).Seconds()))
+			memory = max(memory, cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss>>10)
 		}
 		time.Sleep(30 * time.Second) // status does not ask the kubelets of younger nodes
 		for _, command := range slices.Repeat([]string{"status", "doctor"}, 3) {
@@ -68,8 +69,23 @@ func TestBenchThousand(t *testing.T) {
 			if strings.Contains(r.stdout, "not simulated") || r.code > 1 {
 				t.Errorf("%s: exit %d\n%.4000s%s", command, r.code, r.stdout, r.stderr)
 			}
-			t.Logf("%d nodes, %s: %.1f s", size, command, r.took.Seconds())
+			times[command] = append(times[command], fmt.Sprintf("%.1f", r.took.Seconds()))
 			noError(t, os.WriteFile(filepath.Join(c.root, "build", fmt.Sprintf("%s-%d.txt", command, size)), []byte(r.stdout), 0o600))
 		}
+		row := fmt.Sprintf("| %d | %s s | %s s | %s s | %d MiB |\n", size,
+			strings.Join(times["status"], ", "), strings.Join(times["doctor"], ", "), strings.Join(times["apply"], ", "), memory)
+		t.Log(row)
+		rows += row
 	}
+	computer, err := thisMachine()
+	noError(t, err)
+	writeResult(t, "large-clusters", fmt.Sprintf(`# Large clusters
+
+Written by `+"`make bench RUN=TestBenchThousand`"+`, commit %s, %s, on %s.
+One control plane and one worker are real. The other workers are simulated, and have no pods. Each command ran three times.
+
+| nodes | status | doctor | a second apply | its memory, at most |
+|---|---|---|---|---|
+| goal for 500 | 5 s | 15 s | | |
+%s`, measuredCommit(t), time.Now().Format(time.DateOnly), computer, rows))
 }
