@@ -20,8 +20,10 @@ import (
 
 const (
 	// apiTestTimeout limits one test at one server. It is longer than the 10 seconds that a webhook has by default.
-	apiTestTimeout   = 15 * time.Second
-	parallelAPITests = 300
+	apiTestTimeout = 15 * time.Second
+	// parallelAPITests is the number of concurrent tests for each server. An API server accepts 100 concurrent requests
+	// on a connection. The client would open a new connection for each further one.
+	parallelAPITests = 80
 )
 
 // apiServer is a ready API server and its machine.
@@ -73,7 +75,7 @@ func findAPIServers(ctx context.Context, f *fleet.Fleet, inService []corev1.Node
 func runAPITests(ctx context.Context, servers []apiServer, tests []apiTest) (problems []check.Problem) {
 	results := make([][]error, len(tests))
 	var all errgroup.Group
-	all.SetLimit(parallelAPITests)
+	all.SetLimit(parallelAPITests * len(servers))
 	for i, test := range tests {
 		results[i] = make([]error, len(servers))
 		for j, server := range servers {
