@@ -45,8 +45,8 @@ func (r *Rollout) drainsForVersion(m *fleet.Machine) bool {
 func (r *Rollout) drainsForSettings(m *fleet.Machine) bool {
 	c := r.Fleet.Cluster
 	down := install.StartsUnit(m.Changes, node.KubeletUnitID) || install.StartsUnit(m.Changes, node.ContainerdUnitID)
-	return m.Node.Role != config.LoadBalancer && len(c.ControlPlanes())+len(c.Workers())-len(r.Joining) > 1 && !down &&
-		slices.ContainsFunc(m.Changes, components.ChangesOverlay)
+	return m.Node.Role != config.LoadBalancer && !down && slices.ContainsFunc(m.Changes, components.ChangesOverlay) &&
+		len(c.ControlPlanes())+len(c.Workers())-len(r.Joining) > 1
 }
 
 // checkDrains refuses the drains of [Rollout.drainsIfReady] if they would delete pods without a controller.
