@@ -26,6 +26,7 @@ import (
 func TestBenchThousand(t *testing.T) {
 	c := newCluster(t, "many", "10.76.0", "cp-1=11", "w-1=21")
 	file := "network { pods = \"10.128.0.0/12\" }\ncomponent \"kube-controller-manager\" { flags = { node-monitor-grace-period = \"1h\" } }\n" +
+		"metrics_server { enabled = false }\n" + // it would ask the one real kubelet once for each node, and fill the processors
 		nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21")
 	c.must("apply", "-f", c.writeSingle(file))
 	s := c.simulate("w-1")
@@ -82,7 +83,7 @@ func TestBenchThousand(t *testing.T) {
 	writeResult(t, "large-clusters", fmt.Sprintf(`# Large clusters
 
 Written by `+"`make bench RUN=TestBenchThousand`"+`, commit %s, %s, on %s.
-One control plane and one worker are real. The other workers are simulated, and have no pods. Each command ran three times.
+One control plane and one worker are real. The other workers are simulated, and have no pods. metrics-server is off. Each command ran three times.
 
 | nodes | status | doctor | a second apply | its memory, at most |
 |---|---|---|---|---|
