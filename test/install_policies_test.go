@@ -15,7 +15,7 @@ func (c *cluster) enforcerFails(file string) {
 	c.createInShop(c.shopPod("late", "w-1"))
 	c.reachesWeb("friend", true)
 	c.reachesWeb("stranger", false)
-	c.says(c.run("status", "-f", file), 1, "the enforcer of NetworkPolicies is not ready on cp-1 and w-1")
+	c.says(c.run("status", "-f", file), 1, "the enforcer of NetworkPolicies is not ready on cp-1, w-1")
 	c.says(c.run("plan", "-f", file), 2, "These NetworkPolicies take effect", "shop/prisoner, shop/web")
 	c.says(c.run("apply", "-f", file, "--yes=false"), 3, "nothing was changed", "shop/prisoner, shop/web")
 	eventually(c.t, 2*time.Minute, "an event about the pod that waits", func() error {

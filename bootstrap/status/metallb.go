@@ -4,9 +4,11 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -43,7 +45,7 @@ func statusRouters(f *fleet.Fleet, s *status.Status) {
 		if len(silent) > 0 {
 			s.Problems = append(s.Problems, check.Problem{
 				What: "addresses of Services: no BGP session between the router " + p.Router.String() + " and " +
-					fleet.JoinWithAnd(silent),
+					strings.Join(sanitize.Abbreviate(silent, 10), ", "),
 				Remedy: "look at the router's list of neighbours; what the nodes say: kubectl -n " +
 					components.MetalLBNamespace + " logs -l k8s-app=metallb-speaker --prefix",
 			})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/ui/look"
 )
@@ -51,9 +52,10 @@ func (s statusText) findings(d *status.Diagnosis) string {
 		if f.Warning {
 			sign = s.Warn.Render(s.Alert)
 		}
-		b.WriteString("\n" + s.hanging(sign+" ", s.Bold.Render(strings.TrimPrefix(strings.Join(firstOf(f.Nodes, 5), ", ")+": "+f.What, ": "))))
+		nodes := strings.Join(sanitize.Abbreviate(f.Nodes, 5), ", ")
+		b.WriteString("\n" + s.hanging(sign+" ", s.Bold.Render(strings.TrimPrefix(nodes+": "+f.What, ": "))))
 		section("evidence", f.Evidence...)
-		section("effects", firstOf(f.Consequences, mostConsequences)...)
+		section("effects", sanitize.Abbreviate(f.Consequences, mostConsequences)...)
 		if f.Remedy != "" {
 			section("remedy", s.Accent.Render(f.Remedy))
 		}
@@ -68,7 +70,7 @@ func (s statusText) footnotes(title string, lines []string) string {
 		return ""
 	}
 	text := "\n" + s.Dim.Render(title) + "\n"
-	for _, line := range firstOf(lines, 10) {
+	for _, line := range sanitize.Abbreviate(lines, 10) {
 		text += s.hanging("  "+s.Dot+" ", line)
 	}
 	return text
@@ -81,11 +83,4 @@ func (s statusText) hanging(before, text string) string {
 		text = ansi.Wrap(text, max(20, width-1-indent), "")
 	}
 	return before + strings.ReplaceAll(text, "\n", "\n"+strings.Repeat(" ", indent)) + "\n"
-}
-
-func firstOf(all []string, most int) []string {
-	if len(all) <= most+1 {
-		return all
-	}
-	return append(all[:most:most], fmt.Sprintf("and %d more", len(all)-most))
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/ui/look"
 )
@@ -29,7 +30,8 @@ func (s statusText) nodeTable(nodes []status.Node, unknown bool) string {
 	}
 	var rows [][]string
 	for _, g := range groups {
-		rows = append(rows, []string{s.Bold.Render(fmt.Sprint(len(names[g]))), g.role, g.ready, g.version, g.remarks, strings.Join(firstOf(names[g], 3), ", ")})
+		shown := strings.Join(sanitize.Abbreviate(names[g], 3), ", ")
+		rows = append(rows, []string{s.Bold.Render(fmt.Sprint(len(names[g]))), g.role, g.ready, g.version, g.remarks, shown})
 	}
 	return s.Table([]string{"nodes", "role", "ready", "version", "", "names"}, rows)
 }

@@ -2,7 +2,6 @@ package connectivity
 
 import (
 	"cmp"
-	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -99,12 +98,9 @@ func brokenPaths(paths [][2]string) check.Problem {
 		common = slices.DeleteFunc(common, func(name string) bool { return name != p[0] && name != p[1] })
 		shown = append(shown, p[0]+" to "+p[1])
 	}
-	if most := 4; len(shown) > most {
-		shown = append(shown[:most], fmt.Sprintf("and %d more", len(paths)-most))
-	}
 	problem := check.Problem{
 		Topic: check.TopicPodTraffic, What: "pods do not reach other nodes' pods",
-		Evidence: []string{strings.Join(shown, ", ")}, Remedy: remedy,
+		Evidence: []string{strings.Join(sanitize.Abbreviate(shown, 4), ", ")}, Remedy: remedy,
 	}
 	if len(common) == 1 {
 		problem.Node = common[0]

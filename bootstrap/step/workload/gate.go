@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 )
@@ -257,8 +258,5 @@ const mostPhrases = 10
 // summarize joins the first phrases, and counts the rest.
 func summarize(phrases []string) string {
 	phrases = slices.Sorted(slices.Values(phrases))
-	if more := len(phrases) - mostPhrases; more > 0 {
-		phrases = append(phrases[:mostPhrases], fmt.Sprintf("and %d more", more))
-	}
-	return strings.Join(phrases, "; ")
+	return strings.Join(sanitize.Abbreviate(phrases, mostPhrases), "; ")
 }

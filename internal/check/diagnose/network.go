@@ -12,6 +12,7 @@ import (
 
 	"github.com/slipway/slipway/distro/kube/subnetlease"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -184,7 +185,8 @@ func checkDaemons(e *Evidence) (out []*finding) {
 			}
 		}
 		if len(without) > 0 {
-			out = append(out, failure(systemWorkload(name), "DaemonSet %s has no pod on %s", id(set), strings.Join(without, ", ")).
+			nodes := strings.Join(sanitize.Abbreviate(without, 10), ", ")
+			out = append(out, failure(systemWorkload(name), "DaemonSet %s has no pod on %s", id(set), nodes).
 				seen(labelled("its nodeSelector", labels.Set(set.Spec.Template.Spec.NodeSelector).String())).
 				fix("check its nodeSelector, affinity and tolerations: kubectl -n kube-system edit daemonset %s", name))
 		}

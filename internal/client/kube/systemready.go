@@ -11,6 +11,8 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/slipway/slipway/internal/base/sanitize"
 )
 
 // CheckSystemReady returns nil if every DaemonSet and Deployment in kube-system is rolled out and all pods there are Ready.
@@ -193,10 +195,7 @@ func replaced(p *corev1.Pod) bool {
 	return false // a static pod's owner is its Node, which nothing counts
 }
 
-// summarize joins the first three reasons and counts the rest.
+// summarize joins the first reasons and counts the rest.
 func summarize(reasons []string) string {
-	if len(reasons) > 3 {
-		reasons = append(slices.Clone(reasons[:3]), fmt.Sprintf("and %d more", len(reasons)-3))
-	}
-	return strings.Join(reasons, "; ")
+	return strings.Join(sanitize.Abbreviate(reasons, 3), "; ")
 }

@@ -111,7 +111,7 @@ func TestFew(t *testing.T) {
 	for _, test := range []struct {
 		count int
 		want  string
-	}{{0, ""}, {1, "a"}, {3, "a; b; c"}, {4, "a; b; c; and 1 more"}, {6, "a; b; c; and 3 more"}} {
+	}{{0, ""}, {1, "a"}, {3, "a; b; c"}, {4, "a; b; c; d"}, {6, "a; b; c; and 3 more"}} {
 		all := []string{"a", "b", "c", "d", "e", "f"}
 		if got := summarize(all[:test.count]); got != test.want {
 			t.Errorf("%d: %q, want %q", test.count, got, test.want)
