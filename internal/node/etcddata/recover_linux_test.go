@@ -54,19 +54,19 @@ func TestRevive(t *testing.T) {
 		_ = e.cmd.Process.Kill()
 	}
 	var best *etcdMember // but the leader, which knows what it has decided
-	var last etcd.LogPosition
+	var newest node.EtcdCheck
 	for _, e := range members {
 		e.kill()
 		s, err := Check(t.Context(), e.Machine)
 		if err != nil || !s.HasData || s.Broken+s.Untried != "" {
 			t.Fatalf("%s: %+v, %v", e.name, s, err)
 		}
-		if e != leader && s.Last.Index > last.Index {
-			best, last = e, s.Last
-			if s.Revision != revision {
-				t.Errorf("%s has revision %d, and %d was acknowledged", e.name, s.Revision, revision)
-			}
+		if e != leader && s.Last.Index > newest.Last.Index {
+			best, newest = e, s
 		}
+	}
+	if newest.Revision != revision { // the other follower may be behind, because a quorum needs only one
+		t.Errorf("%s has revision %d, and %d was acknowledged", best.name, newest.Revision, revision)
 	}
 	var snapshot bytes.Buffer
 	if err := Snapshot(t.Context(), best.Machine, &snapshot); err != nil {
