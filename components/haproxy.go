@@ -20,6 +20,11 @@ const manyBalancers = 100
 // session hangs for this time must still renew its Lease before the cloud controller fences it, after 40 seconds.
 const unreadyGrace = 10 * time.Second
 
+// slowCheckTimeout is how long a slow API server may take to say that it is ready, and still keep its sessions. It is also
+// the interval of that check. A server that hangs has failed it twice after at most 15.5 s. A longer timeout would delay
+// the cut beyond [unreadyGrace].
+const slowCheckTimeout = 5 * time.Second
+
 // haproxy returns the files and the static pod of the balancer on n.
 func (in *Input) haproxy(n config.Node) ([]node.Resource, error) {
 	files, err := in.haproxyFiles(n)
@@ -48,16 +53,16 @@ func (in *Input) haproxyFiles(n config.Node) (files []node.Resource, err error) 
 	for _, cp := range in.Cluster.ControlPlanes() {
 		servers = append(servers, server{cp.Name, netip.AddrPortFrom(cp.Address, layout.APIServerPort).String()})
 	}
-	interval := "1s"
+	interval, slowCheck := "1s", slowCheckTimeout
 	if n.Role == config.Worker && len(in.Cluster.Nodes) > manyBalancers {
-		interval = "5s"
+		interval, slowCheck = "5s", 0 // a second check would double the handshakes
 	}
 	connectTimeout := 250 * time.Millisecond
 	if n.Role == config.Worker { // it may be far from the control planes
 		connectTimeout = 2 * time.Second
 	}
 	data := map[string]any{
-		"Servers": servers, "Majority": len(servers)/2 + 1, "Interval": interval, "Grace": unreadyGrace,
+		"Servers": servers, "Majority": len(servers)/2 + 1, "Interval": interval, "Grace": unreadyGrace, "SlowCheck": slowCheck,
 		"Bind": joinHostPort(in.sharedEndpoint()), "Health": layout.Loopback(layout.HAProxyHealthPort),
 		"CA": layout.PKI + "/ca.crt", "Script": layout.Balancer + "/" + script, "ConnectTimeout": connectTimeout,
 	}

@@ -30,6 +30,7 @@ const (
 	stopping = "[-]shutdown failed"
 	slow     = ""     // none
 	busy     = "busy" // ready and unready in turn
+	late     = "late" // ready, but after the timeout of the first check
 )
 
 func TestUnreadyServerKeepsItsSessions(t *testing.T) {
@@ -64,6 +65,16 @@ func TestBusyServerKeepsItsSessions(t *testing.T) {
 	b.awaitCut(sessions["b"])
 	b.requireOpen(sessions, "a", "c")
 	b.awaitOffered("c")
+}
+
+func TestLateServerKeepsItsSessions(t *testing.T) {
+	b := startBalancer(t, time.Second)
+	sessions := b.awaitOffered("a", "b", "c")
+	b.set(late, "a")
+	b.set(slow, "b")
+	b.awaitOffered("c")
+	b.awaitCut(sessions["b"])
+	b.requireOpen(sessions, "a", "c")
 }
 
 func TestDeadServerGetsNoGracePeriod(t *testing.T) {
@@ -126,6 +137,8 @@ func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, s.Name)
 	case answer == slow:
 		<-r.Context().Done()
+	case answer == late:
+		time.Sleep(2200 * time.Millisecond)
 	case answer == ready, answer == busy && s.checks.Add(1)%2 == 1:
 		fmt.Fprint(w, answer)
 	default:
@@ -163,7 +176,7 @@ func startBalancer(t *testing.T, grace time.Duration) *balancer {
 	for _, name := range []string{"haproxy.cfg", filepath.Base(script)} {
 		text, err := Render(name, map[string]any{
 			"Servers": b.servers, "Majority": 2, "Interval": "1s", "Grace": grace, "CA": ca, "Script": script,
-			"ConnectTimeout": 250 * time.Millisecond, "Bind": "fd@3", "Health": "fd@4",
+			"ConnectTimeout": 250 * time.Millisecond, "SlowCheck": 4 * time.Second, "Bind": "fd@3", "Health": "fd@4",
 		})
 		b.check(err)
 		b.check(os.WriteFile(filepath.Join(dir, name), text, 0o600))

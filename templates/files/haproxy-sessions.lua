@@ -37,6 +37,7 @@ end
 
 core.register_task(function()
   local ready, alive = core.backends.apiservers, core.backends.alive
+  local slow = core.backends.slow_checks or core.backends.checks
   local unready_ms, dead_ms = {}, {}
   while true do
     core.msleep(round_ms)
@@ -49,7 +50,8 @@ core.register_task(function()
       local failing = checked:get_stats().status == "DOWN"
       unready_ms[name] = failing and any_ready and (unready_ms[name] or 0) + round_ms or 0
       dead_ms[name] = unready and is_down(twin) and (dead_ms[name] or 0) + round_ms or 0
-      local reason = dead_ms[name] > redispatch_ms and "dead" or unready_ms[name] >= grace_ms and "still unready"
+      local overdue = unready_ms[name] >= grace_ms and is_down(slow.servers[name])
+      local reason = dead_ms[name] > redispatch_ms and "dead" or overdue and "still unready"
       if reason then
         cut(name, server, reason)
         cut(name, twin, reason)
