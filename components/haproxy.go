@@ -21,8 +21,8 @@ const manyBalancers = 100
 const unreadyGrace = 10 * time.Second
 
 // slowCheckTimeout is how long a slow API server may take to say that it is ready, and still keep its sessions. It is also
-// the interval of that check. A server that hangs has failed it twice after at most 15.5 s. A longer timeout would delay
-// the cut beyond [unreadyGrace].
+// the interval of that check. A server that hangs has failed it twice after at most 15.5 s. The first check takes up to
+// 5.5 s to notice that, and [unreadyGrace] follows. So a longer timeout would delay the cut.
 const slowCheckTimeout = 5 * time.Second
 
 // haproxy returns the files and the static pod of the balancer on n.

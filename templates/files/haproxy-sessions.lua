@@ -1,6 +1,7 @@
 -- Written by slipway. Changes made by hand are undone by the next apply.
 -- This script cuts the sessions of an API server that is dead, or that has failed every check for the grace period while
--- another was ready. It counts its own rounds, so neither a step of the clock nor a stall of HAProxy shortens the period.
+-- another was ready. A server that still passes the slow check keeps its sessions.
+-- The script counts its own rounds, so neither a step of the clock nor a stall of HAProxy shortens the period.
 local round_ms, grace_ms = 250, {{ .Grace.Milliseconds }}
 -- Connections that still wait for a dead server go to another one within this time. They must not be cut before.
 local redispatch_ms = {{ .ConnectTimeout.Milliseconds }} + round_ms
