@@ -53,6 +53,7 @@ type program struct {
 	settings   map[string]string // flags and annotations of a pod
 	started    time.Time
 	registered bool // a kubelet has created or found its Node
+	stuck      bool // a pod crashes, and its kubelet does not replace it until it was stopped
 }
 
 // startTime is how long a program takes until it works. A command that does not wait for it breaks an invariant.
@@ -71,7 +72,7 @@ func (m *machine) has(name string) bool {
 
 func (m *machine) works(name string) bool {
 	p := m.programs[name]
-	return m.has(name) && m.has("kubelet") && time.Since(p.started) >= startTime && m.broken != name+" "+p.version &&
+	return m.has(name) && m.has("kubelet") && !p.stuck && time.Since(p.started) >= startTime && m.broken != name+" "+p.version &&
 		(p.address == "" || p.address == m.address)
 }
 
@@ -195,7 +196,7 @@ func (m *machine) make(r node.Resource) {
 	if id == node.KubeletUnitID {
 		m.startKubelet()
 	}
-	if name := id.StaticPod(); name != "" && !r.IsHost() {
+	if name := id.StaticPod(); name != "" && !r.IsHost() && !m.programs[name].stuck {
 		p := program{version: string(podVersion.FindSubmatch(r.File.Content)[1]), settings: map[string]string{}, started: time.Now()}
 		p.address = firstGroup(ownAddress, r.File.Content)
 		for _, found := range podSetting.FindAllSubmatch(r.File.Content, -1) {

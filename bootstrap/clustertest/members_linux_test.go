@@ -147,3 +147,17 @@ func TestApplyAsksTheMembers(t *testing.T) {
 		file.check(t, w)
 	})
 }
+
+// With only its API server broken, a control plane still serves. Without etcd, it is idle.
+func TestApplyReplacesStuckPods(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		file, _ := upgradeFiles("cp-1 cp-2 cp-3")
+		file.create(t, w)
+		for _, pod := range []string{"kube-apiserver", "etcd"} {
+			w.BreakManifest("cp-2", pod)
+			succeed(t, w, file.apply(t, w))
+			file.check(t, w)
+		}
+	})
+}

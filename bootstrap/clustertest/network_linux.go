@@ -54,7 +54,7 @@ func (c connector) Etcd(a etcd.Access) (*etcd.Client, error) {
 	return etcd.Connect(a, grpc.WithChainUnaryInterceptor(s.unary), grpc.WithChainStreamInterceptor(s.stream))
 }
 
-// Dial connects from the machine to etcd's ports, the cluster's DNS, the endpoint, or a Service in front of the API servers.
+// Dial connects from the machine to etcd, an API server, the cluster's DNS, the endpoint, or a Service in front of the API servers.
 func (s *session) Dial(ctx context.Context, _, address string) (net.Conn, error) {
 	var serve func(net.Conn)
 	err := s.request(ctx, func() (err error) {
@@ -86,6 +86,8 @@ func (w *World) listener(from *machine, address string) (serve func(net.Conn), e
 	case strings.HasSuffix(address, ":2380") && w.memberOn(to) != nil:
 		list, err := json.Marshal(w.clusters[to.data.token].list())
 		return serveHTTPS(to, layout.EtcdKeys+"/peer", list), err
+	case strings.HasSuffix(address, ":6443") && to != nil && to.works(layout.APIServer):
+		return serveHTTPS(to, layout.PKI+"/apiserver", nil), nil
 	case strings.HasSuffix(address, ":53") && from.proxies():
 		return serveDNS, nil
 	case api >= 0 && slices.ContainsFunc(w.machines, balances),

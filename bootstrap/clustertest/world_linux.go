@@ -165,6 +165,16 @@ func (w *World) Break(name, program, version string) {
 // DeleteManifest stops a static pod, until an apply writes its manifest again.
 func (w *World) DeleteManifest(name, pod string) { w.edit(name, func(m *machine) { m.stopPod(pod) }) }
 
+// BreakManifest edits the manifest of a static pod so that the pod crashes, and restarts the kubelet. That kubelet
+// never reaches its API server, so it does not replace the pod when the manifest changes.
+func (w *World) BreakManifest(name, pod string) {
+	w.edit(name, func(m *machine) {
+		file, p := *m.resources[node.StaticPodID(pod)].File, m.programs[pod]
+		file.Content, p.stuck = slices.Concat(file.Content, []byte("# edited\n")), true
+		m.resources[node.StaticPodID(pod)], m.programs[pod] = node.Resource{File: &file}, p
+	})
+}
+
 // Runs returns the versions of a machine's kubelet and API server. A version is "" if the program does not work.
 func (w *World) Runs(name string) (kubelet, apiServer string) {
 	w.edit(name, func(m *machine) {

@@ -47,6 +47,11 @@ func (r *Rollout) RollControlPlane(ctx context.Context, m *fleet.Machine, sink e
 // under the running kubelet. In a rollback they change last, because no kubelet may be newer than its API server.
 func (r *Rollout) convergeInPhases(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 	successors := r.successorConditions(ctx, m, sink)
+	if !r.IsRollback() && hasStuckPods(ctx, m) { // a rollback changes the static pods last
+		if err := stopStuckPods(ctx, m, sink); err != nil {
+			return err
+		}
+	}
 	if r.replacesEtcdFirst(m) {
 		if err := r.replaceEtcd(ctx, m, sink); err != nil {
 			return err

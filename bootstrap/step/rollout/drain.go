@@ -12,7 +12,6 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/node"
 )
 
 // drains reports whether m is drained before its change.
@@ -44,8 +43,7 @@ func (r *Rollout) drainsForVersion(m *fleet.Machine) bool {
 // and the change may be the repair.
 func (r *Rollout) drainsForSettings(m *fleet.Machine) bool {
 	c := r.Fleet.Cluster
-	down := install.StartsUnit(m.Changes, node.KubeletUnitID) || install.StartsUnit(m.Changes, node.ContainerdUnitID)
-	return m.Node.Role != config.LoadBalancer && !down && slices.ContainsFunc(m.Changes, components.ChangesOverlay) &&
+	return m.Node.Role != config.LoadBalancer && runsPods(m) && slices.ContainsFunc(m.Changes, components.ChangesOverlay) &&
 		len(c.ControlPlanes())+len(c.Workers())-len(r.Joining) > 1
 }
 

@@ -8,11 +8,8 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step/install"
-	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/node"
 )
 
 // FindOutage returns why no API server answers, if the cluster has served and none does for some time. Otherwise it
@@ -71,7 +68,7 @@ func (r *Rollout) startIdle(ctx context.Context, machines []*fleet.Machine) erro
 			idle = append(idle, m)
 		}
 	}
-	if err := r.stopExpiredAPIServers(ctx, idle); err != nil {
+	if err := r.stopIdlePods(ctx, idle); err != nil {
 		return err
 	}
 	if err := install.Converge(ctx, r.Fleet, idle); err != nil {
@@ -83,19 +80,6 @@ func (r *Rollout) startIdle(ctx context.Context, machines []*fleet.Machine) erro
 		}
 	}
 	return nil
-}
-
-// stopExpiredAPIServers stops the API server of each idle control plane with an expired certificate. Without etcd it
-// lets requests hang, and its kubelet would wait minutes for those before it replaces the static pods. It also stops
-// the pods that change, because a kubelet that has never reached the API keeps the old ones running.
-func (r *Rollout) stopExpiredAPIServers(ctx context.Context, idle []*fleet.Machine) error {
-	expired := slices.DeleteFunc(slices.Clone(idle), func(m *fleet.Machine) bool {
-		stopped := install.StartsUnit(m.Changes, node.KubeletUnitID) || install.StartsUnit(m.Changes, node.ContainerdUnitID)
-		return m.Node.Role != config.ControlPlane || stopped || !m.HasExpiredCertificate()
-	})
-	return r.Fleet.RunParallelStage("stop", expired, func(m *fleet.Machine, sink event.Sink) error {
-		return m.StopPods(ctx, sink, append(install.ChangedPods(m.Changes), layout.APIServer)...)
-	})
 }
 
 // WaitControlPlanes waits until all control planes are ready, apart from those that join.
