@@ -135,12 +135,12 @@ func failureBody(s look.Stream, f Failure, margin string) string {
 	if f.Node != "" && !strings.HasPrefix(text, f.Node) {
 		text = f.Node + ": " + text
 	}
-	if f.Remedy != "" {
-		text += "\n" + s.Accent.Render(s.To) + " " + strings.ReplaceAll(look.Clean(f.Remedy), "\n", "\n  ")
-	}
 	if s.Terminal != nil {
 		width, _ := s.Size()
 		text = wrap(text, max(20, width-9))
+	}
+	if f.Remedy != "" { // it is not wrapped, because users paste its commands
+		text += "\n" + s.Accent.Render(s.To) + " " + strings.ReplaceAll(look.Clean(f.Remedy), "\n", "\n  ")
 	}
 	return strings.ReplaceAll(text, "\n", "\n"+margin)
 }

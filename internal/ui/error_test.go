@@ -85,12 +85,12 @@ func TestQuotedTextCommandsNoTerminal(t *testing.T) {
 	}
 }
 
-func TestIndentedRemedyIsNotWrapped(t *testing.T) {
-	flag := "--trust-bundle=sha256:" + strings.Repeat("a", 64)
+func TestRemedyIsNotWrapped(t *testing.T) {
+	command := "slipway apply --trust-bundle=sha256:" + strings.Repeat("a", 64)
 	o, _, _ := output(Text)
 	o.err.Terminal = os.Stdin // any file counts as a terminal of 80 columns
-	got := failureBody(o.err, Failure{Error: strings.Repeat("word ", 100), Remedy: "add:\n  " + flag}, "")
-	if !strings.Contains(got, flag) || !strings.Contains(got, "word\n") {
-		t.Errorf("expected wrapped words and a whole flag:\n%s", got)
+	got := failureBody(o.err, Failure{Error: strings.Repeat("word ", 100), Remedy: "run " + command}, "")
+	if !strings.Contains(got, command) || !strings.Contains(got, "word\n") {
+		t.Errorf("expected wrapped words and a whole command:\n%s", got)
 	}
 }
