@@ -37,7 +37,7 @@ type Examination struct {
 // status". explained is the object that the user asked about; the zero value means the whole cluster. What cannot be
 // reached is recorded in the evidence. The only error is that of ctx.
 func ExamineCluster(ctx context.Context, f *fleet.Fleet, explained diagnose.Object) (*Examination, error) {
-	x := &Examination{Evidence: diagnose.Evidence{Name: f.Cluster.Name, Repair: "slipway apply"}, hosts: map[string]host.Host{}}
+	x := &Examination{Evidence: diagnose.Evidence{Name: f.Cluster.Name, Repair: f.CommandLine("apply")}, hosts: map[string]host.Host{}}
 	x.Remedies = f.CertificateRemedies()
 	compare := x.compareObjects
 	if f.LocalNode != "" {

@@ -99,7 +99,9 @@ func statusNodes(
 	statusAddresses(ctx, f, client, s)
 	tests.Wait()
 	now := clusterTime(f, s.Time)
-	s.Problems = slices.Concat(s.Problems, failed, unavailableAPIs(aggregated, o, absent, now), failingWorkloads(o, absent, now))
+	apis, settlingAPIs := unavailableAPIs(aggregated, o, absent, now)
+	workloads, settlingWorkloads := failingWorkloads(o, absent, now)
+	s.Problems, s.Settling = slices.Concat(s.Problems, failed, apis, workloads), append(settlingAPIs, settlingWorkloads...)
 	return away
 }
 

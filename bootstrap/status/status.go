@@ -157,7 +157,7 @@ func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 func connectionFailed(m *fleet.Machine) bool { return m.Host == nil && !m.IsRemote() }
 
 // health sums up the status: down without an API server or quorum, degraded with any problem
-// that is more than a warning.
+// that is more than a warning, and uncertain with a warning about workloads.
 func health(s *status.Status) status.Health {
 	voting := slices.ContainsFunc(s.Etcd, func(m status.Member) bool { return m.Healthy && !m.Learner })
 	serving := slices.ContainsFunc(s.ControlPlane, func(c status.ControlPlane) bool {
@@ -169,6 +169,8 @@ func health(s *status.Status) status.Health {
 		return status.Down
 	case slices.ContainsFunc(s.Problems, func(p check.Problem) bool { return !p.Warning }):
 		return status.Degraded
+	case slices.ContainsFunc(s.Problems, func(p check.Problem) bool { return p.Topic == check.TopicWorkloads }):
+		return status.Uncertain
 	}
 	return status.Healthy
 }

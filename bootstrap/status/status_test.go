@@ -31,6 +31,7 @@ func TestHealth(t *testing.T) {
 		want     status.Health
 	}{
 		"all is well":        {[]status.Member{good, good, good}, serving, nil, status.Healthy},
+		"workloads fail":     {[]status.Member{good, good, good}, serving, []check.Problem{{Topic: check.TopicWorkloads, Warning: true}}, status.Uncertain},
 		"something":          {[]status.Member{good, good, good}, serving, problem, status.Degraded},
 		"a member is away":   {[]status.Member{good, good, bad}, serving, problem, status.Degraded},
 		"no quorum":          {[]status.Member{bad, bad, bad}, serving, problem, status.Down},

@@ -23,21 +23,23 @@ func TestWorkloadsAndAggregatedAPIs(t *testing.T) {
 			"[{type: Available, status: '" + available + "', message: gone, lastTransitionTime: " + since + "}]}}]\n"
 	}
 	const failing = "warning: some workloads are not ready: shop/web"
+	const settling = "some workloads are not ready yet: "
 	const unavailable = "APIService v1.x is unavailable, so namespaces cannot be deleted: gone"
 	const server = "restartPolicy: Always"
 	broken := pod("shop", "nodeName: w-1", "False", "OLD")
 	for name, c := range map[string]struct{ overview, away, want string }{
 		"ready pod":            {pods(pod("shop", "", "True", "OLD")), "", ""},
 		"two broken replicas":  {pods(broken, broken), "", failing},
-		"restarting pod":       {pods(pod("shop", "", "False", "NEW")), "", ""},
+		"restarting pod":       {pods(pod("shop", "", "False", "NEW")), "", settling + "shop/web"},
+		"old and new failure":  {pods(broken, pod("shop", "", "False", "NEW")), "", failing},
 		"fast clock":           {pods(pod("shop", "", "False", `"2026-01-01T15:00:00Z"`)), "", failing},
-		"new pod":              {pods("{metadata: {creationTimestamp: NEW}}"), "", ""},
+		"new pod":              {pods("{metadata: {namespace: shop, name: a, creationTimestamp: NEW}}"), "", settling + "shop/a"},
 		"ended pod":            {pods("{status: {phase: Failed}}"), "", ""},
 		"gated pod":            {pods(pod("shop", "schedulingGates: [{name: a}]", "False", "OLD")), "", ""},
 		"system pod":           {pods(pod("kube-system", "", "False", "OLD")), "", ""},
 		"pod in maintenance":   {pods(broken), "w-1", ""},
 		"available API":        {api("True", "OLD"), "", ""},
-		"new API":              {api("False", "NEW"), "", ""},
+		"new API":              {api("False", "NEW"), "", "APIService v1.x is not available yet"},
 		"dead API":             {api("False", "OLD") + pods(pod("shop", server, "True", "OLD"), pod("b", server, "True", "NEW")), "", unavailable},
 		"API that has started": {api("False", "OLD") + pods(pod("shop", server, "True", "NEW")), "", "warning: " + unavailable},
 		"API beside a Job":     {api("False", "OLD") + pods(pod("shop", "restartPolicy: Never", "True", "NEW")), "", unavailable},
@@ -56,13 +58,15 @@ func TestWorkloadsAndAggregatedAPIs(t *testing.T) {
 		if err := yaml.UnmarshalStrict([]byte(times.Replace(c.overview)), &cluster); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		for _, p := range append(failingWorkloads(o, away, now), unavailableAPIs(cluster.APIs, o, away, now)...) {
+		workloads, settlingWorkloads := failingWorkloads(o, away, now)
+		apis, settlingAPIs := unavailableAPIs(cluster.APIs, o, away, now)
+		for _, p := range append(workloads, apis...) {
 			if p.Warning {
 				got += "warning: "
 			}
 			got += p.Message()
 		}
-		if got != c.want {
+		if got += strings.Join(append(settlingWorkloads, settlingAPIs...), ""); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}

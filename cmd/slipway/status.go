@@ -26,8 +26,8 @@ func newStatus() *cobra.Command {
 tests that the API accepts writes, names resolve, Services answer, and pods reach other nodes' pods.
 It changes nothing but one Lease of its own. To find the cause of a problem, run slipway doctor.
 
-Exit code 0 if healthy, 1 if degraded or if there is no cluster, 5 if etcd has lost its quorum or no
-API server answers.
+Exit code 0 if healthy or uncertain, 1 if degraded or if there is no cluster, 5 if etcd has lost its
+quorum or no API server answers. Uncertain means that the cluster works, but some workloads do not.
 
 On a control plane that was created or joined by hand, no file is needed. It then checks that
 machine, and what the others show to the network.`,
@@ -94,7 +94,7 @@ func watchStatus(cmd *cobra.Command, flags *clusterFlags, o *ui.Output) error {
 // healthCode is the exit code that a state stands for.
 func healthCode(h status.Health) error {
 	switch h {
-	case status.Healthy:
+	case status.Healthy, status.Uncertain:
 		return nil
 	case status.Down:
 		return quietExit(exit.Quorum)

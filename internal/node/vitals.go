@@ -32,6 +32,7 @@ type ProgramStatus struct {
 	Restarts  int      `json:"restarts,omitempty"` // 0 unless the last was a few minutes ago
 	Stall     Stall    `json:"stall,omitempty"`    // why it does not answer, if that is known
 	PID       int      `json:"pid,omitempty"`      // of a program that does not answer
+	Copy      string   `json:"copy,omitempty"`     // with [TwoManifests]: the path of the other file, if one is named after the pod
 	Settings  Settings `json:"settings,omitempty"`
 }
 

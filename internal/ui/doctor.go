@@ -15,6 +15,9 @@ import (
 // mostConsequences is how many a finding shows as text. JSON has all.
 const mostConsequences = 6
 
+// stillSettling is the title of the failures that are too new to count.
+const stillSettling = "Still settling: these may pass by themselves"
+
 // Diagnosis prints the findings of slipway doctor, with their evidence and remedies, or d as JSON.
 func (o *Output) Diagnosis(d *status.Diagnosis) error {
 	return o.Value(d, func(w io.Writer) error {
@@ -57,11 +60,22 @@ func (s statusText) findings(d *status.Diagnosis) string {
 		section("evidence", f.Evidence...)
 		section("effects", sanitize.Abbreviate(f.Consequences, mostConsequences)...)
 		if f.Remedy != "" {
-			section("remedy", s.Accent.Render(f.Remedy))
+			b.WriteString(s.remedy(f.Remedy))
 		}
 	}
-	return b.String() + s.footnotes("Still settling: these may pass by themselves", d.Settling) +
-		s.footnotes("Not checked", d.Unchecked)
+	return b.String() + s.footnotes(stillSettling, d.Settling) + s.footnotes("Not checked", d.Unchecked)
+}
+
+// remedy returns the lines of a remedy. If it is too long for the terminal, what follows its last colon gets a line of its own.
+// That part is never wrapped, because a part of a pasted command could do more than the whole.
+func (s statusText) remedy(text string) string {
+	label := "  " + s.Dim.Render(s.Pad("remedy", 10))
+	indent := strings.Repeat(" ", ansi.StringWidth(label))
+	width, _ := s.Size()
+	if i := strings.LastIndex(text, ": "); i >= 0 && s.Terminal != nil && ansi.StringWidth(indent+text) >= width {
+		return s.hanging(label, s.Accent.Render(text[:i+1])) + indent + s.Accent.Render(text[i+2:]) + "\n"
+	}
+	return label + s.Accent.Render(text) + "\n"
 }
 
 // footnotes returns the first lines as a list under a title, or "" if there are none.

@@ -9,11 +9,13 @@ import (
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
-// health is one word with its sign; down is the word for what is neither healthy nor degraded.
+// health is one word with its sign; down is the word for a cluster that is down or absent.
 func health(l look.Look, h status.Health, down string) string {
 	switch h {
 	case status.Healthy:
 		return l.Good.Render(l.OK + " " + string(h))
+	case status.Uncertain:
+		return l.Warn.Render("? " + string(h))
 	case status.Degraded:
 		return l.Warn.Bold(true).Render(l.Alert + " " + string(h))
 	}

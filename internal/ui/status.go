@@ -55,7 +55,7 @@ func (s statusText) dashboard(st *status.Status) string {
 	if problems := append(slices.Clone(st.Problems), untold(st)...); len(problems) > 0 {
 		parts = append(parts, problemList(s.Stream, problems))
 	}
-	return strings.Join(parts, "\n")
+	return strings.Join(parts, "\n") + s.footnotes(stillSettling, st.Settling)
 }
 
 // headline is the cluster in one line.

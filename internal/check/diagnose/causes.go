@@ -97,6 +97,7 @@ func report(e *Evidence, all []*finding) *status.Diagnosis {
 		}
 	}
 	var failures, warnings []status.Finding
+	uncertain := false
 	for _, f := range all {
 		switch {
 		case f.cause != nil:
@@ -105,17 +106,20 @@ func report(e *Evidence, all []*finding) *status.Diagnosis {
 		case !f.Warning || len(consequences[f]) > 0:
 			failures = merge(failures, f, consequences[f])
 		case !f.harmless:
-			warnings = merge(warnings, f, nil)
+			warnings, uncertain = merge(warnings, f, nil), uncertain || !f.advisory
 		}
 	}
 	d := &status.Diagnosis{
 		Subject: e.Name, Time: e.Now, Health: status.Healthy,
 		Findings: append(append([]status.Finding{}, failures...), warnings...), Unchecked: sanitize.Lines(e.Unchecked, len(e.Unchecked)),
 	}
-	if e.NoAPI != "" {
+	switch {
+	case e.NoAPI != "":
 		d.Health = status.Down
-	} else if len(failures) > 0 {
+	case len(failures) > 0:
 		d.Health = status.Degraded
+	case uncertain:
+		d.Health = status.Uncertain
 	}
 	return d
 }

@@ -68,7 +68,7 @@ func checkProgress(d *appsv1.Deployment) []*finding {
 	switch {
 	case d.DeletionTimestamp != nil, len(d.ManagedFields) == 0: // only the managed fields say when it was changed
 	case d.Spec.Paused && d.Status.UpdatedReplicas < wanted:
-		return []*finding{warning(symptom.of(""), "the rollout of Deployment %s is paused", id(d)).seen(replicas).
+		return []*finding{advice(symptom.of(""), "the rollout of Deployment %s is paused", id(d)).seen(replicas).
 			fix("kubectl -n %s rollout resume deployment %s", d.Namespace, d.Name)}
 	case d.Status.ObservedGeneration < d.Generation, d.Status.Replicas < wanted && d.Spec.Strategy.RollingUpdate != nil:
 		return []*finding{failure(symptom.of(""), "no controller acts on Deployment %s", id(d)).seen(replicas).since(lastWrite(d)).
@@ -112,7 +112,7 @@ func checkJobs(e *Evidence) (out []*finding) {
 			if c.Type != batchv1.JobFailed || c.Status != corev1.ConditionTrue || e.age(c.LastTransitionTime.Time) > recentFailure {
 				continue
 			}
-			out = append(out, warning(symptom.of(""), "Job %s has failed", id(&j)).seen(c.Reason+": "+c.Message).
+			out = append(out, advice(symptom.of(""), "Job %s has failed", id(&j)).seen(c.Reason+": "+c.Message).
 				fix("kubectl -n %s logs job/%s", j.Namespace, j.Name))
 		}
 	}

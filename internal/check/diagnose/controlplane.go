@@ -41,7 +41,7 @@ func checkControlPlane(e *Evidence) (out []*finding) {
 	}
 	for _, m := range e.Machines {
 		if m.Fsync > slowFsync && !m.SlowDiskAllowed {
-			f := warning(remark.of(""), "etcd's disk is slow").fix("give etcd an SSD of its own; slipway etcd status compares the members").
+			f := advice(remark.of(""), "etcd's disk is slow").fix("give etcd an SSD of its own; slipway etcd status compares the members").
 				seen(fmt.Sprintf("1 of 100 writes since its start took more than %s; 10ms is good", m.Fsync.Round(time.Millisecond)))
 			f.Node, out = m.Name, append(out, f)
 		}

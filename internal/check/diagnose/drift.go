@@ -50,7 +50,8 @@ func checkObjectDrift(e *Evidence) (out []*finding) {
 		case c.Refusal != "":
 			f.seen(c.Refusal).fix("undo the change with kubectl edit")
 			if holdsNoData.MatchString(c.ID) && immutableField.MatchString(c.Refusal) {
-				f.fix("the field cannot change, so delete the object, and then: %s", e.Repair)
+				f.fix("the field cannot change, so create the object again; it is missing until the apply ends: %s && %s",
+					deleteCommand(e, c.ID), e.Repair)
 			}
 		case c.Create:
 			f.What = c.ID + " is missing"
@@ -67,6 +68,20 @@ var (
 	holdsNoData    = regexp.MustCompile(`^(Service|Deployment|DaemonSet|(Cluster)?RoleBinding) `)
 	immutableField = regexp.MustCompile(`immutable|may not change|cannot change`)
 )
+
+// deleteCommand returns the command that deletes an object, given its ID: "Service kube-system/kube-dns". It names
+// the cluster file, because the operator's own kubectl may lead to another cluster.
+func deleteCommand(e *Evidence, id string) string {
+	command := "slipway kubectl"
+	if e.Remedies.File != "" {
+		command += " -f " + e.Remedies.File
+	}
+	kind, name, _ := strings.Cut(id, " ")
+	if namespace, rest, ok := strings.Cut(name, "/"); ok {
+		command, name = command+" -n "+word(namespace), rest
+	}
+	return command + " delete " + word(strings.ToLower(kind)) + " " + word(name)
+}
 
 // addonOf tells by its name which of Slipway's add-ons an object belongs to. For others it is the name itself.
 func addonOf(name string) string {

@@ -34,7 +34,7 @@ func Explain(e *Evidence, o Object) (*status.Diagnosis, error) {
 	if steps == nil && len(e.Namespaces.Items) == 0 {
 		d := Cluster(e)
 		d.Subject, d.Path = o.String(), []status.Step{{Name: "the API can be read", Failed: "nothing is known of " + o.String()}}
-		if d.Health == status.Healthy {
+		if d.Health != status.Down {
 			d.Health = status.Degraded
 		}
 		return d, nil

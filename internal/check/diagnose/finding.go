@@ -16,6 +16,7 @@ import (
 type finding struct {
 	check.Problem
 	harmless bool      // only with Warning: the state is normal; see [suspect]
+	advisory bool      // only with Warning: it names a risk, and does not put the cluster's health in doubt
 	intended bool      // only with Warning: it stays a warning, whatever it explains
 	specific bool      // its own text and remedy are better than a guess, so no suspect is its cause
 	part     part      // what the problem is about
@@ -37,6 +38,13 @@ func failure(p part, format string, args ...any) *finding {
 func warning(p part, format string, args ...any) *finding {
 	f := failure(p, format, args...)
 	f.Warning = true
+	return f
+}
+
+// advice is like [warning], for something that makes no request fail, such as a cordon or a slow disk.
+func advice(p part, format string, args ...any) *finding {
+	f := warning(p, format, args...)
+	f.advisory = true
 	return f
 }
 

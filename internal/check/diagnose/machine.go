@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/slipway/slipway/internal/base/layout"
@@ -32,7 +31,7 @@ func checkMachine(e *Evidence, m *Machine) []*finding {
 		all = slices.Concat(all, checkCertificates(e, m), checkDrift(e, m), checkPrograms(e, m), checkNetwork(e, m))
 	}
 	if m.Skew.Abs() > mostSkew {
-		all = append(all, warning(symptom.of(""), "its clock is %s off that of this computer", m.Skew.Abs().Round(time.Second)).
+		all = append(all, advice(symptom.of(""), "its clock is %s off that of this computer", m.Skew.Abs().Round(time.Second)).
 			seen("it says "+m.Time.UTC().Format(time.DateTime)+" UTC").fix("timedatectl set-ntp true, on the one that is wrong"))
 	}
 	if len(m.Hung) > 0 {
@@ -84,9 +83,9 @@ func checkGauges(m *Machine) (out []*finding) {
 		f := failure(hardware.of(m.Name), "%s", p.What)
 		switch {
 		case g.Kind == node.EtcdQuota:
-			f = warning(etcdProcess.of(m.Name), "etcd's database has almost reached its quota")
+			f = advice(etcdProcess.of(m.Name), "etcd's database has almost reached its quota")
 		case p.Warning:
-			f = warning(pressure.of(m.Name), "%s", p.What)
+			f = advice(pressure.of(m.Name), "%s", p.What)
 		}
 		out = append(out, f.seen(p.Evidence...).fix("%s", p.Remedy))
 	}
@@ -99,30 +98,60 @@ var controllerRoles = cfg.of("controller roles")
 // deniedController matches RBAC's refusal of a controller. Quotas and admission also say "forbidden".
 var deniedController = regexp.MustCompile(`User \\*"system:serviceaccount:kube-system:[a-z-]+\\*" cannot`)
 
+// deniedScheduler matches RBAC's refusal of the scheduler.
+var deniedScheduler = regexp.MustCompile(`User \\*"system:kube-scheduler\\*" cannot`)
+
+// restoreRoles is the remedy for a missing permission of one of Kubernetes' own programs.
+const restoreRoles = "an API server restores Kubernetes' own roles and bindings when it starts; restart one, " +
+	"which interrupts the API if it is the only one: crictl stop --timeout 30 $(crictl ps -q --namespace '^kube-system$' --name '^kube-apiserver$')"
+
+// damagedCheckpoint matches the kubelet's error about a file in which it keeps the CPUs or the memory of its pods.
+var damagedCheckpoint = regexp.MustCompile(`could not restore state from checkpoint.*/((?:cpu|memory)_manager_state)`)
+
+// serviceRemedy returns the remedy for a systemd service that does not work.
+func serviceRemedy(p node.ProgramStatus) string {
+	if match := damagedCheckpoint.FindStringSubmatch(p.LastError); match != nil {
+		return fmt.Sprintf("pods that have CPUs or memory of their own must be restarted afterwards; on the machine: "+
+			"mv %s/%s %[1]s/%[2]s.damaged && systemctl restart kubelet", layout.Kubelet, match[1])
+	}
+	return fmt.Sprintf("journalctl -u %s -n 50 shows its log; on the machine: systemctl restart %[1]s", word(p.Name))
+}
+
+// manifestPath matches a file in the directory of static pods whose name is safe between single quotes.
+var manifestPath = regexp.MustCompile(`^` + layout.Manifests + `/\w[\w.~#-]*$`)
+
+// copyRemedy returns the remedy for a second manifest of a static pod. path is that of the copy, or "".
+func copyRemedy(path string) string {
+	if !manifestPath.MatchString(path) {
+		return "move the copy out of " + layout.Manifests + " on the machine"
+	}
+	return "on the machine: mv --backup=numbered '" + path + "' /root/"
+}
+
 func checkPrograms(e *Evidence, m *Machine) (out []*finding) {
 	for _, p := range m.Services {
 		if p.Trouble != "" {
-			out = append(out, broken(m, p, fmt.Sprintf("on the machine: journalctl -u %s -n 50, then systemctl restart %[1]s", word(p.Name))))
+			out = append(out, broken(m, p, serviceRemedy(p)))
 		}
 	}
 	for _, p := range m.StaticPods {
 		logs := "on the machine: tail /var/log/pods/*_" + word(p.Name) + "-*/*/*.log, and look at its file in " + layout.Manifests
 		switch {
 		case p.Trouble == node.TwoManifests:
-			out = append(out, broken(m, p, "on the machine: move the copy out of "+layout.Manifests))
+			out = append(out, broken(m, p, copyRemedy(p.Copy)))
 		case p.Trouble != "" && p.Name == "etcd":
 			out = append(out, brokenEtcd(e, broken(m, p, logs), p))
 		case p.Trouble != "":
 			out = append(out, broken(m, p, logs))
-		case p.Name == layout.Scheduler && strings.Contains(p.LastError, "forbidden"):
+		case p.Name == layout.Scheduler && deniedScheduler.MatchString(p.LastError):
 			out = append(out, suspect(scheduling.of(""), "kube-scheduler lacks permissions").seen("log: "+p.LastError).
-				fix("kubectl describe clusterrole,clusterrolebinding system:kube-scheduler; an API server restores both when it starts"))
+				fix("%s", restoreRoles))
 		case p.Name == layout.ControllerManager && deniedController.MatchString(p.LastError):
 			out = append(out, suspect(controllerRoles, "a controller of kube-controller-manager lacks permissions").seen("log: "+p.LastError).
-				fix("restart one API server: it restores the roles system:controller:* and their bindings"))
+				fix("%s", restoreRoles))
 		}
 		if p.Trouble == "" && p.Restarts >= mostRestarts {
-			out = append(out, warning(remark.of(""), "%s has restarted in the last minutes", p.Name).seen(fmt.Sprint(p.Restarts, " restarts so far")).fix("%s", logs))
+			out = append(out, advice(remark.of(""), "%s has restarted in the last minutes", p.Name).seen(fmt.Sprint(p.Restarts, " restarts so far")).fix("%s", logs))
 		}
 	}
 	return out

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
@@ -41,20 +43,41 @@ func checkNetwork(e *Evidence, m *Machine) (out []*finding) {
 	add(n.APIProxy != "", suspect(wayToAPI.of(m.Name), "the kubelet sends its requests for the API to a proxy").
 		seen("its HTTPS_PROXY is "+n.APIProxy+", and its NO_PROXY lacks the API").
 		fix("remove the variable from the kubelet's drop-ins; if systemd sets it for all services: %s", e.Repair))
-	add(n.CNI != "", failure(cni.of(m.Name), "new pods get no network").seen(n.CNI).
-		fix("remove the files of other networks from %s, and restart the pod network's pod on this node", layout.PodNetworks))
-	add(n.NoForwarding, failure(podNetwork.of(m.Name), "IP forwarding is off").seen("net.ipv4.ip_forward = 0").fix("sysctl -w net.ipv4.ip_forward=1"))
-	add(n.Proxy != "", failure(proxy.of(m.Name), "kube-proxy is not healthy").seen(n.Proxy).fix("%s", restartOn("kube-proxy", m.Name)))
-	add(n.NoProxyRules, suspect(proxy.of(m.Name), "kube-proxy's rules are gone").seen("nftables has no table or chain of kube-proxy").
-		fix("%s; a firewall that flushes the ruleset does this", restartOn("kube-proxy", m.Name)))
+	add(n.CNI != "", failure(cni.of(m.Name), "new pods get no network").seen(n.CNI).fix("%s", cniRemedy(e, n.CNI)))
+	add(n.NoForwarding, failure(podNetwork.of(m.Name), "IP forwarding is off").seen("net.ipv4.ip_forward = 0").fix("on the machine: sysctl -w net.ipv4.ip_forward=1"))
+	noRules := ""
+	if n.NoProxyRules {
+		noRules = "nftables has no table or chain of kube-proxy"
+	}
+	add(n.Proxy != "", failure(proxy.of(m.Name), "kube-proxy is not healthy").seen(n.Proxy, noRules).fix("%s", restartOn("kube-proxy", m.Name)))
+	add(n.NoProxyRules && n.Proxy == "", suspect(proxy.of(m.Name), "kube-proxy's rules are gone").seen(noRules).
+		fix("a firewall may have flushed the ruleset; restore the rules: %s", restartOn("kube-proxy", m.Name)))
 	const useResolver = "name a working nameserver there, then: kubectl -n kube-system rollout restart deployment coredns"
 	add(!m.ResolverUnused && n.Resolver.Unfit != "", warning(resolver.of(m.Name), "pods cannot use its resolver").seen(n.Resolver.Unfit).fix(useResolver))
 	add(!m.ResolverUnused && n.Resolver.Silent != "", warning(remark.of(""), "names outside the cluster do not resolve").seen(n.Resolver.Silent).fix(useResolver))
 	for _, l := range n.Links {
 		add(l.Down && (layout.IsFlannelTunnel(l.Name) || l.Name == "cni0"), failure(podNetwork.of(m.Name), "the interface %s is down", l.Name).
-			seen("all traffic of pods passes it").fix("ip link set %s up; %s", l.Name, restartOn("flannel", m.Name)))
+			seen("all traffic of pods passes it").
+			fix("run ip link set %s up on the machine, and then: %s", word(l.Name), restartOn("flannel", m.Name)))
 	}
 	return slices.Concat(out, checkRoutes(e, m), checkPolicyRoutes(e, m))
+}
+
+// These match the values of [node.NetworkVitals.CNI] that have a remedy of their own.
+var (
+	unusableCNIConfig = regexp.MustCompile(`^the CNI configuration (` + layout.PodNetworks + `/[\w.-]+) (needs|is damaged)`)
+	noexecCNIPlugin   = regexp.MustCompile(`is mounted with noexec$`)
+)
+
+// cniRemedy returns the remedy for trouble with a machine's CNI files.
+func cniRemedy(e *Evidence, trouble string) string {
+	if match := unusableCNIConfig.FindStringSubmatch(trouble); match != nil && !strings.Contains(match[1], "slipway") {
+		return fmt.Sprintf("if that network is in use, restart its pod on this node; if not, on the machine: mv %s %[1]s.unused", match[1])
+	}
+	if noexecCNIPlugin.MatchString(trouble) {
+		return fmt.Sprintf("remove noexec from /etc/fstab; on the machine: mount -o remount,bind,exec $(findmnt -no TARGET -T %s)", layout.CNIPlugins)
+	}
+	return "the pod network's pod writes the CNI configuration when it starts; restore the plugins: " + e.Repair
 }
 
 // checkPolicyRoutes suspects the first routing rule whose table has a route to the pods of another node.
@@ -123,30 +146,50 @@ func checkRoutes(e *Evidence, m *Machine) []*finding {
 	if own == nil || len(m.Network.Routes) == 0 {
 		return nil
 	}
-	for i := range e.Nodes.Items {
-		other := &e.Nodes.Items[i]
-		if other == own || other.Annotations[subnetlease.BackendAnnotation] == "" {
-			continue
-		}
-		if slices.ContainsFunc(e.IgnoredLeases, func(r subnetlease.Rejection) bool { return r.Node == other.Name }) {
-			continue
-		}
-		f := failure(podNetwork.of(m.Name), "it has no route to the pods of %s", other.Name).fix("%s", restartOn("flannel", m.Name))
+	peers := flannelPeers(e, m)
+	for _, other := range peers {
 		for _, to := range kube.PodRanges(other) {
-			routed := false
-			for _, r := range m.Network.Routes {
-				if r.Captures(to) {
-					f.What = "a foreign route takes the packets for the pods of " + other.Name
-					return []*finding{f.seen(fmt.Sprintf("route %s leads to %s", r.To, cmp.Or(r.Link, "a blackhole"))).fix("ip route del %s; %s", r.To, f.Remedy)}
-				}
-				routed = routed || r.To == to
+			if slices.ContainsFunc(m.Network.Routes, func(r node.Route) bool { return r.Captures(to) }) {
+				return []*finding{foreignRoutes(m, other, peers)}
 			}
+			routed := slices.ContainsFunc(m.Network.Routes, func(r node.Route) bool { return r.To == to })
 			if !routed && min(e.age(own.CreationTimestamp.Time), e.age(other.CreationTimestamp.Time)) > check.GracePeriod {
-				return []*finding{f.seen("ip route has no entry for "+to.String(), interfaces(m))}
+				return []*finding{failure(podNetwork.of(m.Name), "it has no route to the pods of %s", other.Name).
+					seen("ip route has no entry for "+to.String(), interfaces(m)).fix("%s", restartOn("flannel", m.Name))}
 			}
 		}
 	}
 	return nil
+}
+
+// flannelPeers returns the other nodes whose leases flannel accepts.
+func flannelPeers(e *Evidence, m *Machine) (peers []*corev1.Node) {
+	for i := range e.Nodes.Items {
+		n := &e.Nodes.Items[i]
+		if n.Name != m.Name && n.Annotations[subnetlease.BackendAnnotation] != "" &&
+			!slices.ContainsFunc(e.IgnoredLeases, func(r subnetlease.Rejection) bool { return r.Node == n.Name }) {
+			peers = append(peers, n)
+		}
+	}
+	return peers
+}
+
+// foreignRoutes returns the finding about the routes of m that take the packets for the pods of first, and of other peers.
+// The remedy deletes only routes that the evidence shows.
+func foreignRoutes(m *Machine, first *corev1.Node, peers []*corev1.Node) *finding {
+	f := failure(podNetwork.of(m.Name), "a foreign route takes the packets for the pods of %s", first.Name)
+	var ranges []netip.Prefix
+	for _, n := range peers {
+		ranges = append(ranges, kube.PodRanges(n)...)
+	}
+	var shown []string
+	for _, r := range m.Network.Routes {
+		if len(shown) < mostEvidence && slices.ContainsFunc(ranges, r.Captures) {
+			shown = append(shown, r.To.String())
+			f.seen(fmt.Sprintf("route %s leads to %s", r.To, cmp.Or(r.Link, "a blackhole")))
+		}
+	}
+	return f.fix("if nothing else needs them, on the machine: for range in %s; do ip route del $range; done", strings.Join(shown, " "))
 }
 
 // checkSubnetLeases reports the nodes whose leases flannel ignores. No other finding may hide one as its effect.

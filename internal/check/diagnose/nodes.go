@@ -90,7 +90,7 @@ func isUsualTaint(n *corev1.Node, t corev1.Taint) bool {
 // closedToPods finds cordons, and taints that people have set.
 func closedToPods(e *Evidence, n *corev1.Node) (out []*finding) {
 	if n.Spec.Unschedulable && (e.Status == nil || e.Status.Operation == "") && !isAway(e, n.Name) {
-		out = append(out, warning(cordon.of(n.Name), "the node is cordoned").seen("it is marked unschedulable, and takes no new pods").fix("%s", uncordonRemedy(n)))
+		out = append(out, advice(cordon.of(n.Name), "the node is cordoned").seen("it is marked unschedulable, and takes no new pods").fix("%s", uncordonRemedy(n)))
 	}
 	for _, t := range n.Spec.Taints {
 		if !isUsualTaint(n, t) && t.Effect != corev1.TaintEffectPreferNoSchedule {

@@ -26,7 +26,7 @@ func checkPodSecurity(e *Evidence) []*finding {
 	if !e.AcceptsHostPath {
 		return nil
 	}
-	return []*finding{warning(remark.of(""), "no Pod Security level is enforced, so a user who may create a pod can read the cluster's keys").
+	return []*finding{advice(remark.of(""), "no Pod Security level is enforced, so a user who may create a pod can read the cluster's keys").
 		seen("namespaces without a level: "+strings.Join(sanitize.Lines(UnlabelledNamespaces(e), 10), ", ")).
 		fix(`write pod_security { enforce = "baseline" } in the cluster file; a namespace opts out with the label %s=privileged`, enforceLabel)}
 }

@@ -99,6 +99,7 @@ func anonymize(text []byte) []byte {
 	for _, r := range []struct{ pattern, replacement string }{
 		{`"(kernel|kernelVersion|machineID|systemUUID|bootID)":"[^"]*"`, `"$1":""`},
 		{`operator\\":\\"[^:"]*:`, `operator\":\"user@laptop:`},
+		{`/[^" ]*/cluster\.hcl`, `cluster.hcl`},
 		{`--initial-cluster-token=\w+`, `--initial-cluster-token=removed`},
 	} {
 		text = regexp.MustCompile(r.pattern).ReplaceAll(text, []byte(r.replacement))

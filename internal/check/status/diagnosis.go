@@ -7,7 +7,7 @@ import "time"
 type Diagnosis struct {
 	Subject   string    `json:"subject"` // the cluster's name, or "pod shop/web"
 	Time      time.Time `json:"time"`
-	Health    Health    `json:"health"`              // warnings leave it healthy
+	Health    Health    `json:"health"`              // warnings leave it healthy or uncertain
 	Path      []Step    `json:"path,omitempty"`      // for one object: its steps, up to the first that fails
 	Findings  []Finding `json:"findings"`            // failures first, and among them the deepest cause
 	Settling  []string  `json:"settling,omitempty"`  // problems that are too new to be findings

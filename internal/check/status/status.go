@@ -28,6 +28,7 @@ type Status struct {
 	// EndOfLife says that the oldest version in the cluster gets no more fixes, and what to upgrade to. It does not affect Health.
 	EndOfLife string          `json:"endOfLife,omitempty"`
 	Problems  []check.Problem `json:"problems,omitempty"`
+	Settling  []string        `json:"settling,omitempty"` // failures that are too new to be problems
 }
 
 // TestResults holds the results of the active tests of "slipway status", which send packets and requests.
@@ -41,10 +42,11 @@ type Health string
 
 // The values of [Health].
 const (
-	Healthy  Health = "healthy"  // nothing is known to fail
-	Degraded Health = "degraded" // it serves, with something broken or at risk
-	Down     Health = "down"     // the API does not answer, or etcd has no quorum
-	Absent   Health = "absent"   // there is no cluster on these machines
+	Healthy   Health = "healthy"   // nothing is known to fail
+	Uncertain Health = "uncertain" // the cluster's own parts work, but a warning names something that may fail its users
+	Degraded  Health = "degraded"  // it serves, with something broken or at risk
+	Down      Health = "down"      // the API does not answer, or etcd has no quorum
+	Absent    Health = "absent"    // there is no cluster on these machines
 )
 
 // Node is the state of one machine and of its Kubernetes Node.

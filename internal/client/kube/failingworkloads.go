@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -10,34 +11,38 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// FailingWorkloads names the workloads outside kube-system that have been failing for longer than grace, or
-// returns "" if there are none. A workload fails if one of its pods is not Ready, or if it is a Deployment that cannot
+// FailingWorkloads names the workloads outside kube-system that fail. lasting has those that have failed for longer than
+// grace, and recent the others. Each is "" if there are none.
+//
+// A workload fails if one of its pods is not Ready, or if it is a Deployment that cannot
 // create pods. Pods do not count if they belong to a Job, have ended, have scheduling gates, or are on a node in away.
 // A crash loop counts at any age. The text has no reasons, because their messages can quote Secrets.
-func (o *Overview) FailingWorkloads(now time.Time, grace time.Duration, away []string) string {
-	var names []string
+func (o *Overview) FailingWorkloads(now time.Time, grace time.Duration, away []string) (lasting, recent string) {
+	lasts := map[string]bool{} // by name
+	add := func(name string, old bool) { lasts[name] = lasts[name] || old }
 	for i := range o.Pods.Items {
 		p := &o.Pods.Items[i]
 		if p.Namespace == metav1.NamespaceSystem || p.Status.Phase == corev1.PodFailed ||
 			len(p.Spec.SchedulingGates) > 0 || slices.Contains(away, p.Spec.NodeName) {
 			continue
 		}
-		why := podNotReadyReason(p)
-		// A kubelet whose clock is far ahead must not hide its pods.
-		if why != "" && now.Sub(ReadinessChanged(p)).Abs() > grace || strings.HasPrefix(why, "CrashLoopBackOff") {
-			names = append(names, p.Namespace+"/"+WorkloadName(p))
+		if why := podNotReadyReason(p); why != "" {
+			// A kubelet whose clock is far ahead must not hide its pods.
+			add(p.Namespace+"/"+WorkloadName(p), now.Sub(ReadinessChanged(p)).Abs() > grace || strings.HasPrefix(why, "CrashLoopBackOff"))
 		}
 	}
 	for _, d := range o.Deployments.Items {
 		for _, c := range d.Status.Conditions {
-			if d.Namespace != metav1.NamespaceSystem && c.Type == appsv1.DeploymentReplicaFailure &&
-				c.Status == corev1.ConditionTrue && now.Sub(c.LastTransitionTime.Time) > grace {
-				names = append(names, d.Namespace+"/"+d.Name)
+			if d.Namespace != metav1.NamespaceSystem && c.Type == appsv1.DeploymentReplicaFailure && c.Status == corev1.ConditionTrue {
+				add(d.Namespace+"/"+d.Name, now.Sub(c.LastTransitionTime.Time) > grace)
 			}
 		}
 	}
-	slices.Sort(names)
-	return summarize(slices.Compact(names))
+	names := map[bool][]string{}
+	for _, name := range slices.Sorted(maps.Keys(lasts)) {
+		names[lasts[name]] = append(names[lasts[name]], name)
+	}
+	return summarize(names[true]), summarize(names[false])
 }
 
 // ReadinessChanged returns when the pod's Ready condition last changed. Without that condition, it returns when the

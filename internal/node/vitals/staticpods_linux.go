@@ -52,6 +52,12 @@ func staticPods(ctx context.Context, m machine.Machine) ([]node.ProgramStatus, e
 				Name: pod.Name, Trouble: node.TwoManifests,
 				Detail: "the kubelet reads both " + declared[pod.Name] + " and " + file,
 			}
+			switch usual := layout.Manifests + "/" + pod.Name + ".yaml"; usual {
+			case file:
+				out[i].Copy = declared[pod.Name]
+			case declared[pod.Name]:
+				out[i].Copy = file
+			}
 		default:
 			declared[pod.Name] = file
 			all.Go(func() {

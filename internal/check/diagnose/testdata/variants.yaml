@@ -100,7 +100,7 @@
 
 - name: an old error in the scheduler's log does not hide its restarts
   patch:
-    Machines: {cp-1: {staticPods: {kube-scheduler: {restarts: 3, said: pods is forbidden}}}}
+    Machines: {cp-1: {staticPods: {kube-scheduler: {restarts: 3, said: 'pods is forbidden: User "system:kube-scheduler" cannot list'}}}}
   first: 'warning cp-1: kube-scheduler has restarted'
 
 - name: only SSH is down
