@@ -23,7 +23,7 @@ type injected struct {
 	Machine  string   // where Do and Undo run
 	Do, Undo string   // scripts
 	First    []string // regular expressions that all match a finding which names the root cause
-	Remedies int      // how many remedies, each of the finding that is then first, must end the fault; 0 runs none
+	Lasts    string   // why doctor's remedy cannot end the fault; "" if it must
 }
 
 const faultTools = ownMember + `export KUBECONFIG=/etc/kubernetes/admin.conf
@@ -54,35 +54,23 @@ func TestDoctor(t *testing.T) {
 		t.Log(took)
 	})
 	var rows []string
-	right := 0
+	right, repaired := 0, 0
 	for _, file := range []string{"known", "blind-again", "blind", "blind-third", "blind-fourth", "blind-fifth"} {
 		for _, f := range readFaults(t, file) {
 			c.part(f.Name, func(t *testing.T) {
-				defer c.doctorFindsNothing()
-				defer c.exec(f.Machine, "sh", "-ec", tools+f.Undo)
+				defer c.undo(f, tools)
 				c.exec(f.Machine, "sh", "-ec", tools+f.Do)
-				first, after, hit := c.firstFinding(f)
-				var byStatus, byDoctor struct {
-					Health   status.Health
-					Problems []struct{ What string }
-				}
-				c.run("status", "-o", "json").decode(t, &byStatus)
-				c.run("doctor", "-o", "json").decode(t, &byDoctor)
-				t.Logf("status: %+v", byStatus)
-				if byStatus.Health == status.Healthy && len(byStatus.Problems) > 0 {
-					byStatus.Health += ", with a warning"
-				}
+				found, first, after, hit := c.firstFinding(f)
+				byStatus, byDoctor := c.verdict("status"), c.verdict("doctor")
 				if hit {
 					right++
 				}
-				if hit && f.Remedies > 0 {
-					for range f.Remedies {
-						c.runRemedy(f.Machine)
-					}
-					c.doctorFindsNothing()
+				if hit && f.Lasts == "" && c.runRemedy(found[0]) {
+					eventually(t, 100*time.Second, "the remedy has ended the fault", func() error { return unexpectedFinding(c.findings()) })
 					after += ", and its remedy repaired it"
+					repaired++
 				}
-				rows = append(rows, fmt.Sprintf("| %s | %s | %s | %s | %s | %s |", f.Name, file, first, after, byDoctor.Health, byStatus.Health))
+				rows = append(rows, fmt.Sprintf("| %s | %s | %s | %s | %s | %s |", f.Name, file, first, after, byDoctor, byStatus))
 				t.Log(rows[len(rows)-1])
 			})
 		}
@@ -91,10 +79,14 @@ func TestDoctor(t *testing.T) {
 		"The test injects [faults](../../test/faults) into a cluster of five machines, one at a time. A fault counts as found if the first finding\n"+
 		"names its root cause twice in a row, beginning within a minute. The checks have learnt from these faults:\n"+
 		"[the first attempts](by-hand.md#doctor-and-faults-that-it-had-never-seen) found fewer.\n\n"+
-		"The root cause came first for %d of %d faults (goal: 90 %%). Five healthy nodes took %s to %s (goal: 5s).\n\n| fault | chosen | first finding | after | doctor says | status says |\n|---|---|---|---|---|---|\n%s\n",
-		measuredCommit(t), time.Now().Format(time.DateOnly), right, len(rows), slices.Min(took), slices.Max(took), strings.Join(rows, "\n")), "DOCTOR_FAULTS")
+		"The root cause came first for %d of %d faults (goal: 90 %%). For %d, the remedy was a command, and it repaired the fault.\n"+
+		"Five healthy nodes took %s to %s (goal: 5s).\n\n| fault | chosen | first finding | after | doctor says | status says |\n|---|---|---|---|---|---|\n%s\n",
+		measuredCommit(t), time.Now().Format(time.DateOnly), right, len(rows), repaired, slices.Min(took), slices.Max(took), strings.Join(rows, "\n")), "DOCTOR_FAULTS")
 	if right*10 < len(rows)*9 {
 		t.Errorf("the root cause came first for only %d of %d faults", right, len(rows))
+	}
+	if os.Getenv("DOCTOR_FAULTS") == "" && repaired < 50 { // a reworded remedy must not drop out unnoticed
+		t.Errorf("a remedy repaired only %d of %d faults", repaired, len(rows))
 	}
 	c.step("without quorum", func(t *testing.T) {
 		c.lab("kill", "cp-1")
@@ -106,19 +98,53 @@ func TestDoctor(t *testing.T) {
 	})
 }
 
-// runRemedy runs the command at the end of the first finding's remedy: slipway here, and any other on the machine.
-func (c *cluster) runRemedy(machine string) {
-	found := c.findings()
-	if len(found) == 0 {
-		c.t.Fatal("the fault has ended by itself")
+// undo ends a fault, and waits until the cluster is well. A remedy may have issued a new certificate. The script then brings
+// the older one back, which takes another apply.
+func (c *cluster) undo(f injected, tools string) {
+	defer c.doctorFindsNothing()
+	c.exec(f.Machine, "sh", "-ec", tools+f.Undo)
+	if strings.Contains(f.Undo, ".crt") {
+		c.must("apply")
 	}
-	parts := strings.Split(found[0].Remedy, ": ")
+}
+
+// verdict returns the health that status or doctor reports, and whether something is settling.
+func (c *cluster) verdict(command string) string {
+	var report struct {
+		Health   string
+		Settling []string
+	}
+	c.run(command, "-o", "json").decode(c.t, &report)
+	if report.Health == string(status.Healthy) && len(report.Settling) > 0 {
+		return "still settling"
+	}
+	return report.Health
+}
+
+// repairCommand matches a command that changes something, and needs no editor.
+var repairCommand = regexp.MustCompile(`^(slipway (apply|etcd alarm)|(slipway )?kubectl .*\b(delete|uncordon|taint)\b|` +
+	`(crictl|for|ip|kill|mv|sysctl|systemctl) |mount -|\w+=)`)
+
+// runRemedy runs the command at the end of a finding's remedy, and reports whether there is one that repairs. slipway runs
+// here, kubectl on cp-1, and any other program on the finding's machine.
+func (c *cluster) runRemedy(f status.Finding) bool {
+	parts := strings.Split(f.Remedy, ": ")
 	command := parts[len(parts)-1]
-	if args, isOwn := strings.CutPrefix(command, "slipway "); isOwn {
-		c.must(strings.Fields(args)...)
-	} else {
-		c.exec(machine, "sh", "-ec", faultTools+command)
+	if !repairCommand.MatchString(command) {
+		return false
 	}
+	c.t.Log("running", command)
+	switch {
+	case strings.HasPrefix(command, "slipway "):
+		for one := range strings.SplitSeq(command, " && ") {
+			c.must(strings.Fields(one)[1:]...)
+		}
+	case strings.HasPrefix(command, "kubectl ") || len(f.Nodes) == 0:
+		c.exec("cp-1", "sh", "-ec", faultTools+command)
+	default:
+		c.exec(f.Nodes[0], "sh", "-ec", faultTools+command)
+	}
+	return true
 }
 
 func readFaults(t *testing.T, name string) (faults []injected) {
@@ -131,8 +157,7 @@ func readFaults(t *testing.T, name string) (faults []injected) {
 }
 
 // firstFinding asks for a minute, until the root cause comes first twice in a row: it must stay there when its effects appear.
-func (c *cluster) firstFinding(f injected) (first, after string, hit bool) {
-	var found []status.Finding
+func (c *cluster) firstFinding(f injected) (found []status.Finding, first, after string, hit bool) {
 	defer func() { c.t.Logf("%s: %+v", f.Name, found) }()
 	for began := time.Now(); hit || time.Since(began) < time.Minute; {
 		text := ""
@@ -142,9 +167,9 @@ func (c *cluster) firstFinding(f injected) (first, after string, hit bool) {
 		}
 		now := !slices.ContainsFunc(f.First, func(want string) bool { return !regexp.MustCompile("(?i)" + want).MatchString(text) })
 		if hit && now {
-			return first, after, true
+			return found, first, after, true
 		}
 		hit, after = now, fmt.Sprintf("%.0f s", time.Since(began).Seconds())
 	}
-	return first, "**missed**", false
+	return found, first, "**missed**", false
 }

@@ -323,7 +323,7 @@
     kubectl -n shop create deployment wishlist --image="$PAUSE" --replicas=2
   undo: |
     kubectl -n shop delete deployment wishlist --wait=false --ignore-not-found
-    kubectl taint node w-1 w-2 node.cilium.io/agent-not-ready:NoSchedule-
+    for node in w-1 w-2; do kubectl taint node $node node.cilium.io/agent-not-ready:NoSchedule- || true; done
   first: ['taint|tolerat', 'cilium|agent-not-ready|\bw-[12]\b']
 
 # https://github.com/kubernetes/kubernetes/issues/109811 (here the old rules are in a table of nftables)

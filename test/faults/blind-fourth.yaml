@@ -118,7 +118,7 @@
     ip addr add 10.72.0.100/32 dev "$dev"
   undo: |
     dev=$(ip -o -4 addr show to 10.72.0.22/32 | sed -n '1s/^[0-9]*: \([^ @]*\).*/\1/p')
-    ip addr del 10.72.0.100/32 dev "$dev"
+    ip addr del 10.72.0.100/32 dev "$dev" || true
     systemctl restart kubelet
   first: ['w-2|10\.72\.0\.22', '10\.72\.0\.100|\bvip\b|virtual', 'duplicate|conflict|split.brain|\b(holds?|held|holders?|claims?|carries|assigned)\b|\b(has|have) (the )?(virtual|vip|address|10\.72\.0\.100)|(own|local) address|is (also )?on (both|two|2|several|w-2|cp-)']
 
@@ -182,6 +182,7 @@
 
 # https://github.com/kubernetes/kubernetes/issues/21613
 - name: configuration management keeps bridged traffic away from netfilter
+  lasts: the other program changes the setting again
   machine: w-1
   do: |
     printf '5.3\n%s\n' "$(uname -r)" | sort -CV # from this kernel on, the setting belongs to the network namespace

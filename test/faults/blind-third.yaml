@@ -87,7 +87,7 @@
     sleep 2
     kubectl -n shop run collector --image="$PAUSE" --overrides='{"spec":{"nodeName":"cp-2"}}'
   undo: |
-    rm -f /etc/cni/net.d/00-calico.conflist
+    rm -f /etc/cni/net.d/00-calico.conflist*
     sleep 2
     kubectl -n shop delete pod collector --grace-period=1 --wait=false
   first: ['cp-2|10\.72\.0\.12', 'calico']
@@ -280,6 +280,7 @@
 
 # https://github.com/kubernetes/kops/issues/4005 (with a small quota instead of a large database)
 - name: etcd has outgrown its quota and takes no more writes
+  lasts: the quota is smaller than an empty cluster
   machine: cp-2
   do: |
     cp -p /etc/kubernetes/manifests/etcd.yaml /opt/etcd.yaml

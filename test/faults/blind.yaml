@@ -81,7 +81,6 @@
   first: ['cp-2|10\.72\.0\.12', 'etcd|2379', 'apiserver-etcd-client|certificate|x509']
 
 - name: leaked address leases have used up a node's pod range
-  remedies: 1
   machine: cp-1
   do: |
     range=$(kubectl get node cp-1 -o 'jsonpath={.spec.podCIDR}')
@@ -178,7 +177,7 @@
   undo: |
     kubectl -n shop scale deployment web --replicas=2
     sleep 2
-    kubectl delete mutatingwebhookconfiguration sidecar-injector
+    kubectl delete mutatingwebhookconfiguration sidecar-injector --ignore-not-found
   first: ['webhook', 'sidecar-injector']
 
 - name: the corefile serves the wrong cluster domain
@@ -212,6 +211,7 @@
     chown --reference=/var/lib/etcd/member/snap /var/lib/etcd/member/snap/db
     systemctl stop kubelet
     crictl rm -f $(crictl ps -aq --name '^etcd$') || true
+    crictl rmp -f $(crictl pods -q --name '^kube-apiserver-') || true # the kubelet would wait for it
     systemctl start kubelet
   first: ['cp-2', 'etcd', 'permission|\bowne[rd]|belongs to']
 
@@ -236,7 +236,7 @@
     test -s /opt/stale-routes
     for range in $(cat /opt/stale-routes); do ip route add blackhole "$range" proto 12; done
   undo: |
-    for range in $(cat /opt/stale-routes); do ip route del blackhole "$range"; done
+    for range in $(cat /opt/stale-routes); do ip route del blackhole "$range" || true; done
     rm /opt/stale-routes
   first: ['w-1', 'black.?hole|/25\b|\broutes?\b.*(10\.244\.|pods)']
 

@@ -1,6 +1,5 @@
 # Faults that the author of the checks has chosen. doctor_campaign_test.go explains the fields.
 - name: a webhook for ConfigMaps is dead
-  remedies: 1
   machine: cp-1
   do: |
     kubectl create -f - <<EOF
@@ -14,7 +13,6 @@
   undo: kubectl delete validatingwebhookconfiguration lint --ignore-not-found
   first: ['the admission webhook lint.example.com fails', 'refused']
 - name: one API server has another service account key
-  remedies: 1
   machine: cp-2
   do: cd /etc/kubernetes/pki; cp -p sa.pub /opt; cat front-proxy-ca.crt >sa.pub; pkill -KILL -f '^kube-apiserver'
   undo: cmp -s /opt/sa.pub /etc/kubernetes/pki/sa.pub || { mv /opt/sa.pub /etc/kubernetes/pki; pkill -f '^kube-apiserver'; }
@@ -30,7 +28,6 @@
   undo: systemctl start kubelet
   first: ['w-1: kubelet is stopped']
 - name: containerd hangs
-  remedies: 1
   machine: w-2
   do: pkill -STOP -x containerd
   undo: pkill -CONT -x containerd
@@ -41,7 +38,6 @@
   undo: umount -l /var/log/pods
   first: ['w-1: .* run out of inodes in /var/log/pods']
 - name: a CNI plugin is deleted
-  remedies: 1
   machine: w-2
   do: mv /opt/cni/bin/portmap /opt/
   undo: mv /opt/portmap /opt/cni/bin/
@@ -59,15 +55,14 @@
 - name: the rules of Services are flushed
   machine: w-2
   do: pkill -STOP -x kube-proxy; nft delete table ip kube-proxy # a kube-proxy that runs puts them back
-  undo: pkill -CONT -x kube-proxy
-  first: ["w-2: kube-proxy's rules are gone"]
+  undo: pkill -CONT -x kube-proxy || true
+  first: ['w-2: kube-proxy', 'no table or chain of kube-proxy']
 - name: a copy of a manifest lies beside it
   machine: cp-2
   do: cp /etc/kubernetes/manifests/kube-scheduler.yaml /etc/kubernetes/manifests/kube-scheduler.yaml.bak
-  undo: rm /etc/kubernetes/manifests/kube-scheduler.yaml.bak; systemctl restart kubelet
+  undo: rm -f /etc/kubernetes/manifests/kube-scheduler.yaml.bak; systemctl restart kubelet
   first: ['cp-2: kube-scheduler has two manifests']
 - name: a node was left cordoned
-  remedies: 1
   machine: cp-1
   do: kubectl cordon w-2
   undo: kubectl uncordon w-2
