@@ -57,7 +57,7 @@ func TestSessionsEndAfterTheGracePeriod(t *testing.T) {
 }
 
 func TestBusyServerKeepsItsSessions(t *testing.T) {
-	b := startBalancer(t, 6*time.Second)
+	b := startBalancerWith(t, 6*time.Second, 0) // a second check would take some of the turns
 	sessions := b.awaitOffered("a", "b", "c")
 	b.set(unready, "a", "b")
 	b.awaitOffered("c")
@@ -155,6 +155,11 @@ type balancer struct {
 }
 
 func startBalancer(t *testing.T, grace time.Duration) *balancer {
+	return startBalancerWith(t, grace, 4*time.Second)
+}
+
+// startBalancerWith is like [startBalancer], with that timeout of the slow check. With 0, there is no such check.
+func startBalancerWith(t *testing.T, grace, slowCheck time.Duration) *balancer {
 	program, dir := needtest.Program(t, "/usr/sbin/haproxy", "haproxy"), t.TempDir()
 	t.Parallel()
 	b := &balancer{t: t, servers: map[string]*apiServer{}}
@@ -176,7 +181,7 @@ func startBalancer(t *testing.T, grace time.Duration) *balancer {
 	for _, name := range []string{"haproxy.cfg", filepath.Base(script)} {
 		text, err := Render(name, map[string]any{
 			"Servers": b.servers, "Majority": 2, "Interval": "1s", "Grace": grace, "CA": ca, "Script": script,
-			"ConnectTimeout": 250 * time.Millisecond, "SlowCheck": 4 * time.Second, "Bind": "fd@3", "Health": "fd@4",
+			"ConnectTimeout": 250 * time.Millisecond, "SlowCheck": slowCheck, "Bind": "fd@3", "Health": "fd@4",
 		})
 		b.check(err)
 		b.check(os.WriteFile(filepath.Join(dir, name), text, 0o600))
