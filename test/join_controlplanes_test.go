@@ -71,7 +71,7 @@ func (b *byHand) controlPlanesJoin() {
 	// load balancer.
 	eventually(b.t, time.Minute, "a healthy status", func() error {
 		out := b.said("cp-1", "status")
-		if !strings.HasSuffix(out, "exit 0\n") || !strings.Contains(out, "5/5 nodes ready") {
+		if !strings.HasSuffix(out, "exit 0\n") || !strings.Contains(out, "healthy") || !strings.Contains(out, "5/5 nodes ready") {
 			b.t.Log(out)
 			return errors.New(out)
 		}
