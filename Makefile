@@ -117,7 +117,7 @@ lint: $(LINT)
 	$(LINT) run ./...
 
 DISTRO_TESTS := "addons ./..." "addons/rmtree ./..." "etcd ./..." "pause ./..." \
-                "kube -modfile=$(basename $(KUBERNETES)).mod ./approver ./bmc ./cloud ./configcheck ./issued ./lost ./flannel ./metrics ./netdump ./policy ./priority ./proxyrules ./repair ./subnetlease"
+                "kube -modfile=$(basename $(KUBERNETES)).mod ./approver ./bmc ./cloud ./configcheck ./issued ./lost ./flannel ./metrics ./netdump ./nodesummary ./policy ./priority ./proxyrules ./repair ./subnetlease"
 
 # Many tests mostly wait, so more packages run at once than there are processors.
 PARALLEL := $$(($$(nproc) + 1))

@@ -21,8 +21,8 @@ type admissionPolicy struct {
 	appliesIf  string // CEL; the policy ignores other requests
 	variables  []admission.Variable
 	rules      []admission.Validation
-	// forEachNode evaluates the policy once for each selected Node, which is in params. All evaluations must pass.
-	forEachNode *metav1.LabelSelector
+	paramKind  string // "" for none; see [Input.withNodeList]
+	paramRef   *admission.ParamRef
 }
 
 // objects returns the policy and its binding.
@@ -48,9 +48,9 @@ func (p admissionPolicy) objects() []runtime.Object {
 		TypeMeta: typeMeta(version, "ValidatingAdmissionPolicyBinding"), ObjectMeta: meta("", p.name, nil),
 		Spec: admission.ValidatingAdmissionPolicyBindingSpec{PolicyName: p.name, ValidationActions: []admission.ValidationAction{admission.Deny}},
 	}
-	if p.forEachNode != nil {
-		policy.Spec.ParamKind = &admission.ParamKind{APIVersion: "v1", Kind: "Node"}
-		binding.Spec.ParamRef = &admission.ParamRef{Selector: p.forEachNode, ParameterNotFoundAction: new(admission.AllowAction)}
+	if p.paramKind != "" {
+		policy.Spec.ParamKind = &admission.ParamKind{APIVersion: "v1", Kind: p.paramKind}
+		binding.Spec.ParamRef = p.paramRef
 	}
 	return []runtime.Object{policy, binding}
 }

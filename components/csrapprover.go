@@ -14,6 +14,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/slipway/slipway/distro/kube/issued"
+	"github.com/slipway/slipway/distro/kube/nodesummary"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/pki"
@@ -65,6 +66,8 @@ func (in *Input) approver() ([]runtime.Object, error) {
 			},
 		),
 		bind("slipway:kubelet-approver", "slipway:kubelet-approver", account(approverName)),
+		clusterRole("slipway:kubelet-approver-summary", ruleOn("namespaces", nodesummary.Namespace, "get", "update")),
+		bind("slipway:kubelet-approver-summary", "slipway:kubelet-approver-summary", account(approverName)),
 	}
 	configs := []rbacv1.PolicyRule{
 		ruleOn("configmaps", layout.DeclarationConfigMap, "get"),

@@ -6,7 +6,6 @@ import (
 
 	"go4.org/netipx"
 	admission "k8s.io/api/admissionregistration/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/slipway/slipway/internal/config"
@@ -55,9 +54,9 @@ func (in *Input) confineExternalIPs() ([]runtime.Object, error) {
 	for _, r := range ReservedRanges(in.Cluster) {
 		reserved = append(reserved, r.String())
 	}
-	return admissionPolicy{
+	return in.withNodeList(nodeAddresses(), admissionPolicy{
 		name: ExternalIPsPolicy, resources: []string{"services"}, operations: []admission.OperationType{admission.Create, admission.Update},
-		appliesIf: `has(object.spec.externalIPs)`, forEachNode: &metav1.LabelSelector{},
+		appliesIf: `has(object.spec.externalIPs)`,
 		variables: []admission.Variable{
 			{Name: "reserved", Expression: celList(reserved)},
 			{Name: "noNewPorts", Expression: `oldObject != null && object.spec.?ports.orValue([]).all(p,` +
@@ -69,7 +68,8 @@ func (in *Input) confineExternalIPs() ([]runtime.Object, error) {
 			require("externalIPs must be written in their standard form", `variables.added.all(a, isIP(a) && ip.isCanonical(a))`),
 			require("externalIPs may not name a machine, the endpoint, a pod or a Service of this cluster. Use a Service of type LoadBalancer or NodePort",
 				`variables.added.all(a, !variables.reserved.exists(r, cidr(r).containsIP(a)))`,
-				`!params.?status.?addresses.orValue([]).exists(n, n.address in variables.added)`),
+				`!variables.added.exists(a, a in variables.nodeList)`),
+			requireNodeListUnless(`size(variables.added) == 0`),
 		},
-	}.objects(), nil
+	}).objects(), nil
 }

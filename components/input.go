@@ -75,6 +75,8 @@ type Payload struct {
 	NoCloud bool
 	// NoIPv6 is set for an old bundle whose flannel and approver know only IPv4.
 	NoIPv6 bool
+	// NoNodeSummary is set for an old bundle whose approver does not publish the summary of Nodes.
+	NoNodeSummary bool
 	// CRDs are MetalLB's CustomResourceDefinitions as a YAML stream. A bundle of format 2 has none.
 	CRDs string
 }

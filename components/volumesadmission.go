@@ -5,7 +5,6 @@ import (
 	"strconv"
 
 	admission "k8s.io/api/admissionregistration/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/slipway/slipway/internal/base/layout"
@@ -76,14 +75,17 @@ func (in *Input) keepVolumesOffControlPlanes() admissionPolicy {
 			asked = append(asked, n.Name)
 		}
 	}
-	return admissionPolicy{
+	return in.withNodeList(taintedControlPlanes(), admissionPolicy{
 		name: "slipway-volume-nodes", resources: []string{"pods"}, operations: []admission.OperationType{admission.Create},
 		namespace: VolumesNamespace, appliesIf: fromServiceAccount(VolumesNamespace, provisioner),
-		forEachNode: &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: layout.ControlPlaneRole, Operator: metav1.LabelSelectorOpExists}}},
-		rules: []admission.Validation{require(
-			`a volume on a control plane could fill the disk of etcd. To allow it, write volumes = "DIRECTORY" in the node's block of the cluster file`,
-			`object.spec.?nodeName.orValue("") != params.metadata.name || params.metadata.name in `+celList(asked)+
-				` || !params.?spec.?taints.orValue([]).exists(t, t.key == "`+layout.ControlPlaneRole+`" && t.effect != "PreferNoSchedule")`+
-				` || object.spec.containers[0].?args[?7].orValue("") == "delete"`)},
-	}
+		variables: []admission.Variable{
+			{Name: "node", Expression: `object.spec.?nodeName.orValue("")`},
+			{Name: "exempt", Expression: `variables.node in ` + celList(asked) + ` || object.spec.containers[0].?args[?7].orValue("") == "delete"`},
+		},
+		rules: []admission.Validation{
+			require(`a volume on a control plane could fill the disk of etcd. To allow it, write volumes = "DIRECTORY" in the node's block of the cluster file`,
+				`variables.exempt || !(variables.node in variables.nodeList)`),
+			requireNodeListUnless(`variables.exempt`),
+		},
+	})
 }

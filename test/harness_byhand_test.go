@@ -166,3 +166,16 @@ func (c *cluster) killedAfter(machine string, after time.Duration, arguments str
 	c.t.Logf("%s: killed after %.1f s", machine, after.Seconds())
 	return log
 }
+
+// appendFile puts more text behind a file in /opt of a machine.
+func (c *cluster) appendFile(machine, name, text string) {
+	c.t.Helper()
+	path := c.inside(machine, "opt/"+name)
+	before, err := os.ReadFile(path)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	if err := os.WriteFile(path, append(before, text...), 0o600); err != nil {
+		c.t.Fatal(err)
+	}
+}

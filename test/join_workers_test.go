@@ -103,6 +103,18 @@ func (b *byHand) workersJoin() {
 	b.by("w-1", 3, "the answer was not", "reset")
 }
 
+// workerAddressesAreRefused needs a cluster that allows externalIPs. Only the Nodes know the workers' addresses.
+func (b *byHand) workerAddressesAreRefused() {
+	const refusal = "may not name a machine"
+	for address, want := range map[string]string{"192.0.2.1": "service/web exposed", b.at("w-1"): refusal, b.at("w-2"): refusal} {
+		out := b.exec("cp-1", "sh", "-c", strings.Join(adminEnvironment, " ")+
+			" kubectl expose deployment web --port=22 --dry-run=server --external-ip="+address+" 2>&1 || true")
+		if !strings.Contains(out, want) {
+			b.t.Errorf("a Service at %s: %s, want %q", address, out, want)
+		}
+	}
+}
+
 // readsNoFiles: whoever may write to the API has no control plane read its keys out.
 func (b *byHand) readsNoFiles() {
 	declared := b.kubectl("-n", "kube-system", "get", "configmap", "slipway", "-o", `jsonpath={.data.cluster\.hcl}`)

@@ -242,16 +242,3 @@ func (c *cluster) polls(machine string) (stop func() (asked, failed int, longest
 		return asked, failed, longest
 	}
 }
-
-// appendFile puts more text behind a file in /opt of a machine.
-func (c *cluster) appendFile(machine, name, text string) {
-	c.t.Helper()
-	path := c.inside(machine, "opt/"+name)
-	before, err := os.ReadFile(path)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	if err := os.WriteFile(path, append(before, text...), 0o600); err != nil {
-		c.t.Fatal(err)
-	}
-}

@@ -56,6 +56,9 @@ const CloudController = "cloud-controller-manager"
 // FlannelIPv6 is in [Manifest.Versions] if the bundle supports IPv6. Old bundles lack it.
 const FlannelIPv6 = "flannel-ipv6"
 
+// NodeSummary is in [Manifest.Versions] if the bundle's approver publishes the summary of Nodes. Old bundles lack it.
+const NodeSummary = "node-summary"
+
 // kubePart sets the version variables as upstream's hack/lib/version.sh does. A Go module does not
 // name its commit, so gitCommit stays empty and the tree state says where the source came from. The build date
 // is the time of the release, so that every build is the same.
@@ -76,7 +79,7 @@ func kubePart(v programVersions, released string) compile.Part {
 		Name: "kube", Version: v["kube"], Dir: "kube", Package: ".",
 		LDFlags: flags, Output: "kube",
 		Links: []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet", "kubectl", "flannel"},
-		Holds: map[string]string{"flannel": v["flannel"], FlannelIPv6: v["flannel"], CloudController: v["kube"]},
+		Holds: map[string]string{"flannel": v["flannel"], FlannelIPv6: v["flannel"], CloudController: v["kube"], NodeSummary: v["kube"]},
 	}
 }
 

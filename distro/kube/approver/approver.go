@@ -1,6 +1,7 @@
 // Package approver decides about the certificates that kubelets ask for when machines join by themselves: the first
 // client certificate, which a bootstrap token pays for, and serving certificates. The controller manager signs what is
 // approved, and renews client certificates without being asked. One approver runs on every control plane.
+// It also publishes the [nodesummary], because it watches the Nodes anyway.
 package approver
 
 import (
@@ -17,6 +18,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	corelisters "k8s.io/client-go/listers/core/v1"
@@ -25,6 +27,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/util/workqueue"
 	"k8s.io/klog/v2"
+
+	"github.com/slipway/slipway/distro/kube/nodesummary"
 )
 
 // Main is the program; it returns its exit status.
@@ -74,11 +78,12 @@ func run(ctx context.Context, config *rest.Config) error {
 	if err != nil {
 		return err
 	}
+	watched.Start(ctx.Done())
+	watched.WaitForCacheSync(ctx.Done())
+	go nodesummary.Publish(ctx, client.CoreV1().Namespaces(), func() ([]*corev1.Node, error) { return a.nodes.List(labels.Everything()) })
 	if a.beginRecord(ctx) != nil {
 		return nil // told to stop
 	}
-	watched.Start(ctx.Done())
-	watched.WaitForCacheSync(ctx.Done())
 	go func() { <-ctx.Done(); queue.ShutDown() }()
 	for {
 		name, ended := queue.Get()

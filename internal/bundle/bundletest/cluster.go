@@ -17,7 +17,9 @@ func WriteCluster(t testing.TB, path, kubernetes, arch string, edits ...func(*bu
 	t.Helper()
 	m := bundle.Manifest{
 		Format: bundle.FormatVersion, Kubernetes: kubernetes, Arch: arch,
-		Versions: map[string]string{bundle.CloudController: kubernetes, bundle.PolicyPlugin: "1.0.0", bundle.FlannelIPv6: "1.0.0"},
+		Versions: map[string]string{
+			bundle.CloudController: kubernetes, bundle.NodeSummary: kubernetes, bundle.PolicyPlugin: "1.0.0", bundle.FlannelIPv6: "1.0.0",
+		},
 	}
 	blobs := map[string][]byte{}
 	add := func(name string) (version string, blob node.Blob) {
