@@ -92,11 +92,8 @@ func checkPolicyRoutes(e *Evidence, m *Machine) []*finding {
 		if r.From.IsValid() && !r.From.Overlaps(own) {
 			continue
 		}
-		for i := range e.Nodes.Items {
-			other := &e.Nodes.Items[i]
-			pods, err := netip.ParsePrefix(other.Spec.PodCIDR)
-			// Other pod networks have routing rules of their own.
-			if err != nil || other.Name == m.Name || other.Annotations[subnetlease.BackendAnnotation] == "" || !r.To.Overlaps(pods) {
+		for _, other := range flannelPeers(e, m) { // other pod networks have routing rules of their own
+			if pods, err := netip.ParsePrefix(other.Spec.PodCIDR); err != nil || !r.To.Overlaps(pods) {
 				continue
 			}
 			return []*finding{suspect(firewall.of(m.Name), "a routing rule may take the packets for the pods of other nodes").
