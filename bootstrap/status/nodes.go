@@ -97,11 +97,13 @@ func statusNodes(
 	}
 	statusPolicies(f, mode, o, s)
 	statusAddresses(ctx, f, client, s)
+	s.Problems = append(s.Problems, checkNodeSummary(ctx, client, o)...)
 	tests.Wait()
 	now := clusterTime(f, s.Time)
 	apis, settlingAPIs := unavailableAPIs(aggregated, o, absent, now)
 	workloads, settlingWorkloads := failingWorkloads(o, absent, now)
-	s.Problems, s.Settling = slices.Concat(s.Problems, failed, apis, workloads), append(settlingAPIs, settlingWorkloads...)
+	s.Problems = slices.Concat(s.Problems, failed, apis, idleControllers(f.Cluster, o, now), workloads)
+	s.Settling = append(settlingAPIs, settlingWorkloads...)
 	return away
 }
 

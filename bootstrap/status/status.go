@@ -39,7 +39,7 @@ func Check(ctx context.Context, f *fleet.Fleet) (*status.Status, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	return Begin(ctx, f).Status(ctx), nil
+	return begin(ctx, f, true).Status(ctx), nil
 }
 
 func newStatus(f *fleet.Fleet) *status.Status {
@@ -62,8 +62,11 @@ type Reading struct {
 }
 
 // Begin connects to the machines of f and gathers their facts. A machine that does not answer becomes a problem of
-// [Reading.Status]. ctx must last as long as the Reading is used.
-func Begin(ctx context.Context, f *fleet.Fleet) *Reading {
+// [Reading.Status]. ctx must last as long as the Reading is used. Unlike [Check], the Reading does not look for drift,
+// because doctor does that in more detail.
+func Begin(ctx context.Context, f *fleet.Fleet) *Reading { return begin(ctx, f, false) }
+
+func begin(ctx context.Context, f *fleet.Fleet, withDrift bool) *Reading {
 	r := &Reading{fleet: f, found: newStatus(f), mode: overSSH{f}}
 	if f.LocalNode != "" {
 		local := byHand{fleet: f, node: f.LocalNode}
@@ -72,7 +75,7 @@ func Begin(ctx context.Context, f *fleet.Fleet) *Reading {
 		}
 		r.mode = local
 	}
-	reachAll(ctx, f, r.found)
+	reachAll(ctx, f, r.found, withDrift)
 	if err := fleet.FollowKeys(f); err != nil {
 		r.found.Problems = append(r.found.Problems, check.Problem{Topic: check.TopicMachine, What: err.Error(), Remedy: exit.Remedy(err)})
 	}
@@ -107,7 +110,7 @@ func (r *Reading) Status(ctx context.Context) *status.Status {
 	statusVolumes(f, s)
 	all.Wait()
 	s.Etcd, s.ControlPlane, s.Backups = parts.Etcd, parts.ControlPlane, kept.Backups
-	s.Problems = slices.Concat(s.Problems, parts.Problems, kept.Problems)
+	s.Problems = slices.Concat(s.Problems, parts.Problems, kept.Problems, strayEndpoints(f.Cluster, f.Machines), driftProblems(f.Machines))
 	statusCertificates(f, s)
 	unfinished, err := mode.upgradeProblems(ctx)
 	s.Problems = append(s.Problems, unfinished...)
@@ -123,7 +126,7 @@ func (r *Reading) Status(ctx context.Context) *status.Status {
 }
 
 // reachAll connects to all machines and gathers their facts. It adds a problem to s for each that fails.
-func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
+func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status, withDrift bool) {
 	f.Declare(f.Cluster.Nodes)
 	_ = fleet.ForEach(f.Machines, func(m *fleet.Machine) error { // failures are told as problems
 		if m.IsRemote() {
@@ -134,7 +137,7 @@ func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 			volumes := f.Cluster.VolumesDir(m.Node)
 			m.ConnectErr = m.GatherSelectedFacts(ctx, node.FactsRequest{
 				Programs: []string{keepalived}, Disks: []string{volumes}, Volumes: volumes, Servers: bgpServers(f.Cluster),
-				CertificateReport: new(node.CertificateRequest), PodObstacle: true,
+				CertificateReport: new(node.CertificateRequest), PodObstacle: true, Drift: withDrift,
 			})
 		}
 		return nil
@@ -157,19 +160,20 @@ func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 func connectionFailed(m *fleet.Machine) bool { return m.Host == nil && !m.IsRemote() }
 
 // health sums up the status: down without an API server or quorum, degraded with any problem
-// that is more than a warning, and uncertain with a warning about workloads.
+// that is more than a warning, and uncertain with a warning about something that may fail users.
 func health(s *status.Status) status.Health {
 	voting := slices.ContainsFunc(s.Etcd, func(m status.Member) bool { return m.Healthy && !m.Learner })
 	serving := slices.ContainsFunc(s.ControlPlane, func(c status.ControlPlane) bool {
 		return c.APIServer != nil && c.APIServer.Healthy
 	})
+	mayFailUsers := []check.Topic{check.TopicWorkloads, check.TopicControllers, check.TopicNodeSummary, check.TopicDrift}
 	switch {
 	// One that reads through its leader is enough of a proof: there may be fewer members than the file has control planes.
 	case !serving || !voting:
 		return status.Down
 	case slices.ContainsFunc(s.Problems, func(p check.Problem) bool { return !p.Warning }):
 		return status.Degraded
-	case slices.ContainsFunc(s.Problems, func(p check.Problem) bool { return p.Topic == check.TopicWorkloads }):
+	case slices.ContainsFunc(s.Problems, func(p check.Problem) bool { return slices.Contains(mayFailUsers, p.Topic) }):
 		return status.Uncertain
 	}
 	return status.Healthy

@@ -30,6 +30,8 @@ func TestHealth(t *testing.T) {
 		problems []check.Problem
 		want     status.Health
 	}{
+		"drift":              {[]status.Member{good}, serving, []check.Problem{{Topic: check.TopicDrift, Warning: true}}, status.Uncertain},
+		"no scheduler":       {[]status.Member{good}, serving, []check.Problem{{Topic: check.TopicControllers, Warning: true}}, status.Uncertain},
 		"all is well":        {[]status.Member{good, good, good}, serving, nil, status.Healthy},
 		"workloads fail":     {[]status.Member{good, good, good}, serving, []check.Problem{{Topic: check.TopicWorkloads, Warning: true}}, status.Uncertain},
 		"something":          {[]status.Member{good, good, good}, serving, problem, status.Degraded},

@@ -97,9 +97,7 @@ func newNodeFacts() *cobra.Command {
 	return nodeQuestion("facts", "Print what the machine is", "an ask",
 		func(ctx context.Context, m machine.Machine, r node.FactsRequest) (node.Facts, error) {
 			found, err := facts.Gather(ctx, m, r)
-			if r.PodObstacle {
-				found.PodObstacle = vitals.PodObstacle(ctx, m)
-			}
+			vitals.AddFacts(ctx, m, r, &found)
 			return found, err
 		})
 }

@@ -45,3 +45,11 @@ const OwnRegistry = "slipway.local"
 func UserImage(id ResourceID) (ref string, ok bool) {
 	return id.Name(), id.Kind() == KindImage && !strings.HasPrefix(id.Name(), OwnRegistry+"/")
 }
+
+// DescribeAsDrift says what has happened to a resource that needs c to return to its last applied state.
+func (c Change) DescribeAsDrift() string {
+	if c.Action == Create {
+		return string(c.ID) + " is missing"
+	}
+	return string(c.ID) + " was changed"
+}

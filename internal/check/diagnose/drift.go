@@ -18,9 +18,8 @@ import (
 // checkDrift reports what others have changed on a machine. It is the likeliest cause if the program that reads it fails.
 func checkDrift(e *Evidence, m *Machine) (out []*finding) {
 	for _, c := range m.Drift {
-		f := warning(readerOf(string(c.ID)).of(m.Name), "%s was changed", c.ID).fix("put it back: %s", e.Repair)
+		f := warning(readerOf(string(c.ID)).of(m.Name), "%s", c.DescribeAsDrift()).fix("put it back: %s", e.Repair)
 		if c.Action == node.Create {
-			f.What = string(c.ID) + " is missing"
 			f.seen("Slipway has put it there")
 		} else {
 			f.seen(changedLines(c.Before, c.After)...).seen(c.Reason)

@@ -16,6 +16,7 @@ func checkStatus(e *Evidence) (out []*finding) {
 		// Other checks say more about these.
 		if p.Topic == check.TopicMachine || p.Topic == check.TopicAPI || p.Topic == check.TopicCertificates ||
 			p.Topic == check.TopicAway || p.Topic == check.TopicWorkloads ||
+			p.Topic == check.TopicControllers ||
 			p.Topic == check.TopicPods && len(e.Pods.Items) > 0 ||
 			p.Topic == check.TopicSubnetLease && len(e.IgnoredLeases) > 0 ||
 			p.Topic == check.TopicKubelet && e.Kubelets[p.Node] != "" {
@@ -50,6 +51,7 @@ func place(e *Evidence, f *finding, p check.Problem) {
 	case check.TopicEndpoint:
 		f.part, f.needs = endpoint.of(""), slices.Concat(ofControlPlanes(e, keepalived), ofControlPlanes(e, haproxy), ofControlPlanes(e, firewall))
 		f.maybeFrom(api.of(""))
+		onNodes(hardware)
 	case check.TopicKubelet:
 		*f = *unusableKubelet(e, p.Node, p.Message())
 		onNodes(apiServer)
@@ -87,6 +89,8 @@ func place(e *Evidence, f *finding, p check.Problem) {
 	case check.TopicDNS:
 		f.maybeFrom(service.of("kube-system/kube-dns"), systemWorkload("coredns"), cfg.of("dns"), networkPolicy.of("dns"), paths.of(anyOne))
 		onNodes(proxy, podNetwork, firewall)
+	case check.TopicNodeSummary:
+		f.maybeFrom(systemWorkload("kubelet-approver"), cfg.of("approver"), webhook.of(anyOne))
 	case check.TopicPolicies:
 		f.maybeFrom(systemWorkload("flannel"), cfg.of("flannel"))
 		onNodes(readiness)

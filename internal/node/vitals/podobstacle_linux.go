@@ -17,17 +17,7 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// PodObstacle returns why the machine cannot start a new pod, or "". Its Node may be Ready in spite of that. It takes at
-// most 12 seconds, even if a disk hangs.
-func PodObstacle(ctx context.Context, m machine.Machine) (obstacle string) {
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
-	defer cancel()
-	if err := start(ctx, m, "the files that pods need", &obstacle, findPodObstacle)(); err != nil {
-		return err.Error()
-	}
-	return obstacle
-}
-
+// findPodObstacle returns why the machine cannot start a new pod, or "". Its Node may be Ready in spite of that.
 func findPodObstacle(ctx context.Context, m machine.Machine) (string, error) {
 	disks, unmeasured := gauges(m, "")
 	for _, disk := range disks {
