@@ -59,6 +59,13 @@ func TestStatusSeesFaults(t *testing.T) {
 			c.becomesHealthy(file)
 		})
 	}
+	c.step("the approver may not write the summary of Nodes", func(*testing.T) {
+		c.kubectl("delete", "clusterrolebinding", "slipway:kubelet-approver-summary")
+		c.kubectl("taint", "node", "cp-1", "node-role.kubernetes.io/control-plane-")
+		c.statusSays(file, "uncertain", "tainted-control-planes of the namespace kube-node-lease is missing or out of date")
+		c.must("apply", "-f", file)
+		c.statusSays(file, "healthy Kubernetes")
+	})
 	c.kubectl("delete", "-n", "kube-system", "daemonset/kube-proxy")
 	c.statusSays(file, "new Services may not answer")
 }
