@@ -53,7 +53,7 @@ func (l *lifecycle) recoverFromLostQuorum(t *testing.T) {
 	l.etcdctl("cp-1", "etcdctl get /registry/none") // a linearizable read: now this member has that write
 	l.lab("kill", "cp-2", "cp-3")
 
-	r := l.mustLog("etcd", "recover", "-f", l.file, "--yes")
+	r := l.mustLog("etcd", "recover", "-f", l.file, "--yes", "--gone", "cp-2,cp-3")
 	l.says(r, 0, "cp-1 becomes the only member")
 	var kept int64
 	_, announced, _ := strings.Cut(r.stdout+r.stderr, "up to revision ")

@@ -121,6 +121,13 @@ func (c *campaign) expand(cmd campaignCommand, backup string) []string {
 			args[i] = value
 		}
 	}
+	if slices.Contains(args, "recover") && !slices.Contains(args, "alarm") && !slices.Contains(args, "--abandon") {
+		for _, name := range cmd.File.Nodes() {
+			if strings.HasPrefix(name, "cp-") && c.isOff(name) {
+				args = append(args, "--gone", name)
+			}
+		}
+	}
 	return args
 }
 

@@ -25,7 +25,7 @@ func TestRecoverByHand(t *testing.T) {
 		t.Errorf("status does not say what to do:\n%s", out)
 	}
 	c.by("cp-1", 1, "cannot be told from here", "etcd recover --yes --gone cp-2")
-	c.by("cp-1", 1, "which is no other member", "etcd recover --yes --gone cp-2,cp-3,cp-9")
+	c.by("cp-1", 1, "which is no control plane", "etcd recover --yes --gone cp-2,cp-3,cp-9")
 	c.by("cp-1", 3, "nothing was changed", "etcd recover --gone cp-2,cp-3")
 
 	c.killedAfter("cp-1", 35*time.Second, recover)

@@ -39,8 +39,8 @@ func (c *cluster) recoversBehind(file string, before map[string]string) {
 	if err != nil || held.Revision >= was-60_000 || held.Keys < len(before) {
 		c.t.Errorf("the snapshot has revision %d, %d keys, %v; the others reached %d", held.Revision, held.Keys, err, was)
 	}
-	c.says(c.run("etcd", "recover", "-f", file), 3, "cp-1 becomes the only member", fmt.Sprintf("up to revision %d", held.Revision), "It was last written to at", "ago: what was written after that is lost", "nothing was changed")
-	r := c.run("etcd", "recover", "-f", file, "--yes")
+	c.says(c.run("etcd", "recover", "-f", file, goneBoth), 3, "cp-1 becomes the only member", fmt.Sprintf("up to revision %d", held.Revision), "It was last written to at", "ago: what was written after that is lost", "nothing was changed")
+	r := c.run("etcd", "recover", "-f", file, "--yes", goneBoth)
 	c.says(r, 0)
 	c.t.Logf("recovered in %.1f s", r.took.Seconds())
 	c.recovered(before)

@@ -33,6 +33,9 @@ func TestRecover(t *testing.T) {
 	c.step("the lost come back", func(t *testing.T) { c.comesBack(t, file, before, whole) })
 }
 
+// goneBoth confirms that the two control planes which the tests switch off are dead.
+const goneBoth = "--gone=cp-2,cp-3"
+
 // recoversDead loses two of three, and lets the lost come back with their old data afterwards. It returns how long recover took.
 func (c *cluster) recoversDead(file string, before map[string]string) time.Duration {
 	c.t.Helper()
@@ -59,10 +62,10 @@ func (c *cluster) recoversDead(file string, before map[string]string) time.Durat
 	c.want(1, "etcd", "recover", "-f", file, "--yes")
 	c.lab("kill", "cp-2")
 
-	if out := c.want(3, "etcd", "recover", "-f", file); !strings.Contains(out, "nothing was changed") || !strings.Contains(out, "cp-1 becomes the only member") {
+	if out := c.want(3, "etcd", "recover", "-f", file, goneBoth); !strings.Contains(out, "nothing was changed") || !strings.Contains(out, "cp-1 becomes the only member") {
 		c.t.Errorf("recover without an answer:\n%s", out)
 	}
-	r := c.run("etcd", "recover", "-f", file, "--yes")
+	r := c.run("etcd", "recover", "-f", file, "--yes", goneBoth)
 	if r.code != 0 {
 		c.t.Fatalf("recover: exit %d\n%s%s", r.code, r.stdout, r.stderr)
 	}
@@ -82,7 +85,7 @@ func (c *cluster) recoversKilled(t *testing.T, file string, before map[string]st
 		c.lab("kill", "cp-2", "cp-3")
 		for range min(6, kills-n) {
 			after := rand.N(whole * 2 / 3)
-			doing := c.killed(after, "etcd", "recover", "-f", file, "--yes")
+			doing := c.killed(after, "etcd", "recover", "-f", file, "--yes", goneBoth)
 			if doing == finished {
 				break
 			}
@@ -95,7 +98,7 @@ func (c *cluster) recoversKilled(t *testing.T, file string, before map[string]st
 				c.says(half, 5, "has lost its quorum", "slipway etcd recover -f")
 			}
 		}
-		r := c.run("etcd", "recover", "-f", file, "--yes")
+		r := c.run("etcd", "recover", "-f", file, "--yes", goneBoth)
 		if r.code != 0 && !strings.Contains(r.stderr, "etcd has its quorum") {
 			t.Fatalf("recover: exit %d\n%s%s", r.code, r.stdout, r.stderr)
 		}
@@ -140,7 +143,7 @@ func (c *cluster) comesBack(t *testing.T, file string, before map[string]string,
 func (c *cluster) halfWay(file string, whole time.Duration, late bool) {
 	c.t.Helper()
 	path := filepath.Join(c.dir, ".slipway", c.name, "recovery.json")
-	cmd := exec.Command(c.binary, "etcd", "recover", "-f", file, "--yes")
+	cmd := exec.Command(c.binary, "etcd", "recover", "-f", file, "--yes", goneBoth)
 	cmd.Dir = c.dir
 	if err := cmd.Start(); err != nil {
 		c.t.Fatal(err)

@@ -60,7 +60,7 @@ func guardData(f *fleet.Fleet, lost []string, down bool) error {
 		if m.Facts.Cluster != f.Certs.ClusterID() {
 			continue
 		}
-		if err := admin.GuardUnbound(m); err != nil {
+		if err := fleet.GuardUnbound(m); err != nil {
 			return err
 		}
 		switch m.Facts.EtcdData {

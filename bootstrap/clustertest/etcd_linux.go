@@ -53,7 +53,7 @@ func (w *World) memberOn(m *machine) *member {
 // runs reports whether a member of c runs where the others look for it. The only member may run anywhere.
 func (w *World) runs(c *cluster, e member) bool {
 	return slices.ContainsFunc(w.machines, func(m *machine) bool {
-		return w.clusters[m.data.token] == c && m.data.member == e.id && w.memberOn(m) != nil &&
+		return w.clusters[m.data.token] == c && m.data.member == e.id && w.memberOn(m) != nil && !m.cutOff &&
 			(m.isPeer(e) || len(c.members) == 1)
 	})
 }

@@ -31,6 +31,9 @@ func (s etcdServer) unary(ctx context.Context, method string, in, out any, _ *gr
 		switch out := out.(type) { // these need no quorum
 		case *pb.StatusResponse:
 			out.Header, out.Leader, out.IsLearner, out.Version = header, c.leader, self.learner, "3.6.0"
+			if s.m.cutOff {
+				out.Leader = 0
+			}
 			out.RaftIndex, out.RaftAppliedIndex = uint64(header.Revision), uint64(header.Revision)
 			return nil
 		case *pb.HashKVResponse:

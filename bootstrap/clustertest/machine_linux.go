@@ -25,6 +25,8 @@ type machine struct {
 	nodemachine.Machine
 	name, address string
 	off           bool
+	cutOff        bool // its member does not reach the others
+	access        Access
 	broken        string // "PROGRAM VERSION" that does not work
 	disturbed     bool   // a step has started it or taken it down, and it has not been healthy since
 	missed        bool   // a worker was off during a step, and has kept its version since: it may have missed a rollback

@@ -38,7 +38,15 @@ func (c connector) Host(ctx context.Context, n config.Node) (host.Host, error) {
 	if s.m == nil {
 		return nil, &host.UnreachableError{Host: n.Address.String(), Phase: host.PhaseConnect, Err: errOff}
 	}
-	err := s.request(ctx, func() error { return nil })
+	err := s.request(ctx, func() error {
+		switch {
+		case s.m.access&SSHDropped != 0:
+			return errOff
+		case s.m.access&LoginRefused != 0:
+			return exit.New(exit.Machine, "no key was accepted", "add the key")
+		}
+		return nil
+	})
 	if lost, ok := errors.AsType[*host.UnreachableError](err); ok {
 		lost.Phase = host.PhaseConnect
 	}
@@ -54,11 +62,28 @@ func (c connector) Etcd(a etcd.Access) (*etcd.Client, error) {
 	return etcd.Connect(a, grpc.WithChainUnaryInterceptor(s.unary), grpc.WithChainStreamInterceptor(s.stream))
 }
 
+// Dial connects from the operator, who reaches the API servers, and no member of etcd.
+func (c connector) Dial(ctx context.Context, _, address string) (net.Conn, error) {
+	return dial(ctx, c.request, func() (func(net.Conn), error) {
+		if !strings.HasSuffix(address, ":6443") {
+			return nil, errRefused
+		}
+		return c.w.listener(new(machine), address)
+	})
+}
+
 // Dial connects from the machine to etcd, an API server, the cluster's DNS, the endpoint, or a Service in front of the API servers.
 func (s *session) Dial(ctx context.Context, _, address string) (net.Conn, error) {
+	return dial(ctx, s.request, func() (func(net.Conn), error) { return s.w.listener(s.m, address) })
+}
+
+// dial connects to the server that find returns, which runs as a request.
+func dial(
+	ctx context.Context, request func(context.Context, func() error) error, find func() (func(net.Conn), error),
+) (net.Conn, error) {
 	var serve func(net.Conn)
-	err := s.request(ctx, func() (err error) {
-		serve, err = s.w.listener(s.m, address)
+	err := request(ctx, func() (err error) {
+		serve, err = find()
 		return err
 	})
 	if err != nil {
@@ -81,6 +106,7 @@ func (w *World) listener(from *machine, address string) (serve func(net.Conn), e
 	to, api := w.at(address), slices.IndexFunc(w.machines, w.servesAPI)
 	balances := func(m *machine) bool { return m.holdsEndpoint(address) }
 	switch {
+	case to != nil && to.access&PortsDropped != 0:
 	case strings.HasSuffix(address, ":2379") && w.memberOn(to) != nil:
 		return func(net.Conn) {}, nil
 	case strings.HasSuffix(address, ":2380") && w.memberOn(to) != nil:

@@ -52,10 +52,12 @@ func TestRecover(t *testing.T) {
 			w.Break("cp-2", "etcd", f.version)
 			w.PowerOn("cp-1")
 		},
-		Run: func(t *testing.T, w *World, fault Fault) *Process { return w.Run(f.recover(t, w, "cp-2"), fault) },
+		Run: func(t *testing.T, w *World, fault Fault) *Process {
+			return w.Run(f.recover(t, w, "cp-2", "cp-3"), fault)
+		},
 		Finish: func(t *testing.T, w *World, first *Process) {
 			if interrupted(t, first) {
-				err := w.Run(f.recover(t, w, "cp-2"), Fault{}).Err
+				err := w.Run(f.recover(t, w, "cp-2", "cp-3"), Fault{}).Err
 				// A recovery that was all but finished is not begun again.
 				if err != nil && (!errors.Is(err, journal.ErrRecovery) || exit.Code(err) == exit.Quorum || !w.Has("old")) {
 					t.Fatal(err)

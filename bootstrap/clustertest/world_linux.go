@@ -137,6 +137,21 @@ func (w *World) PowerOn(name string) {
 	})
 }
 
+// CutOff separates a machine's etcd member from the others, or joins it again. It still answers its clients.
+func (w *World) CutOff(name string, cut bool) { w.edit(name, func(m *machine) { m.cutOff = cut }) }
+
+// Access is a set of ways in which a running machine keeps Slipway out.
+type Access int
+
+const (
+	LoginRefused Access = 1 << iota // sshd answers, and accepts no key
+	SSHDropped                      // sshd does not answer
+	PortsDropped                    // etcd and the API server answer only their peers and the endpoint
+)
+
+// Restrict sets how a machine keeps Slipway out. 0 lets it in again.
+func (w *World) Restrict(name string, a Access) { w.edit(name, func(m *machine) { m.access = a }) }
+
 // Reinstall gives a machine an empty disk and switches it on. The machine then belongs to owner, which may be zero.
 func (w *World) Reinstall(name string, owner node.Owner) {
 	w.edit(name, func(m *machine) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net"
 
 	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/etcd"
@@ -18,6 +19,8 @@ type Connector interface {
 	Host(context.Context, config.Node) (host.Host, error)
 	API(kube.Access) (*kube.Client, error)
 	Etcd(etcd.Access) (*etcd.Client, error)
+	// Dial connects from this process, without a tunnel.
+	Dial(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // ConnectEtcd returns a client of the member that a describes. The caller closes it.
@@ -64,3 +67,7 @@ func (n network) Host(ctx context.Context, node config.Node) (host.Host, error) 
 func (network) API(a kube.Access) (*kube.Client, error) { return kube.Connect(a) }
 
 func (network) Etcd(a etcd.Access) (*etcd.Client, error) { return etcd.Connect(a) }
+
+func (network) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, network, address)
+}

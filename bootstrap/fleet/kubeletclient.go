@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 
+	"k8s.io/client-go/tools/clientcmd"
+
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
@@ -21,9 +23,28 @@ func (m *Machine) KubeletClient() (*kube.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	in := components.Input{Cluster: m.fleet.Cluster, Certs: m.fleet.Certs}
-	ca := in.Certs.TrustBundle(pki.KubernetesCA)
-	return kube.Connect(kube.Access{Server: in.ServerURL(m.Node), CA: ca, Cert: pair, Key: pair})
+	server, err := m.kubeletServer(layout.KubeletConf)
+	if err != nil {
+		return nil, err
+	}
+	return kube.Connect(kube.Access{Server: server, CA: m.fleet.Certs.TrustBundle(pki.KubernetesCA), Cert: pair, Key: pair})
+}
+
+// kubeletServer returns the URL at which the local kubelet reaches the API. A machine that apply has made has no
+// cluster file, so the URL comes from the kubelet's kubeconfig at path.
+func (m *Machine) kubeletServer(path string) (string, error) {
+	if len(m.fleet.Cluster.Nodes) > 0 {
+		return m.fleet.input().ServerURL(m.Node), nil
+	}
+	kubeconfig, err := clientcmd.LoadFromFile(path)
+	if err != nil {
+		return "", err
+	}
+	current := kubeconfig.Contexts[kubeconfig.CurrentContext]
+	if current == nil || kubeconfig.Clusters[current.Cluster] == nil {
+		return "", fmt.Errorf("%s names no API server", path)
+	}
+	return kubeconfig.Clusters[current.Cluster].Server, nil
 }
 
 // UseKubeletCredentials sets f.Certs and f.KubeletAPI from the files of m, the worker that this process runs on. It

@@ -41,7 +41,8 @@ type Machine struct {
 	TornDown        bool   // this command has stopped the machine's pods already
 	Cleaned         bool   // the machine needs no more cleaning: it was cleaned, or given up
 
-	skipped atomic.Bool
+	presence *Presence // the result of [Machine.Probe]
+	skipped  atomic.Bool
 }
 
 // NewMachine returns an unconnected machine for n. It does not add the machine to f.Machines, but [Fleet.Disconnect]

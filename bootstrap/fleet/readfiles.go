@@ -12,8 +12,21 @@ import (
 	"github.com/slipway/slipway/internal/client/host"
 )
 
-// HasEtcdData reports whether the machine holds the data of an etcd member, with a file in its write-ahead log.
+// GuardUnbound returns an error if m's etcd data only seems to be missing, because nothing has mounted it from the data
+// directory. It needs m's facts.
+func GuardUnbound(m *Machine) error {
+	if !m.Facts.Layout.EtcdUnbound {
+		return nil
+	}
+	return UnfitError(m.Node.Name, layout.EtcdUnbound, layout.BindEtcdRemedy)
+}
+
+// HasEtcdData reports whether the machine holds the data of an etcd member, with a file in its write-ahead log. It
+// returns the error of [GuardUnbound] if the data is there, but not at its place.
 func HasEtcdData(ctx context.Context, m *Machine) (bool, error) {
+	if err := GuardUnbound(m); err != nil {
+		return false, err
+	}
 	var found host.LimitedBuffer
 	err := m.run(ctx, host.Command{
 		Args:   []string{"sh", "-c", `set -- "$1"/*.wal; test ! -e "$1" || echo yes`, "slipway", layout.EtcdWAL},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -33,5 +34,8 @@ func TestNeverReached(t *testing.T) {
 	if _, err := plane.EtcdAccess().Dial(ctx, "tcp", "127.0.0.1:1"); !errors.Is(err, silent) {
 		t.Errorf("dial etcd: %v", err)
 	}
-	fleet.ProbeControlPlanePorts(ctx, f, netip.MustParseAddr("127.0.0.1")) // must not panic
+	plane.Node.Address = netip.MustParseAddr("127.0.0.95")
+	if seen := plane.Probe(ctx); seen.Liveness != fleet.Silent || !strings.Contains(seen.Seen, "no route to host") {
+		t.Errorf("the probe finds %+v, want silence and its reason", seen)
+	}
 }

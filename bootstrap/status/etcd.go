@@ -25,14 +25,16 @@ func statusEtcd(ctx context.Context, f *fleet.Fleet, mode mode, s *status.Status
 			defer exit.OnPanic()
 			found, err := statusMember(ctx, f, m)
 			s.Etcd[i] = found
-			if m.Facts.EtcdData == node.EtcdDataMissing {
+			remedy := "/var/log/pods/kube-system_etcd-* on the machine shows why; " + mode.repairRemedy("starts it again")
+			if m.Facts.Layout.EtcdUnbound {
+				err, remedy = errors.New(layout.EtcdUnbound), layout.BindEtcdRemedy
+			} else if m.Facts.EtcdData == node.EtcdDataMissing {
 				err = errors.New("its etcd data is missing: is the disk mounted that belongs at " + layout.Etcd + "?")
 			}
 			if err != nil {
 				mu.Lock()
 				defer mu.Unlock()
-				p := fromMessage(check.TopicEtcdMember, err.Error(),
-					"/var/log/pods/kube-system_etcd-* on the machine shows why; "+mode.repairRemedy("starts it again"))
+				p := fromMessage(check.TopicEtcdMember, err.Error(), remedy)
 				p.Node = m.Node.Name
 				s.Problems = append(s.Problems, p)
 			}

@@ -29,9 +29,13 @@ func newEtcdRecover() *cobra.Command {
 three of five. Status and apply then end with exit code 5. If a machine can come back with its disk,
 bring it back instead; then you need no recovery.
 
-A member counts as lost if its machine does not answer, if it has no data, or if etcd does not start
-from a copy of its data. If a member is lost but looks healthy, name it with --gone. If data is
-missing because a disk is not mounted, mount the disk; use --gone only if the disk is lost.
+A member counts as lost if it has no data, if etcd does not start from a copy of its data, or if
+its machine is off. Silence does not prove that, so name each machine that does not answer with
+--gone, unless its BMC reports that it is off. No flag overrides a sign of life: a refused SSH
+login, an open port of etcd or the API server, a BMC that reports power, or a ready endpoint.
+
+--gone also gives up the data of a machine that answers. If data is missing because a disk is not
+mounted, mount the disk; use --gone only if the disk is lost.
 
 Recover uses the surviving member with the latest data, or the one that you name with --from. It
 shows the age of that data and what it will do, and asks. Then it saves a snapshot of that data,
@@ -51,10 +55,8 @@ that, recover does not continue, because they may be the cluster again. Then can
 Afterwards the cluster has one control plane. To add the others that the cluster file declares, run
 slipway apply.
 
-On a control plane of a cluster made by hand, no file is needed, and that machine is the survivor.
-It cannot ask the others, so confirm with --gone that each one is dead. It refuses if one still
-accepts connections.`,
-		Example: `  slipway etcd recover -f cluster.hcl
+On a control plane of a cluster made by hand, no file is needed, and that machine is the survivor.`,
+		Example: `  slipway etcd recover -f cluster.hcl --gone cp-2,cp-3
   slipway apply -f cluster.hcl
 
   slipway etcd recover --gone cp-2,cp-3`,
@@ -102,7 +104,7 @@ accepts connections.`,
 					return err
 				}
 			}
-			how.From, how.LostAt = p.Survivor, shown
+			how.From, how.LostAt, how.Silent = p.Survivor, shown, p.Silent()
 			feed, err := follow(false, func(r *fleet.Fleet) error {
 				now, err := recovery.Plan(cmd.Context(), r, how) // it may be long since it was shown
 				if err != nil {
@@ -122,7 +124,7 @@ accepts connections.`,
 	breakLockFlag(cmd, &flags.breakLock)
 	yesFlag(cmd, &yes)
 	cmd.Flags().BoolVar(&abandon, "abandon", false, "cancel an interrupted recovery because the lost machines have come back")
-	cmd.Flags().StringSliceVar(&how.Gone, "gone", nil, "control planes whose etcd data is lost for good, even if the machine answers; in a cluster made by hand: all other control planes")
+	cmd.Flags().StringSliceVar(&how.Gone, "gone", nil, "control planes that are off for good, or whose etcd data is lost for good: name,…")
 	cmd.Flags().StringVar(&how.From, "from", "", "the control plane to recover from (default: the one with the latest data)")
 	flags.completeNames(cmd, "gone", controlPlanes)
 	flags.completeNames(cmd, "from", controlPlanes)
@@ -141,7 +143,7 @@ func growBack(p *journal.Recovery, c *config.Cluster, here string) string {
 	for _, o := range p.Others {
 		fmt.Fprintf(&b, "  slipway etcd remove %s\n", o.Name)
 	}
-	b.WriteString("A machine that is to be a control plane is clean, or made so by slipway reset --purge, and joins with what slipway join-command --control-plane prints here.")
+	b.WriteString("A machine that is to be a control plane is clean, or made so by slipway reset, and joins with what slipway join-command --control-plane prints here.")
 	return b.String()
 }
 

@@ -20,8 +20,9 @@ and its Node are deleted, and everything that Slipway installed is removed. Pods
 stop, so drain the node first: kubectl drain NAME --ignore-daemonsets.
 
 etcd's data cannot be recreated, so it is moved to /var/lib/slipway-removed; --purge deletes it. If
-the cluster does not answer, nothing changes, unless you give --force. Kernel modules stay loaded
-until the next boot.
+the cluster does not answer, nothing changes, unless you give --force. If etcd would lose its quorum
+without this machine, reset refuses, also with --force. Kernel modules stay loaded until the next
+boot.
 
 Resetting the last control plane destroys the cluster.`,
 		Args: asUsed,
@@ -56,5 +57,6 @@ Resetting the last control plane destroys the cluster.`,
 	yesFlag(cmd, &yes)
 	flags.BoolVar(&how.Purge, "purge", false, "delete etcd's data instead of moving it aside")
 	flags.BoolVar(&how.Force, "force", false, "clean the machine even if the cluster does not answer")
+	breakLockFlag(cmd, &how.BreakLock)
 	return cmd
 }

@@ -13,6 +13,10 @@ type Layout struct {
 	NoExec []string `json:"noExec,omitempty"`
 	// MissingDisk is the mount point or directory of the data directory's disk, if that is not mounted.
 	MissingDisk string `json:"missingDisk,omitempty"`
+	// OwnMark is the line that the marks on the missing disk have. ForeignMark is that of the disk in its place, if
+	// another node has used that one.
+	OwnMark     string `json:"ownMark,omitempty"`
+	ForeignMark string `json:"foreignMark,omitempty"`
 	// EtcdUnbound is set if etcd's data is in the data directory, but not mounted at [layout.Etcd].
 	EtcdUnbound bool `json:"etcdUnbound,omitempty"`
 	// UnsafePaths lists the paths through which other users than root could change the data in the data directory.

@@ -1,26 +1,29 @@
 package admin
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"net/url"
 	"slices"
 
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/pki"
 )
 
-// MemberNodes returns a control plane node for each member, with the address from its peer URL. It fails if a URL has
-// no IP address.
+// MemberNodes returns a control plane node for each member, with the address from its peer URL. A member that has
+// never started is named by its address. It fails if a URL has no IP address.
 func MemberNodes(members []etcd.Member) (out []config.Node, err error) {
 	for _, v := range members {
 		address, err := peerAddress(v.Peer)
 		if err != nil {
 			return nil, fmt.Errorf("member %s: %w", v.Name, err)
 		}
-		out = append(out, config.Node{Name: v.Name, Role: config.ControlPlane, Address: address})
+		name := cmp.Or(sanitize.Line(v.Name), address.String())
+		out = append(out, config.Node{Name: name, Role: config.ControlPlane, Address: address})
 	}
 	return out, nil
 }

@@ -6,20 +6,9 @@ import (
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/node"
 )
-
-// GuardUnbound returns an error if m's etcd data only seems to be missing, because nothing has mounted it from the data
-// directory.
-func GuardUnbound(m *fleet.Machine) error {
-	if !m.Facts.Layout.EtcdUnbound {
-		return nil
-	}
-	return fleet.UnfitError(m.Node.Name, "its etcd data is in its data directory, but is not mounted at "+layout.Etcd,
-		layout.BindEtcdRemedy)
-}
 
 // ExplainMissingData returns the reason "has no data" if m has no etcd data, and otherwise "". It does not check whether etcd can
 // start from the data.

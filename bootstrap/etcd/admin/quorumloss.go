@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // QuorumLostError reports that etcd has lost its quorum permanently: too few voters can start again.
@@ -21,6 +22,8 @@ type QuorumLostError struct {
 	Left  []string // names of the voters that can start
 	Gone  []string // the lost voters, each as its name and the reason
 	Total int      // number of voters
+	// Unproven names the lost voters whose machines are not proven off. The operator must name them with --gone.
+	Unproven []string
 }
 
 func (e *QuorumLostError) Error() string {
@@ -33,16 +36,20 @@ func (*QuorumLostError) ExitCode() int { return exit.Quorum }
 
 // Remedy returns what the user should do next.
 func (e *QuorumLostError) Remedy() string {
+	command := "slipway etcd recover -f " + e.File
+	if len(e.Unproven) > 0 {
+		command += " --gone " + strings.Join(e.Unproven, ",")
+	}
 	return "if a machine that is away can come back with its disk, bring it back: nothing else is needed. " +
-		"If they are gone for good, slipway etcd recover -f " + e.File + " makes a cluster of what is left"
+		"If they are gone for good, " + command + " makes a cluster of what is left"
 }
 
 // ElectionTimeout is how long members may have no leader before quorum counts as lost. An election takes a second or
 // two.
 const ElectionTimeout = 10 * time.Second
 
-// GuardQuorum returns a [*QuorumLostError] if etcd has lost its quorum permanently: too few voters have a reachable machine and
-// data that they can start from. A voter that is only stopped does not count as lost. Guard retries until timeout,
+// GuardQuorum returns a [*QuorumLostError] if etcd has lost its quorum permanently: too few voters have a living machine and
+// data that they can start from. A voter that is only stopped does not count as lost. GuardQuorum retries until timeout,
 // because an election may be in progress. givenUp names the members that the user has declared lost.
 func GuardQuorum(ctx context.Context, f *fleet.Fleet, timeout time.Duration, givenUp ...string) error {
 	unusable := func(ctx context.Context, m *fleet.Machine) (string, error) {
@@ -65,7 +72,7 @@ func GuardQuorum(ctx context.Context, f *fleet.Fleet, timeout time.Duration, giv
 
 // CheckQuorum checks the quorum once, and returns a [*QuorumLostError] if etcd has no leader and no majority of its voters can
 // start. It returns nil if no member answers. It calls unusable for each reachable voter; unusable returns why that
-// member cannot start, or "".
+// member cannot start, or "". A voter that cannot be reached counts as lost unless [fleet.Machine.Probe] finds it alive.
 func CheckQuorum(
 	ctx context.Context, f *fleet.Fleet, unusable func(context.Context, *fleet.Machine) (why string, err error),
 ) error {
@@ -74,41 +81,88 @@ func CheckQuorum(
 	if members == nil || err != nil {
 		return err
 	}
-	lost := &QuorumLostError{File: f.Cluster.File}
-	for _, member := range members {
-		if member.Learner {
-			continue
-		}
-		lost.Total++
-		// The name comes first, because the machine may have a new address.
-		at := slices.IndexFunc(machines, func(m *fleet.Machine) bool { return m.Node.Name == member.Name })
-		if at < 0 {
-			at = slices.IndexFunc(machines, func(m *fleet.Machine) bool {
-				return components.PeerURL(m.Node) == member.Peer
-			})
-		}
-		name := member.Name
-		switch {
-		case at < 0:
-			lost.Gone = append(lost.Gone, name+" is not known here")
-		case machines[at].Host == nil:
-			lost.Gone = append(lost.Gone, machines[at].Node.Name+" does not answer")
-		default:
-			why, err := unusable(ctx, machines[at])
-			if err != nil {
-				return fleet.NodeError(machines[at].Node.Name, err)
+	voters, err := votersMachines(f, members)
+	if err != nil {
+		return err
+	}
+	if err := ProbeUnreached(ctx, voters); err != nil {
+		return err
+	}
+	lost := &QuorumLostError{File: f.Cluster.File, Total: len(voters)}
+	for _, m := range voters {
+		name, why := m.Node.Name, ""
+		if m.Host != nil {
+			if why, err = unusable(ctx, m); err != nil {
+				return fleet.NodeError(name, err)
 			}
-			if why != "" {
-				lost.Gone = append(lost.Gone, machines[at].Node.Name+" "+why)
-			} else {
-				lost.Left = append(lost.Left, machines[at].Node.Name)
+		} else if seen := m.Probe(ctx); seen.Liveness == fleet.Serving {
+			return nil
+		} else if !seen.Runs() {
+			why = seen.Seen
+			if seen.Liveness != fleet.Off {
+				lost.Unproven = append(lost.Unproven, name)
 			}
+		}
+		if why == "" {
+			lost.Left = append(lost.Left, name)
+		} else {
+			lost.Gone = append(lost.Gone, name+" "+why)
 		}
 	}
 	if len(lost.Left) > lost.Total/2 {
 		return nil
 	}
+	if len(lost.Unproven) > 0 && f.ServingEndpoint(ctx) != "" { // the silent voters are only cut off
+		return nil
+	}
 	return lost
+}
+
+// votersMachines returns a machine for each of members that votes. That is a new, unconnected one if the fleet has none
+// for the member.
+func votersMachines(f *fleet.Fleet, members []etcd.Member) (voters []*fleet.Machine, err error) {
+	nodes, err := MemberNodes(slices.DeleteFunc(slices.Clone(members), func(m etcd.Member) bool { return m.Learner }))
+	for _, n := range nodes {
+		m := MachineOf(f, n)
+		if m == nil {
+			m = f.NewMachine(n)
+		}
+		voters = append(voters, m)
+	}
+	return voters, err
+}
+
+// MachineOf returns the declared or former control plane on which the etcd member with n's name and address runs, or
+// nil. A machine at another address counts only if it says that it is that node: the file may be wrong, or name a
+// replacement.
+func MachineOf(f *fleet.Fleet, n config.Node) *fleet.Machine {
+	var atAddress *fleet.Machine
+	for _, m := range f.AllControlPlanes() {
+		isNode := m.Host != nil && m.Facts.Cluster == f.Certs.ClusterID()
+		sameAddress := m.Node.Address == n.Address
+		if m.Node.Name == n.Name && (isNode || sameAddress) {
+			return m
+		}
+		if sameAddress && atAddress == nil {
+			atAddress = m
+		}
+	}
+	return atAddress
+}
+
+// ProbeUnreached calls [fleet.Machine.Probe] in parallel for those of machines that have no connection. It fails only
+// if ctx ends.
+func ProbeUnreached(ctx context.Context, machines []*fleet.Machine) error {
+	var unreached []*fleet.Machine
+	for _, m := range machines {
+		if m.Host == nil && !slices.Contains(unreached, m) {
+			unreached = append(unreached, m)
+		}
+	}
+	return fleet.ForEach(unreached, func(m *fleet.Machine) error {
+		m.Probe(ctx)
+		return ctx.Err()
+	})
 }
 
 // findLeaderlessMembers returns the members of a cluster that has no leader now, as one of them knows it. There are

@@ -11,10 +11,6 @@ import (
 type mode interface {
 	// connect loads the keys and finds the control planes. kept is the unfinished recovery, or empty.
 	connect(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery, gone []string) error
-	// plan implements [Plan], once connect has succeeded. kept is nil if no recovery is unfinished.
-	plan(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery, opts Options) (*journal.Recovery, error)
-	// guardStillGone refuses to continue if a control plane that p counts as lost has come back.
-	guardStillGone(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error
 }
 
 // modeOf returns the mode of the command that made f.

@@ -17,15 +17,13 @@ import (
 func Steps(f *fleet.Fleet, p *journal.Recovery) []plan.Step {
 	survivor := controlPlaneNamed(f, p.Survivor)
 	only := []*fleet.Machine{survivor}
-	others := slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool {
-		return m == survivor || m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID()
-	})
+	others := slices.DeleteFunc(reachedMembers(f), func(m *fleet.Machine) bool { return m == survivor })
 	return slices.Concat(
 		step.If(!p.Resumed, slices.Concat(
 			step.New("snapshot", "its data is copied to the state directory",
 				func(ctx context.Context) error { return snapshotSurvivor(ctx, f, survivor, p) }, p.Survivor),
 			step.New("quorum", "the lost members are looked for once more",
-				func(ctx context.Context) error { return guardLost(ctx, f, modeOf(f), p) }),
+				func(ctx context.Context) error { return guardLost(ctx, f, p) }),
 			step.New("journal", "the recovery is noted; other commands are refused until it ends",
 				func(ctx context.Context) error { return beginJournal(ctx, f, survivor, p) }),
 		)),

@@ -2,6 +2,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -21,10 +22,21 @@ import (
 // Options configures [Plan].
 type Options struct {
 	From string   // the control plane whose member survives; "" for the one with the latest data
-	Gone []string // control planes that are lost permanently; in a cluster made by hand, all others
+	Gone []string // control planes whose machines are off for good, or whose data is lost for good
 	// LostAt is when an earlier call of [Plan] found the quorum lost, or zero. For a minute after that time, Plan does
 	// not wait for an election again.
 	LostAt time.Time
+	// Silent names the control planes that did not answer that earlier call. If one has come back, Gone does not give
+	// up its data: the operator has only said that the machine is off.
+	Silent []string
+}
+
+// givenUp returns the names in opts.Gone that stand for lost data. kept is the unfinished recovery, or empty.
+func (opts Options) givenUp(absent []*fleet.Machine, kept *journal.Recovery) []string {
+	silent := slices.Concat(opts.Silent, kept.Silent(), fleet.Names(absent))
+	return slices.DeleteFunc(slices.Concat(kept.GivenUp, opts.Gone), func(name string) bool {
+		return slices.Contains(silent, name)
+	})
 }
 
 // electionTimeout returns how long to wait for an election before the quorum counts as lost.
@@ -36,31 +48,47 @@ func (opts Options) electionTimeout() time.Duration {
 }
 
 // Plan checks that etcd has lost its quorum permanently, and chooses the member to recover from. It returns an error if
-// no recovery is needed or possible. If a recovery is unfinished, Plan returns that one, with GoesOn set. It changes
+// no recovery is needed or possible. If a recovery is unfinished, Plan returns that one, with Resumed set. It changes
 // nothing in the cluster.
 func Plan(ctx context.Context, f *fleet.Fleet, opts Options) (*journal.Recovery, error) {
-	mode := modeOf(f)
-	kept, err := openRecovery(ctx, f, mode, opts.Gone)
+	kept, err := openRecovery(ctx, f, modeOf(f), opts.Gone)
 	if err != nil {
 		return nil, err
 	}
-	return mode.plan(ctx, f, kept, opts)
+	absent, err := findAbsent(ctx, f, cmp.Or(kept, new(journal.Recovery)))
+	if err != nil {
+		return nil, err
+	}
+	if err := guardGoneNames(ctx, f, absent, opts.Gone); err != nil {
+		return nil, err
+	}
+	if kept != nil {
+		return resume(ctx, f, kept, absent, opts)
+	}
+	return planNew(ctx, f, absent, opts)
 }
 
-// findSurvivor resumes kept, or plans a new recovery if kept is nil.
-func findSurvivor(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery, opts Options) (*journal.Recovery, error) {
-	if kept != nil {
-		return resume(ctx, f, kept, opts.From, slices.Concat(opts.Gone, kept.GivenUp))
-	}
-	err := f.RunStage("quorum", func(event.Sink) error { return admin.GuardQuorum(ctx, f, opts.electionTimeout(), opts.Gone...) })
-	lost := new(admin.QuorumLostError)
-	if err == nil {
-		err = explainNoRecovery(ctx, f)
-	}
-	if !errors.As(err, &lost) {
+// planNew plans a recovery while none is unfinished.
+func planNew(ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine, opts Options) (*journal.Recovery, error) {
+	givenUp := opts.givenUp(absent, new(journal.Recovery))
+	var lost *admin.QuorumLostError
+	err := f.RunStage("quorum", func(event.Sink) error {
+		err := admin.GuardQuorum(ctx, f, opts.electionTimeout(), givenUp...)
+		if err == nil {
+			return explainNoRecovery(ctx, f, absent)
+		}
+		if !errors.As(err, &lost) {
+			return err
+		}
+		return guardNoLife(ctx, f, absent, (*fleet.Machine).Probe, exit.Failed)
+	})
+	if err != nil {
 		return nil, err
 	}
 	if err := guardMounted(f, opts.Gone, false); err != nil {
+		return nil, err
+	}
+	if err := guardNamed(ctx, absent, opts.Gone, exit.Failed); err != nil {
 		return nil, err
 	}
 	if err := f.RunStage("data", func(event.Sink) error { return checkAllData(ctx, f, "") }); err != nil {
@@ -70,15 +98,18 @@ func findSurvivor(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery, o
 	if err != nil {
 		return nil, err
 	}
-	p.Voters, p.GivenUp = lost.Total, opts.Gone
+	p.Voters, p.GivenUp, p.Others = lost.Total, givenUp, describeOthers(ctx, f, absent, p.Survivor)
 	return p, guardSurvivorKeys(ctx, f, controlPlaneNamed(f, p.Survivor))
 }
 
 // explainNoRecovery returns why no recovery takes place although the quorum is not lost permanently: etcd has a leader,
-// no member answers, or a majority can still start. The result is never nil.
-func explainNoRecovery(ctx context.Context, f *fleet.Fleet) error {
+// an absent control plane lives, no member answers, or a majority can still start. The result is never nil.
+func explainNoRecovery(ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine) error {
 	answers, err := guardLeader(ctx, f)
 	if err != nil {
+		return err
+	}
+	if err := guardNoLife(ctx, f, absent, (*fleet.Machine).Probe, exit.Failed); err != nil {
 		return err
 	}
 	if !answers {
@@ -95,10 +126,7 @@ func explainNoRecovery(ctx context.Context, f *fleet.Fleet) error {
 
 // guardLeader returns an error if any member knows a leader. answers reports whether any member answers.
 func guardLeader(ctx context.Context, f *fleet.Fleet) (answers bool, err error) {
-	for _, m := range f.AllControlPlanes() {
-		if m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID() {
-			continue
-		}
+	for _, m := range reachedMembers(f) {
 		_, leader, err := admin.AskMember(ctx, f, m)
 		if err == nil && leader {
 			return true, journal.RecoveryError(exit.Failed, "etcd has its quorum: there is nothing to recover",
@@ -142,16 +170,28 @@ func controlPlaneNamed(f *fleet.Fleet, name string) *fleet.Machine {
 	return nil
 }
 
-// guardMounted refuses to count a member as lost because its data is missing, unless the user has named it with --gone.
-// Its disk may only be unmounted, and may hold the latest writes. unfinished is whether a recovery has begun.
-func guardMounted(f *fleet.Fleet, givenUp []string, unfinished bool) error {
+// guardMounted refuses to count a member as lost because its data is missing, unless gone names it. Its disk may only
+// be unmounted, and may hold the latest writes. Data that is found on its disk is never missing, whatever gone says.
+// unfinished is whether a recovery has begun.
+func guardMounted(f *fleet.Fleet, gone []string, unfinished bool) error {
 	var missing []string
 	for _, m := range f.AllControlPlanes() {
-		if m.Host != nil && m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.EtcdData == node.EtcdDataMissing &&
-			!slices.Contains(givenUp, m.Node.Name) {
-			if err := admin.GuardUnbound(m); err != nil {
-				return journal.RecoveryError(refusalCode(unfinished), err.Error(), layout.BindEtcdRemedy)
-			}
+		if m.Host == nil {
+			continue
+		}
+		if err := fleet.GuardUnbound(m); err != nil {
+			return journal.RecoveryError(refusalCode(unfinished), err.Error(), layout.BindEtcdRemedy)
+		}
+		if slices.Contains(gone, m.Node.Name) {
+			continue
+		}
+		source := layout.DataSource(f.Cluster.DataDir(m.Node), layout.Etcd)
+		if m.Facts.Cluster == "" && slices.Contains(m.Facts.Layout.ForeignData, source) {
+			return journal.RecoveryError(refusalCode(unfinished),
+				m.Node.Name+" was installed again, and "+source+" still has data, which may have the latest writes",
+				"a recovery cannot use that data, and leaves it there. To go on without it, say so with --gone "+m.Node.Name)
+		}
+		if m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.EtcdData == node.EtcdDataMissing {
 			missing = append(missing, m.Node.Name)
 		}
 	}

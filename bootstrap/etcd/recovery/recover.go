@@ -15,6 +15,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/node"
@@ -35,12 +36,16 @@ func Recover(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 
 // guardLost refuses to go on if the cluster has come back since the recovery was planned. The snapshot may have taken
 // minutes.
-func guardLost(ctx context.Context, f *fleet.Fleet, mode mode, p *journal.Recovery) error {
+func guardLost(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 	return f.RunStage("quorum", func(event.Sink) error {
 		if _, err := guardLeader(ctx, f); err != nil {
 			return err
 		}
-		return mode.guardStillGone(ctx, f, p)
+		absent, err := findAbsent(ctx, f, p)
+		if err != nil {
+			return err
+		}
+		return guardNoLife(ctx, f, absent, (*fleet.Machine).ProbeAgain, exit.Failed)
 	})
 }
 

@@ -19,22 +19,31 @@ import (
 // resume checks that the unfinished recovery p may continue, and updates it with the present state of the other control
 // planes.
 func resume(
-	ctx context.Context, f *fleet.Fleet, p *journal.Recovery, from string, givenUp []string,
+	ctx context.Context, f *fleet.Fleet, p *journal.Recovery, absent []*fleet.Machine, opts Options,
 ) (*journal.Recovery, error) {
 	p.Resumed = true
-	if err := guardResume(ctx, f, p, from); err != nil {
+	if err := guardResume(ctx, f, p, opts.From); err != nil {
 		return nil, err
 	}
-	if err := guardMounted(f, givenUp, true); err != nil {
+	if err := guardMounted(f, slices.Concat(opts.Gone, p.GivenUp), true); err != nil {
 		return nil, err
 	}
-	if err := f.RunStage("quorum", func(event.Sink) error { return guardMajorityBack(ctx, f, p, givenUp) }); err != nil {
+	err := f.RunStage("quorum", func(event.Sink) error {
+		if err := guardMajorityBack(ctx, f, p, opts.givenUp(absent, p)); err != nil {
+			return err
+		}
+		return guardNoLife(ctx, f, absent, (*fleet.Machine).Probe, exit.Quorum)
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err := guardNamed(ctx, absent, slices.Concat(opts.Gone, p.GivenUp, p.Silent()), exit.Quorum); err != nil {
 		return nil, err
 	}
 	if err := f.RunStage("data", func(event.Sink) error { return checkAllData(ctx, f, p.Survivor) }); err != nil {
 		return nil, err
 	}
-	p.Reached, p.Others = highestRevision(f, p.Reached), describeOthers(f, p.Survivor)
+	p.Reached, p.Others = highestRevision(f, p.Reached), describeOthers(ctx, f, absent, p.Survivor)
 	return p, nil
 }
 
@@ -86,8 +95,8 @@ func findUsableOthers(
 	ctx context.Context, f *fleet.Fleet, p *journal.Recovery, givenUp ...string,
 ) (back []*fleet.Machine, err error) {
 	var mu sync.Mutex
-	err = fleet.ForEach(f.AllControlPlanes(), func(m *fleet.Machine) error {
-		if m.Node.Name == p.Survivor || m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID() {
+	err = fleet.ForEach(reachedMembers(f), func(m *fleet.Machine) error {
+		if m.Node.Name == p.Survivor {
 			return nil
 		}
 		why, err := admin.ExplainUnusable(ctx, f, m, givenUp)

@@ -11,10 +11,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/node"
@@ -93,7 +95,7 @@ func TestCutOffBeforeItsData(t *testing.T) {
 		r := threePlanes(t)
 		makeHolder(r.Machines[0], map[string]string{"etcd-origin": has})
 		makeHolder(r.Machines[1], map[string]string{"etcd-check": `{"data": true, "revision": 900}`})
-		p, err := resume(t.Context(), r, &journal.Recovery{Survivor: "cp-1", Begun: begun, Revision: 800, Reached: 800, Voters: 3, Forced: true}, "", nil)
+		p, err := resume(t.Context(), r, &journal.Recovery{Survivor: "cp-1", Begun: begun, Revision: 800, Reached: 800, Voters: 3, Forced: true}, r.Machines[2:], Options{Gone: []string{"cp-3"}})
 		if !forced {
 			if err == nil || !strings.Contains(err.Error(), "with cp-1 that is a majority") {
 				t.Errorf("%s: %v", has, err)
@@ -119,6 +121,15 @@ func TestGuardMounted(t *testing.T) {
 	if err := guardMounted(r, []string{"cp-1", "cp-2"}, false); err != nil {
 		t.Errorf("they are given up: %v", err)
 	}
+
+	r.Machines[1].Facts.Layout.EtcdUnbound = true
+	fleettest.WantErrorContains(t, guardMounted(r, []string{"cp-1", "cp-2"}, false), "cp-2: "+layout.EtcdUnbound)
+	_, err := admin.ExplainMissingData(t.Context(), r.Machines[1])
+	fleettest.WantErrorContains(t, err, layout.EtcdUnbound)
+
+	r.Cluster.DataDirectory = "/data"
+	r.Machines[1].Facts = node.Facts{Layout: node.Layout{ForeignData: []string{"/data/etcd"}}}
+	fleettest.WantErrorContains(t, guardMounted(r, []string{"cp-1"}, false), "cp-2 was installed again, and /data/etcd still has data")
 }
 
 // TestGuardLost: while the snapshot was taken, a machine may have come back, or the quorum.
@@ -129,11 +140,11 @@ func TestGuardLost(t *testing.T) {
 	reachable, silent := fleettest.StartSSHServer(t)
 	cp3 := r.Machines[2]
 	cp3.Node.SSHAddress, cp3.Node.SSH = "127.0.0.1", silent
-	if err := guardLost(t.Context(), r, overSSH{}, &journal.Recovery{}); err != nil {
+	if err := guardLost(t.Context(), r, &journal.Recovery{}); err != nil {
 		t.Errorf("nothing has changed: %v", err)
 	}
 	cp3.Node.SSH = reachable
-	if err := guardLost(t.Context(), r, overSSH{}, &journal.Recovery{}); err == nil || !strings.Contains(err.Error(), "cp-3: it answers again") {
+	if err := guardLost(t.Context(), r, &journal.Recovery{}); err == nil || !strings.Contains(err.Error(), "cp-3: it answers over SSH") {
 		t.Errorf("one is back: %v", err)
 	}
 	l := fleettest.NewEtcdLab(t, 0)
@@ -141,7 +152,7 @@ func TestGuardLost(t *testing.T) {
 	m := r.NewMachine(l.Cluster.Nodes[0])
 	m.Host = host.NewLocal()
 	r.Certs, r.Machines, m.Facts.Cluster = l.Certs, []*fleet.Machine{m}, l.Certs.ClusterID()
-	if err := guardLost(t.Context(), r, overSSH{}, &journal.Recovery{}); err == nil || !strings.Contains(err.Error(), "etcd has its quorum") {
+	if err := guardLost(t.Context(), r, &journal.Recovery{}); err == nil || !strings.Contains(err.Error(), "etcd has its quorum") {
 		t.Errorf("all are back: %v", err)
 	}
 }

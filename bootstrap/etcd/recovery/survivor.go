@@ -17,8 +17,8 @@ import (
 
 // checkAllData examines the etcd data on all control planes of the cluster that answer, except the named one.
 func checkAllData(ctx context.Context, f *fleet.Fleet, but string) error {
-	return fleet.ForEach(f.AllControlPlanes(), func(m *fleet.Machine) error {
-		if m.Node.Name == but || m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID() {
+	return fleet.ForEach(reachedMembers(f), func(m *fleet.Machine) error {
+		if m.Node.Name == but {
 			return nil
 		}
 		_, err := admin.CheckData(ctx, m)
@@ -59,7 +59,7 @@ func chooseSurvivor(f *fleet.Fleet, left []string, from string) (*journal.Recove
 		return nil, journal.RecoveryError(exit.Failed, out.Survivor+" has the data, and is not in the file",
 			"put it back into the file until another has joined")
 	}
-	out.Reached, out.Others = highestRevision(f, 0), describeOthers(f, out.Survivor)
+	out.Reached = highestRevision(f, 0)
 	return out, nil
 }
 
@@ -74,15 +74,18 @@ func highestRevision(f *fleet.Fleet, before int64) int64 {
 }
 
 // describeOthers lists the control planes except the survivor, and says what happens to each.
-func describeOthers(f *fleet.Fleet, survivor string) (out []journal.OtherControlPlane) {
-	for _, m := range f.AllControlPlanes() {
+func describeOthers(
+	ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine, survivor string,
+) (out []journal.OtherControlPlane) {
+	reached := slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool { return m.Host == nil })
+	for _, m := range slices.Concat(reached, absent) {
 		if m.Node.Name == survivor {
 			continue
 		}
 		other := journal.OtherControlPlane{Name: m.Node.Name, Address: m.Node.Address.String()}
 		switch {
 		case m.Host == nil:
-			other.Is, other.Silent = "does not answer", true
+			other.Is, other.Silent = m.Probe(ctx).Seen, true
 		case m.Facts.Cluster != f.Certs.ClusterID():
 			other.Is = "is in no cluster, and stays as it is"
 		case m.DataCheck != nil && m.DataCheck.HasData:

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"errors"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -29,7 +30,8 @@ func threePlanes(t *testing.T) *fleet.Fleet {
 		m.Facts.Cluster = r.Certs.ClusterID()
 		r.Cluster.Nodes, r.Machines = append(r.Cluster.Nodes, m.Node), append(r.Machines, m)
 	}
-	r.Machines[2].Host = nil
+	r.Machines[2].Host, r.Machines[2].Node.Address = nil, netip.MustParseAddr("127.0.0.96")
+	r.Cluster.Endpoint = netip.MustParseAddrPort("127.0.0.97:6443") // probes stay on this machine
 	return r
 }
 
@@ -45,9 +47,9 @@ func TestChooseSurvivor(t *testing.T) {
 	}
 	want := []journal.OtherControlPlane{
 		{Name: "cp-1", Address: "10.0.0.11", Is: "its data reaches revision 800, last written to at 2026-03-04 05:06:07 UTC: its etcd and API server are stopped, and the data moved aside"},
-		{Name: "cp-3", Address: "10.0.0.13", Is: "does not answer", Silent: true},
+		{Name: "cp-3", Address: "127.0.0.96", Is: "does not answer", Silent: true},
 	}
-	if diff := cmp.Diff(want, p.Others); diff != "" || p.Survivor != "cp-2" || p.Revision != 80 || p.Reached != 800 || !p.Written.Equal(at.Add(time.Minute)) {
+	if diff := cmp.Diff(want, describeOthers(t.Context(), r, r.Machines[2:], p.Survivor)); diff != "" || p.Survivor != "cp-2" || p.Revision != 80 || p.Reached != 800 || !p.Written.Equal(at.Add(time.Minute)) {
 		t.Errorf("%+v\n%s", p, diff)
 	}
 	if p, err := chooseSurvivor(r, both, "cp-1"); err != nil || p.Survivor != "cp-1" {
@@ -64,7 +66,7 @@ func TestChooseSurvivor(t *testing.T) {
 		t.Errorf("another is named: %+v, %v", p, err)
 	}
 	r.Machines[0].DataCheck.Untried, r.Machines[0].DataCheck.Broken = "", "checksum error"
-	if p, err := chooseSurvivor(r, both, ""); err != nil || p.Survivor != "cp-2" || !strings.Contains(p.Others[0].Is, "cannot start from it (checksum error)") {
+	if p, err := chooseSurvivor(r, both, ""); err != nil || p.Survivor != "cp-2" || !strings.Contains(describeOthers(t.Context(), r, nil, "cp-2")[0].Is, "cannot start from it (checksum error)") {
 		t.Errorf("the other is damaged: %+v, %v", p, err)
 	}
 	r.Cluster.Nodes = r.Cluster.Nodes[:1]

@@ -57,15 +57,16 @@ func (byHand) pastNodes(r *Restore, applied []config.Node) ([]config.Node, error
 
 // judgeFormer can only probe the ports of m, so the user must always confirm that m is dead.
 func (byHand) judgeFormer(ctx context.Context, r *Restore, m *fleet.Machine, confirmed bool) error {
-	if port := fleet.ProbeUnreachable(ctx, r.fleet, m, confirmed); port != 0 {
-		return fleet.UnfitError(m.Node.Name, fmt.Sprintf("it takes connections at %s, port %d", m.Node.Address, port),
+	seen := m.ProbeAgain(ctx)
+	if seen.Runs() {
+		return fleet.UnfitError(m.Node.Name, "it "+seen.Seen,
 			"it may be the cluster: where it serves, nothing need be restored, "+
 				"and two clusters must not run side by side. Else switch it off, or slipway reset on it")
 	}
 	if !confirmed {
 		return fleet.UnfitError(m.Node.Name,
-			fmt.Sprintf("it was a control plane at %s, and whether it is dead or only out of reach cannot be told from here",
-				m.Node.Address),
+			fmt.Sprintf("it was a control plane at %s, and whether it is dead or only out of reach cannot be told from here: it %s",
+				m.Node.Address, seen.Seen),
 			"see to it that it stays off, or was taken off by slipway reset, and say so: --gone "+m.Node.Name)
 	}
 	return nil

@@ -172,7 +172,7 @@ func TestRestoreHereAgain(t *testing.T) {
 func TestJudgeHere(t *testing.T) {
 	r := fleettest.New(t)
 	r.LocalNode, r.Machines = "cp-1", nil
-	m := &fleet.Machine{Node: config.Node{Name: "cp-2", Role: config.ControlPlane, Address: netip.MustParseAddr("127.0.0.94")}}
+	m := r.NewMachine(config.Node{Name: "cp-2", Role: config.ControlPlane, Address: netip.MustParseAddr("127.0.0.94")})
 	fleettest.WantErrorContains(t, (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, false), "cannot be told from here")
 	if err := (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, true); err != nil {
 		t.Error(err)
@@ -198,7 +198,7 @@ func TestJudgeHere(t *testing.T) {
 	if err := (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, true); err != nil {
 		t.Errorf("by now it is somebody else's: %v", err)
 	}
-	fleettest.WantErrorContains(t, (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, false), "it takes connections at 127.0.0.94, port 6443")
+	fleettest.WantErrorContains(t, (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, false), "another cluster takes connections at 127.0.0.94, port 6443")
 	shows.Store(&tls.Config{Certificates: []tls.Certificate{own}})
 	fleettest.WantErrorContains(t, (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, true), "it takes connections at 127.0.0.94, port 6443")
 	j := &journal.Restore{File: "/a.slipway", Kubernetes: "1.29.4", Former: []journal.FormerNode{{Name: "cp-2"}, {Name: "cp-3"}}}

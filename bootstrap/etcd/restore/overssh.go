@@ -64,7 +64,7 @@ func (overSSH) pastNodes(r *Restore, applied []config.Node) ([]config.Node, erro
 	return slices.Concat(applied, r.source.members), nil
 }
 
-// judgeFormer connects to m, so that the restore can stop it. If that fails, m must have no open port, and the user
+// judgeFormer connects to m, so that the restore can stop it. If that fails, m must show no sign of life, and the user
 // must confirm that it is dead.
 func (overSSH) judgeFormer(ctx context.Context, r *Restore, m *fleet.Machine, confirmed bool) error {
 	if m.ConnectErr = m.ReachAnyOwner(ctx); ctx.Err() != nil {
@@ -88,10 +88,12 @@ func (overSSH) judgeFormer(ctx context.Context, r *Restore, m *fleet.Machine, co
 		}
 		return nil
 	}
-	if port := fleet.ProbeControlPlanePorts(ctx, r.fleet, m.Node.Address); port != 0 {
-		return fleet.UnfitError(m.Node.Name,
-			fmt.Sprintf("it still answers at %s, port %d, and cannot be stopped: %v", m.Node.Address, port,
-				m.ConnectErr), "two clusters must not run side by side: make it reachable by SSH, or power it off")
+	if r.copyOf != "" { // the original of a rehearsal keeps running
+		m.Node.BMC = nil
+	}
+	if seen := m.Probe(ctx); seen.Runs() {
+		return fleet.UnfitError(m.Node.Name, "it "+seen.Seen+", and cannot be stopped",
+			"two clusters must not run side by side: "+seen.Remedy)
 	}
 	if !confirmed {
 		return fleet.UnfitError(m.Node.Name,

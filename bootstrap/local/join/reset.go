@@ -3,6 +3,7 @@ package join
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -20,11 +21,13 @@ import (
 type ResetOptions struct {
 	Purge bool // delete etcd's data instead of moving it aside
 	Force bool // reset the machine even if the cluster cannot be reached
+	// BreakLock resets the machine although another operator's operation is unfinished on it.
+	BreakLock bool
 }
 
 // Reset removes this machine from its cluster: it deletes the machine's etcd member and Node, and uninstalls
 // everything that Slipway installed. If the cluster does not answer, Reset changes nothing unless [ResetOptions.Force]
-// is set. Running it again finishes an interrupted reset.
+// is set. It never takes the quorum from etcd. Running it again finishes an interrupted reset.
 func Reset(ctx context.Context, sink event.Sink, o ResetOptions) error {
 	probe, err := fleet.New(new(config.Cluster), sink, fleet.Options{}) // until the cluster is known
 	if err != nil {
@@ -37,7 +40,7 @@ func Reset(ctx context.Context, sink event.Sink, o ResetOptions) error {
 	}
 	op := local.Facts.Operation
 	// An operation that was started on this machine belongs to this operator.
-	if op != nil && !strings.Contains(op.Operator, ":"+declaration.StateDir+" ") && !o.Force {
+	if op != nil && !strings.Contains(op.Operator, ":"+declaration.StateDir+" ") && !o.BreakLock {
 		return lock.UnfinishedError(*op)
 	}
 	c, err := identifyCluster(ctx, local)
@@ -65,15 +68,22 @@ func Reset(ctx context.Context, sink event.Sink, o ResetOptions) error {
 	var peers []*kube.Client
 	err = f.RunStage("leave", func(sink event.Sink) (err error) {
 		peers, err = leaveCluster(ctx, f, m, sink)
-		return err
+		switch {
+		case err == nil, errors.Is(err, errQuorumNeeded), ctx.Err() != nil:
+			return err
+		case !o.Force:
+			return exit.Errorf(exit.Machine, "the cluster could not be told: %w", err).WithRemedy(
+				"nothing was changed on this machine; try again when the cluster answers, or add --force to take the machine " +
+					"apart all the same: then its etcd member and its Node may stay in the cluster until somebody removes them")
+		}
+		fleet.Warn(sink, "the cluster still counts this machine as its own: "+err.Error())
+		if m.Node.Role != config.ControlPlane || !m.Node.Address.IsValid() {
+			return nil
+		}
+		return forceLeaveEtcd(ctx, f, m.Node, sink)
 	})
-	if err != nil && !o.Force {
-		return exit.Errorf(exit.Machine, "the cluster could not be told: %w", err).WithRemedy(
-			"nothing was changed on this machine; try again when the cluster answers, or add --force to take the machine " +
-				"apart all the same: then its etcd member and its Node stay in the cluster until somebody removes them")
-	}
 	if err != nil {
-		fleet.Warn(f.Sink, "the cluster still counts this machine as its own: "+err.Error())
+		return err
 	}
 	err = f.RunParallelStage("reset", f.Machines, func(m *fleet.Machine, sink event.Sink) error {
 		return m.Clean(ctx, o.Purge, sink)

@@ -8,8 +8,10 @@ import (
 	"net/netip"
 	"regexp"
 
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
@@ -65,4 +67,23 @@ func identifyRole(ctx context.Context, m *fleet.Machine) (certs *pki.Set, role c
 		return nil, "", err
 	}
 	return certs, role, certs.SetClusterID(m.Facts.Cluster)
+}
+
+// findControlPlanes adds what a machine that apply has made lacks without a cluster file: its own address, from its
+// certificate, and the control planes, from its copy of the record. Its own member cannot name them once it has left.
+func findControlPlanes(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (err error) {
+	if !m.Node.Address.IsValid() {
+		if m.Node.Address, err = admin.MemberAddress(f.Certs, m.Node.Name); err != nil {
+			return err
+		}
+	}
+	if len(f.Cluster.Nodes) > 0 {
+		return nil
+	}
+	log, err := record.Read(ctx, f)
+	if err != nil {
+		return err
+	}
+	f.Cluster.Nodes = log.ControlPlanes()
+	return nil
 }

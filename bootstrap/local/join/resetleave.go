@@ -23,34 +23,25 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// leaveControlPlane deletes the Node, the etcd member and the declaration's entry of the control plane m, under the
+// leaveControlPlane deletes the etcd member, the Node and the declaration's entry of the control plane m, under the
 // join lock. It works through the other control planes, because m is about to stop, and returns their API clients. It
-// does nothing on the last control plane.
+// does nothing on the last control plane, and refuses if etcd would lose its quorum.
 func leaveControlPlane(
 	ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink,
 ) (peers []*kube.Client, err error) {
-	if !m.Node.Address.IsValid() {
-		address, err := admin.MemberAddress(f.Certs, m.Node.Name)
-		if err != nil {
-			return nil, err
-		}
-		m.Node.Address = address
-	}
-	var voters []etcd.Member // the others
+	var members []etcd.Member
 	err = waitToLeave(ctx, sink,
-		wait.Condition{Name: "the others are found", Node: m.Node.Name, Test: func(ctx context.Context) error {
-			client, members, err := quorumClient(ctx, f, m.Node)
-			if err != nil {
-				return err
-			}
-			voters = slices.DeleteFunc(members, func(o etcd.Member) bool {
-				return o.Learner || o.Peer == components.PeerURL(m.Node)
-			})
-			return client.Close()
+		wait.Condition{Name: "the others are found", Node: m.Node.Name, Test: func(ctx context.Context) (err error) {
+			members, err = listMembers(ctx, f, m.Node)
+			return err
 		}})
 	if err != nil {
 		return leaveUndeclared(ctx, f, m, err)
 	}
+	if err := guardQuorum(ctx, f, m.Node, members); err != nil {
+		return nil, err
+	}
+	voters := otherVoters(members, m.Node)
 	if len(voters) == 0 {
 		return nil, nil
 	}
@@ -69,7 +60,7 @@ func leaveControlPlane(
 	return peers, lock.WithNodeLease(ctx, f, peers, m.Node.Name, func(ctx context.Context) error {
 		return waitToLeave(ctx, sink, wait.Condition{Name: "node and etcd member have left", Node: m.Node.Name,
 			Test: func(ctx context.Context) error {
-				return removeControlPlane(ctx, f, m, peers[0], voters)
+				return removeControlPlane(ctx, f, m, peers[0])
 			}})
 	})
 }
@@ -95,42 +86,32 @@ func leaveUndeclared(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, why 
 	return peers, nil
 }
 
-// removeControlPlane does the deletions of leaveControlPlane. The caller must hold the join lock.
-func removeControlPlane(
-	ctx context.Context, f *fleet.Fleet, m *fleet.Machine, api *kube.Client, voters []etcd.Member,
-) error {
-	if err := api.DeleteNode(ctx, m.Node.Name); err != nil {
-		return err
-	}
-	var reasons []error
-	for _, v := range voters {
-		client, err := f.EtcdAt(m.Node.Name, v.Client)
-		if err != nil {
-			return err
-		}
-		if err = errors.Join(removeMember(ctx, client, components.PeerURL(m.Node)), client.Close()); err == nil {
-			if err := record.Amend(ctx, f, api, "reset", record.Amendment{Removed: m.Node.Name}); err != nil {
-				return err
-			}
-			return declaration.RemoveNode(ctx, f, api, m.Node.Name)
-		}
-		reasons = append(reasons, err)
-	}
-	return errors.Join(reasons...)
-}
-
-// removeMember removes the etcd member with the given peer URL, if there is one.
-func removeMember(ctx context.Context, client *etcd.Client, peer string) error {
-	members, err := client.Members(ctx)
+// removeControlPlane does the deletions of leaveControlPlane. The member goes first, because that may be refused. The
+// caller must hold the join lock.
+func removeControlPlane(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, api *kube.Client) error {
+	members, err := listMembers(ctx, f, m.Node) // others may have left before this machine had the lock
 	if err != nil {
 		return err
 	}
-	for _, other := range members {
-		if other.Peer == peer {
-			return client.RemoveMember(ctx, other.ID)
-		}
+	if err := leaveEtcd(ctx, f, m.Node, members); err != nil {
+		return err
 	}
-	return nil
+	if err := api.DeleteNode(ctx, m.Node.Name); err != nil {
+		return err
+	}
+	if err := record.Amend(ctx, f, api, "reset", record.Amendment{Removed: m.Node.Name}); err != nil {
+		return err
+	}
+	return declaration.RemoveNode(ctx, f, api, m.Node.Name)
+}
+
+// listMembers returns etcd's members, as a member with a quorum knows them.
+func listMembers(ctx context.Context, f *fleet.Fleet, self config.Node) ([]etcd.Member, error) {
+	client, members, err := quorumClient(ctx, f, self)
+	if err != nil {
+		return nil, err
+	}
+	return members, client.Close()
 }
 
 // removeFromBalancers removes m from the other nodes' load balancers. It runs after m is cleaned, because the others
@@ -156,6 +137,9 @@ func leaveCluster(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink ev
 	case m.Facts.Cluster == "" || f.Certs == nil:
 		return nil, nil
 	case m.Node.Role == config.ControlPlane:
+		if err := findControlPlanes(ctx, f, m); err != nil {
+			return nil, err
+		}
 		return leaveControlPlane(ctx, f, m, sink)
 	}
 	return nil, waitToLeave(ctx, sink,

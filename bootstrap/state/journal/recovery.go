@@ -19,7 +19,7 @@ type Recovery struct {
 	Reached  int64               `json:"reached"`            // the highest revision known of any member
 	Base     int64               `json:"base"`               // the revision that the recovered cluster starts at
 	Others   []OtherControlPlane `json:"others"`             // the other control planes
-	GivenUp  []string            `json:"givenUp,omitempty"`  // control planes that the operator has declared lost
+	GivenUp  []string            `json:"givenUp,omitempty"`  // control planes that answer, and whose data the operator has declared lost
 	Voters   int                 `json:"voters"`             // voting members before the recovery; 0 if an older release began it
 	Snapshot string              `json:"snapshot,omitempty"` // path of the snapshot of the survivor's data
 	Forced   bool                `json:"forced"`             // the survivor may be the only member already
@@ -35,6 +35,16 @@ func (p *Recovery) ID() string { return p.Begun.Format("20060102T150405Z") + "-r
 
 // VoterCount returns how many voting members etcd had before the recovery.
 func (p *Recovery) VoterCount() int { return cmp.Or(p.Voters, len(p.Others)+1) }
+
+// Silent returns the names of the other control planes that did not answer when the recovery was planned.
+func (p *Recovery) Silent() (names []string) {
+	for _, o := range p.Others {
+		if o.Silent {
+			names = append(names, o.Name)
+		}
+	}
+	return names
+}
 
 // OtherControlPlane is a control plane, other than the survivor, that a recovery removes from etcd.
 type OtherControlPlane struct {

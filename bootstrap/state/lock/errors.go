@@ -42,5 +42,5 @@ func UnfinishedError(o node.Operation) error {
 	}
 	return heldError(sanitize.Line(o.String())+": it is running, or was interrupted and is unfinished",
 		"that operator finishes it by running it again. If nobody will, use --break-lock with apply, rollback, "+
-			"restore, etcd recover or destroy: the data that it was about to replace may then serve again")
+			"restore, etcd recover, destroy or reset: the data that it was about to replace may then serve again")
 }

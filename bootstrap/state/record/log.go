@@ -10,6 +10,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
 )
@@ -114,6 +115,19 @@ func (l *Log) UpdateCache() error {
 
 // HasState reports whether the record knows the cluster's nodes and version.
 func (l *Log) HasState() bool { return l.last != nil && l.last.State != nil }
+
+// ControlPlanes returns the names and addresses of the control planes that were applied, and have not left.
+func (l *Log) ControlPlanes() (nodes []config.Node) {
+	if !l.HasState() {
+		return nil
+	}
+	for _, n := range l.last.State.Nodes {
+		if n.Role == config.ControlPlane && n.Left == "" {
+			nodes = append(nodes, config.Node{Name: n.Name, Role: n.Role, Address: n.Address})
+		}
+	}
+	return nodes
+}
 
 // Last returns the newest entry. Its serial is 0 if the cluster has no record.
 func (l *Log) Last() Entry {

@@ -36,7 +36,7 @@ func (c *Changes) guardMoved(ctx context.Context) error {
 	for _, member := range c.moved {
 		n, ok := admin.MemberNode(member.Name, member.Peer)
 		reused := slices.ContainsFunc(c.fleet.Cluster.Nodes, func(o config.Node) bool { return o.Address == n.Address })
-		if ok && !reused && votesUnreached(ctx, c.fleet, c.fleet.NewMachine(n)) {
+		if ok && !reused && c.fleet.NewMachine(n).Probe(ctx).Liveness == fleet.Serving {
 			return fleet.UnfitError(n.Name, "its etcd member still votes at "+n.Address.String(),
 				fmt.Sprintf("nothing was changed. Switch the machine at that address off for good, or write address = %q",
 					n.Address))

@@ -3,7 +3,6 @@ package membership
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
@@ -13,7 +12,8 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// removeMember removes m's member from etcd. It refuses if the others would have no quorum.
+// removeMember removes m's member from etcd. It refuses if the others would have no quorum, or if m runs and cannot
+// be stopped.
 func (c *Changes) removeMember(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 	client, members, err := votingClient(ctx, c.fleet)
 	if err != nil {
@@ -24,13 +24,14 @@ func (c *Changes) removeMember(ctx context.Context, m *fleet.Machine, sink event
 	if err := c.findHealthy(ctx); err != nil {
 		return err
 	}
-	if m.Host == nil && votesUnreached(ctx, c.fleet, m) {
-		return fmt.Errorf("it cannot be reached, but it is not dead either, since its etcd member votes: "+
-			"make it reachable, or power it off, and apply again: %w", m.ConnectErr)
-	}
 	member, there := admin.FindMember(members, m.Node)
 	if !there {
 		return nil
+	}
+	if m.Host == nil {
+		if seen := m.ProbeAgain(ctx); seen.Runs() {
+			return fleet.UnfitError(m.Node.Name, "it cannot be reached, but it is not dead either: it "+seen.Seen, seen.Remedy)
+		}
 	}
 	if why := c.refusal(m); why != "" && !member.Learner {
 		return fleet.UnfitError(m.Node.Name, why,
@@ -45,28 +46,6 @@ func (c *Changes) removeMember(ctx context.Context, m *fleet.Machine, sink event
 	delete(c.Healthy, member.Peer)
 	c.Members = slices.DeleteFunc(members, func(o etcd.Member) bool { return o.ID == member.ID })
 	return SaveEntries(c.fleet.Dir, c.Entries)
-}
-
-// votesUnreached reports whether the member of an unreachable machine votes. It asks through the control planes that
-// can be reached.
-func votesUnreached(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) bool {
-	for _, via := range f.ControlPlanes() {
-		if via.Host == nil {
-			continue
-		}
-		through := f.NewMachine(m.Node)
-		through.Host = via.Host
-		client, err := through.Etcd()
-		through.Host = nil // the connection belongs to the other machine
-		if err != nil {
-			continue
-		}
-		err = client.CheckHealthy(ctx)
-		if closing := client.Close(); err == nil && closing == nil {
-			return true
-		}
-	}
-	return false
 }
 
 // removeControlPlane removes a control plane that is no longer declared. Its kubelet knows only the API server on the

@@ -92,9 +92,12 @@ func (j *judge) dataDirectory() {
 			"take the node out of the cluster and add it again", installed, quote(installed)),
 			"its data is in %s, and data_directory cannot change to %s on an installed node",
 			installed, cmp.Or(declared, layout.DataDirectory))
+	case l.ForeignMark != "":
+		j.fail("unmount that disk, and mount the disk of this node; the node then starts by itself",
+			"the disk at its data directory %s is not its own. Its mark says: %s", installed, sanitize.Line(l.ForeignMark))
 	case l.MissingDisk != "" && l.Installed:
 		j.fail(fmt.Sprintf("mount the disk; the node then starts by itself. If the disk is lost, mount another and run: "+
-			"cd %s && mkdir -m 755 containerd kubelet etcd && touch %s %s %s", quote(installed),
+			"cd %s && mkdir -m 755 containerd kubelet etcd && echo %s | tee %s %s %s", quote(installed), quote(l.OwnMark),
 			layout.DataMark("containerd"), layout.DataMark("kubelet"), layout.DataMark("etcd")),
 			"the disk of its data directory %s is not mounted", installed)
 	case l.EtcdUnbound:

@@ -29,10 +29,10 @@ func dataMounts(inv *inventory.Inventory) (out []node.Mount) {
 // It warns of data whose disk is not mounted.
 func mountDataDirectory(ctx context.Context, p *resource.Pass) error {
 	for _, b := range dataMounts(p.Inventory) {
-		if !resource.IsMarkedSource(p.Machine, b.Source) {
+		if !resource.IsMarkedSource(p.Machine, p.Inventory, b.Source) {
 			p.Emit(event.Event{
 				Kind: event.Warning, Subject: b.Source,
-				Message: "is missing or lacks its mark, and is left alone: if its disk is not mounted, the cluster's data stays on that disk",
+				Message: "is missing or lacks this node's mark, and is left alone: if its disk is not mounted, the cluster's data stays on that disk",
 			})
 			continue
 		}
@@ -50,7 +50,7 @@ func mountDataDirectory(ctx context.Context, p *resource.Pass) error {
 // must have been moved aside; it stays on its disk.
 func removeBindMounts(ctx context.Context, p *resource.Pass) error {
 	for _, b := range dataMounts(p.Inventory) {
-		if !resource.IsMarkedSource(p.Machine, b.Source) {
+		if !resource.IsMarkedSource(p.Machine, p.Inventory, b.Source) {
 			continue
 		}
 		if !slices.Contains(keptInSource(p, b), machine.Resolve(p.Path(b.Path))) {

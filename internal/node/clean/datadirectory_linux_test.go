@@ -3,7 +3,9 @@ package clean
 import (
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/slipway/slipway/internal/base/layout"
@@ -65,20 +67,24 @@ func TestCleanKeepsEtcdAndTheOwnersFilesOnTheDataDisk(t *testing.T) {
 	}
 }
 
-func TestCleanKeepsUnmarkedDirectoriesAndArchivesInTheDataDirectory(t *testing.T) {
+func TestCleanKeepsForeignDirectoriesAndArchivesInTheDataDirectory(t *testing.T) {
 	if nodetest.RanWithOwnMounts(t) {
 		return
 	}
 	m := nodetest.NewWithMounts(t)
 	nodetest.Link(t, m, "/mnt/disk", "/data")
 	stays := map[string]bool{
-		"containerd/theirs": true, "etcd/backups/a": true, "kubelet/volumes/a": true,
+		"containerd/theirs": true, "containerd.slipway": true, "etcd/backups/a": true, "kubelet/volumes/a": true,
 		"kubelet/pods/a": false, "etcd/member/wal/0.wal": false, "kubelet.slipway": false, "etcd.slipway": false,
 	}
 	for name := range stays {
 		nodetest.Write(t, m, "/mnt/disk/"+name, "")
 	}
-	inv := &inventory.Inventory{Entries: []*inventory.Entry{
+	const own = "node cp-1 of prod"
+	nodetest.Write(t, m, "/mnt/disk/kubelet.slipway", own+"\n")
+	nodetest.Write(t, m, "/mnt/disk/etcd.slipway", own+"\n")
+	nodetest.Write(t, m, "/mnt/disk/containerd.slipway", "node cp-1 of staging\n")
+	inv := &inventory.Inventory{DataMark: own, Entries: []*inventory.Entry{
 		{ID: node.KindDir.ID("/mnt/disk/etcd/backups"), Created: true}, {ID: node.KindDir.ID("/mnt/disk/kubelet/volumes"), Created: true},
 	}}
 	for _, dir := range layout.DataPaths() {
@@ -88,13 +94,35 @@ func TestCleanKeepsUnmarkedDirectoriesAndArchivesInTheDataDirectory(t *testing.T
 	if err := errors.Join(mountDataDirectory(t.Context(), p), etcddata.MoveAside(m, true), removeBindMounts(t.Context(), p)); err != nil {
 		t.Fatal(err)
 	}
-	nodetest.Write(t, m, layout.Containerd+"/x", "")
-	if resource.BindMount(t.Context(), m, dataMounts(inv)[0]) == nil {
-		t.Error("the script has mounted a directory without a mark")
-	}
 	for name, want := range stays {
 		if nodetest.Has(m, "/mnt/disk/"+name) != want {
 			t.Errorf("%s should stay: %t", name, want)
+		}
+	}
+}
+
+// TestUnitsMountOnlyTheNodesOwnDisk runs the script with which containerd and the kubelet start.
+func TestUnitsMountOnlyTheNodesOwnDisk(t *testing.T) {
+	if nodetest.RanWithOwnMounts(t) {
+		return
+	}
+	m := nodetest.NewWithMounts(t)
+	nodetest.Write(t, m, "/data/kubelet/x", "")
+	nodetest.Write(t, m, layout.Kubelet+"/hidden", "")
+	const own = "node cp-1 of prod (ID 12)."
+	if err := inventory.Write(m, &inventory.Inventory{DataMark: own}); err != nil {
+		t.Fatal(err)
+	}
+	script := node.Mount{Path: m.Path(layout.Kubelet), Source: m.Path("/data/kubelet")}.Script()
+	script = strings.ReplaceAll(script, node.InventoryFile, m.Path(node.InventoryFile))
+	mounts := func() bool { return exec.Command("sh", "-ec", script).Run() == nil }
+	if mounts() {
+		t.Error("the script has mounted a directory without a mark")
+	}
+	for _, mark := range []string{"", "node cp-1 of prod (ID 1).\n", "node cp-2 of prod (ID 12).\n", own + "\n"} {
+		nodetest.Write(t, m, "/data/kubelet.slipway", mark)
+		if got, want := mounts(), mark == own+"\n"; got != want {
+			t.Errorf("with the mark %q: mounted is %t, want %t", mark, got, want)
 		}
 	}
 }

@@ -132,8 +132,11 @@ func inspectSource(m machine.Machine, inv *inventory.Inventory, b node.Mount, l 
 			l.ForeignData = append(l.ForeignData, b.Source)
 		}
 		return err
-	case !resource.IsMarkedSource(m, b.Source):
-		l.MissingDisk = filepath.Dir(b.Source)
+	case !resource.IsMarkedSource(m, inv, b.Source):
+		l.MissingDisk, l.OwnMark = filepath.Dir(b.Source), inv.DataMark
+		if found := m.FirstLine(layout.DataMark(b.Source)); found != inv.DataMark {
+			l.ForeignMark = cmp.Or(l.ForeignMark, found)
+		}
 	case b.Path == layout.Etcd && m.Exists(b.Source+"/member"):
 		mounted, err := resource.IsMounted(m, b.Source, b.Path)
 		l.EtcdUnbound = !mounted

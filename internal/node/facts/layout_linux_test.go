@@ -26,7 +26,7 @@ func TestLayoutFollowsMountOptionsUntilTheNodeIsInstalled(t *testing.T) {
 		}
 	}
 	gather := func(dataDirectory string, entries ...*inventory.Entry) node.Layout {
-		l, err := gatherLayout(t.Context(), m, &inventory.Inventory{Entries: entries}, node.FactsRequest{DataDirectory: dataDirectory}, false)
+		l, err := gatherLayout(t.Context(), m, &inventory.Inventory{DataMark: "this node's", Entries: entries}, node.FactsRequest{DataDirectory: dataDirectory}, false)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -61,7 +61,11 @@ func TestLayoutFollowsMountOptionsUntilTheNodeIsInstalled(t *testing.T) {
 	if l = gather("/disk", begun...); l.MissingDisk != "/disk" || l.EtcdUnbound || !slices.Equal(l.ForeignData, []string{"/disk/kubelet"}) {
 		t.Errorf("the owner's directories: %+v", l)
 	}
-	nodetest.Write(t, m, layout.DataMark("/disk/etcd"), "")
+	nodetest.Write(t, m, layout.DataMark("/disk/etcd"), "another node's\n")
+	if l = gather("/disk", begun...); l.MissingDisk != "/disk" || l.EtcdUnbound || l.ForeignMark != "another node's" {
+		t.Errorf("the disk of another node: %+v", l)
+	}
+	nodetest.Write(t, m, layout.DataMark("/disk/etcd"), "this node's\n")
 	if l = gather("/disk", begun...); l.MissingDisk != "" || !l.EtcdUnbound || len(l.UnsafePaths) > 0 {
 		t.Errorf("etcd's data is not bound: %+v", l)
 	}

@@ -30,6 +30,8 @@ type Inventory struct {
 	Node        string    `json:"node"`
 	Entries     []*Entry  `json:"entries"`         // in the order in which they were first converged
 	Found       *Baseline `json:"found,omitempty"` // the machine before its first converge
+	// DataMark is the line in each [layout.DataMark] of this node. It stays the same if the cluster gets a new ID.
+	DataMark string `json:"dataMark,omitempty"`
 }
 
 // Entry records one resource that Slipway manages, and what is needed to undo it.

@@ -16,14 +16,15 @@ import (
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/etcddata"
 	"github.com/slipway/slipway/internal/node/files"
+	"github.com/slipway/slipway/internal/node/inventory"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// IsMarkedSource reports whether source is a real directory with its [layout.DataMark]. Without the mark, it may be the
-// owner's directory on another disk.
-func IsMarkedSource(m machine.Machine, source string) bool {
+// IsMarkedSource reports whether source is a real directory with the [layout.DataMark] of the node that has inv. Without
+// that mark, it may be on another disk, and belong to the machine's owner or to another cluster.
+func IsMarkedSource(m machine.Machine, inv *inventory.Inventory, source string) bool {
 	info, err := os.Lstat(m.Path(source))
-	return err == nil && info.IsDir() && m.Exists(layout.DataMark(source))
+	return err == nil && info.IsDir() && inv.DataMark != "" && m.FirstLine(layout.DataMark(source)) == inv.DataMark
 }
 
 // HoldsForeignData reports whether the source of b, which Slipway has not made yet, holds the files of others.
@@ -100,15 +101,15 @@ func isOnlyWritableBy(info fs.FileInfo, user int) bool {
 }
 
 // prepareSource checks the source of b in the data directory. Unless made is set, it creates the source and its mark.
-func prepareSource(m machine.Machine, b node.Mount, made bool) error {
+func prepareSource(m machine.Machine, inv *inventory.Inventory, b node.Mount, made bool) error {
 	unsafe, err := FindUnsafePath(m, b)
 	switch {
 	case err != nil:
 		return err
 	case unsafe != nil:
 		return fmt.Errorf("%s must be a directory that only root can write to: slipway plan shows the remedy", unsafe.Path)
-	case made && !IsMarkedSource(m, b.Source):
-		return fmt.Errorf("%s or %s is missing: mount its disk", b.Source, layout.DataMark(b.Source))
+	case made && !IsMarkedSource(m, inv, b.Source):
+		return fmt.Errorf("%s or %s is missing, or belongs to another node: mount this node's disk", b.Source, layout.DataMark(b.Source))
 	case made:
 		return nil
 	}
@@ -120,6 +121,9 @@ func prepareSource(m machine.Machine, b node.Mount, made bool) error {
 	if err := durable.MkdirAll(m.Path(b.Source), 0o755); err != nil {
 		return err
 	}
-	return files.ReplacePrivate(m.Path(layout.DataMark(b.Source)),
-		[]byte("Slipway uses and empties "+b.Source+" only while this file is there.\n"))
+	if inv.DataMark == "" {
+		inv.DataMark = fmt.Sprintf("This directory belongs to node %s of the Slipway cluster %s (ID %s).",
+			inv.Node, inv.ClusterName, inv.Cluster)
+	}
+	return files.ReplacePrivate(m.Path(layout.DataMark(b.Source)), []byte(inv.DataMark+"\n"))
 }

@@ -51,7 +51,7 @@ func (b mount) diff(_ context.Context, p *Pass) (*node.Change, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !mounted || b.Source != b.Path && !IsMarkedSource(p.Machine, b.Source) {
+	if !mounted || b.Source != b.Path && !IsMarkedSource(p.Machine, p.Inventory, b.Source) {
 		return &node.Change{Action: node.Create, After: "a bind mount of " + b.Source + " that allows programs"}, nil
 	}
 	var st unix.Statfs_t
@@ -82,7 +82,7 @@ func (b mount) apply(ctx context.Context, p *Pass) error {
 		return fmt.Errorf("its data is in %s, and cannot move to %s", e.Source, b.Source)
 	}
 	if b.Source != b.Path {
-		if err := prepareSource(p.Machine, *b.Mount, e.Made); err != nil {
+		if err := prepareSource(p.Machine, p.Inventory, *b.Mount, e.Made); err != nil {
 			return err
 		}
 	}
@@ -101,9 +101,10 @@ func (b mount) apply(ctx context.Context, p *Pass) error {
 	return BindMount(ctx, p.Machine, *b.Mount)
 }
 
-// BindMount makes the mount unless it exists. Both of its directories must exist.
+// BindMount makes the mount unless it exists. Both of its directories must exist, and the caller must have checked
+// the source with [IsMarkedSource].
 func BindMount(ctx context.Context, m machine.Machine, b node.Mount) error {
-	_, err := machine.Output(ctx, nil, "sh", "-ec", node.Mount{Path: m.Path(b.Path), Source: m.Path(b.Source)}.Script())
+	_, err := machine.Output(ctx, nil, "sh", "-ec", node.Mount{Path: m.Path(b.Path), Source: m.Path(b.Source)}.BindScript())
 	return err
 }
 

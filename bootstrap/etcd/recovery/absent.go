@@ -1,0 +1,170 @@
+package recovery
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// A control plane is absent if the command has no connection to it. A recovery cannot stop its etcd, and cannot read its
+// data. If the absent ones live, they may be the cluster, and the survivor the one that is cut off.
+
+// findAbsent returns the absent control planes. It includes members that neither the file nor the record knows at their
+// addresses. kept is the unfinished recovery, or empty.
+func findAbsent(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery) ([]*fleet.Machine, error) {
+	absent := slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool { return m.Host != nil })
+	members, err := listMemberNodes(ctx, f, kept)
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range members {
+		if admin.MachineOf(f, n) == nil {
+			n.SSH = f.Cluster.SSH
+			absent = append(absent, f.NewMachine(n))
+		}
+	}
+	return absent, nil
+}
+
+// listMemberNodes returns the other nodes of the unfinished recovery, or else those of all members that the connected
+// control planes know. There are none if no member answers.
+func listMemberNodes(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery) (out []config.Node, err error) {
+	for _, o := range kept.Others {
+		address, err := netip.ParseAddr(o.Address)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, config.Node{Name: o.Name, Role: config.ControlPlane, Address: address})
+	}
+	if len(out) > 0 {
+		return out, nil
+	}
+	for _, m := range reachedMembers(f) {
+		members, _, err := admin.AskMember(ctx, f, m)
+		if err != nil { // no member runs on m
+			continue
+		}
+		nodes, err := admin.MemberNodes(members)
+		if err != nil {
+			return nil, fleet.NodeError(m.Node.Name, err)
+		}
+		for _, n := range nodes {
+			if !slices.ContainsFunc(out, func(o config.Node) bool { return o.Address == n.Address }) {
+				out = append(out, n)
+			}
+		}
+	}
+	return out, nil
+}
+
+// reachedMembers returns the connected control planes that belong to the cluster.
+func reachedMembers(f *fleet.Fleet) []*fleet.Machine {
+	return slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool {
+		return m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID()
+	})
+}
+
+// guardGoneNames refuses names in --gone that are no control plane, or whose member runs on a connected machine.
+func guardGoneNames(ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine, gone []string) error {
+	known := slices.Compact(slices.Sorted(slices.Values(fleet.Names(slices.Concat(f.AllControlPlanes(), absent)))))
+	for _, name := range gone {
+		if !slices.Contains(known, name) {
+			return journal.RecoveryError(exit.Failed, "--gone names "+name+", which is no control plane",
+				"expected of "+fleet.JoinWithAnd(known))
+		}
+	}
+	for _, m := range reachedMembers(f) {
+		if !slices.Contains(gone, m.Node.Name) {
+			continue
+		}
+		if _, _, err := admin.AskMember(ctx, f, m); err == nil {
+			return journal.RecoveryError(exit.Failed, "--gone names "+m.Node.Name+", whose etcd member runs",
+				"leave it out; if its data is no good all the same, stop it there first: "+
+					"mv /etc/kubernetes/manifests/etcd.yaml /root/")
+		}
+	}
+	return nil
+}
+
+// guardNoLife refuses if an absent control plane shows a sign of life, or if an API server is ready at the endpoint. No
+// flag overrides that. probe is [fleet.Machine.Probe] or [fleet.Machine.ProbeAgain], and code the exit code.
+func guardNoLife(
+	ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine,
+	probe func(*fleet.Machine, context.Context) fleet.Presence, code int,
+) error {
+	err := fleet.ForEach(absent, func(m *fleet.Machine) error {
+		if fleet.IsForeign(m.ConnectErr) { // the machine has said itself that it is another node
+			return nil
+		}
+		switch seen := probe(m, ctx); {
+		case seen.Liveness == fleet.Serving:
+			return journal.RecoveryError(code, "it "+seen.Seen+": etcd has its quorum, and a recovery would lose its writes",
+				servingRemedy(f, code))
+		case seen.Runs():
+			return journal.RecoveryError(code, "it "+seen.Seen+", so its etcd may have the latest writes", seen.Remedy)
+		}
+		return ctx.Err()
+	})
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(reachedMembers(f), func(m *fleet.Machine) bool { return m.IsServing(ctx) }) {
+		return nil // an unfinished recovery has started the survivor, which answers at the endpoint
+	}
+	if endpoint := f.ServingEndpoint(ctx); endpoint != "" {
+		return journal.RecoveryError(code,
+			"an API server is ready at "+endpoint+": etcd has its quorum elsewhere, and a recovery would lose its writes",
+			servingRemedy(f, code))
+	}
+	return ctx.Err()
+}
+
+// servingRemedy is the remedy if etcd has its quorum on control planes that the command cannot reach.
+func servingRemedy(f *fleet.Fleet, code int) string {
+	remedy := "nothing needs to be recovered. Repair the way between the control planes, at port 2380"
+	if f.LocalNode == "" {
+		remedy += ", and the SSH login to each; check that " + f.Cluster.File + " is up to date"
+	}
+	if code == exit.Quorum {
+		remedy += ". Then cancel the recovery: " + f.CommandLine("etcd recover") + " --abandon"
+	}
+	return remedy
+}
+
+// guardNamed refuses if an absent control plane is neither proven off nor in named.
+func guardNamed(ctx context.Context, absent []*fleet.Machine, named []string, code int) error {
+	var unnamed, evidence []string
+	for _, m := range absent {
+		if slices.Contains(named, m.Node.Name) {
+			continue
+		}
+		if seen := m.Probe(ctx); seen.Liveness != fleet.Off {
+			unnamed = append(unnamed, m.Node.Name)
+			evidence = append(evidence, m.Node.Name+" "+seen.Seen)
+		}
+	}
+	if len(unnamed) == 0 {
+		return nil
+	}
+	return journal.RecoveryError(code,
+		fmt.Sprintf("whether %s are dead or only cut off cannot be told from here: %s",
+			fleet.JoinWithAnd(unnamed), strings.Join(evidence, "; ")),
+		"if they run elsewhere, they are the cluster. Make sure that they are off for good, and say so with --gone "+
+			strings.Join(slices.Compact(slices.Sorted(slices.Values(slices.Concat(named, unnamed)))), ","))
+}
+
+// refusalCode returns the exit code of a refusal: [exit.Quorum] if a recovery is unfinished.
+func refusalCode(unfinished bool) int {
+	if unfinished {
+		return exit.Quorum
+	}
+	return exit.Failed
+}

@@ -1,0 +1,147 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/slipway/slipway/distro/kube/bmc"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// Liveness says what the signs of life prove about a machine. A larger value outweighs a smaller one.
+type Liveness int
+
+const (
+	// Silent means that the machine shows no sign of life. It may be dead, or cut off.
+	Silent Liveness = iota
+	// Untested means that SSH failed before it reached the machine, as with a broken bastion.
+	Untested
+	// Off means that the machine runs nothing of this node: its BMC reports Off, or it was installed again.
+	Off
+	// Alive means that the machine runs.
+	Alive
+	// Serving means that its etcd member votes, or its API server is ready. So etcd has a quorum.
+	Serving
+)
+
+// Presence is what a command has seen of a machine to which it has no connection.
+type Presence struct {
+	Liveness Liveness
+	// Seen is the evidence, as one line that follows the node's name: "takes connections at 10.0.0.12, port 2379".
+	Seen string
+	// Remedy says how to get past a machine that is not [Silent] or [Off].
+	Remedy string
+}
+
+// Runs reports whether the machine has shown a sign of life.
+func (p Presence) Runs() bool { return p.Liveness >= Alive }
+
+// Probe looks for signs of life from m, whose login has failed with m.ConnectErr or was not possible. It judges that
+// error, asks the BMC, and tries the ports of etcd and the API server from here and from each connected machine. It takes
+// some seconds if m is dead, and changes nothing. Later calls return the first result.
+func (m *Machine) Probe(ctx context.Context) Presence {
+	if m.presence == nil {
+		m.presence = new(m.weighSigns(ctx, judgeLogin(m.ConnectErr)))
+	}
+	return *m.presence
+}
+
+// probeTimeout limits each login and the command that look for a sign of life. Time on the operator's side, as for
+// ssh -G or in the queue of the ProxyCommands, does not count.
+const probeTimeout = 5 * time.Second
+
+// ProbeAgain is like [Machine.Probe], but first tries a new login, and never returns an earlier result. It leaves m as
+// it is.
+func (m *Machine) ProbeAgain(ctx context.Context) Presence {
+	if m.fleet.LocalNode != "" || !m.Node.Address.IsValid() { // SSH cannot reach it
+		return m.weighSigns(ctx, judgeLogin(nil))
+	}
+	other := &Machine{fleet: m.fleet, Node: m.Node}
+	other.Node.SSH.Timeout = min(cmp.Or(m.Node.SSH.Timeout, probeTimeout), probeTimeout)
+	if err := other.connect(ctx, false); err != nil {
+		return m.weighSigns(ctx, judgeLogin(err))
+	}
+	defer other.disconnect(nil)
+	within, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	if other.ReadOwner(within) == nil && other.CheckOwner() != nil {
+		return m.weighSigns(ctx, judgeLogin(other.CheckOwner()))
+	}
+	return m.weighSigns(ctx, Presence{Alive, "answers over SSH", "to give the machine up, switch it off; then run this again"})
+}
+
+// weighSigns returns the strongest of login and the other signs of life.
+func (m *Machine) weighSigns(ctx context.Context, login Presence) Presence {
+	signs := []Presence{login}
+	if m.Node.BMC != nil && !IsCopy(m.fleet) { // a copy's BMCs are the original's
+		signs = append(signs, askBMC(ctx, m.Node))
+	}
+	if m.Node.Role == config.ControlPlane && login.Liveness != Off { // otherwise another node listens there
+		signs = append(signs, probePorts(ctx, m)...)
+	}
+	strongest := login
+	for _, sign := range signs[1:] {
+		switch {
+		case sign.Liveness > strongest.Liveness:
+			strongest = sign
+		case sign.Liveness == Silent && strongest.Liveness < Off:
+			strongest.Seen += ", and " + sign.Seen
+		}
+	}
+	strongest.Seen = sanitize.Line(strongest.Seen)
+	return strongest
+}
+
+// repairLogin is the remedy for a machine that may run, and that the command cannot log in to.
+const repairLogin = "repair the SSH login, or switch the machine off; then run this again"
+
+// judgeLogin returns what the error of a login says about the machine. err is nil if no login was tried.
+func judgeLogin(err error) Presence {
+	silence, silent := errors.AsType[*host.UnreachableError](err)
+	key, wrongKey := errors.AsType[*host.HostKeyError](err)
+	switch {
+	case err == nil:
+		return Presence{Liveness: Silent, Seen: "does not answer"}
+	case IsForeign(err):
+		return Presence{Liveness: Off, Seen: "is another node by now"}
+	case host.IsInconclusive(err):
+		return Presence{Untested, fmt.Sprintf("may be running (%v)", err), repairLogin}
+	case stalledAfterHandshake(err):
+		return Presence{Alive, fmt.Sprintf("answers over SSH, and then stalls (%s)", silence.Phase), repairLogin}
+	case silent:
+		return Presence{Liveness: Silent, Seen: fmt.Sprintf("does not answer (%s: %v)", silence.Phase, silence.Err)}
+	case wrongKey && key.Known != "":
+		return Presence{Liveness: Silent, Seen: "has another SSH host key at its address"}
+	}
+	return Presence{Alive, fmt.Sprintf("may be running: the SSH login fails (%v)", err), repairLogin}
+}
+
+// stalledAfterHandshake reports whether a machine has proved its host key and then stopped answering, as one with a
+// hanging disk does. Earlier failures are no sign of life: a forwarded port accepts connections for a machine that is
+// off.
+func stalledAfterHandshake(err error) bool {
+	e, ok := errors.AsType[*host.UnreachableError](err)
+	return ok && e.Phase != host.PhaseConnect && e.Phase != host.PhaseHandshake
+}
+
+// askBMC returns what n's BMC says. A dead machine's BMC may be dead, too, so an error proves nothing.
+func askBMC(ctx context.Context, n config.Node) Presence {
+	var state bmc.Machine
+	b, err := ReadBMCLogin(n)
+	if err == nil {
+		state, err = b.Read(ctx)
+	}
+	switch {
+	case err != nil:
+		return Presence{Liveness: Silent, Seen: "its BMC does not confirm that it is off: " + err.Error()}
+	case state.Power == bmc.Off:
+		return Presence{Liveness: Off, Seen: "is off, as its BMC reports"}
+	}
+	return Presence{Alive, "is not off, as its BMC reports",
+		"switch the machine off, and run this again. While the node is in the cluster file: slipway power off " + n.Name}
+}

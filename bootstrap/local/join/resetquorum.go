@@ -1,0 +1,106 @@
+package join
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// errQuorumNeeded matches the refusal to reset a control plane without which etcd has no quorum. --force does not
+// override it.
+var errQuorumNeeded = errors.New("etcd needs this member for its quorum")
+
+// otherVoters returns the voters among members, without the one on self.
+func otherVoters(members []etcd.Member, self config.Node) []etcd.Member {
+	return slices.DeleteFunc(slices.Clone(members), func(o etcd.Member) bool {
+		return o.Learner || o.Peer == components.PeerURL(self)
+	})
+}
+
+// guardQuorum returns an [errQuorumNeeded] unless a majority of the other voters is healthy. It returns nil if self is
+// no voter, or the only one.
+func guardQuorum(ctx context.Context, f *fleet.Fleet, self config.Node, members []etcd.Member) error {
+	votes := slices.ContainsFunc(members, func(o etcd.Member) bool { return !o.Learner && o.Peer == components.PeerURL(self) })
+	others := otherVoters(members, self)
+	if !votes || len(others) == 0 {
+		return nil
+	}
+	var down []string
+	for _, o := range others {
+		if checkVoter(ctx, f, self, o) != nil {
+			down = append(down, o.Name)
+		}
+	}
+	healthy := len(others) - len(down)
+	if healthy > len(others)/2 || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	remove := "slipway etcd remove " + down[0]
+	if !fleet.FileExists(declaration.File) {
+		remove += " -f FILE, where the cluster file is"
+	}
+	return exit.New(exit.Quorum,
+		fmt.Sprintf("etcd would lose its quorum without %s: of the other %d voters, %d are healthy; no vote from %s",
+			self.Name, len(others), healthy, fleet.JoinWithAnd(down)),
+		"nothing was changed. Bring "+fleet.JoinWithAnd(down)+" back first. A member that is gone for good is removed by "+remove,
+	).WithKind(errQuorumNeeded)
+}
+
+// checkVoter returns nil if the member serves a read that needs a quorum.
+func checkVoter(ctx context.Context, f *fleet.Fleet, self config.Node, member etcd.Member) error {
+	client, err := f.EtcdAt(self.Name, member.Client)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	return client.CheckHealthy(ctx)
+}
+
+// leaveEtcd removes the member on self through another voter, unless [guardQuorum] refuses. It does nothing if self is
+// no member, or the only voter.
+func leaveEtcd(ctx context.Context, f *fleet.Fleet, self config.Node, members []etcd.Member) error {
+	own, isMember := admin.FindMember(members, self)
+	if !isMember {
+		return nil
+	}
+	if err := guardQuorum(ctx, f, self, members); err != nil {
+		return err
+	}
+	var reasons []error
+	for _, v := range otherVoters(members, self) {
+		client, err := f.EtcdAt(self.Name, v.Client)
+		if err != nil {
+			return err
+		}
+		if err = errors.Join(client.RemoveMember(ctx, own.ID), client.Close()); err == nil {
+			return nil
+		}
+		reasons = append(reasons, err)
+	}
+	return errors.Join(reasons...)
+}
+
+// forceLeaveEtcd takes the member on self out of etcd without the API and its lock. A member that is cleaned away, and
+// not removed, would count against the quorum. It does nothing if no member with a quorum answers.
+func forceLeaveEtcd(ctx context.Context, f *fleet.Fleet, self config.Node, sink event.Sink) error {
+	members, err := listMembers(ctx, f, self)
+	if err != nil {
+		return ctx.Err()
+	}
+	if err := guardQuorum(ctx, f, self, members); err != nil { // a refusal needs no retries
+		return err
+	}
+	return waitToLeave(ctx, sink, wait.Condition{Name: "its etcd member has left", Node: self.Name,
+		Test: func(ctx context.Context) error { return leaveEtcd(ctx, f, self, members) }})
+}

@@ -1,0 +1,40 @@
+package join
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+)
+
+// TestResetKeepsTheQuorum resets cp-1 while cp-3 is dead. No API server runs, so a change of the API would fail the test.
+func TestResetKeepsTheQuorum(t *testing.T) {
+	l := fleettest.NewEtcdLab(t, 0)
+	f := l.LocalFleet()
+	f.Certs = l.Certs
+	m := f.DeclareLocal(l.Cluster.Nodes[0])
+	m.Facts.Cluster = l.Certs.ClusterID()
+	dead := l.Running["cp-3"].Server.MemberID()
+	l.Stop("cp-3")
+
+	_, err := leaveCluster(t.Context(), f, m, event.Discard)
+	if !errors.Is(err, errQuorumNeeded) || !strings.Contains(exit.Remedy(err), "slipway etcd remove cp-3") {
+		t.Fatalf("got %v, want a refusal that names cp-3", err)
+	}
+	if err := forceLeaveEtcd(t.Context(), f, m.Node, event.Discard); !errors.Is(err, errQuorumNeeded) {
+		t.Fatalf("with --force: got %v, want the same refusal", err)
+	}
+
+	if _, err := l.RawClient().MemberRemove(t.Context(), uint64(dead)); err != nil {
+		t.Fatal(err)
+	}
+	if err := forceLeaveEtcd(t.Context(), f, m.Node, event.Discard); err != nil {
+		t.Fatalf("after the remedy: %v", err)
+	}
+	if members := l.Running["cp-2"].Server.Cluster().Members(); len(members) != 1 || members[0].Name != "cp-2" {
+		t.Errorf("the members are %v, want only cp-2", members)
+	}
+}
