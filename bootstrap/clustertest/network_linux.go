@@ -111,14 +111,18 @@ func (w *World) listener(from *machine, address string) (serve func(net.Conn), e
 		return func(net.Conn) {}, nil
 	case strings.HasSuffix(address, ":2380") && w.memberOn(to) != nil:
 		list, err := json.Marshal(w.clusters[to.data.token].list())
-		return serveHTTPS(to, layout.EtcdKeys+"/peer", list), err
+		return serveHTTPS(to, layout.EtcdKeys+"/peer", http.StatusOK, list), err
 	case strings.HasSuffix(address, ":6443") && to != nil && to.works(layout.APIServer):
-		return serveHTTPS(to, layout.PKI+"/apiserver", nil), nil
+		code := http.StatusOK
+		if !w.servesAPI(to) {
+			code = http.StatusInternalServerError
+		}
+		return serveHTTPS(to, layout.PKI+"/apiserver", code, nil), nil
 	case strings.HasSuffix(address, ":53") && from.proxies():
 		return serveDNS, nil
 	case api >= 0 && slices.ContainsFunc(w.machines, balances),
 		api >= 0 && address == serviceIP+":6443" && from.proxies():
-		return serveHTTPS(w.machines[api], layout.PKI+"/apiserver", nil), nil
+		return serveHTTPS(w.machines[api], layout.PKI+"/apiserver", http.StatusOK, nil), nil
 	}
 	return nil, fmt.Errorf("%s: %w", address, errRefused)
 }
@@ -126,8 +130,8 @@ func (w *World) listener(from *machine, address string) (serve func(net.Conn), e
 // Endpoint is the shared address of a cluster file, unless a test moves it.
 const Endpoint = "10.0.0.100:6443"
 
-// serveHTTPS answers one request with body, and shows the certificate that m has at pair.
-func serveHTTPS(m *machine, pair string, body []byte) func(net.Conn) {
+// serveHTTPS answers one request with that status code and body, and shows the certificate that m has at pair.
+func serveHTTPS(m *machine, pair string, code int, body []byte) func(net.Conn) {
 	cert, key := m.file(pair+".crt"), m.file(pair+".key")
 	return func(conn net.Conn) { // the client reports any failure
 		conn = tls.Server(conn, &tls.Config{
@@ -138,7 +142,7 @@ func serveHTTPS(m *machine, pair string, body []byte) func(net.Conn) {
 			},
 		})
 		if _, err := http.ReadRequest(bufio.NewReader(conn)); err == nil {
-			fmt.Fprintf(conn, "HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
+			fmt.Fprintf(conn, "HTTP/1.1 %d %s\r\nContent-Length: %d\r\n\r\n%s", code, http.StatusText(code), len(body), body)
 			_, _ = io.Copy(io.Discard, conn)
 		}
 	}
