@@ -17,6 +17,7 @@ const (
 
 // largePackages are the exceptions, with their reasons.
 var largePackages = map[string]string{
+	"bootstrap/fleet":      "a file for each kind of request to a machine",
 	"cmd/slipway":          "a file for each command",
 	"components":           "a file for each component",
 	"internal/config":      "a file for each block of the cluster file",
