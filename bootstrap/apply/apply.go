@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/keys"
@@ -57,6 +58,7 @@ type Apply struct {
 	// Plan sets the other fields. The steps get what they need from them when they are made.
 	change          *journal.VersionChange // nil if the Kubernetes version stays
 	takingOver      bool                   // a takeover from kubeadm begins, or is unfinished
+	kubeadmObjects  []plan.Object          // those that the takeover deletes
 	down            error                  // why no API server answers; nil if one does, or if none ever has
 	nodes           rollout.Nodes
 	desired         *components.Input
@@ -104,7 +106,13 @@ func (a *Apply) Run(ctx context.Context, p *plan.Plan) error {
 		if err := a.begin(ctx); err != nil {
 			return err
 		}
-		return a.endRecord(ctx, step.Run(ctx, a.fleet, p.Steps))
+		if err := a.endRecord(ctx, step.Run(ctx, a.fleet, p.Steps)); err != nil {
+			return err
+		}
+		if len(p.Members) > 0 {
+			admin.PruneSnapshots(a.fleet, admin.BeforeMembers)
+		}
+		return nil
 	})
 }
 

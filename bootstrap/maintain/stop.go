@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/maintenance"
@@ -90,7 +91,10 @@ func PlanStop(ctx context.Context, f *fleet.Fleet, o StopOptions) (*Stop, error)
 	run := last.Run
 	last.Run = func(ctx context.Context) error {
 		err := run(ctx)
-		return errors.Join(append(s.failures, err)...)
+		if err = errors.Join(append(s.failures, err)...); err == nil {
+			admin.PruneSnapshots(f, admin.BeforeStop)
+		}
+		return err
 	}
 	return out, nil
 }

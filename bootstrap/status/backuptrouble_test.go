@@ -3,6 +3,7 @@ package status
 import (
 	"context"
 	"os"
+	"path/filepath"
 	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -12,6 +13,7 @@ import (
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/backup/store/storetest"
 	"github.com/slipway/slipway/internal/base/scratch"
+	"github.com/slipway/slipway/internal/node"
 )
 
 // replacesArchives: what a cluster has written is its own, and what another of its authority has is so once somebody
@@ -128,5 +130,21 @@ func fails(l *fleettest.EtcdLab, makers []*schedule.Runner, server *storetest.Se
 	}
 	if s := toldOfBackups(l); len(s.Problems) > 0 {
 		t.Errorf("%+v", s.Problems)
+	}
+}
+
+// sparesForRestore: no archive is deleted while a restore is unfinished. An apply needs none.
+func sparesForRestore(l *fleettest.EtcdLab, m *schedule.Runner) {
+	t := l.T
+	m.Operation = filepath.Join(t.TempDir(), "operation.json")
+	for _, command := range []string{node.RestoreCommand, node.ApplyCommand} {
+		if err := os.WriteFile(m.Operation, []byte(`{"verb": "`+command+`"}`), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		m.Due = sinceNow()
+		turn, err := m.Backup(context.Background())
+		if err != nil || turn == nil || (len(turn.Deleted) == 0) != (command == node.RestoreCommand) {
+			t.Fatalf("during %s: %+v, %v", command, turn, err)
+		}
 	}
 }

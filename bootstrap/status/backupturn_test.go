@@ -127,6 +127,7 @@ func TestBackupsInTurn(t *testing.T) {
 	waitsForTheDead(l, makers[0])
 	starves(l, makers[0])
 	forgets(l, makers[0])
+	sparesForRestore(l, makers[0])
 	fails(l, makers, server)
 }
 

@@ -143,5 +143,8 @@ func (f *undeleteFlags) apply(ctx context.Context, p *undelete.Plan, client *kub
 		}
 		return write(ctx)
 	})
+	if err == nil {
+		admin.PruneSnapshots(r, admin.BeforeUndelete)
+	}
 	return snapshot, err
 }

@@ -28,6 +28,9 @@ type Operation struct {
 // ApplyCommand is the [Operation.Command] of apply and rollback.
 const ApplyCommand = "apply"
 
+// RestoreCommand is the [Operation.Command] of restore.
+const RestoreCommand = "restore"
+
 // ApplyTimeout is how long the OperationFile of an apply stays valid after it was last touched. Then any operator may
 // finish the apply. Other operations never time out.
 const ApplyTimeout = time.Minute

@@ -93,6 +93,9 @@ func defragmentAll(
 			return nil
 		})
 	})
+	if err == nil && snapshot != "" {
+		PruneSnapshots(f, beforeDefrag)
+	}
 	return done, snapshot, err
 }
 

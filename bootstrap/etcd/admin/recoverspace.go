@@ -37,6 +37,9 @@ func RecoverSpace(
 		done, err = reclaimSpace(ctx, f, q)
 		return err
 	})
+	if err == nil && snapshot != "" {
+		PruneSnapshots(f, beforeSpace)
+	}
 	return done, snapshot, err
 }
 

@@ -35,7 +35,11 @@ func Remove(ctx context.Context, f *fleet.Fleet, opts RemoveOptions) (*status.Me
 	if err := journal.GuardRestore(f); err != nil {
 		return nil, err
 	}
-	return removeMemberOf(ctx, removeModeOf(f), q, opts)
+	out, err := removeMemberOf(ctx, removeModeOf(f), q, opts)
+	if err == nil && out.Snapshot != "" {
+		PruneSnapshots(f, beforeRemove)
+	}
+	return out, err
 }
 
 // removeMode is the part of [Remove] that depends on where the command runs: [overSSH] or [byHand].

@@ -30,7 +30,7 @@ func Snapshot(ctx context.Context, f *fleet.Fleet, opts SnapshotOptions) (*statu
 	if err != nil {
 		return nil, err
 	}
-	path, err := fleet.PrepareOutputPath(f, opts.Path, "snapshots", manualSnapshotName(began), opts.Force)
+	path, err := fleet.PrepareOutputPath(f, opts.Path, snapshotsDir, manualSnapshotName(began), opts.Force)
 	if err != nil {
 		return nil, err
 	}

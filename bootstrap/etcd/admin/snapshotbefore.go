@@ -11,7 +11,8 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 )
 
-// The changes before which a snapshot is taken automatically. The value becomes part of the file name.
+// The changes before which a snapshot is taken automatically. The value becomes part of the file name, and is the
+// snapshot's kind for [PruneSnapshots].
 const (
 	BeforeMembers  = "members" // apply adds or removes members
 	beforeRemove   = "remove"  // slipway etcd remove
@@ -103,11 +104,11 @@ func (e *Member) CheckVote(ctx context.Context) error {
 	return e.err
 }
 
-// SnapshotBeforeChangeFrom is like [SnapshotBeforeChange], but uses the healthy voters of q, which are connected already. It then
-// deletes the oldest automatic snapshots. skip becomes [SnapshotError.Skip].
+// SnapshotBeforeChangeFrom is like [SnapshotBeforeChange], but uses the healthy voters of q, which are connected already.
+// skip becomes [SnapshotError.Skip].
 func SnapshotBeforeChangeFrom(ctx context.Context, f *fleet.Fleet, q *Members, before, skip string) (saved string, err error) {
 	err = f.RunStage("snapshot", func(sink event.Sink) error {
-		path, err := fleet.PrepareOutputPath(f, "", "snapshots", SnapshotName(time.Now(), before), false)
+		path, err := NewSnapshotPath(f, time.Now(), before)
 		if err != nil {
 			return err
 		}
@@ -118,7 +119,6 @@ func SnapshotBeforeChangeFrom(ctx context.Context, f *fleet.Fleet, q *Members, b
 		sink.Emit(event.Event{Kind: event.Changed, Node: taken.Member, Subject: "snapshot",
 			Message: fmt.Sprintf("%s, %d bytes", path, taken.Bytes)})
 		saved = path
-		deleteOlder(f, path, sink)
 		return nil
 	})
 	return saved, err

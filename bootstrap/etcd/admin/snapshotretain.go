@@ -1,7 +1,10 @@
 package admin
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -9,14 +12,30 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/etcd"
 )
 
-// keepSnapshots is how many snapshots taken before a change are kept. Those of version changes and those that a user
-// asked for are never deleted.
-const keepSnapshots = 5
+const (
+	// keepSnapshots is how many complete automatic snapshots of each kind are kept, however old they are.
+	keepSnapshots = 5
+	// keepSnapshotsFor is how long an automatic snapshot is kept at least, after its change has succeeded.
+	keepSnapshotsFor = 7 * 24 * time.Hour
+)
+
+// snapshotsDir is the folder of snapshots in the state directory.
+const snapshotsDir = "snapshots"
+
+// usesFile is the file in the state directory that holds a [snapshotUse] for each file name. A snapshot that it does not
+// list is never deleted.
+const usesFile = "snapshot-uses"
+
+// snapshotUse is what has happened since a snapshot was taken.
+type snapshotUse struct {
+	// Succeeded is when a change of its kind first succeeded. Age counts from here, because retries may go on for weeks.
+	Succeeded time.Time `json:"succeeded,omitzero"`
+	Restored  bool      `json:"restored,omitempty"` // a restore was given this snapshot
+}
 
 // SnapshotName returns the file name of an automatic snapshot, such as "20261129T120000Z-before-restore.db". before
 // names the change.
@@ -24,44 +43,126 @@ func SnapshotName(at time.Time, before string) string {
 	return fmt.Sprintf("%s-before-%s.db", at.UTC().Format("20060102T150405Z"), before)
 }
 
-// snapshotPattern matches the names that SnapshotName gives. Snapshots before a change of version have the version
-// there, and do not match.
-var snapshotPattern = regexp.MustCompile(`^[0-9]{8}T[0-9]{6}Z-before-[a-z]+\.db$`)
-
-// deleteOlder deletes old snapshots that were taken before a change. One is deleted only if keepSnapshots newer ones
-// are complete, each read to its end. just is the snapshot taken a moment ago, which is complete. A failure is only a
-// warning.
-func deleteOlder(f *fleet.Fleet, just string, sink event.Sink) {
-	names, err := listSnapshots(filepath.Dir(just))
-	if err != nil {
-		fleet.Warn(sink, "older snapshots stay: "+err.Error())
-		return
-	}
-	whole := 1
-	for _, name := range names {
-		path := filepath.Join(filepath.Dir(just), name)
-		switch {
-		case path == just || neededByRestore(f, path):
-		case whole < keepSnapshots:
-			if isIntact(path) {
-				whole++
-			}
-		default:
-			if err := os.Remove(path); err != nil {
-				fleet.Warn(sink, "an older snapshot stays: "+err.Error())
-				continue
-			}
-			sink.Emit(event.Event{Kind: event.Changed, Subject: "snapshot",
-				Message: fmt.Sprintf("%s is removed: %d newer ones are whole", path, whole)})
+// NewSnapshotPath returns an unused path in the state directory for an automatic snapshot, and creates its folder. If the
+// name for that time is taken, it uses a later second: a retry must not replace the first snapshot.
+func NewSnapshotPath(f *fleet.Fleet, at time.Time, before string) (string, error) {
+	for ; ; at = at.Add(time.Second) {
+		path, err := fleet.PrepareOutputPath(f, "", snapshotsDir, SnapshotName(at, before), false)
+		if err != nil || !fleet.FileExists(path) {
+			return path, err
 		}
 	}
 }
 
-// listSnapshots returns the names of the snapshots in dir that were taken before a change, newest first.
-func listSnapshots(dir string) (names []string, err error) {
-	list, err := os.ReadDir(dir)
+// KeepSnapshot exempts the file at path from [PruneSnapshots] for good, by whichever path or link it is named. It does
+// nothing for a file that is not among the snapshots of the state directory. A failure is only a warning.
+func KeepSnapshot(f *fleet.Fleet, path string) {
+	if err := markRestored(f, path); err != nil {
+		fleet.Warn(f.Sink, fmt.Sprintf("%s is not noted as a snapshot to keep, so copy it to another folder: %v", path, err))
+	}
+}
+
+func markRestored(f *fleet.Fleet, path string) error {
+	given, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	names, err := listSnapshots(f, "[a-z]+")
+	if err != nil {
+		return err
+	}
+	names = slices.DeleteFunc(names, func(name string) bool {
+		info, err := os.Stat(snapshotPath(f, name))
+		return err != nil || !os.SameFile(given, info)
+	})
+	if len(names) == 0 {
+		return nil
+	}
+	uses, err := readUses(f)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		uses[name] = snapshotUse{Restored: true}
+	}
+	return f.Dir.Put(usesFile, uses)
+}
+
+// PruneSnapshots deletes old automatic snapshots of one kind, such as [BeforeRestore]. Call it only after a change of that
+// kind has succeeded. A snapshot is deleted if all of this holds:
+//
+//   - a change of its kind has succeeded after it was taken, at least keepSnapshotsFor ago;
+//   - keepSnapshots newer ones of its kind are complete, each read to its end;
+//   - [KeepSnapshot] was never called for it.
+//
+// A failure is only a warning.
+func PruneSnapshots(f *fleet.Fleet, before string) {
+	if err := prune(f, before, time.Now()); err != nil {
+		fleet.Warn(f.Sink, "older snapshots stay: "+err.Error())
+	}
+}
+
+func prune(f *fleet.Fleet, before string, now time.Time) error {
+	names, err := listSnapshots(f, regexp.QuoteMeta(before))
+	if err != nil || len(names) == 0 {
+		return err
+	}
+	uses, err := readUses(f)
+	if err != nil {
+		return err
+	}
+	var failures error
+	complete := 0
+	for _, name := range names {
+		path, use := snapshotPath(f, name), uses[name]
+		if use.Succeeded.IsZero() {
+			use.Succeeded = now.UTC().Truncate(time.Second)
+			uses[name] = use
+		}
+		switch {
+		case complete < keepSnapshots:
+			if isIntact(path) {
+				complete++
+			}
+		case !use.Restored && now.Sub(use.Succeeded) >= keepSnapshotsFor:
+			if err := os.Remove(path); err != nil {
+				failures = errors.Join(failures, err)
+				continue
+			}
+			f.Sink.Emit(event.Event{Kind: event.Changed, Subject: "snapshot",
+				Message: fmt.Sprintf("%s is removed: %d newer ones of its kind are complete", path, complete)})
+		}
+	}
+	maps.DeleteFunc(uses, func(name string, use snapshotUse) bool {
+		return !use.Restored && !fleet.FileExists(snapshotPath(f, name))
+	})
+	return errors.Join(failures, f.Dir.Put(usesFile, uses))
+}
+
+// readUses returns the content of usesFile. The map is not nil.
+func readUses(f *fleet.Fleet) (uses map[string]snapshotUse, err error) {
+	if _, err := f.Dir.Get(usesFile, &uses); err != nil {
+		return nil, fmt.Errorf("%w: delete that file", err)
+	}
+	if uses == nil {
+		uses = map[string]snapshotUse{}
+	}
+	return uses, nil
+}
+
+func snapshotPath(f *fleet.Fleet, name string) string {
+	return filepath.Join(f.Dir.Path(), snapshotsDir, name)
+}
+
+// listSnapshots returns the names of the automatic snapshots whose kind matches the regular expression, newest first.
+func listSnapshots(f *fleet.Fleet, kind string) (names []string, err error) {
+	pattern := regexp.MustCompile(`^[0-9]{8}T[0-9]{6}Z-before-` + kind + `\.db$`)
+	list, err := os.ReadDir(snapshotPath(f, ""))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
 	for _, e := range list {
-		if e.Type().IsRegular() && snapshotPattern.MatchString(e.Name()) {
+		if e.Type().IsRegular() && pattern.MatchString(e.Name()) {
 			names = append(names, e.Name())
 		}
 	}
@@ -78,11 +179,4 @@ func isIntact(path string) bool {
 	defer f.Close() // read only
 	_, err = etcd.CheckSnapshot(f)
 	return err == nil
-}
-
-// neededByRestore reports whether an unfinished restore needs that file.
-func neededByRestore(f *fleet.Fleet, path string) bool {
-	var j journal.Restore
-	_, err := f.Dir.Get(journal.RestoreFile, &j)
-	return err != nil || j.Unfinished() && j.File == path
 }

@@ -3,73 +3,117 @@ package admin
 import (
 	"bytes"
 	"crypto/sha256"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/event"
 )
 
-// TestOlderSnapshotsGo: but only of those that are taken by themselves, and only for newer ones that are whole.
-func TestOlderSnapshotsGo(t *testing.T) {
-	r := fleettest.New(t)
-	r.Sink = &fleettest.Log{}
-	dir := filepath.Join(r.Dir.Path(), "snapshots")
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	write := func(name string, cut bool) string {
-		data := bytes.Repeat([]byte("slipway "), 64)
-		sum := sha256.Sum256(data)
-		if data = append(data, sum[:]...); cut {
-			data[7]++
-		}
-		if err := os.WriteFile(filepath.Join(dir, name), data, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return name
-	}
-	at := func(day int) time.Time { return time.Date(2026, 11, day, 12, 0, 0, 0, time.UTC) }
-	stay := []string{
-		write(manualSnapshotName(at(1)), false),           // by hand
-		write("20261102T120000Z-before-1.30.3.db", false), // of a change of version
-		write("mine-before-members.db", false),            // whoever has called it so
-		write(SnapshotName(at(3), BeforeRestore), false),  // awaited by a restore
-	}
-	var gone []string
-	for day := 10; day < 13; day++ {
-		gone = append(gone, write(SnapshotName(at(day), beforeDefrag), day == 11))
-	}
-	for day := 13; day < 19; day++ {
-		stay = append(stay, write(SnapshotName(at(day), BeforeMembers), day == 14 || day == 15)) // two of them stand in for nothing
-	}
-	just := filepath.Join(dir, SnapshotName(at(2), beforeRemove)) // a clock that was set back
-	stay = append(stay, write(filepath.Base(just), true))
-	j := journal.Restore{File: filepath.Join(dir, SnapshotName(at(3), BeforeRestore)), Begun: at(3)}
-	if err := r.Dir.Put(journal.RestoreFile, j); err != nil {
-		t.Fatal(err)
-	}
+func day(n int) time.Time { return time.Date(2026, 1, n, 12, 0, 0, 0, time.UTC) }
 
-	deleteOlder(r, just, r.Sink)
-	list, err := os.ReadDir(dir)
+// writeSnapshot writes a snapshot for that time, with a wrong checksum if damaged is set, and returns its path.
+func writeSnapshot(t *testing.T, f *fleet.Fleet, at time.Time, before string, damaged bool) string {
+	t.Helper()
+	data := bytes.Repeat([]byte("slipway "), 64)
+	sum := sha256.Sum256(data)
+	if data = append(data, sum[:]...); damaged {
+		data[7]++
+	}
+	path, err := NewSnapshotPath(f, at, before)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var left []string
-	for _, e := range list {
-		left = append(left, e.Name())
+	if err := os.WriteFile(path, data, 0o600); err != nil {
+		t.Fatal(err)
 	}
-	slices.Sort(stay)
-	if !slices.Equal(left, stay) {
-		t.Errorf("left are %v, want %v without %v", left, stay, gone)
+	return path
+}
+
+// expectPruned prunes the snapshots before a defragmentation. Exactly those in want must be deleted, each with an event.
+func expectPruned(t *testing.T, f *fleet.Fleet, now time.Time, want ...string) {
+	t.Helper()
+	log := &fleettest.Log{}
+	f.Sink = log
+	all, err := filepath.Glob(snapshotPath(f, "*"))
+	if err != nil {
+		t.Fatal(err)
 	}
-	for _, name := range gone {
-		if !fleettest.HasEvent(r.Sink.(*fleettest.Log), "changed", fmt.Sprintf("%s is removed: %d newer ones are whole", filepath.Join(dir, name), keepSnapshots)) {
-			t.Errorf("nobody was told of %s", name)
+	if err := prune(f, beforeDefrag, now); err != nil {
+		t.Fatal(err)
+	}
+	if gone := slices.DeleteFunc(all, fleet.FileExists); !slices.Equal(gone, want) {
+		t.Errorf("on %s, deleted were %v, want %v", now.Format(time.DateOnly), gone, want)
+	}
+	for _, path := range want {
+		if !fleettest.HasEvent(log, event.Changed, path+" is removed") {
+			t.Errorf("nobody was told of %s", path)
 		}
+	}
+}
+
+// TestPruneCountsCompleteOnesOfOneKind: other kinds, damaged files and those that a restore was given make no room.
+func TestPruneCountsCompleteOnesOfOneKind(t *testing.T) {
+	f := fleettest.New(t)
+	writeSnapshot(t, f, day(1), "1.30.3", false)
+	writeSnapshot(t, f, day(1), BeforeMembers, false)
+	for _, name := range []string{manualSnapshotName(day(1)), "mine-before-defrag.db"} {
+		if err := os.Rename(writeSnapshot(t, f, day(1), beforeDefrag, false), snapshotPath(f, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	link := filepath.Join(t.TempDir(), "link.db")
+	if err := os.Symlink(writeSnapshot(t, f, day(2), beforeDefrag, false), link); err != nil {
+		t.Fatal(err)
+	}
+	KeepSnapshot(f, link)
+	old := []string{writeSnapshot(t, f, day(3), beforeDefrag, false), writeSnapshot(t, f, day(4), beforeDefrag, true)}
+	for n := 10; n < 10+keepSnapshots+2; n++ {
+		writeSnapshot(t, f, day(n), beforeDefrag, n == 11 || n == 12)
+		writeSnapshot(t, f, day(n+10), beforeSpace, false)
+	}
+	expectPruned(t, f, day(30))
+	expectPruned(t, f, day(300), old...)
+}
+
+// TestFirstSnapshotOutlivesRetries: a change fails every day for a month. Age counts from its success.
+func TestFirstSnapshotOutlivesRetries(t *testing.T) {
+	f := fleettest.New(t)
+	var paths []string
+	for n := 1; n <= 30; n++ {
+		paths = append(paths, writeSnapshot(t, f, day(n), beforeDefrag, false))
+	}
+	expectPruned(t, f, day(30))
+	expectPruned(t, f, day(30).Add(keepSnapshotsFor-time.Second))
+	writeSnapshot(t, f, day(-400), beforeDefrag, false) // young, although the clock was set back
+	expectPruned(t, f, day(30).Add(keepSnapshotsFor), paths[:30-keepSnapshots]...)
+}
+
+func TestRetryReplacesNoSnapshot(t *testing.T) {
+	f := fleettest.New(t)
+	first := writeSnapshot(t, f, day(1), BeforeRestore, false)
+	if second := writeSnapshot(t, f, day(1), BeforeRestore, false); second <= first {
+		t.Errorf("%s came after %s", second, first)
+	}
+}
+
+// TestDamagedUsesDeleteNothing: the file may have named a snapshot that a restore needs.
+func TestDamagedUsesDeleteNothing(t *testing.T) {
+	f, log := fleettest.New(t), &fleettest.Log{}
+	first := writeSnapshot(t, f, day(-400), beforeDefrag, false)
+	for n := range keepSnapshots {
+		writeSnapshot(t, f, day(n), beforeDefrag, false)
+	}
+	expectPruned(t, f, day(-300))
+	if err := f.Dir.Put(usesFile, "no map"); err != nil {
+		t.Fatal(err)
+	}
+	f.Sink = log
+	if PruneSnapshots(f, beforeDefrag); !fleet.FileExists(first) || !fleettest.HasEvent(log, event.Warning, usesFile) {
+		t.Errorf("%+v", log.Events)
 	}
 }

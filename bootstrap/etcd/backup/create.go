@@ -107,8 +107,12 @@ func retain(ctx context.Context, f *fleet.Fleet, in store.Store, name string, ma
 	if err != nil {
 		return nil, "", err
 	}
+	files, err := fleet.ReadFiles(ctx, f.Machines[i], []string{node.OperationFile})
+	if err != nil {
+		return nil, "", err
+	}
 	proofs := f.Cluster.Backup != nil && f.Cluster.Backup.Verify != ""
-	return schedule.Prune(ctx, in, h.Retention(owner, name, keep, proofs))
+	return schedule.Prune(ctx, in, h.Retention(owner, name, keep, proofs).During(files[node.OperationFile]))
 }
 
 // backupPath returns the file to write. For an object store this is a temporary file, which done deletes after the upload.

@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/internal/base/scratch"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
 	"github.com/slipway/slipway/pki/access"
 )
@@ -83,7 +84,7 @@ func (f turnFiles) maker(ctx context.Context, s schedule.Settings) (*schedule.Ru
 	}
 	return &schedule.Runner{
 		Settings: s, Member: member, Files: lasting, Kubernetes: runningHere(ctx, s), Credentials: f.credentials, History: f.history,
-		Due: schedule.IsDue, Free: scratch.FreeBytes,
+		Operation: node.OperationFile, Due: schedule.IsDue, Free: scratch.FreeBytes,
 		ReadFiles: func() (map[string][]byte, error) { return readFiles(pki.ArchivedPaths()) },
 	}, nil
 }

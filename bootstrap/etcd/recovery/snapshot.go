@@ -15,7 +15,7 @@ import (
 // the data itself is kept on the survivor, too.
 func snapshotSurvivor(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery) error {
 	return f.RunStage("snapshot", func(sink event.Sink) error {
-		path, err := fleet.PrepareOutputPath(f, "", "snapshots", admin.SnapshotName(time.Now(), admin.BeforeRecover), false)
+		path, err := admin.NewSnapshotPath(f, time.Now(), admin.BeforeRecover)
 		if err != nil {
 			return err
 		}

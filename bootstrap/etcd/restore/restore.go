@@ -26,7 +26,7 @@ func (r *Restore) Run(ctx context.Context, p *Plan) error {
 	if err := r.guardMisnamed(); err != nil {
 		return err
 	}
-	return lock.WithCluster(ctx, r.fleet, "restore", func(ctx context.Context) error {
+	return lock.WithCluster(ctx, r.fleet, node.RestoreCommand, func(ctx context.Context) error {
 		if err := r.history.log.GuardUnchanged(ctx); err != nil {
 			return err
 		}
@@ -36,7 +36,12 @@ func (r *Restore) Run(ctx context.Context, p *Plan) error {
 		if err := r.saveIdentity(); err != nil {
 			return err
 		}
-		return step.Run(ctx, r.fleet, p.Steps)
+		admin.KeepSnapshot(r.fleet, r.options.Path)
+		if err := step.Run(ctx, r.fleet, p.Steps); err != nil {
+			return err
+		}
+		admin.PruneSnapshots(r.fleet, admin.BeforeRestore)
+		return nil
 	})
 }
 

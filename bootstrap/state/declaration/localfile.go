@@ -20,7 +20,7 @@ import (
 const (
 	Dir      = layout.Home + "/cluster"
 	File     = Dir + "/cluster.hcl"
-	StateDir = Dir + "/state"
+	StateDir = layout.LocalState
 )
 
 // Save writes c to path as a cluster file, and adds c.TrustedBundles to the list that is stored beside it. It returns

@@ -169,7 +169,7 @@ func (r *rebuild) confirmSurvivor(ctx context.Context) error {
 		return nil
 	}
 	now := time.Now()
-	path, err := fleet.PrepareOutputPath(r.fleet, "", "snapshots", admin.SnapshotName(now, admin.BeforeRecover), false)
+	path, err := admin.NewSnapshotPath(r.fleet, now, admin.BeforeRecover)
 	if err != nil {
 		return err
 	}

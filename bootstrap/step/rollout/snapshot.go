@@ -9,7 +9,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step"
-	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/plan"
 )
@@ -41,18 +40,17 @@ func (r *Rollout) snapshotVersion(ctx context.Context) error {
 		if r.Change.Forms, err = client.StorageFormats(ctx); err != nil {
 			return err
 		}
-		dir := filepath.Join(r.Fleet.Dir.Path(), "snapshots")
-		if err := durable.MkdirAll(dir, 0o700); err != nil {
+		path, err := admin.NewSnapshotPath(r.Fleet, r.Change.Begun, r.Change.To)
+		if err != nil {
 			return err
 		}
-		path := filepath.Join(dir, admin.SnapshotName(r.Change.Begun, r.Change.To))
 		q, why := admin.ConnectMembers(ctx, r.Fleet, r.Fleet.ControlPlanes())
 		if len(q.HealthyVoters()) == 0 {
 			return fmt.Errorf("no member of etcd votes, and nothing was changed: %w", why)
 		}
 		taken, err := admin.TakeSnapshot(ctx, q.HealthyVoters(), path, sink)
 		if err != nil {
-			return &admin.SnapshotError{Dir: dir, Err: err, Skip: ""}
+			return &admin.SnapshotError{Dir: filepath.Dir(path), Err: err, Skip: ""}
 		}
 		sink.Emit(event.Event{Kind: event.Changed, Node: taken.Member, Subject: "snapshot",
 			Message: fmt.Sprintf("%s, %d bytes", path, taken.Bytes)})

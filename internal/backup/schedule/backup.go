@@ -69,7 +69,13 @@ func (m *Runner) retain(ctx context.Context, s store.Store, t *Run, h History) {
 		t.NotPruned = append(t.NotPruned, fmt.Sprintf("%s: no archive is deleted, since it is not known which are this cluster's own: %v", s.Path(""), err))
 		return
 	}
-	deleted, withheld, err := Prune(ctx, s, h.Retention(owner, t.Archive, m.Settings.Retain, m.Settings.Verify != ""))
+	operation, err := os.ReadFile(m.Operation)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		t.NotPruned = append(t.NotPruned, fmt.Sprintf("%s: no archive is deleted: %v", s.Path(""), err))
+		return
+	}
+	policy := h.Retention(owner, t.Archive, m.Settings.Retain, m.Settings.Verify != "").During(operation)
+	deleted, withheld, err := Prune(ctx, s, policy)
 	t.Deleted = append(t.Deleted, deleted...)
 	if withheld != "" {
 		t.NotPruned = append(t.NotPruned, withheld)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/store"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -37,6 +38,21 @@ func (h History) Retention(owner Owner, made string, keep int, proofs bool) Rete
 			f.Archive, f.Node, f.Began.Format(time.DateTime+" MST"))
 	}
 	return r
+}
+
+// During returns the policy to apply while a control plane stores operation, the content of [node.OperationFile]. That
+// is empty if it stores none. Nothing is deleted while a restore is unfinished: it needs its archive to resume.
+func (how Retention) During(operation []byte) Retention {
+	if len(operation) == 0 {
+		return how
+	}
+	switch o, err := node.ParseOperation(operation); {
+	case err != nil:
+		how.SkipReason = err.Error()
+	case o.Command == node.RestoreCommand:
+		how.SkipReason = "a restore is unfinished, and may need one of them"
+	}
+	return how
 }
 
 // Prune deletes the archives in s that the policy does not keep, and returns their paths. If [Retention.SkipReason]

@@ -18,6 +18,7 @@ type Runner struct {
 	Slipway     string            // version of this program
 	Credentials string            // path of the object store's credentials
 	History     string            // path of the local history file; its directory also holds temporary files
+	Operation   string            // path of this machine's node.OperationFile
 	// LeaderDelay is how long the etcd leader's machine waits, so that a follower gets the lock first. Zero means five
 	// seconds.
 	LeaderDelay time.Duration

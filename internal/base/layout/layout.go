@@ -49,6 +49,8 @@ const (
 	Removed  = "/var/lib/slipway-removed" // directory for irreplaceable data that Slipway has moved aside
 	Settings = "/etc/slipway"             // directory of Slipway's configuration
 	Network  = Settings + "/network.json" // network settings, on control planes if the user runs the pod network
+	// LocalState is the state directory of a control plane that was made by hand.
+	LocalState = Home + "/cluster/state"
 	// EtcdMarkLink is the path prefix of a symbolic link to the [EtcdMark] file. The marker's 16 digits follow.
 	EtcdMarkLink = Home + "/etcd-mark-"
 	// Copy is a marker file on the control planes of a restored cluster whose original may still run.

@@ -21,8 +21,8 @@ import (
 )
 
 // Clean removes the cluster from the machine. It stops pods and units, deletes mounts, interfaces, firewall rules,
-// cgroups and files, and restores what Slipway overwrote. Kernel modules stay loaded. etcd's data is moved aside unless
-// c.Purge is set.
+// cgroups and files, and restores what Slipway overwrote. Kernel modules stay loaded. etcd's data, and its snapshots and
+// archives in the machine's state directory, are moved aside unless c.Purge is set.
 //
 // It locks the machine. The inventory is deleted only after everything else has succeeded, so a failed call can be
 // repeated. A machine that is in no cluster loses only the content of Slipway's home.
@@ -56,6 +56,11 @@ func Clean(ctx context.Context, m machine.Machine, c node.CleanRequest) error {
 			Kind: event.Warning, Subject: "files of kubeadm",
 			Message: "are kept in " + node.KubeadmBackupDir(inv.Cluster) + ": delete them when the cluster is not wanted any more",
 		})
+	}
+	if !c.Purge {
+		if err := moveCopiesAside(m); err != nil {
+			return fmt.Errorf("move snapshots and archives aside: %w", err)
+		}
 	}
 	if err := removeHome(m); err != nil {
 		return err
