@@ -41,7 +41,7 @@ func TestUpstreamSettings(t *testing.T) {
 	})
 	c.step("bad values change nothing", func(*testing.T) {
 		const field = "serializeImagePulls = false"
-		c.says(c.run("validate", "-f", with(field, `topologyManagerPolicy = "numa"`)), 3, "topologyManagerPolicy", "line")
+		c.says(c.run("plan", "-f", with(field, `topologyManagerPolicy = "numa"`)), 3, "topologyManagerPolicy", "line")
 		c.says(c.run("apply", "-f", with(field, "maxParallelImagePulls = 0")), 3, "maxParallelImagePulls", "would not start")
 		c.says(c.run("apply", "-f", with(`"2s"`, `"2h"`)), 3, "minSyncPeriod", "kube-proxy")
 		c.says(c.run("apply", "-f", with(field, `reservedSystemCPUs = "9999"`)), 4, "w-1", "reservedSystemCPUs")

@@ -17,18 +17,14 @@ import (
 // OpenBundle sets f.Bundles and f.Bundle. It refuses a bundle that is not trusted or is for another Kubernetes version.
 // Commands that install nothing need not call it.
 func (f *Fleet) OpenBundle() (err error) {
-	if f.Bundles, err = OpenBundles(f.Cluster, f.Binaries.Path, f.TrustedBundles, f.Sink); err == nil {
+	c := f.Cluster
+	f.Bundles, err = bundle.OpenSet(bundle.Search{
+		Kubernetes: c.Kubernetes, Path: c.Bundle, SpecDir: filepath.Dir(c.File), Executable: f.Binaries.Path, Trusted: f.TrustedBundles,
+	}, f.Sink)
+	if err == nil {
 		f.Bundle = f.Bundles.First()
 	}
 	return err
-}
-
-// OpenBundles opens the bundles that c names, or else those that [bundle.Find] finds for the executable. The caller
-// must close the set.
-func OpenBundles(c *config.Cluster, executable string, trusted []string, sink event.Sink) (*bundle.Set, error) {
-	return bundle.OpenSet(bundle.Search{
-		Kubernetes: c.Kubernetes, Path: c.Bundle, SpecDir: filepath.Dir(c.File), Executable: executable, Trusted: trusted,
-	}, sink)
 }
 
 // NamesByArch returns the names of the machines whose facts are known, by their architecture.

@@ -28,7 +28,7 @@ import (
 // kubectl in PATH.
 func Kubectl(f *fleet.Fleet, args ...string) (*exec.Cmd, error) {
 	if f.LocalNode != "" { // a control plane has both
-		return command(layout.FindPrograms("")+"/kubectl", layout.AdminConf, args), nil
+		return InstalledKubectl(true, args...), nil
 	}
 	kubeconfig, err := writeAdminKubeconfig(f)
 	if err != nil {
@@ -39,6 +39,18 @@ func Kubectl(f *fleet.Fleet, args ...string) (*exec.Cmd, error) {
 		return nil, err
 	}
 	return command(program, kubeconfig, args), nil
+}
+
+// InstalledKubectl returns a command, not yet started, that takes nothing from a cluster file. On a control plane that
+// was made by hand, it runs that machine's kubectl as the administrator. Elsewhere it runs the kubectl in PATH, without
+// a cluster.
+func InstalledKubectl(onControlPlane bool, args ...string) *exec.Cmd {
+	if onControlPlane {
+		return command(layout.FindPrograms("")+"/kubectl", layout.AdminConf, args)
+	}
+	cmd := exec.Command("kubectl", args...)
+	cmd.Env = append(os.Environ(), "KUBECONFIG="+os.DevNull)
+	return cmd
 }
 
 // Helm returns a command, not yet started, that runs the bundle's helm with args as the cluster's administrator.

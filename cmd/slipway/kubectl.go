@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -39,7 +40,9 @@ second is kubectl's. The global flags below belong to kubectl here, too.`,
 			if help, err := cmd.Flags().GetBool("help"); err != nil || help || len(args) == 0 {
 				return cmd.Help()
 			}
-			run, err := kubectl(cmd, &flags, args...)
+			run, err := prepareProgram(cmd, &flags, func(f *fleet.Fleet) (*exec.Cmd, error) {
+				return kubeconfig.Kubectl(f, args...)
+			})
 			if err != nil {
 				return err
 			}
@@ -54,20 +57,17 @@ second is kubectl's. The global flags below belong to kubectl here, too.`,
 			if err := readEnvironment(cmd); err != nil {
 				return nil, cobra.ShellCompDirectiveError
 			}
-			run, err := kubectl(cmd, &flags, append(append([]string{cobra.ShellCompRequestCmd}, args...), last)...)
+			_, here, err := flags.which(cmd)
 			if err != nil {
 				return nil, cobra.ShellCompDirectiveError
 			}
-			return completions(run)
+			args = slices.Concat([]string{cobra.ShellCompRequestCmd}, args, []string{last})
+			return completions(kubeconfig.InstalledKubectl(here != "", args...))
 		},
 	}
 	flags.addFile(cmd)
 	cmd.Args = cobra.ArbitraryArgs
 	return cmd
-}
-
-func kubectl(cmd *cobra.Command, flags *clusterFlags, args ...string) (*exec.Cmd, error) {
-	return prepareProgram(cmd, flags, func(f *fleet.Fleet) (*exec.Cmd, error) { return kubeconfig.Kubectl(f, args...) })
 }
 
 // prepareProgram opens the cluster, calls [kubeconfig.Follow], and returns the command that prepare makes for it.

@@ -123,7 +123,6 @@ config) cat "$KUBECONFIG" ;;
 apply) cat ;;
 diff) exit 7 ;;
 wait) kill -TERM $$ ;;
-__complete) printf 'pods\tthings that run\n:4\n' ;;
 esac
 `
 

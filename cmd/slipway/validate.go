@@ -1,20 +1,14 @@
 package main
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step/charts"
 	"github.com/slipway/slipway/bootstrap/step/manifests"
-	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/check/preflight"
-	"github.com/slipway/slipway/internal/check/upstream"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -24,9 +18,9 @@ func newValidate() *cobra.Command {
 		Use:   "validate",
 		Short: "Check the cluster file, without machines",
 		Long: `Validate reads the cluster file and its manifests as apply does, and shows their mistakes. It
-connects to nothing. Neither SSH keys nor the bundle must be there. If the bundle is there, its
-Kubernetes checks the settings of the kubelet and kube-proxy. Of charts it checks the files, and only
-plan renders them. Exit code 3 means that a file is wrong.`,
+runs no program, connects to nothing, and needs neither SSH keys nor the bundle. So only plan renders
+charts, and lets the kubelet and kube-proxy check the values of their settings. Exit code 3 means that
+a file is wrong.`,
 		Example: "  slipway validate -f cluster.hcl",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -41,11 +35,6 @@ plan renders them. Exit code 3 means that a file is wrong.`,
 			refused, err := preflight.RefusedFlags(c)
 			if err != nil {
 				return err
-			}
-			if len(refused) == 0 {
-				if refused, err = checkWithBundle(cmd.Context(), c); err != nil {
-					return err
-				}
 			}
 			if err := c.Refuse(refused...); err != nil {
 				return err
@@ -66,27 +55,6 @@ plan renders them. Exit code 3 means that a file is wrong.`,
 	}
 	flags.addFile(cmd)
 	return cmd
-}
-
-// checkWithBundle calls [upstream.Check] if the cluster's bundle can be used. plan reports why it cannot.
-func checkWithBundle(ctx context.Context, c *config.Cluster) ([]config.Objection, error) {
-	if len(c.Kubelet.Overlays)+len(c.KubeProxy) == 0 {
-		return nil, nil
-	}
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	bundles, unusable := fleet.OpenBundles(c, self, c.TrustedBundles, event.Discard)
-	if unusable != nil {
-		return nil, nil //nolint:nilerr // validate needs no bundle
-	}
-	defer bundles.Close()
-	objections, err := upstream.Check(ctx, c, bundles)
-	if errors.Is(err, upstream.ErrUnavailable) {
-		return nil, nil
-	}
-	return objections, err
 }
 
 // validated is what a cluster file without mistakes declares.

@@ -2,6 +2,7 @@ package hclfile
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 
 	"github.com/hashicorp/hcl/v2"
@@ -13,21 +14,25 @@ import (
 )
 
 // Format reports whether the HCL file at path differs from the standard layout. If write is true, it also rewrites the
-// file in that layout. A syntax error is an error.
+// file in that layout. A syntax error is an error. It writes through no link: the author of a folder could point one
+// at any file of the user.
 func Format(path string, write bool) (differs bool, err error) {
-	text, err := os.ReadFile(path)
+	text, err := ReadFile(path)
 	if err != nil {
-		return false, err
+		return false, fmt.Errorf("%s: %s", path, Reason(err))
 	}
 	if f, diags := hclsyntax.ParseConfig(text, path, hcl.InitialPos); diags.HasErrors() {
 		return false, NewError(syntaxErrors(text, path, diags), map[string]*hcl.File{path: {Bytes: text, Nav: nav(f)}})
 	}
 	formatted := hclwrite.Format(text)
 	differs = !bytes.Equal(text, formatted)
-	if differs && write {
-		err = safefile.Edit(path, formatted)
+	if !differs || !write {
+		return differs, nil
 	}
-	return differs, err
+	if _, err := os.Readlink(path); err == nil {
+		return true, fmt.Errorf("%s is a link, and was not changed: name the file that it points to", path)
+	}
+	return true, safefile.Edit(path, formatted)
 }
 
 // Quote returns text as a quoted HCL string, escaped so that nothing in it is evaluated.

@@ -1,9 +1,13 @@
 package usermanifest
 
 import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 )
 
@@ -53,6 +57,7 @@ func TestKustomizeStaysAtHome(t *testing.T) {
 		"base by SSH":       {"resources: ['git@example.com:a/b']\n", "line 1: Remote part"},
 		"component":         {"components: ['ssh://example.com/a/b']\n", "line 1: Remote part"},
 		"other letter case": {"Resources: ['HTTPS://example.com/a.yaml']\n", "line 1: Remote part"},
+		"dotted capital I":  {"resources: ['gİthub.com/example/repo']\n", "line 1: Remote part"},
 		"patch":             {"patches:\n  - path: https://example.com/p.yaml\n", "line 2: Remote part"},
 		"old patch":         {"patchesStrategicMerge: ['https://example.com/p.yaml']\n", "line 1: Remote part"},
 		"generated":         {"configMapGenerator:\n  - name: x\n    files: ['k=https://example.com/p']\n", "line 3: Remote part"},
@@ -91,5 +96,48 @@ func TestKustomizeFollowsNoLinkOut(t *testing.T) {
 	}
 	if _, problems := Read(home, []string{home}, filepath.Base); len(problems) != 1 || problems[0].What != "Path leads outside" {
 		t.Errorf("got %v", problems)
+	}
+}
+
+// TestLinksHideNoKustomization: the kustomization that is inspected is the one that kustomize would use.
+func TestLinksHideNoKustomization(t *testing.T) {
+	var requests atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		requests.Add(1)
+		fmt.Fprint(w, configMap)
+	}))
+	defer server.Close()
+	fetches := "resources: ['" + server.URL + "/a.yaml']\n"
+	for name, c := range map[string]struct {
+		files        map[string]string
+		link, target string
+	}{
+		"the parent of a linked folder": {map[string]string{
+			"a/kustomization.yaml": "resources: [link]\n", "deep/real/kustomization.yaml": "resources: [../base]\n",
+			"deep/base/kustomization.yaml": fetches,
+		}, "a/link", "../deep/real"},
+		"a second file that kustomize passes over": {map[string]string{
+			"a/kustomization.yaml": fetches, "harmless": "namePrefix: x-\n",
+		}, "a/Kustomization", "../harmless"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			home := t.TempDir()
+			for name, text := range c.files {
+				path := filepath.Join(home, name)
+				if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+					t.Fatal(err)
+				}
+				if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if err := os.Symlink(c.target, filepath.Join(home, c.link)); err != nil {
+				t.Fatal(err)
+			}
+			_, problems := Read(home, []string{filepath.Join(home, "a")}, filepath.Base)
+			if n := requests.Swap(0); n > 0 || len(problems) != 1 {
+				t.Errorf("%d requests, and the problems %v", n, problems)
+			}
+		})
 	}
 }

@@ -15,15 +15,27 @@ import (
 // inspect refuses what kustomize would load from elsewhere, and what could run programs, before it runs. It returns the
 // kustomization file of a folder. Folders that this one builds on are inspected, too, unless they were seen.
 func (r *reader) inspect(dir string, seen map[string]bool) (file string) {
-	if seen[dir] {
+	// Kustomize follows the links in dir before it appends a path such as ../base.
+	real, err := filepath.EvalSymlinks(dir)
+	if err != nil {
+		r.refuse(Place{File: r.shown(dir)}, "Unusable manifest", "It cannot be read: %s.", reason(err))
 		return ""
 	}
-	seen[dir] = true
+	if seen[real] {
+		return ""
+	}
+	seen[real] = true
 	var text []byte
 	for _, name := range konfig.RecognizedKustomizationFileNames() {
-		if content, err := os.ReadFile(filepath.Join(dir, name)); err == nil {
-			file, text = filepath.Join(dir, name), content
+		content, err := os.ReadFile(filepath.Join(real, name))
+		if err != nil {
+			continue
 		}
+		if file != "" { // kustomize may pass over one of them, and use the other
+			r.refuse(Place{File: r.shown(file)}, "Bad kustomization", "Its folder also has %s. Keep only one of them.", name)
+			return file
+		}
+		file, text = filepath.Join(dir, name), content
 	}
 	if file == "" {
 		r.refuse(Place{File: r.shown(dir)}, "Not a folder of kustomize", "It has no kustomization.yaml. To apply the files in it, write a pattern: %s.", filepath.Join(r.shown(dir), "*.yaml"))
@@ -52,7 +64,7 @@ func (r *reader) inspect(dir string, seen map[string]bool) (file string) {
 		}
 	}
 	for _, path := range bases {
-		inner := filepath.Join(dir, path)
+		inner := filepath.Join(real, path)
 		info, err := os.Stat(inner)
 		if remote(path) || err != nil { // kustomize reports a missing file
 			continue
@@ -107,7 +119,8 @@ func files(k types.Kustomization) (paths []string) {
 
 // remote reports whether kustomize could take a path for a URL or a git repository.
 func remote(path string) bool {
-	return regexp.MustCompile(`(?i)^(git::|[a-z][a-z0-9+.-]*:|[a-z][a-z0-9-]*@|github\.com/)`).MatchString(path)
+	lower := strings.ToLower(path) // as kustomize does: this makes an i of İ, and (?i) does not
+	return regexp.MustCompile(`^(git::|[a-z][a-z0-9+.-]*:|[a-z][a-z0-9-]*@|github\.com/)`).MatchString(lower)
 }
 
 // within reports whether path is in the folder of the cluster file, or in the folder of kustomize that the file names,
