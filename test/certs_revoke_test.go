@@ -96,7 +96,7 @@ func TestRevocation(t *testing.T) {
 	c.part("the administrator is revoked while a control plane is off", func(t *testing.T) {
 		c.lab("kill", "cp-3")
 		revoked["admin"], revoked["admin, malleated"] = admin, malleate(t, admin)
-		c.says(c.run("certs", "revoke", "admin", "-f", file, "--no-restart"), 0, "cp-1, cp-2 enforce", "Not confirmed on cp-3")
+		c.says(c.run("certs", "revoke", "admin", "--yes", "-f", file, "--no-restart"), 0, "cp-1, cp-2 enforce", "Not confirmed on cp-3")
 		staysOut("cp-1", "cp-2")
 		c.lab("start", "cp-3")
 		eventually(t, 2*time.Minute, "cp-3 serves", func() error {

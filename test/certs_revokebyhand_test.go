@@ -28,7 +28,7 @@ func TestRevocationByHand(t *testing.T) {
 	alice, admin := kubeconfig("cp-1", "--user alice --group readers"), kubeconfig("cp-1", "")
 
 	c.step("a control plane that joins gets the changes that are newer than its keys", func(*testing.T) {
-		c.by("cp-1", 0, "cp-1 enforce", "certs revoke admin --no-restart")
+		c.by("cp-1", 0, "cp-1 enforce", "certs revoke admin --yes --no-restart")
 		c.by("cp-2", 0, "is a control plane of the cluster", join+keyed)
 		check("alice", c.checkAccepted(alice, "cp-1", "cp-2"))
 		check("the former administrator", c.checkRefused(admin, "cp-1", "cp-2"))

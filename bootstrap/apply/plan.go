@@ -207,9 +207,11 @@ func (a *Apply) compareCluster(ctx context.Context, p *plan.Plan) error {
 		return err
 	}
 	if a.takingOver {
+		others := len(p.Objects)
 		if err := takeover.PlanDeletions(ctx, a.fleet, p); err != nil {
 			return err
 		}
+		a.kubeadmObjects = p.Objects[others:]
 	}
 	planDeletedNodes(a.fleet, a.nodeNames(ctx), p)
 	a.members.PlanMembers(p)

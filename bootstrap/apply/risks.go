@@ -84,7 +84,8 @@ func apiRisks(a *Apply, p *plan.Plan) (risks []string) {
 	var retired []string
 	for _, o := range p.Objects {
 		weakens := func(w *unstructured.Unstructured) bool { return kube.ID(w) == o.ID }
-		if o.Action == node.Delete && !slices.ContainsFunc(components.InsecureObjects(), weakens) {
+		// The operator has agreed to the takeover, and so to the end of kubeadm's own objects.
+		if o.Action == node.Delete && !slices.Contains(a.kubeadmObjects, o) && !slices.ContainsFunc(components.InsecureObjects(), weakens) {
 			retired = append(retired, o.ID)
 		}
 	}

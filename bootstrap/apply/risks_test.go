@@ -52,6 +52,17 @@ func TestRisks(t *testing.T) {
 	}
 }
 
+// TestTakeOverCoversOnlyKubeadmsObjects: every other deletion is still a risk.
+func TestTakeOverCoversOnlyKubeadmsObjects(t *testing.T) {
+	objects := []plan.Object{
+		{ID: "ConfigMap kube-system/kubeadm-config", Action: node.Delete}, {ID: "StorageClass local", Action: node.Delete},
+	}
+	got := apiRisks(&Apply{takingOver: true, kubeadmObjects: objects[:1]}, &plan.Plan{Objects: objects})
+	if len(got) != 1 || !strings.HasSuffix(got[0], "belongs to them: StorageClass local") {
+		t.Errorf("got %q", got)
+	}
+}
+
 func changes(id string) []node.Change {
 	return []node.Change{{ID: node.ResourceID(id), Action: node.Update}}
 }

@@ -141,6 +141,7 @@ func (s *session) runAgent(ctx context.Context, args []string, in []byte) ([]byt
 	case "missing": // every machine has all blobs
 		answer = []string{}
 	case "yield": // the endpoint answers while any balancer runs
+	case "mend": // no drill has left a fault
 	case "etcd-origin":
 		answer = node.EtcdOrigin{ID: m.data.origin, HasData: m.data != etcdData{}, Running: m.has("etcd")}
 	case "etcd-check":

@@ -14,7 +14,7 @@ import (
 // EtcdRestore takes a snapshot under load, lets clients write for o.Duration, and restores it. The snapshot stays in the
 // state directory: if the drill is killed while it restores, slipway restore finishes with it.
 func EtcdRestore(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
-	return drillEtcd(ctx, f, report.Report{Drill: "etcd-restore"}, 1, o, scenario{run: restoreSnapshot})
+	return drillEtcd(ctx, f, report.Report{Drill: "etcd-restore"}, 1, o, scenario{choose: guardAsDeclared, run: restoreSnapshot})
 }
 
 func restoreSnapshot(ctx context.Context, d *drilling) error {

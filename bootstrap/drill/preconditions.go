@@ -2,9 +2,11 @@ package drill
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
+	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
@@ -51,6 +53,22 @@ func guardInService(ctx context.Context, f *fleet.Fleet, nodes []config.Node) er
 			return fleet.UnfitError(n.Name, "it is "+a.String(),
 				"bring it back first: "+f.CommandLine("node in "+n.Name))
 		}
+	}
+	return nil
+}
+
+// guardAsDeclared refuses a cluster that differs from its file. A drill that ends with an apply or a restore would make
+// those changes, too, and nobody has agreed to them.
+func guardAsDeclared(ctx context.Context, d *drilling) error {
+	planner := d.fleet.Fork(d.fleet.Sink)
+	defer planner.Disconnect()
+	p, err := apply.New(planner, apply.Options{}).Plan(ctx)
+	if err != nil {
+		return err
+	}
+	if !p.Empty() {
+		return errors.New("the cluster is not what its file says, and a drill changes nothing but what it breaks: " +
+			"slipway plan shows how they differ, slipway apply makes them agree")
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package drill
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -26,17 +25,10 @@ func QuorumLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report,
 }
 
 // chooseMajority chooses the leader and as many others as make a majority. It refuses if the cluster differs from its
-// file: the lost members join again by an apply, which would make those changes, too.
+// file.
 func chooseMajority(ctx context.Context, d *drilling) error {
-	planner := d.fleet.Fork(d.fleet.Sink)
-	defer planner.Disconnect()
-	p, err := apply.New(planner, apply.Options{}).Plan(ctx)
-	if err != nil {
+	if err := guardAsDeclared(ctx, d); err != nil {
 		return err
-	}
-	if !p.Empty() {
-		return errors.New("the cluster is not what its file says, and a drill changes nothing but what it breaks: " +
-			"slipway plan shows how they differ, slipway apply makes them agree")
 	}
 	leader, err := etcdLeader(ctx, d.fleet)
 	if err != nil {

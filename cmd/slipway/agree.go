@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -29,6 +30,16 @@ func agreed(cmd *cobra.Command, name, question string, args ...any) error {
 		return exit.Errorf(exit.Input, "nothing was changed: the answer was not %q (--yes goes on without asking)", name)
 	}
 	return nil
+}
+
+// allShown reports whether each of risks is among those that the operator was shown. A consent covers no others.
+func allShown(risks, shown []string) bool {
+	return !slices.ContainsFunc(risks, func(risk string) bool { return !slices.Contains(shown, risk) })
+}
+
+// changedSinceShown returns the error for a plan that does more than the one that the operator has agreed to.
+func changedSinceShown() error {
+	return exit.New(exit.Failed, "the cluster has changed since the plan was shown", "nothing was changed: run this again")
 }
 
 // ask shows a question and reads one line. The error is io.EOF if there is none. Ctrl-C ends the question.

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -51,7 +50,8 @@ live ones leave. Plan shows the order and how many may fail at each step. If etc
 quorum for good, apply changes nothing and ends with exit code 5: see slipway etcd recover.
 
 --take-over turns a cluster made by kubeadm into a Slipway cluster, with all its data. It needs the
-file that slipway export writes. Without --take-over, such machines are refused.
+file that slipway export writes. Without --take-over, such machines are refused. The flag answers none
+of the questions above.
 
 The cluster records every apply. If somebody else has applied since this state directory last did,
 and the file would undo that work, apply asks for the serial number of the record. Without a
@@ -71,31 +71,31 @@ or a machine has changed since, or if somebody has applied since.`,
 				Forget: forget, TakeOver: takeOver, DataLost: dataLost, AllowReuse: allowReuse, Overrule: overrule,
 				Manifests: true, SkipUnreachable: true,
 			}
-			var stored *plan.Plan
+			approved := consent{yes: yes}
 			if len(args) == 1 {
+				if flags.replacesOriginal {
+					return exit.New(exit.Input, "a saved plan does not show what --replaces-original changes",
+						"name the cluster file instead: slipway apply --replaces-original -f FILE")
+				}
 				s, err := readPlan(args[0])
 				if err != nil {
 					return err
 				}
-				flags.file, flags.vars, flags.varFiles, stored = s.File, s.Vars, s.VarFiles, s.Plan
+				flags.file, flags.vars, flags.varFiles, approved.saved = s.File, s.Vars, s.VarFiles, s.Plan
 				options.TakeOver, options.DataLost = takeOver || s.TakeOver, append(dataLost, s.DataLost...)
 				options.AllowReuse = append(allowReuse, s.AllowReuse...)
-				options.Overrule, options.Leaves = strconv.FormatInt(stored.Serial, 10), s.Leaves
+				options.Overrule, options.Leaves = strconv.FormatInt(s.Plan.Serial, 10), s.Leaves
 			} else if flags.replacesOriginal {
 				if err := replaceOriginal(cmd, o, &flags, yes); err != nil {
 					return err
 				}
 			}
 			unchanged := false
-			var accepted []string
-			may := func(risks []string) bool {
-				return yes || options.TakeOver || stored != nil || slices.Equal(risks, accepted)
-			}
 			var feed live.Feed
 			for again := true; again; {
 				feed, err = follow(o, &flags, "apply", false, flags.options(), func(r *fleet.Fleet) (err error) {
 					a := apply.New(r, options)
-					if unchanged, err = applied(cmd.Context(), a, stored, may); err != nil {
+					if unchanged, err = applied(cmd.Context(), a, approved); err != nil {
 						return err
 					}
 					return a.Incomplete()
@@ -109,7 +109,7 @@ or a machine has changed since, or if somebody has applied since.`,
 				case isReverting && !yes && canAsk(cmd, o):
 					options.Overrule, err = askOverrule(cmd, o, reverting.Plan, full)
 				case isRisky:
-					accepted, err = risky.risks, risky.agreed(cmd, o, full)
+					approved.risks, err = risky.risks, risky.agreed(cmd, o, full)
 				default:
 					again = false
 				}
@@ -161,23 +161,34 @@ func (e *riskError) agreed(cmd *cobra.Command, o *ui.Output, full bool) error {
 	return agreed(cmd, e.plan.Cluster, "\n%s.\nType the cluster's name, %s, to go on: ", strings.Join(e.risks, ".\n"), e.plan.Cluster)
 }
 
-// applied plans and applies, unless the plan is another than the stored one, if there is one. It reports whether there was nothing to do. Risks
-// that may does not allow are a *riskError, and nothing is changed.
-func applied(ctx context.Context, a *apply.Apply, stored *plan.Plan, may func(risks []string) bool) (unchanged bool, err error) {
+// consent is what the operator has agreed to. No flag but --yes is part of it.
+type consent struct {
+	yes   bool       // every risk
+	saved *plan.Plan // exactly this plan, with the risks that it lists; may be nil
+	risks []string   // those that the operator has confirmed at the question
+}
+
+func (c consent) covers(risks []string) bool {
+	return c.yes || allShown(risks, c.risks) || c.saved != nil && allShown(risks, c.saved.Risks)
+}
+
+// applied plans and applies, and reports whether there was nothing to do. It changes nothing if the plan differs from a
+// saved one, or has risks that approved does not cover. The error for those is a *riskError.
+func applied(ctx context.Context, a *apply.Apply, approved consent) (unchanged bool, err error) {
 	p, err := a.Plan(ctx)
 	if err != nil {
 		return false, err
 	}
-	if stored != nil {
-		if err := stored.CheckCurrent(p); err != nil {
+	if approved.saved != nil {
+		if err := approved.saved.CheckCurrent(p); err != nil {
 			return false, err
 		}
 	}
 	if err := a.GuardReverts(p); err != nil {
 		return false, err
 	}
-	if risks := p.Risks; len(risks) > 0 && !may(risks) {
-		return false, &riskError{p, risks}
+	if !approved.covers(p.Risks) {
+		return false, &riskError{p, p.Risks}
 	}
 	return p.Empty(), a.Run(ctx, p)
 }
@@ -204,5 +215,3 @@ func replaceOriginal(cmd *cobra.Command, o *ui.Output, flags *clusterFlags, yes 
 func replacesFlag(cmd *cobra.Command, replaces *bool) {
 	cmd.Flags().BoolVar(replaces, "replaces-original", false, "this restored cluster has taken the original's place for good: change and clean the original's machines, announce the addresses of Services, and use BMCs")
 }
-
-func anyRisk([]string) bool { return true }

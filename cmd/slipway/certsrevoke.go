@@ -35,8 +35,8 @@ worker. That takes about a second. No apply, reboot or restore gives the access 
 restarts the API servers one at a time, which ends open watches and exec sessions. With only one
 control plane, the API is away for some seconds.
 
-After "revoke admin", slipway kubeconfig prints a new kubeconfig, and admin.conf on the control planes
-is new. Write user/admin for a person of that name.
+Revoke asks before it ends the administrator's access. Afterwards, slipway kubeconfig prints a new
+kubeconfig, and admin.conf on the control planes is new. Write user/admin for a person of that name.
 
 Revoke does not undo what the holder has created, such as role bindings, tokens or pods. It does not
 affect logins by OIDC. It cannot end a certificate in the group system:masters, or the access of
@@ -80,7 +80,7 @@ func (flags *revokeFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	if request.Admin && !flags.yes && onTerminal(cmd) {
+	if request.Admin && !flags.yes {
 		const question = "All kubeconfigs of the administrator stop working, also those of scripts. Type the cluster's name (%s): "
 		if err := agreed(cmd, c.Name, question, c.Name); err != nil {
 			return err

@@ -78,7 +78,7 @@ run slipway reset.`,
 			}
 			unchanged := false
 			feed, err := followOn(o, c, timeout, "init", false, fleet.Options{LocalNode: c.Nodes[0].Name}, func(r *fleet.Fleet) (err error) {
-				unchanged, err = applied(cmd.Context(), apply.New(r, apply.Options{Init: true}), nil, anyRisk)
+				unchanged, err = applied(cmd.Context(), apply.New(r, apply.Options{Init: true}), consent{yes: true})
 				return err
 			})
 			if err != nil {

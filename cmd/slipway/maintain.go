@@ -167,7 +167,8 @@ func confirm(cmd *cobra.Command, o *ui.Output, name, question string) error {
 	return agreed(cmd, name, "%s Type %s to go on: ", question, name)
 }
 
-// runPlan makes the plan again and runs it. Unless yes is set, it must have the steps that were shown.
+// runPlan makes the plan again and runs it. Unless yes is set, it must have the steps that were shown, and no more
+// risks.
 func runPlan(
 	cmd *cobra.Command, o *ui.Output, flags *clusterFlags, c *config.Cluster, title string, makePlan planner,
 	shown *maintain.Plan, yes bool,
@@ -177,11 +178,12 @@ func runPlan(
 		if err != nil {
 			return err
 		}
-		if !yes && !slices.EqualFunc(p.Steps, shown.Steps, func(a, b plan.Step) bool {
+		sameSteps := slices.EqualFunc(p.Steps, shown.Steps, func(a, b plan.Step) bool {
 			return a.Does == b.Does && slices.Equal(a.Nodes, b.Nodes)
-		}) {
-			return exit.New(exit.Failed, "the cluster has changed since the plan was shown",
-				"nothing was changed: run this again")
+		})
+		moreRisks := len(p.Risks) > len(shown.Risks) // their texts may quote errors, which vary
+		if !yes && (!sameSteps || moreRisks) {
+			return changedSinceShown()
 		}
 		return p.Run(cmd.Context())
 	})

@@ -69,18 +69,24 @@ finish the upgrade: slipway upgrade plan shows what is left.`,
 				if err := o.Plan(p, full); err != nil {
 					return err
 				}
+				for _, risk := range p.Risks {
+					o.Warn("%s.", risk)
+				}
 				if err := agreed(cmd, c.Name, "Take %q back from Kubernetes %s to %s? Type its name to go on: ", c.Name, from, to); err != nil {
 					return err
 				}
 			}
 			feed, err := followOn(o, c, flags.timeout, "rollback", false, flags.options(), func(r *fleet.Fleet) error {
 				back := apply.New(r, options)
-				p, err := back.Plan(cmd.Context())
+				now, err := back.Plan(cmd.Context())
 				if err != nil {
 					return err
 				}
-				from, to = p.From, p.Kubernetes
-				if err := back.Run(cmd.Context(), p); err != nil {
+				if !yes && !allShown(now.Risks, p.Risks) {
+					return changedSinceShown()
+				}
+				from, to = now.From, now.Kubernetes
+				if err := back.Run(cmd.Context(), now); err != nil {
 					return err
 				}
 				skipped = back.Incomplete()

@@ -1,0 +1,85 @@
+package clustertest
+
+import (
+	"context"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/drill"
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/restore"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/event"
+)
+
+// TestRestoreKeepsItsSnapshot restores the oldest automatic snapshot. It must outlive a kill, and later restores.
+func TestRestoreKeepsItsSnapshot(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		f := declare("cp-1")
+		f.create(t, w)
+		var paths []string
+		for range 5 {
+			succeed(t, w, f.command(t, w, "snapshot", func(ctx context.Context, f *fleet.Fleet) error {
+				if err := fleet.RequireCluster(ctx, f); err != nil {
+					return err
+				}
+				path, err := admin.RequireSnapshot(ctx, f, admin.BeforeRestore)
+				paths = append(paths, path)
+				return err
+			}))
+			must(t, os.Chtimes(paths[len(paths)-1], time.Now(), time.Now())) // the file system has the real time
+			time.Sleep(time.Minute)
+		}
+		w.Write("new")
+		restoreOf := func(path string) Command {
+			return withOutage(f.command(t, w, "restore", func(ctx context.Context, f *fleet.Fleet) error {
+				r := restore.New(f, restore.Options{Path: path})
+				p, err := r.Plan(ctx)
+				if err != nil {
+					return err
+				}
+				return r.Run(ctx, p)
+			}))
+		}
+		expect := func(when string, kept ...bool) {
+			t.Helper()
+			for i, want := range kept {
+				if fleet.FileExists(paths[i]) != want {
+					t.Fatalf("%s, snapshot %d exists: %t", when, i, !want)
+				}
+			}
+		}
+		if p := w.Run(restoreOf(paths[0]), Fault{Step: "cp-1 etcd-restore #1", Mode: KillBefore}); !p.Struck {
+			t.Fatalf("it was not killed: %v, %v", p.Steps, p.Err)
+		}
+		expect("after the kill", true, true)
+		succeed(t, w, restoreOf(paths[0]))
+		expect("after the restore", true, true)
+		if !w.Has("old") || w.Has("new") {
+			t.Error("the cluster does not have the snapshot's data")
+		}
+		time.Sleep(8 * 24 * time.Hour)
+		succeed(t, w, restoreOf(paths[4]))
+		expect("a week later", true, false, true)
+	})
+}
+
+// TestRestoreDrillRemovesNoNode: the consent to a drill is none to the changes that a restore of the file would make.
+func TestRestoreDrillRemovesNoNode(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		f := declare("cp-1 w-1 w-2")
+		f.create(t, w)
+		p := w.Run(declare("cp-1 w-1").command(t, w, "drill", func(ctx context.Context, f *fleet.Fleet) error {
+			_, err := drill.EtcdRestore(ctx, f, drill.Options{Events: new(event.Relay)})
+			return err
+		}), Fault{})
+		if p.Err == nil || !strings.Contains(p.Err.Error(), "not what its file says") {
+			t.Errorf("got %v", p.Err)
+		}
+		f.check(t, w)
+	})
+}
