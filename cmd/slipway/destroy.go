@@ -73,7 +73,7 @@ network: they still have their certificates, and start their old programs again.
 	breakLockFlag(cmd, &flags.breakLock)
 	yesFlag(cmd, &yes)
 	flags.addKeysInMemory(cmd)
-	cmd.Flags().BoolVar(&how.Purge, "purge", false, "delete etcd's data on the machines instead of moving it aside")
+	cmd.Flags().BoolVar(&how.Purge, "purge", false, "delete etcd's data and snapshots on the machines instead of moving them aside")
 	cmd.Flags().BoolVar(&how.SkipUnreachable, "skip-unreachable", false, "skip machines that do not answer, and clean the others")
 	cmd.Flags().StringVar(&how.Owner, "owner", "", "also clean declared machines that belong to the cluster with this ID or name")
 	return cmd

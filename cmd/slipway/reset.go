@@ -55,7 +55,7 @@ Resetting the last control plane destroys the cluster.`,
 	}
 	flags := cmd.Flags()
 	yesFlag(cmd, &yes)
-	flags.BoolVar(&how.Purge, "purge", false, "delete etcd's data instead of moving it aside")
+	flags.BoolVar(&how.Purge, "purge", false, "delete etcd's data and this machine's snapshots instead of moving them aside")
 	flags.BoolVar(&how.Force, "force", false, "clean the machine even if the cluster does not answer")
 	breakLockFlag(cmd, &how.BreakLock)
 	return cmd
