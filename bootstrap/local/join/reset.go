@@ -4,17 +4,24 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/statedir"
+	"github.com/slipway/slipway/pki"
 )
 
 // ResetOptions are the settings of slipway reset.
@@ -86,10 +93,35 @@ func Reset(ctx context.Context, sink event.Sink, o ResetOptions) error {
 		return err
 	}
 	err = f.RunParallelStage("reset", f.Machines, func(m *fleet.Machine, sink event.Sink) error {
+		mayBeLast := len(peers) == 0 && m.Node.Role == config.ControlPlane && m.Facts.EtcdData != node.NoEtcdData
+		if mayBeLast && f.Certs != nil && !o.Purge {
+			if err := keepKeys(f.Certs, layout.Removed, sink); err != nil {
+				return fmt.Errorf("keep the cluster's keys: %w", err)
+			}
+		}
 		return m.Clean(ctx, o.Purge, sink)
 	})
 	if err == nil && len(peers) > 0 {
 		removeFromBalancers(ctx, f, m, peers)
 	}
 	return err
+}
+
+// keepKeys saves certs as a new state directory below removed. The last control plane may have the only keys to the
+// Secrets in the data that is moved aside.
+func keepKeys(certs *pki.Set, removed string, sink event.Sink) error {
+	path := filepath.Join(removed, time.Now().UTC().Format("20060102T150405Z"), "state")
+	if err := durable.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	dir, err := statedir.Open(path)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	if err := dir.Save(certs); err != nil {
+		return err
+	}
+	fleet.Warn(sink, "the cluster's keys are kept in "+path+", because etcd's data needs them: delete them with that data")
+	return nil
 }

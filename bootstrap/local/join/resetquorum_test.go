@@ -2,12 +2,14 @@ package join
 
 import (
 	"errors"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // TestResetKeepsTheQuorum resets cp-1 while cp-3 is dead. No API server runs, so a change of the API would fail the test.
@@ -36,5 +38,23 @@ func TestResetKeepsTheQuorum(t *testing.T) {
 	}
 	if members := l.Running["cp-2"].Server.Cluster().Members(); len(members) != 1 || members[0].Name != "cp-2" {
 		t.Errorf("the members are %v, want only cp-2", members)
+	}
+}
+
+func TestResetKeepsTheKeys(t *testing.T) {
+	certs, removed := fleettest.New(t).Certs, t.TempDir()
+	if err := keepKeys(certs, removed, event.Discard); err != nil {
+		t.Fatal(err)
+	}
+	paths, err := filepath.Glob(filepath.Join(removed, "*", "state"))
+	if err != nil || len(paths) != 1 {
+		t.Fatalf("found %q and %v, want one state directory", paths, err)
+	}
+	dir, err := statedir.OpenReadOnly(paths[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	if kept, err := dir.Load(); err != nil || kept.ClusterID() != certs.ClusterID() {
+		t.Errorf("the directory does not have the cluster's keys: %v", err)
 	}
 }
