@@ -49,7 +49,10 @@ func (in *Input) audit() ([]node.Resource, error) {
 // heartbeats that would otherwise be most of the log.
 func auditPolicy() *auditv1.Policy {
 	none := func(r auditv1.PolicyRule) auditv1.PolicyRule { r.Level = auditv1.LevelNone; return r }
-	leases := []auditv1.GroupResources{{Group: "coordination.k8s.io", Resources: []string{"leases"}}}
+	leases := func(names ...string) []auditv1.GroupResources {
+		return []auditv1.GroupResources{{Group: "coordination.k8s.io", Resources: []string{"leases"}, ResourceNames: names}}
+	}
+	renewals := []string{"update", "patch"}
 	secrets := []auditv1.GroupResources{
 		{Group: "", Resources: []string{"secrets", "configmaps", "serviceaccounts/token"}},
 		{Group: "authentication.k8s.io", Resources: []string{"tokenreviews"}},
@@ -59,7 +62,15 @@ func auditPolicy() *auditv1.Policy {
 		OmitStages: []auditv1.Stage{auditv1.StageRequestReceived},
 		Rules: []auditv1.PolicyRule{
 			none(auditv1.PolicyRule{NonResourceURLs: []string{"/healthz*", "/livez*", "/readyz*", "/version", "/metrics"}}),
-			none(auditv1.PolicyRule{Resources: leases}),
+			// Every write to one of Slipway's Leases is recorded, apart from the heartbeats of the cloud controller itself.
+			none(auditv1.PolicyRule{
+				Users: []string{"system:serviceaccount:kube-system:" + CloudController}, Verbs: renewals, Resources: leases(CloudController),
+			}),
+			{
+				Level: auditv1.LevelRequest, Verbs: renewals, Namespaces: []string{"kube-system"},
+				Resources: leases(layout.OperationLease, CloudController),
+			},
+			none(auditv1.PolicyRule{Verbs: append([]string{"get", "list", "watch"}, renewals...), Resources: leases()}),
 			// Kubelets look at nodes and pods and report their status all the time. What else they write is rare, and
 			// what a stolen kubelet's certificate would try.
 			none(auditv1.PolicyRule{

@@ -78,5 +78,5 @@ func (in *Input) accessService(n config.Node) ([]node.Resource, error) {
 		node.KindFile.ID(layout.Units + "/" + layout.AccessService), in.caFile().ID(),
 		node.KindFile.ID(access.AuthorizersPath),
 	})
-	return append([]node.Resource{textFile(access.ListPath, 0o600, in.Certs.Access.Encode())}, unit...), err
+	return append([]node.Resource{textFile(access.ListPath, 0o600, in.Certs.AccessFile())}, unit...), err
 }

@@ -15,7 +15,7 @@ func (in *Input) ControlPlaneSecrets() (map[string][]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", pki.EncryptionPath, err)
 	}
-	out := map[string][]byte{pki.EncryptionPath: encryption, access.ListPath: in.Certs.Access.Encode()}
+	out := map[string][]byte{pki.EncryptionPath: encryption, access.ListPath: in.Certs.AccessFile()}
 	for _, r := range append(slices.Concat(in.KeyringFile(), in.authorityFiles()), in.caFile()) {
 		out[r.File.Path] = r.File.Content
 	}

@@ -1,10 +1,16 @@
 package pki
 
 import (
+	"bytes"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
+
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // ErrRotating says that a rotation must finish first.
@@ -12,31 +18,51 @@ var ErrRotating = errors.New("a rotation is unfinished")
 
 // Extend signs the three CAs again with their own keys, so that they are valid for lifetime from now. All certificates
 // that they have signed stay valid. It also works for a CA that has expired, and never shortens one. The new certificates
-// are self-signed, and may sign a successor. Extend reports whether a CA has changed. It refuses during a rotation,
-// unless a CA has expired: the rotation cannot go on then. On error the Set is unchanged.
-func (s *Set) Extend(lifetime time.Duration, now time.Time) (bool, error) {
+// may sign a successor.
+//
+// Only its issuer can extend an intermediate CA. signed has such new certificates, in PEM; it may be nil. Extend refuses
+// if an intermediate CA ends too early and signed has none for it. It also refuses during a rotation, unless a CA has
+// expired: the rotation cannot go on then.
+//
+// Extend reports whether a CA has changed. On error the Set is unchanged.
+func (s *Set) Extend(lifetime time.Duration, signed []byte, now time.Time) (bool, error) {
 	if s.history.Phase != NotRotating && !now.After(s.CAsEnd()) {
 		return false, ErrRotating
 	}
-	extended := map[string]KeyPair{}
+	given, extended := FindCertificates(signed), map[string]KeyPair{}
+	usesSigned := false
 	for _, a := range Authorities() {
-		cert, key, err := s.authorities[a.Name].signer()
+		own := s.authorities[a.Name]
+		cert, key, err := own.signer()
 		if err != nil {
 			return false, fmt.Errorf("the %s CA: %w", a.Name, err)
 		}
-		// Less than a hundredth is not worth a restart. So a command that was killed does not extend twice.
-		if now.Add(lifetime - lifetime/100).Before(cert.NotAfter) {
-			continue
+		var text []byte
+		switch at := slices.IndexFunc(given, func(c *x509.Certificate) bool { return isSameCA(c, cert) }); {
+		case at >= 0:
+			usesSigned = true
+			text, err = checkSigned(a, given[at], cert, now)
+		case now.Add(lifetime - lifetime/100).Before(cert.NotAfter):
+			// Less than a hundredth is not worth a restart. So a command that was killed does not extend twice.
+		case !isSelfSigned(cert):
+			err = intermediateError(a, cert, now)
+		default:
+			if cert.MaxPathLenZero {
+				cert.MaxPathLen, cert.MaxPathLenZero = -1, false
+			}
+			cert.NotAfter = now.Add(lifetime)
+			text, err = signCA(cert, cert, key)
 		}
-		if cert.MaxPathLenZero {
-			cert.MaxPathLen, cert.MaxPathLenZero = -1, false
-		}
-		cert.NotAfter = now.Add(lifetime)
-		text, err := signCA(cert, cert, key)
 		if err != nil {
 			return false, err
 		}
-		extended[a.Name] = KeyPair{Cert: text, Key: s.authorities[a.Name].Key}
+		if text != nil {
+			extended[a.Name] = own.withCertificate(text)
+		}
+	}
+	if signed != nil && !usesSigned {
+		return false, exit.New(exit.Input, "the file of --signed has no certificate with the key and the subject of one of the cluster's CAs",
+			"give a file in PEM that the issuer has made from the CA's present certificate; nothing was changed")
 	}
 	if len(extended) == 0 {
 		return false, nil
@@ -47,6 +73,53 @@ func (s *Set) Extend(lifetime time.Duration, now time.Time) (bool, error) {
 	s.enter(s.history.Phase, now)
 	maps.Copy(s.authorities, extended)
 	return true, nil
+}
+
+func isSameCA(a, b *x509.Certificate) bool {
+	return bytes.Equal(a.RawSubjectPublicKeyInfo, b.RawSubjectPublicKeyInfo) && bytes.Equal(a.RawSubject, b.RawSubject)
+}
+
+// isSelfSigned reports whether the key of cert has signed it. An issuer may have the same name, and another key.
+func isSelfSigned(cert *x509.Certificate) bool {
+	return bytes.Equal(cert.RawIssuer, cert.RawSubject) &&
+		cert.CheckSignature(cert.SignatureAlgorithm, cert.RawTBSCertificate, cert.Signature) == nil
+}
+
+// withCertificate returns kp with text in the place of its first certificate. Those of its issuers stay.
+func (kp KeyPair) withCertificate(text []byte) KeyPair {
+	_, issuers := pem.Decode(kp.Cert)
+	return KeyPair{Cert: slices.Concat(text, issuers), Key: kp.Key}
+}
+
+// checkSigned returns next in PEM if it can replace the certificate old of a, and nil if it is old itself.
+func checkSigned(a Authority, next, old *x509.Certificate, now time.Time) ([]byte, error) {
+	var fault string
+	switch {
+	case next.Equal(old):
+		return nil, nil
+	case !next.IsCA || next.KeyUsage != 0 && next.KeyUsage&x509.KeyUsageCertSign == 0:
+		fault = "may not sign certificates"
+	case !bytes.Equal(next.SubjectKeyId, old.SubjectKeyId) && len(old.SubjectKeyId) > 0:
+		fault = "has another subject key identifier, so existing certificates would not match it"
+	case now.Before(next.NotBefore) || now.After(next.NotAfter):
+		fault = "is not valid now"
+	case !next.NotAfter.After(old.NotAfter):
+		fault = "does not end later than the present one"
+	default:
+		return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: next.Raw}), nil
+	}
+	return nil, exit.New(exit.Input, fmt.Sprintf("the certificate for the %s CA in the file of --signed %s", a.Name, fault),
+		"ask the issuer for another one; nothing was changed")
+}
+
+// intermediateError returns the refusal to extend the intermediate CA a. It names a rotation only if one can begin.
+func intermediateError(a Authority, cert *x509.Certificate, now time.Time) error {
+	remedy := "have that CA sign " + a.Path + ".crt of a control plane again, and add --signed FILE with the result"
+	if canRotate := now.Before(cert.NotAfter) && (a.Name != KubernetesCA || !cert.MaxPathLenZero); canRotate {
+		remedy += ". Or replace it by a self-signed CA: slipway certs rotate " + string(a.Key())
+	}
+	return exit.New(exit.Input, fmt.Sprintf("the %s CA is signed by %.100q, and only that CA can extend it, so nothing was changed",
+		a.Name, cert.Issuer.String()), remedy)
 }
 
 // CAsEnd returns the time at which the first of the three CAs expires.

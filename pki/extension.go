@@ -1,7 +1,9 @@
 package pki
 
 import (
-	"bytes"
+	"crypto"
+	"crypto/rand"
+	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -17,15 +19,41 @@ type Extension struct {
 	Serial int               `json:"serial"` // the [Set.Serial] afterwards
 	Time   time.Time         `json:"time"`
 	CAs    map[string]string `json:"cas"` // certificates in PEM, by the names of [Authorities]
+	// Signatures has, for each certificate, the signature of the CA's own key. That of its issuer could not be checked.
+	Signatures map[string][]byte `json:"signatures"`
 }
 
 // Extension returns the CA certificates of s, for [Set.AdoptExtension] on other machines. It holds no secret.
-func (s *Set) Extension() Extension {
-	e := Extension{Serial: s.Serial(), Time: s.history.Since, CAs: map[string]string{}}
+func (s *Set) Extension() (Extension, error) {
+	e := Extension{Serial: s.Serial(), Time: s.history.Since, CAs: map[string]string{}, Signatures: map[string][]byte{}}
 	for name, kp := range s.authorities {
+		cert, key, err := kp.signer()
+		if err == nil {
+			_, hash := extensionAlgorithm(cert)
+			e.Signatures[name], err = crypto.SignMessage(key, rand.Reader, extensionMessage(cert), hash)
+		}
+		if err != nil {
+			return Extension{}, fmt.Errorf("the %s CA: %w", name, err)
+		}
 		e.CAs[name] = string(kp.Cert)
 	}
-	return e
+	return e, nil
+}
+
+func extensionMessage(cert *x509.Certificate) []byte {
+	return append([]byte("slipway extension "), cert.Raw...)
+}
+
+// extensionAlgorithm returns how the key of cert signs an [Extension].
+func extensionAlgorithm(cert *x509.Certificate) (x509.SignatureAlgorithm, crypto.Hash) {
+	switch cert.PublicKeyAlgorithm {
+	case x509.RSA:
+		return x509.SHA256WithRSA, crypto.SHA256
+	case x509.Ed25519:
+		return x509.PureEd25519, 0
+	default:
+		return x509.ECDSAWithSHA256, crypto.SHA256
+	}
 }
 
 // AdoptExtension replaces the CA certificates of s by those of e that last longer, and reports whether s has changed.
@@ -47,12 +75,12 @@ func (s *Set) AdoptExtension(e Extension) (bool, error) {
 	}
 	longer := map[string]KeyPair{}
 	for name, own := range s.authorities {
-		text, err := longerCA(own, []byte(e.CAs[name]))
+		text, err := longerCA(own, []byte(e.CAs[name]), e.Signatures[name])
 		if err != nil {
 			return false, fmt.Errorf("the %s CA: %w", name, err)
 		}
 		if text != nil {
-			longer[name] = KeyPair{Cert: text, Key: own.Key}
+			longer[name] = own.withCertificate(text)
 		}
 	}
 	s.id = s.ClusterID() // an early release derived it from the CA certificate
@@ -64,20 +92,21 @@ func (s *Set) AdoptExtension(e Extension) (bool, error) {
 }
 
 // longerCA returns the first certificate in text as PEM if it extends own, and nil if it does not last longer.
-func longerCA(own KeyPair, text []byte) ([]byte, error) {
+func longerCA(own KeyPair, text, signature []byte) ([]byte, error) {
 	old, err := own.certificate()
 	if err != nil {
 		return nil, err
 	}
+	algorithm, _ := extensionAlgorithm(old)
 	cert, err := KeyPair{Cert: text}.certificate()
 	switch {
 	case err != nil:
 		return nil, err
-	case !bytes.Equal(cert.RawSubjectPublicKeyInfo, old.RawSubjectPublicKeyInfo) || !bytes.Equal(cert.RawSubject, old.RawSubject):
+	case !isSameCA(cert, old):
 		return nil, errors.New("it has another key or subject than this machine's")
 	case !cert.NotAfter.After(old.NotAfter):
 		return nil, nil
-	case !cert.IsCA || !bytes.Equal(cert.RawIssuer, cert.RawSubject) || cert.CheckSignatureFrom(old) != nil:
+	case !cert.IsCA || old.CheckSignature(algorithm, extensionMessage(cert), signature) != nil:
 		return nil, errors.New("it is not signed by its own key")
 	}
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw}), nil

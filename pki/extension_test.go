@@ -2,12 +2,18 @@ package pki
 
 import (
 	"bytes"
-	"encoding/pem"
 	"testing"
 	"time"
 
 	"github.com/slipway/slipway/internal/config"
 )
+
+func extensionOf(t *testing.T, s *Set) Extension {
+	t.Helper()
+	e, err := s.Extension()
+	must(t, err)
+	return e
+}
 
 func TestAdoptExtension(t *testing.T) {
 	now := time.Now()
@@ -20,7 +26,7 @@ func TestAdoptExtension(t *testing.T) {
 	}
 	extend := func(s *Set, lifetime time.Duration) *Set {
 		s = s.Clone()
-		if changed, err := s.Extend(lifetime, now); !changed || err != nil {
+		if changed, err := s.Extend(lifetime, nil, now); !changed || err != nil {
 			t.Fatal(changed, err)
 		}
 		return s
@@ -30,7 +36,7 @@ func TestAdoptExtension(t *testing.T) {
 	twice := extend(once, 3*time.Hour)
 
 	for _, behind := range []*Set{old.Clone(), once.Clone(), extend(old, 2*time.Hour)} {
-		if changed, err := behind.AdoptExtension(twice.Extension()); !changed || err != nil {
+		if changed, err := behind.AdoptExtension(extensionOf(t, twice)); !changed || err != nil {
 			t.Fatal(changed, err)
 		}
 		if !bytes.Equal(behind.Keyring(), twice.Keyring()) || behind.ClusterID() != old.ClusterID() {
@@ -43,20 +49,18 @@ func TestAdoptExtension(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := worker.ClusterID()
-	for _, e := range []Extension{twice.Extension(), once.Extension()} { // the second must not shorten it
+	for _, e := range []Extension{extensionOf(t, twice), extensionOf(t, once)} { // the second must not shorten it
 		_, err := worker.AdoptExtension(e)
 		if err != nil || !bytes.Equal(worker.TrustBundle(KubernetesCA), twice.CA(KubernetesCA).Cert) || worker.ClusterID() != id {
 			t.Errorf("after serial %d, the worker has another CA or ID: %v", e.Serial, err)
 		}
 	}
 
-	forged, huge, missing := once.Extension(), once.Extension(), once.Extension()
-	block, _ := pem.Decode([]byte(forged.CAs[EtcdCA]))
-	block.Bytes[len(block.Bytes)-1]++
-	forged.CAs[EtcdCA], huge.Serial = string(pem.EncodeToMemory(block)), 1<<30
+	forged, huge, missing := extensionOf(t, once), extensionOf(t, once), extensionOf(t, once)
+	forged.Signatures[EtcdCA], huge.Serial = extensionOf(t, twice).Signatures[EtcdCA], 1<<30
 	delete(missing.CAs, FrontProxyCA)
 	for name, e := range map[string]Extension{
-		"another key": extend(create(), 2*time.Hour).Extension(), "a wrong signature": forged, "a huge serial": huge,
+		"another key": extensionOf(t, extend(create(), 2*time.Hour)), "a wrong signature": forged, "a huge serial": huge,
 		"a missing CA": missing,
 	} {
 		s := old.Clone()

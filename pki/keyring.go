@@ -163,7 +163,8 @@ func FromKeyring(text []byte) (*Set, error) {
 var ErrDiverged = errors.New("the keys have another history")
 
 // Follow replaces the keys of s by those of other if these are newer, and reports whether it did. It keeps the cluster
-// ID and the leaves; [Set.Ensure] replaces those that the new CAs have not signed. The error is [ErrDiverged].
+// ID and the leaves; [Set.Ensure] replaces those that the new CAs have not signed. Of s.Access it keeps what the
+// newest Kubernetes CA inherits. The error is [ErrDiverged].
 func (s *Set) Follow(other *Set) (bool, error) {
 	older, newer := s, other
 	if other.Serial() <= s.Serial() {
@@ -176,10 +177,12 @@ func (s *Set) Follow(other *Set) (bool, error) {
 		return false, nil
 	}
 	s.id = s.ClusterID() // an early release derived it from the CA certificate
-	s.history = other.history
-	for _, key := range Keys() {
-		s.activate(key, other.active(key))
-	}
+	s.changeKeys(func() {
+		s.history = other.history
+		for _, key := range Keys() {
+			s.activate(key, other.active(key))
+		}
+	})
 	return true, nil
 }
 

@@ -75,9 +75,7 @@ func rebuild(nodes map[string]map[string][]byte, key func(map[string]map[string]
 	}
 	for _, node := range slices.Sorted(maps.Keys(nodes)) {
 		s.adopt(node, nodes[node])
-		if list, err := access.Decode(nodes[node][access.ListPath]); err == nil { // etcd has another copy
-			s.Access = s.Access.Merge(list, time.Time{})
-		}
+		s.MergeAccess(nodes[node][access.ListPath], time.Time{})
 	}
 	return s, nil
 }

@@ -45,15 +45,20 @@ func (s *Set) Rotation() Rotation {
 	})}
 }
 
-// BeginRotation creates a successor for each of keys, and enters the phase [Trusting]. On error the Set is unchanged.
+// BeginRotation creates a successor for each of keys, and enters the phase [Trusting]. A new Kubernetes CA ends
+// all grants of s.Access. On error the Set is unchanged.
 func (s *Set) BeginRotation(keys []Key, settings config.PKI, now time.Time) error {
 	if s.history.Phase != NotRotating || len(keys) == 0 {
 		return errors.New("a rotation needs a key, and the former rotation must have finished")
 	}
 	// Clients that have only the old CA would refuse the cross-signed one. Slipway's load balancers are among them.
 	if ca, err := s.authorities[KubernetesCA].certificate(); err == nil && ca.MaxPathLenZero && slices.Contains(keys, KeyKubernetesCA) {
-		return errors.New("the kubernetes CA has a path length of 0, so it cannot sign its successor: run slipway certs " +
-			"extend with a ca_lifetime that ends later than the CA, restart your pods, replace all kubeconfigs, and then rotate")
+		first := "run slipway certs extend with a ca_lifetime that ends later than the CA"
+		if !isSelfSigned(ca) {
+			first = "have its issuer sign it again with a path length of 1 and a later end, run slipway certs extend --signed FILE"
+		}
+		return errors.New("the kubernetes CA has a path length of 0, so it cannot sign its successor: " + first +
+			", restart your pods, replace all kubeconfigs, and then rotate")
 	}
 	standby := map[Key]version{}
 	for _, key := range keys {
@@ -63,8 +68,10 @@ func (s *Set) BeginRotation(keys []Key, settings config.PKI, now time.Time) erro
 		}
 		standby[key] = v
 	}
-	s.enter(Trusting, now)
-	s.history.Standby = standby
+	s.changeKeys(func() {
+		s.enter(Trusting, now)
+		s.history.Standby = standby
+	})
 	return nil
 }
 

@@ -7,11 +7,14 @@ import (
 	"encoding/base64"
 	"errors"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/pki/access"
 )
 
 func must(t *testing.T, err error) {
@@ -139,7 +142,7 @@ func TestExtendKeepsCertificatesValid(t *testing.T) {
 	must(t, old.SetClusterID("")) // as early releases had it
 	for name, at := range map[string]time.Time{"in time": testNow.Add(year / 2), "expired": testNow.Add(11 * year)} {
 		s := old.Clone()
-		if changed, err := s.Extend(10*year, at); !changed || err != nil || !s.CAsEnd().Equal(at.Add(10*year)) {
+		if changed, err := s.Extend(10*year, nil, at); !changed || err != nil || !s.CAsEnd().Equal(at.Add(10*year)) {
 			t.Fatalf("%s: changed %v, until %s, error %v", name, changed, s.CAsEnd(), err)
 		}
 		if s.CAHash() != old.CAHash() || s.ClusterID() != old.ClusterID() {
@@ -148,7 +151,7 @@ func TestExtendKeepsCertificatesValid(t *testing.T) {
 		if !accepts(s.TrustBundle(EtcdCA), old.NodeLeaves("cp-1")[EtcdPeer], testNow) {
 			t.Errorf("%s: an existing certificate is refused", name)
 		}
-		if changed, err := s.Extend(10*year, at.Add(time.Hour)); changed || err != nil {
+		if changed, err := s.Extend(10*year, nil, at.Add(time.Hour)); changed || err != nil {
 			t.Errorf("%s: a second run has changed %v, error %v", name, changed, err)
 		}
 		ensure(t, s, c, at)
@@ -177,35 +180,113 @@ func TestExtendExpiredCADuringRotation(t *testing.T) {
 	s, late := create(t, c), testNow.Add(11*year)
 	must(t, s.BeginRotation([]Key{KeyEncryption}, c.PKI, testNow))
 	before := s.Rotation()
-	if _, err := s.Extend(20*year, testNow); !errors.Is(err, ErrRotating) {
+	if _, err := s.Extend(20*year, nil, testNow); !errors.Is(err, ErrRotating) {
 		t.Errorf("before the CAs end: %v", err)
 	}
-	if changed, err := s.Extend(10*year, late); !changed || err != nil || !reflect.DeepEqual(s.Rotation(), before) {
+	if changed, err := s.Extend(10*year, nil, late); !changed || err != nil || !reflect.DeepEqual(s.Rotation(), before) {
 		t.Fatalf("changed %v, error %v, rotation %v", changed, err, s.Rotation())
 	}
 	ensure(t, copyOf(t, s), c, late)
 }
 
+// withIntermediate makes the named CA of s an intermediate with a path length of 0. signAgain returns a later certificate of
+// the same issuer, without that limit.
+func withIntermediate(t *testing.T, s *Set, name string) (signAgain func(time.Duration) []byte) {
+	root, rootKey, err := create(t, testCluster()).CA(name).signer() // it has the same subject
+	must(t, err)
+	ca, err := s.CA(name).parse()
+	must(t, err)
+	sign := func() []byte {
+		text, err := signCA(ca, root, rootKey)
+		must(t, err)
+		return text
+	}
+	ca.MaxPathLen, ca.MaxPathLenZero = 0, true
+	s.authorities[name] = KeyPair{Cert: sign(), Key: s.CA(name).Key}
+	return func(lifetime time.Duration) []byte {
+		ca.MaxPathLen, ca.MaxPathLenZero, ca.NotAfter = 1, false, testNow.Add(lifetime)
+		return sign()
+	}
+}
+
+func TestIntermediateCAIsNotSelfSigned(t *testing.T) {
+	for _, a := range Authorities() {
+		s := create(t, testCluster())
+		signAgain := withIntermediate(t, s, a.Name)
+		before := s.Files()
+		for _, at := range []time.Time{testNow, testNow.Add(11 * year)} {
+			_, err := s.Extend(20*year, nil, at)
+			canRotate := a.Name != KubernetesCA && at.Equal(testNow)
+			if remedy := exit.Remedy(err); !strings.Contains(remedy, "--signed") || strings.Contains(remedy, "certs rotate") != canRotate {
+				t.Errorf("%s at %s: %v: %s", a.Name, at, err, remedy)
+			}
+		}
+		for name, text := range map[string][]byte{"empty": {}, "foreign": create(t, testCluster()).CA(a.Name).Cert, "shorter": signAgain(year)} {
+			if _, err := s.Extend(year, text, testNow); err == nil {
+				t.Errorf("%s: a certificate that is %s passes", a.Name, name)
+			}
+		}
+		if !reflect.DeepEqual(before, s.Files()) {
+			t.Errorf("%s: a refusal has changed the keys", a.Name)
+		}
+	}
+}
+
 func TestIntermediateCAIsExtendedAndThenRotated(t *testing.T) {
 	c := testCluster()
 	s := create(t, c)
-	root, rootKey, err := create(t, c).CA(EtcdCA).signer()
-	must(t, err)
-	ca, err := s.CA(KubernetesCA).parse()
-	must(t, err)
-	ca.MaxPathLen, ca.MaxPathLenZero = 0, true
-	intermediate, err := signCA(ca, root, rootKey)
-	must(t, err)
-	s.authorities[KubernetesCA] = KeyPair{Cert: intermediate, Key: s.CA(KubernetesCA).Key}
-	if s.BeginRotation(Keys(), c.PKI, testNow) == nil {
-		t.Fatal("a CA that cannot sign its successor is rotated")
+	signed := withIntermediate(t, s, KubernetesCA)(15 * year)
+	if err := s.BeginRotation(Keys(), c.PKI, testNow); err == nil || !strings.Contains(err.Error(), "--signed") {
+		t.Fatalf("a CA that cannot sign its successor: %v", err)
 	}
-	_, err = s.Extend(20*year, testNow)
-	must(t, err)
+	other := s.Clone()
+	for _, want := range []bool{true, false} {
+		if changed, err := s.Extend(20*year, signed, testNow); changed != want || err != nil {
+			t.Fatalf("changed %t, want %t: %v", changed, want, err)
+		}
+	}
+	if _, err := other.AdoptExtension(extensionOf(t, s)); err != nil || !bytes.Equal(other.CA(KubernetesCA).Cert, signed) {
+		t.Errorf("another control plane lacks the issuer's certificate: %v", err)
+	}
 	if !accepts(s.TrustBundle(KubernetesCA), s.NodeLeaves("cp-1")[APIServer], testNow) {
 		t.Error("an existing certificate is refused")
 	}
 	if !accepts(s.TrustBundle(KubernetesCA), rotateAll(t, s, c)[2].NodeLeaves("cp-1")[APIServer], testNow) {
 		t.Error("a client with the extended CA refuses the API server")
+	}
+}
+
+// A Set that missed a rotation, and any copy of its list, gives the newer CA no grant.
+func TestAccessListFollowsTheCA(t *testing.T) {
+	c := testCluster()
+	old := create(t, c)
+	_, grant, err := IssueUser(User{Name: "mallory"}, "ecdsa-p256", year, testNow)
+	must(t, err)
+	old.Access = access.List{Grants: []access.Grant{grant}}.Revoke("alice", testNow)
+	next := old.Clone()
+	must(t, next.BeginRotation([]Key{KeyEtcdCA}, c.PKI, testNow))
+	if len(next.Access.Accepted()) != 1 || next.Access.HasInherited() {
+		t.Errorf("the rotation of another key changes the list: %+v", next.Access)
+	}
+	next = old.Clone()
+	for i, phase := range []func() error{
+		func() error { return next.BeginRotation(Keys(), c.PKI, testNow) },
+		func() error { return next.SwitchKeys(testNow) },
+		func() error { return next.FinishRotation(testNow) },
+	} {
+		must(t, phase())
+		behind := old.Clone()
+		_, err := behind.Follow(next)
+		must(t, err)
+		rebuilt, err := Rebuild(map[string]map[string][]byte{"on": {KeyringPath: next.Keyring()}, "off": {access.ListPath: old.AccessFile()}})
+		must(t, err)
+		for _, s := range []*Set{behind, rebuilt, copyOf(t, behind)} {
+			if _, denied := s.Access.FindDenial("alice"); len(s.Access.Grants) > 0 || denied != (i < 2) {
+				t.Errorf("after phase %d, the old list gives %+v", i+1, s.Access)
+			}
+		}
+		if _, denied := next.Access.FindDenial("alice"); len(next.Access.Grants) > 0 || !denied {
+			t.Errorf("after phase %d, the list is %+v", i+1, next.Access)
+		}
 	}
 }

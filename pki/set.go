@@ -27,7 +27,7 @@ type Set struct {
 	// FlagFiles is the content of [FlagFilesPath], if the keys were handed to a joining control plane or come from an
 	// archive. The state directory does not keep it.
 	FlagFiles Secret
-	// Access is the copy of the access list that came with the keys. It names the administrator.
+	// Access is the copy of the access list that came with the keys, and belongs to their newest CA. It names the administrator.
 	Access access.List
 
 	id          string

@@ -39,8 +39,8 @@ func (s *Set) Files() map[string][]byte {
 	if keyring := s.Keyring(); keyring != nil {
 		out[keyringName] = keyring
 	}
-	if !(access.List{}).Covers(s.Access, time.Time{}) {
-		out[accessName] = s.Access.Encode()
+	if s.Serial() > 0 || !(access.List{}).Covers(s.Access, time.Time{}) { // it must replace the list of a former CA
+		out[accessName] = s.AccessFile()
 	}
 	for node, leaves := range s.leaves {
 		for name, kp := range leaves {
@@ -58,7 +58,7 @@ func FromFiles(files map[string][]byte) (*Set, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.Access, err = access.Decode(files[accessName]); err != nil {
+	if s.Access, err = access.Decode(files[accessName], s.AccessKeys()); err != nil {
 		return nil, fmt.Errorf("%s: %w", accessName, err)
 	}
 	return s, nil

@@ -74,6 +74,7 @@ type Apply struct {
 	history         history
 	unpublishedKeys bool // the keys have changed, and no control plane has them yet
 	caExpired       bool // a CA had expired before the keys were changed
+	leavesObjects   bool // a forced rotation does not apply the cluster's objects
 }
 
 // New returns an apply on f's cluster. It does no I/O.
@@ -138,7 +139,7 @@ func (a *Apply) finishUnchanged(ctx context.Context) error {
 	if err := a.history.log.Acknowledge(); err != nil {
 		return err
 	}
-	return a.mode.markApplied(ctx, a.fleet, a.desired)
+	return fleet.Overrule(ctx, a.fleet, a.mode.markApplied(ctx, a.fleet, a.desired))
 }
 
 // saveApplied saves in the state directory what is being applied, so that the next run knows of an interrupted one.

@@ -169,7 +169,7 @@ func (a *Apply) beginRecord(ctx context.Context) error {
 		}
 		a.history.begun = true
 	}
-	if err := declaration.AnnounceNodes(ctx, a.fleet); err != nil {
+	if err := fleet.Overrule(ctx, a.fleet, declaration.AnnounceNodes(ctx, a.fleet)); err != nil {
 		return err
 	}
 	return a.reuse.Recheck(ctx, a.fleet)

@@ -47,7 +47,7 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 		return nil, err
 	}
 	return slices.Concat(
-		a.rollout().ChecksStep(machines),
+		a.overrulable(a.rollout().ChecksStep(machines)),
 		step.If(a.takingOver, takeover.BeginStep(f, interim)),
 		step.If(!a.snapshotWaits(), a.rollout().SnapshotStep(a.members.ChangesMembers())),
 		step.New("record", "the apply is recorded in the cluster, for other operators", a.beginRecord),
@@ -63,16 +63,16 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 		forget,
 		step.If(!f.Cluster.Network.HasFlannel(),
 			step.New("pod-network", "your manifests or charts bring the pod network", a.installUserNetwork)),
-		ready,
+		step.If(!a.leavesObjects, a.overrulable(ready)),
 		deleteOldImages,
 		step.If(a.takingOver, takeover.FinishSteps(f, a.desired)),
 		a.encryptionStep(),
 		rekey.FormerCAsStep(f, a.desired),
-		step.New("finish", "cordoned nodes are uncordoned, and the result is saved", a.finish),
+		a.overrulable(step.New("finish", "cordoned nodes are uncordoned, and the result is saved", a.finish)),
 		a.chartsStep(), // the user's steps are late, because they may fail without harm to the cluster
 		a.manifestsStep(p),
 		a.uninstallStep(),
-		connectivity.Step(f),
+		a.overrulable(connectivity.Step(f)),
 	), nil
 }
 
@@ -130,7 +130,7 @@ func (a *Apply) machineSteps(ctx context.Context, in *components.Input, register
 		step.If(a.down == nil, a.moves.ReleaseStep()),
 		a.members.JoinSteps(in),
 		a.network.Step(f, in),
-		roll.ObjectsStep(in),
+		step.If(!a.leavesObjects, a.overrulable(roll.ObjectsStep(in))),
 		step.If(!a.moves.OnlyWorkers(), a.moves.NodeSteps(a.commitAddresses)),
 		step.If(a.change != nil, step.New("addons", "the pods of kube-system are waited for",
 			func(ctx context.Context) error { return install.WaitSystem(ctx, f, in) })),

@@ -189,7 +189,7 @@ func (a *Apply) compareMachines(ctx context.Context, p *plan.Plan) (err error) {
 		return takeover.Guard(ctx, f, p)
 	}
 	if a.down == nil && fleet.HasServed(f) {
-		if a.nodes, err = rollout.ObserveNodes(ctx, f); err != nil {
+		if err := a.observeNodes(ctx); err != nil {
 			return err
 		}
 	}
@@ -203,7 +203,7 @@ func (a *Apply) compareCluster(ctx context.Context, p *plan.Plan) error {
 	}
 	if a.down != nil {
 		p.Warnings = append(p.Warnings, "the cluster's objects could not be compared: "+a.down.Error())
-	} else if err := a.compareAPI(ctx, p); err != nil {
+	} else if err := a.compareObjects(ctx, p); err != nil {
 		return err
 	}
 	if a.takingOver {
@@ -216,7 +216,7 @@ func (a *Apply) compareCluster(ctx context.Context, p *plan.Plan) error {
 	planDeletedNodes(a.fleet, a.nodeNames(ctx), p)
 	a.members.PlanMembers(p)
 	p.Warnings = append(p.Warnings, a.moves.Describe()...)
-	if err := a.guardAway(ctx, p); err != nil {
+	if err := fleet.Overrule(ctx, a.fleet, a.guardAway(ctx, p)); err != nil {
 		return err
 	}
 	if err := errors.Join(a.guardSkipped(ctx, p), a.guardMoves(), a.compareManifests(ctx, p)); err != nil {

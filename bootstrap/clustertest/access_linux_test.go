@@ -27,7 +27,7 @@ func TestDeniedWorkers(t *testing.T) {
 			connected(func(ctx context.Context, f *fleet.Fleet) error {
 				files, err := fleet.ReadFiles(ctx, f.Machines[0], []string{access.ListPath})
 				must(t, err)
-				list, err := access.Decode(files[access.ListPath])
+				list, err := access.Decode(files[access.ListPath], f.Certs.AccessKeys())
 				if _, denied := list.FindDenial(user); denied != want {
 					t.Errorf("%s, cp-1 denies w-1: %t", when, denied)
 				}

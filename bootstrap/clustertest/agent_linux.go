@@ -150,11 +150,12 @@ func (s *session) runAgent(ctx context.Context, args []string, in []byte) ([]byt
 	case "etcd-snapshot":
 		return s.w.snapshot(m.data.store)
 	default:
-		if !slices.Contains([]string{"claim", "release", "record", "merge-access"}, verb) { // these are on all control planes
+		if !slices.Contains([]string{"claim", "release", "record", "merge-access", "restart-apiserver"}, verb) { // on all control planes
 			s.checkPlanned(m.name, verb)
 		}
 		// The lock could not be released after the control planes have powered off.
-		unlocked := verb == "claim" || verb == "release" || m.isControlPlane() && bytes.Contains(in, []byte(`"powerOff":true`))
+		unlocked := verb == "claim" || verb == "release" || verb == "merge-access" && strings.HasSuffix(s.command.Name, "revoke") ||
+			m.isControlPlane() && bytes.Contains(in, []byte(`"powerOff":true`))
 		err = s.step(Step{Name: m.name + " " + verb, Lock: unlocked}, func() (err error) {
 			answer, err = s.change(ctx, verb, env, in)
 			return err
@@ -222,10 +223,7 @@ func (s *session) change(ctx context.Context, verb string, env map[string]string
 			return nil, m.converge(wanted)
 		})
 	case "revert":
-		if m.last == nil {
-			return nil, errors.New("the machine was never whole")
-		}
-		return nil, m.converge(*m.last)
+		return nil, m.revert()
 	case "delete-images":
 		last := *m.last
 		for _, id := range last.Spared {
@@ -241,6 +239,9 @@ func (s *session) change(ctx context.Context, verb string, env map[string]string
 		return decode(in, m.halt)
 	case "clean":
 		return decode(in, m.clean)
+	case "restart-apiserver":
+		m.make(m.resources[node.StaticPodID(layout.APIServer)])
+		return nil, nil
 	case "restart-kubelet":
 		m.startKubelet()
 		return nil, nil

@@ -33,6 +33,8 @@ type apiServer struct {
 const (
 	lockKey   = "leases/kube-system/" + layout.OperationLease
 	serviceIP = "10.96.0.99" // of every Service that asks for an address
+	// denyingWebhook is the key of an object that makes the API refuse every write.
+	denyingWebhook = "validatingwebhookconfigurations//deny"
 )
 
 func (s apiServer) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -106,6 +108,10 @@ func (s apiServer) serve(r *http.Request, body object) (any, error) {
 	old, version := c.store.objects[key], text(body, "metadata", "resourceVersion")
 	isApply := strings.Contains(r.Header.Get("Content-Type"), "apply-patch")
 	switch {
+	case r.Method != http.MethodGet && c.store.objects[denyingWebhook] != nil:
+		return nil, apierrors.NewForbidden(kind, name, errors.New("an admission webhook denied the request"))
+	case resource == "subjectaccessreviews":
+		return nil, apierrors.NewServiceUnavailable("the simulation has no authorizer")
 	case name == "" && r.Method == http.MethodGet && listKinds()[resource] != nil:
 		return list(c.store, resource, namespace, r.URL.Query().Get("fieldSelector")), nil
 	case subresource == "proxy" && s.w.named(name).works("kubelet"):

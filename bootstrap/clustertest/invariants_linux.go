@@ -133,9 +133,16 @@ func (w *World) healthy(m *machine) bool {
 	return m.proxies() && w.findsAPI(m) && (!m.isControlPlane() || w.servesAPI(m))
 }
 
+// thief is a holder of the Lease that is no operator.
+const thief = "thief"
+
 // holdsLock reports whether p has the Lease, or may do without and the control planes keep its operation. They must keep no other.
 func (w *World) holdsLock(p *Process) bool {
-	held := w.live() != nil && p.is(holder(w.live().store.objects[lockKey]))
+	var leaseHolder string
+	if w.live() != nil {
+		leaseHolder = holder(w.live().store.objects[lockKey])
+	}
+	held := p.is(leaseHolder)
 	members := 0
 	for _, m := range w.machines {
 		o, err := lock.ReadOperation(m.Machine)
@@ -144,7 +151,7 @@ func (w *World) holdsLock(p *Process) bool {
 			if !p.is(o.Operator) {
 				return false
 			}
-			held = held || !p.needsLease
+			held = held || !p.needsLease || leaseHolder == thief
 		}
 		if m.isControlPlane() && m.has("kubelet") {
 			members++

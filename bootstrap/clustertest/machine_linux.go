@@ -113,7 +113,8 @@ func (m *machine) diff(s node.State) (changes []node.Change) {
 			}
 		case !there:
 			action = node.Create
-		case id == node.KindFile.ID(access.ListPath) && m.hasAccess(r.File.Content):
+		case id == node.KindFile.ID(access.ListPath) && m.hasAccess(r.File.Content),
+			id == node.KindFile.ID(layout.AdminConf) && m.hasReissuedAdmin(r.File.Content):
 			continue
 		case r.Unit != nil && (m.stale[id] || slices.ContainsFunc(r.Unit.RestartOn, func(id node.ResourceID) bool { return changed[id] })):
 			action = node.Restart
@@ -163,6 +164,10 @@ func (m *machine) converge(s node.State) error {
 	for _, r := range s.Resources {
 		if r.File != nil && r.File.Once != "" {
 			m.marks[r.File.Path] = true
+		} else if r.ID() == node.KindFile.ID(access.ListPath) && actions[r.ID()] != "" {
+			if err := m.storeAccess(r.File.Content); err != nil {
+				return err
+			}
 		} else if actions[r.ID()] != "" {
 			m.make(r)
 		}
@@ -239,29 +244,13 @@ func (m *machine) halt(h node.StopRequest) (any, error) {
 	return nil, nil
 }
 
-// hasAccess reports whether the machine's access list has all entries of the list in text.
-func (m *machine) hasAccess(text []byte) bool {
-	own, err := access.Decode(m.file(access.ListPath))
-	more, moreErr := access.Decode(text)
-	return errors.Join(err, moreErr) == nil && own.Covers(more, time.Now())
-}
-
-// mergeAccess models apiaccess.Store.
-func (m *machine) mergeAccess(text []byte) error {
-	own, err := access.Decode(m.file(access.ListPath))
-	more, moreErr := access.Decode(text)
-	r := node.Resource{File: &node.File{Path: access.ListPath, Content: own.Merge(more, time.Now()).Encode()}}
-	m.resources[r.ID()] = r
-	return errors.Join(err, moreErr)
-}
-
-// denies reports whether a control plane refuses the kubelet of worker, which then cannot be drained.
-func (w *World) denies(worker *machine) bool {
-	for _, m := range w.machines {
-		list, _ := access.Decode(m.file(access.ListPath)) // a damaged list denies nothing
-		if _, denied := list.FindDenial(access.NodePrefix + worker.name); denied {
-			return true
-		}
+// revert models converge.Revert.
+func (m *machine) revert() error {
+	if m.last == nil {
+		return errors.New("the machine was never whole")
 	}
-	return false
+	if keyring := m.resources[node.KindFile.ID(pki.KeyringPath)].File; keyring != nil {
+		return m.converge(m.last.WithFile(*keyring))
+	}
+	return m.converge(*m.last)
 }

@@ -153,7 +153,7 @@ func TestExtendExpiredCAWithoutOneControlPlane(t *testing.T) {
 		before := publicKeysOf(w, "cp-1", layout.PKI+"/ca.crt")
 		w.PowerOff("cp-3")
 		extend := withOutage(f.command(t, w, "certs extend", func(ctx context.Context, f *fleet.Fleet) error {
-			_, err := rotate.Extend(ctx, f)
+			_, err := rotate.Extend(ctx, f, nil)
 			return err
 		}))
 		fleettest.WantErrorContains(t, w.Run(extend, Fault{}).Err, "every control plane answers")

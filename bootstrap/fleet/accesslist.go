@@ -5,8 +5,6 @@ import (
 	"errors"
 	"slices"
 	"time"
-
-	"github.com/slipway/slipway/pki/access"
 )
 
 // accessHolders returns the connected control planes of this cluster that had an access list when their owner was read.
@@ -17,13 +15,11 @@ func accessHolders(f *Fleet) []*Machine {
 }
 
 // FollowAccessList merges the access lists of the cluster's connected control planes into f.Certs.Access, and reports
-// whether that has added anything. It ignores a damaged list, which an apply writes again. It does no I/O:
-// [Machine.ReadOwner] has fetched the lists.
+// whether that has added anything. It ignores a list that is damaged or of a retired CA, which an apply writes again.
+// It does no I/O: [Machine.ReadOwner] has fetched the lists.
 func FollowAccessList(f *Fleet) (changed bool) {
 	for _, m := range accessHolders(f) {
-		if list, err := access.Decode(m.accessList); err == nil && !f.Certs.Access.Covers(list, time.Now()) {
-			f.Certs.Access, changed = f.Certs.Access.Merge(list, time.Now()), true
-		}
+		changed = f.Certs.MergeAccess(m.accessList, time.Now()) || changed
 	}
 	return changed
 }
@@ -43,7 +39,7 @@ func PublishAccessList(ctx context.Context, f *Fleet) error {
 	holders := slices.DeleteFunc(f.ControlPlanes(), func(m *Machine) bool {
 		return m.Host == nil || m.Agent == nil || m.ConnectErr != nil
 	})
-	text, failures := f.Certs.Access.Encode(), make([]error, len(holders))
+	text, failures := f.Certs.AccessFile(), make([]error, len(holders))
 	failed := ForEach(holders, func(m *Machine) error {
 		at := slices.Index(holders, m)
 		failures[at] = m.Agent.MergeAccessList(ctx, text)

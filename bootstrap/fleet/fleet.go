@@ -29,6 +29,11 @@ type Options struct {
 	KeysInMemory bool
 	// BreakLock lets the command take the place of another operator's unfinished operation.
 	BreakLock bool
+	// LocksOut is set by the commands that lock a thief out: a revocation and a rotation. The cluster's Lease holds them
+	// back only if its holder has the cluster's keys, and never with BreakLock.
+	LocksOut bool
+	// Force lets a rotation go on after the failures that objects in the API can cause: see [Overrule].
+	Force bool
 	// ReplacesOriginal says that this restored copy has taken the place of its original for good.
 	ReplacesOriginal bool
 

@@ -37,7 +37,7 @@ func (f *Fleet) AdoptStateDir(path string) (ok bool, err error) {
 		return false, err
 	}
 	stored.FlagFiles = f.Certs.FlagFiles // the state directory does not keep them
-	stored.Access = stored.Access.Merge(f.Certs.Access, time.Now())
+	stored.MergeAccess(f.Certs.AccessFile(), time.Now())
 	f.Certs = stored
 	return true, nil
 }

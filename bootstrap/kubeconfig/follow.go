@@ -83,7 +83,7 @@ func save(f *fleet.Fleet) error {
 	if _, err := stored.Follow(f.Certs); err != nil {
 		return err
 	}
-	stored.Access = stored.Access.Merge(f.Certs.Access, time.Now())
+	stored.MergeAccess(f.Certs.AccessFile(), time.Now())
 	if _, err := stored.EnsureAdmin(f.Cluster, time.Now()); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,12 +15,14 @@ func newCertsExtend() *cobra.Command {
 	var flags clusterFlags
 	var dryRun, yes bool
 	var byHand extendHereFlags
+	var signedFile string
 	cmd := &cobra.Command{
 		Use:   "extend",
 		Short: "Sign the CAs again with the same keys, so that they last longer",
 		Long: `Extend makes the three CAs valid for the ca_lifetime of the cluster file, from now on. Their keys stay,
 so every certificate, kubeconfig and archive stays valid. It also repairs a cluster whose CAs have
-expired. It never shortens a CA.
+expired. It never shortens a CA. Only its issuer can extend an intermediate CA: give that new
+certificate with --signed.
 
 Control planes restart one at a time, and so do kubelets and Slipway's own pods. A kubeconfig, or a
 pod that reads the CA only once, keeps the former certificate: replace or restart it before that ends.
@@ -35,6 +38,12 @@ only that machine, does not ask, and names the machines that are left.`,
 			if err != nil {
 				return err
 			}
+			var signed []byte
+			if signedFile != "" {
+				if signed, err = os.ReadFile(signedFile); err != nil {
+					return exit.Errorf(exit.Input, "--signed: %w", err)
+				}
+			}
 			c, here, err := flags.localNode(cmd)
 			switch {
 			case err != nil:
@@ -42,7 +51,7 @@ only that machine, does not ask, and names the machines that are left.`,
 			case c != nil && dryRun:
 				return exit.New(exit.Input, "--dry-run needs a cluster file", "slipway certs list shows when the CAs end")
 			case c != nil:
-				return extendHere(cmd, o, &flags, c, here, byHand)
+				return extendHere(cmd, o, &flags, c, here, byHand, signed)
 			case byHand != extendHereFlags{}:
 				return exit.New(exit.Input, "--lifetime and --bundle are for clusters that were made by hand",
 					"write ca_lifetime into the pki block of the cluster file, or bundle into its cluster block")
@@ -50,7 +59,7 @@ only that machine, does not ask, and names the machines that are left.`,
 			if c, err = flags.load(); err != nil {
 				return err
 			}
-			return keysCommand{cmd: cmd, out: o, cluster: c, flags: &flags, dryRun: dryRun, yes: yes}.extend()
+			return keysCommand{cmd: cmd, out: o, cluster: c, flags: &flags, dryRun: dryRun, yes: yes}.extend(signed)
 		},
 	}
 	flags.add(cmd)
@@ -58,15 +67,16 @@ only that machine, does not ask, and names the machines that are left.`,
 	breakLockFlag(cmd, &flags.breakLock)
 	yesFlag(cmd, &yes)
 	byHand.add(cmd)
+	cmd.Flags().StringVar(&signedFile, "signed", "", "PEM file with new certificates of intermediate CAs, which their issuer has signed")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show the plan")
 	return cmd
 }
 
-func (k keysCommand) extend() error {
+func (k keysCommand) extend(signed []byte) error {
 	var e rotate.Extension
 	if k.showsPlan() {
 		if err := k.query(func(f *fleet.Fleet) (err error) {
-			e, err = rotate.PlanExtension(k.cmd.Context(), f)
+			e, err = rotate.PlanExtension(k.cmd.Context(), f, signed)
 			return err
 		}); err != nil {
 			return err
@@ -83,7 +93,7 @@ func (k keysCommand) extend() error {
 		}
 	}
 	if err := k.change(func(f *fleet.Fleet) (err error) {
-		e, err = rotate.Extend(k.cmd.Context(), f)
+		e, err = rotate.Extend(k.cmd.Context(), f, signed)
 		return err
 	}); err != nil {
 		return err

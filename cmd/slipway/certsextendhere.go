@@ -31,7 +31,7 @@ func (f *extendHereFlags) add(cmd *cobra.Command) {
 
 // extendHere is slipway certs extend on the machine here of the cluster c, which was made by hand.
 func extendHere(
-	cmd *cobra.Command, o *ui.Output, flags *clusterFlags, c *config.Cluster, here config.Node, own extendHereFlags,
+	cmd *cobra.Command, o *ui.Output, flags *clusterFlags, c *config.Cluster, here config.Node, own extendHereFlags, signed []byte,
 ) (err error) {
 	lifetime, bundle := own.lifetime, own.bundle
 	klog.SetLogger(klog.Logger{}) // client-go's elections write to stderr otherwise
@@ -48,7 +48,7 @@ func extendHere(
 	options := fleet.Options{LocalNode: here.Name, Timeout: flags.timeout}
 	if here.Role == config.ControlPlane {
 		_, err = followNodes(o, c, []config.Node{here}, flags.timeout, "extend", false, options, func(f *fleet.Fleet) (err error) {
-			result, err = upgrade.New(f).Extend(cmd.Context(), lifetime)
+			result, err = upgrade.New(f).Extend(cmd.Context(), lifetime, signed)
 			return err
 		})
 	} else {

@@ -12,6 +12,9 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 )
 
+// takeLockUsage describes --break-lock for the commands that lock a thief out.
+const takeLockUsage = "take the cluster's lock from any holder, which stops a colleague's running command"
+
 // revokeFlags are the flags of slipway certs revoke.
 type revokeFlags struct {
 	clusterFlags
@@ -61,6 +64,7 @@ somebody who has the state directory or SSH. Those need slipway certs rotate.`,
 	f.BoolVar(&flags.undo, "undo", false, "accept the certificates of a node's name again, old ones included")
 	f.BoolVar(&flags.noRestart, "no-restart", false, "do not restart the API servers; open streams stay")
 	f.BoolVar(&flags.restartOnly, "restart-only", false, "revoke nothing, and only restart the API servers")
+	f.BoolVar(&flags.breakLock, "break-lock", false, takeLockUsage)
 	yesFlag(cmd, &flags.yes)
 	cmd.MarkFlagsMutuallyExclusive("all", "undo", "restart-only")
 	cmd.MarkFlagsMutuallyExclusive("no-restart", "restart-only")
@@ -87,20 +91,21 @@ func (flags *revokeFlags) run(cmd *cobra.Command, args []string) error {
 		}
 	}
 	var done revocation
-	_, err = followNodes(o, c, c.ControlPlanes(), flags.timeout, "certs revoke", true, fleet.Options{LocalNode: here},
-		func(f *fleet.Fleet) (err error) {
-			if !flags.restartOnly {
-				if done.Result, err = revoke.Run(cmd.Context(), f, request); err != nil || flags.undo {
-					return err
-				}
-			}
-			if flags.noRestart {
-				done.NotRestarted = fleet.Names(f.ControlPlanes())
-				return nil
-			}
+	options := fleet.Options{LocalNode: here, BreakLock: flags.breakLock}
+	_, err = followNodes(o, c, c.ControlPlanes(), flags.timeout, "certs revoke", true, options, func(f *fleet.Fleet) (err error) {
+		switch {
+		case flags.restartOnly:
 			done.Restarted, done.NotRestarted, err = revoke.RestartAPIServers(cmd.Context(), f)
-			return err
-		})
+		case flags.undo:
+			done.Result, err = revoke.Run(cmd.Context(), f, request)
+		case flags.noRestart:
+			done.Result, err = revoke.Run(cmd.Context(), f, request)
+			done.NotRestarted = fleet.Names(f.ControlPlanes())
+		default:
+			done.Result, done.Restarted, done.NotRestarted, err = revoke.RunAndRestart(cmd.Context(), f, request)
+		}
+		return err
+	})
 	if done.Result == nil && done.Restarted == nil {
 		return err
 	}

@@ -26,7 +26,8 @@ func newCertsRotate() *cobra.Command {
 		Short: "Replace the CAs, the service-account key and the encryption key",
 		Long: `Rotate replaces the named keys, or all five: kubernetes-ca, etcd-ca, front-proxy-ca, service-account
 and encryption. It shows a plan and asks. All machines first learn to trust the new keys, and then
-use them. Control planes restart one at a time. Your pods keep running.
+use them. Control planes restart one at a time. Your pods keep running. A new kubernetes-ca first
+ends all kubeconfigs of slipway kubeconfig --user.
 
 The old keys stay valid until you run it with --finish. That shows what still depends on them, and
 refuses while something would stop working.
@@ -51,8 +52,8 @@ New keys travel only over SSH. For a cluster made by hand, slipway export writes
 			switch {
 			case finish && len(args) > 0:
 				return exit.New(exit.Input, "--finish drops all old keys of the rotation", "name no key")
-			case !finish && (options.Force || options.Wait):
-				return exit.New(exit.Input, "--force and --wait belong to the last phase", "add --finish")
+			case !finish && options.Wait:
+				return exit.New(exit.Input, "--wait belongs to the last phase", "add --finish")
 			}
 			o, err := output(cmd)
 			if err != nil {
@@ -76,12 +77,13 @@ New keys travel only over SSH. For a cluster made by hand, slipway export writes
 	}
 	flags.add(cmd)
 	flags.addKeysInMemory(cmd)
-	breakLockFlag(cmd, &flags.breakLock)
+	cmd.Flags().BoolVar(&flags.breakLock, "break-lock", false, takeLockUsage)
 	yesFlag(cmd, &yes)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show the plan, or with --finish what depends on the old keys")
 	cmd.Flags().BoolVar(&finish, "finish", false, "run the last phase: stop accepting the old keys")
 	cmd.Flags().BoolVar(&options.Wait, "wait", false, "with --finish: wait until nothing needs the old keys, at most for --timeout")
-	cmd.Flags().BoolVar(&options.Force, "force", false, "with --finish: drop the old keys although something needs them")
+	cmd.Flags().BoolVar(&options.Force, "force", false,
+		"go on although health gates or requests to the API fail; with --finish, also although something needs the old keys")
 	return cmd
 }
 
@@ -115,7 +117,7 @@ func (k keysCommand) rotate(options rotate.Options) error {
 	if err := k.change(func(f *fleet.Fleet) error { return rotate.Run(ctx, f, options) }); err != nil {
 		return err
 	}
-	if _, _, err := k.showDependents(); err != nil {
+	if _, _, err := k.showDependents(options); err != nil {
 		return err
 	}
 	k.out.Note("The new keys are in use, and the old ones are still valid. To drop them: slipway certs rotate --finish -f %s", k.flags.file)
@@ -124,7 +126,7 @@ func (k keysCommand) rotate(options rotate.Options) error {
 
 func (k keysCommand) finishRotation(options rotate.Options) error {
 	if k.showsPlan() {
-		r, found, err := k.showDependents()
+		r, found, err := k.showDependents(options)
 		if err != nil {
 			return err
 		}
@@ -145,11 +147,15 @@ func (k keysCommand) finishRotation(options rotate.Options) error {
 }
 
 // showDependents prints and returns what still uses the old keys.
-func (k keysCommand) showDependents() (r pki.Rotation, found rotate.Dependents, err error) {
+func (k keysCommand) showDependents(options rotate.Options) (r pki.Rotation, found rotate.Dependents, err error) {
 	if err = k.query(func(f *fleet.Fleet) (err error) {
 		r, found, err = rotate.FindDependents(k.cmd.Context(), f)
 		return err
 	}); err != nil {
+		if options.Force && !k.dryRun && r.Phase == pki.Issuing {
+			k.out.Warn("%s", err)
+			return r, nil, nil
+		}
 		return r, nil, err
 	}
 	if r.Phase != pki.Issuing {

@@ -9,7 +9,6 @@ import (
 	"github.com/slipway/slipway/internal/node/apiaccess"
 	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/node/pods"
-	"github.com/slipway/slipway/pki/access"
 )
 
 // newNodeAccess is the command of a control plane's access service.
@@ -32,11 +31,7 @@ func newNodeAccess() *cobra.Command {
 func newNodeMergeAccess() *cobra.Command {
 	return nodeChange("merge-access", "Add grants and revocations to the access list", "an access list",
 		func(_ context.Context, m machine.Machine, text json.RawMessage) error {
-			list, err := access.Decode(text)
-			if err != nil {
-				return err
-			}
-			return apiaccess.Update(m, list)
+			return apiaccess.Update(m, text)
 		})
 }
 

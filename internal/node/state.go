@@ -5,7 +5,11 @@
 // The packages below this one act on the machine. They run there as root, inside the installed slipway binary.
 package node
 
-import "github.com/slipway/slipway/internal/base/layout"
+import (
+	"slices"
+
+	"github.com/slipway/slipway/internal/base/layout"
+)
 
 // StateVersion is the version of the State format that this binary reads and writes.
 const StateVersion = 1
@@ -37,4 +41,16 @@ type State struct {
 // Owner returns the cluster and the node that s is for.
 func (s State) Owner() Owner {
 	return Owner{Cluster: s.Cluster, ClusterName: s.ClusterName, Node: s.Node}
+}
+
+// WithFile returns s with f in the place of the file at the same path. If there is none, f comes first.
+func (s State) WithFile(f File) State {
+	r := Resource{File: &f}
+	s.Resources = slices.Clone(s.Resources)
+	if i := slices.IndexFunc(s.Resources, func(o Resource) bool { return o.ID() == r.ID() }); i >= 0 {
+		s.Resources[i] = r
+	} else {
+		s.Resources = slices.Insert(s.Resources, 0, r)
+	}
+	return s
 }

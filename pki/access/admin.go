@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/rand"
 	"fmt"
-	"math"
 	"regexp"
 	"strings"
 	"time"
@@ -21,6 +20,8 @@ type Admin struct {
 	Serial int       `json:"serial"` // counts the revocations
 	Name   string    `json:"name"`
 	Since  time.Time `json:"since"` // when the former name was revoked
+	// Inherited is set if the revocation was made under a former CA. It ends with [List.Settle].
+	Inherited bool `json:"inherited,omitempty"`
 }
 
 func (a Admin) check() error {
@@ -30,17 +31,24 @@ func (a Admin) check() error {
 	return nil
 }
 
+// isOwn reports whether a is a revocation that was made under the newest CA.
+func (a Admin) isOwn() bool { return a.Serial > 0 && !a.Inherited }
+
 func compareAdmins(a, b Admin) int {
-	return cmp.Or(cmp.Compare(a.Serial, b.Serial), cmp.Compare(a.Name, b.Name), a.Since.Compare(b.Since))
+	return cmp.Or(trueFirst(b.isOwn(), a.isOwn()), cmp.Compare(a.Serial, b.Serial), cmp.Compare(a.Name, b.Name),
+		a.Since.Compare(b.Since))
 }
 
 // AdminName returns the user name in the administrator's valid certificates.
 func (l List) AdminName() string { return cmp.Or(l.Admin.Name, FirstAdmin) }
 
+// MayRenameAdmin reports whether the administrator may have had another name than [List.AdminName].
+func (l List) MayRenameAdmin() bool { return l.Admin.Serial > 0 || l.Settled }
+
 // RevokeAdmin returns l with a new name for the administrator. The name is random, so a thief cannot have had a
 // certificate signed for it in advance.
 func (l List) RevokeAdmin(now time.Time) List {
-	serial := min(l.Admin.Serial, math.MaxInt-1) + 1 // a forged list must not make it overflow
+	serial := l.Merge(List{}, now).Admin.Serial + 1
 	l.Admin = Admin{Serial: serial, Name: FirstAdmin + "-" + strings.ToLower(rand.Text()[:10]), Since: stamp(now)}
 	return l
 }

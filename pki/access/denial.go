@@ -22,6 +22,8 @@ type Denial struct {
 	Lifted bool `json:"lifted,omitempty"`
 	// Expires is when the last certificate with the name has expired. It is zero if that is unknown.
 	Expires time.Time `json:"expires,omitzero"`
+	// Inherited is set if the denial was made under a former CA. It ends with [List.Settle].
+	Inherited bool `json:"inherited,omitempty"`
 }
 
 func (d Denial) check() error {
@@ -34,8 +36,8 @@ func (d Denial) check() error {
 
 // compareDenials sorts by user. Among the denials of one user, the latest is first, and then the strictest.
 func compareDenials(a, b Denial) int {
-	return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(b.Serial, a.Serial), trueFirst(!a.Lifted, !b.Lifted),
-		trueFirst(!a.Removed, !b.Removed), a.At.Compare(b.At), b.Expires.Compare(a.Expires))
+	return cmp.Or(cmp.Compare(a.User, b.User), trueFirst(!a.Inherited, !b.Inherited), cmp.Compare(b.Serial, a.Serial),
+		trueFirst(!a.Lifted, !b.Lifted), trueFirst(!a.Removed, !b.Removed), a.At.Compare(b.At), b.Expires.Compare(a.Expires))
 }
 
 // FindDenial returns the denial of user, and whether it is in force.
@@ -49,20 +51,15 @@ func (l List) FindDenial(user string) (Denial, bool) {
 
 // withDenial returns l with d in the place of any former denial of its user.
 func (l List) withDenial(d Denial, now time.Time) List {
-	former, _ := l.FindDenial(d.User)
-	d.Serial, d.At = former.Serial+1, stamp(now)
+	former, _ := l.Merge(List{}, now).FindDenial(d.User)
+	d.Serial, d.At, d.Inherited = former.Serial+1, stamp(now), false
 	return l.Merge(List{Denials: []Denial{d}}, now)
 }
 
-// Revoke returns l with all grants of user revoked, and with the name denied for good. It is idempotent.
+// Revoke returns l with all grants of user revoked, and with the name denied until the CA is replaced. It is idempotent.
 func (l List) Revoke(user string, now time.Time) List {
-	l.Grants = slices.Clone(l.Grants)
-	for i, g := range l.Grants {
-		if g.User == user && !g.IsRevoked() {
-			l.Grants[i].Revoked = stamp(now)
-		}
-	}
-	if d, denied := l.FindDenial(user); denied && !d.Removed {
+	l = l.Merge(List{}, now).revokeGrants(func(g Grant) bool { return g.User == user }, now)
+	if d, denied := l.FindDenial(user); denied && !d.Removed && !d.Inherited {
 		return l
 	}
 	return l.withDenial(Denial{User: user}, now)
@@ -71,6 +68,9 @@ func (l List) Revoke(user string, now time.Time) List {
 // RemoveNode returns l with the kubelet of the named node denied until expires, unless it is denied already.
 func (l List) RemoveNode(name string, expires, now time.Time) List {
 	former, denied := l.FindDenial(NodePrefix + name)
+	if denied && former.Inherited { // the node may have a certificate of the newest CA
+		return l.withDenial(former, now)
+	}
 	if denied {
 		return l
 	}

@@ -87,6 +87,21 @@ func (l List) WithGrant(g Grant, now time.Time) (List, error) {
 	return next, g.check()
 }
 
+// RevokeGrants returns l with all its grants revoked. It denies no name.
+func (l List) RevokeGrants(now time.Time) List {
+	return l.revokeGrants(func(Grant) bool { return true }, now)
+}
+
+func (l List) revokeGrants(matches func(Grant) bool, now time.Time) List {
+	l.Grants = slices.Clone(l.Grants)
+	for i, g := range l.Grants {
+		if matches(g) && !g.IsRevoked() {
+			l.Grants[i].Revoked = stamp(now)
+		}
+	}
+	return l
+}
+
 // Accepted returns the grants that are not revoked, oldest first. Copies of the list that grew apart can together have
 // more than [MaxGrants]. It then leaves out the newest.
 func (l List) Accepted() []Grant {

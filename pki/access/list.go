@@ -5,9 +5,6 @@ package access
 
 import (
 	"bytes"
-	"cmp"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,9 +24,6 @@ const (
 	WebhookPath       = layout.PKI + "/access-webhook.conf" // the kubeconfig of the webhook that denies
 )
 
-// format is the version of the list that this program reads and writes.
-const format = 1
-
 // keepExpired is how long an entry stays after it has expired, for machines whose clocks are behind.
 const keepExpired = 24 * time.Hour
 
@@ -39,64 +33,63 @@ type List struct {
 	Grants  []Grant  `json:"grants,omitempty"`  // sorted by ID
 	Denials []Denial `json:"denials,omitempty"` // sorted by user
 	Admin   Admin    `json:"admin,omitzero"`
-}
-
-type listFile struct {
-	Format int `json:"format"`
-	List
-}
-
-// Encode returns the content of [ListPath]. Equal lists give equal bytes.
-func (l List) Encode() []byte {
-	text, _ := json.MarshalIndent(listFile{format, l}, "", "  ") // never fails: all times are within the years 0 to 9999
-	return append(text, '\n')
-}
-
-// Decode parses and checks the result of [List.Encode]. Empty text is the empty list. A list that passes cannot keep
-// an API server from starting.
-func Decode(text []byte) (List, error) {
-	if len(text) == 0 {
-		return List{}, nil
-	}
-	var file listFile
-	if err := json.Unmarshal(text, &file); err != nil {
-		return List{}, errors.New("the access list is damaged: expected JSON")
-	}
-	if file.Format != format {
-		return List{}, fmt.Errorf("the access list has format %d: use the newer Slipway that wrote it", file.Format)
-	}
-	errs := []error{file.Admin.check()}
-	for _, g := range file.Grants {
-		errs = append(errs, g.check())
-	}
-	for _, d := range file.Denials {
-		errs = append(errs, d.check())
-	}
-	if err := cmp.Or(errs...); err != nil {
-		return List{}, fmt.Errorf("the access list is damaged: %w", err)
-	}
-	return List{}.Merge(file.List, time.Time{}), nil
+	// Settled says that the former CA is no longer trusted, so the entries that were inherited from it have ended.
+	Settled bool `json:"settled,omitempty"`
 }
 
 // Merge returns the union of l and other, without the entries that had expired a day before now. A revoked grant
-// stays revoked. Of two denials of one name, and of two administrators, the later one counts.
+// stays revoked. Of two denials of one name, and of two administrators, the later one counts. Both lists must belong to
+// the same CA: see [Decode].
 func (l List) Merge(other List, now time.Time) List {
+	settled := l.Settled || other.Settled
 	isOver := func(expires time.Time) bool { return !expires.IsZero() && now.After(expires.Add(keepExpired)) }
 	grants := slices.DeleteFunc(slices.Concat(l.Grants, other.Grants), func(g Grant) bool { return isOver(g.Expires) })
 	slices.SortStableFunc(grants, compareGrants)
-	denials := slices.DeleteFunc(slices.Concat(l.Denials, other.Denials), func(d Denial) bool { return isOver(d.Expires) })
+	denials := slices.DeleteFunc(slices.Concat(l.Denials, other.Denials), func(d Denial) bool {
+		return isOver(d.Expires) || d.Inherited && settled || isForged(d.Serial, now)
+	})
 	slices.SortStableFunc(denials, compareDenials)
+	admins := slices.DeleteFunc([]Admin{{}, l.Admin, other.Admin}, func(a Admin) bool {
+		return a.Inherited && settled || isForged(a.Serial, now)
+	})
 	return List{
 		Grants:  slices.CompactFunc(grants, func(a, b Grant) bool { return bytes.Equal(a.CA, b.CA) }),
 		Denials: slices.CompactFunc(denials, func(a, b Denial) bool { return a.User == b.User }),
-		Admin:   slices.MaxFunc([]Admin{l.Admin, other.Admin}, compareAdmins),
+		Admin:   slices.MaxFunc(admins, compareAdmins),
+		Settled: settled,
 	}
+}
+
+// isForged reports whether serial is too high to be a count of changes. The limit rises every second, so a thief cannot
+// write a serial that no later change exceeds. The zero time sets no limit.
+func isForged(serial int, now time.Time) bool {
+	const limitIn1970 = 1 << 20
+	return !now.IsZero() && int64(serial) > limitIn1970+now.Unix()
 }
 
 // Covers reports whether merging other into l adds nothing.
 func (l List) Covers(other List, now time.Time) bool {
-	return bytes.Equal(l.Merge(other, now).Encode(), l.Merge(List{}, now).Encode())
+	return bytes.Equal(l.Merge(other, now).marshal(), l.Merge(List{}, now).marshal())
 }
+
+// inherit returns what the next CA takes over from l: no grant, and the other entries until [List.Settle].
+func (l List) inherit() List {
+	next := List{Denials: slices.Clone(l.Denials), Admin: l.Admin}
+	for i := range next.Denials {
+		next.Denials[i].Inherited = true
+	}
+	next.Admin.Inherited = l.Admin.Serial > 0
+	return next
+}
+
+// HasInherited reports whether l has entries that were made under a former CA.
+func (l List) HasInherited() bool {
+	return l.Admin.Inherited || slices.ContainsFunc(l.Denials, func(d Denial) bool { return d.Inherited })
+}
+
+// Settle returns l without the entries that were made under a former CA. No merge brings them back. Call it only when
+// nothing trusts that CA any more, because its revoked certificates would work again.
+func (l List) Settle(now time.Time) List { return l.Merge(List{Settled: true}, now) }
 
 // longestName is enough for "system:node:" and a DNS name.
 const longestName = 270

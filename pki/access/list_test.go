@@ -2,6 +2,8 @@ package access_test
 
 import (
 	"bytes"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -17,6 +19,8 @@ import (
 )
 
 var now = time.Date(2030, 1, 1, 12, 0, 0, 0, time.UTC)
+
+var keys = access.Keys{Newest: []byte("old")}
 
 func grant(t *testing.T, l access.List, user string, lifetime time.Duration) (access.List, access.Grant) {
 	t.Helper()
@@ -45,12 +49,12 @@ func TestOldCopiesChangeNothing(t *testing.T) {
 		func(l access.List) access.List { return l.RemoveNode("w-1", now.Add(time.Minute), now) },
 		func(l access.List) access.List { return l.Revoke(access.NodePrefix+"w-1", now) },
 	} {
-		next, err := access.Decode(change(history[len(history)-1]).Encode())
+		next, err := access.Decode(change(history[len(history)-1]).Encode(keys), keys)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for i, old := range history {
-			if !next.Covers(old, now) || old.Covers(next, now) || !bytes.Equal(old.Merge(next, now).Encode(), next.Encode()) {
+			if !next.Covers(old, now) || old.Covers(next, now) || !bytes.Equal(old.Merge(next, now).Encode(keys), next.Encode(keys)) {
 				t.Errorf("list %d does not win over list %d", len(history), i)
 			}
 		}
@@ -64,8 +68,8 @@ func TestConcurrentChangesAgree(t *testing.T) {
 	b := base.RevokeAdmin(now).Revoke(access.NodePrefix+"w-1", now)
 	merged := a.Merge(b, now)
 	if _, denied := merged.FindDenial(access.NodePrefix + "w-1"); !denied || len(merged.Accepted()) != 1 ||
-		!bytes.Equal(merged.Encode(), b.Merge(a, now).Encode()) {
-		t.Errorf("merged:\n%s", merged.Encode())
+		!bytes.Equal(merged.Encode(keys), b.Merge(a, now).Encode(keys)) {
+		t.Errorf("merged:\n%s", merged.Encode(keys))
 	}
 }
 
@@ -73,10 +77,10 @@ func TestExpiredEntriesLeave(t *testing.T) {
 	granted, _ := grant(t, access.List{}, "alice", time.Hour)
 	l := granted.Revoke("alice", now).RemoveNode("w-1", now.Add(time.Hour), now)
 	if soon := l.Merge(granted, now.Add(2*time.Hour)); len(soon.Grants) != 1 || len(soon.Accepted()) != 0 {
-		t.Errorf("a clock that is an hour ahead loses the revocation:\n%s", soon.Encode())
+		t.Errorf("a clock that is an hour ahead loses the revocation:\n%s", soon.Encode(keys))
 	}
 	if late := l.Merge(granted, now.Add(48*time.Hour)); len(late.Grants) != 0 || len(late.Denials) != 1 || late.Denials[0].User != "alice" {
-		t.Errorf("only the name alice should stay:\n%s", late.Encode())
+		t.Errorf("only the name alice should stay:\n%s", late.Encode(keys))
 	}
 }
 
@@ -89,7 +93,11 @@ func TestDecodeRefuses(t *testing.T) {
 		`{"format": 1, "denials": [{"user": "alice", "lifted": true}]}`,
 		`{"format": 1, "admin": {"serial": 1, "name": "kubernetes-admin"}}`,
 	} {
-		if _, err := access.Decode([]byte(text)); err == nil {
+		// The thief has the CA's key.
+		if list := (access.List{}); strings.Contains(text, `"format": 1`) && json.Unmarshal([]byte(text), &list) == nil {
+			text = string(list.Encode(keys))
+		}
+		if _, err := access.Decode([]byte(text), keys); err == nil || errors.Is(err, access.ErrOtherCA) {
 			t.Errorf("%s is accepted", text)
 		}
 	}
@@ -134,13 +142,34 @@ func TestForgedListsCanBeRevoked(t *testing.T) {
 	l, _ := grant(t, access.List{}, "alice", time.Hour)
 	for _, user := range []string{"system:thief", access.NodePrefix + "cp-1", access.FirstAdmin} {
 		l.Grants[0].User = user
-		if _, err := access.Decode(l.Encode()); err == nil {
+		if _, err := access.Decode(l.Encode(keys), keys); err == nil {
 			t.Errorf("a grant for %s passes", user)
 		}
 	}
-	l = access.List{}.RevokeAdmin(now)
-	l.Admin.Serial = math.MaxInt
-	if _, err := access.Decode(l.RevokeAdmin(now).Encode()); err != nil {
-		t.Error(err)
+	for _, serial := range []int{math.MaxInt, math.MaxInt - 1, int(now.Unix())} {
+		forged := access.List{}.RevokeAdmin(now).Revoke(access.NodePrefix+"cp-1", now)
+		forged.Admin.Serial, forged.Denials[0].Serial, forged.Admin.Name = serial, serial, access.FirstAdmin+"-zzzzzzzzzz"
+		l = forged.RevokeAdmin(now).AdmitNode("cp-1", now).Merge(forged, now)
+		if _, denied := l.FindDenial(access.NodePrefix + "cp-1"); denied || l.AdminName() == forged.AdminName() || l.Admin.Serial <= 0 {
+			t.Errorf("the serial %d wins: %+v", serial, l)
+		}
+	}
+}
+
+// What is revoked during a rotation may have a certificate of the new CA, so it outlives the old one.
+func TestOnlyInheritedEntriesEnd(t *testing.T) {
+	rotating := access.Keys{Newest: []byte("new"), Outgoing: keys.Newest}
+	old := access.List{}.Revoke("alice", now).Revoke("bob", now).RemoveNode("w-1", now.Add(time.Hour), now).RevokeAdmin(now)
+	old.Settled = true
+	inherited, err := access.Decode(old.Encode(keys), rotating)
+	if err != nil || len(inherited.Denials) != 3 || inherited.AdminName() != old.AdminName() {
+		t.Fatalf("%+v, %v", inherited, err)
+	}
+	if l := inherited.Settle(now).Merge(inherited, now); len(l.Denials) > 0 || l.AdminName() != access.FirstAdmin {
+		t.Errorf("entries come back: %+v", l)
+	}
+	during := inherited.Revoke("bob", now).RemoveNode("w-1", now.Add(time.Hour), now).RevokeAdmin(now)
+	if l := during.Merge(inherited, now).Settle(now); len(l.Denials) != 2 || l.AdminName() != during.AdminName() {
+		t.Errorf("entries of the new CA have ended: %+v", l)
 	}
 }

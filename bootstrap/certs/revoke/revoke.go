@@ -40,8 +40,8 @@ func ReadList(f *fleet.Fleet) access.List {
 // Run changes the access list as r says, saves it in the state directory and on the control planes, and waits until
 // the API servers enforce it. It takes no lock of the cluster. Open streams stay: see [RestartAPIServers].
 //
-// It returns an error, together with the result, if no API server was seen to enforce the change, or if one that
-// answers does not. A second call repeats the check. For the administrator it also revokes once more.
+// It returns an error, together with the result, if the change is stored and a later step fails: if no API server was seen
+// to enforce the change, or if one that answers does not. A second call repeats the check. For the administrator it also revokes once more.
 func Run(ctx context.Context, f *fleet.Fleet, r Request) (*Result, error) {
 	if err := connect(ctx, f); err != nil {
 		return nil, err
@@ -59,13 +59,13 @@ func Run(ctx context.Context, f *fleet.Fleet, r Request) (*Result, error) {
 			}
 		}
 		// The cluster is first: a state directory that cannot be written must not keep the revocation from it.
-		if err := fleet.PublishAccessList(ctx, f); err != nil {
-			return err
-		}
-		return saveIfKept(f)
+		return fleet.PublishAccessList(ctx, f)
 	})
 	if err != nil {
 		return nil, err
+	}
+	if err := saveIfKept(f); err != nil {
+		return result, err
 	}
 	var reviews []review
 	for _, user := range result.Revoked {
@@ -144,17 +144,33 @@ func refreshDeclaration(ctx context.Context, f *fleet.Fleet) error {
 	if f.LocalNode == "" {
 		return nil
 	}
+	known := f.Cluster
 	f.DeclareLocalControlPlanes()
 	client, err := f.AnyAPI(ctx)
 	if err == nil {
 		_, err = declaration.Refresh(ctx, f, client)
 	}
+	if err == nil && f.DeclareLocalControlPlanes() == nil { // a thief can change the declaration
+		err = fmt.Errorf("the cluster's declaration lacks the control plane %s", f.LocalNode)
+	}
 	if err != nil {
+		f.Cluster = known
 		fleet.Warn(f.Sink, "control planes that joined lately are not checked: "+err.Error())
 	}
 	self := f.DeclareLocalControlPlanes()
 	if self == nil {
-		return fmt.Errorf("%s is no longer a control plane of the cluster: run this on one", f.LocalNode)
+		return fmt.Errorf("%s is not a control plane of the cluster: run this on one", f.LocalNode)
 	}
 	return self.ReadOwner(ctx)
+}
+
+// RunAndRestart calls [Run] and then [RestartAPIServers]. Once the change is stored, no failure prevents the restart,
+// because a thief's webhook can make the checks fail. The result is nil if nothing was stored.
+func RunAndRestart(ctx context.Context, f *fleet.Fleet, r Request) (result *Result, restarted, left []string, err error) {
+	result, failed := Run(ctx, f, r)
+	if result == nil || ctx.Err() != nil {
+		return result, nil, nil, failed
+	}
+	restarted, left, err = RestartAPIServers(ctx, f)
+	return result, restarted, left, errors.Join(failed, err)
 }

@@ -18,14 +18,15 @@ type Extension struct {
 }
 
 // PlanExtension returns what [Extend] would do. It changes nothing.
-func PlanExtension(ctx context.Context, f *fleet.Fleet) (Extension, error) {
-	return withExtension(ctx, f, func(*fleet.Fleet, *apply.Apply, *plan.Plan) error { return nil })
+func PlanExtension(ctx context.Context, f *fleet.Fleet, signed []byte) (Extension, error) {
+	return withExtension(ctx, f, signed, func(*fleet.Fleet, *apply.Apply, *plan.Plan) error { return nil })
 }
 
 // Extend signs the CAs again with their own keys, for the ca_lifetime of the cluster file, and gives all machines the new
 // certificates. It also repairs a cluster whose CAs have expired. Running it again completes an interrupted run.
-func Extend(ctx context.Context, f *fleet.Fleet) (Extension, error) {
-	return withExtension(ctx, f, func(f *fleet.Fleet, a *apply.Apply, p *plan.Plan) error {
+// signed is as for [pki.Set.Extend].
+func Extend(ctx context.Context, f *fleet.Fleet, signed []byte) (Extension, error) {
+	return withExtension(ctx, f, signed, func(f *fleet.Fleet, a *apply.Apply, p *plan.Plan) error {
 		if err := a.Run(ctx, p); err != nil {
 			return err
 		}
@@ -39,10 +40,10 @@ func Extend(ctx context.Context, f *fleet.Fleet) (Extension, error) {
 }
 
 func withExtension(
-	ctx context.Context, f *fleet.Fleet, do func(*fleet.Fleet, *apply.Apply, *plan.Plan) error,
+	ctx context.Context, f *fleet.Fleet, signed []byte, do func(*fleet.Fleet, *apply.Apply, *plan.Plan) error,
 ) (e Extension, err error) {
 	err = withApply(ctx, f, extendCommand, func(keys *pki.Set) error {
-		_, err := keys.Extend(f.Cluster.PKI.CALifetime, time.Now())
+		_, err := keys.Extend(f.Cluster.PKI.CALifetime, signed, time.Now())
 		if errors.Is(err, pki.ErrRotating) {
 			return unfinishedError(keys.Rotation(), f.Cluster)
 		}

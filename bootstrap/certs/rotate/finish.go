@@ -31,6 +31,7 @@ var ErrDependents = errors.New("the old keys are still needed, so they stay vali
 // before, and returns [ErrDependents] if something still needs them, unless o.Force is set. If no rotation is unfinished,
 // it completes a last phase that was interrupted. f needs no connections, and gets none.
 func Finish(ctx context.Context, f *fleet.Fleet, o Options) error {
+	f = o.fork(f)
 	var issuing *pki.Set
 	err := withApply(ctx, f, rotateCommand, func(keys *pki.Set) error { return guardFinish(keys, f.Cluster) },
 		func(f *fleet.Fleet, a *apply.Apply, p *plan.Plan) error {

@@ -6,17 +6,21 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/apply"
+	"github.com/slipway/slipway/bootstrap/certs/revoke"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/step/rekey"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/pki"
+	"github.com/slipway/slipway/pki/access"
 )
 
 // Options are the settings of a rotation that come from the command line.
@@ -25,8 +29,16 @@ type Options struct {
 	Keys []pki.Key
 	// Wait makes [Finish] wait until nothing needs the old keys, as long as the fleet's timeout.
 	Wait bool
-	// Force makes [Finish] drop the old keys although something needs them.
+	// Force lets no object in the API stop the rotation, unless data would be lost: see [fleet.Overrule]. [Finish] drops
+	// the old keys although something needs them.
 	Force bool
+}
+
+// fork returns a fleet like f with the precedence of a rotation. It has no connections.
+func (o Options) fork(f *fleet.Fleet) *fleet.Fleet {
+	f = f.Fork(f.Sink)
+	f.LocksOut, f.Force = true, o.Force
+	return f
 }
 
 // Plan describes what [Run] would do.
@@ -48,9 +60,11 @@ type Phase struct {
 // NewPlan checks that the keys can be rotated, and describes how. It changes nothing. f needs no connections, and gets none.
 func NewPlan(ctx context.Context, f *fleet.Fleet, o Options) (*Plan, error) {
 	p := new(Plan)
-	err := withApply(ctx, f, rotateCommand, func(keys *pki.Set) error {
+	err := withApply(ctx, o.fork(f), rotateCommand, func(keys *pki.Set) error {
 		p.Resumes = keys.Rotation().Phase
-		return begin(keys, f, o.Keys)
+		ended, err := begin(keys, f, o.Keys)
+		p.Warnings = describeEnded(ended)
+		return err
 	}, func(f *fleet.Fleet, _ *apply.Apply, first *plan.Plan) error {
 		p.Keys, p.Phases = f.Certs.Rotation().Keys, remainingPhases(f.Certs.Rotation())
 		p.Phases[0].Steps = first.Steps
@@ -83,21 +97,52 @@ func remainingPhases(r pki.Rotation) []Phase {
 	return phases
 }
 
-// begin begins a rotation of wanted, unless one is unfinished. That one must have the same keys, if any are named.
-func begin(keys *pki.Set, f *fleet.Fleet, wanted []pki.Key) error {
+// begin begins a rotation of wanted, unless one is unfinished. That one must have the same keys, if any are named. It
+// returns the grants that the rotation ends, revoked ones included.
+func begin(keys *pki.Set, f *fleet.Fleet, wanted []pki.Key) (ended []access.Grant, _ error) {
 	r := keys.Rotation()
 	if r.Phase == pki.NotRotating {
 		if len(wanted) == 0 {
 			wanted = pki.Keys()
 		}
-		return keys.BeginRotation(wanted, f.Cluster.PKI, time.Now())
+		if slices.Contains(wanted, pki.KeyKubernetesCA) {
+			ended = keys.Access.Grants
+		}
+		return ended, keys.BeginRotation(wanted, f.Cluster.PKI, time.Now())
 	}
 	if slices.ContainsFunc(wanted, func(key pki.Key) bool { return !slices.Contains(r.Keys, key) }) {
-		return unfinishedError(r, f.Cluster)
+		return nil, unfinishedError(r, f.Cluster)
 	}
 	fleet.Warn(f.Sink, "this continues the unfinished rotation of "+JoinKeys(r.Keys)+", and makes no new keys. "+
 		"If keys were stolen since it began, finish it and rotate once more")
-	return nil
+	return nil, nil
+}
+
+// describeEnded returns a warning that names the people who lose their access with grants, or none if nobody does.
+func describeEnded(grants []access.Grant) []string {
+	var users []string
+	for _, g := range (access.List{Grants: grants}).Accepted() {
+		users = append(users, g.User)
+	}
+	if len(users) == 0 {
+		return nil
+	}
+	slices.Sort(users)
+	return []string{"the kubeconfigs of " + strings.Join(sanitize.Lines(slices.Compact(users), 20), ", ") +
+		" stop working when the rotation begins. Afterwards, create new ones with slipway kubeconfig --user"}
+}
+
+// endGrants ends the access of people before a control plane has new keys. A thief's grant could read those.
+func endGrants(ctx context.Context, f *fleet.Fleet, grants []access.Grant) error {
+	if len(grants) == 0 {
+		return nil
+	}
+	for _, text := range describeEnded(grants) {
+		fleet.Warn(f.Sink, text)
+	}
+	f = f.Fork(f.Sink) // it has the keys that the cluster has
+	defer f.Disconnect()
+	return revoke.EndGrants(ctx, f, node.ApplyCommand)
 }
 
 func unfinishedError(r pki.Rotation, c *config.Cluster) error {
@@ -118,9 +163,18 @@ func JoinKeys(keys []pki.Key) string {
 // continues an unfinished rotation. Each phase takes the cluster's lock. Workers that do not answer are skipped, and
 // catch up with a later apply. f needs no connections, and gets none.
 func Run(ctx context.Context, f *fleet.Fleet, o Options) error {
+	f = o.fork(f)
 	var trusted *pki.Set
-	err := withApply(ctx, f, rotateCommand, func(keys *pki.Set) error { return begin(keys, f, o.Keys) },
+	var ended []access.Grant
+	change := func(keys *pki.Set) (err error) {
+		ended, err = begin(keys, f, o.Keys)
+		return err
+	}
+	err := withApply(ctx, f, rotateCommand, change,
 		func(f *fleet.Fleet, a *apply.Apply, p *plan.Plan) error {
+			if err := endGrants(ctx, f, ended); err != nil {
+				return err
+			}
 			if err := a.Run(ctx, p); err != nil {
 				return err
 			}
@@ -153,7 +207,7 @@ func replaceUses(ctx context.Context, f *fleet.Fleet) error {
 			}
 		}
 		if slices.Contains(keys, pki.KeyServiceAccount) {
-			return refreshTokens(ctx, f)
+			return fleet.Overrule(ctx, f, refreshTokens(ctx, f))
 		}
 		return nil
 	})

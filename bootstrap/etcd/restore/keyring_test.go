@@ -23,7 +23,7 @@ func TestRestoreAcrossRotations(t *testing.T) {
 	err := issuing.SwitchKeys(time.Now())
 	rotated := issuing.Clone()
 	extended := first.Clone()
-	_, extendErr := extended.Extend(20*365*24*time.Hour, time.Now())
+	_, extendErr := extended.Extend(20*365*24*time.Hour, nil, time.Now())
 	if err := errors.Join(err, rotated.FinishRotation(time.Now()), extendErr); err != nil {
 		t.Fatal(err)
 	}

@@ -39,12 +39,12 @@ type Extended struct {
 }
 
 // Extend implements slipway certs extend on a control plane. If another one has published newer CA certificates, it
-// adopts them. Otherwise it signs the CAs again for lifetime, or for the declared ca_lifetime if that is 0. It then
-// changes this machine behind the usual gate, and publishes the certificates. Running it again finishes an interrupted
-// run.
+// adopts them. Otherwise it signs the CAs again for lifetime, or for the declared ca_lifetime if that is 0. signed is as
+// for [pki.Set.Extend]. It then changes this machine behind the usual gate, and publishes the certificates. Running it
+// again finishes an interrupted run.
 //
 // If a CA has expired, there is no API and no gate: each control plane then signs for itself.
-func (u *Upgrade) Extend(ctx context.Context, lifetime time.Duration) (result Extended, err error) {
+func (u *Upgrade) Extend(ctx context.Context, lifetime time.Duration, signed []byte) (result Extended, err error) {
 	f := u.fleet
 	if err := u.guardExtension(ctx); err != nil {
 		return result, err
@@ -70,7 +70,7 @@ func (u *Upgrade) Extend(ctx context.Context, lifetime time.Duration) (result Ex
 	}
 	// connectAtOwnVersion has adopted what was published.
 	if f.Certs.Serial() == stored && !resumes || time.Now().After(f.Certs.CAsEnd()) {
-		if result.Signed, err = f.Certs.Extend(lifetime, time.Now()); err != nil {
+		if result.Signed, err = f.Certs.Extend(lifetime, signed, time.Now()); err != nil {
 			return result, err
 		}
 	}
@@ -90,7 +90,10 @@ func (u *Upgrade) Extend(ctx context.Context, lifetime time.Duration) (result Ex
 	if err := step.Run(ctx, f, slices.Concat(payloadSteps(f), change)); err != nil {
 		return result, err
 	}
-	installed := f.Certs.Extension() // before the next connection adopts a newer one
+	installed, err := f.Certs.Extension() // before the next connection adopts a newer one
+	if err != nil {
+		return result, err
+	}
 	client, err := u.connectAtOwnVersion(ctx)
 	if result.NoAPI = down != nil && errors.Is(err, errNoAPI); result.NoAPI {
 		return result, nil

@@ -5,47 +5,90 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
 // minLeaseTimeout is the least time to wait for the Lease. The Lease of an interrupted command expires after a minute.
 const minLeaseTimeout = 2 * time.Minute
 
-// acquireLease acquires the cluster's Lease for o, and renews it until release is called. It does not wait for the
+// noticeTime is how long the holder of the Lease needs to see that it has lost it, and to stop.
+const noticeTime = 6 * time.Second
+
+// leaseKeys returns the keys that authenticate the Lease, or nil if f has none.
+func leaseKeys(f *fleet.Fleet) kube.LockKeys {
+	if f.Certs == nil || f.Certs.EncryptionKey == nil {
+		return nil
+	}
+	return f.Certs.Clone() // another goroutine renews the Lease
+}
+
+// overrules reports whether o takes the Lease from other. Anybody with rights in the API can write the Lease, and a thief
+// of the cluster's keys can also make it authentic. Once the control planes store o, they decide between operators.
+func overrules(options fleet.Options, o *fleet.Operation, other kube.LockInfo) bool {
+	if other.Authentic {
+		return options.LocksOut && options.BreakLock && !o.OnMachines.Load()
+	}
+	return options.LocksOut || options.BreakLock
+}
+
+// heldLease is the result of [acquireLease].
+type heldLease struct {
+	release func()
+	// contested says that the Lease may not keep other operators out, so the control planes must.
+	contested bool
+}
+
+// acquireLease acquires the cluster's Lease for o, and renews it until it is released. It does not wait for the
 // Lease if no API server is ready. It calls stop if another command takes the Lease.
-func acquireLease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop context.CancelCauseFunc) (release func(), err error) {
+func acquireLease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop context.CancelCauseFunc) (heldLease, error) {
 	servers, serves, err := apiServers(ctx, f)
 	if err != nil || len(servers) == 0 {
-		return func() {}, err
+		return heldLease{release: func() {}}, err
 	}
 	keeping, end := context.WithCancel(ctx)
-	had, full, ended := make(chan struct{}), make(chan struct{}), make(chan struct{})
-	isFull := sync.OnceFunc(func() { close(full) })
-	lock := kube.Lock{Lease: layout.OperationLease, Holder: o.Operator, Servers: servers, Note: o.JSON,
-		OnEtcdFull: isFull, OnHeld: func(other kube.LockInfo) error {
+	had, full, refused, ended := make(chan struct{}), make(chan struct{}), make(chan struct{}), make(chan struct{})
+	var overruled atomic.Pointer[kube.LockInfo]
+	options := f.Options
+	lock := kube.Lock{Lease: layout.OperationLease, Holder: o.Operator, Servers: servers, Note: o.JSON, Keys: leaseKeys(f),
+		OnEtcdFull: sync.OnceFunc(func() { close(full) }),
+		Overrule: func(other kube.LockInfo) bool {
+			if !overrules(options, o, other) {
+				return false
+			}
+			if overruled.Swap(&other) == nil {
+				fleet.Warn(f.Sink, fmt.Sprintf("this run takes the lease kube-system/%s from %s", layout.OperationLease,
+					sanitize.Line(other.Holder)))
+			}
+			return true
+		},
+		OnHeld: func(other kube.LockInfo) error {
 			switch {
 			case o.OnMachines.Load(): // the new holder finds the operation on the control planes, and releases the Lease
 				return nil
 			case other.Renewed, other.Released, o.Leased.Load():
 				// Even a command that has finished may have outdated this one's plan.
-				return leaseHeldError(other)
+				return leaseRefusal(options, other)
 			}
 			f.Sink.Emit(event.Event{Kind: event.Waiting, Stage: "turn", Subject: "turn",
 				Message: leaseHeldError(other).Error() +
 					", or was cut off less than a minute ago: that is being found out"})
 			return nil
 		}}
-	var lost error
+	if options.LocksOut || options.BreakLock { // a thief's webhook can refuse every write
+		lock.OnRefused = sync.OnceFunc(func() { close(refused) })
+	}
 	go func() {
 		defer exit.OnPanic()
 		defer close(ended)
-		lost = lock.Hold(keeping, func() {
+		lost := lock.Hold(keeping, func() {
 			if o.Leased.CompareAndSwap(false, true) {
 				close(had)
 			}
@@ -54,32 +97,43 @@ func acquireLease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop 
 			stop(lost)
 		}
 	}()
-	release = func() {
+	// A rotation never relies on the Lease alone: a thief may free it later, for a second operator.
+	held := heldLease{contested: options.LocksOut && (options.BreakLock || o.Command == apply), release: func() {
 		end()
 		<-ended
-	}
+	}}
 	if !serves {
-		return release, nil
+		return held, nil
 	}
 	select {
 	case <-had:
 	case <-full: // a full etcd must not block its own repair
+	case <-refused:
+		fleet.Warn(f.Sink, "the lease kube-system/"+layout.OperationLease+" cannot be written, so the control planes hold the lock")
+		held.contested = true
 	case <-ended:
-		release()
-		return nil, context.Cause(ctx)
+		held.release()
+		return heldLease{}, context.Cause(ctx)
 	case <-time.After(max(f.WaitTimeout(), minLeaseTimeout)):
 		what := fmt.Sprintf("the lease kube-system/%s cannot be had, so nothing tells whether somebody else is "+
 			"changing the cluster", layout.OperationLease)
-		if f.BreakLock {
-			f.Sink.Emit(event.Event{Kind: event.Warning, Message: what})
-			return release, nil
+		if !f.BreakLock {
+			held.release()
+			return heldLease{}, heldError(what+"; nothing was changed",
+				"slipway status shows what is wrong with the API. If nobody else is at work, use "+breakLockUse)
 		}
-		release()
-		return nil, heldError(what+"; nothing was changed",
-			"slipway status shows what is wrong with the API. If nobody else is at work, use --break-lock with "+
-				"apply, rollback, restore, etcd recover or destroy")
+		fleet.Warn(f.Sink, what)
 	}
-	return release, nil
+	if other := overruled.Load(); other != nil {
+		held.contested = true
+		if other.Authentic {
+			select {
+			case <-ctx.Done(): // the next request reports it
+			case <-time.After(noticeTime):
+			}
+		}
+	}
+	return held, nil
 }
 
 // apiServers returns clients of the API servers of the connected control planes, the ready ones first, and whether any

@@ -1,5 +1,5 @@
 // Package lock lets only one command at a time change a cluster, across all operators. The lock is a Lease in the API.
-// While the API may be down, it is also a file on each control plane.
+// While the API may be down, or a thief may write the Lease, it is also a file on each control plane.
 package lock
 
 import (
@@ -33,14 +33,19 @@ func WithCluster(ctx context.Context, f *fleet.Fleet, command string, do func(co
 		Begun: time.Now().UTC().Truncate(time.Second), Cluster: f.Certs.ClusterID()}}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	release, err := acquireLease(ctx, f, o, stop)
+	lease, err := acquireLease(ctx, f, o, stop)
 	if err != nil {
 		return err
 	}
-	defer release()
+	defer lease.release()
 	defer f.BeginOperation(o)()
 	if err := GuardMachineLock(ctx, f); err != nil {
 		return err
+	}
+	if lease.contested {
+		if err := LockMachines(ctx, f); err != nil {
+			return err
+		}
 	}
 	err = do(ctx)
 	if taken := context.Cause(ctx); errors.Is(taken, ErrHeld) {

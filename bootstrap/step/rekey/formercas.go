@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/x509"
 	"slices"
+	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -18,7 +19,8 @@ import (
 )
 
 // FormerCAsStep returns the step that ends the use of former CA certificates, once all machines have the current ones.
-// Aggregated API servers stop trusting retired CAs, and Slipway's own pods restart if they have read another CA file.
+// Aggregated API servers stop trusting retired CAs, the access list loses what it has inherited from them, and
+// Slipway's own pods restart if they have read another CA file.
 // There is no step if the keys have never changed, or during a rotation.
 func FormerCAsStep(f *fleet.Fleet, in *components.Input) []plan.Step {
 	return step.If(f.Certs.Serial() > 0 && f.Certs.Rotation().Phase == pki.NotRotating,
@@ -27,23 +29,43 @@ func FormerCAsStep(f *fleet.Fleet, in *components.Input) []plan.Step {
 				if err := DropRetiredCAs(ctx, f); err != nil {
 					return err
 				}
-				return restartOwnPods(ctx, f, in, sink)
+				if err := settleAccessList(ctx, f); err != nil {
+					return err
+				}
+				return fleet.Overrule(ctx, f, restartOwnPods(ctx, f, in, sink))
 			})
 		}))
 }
 
-// DropRetiredCAs makes aggregated API servers forget the CAs that rotations have retired. All API servers must run without
-// them, or they add them again.
+// DropRetiredCAs makes aggregated API servers forget the CAs that rotations have retired, and those of the grants that have
+// ended with them. All API servers must run without them, or they add them again.
 func DropRetiredCAs(ctx context.Context, f *fleet.Fleet) error {
-	var retired []*x509.Certificate
-	for _, r := range f.Certs.Retired() {
-		retired = append(retired, pki.FindCertificates(r.Public)...)
+	if len(f.Certs.Retired()) == 0 {
+		return nil
 	}
+	trusted := pki.FindCertificates(f.Certs.Access.ClientCAs(f.Certs.TrustBundle(pki.KubernetesCA)))
+	trusted = append(trusted, pki.FindCertificates(f.Certs.TrustBundle(pki.FrontProxyCA))...)
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
-	return client.DropAuthenticationCAs(ctx, func(ca *x509.Certificate) bool { return pki.SharesKey(ca, retired) })
+	return client.DropAuthenticationCAs(ctx, func(ca *x509.Certificate) bool { return !pki.SharesKey(ca, trusted) })
+}
+
+// settleAccessList ends the entries that the access list has inherited from a retired CA. They stay while a machine is
+// skipped: its kubelet may trust that CA, and asks the API servers whether a certificate is revoked.
+func settleAccessList(ctx context.Context, f *fleet.Fleet) error {
+	if !f.Certs.Access.HasInherited() || len(fleet.SkipDisconnected(f)) > 0 {
+		return nil
+	}
+	f.Certs.Access = f.Certs.Access.Settle(time.Now())
+	if _, err := f.Certs.EnsureAdmin(f.Cluster, time.Now()); err != nil { // it may have its first name again
+		return err
+	}
+	if err := fleet.PublishAccessList(ctx, f); err != nil {
+		return err
+	}
+	return f.Dir.Save(f.Certs)
 }
 
 // restartOwnPods replaces the pods of Slipway's workloads that are older than the CA file. Most read it only once.

@@ -31,7 +31,7 @@ func PublishStep(f *fleet.Fleet, in *components.Input) []plan.Step {
 		does += " of the phase " + string(phase)
 	}
 	return step.If(len(lacking) > 0 && in.KeyringFile() != nil, step.New("keys", does, func(ctx context.Context) error {
-		if err := withdrawOfferedKeys(ctx, f); err != nil {
+		if err := fleet.Overrule(ctx, f, withdrawOfferedKeys(ctx, f)); err != nil {
 			return err
 		}
 		if err := f.RunParallelStage("keys", lacking, func(m *fleet.Machine, sink event.Sink) error {

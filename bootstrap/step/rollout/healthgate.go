@@ -21,5 +21,6 @@ func newGate(ctx context.Context, r *Rollout, m *fleet.Machine, sink event.Sink)
 
 // pass waits until m has passed its gate.
 func (r *Rollout) pass(ctx context.Context, gate *install.HealthGate, m *fleet.Machine, sink event.Sink) error {
-	return gate.Pass(ctx, install.GateTimeout(r.Fleet), r.Change == nil && install.RestartsKubelet(m.Changes), sink)
+	err := gate.Pass(ctx, install.GateTimeout(r.Fleet), r.Change == nil && install.RestartsKubelet(m.Changes), sink)
+	return fleet.Overrule(ctx, r.Fleet, err)
 }

@@ -14,7 +14,7 @@ import (
 func (r *Rollout) rollBatch(ctx context.Context, batch []*fleet.Machine, first bool) error {
 	// An interrupted run may have left other nodes cordoned. The pods of this batch need them, and so do their own.
 	if first && (r.Change != nil || len(r.Nodes.Unfinished) > 0 || slices.ContainsFunc(batch, r.drains)) {
-		if err := r.uncordonExcept(ctx, fleet.Names(batch)...); err != nil {
+		if err := fleet.Overrule(ctx, r.Fleet, r.uncordonExcept(ctx, fleet.Names(batch)...)); err != nil {
 			return err
 		}
 	}
@@ -32,7 +32,7 @@ func (r *Rollout) rollBatch(ctx context.Context, batch []*fleet.Machine, first b
 		return nil
 	}
 	gate, err := workload.NewGate(ctx, r.Fleet, fleet.Names(batch)...)
-	if err != nil {
+	if gate, err = r.overruleGate(ctx, gate, err); err != nil {
 		return err
 	}
 	return r.withWorkloadGate(ctx, gate, func(ctx context.Context) error {

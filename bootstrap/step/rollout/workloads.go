@@ -43,7 +43,15 @@ func (r *Rollout) withWorkloadGate(ctx context.Context, gate *workload.Gate, cha
 	if err := change(ctx); err != nil || gate.IsOpen() {
 		return err
 	}
-	return r.Fleet.RunStage("workloads", func(sink event.Sink) error { return gate.Pass(ctx, sink) })
+	return r.Fleet.RunStage("workloads", func(sink event.Sink) error { return fleet.Overrule(ctx, r.Fleet, gate.Pass(ctx, sink)) })
+}
+
+// overruleGate returns an open gate if [fleet.Overrule] lets the run go on after err, the error of making one.
+func (r *Rollout) overruleGate(ctx context.Context, gate *workload.Gate, err error) (*workload.Gate, error) {
+	if err == nil {
+		return gate, nil
+	}
+	return new(workload.Gate), fleet.Overrule(ctx, r.Fleet, err)
 }
 
 // gateControlPlane calls change, which rolls m, within a [workload.Gate] if m needs one. There is none while no API
@@ -56,7 +64,7 @@ func (r *Rollout) gateControlPlane(ctx context.Context, m *fleet.Machine, change
 		return change(ctx)
 	}
 	if len(r.Nodes.Unfinished) > 0 { // the workloads of that batch may need its nodes
-		if err := r.uncordonExcept(ctx, m.Node.Name); err != nil {
+		if err := fleet.Overrule(ctx, r.Fleet, r.uncordonExcept(ctx, m.Node.Name)); err != nil {
 			return err
 		}
 	}
@@ -67,7 +75,7 @@ func (r *Rollout) gateControlPlane(ctx context.Context, m *fleet.Machine, change
 	} else {
 		gate, err = workload.NewGate(ctx, r.Fleet, m.Node.Name)
 	}
-	if err != nil {
+	if gate, err = r.overruleGate(ctx, gate, err); err != nil {
 		return err
 	}
 	return r.withWorkloadGate(ctx, gate, change)

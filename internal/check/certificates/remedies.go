@@ -58,7 +58,8 @@ func (r Remedies) extend(ca node.Certificate, rotating bool) string {
 	case rotating:
 		return "finish the rotation first; if this CA is not part of it, then: " + r.command("certs extend")
 	case ca.Subject != ca.Issuer && slices.Contains(pki.Keys(), pki.Key(ca.Name)): // the machine chooses the name
-		return "another CA has signed it, so it can only be replaced: " + r.command("certs rotate "+ca.Name)
+		return "have its issuer sign it again, and run " + r.command("certs extend --signed FILE") +
+			"; or replace it: " + r.command("certs rotate "+ca.Name)
 	case r.ByHand:
 		return "on every machine, control planes first: slipway certs extend"
 	}

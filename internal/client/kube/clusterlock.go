@@ -31,6 +31,13 @@ type Lock struct {
 	Servers []*Client // tried in turn until one answers
 	// Note returns what the holder is doing. The text is stored in the Lease for others to see. It may be nil.
 	Note func() string
+	// Keys authenticate each renewal, and those of other holders: see [LockInfo.Authentic]. It may be nil.
+	Keys LockKeys
+	// Overrule reports whether the lock is taken although other holds it. It may be nil.
+	Overrule func(other LockInfo) bool
+	// OnRefused is called when the lock is free or overruled, and several attempts to write the Lease have failed. It may
+	// be nil.
+	OnRefused func()
 	// OnEtcdFull is called when the Lease cannot be written because etcd is out of space. It may be nil.
 	OnEtcdFull func()
 	// OnHeld is called when another holder is first seen, when it first renews the lock, and when it releases it. If the
@@ -45,6 +52,14 @@ type LockInfo struct {
 	Note     string    // what the holder is doing
 	Renewed  bool      // the holder has renewed the lock since it was first seen
 	Released bool      // the holder has released the lock since it was first seen
+	// Authentic says that a holder of [Lock.Keys] has written the Lease lately. No right in the API is enough for that.
+	Authentic bool
+}
+
+// LockKeys compute and check MACs with a secret that is not in the API.
+type LockKeys interface {
+	MAC(purpose string, data []byte) []byte
+	CheckMAC(purpose string, data, sum []byte) bool
 }
 
 // Run waits for the lock, calls do while it holds it, and then releases it. The context of do is canceled if the lock

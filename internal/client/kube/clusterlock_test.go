@@ -107,3 +107,41 @@ func TestSilence(t *testing.T) {
 		t.Error("it was given back by one who is at work")
 	}
 }
+
+// testKeys are [LockKeys] whose MAC is the key and the data.
+type testKeys string
+
+func (k testKeys) MAC(_ string, data []byte) []byte { return append([]byte(k), data...) }
+
+func (k testKeys) CheckMAC(purpose string, data, sum []byte) bool {
+	return string(k.MAC(purpose, data)) == string(sum)
+}
+
+// A thief who copies a colleague's Lease can neither renew it nor use it later.
+func TestAuthenticLease(t *testing.T) {
+	for name, c := range map[string]struct {
+		keys   testKeys
+		age    time.Duration
+		change func(*coordinationv1.Lease)
+		want   bool
+	}{
+		"as written":     {"ours", 0, func(*coordinationv1.Lease) {}, true},
+		"other keys":     {"theirs", 0, func(*coordinationv1.Lease) {}, false},
+		"old":            {"ours", time.Hour, func(*coordinationv1.Lease) {}, false},
+		"renewed":        {"ours", time.Minute, func(l *coordinationv1.Lease) { l.Spec.RenewTime = ptr.To(metav1.NowMicro()) }, false},
+		"another holder": {"ours", 0, func(l *coordinationv1.Lease) { l.Spec.HolderIdentity = ptr.To("eve") }, false},
+	} {
+		writer := &leaseClient{lock: Lock{Keys: c.keys, Servers: []*Client{{Typed: fake.NewClientset()}}}}
+		lease, err := writer.Create(t.Context(), &coordinationv1.Lease{
+			ObjectMeta: metav1.ObjectMeta{Name: "turn", Namespace: metav1.NamespaceSystem},
+			Spec:       coordinationv1.LeaseSpec{HolderIdentity: ptr.To("ann"), RenewTime: ptr.To(metav1.NewMicroTime(time.Now().Add(-c.age)))},
+		}, metav1.CreateOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.change(lease)
+		if got, _ := (&leaseClient{lock: Lock{Keys: testKeys("ours")}}).describe(lease); got.Authentic != c.want {
+			t.Errorf("%s: authentic is %t", name, got.Authentic)
+		}
+	}
+}

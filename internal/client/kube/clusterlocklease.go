@@ -2,7 +2,9 @@ package kube
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -10,10 +12,20 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	client "k8s.io/client-go/kubernetes/typed/coordination/v1"
+	"k8s.io/utils/ptr"
 )
 
 // noteAnnotation says what the holder of a lock does.
 const noteAnnotation = "slipway.dev/operation"
+
+// macAnnotation proves that the holder of a lock has [Lock.Keys]. macPurpose separates it from other MACs.
+const macAnnotation, macPurpose = "slipway.dev/mac", "lease"
+
+// macLifetime is how long the MAC of a renewal counts. It allows for clocks that differ, and limits a replay.
+const macLifetime = 5 * time.Minute
+
+// mostFailedWrites is after how many failed writes in a row [Lock.OnRefused] is called.
+const mostFailedWrites = 3
 
 // leaseClient reads and writes a lock's Lease at whichever API server answers. It is used by one goroutine.
 type leaseClient struct {
@@ -23,6 +35,7 @@ type leaseClient struct {
 	atWork                func() bool
 	silent                bool // no API server has answered since the lease was last read
 	server                int
+	failedWrites          int
 	seen                  LockInfo
 	renewed               time.Time // when seen was first seen
 }
@@ -61,6 +74,10 @@ func (l *leaseClient) Get(ctx context.Context, name string, o metav1.GetOptions)
 	if err != nil {
 		return nil, err
 	}
+	if other, _ := l.describe(lease); other.Holder != "" && other.Holder != l.lock.Holder &&
+		l.lock.Overrule != nil && l.lock.Overrule(other) {
+		lease.Spec.HolderIdentity = nil // the election takes a lease that is free
+	}
 	l.reportHolder(lease)
 	if l.silent && lease.Spec.RenewTime != nil { // no holder could renew it, so restart its expiry
 		lease.Spec.RenewTime = &metav1.MicroTime{Time: time.Now()}
@@ -72,8 +89,7 @@ func (l *leaseClient) Get(ctx context.Context, name string, o metav1.GetOptions)
 func (l *leaseClient) Create(
 	ctx context.Context, lease *coordinationv1.Lease, o metav1.CreateOptions,
 ) (*coordinationv1.Lease, error) {
-	l.note(lease)
-	return l.ask(ctx, func(ctx context.Context, at client.LeaseInterface) (*coordinationv1.Lease, error) {
+	return l.write(ctx, lease, func(ctx context.Context, at client.LeaseInterface) (*coordinationv1.Lease, error) {
 		return at.Create(ctx, lease, o)
 	})
 }
@@ -84,23 +100,52 @@ func (l *leaseClient) Update(
 	if holder := lease.Spec.HolderIdentity; (holder == nil || *holder == "") && l.atWork() {
 		return nil, errors.New("the holder is at work still: it could not renew the lease, and does not give it back")
 	}
-	l.note(lease)
-	return l.ask(ctx, func(ctx context.Context, at client.LeaseInterface) (*coordinationv1.Lease, error) {
+	return l.write(ctx, lease, func(ctx context.Context, at client.LeaseInterface) (*coordinationv1.Lease, error) {
 		return at.Update(ctx, lease, o)
 	})
 }
 
-func (l *leaseClient) note(lease *coordinationv1.Lease) {
+// write adds the note and the MAC to lease, and calls do as [leaseClient.ask] does.
+func (l *leaseClient) write(
+	ctx context.Context, lease *coordinationv1.Lease,
+	do func(context.Context, client.LeaseInterface) (*coordinationv1.Lease, error),
+) (*coordinationv1.Lease, error) {
 	delete(lease.Annotations, noteAnnotation)
 	if l.lock.Note != nil {
 		metav1.SetMetaDataAnnotation(&lease.ObjectMeta, noteAnnotation, l.lock.Note())
 	}
+	if l.lock.Keys != nil {
+		sum := l.lock.Keys.MAC(macPurpose, macInput(lease))
+		metav1.SetMetaDataAnnotation(&lease.ObjectMeta, macAnnotation, base64.StdEncoding.EncodeToString(sum))
+	}
+	written, err := l.ask(ctx, do)
+	if l.failedWrites++; err == nil {
+		l.failedWrites = 0
+	}
+	if l.failedWrites >= mostFailedWrites && l.lock.OnRefused != nil {
+		l.lock.OnRefused()
+	}
+	return written, err
+}
+
+func macInput(lease *coordinationv1.Lease) []byte {
+	t, renewed := lockInfo(lease)
+	return fmt.Appendf(nil, "%q %q %d %d", t.Holder, t.Note, renewed.UnixMicro(), ptr.Deref(lease.Spec.LeaseDurationSeconds, 0))
+}
+
+// describe is [lockInfo], and also checks the MAC.
+func (l *leaseClient) describe(lease *coordinationv1.Lease) (LockInfo, time.Time) {
+	t, renewed := lockInfo(lease)
+	sum, err := base64.StdEncoding.DecodeString(lease.Annotations[macAnnotation])
+	t.Authentic = err == nil && l.lock.Keys != nil && time.Since(renewed).Abs() < macLifetime &&
+		l.lock.Keys.CheckMAC(macPurpose, macInput(lease), sum)
+	return t, renewed
 }
 
 // reportHolder calls [Lock.OnHeld] when another holder is first seen, when it first renews the lock, and when it
 // releases it.
 func (l *leaseClient) reportHolder(lease *coordinationv1.Lease) {
-	now, at := lockInfo(lease)
+	now, at := l.describe(lease)
 	switch was := l.seen; {
 	case now.Holder == l.lock.Holder || now.Holder == "" && (was.Holder == "" || was.Released):
 		return

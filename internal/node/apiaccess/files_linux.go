@@ -22,14 +22,45 @@ import (
 
 const caPath = layout.PKI + "/ca"
 
+// readKeys returns the keys that authenticate the list on this machine.
+func readKeys(m machine.Machine) (access.Keys, error) {
+	caKey, err := os.ReadFile(m.Path(caPath + ".key"))
+	keyring, keyringErr := os.ReadFile(m.Path(pki.KeyringPath))
+	if err := errors.Join(err, machine.Ignore(fs.ErrNotExist, keyringErr)); err != nil {
+		return access.Keys{}, err
+	}
+	keys, err := pki.AccessKeysOf(keyring, caKey)
+	if err != nil {
+		return keys, fmt.Errorf("%s: %w", pki.KeyringPath, err)
+	}
+	return keys, nil
+}
+
+// Decode is [access.Decode] with the machine's keys.
+func Decode(m machine.Machine, text []byte) (access.List, error) {
+	keys, err := readKeys(m)
+	if err != nil {
+		return access.List{}, err
+	}
+	return access.Decode(text, keys)
+}
+
 // Read returns the machine's list. A file that is missing, empty or damaged is an error, because the empty list would
 // give access back.
 func Read(m machine.Machine) (access.List, error) {
+	keys, err := readKeys(m)
+	if err != nil {
+		return access.List{}, err
+	}
+	return readList(m, keys)
+}
+
+func readList(m machine.Machine, keys access.Keys) (access.List, error) {
 	text, err := os.ReadFile(m.Path(access.ListPath))
 	if err != nil {
 		return access.List{}, err
 	}
-	list, err := access.Decode(text)
+	list, err := access.Decode(text, keys)
 	if err == nil && len(text) == 0 {
 		err = errors.New("the file is empty")
 	}
@@ -39,11 +70,20 @@ func Read(m machine.Machine) (access.List, error) {
 	return list, nil
 }
 
-// Store merges more into the machine's list. It replaces a list that cannot be read.
-func Store(m machine.Machine, more access.List) error {
+// Store merges a copy of the list into the machine's. It replaces a list that cannot be read. The error is
+// [access.ErrOtherCA] if the machine lacks the keys of the copy.
+func Store(m machine.Machine, text []byte) error {
 	return withLock(m, func() error {
-		list, _ := Read(m) // more comes from the other copies, which are all that is left then
-		return write(m, access.ListPath, 0o600, list.Merge(more, time.Now()).Encode())
+		keys, err := readKeys(m) // only once, because a rotation may begin meanwhile
+		if err != nil {
+			return err
+		}
+		more, err := access.Decode(text, keys)
+		if err != nil {
+			return fmt.Errorf("%w. If a rotation was interrupted, run slipway certs rotate again", err)
+		}
+		list, _ := readList(m, keys) // more comes from the other copies, which are all that is left then
+		return write(m, access.ListPath, 0o600, list.Merge(more, time.Now()).Encode(keys))
 	})
 }
 
@@ -64,8 +104,8 @@ func Enforce(m machine.Machine) error {
 
 // Update calls [Store], [Enforce] and [ReissueAdmin]. It does not wait for the lock of the machine, so a revocation
 // works during any other operation.
-func Update(m machine.Machine, more access.List) error {
-	if err := Store(m, more); err != nil {
+func Update(m machine.Machine, text []byte) error {
+	if err := Store(m, text); err != nil {
 		return err
 	}
 	return repair(m)
@@ -102,12 +142,12 @@ func writeAuthorization(m machine.Machine, list access.List) error {
 	return write(m, access.AuthorizationPath, 0o600, text)
 }
 
-// ReissueAdmin gives admin.conf a new key and certificate if the machine's list has revoked those that it has. It does
+// ReissueAdmin gives admin.conf a new key and certificate if the machine's list has another name for it. It does
 // nothing if the file is missing.
 func ReissueAdmin(m machine.Machine) error {
 	return withLock(m, func() error {
 		list, err := Read(m)
-		if err != nil || list.Admin.Serial == 0 {
+		if err != nil || !list.MayRenameAdmin() {
 			return err
 		}
 		text, err := os.ReadFile(m.Path(layout.AdminConf))
@@ -133,7 +173,7 @@ func HasReissuedAdmin(m machine.Machine, wanted []byte) bool {
 	list, err := Read(m)
 	found, confErr := os.ReadFile(m.Path(layout.AdminConf))
 	ca, caErr := os.ReadFile(m.Path(caPath + ".crt"))
-	return errors.Join(err, confErr, caErr) == nil && list.Admin.Serial > 0 &&
+	return errors.Join(err, confErr, caErr) == nil && list.MayRenameAdmin() &&
 		pki.IsReissueOf(found, wanted, list.AdminName(), ca, time.Now())
 }
 

@@ -80,21 +80,23 @@ func followEtcd(ctx context.Context, m machine.Machine) error {
 }
 
 // exchange merges shared, the list in etcd, into the machine's. It returns what etcd must hold instead, or nil if etcd
-// lacks nothing. A damaged list in etcd is never replaced, because a newer Slipway may have written it.
+// lacks nothing. Only a list of the newest CA counts, because a thief of the old keys can write to etcd until a rotation
+// ends. Anything else in etcd is replaced.
 func exchange(m machine.Machine, shared []byte) ([]byte, error) {
-	theirs, err := access.Decode(shared)
+	keys, err := readKeys(m)
 	if err != nil {
-		return nil, fmt.Errorf("%s in etcd: %w", etcdKey, err)
+		return nil, err
 	}
+	theirs, invalid := access.Decode(shared, access.Keys{Newest: keys.Newest})
 	var failed error
-	if shared != nil {
-		failed = Update(m, theirs)
+	if shared != nil && invalid == nil {
+		failed = Update(m, shared)
 	}
-	own, err := Read(m)
-	if err != nil || theirs.Covers(own, time.Now()) {
+	own, err := readList(m, keys)
+	if err != nil || invalid == nil && theirs.Covers(own, time.Now()) {
 		return nil, errors.Join(failed, err)
 	}
-	return own.Merge(theirs, time.Now()).Encode(), failed
+	return own.Merge(theirs, time.Now()).Encode(keys), failed
 }
 
 // repeat calls do until ctx ends, with a pause between the calls. It reports an error unless it is the same as the last.

@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/node/resource"
+	"github.com/slipway/slipway/pki"
 )
 
 // lastPath returns the path of the last complete state that was converged, which [Revert] returns to. The file holds
@@ -50,13 +51,19 @@ func readLast(m machine.Machine) (s node.State, err error) {
 }
 
 // Revert converges the machine to its last complete state, which undoes the partial states applied since. It fails if
-// there is none.
+// there is none. The keyring stays: the cluster has those keys already, and they authenticate the access list.
 func Revert(ctx context.Context, m machine.Machine) error {
 	s, err := readLast(m)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s is not there: what this machine ran before is not known to it", lastPath(m))
 	}
 	if err != nil {
+		return err
+	}
+	keyring, err := os.ReadFile(m.Path(pki.KeyringPath))
+	if err == nil {
+		s = s.WithFile(node.File{Path: pki.KeyringPath, Mode: 0o600, Content: keyring, Secret: true})
+	} else if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return Converge(ctx, m, s)

@@ -10,6 +10,7 @@ import (
 	"github.com/slipway/slipway/internal/node/converge"
 	"github.com/slipway/slipway/internal/node/converge/convergetest"
 	"github.com/slipway/slipway/internal/node/nodetest"
+	"github.com/slipway/slipway/pki"
 )
 
 // TestRestoreGoesBackToTheWhole: files, and executables whose blobs are long gone.
@@ -107,5 +108,22 @@ func TestAdjustLasts(t *testing.T) {
 	}
 	if changes := convergetest.Diff(t, m, adjusted); len(changes) > 0 {
 		t.Errorf("put back: %v", changes)
+	}
+}
+
+// With older keys, the machine could not read its access list, and would take the grants of its last state back.
+func TestRevertKeepsTheKeyring(t *testing.T) {
+	m := nodetest.New(t)
+	convergetest.Converge(t, m, nodetest.State(nodetest.File("/etc/one", "1")))
+	for _, keyring := range []string{"first", "second"} {
+		part := nodetest.State(nodetest.File(pki.KeyringPath, keyring))
+		part.Partial = true
+		convergetest.Converge(t, m, part)
+		if err := converge.Revert(context.Background(), m); err != nil {
+			t.Fatal(err)
+		}
+		if got := nodetest.Read(t, m, pki.KeyringPath); got != keyring {
+			t.Errorf("the keyring is %q, want %q", got, keyring)
+		}
 	}
 }

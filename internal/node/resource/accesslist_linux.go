@@ -16,15 +16,17 @@ import (
 type accessList struct{ file }
 
 func (a accessList) diff(_ context.Context, p *Pass) (*node.Change, error) {
-	wanted, err := access.Decode(a.Content)
-	if err != nil {
-		return nil, err
-	}
-	switch found, err := apiaccess.Read(p.Machine); {
+	found, err := apiaccess.Read(p.Machine)
+	wanted, wantedErr := apiaccess.Decode(p.Machine, a.Content)
+	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return &node.Change{Action: node.Create}, nil
 	case err != nil:
 		return &node.Change{Action: node.Update, Reason: err.Error()}, nil
+	case errors.Is(wantedErr, access.ErrOtherCA): // the machine gets the keys first
+		return &node.Change{Action: node.Update, Reason: "the CA changes"}, nil
+	case wantedErr != nil:
+		return nil, wantedErr
 	case !found.Covers(wanted, time.Now()):
 		return &node.Change{Action: node.Update, Reason: "it lacks entries"}, nil
 	}
@@ -32,11 +34,7 @@ func (a accessList) diff(_ context.Context, p *Pass) (*node.Change, error) {
 }
 
 func (a accessList) apply(_ context.Context, p *Pass) error {
-	wanted, err := access.Decode(a.Content)
-	if err != nil {
-		return err
-	}
-	if err := apiaccess.Store(p.Machine, wanted); err != nil {
+	if err := apiaccess.Store(p.Machine, a.Content); err != nil {
 		return err
 	}
 	return apiaccess.Enforce(p.Machine)

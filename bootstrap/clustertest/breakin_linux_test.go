@@ -1,0 +1,237 @@
+package clustertest
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/certs/revoke"
+	"github.com/slipway/slipway/bootstrap/certs/rotate"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/pki"
+	"github.com/slipway/slipway/pki/access"
+)
+
+// forgeEntries adds a grant, a denial and an administrator to the list on cp-1, as root there can.
+func forgeEntries(t *testing.T, w *World) {
+	_, grant, err := pki.IssueUser(pki.User{Name: "mallory"}, "ecdsa-p256", pki.MaxUserLifetime, time.Now())
+	must(t, err)
+	list := access.List{Grants: []access.Grant{grant}}.Revoke("alice", time.Now()).RevokeAdmin(time.Now())
+	list.Denials = append(list.Denials, access.Denial{User: "bob", Serial: math.MaxInt})
+	w.edit("cp-1", func(m *machine) { must(t, m.mergeAccess(list.Encode(m.accessKeys()))) })
+}
+
+func accessListOn(w *World, name string) (list access.List) {
+	w.edit(name, func(m *machine) { list = m.accessList() })
+	return list
+}
+
+func withBreakLock(c Command) Command {
+	do := c.Do
+	c.Do = func(ctx context.Context, f *fleet.Fleet) error {
+		f.BreakLock = true
+		return do(ctx, f)
+	}
+	return c
+}
+
+func (f file) revokeAdmin(t *testing.T, w *World) Command {
+	return withOutage(f.command(t, w, "certs revoke", func(ctx context.Context, f *fleet.Fleet) error {
+		_, _, _, err := revoke.RunAndRestart(ctx, f, revoke.Request{Admin: true})
+		return err
+	}))
+}
+
+func hasRequest(p *Process, name string) bool {
+	return slices.ContainsFunc(p.Steps, func(s Step) bool { return strings.HasPrefix(s.Name, name) })
+}
+
+// Grants end before a machine has new keys. The other entries end when no machine trusts the old CA. An old state directory
+// brings none back.
+func TestNoEntryOutlivesTheCA(t *testing.T) {
+	t.Parallel()
+	own := declare("cp-1 w-1 w-2")
+	colleague := own
+	colleague.operator = "bob"
+	Test(t, func(t *testing.T, w *World) {
+		own.create(t, w)
+		forgeEntries(t, w)
+		succeed(t, w, colleague.apply(t, w))
+		wantDenied := func(when string) {
+			list := accessListOn(w, "cp-1")
+			if _, denied := list.FindDenial("alice"); !denied || list.Admin.Serial == 0 || len(list.Accepted()) > 0 {
+				t.Errorf("%s, the list is %+v", when, list)
+			}
+		}
+
+		p := w.Run(withOutage(own.rotateKeys(t, w)), Fault{Step: "cp-1 restart-apiserver #1", Mode: Pause, Meanwhile: func() {
+			wantDenied("when the API server restarts")
+			w.edit("cp-1", func(m *machine) {
+				if m.file(pki.KeyringPath) != nil {
+					t.Error("cp-1 has new keys before the streams of grants have ended")
+				}
+			})
+		}})
+		if p.Err != nil || !p.Struck || !strings.Contains(strings.Join(p.Warnings, "\n"), "kubeconfigs of mallory stop working") {
+			t.Fatalf("the rotation ends with %v after %v and warns %q", p.Err, p.Steps, p.Warnings)
+		}
+		wantDenied("before the last phase")
+
+		w.PowerOff("w-2")
+		finish := withOutage(own.command(t, w, "certs rotate --finish", func(ctx context.Context, f *fleet.Fleet) error {
+			return rotate.Finish(ctx, f, rotate.Options{Force: true})
+		}))
+		if err := w.Run(finish, Fault{}).Err; exit.Code(err) != exit.Skipped {
+			t.Fatal(err)
+		}
+		wantDenied("while w-2 trusts the old CA")
+		w.PowerOn("w-2")
+		succeed(t, w, withOutage(colleague.apply(t, w)))
+		colleague.check(t, w)
+		succeed(t, w, own.apply(t, w))
+		if list := accessListOn(w, "cp-1"); len(list.Grants)+len(list.Denials)+list.Admin.Serial > 0 {
+			t.Errorf("entries have outlived the CA: %+v", list)
+		}
+	})
+}
+
+// holdLease writes and renews the cluster's Lease as a thief without the cluster's keys, until stop is called.
+func holdLease(w *World) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	renew := func() {
+		w.edit("cp-1", func(*machine) {
+			if c := w.live(); c != nil {
+				c.put(lockKey, object{"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "spec": object{"holderIdentity": thief,
+					"leaseDurationSeconds": 1000000, "renewTime": time.Now().UTC().Format("2006-01-02T15:04:05.000000Z")}})
+			}
+		})
+	}
+	renew()
+	go func() {
+		for ; ctx.Err() == nil; time.Sleep(time.Second) {
+			renew()
+		}
+	}()
+	return func() {
+		cancel()
+		time.Sleep(2 * time.Second)
+	}
+}
+
+// A thief's Lease stops neither a revocation nor a rotation, and no other command that has --break-lock.
+func TestThiefHoldsTheLease(t *testing.T) {
+	t.Parallel()
+	own := declare("cp-1")
+	changed := own
+	changed.extra = "kubelet { max_pods = 50 }"
+	Test(t, func(t *testing.T, w *World) {
+		own.create(t, w)
+		defer holdLease(w)()
+		// The simulation cannot show that the list is enforced. The restart must not depend on that.
+		if p := w.Run(own.revokeAdmin(t, w), Fault{}); errors.Is(p.Err, lock.ErrHeld) || !hasRequest(p, "cp-1 restart-apiserver") {
+			t.Errorf("the revocation ends with %v after %v", p.Err, p.Steps)
+		}
+		succeed(t, w, withOutage(own.rotateKeys(t, w)))
+		succeed(t, w, withOutage(own.finishRotation(t, w)))
+		if err := w.Run(changed.apply(t, w), Fault{}).Err; !errors.Is(err, lock.ErrHeld) || !strings.Contains(exit.Remedy(err), "--break-lock") {
+			t.Errorf("the apply ends with %v: %s", err, exit.Remedy(err))
+		}
+		succeed(t, w, withOutage(withBreakLock(changed.apply(t, w))))
+	})
+}
+
+// A holder that has the cluster's keys is a colleague, until the operator says otherwise.
+func TestColleagueHoldsTheLease(t *testing.T) {
+	t.Parallel()
+	own := declare("cp-1")
+	colleague := own
+	colleague.operator = "bob"
+	Test(t, func(t *testing.T, w *World) {
+		own.create(t, w)
+		changed := own
+		changed.extra = "kubelet { max_pods = 50 }"
+		err := w.Run(colleague.command(t, w, "etcd defrag", func(ctx context.Context, f *fleet.Fleet) error {
+			must(t, fleet.RequireCluster(ctx, f))
+			return lock.WithCluster(ctx, f, "etcd defrag", func(ctx context.Context) error {
+				for _, c := range []Command{own.rotateKeys(t, w), own.revokeAdmin(t, w), withBreakLock(changed.apply(t, w))} {
+					p := w.Run(c, Fault{})
+					if !errors.Is(p.Err, lock.ErrHeld) || hasRequest(p, "cp-1 converge") || hasRequest(p, "cp-1 restart") || ctx.Err() != nil {
+						t.Errorf("%s ends with %v after %v", c.Name, p.Err, p.Steps)
+					}
+				}
+				p := w.Run(withOutage(withBreakLock(own.rotateKeys(t, w))), Fault{Step: "cp-1 record #1", Mode: Pause, Meanwhile: func() {
+					if ctx.Err() == nil {
+						t.Error("the colleague still runs when the rotation makes its first change")
+					}
+				}})
+				must(t, p.Err)
+				return nil
+			})
+		}), Fault{}).Err
+		if !errors.Is(err, lock.ErrHeld) {
+			t.Errorf("the colleague's command ends with %v", err)
+		}
+	})
+}
+
+// While the Lease is worthless, the control planes keep a second rotation out.
+func TestTwoRotationsAndAThief(t *testing.T) {
+	t.Parallel()
+	own := declare("cp-1")
+	colleague := own
+	colleague.operator = "bob"
+	Test(t, func(t *testing.T, w *World) {
+		own.create(t, w)
+		defer holdLease(w)()
+		p := w.Run(withOutage(own.rotateKeys(t, w)), Fault{Step: "cp-1 record #1", Mode: Pause, Meanwhile: func() {
+			if p := w.Run(withOutage(colleague.rotateKeys(t, w)), Fault{}); !errors.Is(p.Err, lock.ErrHeld) || hasRequest(p, "cp-1 converge") {
+				t.Errorf("the second rotation ends with %v after %v", p.Err, p.Steps)
+			}
+		}})
+		if p.Err != nil || !p.Struck {
+			t.Errorf("the first rotation ends with %v after %v", p.Err, p.Steps)
+		}
+	})
+}
+
+// With --force, the CA is replaced although the API refuses every write and Slipway's records in it are damaged.
+func TestThiefBlocksTheAPI(t *testing.T) {
+	t.Parallel()
+	own := declare("cp-1 w-1")
+	Test(t, func(t *testing.T, w *World) {
+		own.create(t, w)
+		old := publicKeysOf(w, "w-1", layout.PKI+"/ca.crt")[0]
+		forgeEntries(t, w)
+		defer holdLease(w)()
+		w.edit("cp-1", func(*machine) {
+			w.live().put(denyingWebhook, object{})
+			w.live().put("configmaps/kube-system/slipway-maintenance", object{"data": object{"maintenance.json": "{"}})
+			w.live().put("configmaps/kube-system/"+layout.DeclarationConfigMap, object{"data": object{"cluster.hcl": "{"}})
+		})
+		if p := w.Run(own.revokeAdmin(t, w), Fault{}); !hasRequest(p, "cp-1 restart-apiserver") {
+			t.Errorf("the revocation ends with %v after %v", p.Err, p.Steps)
+		}
+		run := func(phase func(context.Context, *fleet.Fleet, rotate.Options) error, o rotate.Options) error {
+			return w.Run(withOutage(own.command(t, w, "certs rotate", func(ctx context.Context, f *fleet.Fleet) error {
+				return phase(ctx, f, o)
+			})), Fault{}).Err
+		}
+		if err := run(rotate.Run, rotate.Options{}); !strings.Contains(exit.Remedy(err), "--force") {
+			t.Errorf("without --force: %v: %s", err, exit.Remedy(err))
+		}
+		must(t, run(rotate.Run, rotate.Options{Force: true}))
+		must(t, run(rotate.Finish, rotate.Options{Force: true}))
+		for _, name := range []string{"cp-1", "w-1"} {
+			if slices.Contains(publicKeysOf(w, name, layout.PKI+"/ca.crt"), old) {
+				t.Errorf("%s trusts the old CA", name)
+			}
+		}
+	})
+}
