@@ -41,7 +41,7 @@ func (s *Set) Extend(lifetime time.Duration, signed []byte, now time.Time) (bool
 		switch at := slices.IndexFunc(given, func(c *x509.Certificate) bool { return isSameCA(c, cert) }); {
 		case at >= 0:
 			usesSigned = true
-			text, err = checkSigned(a, given[at], cert, now)
+			text, err = checkSigned(a, given[at], cert, findIssuer(cert, slices.Concat(FindCertificates(own.Cert), given)), now)
 		case now.Add(lifetime - lifetime/100).Before(cert.NotAfter):
 			// Less than a hundredth is not worth a restart. So a command that was killed does not extend twice.
 		case !isSelfSigned(cert):
@@ -79,6 +79,26 @@ func isSameCA(a, b *x509.Certificate) bool {
 	return bytes.Equal(a.RawSubjectPublicKeyInfo, b.RawSubjectPublicKeyInfo) && bytes.Equal(a.RawSubject, b.RawSubject)
 }
 
+// findIssuer returns the one of candidates that has signed cert, or nil.
+func findIssuer(cert *x509.Certificate, candidates []*x509.Certificate) *x509.Certificate {
+	for _, c := range candidates {
+		if cert.CheckSignatureFrom(c) == nil {
+			return c
+		}
+	}
+	return nil
+}
+
+// Intermediates returns the names of those CAs among keys that another CA has signed.
+func (s *Set) Intermediates(keys []Key) (names []string) {
+	for _, a := range Authorities() {
+		if cert, err := s.authorities[a.Name].certificate(); err == nil && slices.Contains(keys, a.Key()) && !isSelfSigned(cert) {
+			names = append(names, a.Name)
+		}
+	}
+	return names
+}
+
 // isSelfSigned reports whether the key of cert has signed it. An issuer may have the same name, and another key.
 func isSelfSigned(cert *x509.Certificate) bool {
 	return bytes.Equal(cert.RawIssuer, cert.RawSubject) &&
@@ -91,12 +111,17 @@ func (kp KeyPair) withCertificate(text []byte) KeyPair {
 	return KeyPair{Cert: slices.Concat(text, issuers), Key: kp.Key}
 }
 
-// checkSigned returns next in PEM if it can replace the certificate old of a, and nil if it is old itself.
-func checkSigned(a Authority, next, old *x509.Certificate, now time.Time) ([]byte, error) {
+// checkSigned returns next in PEM if it can replace the certificate old of a, and nil if it is old itself. issuer
+// has signed old; it is nil if its certificate is not known.
+func checkSigned(a Authority, next, old, issuer *x509.Certificate, now time.Time) ([]byte, error) {
 	var fault string
 	switch {
 	case next.Equal(old):
 		return nil, nil
+	case isSelfSigned(next) && !isSelfSigned(old):
+		fault = "is self-signed, and the present one has an issuer"
+	case issuer != nil && bytes.Equal(next.RawIssuer, issuer.RawSubject) && next.CheckSignatureFrom(issuer) != nil:
+		fault = "does not have a valid signature of its issuer"
 	case !next.IsCA || next.KeyUsage != 0 && next.KeyUsage&x509.KeyUsageCertSign == 0:
 		fault = "may not sign certificates"
 	case !bytes.Equal(next.SubjectKeyId, old.SubjectKeyId) && len(old.SubjectKeyId) > 0:

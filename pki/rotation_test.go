@@ -221,7 +221,17 @@ func TestIntermediateCAIsNotSelfSigned(t *testing.T) {
 				t.Errorf("%s at %s: %v: %s", a.Name, at, err, remedy)
 			}
 		}
-		for name, text := range map[string][]byte{"empty": {}, "foreign": create(t, testCluster()).CA(a.Name).Cert, "shorter": signAgain(year)} {
+		own, key, err := s.CA(a.Name).signer()
+		must(t, err)
+		own.NotAfter, own.AuthorityKeyId = testNow.Add(15*year), nil
+		selfSigned, err := signCA(own, own, key)
+		must(t, err)
+		if got := s.Intermediates(Keys()); len(got) != 1 || got[0] != a.Name {
+			t.Errorf("the intermediate CAs are %q, want %s", got, a.Name)
+		}
+		for name, text := range map[string][]byte{
+			"empty": {}, "foreign": create(t, testCluster()).CA(a.Name).Cert, "shorter": signAgain(year), "self-signed": selfSigned,
+		} {
 			if _, err := s.Extend(year, text, testNow); err == nil {
 				t.Errorf("%s: a certificate that is %s passes", a.Name, name)
 			}

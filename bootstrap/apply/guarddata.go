@@ -95,7 +95,7 @@ func guardData(f *fleet.Fleet, lost []string, down bool) error {
 		return fleet.UnfitError(fleet.JoinWithAnd(missing),
 			fmt.Sprintf("the etcd data is missing, and %s alone cannot decide anything", fleet.JoinWithAnd(here)),
 			admin.MountHint+fmt.Sprintf("If the disks are lost for good, "+
-				"slipway etcd recover -f %s --gone %s makes a cluster of what is left", f.Cluster.File,
+				"slipway etcd recover -f %s --data-lost %s makes a cluster of what is left", f.Cluster.File,
 				strings.Join(missing, ",")))
 	case len(unconfirmed) > 0:
 		return fleet.UnfitError(unconfirmed[0], "its etcd data is missing: is the disk mounted?",

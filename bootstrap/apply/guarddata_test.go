@@ -34,7 +34,7 @@ func TestGuardData(t *testing.T) {
 		"whose own is lost":            {data: [3]node.EtcdDataState{here, other, here}, lost: []string{"cp-2"}},
 		"all have another's":           {data: [3]node.EtcdDataState{other, other, other}, what: "belongs to another member, or to a restore", remedy: "finish the restore"},
 		"another is lost":              {data: [3]node.EtcdDataState{here, gone, here}, lost: []string{"cp-1"}, what: "cp-1: its etcd data is not missing", remedy: "leave --data-lost cp-1 out"},
-		"a majority is missing":        {data: [3]node.EtcdDataState{gone, gone, here}, what: "cp-1 and cp-2: the etcd data is missing, and cp-3 alone", remedy: "slipway etcd recover -f cluster.hcl --gone cp-1,cp-2"},
+		"a majority is missing":        {data: [3]node.EtcdDataState{gone, gone, here}, what: "cp-1 and cp-2: the etcd data is missing, and cp-3 alone", remedy: "slipway etcd recover -f cluster.hcl --data-lost cp-1,cp-2"},
 		"a majority is lost":           {data: [3]node.EtcdDataState{gone, gone, here}, lost: []string{"cp-1", "cp-2"}, what: "cp-1 and cp-2: the etcd data is missing", remedy: "slipway etcd recover"},
 		"missing after a recovery":     {data: [3]node.EtcdDataState{gone, gone, here}, serves: true, lost: []string{"cp-1"}, what: "cp-2: its etcd data is missing", remedy: "--data-lost cp-2"},
 		"lost after a recovery":        {data: [3]node.EtcdDataState{gone, gone, here}, serves: true, lost: []string{"cp-1", "cp-2"}},

@@ -36,7 +36,7 @@ func (a *Apply) readRecord(ctx context.Context) (err error) {
 		return err
 	}
 	if !a.options.Rollback {
-		if err := a.history.log.GuardRelease(release.CurrentBuild().Version); err != nil {
+		if err := fleet.Overrule(ctx, a.fleet, a.history.log.GuardRelease(release.CurrentBuild().Version)); err != nil {
 			return err
 		}
 	}

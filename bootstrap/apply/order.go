@@ -62,7 +62,7 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 		a.removal.Steps(a.guardRemoval),
 		forget,
 		step.If(!f.Cluster.Network.HasFlannel(),
-			step.New("pod-network", "your manifests or charts bring the pod network", a.installUserNetwork)),
+			a.overrulable(step.New("pod-network", "your manifests or charts bring the pod network", a.installUserNetwork))),
 		step.If(!a.leavesObjects, a.overrulable(ready)),
 		deleteOldImages,
 		step.If(a.takingOver, takeover.FinishSteps(f, a.desired)),

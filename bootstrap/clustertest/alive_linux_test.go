@@ -50,6 +50,8 @@ func TestRecoverSparesLivingMembers(t *testing.T) {
 		typo := f
 		typo.addresses = map[string]string{"cp-2": "10.0.0.82", "cp-3": "10.0.0.83"}
 		refusesUnchanged(t, w, typo.recover(t, w, "cp-2", "cp-3"), "10.0.0.12, port 2379, where its etcd member votes")
+		typo.addresses = map[string]string{"cp-2": "10.0.0.13", "cp-3": "10.0.0.12"}
+		refusesUnchanged(t, w, typo.recover(t, w, "cp-2", "cp-3"), "10.0.0.12, port 2379, where its etcd member votes")
 
 		w.CutOff("cp-1", false)
 		f.check(t, w)
@@ -78,10 +80,14 @@ func TestRecoverNeedsTheNamesOfSilentMembers(t *testing.T) {
 		}
 
 		recover := f.recover(t, w, "cp-2", "cp-3")
+		w.Break("cp-2", "member", "") // its machine is back, and its etcd has not started yet
+		w.PowerOn("cp-2")
+		refusesUnchanged(t, w, recover, "a majority of its members have data")
+		w.PowerOff("cp-2")
+
 		if p := w.Run(recover, Fault{Step: "cp-1 etcd-recover #1", Mode: KillBefore}); !p.Struck {
 			t.Fatalf("the recovery ends with %v before the fault", p.Err)
 		}
-		w.Break("cp-2", "member", "")
 		w.PowerOn("cp-2")
 		refusesUnchanged(t, w, recover, "cp-2 came back with data")
 		w.Restrict("cp-2", LoginRefused)

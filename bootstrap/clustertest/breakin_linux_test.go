@@ -2,7 +2,9 @@ package clustertest
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -26,6 +28,19 @@ func forgeEntries(t *testing.T, w *World) {
 	list := access.List{Grants: []access.Grant{grant}}.Revoke("alice", time.Now()).RevokeAdmin(time.Now())
 	list.Denials = append(list.Denials, access.Denial{User: "bob", Serial: math.MaxInt})
 	w.edit("cp-1", func(m *machine) { must(t, m.mergeAccess(list.Encode(m.accessKeys()))) })
+}
+
+// forgeRecord returns a record of a future format, as a thief of the keys can write it.
+func forgeRecord(t *testing.T, w *World, f file) (text string) {
+	succeed(t, w, f.command(t, w, "forge", func(_ context.Context, f *fleet.Fleet) error {
+		if err := f.LoadCerts(); err != nil {
+			return err
+		}
+		record := fmt.Sprintf(`{"format":99,"serial":99,"cluster":%q}`, f.Certs.ClusterID())
+		text = fmt.Sprintf(`{"record":%s,"mac":%q}`, record, base64.StdEncoding.EncodeToString(f.Certs.MAC("record", []byte(record))))
+		return nil
+	}))
+	return text
 }
 
 func accessListOn(w *World, name string) (list access.List) {
@@ -209,9 +224,11 @@ func TestThiefBlocksTheAPI(t *testing.T) {
 		own.create(t, w)
 		old := publicKeysOf(w, "w-1", layout.PKI+"/ca.crt")[0]
 		forgeEntries(t, w)
+		forged := forgeRecord(t, w, own)
 		defer holdLease(w)()
 		w.edit("cp-1", func(*machine) {
 			w.live().put(denyingWebhook, object{})
+			w.live().put("configmaps/kube-system/"+layout.RecordConfigMap, object{"data": object{"record.json": forged}})
 			w.live().put("configmaps/kube-system/slipway-maintenance", object{"data": object{"maintenance.json": "{"}})
 			w.live().put("configmaps/kube-system/"+layout.DeclarationConfigMap, object{"data": object{"cluster.hcl": "{"}})
 		})

@@ -202,8 +202,13 @@ func (f file) restore(t *testing.T, w *World) Command {
 }
 
 func (f file) recover(t *testing.T, w *World, gone ...string) Command {
+	return f.recoverWith(t, w, recovery.Options{Gone: gone})
+}
+
+func (f file) recoverWith(t *testing.T, w *World, o recovery.Options) Command {
 	return withOutage(f.command(t, w, "etcd recover", func(ctx context.Context, f *fleet.Fleet) error {
-		p, err := recovery.Plan(ctx, f, recovery.Options{Gone: gone, LostAt: time.Now()})
+		o.LostAt = time.Now()
+		p, err := recovery.Plan(ctx, f, o)
 		if err != nil {
 			return err
 		}

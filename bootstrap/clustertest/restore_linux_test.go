@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/slipway/slipway/bootstrap/etcd/recovery"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/node"
@@ -39,6 +40,7 @@ func TestRestore(t *testing.T) {
 
 func TestRecover(t *testing.T) {
 	t.Parallel()
+	lost := recovery.Options{DataLost: []string{"cp-2"}, Gone: []string{"cp-3"}}
 	f := declare("cp-1 cp-2 cp-3")
 	Sweep(t, Scenario{
 		// The survivor cp-1 lacks the last writes. The machine of cp-2 answers, and that of cp-3 does not.
@@ -53,11 +55,11 @@ func TestRecover(t *testing.T) {
 			w.PowerOn("cp-1")
 		},
 		Run: func(t *testing.T, w *World, fault Fault) *Process {
-			return w.Run(f.recover(t, w, "cp-2", "cp-3"), fault)
+			return w.Run(f.recoverWith(t, w, lost), fault)
 		},
 		Finish: func(t *testing.T, w *World, first *Process) {
 			if interrupted(t, first) {
-				err := w.Run(f.recover(t, w, "cp-2", "cp-3"), Fault{}).Err
+				err := w.Run(f.recoverWith(t, w, lost), Fault{}).Err
 				// A recovery that was all but finished is not begun again.
 				if err != nil && (!errors.Is(err, journal.ErrRecovery) || exit.Code(err) == exit.Quorum || !w.Has("old")) {
 					t.Fatal(err)

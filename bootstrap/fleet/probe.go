@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/slipway/slipway/distro/kube/bmc"
@@ -46,7 +47,7 @@ func (p Presence) Runs() bool { return p.Liveness >= Alive }
 // some seconds if m is dead, and changes nothing. Later calls return the first result.
 func (m *Machine) Probe(ctx context.Context) Presence {
 	if m.presence == nil {
-		m.presence = new(m.weighSigns(ctx, judgeLogin(m.ConnectErr)))
+		m.presence = new(m.weighSigns(ctx, m.judgeLogin(m.ConnectErr)))
 	}
 	return *m.presence
 }
@@ -59,18 +60,18 @@ const probeTimeout = 5 * time.Second
 // it is.
 func (m *Machine) ProbeAgain(ctx context.Context) Presence {
 	if m.fleet.LocalNode != "" || !m.Node.Address.IsValid() { // SSH cannot reach it
-		return m.weighSigns(ctx, judgeLogin(nil))
+		return m.weighSigns(ctx, m.judgeLogin(nil))
 	}
 	other := &Machine{fleet: m.fleet, Node: m.Node}
 	other.Node.SSH.Timeout = min(cmp.Or(m.Node.SSH.Timeout, probeTimeout), probeTimeout)
 	if err := other.connect(ctx, false); err != nil {
-		return m.weighSigns(ctx, judgeLogin(err))
+		return m.weighSigns(ctx, other.judgeLogin(err))
 	}
 	defer other.disconnect(nil)
 	within, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	if other.ReadOwner(within) == nil && other.CheckOwner() != nil {
-		return m.weighSigns(ctx, judgeLogin(other.CheckOwner()))
+		return m.weighSigns(ctx, other.judgeOwner())
 	}
 	return m.weighSigns(ctx, Presence{Alive, "answers over SSH", "to give the machine up, switch it off; then run this again"})
 }
@@ -101,14 +102,14 @@ func (m *Machine) weighSigns(ctx context.Context, login Presence) Presence {
 const repairLogin = "repair the SSH login, or switch the machine off; then run this again"
 
 // judgeLogin returns what the error of a login says about the machine. err is nil if no login was tried.
-func judgeLogin(err error) Presence {
+func (m *Machine) judgeLogin(err error) Presence {
 	silence, silent := errors.AsType[*host.UnreachableError](err)
 	key, wrongKey := errors.AsType[*host.HostKeyError](err)
 	switch {
 	case err == nil:
 		return Presence{Liveness: Silent, Seen: "does not answer"}
 	case IsForeign(err):
-		return Presence{Liveness: Off, Seen: "is another node by now"}
+		return m.judgeOwner()
 	case host.IsInconclusive(err):
 		return Presence{Untested, fmt.Sprintf("may be running (%v)", err), repairLogin}
 	case stalledAfterHandshake(err):
@@ -119,6 +120,20 @@ func judgeLogin(err error) Presence {
 		return Presence{Liveness: Silent, Seen: "has another SSH host key at its address"}
 	}
 	return Presence{Alive, fmt.Sprintf("may be running: the SSH login fails (%v)", err), repairLogin}
+}
+
+// judgeOwner returns what it means that the machine at m's address is another node, as m.Facts say. If that is a node of
+// this cluster, and the file does not have it there, the addresses of control planes may be mixed up.
+func (m *Machine) judgeOwner() Presence {
+	f := m.fleet
+	declaredHere := slices.ContainsFunc(f.Cluster.Nodes, func(n config.Node) bool {
+		return n.Name == m.Facts.Node && n.Address == m.Node.Address
+	})
+	if m.Node.Role != config.ControlPlane || m.Facts.Cluster != f.Certs.ClusterID() || declaredHere {
+		return Presence{Liveness: Off, Seen: "is another node by now"}
+	}
+	return Presence{Alive, "answers over SSH as " + m.Facts.Node + " of this cluster",
+		fmt.Sprintf("in %s, give %s the address %s; then run this again", f.Cluster.File, sanitize.Line(m.Facts.Node), m.Node.Address)}
 }
 
 // stalledAfterHandshake reports whether a machine has proved its host key and then stopped answering, as one with a

@@ -34,8 +34,8 @@ its machine is off. Silence does not prove that, so name each machine that does 
 --gone, unless its BMC reports that it is off. No flag overrides a sign of life: a refused SSH
 login, an open port of etcd or the API server, a BMC that reports power, or a ready endpoint.
 
---gone also gives up the data of a machine that answers. If data is missing because a disk is not
-mounted, mount the disk; use --gone only if the disk is lost.
+--data-lost gives up the data of a machine that answers. If data is missing because a disk is not
+mounted, mount the disk; use --data-lost only if the disk is lost.
 
 Recover uses the surviving member with the latest data, or the one that you name with --from. It
 shows the age of that data and what it will do, and asks. Then it saves a snapshot of that data,
@@ -104,7 +104,7 @@ On a control plane of a cluster made by hand, no file is needed, and that machin
 					return err
 				}
 			}
-			how.From, how.LostAt, how.Silent = p.Survivor, shown, p.Silent()
+			how.From, how.LostAt = p.Survivor, shown
 			feed, err := follow(false, func(r *fleet.Fleet) error {
 				now, err := recovery.Plan(cmd.Context(), r, how) // it may be long since it was shown
 				if err != nil {
@@ -124,12 +124,15 @@ On a control plane of a cluster made by hand, no file is needed, and that machin
 	breakLockFlag(cmd, &flags.breakLock)
 	yesFlag(cmd, &yes)
 	cmd.Flags().BoolVar(&abandon, "abandon", false, "cancel an interrupted recovery because the lost machines have come back")
-	cmd.Flags().StringSliceVar(&how.Gone, "gone", nil, "control planes that are off for good, or whose etcd data is lost for good: name,…")
+	cmd.Flags().StringSliceVar(&how.Gone, "gone", nil, "control planes that are off for good: name,…")
+	cmd.Flags().StringSliceVar(&how.DataLost, "data-lost", nil, "control planes that answer, and whose etcd data is lost for good: name,…")
 	cmd.Flags().StringVar(&how.From, "from", "", "the control plane to recover from (default: the one with the latest data)")
 	flags.completeNames(cmd, "gone", controlPlanes)
+	flags.completeNames(cmd, "data-lost", controlPlanes)
 	flags.completeNames(cmd, "from", controlPlanes)
 	cmd.MarkFlagsMutuallyExclusive("abandon", "from")
 	cmd.MarkFlagsMutuallyExclusive("abandon", "gone")
+	cmd.MarkFlagsMutuallyExclusive("abandon", "data-lost")
 	return cmd
 }
 

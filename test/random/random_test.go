@@ -144,7 +144,7 @@ func TestIsDocumented(t *testing.T) {
 
 func TestRemediesGiveUpOnlyLostData(t *testing.T) {
 	const one = "Error: cp-1: its etcd data is missing\n  → If the disk is lost for good, --data-lost\n cp-1 replaces the member"
-	const two = "Error: no quorum\n  → slipway etcd recover -f cluster.hcl --gone cp-1,cp-2 makes a cluster of what is left"
+	const two = "Error: no quorum\n  → slipway etcd recover -f cluster.hcl --data-lost cp-1,cp-2 makes a cluster of what is left"
 	if r, found := FindRemedy(one, []string{"cp-1"}); !found || !slices.Equal(r.Flags, []string{"--data-lost", "cp-1"}) {
 		t.Errorf("got %v, %t", r, found)
 	}

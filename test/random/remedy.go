@@ -28,10 +28,10 @@ func FindRemedy(output string, lost []string) (Remedy, bool) {
 	switch {
 	case says(`add --overrule (\d+)`):
 		return Remedy{Flags: []string{"--overrule", match[1]}}, true
-	case says(`(--data-lost) (\S+) replaces`), says(`say so with (--gone) (\S+)`):
+	case says(`(--data-lost) (\S+) replaces`), says(`say so with (--gone|--data-lost) (\S+)`):
 		return Remedy{Flags: match[1:]}, areLost(match[2])
-	case says(`slipway etcd recover -f \S+ --gone (\S+) makes`):
-		return Remedy{First: []string{"etcd", "recover", "--yes", "--gone", match[1]}}, areLost(match[1])
+	case says(`slipway etcd recover -f \S+ (--gone|--data-lost) (\S+) makes`):
+		return Remedy{First: []string{"etcd", "recover", "--yes", match[1], match[2]}}, areLost(match[2])
 	case says(`slipway etcd recover -f \S+ makes`):
 		return Remedy{First: []string{"etcd", "recover", "--yes"}}, len(lost) > 0
 	case says(`--abandon calls the recovery off`):

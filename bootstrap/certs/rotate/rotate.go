@@ -64,6 +64,11 @@ func NewPlan(ctx context.Context, f *fleet.Fleet, o Options) (*Plan, error) {
 		p.Resumes = keys.Rotation().Phase
 		ended, err := begin(keys, f, o.Keys)
 		p.Warnings = describeEnded(ended)
+		if p.Resumes == pki.NotRotating {
+			for _, name := range keys.Intermediates(keys.Rotation().Keys) {
+				p.Warnings = append(p.Warnings, "the "+name+" CA is an intermediate CA, and its successor is self-signed")
+			}
+		}
 		return err
 	}, func(f *fleet.Fleet, _ *apply.Apply, first *plan.Plan) error {
 		p.Keys, p.Phases = f.Certs.Rotation().Keys, remainingPhases(f.Certs.Rotation())

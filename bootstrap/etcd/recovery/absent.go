@@ -72,22 +72,22 @@ func reachedMembers(f *fleet.Fleet) []*fleet.Machine {
 	})
 }
 
-// guardGoneNames refuses names in --gone that are no control plane, or whose member runs on a connected machine.
-func guardGoneNames(ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine, gone []string) error {
+// guardNames refuses those of a flag's names that are no control plane, or whose member runs on a connected machine.
+func guardNames(ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine, flag string, names []string) error {
 	known := slices.Compact(slices.Sorted(slices.Values(fleet.Names(slices.Concat(f.AllControlPlanes(), absent)))))
-	for _, name := range gone {
+	for _, name := range names {
 		if !slices.Contains(known, name) {
-			return journal.RecoveryError(exit.Failed, "--gone names "+name+", which is no control plane",
+			return journal.RecoveryError(exit.Failed, flag+" names "+name+", which is no control plane",
 				"expected of "+fleet.JoinWithAnd(known))
 		}
 	}
 	for _, m := range reachedMembers(f) {
-		if !slices.Contains(gone, m.Node.Name) {
+		if !slices.Contains(names, m.Node.Name) {
 			continue
 		}
 		if _, _, err := admin.AskMember(ctx, f, m); err == nil {
-			return journal.RecoveryError(exit.Failed, "--gone names "+m.Node.Name+", whose etcd member runs",
-				"leave it out; if its data is no good all the same, stop it there first: "+
+			return journal.RecoveryError(exit.Failed, flag+" names "+m.Node.Name+", whose etcd member runs",
+				"leave it out. If its data is no good all the same, name it with --data-lost, and stop it there first: "+
 					"mv /etc/kubernetes/manifests/etcd.yaml /root/")
 		}
 	}
@@ -101,7 +101,7 @@ func guardNoLife(
 	probe func(*fleet.Machine, context.Context) fleet.Presence, code int,
 ) error {
 	err := fleet.ForEach(absent, func(m *fleet.Machine) error {
-		if fleet.IsForeign(m.ConnectErr) { // the machine has said itself that it is another node
+		if fleet.IsForeign(m.ConnectErr) && m.Facts.Cluster != f.Certs.ClusterID() { // it runs, for another cluster
 			return nil
 		}
 		switch seen := probe(m, ctx); {

@@ -20,7 +20,7 @@ func TestAbsentByHand(t *testing.T) {
 		{Name: "cp-2", Role: config.ControlPlane, Address: netip.MustParseAddr("127.0.0.92")},
 		{Name: "cp-3", Role: config.ControlPlane, Address: netip.MustParseAddr("127.0.0.93")},
 	})
-	fleettest.WantErrorContains(t, guardGoneNames(t.Context(), f, f.Former, []string{"cp-3", "cp-9"}), "cp-9, which is no control plane")
+	fleettest.WantErrorContains(t, guardNames(t.Context(), f, f.Former, "--gone", []string{"cp-3", "cp-9"}), "cp-9, which is no control plane")
 	for gone, want := range map[string]string{"": "cannot be told from here", "cp-2": "whether cp-3 are dead"} {
 		fleettest.WantErrorContains(t, guardNamed(t.Context(), f.Former, strings.Fields(gone), exit.Failed), want)
 	}

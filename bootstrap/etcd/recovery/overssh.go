@@ -16,7 +16,7 @@ type overSSH struct{}
 // connect connects to all declared and former control planes. It skips those that do not answer.
 func (overSSH) connect(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery, gone []string) error {
 	return f.RunStage("connect", func(event.Sink) error {
-		if err := fleet.ReachControlPlanes(ctx, f, slices.Concat(gone, kept.GivenUp, kept.Silent())...); err != nil {
+		if err := fleet.ReachControlPlanes(ctx, f, slices.Concat(gone, kept.Silent())...); err != nil {
 			return err
 		}
 		log, err := record.Read(ctx, f) // it may know more control planes than the file

@@ -22,21 +22,12 @@ import (
 // Options configures [Plan].
 type Options struct {
 	From string   // the control plane whose member survives; "" for the one with the latest data
-	Gone []string // control planes whose machines are off for good, or whose data is lost for good
+	Gone []string // control planes whose machines are off for good; it gives up no data of one that answers
+	// DataLost names control planes that answer, and whose data is lost for good.
+	DataLost []string
 	// LostAt is when an earlier call of [Plan] found the quorum lost, or zero. For a minute after that time, Plan does
 	// not wait for an election again.
 	LostAt time.Time
-	// Silent names the control planes that did not answer that earlier call. If one has come back, Gone does not give
-	// up its data: the operator has only said that the machine is off.
-	Silent []string
-}
-
-// givenUp returns the names in opts.Gone that stand for lost data. kept is the unfinished recovery, or empty.
-func (opts Options) givenUp(absent []*fleet.Machine, kept *journal.Recovery) []string {
-	silent := slices.Concat(opts.Silent, kept.Silent(), fleet.Names(absent))
-	return slices.DeleteFunc(slices.Concat(kept.GivenUp, opts.Gone), func(name string) bool {
-		return slices.Contains(silent, name)
-	})
 }
 
 // electionTimeout returns how long to wait for an election before the quorum counts as lost.
@@ -59,7 +50,10 @@ func Plan(ctx context.Context, f *fleet.Fleet, opts Options) (*journal.Recovery,
 	if err != nil {
 		return nil, err
 	}
-	if err := guardGoneNames(ctx, f, absent, opts.Gone); err != nil {
+	if err := guardNames(ctx, f, absent, "--gone", opts.Gone); err != nil {
+		return nil, err
+	}
+	if err := guardNames(ctx, f, absent, "--data-lost", opts.DataLost); err != nil {
 		return nil, err
 	}
 	if kept != nil {
@@ -70,10 +64,9 @@ func Plan(ctx context.Context, f *fleet.Fleet, opts Options) (*journal.Recovery,
 
 // planNew plans a recovery while none is unfinished.
 func planNew(ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine, opts Options) (*journal.Recovery, error) {
-	givenUp := opts.givenUp(absent, new(journal.Recovery))
 	var lost *admin.QuorumLostError
 	err := f.RunStage("quorum", func(event.Sink) error {
-		err := admin.GuardQuorum(ctx, f, opts.electionTimeout(), givenUp...)
+		err := admin.GuardQuorum(ctx, f, opts.electionTimeout(), opts.DataLost...)
 		if err == nil {
 			return explainNoRecovery(ctx, f, absent)
 		}
@@ -85,7 +78,7 @@ func planNew(ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine, opts 
 	if err != nil {
 		return nil, err
 	}
-	if err := guardMounted(f, opts.Gone, false); err != nil {
+	if err := guardMounted(f, opts.DataLost, false); err != nil {
 		return nil, err
 	}
 	if err := guardNamed(ctx, absent, opts.Gone, exit.Failed); err != nil {
@@ -98,7 +91,7 @@ func planNew(ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine, opts 
 	if err != nil {
 		return nil, err
 	}
-	p.Voters, p.GivenUp, p.Others = lost.Total, givenUp, describeOthers(ctx, f, absent, p.Survivor)
+	p.Voters, p.GivenUp, p.Others = lost.Total, opts.DataLost, describeOthers(ctx, f, absent, p.Survivor)
 	return p, guardSurvivorKeys(ctx, f, controlPlaneNamed(f, p.Survivor))
 }
 
@@ -121,7 +114,7 @@ func explainNoRecovery(ctx context.Context, f *fleet.Fleet, absent []*fleet.Mach
 		"etcd has no leader, but a majority of its members have data that they can start from, on machines that answer",
 		"they come to a quorum by themselves once they run and reach each other: "+
 			"see to ports 2379 and 2380 between them, and slipway apply starts what does not run. "+
-			"A member that is lost all the same is named with --gone")
+			"A member whose data is lost all the same is named with --data-lost")
 }
 
 // guardLeader returns an error if any member knows a leader. answers reports whether any member answers.
@@ -170,10 +163,10 @@ func controlPlaneNamed(f *fleet.Fleet, name string) *fleet.Machine {
 	return nil
 }
 
-// guardMounted refuses to count a member as lost because its data is missing, unless gone names it. Its disk may only
-// be unmounted, and may hold the latest writes. Data that is found on its disk is never missing, whatever gone says.
+// guardMounted refuses to count a member as lost because its data is missing, unless dataLost names it. Its disk may only
+// be unmounted, and may hold the latest writes. Data that is found on its disk is never missing, whatever dataLost says.
 // unfinished is whether a recovery has begun.
-func guardMounted(f *fleet.Fleet, gone []string, unfinished bool) error {
+func guardMounted(f *fleet.Fleet, dataLost []string, unfinished bool) error {
 	var missing []string
 	for _, m := range f.AllControlPlanes() {
 		if m.Host == nil {
@@ -182,14 +175,14 @@ func guardMounted(f *fleet.Fleet, gone []string, unfinished bool) error {
 		if err := fleet.GuardUnbound(m); err != nil {
 			return journal.RecoveryError(refusalCode(unfinished), err.Error(), layout.BindEtcdRemedy)
 		}
-		if slices.Contains(gone, m.Node.Name) {
+		if slices.Contains(dataLost, m.Node.Name) {
 			continue
 		}
 		source := layout.DataSource(f.Cluster.DataDir(m.Node), layout.Etcd)
 		if m.Facts.Cluster == "" && slices.Contains(m.Facts.Layout.ForeignData, source) {
 			return journal.RecoveryError(refusalCode(unfinished),
 				m.Node.Name+" was installed again, and "+source+" still has data, which may have the latest writes",
-				"a recovery cannot use that data, and leaves it there. To go on without it, say so with --gone "+m.Node.Name)
+				"a recovery cannot use that data, and leaves it there. To go on without it, say so with --data-lost "+m.Node.Name)
 		}
 		if m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.EtcdData == node.EtcdDataMissing {
 			missing = append(missing, m.Node.Name)
@@ -200,5 +193,5 @@ func guardMounted(f *fleet.Fleet, gone []string, unfinished bool) error {
 	}
 	return journal.RecoveryError(refusalCode(unfinished),
 		"the etcd data of "+fleet.JoinWithAnd(missing)+" is missing: is the disk mounted?",
-		admin.MountHint+"If it is lost for good, say so with --gone "+strings.Join(missing, ","))
+		admin.MountHint+"If it is lost for good, say so with --data-lost "+strings.Join(missing, ","))
 }

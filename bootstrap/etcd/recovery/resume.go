@@ -25,11 +25,12 @@ func resume(
 	if err := guardResume(ctx, f, p, opts.From); err != nil {
 		return nil, err
 	}
-	if err := guardMounted(f, slices.Concat(opts.Gone, p.GivenUp), true); err != nil {
+	givenUp := slices.Concat(opts.DataLost, p.GivenUp)
+	if err := guardMounted(f, givenUp, true); err != nil {
 		return nil, err
 	}
 	err := f.RunStage("quorum", func(event.Sink) error {
-		if err := guardMajorityBack(ctx, f, p, opts.givenUp(absent, p)); err != nil {
+		if err := guardMajorityBack(ctx, f, p, givenUp); err != nil {
 			return err
 		}
 		return guardNoLife(ctx, f, absent, (*fleet.Machine).Probe, exit.Quorum)
@@ -37,7 +38,7 @@ func resume(
 	if err != nil {
 		return nil, err
 	}
-	if err := guardNamed(ctx, absent, slices.Concat(opts.Gone, p.GivenUp, p.Silent()), exit.Quorum); err != nil {
+	if err := guardNamed(ctx, absent, slices.Concat(opts.Gone, p.Silent()), exit.Quorum); err != nil {
 		return nil, err
 	}
 	if err := f.RunStage("data", func(event.Sink) error { return checkAllData(ctx, f, p.Survivor) }); err != nil {

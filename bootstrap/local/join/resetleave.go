@@ -36,6 +36,9 @@ func leaveControlPlane(
 			return err
 		}})
 	if err != nil {
+		if err := guardLostQuorum(ctx, f, m); err != nil {
+			return nil, err
+		}
 		return leaveUndeclared(ctx, f, m, err)
 	}
 	if err := guardQuorum(ctx, f, m.Node, members); err != nil {

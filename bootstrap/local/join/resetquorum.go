@@ -9,12 +9,14 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
 )
 
 // errQuorumNeeded matches the refusal to reset a control plane without which etcd has no quorum. --force does not
@@ -54,6 +56,32 @@ func guardQuorum(ctx context.Context, f *fleet.Fleet, self config.Node, members 
 		fmt.Sprintf("etcd would lose its quorum without %s: of the other %d voters, %d are healthy; no vote from %s",
 			self.Name, len(others), healthy, fleet.JoinWithAnd(down)),
 		"nothing was changed. Bring "+fleet.JoinWithAnd(down)+" back first. A member that is gone for good is removed by "+remove,
+	).WithKind(errQuorumNeeded)
+}
+
+// guardLostQuorum returns an [errQuorumNeeded] if etcd has no quorum now, and would have one with the member on m. A
+// reset would make that outage last.
+func guardLostQuorum(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
+	if m.Facts.EtcdData != node.EtcdDataPresent {
+		return nil
+	}
+	var members []etcd.Member
+	var running []string
+	for _, n := range lock.OtherControlPlanes(f, m.Node.Name) {
+		known, err := etcd.MembersFromPeer(ctx, f.EtcdAccess(components.PeerURL(n), m.Node.Name))
+		if other, isMember := admin.FindMember(known, n); err == nil && isMember && !other.Learner {
+			members, running = known, append(running, n.Name)
+		}
+	}
+	own, isMember := admin.FindMember(members, m.Node)
+	quorum := (len(otherVoters(members, m.Node))+1)/2 + 1
+	if !isMember || own.Learner || len(running)+1 != quorum {
+		return ctx.Err()
+	}
+	return exit.New(exit.Quorum,
+		fmt.Sprintf("etcd has no quorum, and needs the member on %s beside %s to get one", m.Node.Name, fleet.JoinWithAnd(running)),
+		"nothing was changed. Start it with systemctl start containerd kubelet, and let it reach the others at port 2380. "+
+			"If its data is lost, switch this machine off, and run slipway etcd recover first",
 	).WithKind(errQuorumNeeded)
 }
 

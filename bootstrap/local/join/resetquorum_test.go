@@ -9,6 +9,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -38,6 +39,27 @@ func TestResetKeepsTheQuorum(t *testing.T) {
 	}
 	if members := l.Running["cp-2"].Server.Cluster().Members(); len(members) != 1 || members[0].Name != "cp-2" {
 		t.Errorf("the members are %v, want only cp-2", members)
+	}
+}
+
+// With cp-3 dead, the stopped member of cp-1 is what cp-2 lacks for a quorum.
+func TestResetKeepsAStoppedMember(t *testing.T) {
+	l := fleettest.NewEtcdLab(t, 0)
+	f := l.LocalFleet()
+	f.Certs = l.Certs
+	m := f.DeclareLocal(l.Cluster.Nodes[0])
+	m.Facts.EtcdData = node.EtcdDataPresent
+	l.Stop("cp-1")
+	if err := guardLostQuorum(t.Context(), f, m); err != nil {
+		t.Errorf("the others are a majority: %v", err)
+	}
+	l.Stop("cp-3")
+	if err := guardLostQuorum(t.Context(), f, m); !errors.Is(err, errQuorumNeeded) {
+		t.Errorf("got %v, want a refusal", err)
+	}
+	l.Stop("cp-2")
+	if err := guardLostQuorum(t.Context(), f, m); err != nil {
+		t.Errorf("no other member runs: %v", err)
 	}
 }
 

@@ -62,16 +62,19 @@ func load(ctx context.Context, f *fleet.Fleet, api *kube.Client) (newest *Record
 	if err != nil {
 		return nil, nil, err
 	}
-	// A cluster without an API must still be repaired, so a failure here is no error.
-	_ = withAPI(ctx, f, api, func(ctx context.Context, configMaps typedcorev1.ConfigMapInterface) error {
-		kept, err := configMaps.Get(ctx, layout.RecordConfigMap, metav1.GetOptions{})
-		if err == nil {
-			consider("ConfigMap kube-system/"+layout.RecordConfigMap, []byte(kept.Data[configMapKey]), true)
-		}
-		return err
-	})
+	// A thief of the keys can forge the copy in the API at any time, so a forced rotation prefers the machines.
+	if !f.Force || newest == nil {
+		// A cluster without an API must still be repaired, so a failure here is no error.
+		_ = withAPI(ctx, f, api, func(ctx context.Context, configMaps typedcorev1.ConfigMapInterface) error {
+			kept, err := configMaps.Get(ctx, layout.RecordConfigMap, metav1.GetOptions{})
+			if err == nil {
+				consider("ConfigMap kube-system/"+layout.RecordConfigMap, []byte(kept.Data[configMapKey]), true)
+			}
+			return err
+		})
+	}
 	if newest != nil && newest.Format > format {
-		return nil, nil, newerSlipway(newest.Entry, release.CurrentBuild().Version)
+		return nil, nil, fleet.Overrule(ctx, f, newerSlipway(newest.Entry, release.CurrentBuild().Version))
 	}
 	return newest, ignored, ctx.Err()
 }

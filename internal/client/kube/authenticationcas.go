@@ -32,8 +32,9 @@ func (c *Client) DropAuthenticationCAs(ctx context.Context, drop func(*x509.Cert
 				continue
 			}
 			all, err := certutil.ParseCertsPEM([]byte(cm.Data[key]))
-			if err != nil {
-				return fmt.Errorf("%s: %w", key, err)
+			if err != nil { // somebody has damaged it, and the API servers write their CAs again
+				cm.Data[key], changed = "", true
+				continue
 			}
 			if kept := slices.DeleteFunc(slices.Clone(all), drop); len(kept) < len(all) {
 				text, err := certutil.EncodeCertificates(kept...)
