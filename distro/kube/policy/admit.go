@@ -105,7 +105,7 @@ func (e *Enforcer) admit(ctx context.Context, asked request) error {
 // forgetConnections closes all connections of a new pod's addresses. They are those of an earlier pod, and would bypass the rules.
 // It compares them with no policy, so large policies do not slow it down.
 func (e *Enforcer) forgetConnections(a *attachment) error {
-	if len(e.fast.rules.Load().from.local) == 0 { // the cluster has no policy
+	if len(e.cluster.policies.GetStore().ListKeys()) == 0 {
 		return nil
 	}
 	e.forgetting.Lock()

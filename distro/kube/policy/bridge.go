@@ -13,7 +13,11 @@ import (
 	"sigs.k8s.io/knftables"
 )
 
-// bridgeTable ties each pod to its addresses. Policies know pods by address, and a pod with NET_RAW, which is the default, can send any frame.
+// unicast matches a frame for a single receiver.
+const unicast = "ether daddr & 01:00:00:00:00:00 == 00:00:00:00:00:00"
+
+// bridgeTable ties each pod to its addresses. A pod with NET_RAW, which is the default, can send any frame.
+// It could take the traffic of a neighbour, or its rights in a policy.
 func bridgeTable(r rules, attached []*attachment) *table {
 	t := newTable()
 	t.declare("pods", "ifname")
@@ -44,6 +48,10 @@ func bridgeTable(r rules, attached []*attachment) *table {
 		"ether type arp accept",
 		neighbours+" accept",
 		"counter drop",
+	)
+	// The bridge forgets the MAC address of a silent pod, and then sends the next frame for it to all ports.
+	t.hook("only-own-frames", knftables.PostroutingHook, "-200",
+		"oifname @pods "+unicast+" oifname . ether daddr != @own-mac drop",
 	)
 	for _, a := range attached {
 		port := strconv.Quote(a.port)

@@ -35,7 +35,7 @@ type Options struct {
 	PodRange func() *netip.Prefix
 }
 
-// Enforcer keeps the kernel's rules as the cluster's NetworkPolicies say. While the cluster has no policy, it has no rules.
+// Enforcer keeps the kernel's rules as the cluster's NetworkPolicies say. It ties each pod to its addresses, also without any policy.
 type Enforcer struct {
 	options Options
 	cluster *cluster
@@ -139,14 +139,6 @@ func (e *Enforcer) sync(ctx context.Context, arriving ...*attachment) (err error
 	now, err := e.cluster.snapshot(ctx)
 	if err != nil {
 		return err
-	}
-	if len(now.policies) == 0 {
-		e.logWarnings(nil)
-		for _, c := range []*closer{e.fast, e.slow} {
-			c.prepare(rules{})
-			c.commit(false)
-		}
-		return errors.Join(e.filter.remove(ctx), e.bridge.remove(ctx))
 	}
 	r := compile(now, endpoints(e.options.Node, now.pods, attached))
 	e.logWarnings(r.warnings)

@@ -93,7 +93,9 @@ func TestRulesOutliveTheEnforcerAndAFlush(t *testing.T) {
 	must(t, tables(0)())
 	n.start()
 	must(t, n.api.NetworkingV1().NetworkPolicies("shop").Delete(t.Context(), "test", metav1.DeleteOptions{}))
-	n.eventually(tables(0))
+	n.settle()
+	must(t, tables(2)())
+	cart.expect(true, web.addresses[0], "tcp/80")
 }
 
 // TestNoPacketIsLostWhileRulesChange uses UDP, which sends nothing twice. One stream keeps its connection, the other opens one for each packet.

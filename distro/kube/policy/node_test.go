@@ -73,6 +73,15 @@ func (n *testNode) run() {
 	n.eventually(n.enforcer.Ready)
 }
 
+// withAndWithoutRules calls attack twice: with the rules of a cluster that has no policy, and then without any rules.
+// The attack must work the second time, or its failure would prove nothing.
+func (n *testNode) withAndWithoutRules(attack func(works bool)) {
+	attack(false)
+	n.stop()
+	must(n.t, Remove(n.t.Context()))
+	attack(true)
+}
+
 func (n *testNode) eventually(do func() error) {
 	n.t.Helper()
 	var last error
