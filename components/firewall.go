@@ -16,10 +16,21 @@ import (
 // FirewallRules returns the connections that cluster c needs, for the machine of n. Tool is not set.
 // docs/manual/firewalls.md lists them.
 func FirewallRules(c *config.Cluster, n config.Node) node.Firewall {
-	return node.Firewall{Address: n.Address, SecondaryAddress: n.SecondaryAddress, Groups: FirewallGroups(c), Flows: flows(c)}
+	groups := FirewallGroups(c)
+	groups[node.Services] = c.Network.ServiceRanges()
+	if c.Network.Pods.IsValid() {
+		groups[node.Pods] = c.Network.PodRanges()
+	}
+	for _, pods := range groups[node.Pods] {
+		if !slices.Contains(c.Network.RoutedRanges(), pods) {
+			groups[node.PrivatePods] = append(groups[node.PrivatePods], pods)
+		}
+	}
+	return node.Firewall{Address: n.Address, SecondaryAddress: n.SecondaryAddress, Groups: groups, Flows: flows(c),
+		DirectRoutes: c.Network.Backend == "host-gw" && n.Role != config.LoadBalancer}
 }
 
-// FirewallGroups returns the addresses of the declared machines of c, of its endpoint and of its pods.
+// FirewallGroups returns the addresses of the declared machines of c, and of its endpoint.
 func FirewallGroups(c *config.Cluster) node.AddressGroups {
 	groups := node.AddressGroups{}
 	for _, n := range c.Nodes {
@@ -38,9 +49,6 @@ func FirewallGroups(c *config.Cluster) node.AddressGroups {
 	}
 	if c.Endpoint.IsValid() {
 		groups.Add(c.Endpoint.Addr(), node.Endpoint)
-	}
-	if c.Network.Pods.IsValid() {
-		groups[node.Pods] = c.Network.PodRanges()
 	}
 	return groups
 }

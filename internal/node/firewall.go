@@ -22,6 +22,9 @@ type Firewall struct {
 	// SecondaryAddress is that of the other IP family in a dual-stack cluster.
 	SecondaryAddress netip.Addr `json:"secondaryAddress,omitzero"`
 
+	// DirectRoutes means that the routes to the pods of other nodes lead to those nodes, and through no tunnel.
+	DirectRoutes bool `json:"directRoutes,omitempty"`
+
 	// Provisional means that no apply keeps Groups up to date. A group that is read from the API then replaces the
 	// one in Groups.
 	Provisional bool `json:"provisional,omitempty"`
@@ -55,6 +58,8 @@ const (
 	Balancers     Group = "load balancers" // the machines that can hold the endpoint's address
 	Endpoint      Group = "endpoint"
 	Pods          Group = "pods"
+	PrivatePods   Group = "private pods" // the ranges of Pods that the owner does not route from outside
+	Services      Group = "services"
 )
 
 // AddressGroups holds the addresses of each [Group].
@@ -78,7 +83,7 @@ type Flow struct {
 	Routed     bool `json:"routed,omitempty"`     // nodes forward it, and are neither of its ends
 	Optional   bool `json:"optional,omitempty"`   // the cluster works without it
 	Restricted bool `json:"restricted,omitempty"` // [RestrictTable] drops it from all other addresses
-	AnyAddress bool `json:"anyAddress,omitempty"` // the server listens on all addresses of its machine
+	AnyAddress bool `json:"anyAddress,omitempty"` // the server always listens on all addresses of its machine
 }
 
 // FirewallRequest asks a machine which of its packet filters stand in the way of the cluster.

@@ -137,7 +137,6 @@ func membersOf(nodes, declarations []any) (members, error) {
 			return found, err
 		}
 		found.declared = components.FirewallGroups(c)
-		delete(found.declared, node.Pods)
 		delete(found.declared, node.Endpoint)
 	}
 	for _, object := range nodes {

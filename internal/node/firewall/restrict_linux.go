@@ -19,7 +19,7 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// describeTable returns one line for each flow that f restricts. The table is loaded again only if these change.
+// describeTable returns one line for each flow that f restricts, and one for the ranges of pods and Services.
 func describeTable(f node.Firewall) (out []string) {
 	for _, flow := range restrictedFlows(f) {
 		to := strings.Join(formatPrefixes(f.Groups[flow.To]), " ")
@@ -29,6 +29,9 @@ func describeTable(f node.Firewall) (out []string) {
 		out = append(out, fmt.Sprintf("%s: %s to %s only from %s", flow.Name,
 			strings.TrimSpace(flow.Protocol+" "+strings.Join(formatPorts(flow.Ports, "-"), ",")),
 			to, strings.Join(formatPrefixes(sourcesOf(f, flow)), " ")))
+	}
+	if closed := slices.Concat(f.Groups[node.PrivatePods], f.Groups[node.Services]); len(closed) > 0 {
+		out = append(out, fmt.Sprintf("pods and Services: %s only from nodes and pods", strings.Join(formatPrefixes(closed), " ")))
 	}
 	return out
 }
@@ -97,7 +100,7 @@ type table struct {
 }
 
 func newTable(f node.Firewall) *table {
-	digest := sha256.Sum256(fmt.Append(nil, describeTable(f), f.Groups[node.Pods]))
+	digest := sha256.Sum256(fmt.Append(nil, describeTable(f), f.Groups[node.Pods], f.Address, f.SecondaryAddress, f.DirectRoutes))
 	t := &table{
 		Table:   &nftables.Table{Family: nftables.TableFamilyINet, Name: string(node.RestrictTable)},
 		comment: userdata.AppendString(nil, userdata.TypeComment, fmt.Sprintf("%x", digest[:4])),
@@ -107,18 +110,31 @@ func newTable(f node.Firewall) *table {
 		return t
 	}
 	// Pods need the forward hook: what they send to another node leaves with the address of their own.
-	in, routed := t.baseChain(input, nftables.ChainHookInput), t.baseChain(forward, nftables.ChainHookForward)
+	routed := t.baseChain(string(forward), nftables.ChainHookForward, beforeFilter)
+	in := t.baseChain(string(input), nftables.ChainHookInput, afterIPVS)
 	for _, flow := range restrictedFlows(f) {
 		t.restrict(in, routed, f, flow)
+	}
+	t.closeRanges(f)
+	if f.DirectRoutes {
+		t.sendFromDeclaredAddress(f)
 	}
 	return t
 }
 
+// The priorities of the base chains.
+const (
+	beforeDNAT       = -110
+	beforeFilter     = -10
+	beforeMasquerade = 90
+	afterIPVS        = 200 // IPVS makes the addresses of Services local, and a Service may have any port
+)
+
 // baseChain adds a chain on hook that accepts replies and loopback.
-func (t *table) baseChain(name direction, hook *nftables.ChainHook) *nftables.Chain {
+func (t *table) baseChain(name string, hook *nftables.ChainHook, priority nftables.ChainPriority) *nftables.Chain {
 	const reply, loopback = 1, 1
-	c, accept := t.chain(string(name)), &expr.Verdict{Kind: expr.VerdictAccept}
-	c.Type, c.Hooknum, c.Priority = nftables.ChainTypeFilter, hook, nftables.ChainPriorityRef(-10)
+	c, accept := t.chain(name), &expr.Verdict{Kind: expr.VerdictAccept}
+	c.Type, c.Hooknum, c.Priority = nftables.ChainTypeFilter, hook, &priority
 	t.rule(c, &expr.Ct{Key: expr.CtKeyDIRECTION, Register: 1}, equals(reply), accept)
 	t.rule(c, &expr.Meta{Key: expr.MetaKeyIIF, Register: 1}, equals(binaryutil.NativeEndian.PutUint32(loopback)...), accept)
 	return c
@@ -144,14 +160,16 @@ func (t *table) restrict(in, routed *nftables.Chain, f node.Firewall, flow node.
 			})...)
 		}
 	}
-	if flow.AnyAddress {
+	// A server may listen on every address of its machine: a second one, a link-local one, or the endpoint's.
+	switch isServer := flow.AnyAddress || contains(f.Groups[flow.To], f.Address); {
+	case isServer && flow.Protocol == "vrrp": // Slipway's keepalived uses no multicast, and one of the owner's may
+		jump(in, []expr.Any{&expr.Meta{Key: expr.MetaKeyPKTTYPE, Register: 1},
+			&expr.Cmp{Op: expr.CmpOpNeq, Register: 1, Data: []byte{unix.PACKET_MULTICAST}}})
+	case isServer:
 		jump(in, nil)
 	}
-	for i, address := range []netip.Addr{f.Address, f.SecondaryAddress} {
-		if !address.IsValid() {
-			continue
-		}
-		name, is4 := own.Name+[]string{"", "-secondary"}[i], address.Is4()
+	for _, address := range addressesOf(f) {
+		name, is4 := own.Name+suffixOf(f, address), address.Is4()
 		t.rule(own, append(t.lookup(name+"-from", is4, source, sourcesOf(f, flow), false), &expr.Verdict{Kind: expr.VerdictAccept})...)
 		if flow.AnyAddress { // a node has addresses in the range of pods, too
 			jump(routed, t.lookup("pods-"+name, is4, destination, f.Groups[node.Pods], true))
@@ -172,9 +190,30 @@ const (
 
 // lookup adds a set with the prefixes of one family, and returns the expressions that match an address against it.
 func (t *table) lookup(name string, is4 bool, address uint32, prefixes []netip.Prefix, invert bool) []expr.Any {
-	family, offset, key := byte(unix.NFPROTO_IPV6), uint32(8), nftables.TypeIP6Addr
+	offset, set := uint32(8), t.addressSet(name, is4, prefixes)
 	if is4 {
-		family, offset, key = unix.NFPROTO_IPV4, 12, nftables.TypeIPAddr
+		offset = 12
+	}
+	size := set.KeyType.Bytes
+	return []expr.Any{
+		&expr.Meta{Key: expr.MetaKeyNFPROTO, Register: 1}, equals(familyNumber(is4)),
+		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: offset + address*size, Len: size},
+		&expr.Lookup{SourceRegister: 1, SetName: set.Name, SetID: set.ID, Invert: invert},
+	}
+}
+
+func familyNumber(is4 bool) byte {
+	if is4 {
+		return unix.NFPROTO_IPV4
+	}
+	return unix.NFPROTO_IPV6
+}
+
+// addressSet adds a set with the prefixes of one family.
+func (t *table) addressSet(name string, is4 bool, prefixes []netip.Prefix) *nftables.Set {
+	key := nftables.TypeIP6Addr
+	if is4 {
+		key = nftables.TypeIPAddr
 	}
 	set := &nftables.Set{Table: t.Table, ID: uint32(len(t.sets) + 1), Name: name, KeyType: key, Interval: true}
 	t.sets[set] = nil
@@ -184,11 +223,7 @@ func (t *table) lookup(name string, is4 bool, address uint32, prefixes []netip.P
 				nftables.SetElement{Key: r.To().Next().AsSlice(), IntervalEnd: true})
 		}
 	}
-	return []expr.Any{
-		&expr.Meta{Key: expr.MetaKeyNFPROTO, Register: 1}, equals(family),
-		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: offset + address*key.Bytes, Len: key.Bytes},
-		&expr.Lookup{SourceRegister: 1, SetName: set.Name, SetID: set.ID, Invert: invert},
-	}
+	return set
 }
 
 func equals(data ...byte) expr.Any { return &expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: data} }

@@ -36,7 +36,7 @@ func neighbor(t *testing.T) func(from, network, server string) bool {
 	shell(t, fmt.Sprintf(`ip link add eth0 up type veth peer eth0 netns /proc/%d/fd/%d
 		for a in 10.9.0.12 10.9.0.21 10.9.0.22 10.9.0.66 10.244.0.5; do ip address add $a/8 dev eth0; done`, os.Getpid(), here))
 	must(t, netns.Set(here))
-	shell(t, "ip address add 10.9.0.11/8 dev eth0; ip address add 10.244.1.1/32 dev eth0; ip link set eth0 up")
+	shell(t, "ip address add 10.9.0.11/8 dev eth0; ip address add 10.9.0.100/32 dev eth0; ip address add 10.244.1.1/32 dev eth0; ip link set eth0 up")
 	return func(from, network, server string) bool {
 		t.Helper()
 		dial := func(local net.Addr) (net.Conn, error) {
@@ -96,6 +96,10 @@ func TestRestrict(t *testing.T) {
 		{"tcp", "10.9.0.11:6443", []string{plane, worker, stranger, pod}},
 		{"tcp", "10.9.0.11:2379", []string{plane}},
 		{"tcp", "10.9.0.11:10250", []string{plane, worker, pod}},
+		{"tcp", "10.9.0.100:6443", []string{plane, worker, stranger, pod}}, // the endpoint
+		{"tcp", "10.9.0.100:2379", []string{plane}},
+		{"tcp", "10.9.0.100:10250", []string{plane, worker, pod}},
+		{"tcp", "10.9.0.100:10270", []string{plane, worker}},
 		{"udp", "10.9.0.11:8472", []string{plane, worker}},
 		{"udp", "10.244.1.1:8472", []string{plane, worker}}, // the gateway of its pods
 	} {
