@@ -9,6 +9,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/flagfile"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
 	"github.com/slipway/slipway/pki/access"
@@ -42,7 +43,7 @@ func (in *Input) apiserver(n config.Node) ([]node.Resource, error) {
 	if in.Cluster.Audit.Webhook.URL != "" {
 		pod.mounts = append(pod.mounts, mount{path: auditWebhookPath, file: true})
 	}
-	if in.Cluster.PodSecurity.IsSet() {
+	if !in.Cluster.HasFile(layout.APIServer, flagfile.Admission) {
 		pod.mounts = append(pod.mounts, mount{path: admissionPath, file: true})
 	}
 	if roots := in.Facts[n.Name].CABundle; roots != "" && (in.Cluster.NeedsSystemCAs() || len(in.Cluster.Files[layout.APIServer]) > 0) { // the image has none
@@ -78,9 +79,7 @@ func (in *Input) apiserverCommand(n config.Node) []string {
 	if c.Audit.Webhook.URL != "" {
 		chosen = append(chosen, "--audit-webhook-config-file="+auditWebhookPath)
 	}
-	if c.PodSecurity.IsSet() {
-		chosen = append(chosen, "--admission-control-config-file="+admissionPath)
-	}
+	chosen = append(chosen, "--admission-control-config-file="+admissionPath)
 	if _, port := in.sharedEndpoint(); c.ListensEverywhere(layout.APIServer) && in.RunsBalancer(n) && port == layout.APIServerPort {
 		// HAProxy has this port of the shared address. Linux lets both listen, and prefers the more specific address.
 		chosen = append(chosen, "--permit-port-sharing=true")

@@ -125,6 +125,7 @@ func (in *Input) mergeAdmission(content []byte) ([]byte, error) {
 		if p.Configuration.Raw, err = exemptSystem(p.Configuration.Raw); err != nil {
 			return nil, err
 		}
+		return encode(c)
 	}
 	own, err := in.podSecurityPlugins()
 	if err != nil {

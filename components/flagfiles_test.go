@@ -19,7 +19,7 @@ func TestFlagFilesKeepProtections(t *testing.T) {
 		program, flag, text, enforce string
 		want                         []string // in the file or the manifest
 	}{
-		{layout.APIServer, flagfile.Admission, head + "AdmissionConfiguration\nplugins: [{name: Mine, configuration: {a: b}}]", "baseline",
+		{layout.APIServer, flagfile.Admission, head + "AdmissionConfiguration\nplugins: [{name: Mine, configuration: {a: b}}]", "",
 			[]string{"name: Mine", "enforce: baseline"}},
 		{layout.APIServer, flagfile.Admission, head + "AdmissionConfiguration\nplugins: [{name: PodSecurity, configuration: " + podSecurity + "}]", "",
 			[]string{"enforce: restricted", "- kube-system"}},
@@ -40,10 +40,32 @@ func TestFlagFilesKeepProtections(t *testing.T) {
 		if !file.Secret || strings.Count(manifest, "--"+c.flag+"=") != 1 {
 			t.Errorf("%s: secret: %v\n%s", c.flag, file.Secret, manifest)
 		}
+		if strings.Count(string(file.Content), "name: PodSecurity") > 1 {
+			t.Errorf("PodSecurity is configured twice:\n%s", file.Content)
+		}
 		for _, want := range append(c.want, "--"+c.flag+"="+path, "mountPath: "+flagfile.Dir(c.program)) {
 			if !strings.Contains(string(file.Content)+manifest, want) {
 				t.Errorf("%s: no %q in:\n%s", c.flag, want, file.Content)
 			}
+		}
+	}
+}
+
+func TestBaselineIsTheDefault(t *testing.T) {
+	for _, c := range []struct {
+		block config.PodSecurity
+		want  string
+	}{
+		{config.PodSecurity{}, "enforce: baseline"},
+		{config.PodSecurity{Warn: "restricted"}, "enforce: baseline"},
+		{config.PodSecurity{Enforce: "privileged"}, "enforce: privileged"},
+	} {
+		in := load(t, "vip")
+		in.Cluster.PodSecurity = c.block
+		state := in.state(t, "cp-1")
+		file, manifest := state["file "+admissionPath].File, state[string(node.StaticPodID(layout.APIServer))].File
+		if file == nil || !strings.Contains(string(file.Content), c.want) || !strings.Contains(string(manifest.Content), "-file="+admissionPath) {
+			t.Errorf("%+v: the API server does not get %q", c.block, c.want)
 		}
 	}
 }

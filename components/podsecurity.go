@@ -1,23 +1,26 @@
 package components
 
 import (
-	"cmp"
 	"encoding/json"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	apiserverv1 "k8s.io/apiserver/pkg/apis/apiserver/v1"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config/flagfile"
 	"github.com/slipway/slipway/internal/node"
 )
 
 const admissionPath = "/etc/kubernetes/admission.yaml"
 
-// admission is the file with admission plugins' settings, nothing where the cluster has none.
+// admission returns the file with the settings of admission plugins, unless the operator has one.
 func (in *Input) admission() ([]node.Resource, error) {
+	if in.Cluster.HasFile(layout.APIServer, flagfile.Admission) { // see mergeAdmission
+		return nil, nil
+	}
 	plugins, err := in.podSecurityPlugins()
-	if err != nil || plugins == nil {
+	if err != nil {
 		return nil, err
 	}
 	text, err := encode(&apiserverv1.AdmissionConfiguration{
@@ -26,15 +29,12 @@ func (in *Input) admission() ([]node.Resource, error) {
 	return []node.Resource{textFile(admissionPath, 0o600, text)}, err
 }
 
-// podSecurityPlugins returns the admission settings of the pod_security block, or nil without one.
+// podSecurityPlugins returns the admission settings of the pod_security block, or its defaults.
 func (in *Input) podSecurityPlugins() ([]apiserverv1.AdmissionPluginConfiguration, error) {
 	p := in.Cluster.PodSecurity
-	if !p.IsSet() {
-		return nil, nil
-	}
 	defaults := map[string]string{}
-	for mode, level := range map[string]string{"enforce": p.Enforce, "warn": p.Warn, "audit": p.Audit} {
-		defaults[mode], defaults[mode+"-version"] = cmp.Or(level, "privileged"), "latest"
+	for mode, level := range p.Levels() {
+		defaults[mode], defaults[mode+"-version"] = level, "latest"
 	}
 	// https://kubernetes.io/docs/tasks/configure-pod-container/enforce-standards-admission-controller/
 	settings, err := json.Marshal(map[string]any{

@@ -25,8 +25,9 @@ func TestAccidents(t *testing.T) {
 		t.Fatal(err)
 	}
 	scheduled := fmt.Sprintf("backup {\n schedule = \"yearly\"\n verify = \"yearly\"\n recipients = [%q]\n}\n", bytes.TrimSpace(key))
-	const balanced = "load_balancer \"node_local\" {}\n" // its image has a shell, for the test's own pods
-	file := c.writeSingle(scheduled + balanced + nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21"))
+	const balanced = "load_balancer \"node_local\" {}\n"       // its image has a shell, for the test's own pods
+	const open = "pod_security { enforce = \"privileged\" }\n" // doctor must warn of it
+	file := c.writeSingle(scheduled + balanced + open + nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21"))
 	c.step("failures name the machine and the remedy", func(*testing.T) { c.failuresNameTheRemedy(file) })
 	c.kubectl("create", "namespace", "shop")
 	c.createInShop(c.webShop(1))

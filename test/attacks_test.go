@@ -44,9 +44,9 @@ func TestAttacks(t *testing.T) {
 		{"a tenant blocks SSH", c.blockSSH},
 		{"the provisioner reads the CA key", func() bool { return c.readCAKey(c.asProvisioner(), "slipway-volumes") }},
 		{"a tenant gets a volume on the disk of etcd", c.claimOnControlPlane},
+		{"a tenant reads the CA key", func() bool { return c.readCAKey(c.as("tenant"), "shop") }},
 		{"a worker drops its taints", c.dropTaints},
 	}
-	tenantReadsKey := func() bool { return c.readCAKey(c.as("tenant"), "shop") }
 	run := func(before bool) {
 		for _, a := range attacks {
 			c.part(fmt.Sprintf("%s: %t", a.name, before), func(t *testing.T) {
@@ -76,9 +76,6 @@ func TestAttacks(t *testing.T) {
 		c.try(c.as("tenant"), "PATCH", "namespaces/shop/services/web", `{metadata: {labels: {a: b}}}`, "")
 		c.try(c.as("tenant"), "PATCH", "namespaces/shop/services/web", `{spec: {ports: [{port: 22}]}}`, "may not name a machine")
 		c.ownAddressesAreRefused(c.at("w-1"))
-		if !tenantReadsKey() {
-			t.Error("Pod Security came although the file does not ask for it")
-		}
 	})
 	c.part("a volume on a control plane, in a former directory, is used and deleted", func(t *testing.T) {
 		c.kubectl("delete", "pod", "old")
@@ -93,18 +90,15 @@ func TestAttacks(t *testing.T) {
 
 	c.part("the file asks for more", func(t *testing.T) {
 		body := strings.Replace(highlyAvailable(), `"NET.11"`, `"NET.11"`+"\n  volumes = \"/var/lib/volumes\"", 1)
-		file := c.write(body + baseline + "network {\n  external_ips = false\n}\n")
+		file := c.write(body + "network {\n  external_ips = false\n}\n")
 		c.says(c.run("plan", "-f", file), 2, "shop/outside at 192.0.2.1")
 		c.must("apply", "-f", file)
 		c.try(c.as("tenant"), "POST", "namespaces/shop/services", service("s", "192.0.2.2", 80), "Use of external IPs is denied")
 		c.try(c.as("tenant"), "PATCH", "namespaces/shop/services/outside", `{metadata: {labels: {a: b}}}`, "")
-		if tenantReadsKey() {
-			t.Error("a tenant reads the CA key")
-		}
 		if !c.claimOnControlPlane() {
 			t.Error("cp-1 has no volumes, although its block asks for them")
 		}
-		c.write(body + baseline)
+		c.write(body)
 		c.want(0, "plan", "-f", c.checkout("colleague", false)) // without the setting, the cluster stays as it is
 	})
 }

@@ -34,7 +34,7 @@ nft() { crictl exec $(crictl ps -q --name kube-proxy) nft "$@"; }
 // DOCTOR_RECORD names a directory that gets the evidence, for the tests of internal/check/diagnose.
 func TestDoctor(t *testing.T) {
 	c := newCluster(t, "doctor", "10.72.0", highlyAvailableMachines()...)
-	c.must("apply", "-f", c.write(highlyAvailable()+baseline)) // doctor warns without a Pod Security level
+	c.must("apply", "-f", c.write(highlyAvailable()))
 	tools := faultTools + "PAUSE=" + c.imageRef("pause") + " COREDNS=" + c.imageRef("coredns") + "\n"
 	c.kubectl("create", "namespace", "shop")
 	c.createInShop(c.webShop(2))

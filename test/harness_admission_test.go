@@ -204,8 +204,5 @@ func (c *cluster) ownAddressesAreRefused(other string) {
 	}
 }
 
-// Blocks of a cluster file.
-const (
-	allowExternalIPs = "network {\n  external_ips = true\n}\n"
-	baseline         = "pod_security {\n  enforce = \"baseline\"\n}\n"
-)
+// allowExternalIPs is a block of a cluster file.
+const allowExternalIPs = "network {\n  external_ips = true\n}\n"

@@ -26,7 +26,7 @@ func TestDualStack(t *testing.T) {
 	single := `load_balancer "node_local" {}` + "\n" + nodeBlock("cp-1", "control-plane", "11") +
 		nodeBlock("w-1", "worker", "21") + nodeBlock("w-2", "worker", "22")
 	write := func(network string) string {
-		return c.writeSingle(labAddress.ReplaceAllString(single, `[$0, "`+c.prefix6()+`NET.$1"]`) + baseline +
+		return c.writeSingle(labAddress.ReplaceAllString(single, `[$0, "`+c.prefix6()+`NET.$1"]`) +
 			fmt.Sprintf("firewall { restrict = true }\naddress_pool \"both\" { addresses = [\"NET.200\", %q] }\nnetwork {\n%s\n}\n",
 				c.address6("200"), network))
 	}

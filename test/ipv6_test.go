@@ -21,7 +21,7 @@ func TestIPv6Only(t *testing.T) {
 	write := func(version string) {
 		t.Setenv("KUBERNETES", version)
 		body := labAddress.ReplaceAllString(highlyAvailable(), `"`+c.prefix6()+`NET.$1"`)
-		file = c.writeFile(`endpoint = "[`+endpoint+`]:6443"`, body+baseline+"firewall { restrict = true }\n")
+		file = c.writeFile(`endpoint = "[`+endpoint+`]:6443"`, body+"firewall { restrict = true }\n")
 	}
 	c.step("apply", func(t *testing.T) {
 		write(previousVersion)

@@ -25,7 +25,8 @@ type changingNetwork struct {
 func TestNetworkChanges(t *testing.T) {
 	c := &changingNetwork{cluster: newCluster(t, "netchg", "10.63.0", "cp-1=11", "w-1=21"), settings: map[string]any{"proxy": "nftables"}}
 	c.must("apply", "-f", c.set("backend", "vxlan"))
-	c.from, c.to = c.startIdlePod("client", "cp-1"), c.startIdlePod("server", "w-1")
+	c.allowHostPorts("default")
+	c.from, c.to = c.startIdlePod("client", "cp-1", 7007), c.startIdlePod("server", "w-1", 7007)
 	c.echoIn(c.to)
 	c.service = strings.TrimSpace(c.kubectl("expose", "pod", "server", "--port=7", "-o=jsonpath={.spec.clusterIP}")) + ":7"
 	c.putFile("cp-1", "policy.json", `{"apiVersion":"networking.k8s.io/v1","kind":"NetworkPolicy","metadata":{"name":"echo"},
@@ -71,7 +72,7 @@ func TestNetworkChanges(t *testing.T) {
 		c.must("apply", "-f", c.set("proxy", "iptables"))
 		c.kubectl("delete", "pod", "server")
 		old := c.to.address
-		c.to = c.startIdlePod("server", "w-1")
+		c.to = c.startIdlePod("server", "w-1", 7007)
 		c.echoIn(c.to)
 		c.settles(1450)
 		if rules := c.exec("w-1", "nft", "list", "table", "ip", "cni_hostport"); strings.Contains(rules, old+":") {

@@ -51,6 +51,7 @@ func TestRepair(t *testing.T) {
 	file := c.writeSingle(nodes)
 	c.must("apply", "-f", file)
 	c.kubectl("create", "namespace", "shop")
+	c.allowHostPorts("shop")
 	c.createInShop(repairApps, c.pinnedApp("far", "cp-1", 0),
 		c.pinnedApp("near", "w-1", 8080), c.pinnedApp("closed", "w-1", 0))
 	restarts := func() string {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -9,7 +10,7 @@ import (
 )
 
 // PodSecurity is the pod_security block: the Pod Security Standards levels for namespaces without labels of their own.
-// An empty level means Kubernetes' default, privileged.
+// An empty level means its default: see [PodSecurity.Levels].
 type PodSecurity struct {
 	Enforce          string // pods that violate this level are rejected
 	Warn             string // violations of this level return a warning
@@ -20,6 +21,14 @@ type PodSecurity struct {
 // IsSet reports whether any level or exempt namespace is set.
 func (p PodSecurity) IsSet() bool {
 	return p.Enforce != "" || p.Warn != "" || p.Audit != "" || len(p.ExemptNamespaces) > 0
+}
+
+// Levels returns the level of each mode. By default, baseline is enforced, and nothing is warned of or audited.
+// The fields stay empty, because a file for admission-control-config-file may take the place of the block.
+func (p PodSecurity) Levels() map[string]string {
+	return map[string]string{
+		"enforce": cmp.Or(p.Enforce, "baseline"), "warn": cmp.Or(p.Warn, "privileged"), "audit": cmp.Or(p.Audit, "privileged"),
+	}
 }
 
 func readPodSecurity(s hclfile.Section) PodSecurity {

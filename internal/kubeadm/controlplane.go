@@ -53,6 +53,7 @@ func (r *reading) compareControlPlanes() {
 				p.withoutFlagVolumes(r.cluster.Flags[name]))
 			if name == layout.APIServer {
 				r.login(p)
+				r.podSecurity(p)
 			}
 		}
 	}

@@ -76,3 +76,23 @@ func (r *reading) keepAuditPolicy(all []program) (kept bool, remedy string) {
 	r.cluster.Audit.Policy = policy
 	return r.file().Audit.Policy == policy, "keep it with audit { policy = … }"
 }
+
+// podSecurity keeps the default level of an API server that configures no Pod Security: it admits every pod.
+// Any other level is in its file for admission plugins, and is kept or lost with that file.
+func (r *reading) podSecurity(p program) {
+	const keep = `keep that with pod_security { enforce = "privileged" }`
+	if p.flags[flagfile.Admission] != "" {
+		file, whyNot := flagFile([]program{p}, flagfile.Admission)
+		if whyNot != "" || flagfile.Configures(file.Content, flagfile.PodSecurityPlugin) {
+			if !r.file().HasFile(p.name, flagfile.Admission) {
+				r.tell("without its file for admission plugins, the cluster enforces the Pod Security level %s",
+					r.file().PodSecurity.Levels()["enforce"])
+			}
+			return
+		}
+	}
+	r.cluster.PodSecurity.Enforce = "privileged"
+	if r.file().PodSecurity.Enforce != "privileged" {
+		r.lose("", "pod_security.enforce", keep, "namespaces without a Pod Security label admit every pod, and would refuse some")
+	}
+}

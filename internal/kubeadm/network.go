@@ -45,6 +45,9 @@ func (r *reading) podNetwork() {
 		r.lose("", "network.policies", "keep that with network { policies = false }",
 			"the cluster's NetworkPolicies have no effect, and would be enforced")
 	}
+	if r.file().Network.EnforcesPolicies() {
+		r.tell("pods can send only from their own addresses, unless you write network { policies = false }")
+	}
 }
 
 // flannelBackend is the backend of a flannel like Slipway's. If the network is any other, other says which.

@@ -261,3 +261,25 @@ func TestContainerdDefaultsAreNoSettings(t *testing.T) {
 		t.Errorf("%v\n%v", export.Cluster.Containerd, export.Findings)
 	}
 }
+
+// TestPodSecurityIsKept: Slipway's default is baseline, and kubeadm's is privileged.
+func TestPodSecurityIsKept(t *testing.T) {
+	f := found(t)
+	file := load(t, f.Convert(""))
+	if file.PodSecurity.Enforce != "privileged" {
+		t.Errorf("export writes %+v", file.PodSecurity)
+	}
+	file.PodSecurity = config.PodSecurity{}
+	if lost := losses(f.Compare(file)); !slices.Equal(lost, []string{"pod_security.enforce"}) {
+		t.Errorf("without the block, the takeover loses %q", lost)
+	}
+
+	f = foundWith(t, map[string]disk{"cp-*": {layout.PKI + "/admission.yaml": "{apiVersion: apiserver.config.k8s.io/v1, " +
+		"kind: AdmissionConfiguration, plugins: [{name: PodSecurity, configuration: {kind: PodSecurityConfiguration, " +
+		"apiVersion: pod-security.admission.config.k8s.io/v1, defaults: {enforce: restricted}}}]}"}},
+		apiFlags("admission-control-config-file="+layout.PKI+"/admission.yaml")...)
+	file = load(t, f.Convert("x.files"))
+	if lost := losses(f.Compare(file)); file.PodSecurity.IsSet() || len(lost) > 0 {
+		t.Errorf("with a level in the cluster's own file, export writes %+v, and the takeover loses %q", file.PodSecurity, lost)
+	}
+}

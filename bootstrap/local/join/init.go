@@ -2,7 +2,6 @@ package join
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"io/fs"
 	"net/netip"
@@ -19,7 +18,6 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/config/flagfile"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -73,14 +71,11 @@ func (o InitOptions) save(home string) (*config.Cluster, error) {
 	}
 	installed := fleet.FileExists(filepath.Join(home, "inventory.json"))
 	hasState := fleet.FileExists(filepath.Join(dir, filepath.Base(declaration.StateDir)))
-	defaults, enforce := journal.NewClusterDefaults(), "baseline"
+	defaults := journal.NewClusterDefaults()
 	if installed && unreadable == nil { // an existing cluster stays as it is
-		defaults, enforce = journal.AppliedFrom(saved), saved.PodSecurity.Enforce
+		defaults = journal.AppliedFrom(saved)
 	}
 	defaults.SetDefaults(c)
-	if !flagfile.Configures(c.Files[layout.APIServer][flagfile.Admission].File.Content, flagfile.PodSecurityPlugin) {
-		c.PodSecurity.Enforce = cmp.Or(c.PodSecurity.Enforce, enforce)
-	}
 	text := config.Write(c) // with all defaults, so that init -f with this file gives the same cluster
 	switch same := bytes.Equal(before, text); {
 	case installed && hasState && !same && guardNotGrown(before, c) != nil:

@@ -238,14 +238,14 @@ func TestInitKeepsAnEarlierCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.PodSecurity, c.Network.DenyExternalIPs, c.Network.ExternalIPsSet = config.PodSecurity{}, false, false
+	c.Network.DenyExternalIPs, c.Network.ExternalIPsSet = false, false
 	for path, content := range map[string][]byte{c.File: config.Write(c), filepath.Join(home, "inventory.json"): nil, c.StateDir: nil} {
 		if err := os.WriteFile(path, content, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, again := range []InitOptions{b, {File: c.File, Bundle: b.Bundle}} {
-		if got, err := again.save(home); err != nil || got.PodSecurity.IsSet() || got.Network.DenyExternalIPs {
+		if got, err := again.save(home); err != nil || got.Network.DenyExternalIPs {
 			t.Errorf("file %q: %+v, %v", again.File, got, err)
 		}
 	}

@@ -1,5 +1,6 @@
 # api.example.com:6443 stays as it is: whatever holds it is yours to look after. When all is taken over, the endpoint can be given to Slipway: free the address, and write load_balancer "vip" {}
 # flannel: Slipway's own DaemonSet kube-system/flannel takes the place of kube-flannel/kube-flannel-ds, over the same device and with the same ranges
+# pods can send only from their own addresses, unless you write network { policies = false }
 # the API servers answer requests without credentials only for their health and for cluster-info, write an audit log, and have the admission plugin NodeRestriction
 # the Leases of the controller manager and the scheduler last 30 seconds instead of 15, unless you have set their timing
 # cp-1, cp-2, cp-3: Slipway registers the node, issues and renews its certificates, and restricts the kubelet's own server, so these fields change: address, enableProfilingHandler, failCgroupV1, registerWithTaints, rotateCertificates, tlsCertFile, tlsCipherSuites, tlsMinVersion, tlsPrivateKeyFile
@@ -42,6 +43,10 @@ component "kube-proxy" {
       tcpEstablishedTimeout = "24h"
     }
   }
+}
+
+pod_security {
+  enforce = "privileged"
 }
 
 kubelet {

@@ -25,10 +25,6 @@ etcd {
   quota_gib = 8
 }
 
-pod_security {
-  enforce = "baseline"
-}
-
 upgrade {
   max_unavailable = "1"
   drain_timeout   = "5m"
