@@ -129,6 +129,7 @@ func TestOwnersThatDoNotCount(t *testing.T) {
 	for name, change := range map[string]func(*corev1.Pod){
 		"a name that the client refuses": func(p *corev1.Pod) { p.OwnerReferences[0].Name = "a/b" },
 		"a kind that fills the record":   func(p *corev1.Pod) { p.OwnerReferences[0].Kind = strings.Repeat("K", 1<<20) },
+		"a version that is a path":       func(p *corev1.Pod) { p.OwnerReferences[0].APIVersion = "../logs" },
 		"an add-on":                      inSystem("slipway.local/coredns:1"),
 	} {
 		if _, ok := ownerOf(replica("1", change)); ok {

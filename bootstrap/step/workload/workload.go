@@ -61,9 +61,10 @@ func ownerOf(p *corev1.Pod) (w workload, ok bool) {
 }
 
 // isValid reports whether an object can have the name and kind of w. A tenant may write any owner into a pod. The
-// client would refuse to read it, or it would not fit into the record.
+// client would refuse to read it or ask for another path, or it would not fit into the record.
 func (w workload) isValid() bool {
-	return len(validation.IsDNS1123Subdomain(w.Name)) == 0 &&
+	isName := func(text string) bool { return len(validation.IsDNS1123Subdomain(text)) == 0 }
+	return isName(w.Name) && isName(strings.Replace(w.APIVersion, "/", ".", 1)) &&
 		len(w.APIVersion)+len(w.Kind) <= validation.DNS1123SubdomainMaxLength
 }
 
