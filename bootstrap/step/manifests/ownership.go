@@ -23,9 +23,9 @@ const handOverLabel, handOverAllowed = "slipway.dev/hand-over", "allowed"
 // ownership tells the objects of the manifests from others. Labels, owners and field managers are not enough for that,
 // because a tenant can write them.
 type ownership struct {
-	// of the applied objects, by usermanifest.Key; "" until the API has answered, or if handed over
+	// of the applied objects, by usermanifest.Key; "" until the API has answered, or if it is not to be deleted
 	uids     map[string]types.UID
-	stored   string          // uids as the inventory has them; "" if it is older than this list
+	stored   string          // uids as the inventory has them
 	handOver map[string]bool // namespaces with handOverLabel
 }
 
@@ -64,7 +64,7 @@ func (own *ownership) owns(o *unstructured.Unstructured) bool {
 	_, listed := own.uids[usermanifest.Key(o)]
 	// Controllers copy labels to objects that they make, such as the EndpointSlices of a Service.
 	marked := o.GetLabels()[partOf] == setID() && slices.Contains(kube.Appliers(o), kube.ManifestFieldManager)
-	return own.enforces(o) || marked && (own.trusts(o) || own.stored == "" || listed)
+	return own.enforces(o) || marked && (own.trusts(o) || listed)
 }
 
 // parseKey is the inverse of [usermanifest.Key].

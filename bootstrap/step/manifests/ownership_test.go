@@ -145,40 +145,28 @@ func TestObjectThatWasCreatedAgain(t *testing.T) {
 	}
 }
 
-func TestInventoryWithoutObjectList(t *testing.T) {
+func TestMarksDoNotReplaceTheListOfObjects(t *testing.T) {
 	api := newFakeAPI(t)
-	const kept, taken = "configmaps/web/kept", "configmaps/web/taken"
-	api.mustRun(t, shop, kept, taken)
+	const marked = "configmaps/web/marked"
+	api.mustRun(t, shop)
+	api.objects[marked] = api.get(shop)
+	api.objects[marked].SetName("marked")
 	api.change("configmaps/kube-system/"+inventoryName, func(o *unstructured.Unstructured) { delete(o.Object, "data") })
-	api.change(taken, takeFields)
-	api.mustRun(t, kept)
-	if api.get(shop) != nil || api.get(taken) == nil {
-		t.Error("the first apply does not follow the marks on the objects")
+	api.change(shop, func(o *unstructured.Unstructured) { addApplier(o, "argocd-controller") })
+	if api.mustRun(t, shop); api.get(marked) == nil {
+		t.Error("an object was deleted because a tenant has marked it")
 	}
-	api.change(kept, takeFields)
-	if api.mustRun(t); api.get(kept) != nil {
-		t.Error("the first apply has not listed the object that did not change")
+	if api.mustRun(t); api.get(shop) != nil {
+		t.Error("a tenant has kept a declared object off the list")
 	}
 }
 
-func TestHandedOverWithEarlierRelease(t *testing.T) {
-	const web = "namespaces//web"
-	for name, first := range map[string]func(*fakeAPI){
-		"keeps the object": func(api *fakeAPI) { api.mustRun(t, web, shop) },
-		"is interrupted": func(api *fakeAPI) {
-			if err := api.compared(t).applyWaves(t.Context(), api.client.ForManifests(), event.Discard, lastWave); err != nil {
-				t.Fatal(err)
-			}
-		},
-	} {
-		api := newFakeAPI(t)
-		api.mustRun(t, web, shop)
-		api.change("configmaps/kube-system/"+inventoryName, func(o *unstructured.Unstructured) { delete(o.Object, "data") })
-		api.change(shop, func(o *unstructured.Unstructured) { addApplier(o, "argocd-controller") })
-		first(api)
-		if api.mustRun(t); api.get(shop) == nil || api.get(web) == nil {
-			t.Errorf("the first apply %s, and the second deletes it or its namespace", name)
-		}
+func TestTenantCannotKeepItsNamespace(t *testing.T) {
+	api := newFakeAPI(t)
+	api.mustRun(t, "namespaces//web", shop)
+	api.change(shop, func(o *unstructured.Unstructured) { o.SetUID("created again"); takeFields(o) })
+	if api.mustRun(t); api.get("namespaces//web") != nil {
+		t.Error("the namespace stays")
 	}
 }
 

@@ -47,9 +47,7 @@ func (m *Manifests) findRemoved(ctx context.Context, client *kube.Client, kinds 
 			key := usermanifest.Key(o)
 			uid, listed := m.owned.uids[key]
 			if declared[key] {
-				if uid != "" || otherOwner(o) == "" { // otherwise it was handed over before the inventory had UIDs
-					m.owned.uids[key] = o.GetUID()
-				}
+				m.owned.uids[key] = o.GetUID()
 				continue
 			}
 			if listed && uid != o.GetUID() && o.GetDeletionTimestamp() == nil && (!m.owned.owns(o) || otherOwner(o) != "") {
@@ -73,7 +71,7 @@ func (m *Manifests) findRemoved(ctx context.Context, client *kube.Client, kinds 
 			}
 		}
 	}
-	keepNeeded(m.removed)
+	m.owned.keepNeeded(m.removed)
 	return nil
 }
 
@@ -169,11 +167,11 @@ func needs(o, of *unstructured.Unstructured) bool {
 }
 
 // keepNeeded keeps the namespaces and definitions that other kept objects need. Otherwise objects that were handed over
-// to another tool would be deleted with their namespace.
-func keepNeeded(left []removedObject) {
+// to another tool would be deleted with their namespace. An object that a tenant can write keeps nothing.
+func (own *ownership) keepNeeded(left []removedObject) {
 	for i, l := range left {
 		for _, other := range left {
-			if l.whyKept == "" && other.whyKept != "" && needs(other.Unstructured, l.Unstructured) {
+			if l.whyKept == "" && other.whyKept != "" && own.trusts(other.Unstructured) && needs(other.Unstructured, l.Unstructured) {
 				left[i].whyKept = kube.ID(other.Unstructured) + " stays, and needs it"
 				break
 			}

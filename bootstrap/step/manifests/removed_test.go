@@ -60,7 +60,7 @@ func TestHandedOverWithNamespace(t *testing.T) {
 		{Unstructured: object("v1", "Namespace", "", "argocd")}, {Unstructured: definition}, {Unstructured: object("v1", "Namespace", "", "web")},
 		{Unstructured: object("v1", "Secret", "web", "a")}, {Unstructured: object("argoproj.io/v1alpha1", "Application", "argocd", "argocd"), whyKept: "argocd has applied it, too"},
 	}
-	keepNeeded(left)
+	(&ownership{handOver: map[string]bool{"argocd": true}}).keepNeeded(left)
 	for i, want := range []bool{true, true, false, false, true} {
 		if got := left[i].whyKept != ""; got != want {
 			t.Errorf("%s stays: %t, want %t", kube.ID(left[i].Unstructured), got, want)
