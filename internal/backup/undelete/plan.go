@@ -54,7 +54,7 @@ func NewPlan(past, live *Set, sel Selection, options Options) (*Plan, error) {
 		return nil, err
 	}
 	p := &Plan{byKey: map[key]*step{}, past: past, live: live, secrets: NewRedactor(), options: options}
-	for _, o := range withDependents(past, chosen) {
+	for _, o := range sel.withDependents(past, chosen) {
 		switch own := p.slipwaysOwn(o); {
 		case own && len(sel.Names) > 0 && sel.has(o) && o.kind() != namespaceKind:
 			refused := plan.Recovery{ID: o.ID(), Action: plan.Keep, Refused: "it belongs to Slipway: slipway apply repairs it"}
@@ -66,11 +66,33 @@ func NewPlan(past, live *Set, sel Selection, options Options) (*Plan, error) {
 	for i := 0; i < len(p.steps); i++ { // it grows
 		p.addNeeds(p.steps[i])
 	}
+	p.noteDependentsLeftOut(sel)
 	slices.SortStableFunc(p.steps, func(a, b *step) int { return cmp.Or(a.wave-b.wave, cmp.Compare(a.ID, b.ID)) })
 	for _, s := range p.steps {
 		s.holdBack()
 	}
 	return p, nil
+}
+
+// noteDependentsLeftOut tells in which namespaces the missing dependents of a cluster-scoped object stay deleted.
+func (p *Plan) noteDependentsLeftOut(sel Selection) {
+	namespaces := map[*step][]string{}
+	for _, o := range p.past.all {
+		if p.byKey[o.key()] != nil || p.live.byKey[o.key()] != nil || excluded(p.past, o) {
+			continue
+		}
+		for _, ref := range o.GetOwnerReferences() {
+			if owner := ownerIn(p.past, o, ref); owner != nil && sel.reachesInto(owner, o) && p.byKey[owner.key()] != nil {
+				s := p.byKey[owner.key()]
+				namespaces[s] = append(namespaces[s], o.GetNamespace())
+			}
+		}
+	}
+	for s, names := range namespaces {
+		slices.Sort(names)
+		s.note("OBJECTS THAT NAME IT AS THEIR OWNER STAY DELETED in these namespaces: %s. To get them, name it with -n NAMESPACE",
+			strings.Join(slices.Compact(names), ", "))
+	}
 }
 
 // slipwaysOwn reports whether o belongs to Slipway, in the archive or in the cluster. An old copy of such an object

@@ -117,3 +117,37 @@ func TestOwnObjectsAreLeftAlone(t *testing.T) {
 		t.Errorf("named: %+v, %v", p.Steps(), err)
 	}
 }
+
+// TestClaimGetsOnlyItsOwnVolume: a tenant can name any volume in a claim, which then stays pending.
+func TestClaimGetsOnlyItsOwnVolume(t *testing.T) {
+	const claim = "kind: PersistentVolumeClaim, metadata: {namespace: default, name: data, creationTimestamp: '2026-01-02T00:00:00Z'}, spec: {volumeName: v}"
+	const volume = "kind: PersistentVolume, metadata: {name: v, creationTimestamp: '2026-01-01T00:00:00Z'}, spec: {persistentVolumeReclaimPolicy: Retain"
+	const released = volume + ", claimRef: {namespace: default, name: data, uid: earlier}}"
+	for name, c := range map[string]struct{ past, live *Set }{
+		"released by an earlier claim": {set(t, claim, released), set(t, released)},
+		"deleted since":                {set(t, claim, released), set(t)},
+		"available":                    {set(t, claim, volume+"}"), set(t, volume+"}")},
+		"created since":                {set(t, claim), set(t, volume+"}")},
+	} {
+		p, err := NewPlan(c.past, c.live, Selection{Names: []string{"persistentvolumeclaim/data"}}, Options{})
+		if err != nil || len(p.steps) != 1 {
+			t.Errorf("%s: %+v, %v", name, p.Steps(), err)
+		}
+	}
+}
+
+// TestOwnersDoNotReachIntoOtherNamespaces: a tenant can name any cluster-scoped object as an owner.
+func TestOwnersDoNotReachIntoOtherNamespaces(t *testing.T) {
+	past := set(t, "kind: Namespace, metadata: {name: shop}", "kind: Namespace, metadata: {name: evil}",
+		"kind: Pod, metadata: {namespace: evil, name: miner, ownerReferences: [{apiVersion: v1, kind: Namespace, name: shop, uid: u}]}")
+	for _, sel := range []Selection{{Namespace: "shop"}, {Names: []string{"namespace/shop"}}} {
+		p, err := NewPlan(past, set(t), sel, Options{})
+		if err != nil || len(p.steps) != 1 || !strings.Contains(fmt.Sprint(p.steps[0].Notes), "evil") {
+			t.Errorf("%+v: %+v, %v", sel, p.Steps(), err)
+		}
+	}
+	p, err := NewPlan(past, set(t), Selection{Namespace: "evil", Names: []string{"namespace/shop"}}, Options{})
+	if err != nil || len(p.steps) != 3 {
+		t.Errorf("with its namespace named: %+v, %v", p.Steps(), err)
+	}
+}

@@ -63,13 +63,20 @@ func ownerIn(s *Set, o *Object, owner metav1.OwnerReference) *Object {
 	return cmp.Or(s.byKey[key{kind, o.GetNamespace(), owner.Name}], s.byKey[key{kind, "", owner.Name}])
 }
 
-// withDependents returns chosen, and the objects that would have been deleted along with them.
-func withDependents(past *Set, chosen []*Object) []*Object {
+// reachesInto reports whether o is in a namespace that sel does not name, and its owner is in none. A tenant can write
+// such a reference, to have its objects and its namespace come back with those of others.
+func (sel Selection) reachesInto(owner, o *Object) bool {
+	return owner.GetNamespace() != o.GetNamespace() && o.GetNamespace() != sel.Namespace
+}
+
+// withDependents returns chosen, and the objects that would have been deleted along with them. It follows no owner
+// for which [Selection.reachesInto] is true.
+func (sel Selection) withDependents(past *Set, chosen []*Object) []*Object {
 	dependents, has := map[key][]*Object{}, map[*Object]bool{}
 	for _, o := range past.all {
 		above := containers(o)
 		for _, ref := range o.GetOwnerReferences() {
-			if owner := ownerIn(past, o, ref); owner != nil {
+			if owner := ownerIn(past, o, ref); owner != nil && !sel.reachesInto(owner, o) {
 				above = append(above, owner.key())
 			}
 		}

@@ -44,6 +44,11 @@ func (p *Plan) bind(claim *step) {
 	name := claim.was.text("spec", "volumeName")
 	k := key{volumeKind, "", name}
 	was, is := p.past.byKey[k], p.live.byKey[k]
+	// A tenant can name any volume in a claim. Only the volume can confirm that it was the claim's.
+	isUnconfirmed := cmp.Or(was, is) != nil && !isReservedFor(cmp.Or(was, is), claim.was)
+	if isUnconfirmed {
+		is = nil
+	}
 	if later := p.releasedBy(claim.was); is == nil { // it may have got another volume after the backup
 		is = later
 	} else if later != nil && later != is {
@@ -54,7 +59,7 @@ func (p *Plan) bind(claim *step) {
 		claim.Refused = "the volumes could not be read"
 	case is != nil:
 		p.rebind(claim, is)
-	case name == "":
+	case name == "" || isUnconfirmed: // it was pending
 	case was != nil && retained(was) && !excluded(p.past, was):
 		p.need(claim, k)
 	default:
@@ -78,6 +83,12 @@ func (p *Plan) releasedBy(claim *Object) (newest *Object) {
 
 func holder(volume *Object) key {
 	return key{claimKind, volume.text("spec", "claimRef", "namespace"), volume.text("spec", "claimRef", "name")}
+}
+
+// isReservedFor reports whether volume is bound to claim, or waits for a claim of its name.
+func isReservedFor(volume, claim *Object) bool {
+	uid := volume.text("spec", "claimRef", "uid")
+	return holder(volume) == claim.key() && (uid == "" || uid == string(claim.GetUID()))
 }
 
 func (p *Plan) rebind(claim *step, volume *Object) {
