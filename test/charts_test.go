@@ -80,6 +80,7 @@ func TestCharts(t *testing.T) {
 	})
 	c.part("Traefik serves on a LoadBalancer address", func(*testing.T) { c.greets("welcome") })
 	c.part("Cilium is planned twice, with a cluster", func(*testing.T) { c.planCiliumTwice() })
+	c.step("a tenant forges revisions", func(*testing.T) { c.tenantForgesRevisions() })
 	c.step("an upgrade from a saved plan", func(t *testing.T) {
 		c.replaceIn(c.file, `"welcome"`, `"again"`)
 		c.replaceIn(filepath.Join(c.dir, "charts/shop/crds/shelves.yaml"), "first shelf", "second shelf")

@@ -102,6 +102,11 @@ func (c *Charts) Remove(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	for _, r := range c.leaving { // revisions are left if somebody has uninstalled it by hand
+		if err := r.store(client).Write(ctx, nil); err != nil {
+			return fmt.Errorf("chart %s: %w", r.id(), err)
+		}
+	}
 	c.leaving = nil
 	return c.writeInventory(ctx, client)
 }

@@ -1,5 +1,6 @@
 // Package charts installs, upgrades, rolls back and uninstalls the Helm releases that the cluster file declares.
-// decide.go chooses what happens to a release, compare.go describes that for the plan, and apply.go does it.
+// foreign.go reads the history of a release, decide.go chooses what happens to it, compare.go describes that for the
+// plan, and apply.go does it.
 package charts
 
 import (

@@ -48,7 +48,8 @@ func (ch *change) revision() int {
 }
 
 func (ch *change) canRollBack() bool {
-	return ch.action == upgrade && ch.history.Find(helm.Deployed) != nil
+	good := ch.history.Find(helm.Deployed)
+	return ch.action == upgrade && good != nil && !good.IsStandIn()
 }
 
 // hooks returns the hooks that the action runs.
@@ -126,7 +127,7 @@ func (c *Charts) connect(ctx context.Context) (*kube.Client, error) {
 func (c *Charts) compare(ctx context.Context, client *kube.Client, r *release) (err error) {
 	ch := &change{}
 	if client != nil {
-		if ch.history, err = helm.ReadHistory(ctx, client, r.Namespace, r.Name); err != nil {
+		if err := ch.readHistory(ctx, client, r); err != nil {
 			return fmt.Errorf("chart %s: %w", r.id(), err)
 		}
 	}
@@ -196,7 +197,7 @@ func (ch *change) compareRevisions(ctx context.Context, client *kube.Client, r *
 	case ch.action == install:
 		ch.before = helm.Rendering{}
 		ch.newNamespace, err = lacksNamespace(ctx, client, r)
-	case ch.canRollBack():
+	case ch.action == upgrade && good != nil:
 		ch.before, err = parseRevision(client, r, good)
 	}
 	if err != nil {
@@ -220,7 +221,9 @@ func ids(objects []*unstructured.Unstructured) (ids []string) {
 func (ch *change) describe(r *release) (out plan.Chart, err error) {
 	out = plan.Chart{Release: r.id(), Action: string(ch.action), Revision: ch.revision(), Hooks: ids(ch.hooks())}
 	if last := ch.history.Last(); last != nil {
-		out.From = cmp.Or(ch.history.Find(helm.Deployed), last).Chart.Metadata.String()
+		if from := cmp.Or(ch.history.Find(helm.Deployed), last); !from.IsStandIn() {
+			out.From = from.Chart.Metadata.String()
+		}
 		out.Status = sanitize.Line(last.Info.Status)
 	}
 	if r.archive != nil {

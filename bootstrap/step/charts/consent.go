@@ -16,7 +16,7 @@ type consent struct {
 // consents returns the risks of the change itself.
 func (ch *change) consents(r *release) (consents []consent) {
 	if text := describeForeignWork(r, ch.history); text != "" {
-		consents = append(consents, consent{text, []string{fmt.Sprint(r.id(), " revision ", ch.revision())}})
+		consents = append(consents, consent{text, []string{r.id() + " replaces"}})
 	}
 	if ch.action == uninstall {
 		consents = append(consents, consent{"Release " + r.id() + " left the file, and is uninstalled", []string{r.id()}})

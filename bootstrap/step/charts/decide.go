@@ -2,8 +2,8 @@ package charts
 
 import (
 	"fmt"
+	"slices"
 
-	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/helm"
 )
 
@@ -33,7 +33,7 @@ func (a action) hookEvent() string {
 func decide(r *release, history helm.History) action {
 	last, good := history.Last(), history.Find(helm.Deployed)
 	switch {
-	case r.archive == nil && last != nil && last.IsLabelled():
+	case r.archive == nil && last != nil && last.Info.Status != helm.Uninstalled:
 		return uninstall
 	case r.archive == nil:
 		return keep
@@ -51,30 +51,13 @@ func decide(r *release, history helm.History) action {
 // describeForeignWork returns a sentence if changing the release replaces somebody else's work with helm, or "".
 func describeForeignWork(r *release, history helm.History) string {
 	last := history.Last()
-	if last == nil || last.Info.Status == helm.Uninstalled {
-		return ""
-	}
 	switch {
-	case last.IsPending() && !isOwnAttempt(history):
-		return fmt.Sprintf("Release %s is %s, and Slipway has not begun that. Make sure that no helm is working on it, "+
-			"because revision %d is marked as failed", r.id(), sanitize.Line(last.Info.Status), last.Number)
-	case r.archive == nil:
+	case r.archive == nil || last == nil || !last.IsStandIn() || last.Info.Status == helm.Uninstalled:
 		return ""
-	case !last.IsLabelled():
+	case !slices.ContainsFunc(history, func(r *helm.Revision) bool { return !r.IsStandIn() }):
 		return fmt.Sprintf("Release %s is adopted. It gets the file's chart and values in place of its own, "+
-			"and is uninstalled when its block leaves the file", r.id())
-	case !last.IsSlipways() && !last.IsRollback():
-		return fmt.Sprintf("Somebody has upgraded release %s with helm, to revision %d. "+
-			"The file's chart and values replace theirs",
-			r.id(), last.Number)
+			"and is uninstalled when its block leaves the file. Make sure that no helm is working on it", r.id())
 	}
-	return ""
-}
-
-// isOwnAttempt reports whether the history ends with an unfinished revision of Slipway's, or with unfinished rollbacks
-// of one. Only one apply runs at a time, so no helm works on that revision any more.
-func isOwnAttempt(history helm.History) bool {
-	last := history.Last()
-	return last != nil && last.Info.Status != helm.Deployed &&
-		(last.IsSlipways() || last.IsRollback() && isOwnAttempt(history[:len(history)-1]))
+	return fmt.Sprintf("Somebody has upgraded release %s with helm, or has changed its Secrets. "+
+		"The file's chart and values replace theirs. Make sure that no helm is working on it", r.id())
 }

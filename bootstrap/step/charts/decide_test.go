@@ -1,31 +1,24 @@
 package charts
 
 import (
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/slipway/slipway/internal/client/helm"
 )
 
-// parseHistory makes a revision of each word, which is a status with options: "old" for other values, "foreign" for no
-// labels, "hand" for an upgrade by hand, and "back" for a rollback.
+// parseHistory makes a revision of each word, which is a status with an option: "old" for other values, and "foreign"
+// for a stand-in.
 func parseHistory(text string) (history helm.History) {
 	for i, word := range strings.Fields(text) {
-		r := &helm.Revision{Number: i + 1, Labels: map[string]string{helm.ChartLabel: "digest", helm.RevisionLabel: strconv.Itoa(i + 1)}}
-		status, options, _ := strings.Cut(word, "/")
+		r := &helm.Revision{Number: i + 1, Labels: map[string]string{helm.ChartLabel: "digest"}}
+		status, option, _ := strings.Cut(word, "/")
 		r.Info.Status = status
-		for option := range strings.SplitSeq(options, "/") {
-			switch option {
-			case "old":
-				r.Values = helm.Values{"old": true}
-			case "foreign":
-				r.Labels = nil
-			case "back":
-				r.Info.Description, r.Labels[helm.RevisionLabel] = "Rollback to 1", "1"
-			case "hand":
-				r.Labels[helm.RevisionLabel] = "1"
-			}
+		switch option {
+		case "old":
+			r.Values = helm.Values{"old": true}
+		case "foreign":
+			r.Labels = nil
 		}
 		history = append(history, r)
 	}
@@ -48,18 +41,18 @@ func TestDecide(t *testing.T) {
 		{history: "superseded/foreign uninstalled/foreign", want: install},
 		{history: "deployed/old pending-upgrade", want: upgrade},
 		{history: "deployed pending-upgrade/old", want: rollback},
-		{history: "deployed failed/old pending-rollback/back", want: rollback},
-		{history: "deployed superseded/old failed/back pending-rollback/back", want: rollback},
-		{history: "superseded failed/old deployed/back", want: keep},
-		{history: "superseded/old failed deployed/old/back", want: upgrade},
-		{history: "superseded deployed/hand", want: keep},
-		{history: "superseded deployed/old/hand", want: upgrade, asks: "Somebody has upgraded"},
-		{history: "deployed pending-upgrade/hand", want: rollback, asks: "no helm is working"},
-		{history: "superseded deployed pending-rollback/back", want: rollback, asks: "no helm is working"},
+		{history: "deployed failed/old pending-rollback", want: rollback},
+		{history: "deployed superseded/old failed pending-rollback", want: rollback},
+		{history: "superseded failed/old deployed", want: keep},
+		{history: "superseded/old failed deployed/old", want: upgrade},
+		{history: "superseded deployed/foreign", want: upgrade, asks: "Somebody has upgraded"},
+		{history: "deployed failed/foreign", want: rollback, asks: "no helm is working"},
+		{history: "deployed/foreign failed", want: upgrade},
 		{history: "deployed/foreign", want: upgrade, asks: "is adopted"},
 		{history: "deployed", leaves: true, want: uninstall},
 		{history: "uninstalling", leaves: true, want: uninstall},
-		{history: "deployed/foreign", leaves: true, want: keep},
+		{history: "superseded deployed/foreign", leaves: true, want: uninstall},
+		{history: "uninstalled/foreign", leaves: true, want: keep},
 		{history: "", leaves: true, want: keep},
 	} {
 		r, history := &release{archive: &helm.Archive{Digest: "digest"}}, parseHistory(c.history)

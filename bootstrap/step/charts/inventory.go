@@ -15,8 +15,7 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// A ConfigMap in kube-system lists Slipway's releases in their order, one "namespace/name" on each line. Labels on the
-// releases are not enough: a tenant could forge a release whose hooks the next apply would run as the administrator.
+// A ConfigMap in kube-system lists Slipway's releases in their order, one "namespace/name" on each line.
 const inventoryName, inventoryKey = "slipway-charts", "releases"
 
 // readInventory sets c.inventory and c.leaving.

@@ -11,15 +11,16 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
+// Helm marks the objects of a release with these annotations.
+const nameAnnotation, namespaceAnnotation = "meta.helm.sh/release-name", "meta.helm.sh/release-namespace"
+
 // namespace returns the Namespace to create for r. If the chart has that object too, it is marked as the release's, or
 // Helm would refuse it.
 func (r *release) namespace() *corev1.Namespace {
 	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: r.Namespace}}
 	if r.rendersNamespace() {
 		namespace.Labels = map[string]string{"app.kubernetes.io/managed-by": "Helm"}
-		namespace.Annotations = map[string]string{
-			"meta.helm.sh/release-name": r.Name, "meta.helm.sh/release-namespace": r.Namespace,
-		}
+		namespace.Annotations = map[string]string{nameAnnotation: r.Name, namespaceAnnotation: r.Namespace}
 	}
 	return namespace
 }

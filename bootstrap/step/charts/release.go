@@ -9,7 +9,7 @@ import (
 	"strconv"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"sigs.k8s.io/yaml"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -67,27 +67,29 @@ func (c *Charts) recheck(ctx context.Context, client *kube.Client, r *release) e
 
 // runHelm runs the command of an action on a release with that history. The error may quote values.
 func (c *Charts) runHelm(ctx context.Context, client *kube.Client, r *release, do action, history helm.History) error {
-	last, good := history.Last(), history.Find(helm.Deployed)
+	store := r.store(client)
 	if err := repairHistory(ctx, client, do, history); err != nil {
 		return err
 	}
-	cmd := helm.Command{API: client, Args: []string{string(do), r.Name}}
-	serverSide := false
+	if err := store.Write(ctx, history); err != nil {
+		return err
+	}
+	cmd := helm.Command{Store: &store, Args: []string{string(do), r.Name}}
 	switch do {
 	case install:
-		cmd.Args, serverSide = append(cmd.Args, helm.ChartFile, "--replace"), true
+		cmd.Args = append(cmd.Args, helm.ChartFile, "--replace")
 	case upgrade:
-		cmd.Args, serverSide = append(cmd.Args, helm.ChartFile, "--reset-values"), last.ApplyMethod == "ssa"
+		cmd.Args = append(cmd.Args, helm.ChartFile, "--reset-values")
 	case rollback:
-		cmd.Args, serverSide = append(cmd.Args, strconv.Itoa(good.Number)), good.ApplyMethod == "ssa"
+		cmd.Args = append(cmd.Args, strconv.Itoa(history.Find(helm.Deployed).Number))
 	}
 	if do == install || do == upgrade {
 		cmd.Chart, cmd.Values = r.archive, r.values
-		cmd.Args = append(cmd.Args, "--skip-crds",
-			fmt.Sprintf("--labels=%s=%s,%s=%d", helm.ChartLabel, r.archive.Digest, helm.RevisionLabel, r.change.revision()+1))
+		cmd.Args = append(cmd.Args, "--skip-crds", "--labels="+helm.ChartLabel+"="+r.archive.Digest)
 	}
-	if serverSide { // as for manifests, the file wins over kubectl edit
-		cmd.Args = append(cmd.Args, "--force-conflicts")
+	if do != uninstall {
+		// As for manifests, the file wins over kubectl edit. A client-side apply would need the content that a stand-in lacks.
+		cmd.Args = append(cmd.Args, "--server-side=true", "--force-conflicts")
 	}
 	if r.Wait {
 		cmd.Args = append(cmd.Args, "--wait=watcher")
@@ -101,14 +103,11 @@ func (c *Charts) runHelm(ctx context.Context, client *kube.Client, r *release, d
 }
 
 // repairHistory removes the two reasons for which Helm refuses to touch a release: a revision that an interrupted helm
-// has left unfinished, and stored objects of an API that the cluster no longer serves.
+// has left unfinished, and stored objects of an API that the cluster no longer serves. It changes only history.
 func repairHistory(ctx context.Context, client *kube.Client, do action, history helm.History) error {
 	last := history.Last()
 	if last != nil && do != uninstall && (last.IsPending() || last.Info.Status == helm.Uninstalling) {
 		last.Info.Status, last.Info.Description = helm.Failed, last.Info.Description+" (interrupted)"
-		if err := last.Save(ctx, client); err != nil {
-			return err
-		}
 	}
 	client.ResetDiscovery()
 	for _, revision := range slices.Compact([]*helm.Revision{last, history.Find(helm.Deployed)}) {
@@ -128,7 +127,8 @@ func replaceRemovedAPIs(ctx context.Context, client *kube.Client, revision *helm
 	if err != nil {
 		return err
 	}
-	manifest, changed := "", false
+	var objects []*unstructured.Unstructured
+	changed := false
 	for _, o := range rendering.Objects {
 		served, err := client.DefaultNamespace(o.DeepCopy())
 		if err != nil {
@@ -146,17 +146,12 @@ func replaceRemovedAPIs(ctx context.Context, client *kube.Client, revision *helm
 			}
 			o.SetAPIVersion(live.GetAPIVersion())
 		}
-		text, err := yaml.Marshal(o.Object)
-		if err != nil {
-			return err
-		}
-		manifest += "---\n" + string(text)
+		objects = append(objects, o)
 	}
-	if !changed {
-		return nil
+	if changed {
+		revision.Manifest, err = helm.FormatManifest(objects)
 	}
-	revision.Manifest = manifest
-	return revision.Save(ctx, client)
+	return err
 }
 
 // handleFailure rolls back a failed upgrade, and returns the error for the operator. A failed installation stays as it
@@ -177,6 +172,8 @@ func (c *Charts) handleFailure(ctx context.Context, client *kube.Client, sink ev
 		} else {
 			message += ". " + outcome
 		}
+	} else if ch.action == upgrade {
+		message += ". It was not rolled back, because Slipway has made no revision that is deployed"
 	}
 	return exit.New(exit.Failed, message, fmt.Sprintf("correct the chart or its values, and run slipway apply again. "+
 		"To see the revisions: slipway helm -f %s history %s -n %s", c.fleet.Cluster.File, r.Name, r.Namespace))
@@ -184,16 +181,13 @@ func (c *Charts) handleFailure(ctx context.Context, client *kube.Client, sink ev
 
 // rollBack returns r to its last good revision after a failed upgrade, and says in a sentence what it has done.
 func (c *Charts) rollBack(ctx context.Context, client *kube.Client, sink event.Sink, r *release) (string, error) {
-	history, err := helm.ReadHistory(ctx, client, r.Namespace, r.Name)
+	history, err := r.store(client).Read(ctx)
 	if err != nil {
 		return "", err
 	}
 	good := history.Find(helm.Deployed)
-	if good == nil || history.Last() == good || history.Last().Number == r.change.revision() {
+	if good == nil || history.Last() == good || history.Last().Number <= r.change.revision() {
 		return "There is nothing to roll back", nil
-	}
-	if last := history.Last(); !last.IsSlipways() {
-		return "", fmt.Errorf("somebody else has made revision %d", last.Number)
 	}
 	// The failed revision may have other objects than the plan's rendering had.
 	back := &change{action: rollback, history: history}

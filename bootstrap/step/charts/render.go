@@ -31,7 +31,7 @@ func (c *Charts) render(
 	var out []byte
 	rendered := false
 	if client != nil {
-		cmd.Args, cmd.API = slices.Concat(args, []string{"--dry-run=server"}), client
+		cmd.Args, cmd.Store = slices.Concat(args, []string{"--dry-run=server"}), new(r.store(client))
 		out, refused = c.helm.Run(ctx, cmd)
 		if rendered = refused == nil; !rendered && strings.Contains(refused.Error(), "cannot be imported") {
 			cmd.Args = append(cmd.Args, "--take-ownership") // a dry run takes nothing, and the lookups still work
@@ -44,7 +44,7 @@ func (c *Charts) render(
 		if err != nil {
 			return helm.Rendering{}, nil, err
 		}
-		cmd.Args, cmd.API = slices.Concat(args, []string{"--kube-version=v" + c.fleet.Cluster.Kubernetes}, versions), nil
+		cmd.Args, cmd.Store = slices.Concat(args, []string{"--kube-version=v" + c.fleet.Cluster.Kubernetes}, versions), nil
 		if out, err = c.helm.Run(ctx, cmd); err != nil {
 			return helm.Rendering{}, nil, err
 		}

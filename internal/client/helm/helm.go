@@ -1,4 +1,4 @@
-// Package helm runs the helm program on the operator's computer, and reads the releases that Helm stores in a cluster.
+// Package helm runs the helm program on the operator's computer, and stores the revisions of its releases in a cluster.
 // Helm is not linked in, because this executable is also sent to every machine.
 package helm
 
@@ -17,7 +17,6 @@ import (
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/base/scratch"
 	"github.com/slipway/slipway/internal/bundle"
-	"github.com/slipway/slipway/internal/client/kube"
 )
 
 // Program is a helm executable of major version 4.
@@ -61,9 +60,9 @@ const ChartFile = "./chart.tgz"
 // Command is one run of helm.
 type Command struct {
 	Args   []string
-	Chart  *Archive     // written to ChartFile; may be nil
-	Values Values       // passed on standard input, unless it is nil
-	API    *kube.Client // the cluster that helm may reach; nil for none
+	Chart  *Archive // written to ChartFile; may be nil
+	Values Values   // passed on standard input, unless it is nil
+	Store  *Store   // the cluster that helm may reach, and the release's revisions in it; nil for none
 }
 
 // Run runs helm in a temporary home directory, and returns its standard output. Helm sees none of the operator's
@@ -106,8 +105,8 @@ func (p Program) runIn(ctx context.Context, home string, c Command) (_ []byte, e
 		}
 		cmd.Args, cmd.Stdin = append(cmd.Args, "--values=-"), bytes.NewReader(text)
 	}
-	if c.API != nil {
-		stop, failed := c.API.StartProxy(kubeconfig)
+	if c.Store != nil {
+		stop, failed := c.Store.Client.StartProxy(kubeconfig, c.Store.intercept)
 		if failed != nil {
 			return nil, failed
 		}

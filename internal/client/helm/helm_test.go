@@ -45,15 +45,11 @@ func pack(t *testing.T, files ...string) *Archive {
 func TestRevisionMatches(t *testing.T) {
 	chart, values := pack(t, "templates/a.yaml", "a", "charts/sub/x", "1"), Values{"replicas": 2.0}
 	r := &Revision{Labels: map[string]string{ChartLabel: chart.Digest}, Values: values}
-	r.Chart.Metadata, r.Chart.Templates = chart.Metadata, []File{{"templates/a.yaml", []byte("a")}}
 	if !r.Matches(pack(t, "charts/sub/x", "1", "templates/a.yaml", "a"), values) {
 		t.Error("the same chart, packaged again, differs")
 	}
 	if r.Matches(pack(t, "templates/a.yaml", "a", "charts/sub/x", "2"), values) || r.Matches(chart, Values{}) {
 		t.Error("another subchart or other values match")
-	}
-	if r.Chart.Templates[0].Data = []byte("by hand"); r.Matches(chart, values) {
-		t.Error("an upgrade by hand matches")
 	}
 }
 

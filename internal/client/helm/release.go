@@ -4,28 +4,22 @@ import (
 	"bytes"
 	"cmp"
 	"compress/gzip"
-	"context"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
-	"github.com/slipway/slipway/internal/client/kube"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 )
 
-// Slipway gives these labels to the revisions that it makes. Helm copies them to later revisions.
-const (
-	// ChartLabel has the [Archive.Digest] of the chart. Helm does not store subcharts, so only this shows their changes.
-	ChartLabel = "slipway.dev/chart"
-	// RevisionLabel has the number of the revision that got the label. It differs after an upgrade by hand.
-	RevisionLabel = "slipway.dev/revision"
-)
+// ChartLabel has the [Archive.Digest] of a revision's chart. Helm does not store subcharts, so only this shows their
+// changes.
+const ChartLabel = "slipway.dev/chart"
 
 // The statuses of a revision, apart from the pending ones.
 const (
@@ -44,7 +38,6 @@ type Revision struct {
 	Info      struct {
 		Status      string `json:"status"`
 		Description string `json:"description"`
-		RollbackTo  int    `json:"rollback_revision"` // older versions of Helm only describe it
 	} `json:"info"`
 	Chart struct {
 		Metadata  Metadata       `json:"metadata"`
@@ -57,9 +50,8 @@ type Revision struct {
 	Hooks    []struct {
 		Manifest string `json:"manifest"`
 	} `json:"hooks"`
-	ApplyMethod string            `json:"apply_method"` // "ssa" for server-side apply
-	Labels      map[string]string `json:"-"`
-	secret      *corev1.Secret
+	Labels map[string]string `json:"-"`
+	secret *corev1.Secret    // as Helm sees it
 }
 
 // File is a file of a stored chart.
@@ -71,25 +63,12 @@ type File struct {
 // IsPending reports whether an install, an upgrade or a rollback is running, or was interrupted.
 func (r *Revision) IsPending() bool { return strings.HasPrefix(r.Info.Status, "pending-") }
 
-// IsLabelled reports whether Slipway has made this revision or an earlier one.
-func (r *Revision) IsLabelled() bool { return r.Labels[ChartLabel] != "" }
+// IsStandIn reports whether the revision comes from [Store.NewStandIn].
+func (r *Revision) IsStandIn() bool { return r.Labels[ChartLabel] == "" }
 
-// IsSlipways reports whether Slipway has made this revision, and not somebody with helm.
-func (r *Revision) IsSlipways() bool {
-	return r.IsLabelled() && r.Labels[RevisionLabel] == strconv.Itoa(r.Number)
-}
-
-// IsRollback reports whether the revision is a copy of an earlier one.
-func (r *Revision) IsRollback() bool {
-	return r.Info.RollbackTo > 0 || strings.HasPrefix(r.Info.Description, "Rollback ")
-}
-
-// Matches reports whether the revision was made from the chart and the values. It compares the stored templates too,
-// because an upgrade by hand keeps the labels.
+// Matches reports whether the revision was made from the chart and the values.
 func (r *Revision) Matches(a *Archive, values Values) bool {
-	differs := func(f File) bool { return !bytes.Equal(f.Data, a.files[f.Name]) }
-	return r.Labels[ChartLabel] == a.Digest && r.Chart.Metadata == a.Metadata && r.Values.Equal(values) &&
-		!slices.ContainsFunc(r.Chart.Templates, differs)
+	return r.Labels[ChartLabel] == a.Digest && r.Values.Equal(values)
 }
 
 // Rendering parses the objects and hooks of the revision.
@@ -117,24 +96,57 @@ func (h History) Find(status string) *Revision {
 	return slices.DeleteFunc(slices.Clone(h), func(r *Revision) bool { return r.Info.Status != status }).Last()
 }
 
-// ReadHistory returns the revisions of a release, or none if it does not exist.
-func ReadHistory(ctx context.Context, client *kube.Client, namespace, name string) (History, error) {
-	list, err := client.Typed.CoreV1().Secrets(namespace).List(ctx,
-		metav1.ListOptions{LabelSelector: "owner=helm,name=" + name})
-	if err != nil {
-		return nil, fmt.Errorf("list the revisions: %w", err)
+func (h History) get(number int) *Revision {
+	return slices.DeleteFunc(slices.Clone(h), func(r *Revision) bool { return r.Number != number }).Last()
+}
+
+// Copy is a revision as the release's namespace shows it. A tenant may have written all of it.
+type Copy struct {
+	Number int
+	Status string
+	secret *corev1.Secret
+}
+
+// Equals reports whether c is an exact copy of r.
+func (c Copy) Equals(r *Revision) bool {
+	return c.Number == r.Number && sameRelease(c.secret, r.secret)
+}
+
+func sameRelease(a, b *corev1.Secret) bool { return bytes.Equal(a.Data["release"], b.Data["release"]) }
+
+// Objects returns the objects that c claims for the release. Its errors quote nothing.
+func (c Copy) Objects() ([]*unstructured.Unstructured, error) {
+	var r Revision
+	if decodeRelease(c.secret, &r) != nil {
+		return nil, errors.New("it is damaged")
 	}
-	var history History
-	for i := range list.Items {
-		secret := &list.Items[i]
-		r := &Revision{Labels: secret.Labels, secret: secret}
-		if decodeRelease(secret, r) != nil { // its error could quote the Secret
-			return nil, fmt.Errorf("a revision is damaged; remove it: kubectl delete secret -n %s %s", namespace, secret.Name)
+	rendering, err := ParseRendering(r.Manifest)
+	return rendering.Objects, err
+}
+
+// NewStandIn returns a revision that takes the place of those that somebody else has made. It has the given objects,
+// the hooks of base, which may be nil, and neither a chart nor values. Helm can upgrade it, uninstall it, and roll back
+// from it. It must not be the target of a rollback. [Store.Write] stores it.
+func (s Store) NewStandIn(number int, status string, objects []*unstructured.Unstructured, base *Revision) (*Revision, error) {
+	var inherited map[string]any
+	if base != nil {
+		if err := decodeRelease(base.secret, &inherited); err != nil {
+			return nil, err
 		}
-		history = append(history, r)
 	}
-	slices.SortFunc(history, func(a, b *Revision) int { return cmp.Compare(a.Number, b.Number) })
-	return history, nil
+	manifest, err := FormatManifest(objects)
+	if err != nil {
+		return nil, err
+	}
+	data, err := encodeRelease(map[string]any{
+		"name": s.Name, "namespace": s.Namespace, "version": number, "info": map[string]any{"status": status},
+		"chart": map[string]any{"metadata": map[string]any{}}, "manifest": manifest, "hooks": inherited["hooks"],
+	})
+	if err != nil {
+		return nil, err
+	}
+	r := &Revision{secret: s.helmSecret(number, labels.Set{"status": status}, data)}
+	return r, decodeRelease(r.secret, r)
 }
 
 func decodeRelease(secret *corev1.Secret, into any) error {
@@ -145,29 +157,31 @@ func decodeRelease(secret *corev1.Secret, into any) error {
 	return json.NewDecoder(io.LimitReader(unzipped, maxUnpacked)).Decode(into)
 }
 
-// Save writes r.Info and r.Manifest back to the cluster, and keeps all other fields. Helm has no command for that. It
-// fails if the revision has changed since it was read.
-func (r *Revision) Save(ctx context.Context, client *kube.Client) error {
+func encodeRelease(fields map[string]any) (data map[string][]byte, err error) {
+	var packed bytes.Buffer
+	zip := gzip.NewWriter(&packed)
+	err = cmp.Or(json.NewEncoder(zip).Encode(fields), zip.Close())
+	return map[string][]byte{"release": base64.StdEncoding.AppendEncode(nil, packed.Bytes())}, err
+}
+
+// rewrite returns the Secret of a revision with these three fields, and keeps all others. Helm has no command for that.
+func rewrite(secret *corev1.Secret, status, description, manifest string) (_ *corev1.Secret, err error) {
 	var fields map[string]any
-	if err := decodeRelease(r.secret, &fields); err != nil {
-		return err
+	if err := decodeRelease(secret, &fields); err != nil {
+		return nil, err
 	}
 	info, ok := fields["info"].(map[string]any)
 	if !ok {
-		return fmt.Errorf("revision %d has no status", r.Number)
+		return nil, fmt.Errorf("%s has no status", secret.Name)
 	}
-	info["status"], info["description"], fields["manifest"] = r.Info.Status, r.Info.Description, r.Manifest
-	var packed bytes.Buffer
-	zip := gzip.NewWriter(&packed)
-	if err := cmp.Or(json.NewEncoder(zip).Encode(fields), zip.Close()); err != nil {
-		return err
+	oldDescription, _ := info["description"].(string)
+	oldManifest, _ := fields["manifest"].(string)
+	if info["status"] == status && oldDescription == description && oldManifest == manifest {
+		return secret, nil
 	}
-	secret := r.secret.DeepCopy()
-	secret.Labels["status"], secret.Data["release"] = r.Info.Status, base64.StdEncoding.AppendEncode(nil, packed.Bytes())
-	saved, err := client.Typed.CoreV1().Secrets(secret.Namespace).Update(ctx, secret, metav1.UpdateOptions{})
-	if err != nil {
-		return fmt.Errorf("update revision %d: %w", r.Number, err)
-	}
-	r.secret = saved
-	return nil
+	info["status"], info["description"], fields["manifest"] = status, description, manifest
+	secret = secret.DeepCopy()
+	secret.Labels["status"] = status
+	secret.Data, err = encodeRelease(fields)
+	return secret, err
 }

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
+	"sigs.k8s.io/yaml"
 )
 
 // Rendering holds the objects of a chart.
@@ -89,7 +90,23 @@ func expandList(o *unstructured.Unstructured) (items []*unstructured.Unstructure
 	return items
 }
 
+// FormatManifest returns objects as the manifest of a revision.
+func FormatManifest(objects []*unstructured.Unstructured) (string, error) {
+	var manifest strings.Builder
+	for _, o := range objects {
+		text, err := yaml.Marshal(o.Object)
+		if err != nil {
+			return "", err
+		}
+		manifest.WriteString("---\n" + string(text))
+	}
+	return manifest.String(), nil
+}
+
 const hookAnnotation = "helm.sh/hook"
+
+// PolicyAnnotation is the annotation that [IsKept] reads.
+const PolicyAnnotation = "helm.sh/resource-policy"
 
 // annotation returns one annotation of o, even if others are null or no strings.
 func annotation(o *unstructured.Unstructured, name string) string {
@@ -107,5 +124,5 @@ func (r Rendering) HooksOf(operation string) []*unstructured.Unstructured {
 // IsKept reports whether o has the annotation with which Helm does not delete it. An upgrade accepts no other
 // spelling.
 func IsKept(o *unstructured.Unstructured) bool {
-	return annotation(o, "helm.sh/resource-policy") == "keep"
+	return annotation(o, PolicyAnnotation) == "keep"
 }

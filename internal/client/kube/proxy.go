@@ -25,7 +25,9 @@ import (
 // StartProxy lets another program use the client's connection and credentials. It serves the API on a loopback port, and
 // writes a kubeconfig with a random token for that port to path. The token is worthless after stop, or once this
 // process has ended. So no key is written, and a program that outlives this process cannot change the cluster.
-func (c *Client) StartProxy(path string) (stop func() error, err error) {
+//
+// Each of filters wraps the API's handler, and may answer requests itself.
+func (c *Client) StartProxy(path string, filters ...func(api http.Handler) http.Handler) (stop func() error, err error) {
 	upstream, ok := c.Typed.Discovery().RESTClient().(*rest.RESTClient)
 	target, err := url.Parse(c.server)
 	if !ok || err != nil {
@@ -48,7 +50,7 @@ func (c *Client) StartProxy(path string) (stop func() error, err error) {
 		return nil, errors.Join(err, listener.Close())
 	}
 	quiet := log.New(io.Discard, "", 0) // the other program gets the errors
-	proxy := &httputil.ReverseProxy{
+	var proxy http.Handler = &httputil.ReverseProxy{
 		Transport: upstream.Client.Transport, FlushInterval: -1, ErrorLog: quiet,
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(target)
@@ -57,6 +59,9 @@ func (c *Client) StartProxy(path string) (stop func() error, err error) {
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			http.Error(w, err.Error(), http.StatusBadGateway)
 		},
+	}
+	for _, filter := range filters {
+		proxy = filter(proxy)
 	}
 	server := &http.Server{ReadHeaderTimeout: requestTimeout, ErrorLog: quiet}
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
