@@ -78,12 +78,13 @@ func NewPlan(past, live *Set, sel Selection, options Options) (*Plan, error) {
 func (p *Plan) noteDependentsLeftOut(sel Selection) {
 	namespaces := map[*step][]string{}
 	for _, o := range p.past.all {
-		if p.byKey[o.key()] != nil || p.live.byKey[o.key()] != nil || excluded(p.past, o) {
-			continue
-		}
 		for _, ref := range o.GetOwnerReferences() {
-			if owner := ownerIn(p.past, o, ref); owner != nil && sel.reachesInto(owner, o) && p.byKey[owner.key()] != nil {
-				s := p.byKey[owner.key()]
+			owner := ownerIn(p.past, o, ref)
+			if owner == nil || !sel.reachesInto(owner, o) || p.byKey[owner.key()] == nil {
+				continue
+			}
+			isMissing := p.byKey[o.key()] == nil && p.live.byKey[o.key()] == nil
+			if s := p.byKey[owner.key()]; isMissing && !excluded(p.past, o) && !p.slipwaysOwn(o) {
 				namespaces[s] = append(namespaces[s], o.GetNamespace())
 			}
 		}
