@@ -107,6 +107,7 @@ func (c *chartCluster) tenantForgesRevisions() {
 	}
 
 	c.t.Log("a release that was uninstalled by hand is installed again")
+	c.kubectl("-n", "team", "patch", "secret/sh.helm.release.v1.team.v2", "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)
 	c.helm("uninstall", "team", "-n", "team")
 	c.must("apply", "--yes=false")
 	harmless("first")
