@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// NodeDeletionPolicy is the admission policy that keeps a kubelet from deleting a Node with taints.
-	NodeDeletionPolicy = "slipway-node-deletion"
+	// nodeDeletionPolicy is the admission policy that keeps a kubelet from deleting a Node with taints.
+	nodeDeletionPolicy = "slipway-node-deletion"
 
 	// staticPodsLabel on a namespace lets kubelets publish static pods with any labels there.
 	staticPodsLabel = "slipway.dev/static-pods"
@@ -67,7 +67,7 @@ func confineNodeWrites() admissionPolicy {
 // Kubelets of a cluster that is open for joining may delete their own Node, so that slipway reset can leave.
 func confineNodeDeletion() admissionPolicy {
 	return admissionPolicy{
-		name: NodeDeletionPolicy, resources: []string{"nodes"}, operations: []admission.OperationType{admission.Delete}, appliesIf: fromKubelet,
+		name: nodeDeletionPolicy, resources: []string{"nodes"}, operations: []admission.OperationType{admission.Delete}, appliesIf: fromKubelet,
 		rules: []admission.Validation{require("only an administrator may delete a Node with taints or node-restriction labels",
 			`oldObject.spec.?taints.orValue([]).all(t, t.effect == "PreferNoSchedule" ||`+
 				` t.key.matches("^node[.](cloudprovider[.])?kubernetes[.]io/") && t.key != "`+corev1.TaintNodeOutOfService+`")`,
