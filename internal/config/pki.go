@@ -22,11 +22,11 @@ const (
 	year = 365 * day
 )
 
-// defaultPKI returns the defaults of the pki block.
-func defaultPKI() PKI { return PKI{Algorithm: "ecdsa-p256", CALifetime: 10 * year, Lifetime: year} }
+// DefaultPKI returns the defaults of the pki block.
+func DefaultPKI() PKI { return PKI{Algorithm: "ecdsa-p256", CALifetime: 10 * year, Lifetime: year} }
 
 func readPKI(s hclfile.Section) PKI {
-	p := defaultPKI()
+	p := DefaultPKI()
 	p.Algorithm = s.Choice("algorithm", p.Algorithm, "ecdsa-p256", "rsa-2048", "rsa-3072", "rsa-4096")
 	ca, caOK := s.Duration("ca_lifetime", 10*time.Minute, 100*year)
 	if caOK {

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"net/netip"
 	"regexp"
+	"time"
 
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -69,13 +70,20 @@ func identifyRole(ctx context.Context, m *fleet.Machine) (certs *pki.Set, role c
 	return certs, role, certs.SetClusterID(m.Facts.Cluster)
 }
 
-// findControlPlanes adds what a machine that apply has made lacks without a cluster file: its own address, from its
-// certificate, and the control planes, from its copy of the record. Its own member cannot name them once it has left.
-func findControlPlanes(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (err error) {
+// completeControlPlane adds what a machine that apply has made lacks without a cluster file: its own address, a client
+// certificate for the API, and the other control planes. Those come from its copy of the record, because its own member
+// cannot name them once it has left.
+func completeControlPlane(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (err error) {
 	if !m.Node.Address.IsValid() {
 		if m.Node.Address, err = admin.MemberAddress(f.Certs, m.Node.Name); err != nil {
 			return err
 		}
+	}
+	if f.Cluster.PKI.Algorithm == "" {
+		f.Cluster.PKI = config.DefaultPKI()
+	}
+	if err := f.Certs.EnsureClients(f.Cluster, []config.Node{m.Node}, time.Now()); err != nil {
+		return err
 	}
 	if len(f.Cluster.Nodes) > 0 {
 		return nil

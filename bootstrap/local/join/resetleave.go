@@ -52,7 +52,10 @@ func leaveControlPlane(
 			if err != nil {
 				return err
 			}
-			peers, err = lock.PeerAPIs(ctx, f, others)
+			if peers, err = lock.PeerAPIs(ctx, f, others); err != nil {
+				return err
+			}
+			_, err = peers[0].NodeNames(ctx) // the wait for the lock would not end if the API refused this client
 			return err
 		}})
 	if err != nil {
@@ -138,7 +141,7 @@ func leaveCluster(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink ev
 	case m.Facts.Cluster == "" || f.Certs == nil:
 		return nil, nil
 	case m.Node.Role == config.ControlPlane:
-		if err := findControlPlanes(ctx, f, m); err != nil {
+		if err := completeControlPlane(ctx, f, m); err != nil {
 			return nil, err
 		}
 		return leaveControlPlane(ctx, f, m, sink)
