@@ -38,6 +38,7 @@ VM_BOX     := build/vm/bookworm.box
 VM_DISK    := build/vm/trixie/root.img
 ARM64_DISK := build/vm/arm64/root.img
 
+export GOTOOLCHAIN := $(shell awk -F '"' '/^const toolchain/ { print $$2 }' internal/bundle/compile/goenv.go)
 export CGO_ENABLED = 0
 # Tests and labs must not depend on the ~/.ssh/config of whoever runs them.
 export SLIPWAY_SSH_CONFIG = none

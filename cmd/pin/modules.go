@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/slipway/slipway/distro/addons/rmtree"
 	"github.com/slipway/slipway/internal/bundle/pin"
@@ -30,10 +32,13 @@ func pinModules(ctx context.Context, list kubeversion.List) error {
 	if err != nil {
 		return err
 	}
-	for _, dir := range []string{"distro/cni", "distro/containerd", "distro/etcd", "distro/runc"} {
+	for _, dir := range []string{"distro/cni", "distro/etcd", "distro/runc"} {
 		if err := raise(ctx, dir, minimums, nil); err != nil {
 			return err
 		}
+	}
+	if err := raise(ctx, "distro/containerd", minimums, clientLibraries(shared)); err != nil {
+		return err
 	}
 	// The add-ons, Helm and Slipway are mostly Kubernetes' libraries. With the same versions, Go compiles those once.
 	for _, dir := range []string{"distro/addons", "distro/helm"} {
@@ -45,6 +50,16 @@ func pinModules(ctx context.Context, list kubeversion.List) error {
 		minimums[path] = []string{version}
 	}
 	return raise(ctx, ".", minimums, nil)
+}
+
+// clientLibraries returns Kubernetes' own modules, and the one below them that containerd has in another version. With
+// these, Go compiles Kubernetes' client once. containerd keeps its newer versions of all others, such as gRPC.
+func clientLibraries(shared pin.Versions) pin.Versions {
+	client := maps.Clone(shared)
+	maps.DeleteFunc(client, func(path, _ string) bool {
+		return !strings.HasPrefix(path, "k8s.io/") && path != "github.com/fxamacker/cbor/v2"
+	})
+	return client
 }
 
 // pinKubernetes writes the modfile of a minor version. A new one is modelled on that of the previous version.

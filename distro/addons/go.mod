@@ -1,6 +1,6 @@
 module github.com/slipway/slipway/distro/addons
 
-go 1.26.4
+go 1.26.10
 
 require (
 	github.com/coredns/coredns v1.15.0
@@ -33,7 +33,7 @@ require (
 	github.com/hashicorp/go-msgpack/v2 v2.1.5 // indirect
 	github.com/hashicorp/go-multierror v1.1.1 // indirect
 	github.com/hashicorp/go-sockaddr v1.0.7 // indirect
-	github.com/hashicorp/golang-lru v0.6.0 // indirect
+	github.com/hashicorp/golang-lru v1.0.2 // indirect
 	github.com/hashicorp/memberlist v0.6.0 // indirect
 	github.com/josharian/native v1.1.0 // indirect
 	github.com/mdlayher/arp v0.0.0-20220221190821-c37aaafac7f9 // indirect
@@ -45,7 +45,7 @@ require (
 	github.com/moby/term v0.5.2 // indirect
 	github.com/open-policy-agent/cert-controller v0.16.0 // indirect
 	github.com/pkg/errors v0.9.1 // indirect
-	github.com/prometheus/prometheus v0.313.0 // indirect
+	github.com/prometheus/prometheus v0.314.0 // indirect
 	github.com/rancher/local-path-provisioner v0.0.37 // indirect
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
 	github.com/sirupsen/logrus v1.9.4 // indirect
@@ -195,7 +195,7 @@ require (
 	sigs.k8s.io/apiserver-network-proxy/konnectivity-client v0.36.0 // indirect
 	sigs.k8s.io/json v0.0.0-20250730193827-2d320260d730 // indirect
 	sigs.k8s.io/mcs-api v0.5.2 // indirect
-	sigs.k8s.io/metrics-server v0.9.0
+	sigs.k8s.io/metrics-server v0.9.1
 	sigs.k8s.io/randfill v1.0.0 // indirect
 	sigs.k8s.io/structured-merge-diff/v6 v6.4.2 // indirect
 	sigs.k8s.io/yaml v1.6.0 // indirect
@@ -225,10 +225,12 @@ exclude github.com/prometheus/common v0.72.0
 
 exclude go.uber.org/zap v1.28.0
 
-exclude golang.org/x/exp v0.0.0-20260529124908-c761662dc8c9
+exclude golang.org/x/exp v0.0.0-20260709172345-9ea1abe57597
 
 exclude google.golang.org/grpc v1.84.0
 
 exclude k8s.io/utils v0.0.0-20260707023825-cf1189d6abe3
+
+exclude golang.org/x/exp v0.0.0-20260529124908-c761662dc8c9
 
 exclude github.com/prometheus/common v0.70.1

@@ -26,9 +26,6 @@ func main() {
 	case "metallb-speaker":
 		upstream.Run("go.universe.tf/metallb/speaker")
 	default:
-		if len(os.Args) == 3 && os.Args[1] == "spin" {
-			os.Exit(spin(os.Args[2]))
-		}
 		countRequests()
 		coremain.Run()
 	}

@@ -6,9 +6,13 @@ import "os"
 // them, too. No program keeps debug information, so none is made.
 const goFlags = "-trimpath -gcflags=all=-dwarf=false"
 
+// toolchain is the release of Go that compiles the project's programs. The go command fetches it. The Makefile reads
+// this line.
+const toolchain = "go1.27.3"
+
 // GoEnv returns the environment for a go command that compiles one of the project's programs, with the variables in
-// more appended. It sets GOGC and GOMEMLIMIT for faster compilation, unless the user has set them.
+// more appended. It sets GOTOOLCHAIN, and GOGC and GOMEMLIMIT for faster compilation, unless the user has set them.
 func GoEnv(more ...string) []string {
-	env := append([]string{"GOGC=400", "GOMEMLIMIT=2GiB"}, os.Environ()...)
+	env := append([]string{"GOTOOLCHAIN=" + toolchain, "GOGC=400", "GOMEMLIMIT=2GiB"}, os.Environ()...)
 	return append(append(env, "GOFLAGS="+goFlags, "GOWORK=off", "CGO_ENABLED=0"), more...)
 }
