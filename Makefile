@@ -1,7 +1,7 @@
 # make up     a five-machine cluster with an application on this machine, from source
 # make down   takes it away again
 # make check  the linter and the unit tests that need no root: run it before each commit
-# make test   the linter, all unit tests and the tests on a lab
+# make test   the unit tests, the simulation, and on lab machines an apply, init and join, an upgrade and a restore
 # make test-vm  clusters in emulated VMs: with Vagrant, SELinux and AppArmor; not part of make test, since it takes 40 minutes
 # make test-arm64  an emulated arm64 machine in a lab; not part of make test either
 # Everything works on a fresh Debian 12 machine as root with Go, git and make.
@@ -38,15 +38,18 @@ VM_BOX     := build/vm/bookworm.box
 VM_DISK    := build/vm/trixie/root.img
 ARM64_DISK := build/vm/arm64/root.img
 
-export GOTOOLCHAIN := $(shell awk -F '"' '/^const toolchain/ { print $$2 }' internal/bundle/compile/goenv.go)
+# The go command fetches this release of Go. Tools that read Go code are built again when it changes.
+GO_PIN := internal/bundle/compile/goenv.go
+export GOTOOLCHAIN := $(shell awk -F '"' '/^const toolchain/ { print $$2 }' $(GO_PIN))
 export CGO_ENABLED = 0
 # Tests and labs must not depend on the ~/.ssh/config of whoever runs them.
 export SLIPWAY_SSH_CONFIG = none
-# As in internal/bundle/compile/goenv.go: with the same flags everywhere, Go compiles each package once. With more memory, it compiles faster.
+# As in $(GO_PIN): with the same flags everywhere, Go compiles each package once. With more memory, it compiles faster.
 export GOFLAGS = -trimpath -gcflags=all=-dwarf=false
 ROOMY := GOGC=$(or $(GOGC),400) GOMEMLIMIT=$(or $(GOMEMLIMIT),2GiB)
 
-.PHONY: up down build bundle bundles vulncheck release deps vm-deps lab-deps cross-deps multiarch arm64-deps lint check unit unit-build lab-test node-test meanwhile test test-vm test-arm64 torture bench conformance fuzz clean
+.PHONY: up lab-up down build modules bundle bundles vulncheck release deps vm-deps lab-deps cross-deps multiarch arm64-deps
+.PHONY: lint check unit unit-build race race-build lab-test node-test test test-vm test-arm64 torture bench conformance fuzz clean
 
 build: $(SLIPWAY)
 
@@ -70,6 +73,12 @@ deps vm-deps lab-deps arm64-deps cross-deps:
 multiarch:
 	@dpkg --print-foreign-architectures | grep -qx $(CROSS_ARCH) || dpkg --add-architecture $(CROSS_ARCH)
 
+KUBE_MODULE := kube -modfile=$(basename $(KUBERNETES)).mod
+
+# Downloads ahead the modules that the bundle is compiled from. The bundle's build tries again, and reports any error.
+modules:
+	@for module in "$(KUBE_MODULE)" etcd containerd runc cni addons helm; do go list -C distro/$$module -e -deps -buildvcs=false tool ./... >/dev/null 2>&1; done; true
+
 bundle: deps $(if $(CROSS),cross-deps) $(SLIPWAY)
 	for a in $(ARCHS); do $(SLIPWAY) bundle build --kubernetes $(KUBERNETES) --arch $$a || exit 1; done
 
@@ -80,7 +89,7 @@ bundles: deps $(if $(CROSS),cross-deps) $(SLIPWAY)
 $(NFPM):
 	GOBIN=$(CURDIR)/build/tools $(ROOMY) go install -ldflags "-s -w" github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM_VERSION)
 
-$(GOVULNCHECK):
+$(GOVULNCHECK): $(GO_PIN)
 	GOBIN=$(CURDIR)/build/tools $(ROOMY) go install -ldflags "-s -w" golang.org/x/vuln/cmd/govulncheck@$(GOVULNCHECK_VERSION)
 
 # Known flaws in Slipway and in a bundle. BUNDLE=FILE checks that bundle and builds none. VULNDB=golang.org/x/vulndb works offline.
@@ -93,9 +102,13 @@ release: deps cross-deps $(GOVULNCHECK) $(if $(ONLY_BUNDLE),,$(NFPM))
 	@[ -n "$(KEY)" ] || { echo "which key signs the release? make release KEY=FILE (a new one: ssh-keygen -t ed25519 -f FILE)"; exit 1; }
 	go run ./cmd/release --key $(KEY) $(if $(VULNDB),--vulndb '$(VULNDB)') $(if $(ONLY_BUNDLE),--only-bundle $(ONLY_BUNDLE)) $(FLAGS)
 
-up: KUBECTL = $(SLIPWAY) lab exec cp-1 -- kubectl --kubeconfig /etc/kubernetes/admin.conf
-up: bundle
+lab-up: deps $(SLIPWAY)
 	$(SLIPWAY) lab up --control-planes 3 --workers 2
+
+# Downloads and the machines' base system need little processor time, so they run beside the compiler.
+up: KUBECTL = $(SLIPWAY) lab exec cp-1 -- kubectl --kubeconfig /etc/kubernetes/admin.conf
+up:
+	@$(MAKE) --no-print-directory -j3 modules bundle lab-up
 	$(SLIPWAY) apply -f examples/ha.hcl
 	$(SLIPWAY) kubeconfig -f examples/ha.hcl --out build/lab/kubeconfig
 	examples/hello/image.sh build/lab/hello.tar
@@ -110,7 +123,7 @@ up: bundle
 down: $(SLIPWAY)
 	$(SLIPWAY) lab down
 
-$(LINT):
+$(LINT): $(GO_PIN)
 	GOBIN=$(CURDIR)/build/tools $(ROOMY) go install -ldflags "-s -w" github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
 
 # The linter sees the tests of all build tags at once. It includes go vet, so go test need not run that again.
@@ -118,57 +131,57 @@ lint: $(LINT)
 	$(LINT) run ./...
 
 DISTRO_TESTS := "addons ./..." "addons/rmtree ./..." "etcd ./..." "pause ./..." \
-                "kube -modfile=$(basename $(KUBERNETES)).mod ./approver ./bmc ./cloud ./configcheck ./issued ./lost ./flannel ./metrics ./netdump ./nodesummary ./policy ./priority ./proxyrules ./repair ./subnetlease"
+                "$(KUBE_MODULE) ./approver ./bmc ./cloud ./configcheck ./issued ./lost ./flannel ./metrics ./netdump ./nodesummary ./policy ./priority ./proxyrules ./repair ./subnetlease"
 
 # Many tests mostly wait, so more packages run at once than there are processors.
-PARALLEL := $$(($$(nproc) + 1))
-GO_TEST  := $(ROOMY) go test -vet=off -p $(PARALLEL) -timeout 20m
+GO_TEST := $(ROOMY) go test -vet=off -p $$(($$(nproc) + 1)) -timeout 20m
+# Go runs only the tests whose inputs have changed. These tests ask the go command about other modules, which Go does not notice.
+UNCACHED := ./components ./internal ./internal/kubeadm
+CACHED    = $$(go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | grep -vxF "$$(go list $(UNCACHED))")
 
-# Go runs only the tests whose inputs have changed.
 check: lint
 	$(GO_TEST) -short ./...
 	for tests in $(DISTRO_TESTS); do go test -C distro/$$tests -vet=off -short || exit 1; done
 
-# The race detector would take minutes for these. The simulation gets it in make torture, and the other packages start no goroutines.
-# The scripts of cmd/slipway start hundreds of processes.
-NO_RACE := ./bootstrap/clustertest ./components ./internal ./internal/check/diagnose ./internal/config ./internal/kubeadm
-SCRIPTS := '^(TestScripts|TestMistakes)$$'
-# With cgo, which the race detector needs, kustomize's support for Go plugins would double the time to link each test.
-WITH_RACE := -race -tags kustomize_disable_go_plugin_support
-RACE     = $$(go list ./... | grep -vxF "$$(go list $(NO_RACE))")
-
-# Without GORACE, each process would sleep for a second at its end.
 unit: deps $(GOVULNCHECK)
-	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO_TEST) -count=1 $(WITH_RACE) -skip $(SCRIPTS) $(RACE)
-	$(GO_TEST) -count=1 ./cmd/slipway $(NO_RACE)
-	for tests in $(DISTRO_TESTS); do go test -C distro/$$tests || exit 1; done
+	@failed=0; \
+	$(GO_TEST) $(CACHED) || failed=1; \
+	$(GO_TEST) -count=1 $(UNCACHED) || failed=1; \
+	for tests in $(DISTRO_TESTS); do $(ROOMY) go test -C distro/$$tests -vet=off || failed=1; done; \
+	exit $$failed
 
 # Compiles what the unit tests need, and runs none.
-unit-build: deps $(GOVULNCHECK)
-	CGO_ENABLED=1 $(ROOMY) go list $(WITH_RACE) -buildvcs=false -export -test $(RACE) >/dev/null
-	$(ROOMY) go list -buildvcs=false -export -test ./cmd/slipway $(NO_RACE) >/dev/null
-	for tests in $(DISTRO_TESTS); do $(ROOMY) go test -C distro/$$tests -exec true >/dev/null || exit 1; done
+unit-build: $(GOVULNCHECK)
+	$(ROOMY) go list -buildvcs=false -export -test ./... >/dev/null
+	for tests in $(DISTRO_TESTS); do $(ROOMY) go list -C distro/$${tests%% ./*} -buildvcs=false -export -test ./$${tests#* ./} >/dev/null || exit 1; done
 	$(ROOMY) go list -C test/s3 -buildvcs=false -export github.com/versity/versitygw/cmd/versitygw >/dev/null
 	$(ROOMY) go list -C test/rclone -buildvcs=false -export . >/dev/null
 
-# RUN=TestVariants makes one. A large lab runs alone. Small ones run two at a time.
-VERBOSE ?= -v
-lab-test: bundle lab-deps $(NFPM)
-	go test -vet=off -tags lab -count=1 -parallel 2 -timeout 85m $(VERBOSE) -run '$(RUN)' ./test/...
+# The packages whose goroutines share memory. The simulation gets the race detector in make torture.
+RACE := ./bootstrap/drill ./bootstrap/fleet ./bootstrap/state/lock ./internal/base/askpass ./internal/base/event ./internal/base/wait ./internal/bundle \
+        ./internal/client/agent ./internal/client/host ./internal/client/kube ./internal/drill/... ./internal/node/converge ./internal/node/relay \
+        ./internal/statedir ./internal/ui/live
+# With cgo, which the race detector needs, kustomize's support for Go plugins would double the time to link each test.
+WITH_RACE := -race -tags kustomize_disable_go_plugin_support
+
+# Without GORACE, each process would sleep for a second at its end. The skipped tests unpack Debian's packages.
+race: deps
+	@CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO_TEST) $(WITH_RACE) -skip 'Packages' $(RACE)
+
+race-build:
+	CGO_ENABLED=1 $(ROOMY) go list $(WITH_RACE) -buildvcs=false -export -test $(RACE) >/dev/null
+
+# RUN=TestByHand runs one. Without a list of packages, go test prints each line at once.
+lab-test: bundle
+	@go test -C test -vet=off -tags lab -timeout 70m -run '$(RUN)'
 
 # These need one machine, and no cluster.
-node-test: bundle lab-deps
-	go test -vet=off -tags lab -count=1 -timeout 20m $(VERBOSE) -run '$(or $(RUN),^TestLab)' ./internal/node
+node-test: bundle
+	@go test -vet=off -tags lab -count=1 -timeout 20m -run '$(or $(RUN),^TestLab)' ./internal/node
 
-# Lab tests often wait for their clusters. The linter, the compiler and the unit tests use that time. For a quick answer, run make check.
-test: bundle lab-deps
-	$(MAKE) -j2 -o bundle lab-test meanwhile
-
-# Unit tests have timeouts, so they get more than the idle time.
-meanwhile:
-	test/idle.sh env MAKEFLAGS= make lint unit-build KUBERNETES=$(KUBERNETES)
-	MAKEFLAGS= nice -n 5 make unit KUBERNETES=$(KUBERNETES) PARALLEL=$$(nproc)
-	MAKEFLAGS= make -o bundle node-test KUBERNETES=$(KUBERNETES)
+# Lab tests often wait for their clusters, and the compiler uses that time. ALSO names more targets: .ci/run adds lint and race.
+test: bundle
+	@MEANWHILE='unit-build $(patsubst race,race-build,$(ALSO))' test/stages.sh lab-test node-test unit $(ALSO)
 
 $(VM_BOX): $(addprefix test/vm/,box.sh packages.txt setup.sh syslinux.cfg) | vm-deps
 	test/vm/box.sh $@
@@ -205,7 +218,7 @@ flags flags-check:
 	for v in $(SUPPORTED); do (cd distro/kube && go test -vet=off -ldflags "-s -w" -modfile=$${v%.*}.mod -run TestTable . ./configcheck -args $(UPDATE)) || exit 1; done
 
 # All of them take hours. Those that passed longest ago run first. RUN=TestKilledApplies runs one, and FOR=90m as many as fit into that time.
-torture: bundles lab-deps flags-check
+torture: bundles lab-deps $(NFPM) flags-check
 	go run ./cmd/torture --run '$(RUN)' --for $(or $(FOR),0)
 
 # An upgrade goes from one of these versions to the other.

@@ -1,4 +1,4 @@
-//go:build lab
+//go:build torture
 
 package test
 
@@ -18,7 +18,6 @@ import (
 // TestAccidents is a bad day on a small cluster. The first apply fails in several ways. Later, things break and doctor
 // finds them, and a namespace is deleted and comes back.
 func TestAccidents(t *testing.T) {
-	t.Parallel()
 	c := newCluster(t, "accidents", "10.73.0", "cp-1=11", "w-1=21")
 	key, err := os.ReadFile(filepath.Join(c.labDir(), "id_ed25519.pub"))
 	if err != nil {

@@ -1,4 +1,4 @@
-//go:build lab
+//go:build torture
 
 package test
 
@@ -16,7 +16,6 @@ func oneControlPlane() string {
 
 // TestFeatures uses what does not depend on the number of control planes. A part that fails does not end the test.
 func TestFeatures(t *testing.T) {
-	t.Parallel()
 	c := newCluster(t, "features", "10.44.0", "cp-1=11", "w-1=21", "w-2=22")
 	file := c.write(oneControlPlane())
 	all := []string{"cp-1", "w-1", "w-2"}

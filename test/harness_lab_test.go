@@ -14,6 +14,7 @@ import (
 	"sync"
 	"testing"
 	"text/template"
+	"time"
 
 	"github.com/slipway/slipway/internal/lab"
 	"github.com/slipway/slipway/internal/lab/labtest"
@@ -35,6 +36,7 @@ func newClusterWith(t *testing.T, flags []string, name, net string, nodes ...str
 	}
 	t.Cleanup(func() { c.must("lab", "down", "--name", name, "--dir", c.labDir()) })
 	t.Cleanup(c.explainFailure)
+	fmt.Printf("%s  %s: %d machines start\n", time.Now().Format(time.TimeOnly), t.Name(), len(nodes))
 	c.labUp(nodes...)
 	return c
 }

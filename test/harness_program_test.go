@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -119,11 +120,12 @@ func (c *cluster) says(r result, code int, parts ...string) {
 	}
 }
 
-// part makes do a subtest. What fails in it ends do alone.
+// part makes do a subtest. What fails in it ends do alone. It prints the name, also without -v, since a part can take minutes.
 func (c *cluster) part(name string, do func(t *testing.T)) bool {
 	whole := c.t
 	whole.Helper()
 	defer func() { c.t = whole }()
+	fmt.Printf("%s  %s: %s\n", time.Now().Format(time.TimeOnly), whole.Name(), name)
 	return whole.Run(name, func(t *testing.T) { c.t = t; do(t) })
 }
 

@@ -1,4 +1,4 @@
-//go:build lab
+//go:build torture
 
 package test
 
@@ -78,7 +78,6 @@ func (c *cluster) page(name, test, prefix string) (commands []string) {
 
 // TestGuide installs a release and makes a cluster with it, with the commands of the manual as a newcomer types them. Only the addresses are others.
 func TestGuide(t *testing.T) {
-	t.Parallel()
 	c := newCluster(t, "guide", "10.97.0", "cp-1=11", "w-1=21", newcomer+"=22")
 	c.installs()
 	c.givesKey()

@@ -1,4 +1,4 @@
-//go:build lab
+//go:build torture
 
 package test
 
@@ -7,7 +7,6 @@ import "testing"
 // TestVariants brings up a cluster that differs from the defaults: in the way to the API, in how it carries traffic, and by
 // all protections that a file can ask for.
 func TestVariants(t *testing.T) {
-	t.Parallel()
 	c := newCluster(t, "local", "10.83.0", "cp-1=11", "w-1=21", "stranger=66")
 	logs := newCollector(t, c.dir, c.net+".1")
 	// destroy must not follow this link into a volume that a pod has mounted.

@@ -5,16 +5,14 @@ import (
 	"debug/buildinfo"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	digest "github.com/opencontainers/go-digest"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -30,7 +28,7 @@ func (b *builder) assemble(ctx context.Context) (Manifest, blobSet, error) {
 	if err != nil {
 		return Manifest{}, nil, err
 	}
-	done, err := b.packAll(ctx)
+	done, err := b.packAll()
 	if err != nil {
 		return Manifest{}, nil, err
 	}
@@ -103,42 +101,52 @@ type packing struct {
 func (r binaryRecipe) key() string { return "part " + r.part }
 func (l layer) key() string        { return fmt.Sprintf("layer %v", l) }
 
-// packAll compresses all executables and layers and returns them by key.
-func (b *builder) packAll(ctx context.Context) (map[string]packed, error) {
-	todo := map[string]*packing{}
-	for _, r := range b.binaries {
-		if r.image != "" {
-			continue
+// startPacking starts to compress, in the background, each executable and layer whose contents are ready. It leaves
+// those that it has started before. The caller must wait for b.packers.
+func (b *builder) startPacking(ready func(layer) bool) {
+	made := builder{parts: maps.Clone(b.parts), roots: maps.Clone(b.roots)} // the build adds to them meanwhile
+	start := func(key string, p *packing) {
+		if b.packings[key] != nil {
+			return
 		}
-		todo[r.key()] = &packing{what: "binary " + r.name, write: b.writeExecutable(r.part)}
-	}
-	for _, r := range b.images {
-		for i, l := range r.layers {
-			todo[l.key()] = &packing{what: layerName(r.name, i), write: b.writeLayer(l)}
-		}
-	}
-	b.start("blobs")
-	var count atomic.Int64
-	tasks, ctx := errgroup.WithContext(ctx)
-	tasks.SetLimit(runtime.GOMAXPROCS(0))
-	for _, p := range todo {
-		tasks.Go(func() (err error) {
+		b.packings[key] = p
+		b.packers.Go(func() (err error) {
 			defer exit.OnPanic()
-			if err := ctx.Err(); err != nil {
-				return err
-			}
 			if p.done, err = pack(filepath.Join(b.Cache, "packed"), p.write); err != nil {
 				return fmt.Errorf("pack %s: %w", p.what, err)
 			}
-			b.sink.Emit(event.Event{Kind: event.Progress, Subject: "blobs", Message: p.what, Done: count.Add(1), Total: int64(len(todo))})
 			return nil
 		})
 	}
-	if err := tasks.Wait(); err != nil {
+	for _, r := range b.binaries {
+		if r.image == "" && ready(layer{parts: []string{r.part}}) {
+			start(r.key(), &packing{what: "binary " + r.name, write: made.writeExecutable(r.part)})
+		}
+	}
+	for _, r := range b.images {
+		for i, l := range r.layers {
+			if ready(l) {
+				start(l.key(), &packing{what: layerName(r.name, i), write: made.writeLayer(l)})
+			}
+		}
+	}
+}
+
+// compiled reports whether l holds only parts that have been compiled, and no Debian packages.
+func (b *builder) compiled(l layer) bool {
+	missing := func(name string) bool { return b.parts[name].Path == "" }
+	return l.debian == "" && !slices.ContainsFunc(l.parts, missing)
+}
+
+// packAll compresses the remaining executables and layers, and returns all of them by key.
+func (b *builder) packAll() (map[string]packed, error) {
+	b.start("blobs")
+	b.startPacking(func(layer) bool { return true })
+	if err := b.packers.Wait(); err != nil {
 		return nil, err
 	}
 	done := map[string]packed{}
-	for key, p := range todo {
+	for key, p := range b.packings {
 		done[key] = p.done
 	}
 	b.sink.Emit(event.Event{Kind: event.Done, Subject: "blobs", Message: fmt.Sprintf("%d compressed", len(done))})

@@ -98,20 +98,23 @@ func build(ctx context.Context, o Options, r recipe, unpack unpackFunc, sink eve
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
 
-	b := builder{Options: o, recipe: r, sink: sink,
-		parts: map[string]compile.Executable{}, roots: map[string]debian.Root{}}
+	b := &builder{Options: o, recipe: r, sink: sink, parts: map[string]compile.Executable{}, packings: map[string]*packing{}}
+	var roots map[string]debian.Root
 	tasks, taskCtx := errgroup.WithContext(ctx)
 	tasks.Go(func() error {
 		defer exit.OnPanic()
 		return b.compileAll(taskCtx, &report)
 	})
-	tasks.Go(func() error { // waits for the network meanwhile
+	tasks.Go(func() (err error) { // waits for the network meanwhile
 		defer exit.OnPanic()
-		return b.unpackAll(taskCtx, unpack, &report)
+		roots, err = b.unpackAll(taskCtx, unpack, &report)
+		return err
 	})
-	if err := tasks.Wait(); err != nil {
+	// Both end before the cache is unlocked.
+	if err := errors.Join(tasks.Wait(), b.packers.Wait()); err != nil {
 		return Report{}, err
 	}
+	b.roots = roots
 	manifest, blobs, err := b.assemble(ctx)
 	if err != nil {
 		return Report{}, err
@@ -149,13 +152,18 @@ type builder struct {
 	sink  event.Sink
 	parts map[string]compile.Executable // by name
 	roots map[string]debian.Root        // by list
+
+	packings map[string]*packing // by key
+	packers  errgroup.Group
 }
 
-// compileAll compiles one part after the other: go build keeps all processors busy by itself.
+// compileAll compiles one part after the other: go build keeps all processors busy by itself. Only its linker does
+// not, so finished parts are compressed meanwhile.
 func (b *builder) compileAll(ctx context.Context, report *Report) error {
 	c := compile.Compiler{Distro: b.Distro, Cache: filepath.Join(b.Cache, "parts"), Arch: b.arch()}
-	for _, p := range b.recipe.parts {
-		start := b.start("part " + p.Name)
+	for i, p := range b.recipe.parts {
+		start := time.Now()
+		b.sink.Emit(event.Event{Kind: event.Started, Subject: "part " + p.Name, Message: fmt.Sprintf("%d of %d", i+1, len(b.recipe.parts))})
 		made, err := c.Compile(ctx, p, b.sink)
 		if err != nil {
 			return err
@@ -165,6 +173,7 @@ func (b *builder) compileAll(ctx context.Context, report *Report) error {
 			return err
 		}
 		b.parts[p.Name] = made
+		b.startPacking(b.compiled)
 		took := PartReport{p.Name, p.Version, info.Size(), time.Since(start), made.Cached}
 		report.Parts = append(report.Parts, took)
 		b.done("part "+p.Name, took)
@@ -172,8 +181,8 @@ func (b *builder) compileAll(ctx context.Context, report *Report) error {
 	return nil
 }
 
-// unpackAll unpacks all lists at once, for most of that is waiting for Debian's archive.
-func (b *builder) unpackAll(ctx context.Context, unpack unpackFunc, report *Report) error {
+// unpackAll unpacks all lists at once, for most of that is waiting for Debian's archive. It returns the roots by list.
+func (b *builder) unpackAll(ctx context.Context, unpack unpackFunc, report *Report) (map[string]debian.Root, error) {
 	lists := b.lists()
 	roots, took := make([]debian.Root, len(lists)), make([]PartReport, len(lists))
 	tasks, ctx := errgroup.WithContext(ctx)
@@ -195,13 +204,14 @@ func (b *builder) unpackAll(ctx context.Context, unpack unpackFunc, report *Repo
 		})
 	}
 	if err := tasks.Wait(); err != nil {
-		return err
+		return nil, err
 	}
+	byList := map[string]debian.Root{}
 	for i, list := range lists {
-		b.roots[list] = roots[i]
+		byList[list] = roots[i]
 	}
 	report.Packages = took
-	return nil
+	return byList, nil
 }
 
 func (b *builder) start(subject string) time.Time {

@@ -13,7 +13,7 @@ import (
 func TestBuildWarnsOfAFlawedGo(t *testing.T) {
 	var warned atomic.Bool
 	sink := event.SinkFunc(func(e event.Event) {
-		if e.Kind == event.Warning && strings.Contains(e.Message, "newest patch of Go") {
+		if e.Kind == event.Warning && strings.Contains(e.Message, "pinned release of Go") {
 			warned.Store(true)
 		}
 	})

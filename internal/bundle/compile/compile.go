@@ -2,6 +2,7 @@ package compile
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -12,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -68,11 +70,7 @@ func (c Compiler) Compile(ctx context.Context, p Part, sink event.Sink) (Executa
 }
 
 func (c Compiler) build(ctx context.Context, p Part, out string, sink event.Sink) error {
-	args := []string{"build", "-v"}
-	if p.Test {
-		args = []string{"test", "-c", "-vet=off"} // upstream has vetted them
-	}
-	args = append(args, p.buildFlags()...)
+	flags := p.buildFlags()
 	if len(p.Mains) > 0 {
 		dir, err := os.MkdirTemp(filepath.Dir(out), "overlay-")
 		if err != nil {
@@ -83,8 +81,17 @@ func (c Compiler) build(ctx context.Context, p Part, out string, sink event.Sink
 		if err != nil {
 			return err
 		}
-		args = append(args, "-overlay="+overlay)
+		flags = append(flags, "-overlay="+overlay)
 	}
+	total, err := c.countStale(ctx, p, flags)
+	if err != nil {
+		return err
+	}
+	args := []string{"build", "-v"}
+	if p.Test {
+		args = []string{"test", "-c", "-vet=off"} // upstream has vetted them
+	}
+	args = append(args, flags...)
 	ldflags := strings.Join(append([]string{"-s", "-w"}, p.LDFlags...), " ")
 	args = append(args, "-ldflags="+ldflags, "-o", out, p.Package)
 	cmd := c.command(ctx, p, args...)
@@ -95,11 +102,24 @@ func (c Compiler) build(ctx context.Context, p Part, out string, sink event.Sink
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	problems := watch(stderr, p, sink)
+	problems := watch(stderr, p, total, sink)
 	if err := cmd.Wait(); err != nil {
 		return fmt.Errorf("(cd %s && go %s): %w\n%s", cmd.Dir, strings.Join(args, " "), err, strings.Join(problems, "\n"))
 	}
 	return nil
+}
+
+// countStale returns how many of p's packages Go has to compile. Go downloads their modules if needed.
+func (c Compiler) countStale(ctx context.Context, p Part, flags []string) (int64, error) {
+	args := slices.Concat([]string{"list", "-e", "-deps", "-f", "{{if .Stale}}stale{{end}}"}, flags, []string{p.Package})
+	cmd := c.command(ctx, p, args...)
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return 0, fmt.Errorf("go list in %s: %w\n%s", cmd.Dir, err, bytes.TrimSpace(stderr.Bytes()))
+	}
+	return int64(bytes.Count(out, []byte("stale"))), nil
 }
 
 // command is the go command in p's module. It is interrupted, not killed, when ctx ends, so that
@@ -116,8 +136,8 @@ func (c Compiler) command(ctx context.Context, p Part, args ...string) *exec.Cmd
 	return cmd
 }
 
-// watch reports the packages that go names as it compiles them, and returns the end of what else it says.
-func watch(stderr io.Reader, p Part, sink event.Sink) (problems []string) {
+// watch reports the packages that go names as it compiles them, out of total. It returns the end of what else it says.
+func watch(stderr io.Reader, p Part, total int64, sink event.Sink) (problems []string) {
 	const keep = 40 // lines
 	var packages int64
 	var last time.Time
@@ -135,7 +155,7 @@ func watch(stderr io.Reader, p Part, sink event.Sink) (problems []string) {
 		packages++
 		if time.Since(last) > 5*time.Second {
 			last = time.Now()
-			sink.Emit(event.Event{Kind: event.Progress, Subject: "part " + p.Name, Message: fmt.Sprintf("%d packages compiled, last %s", packages, line), Done: packages})
+			sink.Emit(event.Event{Kind: event.Progress, Subject: "part " + p.Name, Message: line, Done: packages, Total: max(total, packages)})
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 func CheckGo(compiler string) error {
 	compiler, _, _ = strings.Cut(compiler, " ") // experiments follow
 	if !version.IsValid(compiler) {
-		return fmt.Errorf("%q is no release of Go, so its flaws are not known. Install the newest patch of Go, and build again", compiler)
+		return fmt.Errorf("%q is no release of Go, so its flaws are not known. Build again with make, which fetches the pinned release of Go", compiler)
 	}
 	fixed := "go1.26.9"
 	if version.Compare(compiler, "go1.27") >= 0 {
@@ -21,5 +21,5 @@ func CheckGo(compiler string) error {
 		return nil
 	}
 	return fmt.Errorf("%s has a flaw that lets any client crash an HTTP/2 server, such as a kubelet (CVE-2026-97032, fixed in %s). "+
-		"Install the newest patch of Go, and build again", compiler, fixed)
+		"Build again with make, which fetches the pinned release of Go", compiler, fixed)
 }

@@ -30,7 +30,7 @@ func (r Report) Err() error {
 	}
 	var problems []error
 	if inGo > 0 {
-		problems = append(problems, fmt.Errorf("findings that a newer Go fixes: %d. They cannot be accepted: install the newest patch of Go, and build again", inGo))
+		problems = append(problems, fmt.Errorf("findings that a newer Go fixes: %d. They cannot be accepted: pin that Go as distro/README.md says, and build again", inGo))
 	}
 	if others > 0 {
 		problems = append(problems, fmt.Errorf("findings that are not accepted: %d. Raise the module in distro/minimums.txt and run make pin, or give a reason in %s", others, AcceptedFile))
