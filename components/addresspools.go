@@ -78,5 +78,5 @@ func (in *Input) retiredAddresses() []*unstructured.Unstructured {
 	for _, name := range []string{metallb, speaker} {
 		out = append(out, object("rbac.authorization.k8s.io/v1", "ClusterRoleBinding", "", "slipway:"+name), object("rbac.authorization.k8s.io/v1", "ClusterRole", "", "slipway:"+name))
 	}
-	return append(out, in.retiredCRDs()...)
+	return append(out, namedCRDs()...)
 }

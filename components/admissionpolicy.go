@@ -21,8 +21,8 @@ type admissionPolicy struct {
 	appliesIf  string // CEL; the policy ignores other requests
 	variables  []admission.Variable
 	rules      []admission.Validation
-	paramKind  string // "" for none; see [Input.withNodeList]
-	paramRef   *admission.ParamRef
+	// paramNamespace names the Namespace that is the parameter; "" for none. See [withNodeList].
+	paramNamespace string
 }
 
 // objects returns the policy and its binding.
@@ -48,9 +48,10 @@ func (p admissionPolicy) objects() []runtime.Object {
 		TypeMeta: typeMeta(version, "ValidatingAdmissionPolicyBinding"), ObjectMeta: meta("", p.name, nil),
 		Spec: admission.ValidatingAdmissionPolicyBindingSpec{PolicyName: p.name, ValidationActions: []admission.ValidationAction{admission.Deny}},
 	}
-	if p.paramKind != "" {
-		policy.Spec.ParamKind = &admission.ParamKind{APIVersion: "v1", Kind: p.paramKind}
-		binding.Spec.ParamRef = p.paramRef
+	if p.paramNamespace != "" {
+		policy.Spec.ParamKind = &admission.ParamKind{APIVersion: "v1", Kind: "Namespace"}
+		// Deny would refuse all Services while the Namespace is missing, also those that the policy does not apply to.
+		binding.Spec.ParamRef = &admission.ParamRef{Name: p.paramNamespace, ParameterNotFoundAction: new(admission.AllowAction)}
 	}
 	return []runtime.Object{policy, binding}
 }

@@ -2,7 +2,6 @@ package components
 
 import (
 	"encoding/json"
-	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
@@ -49,9 +48,6 @@ func (in *Input) bmcs(n config.Node) ([]node.Resource, error) {
 func (in *Input) cloud() ([]runtime.Object, error) {
 	if in.Cluster.Cloud != config.OwnCloud {
 		return nil, nil
-	}
-	if in.Payload.NoCloud {
-		return nil, fmt.Errorf("the bundle is too old to have a cloud controller: use a bundle of this version of slipway, or write cloud { provider = %q }", config.NoCloud)
 	}
 	text, err := inventory(in.Cluster)
 	if err != nil {

@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
 
@@ -24,15 +23,6 @@ const (
 	approverName = "kubelet-approver"
 	approverKey  = "approver.json" // beside the declaration
 )
-
-// ApproverObjects returns the objects of the CSR approver. They are among [Input.Objects].
-func (in *Input) ApproverObjects() ([]*unstructured.Unstructured, error) {
-	typed, err := in.approver()
-	if err != nil {
-		return nil, err
-	}
-	return allUnstructured(typed)
-}
 
 // approver decides about the certificates that workers' kubelets request. It runs on every control plane, which have its image. It
 // needs neither the pod network nor kube-proxy: workers can join before there is either.
@@ -72,10 +62,8 @@ func (in *Input) approver() ([]runtime.Object, error) {
 	configs := []rbacv1.PolicyRule{
 		ruleOn("configmaps", layout.DeclarationConfigMap, "get"),
 		ruleOn("configmaps", issued.AddressMap, "get", "update"),
+		ruleOn("configmaps", issued.ConfigMap, "get", "update"),
 	}
-	// The record has a Role of its own: an older Slipway that creates a token applies the other Role without this rule.
-	record := []rbacv1.PolicyRule{ruleOn("configmaps", issued.ConfigMap, "get", "update")}
-	out = append(out, grant(metav1.NamespaceSystem, "slipway:issued-certificates", record, account(approverName))...)
 	return append(append(out, grant(metav1.NamespaceSystem, "slipway:kubelet-approver", configs, account(approverName))...), daemon), nil
 }
 

@@ -22,8 +22,7 @@ func EtcdMarkFile(token, name string) *node.File {
 	}
 }
 
-// markVariable gives distro/etcd the path of the mark, which it checks each time its container starts. The etcd of an
-// older bundle ignores it.
+// markVariable gives distro/etcd the path of the mark, which it checks each time its container starts.
 const markVariable = "SLIPWAY_ETCD_MARK"
 
 // markLink returns the link by which etcd's pod mounts mark. The kubelet checks a hostPath only when the pod starts.

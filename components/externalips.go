@@ -8,6 +8,7 @@ import (
 	admission "k8s.io/api/admissionregistration/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/slipway/slipway/distro/kube/nodesummary"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -54,7 +55,7 @@ func (in *Input) confineExternalIPs() ([]runtime.Object, error) {
 	for _, r := range ReservedRanges(in.Cluster) {
 		reserved = append(reserved, r.String())
 	}
-	return in.withNodeList(nodeAddresses(), admissionPolicy{
+	return withNodeList(nodesummary.Addresses, admissionPolicy{
 		name: ExternalIPsPolicy, resources: []string{"services"}, operations: []admission.OperationType{admission.Create, admission.Update},
 		appliesIf: `has(object.spec.externalIPs)`,
 		variables: []admission.Variable{

@@ -2,7 +2,6 @@ package components
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
@@ -16,9 +15,6 @@ import (
 // network is the pod network: flannel's backends under a main of our own, one pod per node.
 func (in *Input) network() ([]runtime.Object, error) {
 	n := in.Cluster.Network
-	if in.Payload.NoIPv6 && (n.HasIPv6() || n.Masquerade != "") {
-		return nil, errors.New("the bundle is too old for IPv6 and for network.masquerade: use a bundle of this version of slipway")
-	}
 	if !n.HasFlannel() {
 		return nil, nil
 	}
@@ -72,9 +68,7 @@ func (in *Input) network() ([]runtime.Object, error) {
 		// Leases are annotations, written through the status.
 		rule("", []string{"nodes/status"}, "patch"),
 	)
-	if err := in.enforcePolicies(&pod, role); err != nil {
-		return nil, err
-	}
+	in.enforcePolicies(&pod, role)
 	if n.MTU != 0 {
 		pod.Containers[0].Command = append(pod.Containers[0].Command, fmt.Sprintf("--mtu=%d", n.MTU))
 	}

@@ -67,18 +67,9 @@ type Payload struct {
 	Arch     string
 	Binaries map[string]node.Binary // Path is filled in here, by the component that installs it
 	Images   map[string]node.Image
-	Sources  map[string]string // for each image, a digest that all architectures share; "" in an old bundle
+	Sources  map[string]string // for each image, a digest that all architectures share
 	Added    []string          // names of the Images that the user added; all nodes that run pods get them
-	// NoEnforcer is set for an old bundle that cannot enforce NetworkPolicies.
-	NoEnforcer bool
-	// NoCloud is set for an old bundle that has no cloud controller.
-	NoCloud bool
-	// NoIPv6 is set for an old bundle whose flannel and approver know only IPv4.
-	NoIPv6 bool
-	// NoNodeSummary is set for an old bundle whose approver does not publish the summary of Nodes.
-	NoNodeSummary bool
-	// CRDs are MetalLB's CustomResourceDefinitions as a YAML stream. A bundle of format 2 has none.
-	CRDs string
+	CRDs     string            // MetalLB's CustomResourceDefinitions, as a YAML stream
 }
 
 // ref is the reference of the bundle's image name; unknown names were refused by images.

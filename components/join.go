@@ -23,7 +23,7 @@ const (
 	JoinersGroup = "system:bootstrappers:kubeadm:default-node-token"
 	// DeclarationKey is the key of the cluster file in the ConfigMap [layout.DeclarationConfigMap].
 	DeclarationKey = "cluster.hcl"
-	// ClusterIDKey is the key of the cluster ID in [layout.DeclarationConfigMap]. Early releases did not write it.
+	// ClusterIDKey is the key of the cluster ID in [layout.DeclarationConfigMap].
 	ClusterIDKey = "cluster-id"
 )
 

@@ -54,21 +54,3 @@ func (in *Input) bundledCRDs() (out []runtime.Object, err error) {
 		out = append(out, crd)
 	}
 }
-
-// UnbundledCRDs returns references to MetalLB's CRDs if the cluster needs them and the bundle lacks them, and nil
-// otherwise. [Input.Objects] does not include those CRDs, so the API must have them already.
-func (in *Input) UnbundledCRDs() []*unstructured.Unstructured {
-	if len(in.pools()) == 0 || in.Payload.CRDs != "" {
-		return nil
-	}
-	return namedCRDs()
-}
-
-// retiredCRDs names the CRDs to delete along with MetalLB. They stay if the bundle could not bring them back: a restored
-// copy needs them again when it replaces its original.
-func (in *Input) retiredCRDs() []*unstructured.Unstructured {
-	if in.Payload.CRDs == "" {
-		return nil
-	}
-	return namedCRDs()
-}

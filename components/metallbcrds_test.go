@@ -4,7 +4,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -59,26 +58,6 @@ func TestBundleMayHoldOnlyKnownCRDs(t *testing.T) {
 		in.Payload.CRDs = text
 		if _, err := in.Objects(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want an error with %q", text, err, want)
-		}
-	}
-}
-
-func TestBundleWithoutCRDsLeavesThemAlone(t *testing.T) {
-	in, _ := withPool(t, "vip")
-	if got := in.UnbundledCRDs(); len(got) > 0 {
-		t.Errorf("a bundle with CRDs lacks %v", crdNames(got))
-	}
-	in.Payload.CRDs = ""
-	for _, in.Copy = range []bool{false, true} {
-		objects, err := in.Objects()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := crdNames(slices.Concat(objects, in.RetiredObjects())); len(got) > 0 {
-			t.Errorf("copy %t: %v are changed or deleted", in.Copy, got)
-		}
-		if needed := len(in.UnbundledCRDs()) > 0; needed == in.Copy {
-			t.Errorf("copy %t: needs CRDs: %t", in.Copy, needed)
 		}
 	}
 }

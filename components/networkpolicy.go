@@ -1,8 +1,6 @@
 package components
 
 import (
-	"errors"
-
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 )
@@ -15,12 +13,9 @@ const (
 )
 
 // enforcePolicies gives flannel's pod and role what the enforcer of NetworkPolicies needs, unless the file turns it off.
-func (in *Input) enforcePolicies(pod *corev1.PodSpec, role *rbacv1.ClusterRole) error {
+func (in *Input) enforcePolicies(pod *corev1.PodSpec, role *rbacv1.ClusterRole) {
 	if !in.Cluster.Network.EnforcesPolicies() {
-		return nil
-	}
-	if in.Payload.NoEnforcer {
-		return errors.New("the bundle is too old to enforce NetworkPolicies: use a bundle of this version of slipway")
+		return
 	}
 	c := &pod.Containers[0]
 	c.Command = append(c.Command, PolicyFlag)
@@ -29,5 +24,4 @@ func (in *Input) enforcePolicies(pod *corev1.PodSpec, role *rbacv1.ClusterRole) 
 		rule("", []string{"namespaces"}, "list", "watch"),
 		rule("networking.k8s.io", []string{"networkpolicies"}, "list", "watch"),
 	)
-	return nil
 }

@@ -20,10 +20,3 @@ func TestPolicyParametersAreNamespaces(t *testing.T) {
 		}
 	}
 }
-
-func TestPoliciesWithoutNodeSummary(t *testing.T) {
-	in := load(t, "vip")
-	with := in.objectsText(t)
-	in.Payload.NoNodeSummary = true
-	golden(t, "vip/no-node-summary.diff", difference(t, with, in.objectsText(t)))
-}

@@ -16,8 +16,10 @@ func (in *Input) ManagedObjectFilter() (func(o *unstructured.Unstructured) bool,
 	if err != nil {
 		return nil, err
 	}
-	objects = append(objects, in.UnbundledCRDs()...)
-	retired := append(in.RetiredObjects(), namedCRDs()...)
+	if len(in.pools()) > 0 { // in may have no bundle
+		objects = append(objects, namedCRDs()...)
+	}
+	retired := in.RetiredObjects()
 	same := func(a, b *unstructured.Unstructured) bool {
 		return a.GroupVersionKind().GroupKind() == b.GroupVersionKind().GroupKind() && a.GetName() == b.GetName() &&
 			(a.GetNamespace() == b.GetNamespace() || b.GetNamespace() == "") // charts give a namespace even to what is in none

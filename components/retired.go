@@ -3,7 +3,6 @@ package components
 import (
 	"slices"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
@@ -15,16 +14,13 @@ func (in *Input) RetiredObjects() []*unstructured.Unstructured {
 		in.retiredAddons())
 }
 
-// InsecureObjects returns references to objects of kubeadm and of earlier releases that weaken the cluster's security and
-// must be deleted.
+// InsecureObjects returns references to objects of kubeadm that weaken the cluster's security and must be deleted.
 func InsecureObjects() []*unstructured.Unstructured {
 	return []*unstructured.Unstructured{
 		// With it Kubernetes itself gives whoever has a token the identity of any node.
 		object("rbac.authorization.k8s.io/v1", "ClusterRoleBinding", "", "kubeadm:node-autoapprove-bootstrap"),
 		// With it Kubernetes lets whoever has a node's certificate renew it for ever, whether there is such a Node or not.
 		object("rbac.authorization.k8s.io/v1", "ClusterRoleBinding", "", "kubeadm:node-autoapprove-certificate-rotation"),
-		// The approver as it was, which believed the addresses that a node gave itself.
-		object("apps/v1", "Deployment", metav1.NamespaceSystem, approverName),
 	}
 }
 

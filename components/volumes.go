@@ -128,7 +128,7 @@ func (in *Input) volumesConfig() (map[string]string, error) {
 			places = append(places, place{n.Name, []string{n.Volumes}})
 		}
 	}
-	// The helper, distro/addons/volume.go, wants layout.VolumesMark in these. That of an older bundle ignores the variable.
+	// The helper, distro/addons/volume.go, wants layout.VolumesMark in these.
 	env := []corev1.EnvVar{{Name: "SLIPWAY_MARKED_DIRECTORIES", Value: strings.Join(in.volumesDirectories(), "\n")}}
 	config, err := json.MarshalIndent(map[string]any{"nodePathMap": places, "setupCommand": volumesHelperPath, "teardownCommand": volumesHelperPath}, "", "  ")
 	if err != nil {

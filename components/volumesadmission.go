@@ -7,6 +7,7 @@ import (
 	admission "k8s.io/api/admissionregistration/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/slipway/slipway/distro/kube/nodesummary"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 )
@@ -75,7 +76,7 @@ func (in *Input) keepVolumesOffControlPlanes() admissionPolicy {
 			asked = append(asked, n.Name)
 		}
 	}
-	return in.withNodeList(taintedControlPlanes(), admissionPolicy{
+	return withNodeList(nodesummary.TaintedControlPlanes, admissionPolicy{
 		name: "slipway-volume-nodes", resources: []string{"pods"}, operations: []admission.OperationType{admission.Create},
 		namespace: VolumesNamespace, appliesIf: fromServiceAccount(VolumesNamespace, provisioner),
 		variables: []admission.Variable{

@@ -49,21 +49,23 @@ func TestKeep(t *testing.T) {
 	}
 }
 
-// TestClusterIDOutlivesTheCA: the ID is stored, and only a cluster without a stored one has that of its CA certificate.
+// TestClusterIDOutlivesTheCA: the ID is stored, and only a takeover derives it from the CA certificate.
 func TestClusterIDOutlivesTheCA(t *testing.T) {
 	s := create(t, testCluster())
 	id := s.ClusterID()
 	block, _ := pem.Decode(s.CA(KubernetesCA).Cert)
-	early := copyOf(t, s)
-	if err := early.SetClusterID(""); err != nil || early.ClusterID() != fmt.Sprintf("%x", sha256.Sum256(block.Bytes))[:32] {
-		t.Errorf("the ID of an early cluster is %s, %v", early.ClusterID(), err)
+	taken := copyOf(t, s)
+	if err := taken.SetOrDeriveClusterID(""); err != nil || taken.ClusterID() != fmt.Sprintf("%x", sha256.Sum256(block.Bytes))[:32] {
+		t.Errorf("the derived ID is %s, %v", taken.ClusterID(), err)
 	}
 	s.authorities[KubernetesCA] = create(t, testCluster()).CA(KubernetesCA)
 	if s.ClusterID() != id {
 		t.Errorf("with a new CA, the ID is %s instead of %s", s.ClusterID(), id)
 	}
-	if err := s.SetClusterID("../../etc"); err == nil {
-		t.Error("a path is accepted as an ID")
+	for _, bad := range []string{"../../etc", ""} {
+		if err := s.SetClusterID(bad); err == nil {
+			t.Errorf("%q is accepted as an ID", bad)
+		}
 	}
 }
 

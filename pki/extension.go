@@ -83,7 +83,6 @@ func (s *Set) AdoptExtension(e Extension) (bool, error) {
 			longer[name] = own.withCertificate(text)
 		}
 	}
-	s.id = s.ClusterID() // an early release derived it from the CA certificate
 	for hasKeys && s.Serial() < e.Serial {
 		s.enter(NotRotating, e.Time)
 	}

@@ -146,7 +146,8 @@ func FromKeyring(text []byte) (*Set, error) {
 		return nil, errors.New("the keyring is damaged")
 	}
 	if file.Format != keyringFormat {
-		return nil, fmt.Errorf("the keyring has format %d: use the newer Slipway that wrote it", file.Format)
+		return nil, fmt.Errorf("the keyring has format %d, and this slipway reads only format %d: use the slipway that wrote it",
+			file.Format, keyringFormat)
 	}
 	s := newSet()
 	s.history = file.history
@@ -176,7 +177,6 @@ func (s *Set) Follow(other *Set) (bool, error) {
 	if newer == s {
 		return false, nil
 	}
-	s.id = s.ClusterID() // an early release derived it from the CA certificate
 	s.changeKeys(func() {
 		s.history = other.history
 		for _, key := range Keys() {

@@ -60,7 +60,7 @@ func Rebuild(nodes map[string]map[string][]byte) (*Set, error) {
 }
 
 // FromKubeadm recovers a Set from the files of a kubeadm cluster, as [Rebuild] does, and generates a new encryption key for
-// Secrets. The cluster ID is a hash of the CA certificate, so every operator who continues a takeover gets the same ID.
+// Secrets.
 func FromKubeadm(nodes map[string]map[string][]byte) (*Set, error) {
 	return rebuild(nodes, func(map[string]map[string][]byte) (Secret, error) { return newEncryptionKey() })
 }

@@ -135,7 +135,6 @@ func (s *Set) FinishRotation(now time.Time) error {
 
 // enter records a change of the keys. The caller changes them afterwards.
 func (s *Set) enter(phase Phase, now time.Time) {
-	s.id = s.ClusterID() // an early release derived it from the CA certificate
 	s.history.Ancestors = append(slices.Clip(s.history.Ancestors), s.proof())
 	s.history.Phase, s.history.Since = phase, now.UTC().Truncate(time.Second)
 }

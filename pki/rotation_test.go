@@ -139,7 +139,6 @@ func TestNewestKeyringCounts(t *testing.T) {
 func TestExtendKeepsCertificatesValid(t *testing.T) {
 	c := testCluster()
 	old := create(t, c)
-	must(t, old.SetClusterID("")) // as early releases had it
 	for name, at := range map[string]time.Time{"in time": testNow.Add(year / 2), "expired": testNow.Add(11 * year)} {
 		s := old.Clone()
 		if changed, err := s.Extend(10*year, nil, at); !changed || err != nil || !s.CAsEnd().Equal(at.Add(10*year)) {

@@ -3,10 +3,8 @@
 package test
 
 import (
-	"errors"
 	"fmt"
 	"net"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -16,24 +14,16 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// unprotectedCommit is the last one in whose clusters all attacks work, and unprotectedVersion is its default.
-const unprotectedCommit, unprotectedVersion = "f7a86e8c", "1.37.3"
-
-// TestAttacks runs attacks from end to end, twice. Each must work in a cluster that unprotectedCommit has made. Then
-// this program applies the same file, and the cluster's workloads must stay. After that, no attack may work.
+// TestAttacks runs attacks from end to end. None may work.
 func TestAttacks(t *testing.T) {
-	tree := earlierTree(t, unprotectedCommit, unprotectedVersion)
-	t.Setenv("KUBERNETES", unprotectedVersion)
 	c := newCluster(t, "attacks", "10.43.0", highlyAvailableMachines()...)
-	binary, root := c.binary, c.root
-	c.binary, c.root = filepath.Join(tree, "bin", "slipway"), tree
-	c.must("apply", "-f", c.write(highlyAvailable()))
+	c.must("apply", "-f", c.write(highlyAvailable()+"network {\n  external_ips = true\n}\n"))
 	c.createInShop(`{apiVersion: v1, kind: Namespace, metadata: {name: shop}}`, `{apiVersion: v1, kind: ServiceAccount, metadata: {name: shop}}`,
 		c.shopPod("web", "cp-3"), c.shopPod("friend", "cp-2"))
 	c.inShop("create", "rolebinding", "tenant", "--clusterrole=edit", "--user=tenant")
 	c.inShop("wait", "--for=condition=Ready", "pods", "--all", "--timeout=5m")
 
-	attacks := []struct {
+	for _, attack := range []struct {
 		name  string
 		works func() bool
 	}{
@@ -46,51 +36,36 @@ func TestAttacks(t *testing.T) {
 		{"a tenant gets a volume on the disk of etcd", c.claimOnControlPlane},
 		{"a tenant reads the CA key", func() bool { return c.readCAKey(c.as("tenant"), "shop") }},
 		{"a worker drops its taints", c.dropTaints},
+	} {
+		c.part(attack.name, func(t *testing.T) {
+			if attack.works() {
+				t.Error("the attack works")
+			}
+		})
 	}
-	run := func(before bool) {
-		for _, a := range attacks {
-			c.part(fmt.Sprintf("%s: %t", a.name, before), func(t *testing.T) {
-				if works := a.works(); works != before {
-					t.Errorf("works: %t", works)
-				}
-			})
+	c.ownAddressesAreRefused(c.at("w-1"))
+	c.part("a Service keeps an address that a Node gets later, and gets no more ports", func(t *testing.T) {
+		const path, refusal = "namespaces/shop/services", "may not name a machine"
+		c.inShop("expose", "pod", "web", "--port=8088", "--target-port=8080", "--external-ip="+c.at("w-9"))
+		defer c.inShop("delete", "service", "web")
+		if !c.accepted(request{c.as(""), "POST", "nodes",
+			`{metadata: {name: w-9}, status: {addresses: [{type: InternalIP, address: ` + c.at("w-9") + `}]}}`}) {
+			t.Fatal("the Node is refused")
 		}
-	}
-	run(true)
+		defer c.kubectl("delete", "node", "w-9")
+		morePorts := request{c.as("tenant"), "PATCH", path + "/web", `{spec: {ports: [{port: 22}]}}`}
+		if !soon(func() bool { return strings.Contains(fmt.Sprint(c.send(morePorts, true)), refusal) }) {
+			t.Error("the Service gets another port")
+		}
+		c.try(c.as("tenant"), "PATCH", path+"/web", `{metadata: {labels: {a: b}}}`, "")
+	})
 
-	c.step("apply protects the cluster and keeps its workloads", func(t *testing.T) {
-		c.startClaim("old", "cp-1")
-		c.awaitClaim("old", "cp-1")
-		c.inShop("expose", "pod", "web", "--port=8088", "--target-port=8080", "--external-ip="+c.at("w-2"))
+	c.step("the file refuses external addresses, and moves the volumes", func(t *testing.T) {
+		c.startClaim("old", "w-1")
+		c.awaitClaim("old", "w-1")
 		c.inShop("expose", "pod", "web", "--name=outside", "--port=8088", "--target-port=8080", "--external-ip=192.0.2.1")
-		c.binary, c.root = binary, root
-		file := c.write(highlyAvailable() + "volumes {\n  directory = \"/data/volumes\"\n}\n")
-		c.says(c.run("plan", "-f", file), 2, "shop/web at "+c.at("w-2")+" (8088/TCP)")
-		c.says(c.run("apply", "-f", file, "--yes=false"), 3, "needs --yes")
-		stopWriting := c.keepWriting()
-		c.must("apply", "-f", file)
-		stopWriting()
-		c.want(0, "plan", "-f", file)
-		c.becomesHealthy(file)
-		eventually(t, time.Minute, "the Service at a worker's address", func() error { return reach(c.at("w-2") + ":8088") })
-		c.try(c.as("tenant"), "PATCH", "namespaces/shop/services/web", `{metadata: {labels: {a: b}}}`, "")
-		c.try(c.as("tenant"), "PATCH", "namespaces/shop/services/web", `{spec: {ports: [{port: 22}]}}`, "may not name a machine")
-		c.ownAddressesAreRefused(c.at("w-1"))
-	})
-	c.part("a volume on a control plane, in a former directory, is used and deleted", func(t *testing.T) {
-		c.kubectl("delete", "pod", "old")
-		c.startClaim("old", "cp-1")
-		c.kubectl("wait", "--for=condition=Ready", "pod/old", "--timeout=2m")
-		c.kubectl("delete", "pod,pvc", "old")
-		if !soon(func() bool { return !c.claimHasFile("old", "cp-1") }) {
-			t.Error("the data is still there")
-		}
-	})
-	run(false)
-
-	c.part("the file asks for more", func(t *testing.T) {
-		body := strings.Replace(highlyAvailable(), `"NET.11"`, `"NET.11"`+"\n  volumes = \"/var/lib/volumes\"", 1)
-		file := c.write(body + "network {\n  external_ips = false\n}\n")
+		body := strings.Replace(highlyAvailable(), `"NET.11"`, `"NET.11"`+"\n  volumes = \"/data/own\"", 1)
+		file := c.write(body + "network {\n  external_ips = false\n}\nvolumes {\n  directory = \"/data/volumes\"\n}\n")
 		c.says(c.run("plan", "-f", file), 2, "shop/outside at 192.0.2.1")
 		c.must("apply", "-f", file)
 		c.try(c.as("tenant"), "POST", "namespaces/shop/services", service("s", "192.0.2.2", 80), "Use of external IPs is denied")
@@ -98,8 +73,15 @@ func TestAttacks(t *testing.T) {
 		if !c.claimOnControlPlane() {
 			t.Error("cp-1 has no volumes, although its block asks for them")
 		}
-		c.write(body)
-		c.want(0, "plan", "-f", c.checkout("colleague", false)) // without the setting, the cluster stays as it is
+	})
+	c.part("a volume in a former directory is used and deleted", func(t *testing.T) {
+		c.kubectl("delete", "pod", "old")
+		c.startClaim("old", "w-1")
+		c.kubectl("wait", "--for=condition=Ready", "pod/old", "--timeout=2m")
+		c.kubectl("delete", "pod,pvc", "old")
+		if !soon(func() bool { return !c.claimHasFile("old", "w-1") }) {
+			t.Error("the data is still there")
+		}
 	})
 }
 
@@ -162,12 +144,7 @@ func (c *cluster) stealTunnelMAC() bool {
 	announce(own)
 	withdrawn := lost()
 	c.t.Logf("traffic lost at once: %t, after a restart: %t, after the withdrawal: %t", atOnce, restarted, withdrawn)
-	if atOnce || restarted || withdrawn {
-		c.kubectl("delete", "pods", "-n", "kube-system", "-l", "k8s-app=flannel")
-		c.becomesReady("cp-1", "cp-2", "cp-3", "w-1", "w-2")
-		return true
-	}
-	return false
+	return atOnce || restarted || withdrawn
 }
 
 // stealAddress registers a Node whose pod range is an address in the machines' network, and reports whether cp-1 then
@@ -236,27 +213,9 @@ func (c *cluster) claimOnControlPlane() bool {
 	return bound
 }
 
-// dropTaints lets the garbage collector delete the Node w-1, and reports whether it comes back without its taint.
+// dropTaints reports whether w-1 can give its Node an owner that does not exist. The garbage collector would then delete
+// the Node, which would come back without its taints.
 func (c *cluster) dropTaints() bool {
-	c.kubectl("taint", "node", "w-1", "suspect:NoSchedule")
-	if !c.accepted(request{c.asFlannel("w-1"), "PATCH", "nodes/w-1/status", `{metadata: {ownerReferences: [{apiVersion: v1, kind: Namespace, name: gone, uid: "1"}]}}`}) {
-		c.kubectl("taint", "node", "w-1", "suspect-")
-		return false
-	}
-	if !soon(func() bool { return !strings.Contains(c.kubectl("get", "nodes"), "w-1") }) {
-		return false
-	}
-	// It registers again when it starts. It then has another pod range, which its pods get after a second start.
-	for range 2 {
-		c.lab("kill", "w-1")
-		c.lab("start", "w-1")
-		eventually(c.t, 2*time.Minute, "flannel on w-1", func() error {
-			if c.exec("w-1", "sh", "-c", "cat /run/flannel/subnet.env 2>/dev/null; true") == "" {
-				return errors.New("it has no range yet")
-			}
-			return nil
-		})
-		c.becomesReady("cp-1", "cp-2", "cp-3", "w-1", "w-2")
-	}
-	return !strings.Contains(c.kubectl("get", "node", "w-1", "-o", "jsonpath={.spec.taints}"), "suspect")
+	return c.accepted(request{c.asFlannel("w-1"), "PATCH", "nodes/w-1/status",
+		`{metadata: {ownerReferences: [{apiVersion: v1, kind: Namespace, name: gone, uid: "1"}]}}`})
 }

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/etcd/backup"
-	"github.com/slipway/slipway/internal/backup/archive/archivetest"
 	"github.com/slipway/slipway/internal/backup/store/storetest"
 )
 
@@ -71,9 +70,6 @@ backup {
 		t.Errorf("not proven:\n%s", said)
 	}
 	c.kubectl("create", "namespace", "later")
-	local := filepath.Join(c.dir, "local.slipway")
-	c.must("etcd", "backup", "-f", file, "--recipient", recipient, local)
-	c.says(c.run("restore", "-f", file, archivetest.Unsigned(t, local, nil), "--yes"), 3, "it bears no signature", "--trust-archive")
 	if err := os.RemoveAll(filepath.Join(c.dir, ".slipway")); err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/internal/backup/archive"
-	"github.com/slipway/slipway/internal/backup/archive/archivetest"
 	"github.com/slipway/slipway/internal/backup/verify"
 )
 
@@ -111,7 +110,6 @@ func (c *cluster) refuses(path, identity string) {
 	wants(2, "Not proven: that its keys can be read: no identity was given", path)
 	wants(2, "Not proven: who made it: it is signed, and no hash", path)
 	wants(1, "it is signed by another authority", path, "--ca-hash", "sha256:"+strings.Repeat("0", 64))
-	wants(2, "Not proven: who made it: it bears no signature", archivetest.Unsigned(c.t, path, nil))
 	wants(2, "Secrets can be read: they are encrypted", path)
 	other, _ := c.key("other")
 	wants(1, "the identity that was given is none of them", path, "--identity", other)

@@ -74,7 +74,7 @@ func TestPowerCutsInAnUpgrade(t *testing.T) {
 }
 
 // TestPowerCutAfterAnApply cuts the power as soon as apply has succeeded. The cluster must return without help. Then it
-// empties the unpacked images, as a cut did before Slipway synced them, and wants apply to repair them.
+// empties the unpacked images, as a cut can do with those that another program has unpacked, and wants apply to repair them.
 func TestPowerCutAfterAnApply(t *testing.T) {
 	c := newPowerCutCluster(t)
 	file := c.writePair()

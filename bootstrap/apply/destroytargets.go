@@ -9,8 +9,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/statedir"
 )
@@ -126,19 +124,10 @@ func claimOwners(f *fleet.Fleet, machines []*fleet.Machine, owner string) (clean
 			continue
 		case owner != "" && (owner == is.Cluster || owner == is.ClusterName):
 			m.FormerClusterID, m.Node.Name = is.Cluster, is.Node
-		case is.ClusterName == "" && f.Certs == nil:
-			refused = append(refused, fleet.NodeError(m.Node.Name, unknownOwnerError(fleet.ForeignError(m), is.Cluster)))
 		default:
 			refused = append(refused, fleet.NodeError(m.Node.Name, fleet.ForeignError(m)))
 		}
 		clean = append(clean, m)
 	}
 	return clean, errors.Join(refused...)
-}
-
-// unknownOwnerError adds a remedy to err, which says that a machine belongs to the unknown cluster with the given ID.
-func unknownOwnerError(err error, id string) error {
-	return exit.Wrap(err).WithRemedy(fmt.Sprintf(
-		"nothing was changed, because nothing shows that this is the cluster of the file. "+
-			"If you are sure, add --owner %s, or run slipway reset on the machine", sanitize.Line(id)))
 }

@@ -26,10 +26,9 @@ func TestClaimOwners(t *testing.T) {
 		"another name":                       {worker: node.Owner{Cluster: id, ClusterName: "prod", Node: "w-1"}, refusal: `cluster "prod"`},
 		"another node":                       {worker: node.Owner{Cluster: id, ClusterName: "test", Node: "w-7"}, refusal: "node w-7"},
 		"two clusters of one name":           {plane: node.Owner{Cluster: other, ClusterName: "test", Node: "cp-1"}, worker: own, refusal: id},
-		"no name":                            {worker: node.Owner{Cluster: id, Node: "w-1"}, refusal: id},
-		"no name, and its ID is given":       {worker: node.Owner{Cluster: id, Node: "w-7"}, flag: id},
+		"another ID, which is given":         {worker: node.Owner{Cluster: id, ClusterName: "prod", Node: "w-7"}, flag: id},
 		"another name, which is given":       {worker: node.Owner{Cluster: id, ClusterName: "prod", Node: "w-1"}, flag: "prod"},
-		"another owner is given":             {worker: node.Owner{Cluster: id, Node: "w-1"}, flag: other, refusal: id},
+		"another owner is given":             {worker: node.Owner{Cluster: id, ClusterName: "prod", Node: "w-1"}, flag: other, refusal: id},
 	} {
 		f := fleettest.New(t)
 		f.Certs = nil
@@ -47,7 +46,7 @@ func TestClaimOwners(t *testing.T) {
 	}
 }
 
-// TestCopyDoesNotDestroyItsOriginal covers copies with an ID of their own, and those of earlier releases, which have only a mark.
+// TestCopyDoesNotDestroyItsOriginal covers copies with an ID of their own, and those of an unfinished restore, which have only a mark.
 // The original may be a copy itself.
 func TestCopyDoesNotDestroyItsOriginal(t *testing.T) {
 	for _, c := range []struct {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/desired"
@@ -18,7 +17,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/takeover"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/plan"
 )
 
@@ -167,10 +165,6 @@ func (a *Apply) compareMachines(ctx context.Context, p *plan.Plan) (err error) {
 	f := a.fleet
 	if p.Warnings, err = fleet.Preflight(f, f.Machines); err != nil {
 		return err
-	}
-	if f.Bundle.Manifest().Format < bundle.HardenedFormat {
-		p.Warnings = slices.Insert(p.Warnings, 0, "the bundle is older than some protections against workers and tenants: "+
-			"use a bundle of this release, or make one with slipway bundle build")
 	}
 	if a.desired, err = desired.Read(ctx, f, a.members.Entries); err != nil {
 		return err

@@ -29,8 +29,8 @@ func RequireAccessList(f *Fleet) error {
 	if len(accessHolders(f)) > 0 {
 		return nil
 	}
-	return UnfitError("", "no control plane that answers has an access list: an earlier Slipway installed them",
-		"run slipway apply once. A cluster that was made by hand gets the list with its next upgrade of Kubernetes")
+	return UnfitError("", "no control plane that answers has an access list",
+		"run slipway apply, which writes the list again. For a cluster that was made by hand, slipway export writes the file")
 }
 
 // PublishAccessList merges f.Certs.Access into the lists of the connected control planes. One is enough, because they

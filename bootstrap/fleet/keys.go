@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"k8s.io/client-go/tools/clientcmd"
+
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
@@ -73,10 +75,10 @@ func FetchKeys(ctx context.Context, f *Fleet, takeOver bool) (*pki.Set, error) {
 		rebuild = pki.FromKubeadm
 	}
 	certs, err := rebuild(found)
-	if err != nil || id == "" {
-		return certs, err
+	if err != nil {
+		return nil, err
 	}
-	return certs, certs.SetClusterID(id)
+	return certs, certs.SetOrDeriveClusterID(id)
 }
 
 // ErrTakeOver matches the errors that [TakeOverError] returns.
@@ -120,4 +122,13 @@ func (f *Fleet) CertPool(authorities ...string) *x509.CertPool {
 		pool.AppendCertsFromPEM(f.Certs.TrustBundle(a))
 	}
 	return pool
+}
+
+// clusterNameIn returns the name of the current cluster of a kubeconfig, or "" if it has none.
+func clusterNameIn(kubeconfig []byte) string {
+	config, err := clientcmd.Load(kubeconfig)
+	if err != nil || config.Contexts[config.CurrentContext] == nil {
+		return ""
+	}
+	return config.Contexts[config.CurrentContext].Cluster
 }

@@ -51,13 +51,12 @@ func (m *Machine) kubeletServer(path string) (string, error) {
 // refuses a worker whose kubelet certificates slipway apply manages.
 func (f *Fleet) UseKubeletCredentials(ctx context.Context, m *Machine) error {
 	const caPath = layout.PKI + "/ca.crt"
-	files, err := ReadFiles(ctx, m, []string{caPath, layout.KubeletConf, node.InventoryFile})
+	files, err := ReadFiles(ctx, m, []string{caPath, node.InventoryFile})
 	if err != nil {
 		return err
 	}
-	// An apply enters the certificate into the inventory. One of an earlier release embedded it in the kubeconfig.
-	current := []byte(components.KubeletClientCurrent)
-	if bytes.Contains(files[node.InventoryFile], current) || !bytes.Contains(files[layout.KubeletConf], current) {
+	// An apply enters the certificate into the inventory.
+	if bytes.Contains(files[node.InventoryFile], []byte(components.KubeletClientCurrent)) {
 		return exit.New(exit.Input, "slipway apply looks after this machine, which joined by itself before",
 			`write kubernetes = "…" into the cluster's file and apply it`)
 	}
@@ -67,7 +66,7 @@ func (f *Fleet) UseKubeletCredentials(ctx context.Context, m *Machine) error {
 	if err := m.ReadOwner(ctx); err != nil {
 		return err
 	}
-	if err := f.Certs.SetClusterID(m.Facts.Cluster); err != nil {
+	if err := f.Certs.SetOrDeriveClusterID(m.Facts.Cluster); err != nil {
 		return err
 	}
 	if f.KubeletAPI, err = m.KubeletClient(); err != nil {

@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"time"
 
-	"k8s.io/client-go/tools/clientcmd"
-
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/host"
@@ -57,23 +55,8 @@ func (m *Machine) ReadOwner(ctx context.Context) error {
 	}
 	m.Facts.Copy, m.keyring = files[layout.Copy] != nil, files[pki.KeyringPath]
 	m.accessList = files[access.ListPath]
-	if o.Cluster != "" && o.ClusterName == "" { // early releases did not store it
-		if files, err = ReadFiles(ctx, m, []string{layout.AdminConf}); err != nil {
-			return err
-		}
-		o.ClusterName = clusterNameIn(files[layout.AdminConf])
-	}
 	m.Facts.Cluster, m.Facts.ClusterName, m.Facts.Node = o.Cluster, o.ClusterName, o.Node
 	return nil
-}
-
-// clusterNameIn returns the name of the current cluster of a kubeconfig, or "" if it has none.
-func clusterNameIn(kubeconfig []byte) string {
-	config, err := clientcmd.Load(kubeconfig)
-	if err != nil || config.Contexts[config.CurrentContext] == nil {
-		return ""
-	}
-	return config.Contexts[config.CurrentContext].Cluster
 }
 
 // CheckOwner returns [node.ErrForeign] if m.Facts name another cluster or node than the command does.

@@ -22,5 +22,5 @@ func IsOriginalID(f *Fleet, left string) bool {
 	if node.IsCopyID(id) {
 		return left != id // the original may be a copy itself
 	}
-	return IsCopy(f) // a restore has not reached all former machines, or an earlier release has made this copy
+	return IsCopy(f) // a restore has not reached all former machines
 }

@@ -3,6 +3,7 @@ package status
 import (
 	"bytes"
 	"context"
+	"crypto/ed25519"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,7 +13,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/internal/backup/archive"
-	"github.com/slipway/slipway/internal/backup/archive/archivetest"
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/backup/store"
 	"github.com/slipway/slipway/internal/backup/store/storetest"
@@ -54,9 +54,12 @@ func TestTheBucketReadsNoKeys(t *testing.T) {
 		_, err := verify.Archive(ctx, verify.Options{Path: path, Keys: keys, Programs: t.TempDir(), Temp: filepath.Dir(path)})
 		return schedule.Verification{}, err
 	}
-	unsigned := archivetest.Unsigned(t, evil, func(m map[string]any) { m["taken"] = time.Now().Add(time.Minute).UTC() })
+	forged, _ := fleettest.NewArchive(t, r, func(c *archive.Contents) {
+		c.Manifest.Taken, c.Manifest.Etcd.Cluster = time.Now().Add(time.Minute), made.Writer
+		c.Signer = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	})
 	if err := objects.Put(t.Context(), schedule.ArchiveName(l.Cluster.Name, time.Now().Add(time.Minute), ""),
-		unsigned); err != nil {
+		forged); err != nil {
 		t.Fatal(err)
 	}
 	turn, err := m.Verify(t.Context())

@@ -136,8 +136,6 @@ func soundness(a backup.Archive) string {
 		said = "yes"
 	}
 	switch {
-	case a.Manifest.SignedBy() == "":
-		said += "; not signed"
 	case a.Foreign:
 		said += "; not signed by this cluster"
 	case a.Retired:

@@ -63,7 +63,6 @@ func nodeVerb[In any](use, short, what string, run func(*cobra.Command, In) erro
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var in In
 			decoder := json.NewDecoder(cmd.InOrStdin())
-			// An unknown field is an older slipway on the machine than with the operator.
 			decoder.DisallowUnknownFields()
 			if err := decoder.Decode(&in); err != nil {
 				return exit.Errorf(exit.Input, "read %s from standard input: %w", what, err)

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/inventory"
 	"github.com/slipway/slipway/internal/node/nodetest"
 )
 
@@ -26,7 +27,9 @@ func TestMachineRefusesOtherOwners(t *testing.T) {
 	if err := cmd.PreRunE(cmd, nil); err != nil {
 		t.Errorf("a machine that is in no cluster: %v", err)
 	}
-	nodetest.Write(t, m, node.InventoryFile, `{"cluster": "one", "clusterName": "prod", "node": "cp-1"}`)
+	if err := inventory.Write(m, &inventory.Inventory{Cluster: "one", ClusterName: "prod", Node: "cp-1"}); err != nil {
+		t.Fatal(err)
+	}
 	for request, admitted := range map[string]bool{
 		``: false, `{"node": "cp-1"}`: false, `{"cluster": "one"}`: false,
 		`{"cluster": "two", "node": "cp-1"}`:                           false,

@@ -54,7 +54,7 @@ The archive must be signed by the cluster's certificate authority, because a for
 contain anything. If neither the state directory nor a machine has that authority, give its hash
 with --ca-hash. Use --trust-archive only if you know where the archive comes from. You need it for
 
-  - archives without a signature, such as those of an older Slipway;
+  - archives whose authority is not known, and whose hash you do not have;
   - snapshots outside the folder "snapshots" in the state directory;
   - with --yes: archives that were taken at another time than their name says.
 

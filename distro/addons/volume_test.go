@@ -52,7 +52,7 @@ func TestVolumeHelperNeedsTheDisk(t *testing.T) {
 	if err := changeVolume("create", volume); err != nil {
 		t.Fatal(err)
 	}
-	// A volume of an older cluster, in a directory that the node no longer uses, has no mark beside it.
+	// A volume in a directory that the node no longer uses has no mark beside it.
 	if err := os.Remove(mark); err != nil {
 		t.Fatal(err)
 	}

@@ -30,7 +30,7 @@ func guardData(mark string) error {
 	if recorded || err != nil {
 		return err
 	}
-	used, _ := isDatabaseUsed(member) // earlier releases made no record of the start
+	used, _ := isDatabaseUsed(member) // restored data, and that of kubeadm, is in use before the first record
 	switch _, err := os.Stat(mark + startedSuffix); {
 	case err == nil || used:
 		return fmt.Errorf("this member has run before, and %s/wal has no log any more: put the log back, "+

@@ -28,7 +28,7 @@ func TestAMemberThatHasStartedNeverStartsBlank(t *testing.T) {
 			data := t.TempDir()
 			mark := filepath.Join(data, "member", "slipway-0123456789abcdef")
 			write(t, mark)
-			write(t, filepath.Join(data, "member/wal/0.wal")) // as an older release has left it
+			write(t, filepath.Join(data, "member/wal/0.wal")) // as kubeadm has left it
 			write(t, filepath.Join(data, "member/wal/1.tmp"))
 			if err := guardData(mark); err != nil {
 				t.Fatal(err)

@@ -49,5 +49,4 @@ func (b *builder) recordCRDs(ctx context.Context, blobs blobSet) (node.Blob, err
 }
 
 // CRDs returns MetalLB's CustomResourceDefinitions as a YAML stream. [Open] has checked their size and digest.
-// A bundle of format 2 has none, and the result is "".
 func (b *Bundle) CRDs() string { return b.crds }

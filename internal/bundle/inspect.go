@@ -17,11 +17,8 @@ import (
 func (m Manifest) Print(w io.Writer) error {
 	var out strings.Builder
 	fmt.Fprintf(&out, "Kubernetes %s for %s, %s\n", m.Kubernetes, m.Arch, m.Digest)
-	if m.Needs != "" {
-		fmt.Fprintf(&out, "Compiled with %s. It needs a Slipway of %s or later that knows Kubernetes %s.\n",
-			m.Go, m.Needs, kubeversion.MinorOf(m.Kubernetes))
-	}
-	out.WriteString("\n")
+	fmt.Fprintf(&out, "Compiled with %s. It needs a Slipway of %s or later that reads its format and knows Kubernetes %s.\n\n",
+		m.Go, m.Needs, kubeversion.MinorOf(m.Kubernetes))
 
 	versions := plainTable("part", "version")
 	for _, name := range slices.Sorted(maps.Keys(m.Versions)) {

@@ -11,7 +11,7 @@ import (
 func TestManifestPrint(t *testing.T) {
 	shared := node.Blob{Digest: "sha256:1", Size: 40_000_000}
 	m := Manifest{
-		Digest: "sha256:0123", Format: FormatVersion, Kubernetes: "1.30.3", Arch: "amd64",
+		Digest: "sha256:0123", Format: FormatVersion, Kubernetes: "1.30.3", Arch: "amd64", Go: "go1.26.0", Needs: "2031-02-03",
 		Versions: map[string]string{"kube": "1.30.3", "etcd": "3.6.16", "haproxy": "2.6.12-1+deb12u4"},
 		Binaries: []Binary{
 			{Name: "kube", Roles: []string{controlPlane, worker}, Size: 139_000_000, Image: "slipway.local/kube:v1.30.3", Path: "/usr/local/bin/kube"},

@@ -9,18 +9,12 @@ package bundle
 import "github.com/slipway/slipway/internal/node"
 
 const (
-	// FormatVersion is the format of new bundles. A Slipway uses every bundle of a format and a minor version of
-	// Kubernetes that it knows, also one that was made later. Raise the format, and set formatSince, if an older
-	// Slipway could not use the new bundles: if the manifest gets a field, or if a program needs other flags, files or
-	// permissions.
-	FormatVersion = 5
-	// HardenedFormat is the first format whose flannel checks what other nodes announce, and whose approver records
-	// the names that it grants.
-	HardenedFormat = 4
+	// FormatVersion is the only format that this Slipway writes and reads. It uses every bundle of that format and of a
+	// minor version of Kubernetes that it knows, also one that was made later. Raise the format, and set formatSince,
+	// if the manifest gets a field, or if Slipway and the programs in a bundle need something new of each other.
+	FormatVersion = 6
 	// formatSince is the date of the first Slipway that reads FormatVersion.
-	formatSince = "2026-12-29"
-	// oldestFormat is the oldest format that this Slipway reads. Clusters still run such bundles, and roll back to them.
-	oldestFormat = 2
+	formatSince = "2026-12-31"
 )
 
 // Manifest lists the versions, binaries and images in a bundle.
@@ -61,7 +55,6 @@ type Image struct {
 	Added    bool        `json:"added,omitempty"` // the user's own; its Name is its Ref
 	Manifest node.Blob   `json:"manifest"`
 	Blobs    []node.Blob `json:"blobs"` // config first, then layers in order
-	// Source is a digest of what the image was built from. It is the same for all architectures. Added images have none,
-	// nor have bundles before format 5.
+	// Source is a digest of what the image was built from. It is the same for all architectures. Added images have none.
 	Source string `json:"source,omitempty"`
 }

@@ -136,13 +136,9 @@ func (m *Manifest) decode(text []byte) error {
 	if err := json.Unmarshal(text, &header); err != nil {
 		return fmt.Errorf("%s: %w", manifestEntry, err)
 	}
-	switch {
-	case header.Format > FormatVersion:
-		return fmt.Errorf("needs a Slipway of %.10q or later: it has format %d, and this slipway reads up to %d. Install a newer Slipway, or build the bundle with this one",
-			header.Needs, header.Format, FormatVersion)
-	case header.Format < oldestFormat:
-		return fmt.Errorf("has format %d, and this slipway reads %d to %d: build it again with this one",
-			header.Format, oldestFormat, FormatVersion)
+	if header.Format != FormatVersion {
+		return fmt.Errorf("has format %d, which came with the Slipway of %.10q, and this slipway reads only format %d: "+
+			"build the bundle again with this slipway, or use the Slipway that built it", header.Format, header.Needs, FormatVersion)
 	}
 	if err := json.Unmarshal(text, m); err != nil {
 		return fmt.Errorf("%s: %w", manifestEntry, err)

@@ -50,15 +50,6 @@ func Parts(ctx context.Context, o Options, sink event.Sink) ([]compile.Part, err
 	return parts, nil
 }
 
-// CloudController is the key of the cloud controller manager in [Manifest.Versions]. Old bundles lack it.
-const CloudController = "cloud-controller-manager"
-
-// FlannelIPv6 is in [Manifest.Versions] if the bundle supports IPv6. Old bundles lack it.
-const FlannelIPv6 = "flannel-ipv6"
-
-// NodeSummary is in [Manifest.Versions] if the bundle's approver publishes the summary of Nodes. Old bundles lack it.
-const NodeSummary = "node-summary"
-
 // kubePart sets the version variables as upstream's hack/lib/version.sh does. A Go module does not
 // name its commit, so gitCommit stays empty and the tree state says where the source came from. The build date
 // is the time of the release, so that every build is the same.
@@ -79,7 +70,7 @@ func kubePart(v programVersions, released string) compile.Part {
 		Name: "kube", Version: v["kube"], Dir: "kube", Package: ".",
 		LDFlags: flags, Output: "kube",
 		Links: []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet", "kubectl", "flannel"},
-		Holds: map[string]string{"flannel": v["flannel"], FlannelIPv6: v["flannel"], CloudController: v["kube"], NodeSummary: v["kube"]},
+		Holds: map[string]string{"flannel": v["flannel"], "cloud-controller-manager": v["kube"]},
 	}
 }
 
@@ -114,9 +105,8 @@ func runcPart(v programVersions) compile.Part {
 	}
 }
 
-// PolicyPlugin is the name of the CNI plugin that delays a new pod until its NetworkPolicies apply. A bundle without it
-// cannot enforce NetworkPolicies.
-const PolicyPlugin = "slipway-policy"
+// policyPlugin is the name of the CNI plugin that delays a new pod until its NetworkPolicies apply.
+const policyPlugin = "slipway-policy"
 
 func cniParts(v programVersions) []compile.Part {
 	const module = "github.com/containernetworking/plugins"
@@ -129,11 +119,10 @@ func cniParts(v programVersions) []compile.Part {
 			Output:  name,
 		})
 	}
-	return append(parts, compile.Part{Name: PolicyPlugin, Version: policyPluginVersion, Dir: "cni", Package: "./policy", Output: PolicyPlugin})
+	return append(parts, compile.Part{Name: policyPlugin, Version: policyPluginVersion, Dir: "cni", Package: "./policy", Output: policyPlugin})
 }
 
 // Helm is the name of the program that installs charts. It runs on the operator's computer, and no machine receives it.
-// Old bundles lack it.
 const Helm = "helm"
 
 func helmPart(v programVersions) compile.Part {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -36,13 +35,8 @@ func (b *builder) recordModules(blobs blobSet) (node.Blob, error) {
 }
 
 // Modfiles returns the modfiles that the bundle was compiled with, by their directory in distro. It checks their digest.
-// A bundle of format 2 has none, which is an error.
 func (b *Bundle) Modfiles() (map[string]pin.Files, error) {
-	recorded := b.manifest.Modules
-	if recorded.Digest == "" {
-		return nil, fmt.Errorf("bundle %s does not record its modules: build it with the commit of Slipway that made it", b.path)
-	}
-	text, err := b.readChecked("list of modules", recorded)
+	text, err := b.readChecked("list of modules", b.manifest.Modules)
 	if err != nil {
 		return nil, fmt.Errorf("bundle %s: %w", b.path, err)
 	}
@@ -59,12 +53,8 @@ func (all modules) useRecorded(b *Bundle, cache string) error {
 	if err != nil {
 		return err
 	}
-	recorded := maps.Clone(all)
-	if files[Helm].Mod == "" { // the bundle is older than charts, and gets the Helm of the source tree
-		delete(recorded, Helm)
-	}
 	dir, err := cachedDir(cache, digest.Digest(b.manifest.Modules.Digest).Encoded(), func(dir string) error {
-		for name := range recorded {
+		for name := range all {
 			if files[name].Mod == "" {
 				return fmt.Errorf("bundle %s records no modules for distro/%s: build it with the commit of Slipway that made it", b.path, name)
 			}
@@ -76,7 +66,7 @@ func (all modules) useRecorded(b *Bundle, cache string) error {
 		}
 		return nil
 	})
-	for name, m := range recorded {
+	for name, m := range all {
 		all[name] = pin.Module{Dir: m.Dir, Modfile: filepath.Join(dir, name+".mod")}
 	}
 	return err

@@ -86,7 +86,7 @@ func images() []imageRecipe {
 		// What images have in common comes first in them, so that machines fetch and unpack it once.
 		{"kube-proxy", "kube", withPods, []layer{kube, firewall}, []string{"/usr/local/bin/kube-proxy"}},
 		// It calls nft or iptables. Each version of Kubernetes has another file of it.
-		{"flannel", "flannel+kube", withPods, []layer{kube, firewall, {parts: []string{PolicyPlugin}}}, []string{"/usr/local/bin/flannel"}},
+		{"flannel", "flannel+kube", withPods, []layer{kube, firewall, {parts: []string{policyPlugin}}}, []string{"/usr/local/bin/flannel"}},
 		{"etcd", "etcd", []string{controlPlane}, []layer{{parts: []string{"etcd"}}}, []string{"/usr/local/bin/etcd"}},
 		{"pause", "pause", everywhere, []layer{{parts: []string{"pause"}}}, []string{"/usr/local/bin/pause"}},
 		{"coredns", "coredns", withPods, []layer{addons}, []string{"/usr/local/bin/coredns"}},

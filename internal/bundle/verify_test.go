@@ -191,10 +191,14 @@ func TestOtherFormatsAreRefused(t *testing.T) {
 	path, _ := newTiny(t).build(sharedCache)
 	b := open(t, path)
 	m := b.manifest
-	m.Format, m.Needs = FormatVersion+1, "2031-02-03"
-	_, err := Open(rewrite(t, b, m))
-	if err == nil || !strings.Contains(err.Error(), fmt.Sprintf(`needs a Slipway of "2031-02-03" or later: it has format %d`, m.Format)) {
-		t.Error(err)
+	m.Needs = "2031-02-03"
+	for _, m.Format = range []int{FormatVersion - 1, FormatVersion + 1} {
+		_, err := Open(rewrite(t, b, m))
+		for _, want := range []string{fmt.Sprint("has format ", m.Format), m.Needs, "build the bundle again"} {
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("got %v, want an error with %q", err, want)
+			}
+		}
 	}
 	text := filepath.Join(t.TempDir(), "notes.txt")
 	if err := os.WriteFile(text, []byte(strings.Repeat("no bundle ", 200)), 0o644); err != nil {

@@ -121,13 +121,12 @@ func testUnits(t *testing.T, m *machine) {
 	}
 }
 
-// testCheckpoints ends with a state that names no checkpoints, as a revert to that of an earlier release does.
 func testCheckpoints(t *testing.T, m *machine) {
 	const path = "/run/probe.checkpoint"
 	for _, step := range []struct {
 		checkpoints map[string]string
 		kept        bool
-	}{{map[string]string{path: ""}, true}, {map[string]string{path: "a"}, false}, {map[string]string{path: "a"}, true}, {nil, false}} {
+	}{{map[string]string{path: ""}, true}, {map[string]string{path: "a"}, false}, {map[string]string{path: "a"}, true}, {map[string]string{path: ""}, false}} {
 		m.sh("touch " + path)
 		s := probe("2", probeUnit)
 		s.Resources[len(s.Resources)-1].Unit.Checkpoints = step.checkpoints

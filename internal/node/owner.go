@@ -25,7 +25,7 @@ const OwnerVariable = "SLIPWAY_OWNER"
 // Owner is the cluster and the node that a machine belongs to. It is zero for a machine that is in no cluster.
 type Owner struct {
 	Cluster     string `json:"cluster"`               // ID
-	ClusterName string `json:"clusterName,omitempty"` // "" if unknown: early releases did not store it
+	ClusterName string `json:"clusterName,omitempty"` // "" in a request that does not know it
 	Node        string `json:"node"`
 }
 

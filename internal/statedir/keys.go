@@ -24,7 +24,7 @@ const markerFile = "cluster.json"
 
 type marker struct {
 	ID      string    `json:"id"`
-	CAHash  string    `json:"caHash,omitempty"` // as pki.Set.CAHash; early releases derived ID from the CA instead
+	CAHash  string    `json:"caHash"` // as pki.Set.CAHash
 	Created time.Time `json:"created"`
 	Saves   int       `json:"saves"` // tells a reader that what it read was replaced meanwhile
 }
@@ -68,7 +68,7 @@ func (d *Dir) decode(m marker, files map[string][]byte) (*pki.Set, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the state of cluster %s in %s is damaged: %w\n%s", m.ID, d.path, err, remedy)
 	}
-	if m.CAHash != set.CAHash() && (m.CAHash != "" || m.ID != set.ClusterID()) {
+	if m.CAHash != set.CAHash() {
 		return nil, fmt.Errorf("%s is of cluster %s, but the authority in it is of another cluster: %s", d.path, m.ID, remedy)
 	}
 	if err := set.SetClusterID(m.ID); err != nil {
@@ -118,7 +118,7 @@ func (d *Dir) difference(set *pki.Set) (commit, map[string][]byte, error) {
 		}
 	}
 	maps.DeleteFunc(files, func(name string, content []byte) bool { return bytes.Equal(old[name], content) })
-	if len(files) == 0 && len(gone) == 0 && m.ID == id && m.CAHash != "" {
+	if len(files) == 0 && len(gone) == 0 && m.ID == id {
 		return commit{}, nil, nil
 	}
 	if m.ID == "" {

@@ -66,7 +66,8 @@ func Decode(text []byte, keys Keys) (List, error) {
 		return List{}, errors.New("the access list is damaged: expected JSON")
 	}
 	if file.Format != format {
-		return List{}, fmt.Errorf("the access list has format %d: use the newer Slipway that wrote it", file.Format)
+		return List{}, fmt.Errorf("the access list has format %d, and this slipway reads only format %d: use the slipway that wrote it",
+			file.Format, format)
 	}
 	list := file.List
 	switch {

@@ -46,7 +46,7 @@ func (l *ArchiveList) Add(node, place string, found []schedule.ArchiveInfo, err 
 	}
 	for _, a := range found {
 		entry := Archive{Node: node, ArchiveInfo: a}
-		if l.signers != nil && a.Manifest != nil && a.Manifest.SignedBy() != "" {
+		if l.signers != nil && a.Manifest != nil {
 			status := l.signers[a.Manifest.SignedBy()]
 			entry.Foreign, entry.Retired = status == pki.CAUnknown, status == pki.CARetired
 		}

@@ -108,8 +108,8 @@ func (r Reader) trusted(m archive.Manifest, name string, certs *pki.Set) error {
 	}
 	r.CAHash = cmp.Or(r.CAHash, certs.CAHash())
 	called, dated := schedule.ParseArchiveTime(name)
-	switch by := m.SignedBy(); {
-	case by != "" && r.CAHash != "" && by != r.CAHash:
+	switch {
+	case r.CAHash != "" && m.SignedBy() != r.CAHash:
 		return exit.New(exit.Input, name+" is of another cluster, or forged: this cluster's authority has not signed it",
 			"use another archive")
 	case r.Listed != nil && (r.Listed.Snapshot != m.Snapshot || r.Listed.Etcd.Cluster != m.Etcd.Cluster):
@@ -118,9 +118,9 @@ func (r Reader) trusted(m archive.Manifest, name string, certs *pki.Set) error {
 	case status == pki.CARetired && !r.TrustRetired:
 		return archive.RetiredKeyError(name)
 	case r.Trust:
-	case by == "" || r.CAHash == "":
+	case r.CAHash == "":
 		return exit.New(exit.Input, "nothing proves who made "+name,
-			"use a signed archive, with the cluster file or --ca-hash; if you know where this one comes from: --trust-archive")
+			"give the cluster file or --ca-hash; if you know where this one comes from: --trust-archive")
 	case dated && m.Taken.Sub(called).Abs() > schedule.RunTimeout:
 		return exit.New(exit.Input, name+" was taken at another time than its name says: "+m.Taken.Local().Format(time.DateTime),
 			"if it is the one that you want: --trust-archive")

@@ -81,10 +81,10 @@ func guardMajorityBack(ctx context.Context, f *fleet.Fleet, p *journal.Recovery,
 	}
 	names := fleet.JoinWithAnd(fleet.Names(back))
 	what := fmt.Sprintf("%s came back with data: with %s that is a majority of etcd's %d voters, and nothing needs to be recovered",
-		names, p.Survivor, p.VoterCount())
+		names, p.Survivor, p.Voters)
 	if p.Forced {
 		what = fmt.Sprintf("%s came back with data and are a majority of etcd's %d voters, while %s is a cluster of its own by now",
-			names, p.VoterCount(), p.Survivor)
+			names, p.Voters, p.Survivor)
 	}
 	return journal.RecoveryError(exit.Quorum, what,
 		fmt.Sprintf("%s --abandon calls the recovery off; to go on nevertheless, switch off for good %s",

@@ -59,7 +59,6 @@ func TestGuardLiving(t *testing.T) {
 		"one did, with the survivor 2": {true, "", journal.Recovery{Voters: 3}, "cp-2 came back with data: with cp-1 that is a majority of etcd's 3 voters"},
 		"one did, with broken data":    {true, "checksum error", journal.Recovery{Voters: 3}, ""},
 		"one is given up":              {true, "", journal.Recovery{Voters: 3, GivenUp: []string{"cp-2"}}, ""},
-		"voters are not known":         {true, "", journal.Recovery{Others: make([]journal.OtherControlPlane, 2)}, "3 voters"},
 		"no majority yet":              {true, "", journal.Recovery{Voters: 5}, ""},
 		"one, which is no majority":    {true, "", journal.Recovery{Voters: 3, Forced: true}, ""},
 		"one that was the only voter":  {true, "", journal.Recovery{Voters: 1, Forced: true}, "while cp-1 is a cluster of its own"},

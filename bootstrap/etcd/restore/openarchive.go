@@ -48,7 +48,7 @@ type origin struct {
 	node     string          // whose etcd member gave the snapshot
 	declared []byte          // the cluster file, as HCL
 	members  []config.Node   // the etcd members
-	signedBy string          // hash of the authority that signed the archive; "" if unsigned
+	signedBy string          // hash of the authority that signed the archive; "" for a bare snapshot
 	keyring  archive.Keyring // zero for a bare snapshot
 	ca       string          // PEM; the authority that the pods of a bare snapshot trust
 }

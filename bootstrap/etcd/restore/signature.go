@@ -39,10 +39,9 @@ func (r *Restore) guardSigned() error {
 	case r.signed, options.Trust, isInside(filepath.Join(r.fleet.Dir.Path(), "snapshots"), options.Path):
 	case s.signedBy == "":
 		return exit.New(exit.Input,
-			fmt.Sprintf("nothing proves who made %s: it bears no signature. "+
+			fmt.Sprintf("nothing proves who made %s: a snapshot bears no signature. "+
 				"An attacker who can write to its folder or bucket could have forged it", s.path),
-			"restore one that is signed; or say that you know where this one comes from, "+
-				"such as an earlier Slipway or your own etcdctl: --trust-archive")
+			"restore an archive; or say that you know where this snapshot comes from, such as your own etcdctl: --trust-archive")
 	default:
 		return exit.New(exit.Input,
 			fmt.Sprintf("%s is signed by an authority of which nothing but the archive itself says that it is your cluster's", s.path),

@@ -10,7 +10,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/internal/backup/archive"
-	"github.com/slipway/slipway/internal/backup/archive/archivetest"
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/base/event"
 )
@@ -31,16 +30,7 @@ func TestRestoreBelieves(t *testing.T) {
 		}
 		r.fleet.Machines[0].Host.(fleettest.DirHost).Write(t, files)
 	}
-	unsigned := func(t *testing.T, r *Restore) {
-		t.Helper()
-		path := archivetest.Unsigned(t, r.options.Path, nil)
-		s, err := openSource(path, nil, maxSnapshotSize(r.fleet))
-		if err != nil {
-			t.Fatal(err)
-		}
-		s.secrets = r.source.secrets
-		r.options.Path, r.source = path, s
-	}
+	unsigned := func(_ *testing.T, r *Restore) { r.source.signedBy = "" } // as a bare snapshot
 	in := func(t *testing.T, r *Restore, folder string) {
 		t.Helper()
 		path := filepath.Join(r.fleet.Dir.Path(), folder, "a.slipway")
@@ -76,11 +66,11 @@ func TestRestoreBelieves(t *testing.T) {
 		"and people another hash":                      {steps{wrong}, "another than --ca-hash says"},
 		"another hash, though it is known":             {steps{stored, wrong}, "another than --ca-hash says"},
 		"and people where it comes from":               {steps{trust}, ""},
-		"not signed":                                   {steps{stored, unsigned}, "it bears no signature"},
-		"not signed, and the hash is known":            {steps{hash, unsigned}, "it bears no signature"},
+		"not signed":                                   {steps{stored, unsigned}, "bears no signature"},
+		"not signed, and the hash is known":            {steps{hash, unsigned}, "bears no signature"},
 		"not signed, and people know where it is from": {steps{stored, unsigned, trust}, ""},
 		"not signed, and Slipway has kept it":          {steps{stored, unsigned, kept}, ""},
-		"not signed, from the folder of archives":      {steps{stored, unsigned, copied}, "it bears no signature"},
+		"not signed, from the folder of archives":      {steps{stored, unsigned, copied}, "bears no signature"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r, err := opened(t, nil)

@@ -31,7 +31,7 @@ func (r *Restore) reconcileNodes(ctx context.Context) error {
 // cannot refuse the restore: the list of past workers is in the restored data, which is readable only once they run.
 func warnOfReuse(ctx context.Context, f *fleet.Fleet, client *kube.Client) {
 	guard := keys.NewReuseGuard(f.Cluster, f.Cluster.ControlPlanes(), pki.APIServerNames(f.Cluster), nil)
-	if err := guard.Check(ctx, client.Typed, event.Discard); err != nil {
+	if err := guard.Check(ctx, client.Typed); err != nil {
 		fleet.Warn(f.Sink, err.Error()+". After the restore, replace a control plane whose name or address a worker had")
 	}
 }

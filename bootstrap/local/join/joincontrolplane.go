@@ -38,7 +38,7 @@ func joinControlPlane(
 	if err != nil {
 		return err
 	}
-	if err := reuse.Check(ctx, peers[0].Typed, f.Sink); err != nil {
+	if err := reuse.Check(ctx, peers[0].Typed); err != nil {
 		return err
 	}
 	if err := keys.AdmitNodes(f, o.AllowReuse); err != nil {

@@ -87,7 +87,7 @@ func declareControlPlane(ctx context.Context, client kubernetes.Interface, n con
 	if err != nil {
 		return err
 	}
-	if err = o.reuseGuard(&before, n).Check(ctx, client, event.Discard); err == nil {
+	if err = o.reuseGuard(&before, n).Check(ctx, client); err == nil {
 		return nil
 	}
 	return errors.Join(err, declaration.Change(ctx, client, func(c *config.Cluster) error {

@@ -67,7 +67,7 @@ func identifyRole(ctx context.Context, m *fleet.Machine) (certs *pki.Set, role c
 	if err != nil || certs == nil {
 		return nil, "", err
 	}
-	return certs, role, certs.SetClusterID(m.Facts.Cluster)
+	return certs, role, certs.SetOrDeriveClusterID(m.Facts.Cluster)
 }
 
 // completeControlPlane adds what a machine that apply has made lacks without a cluster file: its own address, a client

@@ -4,12 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
-
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
@@ -18,10 +13,7 @@ import (
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/wait"
-	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/client/kube"
-	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/node"
 )
 
 // Token describes a bootstrap token, without its secret.
@@ -50,33 +42,16 @@ func CreateToken(ctx context.Context, f *fleet.Fleet, o TicketOptions) (Ticket, 
 	if err != nil {
 		return Ticket{}, err
 	}
-	version := f.Cluster.Kubernetes
-	if s.Upgrade != nil { // all control planes still have that image until the upgrade is finished
-		version = s.Upgrade.From
-	}
-	// The bundle may be gone by now, and only the name of one image is needed.
-	in := &components.Input{Cluster: f.Cluster, Certs: f.Certs, Payload: components.Payload{Images: map[string]node.Image{
-		"kube": {Ref: bundle.ImageRef("kube", version)},
-	}}}
+	in := &components.Input{Cluster: f.Cluster, Certs: f.Certs}
 	objects, err := declaration.JoinObjects(in, s.Open && s.UpToDate)
 	if err != nil {
 		return Ticket{}, err
 	}
-	approver, err := findApproverObjects(ctx, client, in)
-	if err != nil {
-		return Ticket{}, err
-	}
-	objects = append(objects, approver...)
 	if err := client.DeleteRetired(ctx, components.InsecureObjects()); err != nil {
 		return Ticket{}, fmt.Errorf("open the cluster for joining: %w", err)
 	}
 	if err := client.Apply(ctx, objects); err != nil {
 		return Ticket{}, fmt.Errorf("open the cluster for joining: %w", err)
-	}
-	if s.Open && s.UpToDate { // rewrite the declaration, which may be in an older format
-		if err := declaration.Change(ctx, client.Typed, func(*config.Cluster) error { return nil }); err != nil {
-			return Ticket{}, err
-		}
 	}
 	t := Ticket{Endpoint: in.Endpoint(), CAHash: f.Certs.CAHash(), TrustedBundles: f.TrustedBundles}
 	if o.Lifetime > 0 {
@@ -96,21 +71,6 @@ func CreateToken(ctx context.Context, f *fleet.Fleet, o TicketOptions) (Ticket, 
 		wait.Condition{Name: "the token can be used", Test: func(ctx context.Context) error {
 			return client.CheckTokenSigned(ctx, t.Token)
 		}})
-}
-
-// findApproverObjects returns the objects of the CSR approver, which a cluster of an earlier release may lack.
-// An existing DaemonSet is left to apply and upgrade, which know the digest of its image.
-func findApproverObjects(ctx context.Context, client *kube.Client, in *components.Input) ([]*unstructured.Unstructured, error) {
-	objects, err := in.ApproverObjects()
-	if err != nil {
-		return nil, err
-	}
-	i := slices.IndexFunc(objects, func(o *unstructured.Unstructured) bool { return o.GetKind() == "DaemonSet" })
-	_, err = client.Typed.AppsV1().DaemonSets(objects[i].GetNamespace()).Get(ctx, objects[i].GetName(), metav1.GetOptions{})
-	if apierrors.IsNotFound(err) {
-		return objects, nil
-	}
-	return slices.Delete(objects, i, i+1), err
 }
 
 // IsOpen reports whether the cluster is open for joining, that is, whether its API has a declaration. It refreshes

@@ -54,9 +54,6 @@ func (u *Upgrade) addSteps(ctx context.Context, in *components.Input, p *plan.Pl
 	if err != nil {
 		return err
 	}
-	if err := install.RequireCRDs(ctx, u.fleet, in, client); err != nil {
-		return err
-	}
 	objects, err := u.allObjects(ctx, in, client)
 	if err != nil {
 		return err

@@ -23,9 +23,8 @@ import (
 // The CSR approver reads its settings from the declaration's ConfigMap. So a cluster that is not open for joining has
 // that ConfigMap too, with nothing but those settings.
 
-// writeApproverSettings creates or updates the ConfigMap of a cluster that is not open for joining. If create is not
-// set, a missing one stays missing.
-func writeApproverSettings(ctx context.Context, client kubernetes.Interface, c *config.Cluster, create bool) error {
+// writeApproverSettings creates or updates the ConfigMap of a cluster that is not open for joining.
+func writeApproverSettings(ctx context.Context, client kubernetes.Interface, c *config.Cluster) error {
 	settings, err := components.DeclarationData(c)
 	if err != nil {
 		return err
@@ -35,12 +34,10 @@ func writeApproverSettings(ctx context.Context, client kubernetes.Interface, c *
 	err = retry.RetryOnConflict(retry.DefaultBackoff, func() error {
 		cm, err := configs.Get(ctx, layout.DeclarationConfigMap, metav1.GetOptions{})
 		switch {
-		case apierrors.IsNotFound(err) && create:
+		case apierrors.IsNotFound(err):
 			cm = &corev1.ConfigMap{Data: settings,
 				ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: layout.DeclarationConfigMap}}
 			_, err = configs.Create(ctx, cm, metav1.CreateOptions{FieldManager: kube.FieldManager})
-		case apierrors.IsNotFound(err):
-			return nil
 		case err == nil && !hasDeclaration(cm) && !maps.Equal(cm.Data, settings):
 			cm.Data = settings
 			_, err = configs.Update(ctx, cm, metav1.UpdateOptions{FieldManager: kube.FieldManager})
@@ -66,7 +63,7 @@ func prepareApprover(ctx context.Context, client kubernetes.Interface, c *config
 			return fmt.Errorf("create ConfigMap %s for the approver: %w", name, err)
 		}
 	}
-	return writeApproverSettings(ctx, client, c, true)
+	return writeApproverSettings(ctx, client, c)
 }
 
 func hasDeclaration(cm *corev1.ConfigMap) bool { return cm.Data[components.DeclarationKey] != "" }

@@ -107,8 +107,7 @@ func AnnounceNodes(ctx context.Context, f *fleet.Fleet) error {
 		return err
 	})
 	if apierrors.IsNotFound(err) { // the cluster is not open for joining
-		// Only Update creates the ConfigMap: the firewall service of an earlier release cannot read it.
-		return writeApproverSettings(ctx, client.Typed, f.Cluster, false)
+		return writeApproverSettings(ctx, client.Typed, f.Cluster)
 	}
 	return err
 }

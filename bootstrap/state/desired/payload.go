@@ -13,8 +13,6 @@ func Payload(m bundle.Manifest) components.Payload {
 	p := components.Payload{
 		Arch: m.Arch, Binaries: map[string]node.Binary{}, Images: map[string]node.Image{}, Sources: map[string]string{},
 	}
-	p.NoEnforcer, p.NoCloud = m.Versions[bundle.PolicyPlugin] == "", m.Versions[bundle.CloudController] == ""
-	p.NoIPv6, p.NoNodeSummary = m.Versions[bundle.FlannelIPv6] == "", m.Versions[bundle.NodeSummary] == ""
 	for _, b := range m.Binaries {
 		p.Binaries[b.Name] = *b.Resource("").Binary
 	}

@@ -1,7 +1,6 @@
 package journal
 
 import (
-	"cmp"
 	"errors"
 	"time"
 
@@ -20,7 +19,7 @@ type Recovery struct {
 	Base     int64               `json:"base"`               // the revision that the recovered cluster starts at
 	Others   []OtherControlPlane `json:"others"`             // the other control planes
 	GivenUp  []string            `json:"givenUp,omitempty"`  // control planes that answer, and whose data the operator has declared lost
-	Voters   int                 `json:"voters"`             // voting members before the recovery; 0 if an older release began it
+	Voters   int                 `json:"voters"`             // voting members before the recovery
 	Snapshot string              `json:"snapshot,omitempty"` // path of the snapshot of the survivor's data
 	Forced   bool                `json:"forced"`             // the survivor may be the only member already
 	Resumed  bool                `json:"-"`                  // this command resumes an interrupted recovery
@@ -32,9 +31,6 @@ type Recovery struct {
 
 // ID returns the identifier with which the survivor's new etcd data is marked.
 func (p *Recovery) ID() string { return p.Begun.Format("20060102T150405Z") + "-recover" }
-
-// VoterCount returns how many voting members etcd had before the recovery.
-func (p *Recovery) VoterCount() int { return cmp.Or(p.Voters, len(p.Others)+1) }
 
 // Silent returns the names of the other control planes that did not answer when the recovery was planned.
 func (p *Recovery) Silent() (names []string) {
@@ -83,5 +79,5 @@ func (p *Recovery) HasQuorumWith(back []*fleet.Machine) bool {
 	if !p.Forced && whole > 0 {
 		whole++ // the survivor is still one of them
 	}
-	return whole > p.VoterCount()/2
+	return whole > p.Voters/2
 }

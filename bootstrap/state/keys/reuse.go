@@ -15,7 +15,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/distro/kube/issued"
-	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/pki"
 )
@@ -83,7 +82,7 @@ func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed []string) (ReuseGua
 	client, err := f.AnyAPI(ctx)
 	g.workers = workerCertificates(f.Cluster, applied)
 	if err == nil {
-		return g, g.Check(ctx, client.Typed, f.Sink)
+		return g, g.Check(ctx, client.Typed)
 	}
 	if g.deferred = moved; moved { // the API can start only with the new addresses
 		return g, g.refuse(nil)
@@ -110,7 +109,7 @@ func (g ReuseGuard) Recheck(ctx context.Context, f *fleet.Fleet) error {
 	if err != nil {
 		return err
 	}
-	return g.Check(ctx, client.Typed, event.Discard)
+	return g.Check(ctx, client.Typed)
 }
 
 // WarnLate makes the check that had to wait until the API runs at new addresses. It is too late to refuse them, so a
@@ -126,26 +125,18 @@ func (g ReuseGuard) WarnLate(ctx context.Context, f *fleet.Fleet) {
 }
 
 // Check returns a [fleet.ErrUnfit] that lists the workers' certificates for the guarded names, or nil if there are
-// none. It reads the cluster's record of issued certificates, changes nothing, and warns if that record may be
-// incomplete.
-func (g ReuseGuard) Check(ctx context.Context, client kubernetes.Interface, sink event.Sink) error {
+// none. It reads the cluster's record of issued certificates, and changes nothing.
+func (g ReuseGuard) Check(ctx context.Context, client kubernetes.Interface) error {
 	if g.isEmpty() {
 		return nil
 	}
 	record := issued.Record{Client: client, Lifetime: components.SigningDuration(g.cluster),
 		ControlPlanes: g.controlPlanes}
-	list, complete, err := record.List(ctx)
+	list, err := record.List(ctx)
 	if err != nil {
 		return err
 	}
-	if err := g.refuse(list); err != nil {
-		return err
-	}
-	if !complete && len(g.names) > 0 {
-		fleet.Warn(sink, "an earlier kubelet-approver kept no record of certificates: whether a token got one for "+
-			strings.Join(g.names, ", ")+" is not fully known")
-	}
-	return nil
+	return g.refuse(list)
 }
 
 // refuse returns the error of [ReuseGuard.Check] for the certificates in list and those of the applied workers.

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -73,9 +71,6 @@ func WaitJoined(ctx context.Context, f *fleet.Fleet, client *kube.Client, name s
 	}
 	return waitFor(ctx, f, func(ctx context.Context) error {
 		nodes, err := client.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
-		if apierrors.IsForbidden(err) { // an earlier release has opened the cluster for joining
-			nodes, err = new(corev1.NodeList), nil
-		}
 		if err != nil {
 			return err
 		}

@@ -40,9 +40,6 @@ func applyLate(ctx context.Context, f *fleet.Fleet, in *components.Input, on str
 	if err != nil {
 		return err
 	}
-	if err := RequireCRDs(ctx, f, in, client); err != nil {
-		return err
-	}
 	// If MetalLB's controller finds no pool, it takes the addresses of all Services away. So pools come before it, and
 	// old ones go when the new ones are there.
 	first, workloads := splitLateObjects(objects)

@@ -27,12 +27,9 @@ func ObserveObjects(ctx context.Context, f *fleet.Fleet, in *components.Input, p
 		for _, o := range objects {
 			p.Objects = append(p.Objects, plan.Object{ID: kube.ID(o), Action: node.Create})
 		}
-		return RequireCRDs(ctx, f, in, nil)
+		return nil
 	}
 	if err != nil {
-		return err
-	}
-	if err := RequireCRDs(ctx, f, in, client); err != nil {
 		return err
 	}
 	changes, err := client.Diff(ctx, objects)

@@ -8,7 +8,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/keys"
-	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 )
@@ -30,6 +29,6 @@ func TestRemovedWorkerIsRecorded(t *testing.T) {
 	if err := recordLeaving(t.Context(), f, &kube.Client{Typed: client}, []*fleet.Machine{worker}); err != nil {
 		t.Fatal(err)
 	}
-	err := keys.NewReuseGuard(f.Cluster, nil, keys.NodeNames(worker.Node), nil).Check(t.Context(), client, event.Discard)
+	err := keys.NewReuseGuard(f.Cluster, nil, keys.NodeNames(worker.Node), nil).Check(t.Context(), client)
 	fleettest.WantErrorContains(t, err, "client certificate for w-9", "serving certificate for w-9 and 10.0.0.29")
 }

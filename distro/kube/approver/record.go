@@ -20,7 +20,7 @@ func (a *approver) record(c *cluster) issued.Record {
 		DualStack: c.isDualStack()}
 }
 
-// beginRecord records the traces of certificates that earlier approvers left, before a new decision can erase them.
+// beginRecord records the traces of certificates that no approver has recorded, before a new decision can erase them.
 // It tries again until ctx ends.
 func (a *approver) beginRecord(ctx context.Context) error {
 	return wait.PollUntilContextCancel(ctx, time.Second, true, func(ctx context.Context) (bool, error) {

@@ -32,7 +32,7 @@ func renewal(t *testing.T, node string, seconds *int32) *certificatesv1.Certific
 // wantRecorded wants an entry whose text contains part, and that ends after lifetime.
 func wantRecorded(t *testing.T, a *approver, part string, lifetime time.Duration) {
 	t.Helper()
-	list, _, err := issued.Record{Client: a.client}.List(t.Context())
+	list, err := issued.Record{Client: a.client}.List(t.Context())
 	if !slices.ContainsFunc(list, func(c issued.Certificate) bool {
 		late := time.Until(c.NotAfter) - lifetime
 		return strings.Contains(c.String(), part) && late > -10*time.Minute && late <= time.Hour

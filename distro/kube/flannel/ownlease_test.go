@@ -47,8 +47,8 @@ func serveAPI(t *testing.T, handle http.HandlerFunc) kubernetes.Interface {
 	return kubernetes.NewForConfigOrDie(&rest.Config{Host: server.URL})
 }
 
-// TestUpgradeToTheDerivedMAC: w-9 has the device of an older flannel. Its peer w-2 learns of the new MAC late.
-func TestUpgradeToTheDerivedMAC(t *testing.T) {
+// TestChangeToTheDerivedMAC: w-9 has the device of upstream's flannel. Its peer w-2 learns of the new MAC late.
+func TestChangeToTheDerivedMAC(t *testing.T) {
 	patches := make(chan map[string]string, 1)
 	client := serveAPI(t, func(w http.ResponseWriter, r *http.Request) {
 		var patch corev1.Node

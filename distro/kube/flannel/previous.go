@@ -17,7 +17,7 @@ const checkedLine = "SLIPWAY_LEASES_CHECKED=true\n"
 type previous struct {
 	ran             bool
 	network, subnet netip.Prefix // its IPv4 ranges
-	unchecked       bool         // it was an older flannel, which accepted every lease
+	unchecked       bool         // it was upstream's flannel, before a takeover; that accepts every lease
 }
 
 // writeSubnetFile writes upstream's subnet file, and adds checkedLine. subnets has the node's range in each network.

@@ -31,7 +31,7 @@ type router struct {
 	dualStack bool
 	own       subnetlease.Lease
 	iface     string        // has own.Address
-	unchecked bool          // an older flannel's routes may still be there
+	unchecked bool          // the routes of upstream's flannel may still be there
 	changed   chan struct{} // signals that peers has a new result
 
 	tunnelIndex atomic.Int64 // of the VXLAN device at the last sync
@@ -166,7 +166,7 @@ func (r *router) owns(rt route, t tunnel, iface netlink.Link, claims []subnetlea
 	case rt.to.Bits() > r.network.Bits() && r.network.Contains(rt.to.Addr()):
 		return true
 	}
-	// An older flannel made a route for any claim. Without that condition, a node could name a route of the machine's owner to have it deleted.
+	// Upstream's flannel makes a route for any claim. Without that condition, a node could name a route of the machine's owner to have it deleted.
 	return r.unchecked && slices.ContainsFunc(claims, func(c subnetlease.Claim) bool {
 		return c.Address == rt.via.String() && slices.ContainsFunc(strings.Split(c.PodCIDRs, ","), func(cidr string) bool {
 			to, err := netip.ParsePrefix(cidr)

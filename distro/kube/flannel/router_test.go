@@ -137,7 +137,7 @@ func TestTheIncumbentKeepsARandomMAC(t *testing.T) {
 	}
 }
 
-func TestEntriesOfAnOlderFlannelGo(t *testing.T) {
+func TestEntriesOfUpstreamsFlannelGo(t *testing.T) {
 	bootMachine(t)
 	shell(t, "ip route add default via 10.0.0.254; ip route add 10.244.200.0/24 via 10.0.0.254 proto static")
 	want := mustSync(t, startRouter(subnetlease.VXLAN, previous{}), honest(2))

@@ -164,7 +164,7 @@ func ensureTunnel(own subnetlease.Lease, iface string) error {
 }
 
 // prepareTunnel makes the device, if there is to be one, ready for packets before the other nodes learn of the lease own.
-// The device of an older flannel keeps its random MAC until [router.sync].
+// After a takeover, the device of upstream's flannel keeps its random MAC until [router.sync].
 func prepareTunnel(ctx context.Context, own subnetlease.Lease, iface string) error {
 	if own.Backend == subnetlease.VXLAN {
 		if err := ensureTunnel(own, iface); err != nil {

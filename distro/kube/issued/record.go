@@ -64,7 +64,8 @@ func (r Record) AddJoining(ctx context.Context, c Certificate) error {
 	})
 }
 
-// Begin notes that an approver records from now on, and adds the traces of earlier certificates. It does nothing the second time.
+// Begin notes that an approver records from now on, and adds the traces of earlier certificates, such as those of a cluster that
+// kubeadm made. It does nothing the second time.
 func (r Record) Begin(ctx context.Context) error {
 	return r.edit(ctx, func(data map[string]string) error {
 		if data[sinceKey] != "" {
@@ -79,27 +80,23 @@ func (r Record) Begin(ctx context.Context) error {
 	})
 }
 
-// List returns the certificates that may still be valid. If no approver has begun to record, it adds their traces. complete is false
-// if an approver that kept no record may have approved others.
-func (r Record) List(ctx context.Context) (list []Certificate, complete bool, err error) {
+// List returns the certificates that may still be valid. If no approver has begun to record, it adds their traces.
+func (r Record) List(ctx context.Context) ([]Certificate, error) {
 	kept, _, err := r.get(ctx, ConfigMap)
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
-	if list, err = decode(kept.Data[listKey]); err != nil {
-		return nil, false, fmt.Errorf("read ConfigMap %s: %w", ConfigMap, err)
+	list, err := decode(kept.Data[listKey])
+	if err != nil {
+		return nil, fmt.Errorf("read ConfigMap %s: %w", ConfigMap, err)
 	}
 	var traces []Certificate
-	since, err := time.Parse(time.RFC3339, kept.Data[sinceKey])
-	if err != nil { // no approver has begun
-		since = time.Now()
+	if kept.Data[sinceKey] == "" {
 		if traces, err = r.traces(ctx); err != nil {
-			return nil, false, err
+			return nil, err
 		}
 	}
-	addresses, open, err := r.get(ctx, AddressMap) // as old as the first approver
-	complete = !open || since.Sub(addresses.CreationTimestamp.Time) < requestRetention || time.Since(since) > r.Lifetime
-	return merge(list, traces, time.Now()), complete, err
+	return merge(list, traces, time.Now()), nil
 }
 
 func add(data map[string]string, more []Certificate) error {

@@ -32,7 +32,7 @@ func in(hours time.Duration) time.Time {
 
 func wantList(t *testing.T, r Record, want ...Certificate) {
 	t.Helper()
-	got, _, err := r.List(t.Context())
+	got, err := r.List(t.Context())
 	if err != nil || encode(got) != encode(want) {
 		t.Errorf("the record has\n%s%v, want\n%s", encode(got), err, encode(want))
 	}
@@ -98,7 +98,7 @@ func TestFloodLeavesRoom(t *testing.T) {
 
 func TestDamagedRecordFailsClosed(t *testing.T) {
 	r := Record{Client: fake.NewClientset(configMap(ConfigMap, map[string]string{listKey: "client cp-4 - soon \"\"\n"}))}
-	_, _, listErr := r.List(t.Context())
+	_, listErr := r.List(t.Context())
 	for _, err := range []error{listErr, r.Add(t.Context())} {
 		if err == nil || !strings.Contains(err.Error(), editCommand) {
 			t.Errorf("%v, want an error with a remedy", err)
@@ -106,8 +106,8 @@ func TestDamagedRecordFailsClosed(t *testing.T) {
 	}
 }
 
-// TestEarlierApprover: the traces count before an approver has begun to record, and outlive their objects afterwards.
-func TestEarlierApprover(t *testing.T) {
+// TestTraces: the traces count before an approver has begun to record, and outlive their objects afterwards.
+func TestTraces(t *testing.T) {
 	node := func(name string, labels map[string]string) *corev1.Node {
 		return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}}
 	}
@@ -116,9 +116,9 @@ func TestEarlierApprover(t *testing.T) {
 	r := Record{Client: client, Lifetime: DefaultLifetime, ControlPlanes: []string{"cp-2"}}
 	check := func() {
 		t.Helper()
-		got, complete, err := r.List(t.Context())
-		if err != nil || complete || len(got) != 2 || got[0].Name != "cp-5" || got[1].Address.String() != "10.0.0.14" {
-			t.Errorf("complete %v, %v:\n%s", complete, err, encode(got))
+		got, err := r.List(t.Context())
+		if err != nil || len(got) != 2 || got[0].Name != "cp-5" || got[1].Address.String() != "10.0.0.14" {
+			t.Errorf("%v:\n%s", err, encode(got))
 		}
 	}
 	check()

@@ -17,11 +17,7 @@ import (
 // AddressMap is the ConfigMap in kube-system in which the approver keeps the address of each node that joined, by name.
 const AddressMap = "kubelet-approver"
 
-const (
-	nodeUser = "system:node:"
-	// requestRetention is how long Kubernetes keeps a request after it has signed it.
-	requestRetention = time.Hour
-)
+const nodeUser = "system:node:"
 
 // traces returns what the cluster still shows of certificates that nobody recorded: signed requests, workers' Nodes, and approved
 // addresses. The last two do not tell the end, so they count for a whole lifetime from now.

@@ -10,7 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// The annotations of a Node that hold its lease. They are upstream's, so that its tools and older nodes find them.
+// The annotations of a Node that hold its lease. They are upstream's, so that its tools find them.
 const (
 	ManagedAnnotation = "flannel.alpha.coreos.com/kube-subnet-manager"
 	BackendAnnotation = "flannel.alpha.coreos.com/backend-type"

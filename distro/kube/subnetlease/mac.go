@@ -23,8 +23,8 @@ func DeriveMAC(subnet netip.Prefix) MAC {
 	return MAC{0x0e, 0x53, a[0], a[1], a[2], a[3]}
 }
 
-// isDerived reports whether m belongs to a range in network. The prefix alone would match one in 16,384 random MACs of older nodes.
-// No older node has IPv6.
+// isDerived reports whether m belongs to a range in network. The prefix alone would match one in 16,384 random MACs. Nodes have
+// those until a takeover has replaced upstream's flannel. Slipway takes over no such cluster with IPv6.
 func (m MAC) isDerived(network netip.Prefix) bool {
 	if network.Addr().Is6() {
 		return true
@@ -33,7 +33,7 @@ func (m MAC) isDerived(network netip.Prefix) bool {
 	return network.Contains(address) && m == DeriveMAC(netip.PrefixFrom(address, 32))
 }
 
-// BackendData returns the value of [DataAnnotation] that announces m. An older flannel needs exactly this form.
+// BackendData returns the value of [DataAnnotation] that announces m. Upstream's flannel needs exactly this form.
 func (m MAC) BackendData() string { return fmt.Sprintf(`{"VNI":%d,"VtepMAC":"%s"}`, VNI, m) }
 
 // parseBackendData returns the unicast MAC that a value of [DataAnnotation] announces.

@@ -28,4 +28,4 @@ func reannounceRemedy(node string) string {
 }
 
 const sharedMACRemedy = "one of the two machines has copied the other's MAC and may be compromised; " +
-	"upgrade the cluster to a current bundle, whose flannel has MACs that cannot be taken"
+	"restart flannel, which announces MACs that cannot be taken: kubectl -n kube-system rollout restart daemonset flannel"

@@ -115,7 +115,7 @@ func parseLease(network, subnet netip.Prefix, c Claim) (Lease, error) {
 	return lease, nil
 }
 
-// resolveMACs gives each MAC one address: the incumbent if a lease names it, or else that of the oldest Node. Only the random MACs of an older
+// resolveMACs gives each MAC one address: the incumbent if a lease names it, or else that of the oldest Node. Only the random MACs of upstream's
 // flannel can be in conflict. leases are sorted by age, oldest first.
 func resolveMACs(leases []Lease, incumbents map[MAC]netip.Addr) (accepted []Lease, rejected []Rejection) {
 	holders := map[MAC]Lease{}

@@ -21,12 +21,8 @@ import (
 	"time"
 )
 
-// FormatVersion is the archive format that this program writes, and the newest that it reads. Archives in
-// unsignedFormat have no signature.
-const (
-	FormatVersion  = 2
-	unsignedFormat = 1
-)
+// FormatVersion is the only archive format that this program writes and reads.
+const FormatVersion = 2
 
 const (
 	manifestEntry  = "manifest.json"

@@ -72,6 +72,7 @@ func TestSoundSumAndWrongContents(t *testing.T) {
 	c := contents(t, recipient)
 	whole := bytesOf(t, write(t, c))
 	body := whole[:len(whole)-TrailerSize]
+	signatureAt, _ := entryAt(body, signatureEntry)
 	untilSpec := body[:bytes.Index(body, header(specEntry, int64(len(c.Spec))))]
 	for name, c := range map[string]struct {
 		body []byte
@@ -80,6 +81,8 @@ func TestSoundSumAndWrongContents(t *testing.T) {
 		"empty":          {nil, "holds no manifest.json"},
 		"another order":  {append(bytes.Clone(header(specEntry, 0)), body...), "where manifest.json belongs"},
 		"newer":          {bytes.Replace(body, []byte(`"format": 2`), []byte(`"format": 7`), 1), "it is in format 7"},
+		"older":          {bytes.Replace(body, []byte(`"format": 2`), []byte(`"format": 1`), 1), "it is in format 1"},
+		"no signature":   {append(bytes.Clone(body[:signatureAt]), body[len(untilSpec):]...), "where signature belongs"},
 		"unknown field":  {bytes.Replace(body, []byte(`"taken"`), []byte(`"tokan"`), 1), "tokan"},
 		"missing field":  {bytes.Replace(body, []byte(`"node": "cp-2"`), []byte(`"node": ""    `), 1), "says no node"},
 		"something more": {append(bytes.Clone(body), make([]byte, block)...), "does not end where"},

@@ -12,12 +12,9 @@ import (
 	"filippo.io/age"
 )
 
-// sealed is the plaintext of secrets.age. In unsigned archives, its checksums bind the keys to the manifest and to the
-// cluster file, so that decryption detects a replaced entry.
+// sealed is the plaintext of secrets.age.
 type sealed struct {
-	Manifest string            `json:"manifest,omitempty"` // sha256 of manifest.json, in hex
-	Spec     string            `json:"spec,omitempty"`     // sha256 of cluster.hcl, in hex; "" in archives of before it was noted
-	Files    map[string][]byte `json:"files"`              // by their paths on a control plane
+	Files map[string][]byte `json:"files"` // by their paths on a control plane
 }
 
 func hexSum(text []byte) string {
@@ -70,9 +67,6 @@ func (a *Archive) DecryptKeys(identities ...Identity) (map[string][]byte, error)
 	var s sealed
 	if err := json.Unmarshal(text, &s); err != nil {
 		return nil, a.damaged("%s does not hold keys as slipway writes them", secretsEntry)
-	}
-	if a.manifest.Signer == nil && (s.Manifest != a.manifestSum || s.Spec != "" && s.Spec != hexSum(a.spec)) {
-		return nil, a.damaged("%s is of another archive than the rest: somebody put them together", secretsEntry)
 	}
 	return s.Files, nil
 }

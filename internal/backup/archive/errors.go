@@ -43,8 +43,8 @@ func tooLargeError(path string, size, limit int64) error {
 var errFormat = errors.New("unknown format")
 
 func formatError(format int) error {
-	return exit.Errorf(exit.Input, "it is in format %d, this program reads formats up to %d", format, FormatVersion).
-		WithRemedy("use the slipway that wrote it, or a newer one").WithKind(errFormat)
+	return exit.Errorf(exit.Input, "it is in format %d, and this slipway reads only format %d", format, FormatVersion).
+		WithRemedy("use the slipway that wrote it, or take another archive").WithKind(errFormat)
 }
 
 // wrongKeyError returns the error about an archive that none of the given identities opens.

@@ -22,9 +22,9 @@ type Manifest struct {
 	Etcd       Etcd      `json:"etcd"`
 	Snapshot   Snapshot  `json:"snapshot"`   // filled in by Create
 	Recipients []string  `json:"recipients"` // who can decrypt the keys; filled in by Create
-	Sums       Sums      `json:"sums,omitzero"`
+	Sums       Sums      `json:"sums"`
 	Keyring    Keyring   `json:"keyring,omitzero"`
-	Signer     []byte    `json:"signer,omitempty"` // public signing key in PKIX form; filled in by Create
+	Signer     []byte    `json:"signer"` // public signing key in PKIX form; filled in by Create
 }
 
 // Keyring says which keys a cluster had when an archive was taken. It is zero until a CA is extended or a key is rotated.
@@ -150,16 +150,13 @@ func decodeManifest(text []byte) (m Manifest, err error) {
 	if err := json.Unmarshal(text, &is); err != nil {
 		return m, fmt.Errorf("%s: %w", manifestEntry, err)
 	}
-	if is.Format != FormatVersion && is.Format != unsignedFormat {
+	if is.Format != FormatVersion {
 		return m, formatError(is.Format)
 	}
 	in := json.NewDecoder(bytes.NewReader(text))
 	in.DisallowUnknownFields()
 	if err := in.Decode(&m); err != nil {
 		return m, fmt.Errorf("%s: %w", manifestEntry, err)
-	}
-	if signed := m.Signer != nil && m.Sums != (Sums{}); signed != (m.Format != unsignedFormat) {
-		return m, fmt.Errorf("%s is of format %d, and says otherwise who signed what", manifestEntry, m.Format)
 	}
 	if m.Snapshot.Size < 1 || m.Snapshot.Size > maxSnapshot {
 		return m, fmt.Errorf("%s says that the snapshot has %d bytes, expected 1 to %d",

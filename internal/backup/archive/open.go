@@ -25,16 +25,15 @@ const (
 
 // Archive is an open archive whose checksum has been verified. It is safe for concurrent use.
 type Archive struct {
-	path        string
-	file        io.ReaderAt
-	size        int64
-	sum         string // of all bytes before the tail
-	close       func() error
-	manifest    Manifest
-	manifestSum string
-	spec        []byte
-	sealed      []byte
-	snapshot    *io.SectionReader // compressed
+	path     string
+	file     io.ReaderAt
+	size     int64
+	sum      string // of all bytes before the tail
+	close    func() error
+	manifest Manifest
+	spec     []byte
+	sealed   []byte
+	snapshot *io.SectionReader // compressed
 }
 
 // Open opens the archive at path, and reads the whole file to verify its checksum. It returns a [*DamagedError] if the
@@ -96,7 +95,7 @@ func read(path string, file io.ReaderAt, size int64) (*Archive, error) {
 	if a.sealed, err = a.entry(files, secretsEntry, maxSecrets); err != nil {
 		return nil, err
 	}
-	if is := (Sums{Spec: hexSum(a.spec), Secrets: hexSum(a.sealed)}); m.Signer != nil && is != m.Sums {
+	if is := (Sums{Spec: hexSum(a.spec), Secrets: hexSum(a.sealed)}); is != m.Sums {
 		return nil, a.damaged("%s or %s is not the one that its manifest tells of: somebody exchanged it",
 			specEntry, secretsEntry)
 	}
@@ -123,8 +122,7 @@ func (a *Archive) head(files *tar.Reader) (m Manifest, err error) {
 		}
 		return m, a.damaged("%v", err)
 	}
-	a.manifestSum = hexSum(text)
-	if err := a.checkSize(m); err != nil || m.Signer == nil {
+	if err := a.checkSize(m); err != nil {
 		return m, err
 	}
 	signature, err := a.entry(files, signatureEntry, maxSignature)

@@ -14,14 +14,9 @@ import (
 // maxSignature limits the size of a signature, in bytes.
 const maxSignature = 2 * block
 
-// SignedBy returns the hash of the public key that signed the archive, in the form of pki.Set.CAHash, or "" if the
-// archive is unsigned. The key comes from the archive itself, so the caller must compare the hash with a trusted one.
-func (m Manifest) SignedBy() string {
-	if len(m.Signer) == 0 {
-		return ""
-	}
-	return "sha256:" + hexSum(m.Signer)
-}
+// SignedBy returns the hash of the public key that signed the archive, in the form of pki.Set.CAHash. The key comes from
+// the archive itself, so the caller must compare the hash with a trusted one.
+func (m Manifest) SignedBy() string { return "sha256:" + hexSum(m.Signer) }
 
 // sign signs manifest.json with the CA key. A certificate begins with 0x30 and a manifest with a brace, so a signature
 // of one is never valid for the other.

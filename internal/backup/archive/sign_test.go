@@ -122,26 +122,3 @@ func TestForged(t *testing.T) {
 		t.Error("two keys have one hash")
 	}
 }
-
-// TestUnsigned: archives of before they were signed open as ever, and say that nobody signed them. Parts of two are noticed by whoever can open the keys.
-func TestUnsigned(t *testing.T) {
-	path := filepath.Join("testdata", "format-1.slipway")
-	keys, err := ReadIdentities(filepath.Join("testdata", "format-1.key"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	a := open(t, path)
-	if m, _, err := glance(bytesOf(t, path)); err != nil || m.SignedBy() != "" || a.Manifest().SignedBy() != "" {
-		t.Errorf("%+v, %v", m, err)
-	}
-	if secrets, err := a.DecryptKeys(keys...); err != nil || len(secrets) != 2 {
-		t.Errorf("%d, %v", len(secrets), err)
-	}
-	a.spec = append(a.spec, '\n')
-	if _, err := a.DecryptKeys(keys...); err == nil || !strings.Contains(err.Error(), "another archive") {
-		t.Errorf("got %v", err)
-	}
-	if _, err := forged(t, path, func(body []byte) []byte { return bytes.Replace(body, []byte(`"format": 1`), []byte(`"format": 2`), 1) }); err == nil {
-		t.Error("it passes for one of the format that is signed")
-	}
-}

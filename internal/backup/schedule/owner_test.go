@@ -9,7 +9,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/slipway/slipway/internal/backup/archive/archivetest"
 	"github.com/slipway/slipway/internal/backup/store"
 )
 
@@ -31,14 +30,8 @@ func TestOnlyWhatItHasWrittenGoes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	unsigned, err := os.ReadFile(archivetest.Unsigned(t, at("own-5"), func(m map[string]any) { m["taken"] = "2026-01-01T09:00:00Z" }))
-	if err != nil {
+	if err := os.WriteFile(at("same-5"), same, 0o600); err != nil {
 		t.Fatal(err)
-	}
-	for name, content := range map[string][]byte{"same-5": same, "unsigned-9": unsigned} {
-		if err := os.WriteFile(at(name), content, 0o600); err != nil {
-			t.Fatal(err)
-		}
 	}
 	owner := ours()
 	for _, c := range []struct {

@@ -33,7 +33,7 @@ func (r *run) openKeys(context.Context) error {
 	}
 	// An archive's own keys name its signer as their CA. A machine's keys may be newer.
 	r.signer = set.CAStatuses()[m.SignedBy()]
-	if by := m.SignedBy(); by != "" && by != set.CAHash() && (!r.report.UsedLocalKeys || r.signer == pki.CAUnknown) {
+	if m.SignedBy() != set.CAHash() && (!r.report.UsedLocalKeys || r.signer == pki.CAUnknown) {
 		return fmt.Errorf("archive %s: %s are of another cluster than the authority that signed it, or somebody made it up", r.Path, whose)
 	}
 	if r.report.UsedLocalKeys && r.CAHash == "" {
@@ -57,8 +57,6 @@ func (r *run) openKeys(context.Context) error {
 func (r *run) checkSigner(context.Context) error {
 	began, by := time.Now(), r.report.Manifest.SignedBy()
 	switch {
-	case by == "":
-		r.recordUnverified("who made it: it bears no signature, so it could be forged")
 	case r.CAHash == "":
 		r.recordUnverified("who made it: it is signed, and no hash of your cluster's authority was given to compare the signer with")
 	case r.CAHash != by:

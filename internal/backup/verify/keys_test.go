@@ -179,22 +179,17 @@ func TestWhoMadeIt(t *testing.T) {
 	}
 	defer a.Close()
 	signed := a.Manifest()
-	unsigned := signed
-	unsigned.Signer = nil
 	for name, c := range map[string]struct {
 		how         Options
-		manifest    archive.Manifest
 		open, fails string
 	}{
-		"the machine knows":   {how: Options{Keys: files}, manifest: signed},
-		"people know":         {how: Options{CAHash: signed.SignedBy()}, manifest: signed},
-		"nobody knows":        {manifest: signed, open: "no hash of your cluster's authority"},
-		"another's":           {how: Options{CAHash: "sha256:00"}, manifest: signed, fails: "signed by another authority"},
-		"nobody has signed":   {how: Options{CAHash: signed.SignedBy()}, manifest: unsigned, open: "it bears no signature"},
-		"nor for the machine": {how: Options{Keys: files}, manifest: unsigned, open: "it bears no signature"},
+		"the machine knows": {how: Options{Keys: files}},
+		"people know":       {how: Options{CAHash: signed.SignedBy()}},
+		"nobody knows":      {open: "no hash of your cluster's authority"},
+		"another's":         {how: Options{CAHash: "sha256:00"}, fails: "signed by another authority"},
 	} {
 		c.how.Path, c.how.Sink = path, event.Discard
-		r := &run{Options: c.how, archive: a, report: &Report{Manifest: c.manifest}}
+		r := &run{Options: c.how, archive: a, report: &Report{Manifest: signed}}
 		if err := r.openKeys(t.Context()); err != nil {
 			t.Fatal(err)
 		}

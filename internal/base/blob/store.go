@@ -57,10 +57,8 @@ func (s Store) Missing(digests []string) ([]string, error) {
 			continue
 		}
 		seen[d] = true
-		info, err := os.Stat(path)
-		switch {
-		// An earlier Slipway did not sync blobs: after a power loss one may be there and empty.
-		case errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0:
+		switch _, err := os.Stat(path); {
+		case errors.Is(err, fs.ErrNotExist):
 			missing = append(missing, d)
 		case err != nil:
 			return nil, fmt.Errorf("look for blob %s: %w", d, err)

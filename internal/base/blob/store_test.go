@@ -187,21 +187,3 @@ func TestOpenRemovesACorruptBlob(t *testing.T) {
 		t.Errorf("missing after: %v, %v", missing, err)
 	}
 }
-
-func TestAnEmptyBlobIsMissing(t *testing.T) {
-	s := Store{Dir: t.TempDir()}
-	d, _ := entry(t, "one")
-	path, err := s.path(d)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if missing, err := s.Missing([]string{d}); err != nil || !cmp.Equal(missing, []string{d}) {
-		t.Errorf("missing: %v, %v", missing, err)
-	}
-}

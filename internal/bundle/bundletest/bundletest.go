@@ -49,7 +49,7 @@ func Write(t testing.TB, path, kubernetes string, contents ...string) {
 // WriteProgram is like [Write], but takes the program's name.
 func WriteProgram(t testing.TB, path, kubernetes, program string, contents ...string) {
 	t.Helper()
-	m := bundle.Manifest{Format: bundle.FormatVersion, Kubernetes: kubernetes, Arch: "amd64", Versions: map[string]string{program: "1.0", bundle.CloudController: kubernetes, bundle.PolicyPlugin: "1.0.0"}}
+	m := bundle.Manifest{Format: bundle.FormatVersion, Kubernetes: kubernetes, Arch: "amd64", Versions: map[string]string{program: "1.0"}}
 	for _, c := range contents {
 		m.Binaries = append(m.Binaries, bundle.Binary{
 			Name: program, Roles: []string{"control-plane", "worker", "load-balancer"}, Size: int64(len(c)),

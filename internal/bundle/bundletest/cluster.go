@@ -15,12 +15,7 @@ import (
 // is the architecture. edits change the manifest before it is written.
 func WriteCluster(t testing.TB, path, kubernetes, arch string, edits ...func(*bundle.Manifest)) {
 	t.Helper()
-	m := bundle.Manifest{
-		Format: bundle.FormatVersion, Kubernetes: kubernetes, Arch: arch,
-		Versions: map[string]string{
-			bundle.CloudController: kubernetes, bundle.NodeSummary: kubernetes, bundle.PolicyPlugin: "1.0.0", bundle.FlannelIPv6: "1.0.0",
-		},
-	}
+	m := bundle.Manifest{Format: bundle.FormatVersion, Kubernetes: kubernetes, Arch: arch, Versions: map[string]string{"kube": kubernetes}}
 	blobs := map[string][]byte{}
 	add := func(name string) (version string, blob node.Blob) {
 		version = "1.0.0"

@@ -22,8 +22,7 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeflags"
 )
 
-// ErrUnavailable means that the bundle's program could not check anything: the bundle is older than that check, or the
-// program does not run on this computer.
+// ErrUnavailable means that the bundle's program could not check anything, because it does not run on this computer.
 var ErrUnavailable = errors.New("the values in config could not be checked")
 
 // checkTimeout limits one run of the program, which needs a fraction of a second.
@@ -118,8 +117,6 @@ func run(ctx context.Context, program string, text []byte) ([]string, error) {
 		return nil, ctx.Err()
 	case cmd.ProcessState.ExitCode() == 1 && len(out) > 0:
 		return strings.Split(strings.TrimSpace(string(out)), "\n"), nil
-	case cmd.ProcessState.ExitCode() == 2:
-		return nil, fmt.Errorf("%w: the bundle is older than this slipway", ErrUnavailable)
 	}
 	return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
 }

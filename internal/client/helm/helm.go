@@ -46,10 +46,6 @@ func Find(ctx context.Context, bundles *bundle.Set) (Program, error) {
 		p.Path, err = exec.LookPath(p.Path)
 		return p, err
 	}
-	if m := b.Manifest(); m.Versions[bundle.Helm] == "" {
-		return p, exit.New(exit.Input, fmt.Sprintf("charts need Helm, and bundle %s is older than that", b.Path()),
-			"use a bundle of this release, or make one: slipway bundle build --kubernetes "+m.Kubernetes)
-	}
 	p.Path, err = b.Unpack(bundle.Helm, bundle.Helm)
 	return p, err
 }

@@ -25,7 +25,7 @@ import (
 )
 
 // syncedLabel marks a snapshot whose files, and those of its parents, have reached the disk. A snapshot without it was
-// unpacked by an earlier Slipway or by another program, and a power cut may have left its files empty.
+// unpacked by another program, and a power cut may have left its files empty.
 const syncedLabel = "slipway.dev/synced"
 
 // Verify compares the unpacked files of an image with its layers in containerd's store, repairs those that differ, and

@@ -32,12 +32,6 @@ func Diff(ctx context.Context, m machine.Machine, s node.State) ([]node.Change, 
 	if err != nil {
 		return nil, err
 	}
-	if inv.Cluster != "" && inv.ClusterName == "" && s.ClusterName != "" {
-		changes = append(changes, node.Change{
-			ID: node.KindFile.ID(node.InventoryFile), Action: node.Update,
-			Reason: "gets the cluster's name and a new format, which older releases of Slipway refuse",
-		})
-	}
 	unfinished, err := unfinished(m, s)
 	return append(unfinished, changes...), err
 }

@@ -31,14 +31,14 @@ func State(m machine.Machine, inv *inventory.Inventory) (node.EtcdDataState, err
 		}
 	}
 	ours := func(mark string) bool { return slices.Contains(made, mark) }
-	started := func(mark string) bool { // the etcd of earlier releases makes no record of its start
+	started := func(mark string) bool { // restored data, and that of kubeadm, is in use before etcd records its start
 		return ours(mark) && (m.Exists(layout.EtcdMember+"/"+mark+layout.EtcdStarted) ||
 			etcd.IsUsed(m.Path(layout.EtcdMember, "snap", "db")))
 	}
 	switch there := HasLog(m); {
 	case there && len(made) > 0 && len(marks) > 0 && !slices.ContainsFunc(marks, ours):
 		return node.EtcdDataForeign, nil
-	case there: // without any mark it is older than marks are
+	case there: // data without any mark is kubeadm's
 		return node.EtcdDataPresent, nil
 	case slices.ContainsFunc(marks, started): // only the log is lost
 		return node.EtcdDataMissing, nil

@@ -15,9 +15,6 @@ const (
 	Used   = "used"   // a directory with content, or a file
 )
 
-// misspelledAbsent is what some versions stored for [Absent]. [Read] corrects it.
-const misspelledAbsent = "Absent"
-
 // clusterPaths backs [ClusterPaths].
 var clusterPaths = [...]string{
 	"/etc/kubernetes",

@@ -16,9 +16,7 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// inventoryVersion is the format version that this binary writes. It reads older ones. Version 2 added etcd's marker
-// and stored operations, version 3 the record of what was applied, and version 4 the keyring. Older programs must refuse
-// such a machine.
+// inventoryVersion is the only format version that this binary writes and reads.
 const inventoryVersion = 4
 
 // Inventory is the machine's list of the resources that Slipway manages, with their former state and cached digests. A
@@ -55,8 +53,8 @@ type Entry struct {
 
 func inventoryPath(m machine.Machine) string { return m.Path(node.InventoryFile) }
 
-// Read returns the machine's inventory, or an empty one if there is no file. It fails if the file is damaged or has a
-// newer format.
+// Read returns the machine's inventory, or an empty one if there is no file. It fails if the file is damaged or has
+// another version.
 func Read(m machine.Machine) (*Inventory, error) {
 	path := inventoryPath(m)
 	b, err := os.ReadFile(path)
@@ -70,16 +68,9 @@ func Read(m machine.Machine) (*Inventory, error) {
 	if err := json.Unmarshal(b, inv); err != nil {
 		return nil, fmt.Errorf("%s is damaged: %w; restore it, or remove it to have everything found there taken for Slipway's own", path, err)
 	}
-	if inv.Version > inventoryVersion {
-		return nil, fmt.Errorf("%s has version %d, this slipway knows %d: use the newer slipway that wrote it", path,
+	if inv.Version != inventoryVersion {
+		return nil, fmt.Errorf("%s has version %d, and this slipway reads only version %d: use the slipway that wrote it", path,
 			inv.Version, inventoryVersion)
-	}
-	if inv.Found != nil {
-		for path, state := range inv.Found.Places {
-			if state == misspelledAbsent {
-				inv.Found.Places[path] = Absent
-			}
-		}
 	}
 	return inv, nil
 }

@@ -1,7 +1,9 @@
 package inventory
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/slipway/slipway/internal/node"
@@ -30,15 +32,25 @@ func TestSparedStays(t *testing.T) {
 
 // TestReadPathStates checks the spellings that machines have stored. They are literals, so that no rename changes them.
 func TestReadPathStates(t *testing.T) {
-	for stored, want := range map[string]string{"absent": Absent, "Absent": Absent, "empty": Empty, "used": Used} {
+	for stored, want := range map[string]string{"absent": Absent, "empty": Empty, "used": Used} {
 		m := nodetest.New(t)
-		nodetest.Write(t, m, node.InventoryFile, `{"version": 3, "found": {"places": {"/etc/cni": "`+stored+`"}}}`)
+		nodetest.Write(t, m, node.InventoryFile, `{"version": 4, "found": {"places": {"/etc/cni": "`+stored+`"}}}`)
 		inv, err := Read(m)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if got := inv.Found.Places["/etc/cni"]; got != want {
 			t.Errorf("%q is read as %q, want %q", stored, got, want)
+		}
+	}
+}
+
+func TestOtherVersionsAreRefused(t *testing.T) {
+	for _, version := range []int{inventoryVersion - 1, inventoryVersion + 1} {
+		m := nodetest.New(t)
+		nodetest.Write(t, m, node.InventoryFile, fmt.Sprintf(`{"version": %d}`, version))
+		if _, err := Read(m); err == nil || !strings.Contains(err.Error(), "use the slipway that wrote it") {
+			t.Errorf("version %d: %v", version, err)
 		}
 	}
 }

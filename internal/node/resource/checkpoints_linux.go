@@ -17,10 +17,8 @@ func (u unit) staleCheckpoints(p *Pass) []string {
 	if e == nil {
 		return nil
 	}
-	// A revert may return to a state of an earlier release, which names no checkpoints.
-	all := slices.AppendSeq(slices.Collect(maps.Keys(u.Checkpoints)), maps.Keys(e.Checkpoints))
-	slices.Sort(all)
-	return slices.DeleteFunc(slices.Compact(all), func(path string) bool { return e.Checkpoints[path] == u.Checkpoints[path] })
+	all := slices.Sorted(maps.Keys(u.Checkpoints))
+	return slices.DeleteFunc(all, func(path string) bool { return e.Checkpoints[path] == u.Checkpoints[path] })
 }
 
 // claimCheckpoints records the checkpoints that another tool's unit has left. A takeover keeps the settings, so it also

@@ -36,7 +36,7 @@ func (f file) makeOnce(p *Pass) error {
 	return inventory.Write(p.Machine, p.Inventory)
 }
 
-// checkMayCreate returns nil if the marker f may be created. Data without any marker predates markers, and counts as
+// checkMayCreate returns nil if the marker f may be created. Data without any marker, such as kubeadm's, counts as
 // this machine's.
 func (p *Pass) checkMayCreate(f *node.File) error {
 	marks, err := etcddata.Markers(p.Machine, layout.EtcdMember)

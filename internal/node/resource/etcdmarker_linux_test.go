@@ -44,7 +44,7 @@ func TestMissingDataIsNotBegunAgain(t *testing.T) {
 		}
 		data(node.EtcdDataMissing)
 	}
-	if err := os.Remove(m.Path(mark + layout.EtcdStarted)); err != nil { // as under an earlier release
+	if err := os.Remove(m.Path(mark + layout.EtcdStarted)); err != nil { // as with kubeadm's etcd
 		t.Fatal(err)
 	}
 	for applied, want := range []node.EtcdDataState{node.NoEtcdData, node.EtcdDataMissing} {
@@ -84,7 +84,7 @@ func TestMissingDataIsNotBegunAgain(t *testing.T) {
 	write(filepath.Join(aside, filepath.Base(mark)))
 	data(node.EtcdDataAside)
 
-	// Data comes back that has another's mark, and then none, as it was before there were marks.
+	// Data comes back that has another's mark, and then none, like kubeadm's.
 	write(m.Path(layout.EtcdWAL, "0.wal"))
 	write(m.Path(layout.EtcdMark + "fedcba9876543210"))
 	data(node.EtcdDataForeign)

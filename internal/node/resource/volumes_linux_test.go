@@ -79,7 +79,6 @@ func TestVolumesOnTheSystemDisk(t *testing.T) {
 	}
 	m := nodetest.NewWithMounts(t)
 	nodetest.Write(t, m, "/etc/fstab", "/dev/b /data xfs noauto\n/dev/c /dat xfs defaults\n/dev/d none swap sw\n")
-	convergetest.Converge(t, m, nodetest.State(nodetest.Dir(volumes))) // as an older release has left it
 	applyVolumes(t, m, "")
 	if err := os.RemoveAll(m.Path(volumes)); err != nil {
 		t.Fatal(err)
