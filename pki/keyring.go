@@ -142,7 +142,7 @@ func (s *Set) Keyring() Secret {
 // text.
 func FromKeyring(text []byte) (*Set, error) {
 	var file keyringFile
-	if json.Unmarshal(text, &file) != nil || len(file.Ancestors) == 0 {
+	if json.Unmarshal(text, &file) != nil || file.Format == keyringFormat && len(file.Ancestors) == 0 {
 		return nil, errors.New("the keyring is damaged")
 	}
 	if file.Format != keyringFormat {

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"reflect"
 	"strings"
 	"testing"
@@ -296,6 +297,15 @@ func TestAccessListFollowsTheCA(t *testing.T) {
 		}
 		if _, denied := next.Access.FindDenial("alice"); len(next.Access.Grants) > 0 || !denied {
 			t.Errorf("after phase %d, the list is %+v", i+1, next.Access)
+		}
+	}
+}
+
+func TestKeyringsOfOtherFormatsAreRefused(t *testing.T) {
+	for _, format := range []int{keyringFormat - 1, keyringFormat + 1} {
+		_, err := FromKeyring(fmt.Appendf(nil, `{"format": %d}`, format))
+		if err == nil || !strings.Contains(err.Error(), "use the slipway that wrote it") {
+			t.Errorf("format %d: %v", format, err)
 		}
 	}
 }

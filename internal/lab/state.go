@@ -14,7 +14,7 @@ import (
 	"github.com/gofrs/flock"
 )
 
-// stateVersion changes when an older Slipway could not take down a newer one's lab.
+// stateVersion is the only version of a lab's state that this program writes and reads.
 const stateVersion = 1
 
 // The files of a lab's folder that outlive all others while it is taken down.

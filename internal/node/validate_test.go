@@ -22,3 +22,11 @@ func TestValidateTellsAllThatIsWrong(t *testing.T) {
 		}
 	}
 }
+
+func TestStatesOfOtherVersionsAreRefused(t *testing.T) {
+	for _, version := range []int{node.StateVersion - 1, node.StateVersion + 1} {
+		if err := (node.State{Version: version}).Validate(); err == nil || !strings.Contains(err.Error(), "use the slipway that wrote it") {
+			t.Errorf("version %d: %v", version, err)
+		}
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // Token describes a bootstrap token, without its secret.
@@ -52,6 +53,11 @@ func CreateToken(ctx context.Context, f *fleet.Fleet, o TicketOptions) (Ticket, 
 	}
 	if err := client.Apply(ctx, objects); err != nil {
 		return Ticket{}, fmt.Errorf("open the cluster for joining: %w", err)
+	}
+	if s.Open && s.UpToDate { // this writes the approver's settings again, which repairs damaged ones
+		if err := declaration.Change(ctx, client.Typed, func(*config.Cluster) error { return nil }); err != nil {
+			return Ticket{}, err
+		}
 	}
 	t := Ticket{Endpoint: in.Endpoint(), CAHash: f.Certs.CAHash(), TrustedBundles: f.TrustedBundles}
 	if o.Lifetime > 0 {

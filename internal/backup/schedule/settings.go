@@ -51,14 +51,15 @@ func ReadSettings(path string) (s Settings, err error) {
 	if err != nil {
 		return s, err
 	}
+	var header struct{ Version int } // another version may have other fields
+	if json.Unmarshal(text, &header) == nil && header.Version != SettingsVersion {
+		return s, fmt.Errorf("%s is of version %d, this program reads %d: apply the cluster's file again",
+			path, header.Version, SettingsVersion)
+	}
 	in := json.NewDecoder(bytes.NewReader(text))
 	in.DisallowUnknownFields()
 	if err := in.Decode(&s); err != nil {
 		return s, fmt.Errorf("%s: %w", path, err)
-	}
-	if s.Version != SettingsVersion {
-		return s, fmt.Errorf("%s is of version %d, this program reads %d: apply the cluster's file again",
-			path, s.Version, SettingsVersion)
 	}
 	return s, nil
 }

@@ -64,13 +64,14 @@ func Read(m machine.Machine) (*Inventory, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read inventory: %w", err)
 	}
+	var header struct{ Version int } // another version may have other fields
+	if json.Unmarshal(b, &header) == nil && header.Version != inventoryVersion {
+		return nil, fmt.Errorf("%s has version %d, and this slipway reads only version %d: use the slipway that wrote it", path,
+			header.Version, inventoryVersion)
+	}
 	inv := new(Inventory)
 	if err := json.Unmarshal(b, inv); err != nil {
 		return nil, fmt.Errorf("%s is damaged: %w; restore it, or remove it to have everything found there taken for Slipway's own", path, err)
-	}
-	if inv.Version != inventoryVersion {
-		return nil, fmt.Errorf("%s has version %d, and this slipway reads only version %d: use the slipway that wrote it", path,
-			inv.Version, inventoryVersion)
 	}
 	return inv, nil
 }

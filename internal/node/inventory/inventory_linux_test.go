@@ -48,7 +48,7 @@ func TestReadPathStates(t *testing.T) {
 func TestOtherVersionsAreRefused(t *testing.T) {
 	for _, version := range []int{inventoryVersion - 1, inventoryVersion + 1} {
 		m := nodetest.New(t)
-		nodetest.Write(t, m, node.InventoryFile, fmt.Sprintf(`{"version": %d}`, version))
+		nodetest.Write(t, m, node.InventoryFile, fmt.Sprintf(`{"version": %d, "entries": {}}`, version))
 		if _, err := Read(m); err == nil || !strings.Contains(err.Error(), "use the slipway that wrote it") {
 			t.Errorf("version %d: %v", version, err)
 		}
