@@ -72,7 +72,7 @@ func strongCiphers() []string {
 func (in *Input) apiserverCommand(n config.Node) []string {
 	c := in.Cluster
 	plugins := "NodeRestriction"
-	if c.Network.DenyExternalIPs {
+	if !c.Network.ExternalIPs {
 		plugins += "," + DenyExternalIPsPlugin
 	}
 	var chosen []string

@@ -39,7 +39,7 @@ func TestKubeletOverlay(t *testing.T) {
 		"shutdown by priority": {overlay: "{shutdownGracePeriodByPodPriority: [{priority: 0}]}", want: "{shutdownGracePeriod: 0s}"},
 	} {
 		in := load(t, "vip")
-		in.Cluster.Kubelet = config.Kubelet{Overlays: overlayOf(t, test.overlay), ReserveByDefault: test.reserve}
+		in.Cluster.Kubelet = config.Kubelet{Overlays: overlayOf(t, test.overlay), NoReserve: !test.reserve}
 		in.Facts["w-1"] = node.Facts{CPUs: 8, MemoryBytes: 32<<30 - 700<<20}
 		var got, want map[string]any
 		if err := errors.Join(yaml.Unmarshal(in.file(t, "w-1", layout.KubeletConfig), &got), yaml.Unmarshal([]byte(test.want), &want)); err != nil {

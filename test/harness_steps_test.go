@@ -22,9 +22,6 @@ func (c *cluster) recordSteps(cmd *exec.Cmd) (check func()) {
 	if !slices.Contains([]string{"apply", "rollback", "restore", "destroy"}, cmd.Args[1]) || slices.Contains(cmd.Args, "--log") {
 		return func() {}
 	}
-	if cmd.Path != filepath.Join(sourceTree(c.t), "bin", "slipway") { // an earlier release may report no steps
-		return func() {}
-	}
 	path := filepath.Join(c.t.TempDir(), "events.log")
 	cmd.Env = append(cmd.Environ(), "SLIPWAY_LOG="+path)
 	return func() {

@@ -18,13 +18,10 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
-// lastRelease is the commit that TestEarlierRelease starts from, unless EARLIER_COMMIT names another commit or a tag.
-const lastRelease = "f7a86e8c"
-
-// TestEarlierRelease lets an earlier Slipway make a cluster and an archive. This program then takes the cluster on, restores the
+// TestEarlierRelease lets the last release make a cluster and an archive. This program then takes the cluster on, restores the
 // archive, upgrades to its own bundles, and destroys the cluster. KUBERNETES chooses the version to start with.
 func TestEarlierRelease(t *testing.T) {
-	tree := earlierTree(t, cmp.Or(os.Getenv("EARLIER_COMMIT"), lastRelease), os.Getenv("KUBERNETES"))
+	tree := buildRelease(t, lastRelease(t), os.Getenv("KUBERNETES"))
 	version := cmp.Or(os.Getenv("KUBERNETES"), builtVersion(t, tree))
 	t.Setenv("KUBERNETES", version)
 	c := newCluster(t, "earlier", "10.55.0", "cp-1=11", "cp-2=12", "cp-3=13", "w-1=21")
@@ -126,16 +123,27 @@ func (c *cluster) applyKeepsQuorum(file string) {
 	}
 }
 
-// earlierTree returns a source tree of that commit, with its program and a bundle: of that version, or of its default for "".
-// It builds the tree, unless EARLIER_TREE names one.
-func earlierTree(t *testing.T, commit, version string) string {
-	if tree := os.Getenv("EARLIER_TREE"); tree != "" {
-		return tree
+// lastRelease returns the highest release tag before this commit. It skips the test if there is none.
+func lastRelease(t *testing.T) string {
+	out, err := exec.Command("git", "tag", "--list", "v[0-9]*", "--merged=HEAD", "--no-contains=HEAD", "--sort=-version:refname").Output()
+	if err != nil {
+		t.Fatalf("list the tags: %v", err)
 	}
+	for tag := range strings.FieldsSeq(string(out)) {
+		if !strings.Contains(tag, "-") { // not a pre-release
+			return tag
+		}
+	}
+	t.Skip("there is no earlier release: this test waits for the first tag, such as v1.0.0")
+	return ""
+}
+
+// buildRelease returns a source tree of that tag, with its program and a bundle: of that version, or of its default for "".
+func buildRelease(t *testing.T, tag, version string) string {
 	tree := t.TempDir()
 	const script = `git -C .. archive "$1" | tar -x -C "$2" && MAKEFLAGS= make -C "$2" bundle ${3:+KUBERNETES=$3}`
-	if out, err := exec.Command("sh", "-c", script, "build", commit, tree, version).CombinedOutput(); err != nil {
-		t.Fatalf("build commit %s: %v\n%s", commit, err, out)
+	if out, err := exec.Command("sh", "-c", script, "build", tag, tree, version).CombinedOutput(); err != nil {
+		t.Fatalf("build release %s: %v\n%s", tag, err, out)
 	}
 	return tree
 }
@@ -144,7 +152,7 @@ func earlierTree(t *testing.T, commit, version string) string {
 func builtVersion(t *testing.T, tree string) string {
 	bundles, err := filepath.Glob(bundlePath(tree, "*"))
 	if err != nil || len(bundles) == 0 {
-		t.Fatalf("%s has no bundle (%v): run make bundle there", tree, err)
+		t.Fatalf("%s has no bundle (%v)", tree, err)
 	}
 	return strings.Split(filepath.Base(bundles[len(bundles)-1]), "-")[1]
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/plan"
@@ -18,7 +17,7 @@ func (byHand) command() string { return "init" }
 
 func (byHand) recallVersion(context.Context, *fleet.Fleet, bool) error { return nil }
 
-func (byHand) trustsSavedNodes(*record.Log) bool { return true }
+func (byHand) recall(context.Context, *Apply) error { return nil }
 
 func (byHand) guardEmpty(*fleet.Fleet, bool) error { return nil }
 

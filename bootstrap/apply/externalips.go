@@ -39,7 +39,7 @@ func externalIPWarnings(c *config.Cluster, used []kube.ExternalIP) (warnings []s
 		declared := slices.ContainsFunc(c.Nodes, func(n config.Node) bool { return n.Address == u.Address })
 		if u.OfNode || declared || slices.ContainsFunc(reserved, func(r netip.Prefix) bool { return r.Contains(u.Address) }) {
 			own = append(own, u.String())
-		} else if c.Network.DenyExternalIPs {
+		} else if !c.Network.ExternalIPs {
 			others = append(others, u.String())
 		}
 	}

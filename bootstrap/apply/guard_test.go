@@ -93,13 +93,6 @@ func TestGuardApplied(t *testing.T) {
 	if diff := cmp.Diff(want, fleettest.Objections(t, r.guardFile())); diff != "" {
 		t.Error(diff)
 	}
-	// Kept by a version that did not know of the domain.
-	if err := r.fleet.Dir.Put(journal.AppliedFile, journal.Applied{Kubernetes: versiontest.Previous(), Pods: "10.244.0.0/16", Services: "10.97.0.0/16"}); err != nil {
-		t.Fatal(err)
-	}
-	if err := r.guardFile(); err != nil {
-		t.Error(err)
-	}
 }
 
 // TestGuardShowsTheLine: the refusal comes although no machine can be reached, with the place in the user's file.

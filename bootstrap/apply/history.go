@@ -8,11 +8,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -83,11 +81,7 @@ func (a *Apply) compareOperators(p *plan.Plan) error {
 		p.Warnings = append(p.Warnings,
 			fmt.Sprintf("the apply with serial %d is unfinished: it is running, has failed, or was interrupted", p.Serial))
 	}
-	unknown, err := a.unknownRemovals(p)
-	if err != nil {
-		return err
-	}
-	h.reverts = slices.Concat(h.log.DescribeReverts(h.inputs, a.options.Rollback), unknown)
+	h.reverts = slices.Concat(h.log.DescribeReverts(h.inputs, a.options.Rollback), a.unknownRemovals(p))
 	if !p.Empty() || a.change != nil || len(a.options.Forget) > 0 || h.log.Unfinished() {
 		p.Reverts = h.reverts
 		p.Warnings = append(p.Warnings, h.reverts...)
@@ -108,18 +102,13 @@ func (a *Apply) compareOperators(p *plan.Plan) error {
 	return nil
 }
 
-// unknownRemovals returns a sentence if p removes what may be another operator's work from a cluster without a record:
-// nodes that were not applied from here, objects of manifests, or address pools.
-func (a *Apply) unknownRemovals(p *plan.Plan) ([]string, error) {
-	var recalled, removed []string
-	if _, err := a.fleet.Dir.Get(journal.RecalledFile, &recalled); err != nil || a.history.log.HasState() {
-		return nil, err
+// unknownRemovals returns a sentence if p deletes objects of manifests or address pools from a cluster without a record.
+// They may be another operator's work.
+func (a *Apply) unknownRemovals(p *plan.Plan) []string {
+	if a.history.log.HasState() {
+		return nil
 	}
-	for _, n := range p.Nodes {
-		if n.Removed && slices.Contains(recalled, n.Name) {
-			removed = append(removed, "node "+n.Name)
-		}
-	}
+	var removed []string
 	pools := slices.DeleteFunc(slices.Clone(p.Objects), func(o plan.Object) bool {
 		return !strings.Contains(o.ID, components.MetalLBNamespace)
 	})
@@ -128,7 +117,7 @@ func (a *Apply) unknownRemovals(p *plan.Plan) ([]string, error) {
 			removed = append(removed, o.ID)
 		}
 	}
-	return risk("The cluster has no record yet of who added these, and this file removes them", removed), nil
+	return risk("The cluster has no record of who added these, and this file removes them", removed)
 }
 
 // RevertError is the error about a plan that would undo the work of other operators without consent.
@@ -159,11 +148,8 @@ func (a *Apply) GuardReverts(p *plan.Plan) error {
 // beginRecord records the run before it changes a machine. It then reserves the names and addresses of the file, and
 // checks that no worker has got a certificate for one of them since the plan was made.
 func (a *Apply) beginRecord(ctx context.Context) error {
-	record, err := a.mayRecord()
-	if err != nil {
-		return err
-	}
-	if record {
+	// The first record ends the check of unknownRemovals, which sees no objects during an outage. So it is left to endRecord.
+	if a.down == nil || a.history.log.HasState() {
 		if err := a.history.log.Begin(ctx, a.command(), a.history.inputs); err != nil {
 			return err
 		}
@@ -173,21 +159,6 @@ func (a *Apply) beginRecord(ctx context.Context) error {
 		return err
 	}
 	return a.reuse.Recheck(ctx, a.fleet)
-}
-
-// mayRecord reports whether this run may write the record. The first record ends the check of unknownRemovals, which
-// cannot see the objects during an outage. So it waits for the API, unless this state directory is still creating the
-// cluster: such a cluster has no objects of other operators.
-func (a *Apply) mayRecord() (bool, error) {
-	if a.down == nil || a.history.log.HasState() {
-		return true, nil
-	}
-	if a.fleet.LocalNode != "" || a.removal.AppliedUnknown {
-		return false, nil
-	}
-	served, errServed := a.fleet.Dir.Get(journal.ServedFile, new(time.Time))
-	recalled, errRecalled := a.fleet.Dir.Get(journal.RecalledFile, new([]string))
-	return !served && !recalled, errors.Join(errServed, errRecalled)
 }
 
 // rollbackCommand is the name under which a rollback is recorded.
@@ -212,8 +183,13 @@ func (a *Apply) command() string {
 // endRecord records how the run has ended, and returns its error. After an interruption it writes nothing: the lock may
 // be lost.
 func (a *Apply) endRecord(ctx context.Context, failed error) error {
-	if !a.history.begun || ctx.Err() != nil {
+	switch {
+	case ctx.Err() != nil:
 		return failed
+	case a.history.begun:
+		return errors.Join(failed, a.history.log.End(ctx, failed == nil))
+	case failed == nil: // beginRecord has left the first record out, and the run has found nothing to delete
+		return a.history.log.Add(ctx, a.command(), a.history.inputs)
 	}
-	return errors.Join(failed, a.history.log.End(ctx, failed == nil))
+	return failed
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/plan"
@@ -16,8 +15,8 @@ type mode interface {
 	command() string
 	// recallVersion corrects the Kubernetes version in the state directory.
 	recallVersion(ctx context.Context, f *fleet.Fleet, recorded bool) error
-	// trustsSavedNodes reports whether the nodes in the state directory need no comparison with the cluster's.
-	trustsSavedNodes(log *record.Log) bool
+	// recall reads the settings and nodes from a running cluster that has no record.
+	recall(ctx context.Context, a *Apply) error
 	// guardEmpty refuses to create an empty cluster in place of one that has run.
 	guardEmpty(f *fleet.Fleet, takingOver bool) error
 	// compareMembers returns the changes of etcd's members.

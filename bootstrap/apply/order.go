@@ -56,8 +56,6 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 		a.members.RemoveDeadSteps(),
 		step.If(registered != nil, rejoinStep(f, registered)), // before a kubelet can register with its old pods
 		machines,
-		step.If(a.removal.AppliedUnknown,
-			step.New("recall", "the nodes that were applied are read from the cluster", a.recallLate)),
 		step.If(registered == nil, rejoinStep(f, nil)),
 		a.removal.Steps(a.guardRemoval),
 		forget,

@@ -7,7 +7,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/journal"
-	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/plan"
@@ -23,7 +22,7 @@ func (overSSH) recallVersion(ctx context.Context, f *fleet.Fleet, recorded bool)
 	return recallVersion(ctx, f, recorded)
 }
 
-func (overSSH) trustsSavedNodes(log *record.Log) bool { return log.HasState() }
+func (overSSH) recall(ctx context.Context, a *Apply) error { return a.recall(ctx) }
 
 func (overSSH) guardEmpty(f *fleet.Fleet, takingOver bool) error { return guardEmpty(f, takingOver) }
 

@@ -118,14 +118,10 @@ func (a *Apply) observe(ctx context.Context) (err error) {
 	if a.down = rollout.FindOutage(ctx, f); ctx.Err() != nil {
 		return ctx.Err()
 	}
-	nodesUnknown, err := a.recall(ctx)
-	if err != nil {
+	if err := a.mode.recall(ctx, a); err != nil {
 		return err
 	}
 	if a.moves, err = readdress.Find(ctx, f); err != nil {
-		return err
-	}
-	if err := setDefaults(f); err != nil {
 		return err
 	}
 	entries, err := membership.LoadEntries(ctx, f)
@@ -152,7 +148,7 @@ func (a *Apply) observe(ctx context.Context) (err error) {
 		return exit.Wrap(a.members.Deferred).WithRemedy("run the same command again")
 	}
 	a.removal = membership.NewRemoval(a.members, a.options.Forget)
-	a.removal.AppliedUnknown, a.removal.KeepAddresses = nodesUnknown, a.moves.Any() && fleet.HasServed(f)
+	a.removal.KeepAddresses = a.moves.Any() && fleet.HasServed(f)
 	if err := keys.AdmitNodes(f, a.options.AllowReuse); err != nil {
 		return err
 	}

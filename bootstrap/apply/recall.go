@@ -1,132 +1,163 @@
 package apply
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
+	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
-	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// recall reads the nodes and settings from a cluster that has no record, such as one that an earlier release made.
-// Otherwise nodes that the file does not declare would go unnoticed. unknown reports that nothing tells which nodes
-// were applied, because no API server answers.
-func (a *Apply) recall(ctx context.Context) (unknown bool, err error) {
+// recall reads the settings and nodes of a running cluster that has no record, saves them in the state directory, and
+// checks the cluster file against them. Such a cluster is kubeadm's, or its first apply has not ended, or its record
+// is lost. The nodes are left out if no API server answers.
+func (a *Apply) recall(ctx context.Context) error {
 	f := a.fleet
 	known, err := f.Dir.Nodes()
-	if err != nil || f.IsNewCluster() || known != nil && a.mode.trustsSavedNodes(a.history.log) {
-		return false, err
+	if err != nil || f.IsNewCluster() || known != nil && a.history.log.HasState() {
+		return err
 	}
 	if err := recallApplied(ctx, f); err != nil {
-		return false, err
+		return err
 	}
-	client, err := f.AnyAPI(ctx)
-	if err != nil {
-		if known == nil {
-			fleet.Warn(f.Sink, "which nodes were applied is not known, "+
-				"for the state directory is new and no API server answers: "+
-				"nodes taken out of the file meanwhile are noticed by the first plan after the cluster is up")
+	if client, err := f.AnyAPI(ctx); err == nil {
+		if err := a.recallNodes(ctx, client, known); err != nil {
+			return err
 		}
-		return known == nil, nil
 	}
-	nodes, err := recallNodes(ctx, f, client, a.takingOver)
-	if err != nil {
-		return false, err
-	}
-	if err := saveRecalled(f, known, nodes); err != nil {
-		return false, err
-	}
-	return false, a.guardFile()
+	return cmp.Or(ctx.Err(), a.guardFile())
 }
 
-// saveRecalled adds the nodes in found to the state directory, unless it has them already.
-func saveRecalled(f *fleet.Fleet, known, found []config.Node) error {
+// recallNodes adds the declared nodes that the cluster has to the state directory, with the role and address that they
+// have there. known are those that it has already. It refuses a node of Slipway's that is neither known nor declared,
+// because the file may be old.
+func (a *Apply) recallNodes(ctx context.Context, client *kube.Client, known []config.Node) error {
+	f := a.fleet
 	left, err := f.Dir.RemovedNodes()
 	if err != nil {
 		return err
 	}
-	found = slices.DeleteFunc(found, func(n config.Node) bool {
-		return slices.ContainsFunc(known, func(k config.Node) bool { return k.Name == n.Name }) ||
-			slices.ContainsFunc(left, func(l statedir.RemovedNode) bool { return l.Name == n.Name })
-	})
-	if len(found) == 0 && known != nil {
-		return nil
+	isKnown := func(name string) bool {
+		return slices.ContainsFunc(known, func(n config.Node) bool { return n.Name == name }) ||
+			slices.ContainsFunc(left, func(n statedir.RemovedNode) bool { return n.Name == name })
 	}
-	fleet.Warn(f.Sink, "which nodes were applied was read back from the cluster: "+fleet.JoinNodeNames(found))
-	var names []string
-	if _, err := f.Dir.Get(journal.RecalledFile, &names); err != nil {
-		return err
-	}
-	for _, n := range found {
-		names = append(names, n.Name)
-	}
-	if err := f.Dir.Put(journal.RecalledFile, names); err != nil {
-		return err
-	}
-	return f.Dir.PutNodes(slices.Concat(known, found), left...)
-}
-
-// recallLate calls recall after this run has started the cluster. It only warns of undeclared nodes: no plan has shown
-// their removal, so the next apply removes them.
-func (a *Apply) recallLate(ctx context.Context) error {
-	if unknown, err := a.recall(ctx); err != nil || unknown {
-		return err
-	}
-	a.removal.AppliedUnknown = false
-	if err := a.removal.FindGone(ctx, &plan.Plan{}); err != nil {
-		return err
-	}
-	err := a.removal.SaveApplied(a.rollout().Applied())
-	for _, m := range a.removal.Gone {
-		a.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name,
-			Message: "it is in the cluster, but not in the file: the next apply removes it"})
-	}
-	a.removal.Gone = nil
-	return err
-}
-
-// recallNodes returns the nodes that belong to this cluster according to the API or to the machines. An undeclared node
-// gets the cluster's default SSH settings.
-func recallNodes(ctx context.Context, f *fleet.Fleet, client *kube.Client, takingOver bool) ([]config.Node, error) {
 	list := client.ManagedNodes
-	if takingOver { // Slipway manages all nodes from now on
+	if a.takingOver { // Slipway manages all nodes from now on
 		list = client.AllNodes
 	}
 	live, err := list(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	declared := map[string]config.Node{}
-	for _, n := range f.Cluster.Nodes {
-		declared[n.Name] = n
-	}
-	var out []config.Node
-	seen := map[string]bool{}
+	var undeclared []config.Objection
 	for _, l := range live {
-		n, ok := declared[l.Name]
-		if !ok {
-			n = config.Node{Name: l.Name, SSH: f.Cluster.SSH}
+		i := slices.IndexFunc(f.Cluster.Nodes, func(n config.Node) bool { return n.Name == l.Name })
+		switch {
+		case isKnown(l.Name):
+		case i >= 0:
+			known = append(known, asRegistered(f.Cluster.Nodes[i], l))
+		case !a.takingOver: // a takeover has its own refusal
+			undeclared = append(undeclared, config.Objection{At: f.Cluster.Places.Cluster, Summary: "Undeclared node",
+				Detail: fmt.Sprintf("%s (%s) is a node of the cluster, and no record says who added it. "+
+					"Put it into the file and apply; you can take it out afterwards. "+
+					"If its machine is gone for good: slipway kubectl -f %[3]s delete node %[1]s",
+					l.Name, sanitize.Line(l.Address), f.Cluster.File)})
 		}
-		if address, err := netip.ParseAddr(l.Address); err == nil {
-			n.Address = address
-		}
-		n.Role = config.Worker
-		if slices.Contains(l.Roles, string(config.ControlPlane)) {
-			n.Role = config.ControlPlane
-		}
-		seen[n.Name] = true
-		out = append(out, n)
+	}
+	if err := f.Cluster.Refuse(undeclared...); err != nil {
+		return err
 	}
 	for _, m := range f.Machines { // balancers have no Node, and a kubelet may not have registered yet
-		if m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.Node == m.Node.Name && !seen[m.Node.Name] {
-			out = append(out, m.Node)
+		if m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.Node == m.Node.Name && !isKnown(m.Node.Name) {
+			known = append(known, m.Node)
 		}
 	}
-	return out, nil
+	return f.Dir.PutNodes(known, left...)
+}
+
+// asRegistered returns n with the role and the address of its Node.
+func asRegistered(n config.Node, live kube.NodeSummary) config.Node {
+	if address, err := netip.ParseAddr(live.Address); err == nil {
+		n.Address = address
+	}
+	n.Role = config.Worker
+	if slices.Contains(live.Roles, string(config.ControlPlane)) {
+		n.Role = config.ControlPlane
+	}
+	return n
+}
+
+// recallApplied reads the version, address ranges and domain from the first control plane with complete manifests, and
+// saves them if the state directory lacks them. It warns if no control plane has such manifests.
+func recallApplied(ctx context.Context, f *fleet.Fleet) error {
+	if found, err := f.Dir.Get(journal.AppliedFile, new(journal.Applied)); err != nil || found {
+		return err
+	}
+	var reasons []string
+	for _, m := range f.ControlPlanes() {
+		if m.Host == nil {
+			continue
+		}
+		files, err := fleet.ReadFiles(ctx, m,
+			[]string{fleet.APIServerManifest, fleet.ControllerManifest, layout.Network})
+		if err != nil {
+			return fleet.NodeError(m.Node.Name, err)
+		}
+		was, err := appliedFromManifests(files)
+		if m.FromKubeadm {
+			was.Plugin = journal.UnknownPlugin
+		}
+		if err == nil {
+			return f.Dir.Put(journal.AppliedFile, was)
+		}
+		reasons = append(reasons, m.Node.Name+": "+err.Error())
+	}
+	fleet.Warn(f.Sink, "the version, ranges and domain that the cluster was made with are not known, "+
+		"so a file that says others is not refused: "+strings.Join(reasons, "; "))
+	return nil
+}
+
+// appliedFromManifests returns the cluster's settings as the static pod manifests of a control plane have them.
+func appliedFromManifests(files map[string][]byte) (journal.Applied, error) {
+	api, err := fleet.ParseStaticPodContainer(files, fleet.APIServerManifest)
+	if err != nil {
+		return journal.Applied{}, err
+	}
+	controllers, err := fleet.ParseStaticPodContainer(files, fleet.ControllerManifest)
+	if err != nil {
+		return journal.Applied{}, err
+	}
+	_, version, _ := strings.Cut(api.Image, ":v")
+	issuer := fleet.FlagValue(api, "--service-account-issuer")
+	was := journal.Applied{
+		Kubernetes: version, Pods: fleet.FlagValue(controllers, "--cluster-cidr"),
+		Services: fleet.FlagValue(api, "--service-cluster-ip-range"),
+		DNS:      strings.TrimPrefix(issuer, "https://kubernetes.default.svc."),
+	}
+	if fleet.FlagValue(controllers, "--allocate-node-cidrs") != "true" {
+		was.Pods = cmp.Or(was.Pods, config.None)
+	}
+	if text, marked := files[layout.Network]; marked {
+		var mark components.NetworkMark
+		if err := json.Unmarshal(text, &mark); err != nil {
+			return journal.Applied{}, fmt.Errorf("%s: %w", layout.Network, err)
+		}
+		was.Plugin, was.NoProxy = mark.Plugin, mark.NoProxy
+	}
+	if was.Kubernetes == "" || was.Pods == "" || was.Services == "" || was.DNS == "" {
+		return journal.Applied{}, fmt.Errorf("%s and %s do not say all of it", fleet.APIServerManifest,
+			fleet.ControllerManifest)
+	}
+	return was, nil
 }

@@ -7,85 +7,57 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/journal"
-	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// TestRecall: a state directory made anew learns from the cluster which nodes there are.
+// TestRecall: without a record, the file is checked against the Nodes. No node that it lacks is removed.
 func TestRecall(t *testing.T) {
-	r := newApply(t)
-	r.fleet.Cluster.SSH = config.SSH{User: "debian", Port: 2222}
-	if unknown, err := r.recall(t.Context()); err != nil || unknown {
-		t.Fatalf("unknown: %t, %v", unknown, err)
-	}
-	if nodes, err := r.fleet.Dir.Nodes(); nodes != nil || err != nil {
-		t.Fatalf("of bare machines: %v, %v", nodes, err)
-	}
-	for _, m := range []*fleet.Machine{r.fleet.Machines[0], r.fleet.Machines[2]} { // a balancer has no Node
-		m.Facts.Cluster, m.Facts.Node = r.fleet.Certs.ClusterID(), m.Node.Name
-	}
-	fleettest.ServeNodes(t, r.fleet, fleettest.NewAPINode("cp-1", "control-plane", "10.0.0.11"), fleettest.NewAPINode("w-1", "worker", "10.0.0.21"), fleettest.NewAPINode("w-2", "worker", "10.0.0.22"))
-	if unknown, err := r.recall(t.Context()); err != nil || unknown {
-		t.Fatalf("unknown: %t, %v", unknown, err)
-	}
-	p := &plan.Plan{}
-	if err := r.removal.FindGone(t.Context(), p); err != nil || len(p.Nodes) != 1 || p.Nodes[0].Name != "w-2" || p.Nodes[0].Address != "10.0.0.22" || !p.Nodes[0].Removed {
-		t.Errorf("%+v, %v", p.Nodes, err)
-	}
-	if gone := r.removal.Gone[0].Node; gone.Role != config.Worker || gone.SSH.User != "debian" || gone.SSH.Port != 2222 {
-		t.Errorf("%+v", gone)
-	}
-	nodes, err := r.fleet.Dir.Nodes()
-	if err != nil || fleet.JoinNodeNames(nodes) != "cp-1, lb-1, w-1, w-2" {
-		t.Errorf("%s, %v", fleet.JoinNodeNames(nodes), err)
-	}
-}
-
-// TestRecallGuards: what is recalled is guarded at once, for the guards knew nothing before.
-func TestRecallGuards(t *testing.T) {
-	r := newApply(t)
-	r.fleet.Machines[0].Facts.Cluster = r.fleet.Certs.ClusterID()
-	fleettest.ServeNodes(t, r.fleet, fleettest.NewAPINode("cp-1", "control-plane", "10.0.0.11"), fleettest.NewAPINode("cp-2", "control-plane", "10.0.0.12"), fleettest.NewAPINode("w-9", "worker", "10.0.0.21"))
-	_, err := r.recall(t.Context())
-	got := fleettest.Objections(t, err)
-	if len(got) != 1 || !strings.HasPrefix(got[0], "Changed name: The machine at 10.0.0.21 was applied as w-9") {
-		t.Errorf("%q", got)
+	for name, test := range map[string]struct {
+		node    corev1.Node
+		refusal string
+	}{
+		"as declared":  {fleettest.NewAPINode("w-1", "worker", "10.0.0.21"), ""},
+		"another role": {fleettest.NewAPINode("w-1", "control-plane", "10.0.0.21"), "Changed role: w-1"},
+		"undeclared":   {fleettest.NewAPINode("w-2", "worker", "10.0.0.22"), "Undeclared node: w-2 (10.0.0.22)"},
+	} {
+		r := newApply(t)
+		for _, m := range r.fleet.Machines {
+			m.Facts.Cluster, m.Facts.Node = r.fleet.Certs.ClusterID(), m.Node.Name
+		}
+		fleettest.ServeNodes(t, r.fleet, fleettest.NewAPINode("cp-1", "control-plane", "10.0.0.11"), test.node)
+		err := r.recall(t.Context())
+		if test.refusal != "" {
+			if got := fleettest.Objections(t, err); len(got) != 1 || !strings.HasPrefix(got[0], test.refusal) {
+				t.Errorf("%s: %q", name, got)
+			}
+			continue
+		}
+		nodes, errNodes := r.fleet.Dir.Nodes()
+		if got := fleet.JoinNodeNames(nodes); err != nil || errNodes != nil || got != "cp-1, lb-1, w-1" {
+			t.Errorf("%s: %s, %v, %v", name, got, err, errNodes)
+		}
 	}
 }
 
-// TestRecallWithoutAPI: what cannot be known yet must not be written down as nothing, and is known later.
-func TestRecallWithoutAPI(t *testing.T) {
-	r, seen := newApply(t), &fleettest.Log{}
-	r.fleet.Sink = seen
-	r.fleet.Machines[0].Facts.Cluster = r.fleet.Certs.ClusterID()
-	r.fleet.Machines[0].Host = fleettest.RedirectHost{To: "127.0.0.1:1"}
-	unknown, err := r.recall(t.Context())
-	if err != nil || !unknown {
-		t.Fatalf("unknown: %t, %v", unknown, err)
-	}
-	r.removal.AppliedUnknown = unknown
-	if err := r.removal.SaveApplied(r.rollout().Applied()); err != nil {
+// TestUnknownRemovals: without a record, --yes is not enough to delete the user's objects.
+func TestUnknownRemovals(t *testing.T) {
+	r := newApply(t)
+	p := &plan.Plan{Manifests: []plan.Object{{ID: "Secret shop/db", Action: node.Delete}}}
+	if err := r.compareOperators(p); err != nil {
 		t.Fatal(err)
 	}
-	if nodes, err := r.fleet.Dir.Nodes(); nodes != nil || err != nil {
-		t.Errorf("%v, %v", nodes, err)
+	if err := r.GuardReverts(p); err == nil || !strings.Contains(err.Error(), "Secret shop/db") {
+		t.Errorf("without consent: %v", err)
 	}
-	r.fleet.Machines[0].Kube = nil
-	fleettest.ServeNodes(t, r.fleet, fleettest.NewAPINode("cp-1", "control-plane", "10.0.0.11"), fleettest.NewAPINode("w-2", "worker", "10.0.0.22"))
-	if err := r.recallLate(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	nodes, err := r.fleet.Dir.Nodes()
-	if err != nil || fleet.JoinNodeNames(nodes) != "cp-1, lb-1, w-1, w-2" || len(r.removal.Gone) > 0 {
-		t.Errorf("%s, %d to go, %v", fleet.JoinNodeNames(nodes), len(r.removal.Gone), err)
-	}
-	last := seen.Events[len(seen.Events)-1]
-	if last.Node != "w-2" || !strings.Contains(last.Message, "the next apply removes it") {
-		t.Errorf("%+v", last)
+	r.options.Overrule = "0"
+	if err := r.GuardReverts(p); err != nil {
+		t.Errorf("with consent: %v", err)
 	}
 }
 
@@ -118,19 +90,5 @@ func TestManifested(t *testing.T) {
 	delete(files, fleet.ControllerManifest)
 	if _, err := appliedFromManifests(files); err == nil || err.Error() != fleet.ControllerManifest+" is not there" {
 		t.Errorf("%v", err)
-	}
-}
-
-func TestRecallReservation(t *testing.T) {
-	m := &fleet.Machine{Node: config.Node{Role: config.ControlPlane}}
-	m.Facts.CPUs, m.Facts.MemoryBytes = 2, 4<<30
-	for text, want := range map[string]bool{
-		"systemReserved: {cpu: 70m, memory: 256Mi}": true,
-		"systemReserved: {memory: 256Mi}":           false,
-		"maxPods: 110":                              false,
-	} {
-		if got := hasDefaultReservation(config.Kubelet{}, m, []byte(text)); got != want {
-			t.Errorf("%s: got %t", text, got)
-		}
 	}
 }

@@ -2,19 +2,17 @@ package apply
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
-	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // recallVersion corrects the Kubernetes version in the state directory by the one that the control planes run. The
-// record may be missing, or may not know of an upgrade. If the nodes differ, it notes an unfinished upgrade.
+// record may be lost, or may not know of an upgrade. If the control planes differ, it notes an unfinished upgrade.
 // recorded says whether the state directory agrees with a record.
 func recallVersion(ctx context.Context, f *fleet.Fleet, recorded bool) error {
 	running, err := controlPlaneVersions(ctx, f)
@@ -42,13 +40,7 @@ func recallVersion(ctx context.Context, f *fleet.Fleet, recorded bool) error {
 	if _, err := f.Dir.Get(journal.AppliedFile, &was); err != nil {
 		return err
 	}
-	kubelets, err := kubeletVersions(ctx, f)
-	if err != nil {
-		return err
-	}
-	// A kubelet reports its own version, and may lie.
-	kubelets = slices.DeleteFunc(kubelets, func(v string) bool { return preflight.UpgradeObstacle(v, newest) != "" })
-	was.Kubernetes, change = slices.MinFunc(append(running, kubelets...), kubeversion.Compare), journal.VersionChange{}
+	was.Kubernetes, change = slices.MinFunc(running, kubeversion.Compare), journal.VersionChange{}
 	if was.Kubernetes != newest {
 		change = journal.VersionChange{From: was.Kubernetes, To: newest, Inferred: true,
 			Begun: time.Now().UTC().Truncate(time.Second)}
@@ -72,18 +64,5 @@ func controlPlaneVersions(ctx context.Context, f *fleet.Fleet) ([]string, error)
 		}
 		return err
 	})
-	return slices.DeleteFunc(found, notVersion), err
+	return slices.DeleteFunc(found, func(v string) bool { return kubeversion.MinorOf(v) == "" }), err
 }
-
-// kubeletVersions returns the versions of the declared nodes. There are none if no API server answers.
-func kubeletVersions(ctx context.Context, f *fleet.Fleet) ([]string, error) {
-	client, err := f.AnyAPI(ctx)
-	if err != nil {
-		return nil, ctx.Err()
-	}
-	all, err := client.KubeletVersions(ctx)
-	maps.DeleteFunc(all, func(name, v string) bool { return !f.Declares(name) || notVersion(v) })
-	return slices.Collect(maps.Values(all)), err
-}
-
-func notVersion(text string) bool { return kubeversion.MinorOf(text) == "" }

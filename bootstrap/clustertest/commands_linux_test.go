@@ -65,12 +65,7 @@ func (f file) command(t *testing.T, w *World, name string, do func(context.Conte
 	}
 	c, err := config.Read(filepath.Join(w.Dir, "cluster.hcl"), config.LoadOptions{Text: []byte(text), NoSSH: true})
 	must(t, err)
-	return Command{Name: strings.TrimSpace(f.operator + " " + name), Cluster: c, Do: func(ctx context.Context, f *fleet.Fleet) error {
-		if _, err := journal.InheritDefaults(f); err != nil {
-			return err
-		}
-		return do(ctx, f)
-	}}
+	return Command{Name: strings.TrimSpace(f.operator + " " + name), Cluster: c, Do: do}
 }
 
 func (f file) apply(t *testing.T, w *World) Command {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
@@ -66,11 +65,8 @@ func (o overSSH) upgradeProblems(ctx context.Context) ([]check.Problem, error) {
 		return nil, err
 	}
 	j := log.Upgrade()
-	if !log.HasState() {
-		_, err = o.fleet.Dir.Get(journal.VersionChangeFile, &j)
-	}
-	if err != nil || !j.Unfinished() {
-		return nil, err
+	if !j.Unfinished() {
+		return nil, nil
 	}
 	p := check.Problem{
 		Topic: check.TopicOperation,

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/config"
@@ -134,8 +133,5 @@ func followNodes(
 		return feed, err
 	}
 	defer r.Close()
-	if _, err := journal.InheritDefaults(r); err != nil {
-		return feed, err
-	}
 	return feed, work(r)
 }

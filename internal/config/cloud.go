@@ -17,11 +17,7 @@ const (
 )
 
 func (d *draft) readCloud(s hclfile.Section) {
-	otherwise := OwnCloud
-	if d.IsData() { // Write names the provider, so this cluster is older than the controller. Nodes that join must not wait for one.
-		otherwise = NoCloud
-	}
-	d.Cloud = Cloud(s.Choice("provider", string(otherwise), string(OwnCloud), string(ExternalCloud), string(NoCloud)))
+	d.Cloud = Cloud(s.Choice("provider", string(OwnCloud), string(OwnCloud), string(ExternalCloud), string(NoCloud)))
 }
 
 // CloudLabel maps an attribute of the node block, such as zone, to the well-known node label that it sets.

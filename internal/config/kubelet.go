@@ -20,8 +20,7 @@ type Kubelet struct {
 	ImageGCHighThresholdPercent int               // 0: the kubelet's default
 	ImageGCLowThresholdPercent  int
 	PodPidsLimit                int      // processes and threads of one pod; 0: Slipway's default
-	Reserve                     *bool    // nil if the file does not say; see [Kubelet.Reserves]
-	ReserveByDefault            bool     // set for a new cluster, and for one that has the reservation already
+	NoReserve                   bool     // reserve = false: nodes reserve no memory and CPU for the system by default
 	Overlays                    Overlays // fields of KubeletConfiguration
 }
 
@@ -59,7 +58,7 @@ func (d *draft) readKubelet(g NodeGroup, s hclfile.Section) {
 
 func readKubeletAttributes(s hclfile.Section) (k Kubelet) {
 	if reserve, ok := s.Bool("reserve"); ok {
-		k.Reserve = &reserve
+		k.NoReserve = !reserve
 	}
 	// A node's part of the pods' range is a /24, of which the network and the bridge need a few.
 	k.MaxPods, _ = s.Int("max_pods", 1, 250, "max_pods")
@@ -130,8 +129,8 @@ func (w writer) kubelet(k Kubelet) {
 		b.number("image_gc_high_threshold_percent", k.ImageGCHighThresholdPercent)
 		b.number("image_gc_low_threshold_percent", k.ImageGCLowThresholdPercent)
 		b.number("pod_pids_limit", k.PodPidsLimit)
-		if k.Reserve != nil || k.ReserveByDefault { // a stored declaration without it reserves nothing
-			b.body.SetAttributeValue("reserve", cty.BoolVal(k.Reserves()))
+		if k.NoReserve {
+			b.body.SetAttributeValue("reserve", cty.False)
 		}
 		if len(groups) > 0 && groups[0].Name == "" {
 			b.object("config", groups[0].Config)

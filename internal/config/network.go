@@ -31,11 +31,8 @@ type Network struct {
 	Masquerade string `json:",omitzero"`
 	// IgnorePolicies is policies = false: NetworkPolicies have no effect.
 	IgnorePolicies bool
-
-	// DenyExternalIPs is external_ips = false: Services get no new externalIPs.
-	DenyExternalIPs bool
-	// ExternalIPsSet says that the file has external_ips. Without it, see [Network.DefaultDenyExternalIPs].
-	ExternalIPsSet bool
+	// ExternalIPs is external_ips = true: Services may get externalIPs.
+	ExternalIPs bool
 }
 
 // DefaultNetwork returns the defaults of the network block. family is the IP version of the nodes, 4 or 6, and selects
@@ -51,14 +48,6 @@ func DefaultNetwork(family int) Network {
 
 // EnforcesPolicies reports whether Slipway enforces NetworkPolicies: it runs flannel, and policies are not turned off.
 func (n Network) EnforcesPolicies() bool { return n.HasFlannel() && !n.IgnorePolicies }
-
-// DefaultDenyExternalIPs sets DenyExternalIPs, unless the file has external_ips. The default depends on the cluster:
-// a new one denies them, and an existing one stays as it is.
-func (n *Network) DefaultDenyExternalIPs(deny bool) {
-	if !n.ExternalIPsSet {
-		n.DenyExternalIPs = deny
-	}
-}
 
 // readNetwork reads the network block. The nodes must have been read: the default ranges depend on their IP version.
 func (d *draft) readNetwork(s hclfile.Section) {
@@ -84,16 +73,11 @@ func (d *draft) readNetwork(s hclfile.Section) {
 		n.NodePorts = ports
 		d.checkNodePorts(s.At("node_ports"), ports)
 	}
-	// A stored declaration always says it, unless it is older than the enforcer. Its cluster must not get one without a
-	// question.
-	n.IgnorePolicies = d.IsData()
 	if enforced, ok := s.Bool("policies"); ok {
 		n.IgnorePolicies = !enforced
 	}
+	n.ExternalIPs, _ = s.Bool("external_ips")
 	d.Network = d.readPlugin(s, n, noPodRange)
-	if allowed, ok := s.Bool("external_ips"); ok {
-		d.Network.DenyExternalIPs, d.Network.ExternalIPsSet = !allowed, true
-	}
 }
 
 // MinMTU is the smallest MTU that the network block accepts, in bytes. Every IPv4 host takes packets of this size.
@@ -179,8 +163,8 @@ func (w writer) network(n Network) {
 		if n.HasFlannel() {
 			b.body.SetAttributeValue("policies", cty.BoolVal(!n.IgnorePolicies))
 		}
-		if n.DenyExternalIPs || n.ExternalIPsSet { // a stored declaration without it allows them
-			b.body.SetAttributeValue("external_ips", cty.BoolVal(!n.DenyExternalIPs))
+		if n.ExternalIPs {
+			b.body.SetAttributeValue("external_ips", cty.True)
 		}
 	})
 }

@@ -2,14 +2,6 @@ package config
 
 import "fmt"
 
-// Reserves reports whether nodes reserve memory and CPU for the system by their size.
-func (k Kubelet) Reserves() bool {
-	if k.Reserve != nil {
-		return *k.Reserve
-	}
-	return k.ReserveByDefault
-}
-
 // OverlayFor returns the fields of KubeletConfiguration that the kubelet blocks give n, whose machine has that many
 // CPUs and bytes of memory. They include the default reservation for each resource that the blocks do not reserve. The
 // kubelet of a load-balancer node gets none.
@@ -32,7 +24,7 @@ func (k Kubelet) OverlayFor(n Node, cpus int, memory int64) map[string]any {
 	}
 	// The kubelet may turn the reservation into a limit for this cgroup, and the default is too small for that.
 	cgroup, _ := fields["systemReservedCgroup"].(string)
-	if k.Reserves() && len(reserved) > 0 && cgroup == "" {
+	if !k.NoReserve && len(reserved) > 0 && cgroup == "" {
 		Merge(fields, map[string]any{"systemReserved": reserved})
 	}
 	return fields

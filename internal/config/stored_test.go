@@ -142,31 +142,6 @@ func FuzzWrite(f *testing.F) {
 	})
 }
 
-// A cluster that is older than the enforcer may have policies that were never tried. An upgrade by hand must not turn them on.
-func TestOlderDeclarationsEnforceNoPolicies(t *testing.T) {
-	for block, want := range map[string]bool{"": false, "network {\n  policies = true\n}\n": true} {
-		c, err := ReadStored("it", append(stored("", ""), block...), LoadOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := c.Network.EnforcesPolicies(); got != want {
-			t.Errorf("with %q, policies are enforced: %t", block, got)
-		}
-	}
-}
-
-// Otherwise a node that joins would wait for a controller that does not exist.
-func TestOlderDeclarationsHaveNoCloudController(t *testing.T) {
-	c := reload(t, stored("", ""))
-	if c.Cloud != NoCloud {
-		t.Errorf("an older one has %q", c.Cloud)
-	}
-	c.Cloud = ""
-	if c = reload(t, Write(c)); c.Cloud != OwnCloud {
-		t.Errorf("a new one has %q", c.Cloud)
-	}
-}
-
 // Looking up a name in ~/.ssh/config can run commands.
 func TestStoredNamesAreNoSSHAliases(t *testing.T) {
 	c, err := ReadStored("stored", stored("", ""), LoadOptions{})

@@ -12,6 +12,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/kubeadm/effective"
@@ -54,10 +55,23 @@ func (r *reading) compareControlPlanes() {
 			if name == layout.APIServer {
 				r.login(p)
 				r.podSecurity(p)
+				r.externalIPs(p)
 			}
 		}
 	}
 	r.checkKubeVIP()
+}
+
+// externalIPs keeps the externalIPs of Services allowed, unless the API server p denies them.
+func (r *reading) externalIPs(p program) {
+	if hasItems(p.flags["enable-admission-plugins"], components.DenyExternalIPsPlugin) {
+		return
+	}
+	r.cluster.Network.ExternalIPs = true
+	if !r.file().Network.ExternalIPs {
+		r.lose("", "network.external_ips", "keep that with network { external_ips = true }",
+			"Services can get externalIPs, and would be refused")
+	}
 }
 
 // checkManifestCopies refuses a manifest of the control plane under another name than kubeadm's, such as a backup. The

@@ -14,7 +14,7 @@ import (
 // compareKubelets compares each node's kubelet with the one that Slipway would run there. For a node that was not read,
 // it takes the ConfigMap from which kubeadm wrote the node's file.
 func (r *reading) compareKubelets() {
-	r.cluster.Kubelet.Reserve = new(false) // what the nodes reserve today is exported as their fields
+	r.cluster.Kubelet.NoReserve = true // what the nodes reserve today is exported as their fields
 	keep := map[string]effective.Fields{}
 	for _, n := range r.live {
 		keep[n.Name] = effective.Fields{}

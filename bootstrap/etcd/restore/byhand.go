@@ -21,7 +21,7 @@ type byHand struct{}
 
 // guardSettings refuses an archive that was replaced after [LocalOptions.Cluster] read it, which was before its signature
 // was checked.
-func (byHand) guardSettings(r *Restore, archived *config.Cluster, _ journal.Applied) error {
+func (byHand) guardSettings(r *Restore, archived *config.Cluster) error {
 	if archived != nil && sharedSettings(r.fleet.Cluster) != sharedSettings(archived) {
 		return exit.New(exit.Input, r.source.path+" changed while it was read",
 			"copy it to where nobody else can write, and restore it from there")

@@ -66,7 +66,7 @@ func (r *Restore) guardClusterFile() error {
 	if !found && archived != nil {
 		was = journal.AppliedFrom(archived)
 	}
-	if err := r.mode.guardSettings(r, archived, was); err != nil {
+	if err := r.mode.guardSettings(r, archived); err != nil {
 		return err
 	}
 	objections, err := journal.GuardSkipped(r.fleet)

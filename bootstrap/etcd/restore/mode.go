@@ -11,9 +11,8 @@ import (
 
 // mode is the part of a restore that depends on where the command runs: [overSSH] or [byHand].
 type mode interface {
-	// guardSettings checks or completes the cluster's settings. archived is the archive's cluster file, or nil for a
-	// bare snapshot. was has the settings that were applied last.
-	guardSettings(r *Restore, archived *config.Cluster, was journal.Applied) error
+	// guardSettings checks the cluster's settings. archived is the archive's cluster file, or nil for a bare snapshot.
+	guardSettings(r *Restore, archived *config.Cluster) error
 	// guardReverts refuses a restore that would undo the work of other operators.
 	guardReverts(r *Restore) error
 	// guardServing refuses a running cluster that something else is changing or managing.

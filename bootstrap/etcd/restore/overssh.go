@@ -19,11 +19,8 @@ import (
 // overSSH is the [mode] of a restore with a cluster file. It can inspect and stop every machine that answers.
 type overSSH struct{}
 
-// guardSettings refuses nothing. It keeps the applied value of a setting that the cluster file leaves out.
-func (overSSH) guardSettings(r *Restore, _ *config.Cluster, was journal.Applied) error {
-	was.SetDefaults(r.fleet.Cluster)
-	return nil
-}
+// guardSettings refuses nothing: the settings come from the cluster file.
+func (overSSH) guardSettings(*Restore, *config.Cluster) error { return nil }
 
 // guardReverts refuses a cluster file that undoes the work of other operators, because a restore applies the file to
 // the machines. [Options.Overrule] overrides this check.

@@ -12,7 +12,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/distro/addons/rmtree"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -65,17 +64,8 @@ func (o InitOptions) save(home string) (*config.Cluster, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	saved, unreadable := declaration.ReadStored(declaration.File, before, c.Bundle)
-	if unreadable == nil {
-		before = config.Write(saved) // another version of the program may have left other lines empty
-	}
 	installed := fleet.FileExists(filepath.Join(home, "inventory.json"))
 	hasState := fleet.FileExists(filepath.Join(dir, filepath.Base(declaration.StateDir)))
-	defaults := journal.NewClusterDefaults()
-	if installed && unreadable == nil { // an existing cluster stays as it is
-		defaults = journal.AppliedFrom(saved)
-	}
-	defaults.SetDefaults(c)
 	text := config.Write(c) // with all defaults, so that init -f with this file gives the same cluster
 	switch same := bytes.Equal(before, text); {
 	case installed && hasState && !same && guardNotGrown(before, c) != nil:

@@ -230,23 +230,3 @@ func TestWithoutABundleTheNewestVersionIsAdvised(t *testing.T) {
 		t.Error(err)
 	}
 }
-
-// TestInitKeepsAnEarlierCluster: init, run again on a cluster from before the protections, neither refuses nor adds them.
-func TestInitKeepsAnEarlierCluster(t *testing.T) {
-	b, home := beginning(t), t.TempDir()
-	c, err := b.save(home)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.Network.DenyExternalIPs, c.Network.ExternalIPsSet = false, false
-	for path, content := range map[string][]byte{c.File: config.Write(c), filepath.Join(home, "inventory.json"): nil, c.StateDir: nil} {
-		if err := os.WriteFile(path, content, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for _, again := range []InitOptions{b, {File: c.File, Bundle: b.Bundle}} {
-		if got, err := again.save(home); err != nil || got.Network.DenyExternalIPs {
-			t.Errorf("file %q: %+v, %v", again.File, got, err)
-		}
-	}
-}

@@ -21,21 +21,9 @@ type Applied struct {
 	Kubernetes string `json:"kubernetes"`
 	Pods       string `json:"pods"`
 	Services   string `json:"services"`
-	DNS        string `json:"dns,omitempty"`    // "" if an early release wrote the file
+	DNS        string `json:"dns"`
 	Plugin     string `json:"plugin,omitempty"` // "" means flannel; may be UnknownPlugin
 	NoProxy    bool   `json:"noProxy,omitempty"`
-	// DenyExternalIPs and Reserve are the defaults for files without external_ips and reserve: see [InheritDefaults].
-	DenyExternalIPs bool `json:"denyExternalIPs,omitempty"`
-	Reserve         bool `json:"reserve,omitempty"`
-}
-
-// NewClusterDefaults returns the defaults that only new clusters get.
-func NewClusterDefaults() Applied { return Applied{DenyExternalIPs: true, Reserve: true} }
-
-// SetDefaults gives c the value in a of each setting that c omits and whose default depends on the cluster.
-func (a Applied) SetDefaults(c *config.Cluster) {
-	c.Network.DefaultDenyExternalIPs(a.DenyExternalIPs)
-	c.Kubelet.ReserveByDefault = a.Reserve
 }
 
 // AppliedFrom returns the values that [Applied] has after c is applied.
@@ -43,22 +31,8 @@ func AppliedFrom(c *config.Cluster) Applied {
 	n := c.Network
 	return Applied{
 		Kubernetes: c.Kubernetes, Pods: cmp.Or(n.PodRange(), config.None), Services: config.CommaList(n.ServiceRanges()), DNS: n.DNS,
-		Plugin: n.Plugin, NoProxy: !n.HasProxy(), DenyExternalIPs: n.DenyExternalIPs, Reserve: c.Kubelet.Reserves(),
+		Plugin: n.Plugin, NoProxy: !n.HasProxy(),
 	}
-}
-
-// InheritDefaults gives f.Cluster the applied value of each setting that the file omits and whose default depends on the
-// cluster. It reads the state directory, and reports whether that knows an applied cluster. A cluster that was made by
-// hand has these settings in its declaration, and is left alone.
-func InheritDefaults(f *fleet.Fleet) (found bool, err error) {
-	if f.LocalNode != "" || f.Dir == nil {
-		return false, nil
-	}
-	var was Applied
-	if found, err = f.Dir.Get(AppliedFile, &was); found {
-		was.SetDefaults(f.Cluster)
-	}
-	return found, err
 }
 
 // DescribeVersionDrift returns a sentence if the cluster runs another Kubernetes version than this state directory last applied,
@@ -86,10 +60,6 @@ func StaleStateRemedy(f *fleet.Fleet) string {
 // ServedFile is the file in the state directory that holds the time at which the cluster was last healthy after an
 // apply.
 const ServedFile = "served"
-
-// RecalledFile is the file in the state directory that lists the nodes which were found in a cluster without a record,
-// and were not applied from this directory.
-const RecalledFile = "recalled"
 
 // MembersFile is the file in the state directory that holds a [components.EtcdEntry] for each etcd member that joined
 // after the cluster was made, by name.

@@ -14,7 +14,7 @@ func TestGuardPlugin(t *testing.T) {
 	}{
 		"a new cluster":         {Applied{}, "none", "none", ""},
 		"kubeadm's":             {Applied{Services: services, Plugin: UnknownPlugin}, "none", "none", ""},
-		"of an older version":   {Applied{Services: services}, "flannel", "ipvs", ""},
+		"flannel by default":    {Applied{Services: services}, "flannel", "ipvs", ""},
 		"that, without flannel": {Applied{Services: services}, "none", "ipvs", "Changed pod network"},
 		"flannel comes":         {Applied{Services: services, Plugin: "none"}, "flannel", "ipvs", "Changed pod network"},
 		"kube-proxy goes":       {Applied{Services: services, Plugin: "none"}, "none", "none", "Changed proxy"},

@@ -112,7 +112,7 @@ func (l *Log) DescribeOlderBundle(m bundle.Manifest) string {
 	if len(lower) > 0 {
 		return "The bundle is older than the installed one, and downgrades " + sanitize.Line(strings.Join(lower, ", "))
 	}
-	if e, earlier := l.superseded(func(e Entry) string { return e.bundleFor(m.Arch) }, m.Digest); earlier && m.Kubernetes == l.last.Kubernetes {
+	if e, earlier := l.superseded(func(e Entry) string { return e.Bundles[m.Arch] }, m.Digest); earlier && m.Kubernetes == l.last.Kubernetes {
 		return fmt.Sprintf("The bundle is older than the installed one: it was last applied as serial %d", e.Serial)
 	}
 	return ""
@@ -126,18 +126,13 @@ func (l *Log) GuardRelease(this string) error {
 		return nil //nolint:nilerr // a program that was built without git has no release
 	}
 	for _, e := range slices.Backward(l.last.entries()) {
-		if other, err := version.ParseSemantic(e.Slipway); err == nil && e.Bundle != "" {
+		if other, err := version.ParseSemantic(e.Slipway); err == nil && len(e.Bundles) > 0 {
 			if own.LessThan(other) {
-				return newerSlipway(e, this)
+				return fleet.UnfitError("", fmt.Sprintf("this slipway is release %s, but %s with the newer release %s", this, e,
+					sanitize.Line(e.Slipway)), "install that release or a later one; nothing was changed")
 			}
 			break
 		}
 	}
 	return nil
-}
-
-func newerSlipway(e Entry, this string) error {
-	return fleet.UnfitError("", fmt.Sprintf("this slipway is release %s, but %s with the newer release %s", this, e,
-		sanitize.Line(e.Slipway)),
-		"install that release or a later one; nothing was changed")
 }

@@ -21,7 +21,7 @@ const cursorFile = "serial"
 // cursor says how much of the record a state directory knows.
 type cursor struct {
 	Cluster string `json:"cluster"`           // original ID of the cluster that the other fields are about
-	Applied *Entry `json:"applied,omitempty"` // the last entry that this directory applied; serial 0 for one before the first record
+	Applied *Entry `json:"applied,omitempty"` // the last entry that this directory applied
 	Cached  string `json:"cached,omitempty"`  // which record the directory's files come from
 }
 
@@ -76,16 +76,13 @@ func (l *Log) readCursor() error {
 	if dir == nil {
 		return nil
 	}
-	found, err := dir.Get(cursorFile, &l.cursor)
-	if err != nil || l.cursor.Cluster == id {
+	if _, err := dir.Get(cursorFile, &l.cursor); err != nil {
 		return err
 	}
-	l.cursor = cursor{Cluster: id}
-	served, err := dir.Get(journal.ServedFile, new(time.Time))
-	if served && !found { // an earlier release has applied from here
-		l.cursor.Applied = &Entry{}
+	if l.cursor.Cluster != id {
+		l.cursor = cursor{Cluster: id}
 	}
-	return err
+	return nil
 }
 
 // version identifies one write of a record.
@@ -104,9 +101,6 @@ func (l *Log) UpdateCache() error {
 		return err
 	}
 	if err := writeState(l.fleet, l.last.State); err != nil {
-		return err
-	}
-	if _, err := journal.InheritDefaults(l.fleet); err != nil {
 		return err
 	}
 	l.cursor.Cached = l.last.version()

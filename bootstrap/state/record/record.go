@@ -8,10 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/slipway/slipway/internal/base/arch"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/pki"
 )
@@ -28,20 +26,11 @@ type Entry struct {
 	Time       time.Time `json:"time"`   // when the command began
 	Command    string    `json:"command"`
 	Operator   string    `json:"operator"`
-	File       string    `json:"file,omitempty"`   // keyed digest of the cluster file and its manifests; "" if none was applied
-	Slipway    string    `json:"slipway"`          // release
-	Bundle     string    `json:"bundle,omitempty"` // digest; "" if none was installed
+	File       string    `json:"file,omitempty"` // keyed digest of the cluster file and its manifests; "" if none was applied
+	Slipway    string    `json:"slipway"`        // release
 	Kubernetes string    `json:"kubernetes"`
-	// Bundles has the digests of the installed bundles, by architecture. Bundle is one of them.
+	// Bundles has the digests of the bundles that the command has installed, by architecture.
 	Bundles map[string]string `json:"bundles,omitempty"`
-}
-
-// bundleFor returns the digest of the bundle that e has installed on machines of an architecture, or "".
-func (e Entry) bundleFor(architecture string) string {
-	if e.Bundles == nil && architecture == arch.AMD64 { // older releases knew no other
-		return e.Bundle
-	}
-	return e.Bundles[architecture]
 }
 
 // String returns one line that says who ran which command, and when.
@@ -59,7 +48,7 @@ type Record struct {
 	Revision   int  `json:"revision"`             // orders the writes of one command
 	Unfinished bool `json:"unfinished,omitempty"` // the last apply is running, has failed, or was interrupted
 
-	// State is nil if the cluster is older than its record, and nobody has applied since.
+	// State is nil if the record was lost, and only commands without a cluster file have run since.
 	State    *State             `json:"state,omitempty"`
 	Versions map[string]string  `json:"versions,omitempty"` // of the parts of the bundle, by name
 	Settings map[string]Setting `json:"settings,omitempty"`
@@ -105,16 +94,5 @@ func decode(text []byte, keys *pki.Set) (*Record, error) {
 	if err := json.Unmarshal(e.Record, r); err != nil {
 		return nil, err
 	}
-	r.keyDigest(keys)
-	for i := range r.History {
-		r.History[i].keyDigest(keys)
-	}
 	return r, nil
-}
-
-// keyDigest replaces the plain digest that older releases have recorded.
-func (e *Entry) keyDigest(keys *pki.Set) {
-	if strings.HasPrefix(e.File, "sha256:") {
-		e.File = keys.KeyedDigest(e.File)
-	}
 }

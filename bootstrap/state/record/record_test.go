@@ -171,18 +171,15 @@ func TestOwnWorkCanBeUndone(t *testing.T) {
 	}
 }
 
-// TestFirstRecord: a state directory of an earlier release is older than the first record.
+// TestFirstRecord: the first record of a cluster that runs already, as after a takeover, protects its objects.
 func TestFirstRecord(t *testing.T) {
 	tm := newTeam(t)
-	alice, bob := tm.operator(), tm.operator()
-	tm.must(bob.f.Dir.Put(journal.ServedFile, time.Now()))
+	alice := tm.operator()
 	alice.f.Machines[0].Facts = node.Facts{Cluster: alice.f.Certs.ClusterID(), Node: "cp-1"}
 	setObject("a")(alice)
 	alice.apply()
-	for _, o := range []*operator{bob, tm.operator()} {
-		if got := o.reverts(); !strings.Contains(got, "Secret shop/db") {
-			t.Errorf("with a state directory %t: %q", o == bob, got)
-		}
+	if got := tm.operator().reverts(); !strings.Contains(got, "Secret shop/db") {
+		t.Errorf("%q", got)
 	}
 }
 
@@ -286,8 +283,11 @@ func TestRecordIsAuthenticatedAndHoldsNoSecret(t *testing.T) {
 
 func TestOlderReleaseAndBundle(t *testing.T) {
 	l := &Log{last: &Record{
-		Entry:    Entry{Serial: 3, Command: "etcd remove", Slipway: "v2.0.0", Kubernetes: "1.30.3"},
-		History:  []Entry{{Serial: 1, Slipway: "v1.9.0", Bundle: "old"}, {Serial: 2, Slipway: "v1.10.0", Bundle: "new"}},
+		Entry: Entry{Serial: 3, Command: "etcd remove", Slipway: "v2.0.0", Kubernetes: "1.30.3"},
+		History: []Entry{
+			{Serial: 1, Slipway: "v1.9.0", Bundles: map[string]string{"amd64": "old"}},
+			{Serial: 2, Slipway: "v1.10.0", Bundles: map[string]string{"amd64": "new"}},
+		},
 		Versions: map[string]string{"etcd": "3.6.16"},
 	}}
 	for this, refused := range map[string]bool{"v1.9.0": true, "v1.9.1-0.20261220101500-e4ae77a8a1b2": true, "v1.10.0": false, "v1.11.0": false, "unknown": false} {
@@ -305,14 +305,14 @@ func TestOlderReleaseAndBundle(t *testing.T) {
 	}
 }
 
-func TestPlainDigestsOfOlderReleasesAreKeyed(t *testing.T) {
-	keys, plain := fleettest.New(t).Certs, node.Hash([]byte("password: hunter2"))
-	text, err := encode(&Record{Entry: Entry{File: plain}, History: []Entry{{File: plain}}}, keys)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r, err := decode(text, keys)
-	if want := keys.KeyedDigest(plain); err != nil || r.File != want || r.History[0].File != want {
-		t.Errorf("%+v, %v", r, err)
+func TestOtherFormatsAreRefused(t *testing.T) {
+	for _, other := range []int{format - 1, format + 1} {
+		tm := newTeam(t)
+		text, err := encode(&Record{Format: other}, tm.origin.Certs)
+		tm.must(err)
+		tm.plane.record = text
+		if _, err := Read(t.Context(), tm.operator().f); err == nil || !strings.Contains(err.Error(), fmt.Sprint("has format ", other)) {
+			t.Errorf("format %d: %v", other, err)
+		}
 	}
 }

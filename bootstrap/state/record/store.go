@@ -15,7 +15,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/layout"
-	"github.com/slipway/slipway/internal/bundle/release"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -73,8 +73,10 @@ func load(ctx context.Context, f *fleet.Fleet, api *kube.Client) (newest *Record
 			return err
 		})
 	}
-	if newest != nil && newest.Format > format {
-		return nil, nil, fleet.Overrule(ctx, f, newerSlipway(newest.Entry, release.CurrentBuild().Version))
+	if newest != nil && newest.Format != format {
+		return nil, nil, fleet.Overrule(ctx, f, fleet.UnfitError("",
+			fmt.Sprintf("the cluster's record has format %d, and this slipway reads format %d", newest.Format, format),
+			"use release "+sanitize.Line(newest.Slipway)+" of Slipway, which wrote it; nothing was changed"))
 	}
 	return newest, ignored, ctx.Err()
 }

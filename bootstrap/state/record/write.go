@@ -86,7 +86,7 @@ func (l *Log) setInputs(in Inputs) error {
 		return err
 	}
 	r, bundle := l.last, l.fleet.Bundle.Manifest()
-	r.File, r.Bundle, r.Kubernetes, r.Versions = in.digest, bundle.Digest, l.fleet.Cluster.Kubernetes, bundle.Versions
+	r.File, r.Kubernetes, r.Versions = in.digest, l.fleet.Cluster.Kubernetes, bundle.Versions
 	r.Bundles = map[string]string{}
 	for _, b := range bundles {
 		r.Bundles[b.Manifest().Arch] = b.Manifest().Digest

@@ -10,11 +10,8 @@ import (
 )
 
 // SaveApplied saves in the state directory what was applied: the nodes, the settings in was, and the entries of etcd's
-// members. It does nothing while r.AppliedUnknown is set.
+// members.
 func (r *Removal) SaveApplied(was journal.Applied) error {
-	if r.AppliedUnknown {
-		return nil
-	}
 	if err := r.rememberNodes(); err != nil {
 		return err
 	}
@@ -31,9 +28,6 @@ func (r *Removal) SaveApplied(was journal.Applied) error {
 
 // rememberNodes records the declared nodes, and the removed ones until their machines are cleaned or forgotten.
 func (r *Removal) rememberNodes() error {
-	if r.AppliedUnknown {
-		return nil
-	}
 	nodes, left := append([]config.Node(nil), r.fleet.Cluster.Nodes...), []statedir.RemovedNode(nil)
 	known, err := r.fleet.Dir.Nodes()
 	if err != nil {

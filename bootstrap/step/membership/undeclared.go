@@ -21,9 +21,6 @@ type Removal struct {
 	Forget  []string // names of machines that are given up if they do not answer
 
 	Gone []*fleet.Machine // machines to remove or to clean
-	// AppliedUnknown is set while nobody knows which nodes were applied. Nothing is recorded then: it would say that
-	// there were none.
-	AppliedUnknown bool
 	// KeepAddresses is set until a move is complete. Nodes are recorded with their former addresses meanwhile.
 	KeepAddresses bool
 }

@@ -1,0 +1,65 @@
+package clustertest
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// deleteRecord deletes the record from the API and from the named control plane, which must be the only one.
+func deleteRecord(t *testing.T, w *World, name string) {
+	w.edit(name, func(m *machine) {
+		must(t, os.Remove(m.Path(node.RecordFile)))
+		w.live().put("configmaps/kube-system/"+layout.RecordConfigMap, nil)
+	})
+}
+
+// A first apply was killed before any machine had the record. An operator without its state directory finishes it.
+func TestSecondOperatorFinishesFirstApply(t *testing.T) {
+	t.Parallel()
+	first := declare("cp-1 cp-2 cp-3 w-1")
+	second := first
+	second.operator = "second"
+	Test(t, func(t *testing.T, w *World) {
+		if p := w.Run(first.apply(t, w), Fault{Step: "cp-3 converge #1", Mode: KillAfter}); !p.Struck {
+			t.Fatalf("the apply was not killed: %v", p.Err)
+		}
+		succeed(t, w, second.apply(t, w))
+		w.Write("old")
+		second.check(t, w)
+	})
+}
+
+// Without the record and the state directory, files that would harm the cluster are still refused. The right file
+// writes the record again, also if it must first start the API server.
+func TestLostRecord(t *testing.T) {
+	t.Parallel()
+	older, newer := Versions()
+	own := file{version: newer, nodes: "cp-1 w-1"}
+	Test(t, func(t *testing.T, w *World) {
+		own.create(t, w)
+		deleteRecord(t, w, "cp-1")
+		for refusal, f := range map[string]file{
+			"Changed version": {version: older, nodes: own.nodes},
+			"Changed domain":  {version: newer, nodes: own.nodes, extra: `network { dns = "example.com" }`},
+			"Undeclared node": {version: newer, nodes: "cp-1"},
+		} {
+			f.operator = refusal
+			if p := w.Run(f.apply(t, w), Fault{}); p.Err == nil || !strings.Contains(p.Err.Error(), refusal) || len(p.Steps) > 0 {
+				t.Errorf("the apply ends with %v after %v, want %s", p.Err, p.Steps, refusal)
+			}
+		}
+		own.operator = "second"
+		succeed(t, w, own.apply(t, w))
+		own.check(t, w)
+
+		deleteRecord(t, w, "cp-1")
+		w.DeleteManifest("cp-1", "kube-apiserver")
+		own.operator = "third"
+		succeed(t, w, own.apply(t, w))
+		own.check(t, w)
+	})
+}
