@@ -188,8 +188,9 @@ func (a *Apply) endRecord(ctx context.Context, failed error) error {
 		return failed
 	case a.history.begun:
 		return errors.Join(failed, a.history.log.End(ctx, failed == nil))
-	case failed == nil: // beginRecord has left the first record out, and the run has found nothing to delete
-		return a.history.log.Add(ctx, a.command(), a.history.inputs)
+	case failed != nil, a.manifests != nil && a.manifests.DefersDeletions():
+		return failed
 	}
-	return failed
+	// beginRecord has left the first record out, and the run has found nothing to delete.
+	return a.history.log.Add(ctx, a.command(), a.history.inputs)
 }

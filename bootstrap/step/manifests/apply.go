@@ -41,6 +41,12 @@ func (m *Manifests) Apply(ctx context.Context) error {
 // Pending reports whether [Manifests.Apply] may have work to do. It is true if the objects were not compared yet.
 func (m *Manifests) Pending() bool { return m.pending || !m.compared }
 
+// DefersDeletions reports whether [Manifests.Apply] has left objects for the next apply to delete, because no plan has
+// shown them.
+func (m *Manifests) DefersDeletions() bool {
+	return slices.ContainsFunc(m.removed, func(l removedObject) bool { return l.late })
+}
+
 // begin returns a client, or nil if there is nothing to do. It compares the objects if the plan could not.
 func (m *Manifests) begin(ctx context.Context) (*kube.Client, error) {
 	if !m.Pending() {
