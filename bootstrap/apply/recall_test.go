@@ -12,8 +12,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/journal"
-	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/plan"
 )
 
 // TestRecall: without a record, the file is checked against the Nodes. No node that it lacks is removed.
@@ -42,22 +40,6 @@ func TestRecall(t *testing.T) {
 		if got := fleet.JoinNodeNames(nodes); err != nil || errNodes != nil || got != "cp-1, lb-1, w-1" {
 			t.Errorf("%s: %s, %v, %v", name, got, err, errNodes)
 		}
-	}
-}
-
-// TestUnknownRemovals: without a record, --yes is not enough to delete the user's objects.
-func TestUnknownRemovals(t *testing.T) {
-	r := newApply(t)
-	p := &plan.Plan{Manifests: []plan.Object{{ID: "Secret shop/db", Action: node.Delete}}}
-	if err := r.compareOperators(p); err != nil {
-		t.Fatal(err)
-	}
-	if err := r.GuardReverts(p); err == nil || !strings.Contains(err.Error(), "Secret shop/db") {
-		t.Errorf("without consent: %v", err)
-	}
-	r.options.Overrule = "0"
-	if err := r.GuardReverts(p); err != nil {
-		t.Errorf("with consent: %v", err)
 	}
 }
 

@@ -93,7 +93,8 @@ func (s apiServer) serve(r *http.Request, body object) (any, error) {
 		return object{"versions": []string{"v1"}}, nil
 	case "/api/v1":
 		eviction := object{"name": "pods/eviction", "kind": "Eviction", "group": "policy", "version": "v1"}
-		return object{"groupVersion": "v1", "resources": []object{eviction}}, nil
+		configMaps := object{"name": "configmaps", "kind": "ConfigMap", "namespaced": true}
+		return object{"groupVersion": "v1", "resources": []object{eviction, configMaps}}, nil
 	}
 	parts, namespace := strings.Split(r.URL.Path, "/")[3:], ""
 	if strings.HasPrefix(r.URL.Path, "/apis/") {

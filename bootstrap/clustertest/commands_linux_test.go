@@ -33,6 +33,7 @@ type file struct {
 	extra    string // more blocks
 	operator string // name of the state directory; "" for the one that has made the cluster
 
+	manifest  string            // path of the user's manifest; "" for none
 	endpoint  string            // "" for Endpoint; may be noEndpoint
 	addresses map[string]string // of the nodes that have moved
 }
@@ -44,6 +45,9 @@ func (f file) command(t *testing.T, w *World, name string, do func(context.Conte
 	endpoint, balancer := fmt.Sprintf("endpoint = %q", cmp.Or(f.endpoint, Endpoint)), `load_balancer "vip" {}`
 	if f.endpoint == noEndpoint {
 		endpoint, balancer = "", ""
+	}
+	if f.manifest != "" {
+		endpoint += fmt.Sprintf("\nmanifests = [%q]", f.manifest)
 	}
 	text := fmt.Sprintf(`
 		cluster "prod" {

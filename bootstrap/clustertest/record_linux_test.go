@@ -1,10 +1,15 @@
 package clustertest
 
 import (
+	"context"
+	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/slipway/slipway/bootstrap/apply"
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -61,5 +66,28 @@ func TestLostRecord(t *testing.T) {
 		own.operator = "third"
 		succeed(t, w, own.apply(t, w))
 		own.check(t, w)
+	})
+}
+
+// Without the record, an old file deletes the user's objects only with --overrule. An outage does not end that rule.
+func TestLostRecordKeepsObjects(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		own, old := declare("cp-1"), declare("cp-1")
+		own.manifest, old.operator = filepath.Join(w.Dir, "shop.yaml"), "second"
+		must(t, os.WriteFile(own.manifest, []byte("{apiVersion: v1, kind: ConfigMap, metadata: {name: shop, namespace: default}}"), 0o600))
+		own.create(t, w)
+		deleteRecord(t, w, "cp-1")
+		w.DeleteManifest("cp-1", "kube-apiserver")
+		succeed(t, w, old.apply(t, w))
+		if p := w.Run(old.apply(t, w), Fault{}); !errors.As(p.Err, new(*apply.RevertError)) || !w.Has("shop") {
+			t.Fatalf("the apply ends with %v after %v, want a refusal", p.Err, p.Steps)
+		}
+		succeed(t, w, old.command(t, w, "apply", func(ctx context.Context, f *fleet.Fleet) error {
+			return planAndRun(ctx, f, apply.Options{Manifests: true, Overrule: "0"})
+		}))
+		if w.Has("shop") {
+			t.Error("the object is still there after --overrule")
+		}
 	})
 }

@@ -283,3 +283,20 @@ func TestPodSecurityIsKept(t *testing.T) {
 		t.Errorf("with a level in the cluster's own file, export writes %+v, and the takeover loses %q", file.PodSecurity, lost)
 	}
 }
+
+// TestExternalIPs: a takeover does not forbid externalIPs unasked, and does not allow them where they are denied.
+func TestExternalIPs(t *testing.T) {
+	open := found(t)
+	c := load(t, open.Convert(""))
+	if !c.Network.ExternalIPs {
+		t.Error("the exported file denies them")
+	}
+	c.Network.ExternalIPs = false
+	if got := losses(open.Compare(c)); !slices.Equal(got, []string{"network.external_ips"}) {
+		t.Errorf("without the setting, the losses are %q", got)
+	}
+	closed := found(t, "plugins=NodeRestriction", "plugins=NodeRestriction,DenyServiceExternalIPs")
+	if load(t, closed.Convert("")).Network.ExternalIPs {
+		t.Error("the exported file allows them, although the cluster denies them")
+	}
+}
