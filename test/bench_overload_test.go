@@ -5,21 +5,15 @@ package test
 import (
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/drill"
-	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/drill/report"
 	"github.com/slipway/slipway/internal/drill/traffic"
-	"github.com/slipway/slipway/internal/lab"
-	"github.com/slipway/slipway/internal/node/fault"
 )
 
 // plainHAProxy checks the API servers with HAProxy's defaults. It never cuts sessions.
@@ -43,22 +37,22 @@ frontend health
   http-request return status 200
 `
 
-var threePlanes = []string{"cp-1", "cp-2", "cp-3"}
-
-// TestBenchOverload runs slipway drill overload, and puts the same load and faults on kubeadm's cluster. It writes
+// TestBenchOverload overloads the control planes of Slipway's cluster and of kubeadm's, under a drill's load. It writes
 // docs/results/overload.md. BENCH_RUNS says how often.
 func TestBenchOverload(t *testing.T) {
 	b, rows, files := prepareBench(t), "", map[string]map[string][]byte{}
 	passed := t.Run("slipway", func(t *testing.T) {
 		c := newCluster(t, "bench", benchNet, benchLab()...)
-		c.must("apply", "-f", c.write(benchFile()))
+		file := c.write(benchFile())
+		c.must("apply", "-f", file)
+		kubeconfig, err := os.ReadFile(c.kubeconfig())
+		noError(t, err)
 		for _, m := range benchMachines {
 			files[m] = c.sharedFiles(m)
 		}
 		for range benchRuns(t) {
-			page := filepath.Join(b.root, "build", "bench", "overload.html")
-			r := c.drill(-1, "overload", "--agree", c.name, "--rate", fmt.Sprint(askedRate), "--report", page)
-			rows += overloadRow("slipway", r)
+			rows += c.overloadRow("slipway", kubeconfig)
+			c.becomesHealthy(file)
 		}
 	}) && t.Run("kubeadm", func(t *testing.T) {
 		for _, m := range threePlanes {
@@ -70,7 +64,8 @@ func TestBenchOverload(t *testing.T) {
 		noError(t, err)
 		k.timed(t, parts)
 		for range benchRuns(t) {
-			rows += overloadRow("kubeadm", k.overload(t))
+			rows += k.c.overloadRow("kubeadm", []byte(k.c.exec("cp-1", "cat", "/etc/kubernetes/admin.conf")))
+			noError(t, k.wait())
 		}
 	})
 	if t.Log("\n" + rows); !passed {
@@ -78,8 +73,9 @@ func TestBenchOverload(t *testing.T) {
 	}
 	writeResult(t, "overload", fmt.Sprintf(`# Overload of all control planes
 
-Written by `+"`make bench RUN=TestBenchOverload`"+`, commit %s, %s. Each row is one run of
-[the drill](../manual/drills.md#overload-the-control-planes) on %s, with %d requests per second.
+Written by `+"`make bench RUN=TestBenchOverload`"+`, commit %s, %s. Each row is one run
+on %s, with %d requests per second. Pods keep the processors of all control planes busy for 30 s.
+Then every `+"`fsync`"+` of etcd waits for as long.
 kubeadm's cluster has Slipway's keepalived, and a plain HAProxy that checks /healthz and never cuts sessions.
 
 | | busy CPU: median | 99th percentile | failed | writes after the stall | new connections of the watch | restarts | changes of the address's holder |
@@ -88,61 +84,36 @@ kubeadm's cluster has Slipway's keepalived, and a plain HAProxy that checks /hea
 %s`, measuredCommit(t), time.Now().Format(time.DateOnly), benchShape(), askedRate, rows), "BENCH_RUNS", "BENCH_MACHINES")
 }
 
-const busyStage = "busy CPU"
-
-func overloadRow(side string, r *report.Report) string {
-	busy := r.Stages[slices.IndexFunc(r.Stages, func(s report.Stage) bool { return s.Name == busyStage })].API
-	resumed := "not by the end"
-	if r.Overload.Resumed > 0 {
-		resumed = fmt.Sprintf("%.1f s", r.Overload.Resumed)
-	}
-	return fmt.Sprintf("| %s | %.0f ms | %.0f ms | %d of %d | %s | %d | %d | %d |\n", side, 1000*busy.P50, 1000*busy.P99,
-		busy.Failed, busy.Requests, resumed, r.Watch.Redials, len(r.Overload.Restarted), r.Overload.Moves)
-}
-
-// overload does what the drill does, without Slipway's agent on the machines.
-func (k *kubeadmSide) overload(t *testing.T) *report.Report {
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+// overloadRow overloads the cluster once, and returns the row of the table.
+func (c *cluster) overloadRow(side string, kubeconfig []byte) string {
+	t := c.t
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	kubeconfig := []byte(k.c.exec("cp-1", "cat", "/etc/kubernetes/admin.conf"))
 	client, err := dial(kubeconfig)
 	noError(t, err)
-	record, before := report.NewRecorder(), k.c.serverPIDs()
+	record := report.NewRecorder()
 	load, stop := startAPILoad(t, kubeconfig, record)
 	noError(t, load.StartWatch(ctx))
-	go followHolders(ctx, k.c.initPIDs(), record)
-	time.Sleep(5 * time.Second)
-	images := k.bundle.Manifest().Images
-	image := images[slices.IndexFunc(images, func(i bundle.Image) bool { return i.Name == "coredns" })].Ref
-
-	record.RecordFault("overload", false)
-	record.Emit(event.Event{Kind: event.Started, Stage: busyStage})
-	noError(t, each(threePlanes, func(m string) error {
-		return traffic.RunBusyPod(ctx, client.Typed, m, image, drill.DefaultOverloadDuration)
-	}))
-	record.Emit(event.Event{Kind: event.Done, Stage: busyStage})
-	stall, end := context.WithTimeout(ctx, drill.DefaultOverloadDuration)
-	defer end()
-	noError(t, each(threePlanes, func(m string) error {
-		_, err := fault.HoldSyncs(stall, before["etcd on "+m])
-		return err
-	}))
-	record.RecordReverted()
-	time.Sleep(15 * time.Second)
+	go followHolders(ctx, c.initPIDs(), record)
+	o := c.overload(client.Typed)
 	stop()
+	r := record.Report(report.Report{Watch: load.Verify(ctx, client.Typed).Watch})
+	for _, kind := range []string{"pods", "configmaps"} {
+		c.kubectl("delete", "--raw", "/api/v1/namespaces/"+traffic.Namespace+"/"+kind)
+	}
 
-	result := &report.Overload{Compared: len(before)}
-	for name, pid := range k.c.serverPIDs() {
-		if pid != before[name] {
-			result.Restarted = append(result.Restarted, name)
+	whileBusy := report.NewRecorder()
+	for _, s := range r.Samples {
+		if s.At >= record.Offset(o.busy) && s.At < record.Offset(o.stalled) {
+			whileBusy.Add(s)
 		}
 	}
-	r := record.Report(report.Report{Overload: result, Watch: load.Verify(ctx, client.Typed).Watch})
-	for _, kind := range []string{"pods", "configmaps"} {
-		k.c.asAdmin("cp-1", "delete", "--raw", "/api/v1/namespaces/"+traffic.Namespace+"/"+kind)
+	busy, resumed := whileBusy.Report(report.Report{}).API, "not by the end"
+	if seconds := o.resumed(r); seconds > 0 {
+		resumed = fmt.Sprintf("%.1f s", seconds)
 	}
-	noError(t, k.wait())
-	return r
+	return fmt.Sprintf("| %s | %.0f ms | %.0f ms | %d of %d | %s | %d | %d | %d |\n", side, 1000*busy.P50, 1000*busy.P99,
+		busy.Failed, busy.Requests, resumed, r.Watch.Redials, len(o.restarted), o.moves(r))
 }
 
 // followHolders records once a second which control planes have the endpoint's address, until ctx ends.
@@ -152,39 +123,5 @@ func followHolders(ctx context.Context, inits map[string]int, record *report.Rec
 			return exec.Command("grep", "-qwF", benchNet+".100", fmt.Sprintf("/proc/%d/net/fib_trie", inits[m])).Run() != nil
 		})
 		record.RecordChange(report.VIPHolder, "", strings.Join(holders, ", "))
-	}
-}
-
-// initPIDs returns the PID on this host of each machine's init.
-func (c *cluster) initPIDs() map[string]int {
-	l, err := lab.Open(c.labDir())
-	noError(c.t, err)
-	machines, err := l.List()
-	noError(c.t, err)
-	pids := map[string]int{}
-	for _, m := range machines {
-		pids[m.Name] = m.PID
-	}
-	return pids
-}
-
-// serverPIDs returns the PIDs on this host of the etcd members and API servers, by names such as "etcd on cp-1".
-func (c *cluster) serverPIDs() map[string]int {
-	inits, pids := c.initPIDs(), map[string]int{}
-	for _, m := range threePlanes {
-		for _, program := range []string{"etcd", "kube-apiserver"} {
-			out, err := exec.Command("pgrep", "--ns", strconv.Itoa(inits[m]), "--nslist", "net", "-x", program).Output()
-			noError(c.t, err)
-			pids[program+" on "+m], err = strconv.Atoi(strings.TrimSpace(string(out)))
-			noError(c.t, err)
-		}
-	}
-	return pids
-}
-
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }

@@ -10,12 +10,19 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/slipway/slipway/pki"
 )
 
-// TestRotate replaces all keys while a worker is off and a colleague keeps an old state directory, and then extends the CAs.
+// TestRotate replaces all keys under load, while a worker is off and a colleague keeps an old state directory. It then
+// extends the CAs.
 func TestRotate(t *testing.T) {
-	c := newCluster(t, "rotate", "10.171.0", "cp-1=11", "w-1=21", "w-2=22")
-	file := c.writeSingle(nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21") + nodeBlock("w-2", "worker", "22"))
+	c := newCluster(t, "rotate", "10.171.0", highlyAvailableMachines()...)
+	running := "load_balancer \"vip\" {}\n" + nodeBlock("cp-1", "control-plane", "11") + nodeBlock("cp-2", "control-plane", "12") +
+		nodeBlock("cp-3", "control-plane", "13") + nodeBlock("w-1", "worker", "21")
+	watched := filepath.Join(c.dir, "watched.hcl") // drill watch needs every machine of its file
+	noError(t, os.Rename(c.write(running), watched))
+	file := c.write(running + nodeBlock("w-2", "worker", "22"))
 	c.must("apply", "-f", file)
 	c.kubectlInShell("create secret generic kept --from-literal=word=swordfish")
 	c.kubectlInShell(`apply -f - <<'END'
@@ -24,6 +31,10 @@ func TestRotate(t *testing.T) {
 END`)
 	colleague := c.checkout("colleague", true)
 	c.exec("cp-1", "cp", "-r", "/etc/kubernetes/pki", "/root/stolen")
+	oldKeys, oldHash := c.storedKeys(), c.caHash("w-1")
+	// A pod with an older client library never reads the CA again. Its kubelet replaces only its token.
+	pod := c.withToken(probe{url: "https://" + c.net + ".100:6443/api", ca: oldKeys.TrustBundle(pki.KubernetesCA)})
+	c.kubectl("drain", "w-2", "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=3m") // the load must not run there
 
 	c.part("other changes are refused", func(*testing.T) {
 		edited := c.checkout("edited", true)
@@ -34,16 +45,20 @@ END`)
 	})
 	c.lab("kill", "w-2")
 	c.step("the new keys are used", func(*testing.T) {
-		// With one control plane, no other candidate can take the Lease during the restart.
-		c.says(c.run("certs", "rotate", "--yes", "-f", file), 0, "Secret default/lasting", "node w-2", "Lease kube-controller-manager released")
+		c.goesUnnoticed(watched, pod, func() {
+			c.says(c.run("certs", "rotate", "--yes", "-f", file), 0, "Secret default/lasting", "node w-2")
+		})
 	})
 	c.part("the last phase waits for what needs the old keys", func(*testing.T) {
 		c.says(c.run("certs", "rotate", "--finish", "--yes", "-f", file), 1, "Secret default/lasting", "node w-2")
 	})
 	c.kubectlInShell(`patch secret lasting -p '{"data":{"token":null}}'`)
-	c.step("the old keys go", func(*testing.T) { c.want(8, "certs", "rotate", "--finish", "--force", "--yes", "-f", file) })
+	c.step("the old keys go", func(*testing.T) {
+		c.goesUnnoticed(watched, c.withToken(pod), func() { c.want(8, "certs", "rotate", "--finish", "--force", "--yes", "-f", file) })
+	})
 	c.part("a colleague follows, and the worker catches up", func(*testing.T) {
 		c.lab("start", "w-2")
+		c.kubectl("uncordon", "w-2")
 		c.must("apply", "-f", colleague)
 		c.want(0, "plan", "-f", file)
 		c.want(0, "status", "-f", file)
@@ -52,6 +67,10 @@ END`)
 		if got := c.kubectlInShell("get secret kept -o jsonpath={.data.word}"); got != base64.StdEncoding.EncodeToString([]byte("swordfish")) {
 			t.Errorf("the Secret has %q", got)
 		}
+		if c.caHash("w-1") == oldHash {
+			t.Error("w-1 has the CA from before")
+		}
+		c.oldKeysAreUseless(oldKeys, pod.header)
 		// The token was signed again, and a client that knows only the old CA still recognises the server.
 		c.kubectlInShell("--kubeconfig=/dev/null --certificate-authority=/root/stolen/ca.crt --server=https://" + c.at("cp-1") +
 			`:6443 --token="$(kubectl get secret lasting -o jsonpath={.data.token} | base64 -d)" auth whoami`)

@@ -4,7 +4,6 @@ package test
 
 import (
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -58,7 +57,7 @@ type chartCluster struct {
 // TestCharts follows releases through their lives. conda-forge's helm must agree at each step.
 func TestCharts(t *testing.T) {
 	c := newChartCluster(t)
-	c.part("Cilium is planned twice, without a cluster", func(*testing.T) { c.planCiliumTwice() })
+	c.part("generated keys are planned twice, without a cluster", func(*testing.T) { c.planKeysTwice() })
 	c.step("a new cluster gets its network and all charts in one run", func(t *testing.T) {
 		planned := c.run("plan", "--full")
 		c.says(planned, 2, "Chart shop/shop: install shop-1.0.0", "Namespace shop", "Deployment shop/shop", "hooks: Job shop/")
@@ -79,7 +78,7 @@ func TestCharts(t *testing.T) {
 		c.want(0, "plan")
 	})
 	c.part("Traefik serves on a LoadBalancer address", func(*testing.T) { c.greets("welcome") })
-	c.part("Cilium is planned twice, with a cluster", func(*testing.T) { c.planCiliumTwice() })
+	c.part("generated keys are planned twice, with a cluster", func(*testing.T) { c.planKeysTwice() })
 	c.step("a tenant forges revisions", func(*testing.T) { c.tenantForgesRevisions() })
 	c.step("an upgrade from a saved plan", func(t *testing.T) {
 		c.replaceIn(c.file, `"welcome"`, `"again"`)
@@ -292,22 +291,15 @@ func (c *chartCluster) killWhenPending() {
 	})
 }
 
-// planCiliumTwice adds Cilium's chart, which generates keys, to the file for two plans.
-func (c *chartCluster) planCiliumTwice() {
-	var module struct{ Dir string }
-	download := exec.Command("go", "mod", "download", "-json", "github.com/cilium/cilium@v1.19.11")
-	download.Dir = c.dir
-	if out, err := download.Output(); err != nil || json.Unmarshal(out, &module) != nil {
-		c.t.Fatalf("download Cilium: %v\n%s", err, out)
-	}
+// planKeysTwice adds a chart that generates keys to the file, and checks that two plans are the same.
+func (c *chartCluster) planKeysTwice() {
 	before := c.readFile("cluster.hcl")
 	defer c.put("cluster.hcl", before)
-	c.put("cluster.hcl", before+fmt.Sprintf("chart \"cilium\" {\nsource = %q\nnamespace = \"kube-system\"\n"+
-		"values = { kubeProxyReplacement = true, hubble = { relay = { enabled = true } } }\n}\n", module.Dir+"/install/kubernetes/cilium"))
+	c.put("cluster.hcl", before+"chart \"keys\" {\nsource = \"charts/keys\"\nnamespace = \"kube-system\"\n}\n")
 	var plans [2]plan.Plan
 	for i := range plans {
 		r := c.run("plan", "-o", "json")
-		c.says(r, 2, "Secret kube-system/cilium-ca", "DaemonSet kube-system/cilium")
+		c.says(r, 2, "Secret kube-system/keys-ca", "DaemonSet kube-system/keys")
 		r.decode(c.t, &plans[i])
 	}
 	if diff := cmp.Diff(plans[0].Charts, plans[1].Charts); diff != "" {

@@ -8,9 +8,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"k8s.io/client-go/kubernetes"
 
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/drill/report"
@@ -18,7 +21,7 @@ import (
 
 // TestDrillEtcd breaks one cluster of three control planes in every way that there is a drill for, one after the other, and wants each to
 // meet its goals and the cluster to be whole afterwards. DRILL_REPORTS names a folder to keep the pages in; -run 'TestDrillEtcd/leader-loss'
-// is one of them alone.
+// is one of them alone. It also overloads the control planes, under drill watch.
 func TestDrillEtcd(t *testing.T) {
 	c := newCluster(t, "drills", "10.91.0", highlyAvailableMachines()...)
 	for _, m := range []string{"cp-2", "cp-3"} { // one of the two follows
@@ -30,21 +33,9 @@ func TestDrillEtcd(t *testing.T) {
 	c.becomesReady("cp-1", "cp-2", "cp-3", "w-1", "w-2")
 	pages := cmp.Or(os.Getenv("DRILL_REPORTS"), c.dir)
 
-	for _, one := range []struct {
-		name  string
-		flags []string
-		check func(*testing.T, *report.Report)
-	}{
-		{"node-loss", []string{"--for", "60s"}, nodeLost},
-		{"leader-loss", nil, leaderLost},
-		{"disk-full", nil, diskFilled},
-		{"overload", []string{"--agree", c.name}, etcdStalled},
-		{"quorum-loss", nil, quorumLost},
-		{"etcd-restore", []string{"--for", "15s"}, etcdRestored},
-	} {
-		t.Run(one.name, func(t *testing.T) {
-			c.t = t
-			args := append([]string{one.name, "-f", file, "--report", filepath.Join(pages, one.name+".html")}, one.flags...)
+	drill := func(name string, check func(*testing.T, *report.Report), flags ...string) {
+		c.part(name, func(t *testing.T) {
+			args := append([]string{name, "-f", file, "--report", filepath.Join(pages, name+".html")}, flags...)
 			r := c.drill(-1, args...)
 			for _, g := range r.Missed() {
 				t.Errorf("missed: %s: %s, and the goal is %s", g.Name, g.Got, g.Want)
@@ -58,11 +49,19 @@ func TestDrillEtcd(t *testing.T) {
 			if r.Watch.Unchecked != "" || len(r.Watch.Missed) > 0 {
 				t.Errorf("the watch: %+v", r.Watch)
 			}
-			one.check(t, r)
+			check(t, r)
 			c.stillWhole(file)
 		})
-		c.t = t
 	}
+	drill("node-loss", nodeLost, "--for", "60s")
+	drill("leader-loss", leaderLost)
+	drill("disk-full", diskFilled)
+	c.part("overload", func(*testing.T) {
+		c.survivesOverload(file)
+		c.stillWhole(file)
+	})
+	drill("quorum-loss", quorumLost)
+	drill("etcd-restore", etcdRestored, "--for", "15s")
 }
 
 // smallDisk gives the machine's etcd a disk of its own, a loop device of 640 MB. Machines have neither the devices nor a program that
@@ -114,9 +113,25 @@ func diskFilled(t *testing.T, r *report.Report) {
 	}
 }
 
-func etcdStalled(t *testing.T, r *report.Report) {
-	if r.Recovery.Writes < 25 || r.Overload.Compared != 6 {
-		t.Errorf("%+v, %+v", r.Recovery, r.Overload)
+// survivesOverload checks that an overload cuts no connection, moves no address and restarts no server.
+func (c *cluster) survivesOverload(file string) {
+	t, config := c.t, c.config()
+	config.Timeout = 30 * time.Second
+	var o overload
+	r := c.underWatch(file, func() { o = c.overload(kubernetes.NewForConfigOrDie(config)) })
+	c.meetsGoals(r, "API: outages", "API: failed requests", "API: failed with one retry")
+	if !slices.ContainsFunc(r.Outages, func(out report.Outage) bool { return out.Kind == report.Write && out.Seconds >= 25 }) {
+		t.Errorf("the stall has not stopped the writes: %+v", r.Outages)
+	}
+	if seconds := o.resumed(r); seconds == 0 || seconds > 5 {
+		t.Errorf("a write succeeded %.1f s after the stall (0 for never), want at most 5 s", seconds)
+	}
+	if len(o.restarted) > 0 || r.Watch.Redials > 0 {
+		t.Errorf("%q have restarted, and the watch needed %d new connections", o.restarted, r.Watch.Redials)
+	}
+	hasHolder := slices.ContainsFunc(r.Changes, func(c report.Change) bool { return c.What == report.VIPHolder && c.Value != "" })
+	if !hasHolder || o.moves(r) > 0 {
+		t.Errorf("the endpoint's address has not stayed on one machine: %+v", r.Changes)
 	}
 }
 

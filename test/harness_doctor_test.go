@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/state/desired"
-	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/check/status"
 )
 
@@ -45,15 +43,6 @@ func unexpectedFinding(findings []status.Finding) error {
 		}
 	}
 	return nil
-}
-
-func (c *cluster) imageRef(name string) string {
-	opened, err := bundle.Open(c.bundle())
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	defer opened.Close()
-	return desired.Payload(opened.Manifest()).Images[name].Ref
 }
 
 // webShop is a Deployment and its Service, which answers /health on port 80.

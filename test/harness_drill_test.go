@@ -1,4 +1,4 @@
-//go:build torture || bench
+//go:build torture
 
 package test
 

@@ -12,7 +12,20 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
+
+	"github.com/slipway/slipway/bootstrap/state/desired"
+	"github.com/slipway/slipway/internal/bundle"
 )
+
+// imageRef returns the reference of the bundle's image with that name.
+func (c *cluster) imageRef(name string) string {
+	opened, err := bundle.Open(c.bundle())
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	defer opened.Close()
+	return desired.Payload(opened.Manifest()).Images[name].Ref
+}
 
 // savedImage returns an image with the files of a tar archive, as docker save would write it.
 func savedImage(ref string, files []byte) ([]byte, error) {

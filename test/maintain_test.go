@@ -12,7 +12,7 @@ import (
 )
 
 // TestMaintain patches and reboots three control planes and three workers. No step needs another, so each can run
-// alone: RUN=TestMaintain/drill$.
+// alone: RUN=TestMaintain/under_load.
 func TestMaintain(t *testing.T) {
 	c := newCluster(t, "maintain", "10.186.0", append(highlyAvailableMachines(), "w-3=23")...)
 	file := c.write(highlyAvailable() + nodeBlock("w-3", "worker", "23"))
@@ -101,19 +101,9 @@ func TestMaintain(t *testing.T) {
 		atRest()
 	})
 
-	c.step("drill", func(t *testing.T) {
-		r := c.drill(0, "maintain", "-f", file, "--agree", "maintain")
-		if r.Database.Fewest != 2 {
-			t.Errorf("the StatefulSet had at least %d ready pods, although each was drained", r.Database.Fewest)
-		}
+	c.step("under load", func(*testing.T) {
+		c.rebootUnderLoad(file)
 		atRest()
-	})
-
-	c.step("drill without the gate", func(t *testing.T) {
-		r := c.drill(7, "maintain", "-f", file, "--agree", "maintain", "--without-gate")
-		if r.Failure != "" || r.Database.Fewest >= 2 {
-			t.Errorf("the StatefulSet had at least %d ready pods: %s", r.Database.Fewest, r.Failure)
-		}
 	})
 }
 

@@ -18,7 +18,8 @@ func TestRestoreAfterRotation(t *testing.T) {
 	outdated := c.checkout("outdated", true)
 	c.exec("cp-1", "cp", "-r", "/etc/kubernetes/pki", "/root/stolen")
 	c.kubectlInShell("delete secret kept")
-	c.must("certs", "rotate", "--yes", "-f", file)
+	// With one control plane, no other candidate can take the Lease during the restart.
+	c.says(c.run("certs", "rotate", "--yes", "-f", file), 0, "Lease kube-controller-manager released")
 	c.must("certs", "rotate", "--finish", "--force", "--yes", "-f", file)
 	rotated := c.caHash("cp-1")
 

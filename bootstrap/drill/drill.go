@@ -67,6 +67,9 @@ func Watch(ctx context.Context, f *fleet.Fleet, o Options, long time.Duration) (
 	if err := connect(ctx, f); err != nil {
 		return nil, err
 	}
+	for _, m := range f.ControlPlanes() {
+		m.KeepConnected() // the operator may reboot it meanwhile
+	}
 	return underLoad(ctx, f, o, report.Report{Drill: "watch"}, scenario{
 		run: func(ctx context.Context, _ *drilling) error { return passTime(ctx, f, "watch", long) },
 	})

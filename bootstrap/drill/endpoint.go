@@ -2,11 +2,9 @@ package drill
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"net"
 	"net/url"
-	"sync/atomic"
 	"time"
 
 	"github.com/slipway/slipway/components"
@@ -34,7 +32,7 @@ func (d *drilling) findEndpoint(ctx context.Context, about *report.Report) error
 	admin := d.fleet.Certs.SharedLeaf(pki.Admin)
 	d.access = traffic.Access{
 		Server: server, CA: d.fleet.Certs.TrustBundle(pki.KubernetesCA), Cert: admin.Cert, Key: admin.Key,
-		Dial: traffic.Dialer(), Renewed: new(atomic.Pointer[tls.Certificate]),
+		Dial: traffic.Dialer(),
 	}
 	about.Cluster, about.Endpoint, about.Via = d.fleet.Cluster.Name, at.Host, "this machine"
 	about.Rate, about.PollRate = d.Rate, d.PollRate

@@ -45,7 +45,7 @@ func breakCluster(ctx context.Context, f *fleet.Fleet, about report.Report, o Op
 	if err := guardHealthy(ctx, f); err != nil {
 		return nil, err
 	}
-	if err := guardInService(ctx, f, f.Cluster.ControlPlanes()); err != nil {
+	if err := guardInService(ctx, f); err != nil {
 		return nil, err
 	}
 	defer func() {

@@ -3,7 +3,6 @@ package drill
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/netip"
@@ -90,14 +89,7 @@ func (d *drilling) askLeader(
 	defer cancel()
 	client := asked[c]
 	if client == nil {
-		keys := d.fleet
-		if d.scenario.rotates { // the state directory has the newest keys
-			keys = d.fleet.Fork(event.Discard)
-			if err := keys.LoadCerts(); err != nil {
-				return "", err
-			}
-		}
-		a := keys.EtcdAccess(fleet.EtcdClientURL(c.m.Node.Address), c.m.Node.Name)
+		a := d.fleet.EtcdAccess(fleet.EtcdClientURL(c.m.Node.Address), c.m.Node.Name)
 		a.Dial = c.Dial
 		var err error
 		if client, err = etcd.Connect(a); err != nil {
@@ -106,10 +98,6 @@ func (d *drilling) askLeader(
 		asked[c] = client
 	}
 	s, err := client.Status(ctx)
-	if err != nil && d.scenario.rotates {
-		delete(asked, c)
-		err = errors.Join(err, client.Close())
-	}
 	if err != nil {
 		return "", err
 	}

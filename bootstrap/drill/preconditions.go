@@ -13,7 +13,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/maintenance"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/wait"
-	"github.com/slipway/slipway/internal/config"
 )
 
 // guardVersionChange refuses while a change of version is unfinished.
@@ -42,13 +41,13 @@ func guardHealthy(ctx context.Context, f *fleet.Fleet) error {
 	})
 }
 
-// guardInService returns an error if one of nodes is out for maintenance. It may be switched off at any moment.
-func guardInService(ctx context.Context, f *fleet.Fleet, nodes []config.Node) error {
+// guardInService returns an error if a control plane is out for maintenance. It may be switched off at any moment.
+func guardInService(ctx context.Context, f *fleet.Fleet) error {
 	r, err := maintenance.Load(ctx, f)
 	if err != nil {
 		return err
 	}
-	for _, n := range nodes {
+	for _, n := range f.Cluster.ControlPlanes() {
 		if a, away := r.Away[n.Name]; away {
 			return fleet.UnfitError(n.Name, "it is "+a.String(),
 				"bring it back first: "+f.CommandLine("node in "+n.Name))

@@ -18,14 +18,10 @@ import (
 
 // scenario is what a drill does to the cluster while load runs.
 type scenario struct {
-	choose  func(context.Context, *drilling) error // chooses the victims before the load starts, or refuses; may be nil
-	run     func(context.Context, *drilling) error
-	rotates bool // the cluster's keys change meanwhile
-	// extraLoad runs once the canary does. It returns more load, which runs until its context ends. It may be nil.
-	extraLoad func(context.Context, *drilling) (func(context.Context), error)
-	noBudget  bool // the canary has no disruption budget
-	weight    int  // extra bytes in each write
-	away      bool // nobody reaches the victims meanwhile: the canary must not run there
+	choose func(context.Context, *drilling) error // chooses the victims before the load starts, or refuses; may be nil
+	run    func(context.Context, *drilling) error
+	weight int  // extra bytes in each write
+	away   bool // nobody reaches the victims meanwhile: the canary must not run there
 }
 
 // drilling is a drill under way.
@@ -35,9 +31,8 @@ type drilling struct {
 	scenario    scenario
 	victims     []*fleet.Machine // machines that the scenario breaks
 	rec         *report.Recorder
-	connections []*connection         // the drill's own, one for each machine, in the order of the file
-	api         *traffic.APILoad      // writes to the cluster
-	extraLoad   func(context.Context) // of the scenario; may be nil
+	connections []*connection    // the drill's own, one for each machine, in the order of the file
+	api         *traffic.APILoad // writes to the cluster
 	access      traffic.Access
 	canary      canary
 	objects     objects
@@ -128,7 +123,7 @@ func (d *drilling) prepare(ctx context.Context, about *report.Report) error {
 		}
 		d.canary.url, err = traffic.DeployCanary(ctx, client.Typed, traffic.Canary{
 			Image: d.canary.image, Replicas: traffic.CanaryReplicas,
-			OnControlPlanes: len(d.fleet.Cluster.Workers()) < 2, AvoidNodes: d.avoidedNodes(), NoBudget: d.scenario.noBudget,
+			OnControlPlanes: len(d.fleet.Cluster.Workers()) < 2, AvoidNodes: d.avoidedNodes(),
 		})
 		if err != nil {
 			return err
@@ -153,10 +148,7 @@ func (d *drilling) prepare(ctx context.Context, about *report.Report) error {
 			return err
 		}
 		d.api.PaddingBytes = d.scenario.weight
-		if d.scenario.extraLoad != nil {
-			d.extraLoad, err = d.scenario.extraLoad(ctx, d)
-		}
-		return err
+		return nil
 	})
 }
 
@@ -203,10 +195,4 @@ func (d *drilling) startLoad(ctx context.Context, all *sync.WaitGroup) {
 		defer exit.OnPanic()
 		traffic.Poll(ctx, d.rec, d.ways(), d.canary.url, d.PollRate)
 	})
-	if d.extraLoad != nil {
-		all.Go(func() {
-			defer exit.OnPanic()
-			d.extraLoad(ctx)
-		})
-	}
 }

@@ -22,9 +22,6 @@ type Options struct {
 	Again      bool     // do not resume an unfinished run of the same command
 	Repeat     []string // nodes that run the command again if its outcome is unknown
 	AssumeDone []string // nodes on which a command counts as done if it has failed, or if its outcome is unknown
-
-	// WithoutGate does not wait for workloads between batches. A drill shows with it what the gate prevents.
-	WithoutGate bool
 }
 
 // Result is what a run has done to one machine.
@@ -106,7 +103,7 @@ func PlanMaintain(ctx context.Context, f *fleet.Fleet, o Options) (*Maintenance,
 			out.Results = append(out.Results, t.results[m.Node.Name])
 		}
 	}
-	out.Steps = slices.Concat(out.Steps, step.If(len(batches) == 0 && !o.WithoutGate, p.workloadsStep()),
+	out.Steps = slices.Concat(out.Steps, step.If(len(batches) == 0, p.workloadsStep()),
 		step.New("finish", "the maintenance is recorded as finished", t.finish))
 	step.Estimate(f.Dir, out.Steps)
 	return out, nil

@@ -81,7 +81,7 @@ func (o *observation) hasBegun() bool {
 // the others still finish. stayOut is for a machine that slipway node out has taken out.
 func (t *task) runBatch(ctx context.Context, batch []*fleet.Machine, stayOut bool) (err error) {
 	f, gate := t.fleet, new(workload.Gate)
-	if !t.WithoutGate && !stayOut {
+	if !stayOut {
 		if gate, err = workload.NewGate(ctx, f, fleet.Names(batch)...); err != nil {
 			return err
 		}

@@ -35,13 +35,12 @@ through the API's endpoint with a new connection for each request. It keeps a wa
 a Service through kube-proxy on every node. Afterwards every acknowledged write must be there, and
 every earlier ConfigMap, Secret and Deployment must be unchanged.
 
-All but upgrade, rotate, maintain and watch break the cluster and repair it. Use those only on test
-clusters.
+All but upgrade and watch break the cluster and repair it. Use those only on test clusters.
 
 You must allow drills: write drill { allow = ["upgrade"] } into the cluster file, or give --agree
 with the cluster's name.`,
 	}
-	cmd.AddCommand(newDrillUpgrade(), newDrillRotate(), newDrillMaintain(), newDrillWatch(), newDrillMachineLoss())
+	cmd.AddCommand(newDrillUpgrade(), newDrillWatch(), newDrillMachineLoss())
 	for _, d := range etcdDrills() {
 		cmd.AddCommand(newDrillEtcd(d))
 	}

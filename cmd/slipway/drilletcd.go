@@ -65,18 +65,6 @@ votes again by itself.`,
 			example: "  slipway drill disk-full -f cluster.hcl --node cp-3",
 		},
 		{
-			name: "overload", short: "Starve the CPU and stall the disk of all control planes", rate: 20, do: drill.Overload,
-			during: drill.DefaultOverloadDuration, forWhat: "how long each of the two parts lasts, 5s to 1m",
-			long: `Drill overload runs a pod on each control plane that requests the free CPU and keeps the processors
-busy. Then every etcd member has to wait for its disk, so the cluster accepts no writes. Both parts
-end by themselves, even if the drill is killed. Programs that hold a Lease lose it: the leading
-scheduler and controller managers restart, and so may your operators and databases.
-
-Goals: a watch keeps its connection, the endpoint's address stays, no etcd member or API server
-restarts, and writes succeed within 5 s after the overload.`,
-			example: "  slipway drill overload -f cluster.hcl --report overload.html",
-		},
-		{
 			name: "quorum-loss", short: "Destroy etcd on a majority of the control planes, and recover", rate: 20, do: drill.QuorumLoss,
 			long: `Drill quorum-loss kills etcd on a majority of the control planes, including the leader, and moves
 its manifests and data aside there. etcd has then lost its quorum for good. The drill recovers as

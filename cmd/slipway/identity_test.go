@@ -37,11 +37,10 @@ var changing = []string{
 	"certs renew", "certs extend --yes", "certs rotate --yes", "certs rotate --finish --force --yes",
 	"etcd backup", "etcd backups --replaces 1",
 	"image load ARCHIVE", "image remove busybox", "node lost w-1 --yes", "power off w-1 --yes", "power cycle w-1 --yes",
-	"maintain --run true --reboot always --yes", "node out w-1 --yes", "node in w-1 --force", "drill maintain --agree NAME",
+	"maintain --run true --reboot always --yes", "node out w-1 --yes", "node in w-1 --force",
 	"stop --yes --force", "start",
-	"drill overload --agree NAME",
 	"drill disk-full --agree NAME", "drill etcd-restore --agree NAME", "drill leader-loss --agree NAME", "drill machine-loss --agree NAME",
-	"drill node-loss --agree NAME", "drill quorum-loss --agree NAME", "drill rotate --agree NAME",
+	"drill node-loss --agree NAME", "drill quorum-loss --agree NAME",
 	"drill upgrade --to " + kubeversion.Default() + " --agree NAME", "drill watch --agree NAME",
 }
 

@@ -44,7 +44,7 @@ func agentVerbs() []*cobra.Command {
 			newNodeEtcdRestore(), newNodeEtcdCheck(), newNodeEtcdSnapshot(), newNodeEtcdRecover(), newNodeReadArchive(),
 			newNodeStore(), newNodeFetch(), newNodeLoadImages(), newNodeRemoveImages(), newNodeDeleteImages(),
 			newNodeMergeAccess(), newNodeRestartAPIServer(),
-			newNodeKill(), newNodeSever(), newNodeFill(), newNodeStall(), newNodeProcesses(), newNodeMend(), newNodeRenew(),
+			newNodeKill(), newNodeSever(), newNodeFill(), newNodeMend(), newNodeRenew(),
 			newNodeStartJob(), newNodeMaintenance(), newNodeReboot(),
 		),
 	)

@@ -10,7 +10,6 @@ import (
 	"github.com/slipway/slipway/internal/node/etcddata"
 	"github.com/slipway/slipway/internal/node/fault"
 	"github.com/slipway/slipway/internal/node/machine"
-	"github.com/slipway/slipway/internal/node/pods"
 )
 
 func newNodeKill() *cobra.Command {
@@ -35,17 +34,6 @@ func newNodeFill() *cobra.Command {
 	return nodeVerb("fill", "Fill the disk of etcd's data for a while, for a drill", "for how long", func(cmd *cobra.Command, f node.FillRequest) error {
 		return fault.FillDisk(cmd.Context(), machine.Machine{}, f)
 	})
-}
-
-func newNodeStall() *cobra.Command {
-	return nodeQuestion("stall", "Let etcd wait for its disk for a while, for a drill", "for how long", fault.StallEtcd)
-}
-
-func newNodeProcesses() *cobra.Command {
-	return nodeQuestion("processes", "Print the PIDs of programs in static pods", "programs",
-		func(_ context.Context, m machine.Machine, programs []string) ([]int, error) {
-			return pods.ProcessesByName(m, programs)
-		})
 }
 
 func newNodeMend() *cobra.Command {

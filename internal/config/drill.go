@@ -15,8 +15,7 @@ type Drill struct {
 // drills are those that a file can allow.
 func drills() []string {
 	return []string{
-		"upgrade", "rotate", "maintain", "watch",
-		"leader-loss", "node-loss", "disk-full", "overload", "quorum-loss", "etcd-restore", "machine-loss",
+		"upgrade", "watch", "leader-loss", "node-loss", "disk-full", "quorum-loss", "etcd-restore", "machine-loss",
 	}
 }
 
@@ -39,13 +38,8 @@ func (c *Cluster) CheckDrillAllowed(drill, named string) error {
 		return nil
 	}
 	does := "breaks"
-	switch drill {
-	case "upgrade", "watch":
+	if drill == "upgrade" || drill == "watch" {
 		does = "puts load on"
-	case "rotate":
-		does = "replaces all keys of"
-	case "maintain":
-		does = "reboots all machines of"
 	}
 	o := Objection{At: c.Places.Cluster, Summary: "Drill not agreed to",
 		Detail: fmt.Sprintf("This drill %s %q, and nobody should do so by mistake. If the cluster is there for it, write drill { allow = [%q] } into the file; to agree this once, name it: --agree %s.", does, c.Name, drill, c.Name)}

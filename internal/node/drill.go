@@ -39,16 +39,3 @@ type FillRequest struct {
 
 // BallastFile is the path of the file with which a drill fills etcd's disk.
 const BallastFile = layout.Etcd + "/slipway-drill.ballast"
-
-// MaxStall limits [StallRequest.For]. In a longer stall, etcd may fail its liveness probe and be killed.
-const MaxStall = time.Minute
-
-// StallRequest asks a machine to let etcd wait for its disk for a time.
-type StallRequest struct {
-	For time.Duration `json:"for"` // nanoseconds
-}
-
-// StallResult is the response to a [StallRequest].
-type StallResult struct {
-	Held int `json:"held"` // how many calls of fsync and fdatasync had to wait
-}

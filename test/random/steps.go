@@ -135,10 +135,8 @@ var Excluded = map[string]string{
 	"init": byHand, "join": byHand, "reset": byHand, "upgrade": byHand,
 	"power": needsBMC, "drill machine-loss": needsBMC,
 	"drill etcd-restore": repeats, "drill quorum-loss": repeats, "drill upgrade": repeats, "drill disk-full": repeats,
-	"drill rotate": repeats, "drill maintain": repeats,
-	"drill overload": "it would also starve the other clusters of the lab",
-	"etcd restore":   "it is another name of restore",
-	"helm":           "the campaign has no charts",
+	"etcd restore": "it is another name of restore",
+	"helm":         "the campaign has no charts",
 }
 
 const (

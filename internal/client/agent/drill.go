@@ -34,18 +34,6 @@ func (a *Agent) FillEtcdDisk(ctx context.Context, f node.FillRequest) error {
 	return a.send(ctx, f, "fill")
 }
 
-// StallEtcd lets etcd on the machine wait for its disk, and returns when the duration in r is over. Drills use it.
-func (a *Agent) StallEtcd(ctx context.Context, r node.StallRequest) (out node.StallResult, err error) {
-	err = a.request(ctx, r, &out, "stall")
-	return out, err
-}
-
-// Processes returns the PIDs in the machine's static pods that run one of the programs.
-func (a *Agent) Processes(ctx context.Context, programs ...string) (pids []int, err error) {
-	err = a.request(ctx, programs, &pids, "processes")
-	return pids, err
-}
-
 // EndFaults undoes [Agent.Isolate] and [Agent.FillEtcdDisk] before their duration is over.
 func (a *Agent) EndFaults(ctx context.Context) error { return a.send(ctx, struct{}{}, "mend") }
 

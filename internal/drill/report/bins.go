@@ -24,7 +24,7 @@ func (c *canvas) bins(samples []Sample, every, least float64) []bin {
 			k++
 		}
 		k = max(k, i+1)
-		b.Stats = summarize(samples[i:k], Write, Read, PodRead, Poll)
+		b.Stats = summarize(samples[i:k], Write, Read, Poll)
 		out, i = append(out, b), k
 	}
 	return out

@@ -40,15 +40,6 @@ func (r *Report) judge() {
 	checked(len(c.Missed) == 0, c.Unchecked, "events of a watch", "none missed", count(len(c.Missed))+" missed")
 	checked(len(o.Lost) == 0 && len(o.Changed) == 0, o.Unchecked, "objects from before", "all there, unchanged",
 		fmt.Sprintf("%d compared, %s lost, %s changed", o.Compared, count(len(o.Lost)), count(len(o.Changed))))
-	if r.Rotation != nil {
-		r.Rotation.judge(add)
-	}
-	if r.Database != nil {
-		r.Database.judge(add)
-	}
-	if r.Overload != nil {
-		r.judgeOverload(add)
-	}
 	if r.Failure != "" {
 		add(false, r.Drill, "goes through", r.Failure)
 	}
@@ -103,14 +94,9 @@ func (r *Report) judgeAPI(b thresholds, add adding) {
 	if b.outage > 0 {
 		add(r.API.Outage <= b.outage, "API: outages", b.wanted(), longest(r.API.Outage))
 	}
-	if b.none {
-		add(r.API.Failed == 0, "API: failed requests", "none", fmt.Sprintf("%s of %d", count(r.API.Failed), r.API.Requests))
-	}
 	if b.each {
 		add(r.API.share() < failedShare, "API: failed requests", "under 0.1 %",
 			fmt.Sprintf("%d of %d, %.3f %%", r.API.Failed, r.API.Requests, 100*r.API.share()))
-	}
-	if b.each || b.retried {
 		add(r.API.FailedTwice == 0, "API: failed with one retry", "none", count(r.API.FailedTwice))
 	}
 }

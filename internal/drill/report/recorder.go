@@ -160,10 +160,8 @@ func (r *Recorder) Report(about Report) *Report {
 	}
 	slices.SortStableFunc(out.Stages, func(a, b Stage) int { return cmp.Compare(a.Start, b.Start) })
 	out.ignoreUnreachablePolls()
-	out.ignorePollsWhileRebooting()
 	out.Outages = outages(out.Samples)
 	out.measureRecovery()
-	out.measureOverload()
 	out.attribute()
 	out.judge()
 	return out

@@ -26,9 +26,6 @@ type Report struct {
 
 	Recovery *Recovery `json:"recovery,omitempty"` // nil unless the drill injected a fault
 	Loss     *DataLoss `json:"loss,omitempty"`     // nil unless etcd was restored to an earlier state
-	Rotation *Rotation `json:"rotation,omitempty"` // nil unless keys were rotated
-	Database *Database `json:"database,omitempty"` // nil unless machines were maintained
-	Overload *Overload `json:"overload,omitempty"` // nil unless the control planes were overloaded
 
 	Met     bool        `json:"met"` // all goals were met
 	Goals   []Goal      `json:"goals"`

@@ -9,14 +9,13 @@ type RequestKind string
 
 // The kinds of test requests.
 const (
-	Write   RequestKind = "write"    // creates or updates an API object
-	Read    RequestKind = "read"     // gets an API object
-	PodRead RequestKind = "pod read" // gets an API object with a service account's token
-	Poll    RequestKind = "poll"     // calls a Service through one node's kube-proxy
+	Write RequestKind = "write" // creates or updates an API object
+	Read  RequestKind = "read"  // gets an API object
+	Poll  RequestKind = "poll"  // calls a Service through one node's kube-proxy
 )
 
 // apiKinds returns the kinds of requests that go to the API server.
-func apiKinds() []RequestKind { return []RequestKind{Write, Read, PodRead} }
+func apiKinds() []RequestKind { return []RequestKind{Write, Read} }
 
 // SlowSeconds is the latency in seconds above which a response counts as slow.
 const SlowSeconds = 1.0

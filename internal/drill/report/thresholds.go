@@ -9,13 +9,11 @@ const (
 
 // thresholds holds the API's goals for one kind of drill. The Service's goals are the same in all drills.
 type thresholds struct {
-	outage  float64 // longest allowed API outage in seconds; 0 for no limit
-	each    bool    // single requests that fail count, too
-	none    bool    // not one request may fail
-	retried bool    // not one request may fail twice
-	breaks  bool    // the cluster is broken, and has to come back
-	moves   float64 // seconds until a StatefulSet's pod must run elsewhere; 0 if none moves
-	anew    bool    // a watch from before has to end, and begin anew from a list
+	outage float64 // longest allowed API outage in seconds; 0 for no limit
+	each   bool    // single requests that fail count, too
+	breaks bool    // the cluster is broken, and has to come back
+	moves  float64 // seconds until a StatefulSet's pod must run elsewhere; 0 if none moves
+	anew   bool    // a watch from before has to end, and begin anew from a list
 }
 
 // thresholdsFor returns the goals of the named drill. A load balancer needs a second or two to notice a dead server, so
@@ -30,12 +28,6 @@ func thresholdsFor(drill string) thresholds {
 		return thresholds{outage: 10, breaks: true}
 	case "quorum-loss", "etcd-restore":
 		return thresholds{breaks: true, anew: true}
-	case "overload":
-		return thresholds{breaks: true}
-	case "maintain": // the shared address moves, which breaks the requests of that moment
-		return thresholds{retried: true}
-	case "rotate":
-		return thresholds{outage: longestOutage, none: true}
 	}
 	return thresholds{outage: longestOutage, each: true}
 }

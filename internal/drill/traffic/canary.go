@@ -32,7 +32,6 @@ type Canary struct {
 	Replicas        int32
 	OnControlPlanes bool     // tolerate control planes, for clusters with fewer than two workers
 	AvoidNodes      []string // nodes where the canary must not run
-	NoBudget        bool     // no disruption budget; each pod then needs a node of its own
 }
 
 func marks() map[string]string {
@@ -94,9 +93,6 @@ func (c Canary) deployment() *appsv1.Deployment {
 	}
 	if c.OnControlPlanes {
 		pod.Tolerations = []corev1.Toleration{{Key: layout.ControlPlaneRole, Operator: corev1.TolerationOpExists}}
-	}
-	if c.NoBudget {
-		pod.Affinity = onePerNode(labels())
 	}
 	if len(c.AvoidNodes) > 0 {
 		pod.Affinity = &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{

@@ -1,7 +1,6 @@
 package traffic
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -9,14 +8,12 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
-	clienttransport "k8s.io/client-go/transport"
 )
 
 // Namespace is the namespace of all objects that a drill creates.
@@ -27,37 +24,17 @@ type Access struct {
 	Server        string // https://10.0.0.100:6443
 	CA, Cert, Key []byte // PEM
 	Dial          func(ctx context.Context, network, address string) (net.Conn, error)
-	// Renewed replaces Cert and Key for new connections, once it holds a certificate. It may be nil.
-	Renewed *atomic.Pointer[tls.Certificate]
 }
 
-// clientCertificate returns a function that gives the certificate for a new connection.
-func (a Access) clientCertificate() (func() (*tls.Certificate, error), error) {
-	first, err := tls.X509KeyPair(a.Cert, a.Key)
+// oneShotTransport returns a transport that opens a connection for each request.
+func (a Access) oneShotTransport() (*http.Transport, error) {
+	pair, err := tls.X509KeyPair(a.Cert, a.Key)
 	if err != nil {
 		return nil, fmt.Errorf("client certificate: %w", err)
 	}
-	return func() (*tls.Certificate, error) {
-		if a.Renewed == nil {
-			return &first, nil
-		}
-		return cmp.Or(a.Renewed.Load(), &first), nil
-	}, nil
-}
-
-// oneShotTransport returns a transport that opens a connection for each request. It sends a's certificate, if there
-// is one, even if the server asks for another CA.
-func (a Access) oneShotTransport() (*http.Transport, error) {
-	config := &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
+	config := &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
 	if !config.RootCAs.AppendCertsFromPEM(a.CA) {
 		return nil, errors.New("the cluster's authority is no certificate in PEM form")
-	}
-	if a.Cert != nil {
-		get, err := a.clientCertificate()
-		if err != nil {
-			return nil, err
-		}
-		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return get() }
 	}
 	return &http.Transport{DialContext: a.Dial, DisableKeepAlives: true, TLSClientConfig: config}, nil
 }
@@ -99,23 +76,10 @@ func (f *oneShotClient) put(ctx context.Context, o *corev1.ConfigMap) (*corev1.C
 // newPersistentClient returns an ordinary client, which keeps its connection open.
 func newPersistentClient(a Access) (kubernetes.Interface, error) {
 	config := &rest.Config{
-		Host: a.Server, TLSClientConfig: rest.TLSClientConfig{CAData: a.CA},
+		Host: a.Server, TLSClientConfig: rest.TLSClientConfig{CAData: a.CA, CertData: a.Cert, KeyData: a.Key},
 		Dial: a.Dial, QPS: 50, Burst: 100, UserAgent: "slipway-drill", WarningHandler: rest.NoWarnings{},
 	}
-	get, err := a.clientCertificate()
-	if err != nil {
-		return nil, err
-	}
-	settings, err := config.TransportConfig()
-	if err != nil {
-		return nil, err
-	}
-	settings.TLS.GetCertHolder = &clienttransport.GetCertHolder{GetCert: get}
-	transport, err := clienttransport.New(settings)
-	if err != nil {
-		return nil, err
-	}
-	client, err := kubernetes.NewForConfigAndClient(config, &http.Client{Transport: transport})
+	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return nil, fmt.Errorf("client of %s: %w", a.Server, err)
 	}

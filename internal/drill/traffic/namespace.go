@@ -65,11 +65,8 @@ func DeployCanary(ctx context.Context, client kubernetes.Interface, c Canary) (s
 	if _, err := client.AppsV1().Deployments(Namespace).Create(ctx, c.deployment(), metav1.CreateOptions{}); err != nil {
 		return "", fmt.Errorf("canary: %w", err)
 	}
-	if !c.NoBudget {
-		if _, err := client.PolicyV1().PodDisruptionBudgets(Namespace).Create(ctx, c.budget(),
-			metav1.CreateOptions{}); err != nil {
-			return "", fmt.Errorf("canary: %w", err)
-		}
+	if _, err := client.PolicyV1().PodDisruptionBudgets(Namespace).Create(ctx, c.budget(), metav1.CreateOptions{}); err != nil {
+		return "", fmt.Errorf("canary: %w", err)
 	}
 	service, err := client.CoreV1().Services(Namespace).Create(ctx, c.service(), metav1.CreateOptions{})
 	if err != nil {

@@ -1,5 +1,5 @@
 // Package fault injects the faults of drills into the machine, and removes them: killed processes, network isolation,
-// and a full or stalled disk.
+// and a full disk.
 package fault
 
 import (

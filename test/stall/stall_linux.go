@@ -1,4 +1,5 @@
-package fault
+// Package stall lets a process wait for its disk. Tests use it on etcd.
+package stall
 
 import (
 	"context"
@@ -14,25 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
-	"github.com/slipway/slipway/internal/node/pods"
 )
-
-// StallEtcd calls [HoldSyncs] for the machine's etcd member. It returns after r.For, or when ctx ends.
-func StallEtcd(ctx context.Context, m machine.Machine, r node.StallRequest) (node.StallResult, error) {
-	pids, err := pods.ProcessesByName(m, []string{"etcd"})
-	if err != nil {
-		return node.StallResult{}, err
-	}
-	if len(pids) != 1 {
-		return node.StallResult{}, fmt.Errorf("%d processes of etcd run, and one was expected", len(pids))
-	}
-	ctx, cancel := context.WithTimeout(ctx, min(r.For, node.MaxStall))
-	defer cancel()
-	held, err := HoldSyncs(ctx, pids[0])
-	return node.StallResult{Held: held}, err
-}
 
 // HoldSyncs makes every fsync and fdatasync of a process wait until ctx ends, as a stalled disk does. The other threads
 // of the process keep running. It returns the number of calls that it has held.

@@ -1,4 +1,4 @@
-package fault
+package stall
 
 import (
 	"context"

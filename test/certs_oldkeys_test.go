@@ -1,0 +1,208 @@
+//go:build torture
+
+package test
+
+import (
+	"cmp"
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/drill/traffic"
+	"github.com/slipway/slipway/internal/statedir"
+	"github.com/slipway/slipway/pki"
+)
+
+// storedKeys returns the keys in the state directory.
+func (c *cluster) storedKeys() *pki.Set {
+	c.t.Helper()
+	dir, err := statedir.OpenReadOnly(filepath.Join(c.dir, ".slipway", c.name))
+	noError(c.t, err)
+	keys, err := dir.Load()
+	noError(c.t, err)
+	return keys
+}
+
+// probe is a GET request with credentials.
+type probe struct {
+	url    string
+	ca     []byte          // verifies the server
+	cert   tls.Certificate // may be empty
+	header http.Header
+}
+
+// errNotAccepted means that a server has answered with the status 401, or with a TLS alert about the certificate.
+var errNotAccepted = errors.New("the credentials are not accepted")
+
+// send sends the request over a new connection, and returns nil for the status 200. It sends the certificate even if
+// the server asks for another CA.
+func (p probe) send() error {
+	config := &tls.Config{
+		RootCAs:              x509.NewCertPool(),
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &p.cert, nil },
+	}
+	config.RootCAs.AppendCertsFromPEM(p.ca)
+	request, err := http.NewRequest(http.MethodGet, p.url, nil)
+	if err != nil {
+		return err
+	}
+	maps.Copy(request.Header, p.header)
+	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: config}}
+	answer, err := client.Do(request)
+	if err != nil {
+		// crypto/tls does not export the alerts of a peer.
+		if text := err.Error(); strings.Contains(text, "remote error: tls: unknown certificate authority") ||
+			strings.Contains(text, "remote error: tls: bad certificate") {
+			return errNotAccepted
+		}
+		return err
+	}
+	defer answer.Body.Close()
+	switch answer.StatusCode {
+	case http.StatusOK:
+		return nil
+	case http.StatusUnauthorized:
+		return errNotAccepted
+	}
+	return fmt.Errorf("the answer has the status %d", answer.StatusCode)
+}
+
+// withToken returns the request with a token of the service account default/default, which it issues now.
+func (c *cluster) withToken(p probe) probe {
+	p.header = http.Header{"Authorization": {"Bearer " + c.kubectlInShell("create token default --duration=24h")}}
+	return p
+}
+
+// repeat sends the request five times a second. stop ends that, and returns the failures.
+func (p probe) repeat(ctx context.Context) (stop func() error) {
+	ctx, cancel := context.WithCancel(ctx)
+	result := make(chan error, 1)
+	go func() {
+		failures := p.send()
+		for ; ctx.Err() == nil; time.Sleep(200 * time.Millisecond) {
+			failures = errors.Join(failures, p.send())
+		}
+		result <- failures
+	}()
+	return func() error {
+		cancel()
+		return <-result
+	}
+}
+
+// forge signs a new client certificate with the subject of the named leaf, as a thief of keys could.
+func (c *cluster) forge(keys *pki.Set, name string) tls.Certificate {
+	c.t.Helper()
+	leaf := pki.Leaves()[slices.IndexFunc(pki.Leaves(), func(l pki.Leaf) bool { return l.Name == name })]
+	ca, err := tls.X509KeyPair(keys.CA(leaf.CA).Cert, keys.CA(leaf.CA).Key)
+	noError(c.t, err)
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	noError(c.t, err)
+	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
+		Subject:   pkix.Name{CommonName: cmp.Or(leaf.CN, "cp-1"), Organization: strings.Fields(leaf.O)},
+		NotBefore: time.Now().Add(-time.Minute), NotAfter: time.Now().Add(time.Hour),
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	}, ca.Leaf, key.Public(), ca.PrivateKey)
+	noError(c.t, err)
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
+}
+
+// acceptsOnlyNew checks that a server refuses the old credentials and accepts the new ones. It tries more than once,
+// because a server may close the connection before its refusal has arrived.
+func (c *cluster) acceptsOnlyNew(what string, old, current probe) {
+	c.t.Helper()
+	eventually(c.t, time.Minute, current.url+" accepts the new "+what, current.send)
+	eventually(c.t, time.Minute, old.url+" refuses the old "+what, func() error {
+		err := old.send()
+		if err == nil {
+			c.t.Errorf("%s accepts the old %s", old.url, what)
+		}
+		if errors.Is(err, errNotAccepted) {
+			return nil
+		}
+		return err
+	})
+}
+
+// oldKeysAreUseless tries the old keys at the API servers, etcd members and kubelets of three control planes and two
+// workers. oldToken is the header with a token of the old key.
+func (c *cluster) oldKeysAreUseless(old *pki.Set, oldToken http.Header) {
+	c.t.Helper()
+	current := c.storedKeys()
+	ca, etcdCA := current.TrustBundle(pki.KubernetesCA), current.TrustBundle(pki.EtcdCA)
+	tryLeaf := func(name string, p probe) {
+		c.t.Helper()
+		withOld, withNew := p, p
+		withOld.cert, withNew.cert = c.forge(old, name), c.forge(current, name)
+		c.acceptsOnlyNew("certificate "+name, withOld, withNew)
+	}
+	for _, m := range threePlanes {
+		host := "https://" + c.at(m)
+		api := host + ":6443/api"
+		tryLeaf(pki.SuperAdmin, probe{url: api, ca: ca})
+		tryLeaf(pki.FrontProxyClient, probe{url: api, ca: ca, header: http.Header{"X-Remote-User": {"thief"}}})
+		tryLeaf(pki.APIServerEtcdClient, probe{url: host + ":2379/version", ca: etcdCA})
+		tryLeaf(pki.EtcdPeer, probe{url: host + ":2380/version", ca: etcdCA})
+		c.acceptsOnlyNew("token", probe{url: api, ca: ca, header: oldToken}, c.withToken(probe{url: api, ca: ca}))
+		if key := c.findEncrypted(m, old); key != "" {
+			c.t.Errorf("on %s, the old key encrypts %s", m, key)
+		}
+		if c.findEncrypted(m, current) == "" {
+			c.t.Errorf("on %s, the new key encrypts nothing", m)
+		}
+	}
+	for _, m := range append([]string{"w-1", "w-2"}, threePlanes...) {
+		tryLeaf(pki.APIServerKubeletClient, probe{url: "https://" + c.at(m) + ":10250/healthz", ca: ca})
+	}
+}
+
+// findEncrypted returns an object in the machine's etcd member that the encryption key of keys has encrypted, or "".
+func (c *cluster) findEncrypted(machine string, keys *pki.Set) string {
+	c.t.Helper()
+	read := func(name string) []byte { return c.readInside(machine, "/etc/kubernetes/pki/etcd/"+name) }
+	client, err := etcd.Connect(etcd.Access{
+		Endpoint: "https://" + c.at(machine) + ":2379",
+		CA:       read("ca.crt"), Cert: read("healthcheck-client.crt"), Key: read("healthcheck-client.key"),
+	})
+	noError(c.t, err)
+	defer client.Close()
+	key, err := client.FindEncrypted(c.t.Context(), "secretbox:v1:"+keys.EncryptionKeys()[0].Name+":")
+	noError(c.t, err)
+	return key
+}
+
+// goesUnnoticed calls change under drill watch, while it repeats the request of a pod. No request may fail, and no pod of
+// the drill may restart.
+func (c *cluster) goesUnnoticed(file string, pod probe, change func()) {
+	containers := func() string {
+		return c.kubectl("-n", traffic.Namespace, "get", "pods", "-o",
+			"jsonpath={.items[*].metadata.uid} {.items[*].status.containerStatuses[*].containerID}")
+	}
+	r := c.underWatch(file, func() {
+		before, stop := containers(), pod.repeat(c.t.Context())
+		change()
+		if err := stop(); err != nil {
+			c.t.Errorf("requests with a token and the old CA have failed:\n%v", err)
+		}
+		if after := containers(); after != before || !strings.Contains(before, "containerd://") {
+			c.t.Errorf("the pods were %s, and are %s", before, after)
+		}
+	})
+	c.meetsGoals(r)
+	if r.API.Failed > 0 {
+		c.t.Errorf("%d of %d API requests have failed", r.API.Failed, r.API.Requests)
+	}
+}
