@@ -217,7 +217,7 @@ flags flags-check:
 	for program in etcd containerd; do (cd distro/$$program && go test -vet=off -run TestTable . -args $(UPDATE)) || exit 1; done
 	for v in $(SUPPORTED); do (cd distro/kube && go test -vet=off -ldflags "-s -w" -modfile=$${v%.*}.mod -run TestTable . ./configcheck -args $(UPDATE)) || exit 1; done
 
-# All of them take hours. Those that passed longest ago run first. RUN=TestKilledApplies runs one, and FOR=90m as many as fit into that time.
+# All of them take hours. A run leaves out those that have passed on this code. RUN=TestKilledApplies runs one, and FOR=90m as many as fit into that time.
 torture: bundles lab-deps $(NFPM) flags-check
 	go run ./cmd/torture --run '$(RUN)' --for $(or $(FOR),0)
 

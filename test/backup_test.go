@@ -23,6 +23,7 @@ import (
 // wrong key, are refused.
 func TestBackup(t *testing.T) {
 	c := newCluster(t, "arc", "10.63.0", "cp-1=11")
+	t.Setenv("TMPDIR", t.TempDir()) // for proofLeavesNothing, which must not see the proofs of other tests
 	file := c.writeSingle(nodeBlock("cp-1", "control-plane", "11", "taints = []"))
 	c.must("apply", "-f", file)
 	c.fill(100)

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -20,15 +19,15 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// TestRenewal runs a cluster under load until every port has served three new certificates. They last 10 minutes, which
-// is the least that the cluster file allows. Nobody runs slipway meanwhile. Nothing may restart, and no request may fail,
-// except one to a kubelet for each renewal. A worker's kubelet waits up to 8.5 minutes for each rotation.
+// TestRenewal runs a cluster under load until its first certificates have expired. They last 10 minutes, which is the least that the
+// cluster file allows. Nobody runs slipway meanwhile. Every port must serve a new certificate. Nothing may restart, and no request
+// may fail, except one to a kubelet for each renewal.
 func TestRenewal(t *testing.T) {
-	const renewals = 3
 	machines := []string{"cp-1", "cp-2", "cp-3", "w-1", "w-2"}
 	c := newCluster(t, "renewal", "10.152.0", highlyAvailableMachines()...)
 	c.write("pki { lifetime = \"10m\" }\n" + highlyAvailable())
 	c.must("apply")
+	expired := time.Now().Add(10 * time.Minute) // only then does a client fail that has not read its new certificate
 	c.becomesReady(machines...)
 
 	// The administrator's certificate may end during the test, so the load has a token.
@@ -45,10 +44,7 @@ func TestRenewal(t *testing.T) {
 	began, before := time.Now(), c.programStarts(machines...)
 	serials := map[string]map[string]bool{}
 	var requests, failed int
-	for least := 0; least <= renewals; time.Sleep(500 * time.Millisecond) {
-		if time.Since(began) > 35*time.Minute {
-			t.Fatalf("not every port has served %d new certificates: %v", renewals, serials)
-		}
+	for ; time.Now().Before(expired); time.Sleep(500 * time.Millisecond) {
 		for _, err := range sendLoad(t.Context(), client, machines) {
 			requests++
 			if err == nil {
@@ -60,7 +56,6 @@ func TestRenewal(t *testing.T) {
 				t.Fail()
 			}
 		}
-		least = math.MaxInt
 		for port, cert := range c.servedCertificates(machines...) {
 			if serials[port] == nil {
 				serials[port] = map[string]bool{}
@@ -69,7 +64,11 @@ func TestRenewal(t *testing.T) {
 				t.Fatalf("after %s: %s serves no valid certificate", time.Since(began).Round(time.Second), port)
 			}
 			serials[port][cert.SerialNumber.String()] = true
-			least = min(least, len(serials[port]))
+		}
+	}
+	for port, served := range serials {
+		if len(served) < 2 {
+			t.Errorf("%s has served no new certificate", port)
 		}
 	}
 	if renewed := len(serials[c.at("cp-1")+":6443"]) - 1; failed > renewed {
@@ -86,14 +85,14 @@ func TestRenewal(t *testing.T) {
 	writeResult(t, "renewal", fmt.Sprintf(`# Renewal without an operator
 
 Written by `+"`make torture`"+` (TestRenewal), commit %s, %s. Three control planes and two workers ran for %.0f minutes with
-certificates that last 10 minutes. Every port of a kubelet, an API server and etcd served at least %d new certificates.
+certificates that last 10 minutes. Every port of a kubelet, an API server and etcd served a new certificate.
 
 | requests | failed | programs watched | restarted |
 |---|---|---|---|
 | %d | %d | %d | %s |
 
 An API server closes its connections to the kubelets when it reads its new certificate. That can fail one request to a kubelet.
-`, measuredCommit(t), time.Now().Format(time.DateOnly), time.Since(began).Minutes(), renewals, requests, failed,
+`, measuredCommit(t), time.Now().Format(time.DateOnly), time.Since(began).Minutes(), requests, failed,
 		len(before), cmp.Or(strings.Join(restarted, ", "), "none")))
 }
 

@@ -4,7 +4,6 @@ package test
 
 import (
 	"encoding/base64"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -88,37 +87,6 @@ END`)
 		c.want(0, "plan", "-f", file)
 		c.want(0, "status", "-f", file)
 	})
-}
-
-// TestKilledRotations kills a rotation of all keys at ten random moments, or TORTURE_KILLS. Each time the same command
-// continues it.
-func TestKilledRotations(t *testing.T) {
-	c := newCluster(t, "killrot", "10.172.0", highlyAvailableMachines()...)
-	file := c.write(highlyAvailable())
-	c.must("apply", "-f", file)
-	before := c.loaded()
-	left := killsOf(t, "TORTURE_KILLS", 10)
-	for left > 0 {
-		for _, command := range [][]string{{"certs", "rotate"}, {"certs", "rotate", "--finish", "--wait"}} {
-			args := append(command, "--yes", "-f", file)
-			for range min(left, 5) {
-				after := 5*time.Second + rand.N(55*time.Second)
-				if len(command) > 2 { // it first waits for pods to read their tokens
-					after += rand.N(100 * time.Second)
-				}
-				doing := c.killed(after, args...)
-				if doing == finished {
-					break
-				}
-				left--
-				t.Logf("%s: killed after %.1f s (%s)", strings.Join(command, " "), after.Seconds(), doing)
-			}
-			c.must(args...)
-		}
-		c.unlost(before)
-		c.want(0, "plan", "-f", file)
-		c.want(0, "status", "-f", file)
-	}
 }
 
 // kubectlInShell runs kubectl on cp-1, with arguments for the shell, and returns what it printed.

@@ -24,15 +24,19 @@ type injected struct {
 	Do, Undo string   // scripts
 	First    []string // regular expressions that all match a finding which names the root cause
 	Lasts    string   // why doctor's remedy cannot end the fault; "" if it must
+	file     string
 }
 
 const faultTools = ownMember + `export KUBECONFIG=/etc/kubernetes/admin.conf
 nft() { crictl exec $(crictl ps -q --name kube-proxy) nft "$@"; }
 `
 
-// TestDoctor injects faults one at a time, and notes what doctor names first. DOCTOR_FAULTS chooses some by a regular expression.
-// DOCTOR_RECORD names a directory that gets the evidence, for the tests of internal/check/diagnose.
+// TestDoctor injects faults one at a time, and notes what doctor names first. It takes a seeded sample, because the tests of
+// internal/check/diagnose judge the recorded evidence of every fault. DOCTOR_FAULTS chooses faults by a regular expression instead. With
+// DOCTOR_FAULTS=. it takes all, and writes docs/results/doctor-campaign.md. DOCTOR_RECORD names a directory that gets the evidence.
 func TestDoctor(t *testing.T) {
+	all := readFaults(t)
+	faults, tolerated := chooseFaults(t, all)
 	c := newCluster(t, "doctor", "10.72.0", highlyAvailableMachines()...)
 	c.must("apply", "-f", c.write(highlyAvailable()))
 	tools := faultTools + "PAUSE=" + c.imageRef("pause") + " COREDNS=" + c.imageRef("coredns") + "\n"
@@ -55,38 +59,38 @@ func TestDoctor(t *testing.T) {
 	})
 	var rows []string
 	right, repaired := 0, 0
-	for _, file := range []string{"known", "blind-again", "blind", "blind-third", "blind-fourth", "blind-fifth"} {
-		for _, f := range readFaults(t, file) {
-			c.part(f.Name, func(t *testing.T) {
-				defer c.undo(f, tools)
-				c.exec(f.Machine, "sh", "-ec", tools+f.Do)
-				found, first, after, hit := c.firstFinding(f)
-				byStatus, byDoctor := c.verdict("status"), c.verdict("doctor")
-				if hit {
-					right++
-				}
-				if hit && f.Lasts == "" && c.runRemedy(found[0]) {
-					eventually(t, 100*time.Second, "the remedy has ended the fault", func() error { return unexpectedFinding(c.findings()) })
-					after += ", and its remedy repaired it"
-					repaired++
-				}
-				rows = append(rows, fmt.Sprintf("| %s | %s | %s | %s | %s | %s |", f.Name, file, first, after, byDoctor, byStatus))
-				t.Log(rows[len(rows)-1])
-			})
+	for _, f := range faults {
+		c.part(f.Name, func(t *testing.T) {
+			defer c.undo(f, tools)
+			c.exec(f.Machine, "sh", "-ec", tools+f.Do)
+			found, first, after, hit := c.firstFinding(f)
+			byStatus, byDoctor := c.verdict("status"), c.verdict("doctor")
+			if hit {
+				right++
+			}
+			if hit && f.Lasts == "" && c.runRemedy(found[0]) {
+				eventually(t, 100*time.Second, "the remedy has ended the fault", func() error { return unexpectedFinding(c.findings()) })
+				after += ", and its remedy repaired it"
+				repaired++
+			}
+			rows = append(rows, fmt.Sprintf("| %s | %s | %s | %s | %s | %s |", f.Name, f.file, first, after, byDoctor, byStatus))
+			t.Log(rows[len(rows)-1])
+		})
+	}
+	if len(rows) == len(all) {
+		writeResult(t, "doctor-campaign", fmt.Sprintf("# Doctor: the campaign\n\nWritten by `make torture RUN=TestDoctor DOCTOR_FAULTS=.`, commit %s, %s.\n\n"+
+			"The test injects [faults](../../test/faults) into a cluster of five machines, one at a time. A fault counts as found if the first finding\n"+
+			"names its root cause twice in a row, beginning within a minute. The checks have learnt from these faults:\n"+
+			"[the first attempts](by-hand.md#doctor-and-faults-that-it-had-never-seen) found fewer.\n\n"+
+			"The root cause came first for %d of %d faults (goal: 90 %%). For %d, the remedy was a command, and it repaired the fault.\n"+
+			"Five healthy nodes took %s to %s (goal: 5s).\n\n| fault | chosen | first finding | after | doctor says | status says |\n|---|---|---|---|---|---|\n%s\n",
+			measuredCommit(t), time.Now().Format(time.DateOnly), right, len(rows), repaired, slices.Min(took), slices.Max(took), strings.Join(rows, "\n")))
+		if repaired < 50 { // a reworded remedy must not drop out unnoticed
+			t.Errorf("a remedy repaired only %d of %d faults", repaired, len(rows))
 		}
 	}
-	writeResult(t, "doctor-campaign", fmt.Sprintf("# Doctor: the campaign\n\nWritten by `make torture RUN=TestDoctor`, commit %s, %s.\n\n"+
-		"The test injects [faults](../../test/faults) into a cluster of five machines, one at a time. A fault counts as found if the first finding\n"+
-		"names its root cause twice in a row, beginning within a minute. The checks have learnt from these faults:\n"+
-		"[the first attempts](by-hand.md#doctor-and-faults-that-it-had-never-seen) found fewer.\n\n"+
-		"The root cause came first for %d of %d faults (goal: 90 %%). For %d, the remedy was a command, and it repaired the fault.\n"+
-		"Five healthy nodes took %s to %s (goal: 5s).\n\n| fault | chosen | first finding | after | doctor says | status says |\n|---|---|---|---|---|---|\n%s\n",
-		measuredCommit(t), time.Now().Format(time.DateOnly), right, len(rows), repaired, slices.Min(took), slices.Max(took), strings.Join(rows, "\n")), "DOCTOR_FAULTS")
-	if right*10 < len(rows)*9 {
+	if len(rows)-right > tolerated {
 		t.Errorf("the root cause came first for only %d of %d faults", right, len(rows))
-	}
-	if os.Getenv("DOCTOR_FAULTS") == "" && repaired < 50 { // a reworded remedy must not drop out unnoticed
-		t.Errorf("a remedy repaired only %d of %d faults", repaired, len(rows))
 	}
 	c.step("without quorum", func(t *testing.T) {
 		c.lab("kill", "cp-1")
@@ -147,13 +151,30 @@ func (c *cluster) runRemedy(f status.Finding) bool {
 	return true
 }
 
-func readFaults(t *testing.T, name string) (faults []injected) {
-	text, err := os.ReadFile("faults/" + name + ".yaml")
-	if err = errors.Join(err, yaml.UnmarshalStrict(text, &faults)); err != nil {
-		t.Fatal(err)
+func readFaults(t *testing.T) (all []injected) {
+	for _, name := range []string{"known", "blind-again", "blind", "blind-third", "blind-fourth", "blind-fifth"} {
+		var faults []injected
+		text, err := os.ReadFile("faults/" + name + ".yaml")
+		if err = errors.Join(err, yaml.UnmarshalStrict(text, &faults)); err != nil {
+			t.Fatal(err)
+		}
+		for _, f := range faults {
+			f.file = name
+			all = append(all, f)
+		}
 	}
-	chosen := regexp.MustCompile(os.Getenv("DOCTOR_FAULTS"))
-	return slices.DeleteFunc(faults, func(f injected) bool { return !chosen.MatchString(name + " " + f.Name) })
+	return all
+}
+
+// chooseFaults returns the faults to inject, and how many of them doctor may miss. The goal is to find nine of ten.
+func chooseFaults(t *testing.T, all []injected) (faults []injected, tolerated int) {
+	pattern := os.Getenv("DOCTOR_FAULTS")
+	if pattern == "" {
+		return seededSample(t, 10, all), 1
+	}
+	chosen := regexp.MustCompile(pattern)
+	faults = slices.DeleteFunc(slices.Clone(all), func(f injected) bool { return !chosen.MatchString(f.file + " " + f.Name) })
+	return faults, len(faults) / 10
 }
 
 // firstFinding asks for a minute, until the root cause comes first twice in a row: it must stay there when its effects appear.

@@ -74,7 +74,7 @@ func (c *cluster) smallDisk(machine string) {
 		c.t.Fatalf("mkfs.ext4: %v\n%s", err, out)
 	}
 	c.exec(machine, "sh", "-ec", `mknod /dev/loop-control c 10 237
-i=0; while [ $i -lt 8 ]; do mknod /dev/loop$i b 7 $i; i=$((i+1)); done
+i=0; while [ $i -lt 64 ]; do mknod /dev/loop$i b 7 $i; i=$((i+1)); done
 mkdir -p -m 0700 /var/lib/etcd; mount -o loop /var/etcd.img /var/lib/etcd; rmdir /var/lib/etcd/lost+found; chmod 0700 /var/lib/etcd`)
 }
 

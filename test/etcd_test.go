@@ -19,7 +19,7 @@ const etcdQuota = 64 << 20
 // TestEtcdVerbs goes through the verbs on three control planes: they look, keep, give back, recover from a full database, and
 // take out one that is dead; then a second dies, and what is left says so.
 func TestEtcdVerbs(t *testing.T) {
-	c := newCluster(t, "ev", "10.61.0", "cp-1=11", "cp-2=12", "cp-3=13")
+	c := newCluster(t, "ev", "10.61.2", "cp-1=11", "cp-2=12", "cp-3=13")
 	file := c.write("load_balancer \"vip\" {}\n" +
 		nodeBlock("cp-1", "control-plane", "11") + nodeBlock("cp-2", "control-plane", "12") + nodeBlock("cp-3", "control-plane", "13"))
 	c.must("apply", "-f", file)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -73,42 +74,69 @@ func (c *cluster) silent(machine string) {
 	}
 }
 
-// TestMissingDataDisk takes power and data disks away from control planes. An empty cluster never serves, and nothing acknowledged is lost.
+// neverForgets asks the API servers on the machines for a while. Those that answer must know all that was written.
+func (c *cluster) neverForgets(machines []string, written int, long time.Duration) {
+	c.t.Helper()
+	const script = `list=$(KUBECONFIG=/etc/kubernetes/admin.conf KUBECACHEDIR=/tmp/kube kubectl --request-timeout=3s get configmap -o name) && echo "$list" | grep -c kept-`
+	for end := time.Now().Add(long); time.Now().Before(end); time.Sleep(time.Second) {
+		for _, m := range machines {
+			r := c.run("lab", "exec", "--name", c.name, "--dir", c.labDir(), m, "--", "sh", "-c", script)
+			if got := strings.TrimSpace(r.stdout); got != "" && got != fmt.Sprint(written) {
+				c.t.Fatalf("%s, with %q on, answers with %s of %d writes", m, slices.Sorted(slices.Values(machines)), got, written)
+			}
+		}
+	}
+}
+
+// TestMissingDataDisk takes power from three control planes, and the data disk from one, and starts them in each of the six orders.
+// Another was away during the last writes, so only the third has them all. An empty cluster never serves, and nothing acknowledged is
+// lost. Each machine lacks its disk twice. The last disk stays lost.
 func TestMissingDataDisk(t *testing.T) {
 	planes := []string{"cp-1", "cp-2", "cp-3"}
-	c := newCluster(t, "disk", "10.61.0", "cp-1=11", "cp-2=12", "cp-3=13")
+	c := newCluster(t, "disk", "10.61.1", "cp-1=11", "cp-2=12", "cp-3=13")
 	file := c.write("load_balancer \"vip\" {}\n" + nodeBlock("cp-1", "control-plane", "11") + nodeBlock("cp-2", "control-plane", "12") + nodeBlock("cp-3", "control-plane", "13"))
 	c.must("apply", "-f", file)
 	written := c.keeps("cp-1", 0, 5)
 
-	// The first to start lacks its disk.
-	c.lab("kill", planes...)
-	c.unplug("cp-1")
-	c.lab("start", "cp-1")
-	c.silent("cp-1")
-	c.lab("start", "cp-2", "cp-3")
-	c.has("cp-2", written)
-	c.says(c.run("plan", "-f", file), 4, "cp-1: its etcd data is missing: is the disk mounted?", "--data-lost cp-1")
+	var missing string
+	for i, order := range [][]int{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}} {
+		if i > 0 {
+			c.lab("kill", missing)
+			c.plug(missing)
+			c.lab("start", missing)
+			c.has(missing, written)
+		}
+		missing = planes[i%3]
+		old, fresh := planes[(i+1+i%2)%3], planes[(i+2-i%2)%3]
+		c.lab("kill", old)
+		c.has(fresh, written)
+		written = c.keeps(fresh, written, 3)
+		c.lab("kill", missing, fresh)
+		c.unplug(missing)
+		var up []string
+		for _, k := range order {
+			next := []string{missing, old, fresh}[k]
+			up = append(up, next)
+			c.lab("start", next)
+			if alone := len(up) == 1; alone && next == missing {
+				c.silent(missing)
+			} else {
+				c.neverForgets(up, written, 15*time.Second)
+			}
+		}
+		c.has(fresh, written)
+		t.Logf("without %s's disk, %s old, started in the order %v", missing, old, up)
+	}
+
+	c.says(c.run("plan", "-f", file), 4, missing+": its etcd data is missing: is the disk mounted?", "--data-lost "+missing)
 	if out := c.run("status", "-f", file); !strings.Contains(out.stdout+out.stderr, "etcd data is missing") {
 		t.Errorf("status does not tell:\n%s%s", out.stdout, out.stderr)
 	}
-	c.lab("kill", "cp-1")
-	c.plug("cp-1")
-
-	// One with old data and one without any start before the one that has everything.
-	written = c.keeps("cp-2", written, 5)
-	c.lab("kill", "cp-2", "cp-3")
-	c.unplug("cp-3")
-	c.lab("start", "cp-1", "cp-3")
-	c.silent("cp-3")
-	c.lab("start", "cp-2")
-	c.has("cp-1", written)
-
-	// The disk is lost: the member is replaced when the operator says so.
-	c.must("apply", "-f", file, "--data-lost", "cp-3")
-	if n := c.voters("cp-3"); n != 3 {
+	c.must("apply", "-f", file, "--data-lost", missing)
+	if n := c.voters(missing); n != 3 {
 		t.Errorf("there are %d voters, want 3", n)
 	}
-	c.has("cp-3", written)
+	c.has(missing, written)
+	c.becomesReady(planes...)
 	c.want(0, "plan", "-f", file)
 }

@@ -11,7 +11,7 @@ import (
 // TestSettingThatHarmsPods lets kubelets evict pods from machines that have room, and then reject pods. Every node has a crash-looping
 // DaemonSet, which must not keep anybody from noticing. The first node that is harmed is reverted, and the others are not touched.
 func TestSettingThatHarmsPods(t *testing.T) {
-	c := newCluster(t, "harm", "10.63.0", highlyAvailableMachines()...)
+	c := newCluster(t, "harm", "10.63.1", highlyAvailableMachines()...)
 	file := c.write(highlyAvailable())
 	c.must("apply", "-f", file)
 	image := strings.TrimSpace(c.exec("cp-1", "sh", "-c", "ctr -n k8s.io images ls -q | grep -m 1 slipway.local/pause:"))

@@ -8,26 +8,11 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 )
-
-// killsOf is how often to kill: what the variable says, or else usual.
-func killsOf(t *testing.T, variable string, usual int) int {
-	t.Helper()
-	v := os.Getenv(variable)
-	if v == "" {
-		return usual
-	}
-	kills, err := strconv.Atoi(v)
-	if err != nil || kills < 1 {
-		t.Fatalf("%s is %q: expected a number of kills, 1 or more", variable, v)
-	}
-	return kills
-}
 
 const finished = "finished"
 

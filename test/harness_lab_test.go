@@ -29,6 +29,7 @@ func newCluster(t *testing.T, name, net string, nodes ...string) *cluster {
 // newClusterWith is newCluster with more flags for lab up.
 func newClusterWith(t *testing.T, flags []string, name, net string, nodes ...string) *cluster {
 	t.Helper()
+	labtest.Reserve(t, "lab-"+name, "subnet-"+net)
 	root := sourceTree(t)
 	c := &cluster{t: t, name: name, net: net, labFlags: flags, dir: filepath.Dir(labtest.Dir(t, lab.Remove)), root: root, binary: filepath.Join(root, "bin", "slipway")}
 	if _, err := os.Stat(c.binary); err != nil {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -21,40 +20,40 @@ type kill struct {
 	next  time.Duration // how long the apply after it took
 }
 
-// TestKilledApplies kills apply with SIGKILL at random moments of a fresh install, each time on fresh machines, and
-// wants the next apply to end in a healthy cluster with the same authority. TORTURE_KILLS says how often (20).
-// The install is divided into as many parts, each of which sees one kill. The result is written to
-// docs/results/torture.md.
+// TestKilledApplies installs each maintained version of Kubernetes on fresh machines. The first install is undisturbed,
+// and shows how long one takes. The others are killed with SIGKILL, and the next apply must end in a healthy cluster with
+// the same authority. KILLS asks for more installs. The result is written to docs/results/torture.md.
 func TestKilledApplies(t *testing.T) {
-	kills := killsOf(t, "TORTURE_KILLS", 20)
 	var whole time.Duration
-	if !t.Run("undisturbed", func(t *testing.T) { whole = undisturbed(t) }) {
+	undisturbed := func(t *testing.T) {
+		c, file := newInstall(t, oldestVersion)
+		r := c.run("apply", "-f", file)
+		c.says(r, 0)
+		whole = r.took
+		c.isInstalled(file)
+	}
+	if !t.Run(oldestVersion, undisturbed) {
 		t.FailNow()
 	}
-	part := whole / time.Duration(kills)
 	var done []kill
-	for i := range kills {
-		after := time.Duration(i)*part + rand.N(part)
-		t.Run(fmt.Sprint(i+1), func(t *testing.T) { done = append(done, killAndApply(t, after)) })
+	for i, after := range killMoments(t, killCount(t, len(maintainedVersions)-1), 0, whole) {
+		version := maintainedVersions[(i+1)%len(maintainedVersions)]
+		t.Run(version, func(t *testing.T) { done = append(done, killAndApply(t, version, after)) })
 	}
 	if !t.Failed() {
 		writeKills(t, whole, done)
 	}
 }
 
-// undisturbed is how long an install takes here when nothing kills it.
-func undisturbed(t *testing.T) time.Duration {
-	c := newCluster(t, "torture", "10.85.0", highlyAvailableMachines()...)
-	r := c.run("apply", "-f", c.write(highlyAvailable()))
-	if r.code != 0 {
-		t.Fatalf("apply: exit %d\n%s", r.code, r.stderr)
-	}
-	return r.took
+// newInstall starts five machines, and writes their cluster file for a version of Kubernetes.
+func newInstall(t *testing.T, version string) (c *cluster, file string) {
+	t.Setenv("KUBERNETES", version)
+	c = newCluster(t, "torture", "10.85.0", highlyAvailableMachines()...)
+	return c, c.write(highlyAvailable() + allowExternalIPs)
 }
 
-func killAndApply(t *testing.T, after time.Duration) kill {
-	c := newCluster(t, "torture", "10.85.0", highlyAvailableMachines()...)
-	file := c.write(highlyAvailable())
+func killAndApply(t *testing.T, version string, after time.Duration) kill {
+	c, file := newInstall(t, version)
 	k := kill{after: after, doing: c.killed(after, "apply", "-f", file)}
 	id := c.clusterID()
 	r := c.run("apply", "-f", file)
@@ -62,13 +61,26 @@ func killAndApply(t *testing.T, after time.Duration) kill {
 		t.Fatalf("apply after a kill at %s (%s): exit %d\n%s", after.Round(time.Millisecond), k.doing, r.code, r.stderr)
 	}
 	k.next = r.took
-	c.becomesReady("cp-1", "cp-2", "cp-3", "w-1", "w-2")
-	c.becomesHealthy(file)
+	c.isInstalled(file)
 	if now := c.clusterID(); id != "" && now != id {
 		t.Fatalf("the cluster's id was %s and is %s", id, now)
 	}
 	t.Logf("killed after %4.1f s (%s), the next apply took %.1f s", after.Seconds(), k.doing, r.took.Seconds())
 	return k
+}
+
+// isInstalled checks that the cluster is healthy, refuses attacks, and runs the version of its file.
+func (c *cluster) isInstalled(file string) {
+	c.t.Helper()
+	c.becomesReady("cp-1", "cp-2", "cp-3", "w-1", "w-2")
+	c.becomesHealthy(file)
+	c.want(0, "plan", "-f", file)
+	c.admissionRefusesAttacks()
+	c.ownAddressesAreRefused(c.at("w-1"))
+	versions := c.kubectl("get", "nodes", "-o", "jsonpath={range .items[*]}{.status.nodeInfo.kubeletVersion} {end}")
+	if want := strings.Repeat("v"+kubernetesVersion()+" ", 5); versions != want {
+		c.t.Fatalf("kubelets are %q, want %q", versions, want)
+	}
 }
 
 // clusterID is what the state directory says; "" before there is a cluster.
@@ -103,5 +115,5 @@ healthy, and the same authority as before the kill.
 		fmt.Fprintf(&b, "| %.1f s | %s | %.1f s | healthy, same authority |\n", k.after.Seconds(), k.doing, k.next.Seconds())
 	}
 	fmt.Fprintf(&b, "\n%d of %d.\n", len(kills), len(kills))
-	writeResult(t, "torture", b.String(), "TORTURE_KILLS")
+	writeResult(t, "torture", b.String(), "KILLS", "SEED")
 }

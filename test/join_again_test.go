@@ -4,7 +4,6 @@ package test
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -34,7 +33,7 @@ func (b *byHand) rejoins() {
 	b.putFile("cp-3", "token", printed.token)
 	b.putFile("cp-3", "key", printed.key)
 	join := printed.withoutHash() + printed.hash + keyed
-	b.killedAfter("cp-3", time.Second+rand.N(20*time.Second), join)
+	b.killedAfter("cp-3", killMoments(b.t, 1, time.Second, 21*time.Second)[0], join)
 	b.answers("cp-1", 30*time.Second)
 	pasted := strings.Replace(printed.text, "<<EOF", "--bundle /opt/slipway.bundle 2>&1 <<EOF", 1)
 	if out := b.exec("cp-3", "sh", "-c", "cd /opt; ./"+pasted); !strings.Contains(out, "is a control plane of the cluster") {

@@ -4,14 +4,10 @@ package test
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
 )
-
-// killedJoins is how often a join is killed and run again, resetJoins how often it is killed and taken back.
-const killedJoins, resetJoins = 10, 3
 
 // joinKill is one killed join of a control plane and the one after it.
 type joinKill struct {
@@ -22,11 +18,11 @@ type joinKill struct {
 	next  time.Duration // how long the join after it took
 }
 
-// TestKilledJoins kills the join of a control plane with SIGKILL, in each tenth of its course once, and wants the
-// cluster served meanwhile, the next join to end with two voters, and reset to leave one. The result is written to
+// TestKilledJoins kills the join of a control plane with SIGKILL, twice or as often as KILLS says. It wants the cluster
+// served meanwhile, the next join to end with two voters, and reset to leave one. The result is written to
 // docs/results/torture-join.md.
 func TestKilledJoins(t *testing.T) {
-	c := newCluster(t, "killjoin", "10.94.0", "cp-1=11", "cp-2=12")
+	c := newCluster(t, "killjoin", "10.94.1", "cp-1=11", "cp-2=12")
 	c.bring("cp-1", "cp-2")
 	c.by("cp-1", 0, "The control plane is up", "init -f /opt/node.hcl --bundle /opt/slipway.bundle --skip-join-commands")
 	c.putFile("cp-2", "key", "")
@@ -36,9 +32,8 @@ func TestKilledJoins(t *testing.T) {
 	whole := time.Since(start)
 	c.leavesWhole(pristine)
 	var done []joinKill
-	for i := range killedJoins {
-		part := whole / killedJoins
-		k := joinKill{after: time.Duration(i)*part + rand.N(part)}
+	for _, after := range killMoments(t, killCount(t, 2), 0, whole) {
+		k := joinKill{after: after}
 		log := c.killedAfter("cp-2", k.after, c.ticket("cp-2")+keyed)
 		k.away = c.answers("cp-1", 2*time.Minute)
 		k.doing, k.left = runningStages(t, log), c.membership("cp-1")
@@ -49,11 +44,13 @@ func TestKilledJoins(t *testing.T) {
 		t.Logf("killed after %4.1f s (%s; etcd: %s), the next join took %.1f s", k.after.Seconds(), k.doing, k.left, k.next.Seconds())
 		done = append(done, k)
 	}
-	for range resetJoins { // and one that is given up leaves nothing either
-		c.killedAfter("cp-2", whole/4+rand.N(whole*3/4), c.ticket("cp-2")+keyed)
-		c.answers("cp-1", 2*time.Minute)
-		c.leavesWhole(pristine)
-	}
+	c.step("a join that is given up leaves nothing", func(t *testing.T) {
+		for _, after := range killMoments(t, killCount(t, 1), whole/4, whole) {
+			c.killedAfter("cp-2", after, c.ticket("cp-2")+keyed)
+			c.answers("cp-1", 2*time.Minute)
+			c.leavesWhole(pristine)
+		}
+	})
 	writeJoinKills(t, whole, done)
 }
 
@@ -109,14 +106,14 @@ at a random moment of one of its %d equal parts.
 
 A second control plane joins a cluster that has one. `+"`slipway join --control-plane`"+` is killed with SIGKILL and run again. Then
 `+"`slipway reset`"+` removes the machine for the next row. Each time, the API answered after the kill, and the next join ended with exit code 0.
-Both nodes were Ready, and each saw two voters. The reset left one voter, and restored the machine. A reset directly after a kill did the same, %d times.
+Both nodes were Ready, and each saw two voters. The reset left one voter, and restored the machine. A reset directly after a kill did the same.
 
 | killed after | in the stages | the API answered again after | etcd's members then | next join took |
 |---|---|---|---|---|
-`, measuredCommit(t), time.Now().Format(time.DateOnly), whole.Seconds(), len(kills), resetJoins)
+`, measuredCommit(t), time.Now().Format(time.DateOnly), whole.Seconds(), len(kills))
 	for _, k := range kills {
 		fmt.Fprintf(&b, "| %.1f s | %s | %.1f s | %s | %.1f s |\n", k.after.Seconds(), k.doing, k.away.Seconds(), k.left, k.next.Seconds())
 	}
 	fmt.Fprintf(&b, "\n%d of %d.\n", len(kills), len(kills))
-	writeResult(t, "torture-join", b.String())
+	writeResult(t, "torture-join", b.String(), "KILLS", "SEED")
 }

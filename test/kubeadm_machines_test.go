@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/slipway/slipway/internal/lab/labtest"
 )
 
 // kubeadmFiles stand in for the packages of containerd, kubelet and kubeadm. They lie at the packages' paths, and a drop-in
@@ -40,6 +42,7 @@ var kubeadmFiles = map[string]string{
 // packages would bring them, and its images under kubeadm's names.
 func kubeadmPayload(t *testing.T) string {
 	t.Helper()
+	labtest.Reserve(t, "kubeadm") // its programs are compiled to fixed paths
 	b := openBench(t, kubernetesVersion())
 	var err error
 	if b.program, err = compileKubeadm(b.root, b.version); err != nil {

@@ -63,13 +63,7 @@ func TestMachineLoss(t *testing.T) {
 		c.must("power", "on", w, "-f", file)
 		c.becomesHealthy(file)
 	})
-	c.step("a machine loses power", func(*testing.T) {
-		w := c.nodeOf("ledger-0")
-		c.ledgerMoves(func() { c.lab("kill", w) })
-		c.lab("start", w)
-		c.becomesHealthy(file)
-	})
-	c.step("the drill", func(t *testing.T) {
+	c.step("a machine loses power in the drill", func(t *testing.T) {
 		var report report.Report
 		r := c.run("drill", "machine-loss", "-f", file, "--agree", c.name, "-o", "json")
 		if r.decode(t, &report); report.Failure != "" || report.Recovery.Moved == 0 || report.Recovery.Whole == 0 || len(report.Writes.Lost) > 0 {

@@ -73,20 +73,17 @@ func (p prometheus) judges() (queries []string, err error) {
 	return queries, nil
 }
 
-// fire are the alerts that fire, with the nodes that they are about.
-func (p prometheus) fire() (map[string]bool, error) {
+// activeAlerts returns the alerts that are pending or fire, with the nodes that they are about.
+func (p prometheus) activeAlerts() (map[string]bool, error) {
 	var found struct {
 		Alerts []struct {
 			Labels map[string]string
-			State  string
 		}
 	}
 	err := p.ask("alerts", nil, &found)
 	names := map[string]bool{}
 	for _, alert := range found.Alerts {
-		if alert.State == "firing" {
-			names[alert.Labels["alertname"]+" "+alert.Labels["node"]] = true
-		}
+		names[alert.Labels["alertname"]+" "+alert.Labels["node"]] = true
 	}
 	return names, err
 }

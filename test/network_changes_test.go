@@ -23,7 +23,7 @@ type changingNetwork struct {
 // TestNetworkChanges changes the network of a cluster under load, and writes docs/results/network-changes.md. Then it tests changes that must not
 // go through, and the MTU.
 func TestNetworkChanges(t *testing.T) {
-	c := &changingNetwork{cluster: newCluster(t, "netchg", "10.63.0", "cp-1=11", "w-1=21"), settings: map[string]any{"proxy": "nftables"}}
+	c := &changingNetwork{cluster: newCluster(t, "netchg", "10.63.2", "cp-1=11", "w-1=21"), settings: map[string]any{"proxy": "nftables"}}
 	c.must("apply", "-f", c.set("backend", "vxlan"))
 	c.allowHostPorts("default")
 	c.from, c.to = c.startIdlePod("client", "cp-1", 7007), c.startIdlePod("server", "w-1", 7007)

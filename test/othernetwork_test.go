@@ -110,7 +110,7 @@ kubelet {`)
 // TestOtherNetworkIsTakenOver: kubeadm's cluster has kube-router and no kube-proxy. Nothing of its network changes.
 func TestOtherNetworkIsTakenOver(t *testing.T) {
 	image, payload, machines := kubeRouterImage(t), kubeadmPayload(t), []string{"cp-1", "w-1"}
-	c := newCluster(t, "otheradm", "10.62.0", "cp-1=11", "w-1=21")
+	c := newCluster(t, "otheradm", "10.62.2", "cp-1=11", "w-1=21")
 	c.installKubeadm(payload, machines)
 	c.kubeadmCluster(machines, c.balance(controlPlanesOf(c, machines)...))
 	c.kubectl("-n", "kube-system", "delete", "daemonset", "kube-proxy", "--cascade=foreground")

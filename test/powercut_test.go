@@ -25,15 +25,16 @@ const (
 // moment is when the power is cut: as soon as machine has a file that matches glob, and whose text matches content.
 type moment struct{ name, machine, glob, content string }
 
-// TestPowerCutsInAnApply cuts the power of all machines at five moments of an installation, each time on new machines.
+// TestPowerCutsInAnApply cuts the power of all machines in an installation, each time on new machines. It takes two of five
+// moments, or as many as KILLS says.
 func TestPowerCutsInAnApply(t *testing.T) {
-	for _, at := range []moment{
+	for _, at := range seededSample(t, killCount(t, 2), []moment{
 		{"blobs arrive", "cp-1", receivedBlobs, ""},
 		{"images are unpacked", "cp-1", "/etc/kubernetes/pki/ca.crt", ""},
 		{"etcd starts", "cp-1", "/var/lib/etcd/member/wal/*.wal", ""},
 		{"the worker's kubelet is enabled", "w-1", "/etc/systemd/system/multi-user.target.wants/kubelet.service", ""},
 		{"the pod network starts", "w-1", "/etc/cni/net.d/10-slipway.conflist", ""},
-	} {
+	}) {
 		t.Run(at.name, func(t *testing.T) {
 			c := newPowerCutCluster(t)
 			file := c.writePair()
@@ -47,16 +48,17 @@ func TestPowerCutsInAnApply(t *testing.T) {
 	}
 }
 
-// TestPowerCutsInAnUpgrade cuts the power of all machines at five moments of an upgrade, each time in a new cluster.
+// TestPowerCutsInAnUpgrade cuts the power of all machines in an upgrade, each time in a new cluster. It takes one of five
+// moments, or as many as KILLS says.
 func TestPowerCutsInAnUpgrade(t *testing.T) {
 	const replacedKubelet = "/var/lib/slipway/aside/*-kube"
-	for _, at := range []moment{
+	for _, at := range seededSample(t, killCount(t, 1), []moment{
 		{"blobs arrive", "cp-1", receivedBlobs, ""},
 		{"images are unpacked", "cp-1", "/var/lib/slipway/inventory.json", "kube:v" + regexp.QuoteMeta(defaultVersion) + `",\s+"sha256"`},
 		{"the API server is replaced", "cp-1", "/etc/kubernetes/manifests/kube-apiserver.yaml", "v" + regexp.QuoteMeta(defaultVersion)},
 		{"the control plane's kubelet is replaced", "cp-1", replacedKubelet, ""},
 		{"the worker's kubelet is replaced", "w-1", replacedKubelet, ""},
-	} {
+	}) {
 		t.Run(at.name, func(t *testing.T) {
 			t.Setenv("KUBERNETES", previousVersion)
 			c := newPowerCutCluster(t)

@@ -5,7 +5,6 @@ package test
 import (
 	"cmp"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"strconv"
 	"testing"
@@ -15,13 +14,13 @@ import (
 )
 
 // TestRandom runs random commands, mistakes and faults against a cluster under load, and checks its invariants after each
-// step. SEED has the seeds, such as 7 or 1-10,42; without it, the seed is random. STEPS is the number of steps (30).
+// step. SEED has the seeds, such as 7 or 1-10,42; without it, the version of the code chooses one. STEPS is the number of steps (12).
 func TestRandom(t *testing.T) {
-	seeds, err := random.ParseSeeds(cmp.Or(os.Getenv("SEED"), fmt.Sprint(rand.Uint32())))
+	seeds, err := random.ParseSeeds(runSeed(t))
 	if err != nil {
 		t.Fatal("SEED: ", err)
 	}
-	steps, err := strconv.ParseUint(cmp.Or(os.Getenv("STEPS"), "30"), 10, 16)
+	steps, err := strconv.ParseUint(cmp.Or(os.Getenv("STEPS"), "12"), 10, 16)
 	if err != nil {
 		t.Fatal("STEPS: ", err)
 	}

@@ -20,7 +20,7 @@ import (
 
 // recoversBehind loses the two control planes that went on for 60,000 writes while the third was away. The third tells how old its data is,
 // and whoever followed the others is told to read anew.
-func (c *cluster) recoversBehind(file string, before map[string]string) {
+func (c *cluster) recoversBehind(file string, before map[string]string, whole time.Duration) {
 	c.t.Helper()
 	time.Sleep(2 * time.Second) // the last write has reached all
 	c.lab("kill", "cp-1")
@@ -40,9 +40,7 @@ func (c *cluster) recoversBehind(file string, before map[string]string) {
 		c.t.Errorf("the snapshot has revision %d, %d keys, %v; the others reached %d", held.Revision, held.Keys, err, was)
 	}
 	c.says(c.run("etcd", "recover", "-f", file, goneBoth), 3, "cp-1 becomes the only member", fmt.Sprintf("up to revision %d", held.Revision), "It was last written to at", "ago: what was written after that is lost", "nothing was changed")
-	r := c.run("etcd", "recover", "-f", file, "--yes", goneBoth)
-	c.says(r, 0)
-	c.t.Logf("recovered in %.1f s", r.took.Seconds())
+	c.recoversKilled(file, whole)
 	c.recovered(before)
 	c.toldToReadAnew(was)
 	c.growsBack(before)
@@ -90,7 +88,8 @@ func (c *cluster) writes(machine, address string, revisions int) (last int64) {
 }
 
 // recoversDamaged ruins the logs of two members, which still have their folders: etcd ends as often as it starts there.
-func (c *cluster) recoversDamaged(file string, before map[string]string) {
+// It returns how long the recovery took.
+func (c *cluster) recoversDamaged(file string, before map[string]string) time.Duration {
 	c.t.Helper()
 	time.Sleep(2 * time.Second) // the last write has reached all
 	for _, m := range []string{"cp-2", "cp-3"} {
@@ -111,4 +110,5 @@ func (c *cluster) recoversDamaged(file string, before map[string]string) {
 	c.recovered(before)
 	c.becomes(1, 2, 3)
 	c.unlost(before)
+	return r.took
 }

@@ -11,7 +11,7 @@ import (
 // TestLivingMembersStay runs the commands that give up members against a cluster that still writes: a recovery from the one control
 // plane that is cut off, and resets on machines that apply has made. No acknowledged write may be lost.
 func TestLivingMembersStay(t *testing.T) {
-	c := newCluster(t, "living", "10.63.0", "cp-1=11", "cp-2=12", "cp-3=13", "w-1=21")
+	c := newCluster(t, "living", "10.63.3", "cp-1=11", "cp-2=12", "cp-3=13", "w-1=21")
 	file := c.write(planes(1, 2, 3))
 	c.must("apply", "-f", file)
 	c.bring("cp-2", "w-1")

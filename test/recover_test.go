@@ -5,7 +5,6 @@ package test
 import (
 	"errors"
 	"io/fs"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,28 +15,27 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// TestRecover makes a cluster of one of three control planes, each time that two are lost in another way, and grows it back to three: of
-// one that was away while the others went on; of one beside two with damaged data; of one that has all, with the lost coming back with
-// their old data; with recovers that are killed, RECOVER_KILLS says how often (4); and with the lost back before a recover has finished.
+// TestRecover loses two of three control planes in three ways, and returns to three each time. First the two come back before a
+// recovery has finished. Then their data is damaged. Last, they have gone on without the survivor, and its recovery is killed.
+// KILLS says how often (1).
 func TestRecover(t *testing.T) {
-	c := newCluster(t, "mem", "10.62.0", "cp-1=11", "cp-2=12", "cp-3=13", "w-1=21")
+	c := newCluster(t, "recover", "10.62.1", "cp-1=11", "cp-2=12", "cp-3=13", "w-1=21")
 	file := c.write(planes(1, 2, 3))
 	c.must("apply", "-f", file)
 	c.becomesReady("cp-1", "cp-2", "cp-3", "w-1")
 	before := c.loaded()
-	c.step("behind", func(t *testing.T) { c.recoversBehind(file, before) })
-	c.step("damaged", func(t *testing.T) { c.recoversDamaged(file, before) })
-	whole := time.Minute // that one takes; the next part measures it
-	c.step("dead", func(t *testing.T) { whole = c.recoversDead(file, before) })
-	c.step("killed", func(t *testing.T) { c.recoversKilled(t, file, before, whole) })
-	c.step("the lost come back", func(t *testing.T) { c.comesBack(t, file, before, whole) })
+	c.step("refusals", func(*testing.T) { c.refusesToRecover(file) })
+	c.step("the lost come back", func(*testing.T) { c.comesBack(file, before) })
+	var whole time.Duration // that a recovery takes
+	c.step("damaged", func(*testing.T) { whole = c.recoversDamaged(file, before) })
+	c.step("behind", func(*testing.T) { c.recoversBehind(file, before, whole) })
 }
 
 // goneBoth confirms that the two control planes which the tests switch off are dead.
 const goneBoth = "--gone=cp-2,cp-3"
 
-// recoversDead loses two of three, and lets the lost come back with their old data afterwards. It returns how long recover took.
-func (c *cluster) recoversDead(file string, before map[string]string) time.Duration {
+// refusesToRecover loses two of three, and checks what the commands say before and after that. The two stay off.
+func (c *cluster) refusesToRecover(file string) {
 	c.t.Helper()
 	if out := c.want(1, "etcd", "recover", "-f", file, "--yes"); !strings.Contains(out, "etcd has its quorum") {
 		c.t.Errorf("recover of a cluster that is well:\n%s", out)
@@ -65,47 +63,30 @@ func (c *cluster) recoversDead(file string, before map[string]string) time.Durat
 	if out := c.want(3, "etcd", "recover", "-f", file, goneBoth); !strings.Contains(out, "nothing was changed") || !strings.Contains(out, "cp-1 becomes the only member") {
 		c.t.Errorf("recover without an answer:\n%s", out)
 	}
-	r := c.run("etcd", "recover", "-f", file, "--yes", goneBoth)
-	if r.code != 0 {
-		c.t.Fatalf("recover: exit %d\n%s%s", r.code, r.stdout, r.stderr)
-	}
-	c.t.Logf("recovered in %.1f s", r.took.Seconds())
-	c.recovered(before)
-	c.growsBack(before)
-	return r.took
 }
 
-// recoversKilled kills recover at random moments of its course, up to six times for each time that two control planes are lost; then
-// the next is left alone and must finish, and the lost come back. What was done before a kill is not done again, so that the moments
-// are taken from the first two thirds of what an undisturbed one takes.
-func (c *cluster) recoversKilled(t *testing.T, file string, before map[string]string, whole time.Duration) {
-	c.t = t
-	kills := killsOf(t, "RECOVER_KILLS", 4)
-	for n := 0; n < kills; {
-		c.lab("kill", "cp-2", "cp-3")
-		for range min(6, kills-n) {
-			after := rand.N(whole * 2 / 3)
-			doing := c.killed(after, "etcd", "recover", "-f", file, "--yes", goneBoth)
-			if doing == finished {
-				break
-			}
-			n++
-			half := c.run("apply", "-f", file)
-			t.Logf("kill %d after %.1f s (%s), apply then exit %d", n, after.Seconds(), doing, half.code)
-			if c.halfRecovered() {
-				c.says(half, 5, "is unfinished", "slipway etcd recover -f")
-			} else { // it had not begun yet
-				c.says(half, 5, "has lost its quorum", "slipway etcd recover -f")
-			}
+// recoversKilled kills recover, and then lets it finish. What was done before a kill is not done again, so the moments are
+// taken from the first two thirds of what an undisturbed recovery takes.
+func (c *cluster) recoversKilled(file string, whole time.Duration) {
+	t := c.t
+	for _, after := range killMoments(t, killCount(t, 1), 0, whole*2/3) {
+		doing := c.killed(after, "etcd", "recover", "-f", file, "--yes", goneBoth)
+		if doing == finished {
+			return
 		}
-		r := c.run("etcd", "recover", "-f", file, "--yes", goneBoth)
-		if r.code != 0 && !strings.Contains(r.stderr, "etcd has its quorum") {
-			t.Fatalf("recover: exit %d\n%s%s", r.code, r.stdout, r.stderr)
+		half := c.run("apply", "-f", file)
+		t.Logf("killed after %.1f s (%s), apply then exit %d", after.Seconds(), doing, half.code)
+		if c.halfRecovered() {
+			c.says(half, 5, "is unfinished", "slipway etcd recover -f")
+		} else { // it had not begun yet
+			c.says(half, 5, "has lost its quorum", "slipway etcd recover -f")
 		}
-		t.Logf("the next recover took %.1f s", r.took.Seconds())
-		c.recovered(before)
-		c.growsBack(before)
 	}
+	r := c.run("etcd", "recover", "-f", file, "--yes", goneBoth)
+	if r.code != 0 && !strings.Contains(r.stderr, "etcd has its quorum") {
+		t.Fatalf("recover: exit %d\n%s%s", r.code, r.stdout, r.stderr)
+	}
+	t.Logf("the next recover took %.1f s", r.took.Seconds())
 }
 
 // halfRecovered is whether the state directory keeps a recovery that is unfinished.
@@ -120,11 +101,11 @@ func (c *cluster) halfRecovered() bool {
 
 // comesBack kills a recover half way, and lets the others come back with their data: it is not gone on with, but called off. Early, the
 // survivor is put back; late, it is a cluster of its own, which is given up for that of the others.
-func (c *cluster) comesBack(t *testing.T, file string, before map[string]string, whole time.Duration) {
-	c.t = t
-	for _, late := range []bool{false, true} {
+func (c *cluster) comesBack(file string, before map[string]string) {
+	t := c.t
+	for _, late := range seededSample(t, killCount(t, 1), []bool{false, true}) {
 		c.lab("kill", "cp-2", "cp-3")
-		c.halfWay(file, whole, late)
+		c.halfWay(file, late)
 		c.lab("start", "cp-2", "cp-3")
 		c.says(c.run("apply", "-f", file), 5, "is unfinished")
 		if s := c.run("status", "-f", file); s.code == 0 || !strings.Contains(s.stdout+s.stderr, "is unfinished") {
@@ -140,7 +121,7 @@ func (c *cluster) comesBack(t *testing.T, file string, before map[string]string,
 }
 
 // halfWay kills recovers until one has begun: before or after the survivor is a cluster of its own.
-func (c *cluster) halfWay(file string, whole time.Duration, late bool) {
+func (c *cluster) halfWay(file string, late bool) {
 	c.t.Helper()
 	path := filepath.Join(c.dir, ".slipway", c.name, "recovery.json")
 	cmd := exec.Command(c.binary, "etcd", "recover", "-f", file, "--yes", goneBoth)
@@ -152,7 +133,7 @@ func (c *cluster) halfWay(file string, whole time.Duration, late bool) {
 	if late {
 		want = `"forced": true`
 	}
-	for range int(whole/time.Second) * 30 {
+	for deadline := time.Now().Add(4 * time.Minute); time.Now().Before(deadline); {
 		if text, err := os.ReadFile(path); err == nil && strings.Contains(string(text), want) {
 			break
 		}

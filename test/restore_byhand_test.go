@@ -4,7 +4,6 @@ package test
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -30,7 +29,7 @@ func TestRestoreByHand(t *testing.T) {
 	c.by("cp-1", 4, "cannot be told from here", restore+" --gone cp-2")
 	c.by("cp-1", 3, "no control plane of that name", restore+" --gone cp-2,cp-3,cp-9")
 	c.by("cp-1", 3, "is cp-1 in its cluster", restore+" --gone cp-2,cp-3 --node-name cp-7")
-	c.killedAfter("cp-1", 5*time.Second+rand.N(40*time.Second), restore+" --gone cp-2,cp-3")
+	c.killedAfter("cp-1", killMoments(t, 1, 5*time.Second, 45*time.Second)[0], restore+" --gone cp-2,cp-3")
 	out := c.said("cp-1", "status")
 	t.Logf("status after the kill:\n%s", out)
 	if strings.Contains(out, "is unfinished") && !strings.Contains(out, "slipway restore /opt/a.slipway --gone cp-2,cp-3 finishes it") {
@@ -73,7 +72,7 @@ func (c *cluster) restoresAnew(pods string) {
 	c.by("cp-4", 3, "--identity", restore+" --here")
 	c.by("cp-4", 4, "--gone cp-1", strings.Replace(restore, "--gone cp-1,cp-2,cp-3", "--here --identity /opt/identity", 1))
 	c.exec("cp-4", "bash", "-c", "! ls /etc/kubernetes /var/lib/slipway/inventory.json /var/lib/slipway/cluster/cluster.hcl 2>/dev/null")
-	c.killedAfter("cp-4", 5*time.Second+rand.N(30*time.Second), restore+" --here --identity /opt/identity")
+	c.killedAfter("cp-4", killMoments(c.t, 1, 5*time.Second, 35*time.Second)[0], restore+" --here --identity /opt/identity")
 	c.by("cp-4", 0, "This machine is the only control plane", restore+" --here --identity /opt/identity")
 	c.restoredByHand("cp-4", pods)
 	if out := c.asAdmin("cp-4", "get", "nodes", "-o", "name"); out != "node/cp-4\nnode/w-1\n" {

@@ -3,7 +3,6 @@
 package test
 
 import (
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,8 +10,8 @@ import (
 	"time"
 )
 
-// TestRestore brings a cluster back on its machines, then with the restore killed again and again, then with another operator in the way, and
-// then on new machines, the three control planes being dead and the state directory lost. RESTORE_KILLS says how often it is killed (4).
+// TestRestore brings a cluster back on its machines with a restore that is killed, then with another operator in the way, and then on
+// new machines, the three control planes being dead and the state directory lost. KILLS says how often it is killed (1).
 func TestRestore(t *testing.T) {
 	c := newCluster(t, "res", "10.64.0", "cp-1=11", "cp-2=12", "cp-3=13", "w-1=21")
 	body := func(more ...string) string {
@@ -34,16 +33,10 @@ func TestRestore(t *testing.T) {
 	c.spoil()
 	c.restoreRefuses(file, a, key, body("11", "12", "13"))
 
-	r := c.run("restore", "-f", file, a, "--yes")
-	if r.code != 0 {
-		t.Fatalf("restore: exit %d\n%s", r.code, r.stderr)
-	}
-	t.Logf("restored on the same machines in %.1f s", r.took.Seconds())
-	c.restoredTo(archived, pods, file, "cp-1", "cp-2", "cp-3", "w-1")
+	c.restoresKilled(t, file, a, archived, pods)
 	c.expired(revision)
 	eventually(t, time.Minute, "an informer from before sees what there is", func() error { return same(archived, watched()) })
 
-	t.Run("killed", func(t *testing.T) { c.restoresKilled(t, file, a, archived, pods, r.took) })
 	t.Run("two operators", func(t *testing.T) {
 		c.twoOperators(t, file, a, archived)
 		c.oneAtATime(t, file)
@@ -51,13 +44,12 @@ func TestRestore(t *testing.T) {
 	t.Run("new machines", func(t *testing.T) { c.restoresElsewhere(t, a, key, archived, pods, body) })
 }
 
-// restoresKilled kills a restore at random moments, each in its part of the whole, and wants the next to finish.
-func (c *cluster) restoresKilled(t *testing.T, file, a string, archived, pods map[string]string, whole time.Duration) {
-	kills := killsOf(t, "RESTORE_KILLS", 4)
-	part := whole / time.Duration(kills)
-	for i := range kills {
-		c.spoil()
-		after := time.Duration(i)*part + rand.N(part)
+// restoresKilled kills restores of a cluster that was spoiled, and wants the next to finish each time.
+func (c *cluster) restoresKilled(t *testing.T, file, a string, archived, pods map[string]string) {
+	for i, after := range killMoments(t, killCount(t, 1), 0, time.Minute) {
+		if i > 0 {
+			c.spoil()
+		}
 		doing := c.killed(after, "restore", "-f", file, a, "--yes")
 		half := c.run("apply", "-f", file)
 		if half.code == 3 {

@@ -3,7 +3,6 @@
 package test
 
 import (
-	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -11,8 +10,8 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/backup"
 )
 
-// TestMembership grows a loaded cluster from one control plane without a balancer to three behind an address and to five, and takes
-// it back to three; replaces one that has no power by a new machine; cuts one off that joins; and kills an apply that grows it.
+// TestMembership grows a loaded cluster from one control plane without a balancer to three behind an address, and to five. On the way to
+// five, a machine is cut off, and an apply is killed. The test then returns to three, and replaces one that has no power.
 func TestMembership(t *testing.T) {
 	machines := []string{"cp-1=11", "w-1=21"}
 	c := newCluster(t, "mem", "10.62.0", machines...)
@@ -41,8 +40,30 @@ func TestMembership(t *testing.T) {
 		}
 		c.unlost(before)
 	})
-	c.step("three grow to five", func(t *testing.T) {
+	c.step("one that is cut off while it joins stays a learner", func(t *testing.T) {
+		c.write(planes(1, 2, 3, 4, 5))
 		c.labUp(append(machines, "cp-4=14", "cp-5=15")...)
+		go func() { // as soon as it is a learner
+			for t.Context().Err() == nil {
+				if r := c.run("lab", "exec", "--name", c.name, "--dir", c.labDir(), "cp-1", "--", "sh", "-c", ownMember+"etcdctl member list"); strings.Contains(r.stdout, c.at("cp-4")+":2380") {
+					c.run("lab", "cut", "--name", c.name, "--dir", c.labDir(), "cp-4")
+					return
+				}
+				time.Sleep(200 * time.Millisecond)
+			}
+		}()
+		c.says(c.run("apply", "-f", file, "--timeout", "90s"), 4, "cp-4 has no vote in etcd yet")
+		if got := c.membersAt("cp-1"); strings.Contains(got, "cp-5") || !strings.Contains(got, "(learner)") {
+			t.Errorf("members are %q", got)
+		}
+		c.becomesReady("cp-1", "cp-2", "cp-3", "w-1")
+		c.unlost(before)
+		c.lab("mend", "cp-4")
+	})
+	c.step("three grow to five, with an apply that is killed", func(t *testing.T) {
+		for _, after := range killMoments(t, killCount(t, 1), 3*time.Second, 43*time.Second) {
+			t.Logf("killed after %.1f s (%s)", after.Seconds(), c.killed(after, "apply", "-f", file))
+		}
 		gap := c.whileAskedFor(func() { c.becomes(1, 2, 3, 4, 5) })
 		t.Logf("the longest time without an answer was %.1f s", gap.Seconds())
 		c.unlost(before)
@@ -64,40 +85,6 @@ func TestMembership(t *testing.T) {
 	c.step("one without power is replaced by a new machine", func(t *testing.T) {
 		c.lab("kill", "cp-5")
 		c.becomes(1, 2, 4)
-		c.unlost(before)
-	})
-	c.step("one that is cut off while it joins stays a learner", func(t *testing.T) {
-		c.write(planes(1, 2, 3, 4, 6))
-		c.labUp(append(machines, "cp-3=13", "cp-6=16")...)
-		go func() { // as soon as it is a learner
-			for t.Context().Err() == nil {
-				if r := c.run("lab", "exec", "--name", c.name, "--dir", c.labDir(), "cp-1", "--", "sh", "-c", ownMember+"etcdctl member list"); strings.Contains(r.stdout, "10.62.0.13:2380") {
-					c.run("lab", "cut", "--name", c.name, "--dir", c.labDir(), "cp-3")
-					return
-				}
-				time.Sleep(200 * time.Millisecond)
-			}
-		}()
-		c.says(c.run("apply", "-f", file, "--timeout", "90s"), 4, "cp-3 has no vote in etcd yet")
-		if got := c.membersAt("cp-1"); strings.Contains(got, "cp-6") || !strings.Contains(got, "(learner)") {
-			t.Errorf("members are %q", got)
-		}
-		c.becomesReady("cp-1", "cp-2", "cp-4", "w-1")
-		c.unlost(before)
-		c.lab("mend", "cp-3")
-		c.becomes(1, 2, 3, 4, 6)
-	})
-	c.step("an apply that shrinks and grows is killed", func(t *testing.T) {
-		c.becomes(1, 2, 4)
-		c.write(planes(1, 2, 3, 4, 6))
-		for range 3 {
-			doing := c.killed(3*time.Second+rand.N(40*time.Second), "apply", "-f", file)
-			t.Logf("killed in: %s", doing)
-			if doing == finished {
-				break
-			}
-		}
-		c.becomes(1, 2, 3, 4, 6)
 		c.unlost(before)
 	})
 }

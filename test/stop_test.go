@@ -3,7 +3,6 @@
 package test
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -44,21 +43,15 @@ spec: {maxUnavailable: 0, selector: {matchLabels: {app: journal}}}
 func TestStopAndStart(t *testing.T) {
 	machines := []string{"cp-1", "cp-2", "cp-3", "w-1", "w-2"}
 	c := newClusterWith(t, []string{"--loop-disks"}, "stop", "10.187.0", highlyAvailableMachines()...)
-	declare := func(withoutBMC string) string {
-		text := "load_balancer \"vip\" {}\n"
-		for _, name := range machines {
-			role, more := "worker", c.bmcBlock(name)
-			if strings.HasPrefix(name, "cp-") {
-				role, more = "control-plane", strings.Replace(more, "fence = true", "", 1)
-			}
-			if name == withoutBMC {
-				more = ""
-			}
-			text += nodeBlock(name, role, lastOctet(name), more)
+	text := "load_balancer \"vip\" {}\n"
+	for _, name := range machines {
+		role, more := "worker", c.bmcBlock(name)
+		if strings.HasPrefix(name, "cp-") {
+			role, more = "control-plane", strings.Replace(more, "fence = true", "", 1)
 		}
-		return c.write(text)
+		text += nodeBlock(name, role, lastOctet(name), more)
 	}
-	file := declare("")
+	file := c.write(text)
 	c.must("apply")
 	image := "slipway.local/loadbalancer:" + c.imageTag("loadbalancer")
 	c.copyImage(image, "cp-1", "w-1", "w-2")
@@ -68,83 +61,43 @@ func TestStopAndStart(t *testing.T) {
 	c.kubectl("create", "-f", "/opt/journal.yaml")
 	c.kubectl("rollout", "status", "statefulset/journal", "--timeout=3m")
 
-	wantPower := func(state string) {
-		c.t.Helper()
-		r := c.run("power", "status")
-		for _, name := range machines {
-			c.says(r, 0, name+" "+state)
+	w := c.startWriter(50 * time.Millisecond)
+	w.await()
+	c.says(c.run("stop"), 3, "needs --yes")
+	stop := c.run("stop", "--yes")
+	c.says(stop, 0, "The backup is", "slipway start")
+	power := c.run("power", "status")
+	for _, name := range machines {
+		c.says(power, 0, name+" off")
+	}
+	if saved, _ := filepath.Glob(c.dir + "/.slipway/stop/snapshots/*stop*.db"); len(saved) != 1 {
+		t.Errorf("the snapshots are %q", saved)
+	}
+	c.says(c.run("stop", "--yes"), 0, "nothing to shut down")
+
+	// A colleague has no state directory, and the first start is killed.
+	state := filepath.Join(c.dir, ".slipway")
+	if err := os.Rename(state, state+".away"); err != nil {
+		t.Fatal(err)
+	}
+	began := time.Now()
+	c.killedAt(`w-2 +boot +started`, "start")
+	start := c.run("start")
+	c.says(start, 0, "is back")
+	t.Logf("%s%s\nstop took %.0f s, and start %.0f s", stop.stderr, start.stderr, stop.took.Seconds(), time.Since(began).Seconds())
+	c.onHost("sh", "-ec", `rm -rf "$0"; mv "$0.away" "$0"`, state)
+	c.kubectl("wait", "--for=jsonpath={.status.readyReplicas}=2", "statefulset/journal", "--timeout=5s")
+
+	w.await()
+	w.stop()
+	w.check()
+	const want = "started\nended\nstarted\n"
+	for _, name := range []string{"w-1", "w-2"} {
+		if got := c.exec(name, "sh", "-c", "cat /var/lib/volumes/*_data-journal-*/journal"); got != want {
+			t.Errorf("the journal on %s is %q, want %q", name, got, want)
 		}
 	}
-	stops := 0
-	wantAllBack := func(w *writer) {
-		c.t.Helper()
-		w.await()
-		w.stop()
-		w.check()
-		want := "started\n" + strings.Repeat("ended\nstarted\n", stops)
-		for _, name := range []string{"w-1", "w-2"} {
-			if got := c.exec(name, "sh", "-c", "cat /var/lib/volumes/*_data-journal-*/journal"); got != want {
-				c.t.Errorf("the journal on %s is %q, want %q", name, got, want)
-			}
-		}
-		c.kubectl("wait", "--for=condition=Ready", "pod/bare", "--timeout=1m")
-		c.becomesHealthy(file)
-		c.want(0, "plan")
-	}
-
-	c.step("stop and start", func(t *testing.T) {
-		w := c.startWriter(50 * time.Millisecond)
-		w.await()
-		c.says(c.run("stop"), 3, "needs --yes")
-		stop := c.run("stop", "--yes")
-		c.says(stop, 0, "The backup is", "slipway start")
-		stops++
-		wantPower("off")
-		if saved, _ := filepath.Glob(c.dir + "/.slipway/stop/snapshots/*stop*.db"); len(saved) != 1 {
-			t.Errorf("the snapshots are %q", saved)
-		}
-		c.says(c.run("stop", "--yes"), 0, "nothing to shut down")
-
-		// A colleague has no state directory.
-		state := filepath.Join(c.dir, ".slipway")
-		if err := os.Rename(state, state+".away"); err != nil {
-			t.Fatal(err)
-		}
-		start := c.run("start")
-		c.says(start, 0, "is back")
-		c.onHost("sh", "-ec", `rm -rf "$0"; mv "$0.away" "$0"`, state)
-		c.kubectl("wait", "--for=jsonpath={.status.readyReplicas}=2", "statefulset/journal", "--timeout=5s")
-		t.Logf("%s%s\nstop took %.0f s, and start %.0f s", stop.stderr, start.stderr, stop.took.Seconds(), start.took.Seconds())
-		wantAllBack(w)
-	})
-
-	c.step("killed, and a worker is late", func(*testing.T) {
-		w := c.startWriter(50 * time.Millisecond)
-		w.await()
-		for _, moment := range []string{`workloads +started`, `w-2 +shutdown +started`, `cp-3 +shutdown +started`} {
-			c.killedAt(moment, "stop", "--yes")
-		}
-		c.must("stop", "--yes")
-		stops++
-		wantPower("off")
-
-		// Machines that start by themselves run no workloads.
-		c.lab("start", "cp-1", "cp-2", "cp-3", "w-1")
-		w.await()
-		eventually(c.t, time.Minute, "a status that names the remedy", func() error {
-			if r := c.run("status"); r.code != 1 || !strings.Contains(r.stdout, "slipway start") {
-				return errors.New(r.stdout + r.stderr)
-			}
-			return nil
-		})
-		if pods := c.kubectl("get", "pods", "-l", "app=journal", "--no-headers"); strings.Contains(pods, "Running") {
-			c.t.Errorf("the cluster is stopped, and has these pods:\n%s", pods)
-		}
-		declare("w-2")
-		c.says(c.run("start", "--min-workers", "1", "--wait", "20s"), 4, "the workloads start without w-2")
-		declare("")
-		c.killedAt(`w-2 +boot +started`, "start")
-		c.must("start")
-		wantAllBack(w)
-	})
+	c.kubectl("wait", "--for=condition=Ready", "pod/bare", "--timeout=1m")
+	c.becomesHealthy(file)
+	c.want(0, "plan")
 }

@@ -21,7 +21,7 @@ var found = "/opt/slipway-" + defaultVersion + "-amd64.bundle"
 // the way, and a run that is killed; then an operator takes it over, and finds nothing to change.
 func TestUpgradeByHand(t *testing.T) {
 	t.Setenv("KUBERNETES", previousVersion)
-	c := newCluster(t, "handup", "10.91.0", "cp-1=11", "cp-2=12", "cp-3=13", "w-1=21", "w-2=22")
+	c := newCluster(t, "handup", "10.91.1", "cp-1=11", "cp-2=12", "cp-3=13", "w-1=21", "w-2=22")
 	planes, all := []string{"cp-1", "cp-2", "cp-3"}, []string{"cp-1", "cp-2", "cp-3", "w-1", "w-2"}
 	c.bring(all...)
 	for _, m := range all {

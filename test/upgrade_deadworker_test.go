@@ -13,7 +13,7 @@ import (
 // TestUpgradeWithoutWorker upgrades a cluster while one of its two workers is off. The other one has pods on local
 // volumes, which the gate waits for. The dead worker then comes back and catches up.
 func TestUpgradeWithoutWorker(t *testing.T) {
-	c := newCluster(t, "lagging", "10.161.0", "cp-1=11", "w-1=21", "w-2=22")
+	c := newCluster(t, "lagging", "10.161.1", "cp-1=11", "w-1=21", "w-2=22")
 	nodes := `load_balancer "vip" {}` + "\n" + nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21") +
 		nodeBlock("w-2", "worker", "22")
 	var version, bundle string

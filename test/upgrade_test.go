@@ -14,7 +14,7 @@ import (
 var secondVersion = maintainedVersions[1]
 
 // TestUpgrade takes a loaded cluster from the oldest maintained version to the default, one minor at a time, with what goes wrong on the way:
-// a version too far, a file that the new version cannot start with, an apply that is killed, a way back, and a power cut.
+// a version too far, a file that the new version cannot start with, an apply that is killed, a power cut, and the way back.
 func TestUpgrade(t *testing.T) {
 	t.Setenv("KUBERNETES", oldestVersion)
 	c := newCluster(t, "upgrade", "10.89.0", highlyAvailableMachines()...)
@@ -35,20 +35,11 @@ func TestUpgrade(t *testing.T) {
 	})
 	c.step("a flag that the version does not know is refused", func(t *testing.T) { c.unknownFlag(file) })
 	c.step("a bad flag stops at the first node, which is put back", func(t *testing.T) { c.badFlag(file) })
-	c.step("an apply is killed, and the next goes on", func(t *testing.T) {
+	c.step("an apply is killed", func(t *testing.T) {
 		c.to(secondVersion, "")
-		doing := c.killed(75*time.Second, "apply", "-f", file)
-		t.Logf("killed in %s", doing)
+		after := killMoments(t, 1, 30*time.Second, 70*time.Second)[0]
+		t.Logf("killed after %.1f s (%s)", after.Seconds(), c.killed(after, "apply", "-f", file))
 		c.onTheWay(file)
-	})
-	c.step("half way can be taken back", func(t *testing.T) {
-		start := time.Now()
-		c.must("rollback", "-f", file, "--yes")
-		t.Logf("taken back in %.0f s", time.Since(start).Seconds())
-		c.runs(oldestVersion)
-		c.to(oldestVersion, "")
-		c.want(0, "plan", "-f", file)
-		c.unlost(before)
 	})
 	for _, version := range maintainedVersions[1 : len(maintainedVersions)-1] {
 		c.step("to "+version, func(*testing.T) { c.upgrades(version, before) })

@@ -1,5 +1,7 @@
-// Command torture runs the torture tests one at a time, and records each result in docs/results/torture-overview.md.
-// It starts with the tests without a recorded pass, then takes those that passed longest ago. Run it in the source tree, as make torture.
+//go:build linux
+
+// Command torture runs the torture tests that have not passed on the current code, and records each result in
+// docs/results/torture-overview.md. Run it in the source tree, as make torture.
 package main
 
 import (
@@ -9,12 +11,13 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"syscall"
 )
 
 func main() {
-	r := runner{root: ".", out: os.Stdout}
-	flag.StringVar(&r.pattern, "run", "", "run only the tests that match, as with go test -run")
+	r := runner{root: ".", processors: runtime.NumCPU(), out: os.Stdout}
+	flag.StringVar(&r.pattern, "run", "", "run the tests that match, as with go test -run, even if they have passed")
 	flag.DurationVar(&r.budget, "for", 0, "skip tests that will probably not end within this time; 0 sets no limit")
 	flag.Parse()
 

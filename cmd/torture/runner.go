@@ -1,141 +1,182 @@
+//go:build linux
+
 package main
 
 import (
-	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/lab/labtest"
 )
 
-// variables change what a test does. The overview names those that were set, so that a shortened run does not look like a full one.
+// variables change what a test does. A pass with one of them is not the usual run, and is not recorded.
 var variables = []string{
-	"DOCTOR_FAULTS", "DRILL_RATE", "EARLIER_COMMIT", "KUBEADM_MACHINES", "KUBERNETES", "RECOVER_KILLS", "RESTORE_KILLS",
-	"SEED", "STEPS", "TAKE_OVER_TO", "TORTURE_KILLS", "UPGRADE_FROM",
+	"DOCTOR_FAULTS", "DRILL_RATE", "EARLIER_COMMIT", "FOCUS", "KILLS", "KUBEADM_MACHINES", "KUBERNETES", "SEED", "STEPS", "TAKE_OVER_TO",
 }
+
+// unknownDuration is assumed for a test without a recorded pass.
+const unknownDuration = 10 * time.Minute
 
 // runner runs each test in a process of its own, so that a panic or a timeout ends only that test.
 type runner struct {
-	root    string        // of the source tree
-	binary  string        // where the tests are compiled to, relative to root
-	pattern string        // as for go test -run
-	budget  time.Duration // 0 sets no limit
-	out     io.Writer
+	root       string        // of the source tree
+	binary     string        // where the tests are compiled to, relative to root
+	pattern    string        // as for go test -run
+	budget     time.Duration // 0 sets no limit
+	processors int
+
+	mu  sync.Mutex // for out
+	out io.Writer
 }
 
-// run compiles the tests and runs the chosen ones. It writes the overview after each. The error names the tests that failed.
-func (r runner) run(ctx context.Context) error {
-	commit, err := labtest.Commit(r.root)
-	if err != nil {
+// run compiles the tests, and runs those that match the pattern. Without a pattern, it runs those that have not passed
+// on the current code. It writes the overview at the start and after each test. The error names the tests that failed.
+func (r *runner) run(ctx context.Context) (err error) {
+	page := &overview{path: filepath.Join(r.root, overviewPath)}
+	if page.version, err = labtest.Version(r.root); err != nil {
+		return err
+	}
+	if page.commit, err = labtest.Commit(r.root); err != nil {
 		return err
 	}
 	all, err := r.compile(ctx)
 	if err != nil {
 		return err
 	}
-	page, err := readOverview(filepath.Join(r.root, overviewPath), all)
+	if err := page.read(all); err != nil {
+		return err
+	}
+	queue, err := r.choose(page)
 	if err != nil {
 		return err
 	}
-	top, subtests, partial := strings.Cut(r.pattern, "/")
+	if err := page.write(); err != nil {
+		return err
+	}
+	r.printf("%s. Tests to run: %d.\n", page.progress(), len(queue))
+	err = r.runAll(ctx, page, queue)
+	r.printf("%s. Commit %s.\n", page.progress(), overviewPath)
+	return err
+}
+
+// choose returns the tests to run, in their order.
+func (r *runner) choose(page *overview) ([]row, error) {
+	if r.pattern == "" && len(settings()) == 0 {
+		return slices.DeleteFunc(page.oldestFirst(), page.hasPassed), nil
+	}
+	top, _, _ := strings.Cut(r.pattern, "/")
 	matcher, err := regexp.Compile(top)
 	if err != nil {
-		return fmt.Errorf("RUN: %w", err)
+		return nil, fmt.Errorf("RUN: %w", err)
 	}
 	queue := slices.DeleteFunc(page.oldestFirst(), func(test row) bool { return !matcher.MatchString(test.name) })
 	if len(queue) == 0 {
-		return fmt.Errorf("no torture test matches %q: %s lists them", r.pattern, overviewPath)
+		return nil, fmt.Errorf("no torture test matches %q: %s lists them", r.pattern, overviewPath)
 	}
+	return queue, nil
+}
 
+// runAll runs the queue, and records the results. It returns when no test runs any more.
+func (r *runner) runAll(ctx context.Context, page *overview, queue []row) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var tests sync.WaitGroup
+	defer tests.Wait()
+	defer cancel()
+
+	var running []row
 	var failed []string
-	start := time.Now()
-	for _, test := range queue {
-		if r.budget > 0 && time.Since(start)+test.took > r.budget {
-			fmt.Fprintf(r.out, "%s does not fit into the remaining time\n", test.name)
+	results, start := make(chan result, len(queue)), time.Now()
+	for len(queue)+len(running) > 0 {
+		if i := slices.IndexFunc(queue, func(test row) bool { return r.mayStart(test, running) }); i >= 0 {
+			test := queue[i]
+			queue = slices.Delete(queue, i, i+1)
+			if !r.fits(test, time.Since(start)) {
+				r.printf("%s does not fit into the remaining time\n", test.name)
+				continue
+			}
+			running = append(running, test)
+			tests.Go(func() {
+				defer exit.OnPanic()
+				results <- r.runTest(ctx, test.name)
+			})
 			continue
 		}
-		began := time.Now()
-		ended := r.runTest(ctx, test.name, subtests)
+		ended := <-results
+		running = slices.DeleteFunc(running, func(test row) bool { return test.name == ended.name })
 		if ctx.Err() != nil {
-			return fmt.Errorf("%s was interrupted; the overview has the results before it", test.name)
+			return fmt.Errorf("%s was interrupted: run make torture to continue", ended.name)
 		}
-		if ended == fail {
-			failed = append(failed, test.name)
+		if ended.outcome == fail {
+			failed = append(failed, ended.name)
 		}
-		if ended == skip || ended == pass && partial {
-			continue
-		}
-		page.record(test.name, ended == pass, began, time.Since(began), commit+settings())
-		if err := page.write(); err != nil {
-			return err
+		if err := r.record(page, ended); err != nil {
+			return errors.Join(err, failures(failed))
 		}
 	}
-	if len(failed) > 0 {
-		return fmt.Errorf("these tests failed: %s", strings.Join(failed, ", "))
-	}
-	return nil
+	return failures(failed)
 }
 
-// compile builds the test binary and returns the names of its tests.
-func (r runner) compile(ctx context.Context) ([]string, error) {
-	build := exec.CommandContext(ctx, "go", "test", "-vet=off", "-tags", "torture", "-c", "-o", r.binary, "./test")
-	build.Dir = r.root
-	if out, err := build.CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("compile the tests: %w\n%s", err, out)
+func failures(tests []string) error {
+	if len(tests) == 0 {
+		return nil
 	}
-	names, err := r.command(ctx, "-test.list", "^Test").Output()
+	return fmt.Errorf("these tests failed: %s", strings.Join(tests, ", "))
+}
+
+// mayStart allows a test to run alone, or beside one other if both mostly wait. More labs could exhaust the memory.
+func (r *runner) mayStart(test row, running []row) bool {
+	return len(running) == 0 || len(running) == 1 && test.mostlyWaits(r.processors) && running[0].mostlyWaits(r.processors)
+}
+
+// fits reports whether the test will probably end within the budget, of which some time is spent.
+func (r *runner) fits(test row, spent time.Duration) bool {
+	if test.passed.IsZero() {
+		test.took = unknownDuration
+	}
+	return r.budget == 0 || spent+max(test.took, time.Second) <= r.budget
+}
+
+// record writes a result into the overview. Of a run with subtests or variables, it writes only a failure. It fails if
+// the code has changed, because tests read and compile files of the source tree.
+func (r *runner) record(page *overview, ended result) error {
+	version, err := labtest.Version(r.root)
 	if err != nil {
-		return nil, fmt.Errorf("list the tests: %w", err)
+		return err
 	}
-	return strings.Fields(string(names)), nil
+	if version != page.version {
+		return fmt.Errorf("the code has changed while %s ran, so its result is not recorded: run make torture again, "+
+			"and make changes in another checkout meanwhile", ended.name)
+	}
+	usual := !strings.Contains(r.pattern, "/") && len(settings()) == 0
+	if !usual && ended.outcome != fail {
+		return nil
+	}
+	page.record(ended, settings())
+	return page.write()
 }
 
-type outcome int
-
-const (
-	pass outcome = iota
-	fail
-	skip
-)
-
-// runTest runs one test, or those of its subtests that match.
-func (r runner) runTest(ctx context.Context, name, subtests string) outcome {
-	var log bytes.Buffer
-	cmd := r.command(ctx, "-test.v", "-test.timeout", "6h", "-test.run", strings.TrimSuffix("^"+name+"$/"+subtests, "/"))
-	cmd.Stdout = io.MultiWriter(r.out, &log)
-	cmd.Stderr = cmd.Stdout
-	if err := cmd.Run(); err != nil {
-		fmt.Fprintf(r.out, "%s: %v\n", name, err)
-		return fail
-	}
-	if !strings.Contains(log.String(), "\n--- PASS: "+name+" ") {
-		return skip
-	}
-	return pass
+func (r *runner) printf(format string, args ...any) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	fmt.Fprintf(r.out, format, args...)
 }
 
-// command runs the test binary in the folder of the tests.
-func (r runner) command(ctx context.Context, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, filepath.Join("..", r.binary), args...)
-	cmd.Dir = filepath.Join(r.root, "test")
-	cmd.WaitDelay = 10 * time.Second // a program that the test left running may hold its output open
-	return cmd
-}
-
-// settings returns the variables that are set, each after a comma.
-func settings() (text string) {
+// settings returns the variables that are set, as NAME=VALUE.
+func settings() (set []string) {
 	for _, name := range variables {
 		if value := os.Getenv(name); value != "" {
-			text += ", " + name + "=" + value
+			set = append(set, name+"="+value)
 		}
 	}
-	return text
+	return set
 }

@@ -1,3 +1,5 @@
+//go:build linux
+
 package main
 
 import (
@@ -9,30 +11,51 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/slipway/slipway/internal/base/needtest"
 )
 
 const sampleTests = `//go:build torture
 
 package test
 
-import "testing"
+import (
+	"os"
+	"testing"
+)
 
 func TestNew(t *testing.T)     {}
 func TestOld(t *testing.T)     { t.Run("part", func(*testing.T) {}) }
 func TestPanics(t *testing.T)  { panic("broken") }
-func TestRecent(t *testing.T)  {}
 func TestSkipped(t *testing.T) { t.Skip("not here") }
+
+func TestRecent(t *testing.T) {
+	switch os.Getenv("RECENT") {
+	case "fails":
+		t.Fail()
+	case "edits":
+		os.WriteFile("new.txt", nil, 0o644)
+	}
+}
 `
 
-const sampleOverview = `| TestGone | 2026-01-01 00:00 | aaaaaaa | 1s |  |
-| TestOld | 2026-01-02 00:00 | aaaaaaa | 2h0m0s | **2026-01-05 00:00, ccccccc** |
-| TestPanics | 2026-01-03 00:00 | aaaaaaa | 1s |  |
-| TestRecent | 2026-01-04 00:00 | bbbbbbb | 1s |  |
+const sampleOverview = `| TestGone | 2026-01-01 00:00 | 111 | aaaaaaa | 1h0m0s |  |  |
+| TestOld | 2026-01-02 00:00 | 111 | aaaaaaa | 2h0m0s |  | **failed** |
+| TestPanics | 2026-01-03 00:00 | 111 | aaaaaaa | 1m0s | 3m0s |  |
+| TestRecent | 2026-01-04 00:00 | 222 | bbbbbbb | 1s |  |  |
+| TestSkipped | 2026-01-05 00:00 | 222 | bbbbbbb | 30m0s |  |  |
 `
 
-func TestRunner(t *testing.T) {
+// sample is a source tree with torture tests.
+type sample struct {
+	t    *testing.T
+	root string
+}
+
+func newSample(t *testing.T, tests, overview string) sample {
 	root := t.TempDir()
-	for name, text := range map[string]string{"go.mod": "module sample\n", "test/a_test.go": sampleTests, overviewPath: sampleOverview} {
+	files := map[string]string{".gitignore": "/build\n", "go.mod": "module sample\n", "test/a_test.go": tests, overviewPath: overview}
+	for name, text := range files {
 		path := filepath.Join(root, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			t.Fatal(err)
@@ -49,64 +72,161 @@ func TestRunner(t *testing.T) {
 	for _, name := range variables {
 		t.Setenv(name, "")
 	}
-	run := func(pattern string, budget time.Duration, want ...string) error {
-		t.Helper()
-		var out strings.Builder
-		err := runner{root: root, binary: "torture.test", pattern: pattern, budget: budget, out: &out}.run(t.Context())
-		var ran []string
-		for _, m := range regexp.MustCompile(`(?m)^=== RUN +(\w+)$`).FindAllStringSubmatch(out.String(), -1) {
-			ran = append(ran, m[1])
-		}
-		if !slices.Equal(ran, want) {
-			t.Fatalf("ran %q, want %q: %v\n%s", ran, want, err, &out)
-		}
-		return err
+	return sample{t, root}
+}
+
+// run fails the test unless just the wanted tests run, and the error contains wantErr, or is nil for "".
+func (s sample) run(pattern string, budget time.Duration, wantErr string, want ...string) {
+	s.t.Helper()
+	var out strings.Builder
+	r := runner{root: s.root, binary: "build/torture.test", pattern: pattern, budget: budget, processors: 2, out: &out}
+	err := r.run(s.t.Context())
+	var ran []string
+	for _, m := range regexp.MustCompile(`(?m)^(\w+): === RUN +\w+$`).FindAllStringSubmatch(out.String(), -1) {
+		ran = append(ran, m[1])
 	}
-	page := func(want ...string) {
-		t.Helper()
-		text, err := os.ReadFile(filepath.Join(root, overviewPath))
-		rows := strings.TrimPrefix(string(text), overviewHeader)
-		pattern := strings.NewReplacer("NOW", `20\S+ \S+`, "HEAD", `[0-9a-f]{7,}`, "TOOK", `\d+s`).Replace(regexp.QuoteMeta(strings.Join(want, "\n")))
-		if err != nil || !regexp.MustCompile("^"+pattern+"\n$").MatchString(rows) {
-			t.Fatalf("the overview has (%v)\n%swant\n%s", err, rows, strings.Join(want, "\n"))
-		}
+	slices.Sort(ran)
+	if !slices.Equal(ran, want) || (err == nil) != (wantErr == "") || err != nil && !strings.Contains(err.Error(), wantErr) {
+		s.t.Fatalf("ran %q with the error %v, want %q and %q\n%s", ran, err, want, wantErr, &out)
 	}
+}
+
+// page fails the test unless the overview begins with the first line, and has the others.
+func (s sample) page(want ...string) {
+	s.t.Helper()
+	text, err := os.ReadFile(filepath.Join(s.root, overviewPath))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	wildcards := strings.NewReplacer("NOW", `20\S+ \S+`, "HEX", `[0-9a-f]{7,}`, "TIME", `\w*`)
+	if !regexp.MustCompile(`(?s)^` + wildcards.Replace(strings.ReplaceAll(regexp.QuoteMeta(strings.Join(want, "\n")), "\n", ".*"))).Match(text) {
+		s.t.Fatalf("the overview is\n%swant\n%s", text, strings.Join(want, "\n"))
+	}
+}
+
+func TestRunner(t *testing.T) {
+	s := newSample(t, sampleTests, sampleOverview)
 
 	// The test of two hours does not fit. The panic ends only its own test.
-	if err := run("", time.Hour, "TestNew", "TestSkipped", "TestPanics", "TestRecent"); err == nil || !strings.HasSuffix(err.Error(), ": TestPanics") {
-		t.Errorf("the error is %v", err)
+	s.run("", time.Hour, "failed: TestPanics", "TestNew", "TestPanics", "TestRecent", "TestSkipped")
+	first := []string{
+		"# 2 of 5 torture tests have passed on the current code, version HEX",
+		"The last passes of 4 tests took 121 minutes in sum.",
+		"| TestNew | NOW | HEX | HEX | TIME | TIME |  |",
+		"| TestOld | 2026-01-02 00:00 | 111 | aaaaaaa | 2h0m0s |  | **failed** |",
+		"| TestPanics | 2026-01-03 00:00 | 111 | aaaaaaa | 1m0s | 3m0s | **failed NOW, HEX, HEX** |",
+		"| TestRecent | NOW | HEX | HEX | TIME | TIME |  |",
+		"| TestSkipped | 2026-01-05 00:00 | 222 | bbbbbbb | 30m0s |  | skipped |",
 	}
-	rows := []string{
-		"| TestNew | NOW | HEAD | TOOK |  |",
-		"| TestOld | 2026-01-02 00:00 | aaaaaaa | 2h0m0s | **2026-01-05 00:00, ccccccc** |",
-		"| TestPanics | 2026-01-03 00:00 | aaaaaaa | 1s | **NOW, HEAD** |",
-		"| TestRecent | NOW | HEAD | TOOK |  |",
-		"| TestSkipped | not recorded |  |  |  |",
-	}
-	page(rows...)
+	s.page(first...)
 
-	// A subtest is not the whole test.
-	if err := run("Old/part", 0, "TestOld"); err != nil {
-		t.Error(err)
-	}
-	page(rows...)
-
+	// Neither a subtest nor a run with a variable is the usual test.
+	s.run("Old/part", 0, "", "TestOld")
 	t.Setenv("DOCTOR_FAULTS", "a|b")
-	if err := run("Old", 0, "TestOld"); err != nil {
-		t.Error(err)
-	}
-	rows[1] = "| TestOld | NOW | HEAD, DOCTOR_FAULTS=a&#124;b | TOOK |  |"
-	page(rows...)
+	s.run("Old", 0, "", "TestOld")
+	s.page(first...)
 
-	if err := run("Misspelt", 0); err == nil {
-		t.Error("a pattern that matches no test is accepted")
+	// A failure takes a pass back.
+	t.Setenv("RECENT", "fails")
+	s.run("Recent", 0, "failed: TestRecent", "TestRecent")
+	s.page("# 1 of 5", "| **failed NOW, HEX, HEX, DOCTOR_FAULTS=a&#124;b** |")
+
+	// The next run continues.
+	t.Setenv("DOCTOR_FAULTS", "")
+	t.Setenv("RECENT", "")
+	s.run("", 0, "failed: TestPanics", "TestOld", "TestPanics", "TestRecent", "TestSkipped")
+	s.page("# 3 of 5")
+
+	// A change ends the run, and no pass counts for the new code.
+	t.Setenv("RECENT", "edits")
+	s.run("Recent", 0, "the code has changed", "TestRecent")
+	s.run("", time.Nanosecond, "")
+	s.page("# 0 of 5")
+
+	s.run("Misspelt", 0, "no torture test matches")
+}
+
+// Each test has a file while it runs. The two that wait pass only together, and the others only alone.
+const overlappingTests = `//go:build torture
+
+package test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+)
+
+func runs(t *testing.T, with string) {
+	os.WriteFile("../build/runs-"+t.Name(), nil, 0o644)
+	defer os.Rename("../build/runs-"+t.Name(), "../build/ended-"+t.Name())
+	for i := 0; with != ""; i++ {
+		if found, _ := filepath.Glob("../build/*-" + with); len(found) > 0 {
+			return
+		}
+		if i == 6000 {
+			t.Fatal("it runs without", with)
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+	if found, _ := filepath.Glob("../build/runs-*"); len(found) > 1 {
+		t.Fatal("these run together:", found)
+	}
+}
+
+func TestWaits(t *testing.T)    { runs(t, "TestWaitsToo") }
+func TestWorks(t *testing.T)    { runs(t, "") }
+func TestWaitsToo(t *testing.T) { runs(t, "TestWaits") }
+`
+
+func TestWaitingTestsOverlap(t *testing.T) {
+	s := newSample(t, overlappingTests, `| TestWaits | 2026-01-01 00:00 | 111 | aaaaaaa | 10m0s | 4m0s |  |
+| TestWorks | 2026-01-02 00:00 | 111 | aaaaaaa | 10m0s | 12m0s |  |
+| TestWaitsToo | 2026-01-03 00:00 | 111 | aaaaaaa | 1m0s | 30s |  |
+`)
+	s.run("", 0, "", "TestWaits", "TestWaitsToo", "TestWorks")
+}
+
+func TestMayStart(t *testing.T) {
+	waits, works := row{took: time.Minute, processor: 39 * time.Second}, row{took: time.Minute, processor: 41 * time.Second}
+	unmeasured := row{took: time.Minute}
+	for name, c := range map[string]struct {
+		test    row
+		running []row
+		want    bool
+	}{
+		"alone":                    {works, nil, true},
+		"both wait":                {waits, []row{waits}, true},
+		"it works":                 {works, []row{waits}, false},
+		"the other works":          {waits, []row{works}, false},
+		"it was not measured":      {unmeasured, []row{waits}, false},
+		"two others run, and wait": {waits, []row{waits, waits}, false},
+	} {
+		if got := (&runner{processors: 2}).mayStart(c.test, c.running); got != c.want {
+			t.Errorf("%s: %t, want %t", name, got, c.want)
+		}
+	}
+}
+
+// Like a machine of a lab, the process leaves its parent, and ends by SIGKILL. The kernel sends that after a second of
+// processor time.
+func TestProcessorTimeOfOrphans(t *testing.T) {
+	needtest.Root(t, "count processor time")
+	used, err := processorTime(func() {
+		if out, err := exec.Command("sh", "-c", "(ulimit -t 1; while :; do :; done) &").CombinedOutput(); err != nil {
+			t.Errorf("%v\n%s", err, out)
+		}
+	})
+	if err != nil || used < time.Second/2 {
+		t.Errorf("counted %s (%v), want about a second", used, err)
 	}
 }
 
 // TestOverviewCanBeRead guards the committed page against a wrong merge.
 func TestOverviewCanBeRead(t *testing.T) {
-	page, err := readOverview(filepath.Join("..", "..", overviewPath), []string{"TestUpgrade"})
-	if err != nil || page.rows["TestUpgrade"].passed.IsZero() {
+	page := overview{path: filepath.Join("..", "..", overviewPath)}
+	if err := page.read([]string{"TestUpgrade"}); err != nil || page.rows["TestUpgrade"].passed.IsZero() {
 		t.Errorf("%+v, %v", page.rows, err)
 	}
 }

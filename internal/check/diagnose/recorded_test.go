@@ -25,7 +25,7 @@ import (
 
 // To record the evidence again:
 //
-//	DOCTOR_RECORD=/tmp/evidence make torture RUN=TestDoctor
+//	DOCTOR_RECORD=/tmp/evidence make torture RUN=TestDoctor DOCTOR_FAULTS=.
 //	go test ./internal/check/diagnose -import /tmp/evidence -update
 var (
 	update     = flag.Bool("update", false, "rewrite the golden files")

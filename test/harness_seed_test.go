@@ -1,0 +1,77 @@
+//go:build torture
+
+package test
+
+import (
+	"crypto/sha256"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/slipway/slipway/internal/lab/labtest"
+)
+
+// runSeed returns the variable SEED, or else a number that the version of the code fixes. So all runs of one version
+// try the same, and the next version tries something else.
+func runSeed(t *testing.T) string {
+	t.Helper()
+	if seed := os.Getenv("SEED"); seed != "" {
+		return seed
+	}
+	version, err := labtest.Version(sourceTree(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	seed, err := strconv.ParseUint(version[:8], 16, 32)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strconv.FormatUint(seed, 10)
+}
+
+// seeded returns random numbers that depend only on [runSeed] and the name of the test.
+func seeded(t *testing.T) *rand.Rand {
+	t.Helper()
+	seed := runSeed(t)
+	t.Logf("SEED=%s repeats these choices with other code", seed)
+	return rand.New(rand.NewChaCha8(sha256.Sum256([]byte(seed + " " + t.Name()))))
+}
+
+// killCount returns how often to kill a command or to cut the power: the variable KILLS, or else usual.
+func killCount(t *testing.T, usual int) int {
+	t.Helper()
+	text := os.Getenv("KILLS")
+	if text == "" {
+		return usual
+	}
+	kills, err := strconv.Atoi(text)
+	if err != nil || kills < 1 {
+		t.Fatalf("KILLS is %q: expected a number of kills, 1 or more", text)
+	}
+	return kills
+}
+
+// killMoments divides the time between from and to into n equal parts, and returns a seeded moment in each.
+func killMoments(t *testing.T, n int, from, to time.Duration) []time.Duration {
+	t.Helper()
+	random, part := seeded(t), (to-from)/time.Duration(n)
+	moments := make([]time.Duration, n)
+	for i := range moments {
+		moments[i] = from + time.Duration((float64(i)+random.Float64())*float64(part))
+	}
+	return moments
+}
+
+// seededSample returns n of all, or all if there are no more. They keep their order.
+func seededSample[T any](t *testing.T, n int, all []T) (sample []T) {
+	t.Helper()
+	chosen := seeded(t).Perm(len(all))[:min(n, len(all))]
+	slices.Sort(chosen)
+	for _, i := range chosen {
+		sample = append(sample, all[i])
+	}
+	return sample
+}
