@@ -84,9 +84,12 @@ func (f *undeleteFlags) run(cmd *cobra.Command, o *ui.Output, names []string) er
 	if err != nil {
 		return fmt.Errorf("%s: %w", past.Archive, err)
 	}
-	u := &plan.Undelete{Archive: past.Archive, Taken: past.Taken, Objects: p.Steps(), Unread: archived.Unread()}
+	u := &plan.Undelete{Archive: past.Archive, Taken: past.Manifest.Taken, Objects: p.Steps(), Unread: archived.Unread()}
 	pending := slices.ContainsFunc(u.Objects, plan.Recovery.Writes)
 	if pending && !f.onlyPlan {
+		if err := past.Spare(ctx, f.reader.Fleet); err != nil { // before the question, which may stay open for long
+			o.Warn("%v", err)
+		}
 		if o.Events() == nil || !f.yes { // a program gets one document
 			err = o.Undelete(u)
 		}

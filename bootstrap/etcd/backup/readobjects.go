@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/bundle/release"
+	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/flagfile"
@@ -36,7 +38,7 @@ type Reader struct {
 // ArchivedObjects holds the Kubernetes objects that were read from an archive.
 type ArchivedObjects struct {
 	Archive  string // file name
-	Taken    time.Time
+	Manifest archive.Manifest
 	Contents []kube.Collection
 }
 
@@ -61,7 +63,7 @@ func (r Reader) Read(ctx context.Context, file string) (_ *ArchivedObjects, err 
 	if err := r.trusted(m, filepath.Base(file), certs); err != nil {
 		return nil, err
 	}
-	past := &ArchivedObjects{Archive: filepath.Base(file), Taken: m.Taken}
+	past := &ArchivedObjects{Archive: filepath.Base(file), Manifest: m}
 	r.Path, r.Quota = file, config.MaxEtcdQuota
 	past.Contents, err = verify.ReadObjects(ctx, r.Options, query)
 	switch {
@@ -78,6 +80,16 @@ func (r Reader) Read(ctx context.Context, file string) (_ *ArchivedObjects, err 
 	return past, r.Fleet.RunParallelStage("read", r.Fleet.Machines[:1], func(on *fleet.Machine, _ event.Sink) error {
 		return on.Agent.ReadArchive(ctx, query, file, &past.Contents)
 	})
+}
+
+// Spare exempts the archive from retention for good, because an interrupted undelete needs it again. Call
+// [ConnectControlPlanes] first. A failure is an error that says what to do instead.
+func (a *ArchivedObjects) Spare(ctx context.Context, f *fleet.Fleet) error {
+	err := owned(ctx, f, func(owner schedule.Owner, member *etcd.Client) error { return owner.Spare(ctx, member, &a.Manifest) })
+	if err != nil {
+		return fmt.Errorf("retention may delete %s, so copy it to another place: %w", a.Archive, err)
+	}
+	return nil
 }
 
 // readEncryption loads the cluster's keys into f, and returns the EncryptionConfiguration that reads the archive of m.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/client/etcd"
@@ -19,16 +20,25 @@ type Owner struct {
 	CAs      map[string]pki.CAStatus // the cluster's present and former CAs, as pki.Set.CAStatuses returns them
 	Writer   string                  // current etcd cluster ID, in hex
 	Replaced []string                // etcd cluster IDs of the clusters that this one has replaced
+	Spared   []string                // archives that are never deleted, by [archive.Sums.Secrets], which differs for each
 }
 
-// ReadOwner returns the [Owner] for the cluster with these certificates. It asks member for the etcd cluster ID and for
-// the clusters that were replaced.
+// sparedKey is the key in etcd that holds [Owner.Spared], one on each line.
+const sparedKey = "/slipway/backup/spared"
+
+// ReadOwner returns the [Owner] for the cluster with these certificates. It asks member for the etcd cluster ID, the
+// spared archives, and the clusters that were replaced.
 func ReadOwner(ctx context.Context, member *etcd.Client, certs *pki.Set) (Owner, error) {
 	status, err := member.Status(ctx)
 	if err != nil {
 		return Owner{}, err
 	}
 	o := Owner{Cluster: node.OriginalID(certs.ClusterID()), CAs: certs.CAStatuses(), Writer: hex(status.ClusterID)}
+	spared, err := member.Get(ctx, sparedKey, false)
+	if err != nil {
+		return o, err
+	}
+	o.Spared = strings.Fields(string(spared))
 	text, err := member.Get(ctx, o.replacedKey(), false)
 	if err != nil || text == nil {
 		return o, err
@@ -51,6 +61,17 @@ func (o Owner) Adopt(ctx context.Context, member *etcd.Client, writer string) er
 	}
 	return member.Put(ctx, o.replacedKey(), text)
 }
+
+// Spare records in etcd that retention must never delete the archive of m, in any store and under any name. It does
+// nothing for an archive of another cluster, and is idempotent.
+func (o Owner) Spare(ctx context.Context, member *etcd.Client, m *archive.Manifest) error {
+	if !o.SameCluster(m) || o.spares(m) {
+		return nil
+	}
+	return member.Put(ctx, sparedKey, []byte(strings.Join(append(slices.Clone(o.Spared), m.Sums.Secrets), "\n")))
+}
+
+func (o Owner) spares(m *archive.Manifest) bool { return slices.Contains(o.Spared, m.Sums.Secrets) }
 
 // replacedKey includes the etcd cluster ID, so that a restored copy does not inherit the list.
 func (o Owner) replacedKey() string { return "/slipway/backup/replaced/" + o.Writer }

@@ -108,7 +108,7 @@ func (how Retention) sort(all []ArchiveInfo) (own, old []ArchiveInfo) {
 		return own, nil
 	}
 	old = slices.DeleteFunc(slices.Concat(own[how.Keep:], former), func(a ArchiveInfo) bool {
-		return a.Name == how.JustCreated || a.Manifest.Sums == how.LastVerified
+		return a.Name == how.JustCreated || a.Manifest.Sums == how.LastVerified || how.spares(a.Manifest)
 	})
 	return own, old
 }
