@@ -6,8 +6,18 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/plan"
 )
+
+// describeUnprotectedPods returns a warning if flannel runs without the enforcer, which also ties pods to their addresses.
+func describeUnprotectedPods(n config.Network) []string {
+	if !n.HasFlannel() || n.EnforcesPolicies() {
+		return nil
+	}
+	return []string{"with policies = false, a pod can also forge addresses, and take the traffic of other pods on its node. " +
+		"If you do not trust all pods, remove that line from the network block"}
+}
 
 // comparePolicies finds the NetworkPolicies that this apply starts or stops enforcing. Helm charts often include
 // untested ones.

@@ -162,6 +162,7 @@ func (a *Apply) compareMachines(ctx context.Context, p *plan.Plan) (err error) {
 	if p.Warnings, err = fleet.Preflight(f, f.Machines); err != nil {
 		return err
 	}
+	p.Warnings = append(p.Warnings, describeUnprotectedPods(f.Cluster.Network)...)
 	if a.desired, err = desired.Read(ctx, f, a.members.Entries); err != nil {
 		return err
 	}

@@ -83,7 +83,7 @@ func TestFindings(t *testing.T) {
 		"vxlan is needed": {"w-1", func(_ *config.Cluster, m *Machine) { m.Facts.Missing = []string{"vxlan"} },
 			fails("w-1", "vxlan is missing", remedyModules+`, or write backend = "host-gw" in the network block, where all nodes share one link`)},
 		"policies need the kernel": {"w-1", func(_ *config.Cluster, m *Machine) { m.Facts.Missing = []string{"nft_fib_inet"} },
-			fails("w-1", "nft_fib_inet is missing", remedyModules+", or write policies = false in the network block: NetworkPolicies then have no effect")},
+			fails("w-1", "nft_fib_inet is missing", remedyModules+", or write policies = false in the network block: NetworkPolicies then have no effect, and pods can forge addresses")},
 		"policies are off": {"w-1", func(c *config.Cluster, m *Machine) {
 			c.Network.IgnorePolicies, m.Facts.Missing = true, []string{"nft_fib_inet"}
 		}, nil},

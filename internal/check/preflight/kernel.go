@@ -31,7 +31,7 @@ func choices() []choice {
 		{[]string{"ip_vs", "ip_vs_rr", "ip_vs_wrr", "ip_vs_sh", "dummy", "ip_set", "xt_set"}, func(n config.Network) bool { return n.Proxy == "ipvs" },
 			`, or write proxy = "nftables" in the network block`},
 		{[]string{"nft_ct", "nft_fib_inet", "nft_reject_inet", "nf_conntrack_netlink", "CONFIG_NF_TABLES_BRIDGE"}, config.Network.EnforcesPolicies,
-			`, or write policies = false in the network block: NetworkPolicies then have no effect`},
+			`, or write policies = false in the network block: NetworkPolicies then have no effect, and pods can forge addresses`},
 	}
 }
 
