@@ -97,6 +97,32 @@ func TestRecoverNeedsTheNamesOfSilentMembers(t *testing.T) {
 	})
 }
 
+// The file declares a replacement for the dead cp-3 already, and its login fails. Both remedies work.
+func TestRecoverWithUnreachableReplacement(t *testing.T) {
+	t.Parallel()
+	from, to := declare("cp-1 cp-2 cp-3"), declare("cp-1 cp-2 cp-4")
+	for name, repairsLogin := range map[string]bool{"repair the SSH login": true, "had before": false} {
+		t.Run(name, func(t *testing.T) {
+			Test(t, func(t *testing.T, w *World) {
+				from.create(t, w)
+				w.PowerOff("cp-2")
+				w.PowerOff("cp-3")
+				w.Restrict("cp-4", LoginRefused)
+				err := refusesUnchanged(t, w, to.recover(t, w, "cp-2", "cp-3"), "cp-4: it is new in the cluster file")
+				if !strings.Contains(exit.Remedy(err), name) {
+					t.Errorf("the remedy is %q", exit.Remedy(err))
+				}
+				next := from
+				if repairsLogin {
+					w.Restrict("cp-4", 0)
+					next = to
+				}
+				succeed(t, w, next.recover(t, w, "cp-2", "cp-3"))
+			})
+		})
+	}
+}
+
 // A control plane that has left the file keeps its member while it lives and cannot be stopped.
 func TestApplySparesLivingMember(t *testing.T) {
 	t.Parallel()

@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -15,22 +14,19 @@ import (
 // cluster and node, or it presents m's host key, which known_hosts refuses there. AnswersAs changes nothing on that
 // machine. An error means that the question stays open, as after a refused login.
 func AnswersAs(ctx context.Context, m *Machine, former config.Node) (bool, error) {
-	other := &Machine{fleet: m.fleet, Node: former}
-	other.Node.SSH.Timeout = min(cmp.Or(former.SSH.Timeout, probeTimeout), probeTimeout)
-	err := other.connect(ctx, true)
-	key, strangeKey := errors.AsType[*host.HostKeyError](err)
+	other, login := m.fleet.tryLogin(ctx, former)
+	key, strangeKey := errors.AsType[*host.HostKeyError](other.ConnectErr)
 	switch {
-	case err == nil:
-		other.disconnect(nil)
+	case other.ConnectErr == nil:
 		return other.Facts.Cluster != "" && other.CheckOwner() == nil, nil
-	case ctx.Err() != nil, host.IsInconclusive(err), stalledAfterHandshake(err):
-		return false, err
+	case ctx.Err() != nil, login.Liveness == Untested:
+		return false, other.ConnectErr
 	case strangeKey:
 		return hasHostKey(ctx, m, key)
-	case IsUnreachable(err):
+	case login.Liveness == Silent:
 		return false, nil
 	}
-	return false, err
+	return false, other.ConnectErr
 }
 
 // hasHostKey reports whether the refused key is one of m's SSH host keys.

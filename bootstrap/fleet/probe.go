@@ -62,18 +62,25 @@ func (m *Machine) ProbeAgain(ctx context.Context) Presence {
 	if m.fleet.LocalNode != "" || !m.Node.Address.IsValid() { // SSH cannot reach it
 		return m.weighSigns(ctx, m.judgeLogin(nil))
 	}
-	other := &Machine{fleet: m.fleet, Node: m.Node}
-	other.Node.SSH.Timeout = min(cmp.Or(m.Node.SSH.Timeout, probeTimeout), probeTimeout)
-	if err := other.connect(ctx, false); err != nil {
-		return m.weighSigns(ctx, other.judgeLogin(err))
+	_, login := m.fleet.tryLogin(ctx, m.Node)
+	return m.weighSigns(ctx, login)
+}
+
+// tryLogin logs in to the machine at n's address, reads its owner, and disconnects. It returns what that says about n,
+// and a machine with the owner in its Facts, or with the error in its ConnectErr.
+func (f *Fleet) tryLogin(ctx context.Context, n config.Node) (*Machine, Presence) {
+	m := &Machine{fleet: f, Node: n}
+	m.Node.SSH.Timeout = min(cmp.Or(n.SSH.Timeout, probeTimeout), probeTimeout)
+	if m.ConnectErr = m.connect(ctx, false); m.ConnectErr != nil {
+		return m, m.judgeLogin(m.ConnectErr)
 	}
-	defer other.disconnect(nil)
 	within, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	if other.ReadOwner(within) == nil && other.CheckOwner() != nil {
-		return m.weighSigns(ctx, other.judgeOwner())
+	m.disconnect(m.ReadOwner(within))
+	if m.ConnectErr == nil && m.CheckOwner() != nil {
+		return m, m.judgeOwner()
 	}
-	return m.weighSigns(ctx, Presence{Alive, "answers over SSH", "to give the machine up, switch it off; then run this again"})
+	return m, Presence{Alive, "answers over SSH", "to give the machine up, switch it off; then run this again"}
 }
 
 // weighSigns returns the strongest of login and the other signs of life.

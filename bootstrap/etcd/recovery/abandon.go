@@ -20,7 +20,7 @@ import (
 // or the other members are a majority with data, or another operator has taken the cluster over, and it serves. It
 // changes nothing in the cluster.
 func PlanAbandon(ctx context.Context, f *fleet.Fleet) (*journal.Recovery, error) {
-	p, err := openRecovery(ctx, f, modeOf(f), nil)
+	p, err := openRecovery(ctx, f, nil)
 	if err != nil {
 		return nil, err
 	}

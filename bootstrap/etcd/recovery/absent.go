@@ -100,7 +100,11 @@ func guardNoLife(
 	ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine,
 	probe func(*fleet.Machine, context.Context) fleet.Presence, code int,
 ) error {
-	err := fleet.ForEach(absent, func(m *fleet.Machine) error {
+	applied, err := f.Dir.Nodes()
+	if err != nil {
+		return err
+	}
+	err = fleet.ForEach(absent, func(m *fleet.Machine) error {
 		if fleet.IsForeign(m.ConnectErr) && m.Facts.Cluster != f.Certs.ClusterID() { // it runs, for another cluster
 			return nil
 		}
@@ -108,6 +112,8 @@ func guardNoLife(
 		case seen.Liveness == fleet.Serving:
 			return journal.RecoveryError(code, "it "+seen.Seen+": etcd has its quorum, and a recovery would lose its writes",
 				servingRemedy(f, code))
+		case seen.Runs() && isReplacement(f, m, applied):
+			return replacementError(f, seen, code)
 		case seen.Runs():
 			return journal.RecoveryError(code, "it "+seen.Seen+", so its etcd may have the latest writes", seen.Remedy)
 		}
@@ -125,6 +131,24 @@ func guardNoLife(
 			servingRemedy(f, code))
 	}
 	return ctx.Err()
+}
+
+// isReplacement reports whether the cluster file declares m at an address that none of the applied control planes has.
+func isReplacement(f *fleet.Fleet, m *fleet.Machine, applied []config.Node) bool {
+	return f.LocalNode == "" && len(applied) > 0 && slices.Contains(f.Machines, m) &&
+		!slices.ContainsFunc(applied, func(n config.Node) bool { return n.Role == config.ControlPlane && n.Address == m.Node.Address })
+}
+
+// replacementError is the refusal for a replacement that runs and cannot be inspected. The survivor's record lacks it,
+// but would also lack a member that the others have added while the survivor was cut off.
+func replacementError(f *fleet.Fleet, seen fleet.Presence, code int) error {
+	remedy := seen.Remedy
+	if code != exit.Quorum { // an unfinished recovery remembers the machine
+		remedy += ". If it has never joined, you can also recover with the control planes that " + f.Cluster.File +
+			" had before, and declare it afterwards"
+	}
+	return journal.RecoveryError(code,
+		"it is new in the cluster file, and only a login can show that it has not joined etcd yet. It "+seen.Seen, remedy)
 }
 
 // servingRemedy is the remedy if etcd has its quorum on control planes that the command cannot reach.

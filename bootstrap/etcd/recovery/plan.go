@@ -42,7 +42,7 @@ func (opts Options) electionTimeout() time.Duration {
 // no recovery is needed or possible. If a recovery is unfinished, Plan returns that one, with Resumed set. It changes
 // nothing in the cluster.
 func Plan(ctx context.Context, f *fleet.Fleet, opts Options) (*journal.Recovery, error) {
-	kept, err := openRecovery(ctx, f, modeOf(f), opts.Gone)
+	kept, err := openRecovery(ctx, f, opts.Gone)
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +132,7 @@ func guardLeader(ctx context.Context, f *fleet.Fleet) (answers bool, err error) 
 
 // openRecovery connects to the control planes, and returns the unfinished recovery, or nil if there is none.
 // It refuses a control plane of another cluster, unless gone names it.
-func openRecovery(ctx context.Context, f *fleet.Fleet, mode mode, gone []string) (*journal.Recovery, error) {
+func openRecovery(ctx context.Context, f *fleet.Fleet, gone []string) (*journal.Recovery, error) {
 	if err := journal.GuardRestore(f); err != nil { // a restore is replacing the data of all control planes
 		return nil, err
 	}
@@ -141,7 +141,7 @@ func openRecovery(ctx context.Context, f *fleet.Fleet, mode mode, gone []string)
 	if err != nil {
 		return nil, err
 	}
-	err = mode.connect(ctx, f, kept, gone)
+	err = connect(ctx, f, kept, gone)
 	if errors.Is(err, statedir.ErrEmpty) {
 		err = journal.RecoveryError(exit.Failed,
 			f.Cluster.StateDir+" knows no cluster, and no control plane that answers has its keys",
