@@ -51,9 +51,13 @@ type operatorSSH struct {
 // newOperatorSSH returns the SSH configuration of this process's user. If sink is a live display, it pauses for
 // questions.
 func newOperatorSSH(sink event.Sink) operatorSSH {
-	pause := func() func() { return func() {} }
+	return operatorSSH{new(sshconfig.Config), askpass.New(func() func() { return PauseDisplay(sink) })}
+}
+
+// PauseDisplay frees the terminal until resume is called. It does nothing unless sink is a live display.
+func PauseDisplay(sink event.Sink) (resume func()) {
 	if display, ok := sink.(interface{ Pause() (resume func()) }); ok {
-		pause = display.Pause
+		return display.Pause()
 	}
-	return operatorSSH{new(sshconfig.Config), askpass.New(pause)}
+	return func() {}
 }

@@ -77,40 +77,24 @@ On a control plane of a cluster made by hand, no file is needed, and that machin
 			if abandon {
 				return abandonRecovery(cmd, o, follow, yes)
 			}
-			var p *journal.Recovery
-			var steps []plan.Step
-			_, err = follow(true, func(r *fleet.Fleet) (err error) {
-				if p, err = recovery.Plan(cmd.Context(), r, how); err != nil {
-					return err
-				}
-				steps = recovery.Steps(r, p)
-				step.Estimate(r.Dir, steps)
-				return nil
-			})
-			if err != nil {
-				return err
-			}
-			shown := time.Now()
-			if !yes || !o.Quiet {
-				if err := sayRecovery(cmd.ErrOrStderr(), p); err != nil {
-					return err
-				}
-			}
 			if !yes {
-				if err := o.Steps(steps); err != nil {
-					return err
-				}
-				if err := agreed(cmd, p.Survivor, "Type the name of the survivor, %s, to go on: ", p.Survivor); err != nil {
+				if how, err = askRecovery(cmd, o, follow, how); err != nil {
 					return err
 				}
 			}
-			how.From, how.LostAt = p.Survivor, shown
-			feed, err := follow(false, func(r *fleet.Fleet) error {
-				now, err := recovery.Plan(cmd.Context(), r, how) // it may be long since it was shown
-				if err != nil {
+			var p *journal.Recovery
+			feed, err := follow(false, func(r *fleet.Fleet) (err error) {
+				if p, err = recovery.Plan(cmd.Context(), r, how); err != nil { // a question may have been open for long
 					return err
 				}
-				return recovery.Recover(cmd.Context(), r, now)
+				if yes && !o.Quiet {
+					resume := fleet.PauseDisplay(r.Sink)
+					err = sayRecovery(cmd.ErrOrStderr(), p)
+					if resume(); err != nil {
+						return err
+					}
+				}
+				return recovery.Recover(cmd.Context(), r, p)
 			})
 			if err != nil {
 				return err
@@ -134,6 +118,34 @@ On a control plane of a cluster made by hand, no file is needed, and that machin
 	cmd.MarkFlagsMutuallyExclusive("abandon", "gone")
 	cmd.MarkFlagsMutuallyExclusive("abandon", "data-lost")
 	return cmd
+}
+
+// askRecovery plans a recovery, shows it, and asks. It returns the options for the recovery that the user has agreed to.
+// Each plan waits for the dead machines, so a run without a question does not call it.
+func askRecovery(
+	cmd *cobra.Command, o *ui.Output, follow func(bool, func(*fleet.Fleet) error) (live.Feed, error), how recovery.Options,
+) (recovery.Options, error) {
+	var p *journal.Recovery
+	var steps []plan.Step
+	_, err := follow(true, func(r *fleet.Fleet) (err error) {
+		if p, err = recovery.Plan(cmd.Context(), r, how); err != nil {
+			return err
+		}
+		steps = recovery.Steps(r, p)
+		step.Estimate(r.Dir, steps)
+		return nil
+	})
+	if err != nil {
+		return how, err
+	}
+	how.From, how.LostAt = p.Survivor, time.Now()
+	if err := sayRecovery(cmd.ErrOrStderr(), p); err != nil {
+		return how, err
+	}
+	if err := o.Steps(steps); err != nil {
+		return how, err
+	}
+	return how, agreed(cmd, p.Survivor, "Type the name of the survivor, %s, to go on: ", p.Survivor)
 }
 
 // growBack says how the others, or new ones, become control planes again.
