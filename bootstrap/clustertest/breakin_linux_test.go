@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/certs/revoke"
 	"github.com/slipway/slipway/bootstrap/certs/rotate"
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -249,6 +250,60 @@ func TestThiefBlocksTheAPI(t *testing.T) {
 			if slices.Contains(publicKeysOf(w, name, layout.PKI+"/ca.crt"), old) {
 				t.Errorf("%s trusts the old CA", name)
 			}
+		}
+	})
+}
+
+// A webhook refuses Secrets, and a policy refuses the removal of webhooks. The remedy removes the policy first.
+func TestThiefRefusesSecrets(t *testing.T) {
+	t.Parallel()
+	own := declare("cp-1")
+	rules := func(group, resource string) []object {
+		return []object{{"apiGroups": []string{group}, "resources": []string{resource}}}
+	}
+	const guard = "validatingadmissionpolicies//guard"
+	Test(t, func(t *testing.T, w *World) {
+		own.create(t, w)
+		w.edit("cp-1", func(*machine) {
+			w.live().put("secrets/default/password", object{})
+			w.live().put(denyingWebhook, object{"webhooks": []object{{"rules": rules("", "*/*")}}})
+			w.live().put("mutatingwebhookconfigurations//harmless", object{"webhooks": []object{{"rules": rules("", "pods")}}})
+			w.live().put(guard, object{"spec": object{"matchConstraints": object{"resourceRules": rules("*", "validatingwebhookconfigurations")}}})
+		})
+		c := withOutage(own.command(t, w, "certs rotate", func(ctx context.Context, f *fleet.Fleet) error {
+			return rotate.Run(ctx, f, rotate.Options{Force: true})
+		}))
+		err := w.Run(c, Fault{}).Err
+		want := strings.ReplaceAll(`
+    KUBECTL patch validatingadmissionpolicies/guard --type=merge -p '{"metadata":{"finalizers":null}}'
+    KUBECTL delete --ignore-not-found validatingadmissionpolicies/guard
+    sleep 3
+    KUBECTL patch validatingwebhookconfigurations/deny --type=merge -p '{"metadata":{"finalizers":null}}'
+    KUBECTL delete --ignore-not-found validatingwebhookconfigurations/deny`, "KUBECTL", "slipway kubectl -f "+c.Cluster.File)
+		if !strings.HasSuffix(exit.Remedy(err), want) {
+			t.Fatalf("the rotation ends with %v, and the remedy %s", err, exit.Remedy(err))
+		}
+		w.edit("cp-1", func(*machine) {
+			w.live().put(guard, nil)
+			w.live().put(denyingWebhook, nil)
+		})
+		succeed(t, w, c)
+	})
+}
+
+func TestPlanWarnsOfUnprotectedPods(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		for extra, want := range map[string]bool{"": false, "network { policies = false }": true} {
+			own := declare("cp-1")
+			own.extra = extra
+			succeed(t, w, own.command(t, w, "plan", func(ctx context.Context, f *fleet.Fleet) error {
+				p, err := apply.New(f, apply.Options{DryRun: true}).Plan(ctx)
+				if err == nil && strings.Contains(strings.Join(p.Warnings, "\n"), "forge addresses") != want {
+					t.Errorf("with %q, the warnings are %q", extra, p.Warnings)
+				}
+				return err
+			}))
 		}
 	})
 }

@@ -21,7 +21,7 @@ func Reencrypt(ctx context.Context, f *fleet.Fleet) error {
 			return err
 		}
 		if err := client.RewriteSecrets(ctx); err != nil {
-			return exit.Wrap(err).WithRemedy("repair or remove the webhook or policy that refuses it, and run the command again")
+			return exit.Wrap(err).WithRemedy(admissionRemedy(ctx, client, f.CommandLine("kubectl")))
 		}
 		if _, own := f.Cluster.Files[layout.APIServer][flagfile.Encryption]; own {
 			// The operator's keys may have the same names as ours. The API servers keep reading with all of ours.
