@@ -1,13 +1,19 @@
 package clustertest
 
 import (
+	"context"
 	"errors"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/slipway/slipway/bootstrap/etcd/backup"
 	"github.com/slipway/slipway/bootstrap/etcd/recovery"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -35,6 +41,52 @@ func TestRestore(t *testing.T) {
 				t.Errorf("there is no snapshot of the data that was replaced: %v", err)
 			}
 		},
+	})
+}
+
+// The restored Node and Lease of a control plane do not prove that its kubelet has come back from the restart.
+func TestRestoreRestartsKubeletsOfControlPlanes(t *testing.T) {
+	t.Parallel()
+	f := declare("cp-1 w-1")
+	Test(t, func(t *testing.T, w *World) {
+		f.create(t, w)
+		succeed(t, w, f.backup(t, w))
+		p := w.Run(f.restore(t, w), Fault{Step: "cp-1 restart-kubelet #1", Mode: Pause, Meanwhile: func() {
+			w.Break("cp-1", "kubelet", f.version)
+		}})
+		fleettest.WantErrorContains(t, p.Err, "no heartbeat since its restart")
+		w.Break("cp-1", "", "")
+		if p := succeed(t, w, f.restore(t, w)); hasStep(p, "w-1 restart-kubelet") {
+			t.Error("the kubelet of a worker was restarted")
+		}
+		f.check(t, w)
+	})
+}
+
+// An unfinished restore needs its archive, although backup --keep 1 makes a newer one in the same folder.
+func TestBackupKeepsTheArchiveOfARestore(t *testing.T) {
+	t.Parallel()
+	f := declare("cp-1")
+	recipient, err := archive.ParseRecipient(fleettest.Recipient)
+	must(t, err)
+	Test(t, func(t *testing.T, w *World) {
+		keepOne := func() (made *backup.Result) {
+			time.Sleep(time.Minute)
+			succeed(t, w, f.command(t, w, "backup --keep", func(ctx context.Context, f *fleet.Fleet) (err error) {
+				made, err = backup.Create(ctx, f, backup.Options{Path: w.Dir, Keep: 1, Recipients: []archive.Recipient{recipient}})
+				return err
+			}))
+			return made
+		}
+		f.create(t, w)
+		succeed(t, w, f.backup(t, w))
+		if p := w.Run(f.restore(t, w), Fault{Step: "cp-1 halt #1", Mode: KillBefore}); !p.Struck {
+			t.Fatalf("the restore ends with %v after %v", p.Err, p.Steps)
+		}
+		if made := keepOne(); len(made.Deleted) > 0 || !strings.Contains(made.NotPruned, "a restore is unfinished") {
+			t.Errorf("it has deleted %v, and says %q", made.Deleted, made.NotPruned)
+		}
+		succeed(t, w, f.restore(t, w))
 	})
 }
 

@@ -1,8 +1,11 @@
 package restore
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
+	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/keys"
@@ -13,8 +16,8 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// reconcileNodes deletes the Nodes whose machines are gone, and registers the machines whose Node is not in the
-// restored data.
+// reconcileNodes deletes the Nodes whose machines are gone, registers the machines whose Node is not in the
+// restored data, and makes the kubelets of control planes read that data.
 func (r *Restore) reconcileNodes(ctx context.Context) error {
 	client, err := r.fleet.AnyAPI(ctx)
 	if err != nil {
@@ -24,7 +27,14 @@ func (r *Restore) reconcileNodes(ctx context.Context) error {
 	if err := deleteStale(ctx, r, client); err != nil {
 		return err
 	}
-	return reregisterNodes(ctx, r.fleet, client)
+	registered, err := client.NodeNames(ctx)
+	if err != nil {
+		return err
+	}
+	if err := reregisterNodes(ctx, r.fleet, registered); err != nil {
+		return err
+	}
+	return refreshControlPlanes(ctx, r.fleet, client, registered)
 }
 
 // warnOfReuse warns if a worker's certificate may be valid for a name or an address of the restored control planes. It
@@ -89,11 +99,7 @@ func deleteStale(ctx context.Context, r *Restore, client *kube.Client) error {
 
 // reregisterNodes restarts running kubelets whose Node is not in the restored data: a kubelet registers only when it
 // starts.
-func reregisterNodes(ctx context.Context, f *fleet.Fleet, client *kube.Client) error {
-	registered, err := client.NodeNames(ctx)
-	if err != nil {
-		return err
-	}
+func reregisterNodes(ctx context.Context, f *fleet.Fleet, registered map[string]bool) error {
 	var lost []*fleet.Machine
 	for _, m := range f.WithRole(config.ControlPlane, config.Worker) {
 		if m.Facts.Cluster == f.Certs.ClusterID() && !registered[m.Node.Name] {
@@ -101,4 +107,35 @@ func reregisterNodes(ctx context.Context, f *fleet.Fleet, client *kube.Client) e
 		}
 	}
 	return fleet.RestartKubelets(ctx, f, lost, "its Node is not in what was restored")
+}
+
+// refreshControlPlanes restarts the kubelets of the registered control planes, and waits for their next heartbeats.
+//
+// A kubelet that has lost its API server pauses for up to a minute before it lists pods again. Until then it does not
+// know the new mirror pod of etcd, and reports no status for it. Workers are left alone: before Kubernetes 1.35, a
+// restart takes a kubelet's pods out of their Services for a moment.
+// https://github.com/kubernetes/client-go/blob/v0.37.3/tools/cache/reflector.go (defaultBackoffMax)
+func refreshControlPlanes(ctx context.Context, f *fleet.Fleet, client *kube.Client, registered map[string]bool) error {
+	planes := slices.DeleteFunc(f.ControlPlanes(), func(m *fleet.Machine) bool {
+		return m.Facts.Cluster != f.Certs.ClusterID() || !registered[m.Node.Name] // its kubelet has just started
+	})
+	if err := fleet.RestartKubelets(ctx, f, planes, "it reads the restored data at once"); err != nil {
+		return err
+	}
+	return f.RunParallelStage("kubelets", planes, func(m *fleet.Machine, sink event.Sink) error {
+		ctx, cancel := f.WithTimeout(ctx)
+		defer cancel()
+		var first *time.Time // it may be from before the restart
+		return wait.Wait(ctx, sink, wait.Condition{Name: "its kubelet is back", Node: m.Node.Name,
+			Test: func(ctx context.Context) error {
+				last, err := client.LastHeartbeat(ctx, m.Node.Name)
+				if err != nil {
+					return err
+				}
+				if first = cmp.Or(first, &last); last.Equal(*first) {
+					return errors.New("it has sent no heartbeat since its restart")
+				}
+				return nil
+			}})
+	})
 }
