@@ -89,6 +89,34 @@ END`)
 	})
 }
 
+// TestKilledRotations kills each of the two commands of a rotation once, or KILLS times. The same command continues it.
+func TestKilledRotations(t *testing.T) {
+	c := newCluster(t, "killrot", "10.172.0", highlyAvailableMachines()...)
+	file := c.write(highlyAvailable())
+	c.must("apply", "-f", file)
+	before := c.loaded()
+	for _, command := range []struct {
+		args   []string
+		latest time.Duration // of the kills
+	}{
+		{[]string{"certs", "rotate"}, time.Minute},
+		{[]string{"certs", "rotate", "--finish", "--wait"}, 160 * time.Second}, // it first waits for pods to read their tokens
+	} {
+		args := append(command.args, "--yes", "-f", file)
+		for _, after := range killMoments(t, killCount(t, 1), 5*time.Second, command.latest) {
+			doing := c.killed(after, args...)
+			t.Logf("%s: killed after %.1f s (%s)", strings.Join(command.args, " "), after.Seconds(), doing)
+			if doing == finished {
+				break
+			}
+		}
+		c.must(args...)
+	}
+	c.unlost(before)
+	c.want(0, "plan", "-f", file)
+	c.want(0, "status", "-f", file)
+}
+
 // kubectlInShell runs kubectl on cp-1, with arguments for the shell, and returns what it printed.
 func (c *cluster) kubectlInShell(args string) string {
 	return strings.TrimSpace(c.exec("cp-1", "sh", "-c", "export KUBECONFIG=/etc/kubernetes/admin.conf; kubectl "+args))
