@@ -7,6 +7,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -33,6 +34,9 @@ type Rotation struct {
 	Keys  []Key     // in the order of [Keys]
 	Since time.Time // when the phase began
 }
+
+// OnlyEncryption reports whether the encryption key is the only key that is being replaced.
+func (r Rotation) OnlyEncryption() bool { return slices.Equal(r.Keys, []Key{KeyEncryption}) }
 
 // Rotation returns the unfinished rotation. It is zero if there is none, and for a nil Set.
 func (s *Set) Rotation() Rotation {
@@ -116,20 +120,33 @@ func (s *Set) SwitchKeys(now time.Time) error {
 }
 
 // FinishRotation ends the phase [Issuing], and retires the old keys.
-func (s *Set) FinishRotation(now time.Time) error {
+func (s *Set) FinishRotation(now time.Time) error { return s.retire(s.Rotation().Keys, now) }
+
+// FinishExceptEncryption retires the old keys but the encryption key. The rotation of that one stays in the phase
+// [Issuing], so that Secrets which it has encrypted can still be read.
+func (s *Set) FinishExceptEncryption(now time.Time) error {
+	return s.retire(slices.DeleteFunc(s.Rotation().Keys, func(key Key) bool { return key == KeyEncryption }), now)
+}
+
+// retire retires the old versions of keys. The rotation ends when it has no other keys.
+func (s *Set) retire(keys []Key, now time.Time) error {
 	if s.history.Phase != Issuing {
 		return errors.New("the new keys are not in use yet")
 	}
-	keys := s.Rotation().Keys
-	s.enter(NotRotating, now)
+	next, rest := NotRotating, map[Key]version(nil)
+	if len(keys) < len(s.history.Standby) {
+		next, rest = Issuing, maps.Clone(s.history.Standby)
+	}
+	s.enter(next, now)
 	for _, key := range keys {
 		old := s.history.Standby[key]
 		if key != KeyEncryption {
 			old.Secret = nil
 		}
 		s.history.Retired = append(slices.Clip(s.history.Retired), retiredVersion{old, key, now.UTC().Truncate(time.Second)})
+		delete(rest, key)
 	}
-	s.history.Standby = nil
+	s.history.Standby = rest
 	return nil
 }
 

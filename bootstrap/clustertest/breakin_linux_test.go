@@ -307,3 +307,39 @@ func TestPlanWarnsOfUnprotectedPods(t *testing.T) {
 		}
 	})
 }
+
+// The thief's webhook comes back as long as the old CA is trusted. So that CA must be able to go before the Secrets are written.
+func TestThiefKeepsRefusingSecrets(t *testing.T) {
+	t.Parallel()
+	own := declare("cp-1")
+	Test(t, func(t *testing.T, w *World) {
+		own.create(t, w)
+		old := publicKeysOf(w, "cp-1", layout.PKI+"/ca.crt")[0]
+		w.edit("cp-1", func(*machine) {
+			w.live().put("secrets/default/password", object{})
+			w.live().put(denyingWebhook, object{})
+		})
+		var rotation pki.Rotation
+		run := func(phase func(context.Context, *fleet.Fleet, rotate.Options) error) error {
+			return w.Run(withOutage(own.command(t, w, "certs rotate", func(ctx context.Context, f *fleet.Fleet) error {
+				err := phase(ctx, f, rotate.Options{Force: true})
+				keys, loadErr := f.Dir.Load()
+				rotation = keys.Rotation()
+				return errors.Join(err, loadErr)
+			})), Fault{}).Err
+		}
+		if err := run(rotate.Run); !strings.Contains(exit.Remedy(err), "--finish --force") {
+			t.Fatalf("the rotation ends with %v, and the remedy %s", err, exit.Remedy(err))
+		}
+		if err := run(rotate.Finish); err == nil || !rotation.OnlyEncryption() {
+			t.Fatalf("the last phase ends with %v, and leaves the rotation of %v; want an error, and the encryption key", err, rotation.Keys)
+		}
+		if slices.Contains(publicKeysOf(w, "cp-1", layout.PKI+"/ca.crt"), old) {
+			t.Error("the old CA is still trusted")
+		}
+		w.edit("cp-1", func(*machine) { w.live().put(denyingWebhook, nil) })
+		if err := run(rotate.Finish); err != nil || rotation.Phase != pki.NotRotating {
+			t.Errorf("without the webhook, the last phase ends with %v, in the phase %q", err, rotation.Phase)
+		}
+	})
+}

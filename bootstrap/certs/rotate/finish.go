@@ -30,9 +30,13 @@ var ErrDependents = errors.New("the old keys are still needed, so they stay vali
 // Finish runs the last phase of a rotation: the machines stop accepting the old keys. It first completes the phase
 // before, and returns [ErrDependents] if something still needs them, unless o.Force is set. If no rotation is unfinished,
 // it completes a last phase that was interrupted. f needs no connections, and gets none.
+//
+// If Secrets cannot be written, o.Force still drops the other old keys, since a thief may need those to refuse the
+// writes. The old encryption key then stays, and Finish returns an error.
 func Finish(ctx context.Context, f *fleet.Fleet, o Options) error {
 	f = o.fork(f)
 	var issuing *pki.Set
+	var notEncrypted error
 	err := withApply(ctx, f, rotateCommand, func(keys *pki.Set) error { return guardFinish(keys, f.Cluster) },
 		func(f *fleet.Fleet, a *apply.Apply, p *plan.Plan) error {
 			if err := a.Run(ctx, p); err != nil {
@@ -42,7 +46,12 @@ func Finish(ctx context.Context, f *fleet.Fleet, o Options) error {
 				return skippedError(a)
 			}
 			issuing = f.Certs
-			if err := replaceUses(ctx, f); err != nil || o.Force {
+			err := replaceUses(ctx, f)
+			if o.Force && errors.Is(err, errNotEncrypted) && !f.Certs.Rotation().OnlyEncryption() {
+				notEncrypted = err
+				return nil
+			}
+			if err != nil || o.Force {
 				return err
 			}
 			return waitUnused(ctx, f, o.Wait)
@@ -50,10 +59,18 @@ func Finish(ctx context.Context, f *fleet.Fleet, o Options) error {
 	if err != nil || issuing == nil {
 		return err
 	}
-	return withApply(ctx, f, rotateCommand, after(issuing, func(keys *pki.Set) error { return keys.FinishRotation(time.Now()) }),
-		func(_ *fleet.Fleet, a *apply.Apply, p *plan.Plan) error {
+	retire := (*pki.Set).FinishRotation
+	if notEncrypted != nil {
+		retire = (*pki.Set).FinishExceptEncryption
+	}
+	return withApply(ctx, f, rotateCommand, after(issuing, func(keys *pki.Set) error { return retire(keys, time.Now()) }),
+		func(f *fleet.Fleet, a *apply.Apply, p *plan.Plan) error {
 			if err := a.Run(ctx, p); err != nil {
 				return err
+			}
+			if notEncrypted != nil {
+				return exit.New(exit.Failed, "all other old keys are dropped, but "+notEncrypted.Error(),
+					"slipway certs rotate --finish -f "+f.Cluster.File+" drops that one, or names what refuses Secrets")
 			}
 			return skippedError(a)
 		})

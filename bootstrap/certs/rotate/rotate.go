@@ -3,7 +3,9 @@
 package rotate
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -201,19 +203,37 @@ func Run(ctx context.Context, f *fleet.Fleet, o Options) error {
 		})
 }
 
+// errNotEncrypted matches the error of a rotation that could not encrypt all Secrets with the new key.
+var errNotEncrypted = errors.New("the old encryption key is still needed")
+
 // replaceUses encrypts all Secrets again, and replaces the tokens of running pods. All machines must have the
-// phase [pki.Issuing].
+// phase [pki.Issuing]. It replaces the tokens even if it returns errNotEncrypted.
 func replaceUses(ctx context.Context, f *fleet.Fleet) error {
 	return lock.WithCluster(ctx, f, node.ApplyCommand, func(ctx context.Context) error {
 		keys := f.Certs.Rotation().Keys
+		var notEncrypted error
 		if slices.Contains(keys, pki.KeyEncryption) {
-			if err := rekey.Reencrypt(ctx, f); err != nil {
-				return err
-			}
+			notEncrypted = reencrypt(ctx, f)
 		}
 		if slices.Contains(keys, pki.KeyServiceAccount) {
-			return fleet.Overrule(ctx, f, refreshTokens(ctx, f))
+			if err := fleet.Overrule(ctx, f, refreshTokens(ctx, f)); err != nil {
+				return cmp.Or(notEncrypted, err)
+			}
 		}
-		return nil
+		return notEncrypted
 	})
+}
+
+// reencrypt is [rekey.Reencrypt], with an error that matches errNotEncrypted.
+func reencrypt(ctx context.Context, f *fleet.Fleet) error {
+	err := rekey.Reencrypt(ctx, f)
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	remedy := cmp.Or(exit.Remedy(err), "run the command again")
+	if !f.Certs.Rotation().OnlyEncryption() {
+		remedy = "if a thief causes this, drop all other old keys first: slipway certs rotate --finish --force -f " + f.Cluster.File +
+			"\nOtherwise " + remedy
+	}
+	return exit.Wrap(fmt.Errorf("%w: %w", errNotEncrypted, err)).WithRemedy(remedy)
 }

@@ -21,9 +21,12 @@ import (
 // FormerCAsStep returns the step that ends the use of former CA certificates, once all machines have the current ones.
 // Aggregated API servers stop trusting retired CAs, the access list loses what it has inherited from them, and
 // Slipway's own pods restart if they have read another CA file.
-// There is no step if the keys have never changed, or during a rotation.
+// There is no step if the keys have never changed, or while a rotation still accepts old CAs.
 func FormerCAsStep(f *fleet.Fleet, in *components.Input) []plan.Step {
-	return step.If(f.Certs.Serial() > 0 && f.Certs.Rotation().Phase == pki.NotRotating,
+	rotation := f.Certs.Rotation()
+	finished := rotation.Phase == pki.NotRotating
+	finishedExceptEncryption := rotation.OnlyEncryption() && len(f.Certs.Retired()) > 0
+	return step.If(f.Certs.Serial() > 0 && (finished || finishedExceptEncryption),
 		step.New("former-cas", "Slipway's own pods restart if they still trust a former CA", func(ctx context.Context) error {
 			return f.RunStage("former-cas", func(sink event.Sink) error {
 				if err := DropRetiredCAs(ctx, f); err != nil {

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/client/etcd"
@@ -23,8 +22,8 @@ type Owner struct {
 	Spared   []string                // archives that are never deleted, by [archive.Sums.Secrets], which differs for each
 }
 
-// sparedKey is the key in etcd that holds [Owner.Spared], one on each line.
-const sparedKey = "/slipway/backup/spared"
+// sparedPrefix begins the keys in etcd that name [Owner.Spared]. Each has a key of its own, so that no writer loses one.
+const sparedPrefix = "/slipway/backup/spared/"
 
 // ReadOwner returns the [Owner] for the cluster with these certificates. It asks member for the etcd cluster ID, the
 // spared archives, and the clusters that were replaced.
@@ -34,11 +33,9 @@ func ReadOwner(ctx context.Context, member *etcd.Client, certs *pki.Set) (Owner,
 		return Owner{}, err
 	}
 	o := Owner{Cluster: node.OriginalID(certs.ClusterID()), CAs: certs.CAStatuses(), Writer: hex(status.ClusterID)}
-	spared, err := member.Get(ctx, sparedKey, false)
-	if err != nil {
+	if o.Spared, err = member.Names(ctx, sparedPrefix); err != nil {
 		return o, err
 	}
-	o.Spared = strings.Fields(string(spared))
 	text, err := member.Get(ctx, o.replacedKey(), false)
 	if err != nil || text == nil {
 		return o, err
@@ -68,7 +65,7 @@ func (o Owner) Spare(ctx context.Context, member *etcd.Client, m *archive.Manife
 	if !o.SameCluster(m) || o.spares(m) {
 		return nil
 	}
-	return member.Put(ctx, sparedKey, []byte(strings.Join(append(slices.Clone(o.Spared), m.Sums.Secrets), "\n")))
+	return member.Put(ctx, sparedPrefix+m.Sums.Secrets, nil)
 }
 
 func (o Owner) spares(m *archive.Manifest) bool { return slices.Contains(o.Spared, m.Sums.Secrets) }

@@ -3,6 +3,7 @@ package etcd
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
@@ -37,4 +38,19 @@ func (c *Client) Get(ctx context.Context, key string, allowStale bool) ([]byte, 
 		return nil, nil
 	}
 	return got.Kvs[0].Value, nil
+}
+
+// Names returns the keys that begin with prefix, without it, in their order. It needs quorum.
+func (c *Client) Names(ctx context.Context, prefix string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	got, err := c.api.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithKeysOnly())
+	if err != nil {
+		return nil, fmt.Errorf("etcd %s: list %s: %w", c.endpoint, prefix, err)
+	}
+	var names []string
+	for _, kv := range got.Kvs {
+		names = append(names, strings.TrimPrefix(string(kv.Key), prefix))
+	}
+	return names, nil
 }
