@@ -15,14 +15,15 @@ load_balancer "external" {
 }
 
 network {
-  plugin     = "flannel"
-  pods       = "10.244.0.0/16"
-  services   = "10.96.0.0/12"
-  proxy      = "ipvs"
-  backend    = "vxlan"
-  dns        = "cluster.local"
-  node_ports = "30000-31000"
-  policies   = true
+  plugin       = "flannel"
+  pods         = "10.244.0.0/16"
+  services     = "10.96.0.0/12"
+  proxy        = "ipvs"
+  backend      = "vxlan"
+  dns          = "cluster.local"
+  node_ports   = "30000-31000"
+  policies     = true
+  external_ips = true
 }
 
 pki {

@@ -9,13 +9,14 @@ cluster "kubernetes" {
 }
 
 network {
-  plugin   = "flannel"
-  pods     = "10.244.0.0/16"
-  services = "10.96.0.0/12"
-  proxy    = "iptables"
-  backend  = "vxlan"
-  dns      = "cluster.local"
-  policies = true
+  plugin       = "flannel"
+  pods         = "10.244.0.0/16"
+  services     = "10.96.0.0/12"
+  proxy        = "iptables"
+  backend      = "vxlan"
+  dns          = "cluster.local"
+  policies     = true
+  external_ips = true
 }
 
 pki {

@@ -7,15 +7,14 @@ load_balancer "external" {
 }
 
 network {
-  plugin       = "flannel"
-  pods         = "10.244.0.0/16"
-  services     = "10.96.0.0/16"
-  proxy        = "nftables"
-  backend      = "vxlan"
-  dns          = "cluster.local"
-  node_ports   = "30000-32767"
-  policies     = true
-  external_ips = false
+  plugin     = "flannel"
+  pods       = "10.244.0.0/16"
+  services   = "10.96.0.0/16"
+  proxy      = "nftables"
+  backend    = "vxlan"
+  dns        = "cluster.local"
+  node_ports = "30000-32767"
+  policies   = true
 }
 
 pki {
@@ -32,10 +31,6 @@ upgrade {
   max_unavailable = "1"
   drain_timeout   = "5m"
   gate_timeout    = "3m"
-}
-
-kubelet {
-  reserve = true
 }
 
 volumes {

@@ -4,15 +4,14 @@ cluster "kubernetes" {
 }
 
 network {
-  plugin       = "flannel"
-  pods         = "10.1.0.0/16"
-  services     = "10.2.0.0/16"
-  proxy        = "iptables"
-  backend      = "vxlan"
-  dns          = "cluster.local"
-  node_ports   = "30000-32767"
-  policies     = true
-  external_ips = false
+  plugin     = "flannel"
+  pods       = "10.1.0.0/16"
+  services   = "10.2.0.0/16"
+  proxy      = "iptables"
+  backend    = "vxlan"
+  dns        = "cluster.local"
+  node_ports = "30000-32767"
+  policies   = true
 }
 
 pki {
@@ -30,10 +29,6 @@ upgrade {
   max_unavailable = "1"
   drain_timeout   = "5m"
   gate_timeout    = "3m"
-}
-
-kubelet {
-  reserve = true
 }
 
 volumes {
