@@ -112,14 +112,16 @@ func (c *chartCluster) tenantForgesRevisions() {
 	c.must("apply", "--yes=false")
 	harmless("first")
 
-	c.t.Log("a release whose namespace was deleted is installed again, and its revisions go with its block")
+	c.t.Log("the revisions go with their namespace")
 	c.kubectl("delete", "namespace", "team")
-	c.says(c.run("plan"), 2, "Chart team/team: install")
+	eventually(c.t, time.Minute, "the deletion of the revisions", func() error {
+		if left := c.kubectl("get", "secrets", "-A", "-l", "name=team", "-o", "name"); left != "" {
+			return errors.New(left)
+		}
+		return nil
+	})
 	c.put("cluster.hcl", before)
 	c.must("apply", "--yes=false")
-	if left := c.kubectl("get", "secrets", "-A", "-l", "name=team", "-o", "name"); left != "" {
-		c.t.Errorf("left: %s", left)
-	}
 }
 
 // forge has the tenant write a revision, which is the newest one with a hook and an object added. Its Secret is

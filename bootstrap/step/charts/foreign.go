@@ -39,23 +39,13 @@ func (ch *change) readHistory(ctx context.Context, client *kube.Client, r *relea
 	}
 	copies = slices.DeleteFunc(copies, func(c helm.Copy) bool { return c.Number > ch.revision()+maxForeignRevisions })
 	if r.archive == nil && len(ch.history) == 0 {
-		if len(copies) > 0 {
+		if len(copies) > 0 { // undelete has brought them back with the namespace
 			ch.warn("it left the file, but stays installed, because Slipway has no revision of it. To uninstall it, " +
 				"put its block back and apply, which adopts it. Then remove the block again")
 		}
 		return nil
 	}
-	wentWithNamespace := false
-	if len(copies) == 0 && len(ch.history) > 0 {
-		if wentWithNamespace, err = store.OutlivedNamespace(ctx, ch.history.Last()); err != nil {
-			return err
-		}
-	}
-	if wentWithNamespace && r.archive != nil { // it is installed anew, with its hooks
-		ch.history = nil
-		return nil
-	}
-	if !wentWithNamespace && !hasForeignWork(ch.history, copies) {
+	if !hasForeignWork(ch.history, copies) {
 		return nil
 	}
 	members, err := ch.findMembers(ctx, client, r, copies)
@@ -63,9 +53,6 @@ func (ch *change) readHistory(ctx context.Context, client *kube.Client, r *relea
 		return err
 	}
 	number, base := ch.revision()+1, cmp.Or(ch.history.Find(helm.Deployed), ch.history.Last())
-	if wentWithNamespace { // only objects outside of it are left, and hooks have lost what they need
-		base = nil
-	}
 	last := helm.Copy{Status: helm.Uninstalled}
 	if len(copies) > 0 {
 		last = copies[len(copies)-1]

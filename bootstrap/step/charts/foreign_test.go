@@ -13,13 +13,10 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
-	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/slipway/slipway/internal/client/helm"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -52,7 +49,7 @@ func newClient(t *testing.T, secrets ...runtime.Object) *kube.Client {
 		t.Fatal(err)
 	}
 	client = client.ForManifests()
-	client.Typed = fake.NewClientset(append(secrets, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "first"}})...)
+	client.Typed = fake.NewClientset(append(secrets, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "web"}})...)
 	return client
 }
 
@@ -80,7 +77,7 @@ func parseSecrets(t *testing.T, text string, areCopies bool) (secrets []runtime.
 			Labels: map[string]string{"owner": "helm", "name": "shop", "status": parts[1], helm.ChartLabel: "digest"}}
 		if !areCopies {
 			meta.Namespace, meta.Name = "kube-system", "slipway-chart.web.shop.v"+parts[0]
-			meta.Labels["owner"], meta.Labels["namespace"], meta.Labels["namespace-uid"] = "slipway", "web", "first"
+			meta.Labels["owner"], meta.Labels["namespace"] = "slipway", "web"
 		}
 		secrets = append(secrets, &corev1.Secret{ObjectMeta: meta,
 			Data: map[string][]byte{"release": base64.StdEncoding.AppendEncode(nil, packed.Bytes())}})
@@ -150,65 +147,11 @@ func TestNothingFromTheNamespaceIsRunOrDeleted(t *testing.T) {
 	}
 }
 
-// The namespace of a release is deleted. The release's object "a" is in another one.
-func TestReleaseOutlivesItsNamespace(t *testing.T) {
-	const own = "1:deployed:a,hook"
-	for name, c := range map[string]struct {
-		uid    types.UID // of the namespace now; "" if it is missing
-		copies string
-		leaves bool
-		want   action
-		hooks  int
-	}{
-		"undeleted":           {"second", own, false, keep, 1},
-		"undeleted, leaving":  {"second", own, true, uninstall, 1},
-		"missing":             {"", "", false, install, 0},
-		"missing, leaving":    {"", "", true, uninstall, 0},
-		"made again":          {"second", "", false, install, 0},
-		"made again, leaving": {"second", "", true, uninstall, 0},
-	} {
-		t.Run(name, func(t *testing.T) {
-			ctx, client := t.Context(), newClient(t, parseSecrets(t, own, false)...)
-			r, ch := &release{Chart: config.Chart{Namespace: "web", Name: "shop"}}, new(change)
-			history, err := r.store(client).Read(ctx)
-			if err != nil || r.store(client).Write(ctx, history) != nil {
-				t.Fatal("the release is not stored", err)
-			}
-			original, err := client.Typed.CoreV1().Secrets("kube-system").Get(ctx, "slipway-chart.web.shop.v1", metav1.GetOptions{})
-			if err != nil || len(original.OwnerReferences) > 0 {
-				t.Fatalf("the garbage collector may delete %v, %v", original.ObjectMeta, err)
-			}
-			cluster := fake.NewClientset(append(parseSecrets(t, c.copies, true), original,
-				&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "web", UID: c.uid}})...)
-			cluster.PrependReactor("*", "*", func(a clienttesting.Action) (bool, runtime.Object, error) {
-				needsNamespace := a.GetResource().Resource == "namespaces" || a.GetNamespace() == "web" && a.GetVerb() != "list"
-				return c.uid == "" && needsNamespace, nil, apierrors.NewNotFound(corev1.Resource("namespaces"), "web")
-			})
-			client.Typed = cluster
-			if !c.leaves {
-				r.archive = &helm.Archive{Digest: "digest"}
-			}
-			if err := ch.readHistory(ctx, client, r); err != nil {
-				t.Fatal(err)
-			}
-			if got, asks := decide(r, ch.history), describeForeignWork(r, ch.history); got != c.want || asks != "" {
-				t.Errorf("got %q, and the question %q", got, asks)
-			}
-			if last := ch.history.Last(); last != nil && (len(last.Hooks) != c.hooks || !strings.Contains(last.Manifest, "name: a")) {
-				t.Errorf("Helm gets %d hooks, and %s", len(last.Hooks), last.Manifest)
-			}
-			if err := r.store(client).Write(ctx, ch.history); err != nil {
-				t.Error(err)
-			}
-		})
-	}
-}
-
 func TestReleaseWithoutRevisionsLeavesWithAWarning(t *testing.T) {
 	for copies, want := range map[string]int{"": 0, "1:deployed:a": 1} {
 		r, ch := &release{Chart: config.Chart{Namespace: "web", Name: "shop"}}, new(change)
 		if err := ch.readHistory(t.Context(), newClient(t, parseSecrets(t, copies, true)...), r); err != nil || len(ch.warnings) != want {
-			t.Errorf("with the copies %q: %q, %v", copies, ch.warnings, err)
+			t.Errorf("with the copies %q: got %q and %v, want %d warnings", copies, ch.warnings, err, want)
 		}
 	}
 }

@@ -52,8 +52,6 @@ type Revision struct {
 	} `json:"hooks"`
 	Labels map[string]string `json:"-"`
 	secret *corev1.Secret    // as Helm sees it
-
-	namespaceUID string // see namespaceUIDLabel
 }
 
 // File is a file of a stored chart.

@@ -18,8 +18,7 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// Store keeps the revisions of one release in Secrets in kube-system. They outlive the release's namespace, which undelete
-// may bring back, and so do the release's objects outside of it.
+// Store keeps the revisions of one release in Secrets in kube-system. They are deleted with the release's namespace.
 //
 // Helm's own place for them is the release's namespace, where a tenant could add hooks and objects. That place only
 // gets copies, so that any helm can show the release.
@@ -29,9 +28,6 @@ type Store struct {
 }
 
 const secretType = "helm.sh/release.v1"
-
-// namespaceUIDLabel is the label of an original with the UID that the release's namespace had when it was written.
-const namespaceUIDLabel = "namespace-uid"
 
 func (s Store) originals() typedcorev1.SecretInterface {
 	return s.Client.Typed.CoreV1().Secrets(metav1.NamespaceSystem)
@@ -64,7 +60,6 @@ func (s Store) parseCopyName(name string) (number int, ok bool) {
 func (s Store) helmSecret(number int, set labels.Set, data map[string][]byte) *corev1.Secret {
 	set = labels.Merge(set, labels.Set{"owner": "helm", "name": s.Name, "version": strconv.Itoa(number)})
 	delete(set, "namespace")
-	delete(set, namespaceUIDLabel)
 	return &corev1.Secret{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
 		ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: s.copyName(number), Labels: set},
@@ -84,29 +79,11 @@ func (s Store) Read(ctx context.Context) (history History, err error) {
 			return nil, fmt.Errorf("a revision is damaged; remove it: kubectl delete secret -n %s %s", secret.Namespace, secret.Name)
 		}
 		r.secret = s.helmSecret(r.Number, secret.Labels, secret.Data)
-		r.Labels, r.namespaceUID = r.secret.Labels, secret.Labels[namespaceUIDLabel]
+		r.Labels = r.secret.Labels
 		history = append(history, r)
 	}
 	slices.SortFunc(history, func(a, b *Revision) int { return cmp.Compare(a.Number, b.Number) })
 	return history, nil
-}
-
-// OutlivedNamespace reports whether the release's namespace was deleted after r was written. It may exist again.
-func (s Store) OutlivedNamespace(ctx context.Context, r *Revision) (bool, error) {
-	uid, err := s.namespaceUID(ctx)
-	return err == nil && (uid == "" || uid != r.namespaceUID), err
-}
-
-// namespaceUID returns the UID of the release's namespace, or "" if that is missing or being deleted.
-func (s Store) namespaceUID(ctx context.Context) (string, error) {
-	namespace, err := s.Client.Typed.CoreV1().Namespaces().Get(ctx, s.Namespace, metav1.GetOptions{})
-	switch {
-	case apierrors.IsNotFound(err), err == nil && namespace.DeletionTimestamp != nil:
-		return "", nil
-	case err != nil:
-		return "", fmt.Errorf("read namespace %s: %w", s.Namespace, err)
-	}
-	return string(namespace.UID), nil
 }
 
 // ReadCopies returns the revisions that the release's namespace shows, oldest first.
@@ -221,11 +198,12 @@ func (s Store) delete(ctx context.Context, number int) error {
 }
 
 func (s Store) putOriginal(ctx context.Context, number int, secret *corev1.Secret) error {
-	uid, err := s.namespaceUID(ctx)
+	namespace, err := s.Client.Typed.CoreV1().Namespaces().Get(ctx, s.Namespace, metav1.GetOptions{})
 	if err == nil {
-		set := labels.Merge(secret.Labels, s.originalLabels())
-		set[namespaceUIDLabel] = uid
-		err = put(ctx, s.originals(), &corev1.Secret{Data: secret.Data, ObjectMeta: metav1.ObjectMeta{Name: s.originalName(number), Labels: set}})
+		err = put(ctx, s.originals(), &corev1.Secret{Data: secret.Data, ObjectMeta: metav1.ObjectMeta{
+			Name: s.originalName(number), Labels: labels.Merge(secret.Labels, s.originalLabels()),
+			OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Namespace", Name: s.Namespace, UID: namespace.UID}},
+		}})
 	}
 	if err != nil {
 		return fmt.Errorf("store revision %d: %w", number, err)
@@ -233,7 +211,7 @@ func (s Store) putOriginal(ctx context.Context, number int, secret *corev1.Secre
 	return nil
 }
 
-// putCopy also replaces a Secret that is immutable, or of another type. It does nothing if the namespace is gone.
+// putCopy also replaces a Secret that is immutable, or of another type.
 func (s Store) putCopy(ctx context.Context, secret *corev1.Secret) error {
 	err := put(ctx, s.copies(), secret)
 	if apierrors.IsInvalid(err) {
@@ -241,8 +219,7 @@ func (s Store) putCopy(ctx context.Context, secret *corev1.Secret) error {
 			err = put(ctx, s.copies(), secret)
 		}
 	}
-	namespaceIsGone := apierrors.IsNotFound(err) || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause)
-	if err != nil && !namespaceIsGone {
+	if err != nil {
 		return fmt.Errorf("write Secret %s/%s: %w", s.Namespace, secret.Name, err)
 	}
 	return nil
