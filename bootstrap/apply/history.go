@@ -191,6 +191,10 @@ func (a *Apply) endRecord(ctx context.Context, failed error) error {
 	case failed != nil, a.manifests != nil && a.manifests.DefersDeletions():
 		return failed
 	}
-	// beginRecord has left the first record out, and the run has found nothing to delete.
+	// beginRecord has left the first record out, and the run has found nothing to delete. The API can now name
+	// the nodes that the file lacks.
+	if err := a.mode.recall(ctx, a); err != nil {
+		return err
+	}
 	return a.history.log.Add(ctx, a.command(), a.history.inputs)
 }

@@ -63,6 +63,13 @@ func TestLostRecord(t *testing.T) {
 
 		deleteRecord(t, w, "cp-1")
 		w.DeleteManifest("cp-1", "kube-apiserver")
+		old := file{version: newer, nodes: "cp-1", operator: "old"}
+		for range 2 { // the first run starts the API server
+			if p := w.Run(old.apply(t, w), Fault{}); p.Err == nil || !strings.Contains(p.Err.Error(), "Undeclared node") {
+				t.Errorf("the apply of an old file ends with %v, want Undeclared node", p.Err)
+			}
+		}
+		w.DeleteManifest("cp-1", "kube-apiserver")
 		own.operator = "third"
 		succeed(t, w, own.apply(t, w))
 		own.check(t, w)

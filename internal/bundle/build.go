@@ -110,8 +110,9 @@ func build(ctx context.Context, o Options, r recipe, unpack unpackFunc, sink eve
 		roots, err = b.unpackAll(taskCtx, unpack, &report)
 		return err
 	})
-	// Both end before the cache is unlocked.
-	if err := errors.Join(tasks.Wait(), b.packers.Wait()); err != nil {
+	compileErr := tasks.Wait()
+	packErr := b.packers.Wait() // also after an error, since they write to the cache
+	if err := cmp.Or(compileErr, packErr); err != nil {
 		return Report{}, err
 	}
 	b.roots = roots

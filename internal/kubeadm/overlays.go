@@ -35,6 +35,8 @@ func (r *reading) compareField(d difference, keep effective.Fields) {
 	switch {
 	case mayBeSecret(name, value):
 		remedy = "every node can read the cluster's declaration, so it cannot hold this value"
+	case d.is == nil && strings.HasPrefix(name, "kubelet.systemReserved.") && !r.file().Kubelet.NoReserve:
+		remedy = "keep that with kubelet { reserve = false }"
 	case remedy != "":
 	default:
 		keep[d.path] = value

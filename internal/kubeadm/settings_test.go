@@ -300,3 +300,18 @@ func TestExternalIPs(t *testing.T) {
 		t.Error("the exported file allows them, although the cluster denies them")
 	}
 }
+
+func TestReserveNamesItsSetting(t *testing.T) {
+	plain := found(t)
+	c := load(t, plain.Convert(""))
+	c.Kubelet.NoReserve = false
+	findings := slices.DeleteFunc(plain.Compare(c), func(f Finding) bool { return f.Loss == "" })
+	if len(findings) == 0 {
+		t.Fatal("a new reservation is no loss")
+	}
+	for _, f := range findings {
+		if !strings.Contains(f.Remedy, "reserve = false") {
+			t.Errorf("%s has the remedy %q, want reserve = false", f.Loss, f.Remedy)
+		}
+	}
+}

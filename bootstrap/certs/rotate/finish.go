@@ -68,11 +68,14 @@ func Finish(ctx context.Context, f *fleet.Fleet, o Options) error {
 			if err := a.Run(ctx, p); err != nil {
 				return err
 			}
-			if notEncrypted != nil {
-				return exit.New(exit.Failed, "all other old keys are dropped, but "+notEncrypted.Error(),
-					"slipway certs rotate --finish -f "+f.Cluster.File+" drops that one, or names what refuses Secrets")
+			if notEncrypted == nil {
+				return skippedError(a)
 			}
-			return skippedError(a)
+			if err := skippedError(a); err != nil {
+				fleet.Warn(f.Sink, err.Error()+": "+exit.Remedy(err))
+			}
+			return exit.New(exit.Failed, "the machines that answer have dropped all other old keys, but "+notEncrypted.Error(),
+				"slipway certs rotate --finish -f "+f.Cluster.File+" drops that one, or names what refuses Secrets")
 		})
 }
 

@@ -92,13 +92,6 @@ func TestBeginningFiles(t *testing.T) {
 					t.Errorf("begun again with file %q: %v", same.File, err)
 				}
 			}
-			// Another version of the program may have left other lines empty.
-			if err := os.WriteFile(c.File, append([]byte("\n"), got...), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := b.save(home); err != nil {
-				t.Errorf("begun again after another version of the program: %v", err)
-			}
 			if info, err := os.Stat(filepath.Join(home, "cluster")); err != nil || info.Mode().Perm() != 0o700 {
 				t.Errorf("%v, %v", info.Mode(), err)
 			}

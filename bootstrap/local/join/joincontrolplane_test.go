@@ -54,7 +54,7 @@ func TestBalancer(t *testing.T) {
 		t.Fatal(err)
 	}
 	seen := BalancerFacts{
-		CA: r.Certs.CA("kubernetes").Cert, Images: map[string]string{"example/lb:v1": "sha256:12"},
+		Cluster: r.Certs.ClusterID(), CA: r.Certs.CA("kubernetes").Cert, Images: map[string]string{"example/lb:v1": "sha256:12"},
 		Addresses: map[string]string{"10.0.0.11": "eth0", "127.0.0.1": "lo"},
 		Manifest:  []byte("spec: {containers: [{name: haproxy, image: 'example/lb:v1'}]}"),
 	}
