@@ -3,55 +3,51 @@
 package test
 
 import (
+	"fmt"
 	"testing"
 	"time"
+
+	"github.com/slipway/slipway/internal/backup/archive"
 )
 
-// lifecycle is a cluster of three control planes and a worker, with a client that writes all the time.
-type lifecycle struct {
-	*cluster
-	file      string
-	people    *provider
-	writer    *writer
-	discarded []window // by the restore and the recovery
-
-	nextVersion, nextBundle string
+// TestLifecycle takes a highly available cluster through its first apply, an upgrade and a restore.
+func TestLifecycle(t *testing.T) {
+	l := newLifecycle(t, "life", "10.45.0")
+	l.stepUnderLoad("an unknown flag is refused", l.unknownFlagIsRefused)
+	l.stepUnderLoad("upgrade", l.upgrade)
+	l.stepUnderLoad("people log in by a provider", func(*testing.T) { l.peopleLogIn(l.people) })
+	l.stepUnderLoad("backup and restore", l.backupAndRestore)
+	l.keepsNotes(1)
 }
 
-var lifecycleNodes = []string{"cp-1", "cp-2", "cp-3", "w-1"}
-
-// TestLifecycle takes one cluster through an upgrade that fails and one that succeeds, a rollback, a restore and a recovery. After
-// each step, every acknowledged write must exist, unless the restore or the recovery has announced its loss.
-func TestLifecycle(t *testing.T) {
-	l := &lifecycle{cluster: newCluster(t, "life", "10.45.0", "cp-1=11", "cp-2=12", "cp-3=13", "w-1=21")}
-	l.people = newProvider(t, l.dir, l.net+".1")
-	l.step("a second bundle is linked", func(t *testing.T) { l.nextVersion, l.nextBundle = l.linkNextBundle(t) })
-	l.step("apply", func(*testing.T) {
-		l.file = l.write(planes(1, 2, 3))
-		l.must("apply", "-f", l.file)
-		l.inhabit()
-		l.copyImage("slipway.local/loadbalancer:"+l.imageTag("loadbalancer"), "cp-1", "w-1")
-		l.takeNotes()
+// backupAndRestore changes objects after a backup of the upgraded cluster, and restores it. The pods of the archive must keep running.
+func (l *lifecycle) backupAndRestore(t *testing.T) {
+	eventually(t, 2*time.Minute, "the three pods after the drain", func() error {
+		if pods := l.running(); len(pods) != 3 {
+			return fmt.Errorf("there are %v", pods)
+		}
+		return nil
 	})
-	l.writer = l.startWriter(200 * time.Millisecond)
-	for _, step := range []struct {
-		name string
-		do   func(*testing.T)
-	}{
-		{"an unknown flag is refused", l.unknownFlagIsRefused},
-		{"a node that fails is reverted", l.failedNodeIsReverted},
-		{"upgrade", l.upgrade},
-		{"people log in by a provider", func(*testing.T) { l.peopleLogIn(l.people) }},
-		{"rollback", l.rollback},
-		{"backup and restore", l.backupAndRestore},
-		{"lost quorum and recovery", l.recoverFromLostQuorum},
-		{"the lost control planes join again", l.rejoin},
-	} {
-		l.step(step.name, func(t *testing.T) {
-			step.do(t)
-			l.writer.await()
-			l.writer.check(l.discarded...)
-		})
+	written := l.writer.await()
+	path, identity := l.archive(l.file)
+	archived, pods := l.contents(), l.running()
+	l.must("etcd", "verify", "--bundle", l.nextBundle, "--identity", identity, "--ca-hash", l.caHash("w-1"), path)
+	opened, err := archive.Open(path)
+	if err != nil {
+		t.Fatal(err)
 	}
-	l.keepsNotes(1)
+	defer opened.Close()
+	taken := opened.Manifest().Etcd.Revision
+	if taken < written {
+		t.Errorf("the archive has revision %d, and %d was written before it", taken, written)
+	}
+
+	watched := l.informed()
+	l.spoil()
+	l.writer.await()
+	l.mustLog("restore", "-f", l.file, path, "--yes")
+	l.discarded = append(l.discarded, window{taken, taken + revisionBump})
+	l.restoredTo(archived, pods, l.file, lifecycleNodes...)
+	l.expired(taken)
+	eventually(t, time.Minute, "an informer from before to see the archive's objects", func() error { return same(archived, watched()) })
 }

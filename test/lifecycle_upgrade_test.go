@@ -1,4 +1,4 @@
-//go:build lab
+//go:build lab || torture
 
 package test
 
@@ -39,27 +39,7 @@ func (l *lifecycle) unknownFlagIsRefused(t *testing.T) {
 	}
 }
 
-// failedNodeIsReverted upgrades with a flag whose value only the API server can judge. The first control plane fails and is reverted.
-// The others are not touched.
-func (l *lifecycle) failedNodeIsReverted(t *testing.T) {
-	before, written := l.manifests("cp-1", "cp-2", "cp-3"), l.writer.await()
-	l.writeNext(l.settings(`audit-log-format = "sideways"`))
-	l.says(l.run("apply", "-f", l.file), 6, "put back to what it ran before", "invalid audit log format sideways")
-	if after := l.manifests("cp-1", "cp-2", "cp-3"); after != before {
-		t.Errorf("manifests:\n%s", diff(before, after))
-	}
-	l.allRun(kubernetesVersion())
-
-	snapshots, err := filepath.Glob(filepath.Join(l.dir, ".slipway", l.name, "snapshots", "*"+l.nextVersion+"*.db"))
-	if err != nil || len(snapshots) != 1 {
-		t.Fatalf("snapshots before the upgrade: %q, %v", snapshots, err)
-	}
-	if held, err := etcd.InspectSnapshot(snapshots[0]); err != nil || held.Revision < written {
-		t.Errorf("the snapshot has revision %d (%v), and %d was written before the upgrade", held.Revision, err, written)
-	}
-}
-
-// upgrade continues with a correct file. It changes the version and the settings at once.
+// upgrade changes the version and the settings at once.
 func (l *lifecycle) upgrade(t *testing.T) {
 	l.writeNext(l.settings(""))
 	plan := l.run("plan", "-f", l.file)
@@ -68,6 +48,7 @@ func (l *lifecycle) upgrade(t *testing.T) {
 		t.Errorf("the plan restarts %d API servers:\n%s", n, plan.stdout)
 	}
 	l.mustLog("apply", "-f", l.file)
+	l.hasSnapshot()
 	l.want(0, "plan", "-f", l.file)
 	l.allRun(l.nextVersion)
 	for _, m := range []string{"cp-1", "cp-2", "cp-3"} {
@@ -80,18 +61,17 @@ func (l *lifecycle) upgrade(t *testing.T) {
 	}
 }
 
-// rollback returns to the old version. The settings leave the file at the same time.
-func (l *lifecycle) rollback(t *testing.T) {
-	l.writeNext("")
-	l.mustLog("rollback", "-f", l.file, "--yes")
-	l.allRun(kubernetesVersion())
-	if flags := l.serverFlags("cp-1"); strings.Contains(flags, "--audit-log-maxage=31") {
-		t.Errorf("the API server runs as %s", flags)
+// hasSnapshot checks that the upgrade has made a snapshot, with what was written before it began.
+func (l *lifecycle) hasSnapshot() {
+	t := l.t
+	t.Helper()
+	snapshots, err := filepath.Glob(filepath.Join(l.dir, ".slipway", l.name, "snapshots", "*"+l.nextVersion+"*.db"))
+	if err != nil || len(snapshots) == 0 {
+		t.Fatalf("snapshots before the upgrade: %q, %v", snapshots, err)
 	}
-	l.want(0, "plan", "-f", l.write(planes(1, 2, 3)))
-	l.want(3, "rollback", "-f", l.file, "--yes")
-	l.becomesHealthy(l.file)
-	l.keepsNotes(2) // the pods have started again after a drain
+	if held, err := etcd.InspectSnapshot(snapshots[0]); err != nil || held.Revision < l.firstWrite {
+		t.Errorf("the snapshot has revision %d (%v), and %d was written before the upgrade", held.Revision, err, l.firstWrite)
+	}
 }
 
 // allRun checks that every kubelet and API server runs this version, and that no node is cordoned.

@@ -1,0 +1,78 @@
+//go:build torture
+
+package test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// TestSetbacks takes one cluster through an upgrade that fails and one that succeeds, a rollback, and a recovery.
+func TestSetbacks(t *testing.T) {
+	l := newLifecycle(t, "setbacks", "10.46.0")
+	l.stepUnderLoad("a node that fails is reverted", l.failedNodeIsReverted)
+	l.stepUnderLoad("upgrade", l.upgrade)
+	l.stepUnderLoad("rollback", l.rollback)
+	l.stepUnderLoad("lost quorum and recovery", l.recoverFromLostQuorum)
+	l.stepUnderLoad("the lost control planes join again", l.rejoin)
+	l.keepsNotes(1)
+}
+
+// failedNodeIsReverted upgrades with a flag whose value only the API server can judge. The first control plane fails and is reverted.
+// The others are not touched.
+func (l *lifecycle) failedNodeIsReverted(t *testing.T) {
+	before := l.manifests("cp-1", "cp-2", "cp-3")
+	l.writeNext(l.settings(`audit-log-format = "sideways"`))
+	l.says(l.run("apply", "-f", l.file), 6, "put back to what it ran before", "invalid audit log format sideways")
+	if after := l.manifests("cp-1", "cp-2", "cp-3"); after != before {
+		t.Errorf("manifests:\n%s", diff(before, after))
+	}
+	l.allRun(kubernetesVersion())
+	l.hasSnapshot()
+}
+
+// rollback returns to the old version. The settings leave the file at the same time.
+func (l *lifecycle) rollback(t *testing.T) {
+	l.writeNext("")
+	l.mustLog("rollback", "-f", l.file, "--yes")
+	l.allRun(kubernetesVersion())
+	if flags := l.serverFlags("cp-1"); strings.Contains(flags, "--audit-log-maxage=31") {
+		t.Errorf("the API server runs as %s", flags)
+	}
+	l.want(0, "plan", "-f", l.write(planes(1, 2, 3)))
+	l.want(3, "rollback", "-f", l.file, "--yes")
+	l.becomesHealthy(l.file)
+	l.keepsNotes(2) // the pods have started again after a drain
+}
+
+// recoverFromLostQuorum cuts the power of two control planes, and makes a cluster of the third.
+func (l *lifecycle) recoverFromLostQuorum(t *testing.T) {
+	l.says(l.run("etcd", "recover", "-f", l.file, "--yes"), 1, "etcd has its quorum")
+	written := l.writer.await()
+	l.etcdctl("cp-1", "etcdctl get /registry/none") // a linearizable read: now this member has that write
+	l.lab("kill", "cp-2", "cp-3")
+
+	r := l.mustLog("etcd", "recover", "-f", l.file, "--yes", "--gone", "cp-2,cp-3")
+	l.says(r, 0, "cp-1 becomes the only member")
+	var kept int64
+	_, announced, _ := strings.Cut(r.stdout+r.stderr, "up to revision ")
+	if _, err := fmt.Sscanf(announced, "%d", &kept); err != nil || kept < written {
+		t.Fatalf("recover has kept revision %d (%v), and the member had %d", kept, err, written)
+	}
+	l.discarded = append(l.discarded, window{kept, kept + revisionBump})
+	if got := l.membersAt("cp-1"); got != "cp-1" {
+		t.Errorf("members are %q", got)
+	}
+	if now := l.writer.await(); now < kept+revisionBump {
+		t.Errorf("the revision was %d and is %d", kept, now)
+	}
+	l.toldToReadAnew(kept)
+}
+
+// rejoin starts the lost control planes with their old data. Together they are a quorum of the old cluster, which must not serve.
+func (l *lifecycle) rejoin(*testing.T) {
+	l.lab("start", "cp-2", "cp-3")
+	l.mustLog("apply", "-f", l.file)
+	l.isOf(l.file, 1, 2, 3)
+}
