@@ -10,7 +10,11 @@ import (
 	"time"
 
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/klog/v2"
 )
+
+// client-go would log each request that fails while a test breaks the cluster.
+func init() { klog.SetLogger(klog.Logger{}) }
 
 func (c *cluster) client() *kubernetes.Clientset {
 	c.t.Helper()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -22,7 +23,8 @@ func deleteRecord(t *testing.T, w *World, name string) {
 	})
 }
 
-// A first apply was killed before any machine had the record. An operator without its state directory finishes it.
+// A first apply was killed when only one control plane had its files. An operator without its state directory cannot
+// know that no worker has a certificate for the others, and finishes it with the remedy.
 func TestSecondOperatorFinishesFirstApply(t *testing.T) {
 	t.Parallel()
 	first := declare("cp-1 cp-2 cp-3 w-1")
@@ -32,7 +34,10 @@ func TestSecondOperatorFinishesFirstApply(t *testing.T) {
 		if p := w.Run(first.apply(t, w), Fault{Step: "cp-3 converge #1", Mode: KillAfter}); !p.Struck {
 			t.Fatalf("the apply was not killed: %v", p.Err)
 		}
-		succeed(t, w, second.apply(t, w))
+		_, flags, _ := strings.Cut(exit.Remedy(w.Run(second.apply(t, w), Fault{}).Err), "add --allow-reuse ")
+		succeed(t, w, second.command(t, w, "apply", func(ctx context.Context, f *fleet.Fleet) error {
+			return planAndRun(ctx, f, apply.Options{AllowReuse: strings.Split(flags, " --allow-reuse ")})
+		}))
 		w.Write("old")
 		second.check(t, w)
 	})

@@ -194,9 +194,14 @@ func operatorOf(t *testing.T, file, id string) (archive string, saveState func(r
 	must(err)
 	certs, err := pki.Create(c, time.Now())
 	must(err)
-	must(certs.SetClusterID(node.OriginalID(id)))
+	setID := func(id string) {
+		if id != "" {
+			must(certs.SetClusterID(id))
+		}
+	}
+	setID(node.OriginalID(id))
 	archive, _ = fleettest.NewArchive(t, &fleet.Fleet{Cluster: c, Certs: certs}, nil)
-	must(certs.SetClusterID(id))
+	setID(id)
 	return archive, func(restoring bool) {
 		if id == "" {
 			must(os.RemoveAll(c.StateDir))

@@ -20,7 +20,7 @@ func TestWhatEndsBeforeTheTurnIsKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]struct{ settings, node, want string }{
-		"another version": {`{"version": 99, "node": "cp-7"}`, "cp-7", "version 99"},
+		"another version": {`{"version": 99, "node": "cp-7"}`, hostname, "version 99"},
 		"no settings":     {`{`, hostname, "backup.json"},
 		"no keys":         {`{"version": 1, "node": "cp-7"}`, "cp-7", "/etc/kubernetes/pki"},
 	} {

@@ -138,6 +138,7 @@ func TestKubeletSettingsFitTheMachine(t *testing.T) {
 		c := cluster()
 		c.Nodes[1].Labels = map[string]string{"size": "large"}
 		c.Kubelet = clusterWith(t, kubeversion.Default(), "kubelet \"large\" {\nnodes = { size = \"large\" }\nconfig = {"+fields+"}\n}").Kubelet
+		c.Kubelet.NoReserve = true
 		machines := fit(c)
 		machines[1].Facts.OnlineCPUs = "0-1"
 		found := Check(c, ours, machines)
