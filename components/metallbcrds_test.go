@@ -22,6 +22,9 @@ func crdNames(objects []*unstructured.Unstructured) (names []string) {
 
 // If this test fails after an update of MetalLB, correct namedCRDs and raise bundle.FormatVersion.
 func TestCRDsAreThoseOfThePinnedMetalLB(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the module of the add-ons needs the pinned release of Go: run make unit")
+	}
 	dir, err := exec.Command("go", "list", "-C", "../distro/addons", "-find", "-f", "{{.Module.Dir}}", "go.universe.tf/metallb/controller").Output()
 	if err != nil {
 		t.Fatal(err)
