@@ -111,15 +111,20 @@ func (c Compiler) build(ctx context.Context, p Part, out string, sink event.Sink
 
 // countStale returns how many of p's packages Go has to compile. Go downloads their modules if needed.
 func (c Compiler) countStale(ctx context.Context, p Part, flags []string) (int64, error) {
-	args := slices.Concat([]string{"list", "-e", "-deps", "-f", "{{if .Stale}}stale{{end}}"}, flags, []string{p.Package})
-	cmd := c.command(ctx, p, args...)
+	out, err := c.list(ctx, p, p.Package, slices.Concat([]string{"-e", "-deps", "-f", "{{if .Stale}}stale{{end}}"}, flags))
+	return int64(bytes.Count(out, []byte("stale"))), err
+}
+
+// list runs go list for pattern in p's module, and returns its standard output.
+func (c Compiler) list(ctx context.Context, p Part, pattern string, flags []string) ([]byte, error) {
+	cmd := c.command(ctx, p, slices.Concat([]string{"list"}, flags, []string{pattern})...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		return 0, fmt.Errorf("go list in %s: %w\n%s", cmd.Dir, err, bytes.TrimSpace(stderr.Bytes()))
+		return nil, fmt.Errorf("go list %s in %s: %w\n%s", pattern, cmd.Dir, err, bytes.TrimSpace(stderr.Bytes()))
 	}
-	return int64(bytes.Count(out, []byte("stale"))), nil
+	return out, nil
 }
 
 // command is the go command in p's module. It is interrupted, not killed, when ctx ends, so that

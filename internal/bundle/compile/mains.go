@@ -1,11 +1,9 @@
 package compile
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 
 	"github.com/slipway/slipway/internal/bundle/overlay"
 )
@@ -13,18 +11,13 @@ import (
 // FindPackage runs go list with p's modfile and build tags, and returns the package that pattern names. Go downloads the
 // module if needed.
 func (c Compiler) FindPackage(ctx context.Context, p Part, pattern string) (overlay.Package, error) {
-	args := slices.Concat([]string{"list", "-find", "-json"}, p.buildFlags(), []string{pattern})
-	cmd := c.command(ctx, p, args...)
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
+	out, err := c.list(ctx, p, pattern, append([]string{"-find", "-json"}, p.buildFlags()...))
 	if err != nil {
-		return overlay.Package{}, fmt.Errorf("go list %s in %s: %w\n%s",
-			pattern, cmd.Dir, err, bytes.TrimSpace(stderr.Bytes()))
+		return overlay.Package{}, err
 	}
 	var found overlay.Package
 	if err := json.Unmarshal(out, &found); err != nil {
-		return overlay.Package{}, fmt.Errorf("go list %s in %s: %w", pattern, cmd.Dir, err)
+		return overlay.Package{}, fmt.Errorf("go list %s in %s: %w", pattern, p.Module(c.Distro).Dir, err)
 	}
 	return found, nil
 }
