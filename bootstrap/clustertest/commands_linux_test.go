@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/certs/rotate"
@@ -206,7 +205,6 @@ func (f file) recover(t *testing.T, w *World, gone ...string) Command {
 
 func (f file) recoverWith(t *testing.T, w *World, o recovery.Options) Command {
 	return withOutage(f.command(t, w, "etcd recover", func(ctx context.Context, f *fleet.Fleet) error {
-		o.LostAt = time.Now()
 		p, err := recovery.Plan(ctx, f, o)
 		if err != nil {
 			return err

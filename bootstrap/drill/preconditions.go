@@ -28,7 +28,7 @@ func guardVersionChange(f *fleet.Fleet) error {
 // guardHealthy refuses an unhealthy cluster: it might not survive the drill, and the report would blame the drill for
 // earlier faults.
 func guardHealthy(ctx context.Context, f *fleet.Fleet) error {
-	if err := admin.GuardQuorum(ctx, f, admin.ElectionTimeout); err != nil {
+	if err := admin.GuardQuorum(ctx, f); err != nil {
 		return err
 	}
 	return f.RunParallelStage("health", f.ControlPlanes(), func(m *fleet.Machine, sink event.Sink) error {

@@ -49,6 +49,7 @@ type Fleet struct {
 	Cluster *config.Cluster
 	Sink    event.Sink
 	Options
+	Began time.Time // when the fleet was made
 
 	// TrustedBundles starts as Cluster.TrustedBundles, and stays when a stored declaration replaces Cluster.
 	TrustedBundles []string
@@ -88,7 +89,7 @@ func New(c *config.Cluster, sink event.Sink, o Options) (*Fleet, error) {
 		sink = event.Tee(o.Observer, sink)
 	}
 	return &Fleet{Cluster: c, TrustedBundles: c.TrustedBundles, Sink: sink, Options: o, Binaries: binaries,
-		operator: operator}, nil
+		Began: time.Now(), operator: operator}, nil
 }
 
 // Open is like [New], but also opens the cluster's state directory. Unless o.ReadOnly is set, it fails while
@@ -125,7 +126,7 @@ func (f *Fleet) ReadStoredCerts() (*pki.Set, error) {
 // has no machines, keys or bundle. The caller must call [Fleet.Disconnect] on it before closing f.
 func (f *Fleet) Fork(sink event.Sink) *Fleet {
 	return &Fleet{Cluster: f.Cluster, TrustedBundles: f.TrustedBundles, Sink: sink, Options: f.Options,
-		Binaries: f.Binaries, Dir: f.Dir, operator: f.operator}
+		Began: time.Now(), Binaries: f.Binaries, Dir: f.Dir, operator: f.operator}
 }
 
 // Close calls [Fleet.Disconnect] and unlocks the state directory.

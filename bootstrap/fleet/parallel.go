@@ -29,3 +29,13 @@ func ForEach(machines []*Machine, do func(*Machine) error) error {
 	slices.SortStableFunc(failures, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
 	return errors.Join(failures...)
 }
+
+// Start calls do in the background. The function that it returns waits for the result. The caller must call it, once.
+func Start[T any](do func() T) (wait func() T) {
+	result := make(chan T, 1)
+	go func() {
+		defer exit.OnPanic()
+		result <- do()
+	}()
+	return func() T { return <-result }
+}

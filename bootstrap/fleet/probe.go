@@ -47,7 +47,7 @@ func (p Presence) Runs() bool { return p.Liveness >= Alive }
 // some seconds if m is dead, and changes nothing. Later calls return the first result.
 func (m *Machine) Probe(ctx context.Context) Presence {
 	if m.presence == nil {
-		m.presence = new(m.weighSigns(ctx, m.judgeLogin(m.ConnectErr)))
+		m.presence = new(m.weighSigns(ctx, m.judgeLogin(m.ConnectErr), probePorts(ctx, m)))
 	}
 	return *m.presence
 }
@@ -60,10 +60,11 @@ const probeTimeout = 5 * time.Second
 // it is.
 func (m *Machine) ProbeAgain(ctx context.Context) Presence {
 	if m.fleet.LocalNode != "" || !m.Node.Address.IsValid() { // SSH cannot reach it
-		return m.weighSigns(ctx, m.judgeLogin(nil))
+		return m.weighSigns(ctx, m.judgeLogin(nil), probePorts(ctx, m))
 	}
+	ports := Start(func() []Presence { return probePorts(ctx, m) })
 	_, login := m.fleet.tryLogin(ctx, m.Node)
-	return m.weighSigns(ctx, login)
+	return m.weighSigns(ctx, login, ports())
 }
 
 // tryLogin logs in to the machine at n's address, reads its owner, and disconnects. It returns what that says about n,
@@ -83,14 +84,14 @@ func (f *Fleet) tryLogin(ctx context.Context, n config.Node) (*Machine, Presence
 	return m, Presence{Alive, "answers over SSH", "to give the machine up, switch it off; then run this again"}
 }
 
-// weighSigns returns the strongest of login and the other signs of life.
-func (m *Machine) weighSigns(ctx context.Context, login Presence) Presence {
+// weighSigns returns the strongest sign of life: of the login, the ports, or the BMC.
+func (m *Machine) weighSigns(ctx context.Context, login Presence, ports []Presence) Presence {
 	signs := []Presence{login}
 	if m.Node.BMC != nil && !IsCopy(m.fleet) { // a copy's BMCs are the original's
 		signs = append(signs, askBMC(ctx, m.Node))
 	}
-	if m.Node.Role == config.ControlPlane && login.Liveness != Off { // otherwise another node listens there
-		signs = append(signs, probePorts(ctx, m)...)
+	if login.Liveness != Off { // otherwise another node listens there
+		signs = append(signs, ports...)
 	}
 	strongest := login
 	for _, sign := range signs[1:] {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -32,8 +33,12 @@ func (f *Fleet) dialers() []dialFunc {
 	return dialers
 }
 
-// probePorts returns a sign for each port of etcd or the API server that accepts connections at m's address.
+// probePorts returns a sign for each port of etcd or the API server that accepts connections at m's address. Only
+// a control plane has such ports.
 func probePorts(ctx context.Context, m *Machine) (signs []Presence) {
+	if m.Node.Role != config.ControlPlane {
+		return nil
+	}
 	ports := []uint16{layout.EtcdClientPort, layout.APIServerPort, layout.EtcdPeerPort}
 	found := make([]Presence, len(ports))
 	var wg sync.WaitGroup

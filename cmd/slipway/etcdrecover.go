@@ -138,7 +138,7 @@ func askRecovery(
 	if err != nil {
 		return how, err
 	}
-	how.From, how.LostAt = p.Survivor, time.Now()
+	how.From = p.Survivor
 	if err := sayRecovery(cmd.ErrOrStderr(), p); err != nil {
 		return how, err
 	}

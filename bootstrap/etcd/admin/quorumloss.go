@@ -44,18 +44,17 @@ func (e *QuorumLostError) Remedy() string {
 		"If they are gone for good, " + command + " makes a cluster of what is left"
 }
 
-// ElectionTimeout is how long members may have no leader before quorum counts as lost. An election takes a second or
-// two.
-const ElectionTimeout = 10 * time.Second
+// electionTimeout is how long a command waits for a leader, from its beginning. An election takes a second or two.
+const electionTimeout = 10 * time.Second
 
 // GuardQuorum returns a [*QuorumLostError] if etcd has lost its quorum permanently: too few voters have a living machine and
-// data that they can start from. A voter that is only stopped does not count as lost. GuardQuorum retries until timeout,
-// because an election may be in progress. givenUp names the members that the user has declared lost.
-func GuardQuorum(ctx context.Context, f *fleet.Fleet, timeout time.Duration, givenUp ...string) error {
+// data that they can start from. A voter that is only stopped does not count as lost. GuardQuorum retries until the fleet is
+// ten seconds old, because an election may be in progress. givenUp names the members that the user has declared lost.
+func GuardQuorum(ctx context.Context, f *fleet.Fleet, givenUp ...string) error {
 	unusable := func(ctx context.Context, m *fleet.Machine) (string, error) {
 		return ExplainUnusable(ctx, f, m, givenUp)
 	}
-	within, cancel := context.WithTimeout(ctx, timeout)
+	within, cancel := context.WithDeadline(ctx, f.Began.Add(electionTimeout))
 	defer cancel()
 	for {
 		err := CheckQuorum(ctx, f, unusable)
@@ -85,7 +84,10 @@ func CheckQuorum(
 	if err != nil {
 		return err
 	}
-	if err := ProbeUnreached(ctx, voters); err != nil {
+	askEndpoint := fleet.Start(func() string { return f.ServingEndpoint(ctx) })
+	err = ProbeUnreached(ctx, voters)
+	endpointServes := askEndpoint() != ""
+	if err != nil {
 		return err
 	}
 	lost := &QuorumLostError{File: f.Cluster.File, Total: len(voters)}
@@ -112,7 +114,7 @@ func CheckQuorum(
 	if len(lost.Left) > lost.Total/2 {
 		return nil
 	}
-	if len(lost.Unproven) > 0 && f.ServingEndpoint(ctx) != "" { // the silent voters are only cut off
+	if len(lost.Unproven) > 0 && endpointServes { // the silent voters are only cut off
 		return nil
 	}
 	return lost
@@ -209,7 +211,7 @@ func AskMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (members [
 }
 
 // ExplainUnreached takes err, an error about unreachable machines, and checks whether etcd has lost its quorum. If so,
-// it returns a [*QuorumLostError] joined with err; otherwise only err. It may wait for [ElectionTimeout].
+// it returns a [*QuorumLostError] joined with err; otherwise only err. It may wait as [GuardQuorum] does.
 func ExplainUnreached(ctx context.Context, f *fleet.Fleet, err error) error {
 	if f.Certs == nil || fleet.IsForeign(err) {
 		return err
@@ -219,7 +221,7 @@ func ExplainUnreached(ctx context.Context, f *fleet.Fleet, err error) error {
 		if err := fleet.ReachFormer(ctx, f); err != nil {
 			return nil // the quorum is unknown, so there is nothing to add
 		}
-		err := GuardQuorum(ctx, f, ElectionTimeout)
+		err := GuardQuorum(ctx, f)
 		if errors.As(err, &lost) {
 			return err
 		}

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -104,6 +105,7 @@ func guardNoLife(
 	if err != nil {
 		return err
 	}
+	askEndpoint := fleet.Start(func() string { return f.ServingEndpoint(ctx) })
 	err = fleet.ForEach(absent, func(m *fleet.Machine) error {
 		if fleet.IsForeign(m.ConnectErr) && m.Facts.Cluster != f.Certs.ClusterID() { // it runs, for another cluster
 			return nil
@@ -119,18 +121,16 @@ func guardNoLife(
 		}
 		return ctx.Err()
 	})
-	if err != nil {
-		return err
+	endpoint := askEndpoint()
+	if err != nil || endpoint == "" {
+		return cmp.Or(err, ctx.Err())
 	}
 	if slices.ContainsFunc(reachedMembers(f), func(m *fleet.Machine) bool { return m.IsServing(ctx) }) {
 		return nil // an unfinished recovery has started the survivor, which answers at the endpoint
 	}
-	if endpoint := f.ServingEndpoint(ctx); endpoint != "" {
-		return journal.RecoveryError(code,
-			"an API server is ready at "+endpoint+": etcd has its quorum elsewhere, and a recovery would lose its writes",
-			servingRemedy(f, code))
-	}
-	return ctx.Err()
+	return journal.RecoveryError(code,
+		"an API server is ready at "+endpoint+": etcd has its quorum elsewhere, and a recovery would lose its writes",
+		servingRemedy(f, code))
 }
 
 // isReplacement reports whether the cluster file declares m at an address that none of the applied control planes has.

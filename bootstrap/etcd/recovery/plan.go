@@ -7,7 +7,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -25,17 +24,6 @@ type Options struct {
 	Gone []string // control planes whose machines are off for good; it gives up no data of one that answers
 	// DataLost names control planes that answer, and whose data is lost for good.
 	DataLost []string
-	// LostAt is when an earlier call of [Plan] found the quorum lost, or zero. For a minute after that time, Plan does
-	// not wait for an election again.
-	LostAt time.Time
-}
-
-// electionTimeout returns how long to wait for an election before the quorum counts as lost.
-func (opts Options) electionTimeout() time.Duration {
-	if !opts.LostAt.IsZero() && time.Since(opts.LostAt) < time.Minute {
-		return 0
-	}
-	return admin.ElectionTimeout
 }
 
 // Plan checks that etcd has lost its quorum permanently, and chooses the member to recover from. It returns an error if
@@ -66,7 +54,7 @@ func Plan(ctx context.Context, f *fleet.Fleet, opts Options) (*journal.Recovery,
 func planNew(ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine, opts Options) (*journal.Recovery, error) {
 	var lost *admin.QuorumLostError
 	err := f.RunStage("quorum", func(event.Sink) error {
-		err := admin.GuardQuorum(ctx, f, opts.electionTimeout(), opts.DataLost...)
+		err := admin.GuardQuorum(ctx, f, opts.DataLost...)
 		if err == nil {
 			return explainNoRecovery(ctx, f, absent)
 		}

@@ -38,7 +38,7 @@ func (c *Changes) compare(ctx context.Context) error {
 	if c.fleet.IsNewCluster() {
 		return nil
 	}
-	if err := admin.GuardQuorum(ctx, c.fleet, admin.ElectionTimeout); err != nil {
+	if err := admin.GuardQuorum(ctx, c.fleet); err != nil {
 		return err
 	}
 	client, members, err := votingClient(ctx, c.fleet)
