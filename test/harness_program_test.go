@@ -62,7 +62,7 @@ type result struct {
 	took           time.Duration
 }
 
-// run runs the program to its end, whatever its exit code.
+// run runs the program to its end, whatever its exit code. With -v, it says where a slow command has spent its time.
 func (c *cluster) run(args ...string) result {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Minute)
@@ -78,7 +78,9 @@ func (c *cluster) run(args ...string) result {
 		c.t.Fatalf("slipway %s: %v", strings.Join(args, " "), err)
 	}
 	took := time.Since(start)
-	checkSteps()
+	if slow := checkSteps(); testing.Verbose() && took >= 10*time.Second {
+		fmt.Printf("    %.0f s: slipway %.60s %q\n", took.Seconds(), strings.Join(args, " "), slow)
+	}
 	return result{out.String(), errs.String(), cmd.ProcessState.ExitCode(), took}
 }
 
