@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/slipway/slipway/internal/base/format"
 	"github.com/slipway/slipway/internal/base/layout"
 )
 
@@ -141,13 +142,12 @@ func (s *Set) Keyring() Secret {
 // FromKeyring returns the Set of the content of a [KeyringPath]. It has no leaves and no cluster ID. Errors never quote
 // text.
 func FromKeyring(text []byte) (*Set, error) {
-	var file keyringFile
-	if json.Unmarshal(text, &file) != nil || file.Format == keyringFormat && len(file.Ancestors) == 0 {
-		return nil, errors.New("the keyring is damaged")
+	if err := format.Check(text, "format", keyringFormat); err != nil {
+		return nil, fmt.Errorf("the keyring %w: use the slipway that wrote it", err)
 	}
-	if file.Format != keyringFormat {
-		return nil, fmt.Errorf("the keyring has format %d, and this slipway reads only format %d: use the slipway that wrote it",
-			file.Format, keyringFormat)
+	var file keyringFile
+	if json.Unmarshal(text, &file) != nil || len(file.Ancestors) == 0 {
+		return nil, errors.New("the keyring is damaged")
 	}
 	s := newSet()
 	s.history = file.history

@@ -83,7 +83,12 @@ END`)
 	})
 	c.part("the CAs are extended", func(*testing.T) {
 		c.replaceIn(file, `node "cp-1"`, "pki { ca_lifetime = \"175200h\" }\n"+`node "cp-1"`)
-		c.says(c.run("certs", "extend", "--yes", "-f", file), 0, time.Now().Add(175200*time.Hour).UTC().Format(time.DateOnly))
+		r := c.run("certs", "extend", "--yes", "-f", file)
+		end := c.storedKeys().CAsEnd()
+		c.says(r, 0, end.UTC().Format(time.DateOnly))
+		if left := time.Until(end); left < 175199*time.Hour {
+			c.t.Errorf("the CAs end in %s, want 175200h", left)
+		}
 		c.want(0, "plan", "-f", file)
 		c.want(0, "status", "-f", file)
 	})

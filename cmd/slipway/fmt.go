@@ -30,7 +30,7 @@ nothing, and exit code 2 means that a file is not formatted.`,
 			if len(files) == 0 {
 				files = []string{usual}
 			}
-			found, err := format(files, !check)
+			found, err := formatFiles(files, !check)
 			if err != nil && len(found.Files) == 0 {
 				return err
 			}
@@ -62,8 +62,8 @@ func (u unformatted) print(w io.Writer) error {
 	return nil
 }
 
-// format lists those of the files that have another layout, and gives them the usual one if write is set. With an error, it lists those before.
-func format(files []string, write bool) (found unformatted, err error) {
+// formatFiles lists those of the files that have another layout, and gives them the usual one if write is set. With an error, it lists those before.
+func formatFiles(files []string, write bool) (found unformatted, err error) {
 	found.Files = []string{}
 	for _, file := range files {
 		differs, err := hclfile.Format(file, write)

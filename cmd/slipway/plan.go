@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/format"
 	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/plan"
 )
@@ -120,11 +121,14 @@ func readPlan(path string) (storedPlan, error) {
 	if err != nil {
 		return s, exit.Wrap(usageError(err, "apply takes a plan that slipway plan --out has saved; the cluster's file is given with -f")).WithCode(exit.Input)
 	}
+	var outer struct{ Plan json.RawMessage }
+	if json.Unmarshal(text, &outer) == nil {
+		if err := format.Check(outer.Plan, "format", plan.FormatVersion); err != nil {
+			return s, exit.Errorf(exit.Input, "%s %w: plan again", path, err)
+		}
+	}
 	if err := json.Unmarshal(text, &s); err != nil || s.Plan == nil {
 		return s, exit.Errorf(exit.Input, "%s is not a plan that slipway plan --out wrote", path)
-	}
-	if s.Plan.Format != plan.FormatVersion {
-		return s, exit.Errorf(exit.Input, "%s has plan format %d, this slipway reads %d: plan again", path, s.Plan.Format, plan.FormatVersion)
 	}
 	return s, nil
 }

@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 
 	"github.com/gofrs/flock"
+
+	"github.com/slipway/slipway/internal/base/format"
 )
 
 // stateVersion is the only version of a lab's state that this program writes and reads.
@@ -64,12 +66,12 @@ func Open(dir string) (*Lab, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := format.Check(raw, "version", stateVersion); err != nil {
+		return nil, fmt.Errorf("%s %w: take the lab down with the slipway that made it", filepath.Join(dir, stateFile), err)
+	}
 	l := &Lab{dir: dir}
 	if err := json.Unmarshal(raw, &l.state); err != nil {
 		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, stateFile), err)
-	}
-	if l.state.Version != stateVersion {
-		return nil, fmt.Errorf("%s/lab.json has version %d, this slipway knows %d: take the lab down with the slipway that made it", dir, l.state.Version, stateVersion)
 	}
 	return l, nil
 }

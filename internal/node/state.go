@@ -6,8 +6,11 @@
 package node
 
 import (
+	"encoding/json"
+	"fmt"
 	"slices"
 
+	"github.com/slipway/slipway/internal/base/format"
 	"github.com/slipway/slipway/internal/base/layout"
 )
 
@@ -16,6 +19,17 @@ const StateVersion = 1
 
 // LastStateFile holds the last complete [State] that a machine was converged to, as JSON. It holds secrets.
 const LastStateFile = layout.Home + "/last.json"
+
+// DecodeLastState parses the content of [LastStateFile]. It refuses another version.
+func DecodeLastState(text []byte) (s State, err error) {
+	if err := format.Check(text, "version", StateVersion); err != nil {
+		return s, fmt.Errorf("%s %w: use the slipway that wrote it", LastStateFile, err)
+	}
+	if json.Unmarshal(text, &s) != nil { // the error could quote a secret
+		return State{}, fmt.Errorf("%s is damaged", LastStateFile)
+	}
+	return s, nil
+}
 
 // State is the desired state of one machine: all resources that Slipway manages there. They are converged in order.
 type State struct {

@@ -30,3 +30,10 @@ func TestStatesOfOtherVersionsAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestLastStateOfAnotherVersionIsRefused(t *testing.T) {
+	_, err := node.DecodeLastState([]byte(`{"version": 99, "resources": {}}`))
+	if err == nil || !strings.Contains(err.Error(), "last.json has version 99") {
+		t.Errorf("got %v, want a refusal of the version", err)
+	}
+}

@@ -23,8 +23,8 @@ type Dir struct {
 }
 
 // Open opens and locks the state directory at path, and creates it with mode 0700 if needed. It completes an
-// interrupted [Dir.Save]. It fails if other users can access the directory, or if another process holds the lock. The
-// caller must call [Dir.Close].
+// interrupted [Dir.Save]. It fails if other users can access the directory, if another process holds the lock, or if
+// the directory has another format. The caller must call [Dir.Close].
 func Open(path string) (*Dir, error) {
 	path = filepath.Clean(path)
 	if err := durable.MkdirAll(path, 0o700); err != nil {
@@ -38,6 +38,9 @@ func Open(path string) (*Dir, error) {
 		return nil, err
 	}
 	d := &Dir{path: path, lock: lock}
+	if err := d.checkFormat(); err != nil {
+		return nil, errors.Join(err, d.Close())
+	}
 	if err := d.recover(); err != nil {
 		return nil, errors.Join(fmt.Errorf("complete what was being saved in %s: %w", path, err), d.Close())
 	}
@@ -66,7 +69,11 @@ func OpenReadOnly(path string) (*Dir, error) {
 	if err := checkModes(path); err != nil {
 		return nil, err
 	}
-	return &Dir{path: path}, nil
+	d := &Dir{path: path}
+	if err := d.checkFormat(); err != nil {
+		return nil, err
+	}
+	return d, nil
 }
 
 // Path returns the path of the state directory.

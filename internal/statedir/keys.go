@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/slipway/slipway/internal/base/format"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
 )
@@ -22,7 +24,11 @@ var ErrEmpty = errors.New("the state directory holds no cluster")
 // its authorities is damaged, not empty.
 const markerFile = "cluster.json"
 
+// dirFormat is the only version of the directory's files that this program writes and reads.
+const dirFormat = 1
+
 type marker struct {
+	Format  int       `json:"format"`
 	ID      string    `json:"id"`
 	CAHash  string    `json:"caHash"` // as pki.Set.CAHash
 	Created time.Time `json:"created"`
@@ -122,7 +128,7 @@ func (d *Dir) difference(set *pki.Set) (commit, map[string][]byte, error) {
 		return commit{}, nil, nil
 	}
 	if m.ID == "" {
-		m = marker{Created: time.Now().UTC().Truncate(time.Second)}
+		m = marker{Format: dirFormat, Created: time.Now().UTC().Truncate(time.Second)}
 	}
 	m.ID, m.CAHash = id, set.CAHash()
 	m.Saves++
@@ -147,4 +153,19 @@ func (d *Dir) readMarker() (marker, error) {
 		return m, fmt.Errorf("%s does not name a cluster: restore it from a copy of the state directory", d.at(markerFile))
 	}
 	return m, nil
+}
+
+// checkFormat refuses a directory whose keys were saved in another format. The other files may differ then, too.
+func (d *Dir) checkFormat() error {
+	text, err := os.ReadFile(d.at(markerFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("read the state directory: %w", err)
+	}
+	if err := format.Check(text, "format", dirFormat); err != nil {
+		return fmt.Errorf("%s %w: use the slipway that wrote it", d.at(markerFile), err)
+	}
+	return nil
 }

@@ -257,3 +257,17 @@ func TestMismatchedLeafIsIssuedAgain(t *testing.T) {
 		t.Error(diff)
 	}
 }
+
+func TestOtherFormatsAreRefused(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "state")
+	if err := os.Mkdir(path, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(path, markerFile), []byte(`{"format": 99, "id": {}}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, open := range []func(string) (*Dir, error){Open, OpenReadOnly} {
+		_, err := open(path)
+		wantError(t, err, "cluster.json has format 99")
+	}
+}

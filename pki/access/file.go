@@ -9,10 +9,12 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/slipway/slipway/internal/base/format"
 )
 
-// format is the version of the list that this program reads and writes.
-const format = 1
+// listFormat is the version of the list that this program reads and writes.
+const listFormat = 1
 
 // Keys are the private keys of the Kubernetes CAs, in PEM. They tie each copy of the list to one CA, so that a thief of
 // an older key can add nothing to the list of a newer one.
@@ -48,7 +50,7 @@ func (l List) mac(key []byte) []byte {
 
 // Encode returns the content of [ListPath] for the newest of keys. Equal lists give equal bytes.
 func (l List) Encode(keys Keys) []byte {
-	text, _ := json.MarshalIndent(listFile{format, l, l.mac(keys.Newest)}, "", "  ") // never fails, as in marshal
+	text, _ := json.MarshalIndent(listFile{listFormat, l, l.mac(keys.Newest)}, "", "  ") // never fails, as in marshal
 	return append(text, '\n')
 }
 
@@ -61,13 +63,12 @@ func Decode(text []byte, keys Keys) (List, error) {
 	if len(text) == 0 {
 		return List{}, nil
 	}
+	if err := format.Check(text, "format", listFormat); err != nil {
+		return List{}, fmt.Errorf("the access list %w: use the slipway that wrote it", err)
+	}
 	var file listFile
 	if err := json.Unmarshal(text, &file); err != nil {
 		return List{}, errors.New("the access list is damaged: expected JSON")
-	}
-	if file.Format != format {
-		return List{}, fmt.Errorf("the access list has format %d, and this slipway reads only format %d: use the slipway that wrote it",
-			file.Format, format)
 	}
 	list := file.List
 	switch {

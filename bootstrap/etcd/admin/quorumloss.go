@@ -84,9 +84,7 @@ func CheckQuorum(
 	if err != nil {
 		return err
 	}
-	askEndpoint := fleet.Start(func() string { return f.ServingEndpoint(ctx) })
-	err = ProbeUnreached(ctx, voters)
-	endpointServes := askEndpoint() != ""
+	endpointServes, err := lookForLife(ctx, f, voters)
 	if err != nil {
 		return err
 	}
@@ -118,6 +116,17 @@ func CheckQuorum(
 		return nil
 	}
 	return lost
+}
+
+// lookForLife probes the voters that have no connection. If there are any, it also reports whether an API server is ready
+// at the endpoint. Both wait for dead machines, so they run at once.
+func lookForLife(ctx context.Context, f *fleet.Fleet, voters []*fleet.Machine) (endpointServes bool, err error) {
+	if !slices.ContainsFunc(voters, func(m *fleet.Machine) bool { return m.Host == nil }) {
+		return false, nil
+	}
+	askEndpoint := fleet.Start(func() string { return f.ServingEndpoint(ctx) })
+	err = ProbeUnreached(ctx, voters)
+	return askEndpoint() != "", err
 }
 
 // votersMachines returns a machine for each of members that votes. That is a new, unconnected one if the fleet has none

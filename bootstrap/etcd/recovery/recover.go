@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,14 +39,13 @@ func Recover(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 // minutes.
 func guardLost(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 	return f.RunStage("quorum", func(event.Sink) error {
-		if _, err := guardLeader(ctx, f); err != nil {
-			return err
-		}
 		absent, err := findAbsent(ctx, f, p)
 		if err != nil {
 			return err
 		}
-		return guardNoLife(ctx, f, absent, (*fleet.Machine).ProbeAgain, exit.Failed)
+		alive := guardNoLife(ctx, f, absent, (*fleet.Machine).ProbeAgain, exit.Failed)
+		_, hasLeader := guardLeader(ctx, f) // last, because the probes take seconds
+		return cmp.Or(hasLeader, alive)
 	})
 }
 

@@ -3,7 +3,6 @@ package desired
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -120,9 +119,9 @@ func readRunningRules(ctx context.Context, i installedFiles) (all []flagfile.Rul
 		texts = append(texts, i.Encryption)
 	}
 	if files[node.LastStateFile] != nil {
-		var last node.State
-		if json.Unmarshal(files[node.LastStateFile], &last) != nil {
-			return nil, errors.New(node.LastStateFile + " is damaged")
+		last, err := node.DecodeLastState(files[node.LastStateFile])
+		if err != nil {
+			return nil, err
 		}
 		for _, path := range []string{flagfile.Path(layout.APIServer, flagfile.Encryption), pki.EncryptionPath} {
 			if at := slices.IndexFunc(last.Resources,

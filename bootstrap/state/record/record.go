@@ -10,12 +10,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/format"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/pki"
 )
 
-// format is the version of Record that this program reads and writes.
-const format = 1
+// recordFormat is the version of Record that this program reads and writes.
+const recordFormat = 1
 
 // historyLength is how many earlier entries a Record keeps.
 const historyLength = 100
@@ -81,7 +83,11 @@ func encode(r *Record, keys *pki.Set) ([]byte, error) {
 	return json.Marshal(envelope{text, keys.MAC(macPurpose, text)})
 }
 
-// decode parses a stored Record. It refuses one that was not written with these keys.
+// errFormat says that a holder of the cluster's keys has written a Record of another format.
+var errFormat = errors.New("the record has another format")
+
+// decode parses a stored Record. It refuses one that was not written with these keys. For one of another format, the
+// error is [errFormat].
 func decode(text []byte, keys *pki.Set) (*Record, error) {
 	var e envelope
 	if err := json.Unmarshal(text, &e); err != nil {
@@ -89,6 +95,10 @@ func decode(text []byte, keys *pki.Set) (*Record, error) {
 	}
 	if !keys.CheckMAC(macPurpose, e.Record, e.MAC) {
 		return nil, errors.New("it was not written with the keys of this cluster")
+	}
+	if err := format.Check(e.Record, "format", recordFormat); err != nil {
+		return nil, exit.Errorf(exit.Machine, "the cluster's record %w", err).WithKind(errFormat).
+			WithRemedy("use the slipway that wrote it; nothing was changed")
 	}
 	r := new(Record)
 	if err := json.Unmarshal(e.Record, r); err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -306,9 +307,10 @@ func TestOlderReleaseAndBundle(t *testing.T) {
 }
 
 func TestOtherFormatsAreRefused(t *testing.T) {
-	for _, other := range []int{format - 1, format + 1} {
+	for _, other := range []int{recordFormat - 1, recordFormat + 1} {
 		tm := newTeam(t)
-		text, err := encode(&Record{Format: other}, tm.origin.Certs)
+		record := fmt.Appendf(nil, `{"format":%d,"history":"of another type"}`, other)
+		text, err := json.Marshal(envelope{record, tm.origin.Certs.MAC(macPurpose, record)})
 		tm.must(err)
 		tm.plane.record = text
 		if _, err := Read(t.Context(), tm.operator().f); err == nil || !strings.Contains(err.Error(), fmt.Sprint("has format ", other)) {

@@ -15,7 +15,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/layout"
-	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -37,6 +36,7 @@ func holders(f *fleet.Fleet) []*fleet.Machine {
 // api may be nil: then any API server that answers is asked.
 func load(ctx context.Context, f *fleet.Fleet, api *kube.Client) (newest *Record, ignored []string, err error) {
 	var mu sync.Mutex
+	var otherFormat error
 	consider := func(where string, text []byte, inAPI bool) {
 		if len(text) == 0 {
 			return
@@ -44,6 +44,10 @@ func load(ctx context.Context, f *fleet.Fleet, api *kube.Client) (newest *Record
 		r, err := decode(text, f.Certs)
 		mu.Lock()
 		defer mu.Unlock()
+		if errors.Is(err, errFormat) { // it may be the newest
+			otherFormat = err
+			return
+		}
 		if err != nil {
 			ignored = append(ignored, fmt.Sprintf("the record of what was applied in %s is ignored: %v", where, err))
 			return
@@ -73,10 +77,8 @@ func load(ctx context.Context, f *fleet.Fleet, api *kube.Client) (newest *Record
 			return err
 		})
 	}
-	if newest != nil && newest.Format != format {
-		return nil, nil, fleet.Overrule(ctx, f, fleet.UnfitError("",
-			fmt.Sprintf("the cluster's record has format %d, and this slipway reads format %d", newest.Format, format),
-			"use release "+sanitize.Line(newest.Slipway)+" of Slipway, which wrote it; nothing was changed"))
+	if otherFormat != nil {
+		return nil, nil, fleet.Overrule(ctx, f, otherFormat)
 	}
 	return newest, ignored, ctx.Err()
 }

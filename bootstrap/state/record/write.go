@@ -72,7 +72,7 @@ func (l *Log) advance(command string) error {
 		l.last.History = all[max(0, len(all)-historyLength):]
 	}
 	r := l.last
-	r.Format, r.Cluster, r.Revision = format, f.Certs.ClusterID(), 0
+	r.Format, r.Cluster, r.Revision = recordFormat, f.Certs.ClusterID(), 0
 	r.Entry = Entry{
 		Serial: serial + 1, Time: time.Now().UTC(), Command: command, Operator: operator,
 		Slipway: release.CurrentBuild().Version, Kubernetes: cmp.Or(r.Kubernetes, f.Cluster.Kubernetes),

@@ -8,6 +8,7 @@ import (
 
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/store"
+	"github.com/slipway/slipway/internal/base/format"
 	"github.com/slipway/slipway/internal/base/layout"
 )
 
@@ -51,10 +52,8 @@ func ReadSettings(path string) (s Settings, err error) {
 	if err != nil {
 		return s, err
 	}
-	var header struct{ Version int } // another version may have other fields
-	if json.Unmarshal(text, &header) == nil && header.Version != SettingsVersion {
-		return s, fmt.Errorf("%s is of version %d, this program reads %d: apply the cluster's file again",
-			path, header.Version, SettingsVersion)
+	if err := format.Check(text, "version", SettingsVersion); err != nil {
+		return s, fmt.Errorf("%s %w: apply the cluster's file again", path, err)
 	}
 	in := json.NewDecoder(bytes.NewReader(text))
 	in.DisallowUnknownFields()

@@ -44,10 +44,7 @@ func readLast(m machine.Machine) (s node.State, err error) {
 	if err != nil {
 		return s, err
 	}
-	if err := json.Unmarshal(text, &s); err != nil {
-		return s, fmt.Errorf("%s is damaged: %w", lastPath(m), err)
-	}
-	return s, nil
+	return node.DecodeLastState(text)
 }
 
 // Revert converges the machine to its last complete state, which undoes the partial states applied since. It fails if

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/format"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/machine"
@@ -64,10 +65,8 @@ func Read(m machine.Machine) (*Inventory, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read inventory: %w", err)
 	}
-	var header struct{ Version int } // another version may have other fields
-	if json.Unmarshal(b, &header) == nil && header.Version != inventoryVersion {
-		return nil, fmt.Errorf("%s has version %d, and this slipway reads only version %d: use the slipway that wrote it", path,
-			header.Version, inventoryVersion)
+	if err := format.Check(b, "version", inventoryVersion); err != nil {
+		return nil, fmt.Errorf("%s %w: use the slipway that wrote it", path, err)
 	}
 	inv := new(Inventory)
 	if err := json.Unmarshal(b, inv); err != nil {
