@@ -1,9 +1,13 @@
 package clustertest
 
 import (
+	"context"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/internal/base/exit"
 )
@@ -94,6 +98,34 @@ func TestRecoverNeedsTheNamesOfSilentMembers(t *testing.T) {
 		refusesUnchanged(t, w, recover, "the SSH login fails")
 		w.PowerOff("cp-2")
 		succeed(t, w, f.recover(t, w))
+	})
+}
+
+// A command waits for an election during its first ten seconds, of which dead machines may have taken all.
+func TestWaitForElection(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		f := declare("cp-1 cp-2 cp-3")
+		f.create(t, w)
+		w.PowerOff("cp-2")
+		w.PowerOff("cp-3")
+		guardAfter := func(connecting time.Duration) error {
+			return w.Run(f.command(t, w, "plan", func(ctx context.Context, f *fleet.Fleet) error {
+				must(t, fleet.ReachControlPlanes(ctx, f))
+				must(t, fleet.ReachAndGatherFacts(ctx, f, f.Machines))
+				time.Sleep(connecting)
+				time.AfterFunc(5*time.Second, func() { w.PowerOn("cp-2") })
+				return admin.GuardQuorum(ctx, f)
+			}), Fault{}).Err
+		}
+		if err := guardAfter(0); err != nil {
+			t.Errorf("a command that has just begun does not wait for the election: %v", err)
+		}
+		w.PowerOff("cp-2")
+		if err := guardAfter(10 * time.Second); exit.Code(err) != exit.Quorum {
+			t.Errorf("a command that has waited already ends with %v, want a lost quorum", err)
+		}
+		time.Sleep(5 * time.Second)
 	})
 }
 
