@@ -61,6 +61,7 @@ func TestAttacks(t *testing.T) {
 	})
 
 	c.step("the file refuses external addresses, and moves the volumes", func(t *testing.T) {
+		c.copyImage("slipway.local/loadbalancer:"+c.imageTag("loadbalancer"), "cp-1", "w-1")
 		c.startClaim("old", "w-1")
 		c.awaitClaim("old", "w-1")
 		c.inShop("expose", "pod", "web", "--name=outside", "--port=8088", "--target-port=8080", "--external-ip=192.0.2.1")

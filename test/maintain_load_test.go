@@ -73,8 +73,15 @@ func (c *cluster) rebootUnderLoad(file string) {
 	})
 	events, err := readEvents(log)
 	noError(c.t, err)
+	r = withoutRebootingNodes(r, events)
+	for _, s := range r.Samples {
+		if s.Kind == report.Poll && s.Error != "" && !s.Unmeasured {
+			at := r.Began.Add(time.Duration(s.At * float64(time.Second)))
+			c.t.Logf("%s: a poll through %s has failed: %s", at.Format(time.StampMilli), s.Node, s.Error)
+		}
+	}
 	// The shared address moves, which breaks the requests of that moment.
-	c.meetsGoals(withoutRebootingNodes(r, events), "API: outages", "API: failed requests")
+	c.meetsGoals(r, "API: outages", "API: failed requests")
 }
 
 // countReplicas returns how many pods of the database are Ready and not being deleted.
@@ -123,5 +130,7 @@ func withoutRebootingNodes(r *report.Report, events []event.Event) *report.Repor
 		}
 		record.Add(s)
 	}
-	return record.Report(report.Report{Drill: r.Drill, Writes: r.Writes, Watch: r.Watch, Objects: r.Objects})
+	judged := record.Report(report.Report{Drill: r.Drill, Writes: r.Writes, Watch: r.Watch, Objects: r.Objects})
+	judged.Began = r.Began
+	return judged
 }

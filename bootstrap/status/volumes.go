@@ -17,7 +17,7 @@ const (
 	leastFree  = 10 << 30
 )
 
-// statusVolumes warns of disks with volumes that fill, or are not mounted.
+// statusVolumes reports disks with volumes that fill, or are not mounted.
 func statusVolumes(f *fleet.Fleet, s *status.Status) {
 	if f.Cluster.Volumes.Disabled {
 		return
@@ -25,7 +25,9 @@ func statusVolumes(f *fleet.Fleet, s *status.Status) {
 	for _, m := range f.Machines {
 		dir := f.Cluster.VolumesDir(m.Node)
 		if m.Node.Role != config.LoadBalancer && m.Facts.VolumesDisk != "" {
-			s.Problems = append(s.Problems, preflight.MissingVolumesDisk(m.Node.Name, dir, m.Facts.VolumesDisk))
+			missing := preflight.MissingVolumesDisk(m.Node.Name, dir, m.Facts.VolumesDisk)
+			missing.Warning = false // it does not block an apply, but pods with volumes cannot start
+			s.Problems = append(s.Problems, missing)
 			continue
 		}
 		free, total := m.Facts.DiskFree[dir], m.Facts.DiskTotal[dir]

@@ -20,7 +20,9 @@ func TestStatusVolumes(t *testing.T) {
 		statusVolumes(f, s)
 		var out []string
 		for _, p := range s.Problems {
-			out = append(out, p.Node+": "+p.Message())
+			if !p.Warning { // the cluster is degraded
+				out = append(out, p.Node+": "+p.Message())
+			}
 		}
 		return strings.Join(out, "\n")
 	}
