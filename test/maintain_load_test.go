@@ -50,6 +50,11 @@ spec:
 // rebootUnderLoad reboots all machines while drill watch and a [replicatedDatabase] run. No API request may fail twice,
 // the Service must always answer, and the database must keep two ready pods.
 func (c *cluster) rebootUnderLoad(file string) {
+	// A poll through a booting node, before kube-proxy has written its rules, leaves a conntrack entry without NAT. For two
+	// minutes, a poll that gets the same source port would be refused.
+	for _, m := range []string{"cp-1", "cp-2", "cp-3", "w-1", "w-2", "w-3"} {
+		c.exec(m, "sh", "-c", "echo net.netfilter.nf_conntrack_tcp_timeout_syn_sent=1 >/etc/sysctl.d/polls.conf")
+	}
 	c.putFile("cp-1", "database.yaml", fmt.Sprintf(replicatedDatabase, c.imageRef("coredns")))
 	c.kubectl("create", "-f", "/opt/database.yaml")
 	client, log := c.freshly(), filepath.Join(c.t.TempDir(), "events.log")
