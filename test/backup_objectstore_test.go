@@ -15,7 +15,7 @@ import (
 )
 
 // TestObjectStore lets a control plane put its archives into a real object store beside its own directory, and takes one from there: to
-// prove it, and to restore the cluster from it after all keys but the machine's own were lost; one that nobody signed is refused. A copy that is restored beside the cluster
+// prove it, and to restore the cluster from it after all keys but the machine's own were lost. A copy that is restored beside the cluster
 // leaves its archives alone.
 func TestObjectStore(t *testing.T) {
 	c := newCluster(t, "obj", "10.67.0", "cp-1=11", "cp-2=12")
