@@ -100,17 +100,19 @@ func TestKilledRotations(t *testing.T) {
 	file := c.write(highlyAvailable())
 	c.must("apply", "-f", file)
 	before := c.loaded()
+	random := seeded(t)
 	for _, command := range []struct {
-		args   []string
-		latest time.Duration // of the kills
+		args  []string
+		turns int // of control planes: three in each phase
 	}{
-		{[]string{"certs", "rotate"}, time.Minute},
-		{[]string{"certs", "rotate", "--finish", "--wait"}, 160 * time.Second}, // it first waits for pods to read their tokens
+		{[]string{"certs", "rotate"}, 6},
+		{[]string{"certs", "rotate", "--finish", "--wait"}, 3},
 	} {
 		args := append(command.args, "--yes", "-f", file)
-		for _, after := range killMoments(t, killCount(t, 1), 5*time.Second, command.latest) {
-			doing := c.killed(after, args...)
-			t.Logf("%s: killed after %.1f s (%s)", strings.Join(command.args, " "), after.Seconds(), doing)
+		for range killCount(t, 1) {
+			at := pointInRollout(random, command.turns)
+			doing := c.killed(at, args...)
+			t.Logf("%s: killed at %v (%s)", strings.Join(command.args, " "), at, doing)
 			if doing == finished {
 				break
 			}

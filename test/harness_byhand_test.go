@@ -147,22 +147,11 @@ func (c *cluster) answers(machine string, within time.Duration) time.Duration {
 	})
 }
 
-// killedAfter runs slipway on the machine and kills it with SIGKILL. What it printed is in the file that is returned.
+// killedAfter runs slipway on the machine, kills it with SIGKILL, and returns what it has printed.
 func (c *cluster) killedAfter(machine string, after time.Duration, arguments string) (log string) {
 	c.t.Helper()
-	c.exec(machine, "bash", "-c", fmt.Sprintf("cd /opt; timeout -s KILL %.3f ./slipway %s </dev/null >/opt/killed.log 2>&1; true", after.Seconds(), arguments))
-	inside := c.inside(machine, "opt/killed.log")
-	text, err := os.ReadFile(inside)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	if err := os.Remove(inside); err != nil {
-		c.t.Fatal(err)
-	}
-	log = filepath.Join(c.dir, "killed.log")
-	if err := os.WriteFile(log, text, 0o600); err != nil {
-		c.t.Fatal(err)
-	}
+	const script = "cd /opt; timeout -s KILL %.3f ./slipway %s </dev/null >killed.log 2>&1; cat killed.log; rm killed.log"
+	log = c.exec(machine, "bash", "-c", fmt.Sprintf(script, after.Seconds(), arguments))
 	c.t.Logf("%s: killed after %.1f s", machine, after.Seconds())
 	return log
 }

@@ -1,58 +1,74 @@
-//go:build lab || torture
+//go:build torture
 
 package test
 
 import (
+	"context"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
-	"testing"
 	"time"
 )
 
 const finished = "finished"
 
-// killed runs the program, and kills it with SIGKILL after the given time. It returns the stages that were running, or
-// finished if the program succeeded before that. The test fails if the program fails by itself.
-func (c *cluster) killed(after time.Duration, args ...string) (doing string) {
-	c.t.Helper()
-	log, err := os.Create(filepath.Join(c.dir, "killed.log"))
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	defer log.Close()
-	cmd := exec.Command(c.binary, agreeing(args)...)
-	cmd.Dir, cmd.Stderr = c.dir, log
-	if err := cmd.Start(); err != nil {
-		c.t.Fatal(err)
-	}
-	timer := time.AfterFunc(after, func() { _ = cmd.Process.Signal(syscall.SIGKILL) }) // it may have finished
-	_ = cmd.Wait()                                                                     // killed is no error here
-	timer.Stop()
-	if cmd.ProcessState.Success() {
-		return finished
-	}
-	if cmd.ProcessState.Exited() {
-		said, _ := os.ReadFile(log.Name()) // the test fails anyway
-		c.t.Errorf("slipway %s failed before it was killed: %v\n%s", strings.Join(args, " "), cmd.ProcessState, said)
-	}
-	return runningStages(c.t, log.Name())
+// killPoint says when to kill a program: a delay after it has printed what a regular expression matches.
+type killPoint struct {
+	printed string // "" is the start of the program
+	delay   time.Duration
 }
 
-// runningStages are the stages that a log of apply tells to have begun and not to have ended.
-func runningStages(t *testing.T, path string) string {
-	t.Helper()
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
+// killed runs the program, and kills it with SIGKILL at that point. It returns the stages that were running, or finished
+// if the program succeeded before that. The test fails if the program fails by itself.
+func (c *cluster) killed(at killPoint, args ...string) (doing string) {
+	c.t.Helper()
+	log, err := os.Create(filepath.Join(c.dir, "killed.log"))
+	noError(c.t, err)
+	defer log.Close()
+	said := func() string {
+		text, _ := os.ReadFile(log.Name()) // this function has created it
+		return string(text)
 	}
+	ctx, kill := context.WithTimeout(c.t.Context(), 15*time.Minute)
+	defer kill()
+	cmd := exec.CommandContext(ctx, c.binary, agreeing(args)...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = c.dir, log, log
+	noError(c.t, cmd.Start())
+	go func() {
+		for printed := regexp.MustCompile(at.printed); ctx.Err() == nil && !printed.MatchString(said()); {
+			time.Sleep(100 * time.Millisecond)
+		}
+		time.AfterFunc(at.delay, kill)
+	}()
+	_ = cmd.Wait() // ProcessState says how it ended
+	switch {
+	case cmd.ProcessState.Success():
+		return finished
+	case cmd.ProcessState.Exited():
+		c.t.Fatalf("slipway %s failed before it was killed: %v\n%s", strings.Join(args, " "), cmd.ProcessState, said())
+	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+		c.t.Fatalf("slipway %s never printed %s:\n%s", strings.Join(args, " "), at.printed, said())
+	}
+	return runningStages(said())
+}
+
+// killedAt kills the program as soon as it has printed what the pattern matches. The test fails if it ends before that.
+func (c *cluster) killedAt(pattern string, args ...string) {
+	c.t.Helper()
+	if c.killed(killPoint{printed: pattern}, args...) == finished {
+		c.t.Fatalf("slipway %s succeeded before it could be killed at %s", strings.Join(args, " "), pattern)
+	}
+}
+
+// runningStages returns the stages that have begun and not ended, according to the log of a command.
+func runningStages(log string) string {
 	var running []string
 	last := "the start"
-	for _, m := range regexp.MustCompile(`cluster +(\S+) +(started|done)`).FindAllStringSubmatch(string(text), -1) {
+	for _, m := range regexp.MustCompile(`cluster +(\S+) +(started|done)`).FindAllStringSubmatch(log, -1) {
 		if m[2] == "started" {
 			running = append(running, m[1])
 			continue
@@ -64,41 +80,4 @@ func runningStages(t *testing.T, path string) string {
 		return "after " + last
 	}
 	return strings.Join(running, ", ")
-}
-
-// killedAt kills the program with SIGKILL as soon as it has printed what the pattern matches.
-func (c *cluster) killedAt(pattern string, args ...string) {
-	c.t.Helper()
-	path := filepath.Join(c.dir, "killed.log")
-	log, err := os.Create(path)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	defer log.Close()
-	cmd := exec.Command(c.binary, agreeing(args)...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = c.dir, log, log
-	if err := cmd.Start(); err != nil {
-		c.t.Fatal(err)
-	}
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
-	said := regexp.MustCompile(pattern)
-	for deadline := time.After(5 * time.Minute); ; {
-		text, err := os.ReadFile(path)
-		if err == nil && said.Match(text) {
-			break
-		}
-		select {
-		case err := <-ended:
-			c.t.Fatalf("it ended (%v) before it could be killed:\n%s", err, text)
-		case <-deadline:
-			_ = cmd.Process.Kill() // the test fails anyway
-			c.t.Fatalf("it never printed %s:\n%s", pattern, text)
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
-	if err := cmd.Process.Kill(); err != nil {
-		c.t.Fatal(err)
-	}
-	<-ended
 }

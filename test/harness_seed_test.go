@@ -4,6 +4,7 @@ package test
 
 import (
 	"crypto/sha256"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -63,6 +64,14 @@ func killMoments(t *testing.T, n int, from, to time.Duration) []time.Duration {
 		moments[i] = from + time.Duration((float64(i)+random.Float64())*float64(part))
 	}
 	return moments
+}
+
+// pointInRollout returns a point in the turn of one of the first n control planes that a command changes.
+func pointInRollout(random *rand.Rand, n int) killPoint {
+	return killPoint{
+		printed: fmt.Sprintf(`(?s)(cp-. +control-planes +started.*){%d}`, 1+random.IntN(n)),
+		delay:   time.Duration(random.IntN(10_000)) * time.Millisecond,
+	}
 }
 
 // seededSample returns n of all, or all if there are no more. They keep their order.

@@ -54,7 +54,7 @@ func newInstall(t *testing.T, version string) (c *cluster, file string) {
 
 func killAndApply(t *testing.T, version string, after time.Duration) kill {
 	c, file := newInstall(t, version)
-	k := kill{after: after, doing: c.killed(after, "apply", "-f", file)}
+	k := kill{after: after, doing: c.killed(killPoint{delay: after}, "apply", "-f", file)}
 	id := c.clusterID()
 	r := c.run("apply", "-f", file)
 	if r.code != 0 {

@@ -36,7 +36,7 @@ func TestKilledJoins(t *testing.T) {
 		k := joinKill{after: after}
 		log := c.killedAfter("cp-2", k.after, c.ticket("cp-2")+keyed)
 		k.away = c.answers("cp-1", 2*time.Minute)
-		k.doing, k.left = runningStages(t, log), c.membership("cp-1")
+		k.doing, k.left = runningStages(log), c.membership("cp-1")
 		start := time.Now()
 		c.joinsWhole()
 		k.next = time.Since(start)

@@ -70,7 +70,7 @@ func (c *cluster) refusesToRecover(file string) {
 func (c *cluster) recoversKilled(file string, whole time.Duration) {
 	t := c.t
 	for _, after := range killMoments(t, killCount(t, 1), 0, whole*2/3) {
-		doing := c.killed(after, "etcd", "recover", "-f", file, "--yes", goneBoth)
+		doing := c.killed(killPoint{delay: after}, "etcd", "recover", "-f", file, "--yes", goneBoth)
 		if doing == finished {
 			return
 		}

@@ -20,7 +20,7 @@ import (
 )
 
 // twoOperators has a second operator, with a copy of file and state directory, come in the way of a restore that was killed after etcd was
-// stopped. He is refused until he says that nobody will finish it. What the cluster then takes, the first operator's restore keeps.
+// stopped. Only --break-lock gets past it. The first operator's restore then saves what the cluster has stored meanwhile.
 func (c *cluster) twoOperators(t *testing.T, file, archive string, archived map[string]string) {
 	other := c.secondOperator(file)
 	c.killedAt(`cluster +stop-etcd +done`, "restore", "-f", file, archive, "--yes")
@@ -93,9 +93,15 @@ func (c *cluster) oneAtATime(t *testing.T, file string) {
 		t.Fatal(err)
 	}
 	other := c.secondOperator(file)
+	before := c.manifests("cp-1", "cp-2", "cp-3")
 	first := make(chan result, 1)
 	go func() { first <- c.run("apply", "-f", file) }()
-	time.Sleep(5 * time.Second)
+	eventually(t, 3*time.Minute, "the first apply to change a manifest", func() error {
+		if c.manifests("cp-1", "cp-2", "cp-3") == before {
+			return errors.New("none has changed")
+		}
+		return nil
+	})
 	r := c.run("apply", "-f", other)
 	c.says(r, 1, "slipway apply by", "is at work", "run this again when that has ended")
 	t.Logf("refused after %.1f s:\n%s", r.took.Seconds(), r.stderr)

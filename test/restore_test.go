@@ -50,7 +50,7 @@ func (c *cluster) restoresKilled(t *testing.T, file, a string, archived, pods ma
 		if i > 0 {
 			c.spoil()
 		}
-		doing := c.killed(after, "restore", "-f", file, a, "--yes")
+		doing := c.killed(killPoint{delay: after}, "restore", "-f", file, a, "--yes")
 		half := c.run("apply", "-f", file)
 		if half.code == 3 {
 			c.says(half, 3, "is unfinished", "slipway restore -f")

@@ -62,7 +62,7 @@ func TestMembership(t *testing.T) {
 	})
 	c.step("three grow to five, with an apply that is killed", func(t *testing.T) {
 		for _, after := range killMoments(t, killCount(t, 1), 3*time.Second, 43*time.Second) {
-			t.Logf("killed after %.1f s (%s)", after.Seconds(), c.killed(after, "apply", "-f", file))
+			t.Logf("killed after %.1f s (%s)", after.Seconds(), c.killed(killPoint{delay: after}, "apply", "-f", file))
 		}
 		gap := c.whileAskedFor(func() { c.becomes(1, 2, 3, 4, 5) })
 		t.Logf("the longest time without an answer was %.1f s", gap.Seconds())

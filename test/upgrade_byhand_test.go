@@ -132,7 +132,7 @@ func (c *cluster) upgradesPlanes(planes []string) {
 	c.t.Helper()
 	killed := func(machine, arguments string, after time.Duration) {
 		log := c.killedAfter(machine, after, arguments)
-		c.t.Logf("killed in %s", runningStages(c.t, log))
+		c.t.Logf("killed in %s", runningStages(log))
 	}
 	timed := func(machine, words, arguments string) string {
 		start := time.Now()

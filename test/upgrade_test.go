@@ -37,8 +37,8 @@ func TestUpgrade(t *testing.T) {
 	c.step("a bad flag stops at the first node, which is put back", func(t *testing.T) { c.badFlag(file) })
 	c.step("an apply is killed", func(t *testing.T) {
 		c.to(secondVersion, "")
-		after := killMoments(t, 1, 30*time.Second, 70*time.Second)[0]
-		t.Logf("killed after %.1f s (%s)", after.Seconds(), c.killed(after, "apply", "-f", file))
+		at := pointInRollout(seeded(t), 3)
+		t.Logf("killed at %v (%s)", at, c.killed(at, "apply", "-f", file))
 		c.onTheWay(file)
 	})
 	for _, version := range maintainedVersions[1 : len(maintainedVersions)-1] {
