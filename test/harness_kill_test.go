@@ -3,8 +3,10 @@
 package test
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,8 +24,12 @@ type killPoint struct {
 	delay   time.Duration
 }
 
+func (p killPoint) String() string {
+	return fmt.Sprintf("%.1f s after %s", p.delay.Seconds(), cmp.Or(p.printed, "the start"))
+}
+
 // killed runs the program, and kills it with SIGKILL at that point. It returns the stages that were running, or finished
-// if the program succeeded before that. The test fails if the program fails by itself.
+// if the program succeeded before that. The test fails if the program fails by itself, or prints nothing for five minutes.
 func (c *cluster) killed(at killPoint, args ...string) (doing string) {
 	c.t.Helper()
 	log, err := os.Create(filepath.Join(c.dir, "killed.log"))
@@ -33,16 +39,23 @@ func (c *cluster) killed(at killPoint, args ...string) (doing string) {
 		text, _ := os.ReadFile(log.Name()) // this function has created it
 		return string(text)
 	}
-	ctx, kill := context.WithTimeout(c.t.Context(), 15*time.Minute)
-	defer kill()
+	ctx, kill := context.WithCancelCause(c.t.Context())
+	defer kill(nil)
 	cmd := exec.CommandContext(ctx, c.binary, agreeing(args)...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = c.dir, log, log
 	noError(c.t, cmd.Start())
 	go func() {
-		for printed := regexp.MustCompile(at.printed); ctx.Err() == nil && !printed.MatchString(said()); {
+		pattern := regexp.MustCompile(at.printed)
+		silence := time.AfterFunc(5*time.Minute, func() { kill(context.DeadlineExceeded) })
+		defer silence.Stop()
+		for text := ""; ctx.Err() == nil && !pattern.MatchString(text); {
 			time.Sleep(100 * time.Millisecond)
+			if now := said(); now != text {
+				text = now
+				silence.Reset(5 * time.Minute)
+			}
 		}
-		time.AfterFunc(at.delay, kill)
+		time.AfterFunc(at.delay, func() { kill(nil) })
 	}()
 	_ = cmd.Wait() // ProcessState says how it ended
 	switch {
@@ -50,7 +63,7 @@ func (c *cluster) killed(at killPoint, args ...string) (doing string) {
 		return finished
 	case cmd.ProcessState.Exited():
 		c.t.Fatalf("slipway %s failed before it was killed: %v\n%s", strings.Join(args, " "), cmd.ProcessState, said())
-	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+	case errors.Is(context.Cause(ctx), context.DeadlineExceeded):
 		c.t.Fatalf("slipway %s never printed %s:\n%s", strings.Join(args, " "), at.printed, said())
 	}
 	return runningStages(said())

@@ -101,12 +101,12 @@ func writeKills(t *testing.T, whole time.Duration, kills []kill) {
 	var b strings.Builder
 	fmt.Fprintf(&b, `# Torture: apply killed at random moments
 
-Written by `+"`make torture`"+`, commit %s, %s. An undisturbed install took %.1f s; it is divided
-into %d equal parts, and each row is a kill at a random moment of one of them.
+Written by `+"`make torture`"+`, commit %s, %s. An undisturbed install took %.1f s.
+The test divides that time into %d equal parts, and kills one install at a random moment of each.
 
-Each row is five fresh machines (three control planes, two workers, a shared address): `+"`slipway apply`"+` is killed with SIGKILL,
-then run again. Wanted, and seen each time: exit code 0, five nodes Ready and every pod of kube-system running, `+"`slipway status`"+`
-healthy, and the same authority as before the kill.
+Each row uses five new machines: three control planes behind a shared address, and two workers.
+`+"`slipway apply`"+` is killed with SIGKILL and run again. Each time, the second apply succeeded and kept the certificate authority.
+All nodes were Ready, all pods of kube-system ran, and `+"`slipway status`"+` said healthy.
 
 | killed after | in the stages | next apply took | |
 |---|---|---|---|

@@ -101,8 +101,8 @@ func writeJoinKills(t *testing.T, whole time.Duration, kills []joinKill) {
 	var b strings.Builder
 	fmt.Fprintf(&b, `# Torture: the join of a control plane killed at random moments
 
-Written by `+"`make torture`"+` (TestKilledJoins), commit %s, %s. An undisturbed join took %.1f s; each row is a kill
-at a random moment of one of its %d equal parts.
+Written by `+"`make torture`"+` (TestKilledJoins), commit %s, %s. An undisturbed join took %.1f s.
+The test divides that time into %d equal parts, and kills one join at a random moment of each.
 
 A second control plane joins a cluster that has one. `+"`slipway join --control-plane`"+` is killed with SIGKILL and run again. Then
 `+"`slipway reset`"+` removes the machine for the next row. Each time, the API answered after the kill, and the next join ended with exit code 0.
