@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -42,12 +43,45 @@ func newClusterWith(t *testing.T, flags []string, name, net string, nodes ...str
 	return c
 }
 
-// explainFailure logs what doctor finds in the cluster of a failed test, before its machines are removed.
+// explainFailure logs what doctor finds in the cluster of a failed test, and what etcd has said, before the machines are
+// removed.
 func (c *cluster) explainFailure() {
-	if _, err := os.Stat(filepath.Join(c.dir, "cluster.hcl")); err == nil && c.t.Failed() {
-		r := c.run("doctor", "--quiet")
-		c.t.Logf("slipway doctor:\n%s%s", r.stdout, r.stderr)
+	if _, err := os.Stat(filepath.Join(c.dir, "cluster.hcl")); err != nil || !c.t.Failed() {
+		return
 	}
+	r := c.run("doctor", "--quiet")
+	c.t.Logf("slipway doctor:\n%s%s", r.stdout, r.stderr)
+	machines, err := os.ReadDir(filepath.Join(c.labDir(), "machines"))
+	if err != nil {
+		c.t.Log(err)
+	}
+	for _, m := range machines {
+		const newestLog = `cat "$(ls -t /var/log/pods/kube-system_etcd-*/etcd/*.log | head -1)"`
+		r := c.run("lab", "exec", "--name", c.name, "--dir", c.labDir(), m.Name(), "--", "sh", "-c", newestLog)
+		if r.code == 0 { // the others are off, or run no etcd
+			c.t.Logf("etcd on %s:\n%s", m.Name(), summarizeEtcdLog(r.stdout))
+		}
+	}
+}
+
+// summarizeEtcdLog returns the last line of each of the last 30 messages, after the number of its lines. A member that
+// hangs repeats a few messages thousands of times, which would hide the cause.
+func summarizeEtcdLog(log string) string {
+	message := regexp.MustCompile(`"msg":"[^"[]*`) // numbers in brackets vary
+	counts := map[string]int{}
+	var lines []string
+	for _, line := range slices.Backward(strings.Split(strings.TrimSpace(log), "\n")) {
+		text := message.FindString(line)
+		counts[text]++
+		if counts[text] == 1 && len(lines) < 30 {
+			lines = append(lines, line)
+		}
+	}
+	var summary strings.Builder
+	for _, line := range slices.Backward(lines) {
+		fmt.Fprintf(&summary, "%5d %.500s\n", counts[message.FindString(line)], line)
+	}
+	return summary.String()
 }
 
 func (c *cluster) labDir() string { return filepath.Join(c.dir, "lab") }
