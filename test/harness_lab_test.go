@@ -43,7 +43,7 @@ func newClusterWith(t *testing.T, flags []string, name, net string, nodes ...str
 	return c
 }
 
-// explainFailure logs what doctor finds in the cluster of a failed test, and what etcd has said, before the machines are
+// explainFailure logs what doctor finds in the cluster of a failed test, and the state of etcd, before the machines are
 // removed.
 func (c *cluster) explainFailure() {
 	if _, err := os.Stat(filepath.Join(c.dir, "cluster.hcl")); err != nil || !c.t.Failed() {
@@ -56,12 +56,23 @@ func (c *cluster) explainFailure() {
 		c.t.Log(err)
 	}
 	for _, m := range machines {
-		const newestLog = `cat "$(ls -t /var/log/pods/kube-system_etcd-*/etcd/*.log | head -1)"`
-		r := c.run("lab", "exec", "--name", c.name, "--dir", c.labDir(), m.Name(), "--", "sh", "-c", newestLog)
-		if r.code == 0 { // the others are off, or run no etcd
-			c.t.Logf("etcd on %s:\n%s", m.Name(), summarizeEtcdLog(r.stdout))
-		}
+		c.explainEtcd(m.Name())
 	}
+}
+
+// explainEtcd logs what etcd has said on a machine, where its threads wait, and how far it has applied its log. It does
+// nothing for a machine that is off or has never run etcd.
+func (c *cluster) explainEtcd(machine string) {
+	shell := func(script string) result {
+		return c.run("lab", "exec", "--name", c.name, "--dir", c.labDir(), machine, "--", "sh", "-c", script)
+	}
+	log := shell(`cat "$(ls -t /var/log/pods/kube-system_etcd-*/etcd/*.log | head -1)"`)
+	if log.code != 0 {
+		return
+	}
+	now := shell(`date -u; grep -h '' /proc/$(pgrep -xn etcd)/task/*/wchan | sort | uniq -c
+		curl -sm 3 127.0.0.1:2381/metrics | grep -E '^etcd_server_(has_leader|proposals_|read_indexes_)'`)
+	c.t.Logf("etcd on %s:\n%s%s", machine, summarizeEtcdLog(log.stdout), now.stdout)
 }
 
 // summarizeEtcdLog returns the last line of each of the last 30 messages, after the number of its lines. A member that
