@@ -48,7 +48,7 @@ func (c *cluster) keeps(machine string, from, n int) int {
 func (c *cluster) has(machine string, n int) {
 	c.t.Helper()
 	eventually(c.t, 3*time.Minute, "the cluster with all that was written", func() error {
-		r := c.run("lab", "exec", "--name", c.name, "--dir", c.labDir(), machine, "--", "sh", "-c",
+		r := c.runOn(machine, "sh", "-c",
 			"KUBECONFIG=/etc/kubernetes/admin.conf kubectl --request-timeout=5s get configmap -o name | grep -c kept-")
 		if strings.TrimSpace(r.stdout) != fmt.Sprint(n) {
 			return fmt.Errorf("%s of %d: %s", strings.TrimSpace(r.stdout), n, r.stderr)
@@ -80,7 +80,7 @@ func (c *cluster) neverForgets(machines []string, written int, long time.Duratio
 	const script = `list=$(KUBECONFIG=/etc/kubernetes/admin.conf KUBECACHEDIR=/tmp/kube kubectl --request-timeout=3s get configmap -o name) && echo "$list" | grep -c kept-`
 	for end := time.Now().Add(long); time.Now().Before(end); time.Sleep(time.Second) {
 		for _, m := range machines {
-			r := c.run("lab", "exec", "--name", c.name, "--dir", c.labDir(), m, "--", "sh", "-c", script)
+			r := c.runOn(m, "sh", "-c", script)
 			if got := strings.TrimSpace(r.stdout); got != "" && got != fmt.Sprint(written) {
 				c.t.Fatalf("%s, with %q on, answers with %s of %d writes", m, slices.Sorted(slices.Values(machines)), got, written)
 			}

@@ -131,7 +131,7 @@ const keyed = " --control-plane --certificate-key-file /opt/key"
 
 // said runs slipway on the machine and returns what it printed and its exit code.
 func (c *cluster) said(machine, arguments string) string {
-	r := c.run("lab", "exec", "--name", c.name, "--dir", c.labDir(), machine, "--", "bash", "-c", "cd /opt; ./slipway "+arguments+" </dev/null 2>&1; echo exit $?")
+	r := c.runOn(machine, "bash", "-c", "cd /opt; ./slipway "+arguments+" </dev/null 2>&1; echo exit $?")
 	return r.stdout + r.stderr
 }
 

@@ -15,7 +15,7 @@ func (c *cluster) benchmarked(role string, machines ...string) {
 		c.t.Fatal(err)
 	}
 	for _, m := range machines {
-		r := c.run("lab", "exec", "--name", c.name, "--dir", c.labDir(), m, "--", "sh", "-c", string(audit), "audit", role)
+		r := c.runOn(m, "sh", "-c", string(audit), "audit", role)
 		if r.code != 0 {
 			c.t.Errorf("%s: %s%s", m, r.stdout, r.stderr)
 		}

@@ -28,7 +28,7 @@ func (c *cluster) doctorFindsNothingOn(machine string) {
 	c.t.Helper()
 	eventually(c.t, 4*time.Minute, "doctor finds nothing on "+machine, func() error {
 		var d status.Diagnosis
-		c.run("lab", "exec", "--name", c.name, "--dir", c.labDir(), machine, "--", "/opt/slipway", "doctor", "-o", "json").decode(c.t, &d)
+		c.runOn(machine, "/opt/slipway", "doctor", "-o", "json").decode(c.t, &d)
 		return unexpectedFinding(d.Findings)
 	})
 }

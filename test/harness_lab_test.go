@@ -64,7 +64,7 @@ func (c *cluster) explainFailure() {
 // nothing for a machine that is off or has never run etcd.
 func (c *cluster) explainEtcd(machine string) {
 	shell := func(script string) result {
-		return c.run("lab", "exec", "--name", c.name, "--dir", c.labDir(), machine, "--", "sh", "-c", script)
+		return c.runOn(machine, "sh", "-c", script)
 	}
 	log := shell(`cat "$(ls -t /var/log/pods/kube-system_etcd-*/etcd/*.log | head -1)"`)
 	if log.code != 0 {
@@ -227,4 +227,10 @@ func highlyAvailable() string {
 
 func highlyAvailableMachines() []string {
 	return []string{"cp-1=11", "cp-2=12", "cp-3=13", "w-1=21", "w-2=22"}
+}
+
+// runOn runs a program on a machine through slipway lab exec. A failure of the program does not fail the test.
+func (c *cluster) runOn(machine string, command ...string) result {
+	c.t.Helper()
+	return c.run(append([]string{"lab", "exec", "--name", c.name, "--dir", c.labDir(), machine, "--"}, command...)...)
 }

@@ -89,7 +89,7 @@ func TestLayouts(t *testing.T) {
 	holds := func(machine, what, script string) {
 		c.t.Helper()
 		eventually(c.t, 90*time.Second, machine+": "+what, func() error {
-			if r := c.run("lab", "exec", "--name", c.name, "--dir", c.labDir(), machine, "--", "sh", "-ec", script); r.code != 0 {
+			if r := c.runOn(machine, "sh", "-ec", script); r.code != 0 {
 				return errors.New(r.stdout + r.stderr)
 			}
 			return nil

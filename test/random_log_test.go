@@ -105,7 +105,7 @@ func (c *campaign) report() {
 	const script = `ip -o address; df /; crictl ps -a; KUBECONFIG=/etc/kubernetes/admin.conf kubectl --request-timeout=3s get nodes,pods -A -o wide
 		ls -l /var/lib/etcd; journalctl -n 1000; tail -n 200 /var/log/pods/*/*/*.log`
 	for _, name := range append(campaignMachines(), campaignCopy, campaignBystander) {
-		r := c.lab.run("lab", "exec", "--name", c.lab.name, "--dir", c.lab.labDir(), name, "--", "sh", "-c", script) // it may be off
+		r := c.lab.runOn(name, "sh", "-c", script) // it may be off
 		c.check(os.WriteFile(filepath.Join(c.log.dir, name+".log"), []byte(r.stdout+r.stderr), 0o600))
 	}
 }

@@ -45,7 +45,7 @@ func TestMembership(t *testing.T) {
 		c.labUp(append(machines, "cp-4=14", "cp-5=15")...)
 		go func() { // as soon as it is a learner
 			for t.Context().Err() == nil {
-				if r := c.run("lab", "exec", "--name", c.name, "--dir", c.labDir(), "cp-1", "--", "sh", "-c", ownMember+"etcdctl member list"); strings.Contains(r.stdout, c.at("cp-4")+":2380") {
+				if r := c.runOn("cp-1", "sh", "-c", ownMember+"etcdctl member list"); strings.Contains(r.stdout, c.at("cp-4")+":2380") {
 					c.run("lab", "cut", "--name", c.name, "--dir", c.labDir(), "cp-4")
 					return
 				}
