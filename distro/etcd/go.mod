@@ -6,6 +6,7 @@ require (
 	go.etcd.io/etcd/etcdctl/v3 v3.6.18
 	go.etcd.io/etcd/pkg/v3 v3.6.18
 	go.etcd.io/etcd/server/v3 v3.6.18
+	golang.org/x/sys v0.51.0
 )
 
 require (
@@ -75,7 +76,6 @@ require (
 	go.uber.org/zap v1.27.0
 	golang.org/x/crypto v0.62.0 // indirect
 	golang.org/x/net v0.65.0 // indirect
-	golang.org/x/sys v0.51.0 // indirect
 	golang.org/x/text v0.45.0 // indirect
 	golang.org/x/time v0.16.0 // indirect
 	google.golang.org/genproto/googleapis/api v0.0.0-20260928230214-8a89bd6388cc // indirect

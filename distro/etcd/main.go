@@ -1,6 +1,7 @@
 // Command etcd is etcd, etcdctl and etcdutl in one file, unmodified. It is etcdctl or etcdutl when
 // called by that name (a symlink) or with that name as its first argument, and else the server.
-// One binary holds the three in about half the space of three. guard.go checks the data before the server starts.
+// One binary holds the three in about half the space of three. guard.go checks the data before the server starts,
+// and log.go keeps it from waiting for its log.
 package main
 
 import (
@@ -34,6 +35,9 @@ func main() {
 				fmt.Fprintln(os.Stderr, "etcd does not start:", err)
 				os.Exit(1)
 			}
+		}
+		if err := neverWaitForLog(); err != nil {
+			fmt.Fprintln(os.Stderr, "etcd stands still whenever nobody reads its log:", err)
 		}
 		// Threads may wake a millisecond late; distro/kube/slack.go says why. If the kernel refuses, etcd works as upstream's does.
 		_, _, _ = syscall.AllThreadsSyscall(syscall.SYS_PRCTL, syscall.PR_SET_TIMERSLACK, uintptr(time.Millisecond), 0)

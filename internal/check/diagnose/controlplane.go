@@ -61,6 +61,9 @@ func brokenEtcd(e *Evidence, f *finding, p node.ProgramStatus) *finding {
 	case strings.Contains(p.Detail, "NO LEADER"):
 		f.part.kind, f.What = etcdVote, "etcd has no leader: this member does not reach a majority"
 		f.maybeFrom(ofControlPlanes(e, etcdProcess)...).fix("check port 2380 between the control planes; slipway etcd status says more")
+	case p.PID != 0 && p.Stall == "":
+		f.fix("restart it. If it hangs again while the other members are healthy, replace it with "+
+			"slipway etcd remove %s and slipway apply. To restart it, on the machine: kill -KILL %d", word(f.Node), p.PID)
 	}
 	return f
 }

@@ -176,6 +176,11 @@
     Machines: {cp-1: {staticPods: {etcd: {trouble: is not healthy, detail: ALARM CORRUPT}}}}
   first: 'failure cp-1: etcd''s members hold different data'
 
+- name: etcd hangs for no known reason
+  patch:
+    Machines: {cp-1: {staticPods: {etcd: {trouble: "runs, but does not answer", detail: context deadline exceeded, pid: 4711}}}}
+  first: 'failure cp-1: etcd runs, but does not answer'
+
 - name: objects cannot be listed
   patch:
     Unlisted: forbidden
