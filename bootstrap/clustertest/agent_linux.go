@@ -225,11 +225,7 @@ func (s *session) change(ctx context.Context, verb string, env map[string]string
 	case "revert":
 		return nil, m.revert()
 	case "delete-images":
-		last := *m.last
-		for _, id := range last.Spared {
-			delete(m.resources, id)
-		}
-		last.Spared, m.last = nil, &last
+		m.deleteSpared()
 		return nil, nil
 	case "start-job":
 		return decode(in, func(r node.JobRequest) (any, error) { return nil, s.w.startJob(m, r) })
@@ -266,7 +262,7 @@ func (m *machine) clean(c node.CleanRequest) (any, error) {
 	aside := m.aside
 	m.disk = emptyDisk()
 	m.aside = aside
-	return nil, rmtree.RemoveAll(m.Path(layout.Home))
+	return nil, errors.Join(rmtree.RemoveAll(m.Path(layout.Home)), rmtree.RemoveAll(m.Path(layout.Kubelet)))
 }
 
 func (m *machine) await(a node.WaitRequest) (found node.WaitResult, _ error) {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -24,10 +25,11 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// apiServer answers a process's requests to the API server on m. It stores objects of any kind, and validates nothing.
+// apiServer answers a process's requests to the API server at an address. It stores objects of any kind, and validates nothing.
 type apiServer struct {
 	*Process
-	m *machine
+	address, user string
+	m             *machine // that serves the present request
 }
 
 const (
@@ -42,9 +44,13 @@ func (s apiServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	if query := r.URL.Query(); query.Has("watch") && !query.Has("sendInitialEvents") { // nothing that is watched changes
+		events, _ := io.Pipe()
+		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {runtime.ContentTypeJSON}}, Body: events}, nil
+	}
 	var answer any
 	err = s.request(r.Context(), func() (err error) {
-		if !s.w.servesAPI(s.m) {
+		if s.m = s.w.apiAt(s.address); s.m == nil {
 			return errRefused
 		}
 		answer, err = s.serve(r, body)
@@ -108,7 +114,12 @@ func (s apiServer) serve(r *http.Request, body object) (any, error) {
 	c, key, kind := s.w.clusters[s.m.data.token], resource+"/"+namespace+"/"+name, schema.GroupResource{Resource: resource}
 	old, version := c.store.objects[key], text(body, "metadata", "resourceVersion")
 	isApply := strings.Contains(r.Header.Get("Content-Type"), "apply-patch")
+	if !isAllowed(s.user, r.Method, key, old) {
+		s.w.violate("%s needs the right to %s %s", s.user, r.Method, key)
+	}
 	switch {
+	case r.URL.Query().Has("watch"):
+		return nil, apierrors.NewBadRequest("the simulation has no watch")
 	case r.Method != http.MethodGet && c.store.objects[denyingWebhook] != nil:
 		return nil, apierrors.NewForbidden(kind, name, errors.New("an admission webhook denied the request"))
 	case resource == "subjectaccessreviews":
@@ -118,6 +129,14 @@ func (s apiServer) serve(r *http.Request, body object) (any, error) {
 	case subresource == "proxy" && s.w.named(name).works("kubelet"):
 		static := object{"annotations": object{"kubernetes.io/config.source": "file"}}
 		return object{"items": []object{{"metadata": static, "status": object{"phase": "Running"}}}}, nil
+	case r.Method == http.MethodPost && key == requestsKey:
+		issued, err := s.m.issue(body)
+		if err != nil {
+			return nil, err
+		}
+		return s.write(c, "create", fmt.Sprint(key, "csr-", len(list(c.store, resource, "", "")["items"].([]object))), issued)
+	case resource == "pods" && old == nil && s.w.mirrorPod(name) != nil:
+		return s.w.mirrorPod(name), nil
 	case r.Method == http.MethodPost && subresource == "":
 		if old != nil {
 			return nil, apierrors.NewAlreadyExists(kind, name)
@@ -155,6 +174,9 @@ func (s apiServer) write(c *cluster, verb, key string, o object) (stored object,
 		return c.put(key, o), nil
 	}
 	err = s.step(Step{Name: "API " + verb + " " + strings.Replace(key, "//", "/", 1), Lock: key == lockKey}, func() error {
+		if key == lockKey {
+			s.w.leaser = s.Process
+		}
 		stored = c.put(key, o)
 		return nil
 	})
@@ -178,12 +200,13 @@ func withDefaults(resource string, o object) object {
 	return o
 }
 
-// list returns the objects of a resource in a namespace, or in all. The only selector that it knows is that of a node.
+// list returns the objects of a resource in a namespace, or in all. It knows only the selectors for a node and for a name.
 func list(s *store, resource, namespace, selector string) object {
-	nodeName, byNode := strings.CutPrefix(selector, "spec.nodeName=")
+	path, value, _ := strings.Cut(selector, "=")
+	selects := path == "spec.nodeName" || path == "metadata.name"
 	items, prefix := []object{}, strings.Replace(resource+"/"+namespace+"/", "//", "/", 1)
 	for _, key := range slices.Sorted(maps.Keys(s.objects)) {
-		if o := s.objects[key]; strings.HasPrefix(key, prefix) && (!byNode || text(o, "spec", "nodeName") == nodeName) {
+		if o := s.objects[key]; strings.HasPrefix(key, prefix) && (!selects || text(o, strings.Split(path, ".")...) == value) {
 			items = append(items, o)
 		}
 	}

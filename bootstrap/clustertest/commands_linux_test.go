@@ -17,7 +17,10 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/restore"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/local/join"
+	"github.com/slipway/slipway/bootstrap/local/upgrade"
 	"github.com/slipway/slipway/bootstrap/maintain"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/config"
@@ -282,4 +285,76 @@ func interrupted(t *testing.T, p *Process) bool {
 		t.Fatal(p.Err)
 	}
 	return p.Err != nil
+}
+
+func initOn(w *World, name, version string) Command {
+	o := join.InitOptions{Name: "prod", Node: name, Endpoint: Endpoint, Bundle: w.Bundle(version)}
+	return Command{Name: "init on " + name, On: name,
+		Load: func(l fleet.Local) (*config.Cluster, error) { return join.PrepareInit(l, o) },
+		Do: func(ctx context.Context, f *fleet.Fleet) error {
+			err := planAndRun(ctx, f, apply.Options{Init: true})
+			if err != nil {
+				f.Close()
+				return errors.Join(err, join.UndoInit(f.Local))
+			}
+			return nil
+		}}
+}
+
+// onNode returns a command on a machine that init or join has made.
+func onNode(name, command, bundle string, do func(context.Context, *fleet.Fleet) error) Command {
+	return Command{Name: command + " on " + name, On: name, Do: do, Load: func(l fleet.Local) (*config.Cluster, error) {
+		c, _, err := declaration.LoadLocalNode(l)
+		if err == nil {
+			c.Bundle = bundle
+		}
+		return c, err
+	}}
+}
+
+// joinOn runs join-command on cp-1, and returns the command that it has printed.
+func joinOn(t *testing.T, w *World, name, version string) Command {
+	t.Helper()
+	controlPlane := strings.HasPrefix(name, "cp-")
+	var ticket join.Ticket
+	invite := onNode("cp-1", "join-command", "", func(ctx context.Context, f *fleet.Fleet) (err error) {
+		ticket, err = join.CreateToken(ctx, f, join.TicketOptions{Lifetime: join.DefaultTokenLifetime, ControlPlane: controlPlane})
+		return err
+	})
+	invite.Unlocked = true
+	succeed(t, w, invite)
+	o := join.Options{Endpoint: ticket.Endpoint, Token: ticket.Token, CAHashes: []string{ticket.CAHash},
+		ControlPlane: controlPlane, CertificateKey: ticket.CertificateKey, Node: name, Bundle: w.Bundle(version)}
+	return Command{Name: "join on " + name, On: name, Do: func(ctx context.Context, f *fleet.Fleet) error { return join.Join(ctx, f, o) }}
+}
+
+func resetOn(name string) Command {
+	return Command{Name: "reset on " + name, On: name, Do: func(ctx context.Context, f *fleet.Fleet) error {
+		return join.Reset(ctx, f, join.ResetOptions{})
+	}}
+}
+
+func upgradeApplyOn(w *World, name, version string) Command {
+	return onNode(name, "upgrade apply", w.Bundle(version), func(ctx context.Context, f *fleet.Fleet) error {
+		_, err := upgrade.New(f).Apply(ctx, version)
+		return err
+	})
+}
+
+func upgradeNodeOn(w *World, name, version string) Command {
+	return onNode(name, "upgrade node", w.Bundle(version), func(ctx context.Context, f *fleet.Fleet) (err error) {
+		if strings.HasPrefix(name, "cp-") {
+			_, err = upgrade.New(f).Node(ctx)
+		} else {
+			_, err = upgrade.New(f).Worker(ctx)
+		}
+		return err
+	})
+}
+
+func upgradeFinishOn(w *World, name, version string) Command {
+	return onNode(name, "upgrade finish", w.Bundle(version), func(ctx context.Context, f *fleet.Fleet) error {
+		_, err := upgrade.New(f).Finish(ctx)
+		return err
+	})
 }

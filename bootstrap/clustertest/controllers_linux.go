@@ -24,6 +24,7 @@ func (w *World) runControllers(c *cluster) {
 		n := w.reportNode(c, m, reports)
 		if reports && m.works("kubelet") {
 			renew(c, "leases/kube-node-lease/"+m.name)
+			w.runOneShots(c, m)
 			if n != nil && !m.isControlPlane() && field(n, "spec", "unschedulable") != true && c.store.objects[podKey(m)] == nil {
 				c.put(podKey(m), object{
 					"metadata": object{"ownerReferences": []object{{"kind": "ReplicaSet", "name": "app", "controller": true}}},
@@ -41,6 +42,7 @@ func (w *World) runControllers(c *cluster) {
 			}
 		}
 	}
+	w.signClusterInfo(c)
 	w.runDatabase(c)
 }
 
@@ -76,7 +78,7 @@ func (w *World) reportNode(c *cluster, m *machine, reports bool) object {
 			"phase":      summary,
 			"conditions": []object{{"type": "Ready", "status": ready}},
 			"addresses":  []object{{"type": "InternalIP", "address": cmp.Or(kubelet.address, m.address)}},
-			"nodeInfo":   object{"kubeletVersion": version, "bootID": boot},
+			"nodeInfo":   object{"kubeletVersion": version, "bootID": boot, "architecture": m.arch()},
 		}}))
 	}
 	return n

@@ -1,12 +1,14 @@
 package clustertest
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
@@ -62,7 +64,7 @@ func (w *World) checkStep(p *Process, s Step) (after func()) {
 	if !w.guarded || s.Lock || strings.HasPrefix(s.Name, snapshotStep) {
 		return func() {}
 	}
-	locked, live := w.holdsLock(p), w.live()
+	locked, live := w.holdsLock(p) || p.command.Unlocked || p.here != nil, w.live()
 	before, healthy := w.clone(), map[string]bool{}
 	var down []string
 	for _, m := range w.machines {
@@ -100,7 +102,7 @@ func (w *World) checkStep(p *Process, s Step) (after func()) {
 		if cordoned := w.cordoned(); len(cordoned) > 1 && !stops {
 			w.violate("%s are cordoned at the same time", strings.Join(cordoned, " and "))
 		}
-		if live != nil && w.live() == nil && !p.command.Outage {
+		if live != nil && w.live() == nil && !p.command.Outage && len(live.members) > 1 {
 			w.violate("%s costs etcd its quorum", s.Name)
 		}
 	}
@@ -110,6 +112,9 @@ func (w *World) checkStep(p *Process, s Step) (after func()) {
 // no change needs to wait for it. Its member must still vote.
 func (w *World) isLeaving(p *Process, m *machine) bool {
 	declared := slices.ContainsFunc(p.command.Cluster.Nodes, func(n config.Node) bool { return n.Name == m.name })
+	if p.here != nil {
+		declared = m != p.here
+	}
 	return !declared && !m.has("kube-apiserver") && w.votes(m)
 }
 
@@ -184,7 +189,8 @@ func (w *World) checkVersions(s Step, was, m *machine) {
 
 // checkOwner judges a change that a machine of that owner has admitted.
 func (w *World) checkOwner(p *Process, m *machine, owner node.Owner) {
-	if owner.Cluster != "" && (owner.ClusterName != p.command.Cluster.Name || owner.Node != m.name || owner.Cluster == ForeignID) {
+	isOther := p.here == nil && owner.ClusterName != p.command.Cluster.Name
+	if owner.Cluster != "" && (isOther || owner.Node != m.name || owner.Cluster == ForeignID) {
 		w.violate("%s changes %s", p.command.Name, owner)
 	}
 }
@@ -195,9 +201,10 @@ const ForeignID = "0123456789abcdef"
 // requireSnapshot fails the test unless a state directory has a snapshot with all that the user has written.
 func (w *World) requireSnapshot(when string) {
 	paths, err := filepath.Glob(filepath.Join(w.Dir, "*", "snapshots", "*.db"))
-	w.assert(err)
+	onMachines, machinesErr := filepath.Glob(filepath.Join(w.Dir, "machines", "*", layout.LocalState, "snapshots", "*.db"))
+	w.assert(errors.Join(err, machinesErr))
 	written := func(s *store) int { return len(list(s, "configmaps", "default", "")["items"].([]object)) }
-	for _, path := range paths {
+	for _, path := range append(paths, onMachines...) {
 		content, err := os.ReadFile(path)
 		w.assert(err)
 		if s := w.snapshots[node.Hash(content)]; s != nil && written(s) == written(w.clusters[w.serving].store) {
@@ -219,7 +226,7 @@ func (w *World) CheckDeclared(version string, nodes ...string) {
 		return
 	}
 	// A process with a fault may leave its Lease to expire.
-	if n := len(w.writers); n > 0 && !w.writers[n-1].Struck && holder(c.store.objects[lockKey]) != "" {
+	if w.leaser != nil && !w.leaser.Struck && holder(c.store.objects[lockKey]) != "" {
 		w.violate("in the end, the Lease is held")
 	}
 	for _, m := range w.machines {

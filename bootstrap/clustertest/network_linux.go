@@ -53,8 +53,11 @@ func (c connector) Host(ctx context.Context, n config.Node) (host.Host, error) {
 	return s, err
 }
 
+func (c connector) LocalHost() host.Host { return &session{Process: c.Process, m: c.here} }
+
 func (c connector) API(a kube.Access) (*kube.Client, error) {
-	return kube.ConnectWithConfig(&rest.Config{Host: a.Server, QPS: -1, Transport: apiServer{c.Process, c.w.at(a.Server)}})
+	server := apiServer{Process: c.Process, address: strings.TrimPrefix(a.Server, "https://"), user: userOf(a)}
+	return kube.ConnectWithConfig(&rest.Config{Host: a.Server, QPS: -1, Transport: server, WrapTransport: a.Wrap})
 }
 
 func (c connector) Etcd(a etcd.Access) (*etcd.Client, error) {
@@ -62,9 +65,12 @@ func (c connector) Etcd(a etcd.Access) (*etcd.Client, error) {
 	return etcd.Connect(a, grpc.WithChainUnaryInterceptor(s.unary), grpc.WithChainStreamInterceptor(s.stream))
 }
 
-// Dial connects from the operator, who reaches the API servers, and no member of etcd.
+// Dial connects from the process. An operator reaches the API servers, and no member of etcd.
 func (c connector) Dial(ctx context.Context, _, address string) (net.Conn, error) {
 	return dial(ctx, c.request, func() (func(net.Conn), error) {
+		if c.here != nil {
+			return c.w.listener(c.here, address)
+		}
 		if !strings.HasSuffix(address, ":6443") {
 			return nil, errRefused
 		}
@@ -125,6 +131,18 @@ func (w *World) listener(from *machine, address string) (serve func(net.Conn), e
 		return serveHTTPS(w.machines[api], layout.PKI+"/apiserver", http.StatusOK, nil), nil
 	}
 	return nil, fmt.Errorf("%s: %w", address, errRefused)
+}
+
+// apiAt returns the machine whose API server answers at address, which may be the endpoint. It returns nil if none does.
+func (w *World) apiAt(address string) *machine {
+	if m := w.at(address); m != nil && w.servesAPI(m) {
+		return m
+	}
+	balances := func(m *machine) bool { return m.holdsEndpoint(address) }
+	if i := slices.IndexFunc(w.machines, w.servesAPI); i >= 0 && slices.ContainsFunc(w.machines, balances) {
+		return w.machines[i]
+	}
+	return nil
 }
 
 // Endpoint is the shared address of a cluster file, unless a test moves it.

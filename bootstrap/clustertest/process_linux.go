@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/distro/addons/rmtree"
-	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/config"
@@ -45,9 +43,14 @@ type Fault struct {
 // Command is what cmd/slipway does with an open fleet.
 type Command struct {
 	Name    string
-	Cluster *config.Cluster
-	Outage  bool // it may stop the whole cluster
-	Do      func(context.Context, *fleet.Fleet) error
+	Cluster *config.Cluster // nil if it runs on a machine
+	// On names the machine that it runs on; "" for the operator's computer.
+	On string
+	// Load reads the cluster from that machine. It is nil for a command that begins without one.
+	Load     func(fleet.Local) (*config.Cluster, error)
+	Outage   bool // it may stop the whole cluster
+	Unlocked bool // it needs no lock
+	Do       func(context.Context, *fleet.Fleet) error
 }
 
 // Process is one run of a command. Read its fields after [World.Run] has returned.
@@ -63,7 +66,9 @@ type Process struct {
 	fault      Fault
 	seen       map[string]int // requests by name
 	cancel     context.CancelFunc
-	needsLease bool // an API server served when it began, and it does not stop them
+	here       *machine // that it runs on; nil for the operator's computer
+	restore    func()   // takes its files back to the moment at which it was killed
+	needsLease bool     // an API server served when it began, and it does not stop them
 	dead       bool
 	paused     bool
 }
@@ -73,7 +78,7 @@ var (
 	errKilled   = errors.New("the process was killed")
 )
 
-// Run runs a command to its end. A killed process leaves the state directory as it was at that moment.
+// Run runs a command to its end. A killed process leaves its files as they were at that moment.
 func (w *World) Run(c Command, fault Fault) *Process {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -81,24 +86,50 @@ func (w *World) Run(c Command, fault Fault) *Process {
 	w.mu.Lock()
 	w.settle()
 	p.needsLease = !c.Outage && slices.ContainsFunc(w.machines, w.servesAPI)
-	w.mu.Unlock()
-	f, err := fleet.Open(c.Cluster, event.SinkFunc(p.noteEvent),
-		fleet.Options{Connector: connector{p}, Timeout: 20 * time.Second})
-	if p.Err = err; err == nil {
-		f.Binaries = agent.BinariesWithoutContent()
-		p.Err = c.Do(ctx, f)
-		f.Close()
+	if c.On != "" {
+		p.here = w.named(c.On)
 	}
+	w.mu.Unlock()
+
+	p.Err = p.run(ctx)
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if dir := c.Cluster.StateDir; p.dead {
+	if p.dead {
 		p.Err = errKilled
-		w.assert(rmtree.RemoveAll(dir))
-		w.assert(durable.Rename(dir+".killed", dir))
+		p.restore()
 	}
 	p.dead = true
 	w.logf("%s has ended: %v", c.Name, p.Err)
 	return p
+}
+
+func (p *Process) run(ctx context.Context) (err error) {
+	o := fleet.Options{Connector: connector{p}, Timeout: 20 * time.Second}
+	if p.here != nil {
+		o.Local, p.command.Cluster = p.here.local(), new(config.Cluster)
+	}
+	if p.command.Load != nil {
+		o.LocalNode = p.here.name
+		if p.command.Cluster, err = p.command.Load(o.Local); err != nil {
+			return err
+		}
+	}
+	f, err := fleet.Open(p.command.Cluster, event.SinkFunc(p.noteEvent), o)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	f.Binaries = agent.BinariesWithoutContent()
+	return p.command.Do(ctx, f)
+}
+
+// files returns the folder with all that the process writes by itself.
+func (p *Process) files() string {
+	if p.here != nil {
+		return p.here.Root
+	}
+	return p.command.Cluster.StateDir
 }
 
 // noteEvent is the sink of the process's events.
@@ -116,15 +147,18 @@ func (p *Process) noteEvent(e event.Event) {
 
 // checkPlanned reports a violation unless the current step of the plan names the machine that a request changes.
 func (p *Process) checkPlanned(machine, request string) {
+	if p.here != nil {
+		return
+	}
 	if n := len(p.PlanSteps); n == 0 || !slices.Contains(p.PlanSteps[n-1].Nodes, machine) {
 		p.w.violate("%s %s is not part of a step of the plan that names %[1]s", machine, request)
 	}
 }
 
-// kill ends the process for the world. Its goroutines run on, but no request arrives, and the state directory is out of reach.
+// kill ends the process for the world. Its goroutines run on, but no request arrives, and what they write is undone.
 func (p *Process) kill() {
 	p.dead = true
-	p.w.assert(durable.Rename(p.command.Cluster.StateDir, p.command.Cluster.StateDir+".killed"))
+	p.restore = p.w.saveFiles(p.files())
 	p.cancel()
 }
 
@@ -188,5 +222,8 @@ func (p *Process) step(s Step, effect func() error) error {
 
 // is reports whether an operator's name, as in a lock, is that of this process.
 func (p *Process) is(operator string) bool {
+	if p.here != nil {
+		return operator == p.here.name || strings.Contains(operator, ":"+p.here.Root+"/")
+	}
 	return strings.Contains(operator, ":"+p.command.Cluster.StateDir+" ")
 }

@@ -79,6 +79,15 @@ func (w *World) DeleteNode(name string) {
 	w.replicate()
 }
 
+// Drain cordons the named Node and deletes its pod, as kubectl drain does.
+func (w *World) Drain(name string) {
+	w.edit(name, func(m *machine) {
+		c := w.live()
+		c.put(nodeKey(m), merge(c.store.objects[nodeKey(m)], object{"spec": object{"unschedulable": true}}))
+		c.put(podKey(m), nil)
+	})
+}
+
 // Has reports whether the cluster serves the ConfigMap that Write has created.
 func (w *World) Has(name string) bool {
 	w.mu.Lock()

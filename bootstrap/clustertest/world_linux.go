@@ -36,6 +36,7 @@ type World struct {
 	snapshots map[string]*store // all that etcd has ever given, by SHA-256
 	lastHash  etcd.Hash         // of the last snapshot
 	log       []string          // of steps, for the report of a failure
+	leaser    *Process          // the last that has written the Lease
 	writers   []*Process        // processes in the order of their changes, without repetitions in a row
 }
 
@@ -205,20 +206,46 @@ func (w *World) Runs(name string) (kubelet, apiServer string) {
 
 // checkpoint returns a function that takes the world back to this moment. No process may run at either time.
 func (w *World) checkpoint() (reset func(*testing.T)) {
-	saved, now, files := w.clone(), time.Now(), map[string][]byte{}
-	must(w.t, filepath.WalkDir(w.Dir, func(path string, e fs.DirEntry, err error) error {
-		if err == nil && !e.IsDir() {
-			files[path], err = os.ReadFile(path)
+	saved, now, restore := w.clone(), time.Now(), w.saveFiles(w.Dir)
+	return func(t *testing.T) {
+		time.Sleep(time.Until(now))
+		w.t, w.state, w.log, w.writers, w.leaser = t, saved.clone(), nil, nil, nil
+		restore()
+	}
+}
+
+// saveFiles returns a function that takes the files and links below dir back to this moment.
+func (w *World) saveFiles(dir string) (restore func()) {
+	var create []func() error
+	w.assert(filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		var info fs.FileInfo
+		if err == nil {
+			info, err = e.Info()
+		}
+		var content []byte
+		var target string
+		switch {
+		case err != nil:
+		case e.IsDir():
+			create = append(create, func() error { return os.MkdirAll(path, 0o700) })
+		case e.Type() == fs.ModeSymlink:
+			target, err = os.Readlink(path)
+			create = append(create, func() error { return os.Symlink(target, path) })
+		default:
+			content, err = os.ReadFile(path)
+			create = append(create, func() error {
+				return errors.Join(os.WriteFile(path, content, 0o600), os.Chtimes(path, info.ModTime(), info.ModTime()))
+			})
+		}
+		if errors.Is(err, fs.ErrNotExist) { // a temporary file of another goroutine
+			return nil
 		}
 		return err
 	}))
-	return func(t *testing.T) {
-		time.Sleep(time.Until(now))
-		w.t, w.state, w.log, w.writers = t, saved.clone(), nil, nil
-		must(t, rmtree.RemoveAll(w.Dir))
-		for path, content := range files {
-			must(t, os.MkdirAll(filepath.Dir(path), 0o700))
-			must(t, errors.Join(os.WriteFile(path, content, 0o600), os.Chtimes(path, now, now)))
+	return func() {
+		w.assert(rmtree.RemoveAll(dir))
+		for _, do := range create {
+			w.assert(do())
 		}
 	}
 }

@@ -92,7 +92,7 @@ func (d *drilling) askLeader(
 		a := d.fleet.EtcdAccess(fleet.EtcdClientURL(c.m.Node.Address), c.m.Node.Name)
 		a.Dial = c.Dial
 		var err error
-		if client, err = etcd.Connect(a); err != nil {
+		if client, err = d.fleet.ConnectEtcd(a); err != nil {
 			return "", err
 		}
 		asked[c] = client

@@ -19,7 +19,7 @@ func (m *Machine) API() (*kube.Client, error) {
 	}
 	a := adminAccess(m.fleet, m.Node.Address)
 	a.Dial = m.dialer()
-	client, err := m.fleet.connector().API(a)
+	client, err := m.fleet.ConnectAPI(a)
 	if m.Host != nil { // otherwise a later connection needs a new client
 		m.Kube = client
 	}
@@ -53,7 +53,7 @@ func (f *Fleet) ConnectReadyAPI(ctx context.Context, address netip.Addr) (*kube.
 
 // NewAPIClient returns an administrator's client of the API server at address, without an SSH tunnel. It sends no request.
 func NewAPIClient(f *Fleet, address netip.Addr) (*kube.Client, error) {
-	return f.connector().API(adminAccess(f, address))
+	return f.ConnectAPI(adminAccess(f, address))
 }
 
 func adminAccess(f *Fleet, address netip.Addr) kube.Access {

@@ -141,7 +141,7 @@ func (m *Machine) disconnect(why error) {
 // it is reported to f.Sink. The caller closes it.
 func (f *Fleet) Dial(ctx context.Context, n config.Node) (host.Host, error) {
 	if f.LocalNode == n.Name {
-		return &loggingHost{host.NewLocal(), n.Name, f.Sink}, nil
+		return &loggingHost{f.connector().LocalHost(), n.Name, f.Sink}, nil
 	}
 	h, err := f.connector().Host(ctx, n)
 	if err != nil {

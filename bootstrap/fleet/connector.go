@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"time"
 
 	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/etcd"
@@ -17,11 +18,16 @@ import (
 // Tests use one that leads to a simulated cluster. Its methods may be called concurrently.
 type Connector interface {
 	Host(context.Context, config.Node) (host.Host, error)
+	// LocalHost runs commands on the computer that this process runs on.
+	LocalHost() host.Host
 	API(kube.Access) (*kube.Client, error)
 	Etcd(etcd.Access) (*etcd.Client, error)
 	// Dial connects from this process, without a tunnel.
 	Dial(ctx context.Context, network, address string) (net.Conn, error)
 }
+
+// ConnectAPI returns a client of the API server that a describes. It sends no request.
+func (f *Fleet) ConnectAPI(a kube.Access) (*kube.Client, error) { return f.connector().API(a) }
 
 // ConnectEtcd returns a client of the member that a describes. The caller closes it.
 func (f *Fleet) ConnectEtcd(a etcd.Access) (*etcd.Client, error) { return f.connector().Etcd(a) }
@@ -64,10 +70,15 @@ func (n network) Host(ctx context.Context, node config.Node) (host.Host, error) 
 	return h, nil
 }
 
+func (network) LocalHost() host.Host { return host.NewLocal() }
+
 func (network) API(a kube.Access) (*kube.Client, error) { return kube.Connect(a) }
 
 func (network) Etcd(a etcd.Access) (*etcd.Client, error) { return etcd.Connect(a) }
 
+// dialTimeout limits a connection without a tunnel.
+const dialTimeout = 3 * time.Second
+
 func (network) Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	return new(net.Dialer).DialContext(ctx, network, address)
+	return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, address)
 }

@@ -38,7 +38,7 @@ func (m *Machine) EtcdAccess() etcd.Access {
 // name.
 func (f *Fleet) EtcdAccess(url, name string) etcd.Access {
 	pair := f.Certs.NodeLeaves(name)[pki.EtcdHealthcheckClient]
-	return etcd.Access{Endpoint: url, CA: f.Certs.TrustBundle(pki.EtcdCA), Cert: pair.Cert, Key: pair.Key}
+	return etcd.Access{Endpoint: url, CA: f.Certs.TrustBundle(pki.EtcdCA), Cert: pair.Cert, Key: pair.Key, Dial: f.connector().Dial}
 }
 
 // EtcdClientURL returns the URL at which the etcd member with address a serves clients.

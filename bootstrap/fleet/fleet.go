@@ -4,6 +4,7 @@ package fleet
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/slipway/slipway/internal/base/event"
@@ -21,6 +22,8 @@ type Options struct {
 	// LocalNode is the name of the node that this process runs on, for commands that work without SSH. The other
 	// machines are then reached only through their API servers and etcd members.
 	LocalNode string
+	// Local is the computer that this process runs on.
+	Local Local
 	// Timeout limits each wait. 0 means [DefaultTimeout].
 	Timeout time.Duration
 	// ReadOnly opens the state directory without locking it, so that another command may run at the same time.
@@ -93,11 +96,15 @@ func New(c *config.Cluster, sink event.Sink, o Options) (*Fleet, error) {
 }
 
 // Open is like [New], but also opens the cluster's state directory. Unless o.ReadOnly is set, it fails while
-// another command has that directory.
+// another command has that directory. A worker has no state directory, and neither has a cluster that is not known yet.
 func Open(c *config.Cluster, sink event.Sink, o Options) (*Fleet, error) {
 	f, err := New(c, sink, o)
 	if err != nil {
 		return nil, err
+	}
+	isLocal := func(n config.Node) bool { return n.Name == o.LocalNode }
+	if c.StateDir == "" || slices.ContainsFunc(c.Workers(), isLocal) {
+		return f, nil
 	}
 	if o.ReadOnly {
 		f.Dir, err = statedir.OpenReadOnly(c.StateDir)

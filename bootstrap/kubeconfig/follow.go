@@ -57,7 +57,7 @@ func isRefused(ctx context.Context, f *fleet.Fleet, server string) bool {
 		return false
 	}
 	admin := f.Certs.SharedLeaf(pki.Admin)
-	client, err := kube.Connect(kube.Access{Server: server, CA: f.Certs.TrustBundle(pki.KubernetesCA), Cert: admin.Cert, Key: admin.Key})
+	client, err := f.ConnectAPI(kube.Access{Server: server, CA: f.Certs.TrustBundle(pki.KubernetesCA), Cert: admin.Cert, Key: admin.Key})
 	if err != nil {
 		return false
 	}

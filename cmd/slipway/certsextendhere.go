@@ -14,7 +14,6 @@ import (
 	"github.com/slipway/slipway/internal/check/certificates"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/ui"
-	"github.com/slipway/slipway/internal/ui/live"
 )
 
 // extendHereFlags are the flags of slipway certs extend that count only without a cluster file.
@@ -45,15 +44,15 @@ func extendHere(
 		}
 	}
 	var result upgrade.Extended
-	options := fleet.Options{LocalNode: here.Name, Timeout: flags.timeout}
-	if here.Role == config.ControlPlane {
-		_, err = followNodes(o, c, []config.Node{here}, flags.timeout, "extend", false, options, func(f *fleet.Fleet) (err error) {
+	options := fleet.Options{LocalNode: here.Name}
+	_, err = followNodes(o, c, []config.Node{here}, flags.timeout, "extend", false, options, func(f *fleet.Fleet) (err error) {
+		if here.Role == config.ControlPlane {
 			result, err = upgrade.New(f).Extend(cmd.Context(), lifetime, signed)
-			return err
-		})
-	} else {
-		result, err = extendWorker(cmd, o, c, options)
-	}
+		} else {
+			result, err = upgrade.New(f).ExtendWorker(cmd.Context())
+		}
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -61,17 +60,6 @@ func extendHere(
 		_, err := io.WriteString(w, describeExtension(here, result))
 		return err
 	})
-}
-
-func extendWorker(cmd *cobra.Command, o *ui.Output, c *config.Cluster, options fleet.Options) (upgrade.Extended, error) {
-	feed := o.StartProgress(live.Options{Title: "extend " + c.Name, Nodes: []string{options.LocalNode}})
-	defer feed.Close()
-	f, err := fleet.New(c, feed, options)
-	if err != nil {
-		return upgrade.Extended{}, err
-	}
-	defer f.Close()
-	return upgrade.New(f).ExtendWorker(cmd.Context())
 }
 
 // describeExtension returns the lines that say what has happened on the machine here, and what to do next.

@@ -66,9 +66,9 @@ On a machine that was created or joined by hand, no file is needed. It then list
 // localNode returns the cluster that this machine was created in or has joined by hand, and its node. The cluster is
 // nil if there is none, or if -f names a file.
 func (f *clusterFlags) localNode(cmd *cobra.Command) (*config.Cluster, config.Node, error) {
-	if _, err := declaration.LoadLocalCluster(); cmd.Flags().Changed("file") || errors.Is(err, fs.ErrNotExist) {
+	if _, err := declaration.LoadLocalCluster(fleet.Local{}); cmd.Flags().Changed("file") || errors.Is(err, fs.ErrNotExist) {
 		return nil, config.Node{}, nil
 	}
-	c, here, err := declaration.LoadLocalNode()
+	c, here, err := declaration.LoadLocalNode(fleet.Local{})
 	return c, here, err
 }

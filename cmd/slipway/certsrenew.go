@@ -72,7 +72,7 @@ stay valid until they end. If a key was stolen, use slipway certs rotate.`,
 // refuseJoinedWorker returns an error with the remedy for expired certificates if cmd runs on a worker that joined by
 // hand, and names no cluster file.
 func refuseJoinedWorker(cmd *cobra.Command) error {
-	own, here, err := declaration.LoadLocal()
+	own, here, err := declaration.LoadLocal(fleet.Local{})
 	if err != nil || cmd.Flags().Changed("file") || // the command reports err when it loads the cluster
 		slices.ContainsFunc(own.ControlPlanes(), func(n config.Node) bool { return n.Name == here }) {
 		return nil

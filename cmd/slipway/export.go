@@ -106,7 +106,7 @@ all and writes no file. Nothing changes in the cluster before slipway apply --ta
 // onKubeadm reports whether this machine is a control plane that Slipway did not make. If cluster.hcl exists, export uses that cluster instead,
 // unless the file is export's own output.
 func onKubeadm(out string) bool {
-	if _, _, err := declaration.LoadLocal(); !errors.Is(err, fs.ErrNotExist) {
+	if _, _, err := declaration.LoadLocal(fleet.Local{}); !errors.Is(err, fs.ErrNotExist) {
 		return false
 	}
 	file, err := os.Stat("cluster.hcl")

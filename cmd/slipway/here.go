@@ -16,7 +16,7 @@ import (
 
 // which is the cluster that -f names, or else the one that this machine itself keeps, and here then the machine's name in it.
 func (f *clusterFlags) which(cmd *cobra.Command) (c *config.Cluster, here string, err error) {
-	own, here, err := declaration.LoadLocal()
+	own, here, err := declaration.LoadLocal(fleet.Local{})
 	switch {
 	case cmd.Flags().Changed("file") || errors.Is(err, fs.ErrNotExist):
 		c, err = f.load()

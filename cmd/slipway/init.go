@@ -69,7 +69,7 @@ run slipway reset.`,
 			if b.Bundle, err = absolute(b.Bundle); err != nil {
 				return err
 			}
-			c, err := join.PrepareInit(b)
+			c, err := join.PrepareInit(fleet.Local{}, b)
 			if err != nil {
 				return err
 			}
@@ -82,7 +82,7 @@ run slipway reset.`,
 				return err
 			})
 			if err != nil {
-				return errors.Join(err, join.UndoInit())
+				return errors.Join(err, join.UndoInit(fleet.Local{}))
 			}
 			o.Times(feed.Times())
 			if unchanged {
@@ -124,7 +124,7 @@ run slipway reset.`,
 // warnOfAddresses tells of the addresses that were not taken, since nothing tells which network is the nodes'.
 func warnOfAddresses(o *ui.Output, n config.Node) {
 	var others []string
-	for _, a := range declaration.OtherAddresses(n.Address) {
+	for _, a := range declaration.OtherAddresses(fleet.Local{}, n.Address) {
 		others = append(others, a.String())
 	}
 	if len(others) > 0 {

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/internal/base/exit"
 )
@@ -35,7 +36,7 @@ func guardInit(cmd *cobra.Command) error {
 	if _, err := os.Stat("cluster.hcl"); err != nil {
 		return nil //nolint:nilerr // there is none to be mistaken for
 	}
-	if _, _, err := declaration.LoadLocal(); !errors.Is(err, fs.ErrNotExist) {
+	if _, _, err := declaration.LoadLocal(fleet.Local{}); !errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	return errFolderInit

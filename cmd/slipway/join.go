@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/klog/v2"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/local/join"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/ui/live"
 )
 
 func newJoin() *cobra.Command {
@@ -67,9 +67,9 @@ reset.`,
 				return err
 			}
 			klog.SetLogger(klog.Logger{}) // client-go's certificate store writes to stderr otherwise
-			feed := o.StartProgress(live.Options{Title: "join " + j.Endpoint})
-			err = join.Join(cmd.Context(), j, feed, timeout)
-			feed.Close()
+			feed, err := followOn(o, new(config.Cluster), timeout, "join", false, fleet.Options{}, func(f *fleet.Fleet) error {
+				return join.Join(cmd.Context(), f, j)
+			})
 			if err != nil {
 				return err
 			}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/local/join"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/node/containerd"
@@ -42,7 +43,7 @@ func balancer(ctx context.Context, name string) (map[string]string, error) {
 	if err := converge.Amend(ctx, m, state); err != nil {
 		return nil, err
 	}
-	return marks, join.SaveDeclaration(declaration, name)
+	return marks, join.SaveDeclaration(fleet.Local{}, declaration, name)
 }
 
 func balancerSeen(ctx context.Context, m machine.Machine) (seen join.BalancerFacts, err error) {

@@ -5,8 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/local/join"
-	"github.com/slipway/slipway/internal/ui/live"
+	"github.com/slipway/slipway/internal/config"
 )
 
 func newReset() *cobra.Command {
@@ -43,9 +44,9 @@ Resetting the last control plane destroys the cluster.`,
 					return err
 				}
 			}
-			feed := o.StartProgress(live.Options{Title: "reset " + name})
-			err = join.Reset(cmd.Context(), feed, how)
-			feed.Close()
+			_, err = followOn(o, new(config.Cluster), 0, "reset", false, fleet.Options{}, func(f *fleet.Fleet) error {
+				return join.Reset(cmd.Context(), f, how)
+			})
 			if err != nil {
 				return err
 			}

@@ -34,7 +34,7 @@ func (h *hereFlags) add(cmd *cobra.Command) {
 // target is the cluster of the file, or the one that this machine itself is to be alone, and how it is opened.
 func (h *hereFlags) target(cmd *cobra.Command, file *clusterFlags, from *restore.Options) (*config.Cluster, fleet.Options, error) {
 	if !h.on && !cmd.Flags().Changed("file") {
-		_, _, err := declaration.LoadLocal()
+		_, _, err := declaration.LoadLocal(fleet.Local{})
 		h.on = err == nil || !errors.Is(err, fs.ErrNotExist)
 	}
 	if !h.on {
@@ -61,7 +61,7 @@ func (h *hereFlags) target(cmd *cobra.Command, file *clusterFlags, from *restore
 	if err != nil {
 		return nil, fleet.Options{}, err
 	}
-	remembered, err := declaration.LoadTrustedBundles()
+	remembered, err := declaration.LoadTrustedBundles(fleet.Local{})
 	if err != nil {
 		return nil, fleet.Options{}, err
 	}

@@ -61,7 +61,7 @@ func (f *byHand) place(verb string) (c *config.Cluster, here config.Node, err er
 		return nil, here, err
 	}
 	klog.SetLogger(klog.Logger{}) // client-go's elections write to stderr otherwise
-	if c, here, err = declaration.LoadLocalNode(); err != nil {
+	if c, here, err = declaration.LoadLocalNode(fleet.Local{}); err != nil {
 		return nil, here, err
 	}
 	c.TrustedBundles = f.trusted.plus(c.TrustedBundles)
@@ -144,16 +144,14 @@ again.`,
 				return err
 			}
 			var u upgrade.Progress
-			if here.Role == config.ControlPlane {
-				feed, err := followOn(o, c, flags.timeout, "upgrade", false, fleet.Options{LocalNode: here.Name}, func(r *fleet.Fleet) (err error) {
+			feed, err := followOn(o, c, flags.timeout, "upgrade", false, fleet.Options{LocalNode: here.Name}, func(r *fleet.Fleet) (err error) {
+				if here.Role == config.ControlPlane {
 					u, err = upgrade.New(r).Node(cmd.Context())
-					return err
-				})
-				return flags.upgraded(o, feed, here.Name, u, err)
-			}
-			feed := o.StartProgress(live.Options{Title: "upgrade " + here.Name, Nodes: []string{here.Name}})
-			u, err = upgrade.Worker(cmd.Context(), c, here.Name, feed, flags.timeout)
-			feed.Close()
+				} else {
+					u, err = upgrade.New(r).Worker(cmd.Context())
+				}
+				return err
+			})
 			return flags.upgraded(o, feed, here.Name, u, err)
 		},
 	}

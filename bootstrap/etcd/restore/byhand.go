@@ -75,7 +75,7 @@ func (byHand) judgeFormer(ctx context.Context, r *Restore, m *fleet.Machine, con
 // saveDeclaration saves the cluster file on this machine. A machine that was in no cluster saves it before the first
 // step. A machine that was in the cluster keeps its old file until the journal lists the former machines.
 func (byHand) saveDeclaration(f *fleet.Fleet, journaled bool) error {
-	if !journaled && fleet.FileExists(declaration.File) {
+	if !journaled && f.Local.Has(declaration.File) {
 		return nil
 	}
 	return declaration.SaveLocal(f)

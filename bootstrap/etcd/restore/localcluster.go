@@ -16,10 +16,12 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
 )
 
 // LocalOptions configures a restore on the local machine, without a cluster file or SSH.
 type LocalOptions struct {
+	Local            fleet.Local
 	Archive          string     // path of the archive
 	Node             string     // node name; "" for the current name, or else the host name
 	Address          netip.Addr // zero for the current address, or else that of [declaration.CompleteLocalNode]
@@ -32,18 +34,13 @@ type LocalOptions struct {
 // from the machine, or from the archive if the machine is in no cluster. others are the remaining control planes of
 // that cluster. It saves nothing.
 func (h LocalOptions) Cluster() (c *config.Cluster, here string, others []config.Node, err error) {
-	return h.cluster(layout.Home)
-}
-
-// cluster is Cluster with another home directory, for tests.
-func (h LocalOptions) cluster(home string) (*config.Cluster, string, []config.Node, error) {
-	c, here, err := declaration.LoadLocal()
+	c, here, err = declaration.LoadLocal(h.Local)
 	switch {
 	case err == nil:
 		return h.fromMachine(c, here)
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, "", nil, err
-	case fleet.FileExists(home + "/inventory.json"):
+	case h.Local.Has(node.InventoryFile):
 		return nil, "", nil, exit.New(exit.Input, "slipway apply made this machine, from a cluster's file elsewhere",
 			"where that file is: slipway restore -f FILE ARCHIVE; or slipway reset here, "+
 				"which takes the machine out of its cluster, and then restore on it")
@@ -153,7 +150,7 @@ func (h LocalOptions) fromArchive() (*config.Cluster, string, []config.Node, err
 // localNode returns this machine as a node of c, with the labels and taints of the node of the same name. If there is
 // none, it takes the taints of from, the node on which the archive was made.
 func (h LocalOptions) localNode(c *config.Cluster, from string) (config.Node, error) {
-	self, err := declaration.CompleteLocalNode(
+	self, err := declaration.CompleteLocalNode(h.Local,
 		config.Node{Name: h.Node, Role: config.ControlPlane, Address: h.Address, SecondaryAddress: h.SecondaryAddress}, c.EndpointText())
 	if err == nil {
 		self, err = declaration.FitIPFamilies(self, c.Network)
@@ -169,7 +166,7 @@ func (h LocalOptions) localNode(c *config.Cluster, from string) (config.Node, er
 			self.Labels, self.DataDirectory = n.Labels, n.DataDirectory
 		}
 	}
-	if own, name, err := declaration.LoadLocal(); err == nil { // the data of an installed node stays where it is
+	if own, name, err := declaration.LoadLocal(h.Local); err == nil { // the data of an installed node stays where it is
 		if i := slices.IndexFunc(own.Nodes, func(n config.Node) bool { return n.Name == name }); i >= 0 {
 			if dir := own.DataDir(own.Nodes[i]); dir != c.DataDir(self) {
 				self.DataDirectory = cmp.Or(dir, layout.DataDirectory)
@@ -208,5 +205,10 @@ func (h LocalOptions) withOnlyNode(c *config.Cluster, self config.Node) (*config
 	if alone.LoadBalancer.Kind == config.Direct && alone.EndpointName == "" {
 		alone.Endpoint = netip.AddrPort{} // without a load balancer it is the machine's own address
 	}
-	return declaration.CompleteAs(declaration.File, &alone, h.Bundle)
+	completed, err := declaration.CompleteAs(declaration.File, &alone, h.Bundle)
+	if err != nil {
+		return nil, err
+	}
+	completed.StateDir = h.Local.Path(declaration.StateDir)
+	return completed, nil
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/config/kubeversion/versiontest"
@@ -32,7 +33,7 @@ import (
 func TestRestoreHere(t *testing.T) {
 	r := fleettest.New(t)
 	path, _ := fleettest.NewArchive(t, r, nil)
-	_, _, _, err := LocalOptions{Archive: path, Node: "cp-9", Address: netip.MustParseAddr("10.0.0.19")}.cluster(t.TempDir())
+	_, _, _, err := LocalOptions{Archive: path, Node: "cp-9", Address: netip.MustParseAddr("10.0.0.19")}.Cluster()
 	fleettest.WantErrorContains(t, err, "hold the endpoint (lb-1)")
 	r.Cluster.Nodes = r.Cluster.Nodes[:2]
 	r.Cluster.Nodes[0].Taints = nil // as a file with workers may leave it
@@ -49,7 +50,7 @@ func TestRestoreHere(t *testing.T) {
 		"a new one at the place of another": {LocalOptions{Node: "cp-9", Address: was[0].Address}, len(was) - 1, false},
 	} {
 		c.here.Archive = path
-		got, here, others, err := c.here.cluster(t.TempDir())
+		got, here, others, err := c.here.Cluster()
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
@@ -76,7 +77,7 @@ func TestRestoreHereWithoutBalancer(t *testing.T) {
 	path, _ := fleettest.NewArchive(t, r, func(c *archive.Contents) {
 		c.Spec = []byte("cluster \"prod\" {\n  kubernetes = \"" + kubeversion.Default() + "\"\n  endpoint = \"10.0.0.11:6443\"\n}\nnode \"cp-1\" {\n  role = \"control-plane\"\n  address = \"10.0.0.11\"\n}\n")
 	})
-	got, _, others, err := LocalOptions{Archive: path, Node: "cp-2", Address: netip.MustParseAddr("10.0.0.12")}.cluster(t.TempDir())
+	got, _, others, err := LocalOptions{Archive: path, Node: "cp-2", Address: netip.MustParseAddr("10.0.0.12")}.Cluster()
 	if err != nil || got.Endpoint.String() != "10.0.0.12:6443" || len(others) != 1 {
 		t.Errorf("%+v, %+v, %v", got, others, err)
 	}
@@ -84,36 +85,40 @@ func TestRestoreHereWithoutBalancer(t *testing.T) {
 		c.Spec = []byte("cluster \"prod\" {\n  kubernetes = \"1.20.0\"\n  endpoint = \"api.example.com:6443\"\n}\nnode \"cp-1\" {\n  role = \"control-plane\"\n  address = \"10.0.0.11\"\n}\n")
 	})
 	named := LocalOptions{Archive: path, Node: "cp-2", Address: netip.MustParseAddr("10.0.0.12")}
-	_, _, _, err = named.cluster(t.TempDir())
+	_, _, _, err = named.Cluster()
 	fleettest.WantErrorContains(t, err, `Unsupported Kubernetes version, expected a patch release of `+kubeversion.Known().String())
 	if told := new(exit.Error); !errors.As(err, &told) || !strings.Contains(told.Error(), " cannot be used: ") || !strings.Contains(told.Remedy(), "--kubernetes") {
 		t.Error(err)
 	}
 	named.Kubernetes = kubeversion.Default()
-	if got, _, _, err = named.cluster(t.TempDir()); err != nil || got.EndpointText() != "api.example.com:6443" || got.Kubernetes != kubeversion.Default() {
+	if got, _, _, err = named.Cluster(); err != nil || got.EndpointText() != "api.example.com:6443" || got.Kubernetes != kubeversion.Default() {
 		t.Errorf("%+v, %v", got, err)
 	}
 }
 
 func TestRestoreHereRefused(t *testing.T) {
 	r := fleettest.New(t)
-	home := t.TempDir()
+	local := fleet.Local{Root: t.TempDir()}
+	home := local.Path(layout.Home)
+	if err := os.MkdirAll(home, 0o700); err != nil {
+		t.Fatal(err)
+	}
 	if err := os.WriteFile(filepath.Join(home, "inventory.json"), []byte("{}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	_, _, _, err := LocalOptions{}.cluster(home)
+	_, _, _, err := LocalOptions{Local: local}.Cluster()
 	fleettest.WantErrorContains(t, err, "slipway apply made this machine")
-	_, _, _, err = LocalOptions{Archive: filepath.Join(home, "inventory.json")}.cluster(t.TempDir())
+	_, _, _, err = LocalOptions{Archive: filepath.Join(home, "inventory.json")}.Cluster()
 	fleettest.WantErrorContains(t, err, "no archive")
 
-	_, _, _, err = LocalOptions{Archive: filepath.Join(home, "none")}.cluster(t.TempDir())
+	_, _, _, err = LocalOptions{Archive: filepath.Join(home, "none")}.Cluster()
 	fleettest.WantErrorContains(t, err, "none: no such file or directory")
 	page := make([]byte, 4096)
 	copy(page[16:], []byte{0xED, 0xDA, 0x0C, 0xED}) // as bbolt marks it
 	if err := os.WriteFile(filepath.Join(home, "s.db"), page, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	_, _, _, err = LocalOptions{Archive: filepath.Join(home, "s.db")}.cluster(t.TempDir())
+	_, _, _, err = LocalOptions{Archive: filepath.Join(home, "s.db")}.Cluster()
 	fleettest.WantErrorContains(t, err, "is a bare snapshot of etcd")
 
 	read, err := declaration.Complete(r.Cluster)
@@ -153,7 +158,7 @@ func TestRestoreHereAgain(t *testing.T) {
 	r.Cluster.Nodes, r.Cluster.LoadBalancer.Interface = r.Cluster.Nodes[:2], "eth-of-another"
 	path, _ := fleettest.NewArchive(t, r, nil)
 	h := LocalOptions{Archive: path, Node: "cp-9", Address: netip.MustParseAddr("10.0.0.19")}
-	kept, here, _, err := h.cluster(t.TempDir())
+	kept, here, _, err := h.Cluster()
 	if err != nil || kept.LoadBalancer.Interface != "" {
 		t.Fatalf("%+v, %v", kept, err)
 	}
@@ -217,7 +222,7 @@ func TestRestoreHereExchanged(t *testing.T) {
 	})
 	for archive, want := range map[string]string{path: "", other: "changed while it was read"} {
 		h := LocalOptions{Archive: path, Node: "cp-9", Address: netip.MustParseAddr("10.0.0.19")}
-		c, here, _, err := h.cluster(t.TempDir())
+		c, here, _, err := h.Cluster()
 		if err != nil {
 			t.Fatal(err)
 		}

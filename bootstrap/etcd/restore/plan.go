@@ -147,7 +147,7 @@ func (r *Restore) Plan(ctx context.Context) (*Plan, error) {
 // cluster file can set.
 func maxSnapshotSize(f *fleet.Fleet) int64 {
 	largest := etcd.MaxSnapshotSize(f.Cluster.EtcdQuota())
-	if f.LocalNode != "" && !fleet.FileExists(declaration.File) {
+	if f.LocalNode != "" && !f.Local.Has(declaration.File) {
 		largest = min(largest, etcd.MaxSnapshotSize(config.MaxEtcdQuota))
 	}
 	return largest

@@ -15,6 +15,7 @@ import (
 
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -28,13 +29,13 @@ const certificateKeySize = 32
 
 // uploadCertificates encrypts the certificates and keys that a new control plane needs, and stores them in a Secret. It
 // returns the certificate key, which it saves nowhere.
-func uploadCertificates(ctx context.Context, client *kube.Client, in *components.Input) (key string, err error) {
+func uploadCertificates(ctx context.Context, l fleet.Local, client *kube.Client, in *components.Input) (key string, err error) {
 	files, err := in.ControlPlaneSecrets()
 	if err != nil {
 		return "", err
 	}
 	if len(in.Cluster.Files) > 0 {
-		if files[pki.FlagFilesPath], err = os.ReadFile(pki.FlagFilesPath); err != nil {
+		if files[pki.FlagFilesPath], err = os.ReadFile(l.Path(pki.FlagFilesPath)); err != nil {
 			return "", fmt.Errorf("read the files of the control plane's flags: %w", err)
 		}
 	}

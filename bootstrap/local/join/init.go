@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -15,8 +14,8 @@ import (
 	"github.com/slipway/slipway/distro/addons/rmtree"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -46,11 +45,8 @@ type InitOptions struct {
 // PrepareInit saves in [declaration.File] a cluster with this machine as its only node, and returns that cluster. It
 // installs nothing. Repeating the call with the same options is safe. Other options replace the saved cluster and its
 // keys if nothing is installed yet, and are refused otherwise.
-func PrepareInit(o InitOptions) (*config.Cluster, error) { return o.save(layout.Home) }
-
-// save implements [PrepareInit] for the given home directory.
-func (o InitOptions) save(home string) (*config.Cluster, error) {
-	c, err := o.load()
+func PrepareInit(l fleet.Local, o InitOptions) (*config.Cluster, error) {
+	c, err := o.load(l)
 	if err != nil {
 		return nil, err
 	}
@@ -58,14 +54,12 @@ func (o InitOptions) save(home string) (*config.Cluster, error) {
 	if c, err = declaration.CompleteAs(fleet.FlagsFileName, c, o.Bundle); err != nil {
 		return nil, err
 	}
-	dir := filepath.Join(home, filepath.Base(declaration.Dir))
-	file := filepath.Join(dir, filepath.Base(declaration.File))
+	dir, file := l.Path(declaration.Dir), l.Path(declaration.File)
 	before, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	installed := fleet.FileExists(filepath.Join(home, "inventory.json"))
-	hasState := fleet.FileExists(filepath.Join(dir, filepath.Base(declaration.StateDir)))
+	installed, hasState := l.Has(node.InventoryFile), l.Has(declaration.StateDir)
 	text := config.Write(c) // with all defaults, so that init -f with this file gives the same cluster
 	switch same := bytes.Equal(before, text); {
 	case installed && hasState && !same && guardNotGrown(before, c) != nil:
@@ -91,19 +85,16 @@ func (o InitOptions) save(home string) (*config.Cluster, error) {
 
 // UndoInit undoes [PrepareInit] after a refused init: it deletes the saved cluster file and keys. It does nothing if
 // something is installed on the machine already, or if another init is running.
-func UndoInit() error { return undoInit(layout.Home) }
-
-func undoInit(home string) error {
-	dir := filepath.Join(home, filepath.Base(declaration.Dir))
-	state, err := statedir.Open(filepath.Join(dir, filepath.Base(declaration.StateDir)))
+func UndoInit(l fleet.Local) error {
+	state, err := statedir.Open(l.Path(declaration.StateDir))
 	if err != nil {
 		return nil //nolint:nilerr // another init is at work, which needs it
 	}
 	defer state.Close()
-	if fleet.FileExists(filepath.Join(home, "inventory.json")) {
+	if l.Has(node.InventoryFile) {
 		return nil
 	}
-	return rmtree.RemoveAll(dir)
+	return rmtree.RemoveAll(l.Path(declaration.Dir))
 }
 
 // guardNotGrown returns an error if the saved cluster file describes c plus control planes that joined later, and nil

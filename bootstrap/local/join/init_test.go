@@ -13,6 +13,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -53,9 +54,10 @@ func TestBeginningFiles(t *testing.T) {
 		"file": func(b *InitOptions) { *b = InitOptions{File: file} },
 	} {
 		t.Run(name, func(t *testing.T) {
-			b, home := beginning(t), t.TempDir()
+			b := beginning(t)
+			local, home := emptyMachine(t)
 			change(&b)
-			c, err := b.save(home)
+			c, err := PrepareInit(local, b)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -88,7 +90,7 @@ func TestBeginningFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, same := range []InitOptions{b, {File: c.File, Bundle: b.Bundle}} {
-				if _, err := same.save(home); err != nil {
+				if _, err := PrepareInit(local, same); err != nil {
 					t.Errorf("begun again with file %q: %v", same.File, err)
 				}
 			}
@@ -124,9 +126,10 @@ func TestBeginningRefused(t *testing.T) {
 		"nope.bundle: no such file": func(b *InitOptions) { b.Bundle = "nope.bundle" },
 		"Ranges overlap":            func(b *InitOptions) { b.Pods = netip.MustParsePrefix("10.96.0.0/15") },
 	} {
-		b, home := beginning(t), t.TempDir()
+		b := beginning(t)
+		local, home := emptyMachine(t)
 		change(&b)
-		if _, err := b.save(home); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := PrepareInit(local, b); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("want %q, got: %v", want, err)
 		}
 		if left, err := os.ReadDir(home); err != nil || len(left) > 0 {
@@ -137,15 +140,15 @@ func TestBeginningRefused(t *testing.T) {
 
 // TestWithdraw: an init that is refused leaves nothing behind, and one that has changed the machine leaves all.
 func TestWithdraw(t *testing.T) {
-	home := t.TempDir()
-	if _, err := beginning(t).save(home); err != nil {
+	local, home := emptyMachine(t)
+	if _, err := PrepareInit(local, beginning(t)); err != nil {
 		t.Fatal(err)
 	}
 	inventory := filepath.Join(home, "inventory.json")
 	if err := os.WriteFile(inventory, []byte("{}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := undoInit(home); err != nil || !fleet.FileExists(filepath.Join(home, "cluster", "cluster.hcl")) {
+	if err := UndoInit(local); err != nil || !fleet.FileExists(filepath.Join(home, "cluster", "cluster.hcl")) {
 		t.Errorf("the machine was changed, and its cluster is forgotten: %v", err)
 	}
 	if err := os.Remove(inventory); err != nil {
@@ -155,10 +158,10 @@ func TestWithdraw(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := undoInit(home); err != nil || !fleet.FileExists(filepath.Join(home, "cluster", "cluster.hcl")) {
+	if err := UndoInit(local); err != nil || !fleet.FileExists(filepath.Join(home, "cluster", "cluster.hcl")) {
 		t.Errorf("another init has lost its cluster: %v", err)
 	}
-	if err := errors.Join(other.Close(), undoInit(home)); err != nil {
+	if err := errors.Join(other.Close(), UndoInit(local)); err != nil {
 		t.Fatal(err)
 	}
 	if left, err := os.ReadDir(home); err != nil || len(left) > 0 {
@@ -168,12 +171,12 @@ func TestWithdraw(t *testing.T) {
 
 // TestBegunAlready: once a step was taken, other settings are refused; before that they take the place of the first.
 func TestBegunAlready(t *testing.T) {
-	home := t.TempDir()
+	local, home := emptyMachine(t)
 	file, state := filepath.Join(home, "cluster", "cluster.hcl"), filepath.Join(home, "cluster", "state")
 	first, second := beginning(t), beginning(t)
 	second.Endpoint = "10.0.0.100"
 	begin := func(b InitOptions) (string, error) {
-		_, err := b.save(home)
+		_, err := PrepareInit(local, b)
 		text, readErr := os.ReadFile(file)
 		if readErr != nil {
 			t.Fatal(readErr)
@@ -222,4 +225,15 @@ func TestWithoutABundleTheNewestVersionIsAdvised(t *testing.T) {
 	if _, err := bundleVersion(""); err == nil || !strings.Contains(err.Error(), "--kubernetes "+kubeversion.Default()) {
 		t.Error(err)
 	}
+}
+
+// emptyMachine returns a machine in a temporary folder, and the path of Slipway's home there.
+func emptyMachine(t *testing.T) (local fleet.Local, home string) {
+	t.Helper()
+	local = fleet.Local{Root: t.TempDir()}
+	home = local.Path(layout.Home)
+	if err := os.MkdirAll(home, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	return local, home
 }

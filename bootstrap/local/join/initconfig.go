@@ -18,7 +18,7 @@ import (
 )
 
 // load returns the cluster from the file, or else from the flags. It refuses a file that needs slipway apply.
-func (o InitOptions) load() (*config.Cluster, error) {
+func (o InitOptions) load(l fleet.Local) (*config.Cluster, error) {
 	if o.File != "" {
 		c, err := config.Read(o.File, config.LoadOptions{NoSSH: true})
 		if err != nil {
@@ -49,11 +49,11 @@ func (o InitOptions) load() (*config.Cluster, error) {
 		}
 		return c, c.Refuse(refused...)
 	}
-	return o.fromFlags()
+	return o.fromFlags(l)
 }
 
 // fromFlags builds the cluster from the flags.
-func (o InitOptions) fromFlags() (c *config.Cluster, err error) {
+func (o InitOptions) fromFlags(l fleet.Local) (c *config.Cluster, err error) {
 	c = &config.Cluster{
 		Name: cmp.Or(o.Name, "kubernetes"), Kubernetes: o.Kubernetes,
 		Network: config.Network{
@@ -75,7 +75,7 @@ func (o InitOptions) fromFlags() (c *config.Cluster, err error) {
 	if !o.Single {
 		n.Taints = []config.Taint{declaration.ControlPlaneTaint}
 	}
-	if n, err = declaration.CompleteLocalNode(n, o.Endpoint); err != nil {
+	if n, err = declaration.CompleteLocalNode(l, n, o.Endpoint); err != nil {
 		return nil, err
 	}
 	if n, err = declaration.FitIPFamilies(n, c.Network); err != nil {

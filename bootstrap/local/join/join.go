@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
@@ -39,20 +38,14 @@ type Options struct {
 }
 
 // Join makes this machine a worker or a control plane of a cluster that is open for joining. The token authenticates
-// the machine and the CA hash authenticates the cluster; Join saves neither. timeout limits each wait, and 0 means
-// [fleet.DefaultTimeout].
+// the machine and the CA hash authenticates the cluster; Join saves neither. f must be of no cluster yet.
 //
 // If Join is interrupted, running it again finishes the work, also with another token. Errors that the user can fix
 // have the exit code [exit.Input] or [exit.Machine], and occur before anything has changed.
-func Join(ctx context.Context, o Options, sink event.Sink, timeout time.Duration) error {
-	probe, err := fleet.New(new(config.Cluster), sink, fleet.Options{Timeout: timeout}) // until the cluster is known
-	if err != nil {
-		return err
-	}
-	defer probe.Close()
+func Join(ctx context.Context, f *fleet.Fleet, o Options) error {
 	var found *kube.Discovery
-	err = probe.RunStage("discover", func(sink event.Sink) (err error) {
-		found, err = discover(ctx, o, probe.WaitTimeout(), sink)
+	err := f.RunStage("discover", func(sink event.Sink) (err error) {
+		found, err = discover(ctx, f, o, sink)
 		return err
 	})
 	if err != nil {
@@ -61,20 +54,18 @@ func Join(ctx context.Context, o Options, sink event.Sink, timeout time.Duration
 	if err := guardClock(found.Skew); err != nil {
 		return err
 	}
-	client, err := kubernetes.NewForConfig(&rest.Config{
-		Host: "https://" + o.Endpoint, BearerToken: o.Token, Timeout: 30 * time.Second,
-		TLSClientConfig: rest.TLSClientConfig{CAData: found.CA},
-	})
+	withToken, err := f.ConnectAPI(kube.Access{Server: "https://" + o.Endpoint, CA: found.CA, Token: o.Token})
 	if err != nil {
 		return err
 	}
+	client := withToken.Typed
 	certs, err := publicCerts(ctx, client, found.CA)
 	if err != nil {
 		return err
 	}
-	n, err := o.localNode()
+	n, err := o.localNode(f.Local)
 	if err == nil && o.ControlPlane {
-		err = probe.RunStage("certificates", func(event.Sink) (err error) {
+		err = f.RunStage("certificates", func(event.Sink) (err error) {
 			certs, err = downloadCertificates(ctx, client, certs, o.CertificateKey, time.Now().Add(found.Skew))
 			if err != nil {
 				return err
@@ -105,12 +96,8 @@ func Join(ctx context.Context, o Options, sink event.Sink, timeout time.Duration
 	if err != nil {
 		return err
 	}
-	c.TrustedBundles = o.TrustedBundles
-	f, m, err := fleet.NewLocal(c, certs, n, sink, probe.Options)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
+	f.Cluster, f.Certs, f.TrustedBundles = c, certs, o.TrustedBundles
+	m := f.DeclareLocal(n)
 	if o.ControlPlane {
 		m.Skew = -found.Skew
 		err = joinControlPlane(ctx, f, m, client, o, o.reuseGuard(before, n))
@@ -118,7 +105,7 @@ func Join(ctx context.Context, o Options, sink event.Sink, timeout time.Duration
 		err = joinWorker(ctx, f, m, client, found)
 	}
 	if err == nil && !f.Cluster.Network.HasFlannel() {
-		fleet.Warn(sink, `network.plugin is "none": the node is Ready only once your pod network runs on it`)
+		fleet.Warn(f.Sink, `network.plugin is "none": the node is Ready only once your pod network runs on it`)
 	}
 	return err
 }

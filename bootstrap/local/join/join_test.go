@@ -33,7 +33,7 @@ import (
 func declared(t *testing.T) *fake.Clientset {
 	t.Helper()
 	b := beginning(t)
-	c, err := b.load()
+	c, err := b.load(fleet.Local{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -185,7 +185,7 @@ func TestTheDeclarationReadsNoFiles(t *testing.T) {
 
 // declaration returns the cluster as the worker that o describes sees it.
 func (o Options) declaration(ctx context.Context, client kubernetes.Interface) (*config.Cluster, error) {
-	n, err := o.localNode()
+	n, err := o.localNode(fleet.Local{})
 	if err != nil {
 		return nil, err
 	}

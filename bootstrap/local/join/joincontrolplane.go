@@ -25,7 +25,7 @@ func joinControlPlane(
 	ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface, o Options, reuse keys.ReuseGuard,
 ) error {
 	n := m.Node
-	if err := guardNotWorker(n); err != nil {
+	if err := guardNotWorker(f.Local, n); err != nil {
 		return err
 	}
 	if err := EnsureNodeCerts(f, n); err != nil {
@@ -101,8 +101,8 @@ func withControlPlane(c *config.Cluster, n config.Node) (*config.Cluster, error)
 }
 
 // guardNotWorker refuses a machine that is a worker of a cluster.
-func guardNotWorker(n config.Node) error {
-	own, here, err := declaration.LoadLocal()
+func guardNotWorker(l fleet.Local, n config.Node) error {
+	own, here, err := declaration.LoadLocal(l)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -128,10 +128,10 @@ func EnsureNodeCerts(f *fleet.Fleet, n config.Node) error {
 // saveState saves the certificates and the declaration on this machine for later commands. It reuses the certificates
 // of an earlier attempt, because new ones would restart running components.
 func saveState(f *fleet.Fleet, n config.Node) error {
-	if err := durable.MkdirAll(declaration.Dir, 0o700); err != nil {
+	if err := durable.MkdirAll(f.Local.Path(declaration.Dir), 0o700); err != nil {
 		return err
 	}
-	if ok, err := f.AdoptStateDir(declaration.StateDir); err != nil {
+	if ok, err := f.AdoptStateDir(f.Local.Path(declaration.StateDir)); err != nil {
 		return err
 	} else if !ok {
 		return fleet.UnfitError(n.Name, declaration.StateDir+" holds another cluster", "slipway reset first")

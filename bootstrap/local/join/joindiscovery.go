@@ -8,6 +8,7 @@ import (
 
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
@@ -22,11 +23,11 @@ const discoverTimeout = 20 * time.Second
 
 // discover asks the endpoint for the cluster's certificate authority. It tries again while the endpoint is
 // unreachable, but not after a refusal.
-func discover(ctx context.Context, o Options, timeout time.Duration, sink event.Sink) (found *kube.Discovery, err error) {
-	within, cancel := context.WithTimeout(ctx, min(discoverTimeout, timeout))
+func discover(ctx context.Context, f *fleet.Fleet, o Options, sink event.Sink) (found *kube.Discovery, err error) {
+	within, cancel := context.WithTimeout(ctx, min(discoverTimeout, f.WaitTimeout()))
 	defer cancel()
 	waited := wait.Wait(within, sink, wait.Condition{Name: "the endpoint answers", Test: func(context.Context) error {
-		found, err = kube.Discover(ctx, o.Endpoint, o.Token, o.CAHashes)
+		found, err = kube.Discover(ctx, f.ConnectAPI, o.Endpoint, o.Token, o.CAHashes)
 		if errors.Is(err, kube.ErrNoAnswer) {
 			return err
 		}

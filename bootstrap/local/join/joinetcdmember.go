@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
 )
 
 // quorumClient connects to an etcd member that has quorum, preferably on another control plane, and lists all members.
@@ -42,7 +43,7 @@ const admissionTimeout = 30 * time.Second
 // snapshotPeers saves a snapshot of etcd on this machine before its own member is added. If no other member votes,
 // there is nothing to save, and guardMember reports the fault.
 func snapshotPeers(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
-	if fleet.FileExists(layout.EtcdWAL) { // this machine is a member already
+	if m.Facts.EtcdData == node.EtcdDataPresent { // this machine is a member already
 		return nil
 	}
 	q := &admin.Members{}

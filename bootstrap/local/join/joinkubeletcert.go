@@ -48,7 +48,7 @@ func renewClientCertificate(ctx context.Context, f *fleet.Fleet, m *fleet.Machin
 func requestClientCertificate(
 	ctx context.Context, f *fleet.Fleet, client kubernetes.Interface, node string, minValid time.Duration, lifetime *time.Duration,
 ) error {
-	dir := filepath.Dir(components.KubeletClientCurrent)
+	dir := filepath.Dir(f.Local.Path(components.KubeletClientCurrent))
 	if err := durable.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func requestClientCertificate(
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	text, err := csr.WaitForCertificate(ctx, client, name, uid)
-	if ctx.Err() != nil {
+	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("the cluster did not decide about the kubelet's certificate, request %s: %w; on a control plane, kubectl -n kube-system logs -l k8s-app=kubelet-approver tells why", name, err)
 	}
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 )
 
 // localNode returns the node that this machine becomes. It refuses labels that a kubelet may not set.
-func (o Options) localNode() (n config.Node, err error) {
+func (o Options) localNode(l fleet.Local) (n config.Node, err error) {
 	n = config.Node{Name: o.Node, Role: config.Worker, Address: o.Address, SecondaryAddress: o.SecondaryAddress, Labels: o.Labels, Taints: o.Taints}
 	if n.DataDirectory, err = cleanDataDirectory(o.DataDirectory); err != nil {
 		return n, err
@@ -28,7 +28,7 @@ func (o Options) localNode() (n config.Node, err error) {
 			n.Taints = []config.Taint{declaration.ControlPlaneTaint}
 		}
 	}
-	if n, err = declaration.CompleteLocalNode(n, o.Endpoint); err != nil {
+	if n, err = declaration.CompleteLocalNode(l, n, o.Endpoint); err != nil {
 		return n, err
 	}
 	for key := range n.Labels {

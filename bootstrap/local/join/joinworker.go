@@ -3,8 +3,6 @@ package join
 import (
 	"context"
 	"errors"
-	"io/fs"
-	"os"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
@@ -13,7 +11,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/step/connectivity"
 	"github.com/slipway/slipway/bootstrap/step/install"
-	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -70,7 +67,7 @@ func joinWorker(
 		ready, cancel := f.WithTimeout(ctx)
 		defer cancel()
 		err := wait.Wait(ready, sink, install.JoinedCondition(f, m.Node.Name, func(ctx context.Context) error {
-			return nodeReady(ctx, found, m.Node.Name)
+			return nodeReady(ctx, f, found.Server, m.Node.Name)
 		}))
 		if err != nil {
 			return err
@@ -88,15 +85,8 @@ func joinWorker(
 }
 
 // nodeReady returns nil if the named Node is Ready. It uses the kubelet's certificate, which may read its own Node.
-func nodeReady(ctx context.Context, found *kube.Discovery, name string) error {
-	pair, err := os.ReadFile(components.KubeletClientCurrent)
-	if errors.Is(err, fs.ErrNotExist) {
-		return errors.New("its kubelet has no certificate")
-	}
-	if err != nil {
-		return err
-	}
-	client, err := kube.Connect(kube.Access{Server: found.Server, CA: found.CA, Cert: pair, Key: pair})
+func nodeReady(ctx context.Context, f *fleet.Fleet, server, name string) error {
+	client, err := f.KubeletClientAt(server)
 	if err != nil {
 		return err
 	}

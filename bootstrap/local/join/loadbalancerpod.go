@@ -83,8 +83,8 @@ func BalancerState(declared []byte, name string, seen BalancerFacts) (s node.Sta
 // SaveDeclaration replaces this machine's local cluster file by the given declaration. It keeps the entry of the named node,
 // this machine, if the declaration lacks it, as for a worker that joined. It does nothing on a machine that slipway
 // apply made.
-func SaveDeclaration(declared []byte, name string) error {
-	before, err := declaration.LoadLocalCluster()
+func SaveDeclaration(l fleet.Local, declared []byte, name string) error {
+	before, err := declaration.LoadLocalCluster(l)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // slipway apply made it
 	}
@@ -99,6 +99,6 @@ func SaveDeclaration(declared []byte, name string) error {
 	if at := slices.IndexFunc(before.Nodes, called); at >= 0 && !slices.ContainsFunc(c.Nodes, called) {
 		c.Nodes = append(c.Nodes, before.Nodes[at])
 	}
-	_, err = declaration.Save(declaration.File, c, "")
+	_, err = declaration.Save(l.Path(declaration.File), c, "")
 	return err
 }

@@ -34,23 +34,19 @@ type ResetOptions struct {
 
 // Reset removes this machine from its cluster: it deletes the machine's etcd member and Node, and uninstalls
 // everything that Slipway installed. If the cluster does not answer, Reset changes nothing unless [ResetOptions.Force]
-// is set. It never takes the quorum from etcd. Running it again finishes an interrupted reset.
-func Reset(ctx context.Context, sink event.Sink, o ResetOptions) error {
-	probe, err := fleet.New(new(config.Cluster), sink, fleet.Options{}) // until the cluster is known
-	if err != nil {
-		return err
-	}
-	defer probe.Close()
-	local := probe.DeclareLocal(config.Node{})
+// is set. It never takes the quorum from etcd. Running it again finishes an interrupted reset. f must be
+// of no cluster yet.
+func Reset(ctx context.Context, f *fleet.Fleet, o ResetOptions) (err error) {
+	local := f.DeclareLocal(config.Node{})
 	if local.Facts, err = local.Agent.GatherFacts(ctx, node.FactsRequest{}); err != nil {
 		return err
 	}
 	op := local.Facts.Operation
 	// An operation that was started on this machine belongs to this operator.
-	if op != nil && !strings.Contains(op.Operator, ":"+declaration.StateDir+" ") && !o.BreakLock {
+	if op != nil && !strings.Contains(op.Operator, ":"+f.Local.Path(declaration.StateDir)+" ") && !o.BreakLock {
 		return lock.UnfinishedError(*op)
 	}
-	c, err := identifyCluster(ctx, local)
+	c, err := identifyCluster(ctx, f.Local, local)
 	if err != nil {
 		return err
 	}
@@ -58,16 +54,13 @@ func Reset(ctx context.Context, sink event.Sink, o ResetOptions) error {
 	if i := slices.IndexFunc(c.Nodes, func(other config.Node) bool { return other.Name == n.Name }); i >= 0 {
 		n = c.Nodes[i]
 	}
-	certs, role, err := identifyRole(ctx, local)
+	certs, role, err := identifyRole(ctx, f.Local, local)
 	if err != nil {
 		return err
 	}
 	n.Role = cmp.Or(role, n.Role)
-	f, m, err := fleet.NewLocal(c, certs, n, sink, fleet.Options{LocalNode: n.Name})
-	if err != nil {
-		return err
-	}
-	defer f.Close()
+	f.Cluster, f.Certs, f.LocalNode = c, certs, n.Name
+	m := f.DeclareLocal(n)
 	m.Facts, m.FormerClusterID = local.Facts, local.Facts.Cluster // root on the machine may reset it for any owner
 	if op != nil {
 		m.Agent.Operation = func() node.Operation { return *op }
@@ -95,7 +88,7 @@ func Reset(ctx context.Context, sink event.Sink, o ResetOptions) error {
 	err = f.RunParallelStage("reset", f.Machines, func(m *fleet.Machine, sink event.Sink) error {
 		mayBeLast := len(peers) == 0 && m.Node.Role == config.ControlPlane && m.Facts.EtcdData != node.NoEtcdData
 		if mayBeLast && f.Certs != nil && !o.Purge {
-			if err := keepKeys(f.Certs, layout.Removed, sink); err != nil {
+			if err := keepKeys(f.Certs, f.Local.Path(layout.Removed), sink); err != nil {
 				return fmt.Errorf("keep the cluster's keys: %w", err)
 			}
 		}

@@ -26,8 +26,8 @@ var sharedAddressLine = regexp.MustCompile(`(?m)^\s+(\S+)/\d+ dev \S+$`)
 // identifyCluster returns the cluster of the local machine m. Without a local cluster file, the result holds only the
 // virtual IP address from the keepalived configuration, if any: a killed keepalived leaves that address on the
 // interface, and reset must remove it.
-func identifyCluster(ctx context.Context, m *fleet.Machine) (*config.Cluster, error) {
-	c, err := declaration.LoadLocalCluster()
+func identifyCluster(ctx context.Context, l fleet.Local, m *fleet.Machine) (*config.Cluster, error) {
+	c, err := declaration.LoadLocalCluster(l)
 	if errors.Is(err, fs.ErrNotExist) {
 		c, err = new(config.Cluster), nil
 	}
@@ -49,9 +49,9 @@ func identifyCluster(ctx context.Context, m *fleet.Machine) (*config.Cluster, er
 
 // identifyRole returns the cluster's keys as far as the local machine m has them, and the role that follows from
 // them. It returns nil and "" if the machine has no CA certificate.
-func identifyRole(ctx context.Context, m *fleet.Machine) (certs *pki.Set, role config.Role, err error) {
+func identifyRole(ctx context.Context, l fleet.Local, m *fleet.Machine) (certs *pki.Set, role config.Role, err error) {
 	// After an interrupted join, the state directory has the certificates, but nothing is installed yet.
-	if dir, err := statedir.OpenReadOnly(declaration.StateDir); err == nil {
+	if dir, err := statedir.OpenReadOnly(l.Path(declaration.StateDir)); err == nil {
 		if certs, err := dir.Load(); err == nil && m.Facts.Cluster == certs.ClusterID() {
 			return certs, config.ControlPlane, nil
 		}

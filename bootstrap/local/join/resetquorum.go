@@ -49,7 +49,7 @@ func guardQuorum(ctx context.Context, f *fleet.Fleet, self config.Node, members 
 		return ctx.Err()
 	}
 	remove := "slipway etcd remove " + down[0]
-	if !fleet.FileExists(declaration.File) {
+	if !f.Local.Has(declaration.File) {
 		remove += " -f FILE, where the cluster file is"
 	}
 	return exit.New(exit.Quorum,

@@ -64,7 +64,7 @@ func CreateToken(ctx context.Context, f *fleet.Fleet, o TicketOptions) (Ticket, 
 		t.Expires = time.Now().Add(o.Lifetime)
 	}
 	if o.ControlPlane {
-		if t.CertificateKey, err = uploadCertificates(ctx, client, in); err != nil {
+		if t.CertificateKey, err = uploadCertificates(ctx, f.Local, client, in); err != nil {
 			return Ticket{}, err
 		}
 	}

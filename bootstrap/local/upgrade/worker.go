@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -18,28 +17,17 @@ import (
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/bootstrap/step/workload"
-	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
-	"github.com/slipway/slipway/pki"
 )
 
-// Worker implements slipway upgrade node on a worker. It drains this machine, the named node of c, upgrades it to the
-// declared version, and uncordons it, all with the kubelet's credentials. It refuses while an API server is older than
-// that version. timeout limits each wait. Running it again finishes an interrupted upgrade.
-func Worker(
-	ctx context.Context, c *config.Cluster, name string, sink event.Sink, timeout time.Duration,
-) (progress Progress, err error) {
-	f, err := fleet.New(c, sink, fleet.Options{LocalNode: name, Timeout: timeout})
-	if err != nil {
-		return progress, err
-	}
-	defer f.Close()
-	u := New(f)
-	m := f.DeclareLocal(c.Nodes[slices.IndexFunc(c.Nodes, func(n config.Node) bool { return n.Name == name })])
+// Worker implements slipway upgrade node on the worker f.LocalNode. It drains this machine, upgrades it to the declared
+// version, and uncordons it, all with the kubelet's credentials. It refuses while an API server is older than that
+// version. Running it again finishes an interrupted upgrade.
+func (u *Upgrade) Worker(ctx context.Context) (progress Progress, err error) {
+	f, name := u.fleet, u.fleet.LocalNode
+	m := f.DeclareLocal(f.Cluster.Nodes[slices.IndexFunc(f.Cluster.Nodes, func(n config.Node) bool { return n.Name == name })])
 	if err := f.UseKubeletCredentials(ctx, m); err != nil {
 		return progress, err
 	}
@@ -93,15 +81,9 @@ func (u *Upgrade) declareWorker(m *fleet.Machine, version string) (err error) {
 // guardControlPlanes refuses to upgrade a worker while an API server is older than its new kubelet would be, or does
 // not answer. https://kubernetes.io/releases/version-skew-policy/#kubelet
 func (u *Upgrade) guardControlPlanes(ctx context.Context) error {
-	pair, err := os.ReadFile(components.KubeletClientCurrent)
-	if err != nil {
-		return err
-	}
 	behind := map[string]error{}
 	for _, n := range u.fleet.Cluster.ControlPlanes() {
-		client, err := kube.Connect(kube.Access{
-			Server: fleet.APIURL(n.Address), CA: u.fleet.Certs.TrustBundle(pki.KubernetesCA), Cert: pair, Key: pair,
-		})
+		client, err := u.fleet.KubeletClientAt(fleet.APIURL(n.Address))
 		if err != nil {
 			return err
 		}

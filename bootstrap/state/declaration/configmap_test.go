@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/components"
@@ -119,14 +120,18 @@ func TestOwnNode(t *testing.T) {
 	if _, err := os.Stat(File); err == nil {
 		t.Skip("a cluster was made on this machine")
 	}
-	home := t.TempDir()
-	if _, _, err := loadLocalNode(home); err == nil || !strings.Contains(err.Error(), "in no cluster that was made by hand") {
+	local := fleet.Local{Root: t.TempDir()}
+	home := local.Path(layout.Home)
+	if err := os.MkdirAll(home, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := LoadLocalNode(local); err == nil || !strings.Contains(err.Error(), "in no cluster that was made by hand") {
 		t.Errorf("%v", err)
 	}
 	if err := os.WriteFile(filepath.Join(home, "inventory.json"), []byte("{}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := loadLocalNode(home); err == nil || !strings.Contains(err.Error(), "slipway apply made this machine") {
+	if _, _, err := LoadLocalNode(local); err == nil || !strings.Contains(err.Error(), "slipway apply made this machine") {
 		t.Errorf("%v", err)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
 )
 
 // Paths of the local cluster file and state directory on a machine that slipway init or join made.
@@ -40,22 +41,22 @@ func Save(path string, c *config.Cluster, bundle string) (*config.Cluster, error
 
 // SaveLocal writes f.Cluster to [File] and remembers f.TrustedBundles, for later commands on this machine.
 func SaveLocal(f *fleet.Fleet) error {
-	if err := durable.MkdirAll(Dir, 0o700); err != nil {
+	if err := durable.MkdirAll(f.Local.Path(Dir), 0o700); err != nil {
 		return err
 	}
 	c := *f.Cluster
 	c.TrustedBundles = f.TrustedBundles
-	_, err := Save(File, &c, c.Bundle)
+	_, err := Save(f.Local.Path(File), &c, c.Bundle)
 	return err
 }
 
 // LoadLocal reads the local cluster file, [File], and returns the cluster and the name of the node that has one of this
 // machine's addresses. The error is [fs.ErrNotExist] if neither slipway init nor join made this machine.
-func LoadLocal() (c *config.Cluster, local string, err error) {
-	if c, err = LoadLocalCluster(); err != nil {
+func LoadLocal(l fleet.Local) (c *config.Cluster, local string, err error) {
+	if c, err = LoadLocalCluster(l); err != nil {
 		return nil, "", err
 	}
-	addresses := localPrefixes()
+	addresses := l.Prefixes()
 	for _, n := range c.Nodes {
 		if slices.ContainsFunc(addresses, func(p netip.Prefix) bool { return p.Addr() == n.Address }) {
 			return c, n.Name, nil
@@ -66,29 +67,25 @@ func LoadLocal() (c *config.Cluster, local string, err error) {
 
 // LoadLocalCluster is like [LoadLocal], but does not look for this machine's node, so it also works after the address has
 // changed.
-func LoadLocalCluster() (*config.Cluster, error) {
-	text, err := os.ReadFile(File)
+func LoadLocalCluster(l fleet.Local) (*config.Cluster, error) {
+	text, err := os.ReadFile(l.Path(File))
 	if err != nil {
 		return nil, err
 	}
-	c, err := config.ReadStored(File, text, config.LoadOptions{Growing: true, StateDir: StateDir})
+	c, err := config.ReadStored(File, text, config.LoadOptions{Growing: true, StateDir: l.Path(StateDir)})
 	if err != nil {
 		return nil, err
 	}
-	c.TrustedBundles, err = LoadTrustedBundles()
+	c.TrustedBundles, err = LoadTrustedBundles(l)
 	return c, err
 }
 
 // LoadLocalNode is like [LoadLocal], but returns the whole node, for slipway upgrade. If there is no local cluster file, the error
 // says how to upgrade instead.
-func LoadLocalNode() (c *config.Cluster, local config.Node, err error) {
-	return loadLocalNode(layout.Home)
-}
-
-func loadLocalNode(home string) (c *config.Cluster, local config.Node, err error) {
-	c, name, err := LoadLocal()
+func LoadLocalNode(l fleet.Local) (c *config.Cluster, local config.Node, err error) {
+	c, name, err := LoadLocal(l)
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && fleet.FileExists(filepath.Join(home, "inventory.json")):
+	case errors.Is(err, fs.ErrNotExist) && l.Has(node.InventoryFile):
 		return nil, local, exit.New(exit.Input, "slipway apply made this machine, from a cluster's file elsewhere",
 			`where that file is: write kubernetes = "…" into it, and slipway apply -f FILE`)
 	case errors.Is(err, fs.ErrNotExist):

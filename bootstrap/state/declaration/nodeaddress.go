@@ -14,11 +14,11 @@ import (
 // CompleteLocalNode returns this machine's node n with a missing name or address filled in. It prefers the values in the local
 // cluster file. Otherwise it uses the host name, and the source address of the route to endpoint, or of the default
 // route if endpoint is "". That address is wrong if the default route goes through a virtual machine's NAT.
-func CompleteLocalNode(n config.Node, endpoint string) (_ config.Node, err error) {
+func CompleteLocalNode(l fleet.Local, n config.Node, endpoint string) (_ config.Node, err error) {
 	if n.Name != "" && n.Address.IsValid() {
 		return n, nil
 	}
-	if c, local, err := LoadLocal(); err == nil && (n.Name == "" || n.Name == local) {
+	if c, local, err := LoadLocal(l); err == nil && (n.Name == "" || n.Name == local) {
 		for _, own := range c.Nodes {
 			if own.Name == local && !n.Address.IsValid() {
 				n.Address, n.SecondaryAddress = own.Address, own.SecondaryAddress
@@ -32,7 +32,7 @@ func CompleteLocalNode(n config.Node, endpoint string) (_ config.Node, err error
 		}
 	}
 	if !n.Address.IsValid() {
-		n.Address, err = addressTowards(endpoint)
+		n.Address, err = addressTowards(l, endpoint)
 	}
 	return n, err
 }
@@ -69,7 +69,7 @@ func otherFamilyOnLink(own netip.Addr) ([]netip.Addr, error) {
 		}
 		var others []netip.Addr
 		hasOwn := false
-		for _, p := range prefixesOf(addresses) {
+		for _, p := range fleet.PrefixesOf(addresses) {
 			if hasOwn = hasOwn || p.Addr() == own; p.Addr().Is4() != own.Is4() && p.Addr().IsGlobalUnicast() && !p.IsSingleIP() {
 				others = append(others, p.Addr())
 			}
@@ -83,14 +83,14 @@ func otherFamilyOnLink(own netip.Addr) ([]netip.Addr, error) {
 
 // addressTowards returns the source address of the route to endpoint, or of the default route if endpoint is "". It
 // sends no packets, except to look up a name.
-func addressTowards(endpoint string) (netip.Addr, error) {
+func addressTowards(l fleet.Local, endpoint string) (netip.Addr, error) {
 	at, name, err := config.ParseEndpoint(endpoint)
 	switch {
 	case endpoint == "" || err != nil: // a wrong endpoint is refused when it is used
 		return addressOnRoute("this machine has no default route", "192.0.2.1:9", "[2001:db8::1]:9") // documentation addresses
 	case name == "":
 		// This machine may hold the endpoint's shared address itself: then the route to it would start there.
-		if a, ok := addressInSubnet(at.Addr()); ok {
+		if a, ok := addressInSubnet(l, at.Addr()); ok {
 			return a, nil
 		}
 		return addressOnRoute("this machine has no route to "+endpoint, at.String(), at.String())
@@ -115,8 +115,8 @@ func addressOnRoute(otherwise, to4, to6 string) (netip.Addr, error) {
 }
 
 // addressInSubnet returns this machine's first address in the same subnet as other, except other itself.
-func addressInSubnet(other netip.Addr) (netip.Addr, bool) {
-	for _, p := range localPrefixes() {
+func addressInSubnet(l fleet.Local, other netip.Addr) (netip.Addr, bool) {
+	for _, p := range l.Prefixes() {
 		if p.Contains(other) && p.Addr() != other {
 			return p.Addr(), true
 		}
@@ -126,29 +126,11 @@ func addressInSubnet(other netip.Addr) (netip.Addr, bool) {
 
 // OtherAddresses returns this machine's global unicast addresses in the IP family of taken, except taken and those
 // without a subnet.
-func OtherAddresses(taken netip.Addr) (others []netip.Addr) {
-	for _, p := range localPrefixes() {
+func OtherAddresses(l fleet.Local, taken netip.Addr) (others []netip.Addr) {
+	for _, p := range l.Prefixes() {
 		if a := p.Addr(); a != taken && a.Is4() == taken.Is4() && a.IsGlobalUnicast() && !p.IsSingleIP() {
 			others = append(others, a)
 		}
 	}
 	return others
-}
-
-// localPrefixes lists the addresses of this machine's interfaces, with their networks.
-func localPrefixes() []netip.Prefix {
-	addresses, err := net.InterfaceAddrs()
-	if err != nil {
-		return nil // then the search for a route reports what is wrong
-	}
-	return prefixesOf(addresses)
-}
-
-func prefixesOf(addresses []net.Addr) (own []netip.Prefix) {
-	for _, a := range addresses {
-		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			own = append(own, p)
-		}
-	}
-	return own
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -13,14 +14,14 @@ import (
 // Loopback is the one network that every machine has.
 func TestAddressBeside(t *testing.T) {
 	loopback := netip.MustParseAddr("127.0.0.1")
-	if got, ok := addressInSubnet(netip.MustParseAddr("127.0.0.77")); !ok || got != loopback {
+	if got, ok := addressInSubnet(fleet.Local{}, netip.MustParseAddr("127.0.0.77")); !ok || got != loopback {
 		t.Errorf("beside 127.0.0.77: %v, %t, want 127.0.0.1", got, ok)
 	}
-	if got, ok := addressInSubnet(loopback); ok {
+	if got, ok := addressInSubnet(fleet.Local{}, loopback); ok {
 		t.Errorf("beside the machine's own address: %v, want none", got)
 	}
-	for _, a := range OtherAddresses(netip.Addr{}) {
-		got, err := CompleteLocalNode(config.Node{Name: "n"}, a.Next().String()+":6443")
+	for _, a := range OtherAddresses(fleet.Local{}, netip.Addr{}) {
+		got, err := CompleteLocalNode(fleet.Local{}, config.Node{Name: "n"}, a.Next().String()+":6443")
 		if err != nil || got.Address != a {
 			t.Errorf("beside %s: %v, %v, want %s", a.Next(), got.Address, err, a)
 		}
@@ -29,12 +30,12 @@ func TestAddressBeside(t *testing.T) {
 
 func TestSuggested(t *testing.T) {
 	loopback := netip.MustParseAddr("127.0.0.1")
-	got, err := CompleteLocalNode(config.Node{Name: "n"}, "localhost:6443") // a name is looked up
+	got, err := CompleteLocalNode(fleet.Local{}, config.Node{Name: "n"}, "localhost:6443") // a name is looked up
 	if err != nil || got.Address != loopback {
 		t.Errorf("towards localhost: %v, %v, want 127.0.0.1", got.Address, err)
 	}
 	given := netip.MustParseAddr("10.0.0.11")
-	if got, err = CompleteLocalNode(config.Node{Address: given}, "192.0.2.1:6443"); err != nil || got.Address != given || got.Name == "" {
+	if got, err = CompleteLocalNode(fleet.Local{}, config.Node{Address: given}, "192.0.2.1:6443"); err != nil || got.Address != given || got.Name == "" {
 		t.Errorf("given: %+v, %v", got, err)
 	}
 }
@@ -45,7 +46,7 @@ func TestOtherAddresses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := OtherAddresses(netip.Addr{})
+	all := OtherAddresses(fleet.Local{}, netip.Addr{})
 	for _, a := range all {
 		if a.IsLoopback() {
 			t.Errorf("%s is loopback", a)
@@ -53,7 +54,7 @@ func TestOtherAddresses(t *testing.T) {
 		if !slices.ContainsFunc(addresses, func(i net.Addr) bool { return netip.MustParsePrefix(i.String()).Addr() == a }) {
 			t.Errorf("%s is not this machine's", a)
 		}
-		if slices.Contains(OtherAddresses(a), a) {
+		if slices.Contains(OtherAddresses(fleet.Local{}, a), a) {
 			t.Errorf("%s is taken and told all the same", a)
 		}
 	}

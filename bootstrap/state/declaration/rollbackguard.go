@@ -3,6 +3,7 @@ package declaration
 import (
 	"fmt"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
@@ -12,7 +13,7 @@ import (
 // GuardLocalRollback returns an error if slipway init or join made this machine, because slipway rollback cannot revert
 // an upgrade by hand. It returns nil on any other machine.
 func GuardLocalRollback() error {
-	_, local, err := LoadLocalNode()
+	_, local, err := LoadLocalNode(fleet.Local{})
 	if err != nil {
 		return nil //nolint:nilerr // on other machines, a cluster file says which cluster is meant
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/bundle/release"
 )
@@ -19,7 +20,7 @@ const trustFile = "trusted-bundles"
 
 // LoadTrustedBundles reads the bundle digests and key fingerprints that earlier commands on this machine were asked to
 // trust. It returns nil if there are none.
-func LoadTrustedBundles() ([]string, error) { return readTrusted(Dir) }
+func LoadTrustedBundles(l fleet.Local) ([]string, error) { return readTrusted(l.Path(Dir)) }
 
 func readTrusted(dir string) ([]string, error) {
 	path := filepath.Join(dir, trustFile)

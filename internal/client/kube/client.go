@@ -9,6 +9,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/http"
 	"strings"
 	"time"
 
@@ -31,11 +32,17 @@ const (
 
 // Access holds the URL of one API server and the client credentials for it.
 type Access struct {
-	Server string                                                               // https://10.0.0.11:6443
-	CA     []byte                                                               // PEM
-	Cert   []byte                                                               // PEM
-	Key    []byte                                                               // PEM
-	Dial   func(ctx context.Context, network, address string) (net.Conn, error) // nil: from this machine
+	Server string // https://10.0.0.11:6443
+	CA     []byte // PEM, as are Cert and Key
+	Cert   []byte
+	Key    []byte
+	Token  string // a bearer token, in place of Cert and Key
+	// Insecure accepts any certificate of the server. The caller must authenticate the answers.
+	Insecure bool
+	// Dial opens the connections. If it is nil, they are made from this machine.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Wrap may be nil. It sees each request and its answer.
+	Wrap func(http.RoundTripper) http.RoundTripper
 }
 
 // Client talks to one API server. Safe for concurrent use.
@@ -54,7 +61,9 @@ func Connect(a Access) (*Client, error) {
 	}
 	return ConnectWithConfig(&rest.Config{
 		Host:            a.Server,
-		TLSClientConfig: rest.TLSClientConfig{CAData: a.CA, CertData: a.Cert, KeyData: a.Key},
+		TLSClientConfig: rest.TLSClientConfig{CAData: a.CA, CertData: a.Cert, KeyData: a.Key, Insecure: a.Insecure},
+		BearerToken:     a.Token,
+		WrapTransport:   a.Wrap,
 		Dial:            a.Dial,
 		Timeout:         30 * time.Second,
 		QPS:             200, Burst: 400, // our own few hundred calls must not wait for each other

@@ -16,8 +16,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	"k8s.io/client-go/util/cert"
@@ -42,17 +40,20 @@ const newToken = "on a control plane, slipway join-command prints a command that
 
 // Discover reads the cluster-info ConfigMap from the API server at endpoint, and verifies it as kubeadm join does. It
 // must be signed with the bootstrap token, and its CA must match one of hashes (see [PublicKeyHash]). Errors that the
-// user can fix carry a remedy.
+// user can fix carry a remedy. connect makes the client, as [Connect] does.
 // https://kubernetes.io/docs/reference/setup-tools/kubeadm/kubeadm-join/#token-based-discovery-with-ca-pinning
-func Discover(ctx context.Context, endpoint, token string, hashes []string) (*Discovery, error) {
+func Discover(ctx context.Context, connect func(Access) (*Client, error), endpoint, token string, hashes []string) (*Discovery, error) {
 	if !bootstraputil.IsValidBootstrapToken(token) {
 		return nil, exit.New(exit.Input, "this is no token: one has six characters, a dot and sixteen, lower-case letters and digits",
 			newToken)
 	}
 	d := &Discovery{}
-	info, err := d.info(ctx, &rest.Config{
-		Host: "https://" + endpoint, Timeout: 30 * time.Second, TLSClientConfig: rest.TLSClientConfig{Insecure: true},
-	})
+	client, err := connect(Access{Server: "https://" + endpoint, Insecure: true,
+		Wrap: func(rt http.RoundTripper) http.RoundTripper { return skewRecorder{rt, &d.Skew} }})
+	if err != nil {
+		return nil, err
+	}
+	info, err := client.clusterInfo(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -74,24 +75,19 @@ func Discover(ctx context.Context, endpoint, token string, hashes []string) (*Di
 	return d, d.pin(endpoint, hashes)
 }
 
-// info reads cluster-info, and the server's clock from the answer.
-func (d *Discovery) info(ctx context.Context, config *rest.Config) (*corev1.ConfigMap, error) {
-	config.Wrap(func(rt http.RoundTripper) http.RoundTripper { return skewRecorder{rt, &d.Skew} })
-	client, err := kubernetes.NewForConfig(config)
-	if err != nil {
-		return nil, err
-	}
-	info, err := client.CoreV1().ConfigMaps(metav1.NamespacePublic).Get(ctx, bootstrapapi.ConfigMapClusterInfo,
+// clusterInfo reads the ConfigMap cluster-info, which needs no credentials.
+func (c *Client) clusterInfo(ctx context.Context) (*corev1.ConfigMap, error) {
+	info, err := c.Typed.CoreV1().ConfigMaps(metav1.NamespacePublic).Get(ctx, bootstrapapi.ConfigMapClusterInfo,
 		metav1.GetOptions{})
 	if apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err) || apierrors.IsNotFound(err) {
-		return nil, exit.New(exit.Input, config.Host+" is not open for joining: "+err.Error(), newToken)
+		return nil, exit.New(exit.Input, c.server+" is not open for joining: "+err.Error(), newToken)
 	}
 	if lost := new(url.Error); errors.As(err, &lost) {
-		return nil, exit.New(exit.Machine, config.Host+" does not answer as a cluster: "+lost.Err.Error(),
+		return nil, exit.New(exit.Machine, c.server+" does not answer as a cluster: "+lost.Err.Error(),
 			"compare the endpoint with what slipway join-command prints on a control plane; see that a control plane runs and no firewall is in between").WithKind(ErrNoAnswer)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("ask %s which cluster it is: %w", config.Host, err)
+		return nil, fmt.Errorf("ask %s which cluster it is: %w", c.server, err)
 	}
 	return info, nil
 }

@@ -75,7 +75,7 @@ func (o *open) ca() []byte {
 
 func (o *open) discover(t *testing.T, token string, hashes ...string) (*Discovery, error) {
 	t.Helper()
-	return Discover(t.Context(), strings.TrimPrefix(o.URL, "https://"), token, hashes)
+	return Discover(t.Context(), Connect, strings.TrimPrefix(o.URL, "https://"), token, hashes)
 }
 
 func TestDiscover(t *testing.T) {

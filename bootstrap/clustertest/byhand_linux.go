@@ -1,0 +1,226 @@
+package clustertest
+
+import (
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	bootstrapapi "k8s.io/cluster-bootstrap/token/api"
+	"k8s.io/cluster-bootstrap/token/jws"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/local/join"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/inventory"
+	"github.com/slipway/slipway/pki/access"
+)
+
+// This file has what commands on a machine need of Kubernetes: tokens, certificate requests, and pods that run once.
+
+// local returns m as a process on it sees it.
+func (m *machine) local() fleet.Local {
+	return fleet.Local{Root: m.Root, Addresses: []netip.Prefix{netip.MustParsePrefix(m.address + "/24")}}
+}
+
+// The users of the API, besides the kubelets.
+const (
+	administrator = "administrator"
+	joiner        = "a token"
+	anonymous     = "anonymous"
+)
+
+// userOf returns who has the credentials of a.
+func userOf(a kube.Access) string {
+	block, _ := pem.Decode(a.Cert)
+	switch {
+	case a.Token != "":
+		return joiner
+	case block == nil:
+		return anonymous
+	}
+	if cert, err := x509.ParseCertificate(block.Bytes); err == nil && strings.HasPrefix(cert.Subject.CommonName, access.NodePrefix) {
+		return cert.Subject.CommonName
+	}
+	return administrator
+}
+
+const (
+	clusterInfoKey = "configmaps/kube-public/" + bootstrapapi.ConfigMapClusterInfo
+	declarationKey = "configmaps/kube-system/" + layout.DeclarationConfigMap
+	requestsKey    = "certificatesigningrequests//"
+)
+
+// isAllowed reports whether a user needs no more rights for a request than joining and upgrading by hand have ever needed.
+// old is the object at key.
+func isAllowed(user, method, key string, old object) bool {
+	reads := method == http.MethodGet
+	asksForCertificate := strings.HasPrefix(key, requestsKey) && (reads || method == http.MethodPost)
+	switch user {
+	case administrator:
+		return true
+	case anonymous:
+		return reads && key == clusterInfoKey
+	case joiner:
+		mayRead := key == declarationKey || key == "secrets/kube-system/"+layout.CertificatesSecret || strings.HasPrefix(key, "nodes//")
+		return asksForCertificate || reads && mayRead
+	}
+	name := strings.TrimPrefix(user, access.NodePrefix)
+	isOwn := key == "nodes//"+name || text(old, "spec", "nodeName") == name
+	return asksForCertificate || isOwn || reads && !strings.HasPrefix(key, "secrets/") && key != lockKey
+}
+
+// signClusterInfo does the work of the bootstrap signer.
+func (w *World) signClusterInfo(c *cluster) {
+	info := c.store.objects[clusterInfoKey]
+	if info == nil {
+		return
+	}
+	for key, token := range c.store.objects {
+		id, secret := text(token, "stringData", bootstrapapi.BootstrapTokenIDKey), text(token, "stringData", bootstrapapi.BootstrapTokenSecretKey)
+		if !strings.HasPrefix(key, "secrets/") || secret == "" {
+			continue
+		}
+		signature, err := jws.ComputeDetachedSignature(text(info, "data", bootstrapapi.KubeConfigKey), id, secret)
+		w.assert(err)
+		if name := bootstrapapi.JWSSignatureKeyPrefix + id; text(info, "data", name) != signature {
+			info = c.put(clusterInfoKey, merge(info, object{"data": object{name: signature}}))
+		}
+	}
+}
+
+// issue returns a certificate signing request with the certificate that the CA on m has issued for it.
+func (m *machine) issue(request object) (object, error) {
+	ca, err := tls.X509KeyPair(m.file(layout.PKI+"/ca.crt"), m.file(layout.PKI+"/ca.key"))
+	encoded, decodeErr := base64.StdEncoding.DecodeString(text(request, "spec", "request"))
+	block, _ := pem.Decode(encoded)
+	if err := errors.Join(err, decodeErr); err != nil || block == nil {
+		return nil, fmt.Errorf("issue a certificate: %w", err)
+	}
+	asked, err := x509.ParseCertificateRequest(block.Bytes)
+	if err != nil {
+		return nil, err
+	}
+	lifetime := 365 * 24 * time.Hour
+	if seconds, ok := field(request, "spec", "expirationSeconds").(float64); ok {
+		lifetime = time.Duration(seconds) * time.Second
+	}
+	cert, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
+		Subject: asked.Subject, NotBefore: time.Now(), NotAfter: time.Now().Add(lifetime),
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	}, ca.Leaf, asked.PublicKey, ca.PrivateKey)
+	return merge(request, object{"status": object{
+		"conditions":  []object{{"type": "Approved", "status": "True"}},
+		"certificate": pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}),
+	}}), err
+}
+
+// mirrorPod returns the mirror pod with that name, or nil.
+func (w *World) mirrorPod(name string) object {
+	for _, m := range w.machines {
+		if pod, isOn := strings.CutSuffix(name, "-"+m.name); isOn && m.works(pod) {
+			inputs := m.programs[pod].settings[components.InputsAnnotation]
+			return object{
+				"metadata": object{"annotations": object{components.InputsAnnotation: inputs}},
+				"status":   object{"conditions": []object{{"type": "Ready", "status": "True"}}},
+			}
+		}
+	}
+	return nil
+}
+
+// runOneShots runs the pods on m that change their machine and end.
+func (w *World) runOneShots(c *cluster, m *machine) {
+	for _, kind := range []string{"balancer", "settle"} {
+		key := "pods/kube-system/slipway-" + kind + "-" + m.name
+		stored := c.store.objects[key]
+		if stored == nil || text(stored, "status", "phase") != "" {
+			continue
+		}
+		var pod corev1.Pod
+		w.assert(runtime.DefaultUnstructuredConverter.FromUnstructured(stored, &pod))
+		container := pod.Spec.Containers[0]
+		w.assert(m.checkAgent([]byte(container.Command[0])))
+		var output []byte
+		var err error
+		if kind == "balancer" {
+			output, err = m.updateBalancer([]byte(container.Env[0].Value))
+		} else {
+			m.deleteSpared()
+		}
+		ended := object{"exitCode": 0, "message": string(output)}
+		if err != nil {
+			ended = object{"exitCode": 1, "message": err.Error()}
+		}
+		c.put(key, merge(stored, object{"status": object{
+			"phase": "Succeeded", "containerStatuses": []object{{"state": object{"terminated": ended}}},
+		}}))
+	}
+}
+
+// updateBalancer models slipway node balancer, and returns its output.
+func (m *machine) updateBalancer(declared []byte) ([]byte, error) {
+	inv, err := inventory.Read(m.Machine)
+	if err != nil {
+		return nil, err
+	}
+	ca, manifest := join.BalancerPaths()
+	seen := join.BalancerFacts{Cluster: inv.Cluster, CA: m.file(ca), Manifest: m.file(manifest),
+		Images: map[string]string{}, Addresses: map[string]string{m.address: "eth0"}}
+	for _, r := range m.resources {
+		if r.Image != nil {
+			seen.Images[r.Image.Ref] = r.Image.Manifest.Digest
+		}
+	}
+	s, marks, err := join.BalancerState(declared, m.name, seen)
+	if err != nil {
+		return nil, err
+	}
+	if err := errors.Join(m.amend(s), join.SaveDeclaration(m.local(), declared, m.name)); err != nil {
+		return nil, err
+	}
+	return json.Marshal(marks)
+}
+
+// amend models converge.Amend.
+func (m *machine) amend(s node.State) error {
+	partial := m.partial
+	s.Partial = true
+	if err := m.converge(s); err != nil || m.last == nil {
+		return err
+	}
+	last := *m.last
+	last.Resources = slices.Clone(last.Resources)
+	for _, r := range s.Resources {
+		if i := slices.IndexFunc(last.Resources, func(o node.Resource) bool { return o.ID() == r.ID() }); i >= 0 {
+			last.Resources[i] = r
+		} else {
+			last.Resources = append(last.Resources, r)
+		}
+	}
+	m.last, m.partial = &last, partial
+	return nil
+}
+
+// deleteSpared models converge.DeleteSparedImages.
+func (m *machine) deleteSpared() {
+	last := *m.last
+	for _, id := range last.Spared {
+		delete(m.resources, id)
+	}
+	last.Spared, m.last = nil, &last
+}

@@ -1,0 +1,195 @@
+package fleet
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/statedir"
+	"github.com/slipway/slipway/pki"
+)
+
+// Local is the computer that this process runs on. The zero value is the real one.
+type Local struct {
+	Root      string         // put before each path
+	Addresses []netip.Prefix // with their networks; nil for those of the real interfaces
+}
+
+// Path returns the path at which this process finds the absolute path name.
+func (l Local) Path(name string) string { return filepath.Join(l.Root, name) }
+
+// Has reports whether the absolute path name exists. Any error counts as false.
+func (l Local) Has(name string) bool { return FileExists(l.Path(name)) }
+
+// Prefixes returns the computer's addresses with their networks. It returns none if they cannot be listed.
+func (l Local) Prefixes() []netip.Prefix {
+	if l.Addresses != nil {
+		return l.Addresses
+	}
+	addresses, err := net.InterfaceAddrs()
+	if err != nil {
+		return nil // the search for a route reports what is wrong
+	}
+	return PrefixesOf(addresses)
+}
+
+// PrefixesOf converts the addresses of an interface. It leaves out those that have no network.
+func PrefixesOf(addresses []net.Addr) (prefixes []netip.Prefix) {
+	for _, a := range addresses {
+		if p, err := netip.ParsePrefix(a.String()); err == nil {
+			prefixes = append(prefixes, p)
+		}
+	}
+	return prefixes
+}
+
+// AdoptStateDir opens the state directory at path for a fleet that has none yet. If the directory holds keys of the
+// fleet's cluster, they replace f.Certs. It returns false if the directory holds the keys of another cluster.
+func (f *Fleet) AdoptStateDir(path string) (ok bool, err error) {
+	if f.Dir == nil {
+		if f.Dir, err = statedir.Open(path); err != nil {
+			return false, err
+		}
+	}
+	stored, err := f.ReadStoredCerts()
+	if errors.Is(err, statedir.ErrEmpty) {
+		return true, nil
+	}
+	if err != nil || stored.ClusterID() != f.Certs.ClusterID() {
+		return false, err
+	}
+	stored.FlagFiles = f.Certs.FlagFiles // the state directory does not keep them
+	stored.MergeAccess(f.Certs.AccessFile(), time.Now())
+	f.Certs = stored
+	return true, nil
+}
+
+// IsRemote reports whether the command runs on a node of the cluster, and m is another node. Only m's API server and
+// etcd member can then be reached. It is false for all machines of a command that uses SSH.
+func (m *Machine) IsRemote() bool { return m.fleet.LocalNode != "" && m.Node.Name != m.fleet.LocalNode }
+
+// DeclareLocal makes the machine that this process runs on the fleet's only machine, as the node n.
+func (f *Fleet) DeclareLocal(n config.Node) *Machine {
+	m := f.NewMachine(n)
+	m.useLocal()
+	f.Machines = []*Machine{m}
+	return m
+}
+
+// DeclareLocalControlPlanes makes the declared control planes the fleet's machines, with the one that this process
+// runs on first, and returns that one. The others have only their API servers and etcd members.
+// It returns nil if this machine is not a declared control plane.
+func (f *Fleet) DeclareLocalControlPlanes() (self *Machine) {
+	f.Machines = nil
+	for _, n := range f.Cluster.ControlPlanes() {
+		m := f.NewMachine(n)
+		if n.Name == f.LocalNode {
+			m.useLocal()
+			self, f.Machines = m, slices.Insert(f.Machines, 0, m)
+		} else {
+			m.Host = host.NetworkOnly(n.Name)
+			f.Machines = append(f.Machines, m)
+		}
+	}
+	return self
+}
+
+// ReachLocal makes the node f.LocalNode the fleet's only machine, connects to it without SSH, and checks its owner. It
+// fails if f.Cluster has no such node.
+func ReachLocal(ctx context.Context, f *Fleet) (*Machine, error) {
+	i := slices.IndexFunc(f.Cluster.Nodes, func(n config.Node) bool { return n.Name == f.LocalNode })
+	if i < 0 {
+		return nil, fmt.Errorf("%s does not know %s", f.Cluster.File, f.LocalNode)
+	}
+	self := f.NewMachine(f.Cluster.Nodes[i])
+	f.Machines = []*Machine{self}
+	return self, self.Reach(ctx)
+}
+
+// useLocal connects m to the machine that this process runs on.
+func (m *Machine) useLocal() {
+	m.setHost(&loggingHost{m.fleet.connector().LocalHost(), m.Node.Name, m.fleet.Sink})
+}
+
+// KubeletClient returns an API client with the certificate of the local kubelet. m must be the machine that this
+// process runs on. The error is [fs.ErrNotExist] if the kubelet has no certificate yet.
+func (m *Machine) KubeletClient() (*kube.Client, error) {
+	if _, err := os.Stat(m.fleet.Local.Path(components.KubeletClientCurrent)); err != nil {
+		return nil, err
+	}
+	server, err := m.kubeletServer(m.fleet.Local.Path(layout.KubeletConf))
+	if err != nil {
+		return nil, err
+	}
+	return m.fleet.KubeletClientAt(server)
+}
+
+// KubeletClientAt is like [Machine.KubeletClient] for the API server at the URL server.
+func (f *Fleet) KubeletClientAt(server string) (*kube.Client, error) {
+	pair, err := os.ReadFile(f.Local.Path(components.KubeletClientCurrent))
+	if err != nil {
+		return nil, err
+	}
+	return f.ConnectAPI(kube.Access{Server: server, CA: f.Certs.TrustBundle(pki.KubernetesCA), Cert: pair, Key: pair})
+}
+
+// kubeletServer returns the URL at which the local kubelet reaches the API. A machine that apply has made has no
+// cluster file, so the URL comes from the kubelet's kubeconfig at path.
+func (m *Machine) kubeletServer(path string) (string, error) {
+	if len(m.fleet.Cluster.Nodes) > 0 {
+		return m.fleet.input().ServerURL(m.Node), nil
+	}
+	kubeconfig, err := clientcmd.LoadFromFile(path)
+	if err != nil {
+		return "", err
+	}
+	current := kubeconfig.Contexts[kubeconfig.CurrentContext]
+	if current == nil || kubeconfig.Clusters[current.Cluster] == nil {
+		return "", fmt.Errorf("%s names no API server", path)
+	}
+	return kubeconfig.Clusters[current.Cluster].Server, nil
+}
+
+// UseKubeletCredentials sets f.Certs and f.KubeletAPI from the files of m, the worker that this process runs on. It
+// refuses a worker whose kubelet certificates slipway apply manages.
+func (f *Fleet) UseKubeletCredentials(ctx context.Context, m *Machine) error {
+	const caPath = layout.PKI + "/ca.crt"
+	files, err := ReadFiles(ctx, m, []string{caPath, node.InventoryFile})
+	if err != nil {
+		return err
+	}
+	// An apply enters the certificate into the inventory.
+	if bytes.Contains(files[node.InventoryFile], []byte(components.KubeletClientCurrent)) {
+		return exit.New(exit.Input, "slipway apply looks after this machine, which joined by itself before",
+			`write kubernetes = "…" into the cluster's file and apply it`)
+	}
+	if f.Certs, err = pki.FromCACertificate(files[caPath]); err != nil {
+		return err
+	}
+	if err := m.ReadOwner(ctx); err != nil {
+		return err
+	}
+	if err := f.Certs.SetOrDeriveClusterID(m.Facts.Cluster); err != nil {
+		return err
+	}
+	if f.KubeletAPI, err = m.KubeletClient(); err != nil {
+		return fmt.Errorf("use the rights of this machine's kubelet: %w", err)
+	}
+	return nil
+}
