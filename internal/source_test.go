@@ -98,3 +98,16 @@ func TestJoinedCallsDoNotWrite(t *testing.T) {
 		}
 	})
 }
+
+// TestOnlyOperationsLock: a command that took the lock by itself would miss the table of package operation, and consent.
+func TestOnlyOperationsLock(t *testing.T) {
+	inspectProgram(t, func(n ast.Node, at token.Position) {
+		call, is := n.(*ast.CallExpr)
+		if !is || strings.Contains(at.Filename, "bootstrap/operation/") {
+			return
+		}
+		if name := types.ExprString(call.Fun); slices.Contains([]string{"lock.WithCluster", "lock.WithNodeLease", "lock.LockMachines"}, name) {
+			t.Errorf("%s calls %s: make this an operation.Operation", at, name)
+		}
+	})
+}

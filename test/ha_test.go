@@ -217,7 +217,7 @@ func (c *cluster) workerComesAndGoes(file string, all []string) {
 	c.becomesReady(append(slices.Clone(all), "w-3")...)
 	asked := exec.Command("script", "-qec", c.binary+" apply -f "+file, "/dev/null") // a terminal
 	asked.Dir, asked.Stdin = c.dir, strings.NewReader(c.name+"\n")
-	if out, err := asked.CombinedOutput(); err != nil || !strings.Contains(string(out), "Type the cluster's name, "+c.name+", to go on") {
+	if out, err := asked.CombinedOutput(); err != nil || !strings.Contains(string(out), "Type "+c.name+" to go on") {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	c.becomesReady(all...)

@@ -84,7 +84,10 @@ func TestGuide(t *testing.T) {
 	c.refusesUnsignedBundle()
 	for _, command := range c.page("your-own-machines.md", "test/install_release_test.go", "slipway ") {
 		command = strings.ReplaceAll(command, "10.0.0.", c.net+".")
-		typed := "cd /root/prod; export HOME=/root; echo yes | " + command // the guide has the reader compare fingerprints and type yes
+		typed := "cd /root/prod; export HOME=/root; " + command
+		if strings.HasPrefix(command, "slipway hosts scan") { // the guide has the reader compare fingerprints and type yes
+			typed += " --yes"
+		}
 		if command == "slipway plan" {
 			typed += "; test $? = 2" // there are changes
 		}

@@ -100,7 +100,7 @@ func (b *byHand) workersJoin() {
 	b.by("w-1", 3, "this machine is a worker", "status")
 	b.doctorFindsNothingOn("cp-1")
 	b.doctorFindsNothingOn("w-1")
-	b.by("w-1", 3, "the answer was not", "reset")
+	b.by("w-1", 3, "needs --yes", "reset")
 }
 
 // workerAddressesAreRefused needs a cluster that allows externalIPs. Only the Nodes know the workers' addresses.

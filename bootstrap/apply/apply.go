@@ -5,12 +5,14 @@ package apply
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"slices"
 
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/keys"
-	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/charts"
@@ -20,7 +22,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/readdress"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 )
 
@@ -41,21 +42,23 @@ type Options struct {
 	Overrule string
 	// Leaves are the certificates of a saved plan: see [Apply.SealLeaves].
 	Leaves []byte
+	// Saved is a plan that the operator has saved, and thereby agreed to. The apply fails if it would do anything else.
+	Saved *plan.Plan
 	// Keys is set for a run that extends or rotates the keys.
 	Keys *KeyChange
-	// Manifests also applies the user's manifests and charts. The caller must ask the operator to confirm [plan.Plan.Risks].
+	// Manifests also applies the user's manifests and charts.
 	Manifests       bool
 	SkipUnreachable bool // continue without unreachable machines; the caller must check [Apply.Incomplete]
 	DryRun          bool // only plan: another operator's lock causes a warning, not an error
 }
 
-// Apply is one plan for a cluster, and its run. Call [Apply.Plan] once, and then [Apply.Run] if it is wanted.
+// Apply holds what one apply has observed and decided.
 type Apply struct {
 	fleet   *fleet.Fleet
 	options Options
 	mode    mode
 
-	// Plan sets the other fields. The steps get what they need from them when they are made.
+	// compare sets the other fields. The steps get what they need from them when they are made.
 	change          *journal.VersionChange // nil if the Kubernetes version stays
 	takingOver      bool                   // a takeover from kubeadm begins, or is unfinished
 	kubeadmObjects  []plan.Object          // those that the takeover deletes
@@ -77,8 +80,8 @@ type Apply struct {
 	leavesObjects   bool // a forced rotation does not apply the cluster's objects
 }
 
-// New returns an apply on f's cluster. It does no I/O.
-func New(f *fleet.Fleet, o Options) *Apply {
+// newApply returns an apply on f's cluster. It does no I/O.
+func newApply(f *fleet.Fleet, o Options) *Apply {
 	a := &Apply{fleet: f, options: o, mode: overSSH{}, history: history{log: new(record.Log)}}
 	if o.Init {
 		a.mode = byHand{}
@@ -86,47 +89,66 @@ func New(f *fleet.Fleet, o Options) *Apply {
 	return a
 }
 
-// Run runs the steps of p, which [Apply.Plan] has returned. It holds the cluster's lock if they change anything. The
-// caller must first ask the operator to confirm p.Risks. After an interruption, a new plan and run finish the work.
-//
-// The error is [record.ErrChanged] if p is out of date by the time Run has the lock. Plan again with a new Apply then.
-func (a *Apply) Run(ctx context.Context, p *plan.Plan) error {
-	if err := cmp.Or(a.GuardReverts(p), a.guardUnsavedKeys()); err != nil {
-		return err
+// Plan is the plan of an apply or a rollback.
+type Plan struct {
+	operation.Plan
+	*Apply
+	// Changes is what slipway plan shows and saves.
+	Changes *plan.Plan
+}
+
+// Operation returns the apply, rollback or init that o describes. Its run fails with [record.ErrChanged] if the plan is
+// out of date by the time it has the lock.
+func Operation(o Options) operation.Operation[*Plan] {
+	kind := operation.Apply
+	switch {
+	case o.Init:
+		kind = operation.Init
+	case o.Rollback:
+		kind = operation.Rollback
+	case o.Keys != nil:
+		kind = o.Keys.Kind
 	}
-	for _, text := range p.Warnings {
-		fleet.Warn(a.fleet.Sink, text)
+	return operation.Operation[*Plan]{Kind: kind, Plan: func(ctx context.Context, f *fleet.Fleet) (*Plan, error) {
+		return newApply(f, o).plan(ctx)
+	}}
+}
+
+func (a *Apply) plan(ctx context.Context) (*Plan, error) {
+	changes, err := a.compare(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p := &Plan{Apply: a, Changes: changes, Plan: operation.Plan{
+		Steps: changes.Steps, Risks: slices.Clone(changes.Risks), Warnings: changes.Warnings,
+		Recheck: a.history.log.GuardUnchanged, Begin: a.begin, End: a.endRecord,
+	}}
+	if saved := a.options.Saved; saved != nil {
+		if err := saved.CheckCurrent(changes); err != nil {
+			return nil, err
+		}
+		p.Risks = slices.DeleteFunc(p.Risks, func(r plan.Risk) bool { return r.IsAmong(saved.Risks) })
+	}
+	if a.options.Rollback {
+		text := fmt.Sprintf("The cluster goes back from Kubernetes %s to %s", changes.From, changes.Kubernetes)
+		p.Risks = append(p.Risks, plan.RollBack.Says(text, changes.Kubernetes)...)
 	}
 	switch {
 	case len(p.Steps) == 0:
-		return a.finishUnchanged(ctx)
-	case a.onlyWaits(p):
-		return step.Run(ctx, a.fleet, p.Steps)
+		p.Close = operation.OnSuccess(a.finishUnchanged)
+	case a.onlyWaits(changes):
+		step.Unlocked(p.Steps)
+	case len(changes.Members) > 0:
+		p.Close = admin.PruneAfter(a.fleet, admin.BeforeMembers)
 	}
-	return lock.WithCluster(ctx, a.fleet, node.ApplyCommand, func(ctx context.Context) error {
-		if err := a.begin(ctx); err != nil {
-			return err
-		}
-		if err := a.endRecord(ctx, step.Run(ctx, a.fleet, p.Steps)); err != nil {
-			return err
-		}
-		if len(p.Members) > 0 {
-			admin.PruneSnapshots(a.fleet, admin.BeforeMembers)
-		}
-		return nil
-	})
+	if a.options.DryRun {
+		return p, nil
+	}
+	return p, cmp.Or(a.guardReverts(changes), a.guardUnsavedKeys())
 }
 
 // begin runs after the lock was taken, and before the first step.
 func (a *Apply) begin(ctx context.Context) error {
-	if err := a.history.log.GuardUnchanged(ctx); err != nil {
-		return err
-	}
-	if !a.fleet.IsNewCluster() && !a.fleet.Operation().Leased.Load() { // no API server holds the lock, so the control planes must
-		if err := lock.LockMachines(ctx, a.fleet); err != nil {
-			return err
-		}
-	}
 	a.keepHostKeys(ctx)
 	return a.saveApplied()
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/plan"
@@ -18,8 +19,8 @@ import (
 // with other changes, and needs every control plane. If a CA has expired, no other apply can run first. The rules of an
 // ordinary apply then decide which control planes may be skipped.
 type KeyChange struct {
-	// Command is the name under which the run is recorded, such as "certs rotate".
-	Command string
+	// Kind is operation.Rotate or operation.Extend. The run is recorded under that name.
+	Kind operation.Kind
 	// Change changes a copy of the cluster's newest keys. The machines then get those. nil leaves the keys as they are.
 	Change func(*pki.Set) error
 }
@@ -71,7 +72,7 @@ func (a *Apply) guardOnlyKeys(p *plan.Plan) error {
 	if (a.change != nil || a.takingOver || len(p.Members) > 0) && !a.caExpired {
 		other = append(other, "an unfinished upgrade, takeover or change of etcd's members")
 	}
-	other = append(other, slices.DeleteFunc(slices.Clone(p.Risks), func(r string) bool { return strings.HasPrefix(r, RestartRisk) })...)
+	other = append(other, RisksBeyondRestarts(p)...)
 	if len(other) == 0 {
 		return nil
 	}

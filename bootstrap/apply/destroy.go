@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -37,40 +39,40 @@ func withSkipRemedy(err error) error {
 		"or add --skip-unreachable to leave it as it is and take the cluster off the others")
 }
 
-// Destroy removes the cluster from every machine, also from those that are no longer declared. It then moves the state
-// directory aside, and returns the new path. If it has skipped machines, it also returns an error that names them, and
-// saves them in a new state directory for the next Destroy.
-func Destroy(ctx context.Context, f *fleet.Fleet, how DestroyOptions) (moved string, err error) {
-	reached, skipped, err := FindTargets(ctx, f, how)
-	if err != nil {
-		return "", err
-	}
-	if f.Certs != nil { // keys that came from the machines would be lost with them
-		if err := f.Dir.Save(f.Certs); err != nil {
-			return "", err
-		}
-	}
-	err = lock.WithCluster(ctx, f, "destroy", func(ctx context.Context) error {
-		if err := lock.LockMachines(ctx, f); err != nil {
+// Destroy returns the operation that removes the cluster from every machine, also from those that are no longer declared.
+// It then moves the state directory aside, and its value is the new path. If it has skipped machines, it ends with an
+// error that names them, and saves them in a new state directory for the next Destroy.
+func Destroy(how DestroyOptions) operation.Operation[*operation.Result[string]] {
+	return operation.Returning(operation.Destroy, func(ctx context.Context, f *fleet.Fleet, p *operation.Result[string]) error {
+		reached, skipped, err := findTargets(ctx, f, how)
+		if err != nil {
 			return err
 		}
-		return step.Run(ctx, f, step.OnMachines(f, "destroy", "the cluster is taken off the machines", reached,
+		names := fleet.Names(reached)
+		p.Risks = plan.DestroyCluster.Says(fmt.Sprintf("The cluster %q is destroyed on %s", f.Cluster.Name,
+			strings.Join(sanitize.Lines(names, 20), ", ")), names...)
+		p.Begin = func(context.Context) error {
+			if f.Certs == nil {
+				return nil
+			}
+			return f.Dir.Save(f.Certs) // keys that came from the machines would be lost with them
+		}
+		p.Steps = step.StoppingAPI(step.OnMachines(f, "destroy", "the cluster is taken off the machines", reached,
 			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 				return m.Clean(ctx, how.Purge, sink)
 			}))
+		p.Close = operation.OnSuccess(func(context.Context) (err error) {
+			if !f.Cluster.Network.HasFlannel() {
+				fleet.Warn(f.Sink, "interfaces, routes and rules of your own pod network may be left: "+
+					"reboot the machines before you use them again")
+			}
+			if p.Value, err = moveStateDirAside(f, time.Now()); err != nil || len(skipped) == 0 {
+				return err
+			}
+			return saveSkipped(f, skipped)
+		})
+		return nil
 	})
-	if err != nil {
-		return "", err
-	}
-	if !f.Cluster.Network.HasFlannel() {
-		f.Sink.Emit(event.Event{Kind: event.Warning,
-			Message: "interfaces, routes and rules of your own pod network may be left: " +
-				"reboot the machines before you use them again"})
-	}
-	if moved, err = moveStateDirAside(f, time.Now()); err != nil || len(skipped) == 0 {
-		return moved, err
-	}
-	return moved, saveSkipped(f, skipped)
 }
 
 // moveStateDirAside renames the state directory, with the time as a suffix. It is kept because it has the backups'

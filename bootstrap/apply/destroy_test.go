@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"context"
 	"errors"
 	"net/netip"
 	"os"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/host"
@@ -55,7 +57,7 @@ func TestReachMost(t *testing.T) {
 func TestReachNone(t *testing.T) {
 	r := fleettest.New(t)
 	answering(t, r)
-	moved, err := Destroy(t.Context(), r, DestroyOptions{SkipUnreachable: true})
+	moved, err := destroy(t.Context(), r, DestroyOptions{SkipUnreachable: true})
 	if moved != "" || err == nil || !strings.Contains(err.Error(), "no machine answers, so nothing was changed") {
 		t.Errorf("%q, %v", moved, err)
 	}
@@ -85,7 +87,7 @@ func TestRefusingIsNotSilent(t *testing.T) {
 // TestSkippedAreRemembered follows a destroyed cluster: what was skipped is found again, with the id of the cluster
 // that it is of, and no new cluster is made with it.
 func TestSkippedAreRemembered(t *testing.T) {
-	r := newApply(t)
+	r := fixedMembers(t)
 	id := r.fleet.Certs.ClusterID()
 	if err := r.fleet.Dir.Save(r.fleet.Certs); err != nil {
 		t.Fatal(err)
@@ -143,4 +145,13 @@ func TestRetire(t *testing.T) {
 	if _, err := os.Stat(aside); err != nil {
 		t.Error(err)
 	}
+}
+
+// destroy runs Destroy as with --yes, and returns where the state directory was moved.
+func destroy(ctx context.Context, f *fleet.Fleet, how DestroyOptions) (moved string, _ error) {
+	p, err := Destroy(how).Run(ctx, f, operation.Consent{Yes: true})
+	if p != nil {
+		moved = p.Value
+	}
+	return moved, err
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// FindTargets connects to the machines that [Destroy] cleans, and checks their owners. It changes no machine.
+// findTargets connects to the machines that [Destroy] cleans, and checks their owners. It changes no machine.
 // skipped are those that do not answer. A declared machine of another cluster or node is [node.ErrForeign].
-func FindTargets(ctx context.Context, f *fleet.Fleet, how DestroyOptions) (reached, skipped []*fleet.Machine, err error) {
+func findTargets(ctx context.Context, f *fleet.Fleet, how DestroyOptions) (reached, skipped []*fleet.Machine, err error) {
 	if _, err := f.ReadStoredCerts(); err != nil && !errors.Is(err, statedir.ErrEmpty) {
 		return nil, nil, err
 	}

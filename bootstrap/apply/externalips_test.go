@@ -11,7 +11,7 @@ import (
 )
 
 func TestExternalIPWarnings(t *testing.T) {
-	c := newApply(t).fleet.Cluster
+	c := fixedMembers(t).fleet.Cluster
 	c.Network.ExternalIPs = true
 	at := func(name string, a netip.Addr, ofNode bool) kube.ExternalIP {
 		return kube.ExternalIP{Service: "shop/" + name, Address: a, Ports: []string{"22/TCP"}, OfNode: ofNode}

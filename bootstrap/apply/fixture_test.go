@@ -8,10 +8,10 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/membership"
 )
 
-// newApply returns an apply on the cluster of [fleettest.New], in which etcd's members stay as they are.
-func newApply(t *testing.T) *Apply {
+// fixedMembers returns an apply on the cluster of [fleettest.New], in which etcd's members stay as they are.
+func fixedMembers(t *testing.T) *Apply {
 	t.Helper()
-	r := New(fleettest.New(t), Options{})
+	r := newApply(fleettest.New(t), Options{})
 	r.members = membership.NoChanges(r.fleet, membership.Entries{})
 	r.removal = membership.NewRemoval(r.members, nil)
 	r.history.log = new(record.Log)

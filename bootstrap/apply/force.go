@@ -32,7 +32,7 @@ func (a *Apply) observeNodes(ctx context.Context) (err error) {
 func (a *Apply) compareObjects(ctx context.Context, p *plan.Plan) error {
 	err := a.compareAPI(ctx, p)
 	if risks := apiRisks(a, p); err == nil && a.fleet.Force && len(risks) > 0 {
-		err = errors.New(strings.Join(risks, "; "))
+		err = errors.New(strings.Join(plan.Texts(risks), "; "))
 	}
 	if err == nil {
 		return nil

@@ -58,7 +58,7 @@ func TestGuardNodes(t *testing.T) {
 		"a worker's role": {[]config.Node{cp1, w1}, []config.Node{cp1, w1lb},
 			[]string{`Changed role: w-1 was applied as a worker. Write role = "worker", or take the block out of the file, apply, and put it back with its new role.`}},
 	} {
-		r := newApply(t)
+		r := fixedMembers(t)
 		if test.before != nil {
 			if err := r.fleet.Dir.PutNodes(test.before); err != nil {
 				t.Fatal(err)
@@ -73,7 +73,7 @@ func TestGuardNodes(t *testing.T) {
 
 // TestGuardApplied: what runs was made with these, and nothing makes it follow another.
 func TestGuardApplied(t *testing.T) {
-	r := newApply(t)
+	r := fixedMembers(t)
 	if err := r.guardFile(); err != nil {
 		t.Errorf("a first time: %v", err)
 	}
@@ -112,14 +112,14 @@ func TestGuardShowsTheLine(t *testing.T) {
 		}
 		return c
 	}
-	r := newApply(t)
+	r := fixedMembers(t)
 	r.fleet.Cluster = write("w-1")
 	if err := r.removal.SaveApplied(r.rollout().Applied()); err != nil {
 		t.Fatal(err)
 	}
 	r.fleet.Cluster = write("w-9")
 	r.fleet.Machines = nil
-	_, err := r.Plan(t.Context())
+	_, err := r.compare(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "cluster.hcl line 6") || !strings.Contains(err.Error(), `node "w-9" {`) || !strings.Contains(err.Error(), "Changed name") {
 		t.Errorf("%v", err)
 	}
@@ -127,7 +127,7 @@ func TestGuardShowsTheLine(t *testing.T) {
 
 // TestGuardFlags: the version that the cluster goes to must know the file's flags, whatever version it comes from.
 func TestGuardFlags(t *testing.T) {
-	r := newApply(t)
+	r := fixedMembers(t)
 	if err := r.removal.SaveApplied(r.rollout().Applied()); err != nil {
 		t.Fatal(err)
 	}
@@ -199,7 +199,7 @@ node "cp-1" {
 	if err != nil {
 		t.Fatalf("a file that was right once is good enough to look at its cluster, and to destroy it: %v", err)
 	}
-	r := newApply(t)
+	r := fixedMembers(t)
 	r.fleet.Cluster = c
 	err = r.guardFile()
 	want := []string{

@@ -117,7 +117,7 @@ func (a *Apply) unknownRemovals(p *plan.Plan) []string {
 			removed = append(removed, o.ID)
 		}
 	}
-	return risk("The cluster has no record of who added these, and this file removes them", removed)
+	return plan.Texts(plan.DeleteObjects.Lists("The cluster has no record of who added these, and this file removes them", removed))
 }
 
 // RevertError is the error about a plan that would undo the work of other operators without consent.
@@ -136,9 +136,9 @@ func (e *RevertError) Remedy() string {
 		"If you mean to undo that work, add --overrule %d", e.Plan.Serial)
 }
 
-// GuardReverts returns a [*RevertError] if p undoes the work of other operators, unless Overrule names p's serial
+// guardReverts returns a [*RevertError] if p undoes the work of other operators, unless Overrule names p's serial
 // number.
-func (a *Apply) GuardReverts(p *plan.Plan) error {
+func (a *Apply) guardReverts(p *plan.Plan) error {
 	if len(p.Reverts) == 0 || a.options.Overrule == strconv.FormatInt(p.Serial, 10) {
 		return nil
 	}
@@ -175,7 +175,7 @@ func (a *Apply) command() string {
 		return rollbackCommand
 	}
 	if a.options.Keys != nil {
-		return a.options.Keys.Command
+		return string(a.options.Keys.Kind)
 	}
 	return a.mode.command()
 }

@@ -59,7 +59,7 @@ func (a *Apply) endOutage(ctx context.Context) (err error) {
 	for _, text := range p.Warnings {
 		fleet.Warn(a.fleet.Sink, text)
 	}
-	unplanned := apiRisks(a, p)
+	unplanned := plan.Texts(apiRisks(a, p))
 	if len(unplanned) == 0 && a.network != nil {
 		unplanned = []string{"The settings of the pod network change"}
 	}

@@ -16,9 +16,9 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/state/journal"
-	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
 	"github.com/slipway/slipway/internal/client/agent"
@@ -32,7 +32,7 @@ import (
 // serving returns an apply on a cluster that has served, and whose API server knows cp-1, w-1 and these other nodes.
 func serving(t *testing.T, others ...corev1.Node) *Apply {
 	t.Helper()
-	r := newApply(t)
+	r := fixedMembers(t)
 	f := r.fleet
 	for _, m := range f.Machines {
 		m.Facts.Cluster = f.Certs.ClusterID()
@@ -51,7 +51,7 @@ func stepsOf(t *testing.T, r *Apply) []plan.Step {
 	if err != nil {
 		t.Fatal(err)
 	}
-	step.Estimate(r.fleet.Dir, steps)
+	operation.Estimate(r.fleet.Dir, steps)
 	return steps
 }
 

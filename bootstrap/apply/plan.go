@@ -10,7 +10,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/bootstrap/state/lock"
-	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/bootstrap/step/readdress"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
@@ -20,13 +19,10 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// Plan observes the cluster, compares it with the cluster file, and returns the changes and the steps that make them.
+// compare observes the cluster, compares it with the cluster file, and returns the changes and the steps that make them.
 // It changes nothing on a machine, except that it leaves the slipway binary in /var/lib/slipway.
-func (a *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
+func (a *Apply) compare(ctx context.Context) (_ *plan.Plan, err error) {
 	f := a.fleet
-	if err := errors.Join(journal.GuardRestore(f), journal.GuardRecovery(f)); err != nil {
-		return nil, err
-	}
 	digest, err := a.readManifests()
 	if err != nil {
 		return nil, err
@@ -93,7 +89,6 @@ func (a *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 		return nil, err
 	}
 	p.Warnings = append(p.Warnings, outages...)
-	step.Estimate(f.Dir, p.Steps)
 	return p, nil
 }
 

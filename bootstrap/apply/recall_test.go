@@ -24,7 +24,7 @@ func TestRecall(t *testing.T) {
 		"another role": {fleettest.NewAPINode("w-1", "control-plane", "10.0.0.21"), "Changed role: w-1"},
 		"undeclared":   {fleettest.NewAPINode("w-2", "worker", "10.0.0.22"), "Undeclared node: w-2 (10.0.0.22)"},
 	} {
-		r := newApply(t)
+		r := fixedMembers(t)
 		for _, m := range r.fleet.Machines {
 			m.Facts.Cluster, m.Facts.Node = r.fleet.Certs.ClusterID(), m.Node.Name
 		}

@@ -24,7 +24,7 @@ func TestVersionComesFromTheMachines(t *testing.T) {
 		"another's upgrade, old file": {"1.29.4", "1.29.4", []string{"1.29.4", "1.30.3"}, "A change from 1.29.4 to 1.30.3 is unfinished", ""},
 		"another's upgrade, new file": {"1.29.4", "1.30.3", []string{"1.30.3", "1.29.4"}, "", "1.29.4"},
 	} {
-		r := newApply(t)
+		r := fixedMembers(t)
 		r.fleet.Cluster.Kubernetes = c.cached
 		if err := r.removal.SaveApplied(r.rollout().Applied()); err != nil {
 			t.Fatal(err)

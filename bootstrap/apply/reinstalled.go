@@ -63,8 +63,9 @@ func (a *Apply) compareReinstalled(ctx context.Context, p *plan.Plan) error {
 	claims, err := client.StrandedClaims(ctx, names)
 	for _, name := range names {
 		p.Warnings = append(p.Warnings, name+": the machine was reinstalled, and joins again")
-		p.Warnings = append(p.Warnings, risk(name+": these claims have lost their data, "+
-			"unless their disk was kept. Delete such a claim and its pods to get an empty volume", claims[name])...)
+		stranded := plan.StrandClaims.Lists(name+": these claims have lost their data, "+
+			"unless their disk was kept. Delete such a claim and its pods to get an empty volume", claims[name])
+		p.Warnings = append(p.Warnings, plan.Texts(stranded)...)
 	}
 	return err
 }

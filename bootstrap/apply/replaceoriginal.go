@@ -1,37 +1,32 @@
 package apply
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
-	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
 )
 
-// ErrNotAgreed is returned by [ReplaceOriginal] if it needs the operator's consent. Its text says for what.
-var ErrNotAgreed = errors.New("this copy gets the identity of its original for good, " +
-	"and may then change and clean the original's machines")
+// ReplaceOriginal returns the operation that gives a restored copy the cluster ID of its original, on all its machines
+// and in the state directory. A later apply may then change the original's machines. All declared machines must answer.
+// It does nothing in a cluster that has no ID of a copy.
+func ReplaceOriginal() operation.Operation[*operation.Plan] {
+	return operation.New(operation.ReplaceOriginal, planReplacement)
+}
 
-// ReplaceOriginal gives a restored copy the cluster ID of its original, on all its machines and in the state directory.
-// A later apply may then change the original's machines. All declared machines must answer. It does nothing in a
-// cluster that has no ID of a copy. After an interruption, calling it again finishes.
-// Unless agreed is set, it returns [ErrNotAgreed] in place of the first change.
-func ReplaceOriginal(ctx context.Context, f *fleet.Fleet, agreed bool) error {
+func planReplacement(ctx context.Context, f *fleet.Fleet, p *operation.Plan) error {
 	err := fleet.ReachControlPlanes(ctx, f)
 	id := f.Certs.ClusterID()
 	if !node.IsCopyID(id) {
-		return nil // Plan reports any error
+		return nil // the apply reports any error
 	}
 	if err != nil && !fleet.IsForeign(err) {
-		return err
-	}
-	if err := cmp.Or(journal.GuardRestore(f), journal.GuardRecovery(f)); err != nil {
 		return err
 	}
 	if err := f.Connect(ctx); err != nil {
@@ -48,10 +43,9 @@ func ReplaceOriginal(ctx context.Context, f *fleet.Fleet, agreed bool) error {
 	if err := fleet.GuardOwners(f.Machines); err != nil {
 		return err
 	}
-	if !agreed {
-		return ErrNotAgreed
-	}
-	return lock.WithCluster(ctx, f, node.ApplyCommand, func(ctx context.Context) error {
+	p.Risks = plan.ReplaceOriginal.Says("This copy gets the identity of its original for good, " +
+		"and may then change and clean the original's machines")
+	p.Steps = step.New("identity", "the machines get the ID of the original", func(ctx context.Context) error {
 		replace := func(m *fleet.Machine, sink event.Sink) error {
 			err := m.Agent.AdoptOriginalID(ctx, sink)
 			m.FormerClusterID = node.OriginalID(id)
@@ -70,5 +64,6 @@ func ReplaceOriginal(ctx context.Context, f *fleet.Fleet, agreed bool) error {
 			return err
 		}
 		return f.Dir.Save(f.Certs)
-	})
+	}, fleet.Names(f.Machines)...)
+	return nil
 }

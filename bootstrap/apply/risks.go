@@ -2,27 +2,26 @@ package apply
 
 import (
 	"slices"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// RestartRisk is the beginning of the entry in [plan.Plan.Risks] about control planes that restart with another version
-// or other flags.
-const RestartRisk = "These control planes restart programs with another version or other flags, one machine at a time"
+// RisksBeyondRestarts returns the texts of p's risks, except that control planes restart.
+func RisksBeyondRestarts(p *plan.Plan) []string {
+	return plan.Texts(slices.DeleteFunc(slices.Clone(p.Risks), func(r plan.Risk) bool { return r.Name == plan.RestartPrograms }))
+}
 
 // risks returns what the operator must agree to before p is applied: nodes that leave, control planes that restart
 // with another image or other flags, changes of the network, and every deletion of an object, an add-on or an image
 // of the user's, and changes to objects that another tool has applied. Renewing certificates or repairing a machine is
 // no risk, so that a regular apply never has to ask.
-func (a *Apply) risks(p *plan.Plan) []string {
+func (a *Apply) risks(p *plan.Plan) []plan.Risk {
 	var leaving, replaced, dead, changing, images []string
 	for _, m := range a.removal.Gone {
 		if m.FormerClusterID == "" { // the others have left before, and are only cleaned
@@ -49,37 +48,38 @@ func (a *Apply) risks(p *plan.Plan) []string {
 		}
 	}
 	risks := slices.Concat(
-		risk("These nodes leave the cluster, and their machines are cleaned", leaving),
-		risk("These machines of the original are stopped and cleaned, now or by the first apply that reaches them", replaced),
-		risk("These machines do not answer. Make sure that they are off, because their volumes are detached "+
+		plan.RemoveNodes.Lists("These nodes leave the cluster, and their machines are cleaned", leaving),
+		plan.ReplaceOriginal.Lists("These machines of the original are stopped and cleaned, now or by the first apply that reaches them", replaced),
+		plan.PresumeDead.Lists("These machines do not answer. Make sure that they are off, because their volumes are detached "+
 			"and their pods start elsewhere", dead),
 		apiRisks(a, p),
-		risk(RestartRisk, changing),
-		risk("These images are no longer in the bundle, and are deleted from the nodes", images),
+		plan.RestartPrograms.Lists("These control planes restart programs with another version or other flags, "+
+			"one machine at a time", changing),
+		plan.DeleteImages.Lists("These images are no longer in the bundle, and are deleted from the nodes", images),
 	)
 	if m := a.members.Survivor(); m != nil {
-		risks = append(risks, "Most members of etcd have new addresses. etcd continues from the latest data, which "+
-			m.Node.Name+" has. The other members move their data aside, and join again")
+		risks = append(risks, plan.RebuildEtcd.Says("Most members of etcd have new addresses. etcd continues from the latest data, which "+
+			m.Node.Name+" has. The other members move their data aside, and join again", m.Node.Name)...)
 	}
 	if a.history.olderBundle != "" {
-		risks = append(risks, a.history.olderBundle)
+		risks = append(risks, plan.OlderBundle.Each(a.history.olderBundle)...)
 	}
 	if a.manifests == nil {
 		return risks
 	}
-	return slices.Concat(risks, a.chartRisks, a.manifests.Disputes.Risks(),
-		risk("These objects left your manifests. They are deleted for good, with everything that is in them "+
+	return slices.Concat(risks, plan.ChangeChart.Each(a.chartRisks...), plan.OverwriteObjects.Each(a.manifests.Disputes.Risks()...),
+		plan.DeleteObjects.Lists("These objects left your manifests. They are deleted for good, with everything that is in them "+
 			"or belongs to them", a.manifests.Deletions()),
-		risk("These Jobs are deleted with their pods, and run again", a.manifests.ReplacedJobs()),
+		plan.RerunJobs.Lists("These Jobs are deleted with their pods, and run again", a.manifests.ReplacedJobs()),
 	)
 }
 
 // apiRisks returns the risks that compareAPI has found.
-func apiRisks(a *Apply, p *plan.Plan) (risks []string) {
+func apiRisks(a *Apply, p *plan.Plan) (risks []plan.Risk) {
 	for _, n := range p.Nodes {
 		risks = slices.Concat(risks,
-			risk("These claims are stranded, because their volumes stay on "+n.Name, n.StrandedClaims),
-			risk("These pods on "+n.Name+" are deleted, and no controller creates them again", n.LostPods))
+			plan.StrandClaims.Lists("These claims are stranded, because their volumes stay on "+n.Name, n.StrandedClaims),
+			plan.DeletePods.Lists("These pods on "+n.Name+" are deleted, and no controller creates them again", n.LostPods))
 	}
 	var retired []string
 	for _, o := range p.Objects {
@@ -89,15 +89,8 @@ func apiRisks(a *Apply, p *plan.Plan) (risks []string) {
 			retired = append(retired, o.ID)
 		}
 	}
-	risks = slices.Concat(risks, a.network.Risks(), risk("The cluster file no longer asks for these objects. "+
-		"They are deleted, with everything that is in them or belongs to them", retired))
-	return append(risks, a.policyRisks...)
-}
-
-// risk returns one sentence that ends with names, or none if there are no names.
-func risk(what string, names []string) []string {
-	if len(names) == 0 {
-		return nil
-	}
-	return []string{what + ": " + strings.Join(sanitize.Lines(names, len(names)), ", ")}
+	risks = slices.Concat(risks, plan.ChangeNetwork.Each(a.network.Risks()...),
+		plan.DeleteObjects.Lists("The cluster file no longer asks for these objects. "+
+			"They are deleted, with everything that is in them or belongs to them", retired))
+	return append(risks, plan.ChangePolicies.Each(a.policyRisks...)...)
 }

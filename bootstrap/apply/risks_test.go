@@ -46,7 +46,7 @@ func TestRisks(t *testing.T) {
 			want: "These control planes restart programs with another version or other flags, one machine at a time: cp-1, cp-2"},
 	} {
 		r := &Apply{fleet: &fleet.Fleet{Cluster: cluster}, removal: &membership.Removal{Gone: c.gone}}
-		if got := strings.Join(r.risks(&c.plan), "; "); got != c.want {
+		if got := strings.Join(plan.Texts(r.risks(&c.plan)), "; "); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
@@ -58,7 +58,7 @@ func TestTakeOverCoversOnlyKubeadmsObjects(t *testing.T) {
 		{ID: "ConfigMap kube-system/kubeadm-config", Action: node.Delete}, {ID: "StorageClass local", Action: node.Delete},
 	}
 	got := apiRisks(&Apply{takingOver: true, kubeadmObjects: objects[:1]}, &plan.Plan{Objects: objects})
-	if len(got) != 1 || !strings.HasSuffix(got[0], "belongs to them: StorageClass local") {
+	if len(got) != 1 || !strings.HasSuffix(got[0].Text, "belongs to them: StorageClass local") {
 		t.Errorf("got %q", got)
 	}
 }

@@ -39,7 +39,7 @@ func TestCanSpare(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := New(f, Options{}).canSkip(away); got != c.want {
+		if got := newApply(f, Options{}).canSkip(away); got != c.want {
 			t.Errorf("%s: %t", name, got)
 		}
 	}

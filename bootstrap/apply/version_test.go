@@ -39,7 +39,7 @@ func TestJournalOfAChangeOfVersion(t *testing.T) {
 		"rollback of what is not the last": {done, "1.28.4", "1.30.3", true, "the cluster runs 1.28.4", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newApply(t)
+			r := fixedMembers(t)
 			r.fleet.Cluster.Kubernetes, r.options.Rollback = test.now, test.takeBack
 			if err := r.fleet.Dir.Put(journal.VersionChangeFile, test.journal); err != nil {
 				t.Fatal(err)
@@ -88,7 +88,7 @@ func TestGuardVersion(t *testing.T) {
 		"--take-over is no way to a lower patch":   {"1.30.8", "1.30.3", false, true, "goes up only"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newApply(t)
+			r := fixedMembers(t)
 			r.fleet.Cluster.Kubernetes, r.options.TakeOver, r.takingOver = test.now, true, test.takingOver
 			for _, m := range r.fleet.Machines {
 				m.Facts.Cluster, m.FromKubeadm = "", test.takingOver
@@ -110,7 +110,7 @@ func TestGuardVersion(t *testing.T) {
 func TestEndOfLifeGetsNoNewCluster(t *testing.T) {
 	for _, minor := range kubeversion.Known() {
 		for _, exists := range []bool{false, true} {
-			r := newApply(t)
+			r := fixedMembers(t)
 			r.fleet.Cluster.Kubernetes = minor.Newest
 			for _, m := range r.fleet.Machines {
 				m.Facts.Cluster, m.FromKubeadm = "", exists

@@ -60,7 +60,7 @@ func withBreakLock(c Command) Command {
 
 func (f file) revokeAdmin(t *testing.T, w *World) Command {
 	return withOutage(f.command(t, w, "certs revoke", func(ctx context.Context, f *fleet.Fleet) error {
-		_, _, _, err := revoke.RunAndRestart(ctx, f, revoke.Request{Admin: true})
+		err := agreed(revoke.Revoke(revoke.Options{Request: revoke.Request{Admin: true}}))(ctx, f)
 		return err
 	}))
 }
@@ -102,7 +102,7 @@ func TestNoEntryOutlivesTheCA(t *testing.T) {
 
 		w.PowerOff("w-2")
 		finish := withOutage(own.command(t, w, "certs rotate --finish", func(ctx context.Context, f *fleet.Fleet) error {
-			return rotate.Finish(ctx, f, rotate.Options{Force: true})
+			return agreed(rotate.Finish(rotate.Options{Force: true}))(ctx, f)
 		}))
 		if err := w.Run(finish, Fault{}).Err; exit.Code(err) != exit.Skipped {
 			t.Fatal(err)
@@ -175,7 +175,7 @@ func TestColleagueHoldsTheLease(t *testing.T) {
 		changed.extra = "kubelet { max_pods = 50 }"
 		err := w.Run(colleague.command(t, w, "etcd defrag", func(ctx context.Context, f *fleet.Fleet) error {
 			must(t, fleet.RequireCluster(ctx, f))
-			return lock.WithCluster(ctx, f, "etcd defrag", func(ctx context.Context) error {
+			return lock.WithCluster(ctx, f, "etcd defrag", false, func(ctx context.Context) error {
 				for _, c := range []Command{own.rotateKeys(t, w), own.revokeAdmin(t, w), withBreakLock(changed.apply(t, w))} {
 					p := w.Run(c, Fault{})
 					if !errors.Is(p.Err, lock.ErrHeld) || hasRequest(p, "cp-1 converge") || hasRequest(p, "cp-1 restart") || ctx.Err() != nil {
@@ -236,16 +236,14 @@ func TestThiefBlocksTheAPI(t *testing.T) {
 		if p := w.Run(own.revokeAdmin(t, w), Fault{}); !hasRequest(p, "cp-1 restart-apiserver") {
 			t.Errorf("the revocation ends with %v after %v", p.Err, p.Steps)
 		}
-		run := func(phase func(context.Context, *fleet.Fleet, rotate.Options) error, o rotate.Options) error {
-			return w.Run(withOutage(own.command(t, w, "certs rotate", func(ctx context.Context, f *fleet.Fleet) error {
-				return phase(ctx, f, o)
-			})), Fault{}).Err
+		run := func(phase func(context.Context, *fleet.Fleet) error) error {
+			return w.Run(withOutage(own.command(t, w, "certs rotate", phase)), Fault{}).Err
 		}
-		if err := run(rotate.Run, rotate.Options{}); !strings.Contains(exit.Remedy(err), "--force") {
+		if err := run(agreed(rotate.Rotate(rotate.Options{}))); !strings.Contains(exit.Remedy(err), "--force") {
 			t.Errorf("without --force: %v: %s", err, exit.Remedy(err))
 		}
-		must(t, run(rotate.Run, rotate.Options{Force: true}))
-		must(t, run(rotate.Finish, rotate.Options{Force: true}))
+		must(t, run(agreed(rotate.Rotate(rotate.Options{Force: true}))))
+		must(t, run(agreed(rotate.Finish(rotate.Options{Force: true}))))
 		for _, name := range []string{"cp-1", "w-1"} {
 			if slices.Contains(publicKeysOf(w, name, layout.PKI+"/ca.crt"), old) {
 				t.Errorf("%s trusts the old CA", name)
@@ -271,7 +269,7 @@ func TestThiefRefusesSecrets(t *testing.T) {
 			w.live().put(guard, object{"spec": object{"matchConstraints": object{"resourceRules": rules("*", "validatingwebhookconfigurations")}}})
 		})
 		c := withOutage(own.command(t, w, "certs rotate", func(ctx context.Context, f *fleet.Fleet) error {
-			return rotate.Run(ctx, f, rotate.Options{Force: true})
+			return agreed(rotate.Rotate(rotate.Options{Force: true}))(ctx, f)
 		}))
 		err := w.Run(c, Fault{}).Err
 		want := strings.ReplaceAll(`
@@ -298,7 +296,7 @@ func TestPlanWarnsOfUnprotectedPods(t *testing.T) {
 			own := declare("cp-1")
 			own.extra = extra
 			succeed(t, w, own.command(t, w, "plan", func(ctx context.Context, f *fleet.Fleet) error {
-				p, err := apply.New(f, apply.Options{DryRun: true}).Plan(ctx)
+				p, err := planApply(ctx, f, apply.Options{})
 				if err == nil && strings.Contains(strings.Join(p.Warnings, "\n"), "forge addresses") != want {
 					t.Errorf("with %q, the warnings are %q", extra, p.Warnings)
 				}
@@ -320,25 +318,25 @@ func TestThiefKeepsRefusingSecrets(t *testing.T) {
 			w.live().put(denyingWebhook, object{})
 		})
 		var rotation pki.Rotation
-		run := func(phase func(context.Context, *fleet.Fleet, rotate.Options) error) error {
+		run := func(phase func(context.Context, *fleet.Fleet) error) error {
 			return w.Run(withOutage(own.command(t, w, "certs rotate", func(ctx context.Context, f *fleet.Fleet) error {
-				err := phase(ctx, f, rotate.Options{Force: true})
+				err := phase(ctx, f)
 				keys, loadErr := f.Dir.Load()
 				rotation = keys.Rotation()
 				return errors.Join(err, loadErr)
 			})), Fault{}).Err
 		}
-		if err := run(rotate.Run); !strings.Contains(exit.Remedy(err), "--finish --force") {
+		if err := run(agreed(rotate.Rotate(rotate.Options{Force: true}))); !strings.Contains(exit.Remedy(err), "--finish --force") {
 			t.Fatalf("the rotation ends with %v, and the remedy %s", err, exit.Remedy(err))
 		}
-		if err := run(rotate.Finish); err == nil || !rotation.OnlyEncryption() {
+		if err := run(agreed(rotate.Finish(rotate.Options{Force: true}))); err == nil || !rotation.OnlyEncryption() {
 			t.Fatalf("the last phase ends with %v, and leaves the rotation of %v; want an error, and the encryption key", err, rotation.Keys)
 		}
 		if slices.Contains(publicKeysOf(w, "cp-1", layout.PKI+"/ca.crt"), old) {
 			t.Error("the old CA is still trusted")
 		}
 		w.edit("cp-1", func(*machine) { w.live().put(denyingWebhook, nil) })
-		if err := run(rotate.Finish); err != nil || rotation.Phase != pki.NotRotating {
+		if err := run(agreed(rotate.Finish(rotate.Options{Force: true}))); err != nil || rotation.Phase != pki.NotRotating {
 			t.Errorf("without the webhook, the last phase ends with %v, in the phase %q", err, rotation.Phase)
 		}
 	})

@@ -20,13 +20,33 @@ import (
 	"github.com/slipway/slipway/bootstrap/local/join"
 	"github.com/slipway/slipway/bootstrap/local/upgrade"
 	"github.com/slipway/slipway/bootstrap/maintain"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/plan"
 )
 
-// This is the only test file that calls the orchestration. Each method does what its command in cmd/slipway does with --yes.
+// Each function here returns a command with the operation that cmd/slipway runs.
+
+// agreed returns a function that runs op as with --yes.
+func agreed[P operation.Planned](op operation.Operation[P]) func(context.Context, *fleet.Fleet) error {
+	return func(ctx context.Context, f *fleet.Fleet) error {
+		_, err := op.Run(ctx, f, operation.Consent{Yes: true})
+		return err
+	}
+}
+
+// planApply does what slipway plan does.
+func planApply(ctx context.Context, f *fleet.Fleet, o apply.Options) (*plan.Plan, error) {
+	o.DryRun = true
+	p, err := apply.Operation(o).Prepare(ctx, f)
+	if err != nil {
+		return nil, err
+	}
+	return p.Changes, nil
+}
 
 // file is a cluster file in the hands of one operator.
 type file struct {
@@ -87,15 +107,11 @@ func (f file) rollback(t *testing.T, w *World) Command {
 }
 
 func planAndRun(ctx context.Context, f *fleet.Fleet, options apply.Options) error {
-	a := apply.New(f, options)
-	p, err := a.Plan(ctx)
+	p, err := apply.Operation(options).Run(ctx, f, operation.Consent{Yes: true})
 	if err != nil {
 		return err
 	}
-	if err := a.Run(ctx, p); err != nil {
-		return err
-	}
-	return a.Incomplete()
+	return p.Incomplete()
 }
 
 // applyAsPlanned runs plan, and then apply. The test fails unless apply runs exactly the steps that plan has shown.
@@ -103,7 +119,7 @@ func (f file) applyAsPlanned(t *testing.T, w *World) *Process {
 	t.Helper()
 	var shown, run []string
 	succeed(t, w, f.command(t, w, "plan", func(ctx context.Context, f *fleet.Fleet) error {
-		p, err := apply.New(f, apply.Options{Manifests: true, SkipUnreachable: true, DryRun: true}).Plan(ctx)
+		p, err := planApply(ctx, f, apply.Options{Manifests: true, SkipUnreachable: true})
 		if err != nil {
 			return err
 		}
@@ -125,7 +141,7 @@ func (f file) applyAsPlanned(t *testing.T, w *World) *Process {
 // plan fails if anything is left to do.
 func (f file) plan(t *testing.T, w *World) Command {
 	return f.command(t, w, "plan", func(ctx context.Context, f *fleet.Fleet) error {
-		p, err := apply.New(f, apply.Options{Manifests: true, DryRun: true}).Plan(ctx)
+		p, err := planApply(ctx, f, apply.Options{Manifests: true})
 		if err != nil {
 			return err
 		}
@@ -141,43 +157,23 @@ func (f file) plan(t *testing.T, w *World) Command {
 }
 
 func (f file) rotateKeys(t *testing.T, w *World) Command {
-	return f.command(t, w, "certs rotate", func(ctx context.Context, f *fleet.Fleet) error { return rotate.Run(ctx, f, rotate.Options{}) })
+	return f.command(t, w, "certs rotate", agreed(rotate.Rotate(rotate.Options{})))
 }
 
 func (f file) finishRotation(t *testing.T, w *World) Command {
-	return f.command(t, w, "certs rotate --finish", func(ctx context.Context, f *fleet.Fleet) error {
-		return rotate.Finish(ctx, f, rotate.Options{})
-	})
+	return f.command(t, w, "certs rotate --finish", agreed(rotate.Finish(rotate.Options{})))
 }
 
 func (f file) maintain(t *testing.T, w *World, o maintain.Options) Command {
-	return f.command(t, w, "maintain", func(ctx context.Context, f *fleet.Fleet) error {
-		m, err := maintain.PlanMaintain(ctx, f, o)
-		if err != nil {
-			return err
-		}
-		return m.Run(ctx)
-	})
+	return f.command(t, w, "maintain", agreed(maintain.Maintain(o)))
 }
 
 func (f file) nodeOut(t *testing.T, w *World, name string) Command {
-	return f.command(t, w, "node out", func(ctx context.Context, f *fleet.Fleet) error {
-		p, err := maintain.PlanOut(ctx, f, name)
-		if err != nil {
-			return err
-		}
-		return p.Run(ctx)
-	})
+	return f.command(t, w, "node out", agreed(maintain.Out(name)))
 }
 
 func (f file) nodeIn(t *testing.T, w *World, name string) Command {
-	return f.command(t, w, "node in", func(ctx context.Context, f *fleet.Fleet) error {
-		p, err := maintain.PlanIn(ctx, f, name, false)
-		if err != nil {
-			return err
-		}
-		return p.Run(ctx)
-	})
+	return f.command(t, w, "node in", agreed(maintain.In(name, false)))
 }
 
 func archivePath(w *World) string { return filepath.Join(w.Dir, "prod.slipway") }
@@ -192,14 +188,7 @@ func (f file) backup(t *testing.T, w *World) Command {
 }
 
 func (f file) restore(t *testing.T, w *World) Command {
-	return withOutage(f.command(t, w, "restore", func(ctx context.Context, f *fleet.Fleet) error {
-		r := restore.New(f, restore.Options{Path: archivePath(w)})
-		p, err := r.Plan(ctx)
-		if err != nil {
-			return err
-		}
-		return r.Run(ctx, p)
-	}))
+	return withOutage(f.command(t, w, "restore", agreed(restore.Operation(restore.Options{Path: archivePath(w)}))))
 }
 
 func (f file) recover(t *testing.T, w *World, gone ...string) Command {
@@ -207,20 +196,11 @@ func (f file) recover(t *testing.T, w *World, gone ...string) Command {
 }
 
 func (f file) recoverWith(t *testing.T, w *World, o recovery.Options) Command {
-	return withOutage(f.command(t, w, "etcd recover", func(ctx context.Context, f *fleet.Fleet) error {
-		p, err := recovery.Plan(ctx, f, o)
-		if err != nil {
-			return err
-		}
-		return recovery.Recover(ctx, f, p)
-	}))
+	return withOutage(f.command(t, w, "etcd recover", agreed(recovery.Recover(o))))
 }
 
 func (f file) destroy(t *testing.T, w *World) Command {
-	return withOutage(f.command(t, w, "destroy", func(ctx context.Context, f *fleet.Fleet) error {
-		_, err := apply.Destroy(ctx, f, apply.DestroyOptions{})
-		return err
-	}))
+	return withOutage(f.command(t, w, "destroy", agreed(apply.Destroy(apply.DestroyOptions{}))))
 }
 
 func withOutage(c Command) Command {
@@ -317,44 +297,33 @@ func joinOn(t *testing.T, w *World, name, version string) Command {
 	t.Helper()
 	controlPlane := strings.HasPrefix(name, "cp-")
 	var ticket join.Ticket
-	invite := onNode("cp-1", "join-command", "", func(ctx context.Context, f *fleet.Fleet) (err error) {
-		ticket, err = join.CreateToken(ctx, f, join.TicketOptions{Lifetime: join.DefaultTokenLifetime, ControlPlane: controlPlane})
+	invite := onNode("cp-1", "join-command", "", func(ctx context.Context, f *fleet.Fleet) error {
+		wanted := join.TicketOptions{Lifetime: join.DefaultTokenLifetime, ControlPlane: controlPlane}
+		p, err := join.CreateToken(wanted).Run(ctx, f, operation.Consent{})
+		if err == nil {
+			ticket = p.Value
+		}
 		return err
 	})
 	invite.Unlocked = true
 	succeed(t, w, invite)
 	o := join.Options{Endpoint: ticket.Endpoint, Token: ticket.Token, CAHashes: []string{ticket.CAHash},
 		ControlPlane: controlPlane, CertificateKey: ticket.CertificateKey, Node: name, Bundle: w.Bundle(version)}
-	return Command{Name: "join on " + name, On: name, Do: func(ctx context.Context, f *fleet.Fleet) error { return join.Join(ctx, f, o) }}
+	return Command{Name: "join on " + name, On: name, Do: agreed(join.Join(o))}
 }
 
 func resetOn(name string) Command {
-	return Command{Name: "reset on " + name, On: name, Do: func(ctx context.Context, f *fleet.Fleet) error {
-		return join.Reset(ctx, f, join.ResetOptions{})
-	}}
+	return Command{Name: "reset on " + name, On: name, Do: agreed(join.Reset(join.ResetOptions{}))}
 }
 
 func upgradeApplyOn(w *World, name, version string) Command {
-	return onNode(name, "upgrade apply", w.Bundle(version), func(ctx context.Context, f *fleet.Fleet) error {
-		_, err := upgrade.New(f).Apply(ctx, version)
-		return err
-	})
+	return onNode(name, "upgrade apply", w.Bundle(version), agreed(upgrade.Apply(version)))
 }
 
 func upgradeNodeOn(w *World, name, version string) Command {
-	return onNode(name, "upgrade node", w.Bundle(version), func(ctx context.Context, f *fleet.Fleet) (err error) {
-		if strings.HasPrefix(name, "cp-") {
-			_, err = upgrade.New(f).Node(ctx)
-		} else {
-			_, err = upgrade.New(f).Worker(ctx)
-		}
-		return err
-	})
+	return onNode(name, "upgrade node", w.Bundle(version), agreed(upgrade.Node()))
 }
 
 func upgradeFinishOn(w *World, name, version string) Command {
-	return onNode(name, "upgrade finish", w.Bundle(version), func(ctx context.Context, f *fleet.Fleet) error {
-		_, err := upgrade.New(f).Finish(ctx)
-		return err
-	})
+	return onNode(name, "upgrade finish", w.Bundle(version), agreed(upgrade.Finish()))
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/backup"
 	"github.com/slipway/slipway/bootstrap/etcd/restore"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -104,12 +105,11 @@ func TestEncryptionKeysAreKept(t *testing.T) {
 			t.Errorf("a restore without an identity: %v", p.Err)
 		}
 		succeed(t, w, withOutage(installed.command(t, w, "restore", func(ctx context.Context, f *fleet.Fleet) error {
-			r := restore.New(f, restore.Options{Path: archivePath(w), Identities: []string{identityFile}})
-			p, err := r.Plan(ctx)
+			p, err := restore.Operation(restore.Options{Path: archivePath(w), Identities: []string{identityFile}}).Prepare(ctx, f)
 			if err != nil {
 				return err
 			}
-			return r.Run(ctx, p)
+			return p.Run(ctx, operation.Consent{Yes: true})
 		})))
 		if keys := keysOf(w, "cp-1"); keys[0] != "second" || !slices.Contains(keys, "first") {
 			t.Errorf("after the restore, the keys are %v", keys)

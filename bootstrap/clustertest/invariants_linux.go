@@ -64,7 +64,7 @@ func (w *World) checkStep(p *Process, s Step) (after func()) {
 	if !w.guarded || s.Lock || strings.HasPrefix(s.Name, snapshotStep) {
 		return func() {}
 	}
-	locked, live := w.holdsLock(p) || p.command.Unlocked || p.here != nil, w.live()
+	locked, live := w.holdsLock(p) || p.command.Unlocked, w.live()
 	before, healthy := w.clone(), map[string]bool{}
 	var down []string
 	for _, m := range w.machines {
@@ -75,7 +75,7 @@ func (w *World) checkStep(p *Process, s Step) (after func()) {
 		}
 	}
 	return func() {
-		if !locked {
+		if !locked && (p.here == nil || w.concernsOthers(s, before, healthy)) {
 			w.violate("%s without the lock", s.Name)
 		}
 		if n := len(w.writers); n == 0 || w.writers[n-1] != p {
@@ -106,6 +106,19 @@ func (w *World) checkStep(p *Process, s Step) (after func()) {
 			w.violate("%s costs etcd its quorum", s.Name)
 		}
 	}
+}
+
+// concernsOthers reports whether a step on a node needs the lock: it changes etcd's members or the declaration, or takes
+// down a control plane that is not the only one. before and wasHealthy describe the world before the step.
+func (w *World) concernsOthers(s Step, before state, wasHealthy map[string]bool) bool {
+	if strings.HasPrefix(s.Name, "etcd Member") {
+		return true
+	}
+	if len(before.clusters[before.serving].members) == 1 {
+		return false
+	}
+	isDown := func(m *machine) bool { return m.isControlPlane() && wasHealthy[m.name] && !w.healthy(m) }
+	return strings.Contains(s.Name, declarationKey) || slices.ContainsFunc(w.machines, isDown)
 }
 
 // isLeaving reports whether m has left the file of p, and its API server is stopped. That server will not come back, so

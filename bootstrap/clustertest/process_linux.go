@@ -147,10 +147,8 @@ func (p *Process) noteEvent(e event.Event) {
 
 // checkPlanned reports a violation unless the current step of the plan names the machine that a request changes.
 func (p *Process) checkPlanned(machine, request string) {
-	if p.here != nil {
-		return
-	}
-	if n := len(p.PlanSteps); n == 0 || !slices.Contains(p.PlanSteps[n-1].Nodes, machine) {
+	isNamed := func(name string) bool { return name == machine || name == "" && p.here != nil } // a clean machine has no name
+	if n := len(p.PlanSteps); n == 0 || !slices.ContainsFunc(p.PlanSteps[n-1].Nodes, isNamed) {
 		p.w.violate("%s %s is not part of a step of the plan that names %[1]s", machine, request)
 	}
 }

@@ -29,7 +29,7 @@ func TestDeletedNode(t *testing.T) {
 		}{{"w-1", from}, {"cp-1", from}, {"w-1", changed}} {
 			succeed(t, w, c.to.command(t, w, "plan", func(ctx context.Context, f *fleet.Fleet) error {
 				w.DeleteNode(c.node)
-				p, err := apply.New(f, apply.Options{Manifests: true, DryRun: true}).Plan(ctx)
+				p, err := planApply(ctx, f, apply.Options{Manifests: true})
 				if err == nil && !slices.ContainsFunc(p.Objects, func(o plan.Object) bool {
 					return o.ID == "Node "+c.node && o.Action == node.Create
 				}) {

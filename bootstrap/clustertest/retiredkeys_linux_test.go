@@ -10,6 +10,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/restore"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/pki"
 )
@@ -30,8 +31,7 @@ func TestRestoreWithRetiredKey(t *testing.T) {
 	f := declare("cp-1")
 	command := func(t *testing.T, w *World, rewritten *bool) Command {
 		return withOutage(f.command(t, w, "restore", func(ctx context.Context, f *fleet.Fleet) error {
-			r := restore.New(f, restore.Options{Path: archivePath(w), TrustRetired: true})
-			p, err := r.Plan(ctx)
+			p, err := restore.Operation(restore.Options{Path: archivePath(w), TrustRetired: true}).Prepare(ctx, f)
 			if err != nil {
 				return err
 			}
@@ -41,7 +41,7 @@ func TestRestoreWithRetiredKey(t *testing.T) {
 				*rewritten = slices.Equal(keysOf(w, "cp-1"), []string{"key2", "key1"})
 				return rewrite(ctx)
 			}
-			return r.Run(ctx, p)
+			return p.Run(ctx, operation.Consent{Yes: true})
 		}))
 	}
 	var rewritten sync.Map // of *bool, by test

@@ -99,7 +99,7 @@ func TestPlanOfRotationKeepsNoKeys(t *testing.T) {
 	Test(t, func(t *testing.T, w *World) {
 		own.create(t, w)
 		succeed(t, w, newcomer.command(t, w, "certs rotate --dry-run", func(ctx context.Context, f *fleet.Fleet) error {
-			_, err := rotate.NewPlan(ctx, f, rotate.Options{})
+			_, err := rotate.Rotate(rotate.Options{}).Prepare(ctx, f)
 			return err
 		}))
 		succeed(t, w, newcomer.apply(t, w))
@@ -153,7 +153,7 @@ func TestExtendExpiredCAWithoutOneControlPlane(t *testing.T) {
 		before := publicKeysOf(w, "cp-1", layout.PKI+"/ca.crt")
 		w.PowerOff("cp-3")
 		extend := withOutage(f.command(t, w, "certs extend", func(ctx context.Context, f *fleet.Fleet) error {
-			_, err := rotate.Extend(ctx, f, nil)
+			err := agreed(rotate.Extend(nil))(ctx, f)
 			return err
 		}))
 		fleettest.WantErrorContains(t, w.Run(extend, Fault{}).Err, "every control plane answers")

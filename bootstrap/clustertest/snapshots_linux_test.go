@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/etcd/restore"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/base/event"
 )
 
@@ -36,12 +37,11 @@ func TestRestoreKeepsItsSnapshot(t *testing.T) {
 		w.Write("new")
 		restoreOf := func(path string) Command {
 			return withOutage(f.command(t, w, "restore", func(ctx context.Context, f *fleet.Fleet) error {
-				r := restore.New(f, restore.Options{Path: path})
-				p, err := r.Plan(ctx)
+				p, err := restore.Operation(restore.Options{Path: path}).Prepare(ctx, f)
 				if err != nil {
 					return err
 				}
-				return r.Run(ctx, p)
+				return p.Run(ctx, operation.Consent{Yes: true})
 			}))
 		}
 		expect := func(when string, kept ...bool) {

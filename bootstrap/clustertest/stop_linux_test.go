@@ -14,21 +14,16 @@ import (
 
 // stop returns the command slipway stop. Its backup fails with backupErr, unless that is nil.
 func (f file) stop(t *testing.T, w *World, force bool, backupErr error) Command {
-	return withOutage(f.command(t, w, "stop", func(ctx context.Context, f *fleet.Fleet) error {
-		p, err := maintain.PlanStop(ctx, f, maintain.StopOptions{Force: force, Backup: func(ctx context.Context) error {
-			_, err := admin.RequireSnapshot(ctx, f, admin.BeforeStop)
-			return errors.Join(err, backupErr)
-		}})
-		if err != nil {
-			return err
-		}
-		return p.Run(ctx)
-	}))
+	backup := func(ctx context.Context, f *fleet.Fleet) error {
+		_, err := admin.RequireSnapshot(ctx, f, admin.BeforeStop)
+		return errors.Join(err, backupErr)
+	}
+	return withOutage(f.command(t, w, "stop", agreed(maintain.Stop(maintain.StopOptions{Force: force, Backup: backup}))))
 }
 
 func (f file) start(t *testing.T, w *World, minWorkers int) Command {
 	return withOutage(f.command(t, w, "start", func(ctx context.Context, f *fleet.Fleet) error {
-		return maintain.Start(ctx, f, maintain.StartOptions{MinWorkers: minWorkers, Wait: time.Minute})
+		return agreed(maintain.Start(maintain.StartOptions{MinWorkers: minWorkers, Wait: time.Minute}))(ctx, f)
 	}))
 }
 

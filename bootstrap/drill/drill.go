@@ -8,12 +8,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/base/event"
@@ -45,21 +45,22 @@ func Upgrade(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, er
 	if err := guardTarget(f); err != nil {
 		return nil, err
 	}
-	a := apply.New(f, apply.Options{})
-	p, err := a.Plan(ctx)
+	upgrade, err := apply.Operation(apply.Options{}).Prepare(ctx, f)
 	if err != nil {
 		return nil, err
 	}
+	p := upgrade.Changes
 	if p.From == "" {
 		return nil, nothingToUpgrade(f.Cluster.Kubernetes)
 	}
-	agreed := func(risk string) bool { return strings.HasPrefix(risk, apply.RestartRisk) }
-	if risks := slices.DeleteFunc(slices.Clone(p.Risks), agreed); len(risks) > 0 {
+	if risks := apply.RisksBeyondRestarts(p); len(risks) > 0 {
 		return nil, fmt.Errorf("the drill would do more than upgrade, so nothing was changed: %s. Apply these changes first",
 			strings.Join(risks, "; "))
 	}
 	about := report.Report{Drill: "upgrade", From: p.From, To: p.Kubernetes}
-	return underLoad(ctx, f, o, about, scenario{run: func(ctx context.Context, _ *drilling) error { return a.Run(ctx, p) }})
+	return underLoad(ctx, f, o, about, scenario{run: func(ctx context.Context, _ *drilling) error {
+		return upgrade.Run(ctx, operation.Consent{Yes: true})
+	}})
 }
 
 // Watch sends test traffic for the given duration and reports what clients saw. It breaks nothing.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
-	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/config"
@@ -33,30 +33,41 @@ func drillEtcd(ctx context.Context, f *fleet.Fleet, about report.Report, least i
 // breakCluster runs a drill that breaks something. All control planes must be healthy. Before and after the drill it
 // ends all faults that drills have caused on them, also if this drill fails or is interrupted.
 func breakCluster(ctx context.Context, f *fleet.Fleet, about report.Report, o Options, s scenario) (rep *report.Report, err error) {
-	if err := errors.Join(journal.GuardRestore(f), journal.GuardRecovery(f), guardVersionChange(f)); err != nil {
-		return nil, err
-	}
-	if err := connect(ctx, f); err != nil {
-		return nil, admin.ExplainUnreached(ctx, f, err)
-	}
-	if err := mend(ctx, f); err != nil {
-		return nil, err
-	}
-	if err := guardHealthy(ctx, f); err != nil {
-		return nil, err
-	}
-	if err := guardInService(ctx, f); err != nil {
-		return nil, err
-	}
-	defer func() {
-		late, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTimeout)
-		defer cancel()
-		err = errors.Join(err, mend(late, f))
-	}()
-	err = lock.WithCluster(ctx, f, "drill "+about.Drill, func(ctx context.Context) (err error) {
-		rep, err = underLoad(ctx, f, o, about, s)
-		return err
-	})
+	_, err = operation.New(operation.Drill, func(ctx context.Context, f *fleet.Fleet, p *operation.Plan) error {
+		if err := connect(ctx, f); err != nil {
+			return admin.ExplainUnreached(ctx, f, err)
+		}
+		p.Steps = slices.Concat(
+			// The fault of an interrupted drill may keep the API from serving the lock.
+			step.Unlocked(step.New("prepare", "the faults of earlier drills end, and the cluster must be healthy", func(ctx context.Context) error {
+				if err := mend(ctx, f); err != nil {
+					return err
+				}
+				if err := guardHealthy(ctx, f); err != nil {
+					return err
+				}
+				return guardInService(ctx, f)
+			})),
+			step.New("drill", about.Drill+", under load", func(ctx context.Context) (err error) {
+				rep, err = underLoad(ctx, f, o, about, s)
+				return err
+			}),
+		)
+		began := false
+		p.Begin = func(context.Context) error {
+			began = true
+			return nil
+		}
+		p.Close = func(ctx context.Context, failed error) error {
+			if !began {
+				return failed
+			}
+			late, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTimeout)
+			defer cancel()
+			return errors.Join(failed, mend(late, f))
+		}
+		return nil
+	}).Run(ctx, f, operation.Consent{})
 	return rep, err
 }
 

@@ -68,10 +68,6 @@ func TestEtcdDrillRefuses(t *testing.T) {
 			return f.Dir.Put(journal.RecoveryFile, journal.Recovery{Survivor: "cp-1", Begun: began})
 		},
 			"the recovery of etcd from cp-1 is unfinished"},
-		"a change half way": {func(f *fleet.Fleet, _ *Options) error {
-			three(f)
-			return f.Dir.Put(journal.VersionChangeFile, journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: began})
-		}, "a change from 1.29.4 to 1.30.3 is unfinished"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := fleettest.New(t)

@@ -7,6 +7,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/etcd/restore"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/drill/report"
 )
@@ -40,14 +41,13 @@ func restoreSnapshot(ctx context.Context, d *drilling) error {
 		d.fleet.Sink.Emit(e)
 	}))
 	defer target.Disconnect()
-	restorer := restore.New(target, restore.Options{Path: taken.Path})
-	p, err := restorer.Plan(ctx)
+	p, err := restore.Operation(restore.Options{Path: taken.Path}).Prepare(ctx, target)
 	if err != nil {
 		return err
 	}
 	// An interruption from here on would leave the cluster half restored: finish first.
 	after := context.WithoutCancel(ctx)
-	if err := restorer.Run(after, p); err != nil {
+	if err := p.Run(after, operation.Consent{Yes: true}); err != nil {
 		return err
 	}
 	return d.waitHealthy(after, d.fleet.ControlPlanes())

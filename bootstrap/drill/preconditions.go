@@ -3,27 +3,15 @@ package drill
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/maintenance"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/wait"
 )
-
-// guardVersionChange refuses while a change of version is unfinished.
-func guardVersionChange(f *fleet.Fleet) error {
-	var j journal.VersionChange
-	if _, err := f.Dir.Get(journal.VersionChangeFile, &j); err != nil || !j.Unfinished() {
-		return err
-	}
-	return fmt.Errorf("a change from %s to %s is unfinished, and a drill breaks only what is whole: "+
-		"slipway apply finishes it", j.From, j.To)
-}
 
 // guardHealthy refuses an unhealthy cluster: it might not survive the drill, and the report would blame the drill for
 // earlier faults.
@@ -61,11 +49,11 @@ func guardInService(ctx context.Context, f *fleet.Fleet) error {
 func guardAsDeclared(ctx context.Context, d *drilling) error {
 	planner := d.fleet.Fork(d.fleet.Sink)
 	defer planner.Disconnect()
-	p, err := apply.New(planner, apply.Options{}).Plan(ctx)
+	p, err := apply.Operation(apply.Options{DryRun: true}).Prepare(ctx, planner)
 	if err != nil {
 		return err
 	}
-	if !p.Empty() {
+	if !p.Changes.Empty() {
 		return errors.New("the cluster is not what its file says, and a drill changes nothing but what it breaks: " +
 			"slipway plan shows how they differ, slipway apply makes them agree")
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/etcd/recovery"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/drill/report"
@@ -77,11 +78,8 @@ func loseQuorum(ctx context.Context, d *drilling) error {
 func (d *drilling) recoverEtcd(ctx context.Context) error {
 	f := d.fleet.Fork(d.fleet.Sink)
 	defer f.Disconnect()
-	p, err := recovery.Plan(ctx, f, recovery.Options{})
-	if err != nil {
-		return err
-	}
-	return recovery.Recover(ctx, f, p)
+	_, err := recovery.Recover(recovery.Options{}).Run(ctx, f, operation.Consent{Yes: true})
+	return err
 }
 
 // rejoin lets the lost members join again, as slipway apply does.
@@ -89,10 +87,6 @@ func (d *drilling) rejoin(ctx context.Context) error {
 	d.rec.RecordReverted()
 	f := d.fleet.Fork(d.fleet.Sink)
 	defer f.Disconnect()
-	a := apply.New(f, apply.Options{})
-	p, err := a.Plan(ctx)
-	if err != nil {
-		return err
-	}
-	return a.Run(ctx, p)
+	_, err := apply.Operation(apply.Options{}).Run(ctx, f, operation.Consent{Yes: true})
+	return err
 }

@@ -4,7 +4,6 @@ package fleet
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/slipway/slipway/internal/base/event"
@@ -102,8 +101,7 @@ func Open(c *config.Cluster, sink event.Sink, o Options) (*Fleet, error) {
 	if err != nil {
 		return nil, err
 	}
-	isLocal := func(n config.Node) bool { return n.Name == o.LocalNode }
-	if c.StateDir == "" || slices.ContainsFunc(c.Workers(), isLocal) {
+	if c.StateDir == "" || f.IsLocalWorker() {
 		return f, nil
 	}
 	if o.ReadOnly {

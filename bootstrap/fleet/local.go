@@ -84,6 +84,11 @@ func (f *Fleet) AdoptStateDir(path string) (ok bool, err error) {
 // etcd member can then be reached. It is false for all machines of a command that uses SSH.
 func (m *Machine) IsRemote() bool { return m.fleet.LocalNode != "" && m.Node.Name != m.fleet.LocalNode }
 
+// IsLocalWorker reports whether the command runs on a worker of the cluster.
+func (f *Fleet) IsLocalWorker() bool {
+	return slices.ContainsFunc(f.Cluster.Workers(), func(n config.Node) bool { return n.Name == f.LocalNode })
+}
+
 // DeclareLocal makes the machine that this process runs on the fleet's only machine, as the node n.
 func (f *Fleet) DeclareLocal(n config.Node) *Machine {
 	m := f.NewMachine(n)

@@ -12,10 +12,13 @@ import (
 	"github.com/distribution/reference"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -83,16 +86,6 @@ func List(ctx context.Context, f *fleet.Fleet, nodes []string) ([]Image, error) 
 	return out, err
 }
 
-// Find returns the named images with the nodes that hold them. It leaves out images that no node holds.
-func Find(ctx context.Context, f *fleet.Fleet, names, nodes []string) ([]Image, error) {
-	refs, err := fullNames(names)
-	if err != nil {
-		return nil, err
-	}
-	held, err := List(ctx, f, nodes)
-	return slices.DeleteFunc(held, func(h Image) bool { return !slices.Contains(refs, h.Ref) }), err
-}
-
 // fullNames adds the default registry and tag to names that have none.
 func fullNames(names []string) (refs []string, err error) {
 	for _, name := range names {
@@ -105,16 +98,26 @@ func fullNames(names []string) (refs []string, err error) {
 	return refs, nil
 }
 
-// Remove removes the named images from the given nodes, or from all control planes and workers if nodes is empty. It
-// returns the full references of the images.
-func Remove(ctx context.Context, f *fleet.Fleet, names, nodes []string) (refs []string, err error) {
-	if refs, err = fullNames(names); err != nil {
-		return nil, err
-	}
-	if err := reach(ctx, f, nodes); err != nil {
-		return nil, err
-	}
-	return refs, f.RunParallelStage("images", f.Machines, func(m *fleet.Machine, sink event.Sink) error {
-		return m.Agent.RemoveImages(ctx, refs, sink)
+// Plan is the plan of [Load] or [Remove]. Its value is the full references of the images.
+type Plan = operation.Result[[]string]
+
+// Remove returns the operation that removes the named images from the given nodes, or from all control planes and
+// workers if nodes is empty.
+func Remove(names, nodes []string) operation.Operation[*Plan] {
+	return operation.Returning(operation.Images, func(ctx context.Context, f *fleet.Fleet, p *Plan) (err error) {
+		if p.Value, err = fullNames(names); err != nil {
+			return err
+		}
+		held, err := List(ctx, f, nodes)
+		for _, image := range held {
+			if slices.Contains(p.Value, image.Ref) {
+				p.Risks = append(p.Risks, plan.DeleteImages.Each(image.Ref+" is deleted on "+strings.Join(image.Nodes, ", "))...)
+			}
+		}
+		p.Steps = step.OnMachines(f, "images", "the images are deleted", f.Machines,
+			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+				return m.Agent.RemoveImages(ctx, p.Value, sink)
+			})
+		return err
 	})
 }

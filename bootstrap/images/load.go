@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/arch"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/scratch"
@@ -16,12 +18,18 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Load imports all images in the named archive files on the given nodes, or on all control planes and workers if nodes
+// Load returns the operation that imports all images in the named archive files on the given nodes, or on all control planes and workers if nodes
 // is empty. A node receives the images for its architecture, and only the blobs that it lacks. An image that does not fit
-// a node is an error if the node was given, and otherwise a warning. Load returns the references of the images.
-func Load(ctx context.Context, f *fleet.Fleet, names, nodes []string) (refs []string, err error) {
+// a node is an error if the node was given, and otherwise a warning.
+func Load(names, nodes []string) operation.Operation[*Plan] {
+	return operation.Returning(operation.Images, func(ctx context.Context, f *fleet.Fleet, p *Plan) error {
+		return planLoad(ctx, f, names, nodes, p)
+	})
+}
+
+func planLoad(ctx context.Context, f *fleet.Fleet, names, nodes []string, p *Plan) error {
 	if err := reach(ctx, f, nodes); err != nil {
-		return nil, err
+		return err
 	}
 	if err := fleet.ForEach(f.Machines, func(m *fleet.Machine) error {
 		if err := m.GatherSelectedFacts(ctx, node.FactsRequest{}); err != nil {
@@ -29,25 +37,28 @@ func Load(ctx context.Context, f *fleet.Fleet, names, nodes []string) (refs []st
 		}
 		return arch.Check(m.Facts.Arch)
 	}); err != nil {
-		return nil, err
+		return err
 	}
 	byArch := fleet.NamesByArch(f.Machines)
 	architectures := slices.Sorted(maps.Keys(byArch))
 	archives, err := Open(names, architectures)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	defer func() { err = errors.Join(err, archives.Close()) }()
+	f.OnClose(archives.Close)
 	for _, architecture := range architectures {
 		for _, ref := range archives.Unfit(architecture) {
 			problem := fmt.Errorf("%s does not fit %s: save it for linux/%s, too", ref, fleet.JoinWithAnd(byArch[architecture]), architecture)
 			if len(nodes) > 0 {
-				return nil, inputError{problem}
+				return inputError{problem}
 			}
-			fleet.Warn(f.Sink, problem.Error())
+			p.Warnings = append(p.Warnings, problem.Error())
 		}
 	}
-	return archives.Refs(architectures...), distribute(ctx, f, archives)
+	p.Value = archives.Refs(architectures...)
+	p.Steps = step.New("images", "the images are imported", func(ctx context.Context) error { return distribute(ctx, f, archives) },
+		fleet.Names(f.Machines)...)
+	return nil
 }
 
 // distribute packs the images of each architecture into a temporary bundle, and imports them on f's machines.

@@ -10,11 +10,12 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/bootstrap/step/workload"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/plan"
 )
 
 // assess refuses batches that must not go out one after the other, and returns the outages that they would cause.
 // goDown says that the machines may stop, beyond being drained.
-func (p *progress) assess(ctx context.Context, batches [][]*fleet.Machine, goDown bool) (risks []string, err error) {
+func (p *progress) assess(ctx context.Context, batches [][]*fleet.Machine, goDown bool) (risks []plan.Risk, err error) {
 	f := p.fleet
 	var drained [][]string
 	first := map[config.Role]*fleet.Machine{}
@@ -24,7 +25,7 @@ func (p *progress) assess(ctx context.Context, batches [][]*fleet.Machine, goDow
 			first[m.Node.Role] = m
 		}
 		if !isDispensable(f, m) && goDown {
-			risks = append(risks, describeOutage(f, m))
+			risks = append(risks, plan.Outage.Each(describeOutage(f, m))...)
 		}
 		if _, away := p.absence(m); drains(f, m) && !away {
 			drained = append(drained, fleet.Names(batch))
@@ -41,7 +42,7 @@ func (p *progress) assess(ctx context.Context, batches [][]*fleet.Machine, goDow
 		return nil, err
 	}
 	outages, err := workload.Outages(ctx, f, drained)
-	return append(risks, outages...), err
+	return append(risks, plan.Outage.Each(outages...)...), err
 }
 
 // guardOthers refuses to take out m unless the other machines of its role serve. all are the machines of the plan, and

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/maintenance"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -26,7 +25,7 @@ func bootTimeout(f *fleet.Fleet) time.Duration { return cmp.Or(f.Timeout, 15*tim
 // all that slipway node out has not taken out. A machine that cannot be reached has a [fleet.Machine.ConnectErr].
 // The connections survive reboots.
 func connect(ctx context.Context, f *fleet.Fleet, names []string) (p *progress, chosen []*fleet.Machine, err error) {
-	if err := guardCommand(f, names); err != nil {
+	if err := guardDeclared(f, names); err != nil {
 		return nil, nil, err
 	}
 	p = &progress{fleet: f}
@@ -63,15 +62,15 @@ func connect(ctx context.Context, f *fleet.Fleet, names []string) (p *progress, 
 	return p, chosen, err
 }
 
-// guardCommand refuses names that the file does not declare, and a cluster whose restore or recovery is unfinished.
-func guardCommand(f *fleet.Fleet, names []string) error {
+// guardDeclared refuses names that the file does not declare.
+func guardDeclared(f *fleet.Fleet, names []string) error {
 	for _, name := range names {
 		if !f.Declares(name) {
 			return exit.New(exit.Input, fmt.Sprintf("%s has no node %q", f.Cluster.File, name),
 				"name one of "+fleet.JoinNodeNames(f.Cluster.Nodes))
 		}
 	}
-	return errors.Join(journal.GuardRestore(f), journal.GuardRecovery(f))
+	return nil
 }
 
 // reach connects to m, or sets its ConnectErr.

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/maintenance"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
@@ -27,15 +28,21 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// PlanIn plans slipway node in: the named machine passes its health gate, is uncordoned, and loses its mark. With force
+// In returns the operation of slipway node in: the named machine passes its health gate, is uncordoned, and loses its mark. With force
 // it passes no gate, and need not answer. PlanIn changes nothing, and waits until the machine is up. The plan has no
 // steps if the machine is in service.
-func PlanIn(ctx context.Context, f *fleet.Fleet, name string, force bool) (*Plan, error) {
+func In(name string, force bool) operation.Operation[*Plan] {
+	return operation.Operation[*Plan]{Kind: operation.NodeIn, Plan: func(ctx context.Context, f *fleet.Fleet) (*Plan, error) {
+		return planIn(ctx, f, name, force)
+	}}
+}
+
+func planIn(ctx context.Context, f *fleet.Fleet, name string, force bool) (*Plan, error) {
 	p, chosen, err := connect(ctx, f, []string{name})
 	if err != nil {
 		return nil, err
 	}
-	m, out := chosen[0], &Plan{command: "node in", progress: p}
+	m, out := chosen[0], &Plan{Plan: operation.Plan{Recheck: p.guardUnchanged}}
 	_, away := p.absence(m)
 	if away && !force {
 		err := f.RunParallelStageStrict("machine", chosen, func(m *fleet.Machine, sink event.Sink) error {

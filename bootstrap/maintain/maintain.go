@@ -7,10 +7,12 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/maintenance"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
 )
 
 // Options are the arguments of slipway maintain.
@@ -36,7 +38,7 @@ type Result struct {
 // Maintenance is the plan of slipway maintain.
 type Maintenance struct {
 	Plan
-	Results []*Result // in the order of the steps; [Plan.Run] fills them
+	Results []*Result // in the order of the steps; the run fills them
 }
 
 // task is one command and rule for reboots, and its progress over the machines.
@@ -47,9 +49,13 @@ type task struct {
 	results map[string]*Result // by node; each is written by the goroutine of its machine
 }
 
-// PlanMaintain plans slipway maintain. It resumes an unfinished run of the same task, and takes the machines first that
-// an earlier run has left out. It changes nothing. The error of planning or of running may be an [*UnknownError].
-func PlanMaintain(ctx context.Context, f *fleet.Fleet, o Options) (*Maintenance, error) {
+// Maintain returns the operation of slipway maintain. It resumes an unfinished run of the same task, and takes the machines first that
+// an earlier run has left out. The error of planning or of running may be an [*UnknownError].
+func Maintain(o Options) operation.Operation[*Maintenance] {
+	return operation.Operation[*Maintenance]{Kind: operation.Maintain, Plan: o.plan}
+}
+
+func (o Options) plan(ctx context.Context, f *fleet.Fleet) (*Maintenance, error) {
 	if err := o.validate(f); err != nil {
 		return nil, err
 	}
@@ -59,7 +65,8 @@ func PlanMaintain(ctx context.Context, f *fleet.Fleet, o Options) (*Maintenance,
 	}
 	t := &task{progress: p, Options: o, results: map[string]*Result{},
 		digest: node.Hash([]byte(string(o.Reboot) + "\n" + o.Command))}
-	out := &Maintenance{Plan: Plan{command: "maintain", progress: p}}
+	out := new(Maintenance)
+	out.Recheck = p.guardUnchanged
 	run, resumes := p.record.Runs[t.digest]
 	if resumes = resumes && !o.Again && time.Since(run.Updated) < resumeTime; !resumes {
 		run = maintenance.Run{}
@@ -91,9 +98,10 @@ func PlanMaintain(ctx context.Context, f *fleet.Fleet, o Options) (*Maintenance,
 		return nil, err
 	}
 	if local != nil && o.Reboot != Never {
-		out.Risks = append(out.Risks, "Slipway runs on "+local.Node.Name+", which therefore comes last. "+
-			"If it reboots, run the same command again to finish")
+		out.Risks = append(out.Risks, plan.Outage.Each("Slipway runs on "+local.Node.Name+", which therefore comes last. "+
+			"If it reboots, run the same command again to finish")...)
 	}
+	out.Risks = append(out.Risks, plan.Maintain.Says("These machines are maintained: "+summarize(chosen), fleet.Names(chosen)...)...)
 	out.Steps = step.New("record", "the maintenance is recorded in the cluster, so that anybody can resume it",
 		func(ctx context.Context) error { return t.begin(ctx, run, seen, idle) })
 	for _, batch := range batches {
@@ -105,7 +113,6 @@ func PlanMaintain(ctx context.Context, f *fleet.Fleet, o Options) (*Maintenance,
 	}
 	out.Steps = slices.Concat(out.Steps, step.If(len(batches) == 0, p.workloadsStep()),
 		step.New("finish", "the maintenance is recorded as finished", t.finish))
-	step.Estimate(f.Dir, out.Steps)
 	return out, nil
 }
 

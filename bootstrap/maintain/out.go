@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/maintenance"
 	"github.com/slipway/slipway/bootstrap/step"
@@ -21,9 +22,15 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// PlanOut plans slipway node out: the named machine is marked as away and drained, and stays so until [PlanIn]. The
-// machine need not answer. PlanOut changes nothing. It refuses a second control plane or load balancer.
-func PlanOut(ctx context.Context, f *fleet.Fleet, name string) (*Plan, error) {
+// Out returns the operation of slipway node out: the named machine is marked as away and drained, and stays so until [PlanIn]. The
+// machine need not answer. It refuses a second control plane or load balancer.
+func Out(name string) operation.Operation[*Plan] {
+	return operation.Operation[*Plan]{Kind: operation.NodeOut, Plan: func(ctx context.Context, f *fleet.Fleet) (*Plan, error) {
+		return planOut(ctx, f, name)
+	}}
+}
+
+func planOut(ctx context.Context, f *fleet.Fleet, name string) (*Plan, error) {
 	p, chosen, err := connect(ctx, f, []string{name})
 	if err != nil {
 		return nil, err
@@ -51,10 +58,10 @@ func PlanOut(ctx context.Context, f *fleet.Fleet, name string) (*Plan, error) {
 			return err
 		})
 	}
-	return &Plan{
+	return &Plan{Plan: operation.Plan{
 		Steps: step.New("out", join(describeOut(f, m), "marked as out for maintenance"), run, name),
-		Risks: risks, command: "node out", progress: p,
-	}, nil
+		Risks: risks, Subject: name, Recheck: p.guardUnchanged,
+	}}, nil
 }
 
 // drains reports whether m is cordoned and drained. The pods of a cluster's only node have nowhere to go.

@@ -13,48 +13,28 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/maintenance"
-	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
-	"github.com/slipway/slipway/internal/plan"
 )
 
-// Plan is what one of the package's commands will do. The caller must show Risks to the operator before [Plan.Run].
+// Plan is what one of the package's commands will do.
 type Plan struct {
-	Steps []plan.Step // none if there is nothing to do
-	Risks []string    // outages to expect, as sentences
-	Notes []string    // what is left out or resumed, as sentences
-
-	command  string // such as "node out"
-	progress *progress
-	// stepsLock says that each step takes the cluster's lock itself if it needs it.
-	stepsLock bool
+	operation.Plan
+	Notes []string // what is left out or resumed, as sentences
 }
 
-// Run runs the steps with the cluster's lock, and stops at the first that fails. Call it once.
-func (p *Plan) Run(ctx context.Context) error {
-	if len(p.Steps) == 0 {
-		return nil
+// guardUnchanged fails if the cluster's record of maintenance is no longer the one that was read.
+func (p *progress) guardUnchanged(ctx context.Context) error {
+	now, err := maintenance.Load(ctx, p.fleet)
+	if err != nil || reflect.DeepEqual(now, p.record) {
+		return err
 	}
-	f := p.progress.fleet
-	if p.stepsLock {
-		return step.Run(ctx, f, p.Steps)
-	}
-	return lock.WithCluster(ctx, f, p.command, func(ctx context.Context) error {
-		now, err := maintenance.Load(ctx, f)
-		if err != nil {
-			return err
-		}
-		if !reflect.DeepEqual(now, p.progress.record) {
-			return exit.New(exit.Failed, "another command has taken a machine out or in since the plan was made",
-				"nothing was changed: run this again")
-		}
-		return step.Run(ctx, f, p.Steps)
-	})
+	return exit.New(exit.Failed, "another command has taken a machine out or in since the plan was made",
+		"nothing was changed: run this again")
 }
 
 // progress is the cluster's record of maintenance during one command. It is safe for concurrent use.
@@ -63,16 +43,6 @@ type progress struct {
 	mu     sync.Mutex // guards record
 	saving sync.Mutex // held during a write
 	record maintenance.Record
-}
-
-// withLock calls do with the cluster's lock, after reading the record again.
-func (p *progress) withLock(ctx context.Context, command string, do func(context.Context) error) error {
-	return lock.WithCluster(ctx, p.fleet, command, func(ctx context.Context) error {
-		if err := p.load(ctx); err != nil {
-			return err
-		}
-		return do(ctx)
-	})
 }
 
 // load reads the record from the cluster. No other goroutine may use p meanwhile.

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/distro/kube/bmc"
 	"github.com/slipway/slipway/internal/base/event"
@@ -26,7 +25,7 @@ const refusalTime = 2 * time.Minute
 
 // planMachines returns the steps that shut down the workers, then the other machines, and then the one that this
 // process runs on. There is at least one.
-func (s *shutdown) planMachines(out *Stop) []plan.Step {
+func (s *shutdown) planMachines(out *StopPlan) []plan.Step {
 	f := s.fleet
 	local, rest := partition(f.Machines, func(m *fleet.Machine) bool { return isOwnBoot(s.boots[m.Node.Name]) })
 	workers, others := partition(rest, func(m *fleet.Machine) bool { return m.Node.Role == config.Worker })
@@ -38,21 +37,11 @@ func (s *shutdown) planMachines(out *Stop) []plan.Step {
 	}
 	// The control planes go without the lock, which could not be released afterwards.
 	return slices.Concat(
-		newStep("stop-workers", workers, func(ctx context.Context) error {
-			locked := false
-			err := s.tolerate(ctx, lock.WithCluster(ctx, f, "stop", func(ctx context.Context) error {
-				locked = true
-				return s.powerOffAll(ctx, workers)
-			}))
-			if err == nil && !locked { // Force has passed over a lock that cannot be read
-				err = s.tolerate(ctx, s.powerOffAll(ctx, workers))
-			}
-			return err
-		}),
-		newStep("stop-control-planes", others, func(ctx context.Context) error {
-			return s.tolerate(ctx, s.powerOffAll(ctx, others))
-		}),
-		newStep("stop-self", local, func(ctx context.Context) error { return s.askPowerOff(ctx, local[0]) }),
+		newStep("stop-workers", workers, func(ctx context.Context) error { return s.tolerate(ctx, s.powerOffAll(ctx, workers)) }),
+		step.Unlocked(slices.Concat(
+			newStep("stop-control-planes", others, func(ctx context.Context) error { return s.tolerate(ctx, s.powerOffAll(ctx, others)) }),
+			newStep("stop-self", local, func(ctx context.Context) error { return s.askPowerOff(ctx, local[0]) }),
+		)),
 	)
 }
 

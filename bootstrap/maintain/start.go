@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/maintenance"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
@@ -43,13 +44,17 @@ type startup struct {
 	missing  []string   // their names
 }
 
-// Start switches the cluster's machines on through their BMCs, waits until they are back, and undoes [PlanStop]. It
+// Start returns the operation that switches the cluster's machines on through their BMCs, waits until they are back, and undoes [Stop]. It
 // leaves machines alone that were down or out for maintenance before. It also works after a power cut without a stop.
 //
-// If some machines are not back in time, the workloads start without them, and Start returns an error that names them.
-// They stay cordoned until Start runs again.
-func Start(ctx context.Context, f *fleet.Fleet, o StartOptions) error {
-	if err := guardCommand(f, o.Except); err != nil {
+// If some machines are not back in time, the workloads start without them, and it ends with an error that names them.
+// They stay cordoned until it runs again.
+func Start(o StartOptions) operation.Operation[*operation.Plan] {
+	return operation.New(operation.Start, o.plan)
+}
+
+func (o StartOptions) plan(_ context.Context, f *fleet.Fleet, p *operation.Plan) error {
+	if err := guardDeclared(f, o.Except); err != nil {
 		return err
 	}
 	if workers := len(f.Cluster.Workers()); o.MinWorkers > workers {
@@ -65,17 +70,23 @@ func Start(ctx context.Context, f *fleet.Fleet, o StartOptions) error {
 			s.machines = append(s.machines, &starter{Machine: m})
 		}
 	}
-	err := step.Run(ctx, f, slices.Concat(
-		step.New("start-control-planes", "switched on, until the API answers", s.startAPI),
-		step.New("start-machines", "switched on, until their nodes are Ready", s.startMachines),
+	p.Steps = slices.Concat(
+		step.Unlocked(slices.Concat(
+			step.New("start-control-planes", "switched on, until the API answers", s.startAPI),
+			step.New("start-machines", "switched on, until their nodes are Ready", s.startMachines),
+		)),
 		step.New("release", "the nodes take pods, and the workloads are available as before", s.release),
-	))
-	if err != nil || s.late == nil {
-		return err
-	}
-	return exit.Wrap(s.late).WithCode(exit.Machine).WithRemedy("the workloads start without " +
-		fleet.JoinWithAnd(s.missing) + ". Look at the console there, and then run " +
-		maintenance.StartCommand(f, o.Except) + " again")
+	)
+	p.Recheck = s.load
+	p.Close = operation.OnSuccess(func(context.Context) error {
+		if s.late == nil {
+			return nil
+		}
+		return exit.Wrap(s.late).WithCode(exit.Machine).WithRemedy("the workloads start without " +
+			fleet.JoinWithAnd(s.missing) + ". Look at the console there, and then run " +
+			maintenance.StartCommand(f, o.Except) + " again")
+	})
+	return nil
 }
 
 // startAPI switches on control planes and load balancers, and waits until an API server is ready.
@@ -214,35 +225,33 @@ func (s *startup) waitBack(ctx context.Context, m *starter, sink event.Sink) err
 
 // release uncordons the stopped nodes that are not missing, removes their marks, and waits for the workloads.
 func (s *startup) release(ctx context.Context) error {
-	return s.withLock(ctx, "start", func(ctx context.Context) error {
-		var back, open []string
-		for name, a := range s.record.Away {
-			if a.Stopped && !slices.Contains(s.missing, name) && !slices.Contains(s.Except, name) {
-				if !s.fleet.Declares(name) {
-					fleet.Warn(s.fleet.Sink, fmt.Sprintf("the node %s is not in %s: it is released unchecked",
-						sanitize.Line(name), s.fleet.Cluster.File))
-				}
-				if back = append(back, name); !a.WasCordoned {
-					open = append(open, name)
-				}
+	var back, open []string
+	for name, a := range s.record.Away {
+		if a.Stopped && !slices.Contains(s.missing, name) && !slices.Contains(s.Except, name) {
+			if !s.fleet.Declares(name) {
+				fleet.Warn(s.fleet.Sink, fmt.Sprintf("the node %s is not in %s: it is released unchecked",
+					sanitize.Line(name), s.fleet.Cluster.File))
+			}
+			if back = append(back, name); !a.WasCordoned {
+				open = append(open, name)
 			}
 		}
-		if err := setUnschedulable(ctx, s.fleet, open, false); err != nil {
+	}
+	if err := setUnschedulable(ctx, s.fleet, open, false); err != nil {
+		return err
+	}
+	if len(back) > 0 {
+		err := s.update(ctx, func(r maintenance.Record) {
+			maps.DeleteFunc(r.Away, func(name string, _ maintenance.Absence) bool { return slices.Contains(back, name) })
+		})
+		if err != nil {
 			return err
 		}
-		if len(back) > 0 {
-			err := s.update(ctx, func(r maintenance.Record) {
-				maps.DeleteFunc(r.Away, func(name string, _ maintenance.Absence) bool { return slices.Contains(back, name) })
-			})
-			if err != nil {
-				return err
-			}
-		}
-		if len(s.record.Away) > 0 {
-			fleet.Warn(s.fleet.Sink, "a machine is still away, so the workloads and your checks may not be waited for")
-		}
-		return s.passGate(ctx)
-	})
+	}
+	if len(s.record.Away) > 0 {
+		fleet.Warn(s.fleet.Sink, "a machine is still away, so the workloads and your checks may not be waited for")
+	}
+	return s.passGate(ctx)
 }
 
 // parallelCordons is how many Nodes are changed at once.

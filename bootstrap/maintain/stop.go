@@ -14,6 +14,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/maintenance"
 	"github.com/slipway/slipway/bootstrap/step"
@@ -30,14 +31,14 @@ import (
 // StopOptions are the arguments of slipway stop.
 type StopOptions struct {
 	// Backup saves the cluster's data. It may replace the fleet's machines by its control planes.
-	Backup func(context.Context) error
+	Backup func(context.Context, *fleet.Fleet) error
 	// Force goes on after a step has failed, and reports the failures at the end. The lock of another command still
 	// stops the run.
 	Force bool
 }
 
-// Stop is the plan of slipway stop.
-type Stop struct {
+// StopPlan is the plan of slipway stop.
+type StopPlan struct {
 	Plan
 	// StartCommand is the command line that brings the cluster back.
 	StartCommand string
@@ -49,19 +50,22 @@ type shutdown struct {
 	StopOptions
 	boots     map[string]string // the boot IDs of the machines that answer, by name
 	podsEnded bool              // the workloads have had their time to end
-	undo      string            // see [Stop.StartCommand]
+	undo      string            // see [StopPlan.StartCommand]
+	lacksLock bool              // Force has passed over a lock that cannot be read
 	failures  []error           // reported at the end
 }
 
-// PlanStop plans slipway stop: a backup, the end of the workloads, and the shutdown of all machines that answer. Without
-// an API server, only the machines are shut down. PlanStop changes nothing. It refuses machines of another cluster;
+// Stop returns the operation of slipway stop: a backup, the end of the workloads, and the shutdown of all machines that answer. Without
+// an API server, only the machines are shut down. It refuses machines of another cluster;
 // with Force it skips those that are no control planes, and reports them.
-func PlanStop(ctx context.Context, f *fleet.Fleet, o StopOptions) (*Stop, error) {
-	if err := guardCommand(f, nil); err != nil {
-		return nil, err
-	}
+func Stop(o StopOptions) operation.Operation[*StopPlan] {
+	return operation.Operation[*StopPlan]{Kind: operation.Stop, Plan: o.plan}
+}
+
+func (o StopOptions) plan(ctx context.Context, f *fleet.Fleet) (*StopPlan, error) {
 	s := &shutdown{progress: &progress{fleet: f}, StopOptions: o, boots: map[string]string{}}
-	out := &Stop{Plan: Plan{progress: s.progress, stepsLock: true}}
+	out := new(StopPlan)
+	out.LockFailed, out.LockTimeout = s.lockFailed, 2*f.Timeout
 	var client *kube.Client
 	err := f.RunStage("connect", func(event.Sink) (err error) {
 		if out.Risks, err = s.connect(ctx); err != nil || len(f.ControlPlanes()) == 0 {
@@ -74,10 +78,11 @@ func PlanStop(ctx context.Context, f *fleet.Fleet, o StopOptions) (*Stop, error)
 		return ctx.Err()
 	})
 	if err != nil || len(f.Machines) == 0 {
+		out.Warnings, out.Risks = plan.Texts(out.Risks), nil // nothing is done, so nothing needs consent
 		return out, cmp.Or(err, errors.Join(s.failures...))
 	}
 	if client == nil {
-		out.Risks = append(out.Risks, "No API server answers, so there is no backup, and each kubelet ends its own pods")
+		out.Risks = append(out.Risks, plan.NoBackup.Says("No API server answers, so there is no backup, and each kubelet ends its own pods")...)
 	} else if out.Steps, err = s.planCluster(ctx, client, out); err != nil {
 		if !o.Force {
 			return nil, err
@@ -87,20 +92,17 @@ func PlanStop(ctx context.Context, f *fleet.Fleet, o StopOptions) (*Stop, error)
 	s.undo = maintenance.StartCommand(f, s.record.StayOff(f.Cluster))
 	out.StartCommand = s.undo
 	out.Steps = append(out.Steps, s.planMachines(out)...)
-	last := &out.Steps[len(out.Steps)-1]
-	run := last.Run
-	last.Run = func(ctx context.Context) error {
-		err := run(ctx)
-		if err = errors.Join(append(s.failures, err)...); err == nil {
-			admin.PruneSnapshots(f, admin.BeforeStop)
-		}
-		return err
+	out.Risks = append(out.Risks, plan.StopCluster.Says("All workloads end, and these machines shut down: "+summarize(f.Machines),
+		fleet.Names(f.Machines)...)...)
+	prune := admin.PruneAfter(f, admin.BeforeStop)
+	out.Close = func(ctx context.Context, failed error) error {
+		return prune(ctx, errors.Join(append(s.failures, failed)...))
 	}
 	return out, nil
 }
 
-// connect leaves the machines that answer in the fleet, and returns a sentence about each of the others.
-func (s *shutdown) connect(ctx context.Context) (risks []string, err error) {
+// connect leaves the machines that answer in the fleet, and returns a risk about each of the others.
+func (s *shutdown) connect(ctx context.Context) (risks []plan.Risk, err error) {
 	f := s.fleet
 	if err := fleet.RequireCluster(ctx, f); err != nil {
 		return nil, err
@@ -130,7 +132,7 @@ func (s *shutdown) connect(ctx context.Context) (risks []string, err error) {
 		case !s.Force && m.Host == nil: // it is up, and refuses the login
 			return m.ConnectErr
 		default:
-			risks = append(risks, m.Node.Name+" stays on: "+m.ConnectErr.Error())
+			risks = append(risks, plan.LeaveRunning.Says(m.Node.Name+" stays on: "+m.ConnectErr.Error(), m.Node.Name)...)
 			s.failures = append(s.failures, fleet.NodeError(m.Node.Name, fmt.Errorf("it stays on: %w", m.ConnectErr)))
 		}
 		return ctx.Err()
@@ -138,14 +140,15 @@ func (s *shutdown) connect(ctx context.Context) (risks []string, err error) {
 	if silent, _ := partition(f.Machines, func(m *fleet.Machine) bool {
 		return fleet.IsUnreachable(m.ConnectErr)
 	}); len(silent) > 0 {
-		risks = append(risks, "What does not answer is not shut down: "+summarize(silent))
+		risks = append(risks, plan.LeaveRunning.Says("What does not answer is not shut down: "+summarize(silent), fleet.Names(silent)...)...)
 	}
 	f.Drop(func(m *fleet.Machine) bool { return m.ConnectErr != nil })
-	return slices.Sorted(slices.Values(risks)), err
+	slices.SortFunc(risks, func(a, b plan.Risk) int { return cmp.Compare(a.Text, b.Text) })
+	return risks, err
 }
 
 // planCluster returns the steps that need the API.
-func (s *shutdown) planCluster(ctx context.Context, client *kube.Client, out *Stop) (steps []plan.Step, err error) {
+func (s *shutdown) planCluster(ctx context.Context, client *kube.Client, out *StopPlan) (steps []plan.Step, err error) {
 	if s.record, err = maintenance.Read(ctx, client); err != nil {
 		return nil, err
 	}
@@ -155,10 +158,11 @@ func (s *shutdown) planCluster(ctx context.Context, client *kube.Client, out *St
 	}
 	for _, n := range nodes.Items {
 		if !s.fleet.Declares(n.Name) {
-			out.Risks = append(out.Risks, fmt.Sprintf("The node %s is not in %s. Its workloads end, and its machine stays on",
-				sanitize.Line(n.Name), s.fleet.Cluster.File))
+			out.Risks = append(out.Risks, plan.LeaveRunning.Each(fmt.Sprintf("The node %s is not in %s. Its workloads end, and its machine stays on",
+				sanitize.Line(n.Name), s.fleet.Cluster.File))...)
 		}
 	}
+	out.Recheck = s.load
 	// A backup from after the cordons would restore a stopped cluster.
 	resumes := !slices.ContainsFunc(s.fleet.Cluster.Nodes, func(n config.Node) bool {
 		_, away := s.record.Away[n.Name]
@@ -168,23 +172,32 @@ func (s *shutdown) planCluster(ctx context.Context, client *kube.Client, out *St
 		out.Notes = append(out.Notes, "An earlier slipway stop has begun, so no new backup is taken.")
 	}
 	return slices.Concat(
-		step.If(!resumes, s.lockedStep("backup", "etcd's data, to the state directory", s.Backup)),
+		step.If(!resumes, s.lockedStep("backup", "etcd's data, to the state directory",
+			func(ctx context.Context) error { return s.Backup(ctx, s.fleet) })),
 		s.lockedStep("cordon", "all nodes take no pods, and are not fenced", s.cordon),
 		s.lockedStep("workloads", "their pods end, and the replacements wait", s.endPods),
 	), nil
 }
 
-// lockedStep returns a step that calls run with the cluster's lock. With --timeout, the lock and run have twice that time.
+// lockedStep returns a step that calls run, but not without the cluster's lock. With --timeout, run has twice that time.
 func (s *shutdown) lockedStep(name, does string, run func(context.Context) error) []plan.Step {
 	return step.New(name, does, func(ctx context.Context) error {
+		if s.lacksLock {
+			return nil
+		}
 		limited := ctx
 		if timeout := s.fleet.Timeout; timeout > 0 {
 			var cancel context.CancelFunc
 			limited, cancel = context.WithTimeout(ctx, 2*timeout)
 			defer cancel()
 		}
-		return s.tolerate(ctx, s.withLock(limited, "stop", run))
+		return s.tolerate(ctx, run(limited))
 	})
+}
+
+func (s *shutdown) lockFailed(err error) error {
+	s.lacksLock = true
+	return s.tolerate(context.Background(), err)
 }
 
 // tolerate returns nil in place of an error that Force passes over. Otherwise it adds the ways to go on.

@@ -13,12 +13,15 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/distro/kube/bmc"
 	"github.com/slipway/slipway/distro/kube/lost"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -78,6 +81,24 @@ func unfit(n config.Node, err error) error {
 		return fleet.UnfitError(n.Name, e.What, e.Remedy())
 	}
 	return err
+}
+
+// Set returns the operation that switches n's machine to each of states in turn: on, off, or off and then on.
+func Set(n config.Node, states ...bmc.Power) operation.Operation[*operation.Plan] {
+	return operation.New(operation.Power, func(_ context.Context, f *fleet.Fleet, p *operation.Plan) error {
+		if states[0] == bmc.Off && n.Role != config.Worker {
+			p.Subject = n.Name
+			p.Risks = plan.CutPower.Says(fmt.Sprintf("The power of %s is cut, which is a %s node. "+
+				"The API stops unless enough others run; slipway status shows that", n.Name, n.Role), n.Name)
+		}
+		p.Steps = step.Stage(f, "power", "its BMC switches it", func(ctx context.Context, sink event.Sink) error {
+			if len(states) > 1 {
+				return Cycle(ctx, f, n, sink)
+			}
+			return Switch(ctx, f, n, states[0], sink)
+		}, n.Name)
+		return nil
+	})
 }
 
 // Switch powers n's machine on or off through its BMC, and waits until the BMC reports the new state. It refuses to

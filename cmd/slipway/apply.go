@@ -1,28 +1,22 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"k8s.io/klog/v2"
 
 	"github.com/slipway/slipway/bootstrap/apply"
-	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/plan"
-	"github.com/slipway/slipway/internal/ui"
-	"github.com/slipway/slipway/internal/ui/live"
 )
 
 func newApply() *cobra.Command {
 	var flags clusterFlags
 	var forget, dataLost, allowReuse []string
 	var overrule string
-	var takeOver, yes, full bool
+	var takeOver, full bool
 	cmd := &cobra.Command{
 		Use:   "apply [PLAN]",
 		Short: "Make the machines match the cluster file",
@@ -63,15 +57,10 @@ or a machine has changed since, or if somebody has applied since.`,
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			klog.SetLogger(klog.Logger{}) // client-go writes to stderr otherwise, about kinds that the API cannot tell
-			o, err := output(cmd)
-			if err != nil {
-				return err
-			}
 			options := apply.Options{
 				Forget: forget, TakeOver: takeOver, DataLost: dataLost, AllowReuse: allowReuse, Overrule: overrule,
 				Manifests: true, SkipUnreachable: true,
 			}
-			approved := consent{yes: yes}
 			if len(args) == 1 {
 				if flags.replacesOriginal {
 					return exit.New(exit.Input, "a saved plan does not show what --replaces-original changes",
@@ -81,47 +70,37 @@ or a machine has changed since, or if somebody has applied since.`,
 				if err != nil {
 					return err
 				}
-				flags.file, flags.vars, flags.varFiles, approved.saved = s.File, s.Vars, s.VarFiles, s.Plan
+				flags.file, flags.vars, flags.varFiles, options.Saved = s.File, s.Vars, s.VarFiles, s.Plan
 				options.TakeOver, options.DataLost = takeOver || s.TakeOver, append(dataLost, s.DataLost...)
 				options.AllowReuse = append(allowReuse, s.AllowReuse...)
 				options.Overrule, options.Leaves = strconv.FormatInt(s.Plan.Serial, 10), s.Leaves
-			} else if flags.replacesOriginal {
-				if err := replaceOriginal(cmd, o, &flags, yes); err != nil {
+			}
+			r, err := flags.runnerOfFile(cmd)
+			if err != nil {
+				return err
+			}
+			if flags.replacesOriginal {
+				quiet := r
+				quiet.query = true
+				if _, err := operate(quiet, apply.ReplaceOriginal(), nil); err != nil {
 					return err
 				}
 			}
-			unchanged := false
-			var feed live.Feed
-			for again := true; again; {
-				feed, err = follow(o, &flags, "apply", false, flags.options(), func(r *fleet.Fleet) (err error) {
-					a := apply.New(r, options)
-					if unchanged, err = applied(cmd.Context(), a, approved); err != nil {
-						return err
-					}
-					return a.Incomplete()
-				})
-				risky, isRisky := errors.AsType[*riskError](err)
-				reverting, isReverting := errors.AsType[*apply.RevertError](err)
-				switch {
-				case errors.Is(err, record.ErrChanged):
-					o.Warn("Another command has changed the cluster since the plan was made. Planning again.")
-					err = nil
-				case isReverting && !yes && canAsk(cmd, o):
-					options.Overrule, err = askOverrule(cmd, o, reverting.Plan, full)
-				case isRisky:
-					approved.risks, err = risky.risks, risky.agreed(cmd, o, full)
-				default:
-					again = false
-				}
-				if err != nil {
-					return err
-				}
+			r.showsTimes = true
+			p, err := applyOverruling(r, options, full)
+			if _, is := errors.AsType[*operation.ConsentError](err); is {
+				return exit.Wrap(err).WithRemedy("to agree to exactly this plan, save it with slipway plan --out FILE, and run slipway apply FILE")
 			}
-			o.Times(feed.Times())
-			if unchanged {
-				o.Note("No changes: the cluster is as declared.")
+			if err != nil {
+				return err
+			}
+			if err := p.Incomplete(); err != nil {
+				return err
+			}
+			if p.Changes.Empty() {
+				r.out.Note("No changes: the cluster is as declared.")
 			} else {
-				o.Note("The cluster is up. To use it: slipway kubectl -f %s get nodes", flags.file)
+				r.out.Note("The cluster is up. To use it: slipway kubectl -f %s get nodes", flags.file)
 			}
 			return nil
 		},
@@ -136,80 +115,24 @@ or a machine has changed since, or if somebody has applied since.`,
 	overruleFlag(cmd, &overrule)
 	flags.addKeysInMemory(cmd)
 	cmd.Flags().BoolVar(&full, "full", false, "show every change of the plan before asking")
-	yesFlag(cmd, &yes)
+	yesFlag(cmd, &flags.yes)
 	cmd.Flags().StringArrayVar(&forget, "forget", nil, "name of a removed node whose machine does not answer: stop trying to clean it")
 	flags.completeNames(cmd, "forget", formerNodes)
 	return cmd
 }
 
-// riskError is a plan that an operator must agree to before anything is changed.
-type riskError struct {
-	plan  *plan.Plan
-	risks []string
-}
-
-func (e *riskError) Error() string { return strings.Join(e.risks, "; ") }
-
-// agreed shows the plan and its risks, and asks. It asks nobody but a person: what a script is fed with may be meant for others.
-func (e *riskError) agreed(cmd *cobra.Command, o *ui.Output, full bool) error {
-	if !canAsk(cmd, o) {
-		return exit.Errorf(exit.Input, "nothing was changed: %w. Without a terminal, this needs --yes, or a plan that slipway plan --out has saved", e)
-	}
-	if err := o.Plan(e.plan, full); err != nil {
-		return err
-	}
-	return agreed(cmd, e.plan.Cluster, "\n%s.\nType the cluster's name, %s, to go on: ", strings.Join(e.risks, ".\n"), e.plan.Cluster)
-}
-
-// consent is what the operator has agreed to. No flag but --yes is part of it.
-type consent struct {
-	yes   bool       // every risk
-	saved *plan.Plan // exactly this plan, with the risks that it lists; may be nil
-	risks []string   // those that the operator has confirmed at the question
-}
-
-func (c consent) covers(risks []string) bool {
-	return c.yes || allShown(risks, c.risks) || c.saved != nil && allShown(risks, c.saved.Risks)
-}
-
-// applied plans and applies, and reports whether there was nothing to do. It changes nothing if the plan differs from a
-// saved one, or has risks that approved does not cover. The error for those is a *riskError.
-func applied(ctx context.Context, a *apply.Apply, approved consent) (unchanged bool, err error) {
-	p, err := a.Plan(ctx)
-	if err != nil {
-		return false, err
-	}
-	if approved.saved != nil {
-		if err := approved.saved.CheckCurrent(p); err != nil {
-			return false, err
+// applyOverruling runs an apply or a rollback. If that would undo the work of others, it asks a person whether it may.
+func applyOverruling(r runner, options apply.Options, full bool) (*apply.Plan, error) {
+	for {
+		p, err := operate(r, apply.Operation(options), func(p *apply.Plan) error { return r.out.Plan(p.Changes, full) })
+		reverting, is := errors.AsType[*apply.RevertError](err)
+		if !is || r.yes || !canAsk(r.cmd, r.out) {
+			return p, err
+		}
+		if options.Overrule, err = askOverrule(r.cmd, r.out, reverting.Plan, full); err != nil {
+			return nil, err
 		}
 	}
-	if err := a.GuardReverts(p); err != nil {
-		return false, err
-	}
-	if !approved.covers(p.Risks) {
-		return false, &riskError{p, p.Risks}
-	}
-	return p.Empty(), a.Run(ctx, p)
-}
-
-// replaceOriginal gives a restored copy the identity of its original, after a question.
-func replaceOriginal(cmd *cobra.Command, o *ui.Output, flags *clusterFlags, yes bool) error {
-	var name string
-	_, err := follow(o, flags, "apply", true, flags.options(), func(r *fleet.Fleet) error {
-		name = r.Cluster.Name
-		return apply.ReplaceOriginal(cmd.Context(), r, yes)
-	})
-	switch {
-	case !errors.Is(err, apply.ErrNotAgreed):
-		return err
-	case !canAsk(cmd, o):
-		return exit.Errorf(exit.Input, "nothing was changed: %w. Without a terminal, this needs --yes", err)
-	}
-	if err := agreed(cmd, name, "With --replaces-original, %v.\nType the cluster's name, %s, to go on: ", err, name); err != nil {
-		return err
-	}
-	return replaceOriginal(cmd, o, flags, true)
 }
 
 func replacesFlag(cmd *cobra.Command, replaces *bool) {

@@ -2,18 +2,21 @@ package main
 
 import (
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/certs/rotate"
-	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/plan"
 )
 
 func newCertsExtend() *cobra.Command {
 	var flags clusterFlags
-	var dryRun, yes bool
+	var onlyPlan bool
 	var byHand extendHereFlags
 	var signedFile string
 	cmd := &cobra.Command{
@@ -48,7 +51,7 @@ only that machine, does not ask, and names the machines that are left.`,
 			switch {
 			case err != nil:
 				return err
-			case c != nil && dryRun:
+			case c != nil && onlyPlan:
 				return exit.New(exit.Input, "--dry-run needs a cluster file", "slipway certs list shows when the CAs end")
 			case c != nil:
 				return extendHere(cmd, o, &flags, c, here, byHand, signed)
@@ -59,46 +62,49 @@ only that machine, does not ask, and names the machines that are left.`,
 			if c, err = flags.load(); err != nil {
 				return err
 			}
-			return keysCommand{cmd: cmd, out: o, cluster: c, flags: &flags, dryRun: dryRun, yes: yes}.extend(signed)
+			return extendOverSSH(flags.runner(cmd, o, c, ""), signed, onlyPlan)
 		},
 	}
 	flags.add(cmd)
 	flags.addKeysInMemory(cmd)
 	breakLockFlag(cmd, &flags.breakLock)
-	yesFlag(cmd, &yes)
+	yesFlag(cmd, &flags.yes)
 	byHand.add(cmd)
 	cmd.Flags().StringVar(&signedFile, "signed", "", "PEM file with new certificates of intermediate CAs, which their issuer has signed")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show the plan")
+	cmd.Flags().BoolVar(&onlyPlan, "dry-run", false, "only show the plan")
 	return cmd
 }
 
-func (k keysCommand) extend(signed []byte) error {
-	var e rotate.Extension
-	if k.showsPlan() {
-		if err := k.query(func(f *fleet.Fleet) (err error) {
-			e, err = rotate.PlanExtension(k.cmd.Context(), f, signed)
-			return err
-		}); err != nil {
-			return err
-		}
-		if len(e.Steps) == 0 {
-			k.out.Note("No changes: the CAs are valid until %s. For more, raise ca_lifetime.", e.Until.UTC().Format(time.RFC3339))
-			return nil
-		}
-		if err := k.out.Table(e, []string{"STEP", "DOES"}, stepRows(e.Steps)); err != nil || k.dryRun {
-			return err
-		}
-		if err := k.ask("The CAs will be valid until " + e.Until.UTC().Format(time.RFC3339)); err != nil {
-			return err
-		}
+func extendOverSSH(r runner, signed []byte, onlyPlan bool) (err error) {
+	show := func(e *rotate.Extension) error { return r.out.Table(e, []string{"STEP", "DOES"}, stepRows(e.Steps)) }
+	var e *rotate.Extension
+	if onlyPlan {
+		e, err = dryRun(r, rotate.Extend(signed))
+	} else {
+		e, err = operate(r, rotate.Extend(signed), show)
 	}
-	if err := k.change(func(f *fleet.Fleet) (err error) {
-		e, err = rotate.Extend(k.cmd.Context(), f, signed)
-		return err
-	}); err != nil {
+	if err != nil {
 		return err
 	}
-	k.out.Note("The CAs are valid until %s. Replace kubeconfigs, and restart pods that use the API, before the former certificates end.",
-		e.Until.UTC().Format(time.RFC3339))
+	switch until := e.Until.UTC().Format(time.RFC3339); {
+	case len(e.Steps) == 0:
+		r.out.Note("No changes: the CAs are valid until %s. For more, raise ca_lifetime.", until)
+	case onlyPlan:
+		return show(e)
+	default:
+		r.out.Note("The CAs are valid until %s. Replace kubeconfigs, and restart pods that use the API, before the former certificates end.", until)
+	}
 	return nil
+}
+
+// stepRows returns a row for each step, with its name and what it does after the cells in before.
+func stepRows(steps []plan.Step, before ...string) (rows [][]string) {
+	for _, s := range steps {
+		does := s.Does
+		if len(s.Nodes) > 0 {
+			does = strings.Join(sanitize.Lines(s.Nodes, 5), ", ") + ": " + does
+		}
+		rows = append(rows, append(slices.Clone(before), s.Name, does))
+	}
+	return rows
 }

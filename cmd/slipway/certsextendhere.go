@@ -43,21 +43,14 @@ func extendHere(
 			return err
 		}
 	}
-	var result upgrade.Extended
-	options := fleet.Options{LocalNode: here.Name}
-	_, err = followNodes(o, c, []config.Node{here}, flags.timeout, "extend", false, options, func(f *fleet.Fleet) (err error) {
-		if here.Role == config.ControlPlane {
-			result, err = upgrade.New(f).Extend(cmd.Context(), lifetime, signed)
-		} else {
-			result, err = upgrade.New(f).ExtendWorker(cmd.Context())
-		}
-		return err
-	})
+	r := newRunner(cmd, o, c, here.Name, flags.timeout)
+	r.nodes = []config.Node{here}
+	p, err := operate(r, upgrade.Extend(lifetime, signed), nil)
 	if err != nil {
 		return err
 	}
 	return o.Text(func(w io.Writer) error {
-		_, err := io.WriteString(w, describeExtension(here, result))
+		_, err := io.WriteString(w, describeExtension(here, p.Value))
 		return err
 	})
 }

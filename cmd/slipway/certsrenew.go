@@ -37,25 +37,17 @@ stay valid until they end. If a key was stolen, use slipway certs rotate.`,
 			if err := refuseJoinedWorker(cmd); err != nil {
 				return err
 			}
-			o, err := output(cmd)
+			r, err := flags.runnerOfEither(cmd)
 			if err != nil {
 				return err
 			}
-			c, here, err := flags.which(cmd)
-			if err != nil {
+			r.nodes, r.query = slices.Concat(r.cluster.ControlPlanes(), r.cluster.Workers()), true
+			p, err := operate(r, renew.Renew(names), nil)
+			if err != nil && (p == nil || len(p.Value) == 0) {
 				return err
 			}
-			var results []renew.Result
-			shown := slices.Concat(c.ControlPlanes(), c.Workers())
-			_, err = followNodes(o, c, shown, flags.timeout, "certs renew", true, fleet.Options{LocalNode: here},
-				func(f *fleet.Fleet) (err error) {
-					results, err = renew.Run(cmd.Context(), f, names)
-					return err
-				})
-			if err != nil && len(results) == 0 {
-				return err
-			}
-			return errors.Join(err, o.Value(results, func(w io.Writer) error {
+			results := p.Value
+			return errors.Join(err, r.out.Value(results, func(w io.Writer) error {
 				for _, r := range results {
 					if _, err := fmt.Fprintf(w, "%s has renewed %s.\n", r.Node, look.Plural(len(r.Renewed), "certificate")); err != nil {
 						return err

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/certs/revoke"
-	"github.com/slipway/slipway/bootstrap/fleet"
 )
 
 // takeLockUsage describes --break-lock for the commands that lock a thief out.
@@ -18,14 +17,7 @@ const takeLockUsage = "take the cluster's lock from any holder, which stops a co
 // revokeFlags are the flags of slipway certs revoke.
 type revokeFlags struct {
 	clusterFlags
-	all, undo, noRestart, restartOnly, yes bool
-}
-
-// revocation is the answer of slipway certs revoke.
-type revocation struct {
-	*revoke.Result
-	Restarted    []string `json:"restarted,omitempty"`    // control planes whose API servers were restarted
-	NotRestarted []string `json:"notRestarted,omitempty"` // control planes on which streams may still be open
+	all, undo, noRestart, restartOnly bool
 }
 
 func newCertsRevoke() *cobra.Command {
@@ -72,51 +64,27 @@ somebody who has the state directory or SSH. Those need slipway certs rotate.`,
 }
 
 func (flags *revokeFlags) run(cmd *cobra.Command, args []string) error {
-	o, err := output(cmd)
+	r, err := flags.runnerOfEither(cmd)
 	if err != nil {
 		return err
 	}
-	c, here, err := flags.which(cmd)
+	request, err := revoke.Parse(r.cluster, args, flags.all, flags.undo)
 	if err != nil {
 		return err
 	}
-	request, err := revoke.Parse(c, args, flags.all, flags.undo)
-	if err != nil {
+	r.nodes, r.query = r.cluster.ControlPlanes(), true
+	p, err := operate(r, revoke.Revoke(revoke.Options{Request: request, NoRestart: flags.noRestart, RestartOnly: flags.restartOnly}), nil)
+	if p == nil || p.Value.Result == nil && p.Value.Restarted == nil {
 		return err
 	}
-	if request.Admin && !flags.yes {
-		const question = "All kubeconfigs of the administrator stop working, also those of scripts. Type the cluster's name (%s): "
-		if err := agreed(cmd, c.Name, question, c.Name); err != nil {
-			return err
-		}
-	}
-	var done revocation
-	options := fleet.Options{LocalNode: here, BreakLock: flags.breakLock}
-	_, err = followNodes(o, c, c.ControlPlanes(), flags.timeout, "certs revoke", true, options, func(f *fleet.Fleet) (err error) {
-		switch {
-		case flags.restartOnly:
-			done.Restarted, done.NotRestarted, err = revoke.RestartAPIServers(cmd.Context(), f)
-		case flags.undo:
-			done.Result, err = revoke.Run(cmd.Context(), f, request)
-		case flags.noRestart:
-			done.Result, err = revoke.Run(cmd.Context(), f, request)
-			done.NotRestarted = fleet.Names(f.ControlPlanes())
-		default:
-			done.Result, done.Restarted, done.NotRestarted, err = revoke.RunAndRestart(cmd.Context(), f, request)
-		}
-		return err
-	})
-	if done.Result == nil && done.Restarted == nil {
-		return err
-	}
-	return errors.Join(err, o.Value(done, func(w io.Writer) error {
-		_, err := fmt.Fprintln(w, strings.Join(done.describe(request, here != ""), "\n"))
+	return errors.Join(err, r.out.Value(p.Value, func(w io.Writer) error {
+		_, err := fmt.Fprintln(w, strings.Join(describeRevocation(p.Value, request, r.options.LocalNode != ""), "\n"))
 		return err
 	}))
 }
 
-// describe returns the answer as lines. byHand is set for a command that runs on a control plane.
-func (r revocation) describe(request revoke.Request, byHand bool) (lines []string) {
+// describeRevocation returns the answer as lines. byHand is set for a command that runs on a control plane.
+func describeRevocation(r revoke.Outcome, request revoke.Request, byHand bool) (lines []string) {
 	add := func(when bool, format string, args ...any) {
 		if when {
 			lines = append(lines, fmt.Sprintf(format, args...))

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/certs/rotate"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/pki"
@@ -16,7 +18,7 @@ import (
 func newCertsRotate() *cobra.Command {
 	var flags clusterFlags
 	var options rotate.Options
-	var finish, dryRun, yes bool
+	var finish, onlyPlan bool
 	var names []string
 	for _, key := range pki.Keys() {
 		names = append(names, string(key))
@@ -68,18 +70,18 @@ New keys travel only over SSH. For a cluster made by hand, slipway export writes
 					"rotate over SSH: slipway export > cluster.hcl, check its ssh block, slipway apply -f cluster.hcl, "+
 						"and slipway certs rotate -f cluster.hcl")
 			}
-			k := keysCommand{cmd: cmd, out: o, cluster: c, flags: &flags, dryRun: dryRun, yes: yes}
+			r := flags.runner(cmd, o, c, "")
 			if finish {
-				return k.finishRotation(options)
+				return finishRotation(r, options, onlyPlan)
 			}
-			return k.rotate(options)
+			return rotateKeys(r, options, onlyPlan)
 		},
 	}
 	flags.add(cmd)
 	flags.addKeysInMemory(cmd)
 	cmd.Flags().BoolVar(&flags.breakLock, "break-lock", false, takeLockUsage)
-	yesFlag(cmd, &yes)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show the plan, or with --finish what depends on the old keys")
+	yesFlag(cmd, &flags.yes)
+	cmd.Flags().BoolVar(&onlyPlan, "dry-run", false, "only show the plan, or with --finish what depends on the old keys")
 	cmd.Flags().BoolVar(&finish, "finish", false, "run the last phase: stop accepting the old keys")
 	cmd.Flags().BoolVar(&options.Wait, "wait", false, "with --finish: wait until nothing needs the old keys, at most for --timeout")
 	cmd.Flags().BoolVar(&options.Force, "force", false,
@@ -87,80 +89,68 @@ New keys travel only over SSH. For a cluster made by hand, slipway export writes
 	return cmd
 }
 
-func (k keysCommand) rotate(options rotate.Options) error {
-	ctx := k.cmd.Context()
-	if k.showsPlan() {
-		var p *rotate.Plan
-		if err := k.query(func(f *fleet.Fleet) (err error) {
-			p, err = rotate.NewPlan(ctx, f, options)
-			return err
-		}); err != nil {
-			return err
-		}
+func rotateKeys(r runner, options rotate.Options, onlyPlan bool) error {
+	show := func(p *rotate.Plan) error {
 		var rows [][]string
 		for _, phase := range p.Phases {
 			rows = append(append(rows, []string{phase.Name, "", phase.Does}), stepRows(phase.Steps, "")...)
 		}
-		if err := k.out.Table(p, []string{"PHASE", "STEP", "DOES"}, rows); err != nil {
-			return err
+		err := r.out.Table(p, []string{"PHASE", "STEP", "DOES"}, rows)
+		for _, text := range p.Notes {
+			r.out.Warn("%s", text)
 		}
-		for _, text := range p.Warnings {
-			k.out.Warn("%s", text)
-		}
-		if k.dryRun {
-			return nil
-		}
-		if err := k.ask("This replaces " + rotate.JoinKeys(p.Keys)); err != nil {
-			return err
-		}
-	}
-	if err := k.change(func(f *fleet.Fleet) error { return rotate.Run(ctx, f, options) }); err != nil {
 		return err
 	}
-	if _, _, err := k.showDependents(options); err != nil {
-		return err
-	}
-	k.out.Note("The new keys are in use, and the old ones are still valid. To drop them: slipway certs rotate --finish -f %s", k.flags.file)
-	return nil
-}
-
-func (k keysCommand) finishRotation(options rotate.Options) error {
-	if k.showsPlan() {
-		r, found, err := k.showDependents(options)
+	if onlyPlan {
+		p, err := dryRun(r, rotate.Rotate(options))
 		if err != nil {
 			return err
 		}
-		if k.dryRun {
-			return found.Err()
-		}
-		if r.Phase == pki.Issuing {
-			if err := k.ask("This drops the old " + rotate.JoinKeys(r.Keys)); err != nil {
-				return err
-			}
-		}
+		return show(p)
 	}
-	if err := k.change(func(f *fleet.Fleet) error { return rotate.Finish(k.cmd.Context(), f, options) }); err != nil {
+	if _, err := operate(r, rotate.Rotate(options), show); err != nil {
 		return err
 	}
-	k.out.Note("The old keys are no longer accepted. Make a new archive, and store its CA hash: slipway etcd backup -f %s", k.flags.file)
+	if _, err := showDependents(r, options.Force); err != nil {
+		return err
+	}
+	r.out.Note("The new keys are in use, and the old ones are still valid. To drop them: slipway certs rotate --finish -f %s", r.cluster.File)
 	return nil
 }
 
-// showDependents prints and returns what still uses the old keys.
-func (k keysCommand) showDependents(options rotate.Options) (r pki.Rotation, found rotate.Dependents, err error) {
-	if err = k.query(func(f *fleet.Fleet) (err error) {
+func finishRotation(r runner, options rotate.Options, onlyPlan bool) error {
+	if onlyPlan {
+		found, err := showDependents(r, false)
+		return cmp.Or(err, found.Err())
+	}
+	_, err := operate(r, rotate.Finish(options), func(*operation.Plan) error {
+		_, err := showDependents(r, options.Force)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	r.out.Note("The old keys are no longer accepted. Make a new archive, and store its CA hash: slipway etcd backup -f %s", r.cluster.File)
+	return nil
+}
+
+// showDependents prints and returns what still uses the old keys. With force, a failure to find out is a warning.
+func showDependents(k runner, force bool) (found rotate.Dependents, err error) {
+	var r pki.Rotation
+	k.query = true
+	if _, err = k.follow(func(f *fleet.Fleet) (err error) {
 		r, found, err = rotate.FindDependents(k.cmd.Context(), f)
 		return err
 	}); err != nil {
-		if options.Force && !k.dryRun && r.Phase == pki.Issuing {
+		if force && r.Phase == pki.Issuing {
 			k.out.Warn("%s", err)
-			return r, nil, nil
+			return nil, nil
 		}
-		return r, nil, err
+		return nil, err
 	}
 	if r.Phase != pki.Issuing {
 		k.out.Note("No rotation is waiting for its last phase.")
-		return r, nil, nil
+		return nil, nil
 	}
 	var rows [][]string
 	for _, d := range found {
@@ -173,5 +163,5 @@ func (k keysCommand) showDependents(options rotate.Options) (r pki.Rotation, fou
 		k.out.Note("Nothing in the cluster uses the old keys.")
 	}
 	k.out.Note("Slipway cannot see what is outside the cluster. Tokens and certificates of the old keys stop working there, too.")
-	return r, found, err
+	return found, err
 }

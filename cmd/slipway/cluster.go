@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -27,6 +28,7 @@ type clusterFlags struct {
 	varFiles         []string
 	trusted          trustFlag
 	timeout          time.Duration
+	yes              bool
 	keysInMemory     bool
 	breakLock        bool
 	replacesOriginal bool
@@ -121,7 +123,7 @@ func followNodes(
 	out *ui.Output, c *config.Cluster, nodes []config.Node, timeout time.Duration, title string, query bool,
 	options fleet.Options, work func(*fleet.Fleet) error,
 ) (live.Feed, error) {
-	course := live.Options{Title: title + " " + c.Name, Query: query}
+	course := live.Options{Title: strings.TrimSpace(title + " " + c.Name), Query: query}
 	for _, n := range nodes {
 		course.Nodes = append(course.Nodes, n.Name)
 	}

@@ -1,19 +1,13 @@
 package main
 
 import (
-	"strings"
-
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/apply"
-	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/base/sanitize"
-	"github.com/slipway/slipway/internal/ui/look"
 )
 
 func newDestroy() *cobra.Command {
 	var flags clusterFlags
-	var yes bool
 	var how apply.DestroyOptions
 	cmd := &cobra.Command{
 		Use:   "destroy",
@@ -34,44 +28,21 @@ them, and ends with exit code 4. Run destroy again when they answer. Until then,
 network: they still have their certificates, and start their old programs again.`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			o, err := output(cmd)
+			r, err := flags.runnerOfFile(cmd)
 			if err != nil {
 				return err
 			}
-			c, err := flags.load()
-			if err != nil {
-				return err
+			r.showsTimes = true
+			p, err := operate(r, apply.Destroy(how), nil)
+			if p != nil && p.Value != "" {
+				r.out.Note("The cluster is gone. Its state directory was moved to %s.", p.Value)
 			}
-			if !yes {
-				var targets []*fleet.Machine
-				_, err := followOn(o, c, flags.timeout, "destroy", true, fleet.Options{}, func(r *fleet.Fleet) (err error) {
-					targets, _, err = apply.FindTargets(cmd.Context(), r, how)
-					return err
-				})
-				if err != nil {
-					return err
-				}
-				names := strings.Join(sanitize.Lines(fleet.Names(targets), 20), ", ")
-				if err := agreed(cmd, c.Name, "Destroy cluster %q on %s (%s)? Type its name to go on: ", c.Name, look.Plural(len(targets), "machine"), names); err != nil {
-					return err
-				}
-			}
-			var moved string
-			feed, err := followOn(o, c, flags.timeout, "destroy", false, flags.options(), func(r *fleet.Fleet) (err error) {
-				moved, err = apply.Destroy(cmd.Context(), r, how)
-				return err
-			})
-			if moved == "" {
-				return err
-			}
-			o.Times(feed.Times())
-			o.Note("The cluster is gone. Its state directory was moved to %s.", moved)
 			return err
 		},
 	}
 	flags.add(cmd)
 	breakLockFlag(cmd, &flags.breakLock)
-	yesFlag(cmd, &yes)
+	yesFlag(cmd, &flags.yes)
 	flags.addKeysInMemory(cmd)
 	cmd.Flags().BoolVar(&how.Purge, "purge", false, "delete etcd's data and snapshots on the machines instead of moving them aside")
 	cmd.Flags().BoolVar(&how.SkipUnreachable, "skip-unreachable", false, "skip machines that do not answer, and clean the others")

@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/ui"
 )
 
@@ -77,4 +78,20 @@ func toldEtcd[T any](cmd *cobra.Command, flags *clusterFlags, title string, view
 		return err
 	}
 	return tell(o, done)
+}
+
+// changeEtcd runs op under a display of the control planes. tell gets its value and its error, unless planning fails.
+func changeEtcd[T any](
+	cmd *cobra.Command, flags *clusterFlags, op operation.Operation[*operation.Result[T]], tell func(*ui.Output, T, error) error,
+) error {
+	r, err := flags.runnerOfEither(cmd)
+	if err != nil {
+		return err
+	}
+	r.nodes, r.query = r.cluster.ControlPlanes(), true
+	p, err := operate(r, op, nil)
+	if p == nil {
+		return err
+	}
+	return tell(r.out, p.Value, err)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/ui"
 )
 
 func newEtcdAlarm() *cobra.Command {
@@ -28,11 +29,13 @@ func newEtcdAlarmList() *cobra.Command {
 		Short: "List the alarms; exit code 1 if there are any",
 		Args:  asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			alarms, err := etcdAlarms(cmd, &flags, "alarm list", true, func(r *fleet.Fleet) ([]status.Alarm, error) { return admin.Alarms(cmd.Context(), r) })
-			if err == nil && len(alarms) > 0 {
+			list := func(f *fleet.Fleet) ([]status.Alarm, error) { return admin.Alarms(cmd.Context(), f) }
+			return toldEtcd(cmd, &flags, "alarm list", true, list, func(o *ui.Output, alarms []status.Alarm) error {
+				if err := o.EtcdAlarms(alarms); err != nil || len(alarms) == 0 {
+					return err
+				}
 				return quietExit(exit.Failed)
-			}
-			return err
+			})
 		},
 	}
 	flags.add(cmd)
@@ -50,8 +53,12 @@ CORRUPT is cleared only if every voter was compared and holds the same data, or 
 voter that is down may be the one that differs.`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, err := etcdAlarms(cmd, &flags, "alarm disarm", false, func(r *fleet.Fleet) ([]status.Alarm, error) { return admin.Disarm(cmd.Context(), r, force) })
-			return err
+			return changeEtcd(cmd, &flags, admin.Disarm(force), func(o *ui.Output, were []status.Alarm, failed error) error {
+				if failed != nil {
+					return failed
+				}
+				return o.EtcdAlarms(were)
+			})
 		},
 	}
 	flags.add(cmd)
@@ -77,28 +84,10 @@ delete objects.`,
 		Example: "  slipway etcd alarm recover -f cluster.hcl",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return etcdFreed(cmd, &flags, "alarm recover", func(r *fleet.Fleet) ([]status.DefragResult, string, error) {
-				return admin.RecoverSpace(cmd.Context(), r, noSnapshot)
-			})
+			return changeEtcd(cmd, &flags, admin.RecoverSpace(noSnapshot), tellFreed)
 		},
 	}
 	flags.add(cmd)
 	addNoSnapshot(cmd, &noSnapshot)
 	return cmd
-}
-
-// etcdAlarms runs a verb that answers with alarms, and shows them.
-func etcdAlarms(cmd *cobra.Command, flags *clusterFlags, title string, view bool, work func(*fleet.Fleet) ([]status.Alarm, error)) (alarms []status.Alarm, err error) {
-	err = onEtcd(cmd, flags, title, view, func(r *fleet.Fleet) (err error) {
-		alarms, err = work(r)
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	o, err := output(cmd)
-	if err != nil {
-		return nil, err
-	}
-	return alarms, o.EtcdAlarms(alarms)
 }

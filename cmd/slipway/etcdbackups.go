@@ -71,15 +71,17 @@ The exit code is 0 even if some archives are damaged.`,
 			if err != nil {
 				return err
 			}
-			open := viewHere(here)
 			if replaces != "" {
-				open = fleet.Options{LocalNode: here}
+				return changeEtcd(cmd, &flags, backup.AdoptArchives(replaces, whole), func(o *ui.Output, list *backup.ArchiveList, failed error) error {
+					if failed != nil {
+						return failed
+					}
+					return writeArchives(o, list)
+				})
 			}
-			_, err = followOn(o, c, flags.timeout, "backups", true, open, func(r *fleet.Fleet) (err error) {
-				if list, err = backup.List(cmd.Context(), r, whole); err != nil || replaces == "" {
-					return err
-				}
-				return backup.AdoptArchives(cmd.Context(), r, list, replaces)
+			_, err = followOn(o, c, flags.timeout, "backups", true, viewHere(here), func(r *fleet.Fleet) (err error) {
+				list, err = backup.List(cmd.Context(), r, whole)
+				return err
 			})
 			if err != nil {
 				return err

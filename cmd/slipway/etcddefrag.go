@@ -6,9 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
-	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/ui"
 )
 
 func newEtcdDefrag() *cobra.Command {
@@ -39,9 +38,7 @@ database and at least --least-mib.`,
 				return exit.Errorf(exit.Input, "--least-mib %d is less than nothing", least)
 			}
 			how.MinFreeBytes = least << 20
-			return etcdFreed(cmd, &flags, "defrag", func(r *fleet.Fleet) ([]status.DefragResult, string, error) {
-				return admin.Defragment(cmd.Context(), r, how)
-			})
+			return changeEtcd(cmd, &flags, admin.Defragment(how), tellFreed)
 		},
 	}
 	flags.add(cmd)
@@ -54,25 +51,15 @@ database and at least --least-mib.`,
 	return cmd
 }
 
-// etcdFreed runs what defragments, and tells what was freed, also by a run that ended early.
-func etcdFreed(cmd *cobra.Command, flags *clusterFlags, title string, work func(*fleet.Fleet) ([]status.DefragResult, string, error)) error {
-	var done []status.DefragResult
-	var kept string
-	err := onEtcd(cmd, flags, title, false, func(r *fleet.Fleet) (err error) {
-		done, kept, err = work(r)
-		return err
-	})
-	if err != nil && len(done) == 0 {
-		return err
+// tellFreed prints what was freed, also by a run that ended early.
+func tellFreed(o *ui.Output, freed admin.Freed, failed error) error {
+	if failed != nil && len(freed.Members) == 0 {
+		return failed
 	}
-	o, failed := output(cmd)
-	if failed != nil {
-		return errors.Join(err, failed)
+	if freed.Snapshot != "" {
+		o.Note("What etcd held before is in %s.", freed.Snapshot)
 	}
-	if kept != "" {
-		o.Note("What etcd held before is in %s.", kept)
-	}
-	return errors.Join(err, o.EtcdDefragmented(done))
+	return errors.Join(failed, o.EtcdDefragmented(freed.Members))
 }
 
 // addNoSnapshot adds the flag that does without the snapshot that is taken first.

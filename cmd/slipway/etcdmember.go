@@ -4,7 +4,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
-	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/ui"
 )
@@ -20,11 +19,7 @@ until the learner has caught up.`,
 		Args:              asUsed,
 		ValidArgsFunction: controlPlaneNames(&flags),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return toldEtcd(cmd, &flags, "promote", false,
-				func(r *fleet.Fleet) (*status.MembershipChange, error) {
-					return admin.Promote(cmd.Context(), r, args[0])
-				},
-				func(o *ui.Output, done *status.MembershipChange) error { return o.EtcdMembership(done, "votes") })
+			return changeEtcd(cmd, &flags, admin.Promote(args[0]), tellMembership("votes"))
 		},
 	}
 	flags.add(cmd)
@@ -34,7 +29,6 @@ until the learner has caught up.`,
 func newEtcdRemove() *cobra.Command {
 	var flags clusterFlags
 	var how admin.RemoveOptions
-	var yes bool
 	cmd := &cobra.Command{
 		Use:   "remove NAME|ID",
 		Short: "Remove a member that is gone for good",
@@ -55,24 +49,21 @@ and its entry among the control planes, so that other machines can join and leav
 		ValidArgsFunction: controlPlaneNames(&flags),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			how.Member = args[0]
-			how.Confirm = func(m status.MembershipChange) error {
-				if yes {
-					return nil
-				}
-				first := " A snapshot is taken first."
-				if how.NoSnapshot {
-					first = ""
-				}
-				return agreed(cmd, m.Member, "Remove %s from etcd, for good? Now %s; then %s.%s Type %s to go on: ", m.Member, ui.DescribeMajority(m.Before), ui.DescribeMajority(m.After), first, m.Member)
-			}
-			return toldEtcd(cmd, &flags, "remove", false,
-				func(r *fleet.Fleet) (*status.MembershipChange, error) { return admin.Remove(cmd.Context(), r, how) },
-				func(o *ui.Output, done *status.MembershipChange) error { return o.EtcdMembership(done, "removed") })
+			return changeEtcd(cmd, &flags, admin.Remove(how), tellMembership("removed"))
 		},
 	}
 	flags.add(cmd)
-	yesFlag(cmd, &yes)
+	yesFlag(cmd, &flags.yes)
 	addNoSnapshot(cmd, &how.NoSnapshot)
 	cmd.Flags().BoolVar(&how.Force, "force", false, "also remove a healthy member of a declared control plane")
 	return cmd
+}
+
+func tellMembership(verb string) func(*ui.Output, status.MembershipChange, error) error {
+	return func(o *ui.Output, done status.MembershipChange, failed error) error {
+		if failed != nil {
+			return failed
+		}
+		return o.EtcdMembership(&done, verb)
+	}
 }

@@ -9,18 +9,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/etcd/recovery"
-	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
-	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/plan"
-	"github.com/slipway/slipway/internal/ui"
-	"github.com/slipway/slipway/internal/ui/live"
 )
 
 func newEtcdRecover() *cobra.Command {
 	var flags clusterFlags
-	var yes, abandon bool
+	var abandon bool
 	var how recovery.Options
 	cmd := &cobra.Command{
 		Use:   "recover",
@@ -62,51 +57,36 @@ On a control plane of a cluster made by hand, no file is needed, and that machin
   slipway etcd recover --gone cp-2,cp-3`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			o, err := output(cmd)
+			r, err := flags.runnerOfEither(cmd)
 			if err != nil {
 				return err
-			}
-			c, here, err := flags.which(cmd)
-			if err != nil {
-				return err
-			}
-			open := fleet.Options{LocalNode: here, BreakLock: flags.breakLock && !abandon}
-			follow := func(query bool, work func(*fleet.Fleet) error) (live.Feed, error) {
-				return followOn(o, c, flags.timeout, "etcd recover", query, open, work)
 			}
 			if abandon {
-				return abandonRecovery(cmd, o, follow, yes)
-			}
-			if !yes {
-				if how, err = askRecovery(cmd, o, follow, how); err != nil {
+				r.options.BreakLock = false
+				if _, err := operate(r, recovery.Abandon(), nil); err != nil {
 					return err
 				}
+				r.out.Note("The recovery is called off. slipway status shows what is left to repair.")
+				return nil
 			}
-			var p *journal.Recovery
-			feed, err := follow(false, func(r *fleet.Fleet) (err error) {
-				if p, err = recovery.Plan(cmd.Context(), r, how); err != nil { // a question may have been open for long
+			r.showsTimes, r.showsAlways = true, !r.out.Quiet
+			p, err := operate(r, recovery.Recover(how), func(p *recovery.Plan) error {
+				if err := sayRecovery(cmd.ErrOrStderr(), p.Value); err != nil {
 					return err
 				}
-				if yes && !o.Quiet {
-					resume := fleet.PauseDisplay(r.Sink)
-					err = sayRecovery(cmd.ErrOrStderr(), p)
-					if resume(); err != nil {
-						return err
-					}
-				}
-				return recovery.Recover(cmd.Context(), r, p)
+				return r.out.Steps(p.Steps)
 			})
 			if err != nil {
 				return err
 			}
-			o.Times(feed.Times())
-			o.Note("The cluster serves again, with %s as its only control plane. %s", p.Survivor, growBack(p, c, here))
+			r.out.Note("The cluster serves again, with %s as its only control plane. %s", p.Value.Survivor,
+				growBack(p.Value, r.cluster, r.options.LocalNode))
 			return nil
 		},
 	}
 	flags.add(cmd)
 	breakLockFlag(cmd, &flags.breakLock)
-	yesFlag(cmd, &yes)
+	yesFlag(cmd, &flags.yes)
 	cmd.Flags().BoolVar(&abandon, "abandon", false, "cancel an interrupted recovery because the lost machines have come back")
 	cmd.Flags().StringSliceVar(&how.Gone, "gone", nil, "control planes that are off for good: name,…")
 	cmd.Flags().StringSliceVar(&how.DataLost, "data-lost", nil, "control planes that answer, and whose etcd data is lost for good: name,…")
@@ -118,34 +98,6 @@ On a control plane of a cluster made by hand, no file is needed, and that machin
 	cmd.MarkFlagsMutuallyExclusive("abandon", "gone")
 	cmd.MarkFlagsMutuallyExclusive("abandon", "data-lost")
 	return cmd
-}
-
-// askRecovery plans a recovery, shows it, and asks. It returns the options for the recovery that the user has agreed to.
-// Each plan waits for the dead machines, so a run without a question does not call it.
-func askRecovery(
-	cmd *cobra.Command, o *ui.Output, follow func(bool, func(*fleet.Fleet) error) (live.Feed, error), how recovery.Options,
-) (recovery.Options, error) {
-	var p *journal.Recovery
-	var steps []plan.Step
-	_, err := follow(true, func(r *fleet.Fleet) (err error) {
-		if p, err = recovery.Plan(cmd.Context(), r, how); err != nil {
-			return err
-		}
-		steps = recovery.Steps(r, p)
-		step.Estimate(r.Dir, steps)
-		return nil
-	})
-	if err != nil {
-		return how, err
-	}
-	how.From = p.Survivor
-	if err := sayRecovery(cmd.ErrOrStderr(), p); err != nil {
-		return how, err
-	}
-	if err := o.Steps(steps); err != nil {
-		return how, err
-	}
-	return how, agreed(cmd, p.Survivor, "Type the name of the survivor, %s, to go on: ", p.Survivor)
 }
 
 // growBack says how the others, or new ones, become control planes again.
@@ -160,43 +112,6 @@ func growBack(p *journal.Recovery, c *config.Cluster, here string) string {
 	}
 	b.WriteString("A machine that is to be a control plane is clean, or made so by slipway reset, and joins with what slipway join-command --control-plane prints here.")
 	return b.String()
-}
-
-// abandonRecovery calls off what is unfinished.
-func abandonRecovery(cmd *cobra.Command, o *ui.Output, follow func(bool, func(*fleet.Fleet) error) (live.Feed, error), yes bool) error {
-	if !yes {
-		var p *journal.Recovery
-		_, err := follow(true, func(r *fleet.Fleet) (err error) {
-			p, err = recovery.PlanAbandon(cmd.Context(), r)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		what := "gets its manifests back, and its etcd starts as the member that it was"
-		switch {
-		case p.Replaced:
-			what = "stays as it is, since another operator has taken the cluster over"
-		case p.Forced:
-			what = "is stopped, and its data moved aside: what was written to it alone is lost"
-		}
-		fmt.Fprintf(cmd.ErrOrStderr(), "The recovery that was begun at %s is called off: %s %s.\n", p.Begun.Format("2006-01-02 15:04:05 MST"), p.Survivor, what)
-		if err := agreed(cmd, p.Survivor, "Type its name, %s, to go on: ", p.Survivor); err != nil {
-			return err
-		}
-	}
-	_, err := follow(false, func(r *fleet.Fleet) error {
-		p, err := recovery.PlanAbandon(cmd.Context(), r)
-		if err != nil {
-			return err
-		}
-		return recovery.Abandon(cmd.Context(), r, p)
-	})
-	if err != nil {
-		return err
-	}
-	o.Note("The recovery is called off. slipway status shows what it has left to mend.")
-	return nil
 }
 
 // sayRecovery shows what would be done.

@@ -1,14 +1,15 @@
 package main
 
 import (
-	"bufio"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/ui"
 )
 
@@ -52,7 +53,6 @@ keys: then it asks once for each bastion on the way, and once for the machines.`
 			if err != nil {
 				return err
 			}
-			cmd.SetIn(bufio.NewReader(cmd.InOrStdin())) // there may be several questions, and one reader takes more than one line
 			for behind := true; behind; {
 				keys, err := fleet.ScanHostKeys(cmd.Context(), c)
 				if err != nil {
@@ -108,7 +108,8 @@ func rememberHostKeys(cmd *cobra.Command, o *ui.Output, keys []host.HostKey, yes
 	o.Note("\nCompare each new fingerprint with the one that the machine itself shows, on its console or in its provisioning log:\n%s\n",
 		strings.Join(slices.Compact(commands), "\n"))
 	if !yes {
-		if err := agreed(cmd, "yes", "Add the new keys to %s? Type yes to go on: ", in); err != nil {
+		missing := &operation.ConsentError{Plan: &operation.Plan{Subject: "yes"}, Risks: plan.TrustHostKeys.Says("The new keys are added to " + in)}
+		if err := confirm(cmd, o, missing); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/images"
+	"github.com/slipway/slipway/bootstrap/operation"
 )
 
 func newImage() *cobra.Command {
@@ -40,9 +41,7 @@ The files are as docker save, podman save, skopeo and ctr images export write th
   slipway image load app.tar -f cluster.hcl --node w-1 --node w-2`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return toldImages(cmd, &flags, "loaded", func(f *fleet.Fleet) ([]string, error) {
-				return images.Load(cmd.Context(), f, args, nodes)
-			})
+			return changeImages(cmd, &flags, "loaded", images.Load(args, nodes))
 		},
 	}
 	flags.add(cmd)
@@ -53,7 +52,6 @@ The files are as docker save, podman save, skopeo and ctr images export write th
 func newImageRemove() *cobra.Command {
 	var flags clusterFlags
 	var nodes []string
-	var yes bool
 	cmd := &cobra.Command{
 		Use:   "remove NAME…",
 		Short: "Remove images from the nodes",
@@ -62,61 +60,31 @@ keep running. Images of the cluster's bundle stay. It lists what it will delete,
 		Example: "  slipway image remove registry.example.com/team/app:1.4 -f cluster.hcl",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if !yes {
-				if err := confirmImageRemoval(cmd, &flags, args, nodes); err != nil {
-					return err
-				}
-			}
-			return toldImages(cmd, &flags, "removed", func(f *fleet.Fleet) ([]string, error) {
-				return images.Remove(cmd.Context(), f, args, nodes)
-			})
+			return changeImages(cmd, &flags, "removed", images.Remove(args, nodes))
 		},
 	}
 	flags.add(cmd)
 	nodesFlag(cmd, &nodes)
-	yesFlag(cmd, &yes)
+	yesFlag(cmd, &flags.yes)
 	return cmd
 }
 
-// confirmImageRemoval lists the nodes that hold the named images, and asks for the cluster's name if there are any.
-func confirmImageRemoval(cmd *cobra.Command, flags *clusterFlags, names, nodes []string) error {
-	o, err := output(cmd)
+// changeImages runs op, and prints its images with the word done.
+func changeImages(cmd *cobra.Command, flags *clusterFlags, done string, op operation.Operation[*images.Plan]) error {
+	r, err := flags.runnerOfFile(cmd)
 	if err != nil {
 		return err
 	}
-	var cluster, list string
-	_, err = follow(o, flags, "image list", true, fleet.Options{ReadOnly: true}, func(f *fleet.Fleet) error {
-		held, err := images.Find(cmd.Context(), f, names, nodes)
-		for _, i := range held {
-			list += "  " + i.Ref + " on " + strings.Join(i.Nodes, ", ") + "\n"
-		}
-		cluster = f.Cluster.Name
-		return err
-	})
-	if err != nil || list == "" {
-		return err
-	}
-	return agreed(cmd, cluster, "These images are deleted:\n%sType the cluster's name, %s, to go on: ", list, cluster)
-}
-
-// toldImages runs what changes images, and tells which.
-func toldImages(cmd *cobra.Command, flags *clusterFlags, done string, work func(*fleet.Fleet) ([]string, error)) error {
-	o, err := output(cmd)
+	r.options.ReadOnly = true
+	p, err := operate(r, op, nil)
 	if err != nil {
-		return err
-	}
-	var refs []string
-	if _, err = follow(o, flags, "image", false, fleet.Options{ReadOnly: true}, func(f *fleet.Fleet) (err error) {
-		refs, err = work(f)
-		return err
-	}); err != nil {
 		return err
 	}
 	var rows [][]string
-	for _, ref := range refs {
+	for _, ref := range p.Value {
 		rows = append(rows, []string{ref, done})
 	}
-	return o.Table(refs, []string{"IMAGE", ""}, rows)
+	return r.out.Table(p.Value, []string{"IMAGE", ""}, rows)
 }
 
 func newImageList() *cobra.Command {

@@ -15,6 +15,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/local/join"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -76,16 +77,13 @@ run slipway reset.`,
 			if !b.Address.IsValid() && b.File == "" && b.Endpoint == "" {
 				warnOfAddresses(o, c.Nodes[0])
 			}
-			unchanged := false
-			feed, err := followOn(o, c, timeout, "init", false, fleet.Options{LocalNode: c.Nodes[0].Name}, func(r *fleet.Fleet) (err error) {
-				unchanged, err = applied(cmd.Context(), apply.New(r, apply.Options{Init: true}), consent{yes: true})
-				return err
-			})
+			r := newRunner(cmd, o, c, c.Nodes[0].Name, timeout)
+			r.yes, r.showsTimes = true, true
+			p, err := operate(r, apply.Operation(apply.Options{Init: true}), nil)
 			if err != nil {
 				return errors.Join(err, join.UndoInit(fleet.Local{}))
 			}
-			o.Times(feed.Times())
-			if unchanged {
+			if p.Changes.Empty() {
 				o.Note("No changes: this machine is as it was begun. slipway join-command prints how others join.")
 			} else {
 				o.Note("The control plane is up. To use it here: export KUBECONFIG=" + layout.AdminConf)
@@ -150,10 +148,12 @@ func inviteOnce(ctx context.Context, w io.Writer, c *config.Cluster, timeout tim
 	}
 	defer r.Close()
 	several := c.LoadBalancer.Kind != config.Direct
-	t, err := join.CreateToken(ctx, r, join.TicketOptions{Description: "printed by slipway init", Lifetime: join.DefaultTokenLifetime, ControlPlane: several})
+	wanted := join.TicketOptions{Description: "printed by slipway init", Lifetime: join.DefaultTokenLifetime, ControlPlane: several}
+	p, err := join.CreateToken(wanted).Run(ctx, r, operation.Consent{})
 	if err != nil {
 		return fmt.Errorf("the control plane is up, but no token could be made: %w; slipway join-command tries it again", err)
 	}
+	t := p.Value
 	_, err = fmt.Fprintf(w, "\nAnother worker joins, within a day, with this, run as root beside the bundle:\n\n%s\n", t.ForWorker().Command())
 	if err == nil && several {
 		_, err = fmt.Fprintf(w, "\nAnother control plane, within two hours; the key in it is the cluster's authority, so keep it as secret as that:\n\n%s\n", t.Command())

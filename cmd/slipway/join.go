@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/klog/v2"
 
-	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/local/join"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
@@ -67,13 +66,11 @@ reset.`,
 				return err
 			}
 			klog.SetLogger(klog.Logger{}) // client-go's certificate store writes to stderr otherwise
-			feed, err := followOn(o, new(config.Cluster), timeout, "join", false, fleet.Options{}, func(f *fleet.Fleet) error {
-				return join.Join(cmd.Context(), f, j)
-			})
-			if err != nil {
+			r := newRunner(cmd, o, new(config.Cluster), "", timeout)
+			r.title, r.showsTimes = "join "+j.Endpoint, true
+			if _, err := operate(r, join.Join(j), nil); err != nil {
 				return err
 			}
-			o.Times(feed.Times())
 			if j.ControlPlane {
 				o.Note("This machine is a control plane of the cluster. To use it here: export KUBECONFIG=" + layout.AdminConf)
 				return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/certs/revoke"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/kubeconfig"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config/hclfile"
@@ -141,7 +142,7 @@ func (f *kubeconfigFlags) grant(cmd *cobra.Command, o *ui.Output, r *fleet.Fleet
 	if err != nil {
 		return err
 	}
-	if err := revoke.Grant(cmd.Context(), r, grant); err != nil {
+	if _, err := revoke.Grant(grant).Run(cmd.Context(), r, operation.Consent{}); err != nil {
 		return err
 	}
 	text, err := kubeconfig.ForUser(r, p.Name, pair)

@@ -5,22 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/maintain"
-	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/ui"
 )
 
 func newMaintain() *cobra.Command {
 	var flags clusterFlags
 	var options maintain.Options
-	var yes bool
 	cmd := &cobra.Command{
 		Use:   "maintain [NODE…]",
 		Short: "Patch and reboot machines without an outage",
@@ -39,28 +35,25 @@ repeats it. --yes does not answer that question.`,
   slipway maintain w-1 w-2 --reboot always -f cluster.hcl`,
 		Args: asUsed, ValidArgsFunction: declaredNames(&flags),
 		RunE: func(cmd *cobra.Command, names []string) error {
-			o, err := output(cmd)
-			if err != nil {
-				return err
-			}
 			if cmd.Flags().Changed("run") && options.Command == "" { // as with a variable that is not set
 				return fleet.FlagErrorf("run", "the command is empty; leave the flag out to reboot only")
 			}
-			c, err := flags.load()
+			r, err := flags.runnerOfFile(cmd)
 			if err != nil {
 				return err
 			}
+			r.query, r.showsAlways = true, true
 			for options.Nodes = names; ; {
-				err := runMaintain(cmd, o, &flags, c, &options, yes)
+				err := runMaintain(r, &options)
 				unknown, is := errors.AsType[*maintain.UnknownError](err)
-				if !is || !canAsk(cmd, o) || !askOutcome(cmd, unknown, &options) {
+				if !is || !canAsk(cmd, r.out) || !askOutcome(cmd, unknown, &options) {
 					return err
 				}
 			}
 		},
 	}
 	flags.add(cmd)
-	yesFlag(cmd, &yes)
+	yesFlag(cmd, &flags.yes)
 	set := cmd.Flags()
 	set.StringVar(&options.Command, "run", "", "shell command to run on each machine")
 	set.StringVar((*string)(&options.Reboot), "reboot", string(maintain.IfRequired),
@@ -79,35 +72,17 @@ repeats it. --yes does not answer that question.`,
 	return cmd
 }
 
-// runMaintain shows the plan, asks unless yes is set, runs the plan, and prints what was done to each machine. It
-// clears the options that hold for only one run.
-func runMaintain(
-	cmd *cobra.Command, o *ui.Output, flags *clusterFlags, c *config.Cluster, options *maintain.Options, yes bool,
-) error {
-	var m *maintain.Maintenance
-	makePlan := func(f *fleet.Fleet) (_ *maintain.Plan, err error) {
-		if m, err = maintain.PlanMaintain(cmd.Context(), f, *options); err != nil {
-			return nil, err
-		}
-		return &m.Plan, nil
-	}
-	shown, err := showPlan(o, flags, c, "maintain", makePlan)
-	if err != nil {
+// runMaintain runs the maintenance, and prints what was done to each machine. It clears the options that hold for only one run.
+func runMaintain(r runner, options *maintain.Options) error {
+	o := r.out
+	m, err := operate(r, maintain.Maintain(*options), func(m *maintain.Maintenance) error { return showMaintenance(o, &m.Plan) })
+	if m == nil || !m.HasBegun() && err != nil {
 		return err
 	}
-	if len(shown.Steps) == 0 {
+	options.Again, options.Repeat, options.AssumeDone = false, nil, nil
+	if len(m.Steps) == 0 {
 		o.Note("Nothing to do.")
 		return o.Value([]maintain.Result{}, func(io.Writer) error { return nil })
-	}
-	if !yes {
-		if err := confirm(cmd, o, c.Name, "Maintain these machines?"); err != nil {
-			return err
-		}
-	}
-	err = runPlan(cmd, o, flags, c, "maintain", makePlan, shown, yes)
-	options.Again, options.Repeat, options.AssumeDone = false, nil, nil
-	if m == nil {
-		return err
 	}
 	var rows [][]string
 	for _, r := range m.Results {
@@ -136,56 +111,10 @@ func askOutcome(cmd *cobra.Command, unknown *maintain.UnknownError, options *mai
 	return true
 }
 
-// planner makes the plan of maintain, node out or stop.
-type planner func(*fleet.Fleet) (*maintain.Plan, error)
-
-// showPlan makes a plan and prints it. The plan cannot be run any more.
-func showPlan(
-	o *ui.Output, flags *clusterFlags, c *config.Cluster, title string, makePlan planner,
-) (p *maintain.Plan, err error) {
-	_, err = followOn(o, c, flags.timeout, title, true, flags.options(), func(f *fleet.Fleet) (err error) {
-		p, err = makePlan(f)
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
+// showMaintenance prints the plan of maintain, node out or stop.
+func showMaintenance(o *ui.Output, p *maintain.Plan) error {
 	for _, note := range p.Notes {
 		o.Note("%s", note)
 	}
-	for _, risk := range p.Risks {
-		o.Warn("%s.", risk)
-	}
-	return p, o.Steps(p.Steps)
-}
-
-// confirm asks a person for name, and fails if there is no terminal.
-func confirm(cmd *cobra.Command, o *ui.Output, name, question string) error {
-	if !canAsk(cmd, o) {
-		return exit.New(exit.Input, "nothing was changed: without a terminal, this needs --yes", "")
-	}
-	return agreed(cmd, name, "%s Type %s to go on: ", question, name)
-}
-
-// runPlan makes the plan again and runs it. Unless yes is set, it must have the steps that were shown, and no more
-// risks.
-func runPlan(
-	cmd *cobra.Command, o *ui.Output, flags *clusterFlags, c *config.Cluster, title string, makePlan planner,
-	shown *maintain.Plan, yes bool,
-) error {
-	_, err := followOn(o, c, flags.timeout, title, true, flags.options(), func(f *fleet.Fleet) error {
-		p, err := makePlan(f)
-		if err != nil {
-			return err
-		}
-		sameSteps := slices.EqualFunc(p.Steps, shown.Steps, func(a, b plan.Step) bool {
-			return a.Does == b.Does && slices.Equal(a.Nodes, b.Nodes)
-		})
-		moreRisks := len(p.Risks) > len(shown.Risks) // their texts may quote errors, which vary
-		if !yes && (!sameSteps || moreRisks) {
-			return changedSinceShown()
-		}
-		return p.Run(cmd.Context())
-	})
-	return err
+	return o.Steps(p.Steps)
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/power"
 	"github.com/slipway/slipway/distro/kube/lost"
 	"github.com/slipway/slipway/internal/config"
@@ -32,7 +31,6 @@ func newNode() *cobra.Command {
 
 func newNodeLost() *cobra.Command {
 	var flags clusterFlags
-	var yes bool
 	cmd := &cobra.Command{
 		Use:   "lost NAME",
 		Short: "Move the pods of a machine that is off",
@@ -45,32 +43,27 @@ their data. With a bmc block, the cluster finds this out by itself.`,
 		Example: "  slipway node lost w-1 -f cluster.hcl",
 		Args:    asUsed, ValidArgsFunction: declaredNames(&flags),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := output(cmd)
+			r, err := flags.runnerOfEither(cmd)
 			if err != nil {
 				return err
 			}
+			r.query, r.options.ReadOnly = true, true
 			name := args[0]
-			return onCluster(cmd, &flags, func(f *fleet.Fleet) error {
-				loss, err := power.DeclareLost(cmd.Context(), f, name, func() error {
-					if yes {
-						return nil
-					}
-					return agreed(cmd, name, "Is the machine of %s off? If it still runs, its pods will run twice and may damage their data. Type %s if it is off: ", name, name)
-				})
-				if err != nil {
-					return err
-				}
-				if f.Cluster.Cloud != config.OwnCloud {
-					o.Note("When the machine has started again: kubectl taint node %s %s- %s-", name, corev1.TaintNodeOutOfService, lost.Taint)
-				}
-				return o.Value(loss, func(w io.Writer) error {
-					_, err := fmt.Fprintf(w, "%s is out of service. Deleted %s. slipway status names those that cannot move.\n", name, look.Plural(len(loss.Deleted), "pod"))
-					return err
-				})
+			p, err := operate(r, power.DeclareLost(name), nil)
+			if err != nil {
+				return err
+			}
+			if r.cluster.Cloud != config.OwnCloud {
+				r.out.Note("When the machine has started again: kubectl taint node %s %s- %s-", name, corev1.TaintNodeOutOfService, lost.Taint)
+			}
+			return r.out.Value(p.Value, func(w io.Writer) error {
+				_, err := fmt.Fprintf(w, "%s is out of service. Deleted %s. slipway status names those that cannot move.\n",
+					name, look.Plural(len(p.Value.Deleted), "pod"))
+				return err
 			})
 		},
 	}
 	flags.add(cmd)
-	yesFlag(cmd, &yes)
+	yesFlag(cmd, &flags.yes)
 	return cmd
 }

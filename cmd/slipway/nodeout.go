@@ -3,13 +3,11 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/maintain"
 )
 
 func newNodeOut() *cobra.Command {
 	var flags clusterFlags
-	var yes bool
 	cmd := &cobra.Command{
 		Use:   "out NAME",
 		Short: "Take a machine out of service, for work on it",
@@ -22,35 +20,20 @@ the API or a workload will have an outage.`,
 		Example: "  slipway node out w-1 -f cluster.hcl",
 		Args:    asUsed, ValidArgsFunction: declaredNames(&flags),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := output(cmd)
+			r, err := flags.runnerOfFile(cmd)
 			if err != nil {
 				return err
 			}
-			c, err := flags.load()
-			if err != nil {
+			r.query, r.showsAlways = true, true
+			if _, err := operate(r, maintain.Out(args[0]), func(p *maintain.Plan) error { return showMaintenance(r.out, p) }); err != nil {
 				return err
 			}
-			name := args[0]
-			makePlan := func(f *fleet.Fleet) (*maintain.Plan, error) { return maintain.PlanOut(cmd.Context(), f, name) }
-			shown, err := showPlan(o, &flags, c, "node out", makePlan)
-			if err != nil {
-				return err
-			}
-			if len(shown.Risks) > 0 && !yes {
-				if err := confirm(cmd, o, name, "Take the machine out?"); err != nil {
-					return err
-				}
-			}
-			if err := runPlan(cmd, o, &flags, c, "node out", makePlan, shown, yes); err != nil {
-				return err
-			}
-			o.Note("%s is out, and may be switched off. To bring it back: slipway node in %[1]s -f %s", name,
-				flags.file)
+			r.out.Note("%s is out, and may be switched off. To bring it back: slipway node in %[1]s -f %s", args[0], flags.file)
 			return nil
 		},
 	}
 	flags.add(cmd)
-	yesFlag(cmd, &yes)
+	yesFlag(cmd, &flags.yes)
 	return cmd
 }
 
@@ -68,25 +51,21 @@ machine was installed anew, run slipway apply first.`,
 		Example: "  slipway node in w-1 -f cluster.hcl",
 		Args:    asUsed, ValidArgsFunction: declaredNames(&flags),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := output(cmd)
+			r, err := flags.runnerOfFile(cmd)
 			if err != nil {
 				return err
 			}
-			result := "%s is not out for maintenance."
-			_, err = follow(o, &flags, "node in", true, flags.options(), func(f *fleet.Fleet) error {
-				p, err := maintain.PlanIn(cmd.Context(), f, args[0], force)
-				if err != nil {
-					return err
-				}
-				if len(p.Steps) > 0 {
-					result = "%s is back."
-				}
-				return p.Run(cmd.Context())
-			})
-			if err == nil {
-				o.Note(result, args[0])
+			r.query = true
+			p, err := operate(r, maintain.In(args[0], force), nil)
+			if err != nil {
+				return err
 			}
-			return err
+			if len(p.Steps) == 0 {
+				r.out.Note("%s is not out for maintenance.", args[0])
+			} else {
+				r.out.Note("%s is back.", args[0])
+			}
+			return nil
 		},
 	}
 	flags.add(cmd)

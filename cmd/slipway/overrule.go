@@ -20,9 +20,6 @@ func overruleFlag(cmd *cobra.Command, into *string) {
 	cmd.Flags().StringVar(into, "overrule", "", "go on although the file undoes what others have applied; the value is the `serial` number that plan shows")
 }
 
-// canAsk reports whether a person reads the output and can answer.
-func canAsk(cmd *cobra.Command, o *ui.Output) bool { return o.Events() == nil && onTerminal(cmd) }
-
 // askOverrule shows p, and asks for consent to its Reverts. It returns the value for apply.Options.Overrule.
 func askOverrule(cmd *cobra.Command, o *ui.Output, p *plan.Plan, full bool) (string, error) {
 	if err := o.Plan(p, full); err != nil {

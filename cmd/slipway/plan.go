@@ -9,7 +9,6 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/slipway/slipway/bootstrap/apply"
-	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/format"
 	"github.com/slipway/slipway/internal/base/safefile"
@@ -33,22 +32,18 @@ this state directory last did, plan says who and when, and what the file would u
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			klog.SetLogger(klog.Logger{}) // client-go writes to stderr otherwise, about kinds that the API cannot tell
-			o, err := output(cmd)
+			r, err := flags.runnerOfFile(cmd)
 			if err != nil {
 				return err
 			}
-			var p *plan.Plan
-			var skipped error
-			var leaves []byte
-			_, err = follow(o, &flags, "plan", true, flags.options(), func(r *fleet.Fleet) (err error) {
-				a := apply.New(r, apply.Options{TakeOver: takeOver, DataLost: dataLost, AllowReuse: allowReuse, Manifests: true, DryRun: true, SkipUnreachable: true})
-				if p, err = a.Plan(cmd.Context()); err != nil {
-					return err
-				}
-				skipped = a.Incomplete()
-				leaves, err = a.SealLeaves()
+			planned, err := dryRun(r, apply.Operation(apply.Options{
+				TakeOver: takeOver, DataLost: dataLost, AllowReuse: allowReuse, Manifests: true, DryRun: true, SkipUnreachable: true,
+			}))
+			if err != nil {
 				return err
-			})
+			}
+			p := planned.Changes
+			leaves, err := planned.SealLeaves()
 			if err != nil {
 				return err
 			}
@@ -57,7 +52,7 @@ this state directory last did, plan says who and when, and what the file would u
 					return err
 				}
 			}
-			if err := cmp.Or(o.Plan(p, full), skipped); err != nil || p.Empty() {
+			if err := cmp.Or(r.out.Plan(p, full), planned.Incomplete()); err != nil || p.Empty() {
 				return err
 			}
 			return quietExit(exit.Changes)

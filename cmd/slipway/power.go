@@ -6,10 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/power"
 	"github.com/slipway/slipway/distro/kube/bmc"
-	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/ui"
@@ -24,10 +22,10 @@ computer. The node needs a bmc block in the cluster file. They work without a cl
 	}
 	cmd.AddCommand(
 		newPowerStatus(),
-		newPowerSwitch("on", bmc.On, "Switch a machine on", `On switches the machine on, and waits until its BMC reports that. It does not wait for the boot.`),
-		newPowerSwitch("off", bmc.Off, "Cut a machine's power", `Off cuts the power at once, as if the plug was pulled. Data that is not on the disk is lost. The
+		newPowerSwitch("on", []bmc.Power{bmc.On}, "Switch a machine on", `On switches the machine on, and waits until its BMC reports that. It does not wait for the boot.`),
+		newPowerSwitch("off", []bmc.Power{bmc.Off}, "Cut a machine's power", `Off cuts the power at once, as if the plug was pulled. Data that is not on the disk is lost. The
 machine's pods move to other nodes. It asks first, unless the node is a worker.`),
-		newPowerSwitch("cycle", bmc.On, "Cut a machine's power, and switch it on again", `Cycle is off, then on. It asks first, unless the node is a worker. A worker with fence = true stays
+		newPowerSwitch("cycle", []bmc.Power{bmc.Off, bmc.On}, "Cut a machine's power, and switch it on again", `Cycle is off, then on. It asks first, unless the node is a worker. A worker with fence = true stays
 off until its pods have moved, so that it is not fenced while it starts.`),
 	)
 	return cmd
@@ -51,9 +49,8 @@ func newPowerStatus() *cobra.Command {
 	return cmd
 }
 
-func newPowerSwitch(verb string, to bmc.Power, short, long string) *cobra.Command {
+func newPowerSwitch(verb string, states []bmc.Power, short, long string) *cobra.Command {
 	flags := clusterFlags{noSSHFiles: verb != "cycle"}
-	var yes bool
 	cmd := &cobra.Command{
 		Use: verb + " NODE", Short: short, Long: long, Example: "  slipway power " + verb + " w-1 -f cluster.hcl",
 		Args: asUsed, ValidArgsFunction: declaredNames(&flags),
@@ -63,28 +60,17 @@ func newPowerSwitch(verb string, to bmc.Power, short, long string) *cobra.Comman
 				return err
 			}
 			n := nodes[0]
-			if verb != "on" && n.Role != config.Worker && !yes {
-				if err := agreed(cmd, n.Name, "%s is a %s node. The API stops unless enough others run; slipway status shows that. Cut its power? Type %s to go on: ", n.Name, n.Role, n.Name); err != nil {
-					return err
-				}
-			}
-			_, err = followOn(o, c, flags.timeout, "power "+verb, true, fleet.Options{ReadOnly: true}, func(f *fleet.Fleet) error {
-				return f.RunStage("power", func(sink event.Sink) error {
-					if verb == "cycle" {
-						return power.Cycle(cmd.Context(), f, n, sink)
-					}
-					return power.Switch(cmd.Context(), f, n, to, sink)
-				})
-			})
-			if err != nil {
+			r := flags.runner(cmd, o, c, "")
+			r.query, r.options.ReadOnly = true, true
+			if _, err := operate(r, power.Set(n, states...), nil); err != nil {
 				return err
 			}
-			return showPower(o, power.State{Node: n.Name, BMC: n.BMC.Address, Power: to})
+			return showPower(o, power.State{Node: n.Name, BMC: n.BMC.Address, Power: states[len(states)-1]})
 		},
 	}
 	flags.add(cmd)
 	if verb != "on" {
-		yesFlag(cmd, &yes)
+		yesFlag(cmd, &flags.yes)
 	}
 	return cmd
 }

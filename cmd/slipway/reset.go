@@ -1,11 +1,8 @@
 package main
 
 import (
-	"os"
-
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/local/join"
 	"github.com/slipway/slipway/internal/config"
 )
@@ -35,19 +32,9 @@ Resetting the last control plane destroys the cluster.`,
 			if err := needRoot("reset"); err != nil {
 				return err
 			}
-			name, err := os.Hostname()
-			if err != nil {
-				return err
-			}
-			if !yes {
-				if err := agreed(cmd, name, "Take this machine, %s, out of its cluster? Type its name to go on: ", name); err != nil {
-					return err
-				}
-			}
-			_, err = followOn(o, new(config.Cluster), 0, "reset", false, fleet.Options{}, func(f *fleet.Fleet) error {
-				return join.Reset(cmd.Context(), f, how)
-			})
-			if err != nil {
+			r := newRunner(cmd, o, new(config.Cluster), "", 0)
+			r.yes = yes
+			if _, err := operate(r, join.Reset(how), nil); err != nil {
 				return err
 			}
 			o.Note("This machine is as it was found.")

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/etcd/restore"
-	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/ui"
@@ -19,7 +18,7 @@ import (
 
 func newRestore() *cobra.Command {
 	var flags clusterFlags
-	var yes, abandon bool
+	var abandon bool
 	var from restore.Options
 	var objects objectFlags
 	var here hereFlags
@@ -97,42 +96,22 @@ slipway restore and slipway etcd restore are the same command.`,
 			if file != args[0] {
 				from.Name = args[0]
 			}
-			c, open, err := here.target(cmd, &flags, &from)
+			c, name, err := here.target(cmd, &flags, &from)
 			if err != nil {
 				return err
 			}
-			if !yes {
-				var p *restore.Plan
-				_, err := followOn(o, c, flags.timeout, "restore", true, open, func(r *fleet.Fleet) (err error) {
-					p, err = restore.New(r, from).Plan(cmd.Context())
-					return err
-				})
-				if err != nil {
-					return err
-				}
+			r := flags.runner(cmd, o, c, name)
+			r.title, r.showsTimes = "restore", true
+			r.options.KeysInMemory = r.options.KeysInMemory && name == ""
+			p, err := operate(r, restore.Operation(from), func(p *restore.Plan) error {
 				if err := o.Table(p, []string{"RESTORE", p.Cluster}, restoreRows(p, time.Now())); err != nil {
 					return err
 				}
-				if err := o.Steps(p.Steps); err != nil {
-					return err
-				}
-				if err := agreed(cmd, c.Name, "Restore cluster %q? Type its name to go on: ", c.Name); err != nil {
-					return err
-				}
-				from.ConfirmedSum = p.Sum
-			}
-			var p *restore.Plan
-			feed, err := followOn(o, c, flags.timeout, "restore", false, open, func(r *fleet.Fleet) (err error) {
-				back := restore.New(r, from)
-				if p, err = back.Plan(cmd.Context()); err != nil {
-					return err
-				}
-				return back.Run(cmd.Context(), p)
+				return o.Steps(p.Steps)
 			})
 			if err != nil {
 				return err
 			}
-			o.Times(feed.Times())
 			o.Note("The cluster is what it was at %s. What etcd held before is in /var/lib/etcd/removed-… on the control planes that it ran on: delete it when it is not wanted any more.",
 				p.Taken.Local().Format(time.DateTime))
 			here.note(o, p)
@@ -169,7 +148,7 @@ slipway restore and slipway etcd restore are the same command.`,
 	cmd.Flags().BoolVar(&from.Anew, "anew", false, "start again with this archive although the restore of another one is unfinished")
 	cmd.Flags().BoolVar(&abandon, "abandon", false, "forget an unfinished restore that another operator has replaced with --break-lock")
 	cmd.MarkFlagsMutuallyExclusive("abandon", "here")
-	yesFlag(cmd, &yes)
+	yesFlag(cmd, &flags.yes)
 	_ = cmd.MarkFlagFilename("identity") // fails only for a flag that does not exist
 	return cmd
 }
@@ -179,7 +158,7 @@ func abandonRestore(cmd *cobra.Command, o *ui.Output, flags *clusterFlags) error
 	if err != nil {
 		return err
 	}
-	if _, err := followOn(o, c, flags.timeout, "restore --abandon", false, fleet.Options{LocalNode: here}, func(r *fleet.Fleet) error { return restore.Abandon(cmd.Context(), r) }); err != nil {
+	if _, err := operate(newRunner(cmd, o, c, here, flags.timeout), restore.Abandon(), nil); err != nil {
 		return err
 	}
 	o.Note("The restore is forgotten, and the cluster stays as it is. slipway plan shows whether it is as declared.")

@@ -31,8 +31,8 @@ func (h *hereFlags) add(cmd *cobra.Command) {
 	cmd.MarkFlagsMutuallyExclusive("here", "file")
 }
 
-// target is the cluster of the file, or the one that this machine itself is to be alone, and how it is opened.
-func (h *hereFlags) target(cmd *cobra.Command, file *clusterFlags, from *restore.Options) (*config.Cluster, fleet.Options, error) {
+// target is the cluster of the file, or the one that this machine itself is to be alone, and the name of its node then.
+func (h *hereFlags) target(cmd *cobra.Command, file *clusterFlags, from *restore.Options) (*config.Cluster, string, error) {
 	if !h.on && !cmd.Flags().Changed("file") {
 		_, _, err := declaration.LoadLocal(fleet.Local{})
 		h.on = err == nil || !errors.Is(err, fs.ErrNotExist)
@@ -40,34 +40,34 @@ func (h *hereFlags) target(cmd *cobra.Command, file *clusterFlags, from *restore
 	if !h.on {
 		for _, name := range []string{"node-name", "address", "kubernetes", "bundle"} {
 			if cmd.Flags().Changed(name) {
-				return nil, fleet.Options{}, exit.New(exit.Input, "--"+name+" is for a restore on this very machine, with --here; else the file says it", "")
+				return nil, "", exit.New(exit.Input, "--"+name+" is for a restore on this very machine, with --here; else the file says it", "")
 			}
 		}
 		c, err := file.load()
 		if _, missing := os.Stat(file.file); err != nil && !cmd.Flags().Changed("file") && errors.Is(missing, fs.ErrNotExist) {
-			return nil, fleet.Options{}, exit.New(exit.Input, file.file+" is not here: name the cluster's file with -f, or restore on this very machine, as the only control plane, with --here", "")
+			return nil, "", exit.New(exit.Input, file.file+" is not here: name the cluster's file with -f, or restore on this very machine, as the only control plane, with --here", "")
 		}
-		return c, file.options(), err
+		return c, "", err
 	}
 	if err := needRoot("restore"); err != nil {
-		return nil, fleet.Options{}, err
+		return nil, "", err
 	}
 	var err error
 	if h.Bundle, err = absolute(h.Bundle); err != nil {
-		return nil, fleet.Options{}, err
+		return nil, "", err
 	}
 	h.Archive = from.Path
 	c, here, others, err := h.Cluster()
 	if err != nil {
-		return nil, fleet.Options{}, err
+		return nil, "", err
 	}
 	remembered, err := declaration.LoadTrustedBundles(fleet.Local{})
 	if err != nil {
-		return nil, fleet.Options{}, err
+		return nil, "", err
 	}
 	c.TrustedBundles = file.trusted.plus(remembered)
 	from.Others = others
-	return c, fleet.Options{LocalNode: here, BreakLock: file.breakLock, ReplacesOriginal: file.replacesOriginal}, nil
+	return c, here, nil
 }
 
 // note says how it goes on where other machines joined by themselves.

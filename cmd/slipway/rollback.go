@@ -6,14 +6,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/apply"
-	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
-	"github.com/slipway/slipway/internal/plan"
 )
 
 func newRollback() *cobra.Command {
 	var flags clusterFlags
-	var yes, full bool
+	var full bool
 	var bundle, overrule string
 	cmd := &cobra.Command{
 		Use:   "rollback",
@@ -31,78 +29,33 @@ finish the upgrade: slipway upgrade plan shows what is left.`,
 		Example: "  slipway rollback -f cluster.hcl",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			o, err := output(cmd)
-			if err != nil {
-				return err
-			}
 			if !cmd.Flags().Changed("file") {
 				if err := declaration.GuardLocalRollback(); err != nil {
 					return err
 				}
 			}
-			c, err := flags.load()
+			r, err := flags.runnerOfFile(cmd)
 			if err != nil {
 				return err
 			}
 			if bundle != "" {
-				if c.Bundle, err = filepath.Abs(bundle); err != nil {
+				if r.cluster.Bundle, err = filepath.Abs(bundle); err != nil {
 					return err
 				}
 			}
-			options := apply.Options{Rollback: true, Overrule: overrule, SkipUnreachable: true}
-			var skipped error
-			var p *plan.Plan
-			var from, to string
-			if !yes {
-				_, err = followOn(o, c, flags.timeout, "rollback", true, flags.options(), func(r *fleet.Fleet) (err error) {
-					back := apply.New(r, options)
-					p, err = back.Plan(cmd.Context())
-					if err != nil {
-						return err
-					}
-					from, to = p.From, p.Kubernetes
-					return back.GuardReverts(p)
-				})
-				if err != nil {
-					return err
-				}
-				if err := o.Plan(p, full); err != nil {
-					return err
-				}
-				for _, risk := range p.Risks {
-					o.Warn("%s.", risk)
-				}
-				if err := agreed(cmd, c.Name, "Take %q back from Kubernetes %s to %s? Type its name to go on: ", c.Name, from, to); err != nil {
-					return err
-				}
-			}
-			feed, err := followOn(o, c, flags.timeout, "rollback", false, flags.options(), func(r *fleet.Fleet) error {
-				back := apply.New(r, options)
-				now, err := back.Plan(cmd.Context())
-				if err != nil {
-					return err
-				}
-				if !yes && !allShown(now.Risks, p.Risks) {
-					return changedSinceShown()
-				}
-				from, to = now.From, now.Kubernetes
-				if err := back.Run(cmd.Context(), now); err != nil {
-					return err
-				}
-				skipped = back.Incomplete()
-				return nil
-			})
+			r.showsTimes = true
+			p, err := applyOverruling(r, apply.Options{Rollback: true, Overrule: overrule, SkipUnreachable: true}, full)
 			if err != nil {
 				return err
 			}
-			o.Times(feed.Times())
-			o.Note("The cluster is back from Kubernetes %s to %s. Write kubernetes = %q into %s, or the next apply upgrades again.", from, to, to, flags.file)
-			return skipped
+			r.out.Note("The cluster is back from Kubernetes %s to %s. Write kubernetes = %[2]q into %s, or the next apply upgrades again.",
+				p.Changes.From, p.Changes.Kubernetes, flags.file)
+			return p.Incomplete()
 		},
 	}
 	flags.add(cmd)
 	breakLockFlag(cmd, &flags.breakLock)
-	yesFlag(cmd, &yes)
+	yesFlag(cmd, &flags.yes)
 	overruleFlag(cmd, &overrule)
 	flags.addKeysInMemory(cmd)
 	cmd.Flags().BoolVar(&full, "full", false, "show every change of the plan")

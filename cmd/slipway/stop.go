@@ -15,7 +15,7 @@ import (
 
 func newStop() *cobra.Command {
 	var flags clusterFlags
-	var yes, force bool
+	var force bool
 	cmd := &cobra.Command{
 		Use:   "stop",
 		Short: "Shut the whole cluster down, as for a planned power cut",
@@ -33,52 +33,33 @@ interruption, run it again to finish, or run slipway start to bring the cluster 
   slipway stop -f /srv/prod/cluster.hcl --yes --force --timeout 1m`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			o, err := output(cmd)
+			r, err := flags.runnerOfFile(cmd)
 			if err != nil {
 				return err
 			}
-			c, err := flags.load()
-			if err != nil {
-				return err
-			}
-			var stop *maintain.Stop
+			r.query, r.showsAlways = true, true
 			var saved string
-			makePlan := func(f *fleet.Fleet) (_ *maintain.Plan, err error) {
-				options := maintain.StopOptions{Force: force, Backup: func(ctx context.Context) (err error) {
-					saved, err = saveBeforeStop(ctx, f)
-					return err
-				}}
-				if stop, err = maintain.PlanStop(cmd.Context(), f, options); err != nil {
-					return nil, err
-				}
-				return &stop.Plan, nil
-			}
-			shown, err := showPlan(o, &flags, c, "stop", makePlan)
-			if err != nil {
+			options := maintain.StopOptions{Force: force, Backup: func(ctx context.Context, f *fleet.Fleet) (err error) {
+				saved, err = saveBeforeStop(ctx, f)
 				return err
-			}
-			if len(shown.Steps) == 0 {
-				o.Note("No machine answers, so there is nothing to shut down.")
-				return nil
-			}
-			if !yes {
-				if err := confirm(cmd, o, c.Name, "Stop all workloads, and shut these machines down?"); err != nil {
-					return err
-				}
-			}
-			err = runPlan(cmd, o, &flags, c, "stop", makePlan, shown, yes)
+			}}
+			p, err := operate(r, maintain.Stop(options), func(p *maintain.StopPlan) error { return showMaintenance(r.out, &p.Plan) })
 			if saved != "" {
-				o.Note("The backup is %s.", saved)
+				r.out.Note("The backup is %s.", saved)
 			}
 			if err != nil {
 				return err
 			}
-			o.Note("%s is stopped. To bring it back: %s", c.Name, stop.StartCommand)
+			if len(p.Steps) == 0 {
+				r.out.Note("No machine answers, so there is nothing to shut down.")
+			} else {
+				r.out.Note("%s is stopped. To bring it back: %s", r.cluster.Name, p.StartCommand)
+			}
 			return nil
 		},
 	}
 	flags.add(cmd)
-	yesFlag(cmd, &yes)
+	yesFlag(cmd, &flags.yes)
 	breakLockFlag(cmd, &flags.breakLock)
 	cmd.Flags().BoolVar(&force, "force", false, "go on if the backup fails, pods do not end, or a machine stays on")
 	return cmd
@@ -119,24 +100,18 @@ after a power cut that nobody had planned.`,
 		Example: "  slipway start -f cluster.hcl",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			o, err := output(cmd)
-			if err != nil {
-				return err
-			}
 			if !cmd.Flags().Changed("min-workers") {
 				options.MinWorkers = -1
 			} else if options.MinWorkers < 0 {
 				return fleet.FlagErrorf("min-workers", "%d is negative", options.MinWorkers)
 			}
-			c, err := flags.load()
+			r, err := flags.runnerOfFile(cmd)
 			if err != nil {
 				return err
 			}
-			_, err = followOn(o, c, flags.timeout, "start", true, flags.options(), func(f *fleet.Fleet) error {
-				return maintain.Start(cmd.Context(), f, options)
-			})
-			if err == nil {
-				o.Note("%s is back.", c.Name)
+			r.query = true
+			if _, err = operate(r, maintain.Start(options), nil); err == nil {
+				r.out.Note("%s is back.", r.cluster.Name)
 			}
 			return err
 		},

@@ -5,6 +5,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/local/join"
+	"github.com/slipway/slipway/bootstrap/operation"
 )
 
 func newToken() *cobra.Command {
@@ -65,12 +66,8 @@ func newTokenDelete() *cobra.Command {
 		Args:  asUsed,
 		RunE: func(cmd *cobra.Command, ids []string) error {
 			return onCluster(cmd, &flags, func(r *fleet.Fleet) error {
-				for _, id := range ids {
-					if err := join.DeleteToken(cmd.Context(), r, id); err != nil {
-						return err
-					}
-				}
-				return nil
+				_, err := join.DeleteTokens(ids).Run(cmd.Context(), r, operation.Consent{})
+				return err
 			})
 		},
 	}

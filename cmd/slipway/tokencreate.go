@@ -8,6 +8,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/local/join"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
@@ -34,12 +35,12 @@ func (f *ticketFlags) print(cmd *cobra.Command, text func(join.Ticket) string) e
 		return exit.Errorf(exit.Input, "--ttl is %s: expected %s at the least, or 0 for ever", f.wanted.Lifetime, join.MinTokenLifetime)
 	}
 	return onCluster(cmd, &f.clusterFlags, func(r *fleet.Fleet) error {
-		t, err := join.CreateToken(cmd.Context(), r, f.wanted)
+		p, err := join.CreateToken(f.wanted).Run(cmd.Context(), r, operation.Consent{})
 		if err != nil {
 			return err
 		}
-		return o.Value(t, func(w io.Writer) error {
-			_, err := fmt.Fprintln(w, text(t))
+		return o.Value(p.Value, func(w io.Writer) error {
+			_, err := fmt.Fprintln(w, text(p.Value))
 			return err
 		})
 	})

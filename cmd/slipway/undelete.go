@@ -10,22 +10,25 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/etcd/backup"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/backup/undelete"
-	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/ui"
 	"github.com/slipway/slipway/internal/ui/live"
+	"github.com/slipway/slipway/internal/ui/look"
 )
 
 type undeleteFlags struct {
 	archiveFlags
-	from                     string
-	overwrite, onlyPlan, yes bool
+	from                string
+	overwrite, onlyPlan bool
+
+	past     *backup.ArchivedObjects // once it was read
+	snapshot string                  // path of the one that was taken first
 }
 
 func newUndelete() *cobra.Command {
@@ -62,92 +65,109 @@ Exit code 0 if all is back, 1 if something was refused, 2 if --plan shows someth
 }
 
 func (f *undeleteFlags) run(cmd *cobra.Command, o *ui.Output, names []string) error {
-	ctx, name := cmd.Context(), f.reader.Fleet.Cluster.Name
-	if err := backup.ConnectControlPlanes(ctx, f.reader.Fleet); fleet.IsForeign(err) { // readLive reports other errors
-		return err
-	}
-	past, err := f.read(ctx, o, f.from)
-	if err != nil {
-		return err
-	}
-	client, now, err := f.readLive(ctx, past)
-	if err != nil {
-		return err
-	}
-	archived := undelete.NewSet(past.Contents)
-	reserved, err := (&components.Input{Cluster: f.reader.Fleet.Cluster}).ManagedObjectFilter()
-	if err != nil {
-		return err
-	}
-	selected := undelete.Selection{Namespace: f.reader.Namespace, Names: names}
-	p, err := undelete.NewPlan(archived, undelete.NewSet(now), selected, undelete.Options{Overwrite: f.overwrite, Reserved: reserved})
-	if err != nil {
-		return fmt.Errorf("%s: %w", past.Archive, err)
-	}
-	u := &plan.Undelete{Archive: past.Archive, Taken: past.Manifest.Taken, Objects: p.Steps(), Unread: archived.Unread()}
-	pending := slices.ContainsFunc(u.Objects, plan.Recovery.Writes)
-	if pending && !f.onlyPlan {
-		if err := past.Spare(ctx, f.reader.Fleet); err != nil { // before the question, which may stay open for long
-			o.Warn("%v", err)
+	ctx, r := cmd.Context(), f.reader.Fleet
+	op := operation.Returning(operation.Undelete, func(ctx context.Context, _ *fleet.Fleet, p *undeletePlan) error {
+		return f.plan(ctx, o, names, p)
+	})
+	show := func(p *undeletePlan) error { return o.Undelete(&p.Value) }
+	p, err := withConsent(cmd, o, f.yes, show, func(c operation.Consent) (*undeletePlan, error) {
+		p, err := op.Prepare(ctx, r)
+		if err != nil || f.onlyPlan || len(p.Steps) == 0 {
+			return p, err
 		}
-		if o.Events() == nil || !f.yes { // a program gets one document
-			err = o.Undelete(u)
+		if err := c.Check(&p.Plan); err != nil {
+			return p, err
 		}
-		if err == nil && !f.yes {
-			err = agreed(cmd, name, "Type the cluster's name, %s, to go on: ", name)
-		}
-		if err != nil {
-			return err
-		}
-		if f.from == "" { // the next backup may hold the half-finished state
-			o.Note("If you have to run this again, add: --from %s", past.Archive)
+		if f.yes && o.Events() == nil { // a program gets one document
+			if err := show(p); err != nil {
+				return p, err
+			}
 		}
 		feed := o.StartProgress(live.Options{Title: "undelete", Query: true})
-		snapshot, err := f.apply(ctx, p, client, feed)
-		if feed.Close(); err != nil {
-			return err
-		}
-		if snapshot != "" {
-			o.Note("What the cluster held before is in %s", snapshot)
-		}
-		u.Objects, u.Applied = p.Steps(), true
+		defer feed.Close()
+		f.events.Attach(feed)
+		defer f.events.Detach()
+		return p, p.Run(ctx, c)
+	})
+	if err != nil {
+		return err
 	}
-	switch err := o.Undelete(u); {
+	if f.snapshot != "" {
+		o.Note("What the cluster held before is in %s", f.snapshot)
+	}
+	switch err := show(p); {
 	case err != nil:
 		return err
-	case !u.Complete():
+	case !p.Value.Complete():
 		return quietExit(exit.Failed)
-	case pending && f.onlyPlan:
+	case len(p.Steps) > 0 && f.onlyPlan:
 		return quietExit(exit.Changes)
 	}
 	return nil
 }
 
-// apply carries out p. With --overwrite it holds the cluster's lock, takes a snapshot of etcd first, and returns its path.
-func (f *undeleteFlags) apply(ctx context.Context, p *undelete.Plan, client *kube.Client, sink event.Sink) (snapshot string, err error) {
-	write := func(ctx context.Context) error {
-		if err := p.Apply(ctx, client, sink); err != nil {
-			return fmt.Errorf("%w: run it again to finish", err)
-		}
-		return nil
-	}
-	if !f.overwrite {
-		return "", write(ctx)
-	}
+type undeletePlan = operation.Result[plan.Undelete]
+
+// plan compares the archive with the cluster. Only --overwrite needs the cluster's lock, and a snapshot of etcd.
+func (f *undeleteFlags) plan(ctx context.Context, o *ui.Output, names []string, p *undeletePlan) (err error) {
 	r := f.reader.Fleet
-	f.events.Attach(sink)
-	defer f.events.Detach()
-	if err := fleet.ForEach(r.Machines, func(m *fleet.Machine) error { return m.GatherSelectedFacts(ctx, node.FactsRequest{}) }); err != nil {
-		return "", err
+	if err := backup.ConnectControlPlanes(ctx, r); fleet.IsForeign(err) { // readLive reports other errors
+		return err
 	}
-	err = lock.WithCluster(ctx, r, "undelete", func(ctx context.Context) (err error) {
-		if snapshot, err = admin.RequireSnapshot(ctx, r, admin.BeforeUndelete); err != nil {
+	if f.past == nil { // a newer archive may be written while the question is open
+		if f.past, err = f.read(ctx, o, f.from); err != nil {
 			return err
 		}
-		return write(ctx)
-	})
-	if err == nil {
-		admin.PruneSnapshots(r, admin.BeforeUndelete)
 	}
-	return snapshot, err
+	client, now, err := f.readLive(ctx, f.past)
+	if err != nil {
+		return err
+	}
+	archived := undelete.NewSet(f.past.Contents)
+	reserved, err := (&components.Input{Cluster: r.Cluster}).ManagedObjectFilter()
+	if err != nil {
+		return err
+	}
+	selected := undelete.Selection{Namespace: f.reader.Namespace, Names: names}
+	objects, err := undelete.NewPlan(archived, undelete.NewSet(now), selected, undelete.Options{Overwrite: f.overwrite, Reserved: reserved})
+	if err != nil {
+		return fmt.Errorf("%s: %w", f.past.Archive, err)
+	}
+	p.Value = plan.Undelete{Archive: f.past.Archive, Taken: f.past.Manifest.Taken, Objects: objects.Steps(), Unread: archived.Unread()}
+	var writes []string
+	for _, object := range p.Value.Objects {
+		if object.Writes() {
+			writes = append(writes, string(object.Action)+" "+object.ID)
+		}
+	}
+	if len(writes) == 0 {
+		return nil
+	}
+	p.Risks = plan.RecreateObjects.Says("The archive's state of "+look.Plural(len(writes), "object")+" is brought back", writes...)
+	p.Steps = step.New("undelete", "the objects are written", func(ctx context.Context) error {
+		if err := objects.Apply(ctx, client, r.Sink); err != nil { // the next backup may hold the half-finished state
+			return fmt.Errorf("%w: to finish, run it again with --from %s", err, f.past.Archive)
+		}
+		p.Value.Objects, p.Value.Applied = objects.Steps(), true
+		return nil
+	})
+	if f.onlyPlan {
+		return nil
+	}
+	if err := f.past.Spare(ctx, r); err != nil { // before the question, which may stay open for long
+		o.Warn("%v", err)
+	}
+	if f.from == "" {
+		p.Warnings = []string{"If you have to run this again, add: --from " + f.past.Archive}
+	}
+	if !f.overwrite {
+		step.Unlocked(p.Steps)
+		return nil
+	}
+	p.Steps = slices.Concat(step.New("snapshot", "etcd's data goes to the state directory", func(ctx context.Context) (err error) {
+		f.snapshot, err = admin.RequireSnapshot(ctx, r, admin.BeforeUndelete)
+		return err
+	}), p.Steps)
+	p.Close = admin.PruneAfter(r, admin.BeforeUndelete)
+	return fleet.ForEach(r.Machines, func(m *fleet.Machine) error { return m.GatherSelectedFacts(ctx, node.FactsRequest{}) })
 }

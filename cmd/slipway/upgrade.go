@@ -10,11 +10,10 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/local/upgrade"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/ui"
-	"github.com/slipway/slipway/internal/ui/live"
 )
 
 func newUpgrade() *cobra.Command {
@@ -97,20 +96,7 @@ Until the upgrade is finished, no machine can join. If it is interrupted, run it
 		Example: "  slipway upgrade apply VERSION --bundle slipway-VERSION-amd64.bundle",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := output(cmd)
-			if err != nil {
-				return err
-			}
-			c, here, err := flags.controlPlane("upgrade apply")
-			if err != nil {
-				return err
-			}
-			var u upgrade.Progress
-			feed, err := followOn(o, c, flags.timeout, "upgrade", false, fleet.Options{LocalNode: here.Name}, func(r *fleet.Fleet) (err error) {
-				u, err = upgrade.New(r).Apply(cmd.Context(), strings.TrimPrefix(args[0], "v"))
-				return err
-			})
-			return flags.upgraded(o, feed, here.Name, u, err)
+			return flags.run(cmd, flags.controlPlane, upgrade.Apply(strings.TrimPrefix(args[0], "v")))
 		},
 	}
 	flags.add(cmd)
@@ -135,24 +121,7 @@ again.`,
 		Example: "  slipway upgrade node --bundle slipway-VERSION-amd64.bundle",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			o, err := output(cmd)
-			if err != nil {
-				return err
-			}
-			c, here, err := flags.place("upgrade node")
-			if err != nil {
-				return err
-			}
-			var u upgrade.Progress
-			feed, err := followOn(o, c, flags.timeout, "upgrade", false, fleet.Options{LocalNode: here.Name}, func(r *fleet.Fleet) (err error) {
-				if here.Role == config.ControlPlane {
-					u, err = upgrade.New(r).Node(cmd.Context())
-				} else {
-					u, err = upgrade.New(r).Worker(cmd.Context())
-				}
-				return err
-			})
-			return flags.upgraded(o, feed, here.Name, u, err)
+			return flags.run(cmd, flags.place, upgrade.Node())
 		},
 	}
 	flags.add(cmd)
@@ -169,33 +138,36 @@ pod network and the cluster's other own pods, and deletes the old images on the 
 then, those pods run in their old version, which is safe.`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			o, err := output(cmd)
-			if err != nil {
-				return err
-			}
-			c, here, err := flags.controlPlane("upgrade finish")
-			if err != nil {
-				return err
-			}
-			var u upgrade.Progress
-			feed, err := followOn(o, c, flags.timeout, "upgrade", false, fleet.Options{LocalNode: here.Name}, func(r *fleet.Fleet) (err error) {
-				u, err = upgrade.New(r).Finish(cmd.Context())
-				return err
-			})
-			return flags.upgraded(o, feed, here.Name, u, err)
+			return flags.run(cmd, flags.controlPlane, upgrade.Finish())
 		},
 	}
 	flags.add(cmd)
 	return cmd
 }
 
-// upgraded ends one step, with what is to be done next.
-func (f *byHand) upgraded(o *ui.Output, feed live.Feed, here string, u upgrade.Progress, err error) error {
+// run runs op on the machine that find returns, and says what is to be done next.
+func (f *byHand) run(
+	cmd *cobra.Command, find func(verb string) (*config.Cluster, config.Node, error), op operation.Operation[*upgrade.Plan],
+) error {
+	o, err := output(cmd)
 	if err != nil {
 		return err
 	}
-	o.Times(feed.Times())
-	for _, line := range nextSteps(here, u) {
+	c, here, err := find("upgrade " + cmd.Name())
+	if err != nil {
+		return err
+	}
+	r := newRunner(cmd, o, c, here.Name, f.timeout)
+	r.title, r.showsTimes = "upgrade", true
+	if here.Role == config.Worker {
+		r.nodes = []config.Node{here}
+	}
+	p, err := operate(r, op, nil)
+	if err != nil {
+		return err
+	}
+	u := p.Value
+	for _, line := range nextSteps(here.Name, u) {
 		o.Note("%s", line)
 	}
 	if !u.Finished && len(f.trusted) > 0 {

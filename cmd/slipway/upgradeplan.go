@@ -50,7 +50,7 @@ machine is unfit.`,
 						return err
 					}
 				}
-				p, err = upgrade.New(r).Plan(cmd.Context(), version)
+				p, err = upgrade.New(r).Describe(cmd.Context(), version)
 				return err
 			})
 			if err != nil {

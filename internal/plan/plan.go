@@ -27,7 +27,7 @@ type Plan struct {
 	From       string    `json:"from,omitempty"`      // version of Kubernetes that the cluster leaves
 	Programs   []Program `json:"programs,omitempty"`  // running programs whose image or flags change
 	Steps      []Step    `json:"course,omitempty"`    // what apply runs, in this order
-	Risks      []string  `json:"risks,omitempty"`     // what the operator must agree to first, as sentences
+	Risks      []Risk    `json:"risks,omitempty"`     // what the operator must agree to first
 	Members    []Member  `json:"members,omitempty"`   // changes of etcd's members, in order
 	Skipped    []string  `json:"skipped,omitempty"`   // machines that do not answer
 	Warnings   []string  `json:"warnings,omitempty"`

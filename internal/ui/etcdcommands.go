@@ -53,7 +53,7 @@ func (o *Output) EtcdMembership(m *status.MembershipChange, what string) error {
 		if m.ID != "" {
 			id = " (" + m.ID + ")"
 		}
-		_, err := fmt.Fprintf(w, "%s%s %s: before, %s; now, %s\n", look.Clean(m.Member), id, what, majority(m.Before), majority(m.After))
+		_, err := fmt.Fprintf(w, "%s%s %s: before, %s; now, %s\n", look.Clean(m.Member), id, what, m.Before, m.After)
 		if err == nil && m.Snapshot != "" {
 			_, err = fmt.Fprintf(w, "What etcd held before is in %s.\n", m.Snapshot)
 		}
@@ -64,15 +64,6 @@ func (o *Output) EtcdMembership(m *status.MembershipChange, what string) error {
 		}
 		return err
 	})
-}
-
-// majority is "2 of 3 voters healthy, none may fail".
-func majority(m status.Majority) string {
-	may := fmt.Sprintf("%d may fail", m.Tolerates)
-	if m.Tolerates == 0 {
-		may = "none may fail"
-	}
-	return fmt.Sprintf("%d of %d voters healthy, %s", m.Voting, m.Voters, may)
 }
 
 // EtcdAlarms prints etcd's active alarms as a table, or as JSON.
@@ -90,6 +81,3 @@ func (o *Output) EtcdAlarms(alarms []status.Alarm) error {
 	}
 	return o.Table(alarms, []string{"alarm", "member", "id"}, rows)
 }
-
-// DescribeMajority describes etcd's voters for a confirmation prompt, such as "2 of 3 voters healthy, none may fail".
-func DescribeMajority(m status.Majority) string { return majority(m) }

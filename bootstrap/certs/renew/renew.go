@@ -11,7 +11,8 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
@@ -27,48 +28,47 @@ type Result struct {
 	Renewed []string `json:"renewed"`
 }
 
-// Run renews all certificates of the named nodes, or of all nodes if there are no names, one machine at a time and the
-// control planes first. On a machine that was made by hand it renews only that machine's.
+// Renew returns the operation that renews all certificates of the named nodes, or of all nodes if there are no names,
+// one machine at a time and the control planes first. On a machine that was made by hand it renews only that machine's.
 //
 // A machine that does not answer does not stop the others, and is named in the error. Any other failure ends the run.
 // A revoked worker is skipped with a warning. The results cover the machines that were renewed until then.
-func Run(ctx context.Context, f *fleet.Fleet, names []string) (results []Result, err error) {
-	nodes, err := selectNodes(f, names)
-	if err != nil {
-		return nil, err
-	}
-	if err := fleet.RequireCluster(ctx, f); err != nil {
-		return nil, err
-	}
-	var unreachable error
-	err = lock.WithCluster(ctx, f, "certs renew", func(ctx context.Context) error {
+func Renew(names []string) operation.Operation[*operation.Result[[]Result]] {
+	return operation.Returning(operation.Renew, func(ctx context.Context, f *fleet.Fleet, p *operation.Result[[]Result]) error {
+		nodes, err := selectNodes(f, names)
+		if err != nil {
+			return err
+		}
+		if err := fleet.RequireCluster(ctx, f); err != nil {
+			return err
+		}
+		var unreachable error
 		for _, n := range nodes {
 			if _, denied := f.Certs.Access.FindDenial(access.NodePrefix + n.Name); denied {
-				fleet.Warn(f.Sink, n.Name+" gets no new certificates, because it was revoked or removed")
+				p.Warnings = append(p.Warnings, n.Name+" gets no new certificates, because it was revoked or removed")
 				continue
 			}
-			m, err := reach(ctx, f, n)
-			if fleet.IsUnreachable(err) {
-				unreachable = errors.Join(unreachable, err)
-				continue
-			}
-			if err != nil {
-				return err
-			}
-			err = f.RunParallelStageStrict("renew", []*fleet.Machine{m}, func(m *fleet.Machine, sink event.Sink) error {
-				renewed, err := renewMachine(ctx, f, m, sink)
-				if len(renewed) > 0 {
-					results = append(results, Result{Node: n.Name, Renewed: renewed})
+			p.Steps = append(p.Steps, step.New("renew", "its certificates are renewed", func(ctx context.Context) error {
+				m, err := reach(ctx, f, n)
+				if fleet.IsUnreachable(err) {
+					unreachable = errors.Join(unreachable, err)
+					return nil
 				}
-				return err
-			})
-			if err != nil {
-				return err
-			}
+				if err != nil {
+					return err
+				}
+				return f.RunParallelStageStrict("renew", []*fleet.Machine{m}, func(m *fleet.Machine, sink event.Sink) error {
+					renewed, err := renewMachine(ctx, f, m, sink)
+					if len(renewed) > 0 {
+						p.Value = append(p.Value, Result{Node: n.Name, Renewed: renewed})
+					}
+					return err
+				})
+			}, n.Name)...)
 		}
+		p.Close = func(_ context.Context, failed error) error { return errors.Join(failed, unreachable) }
 		return nil
 	})
-	return results, errors.Join(err, unreachable)
 }
 
 // selectNodes returns the nodes to renew, in their order. It refuses a name that this command cannot renew.

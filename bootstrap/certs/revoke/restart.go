@@ -7,43 +7,35 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/plan"
 )
 
 // balancerDelay is how long load balancers need to see that an API server is ready again.
 const balancerDelay = 3 * time.Second
 
-// RestartAPIServers restarts the API servers one at a time, under the cluster's lock. That ends the watches, logs, exec
-// sessions and port forwards that began before a revocation. An API server stops only while another one is ready, if
-// the cluster has others. With f.BreakLock that wait may fail. It returns the names of the control planes that it has restarted and
-// of those that it cannot reach. On a cluster that was made by hand, it reaches only the machine that it runs on.
-func RestartAPIServers(ctx context.Context, f *fleet.Fleet) (restarted, left []string, err error) {
-	if f.Certs == nil {
-		if err := connect(ctx, f); err != nil {
-			return nil, nil, err
+// restartSteps returns a step for each API server that this command reaches. Restarting it ends the watches, logs, exec
+// sessions and port forwards that began before a revocation. It stops only while another one is ready, if the cluster
+// has others. With f.BreakLock that wait may fail. restarted gets the name of each control plane that is done.
+func restartSteps(f *fleet.Fleet, restarted func(string)) (steps []plan.Step) {
+	for _, m := range f.ControlPlanes() {
+		if m.Host == nil || m.IsRemote() {
+			continue
 		}
-	}
-	f.LocksOut = true
-	err = lock.WithCluster(ctx, f, "certs revoke", func(ctx context.Context) error {
-		for _, m := range f.ControlPlanes() {
-			if m.Host == nil || m.IsRemote() {
-				continue
-			}
-			err := f.RunParallelStage("restart", []*fleet.Machine{m}, func(m *fleet.Machine, sink event.Sink) error {
-				return restart(ctx, f, m, sink)
-			})
-			if err != nil {
+		steps = append(steps, step.OnMachines(f, "restart", "its API server restarts, which ends open streams", []*fleet.Machine{m},
+			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+				err := restart(ctx, f, m, sink)
+				if err == nil {
+					restarted(m.Node.Name)
+				}
 				return err
-			}
-			restarted = append(restarted, m.Node.Name)
-		}
-		return nil
-	})
-	left = slices.DeleteFunc(fleet.Names(f.ControlPlanes()), func(name string) bool { return slices.Contains(restarted, name) })
-	return restarted, left, err
+			})...)
+	}
+	return steps
 }
 
 func restart(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
@@ -100,26 +92,29 @@ func checkOtherReady(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) erro
 	return errors.Join(reasons...)
 }
 
-// EndGrants revokes the certificates of all people, and restarts the API servers, which then have no stream of theirs.
-// It denies no name, and does nothing if the list has no grant. It takes the cluster's lock under the name of command.
-func EndGrants(ctx context.Context, f *fleet.Fleet, command string) error {
-	if err := connect(ctx, f); err != nil {
-		return err
-	}
-	if len(f.Certs.Access.Grants) == 0 { // revoked ones count, because their streams may be open
+// EndGrants returns the part of a rotation that revokes the certificates of all people, and restarts the API servers,
+// which then have no stream of theirs. It denies no name, and does nothing if the list has no grant.
+func EndGrants() operation.Operation[*operation.Plan] {
+	return operation.New(operation.Rotate, func(ctx context.Context, f *fleet.Fleet, p *operation.Plan) error {
+		if err := connect(ctx, f); err != nil {
+			return err
+		}
+		if len(f.Certs.Access.Grants) == 0 { // revoked ones count, because their streams may be open
+			return nil
+		}
+		p.Steps = slices.Concat(
+			step.New("revoke", "the certificates of all people are revoked", func(ctx context.Context) error {
+				f.Certs.Access = f.Certs.Access.RevokeGrants(time.Now())
+				if err := fleet.PublishAccessList(ctx, f); err != nil {
+					return err
+				}
+				return saveIfKept(f)
+			}),
+			restartSteps(f, func(string) {}),
+			step.New("trust", "aggregated API servers forget these certificates", func(ctx context.Context) error {
+				return fleet.Overrule(ctx, f, dropRevokedCAs(ctx, f))
+			}),
+		)
 		return nil
-	}
-	return lock.WithCluster(ctx, f, command, func(ctx context.Context) error {
-		f.Certs.Access = f.Certs.Access.RevokeGrants(time.Now())
-		if err := fleet.PublishAccessList(ctx, f); err != nil {
-			return err
-		}
-		if err := saveIfKept(f); err != nil {
-			return err
-		}
-		if _, _, err := RestartAPIServers(ctx, f); err != nil {
-			return err
-		}
-		return fleet.Overrule(ctx, f, dropRevokedCAs(ctx, f))
 	})
 }

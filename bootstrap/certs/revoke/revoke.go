@@ -13,13 +13,16 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki/access"
 )
 
-// Result says what [Run] has done.
+// Result says how the access list has changed.
 type Result struct {
 	Revoked  []string `json:"revoked,omitempty"`  // user names whose certificates are refused
 	Admitted []string `json:"admitted,omitempty"` // user names of nodes that are accepted again
@@ -37,20 +40,71 @@ func ReadList(f *fleet.Fleet) access.List {
 	return f.Certs.Access.Merge(access.List{}, time.Now())
 }
 
-// Run changes the access list as r says, saves it in the state directory and on the control planes, and waits until
-// the API servers enforce it. It takes no lock of the cluster. Open streams stay: see [RestartAPIServers].
-//
-// It returns an error, together with the result, if the change is stored and a later step fails: if no API server was seen
-// to enforce the change, or if one that answers does not. A second call repeats the check. For the administrator it also revokes once more.
-func Run(ctx context.Context, f *fleet.Fleet, r Request) (*Result, error) {
+// Options are the settings of slipway certs revoke.
+type Options struct {
+	Request     Request
+	NoRestart   bool // open streams stay
+	RestartOnly bool // Request does not count
+}
+
+// Outcome is what [Revoke] has done.
+type Outcome struct {
+	*Result               // nil if the access list has not changed
+	Restarted    []string `json:"restarted,omitempty"`    // control planes whose API servers were restarted
+	NotRestarted []string `json:"notRestarted,omitempty"` // control planes on which streams may still be open
+}
+
+// Revoke returns the operation that changes the access list, and restarts the API servers. The change needs no lock,
+// and once it is stored, no failure prevents the restarts: a thief's webhook can make the checks fail. A second run
+// repeats the checks. For the administrator it also revokes once more.
+func Revoke(o Options) operation.Operation[*operation.Result[Outcome]] {
+	return operation.Returning(operation.Revoke, o.plan)
+}
+
+func (o Options) plan(ctx context.Context, f *fleet.Fleet, p *operation.Result[Outcome]) error {
 	if err := connect(ctx, f); err != nil {
-		return nil, err
+		return err
 	}
-	before := f.Certs.Access
-	after, result, err := r.apply(before, f.Cluster, time.Now())
-	if err != nil {
-		return nil, err
+	out := &p.Value
+	var unconfirmed error
+	if !o.RestartOnly {
+		after, result, err := o.Request.apply(f.Certs.Access, f.Cluster, time.Now())
+		if err != nil {
+			return err
+		}
+		p.Steps = step.Unlocked(step.New("revoke", "the control planes store the change, and enforce it", func(ctx context.Context) error {
+			out.Result, unconfirmed = publish(ctx, f, after, result)
+			if out.Result == nil || ctx.Err() != nil {
+				return unconfirmed
+			}
+			return nil
+		}))
 	}
+	if o.Request.Admin {
+		p.Risks = plan.RevokeAdmin.Says("All kubeconfigs of the administrator stop working, also those of scripts")
+	}
+	if !o.Request.Undo {
+		out.NotRestarted = fleet.Names(f.ControlPlanes())
+	}
+	if !o.Request.Undo && !o.NoRestart {
+		f.LocksOut = true
+		p.Steps = append(p.Steps, restartSteps(f, func(name string) {
+			out.Restarted = append(out.Restarted, name)
+			out.NotRestarted = slices.DeleteFunc(out.NotRestarted, func(other string) bool { return other == name })
+		})...)
+	}
+	p.Close = func(_ context.Context, failed error) error {
+		if errors.Is(failed, unconfirmed) {
+			return failed
+		}
+		return errors.Join(unconfirmed, failed)
+	}
+	return nil
+}
+
+// publish saves the list after on the control planes and in the state directory, and waits until the API servers
+// enforce it. It completes result, and returns it if the list is stored, also with the error of a later check.
+func publish(ctx context.Context, f *fleet.Fleet, after access.List, result *Result) (_ *Result, err error) {
 	err = f.RunStage("revoke", func(event.Sink) error {
 		f.Certs.Access = after
 		if result.Admin != "" {
@@ -119,12 +173,16 @@ func dropRevokedCAs(ctx context.Context, f *fleet.Fleet) error {
 	})
 }
 
-// Grant adds g to the cluster's access list, and waits until the API servers accept its certificate. It warns of
-// control planes that do not answer. They accept the certificate once they are back.
-func Grant(ctx context.Context, f *fleet.Fleet, g access.Grant) (err error) {
-	if err := connect(ctx, f); err != nil {
-		return err
-	}
+// Grant returns the operation that adds g to the cluster's access list, and waits until the API servers accept its
+// certificate. It warns of control planes that do not answer. They accept the certificate once they are back.
+func Grant(g access.Grant) operation.Operation[*operation.Plan] {
+	return operation.New(operation.Grant, func(ctx context.Context, f *fleet.Fleet, p *operation.Plan) error {
+		p.Steps = step.New("grant", "the API servers accept the certificate", func(ctx context.Context) error { return grant(ctx, f, g) })
+		return connect(ctx, f)
+	})
+}
+
+func grant(ctx context.Context, f *fleet.Fleet, g access.Grant) (err error) {
 	if f.Certs.Access, err = f.Certs.Access.WithGrant(g, time.Now()); err != nil {
 		return err
 	}
@@ -162,15 +220,4 @@ func refreshDeclaration(ctx context.Context, f *fleet.Fleet) error {
 		return fmt.Errorf("%s is not a control plane of the cluster: run this on one", f.LocalNode)
 	}
 	return self.ReadOwner(ctx)
-}
-
-// RunAndRestart calls [Run] and then [RestartAPIServers]. Once the change is stored, no failure prevents the restart,
-// because a thief's webhook can make the checks fail. The result is nil if nothing was stored.
-func RunAndRestart(ctx context.Context, f *fleet.Fleet, r Request) (result *Result, restarted, left []string, err error) {
-	result, failed := Run(ctx, f, r)
-	if result == nil || ctx.Err() != nil {
-		return result, nil, nil, failed
-	}
-	restarted, left, err = RestartAPIServers(ctx, f)
-	return result, restarted, left, errors.Join(failed, err)
 }

@@ -7,8 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
@@ -27,64 +29,70 @@ const tokenLifetime = 2 * time.Hour
 // ErrDependents matches the error of a [Finish] that found something which needs the old keys.
 var ErrDependents = errors.New("the old keys are still needed, so they stay valid")
 
-// Finish runs the last phase of a rotation: the machines stop accepting the old keys. It first completes the phase
-// before, and returns [ErrDependents] if something still needs them, unless o.Force is set. If no rotation is unfinished,
-// it completes a last phase that was interrupted. f needs no connections, and gets none.
+// Finish returns the last phase of a rotation: the machines stop accepting the old keys. It first completes the phase
+// before, and fails with [ErrDependents] if something still needs them, unless o.Force is set. If no rotation is
+// unfinished, it completes a last phase that was interrupted.
 //
 // If Secrets cannot be written, o.Force still drops the other old keys, since a thief may need those to refuse the
-// writes. The old encryption key then stays, and Finish returns an error.
-func Finish(ctx context.Context, f *fleet.Fleet, o Options) error {
-	f = o.fork(f)
-	var issuing *pki.Set
+// writes. The old encryption key then stays, and the run ends with an error.
+func Finish(o Options) operation.Operation[*operation.Plan] {
+	return operation.New(operation.Rotate, o.planFinish)
+}
+
+func (o Options) planFinish(ctx context.Context, f *fleet.Fleet, p *operation.Plan) error {
+	o.takePrecedence(f)
+	before, err := planPhase(ctx, f, func(keys *pki.Set) error { return guardFinish(keys, f.Cluster) })
+	if err != nil {
+		return err
+	}
+	r := before.fleet.Certs.Rotation()
+	p.Steps = step.Unlocked(step.New("complete", "machines that lack the newest keys get them", before.run))
+	if r.Phase == pki.NotRotating {
+		p.Close = operation.OnSuccess(func(context.Context) error { return before.skippedError() })
+		return nil
+	}
 	var notEncrypted error
-	err := withApply(ctx, f, rotateCommand, func(keys *pki.Set) error { return guardFinish(keys, f.Cluster) },
-		func(f *fleet.Fleet, a *apply.Apply, p *plan.Plan) error {
-			if err := a.Run(ctx, p); err != nil {
-				return err
-			}
-			if f.Certs.Rotation().Phase == pki.NotRotating {
-				return skippedError(a)
-			}
-			issuing = f.Certs
-			err := replaceUses(ctx, f)
-			if o.Force && errors.Is(err, errNotEncrypted) && !f.Certs.Rotation().OnlyEncryption() {
+	p.Risks = plan.DropKeys.Each("This drops the old " + journal.JoinKeys(r.Keys))
+	p.Steps = step.Unlocked(slices.Concat(p.Steps,
+		step.New("dependents", "Secrets and tokens get the new keys, and nothing may need the old ones", func(ctx context.Context) error {
+			err := replaceUses(ctx, before.fleet)
+			if o.Force && errors.Is(err, errNotEncrypted) && !r.OnlyEncryption() {
 				notEncrypted = err
 				return nil
 			}
 			if err != nil || o.Force {
 				return err
 			}
-			return waitUnused(ctx, f, o.Wait)
-		})
-	if err != nil || issuing == nil {
-		return err
-	}
-	retire := (*pki.Set).FinishRotation
-	if notEncrypted != nil {
-		retire = (*pki.Set).FinishExceptEncryption
-	}
-	return withApply(ctx, f, rotateCommand, after(issuing, func(keys *pki.Set) error { return retire(keys, time.Now()) }),
-		func(f *fleet.Fleet, a *apply.Apply, p *plan.Plan) error {
-			if err := a.Run(ctx, p); err != nil {
-				return err
-			}
-			if notEncrypted == nil {
-				return skippedError(a)
-			}
-			if err := skippedError(a); err != nil {
-				fleet.Warn(f.Sink, err.Error()+": "+exit.Remedy(err))
-			}
-			return exit.New(exit.Failed, "the machines that answer have dropped all other old keys, but "+notEncrypted.Error(),
-				"slipway certs rotate --finish -f "+f.Cluster.File+" drops that one, or names what refuses Secrets")
-		})
+			return waitUnused(ctx, before.fleet, o.Wait)
+		}),
+		step.New("retire", "the machines stop accepting the old keys", func(ctx context.Context) error {
+			return retire(ctx, f, before.fleet.Certs, notEncrypted)
+		}),
+	))
+	return nil
 }
 
-// skippedError returns an error with the code [exit.Skipped] if a has skipped machines.
-func skippedError(a *apply.Apply) error {
-	if err := a.Incomplete(); err != nil {
-		return exit.Wrap(err).WithRemedy("all other machines have the keys. Run slipway apply when these answer")
+// retire drops the old keys of issuing. If notEncrypted is set, the old encryption key stays, and the result is an error.
+func retire(ctx context.Context, f *fleet.Fleet, issuing *pki.Set, notEncrypted error) error {
+	drop := (*pki.Set).FinishRotation
+	if notEncrypted != nil {
+		drop = (*pki.Set).FinishExceptEncryption
 	}
-	return nil
+	last, err := planPhase(ctx, f, after(issuing, func(keys *pki.Set) error { return drop(keys, time.Now()) }))
+	if err != nil {
+		return err
+	}
+	if err := last.run(ctx); err != nil {
+		return err
+	}
+	if notEncrypted == nil {
+		return last.skippedError()
+	}
+	if err := last.skippedError(); err != nil {
+		fleet.Warn(f.Sink, err.Error()+": "+exit.Remedy(err))
+	}
+	return exit.New(exit.Failed, "the machines that answer have dropped all other old keys, but "+notEncrypted.Error(),
+		"slipway certs rotate --finish -f "+f.Cluster.File+" drops that one, or names what refuses Secrets")
 }
 
 // guardFinish returns an error unless the last phase of a rotation is the next, or may have been interrupted.

@@ -3,37 +3,51 @@ package rotate
 import (
 	"bytes"
 	"context"
+	"errors"
 
 	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/pki"
 )
 
-// The names under which phases are recorded in the cluster.
-const (
-	rotateCommand = "certs rotate"
-	extendCommand = "certs extend"
-)
+// phase is one apply of a rotation. It has a fleet of its own, because what a fleet knows of its
+// machines is out of date after one run.
+type phase struct {
+	*apply.Plan
+	fleet *fleet.Fleet
+}
 
-// withApply plans an apply whose keys change has changed, and calls do with it. The apply has a fleet of its own, because
-// what a fleet knows of its machines is out of date after one run. change may be nil.
-func withApply(
-	ctx context.Context, f *fleet.Fleet, command string, change func(*pki.Set) error,
-	do func(*fleet.Fleet, *apply.Apply, *plan.Plan) error,
-) error {
-	f = f.Fork(f.Sink)
-	defer f.Disconnect()
-	a := apply.New(f, apply.Options{Keys: &apply.KeyChange{Command: command, Change: change}, SkipUnreachable: true})
-	p, err := a.Plan(ctx)
-	if err != nil {
-		return err
+// planPhase plans an apply of the keys as change leaves them. The phase is disconnected with f.
+func planPhase(ctx context.Context, f *fleet.Fleet, change func(*pki.Set) error) (phase, error) {
+	own := f.Fork(f.Sink)
+	f.OnClose(func() error { own.Disconnect(); return nil })
+	p, err := apply.Operation(keyOptions(operation.Rotate, change)).Prepare(ctx, own)
+	return phase{p, own}, explainReverts(err)
+}
+
+func keyOptions(kind operation.Kind, change func(*pki.Set) error) apply.Options {
+	return apply.Options{Keys: &apply.KeyChange{Kind: kind, Change: change}, SkipUnreachable: true}
+}
+
+// explainReverts replaces the remedy of an [*apply.RevertError], because only apply can overrule.
+func explainReverts(err error) error {
+	if reverts, is := errors.AsType[*apply.RevertError](err); is {
+		return exit.New(exit.Input, reverts.Error(), "update the cluster file, for example with git pull, or apply it first")
 	}
-	if err := a.GuardReverts(p); err != nil { // only apply can overrule
-		return exit.New(exit.Input, err.Error(), "update the cluster file, for example with git pull, or apply it first")
+	return err
+}
+
+// run runs the phase. The consent to the rotation covers it, because a phase refuses to change more than the keys.
+func (p phase) run(ctx context.Context) error { return p.Run(ctx, operation.Consent{Yes: true}) }
+
+// skippedError returns an error with the code [exit.Skipped] if the phase has skipped machines.
+func (p phase) skippedError() error {
+	if err := p.Incomplete(); err != nil {
+		return exit.Wrap(err).WithRemedy("all other machines have the keys. Run slipway apply when these answer")
 	}
-	return do(f, a, p)
+	return nil
 }
 
 // after returns a change that calls change only if the cluster still has the keys of complete, which all machines have

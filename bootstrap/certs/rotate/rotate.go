@@ -11,15 +11,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/certs/revoke"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/rekey"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
-	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/pki"
 	"github.com/slipway/slipway/pki/access"
@@ -36,19 +35,16 @@ type Options struct {
 	Force bool
 }
 
-// fork returns a fleet like f with the precedence of a rotation. It has no connections.
-func (o Options) fork(f *fleet.Fleet) *fleet.Fleet {
-	f = f.Fork(f.Sink)
-	f.LocksOut, f.Force = true, o.Force
-	return f
-}
+// takePrecedence lets f, and the fleets that are forked from it, lock a thief out.
+func (o Options) takePrecedence(f *fleet.Fleet) { f.LocksOut, f.Force = true, o.Force }
 
-// Plan describes what [Run] would do.
+// Plan is the plan of [Rotate].
 type Plan struct {
-	Keys     []pki.Key `json:"keys"`
-	Resumes  pki.Phase `json:"resumes,omitempty"` // the phase of an unfinished rotation
-	Phases   []Phase   `json:"phases"`
-	Warnings []string  `json:"warnings,omitempty"`
+	operation.Plan `json:"-"`
+	Keys           []pki.Key `json:"keys"`
+	Resumes        pki.Phase `json:"resumes,omitempty"` // the phase of an unfinished rotation
+	Phases         []Phase   `json:"phases"`
+	Notes          []string  `json:"warnings,omitempty"` // who loses access
 }
 
 // Phase is one part of a [Plan].
@@ -59,47 +55,87 @@ type Phase struct {
 	Steps []plan.Step `json:"steps,omitempty"`
 }
 
-// NewPlan checks that the keys can be rotated, and describes how. It changes nothing. f needs no connections, and gets none.
-func NewPlan(ctx context.Context, f *fleet.Fleet, o Options) (*Plan, error) {
+// Rotate returns the operation that replaces keys up to the last phase: afterwards the new keys are in use, and the old
+// ones are still accepted. It continues an unfinished rotation. Each phase takes the cluster's lock. Workers that do not
+// answer are skipped, and catch up with a later apply.
+func Rotate(o Options) operation.Operation[*Plan] {
+	return operation.Operation[*Plan]{Kind: operation.Rotate, Plan: o.plan}
+}
+
+func (o Options) plan(ctx context.Context, f *fleet.Fleet) (*Plan, error) {
+	o.takePrecedence(f)
 	p := new(Plan)
-	err := withApply(ctx, o.fork(f), rotateCommand, func(keys *pki.Set) error {
+	var ended []access.Grant
+	current, err := planPhase(ctx, f, func(keys *pki.Set) (err error) {
 		p.Resumes = keys.Rotation().Phase
-		ended, err := begin(keys, f, o.Keys)
-		p.Warnings = describeEnded(ended)
+		ended, err = begin(keys, f, o.Keys)
+		p.Notes = describeEnded(ended)
 		if p.Resumes == pki.NotRotating {
 			for _, name := range keys.Intermediates(keys.Rotation().Keys) {
-				p.Warnings = append(p.Warnings, "the "+name+" CA is an intermediate CA, and its successor is self-signed")
+				p.Notes = append(p.Notes, "the "+name+" CA is an intermediate CA, and its successor is self-signed")
 			}
 		}
 		return err
-	}, func(f *fleet.Fleet, _ *apply.Apply, first *plan.Plan) error {
-		p.Keys, p.Phases = f.Certs.Rotation().Keys, remainingPhases(f.Certs.Rotation())
-		p.Phases[0].Steps = first.Steps
-		if !slices.Contains(p.Keys, pki.KeyKubernetesCA) && !slices.Contains(p.Keys, pki.KeyServiceAccount) {
-			return nil
-		}
-		nodes, err := findUnmanagedNodes(ctx, f)
-		for _, d := range nodes {
-			p.Warnings = append(p.Warnings, d.String())
-		}
-		return err
 	})
-	return p, err
+	if err != nil {
+		return nil, err
+	}
+	r := current.fleet.Certs.Rotation()
+	p.Keys, p.Phases = r.Keys, remainingPhases(r)
+	p.Phases[0].Steps = current.Steps
+	if slices.Contains(r.Keys, pki.KeyKubernetesCA) || slices.Contains(r.Keys, pki.KeyServiceAccount) {
+		nodes, err := findUnmanagedNodes(ctx, current.fleet)
+		if err != nil { // a thief can cause this, and the last phase asks again
+			p.Notes = append(p.Notes, "nodes that the file lacks are not known: "+err.Error())
+		}
+		for _, d := range nodes {
+			p.Notes = append(p.Notes, d.String())
+		}
+	}
+	p.Risks = plan.ReplaceKeys.Each("This replaces " + journal.JoinKeys(r.Keys))
+	p.Steps = step.Unlocked(slices.Concat(
+		step.If(r.Phase == pki.Trusting, step.New("trust", trusting, func(ctx context.Context) (err error) {
+			if err := endGrants(ctx, f, ended); err != nil {
+				return err
+			}
+			if err := current.run(ctx); err != nil {
+				return err
+			}
+			switchKeys := func(keys *pki.Set) error { return keys.SwitchKeys(time.Now()) }
+			current, err = planPhase(ctx, f, after(current.fleet.Certs, switchKeys))
+			return err
+		})),
+		step.New("issue", issuing, func(ctx context.Context) error {
+			if err := current.run(ctx); err != nil {
+				return err
+			}
+			return replaceUses(ctx, current.fleet)
+		}),
+	))
+	return p, nil
 }
+
+// What the phases do.
+const (
+	trusting   = "all machines accept the old and the new keys"
+	issuing    = "the new keys sign and encrypt; the same programs restart once more"
+	encrypting = "every Secret is encrypted with the new key"
+	refreshing = "kubelets restart if their pods still have tokens of the old key"
+)
 
 func remainingPhases(r pki.Rotation) []Phase {
 	phases := []Phase{
-		{Name: "trust", Does: "all machines accept the old and the new keys"},
-		{Name: "issue", Does: "the new keys sign and encrypt; the same programs restart once more"},
+		{Name: "trust", Does: trusting},
+		{Name: "issue", Does: issuing},
 	}
 	if r.Phase == pki.Issuing {
 		phases = phases[1:]
 	}
 	if slices.Contains(r.Keys, pki.KeyEncryption) {
-		phases = append(phases, Phase{Name: "encrypt", Does: "every Secret is encrypted with the new key"})
+		phases = append(phases, Phase{Name: "encrypt", Does: encrypting})
 	}
 	if slices.Contains(r.Keys, pki.KeyServiceAccount) {
-		phases = append(phases, Phase{Name: "tokens", Does: "kubelets restart if their pods still have tokens of the old key"})
+		phases = append(phases, Phase{Name: "tokens", Does: refreshing})
 	}
 	return phases
 }
@@ -118,9 +154,9 @@ func begin(keys *pki.Set, f *fleet.Fleet, wanted []pki.Key) (ended []access.Gran
 		return ended, keys.BeginRotation(wanted, f.Cluster.PKI, time.Now())
 	}
 	if slices.ContainsFunc(wanted, func(key pki.Key) bool { return !slices.Contains(r.Keys, key) }) {
-		return nil, unfinishedError(r, f.Cluster)
+		return nil, journal.RotationError(f, r)
 	}
-	fleet.Warn(f.Sink, "this continues the unfinished rotation of "+JoinKeys(r.Keys)+", and makes no new keys. "+
+	fleet.Warn(f.Sink, "this continues the unfinished rotation of "+journal.JoinKeys(r.Keys)+", and makes no new keys. "+
 		"If keys were stolen since it began, finish it and rotate once more")
 	return nil, nil
 }
@@ -149,58 +185,8 @@ func endGrants(ctx context.Context, f *fleet.Fleet, grants []access.Grant) error
 	}
 	f = f.Fork(f.Sink) // it has the keys that the cluster has
 	defer f.Disconnect()
-	return revoke.EndGrants(ctx, f, node.ApplyCommand)
-}
-
-func unfinishedError(r pki.Rotation, c *config.Cluster) error {
-	return exit.New(exit.Input, fmt.Sprintf("the rotation of %s is unfinished, so nothing was changed", JoinKeys(r.Keys)),
-		fmt.Sprintf("end it first: slipway certs rotate -f %s && slipway certs rotate --finish -f %[1]s", c.File))
-}
-
-// JoinKeys returns the names of keys as a phrase.
-func JoinKeys(keys []pki.Key) string {
-	var names []string
-	for _, key := range keys {
-		names = append(names, string(key))
-	}
-	return fleet.JoinWithAnd(names)
-}
-
-// Run replaces keys up to the last phase: afterwards the new keys are in use, and the old ones are still accepted. It
-// continues an unfinished rotation. Each phase takes the cluster's lock. Workers that do not answer are skipped, and
-// catch up with a later apply. f needs no connections, and gets none.
-func Run(ctx context.Context, f *fleet.Fleet, o Options) error {
-	f = o.fork(f)
-	var trusted *pki.Set
-	var ended []access.Grant
-	change := func(keys *pki.Set) (err error) {
-		ended, err = begin(keys, f, o.Keys)
-		return err
-	}
-	err := withApply(ctx, f, rotateCommand, change,
-		func(f *fleet.Fleet, a *apply.Apply, p *plan.Plan) error {
-			if err := endGrants(ctx, f, ended); err != nil {
-				return err
-			}
-			if err := a.Run(ctx, p); err != nil {
-				return err
-			}
-			if f.Certs.Rotation().Phase == pki.Issuing {
-				return replaceUses(ctx, f)
-			}
-			trusted = f.Certs
-			return nil
-		})
-	if err != nil || trusted == nil {
-		return err
-	}
-	return withApply(ctx, f, rotateCommand, after(trusted, func(keys *pki.Set) error { return keys.SwitchKeys(time.Now()) }),
-		func(f *fleet.Fleet, a *apply.Apply, p *plan.Plan) error {
-			if err := a.Run(ctx, p); err != nil {
-				return err
-			}
-			return replaceUses(ctx, f)
-		})
+	_, err := revoke.EndGrants().Run(ctx, f, operation.Consent{})
+	return err
 }
 
 // errNotEncrypted matches the error of a rotation that could not encrypt all Secrets with the new key.
@@ -209,19 +195,24 @@ var errNotEncrypted = errors.New("the old encryption key is still needed")
 // replaceUses encrypts all Secrets again, and replaces the tokens of running pods. All machines must have the
 // phase [pki.Issuing]. It replaces the tokens even if it returns errNotEncrypted.
 func replaceUses(ctx context.Context, f *fleet.Fleet) error {
-	return lock.WithCluster(ctx, f, node.ApplyCommand, func(ctx context.Context) error {
-		keys := f.Certs.Rotation().Keys
-		var notEncrypted error
-		if slices.Contains(keys, pki.KeyEncryption) {
+	_, err := operation.New(operation.Rotate, planUses).Run(ctx, f, operation.Consent{})
+	return err
+}
+
+func planUses(_ context.Context, f *fleet.Fleet, p *operation.Plan) error {
+	keys := f.Certs.Rotation().Keys
+	var notEncrypted error
+	p.Steps = slices.Concat(
+		step.If(slices.Contains(keys, pki.KeyEncryption), step.New("encrypt", encrypting, func(ctx context.Context) error {
 			notEncrypted = reencrypt(ctx, f)
-		}
-		if slices.Contains(keys, pki.KeyServiceAccount) {
-			if err := fleet.Overrule(ctx, f, refreshTokens(ctx, f)); err != nil {
-				return cmp.Or(notEncrypted, err)
-			}
-		}
-		return notEncrypted
-	})
+			return nil
+		})),
+		step.If(slices.Contains(keys, pki.KeyServiceAccount), step.New("tokens", refreshing, func(ctx context.Context) error {
+			return fleet.Overrule(ctx, f, refreshTokens(ctx, f))
+		}, fleet.Names(f.Machines)...)),
+	)
+	p.End = func(_ context.Context, failed error) error { return cmp.Or(notEncrypted, failed) }
+	return nil
 }
 
 // reencrypt is [rekey.Reencrypt], with an error that matches errNotEncrypted.

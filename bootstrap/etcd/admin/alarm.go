@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/check/status"
@@ -78,23 +80,23 @@ func (q *Members) nameOf(id uint64) string {
 // corruptRemedy is the remedy for a CORRUPT alarm that cannot be disarmed yet, or that forbids defragmentation.
 const corruptRemedy = "replace the member that differs from the majority first; --force takes the alarm back all the same"
 
-// Disarm clears all etcd alarms, and returns those that were active. Unless force is set, it fails and clears none if
-// there is a CORRUPT alarm and the members' data differs or cannot be compared.
-func Disarm(ctx context.Context, f *fleet.Fleet, force bool) ([]status.Alarm, error) {
-	q, err := openQuorum(ctx, f, "disarm alarms")
-	if err != nil {
-		return nil, err
-	}
-	were, err := q.listAlarms(ctx)
-	if err != nil || len(were) == 0 {
-		return were, err
-	}
-	if !force && slices.ContainsFunc(were, func(a status.Alarm) bool { return a.Kind == corrupt }) {
-		if err := guardDisarmCorrupt(ctx, q); err != nil {
-			return nil, err
+// Disarm returns the operation that clears all etcd alarms. Its value is those that were active. Unless force is set,
+// it refuses if there is a CORRUPT alarm and the members' data differs or cannot be compared.
+func Disarm(force bool) operation.Operation[*operation.Result[[]status.Alarm]] {
+	return operation.Returning(operation.Disarm, func(ctx context.Context, f *fleet.Fleet, p *operation.Result[[]status.Alarm]) error {
+		q, err := openQuorum(ctx, f, "disarm alarms")
+		if err != nil {
+			return err
 		}
-	}
-	return were, f.RunStage("disarm", func(sink event.Sink) error { return q.disarm(ctx, sink) })
+		if p.Value, err = q.listAlarms(ctx); err != nil || len(p.Value) == 0 {
+			return err
+		}
+		p.Steps = step.Stage(f, "disarm", "the alarms are cleared", q.disarm)
+		if !force && slices.ContainsFunc(p.Value, func(a status.Alarm) bool { return a.Kind == corrupt }) {
+			return guardDisarmCorrupt(ctx, q)
+		}
+		return nil
+	})
 }
 
 // guardDisarmCorrupt returns an error unless the data of all voters was compared and is equal.

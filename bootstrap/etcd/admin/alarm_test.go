@@ -23,7 +23,7 @@ func suspect(ctx context.Context, l *fleettest.EtcdLab) {
 // doubts takes CORRUPT back where all members were compared, and hold the same.
 func doubts(ctx context.Context, l *fleettest.EtcdLab) {
 	suspect(ctx, l)
-	if were, err := Disarm(ctx, l.LocalFleet(), false); err != nil || len(were) != 1 || were[0].Kind != corrupt {
+	if were, err := run(ctx, l.LocalFleet(), Disarm(false)); err != nil || len(were) != 1 || were[0].Kind != corrupt {
 		l.T.Errorf("%+v, %v", were, err)
 	}
 	if left, err := Alarms(ctx, l.LocalFleet()); err != nil || len(left) != 0 {
@@ -35,14 +35,14 @@ func doubts(ctx context.Context, l *fleettest.EtcdLab) {
 func doubtsOf(ctx context.Context, l *fleettest.EtcdLab, away string) {
 	suspect(ctx, l)
 	var differs *exit.Error
-	_, err := Disarm(ctx, l.LocalFleet(), false)
+	_, err := run(ctx, l.LocalFleet(), Disarm(false))
 	if !errors.As(err, &differs) || !strings.Contains(err.Error(), "data of "+away+" was not compared") || !strings.Contains(differs.Remedy(), "bring "+away+" back") {
 		l.T.Errorf("taken back without %s: %v", away, err)
 	}
 	if left, err := Alarms(ctx, l.LocalFleet()); err != nil || len(left) != 1 {
 		l.T.Errorf("%+v, %v", left, err)
 	}
-	if were, err := Disarm(ctx, l.LocalFleet(), true); err != nil || len(were) != 1 {
+	if were, err := run(ctx, l.LocalFleet(), Disarm(true)); err != nil || len(were) != 1 {
 		l.T.Errorf("forced: %+v, %v", were, err)
 	}
 }

@@ -12,7 +12,9 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/check/status"
 )
@@ -58,7 +60,7 @@ func TestEtcdVerbs(t *testing.T) {
 		t.Errorf("left behind: %v", left)
 	}
 
-	if done, _, err := Defragment(ctx, l.LocalFleet(), DefragmentOptions{Threshold: 0.3, MinFreeBytes: 100 << 20}); err != nil || len(done) != 3 || done[0].Skipped == "" {
+	if done, _, err := free(ctx, l.LocalFleet(), Defragment(DefragmentOptions{Threshold: 0.3, MinFreeBytes: 100 << 20})); err != nil || len(done) != 3 || done[0].Skipped == "" {
 		t.Errorf("not worth it, and done: %+v, %v", done, err)
 	}
 	if kept := takenBefore(l, beforeDefrag); len(kept) > 0 {
@@ -83,7 +85,7 @@ func fills(ctx context.Context, l *fleettest.EtcdLab) {
 	if alarms, err := Alarms(ctx, l.LocalFleet()); err != nil || len(alarms) == 0 || alarms[0].Kind != nospace {
 		t.Fatalf("%+v, %v", alarms, err)
 	}
-	done, snapshot, err := RecoverSpace(ctx, l.LocalFleet(), false)
+	done, snapshot, err := free(ctx, l.LocalFleet(), RecoverSpace(false))
 	if err != nil || len(done) != 3 {
 		t.Fatalf("%+v, %v", done, err)
 	}
@@ -112,19 +114,19 @@ func fills(ctx context.Context, l *fleettest.EtcdLab) {
 // loses takes members away, one after the other.
 func loses(ctx context.Context, l *fleettest.EtcdLab) {
 	t := l.T
-	if _, err := Remove(ctx, l.LocalFleet(), RemoveOptions{Member: "cp-3"}); exit.Remedy(err) == "" || !strings.Contains(err.Error(), "remove cp-3: it is healthy") {
+	if _, err := run(ctx, l.LocalFleet(), Remove(RemoveOptions{Member: "cp-3"})); exit.Remedy(err) == "" || !strings.Contains(err.Error(), "remove cp-3: it is healthy") {
 		t.Errorf("a healthy member was removed: %v", err)
 	}
-	if _, err := Remove(ctx, l.LocalFleet(), RemoveOptions{Member: "cp-9"}); exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "cp-1 (") {
+	if _, err := run(ctx, l.LocalFleet(), Remove(RemoveOptions{Member: "cp-9"})); exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "cp-1 (") {
 		t.Errorf("%v", err)
 	}
 	l.Stop("cp-3")
 	doubtsOf(ctx, l, "cp-3")
-	if _, _, err := Defragment(ctx, l.LocalFleet(), DefragmentOptions{All: true}); exit.Node(err) != "cp-3" || !strings.Contains(err.Error(), "member is not healthy") {
+	if _, _, err := free(ctx, l.LocalFleet(), Defragment(DefragmentOptions{All: true})); exit.Node(err) != "cp-3" || !strings.Contains(err.Error(), "member is not healthy") {
 		t.Errorf("defragmented without cp-3: %v", err)
 	}
 	// Those that remain would be two voters of which one is healthy.
-	if _, err := Remove(ctx, l.LocalFleet(), RemoveOptions{Member: "cp-2", Force: true}); exit.Remedy(err) == "" || !strings.Contains(err.Error(), "voters that remain") {
+	if _, err := run(ctx, l.LocalFleet(), Remove(RemoveOptions{Member: "cp-2", Force: true})); exit.Remedy(err) == "" || !strings.Contains(err.Error(), "voters that remain") {
 		t.Errorf("cp-2 was removed beside a dead one: %v", err)
 	}
 	r := l.LocalFleet()
@@ -133,7 +135,12 @@ func loses(ctx context.Context, l *fleettest.EtcdLab) {
 		t.Fatal(err)
 	}
 	r.LocalNode = "" // as if with a file: no API has to be told
-	if out, err := removeMemberOf(ctx, overSSH{r}, q, RemoveOptions{Member: "cp-3"}); err != nil || out.Snapshot != keptOne(l, beforeRemove) {
+	removal := operation.Returning(operation.RemoveMember, func(_ context.Context, f *fleet.Fleet, p *MembershipPlan) error {
+		err := RemoveOptions{Member: "cp-3"}.plan(f, q, p)
+		p.Recheck = nil // it would look for the members over SSH
+		return err
+	})
+	if out, err := run(ctx, r, removal); err != nil || out.Snapshot != keptOne(l, beforeRemove) {
 		t.Fatalf("%+v, %v", out, err)
 	}
 	s, err := Status(ctx, l.LocalFleet(), StatusOptions{})
@@ -148,9 +155,12 @@ func loses(ctx context.Context, l *fleettest.EtcdLab) {
 		t.Errorf("what to do without quorum: %s", text)
 	}
 	for name, do := range map[string]func() error{
-		"remove":  func() error { _, err := Remove(ctx, l.LocalFleet(), RemoveOptions{Member: "cp-2"}); return err },
-		"defrag":  func() error { _, _, err := Defragment(ctx, l.LocalFleet(), DefragmentOptions{All: true}); return err },
-		"recover": func() error { _, _, err := RecoverSpace(ctx, l.LocalFleet(), false); return err },
+		"remove": func() error { _, err := run(ctx, l.LocalFleet(), Remove(RemoveOptions{Member: "cp-2"})); return err },
+		"defrag": func() error {
+			_, _, err := free(ctx, l.LocalFleet(), Defragment(DefragmentOptions{All: true}))
+			return err
+		},
+		"recover": func() error { _, _, err := free(ctx, l.LocalFleet(), RecoverSpace(false)); return err },
 		"alarms":  func() error { _, err := Alarms(ctx, l.LocalFleet()); return err },
 	} {
 		if err := do(); exit.Code(err) != exit.Quorum || !strings.Contains(err.Error(), "1 of 2 members answer, and 2 must") {
@@ -162,4 +172,18 @@ func loses(ctx context.Context, l *fleettest.EtcdLab) {
 	if err != nil || taken.Quorum || taken.Member != "cp-1" || !taken.Compared {
 		t.Errorf("%+v, %v", taken, err)
 	}
+}
+
+// run runs op as with --yes, and returns its value.
+func run[T any](ctx context.Context, f *fleet.Fleet, op operation.Operation[*operation.Result[T]]) (value T, _ error) {
+	p, err := op.Run(ctx, f, operation.Consent{Yes: true})
+	if p != nil {
+		value = p.Value
+	}
+	return value, err
+}
+
+func free(ctx context.Context, f *fleet.Fleet, op operation.Operation[*operation.Result[Freed]]) ([]status.DefragResult, string, error) {
+	freed, err := run(ctx, f, op)
+	return freed.Members, freed.Snapshot, err
 }

@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/plan"
 )
 
 // The default limits of [DefragmentOptions]: a database with less unused space is skipped.
@@ -42,61 +44,60 @@ func unhealthyError(name string, err error) error {
 		"a member does not answer while it is defragmented, so the others must be well: slipway etcd status shows more")
 }
 
-// Defragment frees the unused space in the members' databases, one member at a time. The leader comes last, after it
-// has handed over its leadership. It refuses unless all voters are healthy. If it is interrupted, it can be run again.
-// snapshot is the path of the snapshot that was taken first, or "".
-func Defragment(
-	ctx context.Context, f *fleet.Fleet, opts DefragmentOptions,
-) (done []status.DefragResult, snapshot string, err error) {
-	q, err := openQuorum(ctx, f, "defragment")
-	if err != nil {
-		return nil, "", err
-	}
+// Freed is the result of [Defragment] and [RecoverSpace].
+type Freed struct {
+	Members  []status.DefragResult // those that are done
+	Snapshot string                // path of the snapshot that was taken first, or ""
+}
+
+// Defragment returns the operation that frees the unused space in the members' databases, one member at a time. The
+// leader comes last, after it has handed over its leadership. It refuses unless all voters are healthy.
+func Defragment(opts DefragmentOptions) operation.Operation[*operation.Result[Freed]] {
+	return operation.Returning(operation.Defragment, func(ctx context.Context, f *fleet.Fleet, p *operation.Result[Freed]) error {
+		q, err := openQuorum(ctx, f, "defragment")
+		if err != nil {
+			return err
+		}
+		return opts.plan(ctx, f, q, p)
+	})
+}
+
+func (d DefragmentOptions) plan(ctx context.Context, f *fleet.Fleet, q *Members, p *operation.Result[Freed]) error {
 	alarms, err := q.alarms(ctx)
 	if err != nil {
-		return nil, "", err
+		return err
 	}
 	for _, a := range alarms {
 		if a.Kind == corrupt {
-			return nil, "", exit.New(exit.Failed,
-				"alarm CORRUPT of "+q.nameOf(a.Member)+": nothing is rewritten before that is mended",
-				corruptRemedy)
+			return exit.New(exit.Failed, "alarm CORRUPT of "+q.nameOf(a.Member)+": nothing is rewritten before that is repaired", corruptRemedy)
 		}
 	}
-	return defragmentAll(ctx, f, q, opts)
+	if err := q.checkAllHealthy(); err != nil {
+		return err
+	}
+	worth := func(e *Member) bool { return d.selects(e.seen.DBSize, e.seen.DBSizeInUse) }
+	if !d.NoSnapshot && slices.ContainsFunc(q.HealthyVoters(), worth) { // it rewrites the only copy that a member has
+		addSnapshot(&p.Plan, f, q, beforeDefrag, &p.Value.Snapshot)
+	}
+	p.Steps = append(p.Steps, d.steps(f, q, &p.Value)...)
+	return nil
 }
 
-// defragmentAll takes a snapshot if needed, and then defragments the voters under the cluster's lock.
-func defragmentAll(
-	ctx context.Context, f *fleet.Fleet, q *Members, opts DefragmentOptions,
-) (done []status.DefragResult, snapshot string, err error) {
-	if err := q.checkAllHealthy(); err != nil {
-		return nil, "", err
-	}
-	order := q.HealthyVoters()
-	done = []status.DefragResult{}
-	worth := func(e *Member) bool { return opts.selects(e.seen.DBSize, e.seen.DBSizeInUse) }
-	if !opts.NoSnapshot && slices.ContainsFunc(order, worth) { // it rewrites the only copy that a member has
-		if snapshot, err = SnapshotBeforeChangeFrom(ctx, f, q, beforeDefrag, noSnapshotHint); err != nil {
-			return nil, "", err
-		}
-	}
-	err = lock.WithCluster(ctx, f, "etcd defrag", func(ctx context.Context) error {
-		return f.RunStage("defragment", func(sink event.Sink) error {
-			for _, e := range order {
-				one, err := defragmentOne(ctx, f, q, e, opts, event.On(sink, e.name(), "defragment"))
+// steps returns a step for each voter, which adds its result to freed.
+func (d DefragmentOptions) steps(f *fleet.Fleet, q *Members, freed *Freed) (steps []plan.Step) {
+	for _, e := range q.HealthyVoters() {
+		steps = append(steps, step.New("defragment", "its database is rewritten, if that frees enough", func(ctx context.Context) error {
+			return f.RunStage("defragment", func(sink event.Sink) error {
+				one, err := defragmentOne(ctx, f, q, e, d, event.On(sink, e.name(), "defragment"))
 				if err != nil {
 					return fleet.NodeError(e.name(), err)
 				}
-				done = append(done, one)
-			}
-			return nil
-		})
-	})
-	if err == nil && snapshot != "" {
-		PruneSnapshots(f, beforeDefrag)
+				freed.Members = append(freed.Members, one)
+				return nil
+			})
+		}, e.name())...)
 	}
-	return done, snapshot, err
+	return steps
 }
 
 // checkAllHealthy returns an error for each voter that is not healthy.

@@ -5,50 +5,57 @@ import (
 	"fmt"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/check/status"
 )
 
-// Promote waits until the learner with that name or ID has caught up, and makes it a voting member. It holds the
-// cluster's lock, and needs a quorum. If it is interrupted, it can be run again.
-func Promote(ctx context.Context, f *fleet.Fleet, nameOrID string) (*status.MembershipChange, error) {
-	q, err := open(ctx, f)
-	if err != nil {
-		return nil, err
-	}
+// MembershipPlan is the plan of [Promote] and [Remove].
+type MembershipPlan = operation.Result[status.MembershipChange]
+
+// Promote returns the operation that waits until the learner with that name or ID has caught up, and makes it a voting
+// member. It needs a quorum.
+func Promote(nameOrID string) operation.Operation[*MembershipPlan] {
+	return operation.Returning(operation.Promote, func(ctx context.Context, f *fleet.Fleet, p *MembershipPlan) error {
+		q, err := open(ctx, f)
+		if err != nil {
+			return err
+		}
+		return planPromotion(f, q, nameOrID, p)
+	})
+}
+
+func planPromotion(f *fleet.Fleet, q *Members, nameOrID string, p *MembershipPlan) error {
 	e, err := q.find(nameOrID)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if !e.Learner {
-		return nil, exit.Errorf(exit.Input, "%s: it votes already", e.name())
+		return exit.Errorf(exit.Input, "%s: it votes already", e.name())
 	}
 	if err := q.requireQuorum("promote " + e.name()); err != nil {
-		return nil, err
+		return err
 	}
 	if !e.healthy() {
-		return nil, unhealthyError(e.name(), e.err)
+		return unhealthyError(e.name(), e.err)
 	}
 	before := q.majority()
-	out := &status.MembershipChange{Member: e.name(), ID: fmt.Sprintf("%x", e.ID), Before: before,
+	p.Value = status.MembershipChange{Member: e.name(), ID: fmt.Sprintf("%x", e.ID), Before: before,
 		After: status.NewMajority(before.Voters+1, before.Voting+1)}
-	return out, lock.WithCluster(ctx, f, "etcd promote", func(ctx context.Context) error {
+	p.Steps = step.Stage(f, "vote", "its member gets a vote when it has caught up", func(ctx context.Context, sink event.Sink) error {
 		if err := record.Amend(ctx, f, nil, "etcd promote", record.Amendment{}); err != nil {
 			fleet.Warn(f.Sink, err.Error()) // the record is no reason to leave a learner without its vote
 		}
-		return f.RunStage("vote", func(sink event.Sink) error {
-			within, cancel := f.WithTimeout(ctx)
-			defer cancel()
-			by := q.HealthyVoters()
-			return wait.Wait(within, sink,
-				wait.Condition{Name: "the learner has caught up and votes", Node: e.name(),
-					Test: func(ctx context.Context) error {
-						return by[len(by)-1].Conn.Promote(ctx, e.ID) // the leader, which knows how far the learner is
-					}})
-		})
-	})
+		within, cancel := f.WithTimeout(ctx)
+		defer cancel()
+		voters := q.HealthyVoters()
+		leader := voters[len(voters)-1] // it knows how far the learner is
+		return wait.Wait(within, sink, wait.Condition{Name: "the learner has caught up and votes", Node: e.name(),
+			Test: func(ctx context.Context) error { return leader.Conn.Promote(ctx, e.ID) }})
+	}, e.name())
+	return nil
 }

@@ -4,67 +4,53 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
-	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/plan"
 )
 
-// RecoverSpace makes an etcd that has exceeded its quota accept writes again. It takes a snapshot unless noSnapshot is
-// set, compacts the history, defragments the members one by one, clears the alarms and tries a write. It returns the
-// result for each member, and the path of the snapshot or "". If it is interrupted, it can be run again. See
+// RecoverSpace returns the operation that makes an etcd which has exceeded its quota accept writes again. See
 // https://etcd.io/docs/v3.6/op-guide/maintenance/#space-quota.
-func RecoverSpace(
-	ctx context.Context, f *fleet.Fleet, noSnapshot bool,
-) (done []status.DefragResult, snapshot string, err error) {
-	q, err := openQuorum(ctx, f, "recover space")
-	if err != nil {
-		return nil, "", err
-	}
-	// Check first: defragmentation needs this, and compaction cannot be undone.
-	if err := q.checkAllHealthy(); err != nil {
-		return nil, "", err
-	}
-	if !noSnapshot {
-		if snapshot, err = SnapshotBeforeChangeFrom(ctx, f, q, beforeSpace, noSnapshotHint); err != nil {
-			return nil, "", err
+func RecoverSpace(noSnapshot bool) operation.Operation[*operation.Result[Freed]] {
+	return operation.Returning(operation.RecoverSpace, func(ctx context.Context, f *fleet.Fleet, p *operation.Result[Freed]) error {
+		q, err := openQuorum(ctx, f, "recover space")
+		if err != nil {
+			return err
 		}
-	}
-	err = lock.WithCluster(ctx, f, "etcd alarm recover", func(ctx context.Context) (err error) {
-		done, err = reclaimSpace(ctx, f, q)
-		return err
+		// Check first: defragmentation needs this, and compaction cannot be undone.
+		if err := q.checkAllHealthy(); err != nil {
+			return err
+		}
+		if !noSnapshot {
+			addSnapshot(&p.Plan, f, q, beforeSpace, &p.Value.Snapshot)
+		}
+		p.Steps = append(p.Steps, reclaimSteps(f, q, &p.Value)...)
+		return nil
 	})
-	if err == nil && snapshot != "" {
-		PruneSnapshots(f, beforeSpace)
-	}
-	return done, snapshot, err
 }
 
-// reclaimSpace compacts and defragments etcd, clears its alarms, and waits until it accepts a write.
-func reclaimSpace(ctx context.Context, f *fleet.Fleet, q *Members) ([]status.DefragResult, error) {
-	err := f.RunStage("compact", func(sink event.Sink) error { return q.compact(ctx, sink) })
-	if err != nil {
-		return nil, err
-	}
-	done, _, err := defragmentAll(ctx, f, q, DefragmentOptions{All: true, NoSnapshot: true})
-	if err != nil {
-		return done, err
-	}
-	if err := q.checkBelowQuota(ctx); err != nil {
-		return done, err
-	}
-	if err := f.RunStage("disarm", func(sink event.Sink) error { return q.disarm(ctx, sink) }); err != nil {
-		return done, err
-	}
-	return done, f.RunStage("write", func(sink event.Sink) error {
-		within, cancel := f.WithTimeout(ctx)
-		defer cancel()
-		return wait.Wait(within, sink,
-			wait.Condition{Name: "etcd takes a write", Test: q.HealthyVoters()[0].Conn.CheckWritable})
-	})
+func reclaimSteps(f *fleet.Fleet, q *Members, freed *Freed) []plan.Step {
+	return slices.Concat(
+		step.Stage(f, "compact", "all but the newest revision of each key is deleted", q.compact),
+		DefragmentOptions{All: true}.steps(f, q, freed),
+		step.Stage(f, "disarm", "the alarms are cleared, if the data fits", func(ctx context.Context, sink event.Sink) error {
+			if err := q.checkBelowQuota(ctx); err != nil {
+				return err
+			}
+			return q.disarm(ctx, sink)
+		}),
+		step.Stage(f, "write", "a write is tried", func(ctx context.Context, sink event.Sink) error {
+			within, cancel := f.WithTimeout(ctx)
+			defer cancel()
+			return wait.Wait(within, sink, wait.Condition{Name: "etcd takes a write", Test: q.HealthyVoters()[0].Conn.CheckWritable})
+		}),
+	)
 }
 
 // compact deletes all but the newest revision of each key. Clients of the API servers that watch from an older revision

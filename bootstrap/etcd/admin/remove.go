@@ -6,12 +6,13 @@ import (
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/plan"
 )
 
 // RemoveOptions configures [Remove].
@@ -20,26 +21,19 @@ type RemoveOptions struct {
 	Force  bool   // remove the member even if it is healthy
 	// NoSnapshot skips the snapshot before the removal.
 	NoSnapshot bool
-	// Confirm is called before anything changes, with the planned result. An error cancels the removal.
-	Confirm func(status.MembershipChange) error
 }
 
-// Remove removes a member from etcd. It refuses if the remaining voters would have no quorum. In a cluster made by
+// Remove returns the operation that removes a member from etcd. It refuses if the remaining voters would have no quorum. In a cluster made by
 // hand, it also deletes the Node of a dead control plane and removes it from the declaration, because joins and resets
-// would wait for it. If it is interrupted, it can be run again.
-func Remove(ctx context.Context, f *fleet.Fleet, opts RemoveOptions) (*status.MembershipChange, error) {
-	q, err := open(ctx, f)
-	if err != nil {
-		return nil, err
-	}
-	if err := journal.GuardRestore(f); err != nil {
-		return nil, err
-	}
-	out, err := removeMemberOf(ctx, removeModeOf(f), q, opts)
-	if err == nil && out.Snapshot != "" {
-		PruneSnapshots(f, beforeRemove)
-	}
-	return out, err
+// would wait for it.
+func Remove(opts RemoveOptions) operation.Operation[*MembershipPlan] {
+	return operation.Returning(operation.RemoveMember, func(ctx context.Context, f *fleet.Fleet, p *MembershipPlan) error {
+		q, err := open(ctx, f)
+		if err != nil {
+			return err
+		}
+		return opts.plan(f, q, p)
+	})
 }
 
 // removeMode is the part of [Remove] that depends on where the command runs: [overSSH] or [byHand].
@@ -48,8 +42,8 @@ type removeMode interface {
 	find(q *Members, nameOrID string) (*Member, error)
 	// healthyRemedy returns what to do about the refusal to remove a healthy control plane.
 	healthyRemedy() string
-	// remove takes the snapshot and the cluster's lock, removes e, and adds the snapshot's path and notes to out.
-	remove(ctx context.Context, q *Members, e *Member, opts RemoveOptions, out *status.MembershipChange) error
+	// addRemoval adds to p the step that removes e. The step adds notes to p's value.
+	addRemoval(q *Members, e *Member, p *MembershipPlan)
 }
 
 // removeModeOf returns the mode of the command that made f.
@@ -60,36 +54,45 @@ func removeModeOf(f *fleet.Fleet) removeMode {
 	return overSSH{f}
 }
 
-// removeMemberOf checks that the member may be removed from q, asks for confirmation, and removes it.
-func removeMemberOf(ctx context.Context, mode removeMode, q *Members, opts RemoveOptions) (*status.MembershipChange, error) {
-	e, err := mode.find(q, opts.Member)
+// plan checks that the member may be removed from q. It checks again with the lock, because another may have left meanwhile.
+func (o RemoveOptions) plan(f *fleet.Fleet, q *Members, p *MembershipPlan) error {
+	mode := removeModeOf(f)
+	e, err := mode.find(q, o.Member)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if err := q.requireQuorum("remove " + e.name()); err != nil {
-		return nil, err
+	guard := func(q *Members, e *Member) error {
+		if err := q.requireQuorum("remove " + e.name()); err != nil || e.ID == 0 {
+			return err
+		}
+		return guardRemove(mode, e, q.majorityWithout(e), o.Force)
 	}
-	out := &status.MembershipChange{Member: e.name(), Before: q.majority(), After: q.majority()}
+	if err := guard(q, e); err != nil {
+		return err
+	}
+	change := &p.Value
+	*change = status.MembershipChange{Member: e.name(), Before: q.majority(), After: q.majority()}
 	if e.ID != 0 {
-		out.ID, out.After = fmt.Sprintf("%x", e.ID), q.majorityWithout(e)
-		if err := guardRemove(mode, e, out.After, opts.Force); err != nil {
-			return nil, err
+		change.ID, change.After = fmt.Sprintf("%x", e.ID), q.majorityWithout(e)
+	}
+	p.Subject = e.name()
+	p.Risks = plan.RemoveMember.Each(fmt.Sprintf("%s leaves etcd for good. Now %s; then %s", e.name(), change.Before, change.After))
+	p.Recheck = func(ctx context.Context) error {
+		now, err := observeMembers(ctx, f)
+		if err != nil {
+			return err
 		}
-	}
-	if opts.Confirm != nil {
-		if err := opts.Confirm(*out); err != nil {
-			return nil, err
+		same, err := mode.find(now, o.Member)
+		if err != nil {
+			return err
 		}
+		return guard(now, same)
 	}
-	return out, mode.remove(ctx, q, e, opts, out)
-}
-
-// snapshotBeforeRemove returns the path of a new snapshot, or "" if e is no member any more or opts skips the snapshot.
-func snapshotBeforeRemove(ctx context.Context, f *fleet.Fleet, q *Members, e *Member, opts RemoveOptions) (string, error) {
-	if e.ID == 0 || opts.NoSnapshot {
-		return "", nil
+	if e.ID != 0 && !o.NoSnapshot {
+		addSnapshot(&p.Plan, f, q, beforeRemove, &change.Snapshot)
 	}
-	return SnapshotBeforeChangeFrom(ctx, f, q, beforeRemove, noSnapshotHint)
+	mode.addRemoval(q, e, p)
+	return nil
 }
 
 // majorityWithout returns the majority that remains if e is removed.

@@ -9,6 +9,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -37,26 +38,24 @@ func (byHand) healthyRemedy() string {
 	return "slipway reset on that machine takes it out of the cluster in order; --force removes it all the same"
 }
 
-// remove changes the declaration last, so that an interrupted removal can be resumed.
-func (h byHand) remove(ctx context.Context, q *Members, e *Member, opts RemoveOptions, out *status.MembershipChange) error {
-	peers, err := lock.PeerAPIs(ctx, h.fleet, q.otherVoters(e))
-	if err != nil {
-		return err
+// addRemoval changes the declaration last, so that an interrupted removal can be resumed.
+func (h byHand) addRemoval(q *Members, e *Member, p *MembershipPlan) {
+	var peers []*kube.Client
+	p.Peers = func(ctx context.Context) (_ []*kube.Client, err error) {
+		peers, err = lock.PeerAPIs(ctx, h.fleet, q.otherVoters(e))
+		return peers, err
 	}
-	if out.Snapshot, err = snapshotBeforeRemove(ctx, h.fleet, q, e, opts); err != nil {
-		return err
-	}
-	return lock.WithNodeLease(ctx, h.fleet, peers, h.fleet.LocalNode, func(ctx context.Context) error {
+	p.Steps = append(p.Steps, step.New("remove", "its member leaves etcd, and a dead machine the cluster", func(ctx context.Context) error {
 		if err := removeMember(ctx, h.fleet, q, e, peers[0], record.Amendment{Removed: e.name()}); err != nil || e.Machine == nil {
 			return err
 		}
 		if !e.healthy() {
-			return removeDeadNode(ctx, h.fleet, e, peers[0], out)
+			return removeDeadNode(ctx, h.fleet, e, peers[0], &p.Value)
 		}
-		out.Notes = append(out.Notes, "Run slipway reset on "+e.name()+
+		p.Value.Notes = append(p.Value.Notes, "Run slipway reset on "+e.name()+
 			": its etcd does not start any more, and its Node and its place among the control planes go with that.")
 		return nil
-	})
+	}, e.name())...)
 }
 
 // otherVoters returns the nodes of the healthy voters without e.

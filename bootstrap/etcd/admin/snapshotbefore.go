@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 )
 
@@ -122,4 +124,13 @@ func SnapshotBeforeChangeFrom(ctx context.Context, f *fleet.Fleet, q *Members, b
 		return nil
 	})
 	return saved, err
+}
+
+// addSnapshot adds to p the step that saves a snapshot and sets path. Older snapshots of that kind are pruned at the end.
+func addSnapshot(p *operation.Plan, f *fleet.Fleet, q *Members, before string, path *string) {
+	p.Steps = append(p.Steps, step.New("snapshot", "etcd's data goes to the state directory", func(ctx context.Context) (err error) {
+		*path, err = SnapshotBeforeChangeFrom(ctx, f, q, before, noSnapshotHint)
+		return err
+	})...)
+	p.Close = PruneAfter(f, before)
 }

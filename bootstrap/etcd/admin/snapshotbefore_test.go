@@ -39,12 +39,12 @@ func keptOne(l *fleettest.EtcdLab, what string) string {
 // keeps checks that one snapshot is taken before members are rewritten or changed, and that its path is returned.
 func keeps(ctx context.Context, l *fleettest.EtcdLab) {
 	t := l.T
-	_, path, err := Defragment(ctx, l.LocalFleet(), DefragmentOptions{All: true, NoSnapshot: true})
+	_, path, err := free(ctx, l.LocalFleet(), Defragment(DefragmentOptions{All: true, NoSnapshot: true}))
 	if err != nil || path != "" || len(takenBefore(l, beforeDefrag)) > 0 {
 		t.Errorf("without: %v, %v", err, takenBefore(l, beforeDefrag))
 	}
 	r := l.LocalFleet()
-	if _, path, err = Defragment(ctx, r, DefragmentOptions{All: true}); err != nil || path != keptOne(l, beforeDefrag) {
+	if _, path, err = free(ctx, r, Defragment(DefragmentOptions{All: true})); err != nil || path != keptOne(l, beforeDefrag) {
 		t.Errorf("%q, %v", path, err)
 	}
 	if !fleettest.HasEvent(r.Sink.(*fleettest.Log), event.Changed, path) {

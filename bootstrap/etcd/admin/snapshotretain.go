@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/etcd"
 )
@@ -100,6 +102,14 @@ func PruneSnapshots(f *fleet.Fleet, before string) {
 	if err := prune(f, before, time.Now()); err != nil {
 		fleet.Warn(f.Sink, "older snapshots stay: "+err.Error())
 	}
+}
+
+// PruneAfter returns a function for [operation.Plan.Close] that calls [PruneSnapshots] if nothing has failed.
+func PruneAfter(f *fleet.Fleet, before string) func(context.Context, error) error {
+	return operation.OnSuccess(func(context.Context) error {
+		PruneSnapshots(f, before)
+		return nil
+	})
 }
 
 func prune(f *fleet.Fleet, before string, now time.Time) error {

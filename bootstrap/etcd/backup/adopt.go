@@ -6,7 +6,8 @@ import (
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/client/etcd"
 )
@@ -35,21 +36,26 @@ func (l *ArchiveList) others(ctx context.Context, f *fleet.Fleet) error {
 	})
 }
 
-// AdoptArchives records in etcd that this cluster has permanently replaced writer, which must be in l.Others, and removes
-// writer from l.Others. The writer's archives then count as this cluster's own, so retention may delete them.
-func AdoptArchives(ctx context.Context, f *fleet.Fleet, l *ArchiveList, writer string) error {
-	i := slices.IndexFunc(l.Others, func(o OtherWriter) bool { return o.Writer == writer })
-	if i < 0 {
-		return fleet.FlagErrorf("replaces", "no archive that was found is of another etcd with the ID %s, and of this cluster: slipway etcd backups tells of those that are",
-			writer)
-	}
-	err := lock.WithCluster(ctx, f, "etcd backups --replaces", func(ctx context.Context) error {
-		return owned(ctx, f, func(owner schedule.Owner, member *etcd.Client) error { return owner.Adopt(ctx, member, writer) })
+// AdoptArchives returns the operation that records in etcd that this cluster has permanently replaced writer, which must
+// be among the list's other writers. The writer's archives then count as this cluster's own, so retention may delete
+// them. The value is the result of [List], without writer.
+func AdoptArchives(writer string, whole bool) operation.Operation[*operation.Result[*ArchiveList]] {
+	return operation.Returning(operation.AdoptArchives, func(ctx context.Context, f *fleet.Fleet, p *operation.Result[*ArchiveList]) error {
+		l, err := List(ctx, f, whole)
+		if err != nil {
+			return err
+		}
+		i := slices.IndexFunc(l.Others, func(o OtherWriter) bool { return o.Writer == writer })
+		if i < 0 {
+			return fleet.FlagErrorf("replaces", "no archive that was found is of another etcd with the ID %s, and of this cluster: slipway etcd backups tells of those that are",
+				writer)
+		}
+		p.Value, l.Others = l, slices.Delete(l.Others, i, i+1)
+		p.Steps = step.New("adopt", "its archives count as this cluster's own", func(ctx context.Context) error {
+			return owned(ctx, f, func(owner schedule.Owner, member *etcd.Client) error { return owner.Adopt(ctx, member, writer) })
+		})
+		return nil
 	})
-	if err == nil {
-		l.Others = slices.Delete(l.Others, i, i+1)
-	}
-	return err
 }
 
 // owned calls work with the owner that the first answering member gives.

@@ -4,36 +4,65 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/journal"
-	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
 )
 
-// PlanAbandon returns the unfinished recovery, if it can be cancelled without loss: the survivor's data is unchanged,
-// or the other members are a majority with data, or another operator has taken the cluster over, and it serves. It
-// changes nothing in the cluster.
-func PlanAbandon(ctx context.Context, f *fleet.Fleet) (*journal.Recovery, error) {
-	p, err := openRecovery(ctx, f, nil)
+// Abandon returns the operation that cancels an unfinished recovery. If another operator has replaced that, only its
+// journal is deleted. Otherwise the survivor gets its manifests back. If it is a cluster of its own already, its data is
+// moved to another directory instead, and the next apply joins it again.
+func Abandon() operation.Operation[*Plan] {
+	return operation.Returning(operation.AbandonRecovery, planAbandon)
+}
+
+func planAbandon(ctx context.Context, f *fleet.Fleet, p *Plan) error {
+	j, err := openRecovery(ctx, f, nil)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if p == nil { // only the control planes know of a recovery that ended before its journal; taking the lock clears it
-		err := lock.WithCluster(ctx, f, "etcd recover --abandon", func(context.Context) error { return nil })
-		return nil, errors.Join(err, journal.RecoveryError(exit.Failed, "no recovery is unfinished",
-			"there is nothing to call off"))
+	if j == nil { // only the control planes know of a recovery that ended before its journal; taking the lock clears it
+		p.Steps = step.New("unlock", "the control planes forget this operator's lock", func(context.Context) error { return nil })
+		p.Close = func(_ context.Context, failed error) error {
+			return errors.Join(failed, journal.RecoveryError(exit.Failed, "no recovery is unfinished", "there is nothing to call off"))
+		}
+		return nil
 	}
+	if err := guardAbandon(ctx, f, j); err != nil {
+		return err
+	}
+	effect := "gets its manifests back, and its etcd starts as the member that it was"
+	switch {
+	case j.Replaced:
+		effect = "stays as it is, since another operator has taken the cluster over"
+	case j.Forced:
+		effect = "is stopped, and its data moved aside: what was written to it alone is lost"
+	}
+	p.Value, p.Subject = j, j.Survivor
+	p.Risks = plan.AbandonRecovery.Each(fmt.Sprintf("The recovery that was begun at %s is called off: %s %s",
+		j.Begun.Format("2006-01-02 15:04:05 MST"), j.Survivor, effect))
+	p.Steps = step.New("abandon", "it "+effect, func(ctx context.Context) error { return cancelRecovery(ctx, f, j) }, j.Survivor)
+	return nil
+}
+
+// guardAbandon returns nil if the recovery p can be cancelled without loss: the survivor's data is unchanged, or the
+// other members are a majority with data, or another operator has taken the cluster over, and it serves. It sets p.Replaced.
+func guardAbandon(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) (err error) {
 	if err := guardResume(ctx, f, p, ""); err != nil {
-		return p, err
+		return err
 	}
 	if p.Replaced, err = isReplaced(ctx, f, controlPlaneNamed(f, p.Survivor)); err != nil || p.Replaced || !p.Forced {
-		return p, err
+		return err
 	}
 	back, err := findUsableOthers(ctx, f, p)
 	if err == nil && !p.HasQuorumWith(back) {
@@ -41,7 +70,7 @@ func PlanAbandon(ctx context.Context, f *fleet.Fleet) (*journal.Recovery, error)
 			p.Survivor+" is a cluster of its own already, and the others are no majority that has its data",
 			"finish the recovery: "+f.CommandLine("etcd recover"))
 	}
-	return p, err
+	return err
 }
 
 // isReplaced reports whether another operator has replaced the recovery and finished: the survivor no longer holds the
@@ -65,16 +94,7 @@ func isReplaced(ctx context.Context, f *fleet.Fleet, survivor *fleet.Machine) (b
 	return err == nil, err
 }
 
-// Abandon cancels the recovery that PlanAbandon returned. If another operator has replaced it, only its journal is
-// deleted. Otherwise the survivor gets its manifests back. If it is a cluster of its own already, its data is moved to
-// another directory instead, and the next apply joins it again. If it is interrupted, it can be run again.
-func Abandon(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
-	return lock.WithCluster(ctx, f, "etcd recover --abandon", func(ctx context.Context) error {
-		return cancelRecovery(ctx, f, p)
-	})
-}
-
-// cancelRecovery does the work of [Abandon]. The caller holds the cluster's lock.
+// cancelRecovery does the work of [Abandon].
 func cancelRecovery(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 	if p.Replaced { // the next apply reads the present members from the machines
 		if err := f.Dir.Delete(journal.MembersFile); err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// Steps returns the steps of the recovery p, in their order. [Plan] must have returned p for the same fleet.
-func Steps(f *fleet.Fleet, p *journal.Recovery) []plan.Step {
+// steps returns the steps of the recovery p, in their order. decide must have returned p for the same fleet.
+func steps(f *fleet.Fleet, p *journal.Recovery) []plan.Step {
 	survivor := controlPlaneNamed(f, p.Survivor)
 	only := []*fleet.Machine{survivor}
 	others := slices.DeleteFunc(reachedMembers(f), func(m *fleet.Machine) bool { return m == survivor })

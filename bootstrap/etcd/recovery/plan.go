@@ -18,7 +18,7 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// Options configures [Plan].
+// Options configures [Recover].
 type Options struct {
 	From string   // the control plane whose member survives; "" for the one with the latest data
 	Gone []string // control planes whose machines are off for good; it gives up no data of one that answers
@@ -26,10 +26,10 @@ type Options struct {
 	DataLost []string
 }
 
-// Plan checks that etcd has lost its quorum permanently, and chooses the member to recover from. It returns an error if
-// no recovery is needed or possible. If a recovery is unfinished, Plan returns that one, with Resumed set. It changes
+// decide checks that etcd has lost its quorum permanently, and chooses the member to recover from. It returns an error if
+// no recovery is needed or possible. If a recovery is unfinished, it returns that one, with Resumed set. It changes
 // nothing in the cluster.
-func Plan(ctx context.Context, f *fleet.Fleet, opts Options) (*journal.Recovery, error) {
+func decide(ctx context.Context, f *fleet.Fleet, opts Options) (*journal.Recovery, error) {
 	kept, err := openRecovery(ctx, f, opts.Gone)
 	if err != nil {
 		return nil, err
@@ -121,9 +121,6 @@ func guardLeader(ctx context.Context, f *fleet.Fleet) (answers bool, err error) 
 // openRecovery connects to the control planes, and returns the unfinished recovery, or nil if there is none.
 // It refuses a control plane of another cluster, unless gone names it.
 func openRecovery(ctx context.Context, f *fleet.Fleet, gone []string) (*journal.Recovery, error) {
-	if err := journal.GuardRestore(f); err != nil { // a restore is replacing the data of all control planes
-		return nil, err
-	}
 	kept := new(journal.Recovery)
 	begun, err := f.Dir.Get(journal.RecoveryFile, kept)
 	if err != nil {

@@ -5,11 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/journal"
-	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
@@ -20,18 +21,26 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
 )
 
-// Recover runs the [Steps] of p under the cluster's lock, and so makes the surviving member the only one. It saves a
-// snapshot of the survivor's data, stops the other control planes that answer, and starts etcd and the API server on
-// the survivor. The cluster keeps its ID, so an old member that starts again learns that it was removed, and stops.
-// After an interruption, a new [Plan] and Recover resume the recovery.
-func Recover(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
-	return lock.WithCluster(ctx, f, "etcd recover", func(ctx context.Context) error {
-		if err := lock.LockMachines(ctx, f); err != nil {
+// Plan is the plan of [Recover] or [Abandon].
+type Plan = operation.Result[*journal.Recovery]
+
+// Recover returns the operation that makes the surviving member the only one. It saves a snapshot of the survivor's data,
+// stops the other control planes that answer, and starts etcd and the API server on the survivor. The cluster keeps its
+// ID, so an old member that starts again learns that it was removed, and stops. It resumes an unfinished recovery.
+func Recover(opts Options) operation.Operation[*Plan] {
+	return operation.Returning(operation.Recover, func(ctx context.Context, f *fleet.Fleet, p *Plan) (err error) {
+		if p.Value, err = decide(ctx, f, opts); err != nil {
 			return err
 		}
-		return step.Run(ctx, f, Steps(f, p))
+		p.Subject, p.Steps = p.Value.Survivor, step.StoppingAPI(steps(f, p.Value))
+		p.Risks = slices.Concat(
+			plan.RebuildEtcd.Says("etcd continues from the data of "+p.Subject+" alone", p.Subject),
+			plan.PresumeDead.Lists("These machines must stay off", p.Value.Silent()),
+		)
+		return nil
 	})
 }
 

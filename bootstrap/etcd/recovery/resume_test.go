@@ -162,7 +162,7 @@ func TestRestoreComesFirst(t *testing.T) {
 	if err := errors.Join(r.Dir.Save(r.Certs), r.Dir.Put(journal.RestoreFile, &journal.Restore{Begun: time.Now()})); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Plan(t.Context(), r, Options{}); exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "restore") {
+	if _, err := Recover(Options{}).Prepare(t.Context(), r); exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "restore") {
 		t.Errorf("during a restore: %v", err)
 	}
 }

@@ -8,17 +8,23 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Abandon marks an unfinished restore as finished in the state directory, after another operator has replaced it with
+// Abandon returns the operation that marks an unfinished restore as finished in the state directory, after another operator has replaced it with
 // --break-lock. It refuses unless the cluster serves, all control planes have their etcd data, and none still holds
 // this operator's restore. It changes no machine.
-func Abandon(ctx context.Context, f *fleet.Fleet) error {
+func Abandon() operation.Operation[*operation.Plan] {
+	return operation.New(operation.AbandonRestore, planAbandon)
+}
+
+func planAbandon(ctx context.Context, f *fleet.Fleet, p *operation.Plan) error {
 	var j journal.Restore
 	if _, err := f.Dir.Get(journal.RestoreFile, &j); err != nil {
 		return err
@@ -48,15 +54,18 @@ func Abandon(ctx context.Context, f *fleet.Fleet) error {
 	if old, err := journal.DescribeVersionDrift(ctx, f, api); err != nil || old != "" {
 		return cmp.Or(err, error(exit.New(exit.Input, j.UnfinishedMessage()+", and "+old, journal.StaleStateRemedy(f))))
 	}
-	// Keep the journal: a later restore must begin above its revisions.
-	j.Finished = time.Now().UTC().Truncate(time.Second)
-	if err := f.Dir.Delete(journal.MembersFile); err != nil {
-		return err
-	}
-	if err := f.Dir.Delete(journal.RecoveryFile); err != nil {
-		return err
-	}
-	return f.Dir.Put(journal.RestoreFile, j)
+	p.Steps = step.New("abandon", "the state directory forgets the restore", func(context.Context) error {
+		// Keep the journal: a later restore must begin above its revisions.
+		j.Finished = time.Now().UTC().Truncate(time.Second)
+		if err := f.Dir.Delete(journal.MembersFile); err != nil {
+			return err
+		}
+		if err := f.Dir.Delete(journal.RecoveryFile); err != nil {
+			return err
+		}
+		return f.Dir.Put(journal.RestoreFile, j)
+	})
+	return nil
 }
 
 // guardReplaced refuses while a control plane holds this operator's restore, or lacks the etcd data of the running

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/internal/node"
@@ -14,7 +15,7 @@ import (
 // TestAbandonRefused: only a restore that there is, and that nobody keeps any more, can be forgotten.
 func TestAbandonRefused(t *testing.T) {
 	r, _ := opened(t, nil)
-	fleettest.WantErrorContains(t, Abandon(t.Context(), r.fleet), "no restore is unfinished")
+	fleettest.WantErrorContains(t, planAbandon(t.Context(), r.fleet, new(operation.Plan)), "no restore is unfinished")
 
 	j := &journal.Restore{File: "a.slipway", Begun: time.Now()}
 	for _, m := range r.fleet.ControlPlanes() {
@@ -24,7 +25,7 @@ func TestAbandonRefused(t *testing.T) {
 		t.Errorf("nobody keeps it: %v", err)
 	}
 	var self string
-	err := lock.WithCluster(t.Context(), r.fleet, "restore", func(context.Context) error {
+	err := lock.WithCluster(t.Context(), r.fleet, "restore", true, func(context.Context) error {
 		self = r.fleet.Operation().Operator
 		return nil
 	})
@@ -39,5 +40,5 @@ func TestAbandonRefused(t *testing.T) {
 	if err := r.fleet.Dir.Put(journal.RestoreFile, &journal.Restore{File: "a.slipway", Begun: time.Now(), Members: "cp-9=https://10.0.0.19:2380"}); err != nil {
 		t.Fatal(err)
 	}
-	fleettest.WantErrorContains(t, Abandon(t.Context(), r.fleet), "it exchanged machines")
+	fleettest.WantErrorContains(t, planAbandon(t.Context(), r.fleet, new(operation.Plan)), "it exchanged machines")
 }

@@ -28,7 +28,7 @@ func TestRestoreRefusesBombs(t *testing.T) {
 		c.Spec = []byte("component \"etcd\" {\n  flags = { \"quota-backend-bytes\" = \"-1\" }\n}\n" + string(c.Spec))
 	})
 	r.Cluster.Flags = map[string]map[string]string{"etcd": {"quota-backend-bytes": "8388608"}}
-	_, err := New(r, Options{Path: path}).Plan(context.Background())
+	_, err := newRestore(r, Options{Path: path}).plan(context.Background())
 	fleettest.WantErrorContains(t, err, "has 16 MiB", "can have 10 MiB at most")
 	if exit.Code(err) != exit.Input || exit.Remedy(err) == "" {
 		t.Errorf("%T", err)

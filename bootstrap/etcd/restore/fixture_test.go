@@ -12,7 +12,7 @@ import (
 // opened is a restore of a new archive, as far as Plan gets before it connects.
 func opened(t *testing.T, change func(*archive.Contents)) (*Restore, error) {
 	t.Helper()
-	r := New(fleettest.New(t), Options{})
+	r := newRestore(fleettest.New(t), Options{})
 	for _, m := range r.fleet.Machines {
 		m.Host = fleettest.DirHost{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: t.TempDir()}
 	}

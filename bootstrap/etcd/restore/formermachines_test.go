@@ -23,7 +23,7 @@ func TestMaybeCopy(t *testing.T) {
 		"new machines, old ones are dead": {"", []bool{false, false}, true},
 		"new machines, old ones unknown":  {"", nil, true},
 	} {
-		r := New(fleettest.New(t), Options{})
+		r := newRestore(fleettest.New(t), Options{})
 		ours := func(cluster string) string {
 			if cluster == "ours" {
 				return r.fleet.Certs.ClusterID()

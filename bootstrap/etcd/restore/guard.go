@@ -24,11 +24,6 @@ import (
 // made.
 func (r *Restore) guardInputs() error {
 	s := r.source
-	if agreed := r.options.ConfirmedSum; agreed != "" && agreed != s.fileSum {
-		return exit.New(exit.Input,
-			s.path+" is not the file any more that you agreed to restore: somebody exchanged it meanwhile",
-			"find out who can write to where it lies, and copy it to where nobody else can")
-	}
 	if s.name != "" && s.name != r.fleet.Cluster.Name {
 		return exit.New(exit.Input,
 			fmt.Sprintf("%s is of the cluster %q, and the file of %q", s.path, s.name, r.fleet.Cluster.Name),

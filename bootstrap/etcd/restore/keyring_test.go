@@ -70,7 +70,7 @@ func TestRestoreAcrossRotations(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := New(fleettest.New(t), c.options)
+			r := newRestore(fleettest.New(t), c.options)
 			r.fleet.Certs = first
 			holding := func(m *fleet.Machine, keys *pki.Set) {
 				h := fleettest.DirHost{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: t.TempDir()}

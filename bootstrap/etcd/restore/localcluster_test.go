@@ -178,8 +178,8 @@ func TestJudgeHere(t *testing.T) {
 	r := fleettest.New(t)
 	r.LocalNode, r.Machines = "cp-1", nil
 	m := r.NewMachine(config.Node{Name: "cp-2", Role: config.ControlPlane, Address: netip.MustParseAddr("127.0.0.94")})
-	fleettest.WantErrorContains(t, (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, false), "cannot be told from here")
-	if err := (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, true); err != nil {
+	fleettest.WantErrorContains(t, (byHand{}).judgeFormer(t.Context(), newRestore(r, Options{}), m, false), "cannot be told from here")
+	if err := (byHand{}).judgeFormer(t.Context(), newRestore(r, Options{}), m, true); err != nil {
 		t.Error(err)
 	}
 	alive, err := net.Listen("tcp", "127.0.0.94:6443")
@@ -200,12 +200,12 @@ func TestJudgeHere(t *testing.T) {
 	server.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return shows.Load(), nil }}
 	server.StartTLS()
 	defer server.Close()
-	if err := (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, true); err != nil {
+	if err := (byHand{}).judgeFormer(t.Context(), newRestore(r, Options{}), m, true); err != nil {
 		t.Errorf("by now it is somebody else's: %v", err)
 	}
-	fleettest.WantErrorContains(t, (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, false), "another cluster takes connections at 127.0.0.94, port 6443")
+	fleettest.WantErrorContains(t, (byHand{}).judgeFormer(t.Context(), newRestore(r, Options{}), m, false), "another cluster takes connections at 127.0.0.94, port 6443")
 	shows.Store(&tls.Config{Certificates: []tls.Certificate{own}})
-	fleettest.WantErrorContains(t, (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, true), "it takes connections at 127.0.0.94, port 6443")
+	fleettest.WantErrorContains(t, (byHand{}).judgeFormer(t.Context(), newRestore(r, Options{}), m, true), "it takes connections at 127.0.0.94, port 6443")
 	j := &journal.Restore{File: "/a.slipway", Kubernetes: "1.29.4", Former: []journal.FormerNode{{Name: "cp-2"}, {Name: "cp-3"}}}
 	if got := journal.RestoreRemedy(r, j); got != "slipway restore /a.slipway --kubernetes 1.29.4 --gone cp-2,cp-3 finishes it" {
 		t.Error(got)
@@ -230,7 +230,7 @@ func TestRestoreHereExchanged(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		on := New(&fleet.Fleet{Cluster: c, Options: fleet.Options{LocalNode: here}, Sink: r.Sink, Dir: r.Dir}, Options{})
+		on := newRestore(&fleet.Fleet{Cluster: c, Options: fleet.Options{LocalNode: here}, Sink: r.Sink, Dir: r.Dir}, Options{})
 		on.source = s
 		if err := on.guardInputs(); want != "" {
 			fleettest.WantErrorContains(t, err, want)

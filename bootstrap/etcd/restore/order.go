@@ -21,7 +21,7 @@ func (r *Restore) steps() []plan.Step {
 		step.If(needsData, preloadSteps(f)),
 		step.If(needsData,
 			step.New("snapshot", "etcd's data goes to the state directory, if the cluster serves", r.snapshotBefore)),
-		step.New("journal", "the restore is noted; other commands are refused until it ends", r.beginJournal),
+		step.StoppingAPI(step.New("journal", "the restore is noted; other commands are refused until it ends", r.beginJournal)),
 		r.stopStep("stop", "API servers, controllers and schedulers stop", planes, clientPods, balancerPods),
 		r.stopStep("stop-etcd", "etcd stops", planes, etcdPod, nil),
 		step.If(needsData,

@@ -4,16 +4,18 @@ package restore
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"time"
 
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/bootstrap/state/lock"
-	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
@@ -30,7 +32,6 @@ type Options struct {
 	CAHash       string        // expected hash of the cluster's CA, as "sha256:…"; may be empty
 	Trust        bool          // accept an archive whose origin cannot be verified
 	TrustRetired bool          // accept an archive that a retired key has signed
-	ConfirmedSum string        // the [Plan.Sum] that the user has confirmed; "" if the user was not asked
 	Gone         []string      // former control planes whose machines are dead for good
 	Others       []config.Node // other control planes that this machine knows of, in a cluster made by hand
 	// The serial number of the cluster's record, if the user agrees to undo other operators' work.
@@ -40,10 +41,10 @@ type Options struct {
 
 // Plan describes what a restore would do, for the user to confirm. It contains no secrets.
 type Plan struct {
+	operation.Plan
 	Cluster  string    `json:"cluster"`
 	ID       string    `json:"id"`
 	File     string    `json:"file"`
-	Sum      string    `json:"-"` // SHA-256 of everything in the file, for Options.Agreed
 	Taken    time.Time `json:"taken"`
 	Signed   bool      `json:"signed"` // the archive is signed by the cluster's known CA
 	Version  string    `json:"kubernetes"`
@@ -58,12 +59,9 @@ type Plan struct {
 	Gone     []string  `json:"gone,omitempty"`    // former control planes that do not answer
 	Leaving  []string  `json:"leaving,omitempty"` // undeclared workers and load balancers, which are removed and cleaned
 	Copy     bool      `json:"copy,omitempty"`    // the original cluster may still be running
-	Warnings []string  `json:"warnings,omitempty"`
 
 	RetiredKey bool     `json:"retiredKey,omitempty"` // the CA that has signed the archive is retired
 	KeyNotes   []string `json:"keyNotes,omitempty"`   // what the operator must know about the keys of the restored cluster
-
-	Steps []plan.Step `json:"steps"` // what Run does, in this order
 }
 
 // LiveData is the current revision and number of keys of the running cluster's etcd.
@@ -78,7 +76,7 @@ func (p *Plan) RestoredSince() bool {
 	return p.Live != nil && p.Live.Revision-p.Revision >= 1_000_000_000
 }
 
-// Restore restores one archive or snapshot to a cluster. Call [Restore.Plan], and then [Restore.Run].
+// Restore holds what the restore of one archive or snapshot has observed and decided.
 type Restore struct {
 	fleet     *fleet.Fleet
 	mode      mode
@@ -96,14 +94,22 @@ type Restore struct {
 	replaces  bool   // another restore is unfinished, and this one replaces it
 }
 
-// New returns a [Restore] for the cluster of f. It does no I/O.
-func New(f *fleet.Fleet, options Options) *Restore {
+// Operation returns the restore that options describe. After an interruption, a restore of the same archive finishes it.
+// Until then, other changes of the cluster are refused.
+func Operation(options Options) operation.Operation[*Plan] {
+	return operation.Operation[*Plan]{Kind: operation.Restore, Plan: func(ctx context.Context, f *fleet.Fleet) (*Plan, error) {
+		return newRestore(f, options).plan(ctx)
+	}}
+}
+
+// newRestore returns a [Restore] for the cluster of f. It does no I/O.
+func newRestore(f *fleet.Fleet, options Options) *Restore {
 	return &Restore{fleet: f, mode: modeOf(f), options: options}
 }
 
-// Plan checks the archive and the machines, and returns what the restore would do. It refuses a restore that would
+// plan checks the archive and the machines, and returns what the restore would do. It refuses a restore that would
 // fail. It changes nothing on the machines, except that it copies Slipway's agent there.
-func (r *Restore) Plan(ctx context.Context) (*Plan, error) {
+func (r *Restore) plan(ctx context.Context) (*Plan, error) {
 	path, err := filepath.Abs(r.options.Path)
 	if err != nil {
 		return nil, err
@@ -201,9 +207,11 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 		return nil, err
 	}
 	p := &Plan{
-		Cluster: r.fleet.Cluster.Name, ID: r.fleet.Certs.ClusterID(), File: s.path, Sum: s.fileSum, Taken: s.taken,
+		Cluster: r.fleet.Cluster.Name, ID: r.fleet.Certs.ClusterID(), File: s.path, Taken: s.taken,
 		Signed: r.signed, Version: s.kubernetes, Revision: s.revision,
-		Base: j.Base, Live: live, Resumes: !j.Begun.IsZero(), HasData: j.HasData, Copy: j.Copy, Warnings: warnings,
+		Base: j.Base, Live: live, Resumes: !j.Begun.IsZero(), HasData: j.HasData, Copy: j.Copy,
+		Plan: operation.Plan{Warnings: warnings, Risks: r.risks(), Recheck: r.history.log.GuardUnchanged, Begin: r.begin,
+			Close: admin.PruneAfter(r.fleet, admin.BeforeRestore)},
 		RetiredKey: j.RetiredKey, KeyNotes: r.describeKeys(),
 	}
 	if r.misnamed != "" {
@@ -232,8 +240,19 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 		}
 	}
 	p.Steps = r.steps()
-	step.Estimate(r.fleet.Dir, p.Steps)
 	return p, nil
+}
+
+// risks binds the consent to the content of the file, which somebody may exchange while the question is open. Only a
+// person, or --trust-archive, agrees to an archive that was taken at another time than its name says.
+func (r *Restore) risks() []plan.Risk {
+	risks := plan.RestoreData.Says(fmt.Sprintf("The data of the cluster %q is replaced by that of %s",
+		r.fleet.Cluster.Name, r.source.path), r.source.fileSum)
+	if r.misnamed != "" && !r.options.Trust {
+		risks = append(risks, plan.Risk{Name: plan.MisnamedArchive, Text: r.misnamed,
+			Remedy: "look at the plan on a terminal; or say that it is the one that you want: --trust-archive"})
+	}
+	return risks
 }
 
 // restoredMembers is the etcd membership that the restore creates. Every member's data contains it already. It also

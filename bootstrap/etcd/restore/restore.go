@@ -11,8 +11,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/state/journal"
-	"github.com/slipway/slipway/bootstrap/state/lock"
-	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/components"
@@ -20,29 +18,16 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Run runs the steps of p, which [Restore.Plan] has returned, under the cluster's lock. After an interruption, a new
-// plan and run with the same archive finish the restore. Until then, other changes of the cluster are refused.
-func (r *Restore) Run(ctx context.Context, p *Plan) error {
-	if err := r.guardMisnamed(); err != nil {
+// begin runs after the lock was taken, and before the first step.
+func (r *Restore) begin(context.Context) error {
+	if err := r.mode.saveDeclaration(r.fleet, false); err != nil {
 		return err
 	}
-	return lock.WithCluster(ctx, r.fleet, node.RestoreCommand, func(ctx context.Context) error {
-		if err := r.history.log.GuardUnchanged(ctx); err != nil {
-			return err
-		}
-		if err := r.mode.saveDeclaration(r.fleet, false); err != nil {
-			return err
-		}
-		if err := r.saveIdentity(); err != nil {
-			return err
-		}
-		admin.KeepSnapshot(r.fleet, r.options.Path)
-		if err := step.Run(ctx, r.fleet, p.Steps); err != nil {
-			return err
-		}
-		admin.PruneSnapshots(r.fleet, admin.BeforeRestore)
-		return nil
-	})
+	if err := r.saveIdentity(); err != nil {
+		return err
+	}
+	admin.KeepSnapshot(r.fleet, r.options.Path)
+	return nil
 }
 
 // snapshotBefore saves the data of a cluster that still serves. If that fails, the restore goes on: a cluster that
@@ -60,10 +45,10 @@ func (r *Restore) snapshotBefore(ctx context.Context) error {
 	return err
 }
 
-// beginJournal notes the restore on the control planes and in the state directory. It must precede the first stop.
-func (r *Restore) beginJournal(ctx context.Context) error {
-	if err := lock.LockMachines(ctx, r.fleet); err != nil || r.journal.HasData {
-		return err
+// beginJournal notes the restore in the state directory. It must precede the first stop.
+func (r *Restore) beginJournal(context.Context) error {
+	if r.journal.HasData {
+		return nil
 	}
 	if r.journal.Begun.IsZero() {
 		r.journal.Begun = time.Now().UTC().Truncate(time.Second)

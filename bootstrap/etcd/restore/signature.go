@@ -7,7 +7,6 @@ import (
 
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/schedule"
-	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/pki"
 )
@@ -55,20 +54,6 @@ func (r *Restore) guardSigned() error {
 			"somebody may have put an old archive in the place of a newer",
 			s.path, s.taken.Local().Format(time.DateTime))
 	}
-	return nil
-}
-
-// guardMisnamed refuses an archive that was taken at another time than its name says, unless the user has seen that in
-// the plan.
-func (r *Restore) guardMisnamed() error {
-	if r.misnamed == "" || r.options.ConfirmedSum != "" {
-		return nil
-	}
-	if !r.options.Trust {
-		return exit.New(exit.Input, r.misnamed,
-			"look at the plan, without --yes; or say that it is the one that you want: --trust-archive")
-	}
-	r.fleet.Sink.Emit(event.Event{Kind: event.Warning, Message: r.misnamed})
 	return nil
 }
 

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/schedule"
-	"github.com/slipway/slipway/internal/base/event"
 )
 
 // TestRestoreBelieves: an archive counts where the cluster's own authority has signed it, and where it is known from elsewhere which that is.
@@ -107,14 +107,18 @@ func TestRestoreTakesWhatWasShown(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.options.ConfirmedSum = r.source.fileSum
-	if err := r.guardInputs(); err != nil {
+	shown := operation.Consent{Shown: &operation.Plan{Risks: r.risks()}}
+	if err := shown.Check(&operation.Plan{Risks: r.risks()}); err != nil {
 		t.Error(err)
 	}
-	agreed := r.options
-	agreed.Path, _ = fleettest.NewArchive(t, r.fleet, nil) // of the same snapshot, with other keys beside it
-	_, err = New(r.fleet, agreed).Plan(t.Context())
-	fleettest.WantErrorContains(t, err, "not the file any more that you agreed to restore")
+	other, _ := fleettest.NewArchive(t, r.fleet, nil) // of the same snapshot, with other keys beside it
+	path := r.source.path
+	if r.source, err = openSource(other, nil, maxSnapshotSize(r.fleet)); err != nil {
+		t.Fatal(err)
+	}
+	r.fleet.OnClose(r.source.close)
+	r.source.path = path
+	fleettest.WantErrorContains(t, shown.Check(&operation.Plan{Risks: r.risks()}), "nothing was changed")
 }
 
 // TestRestoreOfAnotherTime: an old archive under the name of a newer is restored by those only who have seen that it is one.
@@ -123,19 +127,18 @@ func TestRestoreOfAnotherTime(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sink := &fleettest.Log{}
-	r.fleet.Sink, r.options.CAHash = sink, r.fleet.Certs.CAHash()
+	r.options.CAHash = r.fleet.Certs.CAHash()
 	r.source.path = schedule.ArchiveName(r.fleet.Cluster.Name, time.Now().AddDate(0, 0, 1), "")
 	if err := r.findCerts(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	fleettest.WantErrorContains(t, r.Run(t.Context(), &Plan{}), "is called as one of another time")
-	r.options.ConfirmedSum = r.source.fileSum
-	if err := r.guardMisnamed(); err != nil || len(sink.Events) > 0 {
-		t.Errorf("%v, %v", err, sink.Events)
+	p, yes := &operation.Plan{Risks: r.risks()}, operation.Consent{Yes: true}
+	fleettest.WantErrorContains(t, yes.Check(p), "is called as one of another time")
+	if err := (operation.Consent{Shown: p}).Check(p); err != nil {
+		t.Errorf("after the question: %v", err)
 	}
-	r.options.ConfirmedSum, r.options.Trust = "", true
-	if err := r.guardMisnamed(); err != nil || len(sink.Events) != 1 || sink.Events[0].Kind != event.Warning {
-		t.Errorf("%v, %v", err, sink.Events)
+	r.options.Trust = true
+	if err := yes.Check(&operation.Plan{Risks: r.risks()}); err != nil {
+		t.Errorf("with --trust-archive: %v", err)
 	}
 }

@@ -37,7 +37,7 @@ func TestDropStale(t *testing.T) {
 			}
 		}, nil},
 	} {
-		r, api := New(fleettest.New(t), Options{}), fake.NewClientset()
+		r, api := newRestore(fleettest.New(t), Options{}), fake.NewClientset()
 		r.removal = membership.NewRemoval(membership.NoChanges(r.fleet, nil), nil)
 		test.change(r)
 		for name, role := range map[string]string{"cp-1": "control-plane", "cp-2": "control-plane", "w-1": "worker", "w-2": "worker", "w-3": "worker"} {

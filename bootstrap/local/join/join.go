@@ -8,6 +8,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -37,12 +38,16 @@ type Options struct {
 	AllowReuse []string
 }
 
-// Join makes this machine a worker or a control plane of a cluster that is open for joining. The token authenticates
-// the machine and the CA hash authenticates the cluster; Join saves neither. f must be of no cluster yet.
+// Join returns the operation that makes this machine a worker or a control plane of a cluster that is open for joining. The token authenticates
+// the machine and the CA hash authenticates the cluster; Join saves neither. Its fleet must be of no cluster yet.
 //
 // If Join is interrupted, running it again finishes the work, also with another token. Errors that the user can fix
 // have the exit code [exit.Input] or [exit.Machine], and occur before anything has changed.
-func Join(ctx context.Context, f *fleet.Fleet, o Options) error {
+func Join(o Options) operation.Operation[*operation.Plan] {
+	return operation.New(operation.Join, o.plan)
+}
+
+func (o Options) plan(ctx context.Context, f *fleet.Fleet, p *operation.Plan) error {
 	var found *kube.Discovery
 	err := f.RunStage("discover", func(sink event.Sink) (err error) {
 		found, err = discover(ctx, f, o, sink)
@@ -98,15 +103,14 @@ func Join(ctx context.Context, f *fleet.Fleet, o Options) error {
 	}
 	f.Cluster, f.Certs, f.TrustedBundles = c, certs, o.TrustedBundles
 	m := f.DeclareLocal(n)
+	if !c.Network.HasFlannel() {
+		p.Warnings = append(p.Warnings, `network.plugin is "none": the node is Ready only once your pod network runs on it`)
+	}
 	if o.ControlPlane {
 		m.Skew = -found.Skew
-		err = joinControlPlane(ctx, f, m, client, o, o.reuseGuard(before, n))
-	} else {
-		err = joinWorker(ctx, f, m, client, found)
+		return o.planControlPlane(ctx, f, m, client, o.reuseGuard(before, n), p)
 	}
-	if err == nil && !f.Cluster.Network.HasFlannel() {
-		fleet.Warn(f.Sink, `network.plugin is "none": the node is Ready only once your pod network runs on it`)
-	}
+	p.Steps, err = workerSteps(ctx, f, m, client, found.Server)
 	return err
 }
 

@@ -10,19 +10,23 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/connectivity"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 )
 
-// joinControlPlane installs m as a control plane. It runs all checks and sends the payload first, and only then takes
-// the join lock, because control planes join one at a time.
-func joinControlPlane(
-	ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface, o Options, reuse keys.ReuseGuard,
+// planControlPlane checks m, and plans its join as a control plane. The order keeps the cluster healthy after an
+// interruption. The payload is sent before the lock is taken, because control planes join one at a time.
+func (o Options) planControlPlane(
+	ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface, reuse keys.ReuseGuard, p *operation.Plan,
 ) error {
 	n := m.Node
 	if err := guardNotWorker(f.Local, n); err != nil {
@@ -47,22 +51,35 @@ func joinControlPlane(
 	if err := inspect(ctx, f, m, client); err != nil {
 		return err
 	}
-	err = f.RunParallelStage("payload", f.Machines, func(m *fleet.Machine, sink event.Sink) error {
-		if err := claim(ctx, m, sink); err != nil {
-			return err
-		}
-		return m.SendBlobs(ctx, sink)
-	})
-	if err != nil {
-		return err
-	}
-	err = lock.WithNodeLease(ctx, f, peers, n.Name, func(ctx context.Context) error {
-		return addControlPlane(ctx, f, peers[0], m, o)
-	})
-	if err != nil {
-		return err
-	}
-	return connectivity.WaitJoined(ctx, f, peers[0], n.Name)
+	api := peers[0]
+	p.Peers = func(context.Context) ([]*kube.Client, error) { return peers, nil }
+	p.Recheck = func(ctx context.Context) error { return o.followDeclaration(ctx, f, api, n) }
+	p.Begin = func(context.Context) error { return saveState(f, n) }
+	p.Steps = slices.Concat(
+		step.Unlocked(step.OnMachines(f, "payload", "programs and images are unpacked", f.Machines,
+			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+				if err := claim(ctx, m, sink); err != nil {
+					return err
+				}
+				return m.SendBlobs(ctx, sink)
+			})),
+		step.New("declare", "the cluster reserves its name and address, and the others' firewalls admit it",
+			func(ctx context.Context) error { return declareControlPlane(ctx, api.Typed, n, o) }),
+		step.New("snapshot", "etcd's data is saved on this machine", func(ctx context.Context) error { return snapshotPeers(ctx, f, m) }),
+		step.New("record", "the join is recorded",
+			func(ctx context.Context) error {
+				return record.Amend(ctx, f, api, "join", record.Amendment{Joined: &m.Node})
+			}),
+		step.Stage(f, "balancers", "the other load balancers learn of it, one at a time",
+			func(ctx context.Context, sink event.Sink) error { return updateBalancers(ctx, f, api, m, sink) }),
+		step.New("join", "its etcd member joins as a learner, starts, and gets a vote",
+			func(ctx context.Context) error { return startMember(ctx, f, m) }, n.Name),
+		step.Stage(f, "ready", "its Node and its pods become Ready",
+			func(ctx context.Context, sink event.Sink) error { return waitControlPlane(ctx, f, api, m, sink) }, n.Name),
+		step.Unlocked(step.New("test", testsNetwork,
+			func(ctx context.Context) error { return connectivity.WaitJoined(ctx, f, api, n.Name) })),
+	)
+	return nil
 }
 
 // reuseGuard returns the guard for the name and the address of n, which joins c as a control plane.

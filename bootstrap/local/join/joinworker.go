@@ -3,86 +3,84 @@ package join
 import (
 	"context"
 	"errors"
+	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/connectivity"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/plan"
 )
 
-// joinWorker installs m as a worker and waits until its Node is Ready. All checks come before the first change.
-func joinWorker(
-	ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface, found *kube.Discovery,
-) error {
+// workerSteps checks m, and returns the steps that make it a worker. They take no lock, which neither the token nor a
+// kubelet may write. client has the token, and server is the URL of the API.
+func workerSteps(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface, server string) ([]plan.Step, error) {
 	if err := f.OpenBundle(); err != nil {
-		return err
+		return nil, err
 	}
 	if err := inspect(ctx, f, m, client); err != nil {
-		return err
+		return nil, err
 	}
-	expired := m.HasExpiredCertificate()
-	err := f.RunStage("certificate", func(sink event.Sink) error {
-		if err := claim(ctx, m, sink); err != nil {
-			return err
-		}
-		if err := declaration.SaveLocal(f); err != nil { // reset needs it, however far this gets
-			return err
-		}
-		if err := ensureClientCertificate(ctx, f, client, m.Node.Name); err != nil {
-			return err
-		}
-		return guardNotRevoked(ctx, m)
-	})
-	if err != nil {
-		return err
-	}
-	if expired {
-		kubelet, err := m.KubeletClient()
-		if err != nil {
-			return err
-		}
-		if err := kubelet.DeleteOrphanedPods(ctx, m.Node.Name); err != nil {
-			return err
+	name, expired := m.Node.Name, m.HasExpiredCertificate()
+	asKubelet := func(do func(context.Context, *kube.Client) error) func(context.Context) error {
+		return func(ctx context.Context) error {
+			kubelet, err := m.KubeletClient()
+			if err != nil {
+				return err
+			}
+			return do(ctx, kubelet)
 		}
 	}
-	if err := install.SendBlobs(ctx, f, f.Machines); err != nil {
-		return err
-	}
-	if err := install.Converge(ctx, f, f.Machines); err != nil {
-		return err
-	}
-	if expired {
-		if err := fleet.RestartKubelets(ctx, f, f.Machines, "its certificate had expired"); err != nil {
-			return err
-		}
-	}
-	err = f.RunStage("ready", func(sink event.Sink) error {
-		ready, cancel := f.WithTimeout(ctx)
-		defer cancel()
-		err := wait.Wait(ready, sink, install.JoinedCondition(f, m.Node.Name, func(ctx context.Context) error {
-			return nodeReady(ctx, f, found.Server, m.Node.Name)
-		}))
-		if err != nil {
-			return err
-		}
-		return renewClientCertificate(ctx, f, m)
-	})
-	if err != nil {
-		return err
-	}
-	kubelet, err := m.KubeletClient()
-	if err != nil {
-		return err
-	}
-	return connectivity.WaitJoined(ctx, f, kubelet, m.Node.Name)
+	return step.Unlocked(slices.Concat(
+		step.Stage(f, "certificate", "the token gets the kubelet its certificate", func(ctx context.Context, sink event.Sink) error {
+			if err := claim(ctx, m, sink); err != nil {
+				return err
+			}
+			if err := declaration.SaveLocal(f); err != nil { // reset needs it, however far this gets
+				return err
+			}
+			if err := ensureClientCertificate(ctx, f, client, name); err != nil {
+				return err
+			}
+			return guardNotRevoked(ctx, m)
+		}, name),
+		step.If(expired, step.New("pods", "pods that the cluster has given up are deleted",
+			asKubelet(func(ctx context.Context, kubelet *kube.Client) error { return kubelet.DeleteOrphanedPods(ctx, name) }))),
+		step.New("install", "programs and images are installed, and the kubelet starts", func(ctx context.Context) error {
+			if err := install.SendBlobs(ctx, f, f.Machines); err != nil {
+				return err
+			}
+			if err := install.Converge(ctx, f, f.Machines); err != nil || !expired {
+				return err
+			}
+			return fleet.RestartKubelets(ctx, f, f.Machines, "its certificate had expired")
+		}, name),
+		step.Stage(f, "ready", "its Node becomes Ready", func(ctx context.Context, sink event.Sink) error {
+			ready, cancel := f.WithTimeout(ctx)
+			defer cancel()
+			isReady := func(ctx context.Context) error { return nodeReady(ctx, f, server, name) }
+			if err := wait.Wait(ready, sink, install.JoinedCondition(f, name, isReady)); err != nil {
+				return err
+			}
+			return renewClientCertificate(ctx, f, m)
+		}, name),
+		step.New("test", testsNetwork,
+			asKubelet(func(ctx context.Context, kubelet *kube.Client) error {
+				return connectivity.WaitJoined(ctx, f, kubelet, name)
+			})),
+	)), nil
 }
+
+// testsNetwork describes the last step of a join.
+const testsNetwork = "DNS, Services and the paths to other nodes are tried"
 
 // nodeReady returns nil if the named Node is Ready. It uses the kubelet's certificate, which may read its own Node.
 func nodeReady(ctx context.Context, f *fleet.Fleet, server, name string) error {

@@ -21,12 +21,16 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// leaveControlPlane deletes the etcd member, the Node and the declaration's entry of the control plane m, under the
-// join lock. It works through the other control planes, because m is about to stop, and returns their API clients. It
-// does nothing on the last control plane, and refuses if etcd would lose its quorum.
-func leaveControlPlane(
-	ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink,
-) (peers []*kube.Client, err error) {
+// findPeers sets r.peers if the machine is a control plane, but not the last. It works through the others, because its own
+// API server is about to stop. It refuses if etcd would lose its quorum.
+func (r *reset) findPeers(ctx context.Context, sink event.Sink) (err error) {
+	f, m := r.fleet, r.self
+	if m.Facts.Cluster == "" || f.Certs == nil || m.Node.Role != config.ControlPlane {
+		return nil
+	}
+	if err := completeControlPlane(ctx, f, m); err != nil {
+		return err
+	}
 	var members []etcd.Member
 	err = waitToLeave(ctx, sink,
 		wait.Condition{Name: "the others are found", Node: m.Node.Name, Test: func(ctx context.Context) (err error) {
@@ -35,17 +39,20 @@ func leaveControlPlane(
 		}})
 	if err != nil {
 		if err := guardLostQuorum(ctx, f, m); err != nil {
-			return nil, err
+			return err
 		}
-		return leaveUndeclared(ctx, f, m, err)
+		r.peers, err = leaveUndeclared(ctx, f, m, err)
+		r.undeclared = err == nil
+		return err
 	}
 	if err := guardQuorum(ctx, f, m.Node, members); err != nil {
-		return nil, err
+		return err
 	}
 	voters := otherVoters(members, m.Node)
 	if len(voters) == 0 {
-		return nil, nil
+		return nil
 	}
+	var peers []*kube.Client
 	err = waitToLeave(ctx, sink,
 		wait.Condition{Name: "another control plane answers", Node: m.Node.Name, Test: func(ctx context.Context) error {
 			others, err := admin.MemberNodes(voters)
@@ -58,15 +65,10 @@ func leaveControlPlane(
 			_, err = peers[0].NodeNames(ctx) // the wait for the lock would not end if the API refused this client
 			return err
 		}})
-	if err != nil {
-		return nil, err
+	if err == nil {
+		r.peers = peers
 	}
-	return peers, lock.WithNodeLease(ctx, f, peers, m.Node.Name, func(ctx context.Context) error {
-		return waitToLeave(ctx, sink, wait.Condition{Name: "node and etcd member have left", Node: m.Node.Name,
-			Test: func(ctx context.Context) error {
-				return removeControlPlane(ctx, f, m, peers[0])
-			}})
-	})
+	return err
 }
 
 // leaveUndeclared handles a control plane that reaches no etcd, for the reason why. If it is not in the declaration,
@@ -90,7 +92,7 @@ func leaveUndeclared(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, why 
 	return peers, nil
 }
 
-// removeControlPlane does the deletions of leaveControlPlane. The member goes first, because that may be refused. The
+// removeControlPlane deletes the etcd member, the Node and the declaration's entry of m. The member goes first, because that may be refused. The
 // caller must hold the join lock.
 func removeControlPlane(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, api *kube.Client) error {
 	members, err := listMembers(ctx, f, m.Node) // others may have left before this machine had the lock
@@ -118,35 +120,9 @@ func listMembers(ctx context.Context, f *fleet.Fleet, self config.Node) ([]etcd.
 	return members, client.Close()
 }
 
-// removeFromBalancers removes m from the other nodes' load balancers. It runs after m is cleaned, because the others
-// must list m as long as its keepalived runs. A failure is only a warning: the next join or reset updates them.
-func removeFromBalancers(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, peers []*kube.Client) {
-	err := f.RunStage("balancers", func(sink event.Sink) error {
-		return lock.WithNodeLease(ctx, f, peers, m.Node.Name, func(ctx context.Context) error {
-			if s, err := declaration.Refresh(ctx, f, peers[0]); err != nil || !s.Open {
-				return err
-			}
-			return updateBalancers(ctx, f, peers[0], m, sink)
-		})
-	})
-	if err != nil {
-		fleet.Warn(f.Sink, "balancers still count this machine among the control planes, which does no harm: "+err.Error())
-	}
-}
-
-// leaveCluster removes this machine from its cluster, if it is in one. For a control plane it returns API clients of
-// the other control planes.
-func leaveCluster(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) ([]*kube.Client, error) {
-	switch {
-	case m.Facts.Cluster == "" || f.Certs == nil:
-		return nil, nil
-	case m.Node.Role == config.ControlPlane:
-		if err := completeControlPlane(ctx, f, m); err != nil {
-			return nil, err
-		}
-		return leaveControlPlane(ctx, f, m, sink)
-	}
-	return nil, waitToLeave(ctx, sink,
+// deleteOwnNode deletes the Node of the worker m, with the rights of its kubelet.
+func deleteOwnNode(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+	return waitToLeave(ctx, sink,
 		wait.Condition{Name: "the node is deleted", Node: m.Node.Name, Test: func(ctx context.Context) error {
 			client, err := m.KubeletClient()
 			if errors.Is(err, fs.ErrNotExist) {

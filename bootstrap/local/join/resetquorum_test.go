@@ -23,7 +23,7 @@ func TestResetKeepsTheQuorum(t *testing.T) {
 	dead := l.Running["cp-3"].Server.MemberID()
 	l.Stop("cp-3")
 
-	_, err := leaveCluster(t.Context(), f, m, event.Discard)
+	err := (&reset{fleet: f, self: m}).findPeers(t.Context(), event.Discard)
 	if !errors.Is(err, errQuorumNeeded) || !strings.Contains(exit.Remedy(err), "slipway etcd remove cp-3") {
 		t.Fatalf("got %v, want a refusal that names cp-3", err)
 	}

@@ -2,14 +2,14 @@ package join
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/wait"
@@ -27,18 +27,24 @@ type TicketOptions struct {
 	ControlPlane bool          // also upload the encrypted certificates that control planes need
 }
 
-// CreateToken creates a bootstrap token, waits until the cluster accepts it, and returns a [Ticket] with it. The first
-// call opens the cluster for joining: it creates the declaration's ConfigMap and the other objects that joining needs.
-// CreateToken refreshes f.Cluster, and fails during an unfinished restore.
-func CreateToken(ctx context.Context, f *fleet.Fleet, o TicketOptions) (Ticket, error) {
-	client, err := fleet.ReachAPI(ctx, f)
-	if err != nil {
-		return Ticket{}, err
-	}
-	// A machine that joined during a restore would learn of control planes that are gone.
-	if err := errors.Join(journal.GuardRestore(f), lock.GuardMachineLock(ctx, f)); err != nil {
-		return Ticket{}, err
-	}
+// CreateToken returns the operation that creates a bootstrap token, and waits until the cluster accepts it. The first
+// one opens the cluster for joining: it creates the declaration's ConfigMap and the other objects that joining needs.
+func CreateToken(o TicketOptions) operation.Operation[*operation.Result[Ticket]] {
+	return operation.Returning(operation.CreateToken, func(ctx context.Context, f *fleet.Fleet, p *operation.Result[Ticket]) error {
+		client, err := fleet.ReachAPI(ctx, f)
+		if err != nil {
+			return err
+		}
+		p.Steps = step.New("token", "the cluster is opened for joining, and gets a token", func(ctx context.Context) (err error) {
+			p.Value, err = createTicket(ctx, f, client, o)
+			return err
+		})
+		return lock.GuardMachineLock(ctx, f) // another operator may be restoring the cluster
+	})
+}
+
+// createTicket does the work of [CreateToken]. It refreshes f.Cluster.
+func createTicket(ctx context.Context, f *fleet.Fleet, client *kube.Client, o TicketOptions) (Ticket, error) {
 	s, err := declaration.Refresh(ctx, f, client)
 	if err != nil {
 		return Ticket{}, err
@@ -99,11 +105,13 @@ func ListTokens(ctx context.Context, f *fleet.Fleet) ([]Token, error) {
 	return client.Tokens(ctx)
 }
 
-// DeleteToken deletes the bootstrap token with the given ID from the cluster.
-func DeleteToken(ctx context.Context, f *fleet.Fleet, id string) error {
-	client, err := fleet.ReachAPI(ctx, f)
-	if err != nil {
+// DeleteTokens returns the operation that deletes the bootstrap tokens with the given IDs.
+func DeleteTokens(ids []string) operation.Operation[*operation.Plan] {
+	return operation.New(operation.DeleteToken, func(ctx context.Context, f *fleet.Fleet, p *operation.Plan) error {
+		client, err := fleet.ReachAPI(ctx, f)
+		for _, id := range ids {
+			p.Steps = append(p.Steps, step.New("token", "a token is deleted", func(ctx context.Context) error { return client.DeleteToken(ctx, id) })...)
+		}
 		return err
-	}
-	return client.DeleteToken(ctx, id)
+	})
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/internal/base/event"
@@ -38,31 +38,41 @@ type Extended struct {
 	Workers       []string `json:"workers,omitempty"`
 }
 
-// Extend implements slipway certs extend on a control plane. If another one has published newer CA certificates, it
+// Extend returns the operation of slipway certs extend on one machine. A control plane looks for newer CA certificates
+// that another one has published, and
 // adopts them. Otherwise it signs the CAs again for lifetime, or for the declared ca_lifetime if that is 0. signed is as
 // for [pki.Set.Extend]. It then changes this machine behind the usual gate, and publishes the certificates. Running it
 // again finishes an interrupted run.
 //
 // If a CA has expired, there is no API and no gate: each control plane then signs for itself.
-func (u *Upgrade) Extend(ctx context.Context, lifetime time.Duration, signed []byte) (result Extended, err error) {
-	f := u.fleet
+func Extend(lifetime time.Duration, signed []byte) operation.Operation[*operation.Result[Extended]] {
+	return operation.Returning(operation.ExtendByHand, func(ctx context.Context, f *fleet.Fleet, p *operation.Result[Extended]) error {
+		if f.IsLocalWorker() {
+			return New(f).planWorkerExtension(ctx, p)
+		}
+		return New(f).planExtension(ctx, lifetime, signed, p)
+	})
+}
+
+func (u *Upgrade) planExtension(ctx context.Context, lifetime time.Duration, signed []byte, p *operation.Result[Extended]) (err error) {
+	f, result := u.fleet, &p.Value
 	if err := u.guardExtension(ctx); err != nil {
-		return result, err
+		return err
 	}
 	var unfinished int
 	if _, err := f.Dir.Get(extensionFile, &unfinished); err != nil {
-		return result, err
+		return err
 	}
 	stored := f.Certs.Serial()
 	resumes := stored > 0 && unfinished == stored
 	end := f.Certs.CAsEnd()
 	_, down := u.connectAtOwnVersion(ctx)
 	if down != nil && (!errors.Is(down, errNoAPI) || !resumes && time.Now().Before(end)) {
-		return result, down
+		return down
 	}
 	if down != nil {
 		if err := u.guardOwnVersion(ctx); err != nil {
-			return result, err
+			return err
 		}
 	}
 	if lifetime == 0 {
@@ -71,53 +81,62 @@ func (u *Upgrade) Extend(ctx context.Context, lifetime time.Duration, signed []b
 	// connectAtOwnVersion has adopted what was published.
 	if f.Certs.Serial() == stored && !resumes || time.Now().After(f.Certs.CAsEnd()) {
 		if result.Signed, err = f.Certs.Extend(lifetime, signed, time.Now()); err != nil {
-			return result, err
+			return err
 		}
 	}
 	result.Expires = f.Certs.CAsEnd()
-	if err := f.Dir.Put(extensionFile, f.Certs.Serial()); err != nil {
-		return result, err
+	if err := u.prepare(ctx, &p.Plan); err != nil {
+		return err
 	}
-	if err := prepare(ctx, f); err != nil {
-		return result, err
+	saveKeys := p.Begin
+	p.Begin = func(ctx context.Context) error {
+		if err := f.Dir.Put(extensionFile, f.Certs.Serial()); err != nil {
+			return err
+		}
+		return saveKeys(ctx)
 	}
 	result.Changed = len(f.Machines[0].Changes) > 0
 	change := u.selfStep("slipway certs extend", u.changeControlPlane)
 	if down != nil {
+		p.Peers = func(context.Context) ([]*kube.Client, error) { return nil, nil }
 		change = step.New("control-planes", "here, without a gate: "+install.DescribeRestarts(f.Machines[0].Changes),
 			u.startExtended, f.LocalNode)
 	}
-	if err := step.Run(ctx, f, slices.Concat(payloadSteps(f), change)); err != nil {
-		return result, err
-	}
+	p.Steps = slices.Concat(payloadSteps(f), change,
+		step.New("publish", "the other machines are offered the certificates", func(ctx context.Context) error {
+			return u.finishExtension(ctx, down != nil, result)
+		}))
+	return nil
+}
+
+// finishExtension publishes the CAs that this machine has. If no API server was ready before, none need be ready now.
+func (u *Upgrade) finishExtension(ctx context.Context, wasDown bool, result *Extended) error {
+	f := u.fleet
 	installed, err := f.Certs.Extension() // before the next connection adopts a newer one
 	if err != nil {
-		return result, err
+		return err
 	}
 	client, err := u.connectAtOwnVersion(ctx)
-	if result.NoAPI = down != nil && errors.Is(err, errNoAPI); result.NoAPI {
-		return result, nil
+	if result.NoAPI = wasDown && errors.Is(err, errNoAPI); result.NoAPI {
+		return nil
 	}
 	if err != nil {
-		return result, err
+		return err
 	}
 	if installed.Serial > 0 && u.openForJoining {
-		if err := u.publishExtension(ctx, client, installed, &result); err != nil {
-			return result, err
+		if err := u.publishExtension(ctx, client, installed, result); err != nil {
+			return err
 		}
 	}
 	if err := u.applyCAObjects(ctx, client); err != nil {
-		return result, err
-	}
-	return result, f.Dir.Delete(extensionFile)
-}
-
-// guardExtension loads the keys, and refuses while another operation is unfinished on this machine.
-func (u *Upgrade) guardExtension(ctx context.Context) error {
-	if err := fleet.RequireCluster(ctx, u.fleet); err != nil { // it follows the machine's keyring
 		return err
 	}
-	if err := errors.Join(journal.GuardRestore(u.fleet), journal.GuardRecovery(u.fleet)); err != nil {
+	return f.Dir.Delete(extensionFile)
+}
+
+// guardExtension loads the keys, and refuses while an upgrade is unfinished on this machine.
+func (u *Upgrade) guardExtension(ctx context.Context) error {
+	if err := fleet.RequireCluster(ctx, u.fleet); err != nil { // it follows the machine's keyring
 		return err
 	}
 	j, err := u.readJournal()

@@ -13,9 +13,11 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/local/join"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
@@ -26,40 +28,47 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Finish implements slipway upgrade finish, on a control plane. It updates kube-proxy and the other cluster objects,
+// Finish returns the operation of slipway upgrade finish, on a control plane. It updates kube-proxy and the other cluster objects,
 // deletes old images on all machines, and marks the upgrade as finished. It fails while a machine lacks the new
 // version, and changes nothing if no upgrade is unfinished.
-func (u *Upgrade) Finish(ctx context.Context) (progress Progress, err error) {
+func Finish() operation.Operation[*Plan] { return operation.Returning(operation.Upgrade, planFinish) }
+
+func planFinish(ctx context.Context, f *fleet.Fleet, p *Plan) error {
+	u, progress := New(f), &p.Value
 	apiReady, err := u.refresh(ctx)
 	if err != nil {
-		return progress, err
+		return err
 	}
 	if !apiReady {
-		return progress, errors.New("no API server is ready: slipway upgrade apply or node, run again on this machine, goes on with it first")
+		return errors.New("no API server is ready: slipway upgrade apply or node, run again on this machine, goes on with it first")
 	}
 	if err := u.chooseTarget(""); err != nil {
-		return progress, err
+		return err
 	}
 	if u.change == nil {
-		return Progress{Version: u.fleet.Cluster.Kubernetes, Finished: true}, nil
+		*progress = Progress{Version: f.Cluster.Kubernetes, Finished: true}
+		return nil
 	}
-	if err := u.fleet.OpenBundle(); err != nil {
-		return progress, err
+	if err := f.OpenBundle(); err != nil {
+		return err
 	}
-	client, err := u.fleet.AnyAPI(ctx)
+	client, err := f.AnyAPI(ctx)
 	if err != nil {
-		return progress, err
+		return err
 	}
-	if progress, err = listOutdated(ctx, u.fleet, client, u.change.To); err != nil {
-		return progress, err
+	if *progress, err = listOutdated(ctx, f, client, u.change.To); err != nil {
+		return err
 	}
 	if left := append(slices.Clone(progress.ControlPlanes), progress.Workers...); len(left) > 0 {
-		return progress, exit.New(exit.Input,
+		return exit.New(exit.Input,
 			fmt.Sprintf("%s: not at Kubernetes %s yet", fleet.JoinWithAnd(left), progress.Version),
 			"slipway upgrade node there, control planes first; a machine that is gone for good: kubectl delete node NAME")
 	}
 	progress.Finished, progress.Changed = true, true
-	return progress, u.finish(ctx, client)
+	p.Peers = u.peers
+	p.Steps = step.New("addons", "the cluster's own pods get the new version, and old images are deleted",
+		func(ctx context.Context) error { return u.finish(ctx, client) }, f.LocalNode)
+	return nil
 }
 
 // finish does the work of Finish after its checks.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
@@ -16,7 +17,7 @@ import (
 // began. The last step sets progress.
 func (u *Upgrade) applySteps(apiReady bool, progress *Progress) []plan.Step {
 	return slices.Concat(
-		u.rollout().SnapshotStep(false),
+		step.Unlocked(u.rollout().SnapshotStep(false)),
 		payloadSteps(u.fleet),
 		u.selfStep("slipway upgrade apply "+u.change.To, func(ctx context.Context) error {
 			if apiReady {
@@ -37,19 +38,24 @@ func (u *Upgrade) applySteps(apiReady bool, progress *Progress) []plan.Step {
 
 // nodeSteps returns the steps of slipway upgrade node on a control plane. The last step sets progress.
 func (u *Upgrade) nodeSteps(progress *Progress) []plan.Step {
-	return slices.Concat(payloadSteps(u.fleet), u.selfStep("slipway upgrade node", u.changeControlPlane),
-		u.recordStep(progress))
+	change := func(ctx context.Context) error {
+		if err := u.fleet.Dir.Put(journal.VersionChangeFile, u.change); err != nil {
+			return err
+		}
+		return u.changeControlPlane(ctx)
+	}
+	return slices.Concat(payloadSteps(u.fleet), u.selfStep("slipway upgrade node", change), u.recordStep(progress))
 }
 
 // payloadSteps returns the steps that send the new version's programs and images to this machine. They restart nothing.
 func payloadSteps(f *fleet.Fleet) []plan.Step {
-	return slices.Concat(install.SendStep(f, f.Machines[:1]), install.ImagesStep(f, f.Machines[:1]))
+	return step.Unlocked(slices.Concat(install.SendStep(f, f.Machines[:1]), install.ImagesStep(f, f.Machines[:1])))
 }
 
 // selfStep returns the step in which the named command changes this control plane, while no other machine changes.
 func (u *Upgrade) selfStep(command string, change func(context.Context) error) []plan.Step {
 	return step.New("control-planes", "here: "+command+": "+install.DescribeRestarts(u.fleet.Machines[0].Changes),
-		func(ctx context.Context) error { return withJoinLock(ctx, u.fleet, change) }, u.fleet.LocalNode)
+		change, u.fleet.LocalNode)
 }
 
 // recordStep returns the step that saves the new version and sets progress.
@@ -58,5 +64,5 @@ func (u *Upgrade) recordStep(progress *Progress) []plan.Step {
 		func(ctx context.Context) (err error) {
 			*progress, err = u.recordChanged(ctx)
 			return err
-		})
+		}, u.fleet.LocalNode)
 }

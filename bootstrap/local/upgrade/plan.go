@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
@@ -11,10 +12,10 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// Plan returns what an upgrade to the version to changes on this machine, and which commands must follow on other
-// machines. If to is "", it plans the rest of an unfinished upgrade. It refuses what [Upgrade.Apply] would refuse, and
+// Describe returns what an upgrade to the version to changes on this machine, and which commands must follow on other
+// machines. If to is "", it plans the rest of an unfinished upgrade. It refuses what [Apply] would refuse, and
 // changes nothing.
-func (u *Upgrade) Plan(ctx context.Context, to string) (p *plan.Plan, err error) {
+func (u *Upgrade) Describe(ctx context.Context, to string) (p *plan.Plan, err error) {
 	if _, err := u.refresh(ctx); err != nil {
 		return nil, err
 	}
@@ -87,6 +88,6 @@ func (u *Upgrade) addSteps(ctx context.Context, in *components.Input, p *plan.Pl
 	}
 	add("addons", text)
 	plan.SummarizePrograms(p)
-	step.Estimate(u.fleet.Dir, p.Steps)
+	operation.Estimate(u.fleet.Dir, p.Steps)
 	return nil
 }

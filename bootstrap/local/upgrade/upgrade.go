@@ -37,9 +37,6 @@ func (u *Upgrade) refresh(ctx context.Context) (apiReady bool, err error) {
 	if u.fleet.Certs, err = u.fleet.ReadStoredCerts(); err != nil {
 		return false, fmt.Errorf("read the cluster's certificates: %w", err)
 	}
-	if err := journal.GuardRestore(u.fleet); err != nil {
-		return false, err
-	}
 	var reasons []error
 	for _, n := range localFirst(u.fleet, u.fleet.Cluster.ControlPlanes()) {
 		client, err := u.fleet.ConnectReadyAPI(ctx, n.Address)

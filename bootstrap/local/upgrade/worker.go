@@ -20,54 +20,78 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/plan"
 )
 
-// Worker implements slipway upgrade node on the worker f.LocalNode. It drains this machine, upgrades it to the declared
-// version, and uncordons it, all with the kubelet's credentials. It refuses while an API server is older than that
-// version. Running it again finishes an interrupted upgrade.
-func (u *Upgrade) Worker(ctx context.Context) (progress Progress, err error) {
+// planWorker plans slipway upgrade node on a worker. It drains this machine, upgrades it to the declared version, and
+// uncordons it, all with the kubelet's credentials. It refuses while an API server is older than that version.
+func (u *Upgrade) planWorker(ctx context.Context, p *Plan) error {
+	progress := &p.Value
 	f, name := u.fleet, u.fleet.LocalNode
 	m := f.DeclareLocal(f.Cluster.Nodes[slices.IndexFunc(f.Cluster.Nodes, func(n config.Node) bool { return n.Name == name })])
 	if err := f.UseKubeletCredentials(ctx, m); err != nil {
-		return progress, err
+		return err
 	}
 	if err := u.readDeclaration(ctx, u.fleet.KubeletAPI.Typed); err != nil {
-		return progress, err
+		return err
 	}
 	live, err := u.fleet.KubeletAPI.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return progress, fmt.Errorf("read this machine's Node: %w", err)
+		return fmt.Errorf("read this machine's Node: %w", err)
 	}
 	from := strings.TrimPrefix(live.Status.NodeInfo.KubeletVersion, "v")
 	progress.Version = u.fleet.Cluster.Kubernetes
 	if u.declared == nil && !kubeversion.Older(from, progress.Version) {
 		progress.Finished = true
-		return progress, nil
+		return nil
 	}
 	u.change = &journal.VersionChange{From: from, To: u.fleet.Cluster.Kubernetes, Begun: time.Now()}
 	if err := u.guardControlPlanes(ctx); err != nil {
-		return progress, err
+		return err
 	}
 	if err := u.declareWorker(m, u.change.To); err != nil {
-		return progress, err
+		return err
 	}
-	gate, err := workload.NewSelfGate(ctx, f)
-	if err != nil {
-		return progress, err
+	if _, p.Warnings, err = compareSelf(ctx, f); err != nil {
+		return err
 	}
-	if progress.Changed, err = u.changeWorker(ctx, m); err != nil {
-		return progress, err
+	progress.Changed = len(m.Changes) > 0
+	p.Steps = u.workerSteps(m, progress)
+	if !progress.Changed {
+		return nil
 	}
-	if err := declaration.SaveLocal(u.fleet); err != nil {
-		return progress, err
+	return rollout.RunChecks(ctx, f, u.rollout().CheckDiskSpace, u.rollout().CheckBarePods)
+}
+
+// workerSteps upgrade m as slipway apply would. A worker that fails is reverted. A kubelet may not take the lock.
+func (u *Upgrade) workerSteps(m *fleet.Machine, progress *Progress) []plan.Step {
+	f, name := u.fleet, m.Node.Name
+	var gate *workload.SelfGate
+	change := slices.Concat(payloadSteps(f),
+		step.OnMachines(f, "workers", "drained, changed, Ready again, uncordoned", f.Machines, u.rollout().RollWorker))
+	if len(m.Changes) == 0 { // an interrupted upgrade may have left it cordoned
+		change = step.New("uncordon", "it takes pods again", func(ctx context.Context) error { return f.KubeletAPI.Uncordon(ctx, name) }, name)
 	}
-	if live, err = u.fleet.KubeletAPI.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{}); err != nil {
-		return progress, err
-	}
-	if progress.Cordoned = live.Spec.Unschedulable; progress.Cordoned { // its pods cannot come back yet
-		return progress, nil
-	}
-	return progress, gate.Pass(ctx, f.Sink)
+	return step.Unlocked(slices.Concat(
+		step.New("measure", "its workloads are noted", func(ctx context.Context) (err error) {
+			gate, err = workload.NewSelfGate(ctx, f)
+			return err
+		}),
+		change,
+		step.New("workloads", "the new version is saved, and its workloads are available as before", func(ctx context.Context) error {
+			if err := declaration.SaveLocal(f); err != nil {
+				return err
+			}
+			live, err := f.KubeletAPI.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
+			if err != nil {
+				return err
+			}
+			if progress.Cordoned = live.Spec.Unschedulable; progress.Cordoned { // its pods cannot come back yet
+				return nil
+			}
+			return gate.Pass(ctx, f.Sink)
+		}),
+	))
 }
 
 // declareWorker adds the worker m to the fleet's copy of the declaration, which has no workers, and sets its version.
@@ -104,27 +128,4 @@ func (u *Upgrade) guardControlPlanes(ctx context.Context) error {
 	}
 	return exit.New(exit.Input, fmt.Sprintf("workers come after the control planes, and not all of those are at Kubernetes %s: %v", u.change.To, errors.Join(reasons...)),
 		"slipway upgrade node on "+fleet.JoinWithAnd(slices.Sorted(maps.Keys(behind)))+" first")
-}
-
-// changeWorker upgrades m as slipway apply would: it sends images, drains, changes and waits. A worker that fails is
-// reverted.
-func (u *Upgrade) changeWorker(ctx context.Context, m *fleet.Machine) (changed bool, err error) {
-	_, warnings, err := compareSelf(ctx, u.fleet)
-	if err != nil {
-		return false, err
-	}
-	for _, text := range warnings {
-		fleet.Warn(u.fleet.Sink, text)
-	}
-	if len(m.Changes) == 0 { // an interrupted upgrade may have left it cordoned
-		return false, u.fleet.KubeletAPI.Uncordon(ctx, m.Node.Name)
-	}
-	if err := rollout.RunChecks(ctx, u.fleet, u.rollout().CheckDiskSpace, u.rollout().CheckBarePods); err != nil {
-		return false, err
-	}
-	return true, step.Run(ctx, u.fleet, slices.Concat(
-		payloadSteps(u.fleet),
-		step.OnMachines(u.fleet, "workers", "drained, changed, Ready again, uncordoned", u.fleet.Machines,
-			u.rollout().RollWorker),
-	))
 }

@@ -3,7 +3,6 @@ package lock
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -34,11 +33,6 @@ func renewOnMachines(ctx context.Context, machines []*fleet.Machine) {
 			}, renewInterval)
 		}()
 	}
-}
-
-// mayFinishApply reports whether o replaces or finishes an interrupted apply.
-func mayFinishApply(o *fleet.Operation) bool {
-	return o != nil && slices.Contains([]string{apply, destroy, "restore", "etcd recover"}, o.Command)
 }
 
 // takeOverApply waits until another operator's note has timed out, and replaces it. It fails if the note is renewed.

@@ -11,14 +11,15 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// WithCluster calls do while it holds the cluster's lock for the named command. Every command that changes more than
-// its own machine calls it, after connecting and before the first change. The error is [ErrHeld] if another command
+// WithCluster calls do while it holds the cluster's lock for the named command. Only package operation calls it.
+// finishesApply says that the command may take the place of another operator's interrupted apply.
+// The error is [ErrHeld] if another command
 // holds the lock or takes it; do's context is then cancelled. If f holds the lock already, or has no cluster ID,
 // WithCluster only calls do.
 //
 // An interrupted operation stays on the control planes. The same operator can resume it, and another one needs
 // [fleet.Options.BreakLock].
-func WithCluster(ctx context.Context, f *fleet.Fleet, command string, do func(context.Context) error) error {
+func WithCluster(ctx context.Context, f *fleet.Fleet, command string, finishesApply bool, do func(context.Context) error) error {
 	if f.Operation() != nil || f.Certs.ClusterID() == "" {
 		return do(ctx)
 	}
@@ -29,7 +30,7 @@ func WithCluster(ctx context.Context, f *fleet.Fleet, command string, do func(co
 	if err != nil {
 		return err
 	}
-	o := &fleet.Operation{Operation: node.Operation{Command: command, Operator: operator,
+	o := &fleet.Operation{FinishesApply: finishesApply, Operation: node.Operation{Command: command, Operator: operator,
 		Begun: time.Now().UTC().Truncate(time.Second), Cluster: f.Certs.ClusterID()}}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)

@@ -52,7 +52,7 @@ func GuardMachineLock(ctx context.Context, f *fleet.Fleet) error {
 			if f.Operation() != nil && (o.Command == apply || o.Command == destroy) {
 				f.Operation().Unfinished = true
 			}
-		case !f.BreakLock && o.Command == apply && mayFinishApply(f.Operation()):
+		case !f.BreakLock && o.Command == apply && f.Operation() != nil && f.Operation().FinishesApply:
 			return takeOverApply(ctx, f, *o)
 		case !f.BreakLock:
 			return UnfinishedError(*o)
@@ -100,7 +100,7 @@ const apply, destroy = node.ApplyCommand, "destroy"
 // unlockMachines removes this command's operation from the control planes, unless work is unfinished that only this
 // operator can finish. done says whether the command has succeeded.
 func unlockMachines(ctx context.Context, f *fleet.Fleet, done bool) error {
-	repaired := done && slices.Contains([]string{apply, "restore", "etcd recover"}, f.Operation().Command)
+	repaired := done && f.Operation().FinishesApply && f.Operation().Command != destroy
 	if errors.Join(journal.GuardRestore(f), journal.GuardRecovery(f)) != nil || f.Operation().Unfinished && !repaired {
 		return nil
 	}

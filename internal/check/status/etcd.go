@@ -1,6 +1,7 @@
 package status
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/slipway/slipway/internal/check"
@@ -106,6 +107,15 @@ type Majority struct {
 	Voting    int `json:"voting"`    // voters that are healthy
 	Quorum    int `json:"quorum"`    // healthy voters that etcd needs
 	Tolerates int `json:"tolerates"` // how many more voters may fail
+}
+
+// String returns a phrase such as "3 of 3 voters healthy, 1 may fail".
+func (m Majority) String() string {
+	may := fmt.Sprintf("%d may fail", m.Tolerates)
+	if m.Tolerates == 0 {
+		may = "none may fail"
+	}
+	return fmt.Sprintf("%d of %d voters healthy, %s", m.Voting, m.Voters, may)
 }
 
 // NewMajority returns the quorum and the fault tolerance for the given numbers of voters and healthy voters. Both are 0

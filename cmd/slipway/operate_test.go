@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"io"
 	"strings"
@@ -18,7 +19,7 @@ func TestCtrlCEndsAQuestion(t *testing.T) {
 	cmd.SetIn(in)
 	cmd.SetErr(io.Discard)
 	interrupt()
-	if err := agreed(cmd, "prod", "Destroy it? "); err == nil || !strings.Contains(err.Error(), "nothing was changed: interrupted") {
+	if _, err := ask(cmd, bufio.NewReader(in), "Destroy it? "); err == nil || !strings.Contains(err.Error(), "nothing was changed: interrupted") {
 		t.Errorf("got %v", err)
 	}
 }

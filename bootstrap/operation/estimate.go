@@ -1,10 +1,11 @@
-package step
+package operation
 
 import (
 	"cmp"
 	"slices"
 	"time"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
 )
@@ -49,9 +50,10 @@ func timedNodes(s plan.Step) []string {
 	return s.Nodes
 }
 
-// saveTimings adds measured to the timings in dir, which may be nil. It keeps the last one for each step and node.
-func saveTimings(dir *statedir.Dir, measured []statedir.Timing) error {
-	if dir == nil || len(measured) == 0 {
+// saveTimings adds measured to the timings in the state directory, if f may write to one. It keeps the last one for each step and node.
+func saveTimings(f *fleet.Fleet, measured []statedir.Timing) error {
+	dir := f.Dir
+	if dir == nil || f.ReadOnly || len(measured) == 0 {
 		return nil
 	}
 	timings := loadTimings(dir)

@@ -1,4 +1,4 @@
-package step
+package operation
 
 import (
 	"strings"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -16,7 +17,7 @@ func TestEstimate(t *testing.T) {
 		t.Fatal(err)
 	}
 	estimate := func(name string, nodes []string) time.Duration {
-		steps := New(name, "", nil, nodes...)
+		steps := step.New(name, "", nil, nodes...)
 		Estimate(dir, steps)
 		return time.Duration(steps[0].Estimate * float64(time.Second))
 	}

@@ -1,0 +1,157 @@
+package operation
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// TestRun: steps run in their order, and an event announces each before it runs.
+func TestRun(t *testing.T) {
+	f, log := fleettest.New(t), &fleettest.Log{}
+	f.Sink = log
+	emit := func(message string) func(context.Context) error {
+		return func(context.Context) error {
+			log.Emit(event.Event{Kind: event.Changed, Message: message})
+			return nil
+		}
+	}
+	steps := slices.Concat(
+		step.New("snapshot", "is taken", emit("first")),
+		step.If(false, step.New("images", "are sent", emit("never"))),
+		step.New("workers", "are changed", emit("second"), "w-1", "w-2"),
+	)
+	if err := runSteps(t, f, steps); err != nil {
+		t.Fatal(err)
+	}
+	want := []event.Event{
+		{Kind: event.Step, Subject: "snapshot", Message: "is taken", Done: 1, Total: 2},
+		{Kind: event.Changed, Message: "first"},
+		{Kind: event.Step, Subject: "workers", Nodes: []string{"w-1", "w-2"}, Message: "are changed", Done: 2, Total: 2},
+		{Kind: event.Changed, Message: "second"},
+	}
+	if diff := cmp.Diff(want, log.Events); diff != "" {
+		t.Error(diff)
+	}
+}
+
+// TestRunStopsAtFirstError: later steps neither run nor are announced, and only finished steps get a timing.
+func TestRunStopsAtFirstError(t *testing.T) {
+	f, log, broken := fleettest.New(t), &fleettest.Log{}, errors.New("broken")
+	f.Sink = log
+	steps := slices.Concat(
+		step.New("snapshot", "", succeed),
+		step.New("workers", "", succeed, "w-1", "w-2"),
+		step.New("workers", "", func(context.Context) error { return broken }, "w-3"),
+		step.New("finish", "", func(context.Context) error { t.Error("a step ran after the error"); return nil }),
+	)
+	for range 2 { // the second run replaces the timings of the first
+		log.Events = nil
+		if err := runSteps(t, f, steps); !errors.Is(err, broken) || len(log.Events) != 3 {
+			t.Errorf("got %v after %+v", err, log.Events)
+		}
+		timings, err := f.Dir.Timings()
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		for _, timing := range timings {
+			got = append(got, timing.Stage+"/"+timing.Node)
+		}
+		if diff := cmp.Diff([]string{"snapshot/", "workers/w-1", "workers/w-2"}, got); diff != "" {
+			t.Error(diff)
+		}
+	}
+}
+
+func TestWithoutStateDirectory(t *testing.T) {
+	ran := false
+	steps := []plan.Step{{Name: "join", Run: func(context.Context) error { ran = true; return nil }}}
+	if err := runSteps(t, &fleet.Fleet{Cluster: new(config.Cluster), Sink: event.Discard}, steps); err != nil || !ran {
+		t.Errorf("ran: %t, %v", ran, err)
+	}
+	if Estimate(nil, steps); steps[0].Estimate != 0 {
+		t.Errorf("%+v", steps)
+	}
+}
+
+func succeed(context.Context) error { return nil }
+
+// TestDamagedTimings: estimates never stand in the way of a command, and a run replaces the file.
+func TestDamagedTimings(t *testing.T) {
+	f := fleettest.New(t)
+	if err := f.Dir.Put("timings", "no list"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.Dir.Timings(); err == nil {
+		t.Fatal("the file is not damaged")
+	}
+	steps := step.New("ready", "", func(context.Context) error { return nil })
+	Estimate(f.Dir, steps)
+	if err := runSteps(t, f, steps); err != nil {
+		t.Fatal(err)
+	}
+	if timings, err := f.Dir.Timings(); err != nil || len(timings) != 1 {
+		t.Errorf("%v, %v", timings, err)
+	}
+}
+
+// runSteps runs steps as an operation that takes no lock.
+func runSteps(t *testing.T, f *fleet.Fleet, steps []plan.Step) error {
+	t.Helper()
+	_, err := New(Power, func(_ context.Context, _ *fleet.Fleet, p *Plan) error {
+		p.Steps = steps
+		return nil
+	}).Run(t.Context(), f, Consent{})
+	return err
+}
+
+func TestOrder(t *testing.T) {
+	errStale := errors.New("stale")
+	for name, c := range map[string]struct {
+		consent Consent
+		stale   bool
+		want    string
+	}{
+		"without consent": {want: ""},
+		"with consent":    {consent: Consent{Yes: true}, want: "send RECHECK BEGIN CHANGE CHECK END clean RECHECK BEGIN TELL END close"},
+		"out of date":     {consent: Consent{Yes: true}, stale: true, want: "send RECHECK close"},
+	} {
+		f := fleettest.New(t)
+		var calls []string // in capitals with the lock
+		note := func(name string) func(context.Context) error {
+			return func(context.Context) error {
+				if f.Operation() == nil {
+					calls = append(calls, name)
+					return nil
+				}
+				if calls = append(calls, strings.ToUpper(name)); c.stale && name == "recheck" {
+					return errStale
+				}
+				return nil
+			}
+		}
+		named := func(name string) []plan.Step { return step.New(name, "", note(name)) }
+		_, err := New(Defragment, func(_ context.Context, _ *fleet.Fleet, p *Plan) error {
+			p.Steps = slices.Concat(step.Unlocked(named("send")), named("change"), named("check"), step.Unlocked(named("clean")), named("tell"))
+			p.Risks, p.Recheck, p.Begin = plan.Outage.Says("it stops"), note("recheck"), note("begin")
+			p.End = func(ctx context.Context, failed error) error { return errors.Join(failed, note("end")(ctx)) }
+			p.Close = func(ctx context.Context, failed error) error { return errors.Join(failed, note("close")(ctx)) }
+			return nil
+		}).Run(t.Context(), f, c.consent)
+		if got := strings.Join(calls, " "); got != c.want || (err == nil) != (c.consent.Yes && !c.stale) {
+			t.Errorf("%s: got %q and %v, want %q", name, got, err, c.want)
+		}
+	}
+}

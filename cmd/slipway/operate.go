@@ -1,0 +1,216 @@
+package main
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/ui"
+	"github.com/slipway/slipway/internal/ui/live"
+	"github.com/slipway/slipway/internal/ui/look"
+)
+
+// runner runs an operation on one cluster, under a live display.
+type runner struct {
+	cmd     *cobra.Command
+	out     *ui.Output
+	cluster *config.Cluster
+	nodes   []config.Node // that the display shows
+	title   string
+	options fleet.Options
+	yes     bool
+
+	query       bool // the display disappears at the end
+	showsTimes  bool // a success ends with the durations of the stages
+	showsAlways bool // the plan is shown also if nobody is asked
+}
+
+// runner returns a runner for the command cmd on the cluster c. here is the node that it runs on, or "".
+func (f *clusterFlags) runner(cmd *cobra.Command, o *ui.Output, c *config.Cluster, here string) runner {
+	r := newRunner(cmd, o, c, here, f.timeout)
+	r.yes = f.yes
+	r.options.KeysInMemory, r.options.BreakLock, r.options.ReplacesOriginal = f.keysInMemory, f.breakLock, f.replacesOriginal
+	return r
+}
+
+func newRunner(cmd *cobra.Command, o *ui.Output, c *config.Cluster, here string, timeout time.Duration) runner {
+	return runner{cmd: cmd, out: o, cluster: c, nodes: c.Nodes, title: strings.TrimPrefix(cmd.CommandPath(), "slipway "),
+		options: fleet.Options{LocalNode: here, Timeout: timeout}}
+}
+
+// runnerOfFile returns a runner for the cluster file.
+func (f *clusterFlags) runnerOfFile(cmd *cobra.Command) (runner, error) {
+	o, err := output(cmd)
+	if err != nil {
+		return runner{}, err
+	}
+	c, err := f.load()
+	if err != nil {
+		return runner{}, err
+	}
+	return f.runner(cmd, o, c, ""), nil
+}
+
+// runnerOfEither returns a runner for the cluster that [clusterFlags.which] chooses.
+func (f *clusterFlags) runnerOfEither(cmd *cobra.Command) (runner, error) {
+	o, err := output(cmd)
+	if err != nil {
+		return runner{}, err
+	}
+	c, here, err := f.which(cmd)
+	if err != nil {
+		return runner{}, err
+	}
+	return f.runner(cmd, o, c, here), nil
+}
+
+func (r runner) follow(work func(*fleet.Fleet) error) (live.Feed, error) {
+	return followNodes(r.out, r.cluster, r.nodes, r.options.Timeout, r.title, r.query, r.options, work)
+}
+
+// dryRun returns the plan of op, which cannot run any more.
+func dryRun[P operation.Planned](r runner, op operation.Operation[P]) (p P, err error) {
+	r.query = true
+	_, err = r.follow(func(f *fleet.Fleet) (err error) {
+		p, err = op.Prepare(r.cmd.Context(), f)
+		return err
+	})
+	return p, err
+}
+
+// operate runs op with the operator's consent, and returns its last plan, which is nil if planning has failed. show prints
+// a plan before the question. If it is nil, the steps are printed.
+func operate[P operation.Planned](r runner, op operation.Operation[P], show func(P) error) (P, error) {
+	if show == nil {
+		show = func(p P) error { return r.out.Steps(p.Common().Steps) }
+	}
+	ctx := r.cmd.Context()
+	var feed live.Feed
+	p, err := withConsent(r.cmd, r.out, r.yes, show, func(c operation.Consent) (p P, err error) {
+		feed, err = r.follow(func(f *fleet.Fleet) (err error) {
+			if p, err = op.Prepare(ctx, f); err != nil {
+				return err
+			}
+			if r.showsAlways && c.Shown == nil && c.Check(p.Common()) == nil {
+				resume := fleet.PauseDisplay(f.Sink)
+				err := show(p)
+				showRisks(r.out, p.Common().Risks)
+				if resume(); err != nil {
+					return err
+				}
+			}
+			return p.Common().Run(ctx, c)
+		})
+		return p, err
+	})
+	if err == nil && r.showsTimes {
+		r.out.Times(feed.Times())
+	}
+	return p, err
+}
+
+// withConsent calls run, which plans an operation and runs it, until it has the consent that its plan needs. No connection
+// and no lock is held while a question is open, so each answer is followed by a new plan.
+func withConsent[P operation.Planned](
+	cmd *cobra.Command, o *ui.Output, yes bool, show func(P) error, run func(operation.Consent) (P, error),
+) (P, error) {
+	for consent := (operation.Consent{Yes: yes}); ; {
+		p, err := run(consent)
+		if errors.Is(err, record.ErrChanged) {
+			o.Warn("Another command has changed the cluster since the plan was made. Planning again.")
+			continue
+		}
+		missing, is := errors.AsType[*operation.ConsentError](err)
+		if !is || missing.Plan != p.Common() {
+			return p, err
+		}
+		if consent.Shown != nil {
+			o.Warn("The cluster has changed since the plan was shown.")
+		}
+		if err := show(p); err != nil {
+			return p, err
+		}
+		if err := confirm(cmd, o, missing); err != nil {
+			return p, err
+		}
+		consent.Shown = missing.Plan
+	}
+}
+
+// confirm asks for the name of what is at stake, so that nobody agrees to the wrong thing by habit. It asks only a person,
+// because the input of a script may be meant for another program. Without one, it returns missing.
+func confirm(cmd *cobra.Command, o *ui.Output, missing *operation.ConsentError) error {
+	if !canAsk(cmd, o) {
+		return missing
+	}
+	name := missing.Plan.Subject
+	question := ""
+	for _, r := range missing.Risks {
+		question += look.Clean(r.Text) + ".\n"
+	}
+	answer, err := ask(cmd, bufio.NewReader(cmd.InOrStdin()), fmt.Sprintf("\n%sType %s to go on: ", question, name))
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	if answer != name {
+		return exit.Errorf(exit.Input, "nothing was changed: the answer was not %q (--yes goes on without asking)", name)
+	}
+	return nil
+}
+
+func showRisks(o *ui.Output, risks []plan.Risk) {
+	for _, r := range risks {
+		o.Warn("%s.", r.Text)
+	}
+}
+
+// yesFlag adds the flag that answers the question of confirm beforehand.
+func yesFlag(cmd *cobra.Command, into *bool) {
+	cmd.Flags().BoolVarP(into, "yes", "y", false, "do not ask for confirmation")
+}
+
+// canAsk reports whether a person reads the output and can answer.
+func canAsk(cmd *cobra.Command, o *ui.Output) bool { return o.Events() == nil && onTerminal(cmd) }
+
+// ask shows a question and reads one line. The error is io.EOF if there is none. Ctrl-C ends the question.
+func ask(cmd *cobra.Command, in *bufio.Reader, question string) (string, error) {
+	fmt.Fprint(cmd.ErrOrStderr(), question)
+	lines := make(chan string, 1)
+	go func() {
+		defer exit.OnPanic()
+		line, err := in.ReadString('\n')
+		if line != "" || err == nil {
+			lines <- strings.TrimSpace(line)
+		}
+		close(lines)
+	}()
+	select {
+	case <-cmd.Context().Done(): // Ctrl-C does not end the reading
+		fmt.Fprintln(cmd.ErrOrStderr())
+		return "", exit.New(exit.Input, "nothing was changed: interrupted", "")
+	case answer, there := <-lines:
+		if !there {
+			return "", io.EOF
+		}
+		return answer, nil
+	}
+}
+
+// onTerminal reports whether a person can answer questions.
+func onTerminal(cmd *cobra.Command) bool {
+	in, _ := cmd.InOrStdin().(*os.File)
+	return in != nil && term.IsTerminal(int(in.Fd()))
+}
