@@ -116,6 +116,13 @@ func (c *cluster) etcdRunsFull(file string) {
 func (c *cluster) etcdDies(file string) {
 	c.t.Helper()
 	c.want(1, "etcd", "remove", "cp-3", "-f", file, "--yes") // it is healthy
+	// Doctor's remedy for a member that hangs.
+	c.exec("cp-3", "pkill", "-STOP", "-x", "etcd")
+	c.says(c.run("etcd", "remove", "cp-3", "-f", file, "--yes"), 0, "slipway apply")
+	c.must("apply", "-f", file, "--yes")
+	if n := c.voters("cp-3"); n != 3 {
+		c.t.Errorf("there are %d voters, want 3", n)
+	}
 	c.lab("kill", "cp-3")
 	eventually(c.t, time.Minute, "cp-3 to be missed", func() error {
 		if r := c.run("etcd", "members", "-f", file); r.code != 1 {
