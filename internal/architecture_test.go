@@ -109,7 +109,7 @@ func TestImportsGoOneWay(t *testing.T) {
 		{"internal/base"},
 		{"internal", "components", "pki", "templates"},
 		{"bootstrap/fleet"},
-		{"bootstrap/state", "bootstrap/operation", "bootstrap/step", "bootstrap/etcd/admin"},
+		{"bootstrap/state", "bootstrap/operation", "bootstrap/step", "bootstrap/etcd/quorum", "bootstrap/etcd/snapshots"},
 		{"bootstrap"},
 		{"cmd", "examples"},
 	}

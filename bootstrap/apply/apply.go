@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/journal"
@@ -139,7 +139,7 @@ func (a *Apply) plan(ctx context.Context) (*Plan, error) {
 	case a.onlyWaits(changes):
 		step.Unlocked(p.Steps)
 	case len(changes.Members) > 0:
-		p.Close = admin.PruneAfter(a.fleet, admin.BeforeMembers)
+		p.Close = snapshots.PruneAfter(a.fleet, snapshots.BeforeMembers)
 	}
 	if a.options.DryRun {
 		return p, nil

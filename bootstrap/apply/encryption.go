@@ -35,7 +35,7 @@ func (a *Apply) switchEncryptionKey(ctx context.Context) error {
 			if len(m.Changes) == 0 {
 				continue
 			}
-			roll := func(m *fleet.Machine, sink event.Sink) error { return a.rollout().RollControlPlane(ctx, m, sink) }
+			roll := func(m *fleet.Machine, sink event.Sink) error { return a.rollout().Roll(ctx, m, sink) }
 			if err := f.RunParallelStage("control-planes", []*fleet.Machine{m}, roll); err != nil {
 				return err
 			}

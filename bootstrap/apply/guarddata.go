@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/layout"
@@ -90,16 +90,16 @@ func guardData(f *fleet.Fleet, lost []string, down bool) error {
 		return nil
 	case len(here) == 0:
 		return fleet.UnfitError(fleet.JoinWithAnd(missing), "the etcd data is missing, and no other control plane has any",
-			admin.MountHint+"If it is lost for good, slipway restore makes the cluster again from an archive")
+			quorum.MountHint+"If it is lost for good, slipway restore makes the cluster again from an archive")
 	case len(missing) >= len(here) && down:
 		return fleet.UnfitError(fleet.JoinWithAnd(missing),
 			fmt.Sprintf("the etcd data is missing, and %s alone cannot decide anything", fleet.JoinWithAnd(here)),
-			admin.MountHint+fmt.Sprintf("If the disks are lost for good, "+
+			quorum.MountHint+fmt.Sprintf("If the disks are lost for good, "+
 				"slipway etcd recover -f %s --data-lost %s makes a cluster of what is left", f.Cluster.File,
 				strings.Join(missing, ",")))
 	case len(unconfirmed) > 0:
 		return fleet.UnfitError(unconfirmed[0], "its etcd data is missing: is the disk mounted?",
-			admin.MountHint+fmt.Sprintf("If the disk is lost for good, --data-lost %s replaces the member", unconfirmed[0]))
+			quorum.MountHint+fmt.Sprintf("If the disk is lost for good, --data-lost %s replaces the member", unconfirmed[0]))
 	}
 	return nil
 }

@@ -7,11 +7,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
@@ -28,7 +29,7 @@ func (a *Apply) connect(ctx context.Context) error {
 		return nil
 	}
 	away := slices.DeleteFunc(slices.Clone(a.fleet.Machines), func(m *fleet.Machine) bool { return m.ConnectErr == nil })
-	if err = admin.ExplainUnreached(ctx, a.fleet, err); exit.Code(err) == exit.Quorum || !a.fleet.SkipsWorkers() {
+	if err = quorum.ExplainUnreached(ctx, a.fleet, err); exit.Code(err) == exit.Quorum || !a.fleet.SkipsWorkers() {
 		return err
 	}
 	if away = a.skipAway(ctx, away); !a.canSkip(away) {
@@ -108,7 +109,7 @@ func (a *Apply) guardRemoval(ctx context.Context) error {
 
 // whyNeeded returns why p cannot be applied without n, or "" if it can.
 func (a *Apply) whyNeeded(p *plan.Plan, n config.Node) string {
-	member, known := admin.FindMember(a.members.Members, n)
+	member, known := quorum.FindMember(a.members.Members, n)
 	switch {
 	case !a.fleet.SkipsWorkers():
 		return "a takeover, or a change of kube-proxy or of the pod network, needs every node"
@@ -139,7 +140,7 @@ func (a *Apply) whyNeeded(p *plan.Plan, n config.Node) string {
 // with an expired certificate among them. etcd cannot be asked then, but has a quorum once they are repaired.
 func (a *Apply) repairsExpiredCluster() bool {
 	reached := a.fleet.ControlPlanes()
-	return a.down != nil && 2*len(reached) > len(a.fleet.Cluster.ControlPlanes()) &&
+	return a.down != nil && status.NewMajority(len(a.fleet.Cluster.ControlPlanes()), len(reached)).HasQuorum() &&
 		slices.ContainsFunc(reached, (*fleet.Machine).HasExpiredCertificate)
 }
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -115,7 +115,7 @@ func TestWaitForElection(t *testing.T) {
 				must(t, fleet.ReachAndGatherFacts(ctx, f, f.Machines))
 				time.Sleep(connecting)
 				time.AfterFunc(5*time.Second, func() { w.PowerOn("cp-2") })
-				return admin.GuardQuorum(ctx, f)
+				return quorum.Guard(ctx, f)
 			}), Fault{}).Err
 		}
 		if err := guardAfter(0); err != nil {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -59,7 +60,7 @@ func TestMemberStaysForTheQuorum(t *testing.T) {
 		declare("cp-1 cp-2 cp-3").create(t, w)
 		to := declare("cp-1")
 		p := w.Run(to.apply(t, w), Fault{Step: "API patch nodes/cp-2 #1", Mode: Pause, Meanwhile: func() { w.PowerOff("cp-3") }})
-		if !p.Struck || p.Err == nil || !strings.Contains(p.Err.Error(), "no majority") {
+		if !p.Struck || p.Err == nil || !strings.Contains(p.Err.Error(), "would lose its quorum") {
 			t.Fatalf("the apply ends with %v, want a refusal", p.Err)
 		}
 		w.PowerOn("cp-3")
@@ -159,5 +160,27 @@ func TestApplyReplacesStuckPods(t *testing.T) {
 			succeed(t, w, file.apply(t, w))
 			file.check(t, w)
 		}
+	})
+}
+
+// TestRemoveMember sweeps slipway etcd remove for a member that does not answer. The next apply gives its machine a new one.
+func TestRemoveMember(t *testing.T) {
+	t.Parallel()
+	_, version := Versions()
+	f := file{version: version, nodes: "cp-1 cp-2 cp-3"}
+	Sweep(t, Scenario{
+		Prepare: func(t *testing.T, w *World) {
+			f.create(t, w)
+			w.CutOff("cp-3", true)
+		},
+		Run: func(t *testing.T, w *World, fault Fault) *Process {
+			return w.Run(f.command(t, w, "etcd remove", agreed(admin.Remove(admin.RemoveOptions{Member: "cp-3"}))), fault)
+		},
+		Finish: func(t *testing.T, w *World, first *Process) {
+			interrupted(t, first)
+			w.CutOff("cp-3", false)
+			succeed(t, w, f.apply(t, w))
+			f.check(t, w)
+		},
 	})
 }

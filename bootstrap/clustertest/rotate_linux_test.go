@@ -152,10 +152,7 @@ func TestExtendExpiredCAWithoutOneControlPlane(t *testing.T) {
 		f.create(t, w)
 		before := publicKeysOf(w, "cp-1", layout.PKI+"/ca.crt")
 		w.PowerOff("cp-3")
-		extend := withOutage(f.command(t, w, "certs extend", func(ctx context.Context, f *fleet.Fleet) error {
-			err := agreed(rotate.Extend(nil))(ctx, f)
-			return err
-		}))
+		extend := withOutage(f.command(t, w, "certs extend", agreed(rotate.Extend(nil))))
 		fleettest.WantErrorContains(t, w.Run(extend, Fault{}).Err, "every control plane answers")
 		time.Sleep(11 * 365 * 24 * time.Hour)
 		err := w.Run(extend, Fault{}).Err

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/drill"
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/etcd/restore"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/base/event"
@@ -27,7 +27,7 @@ func TestRestoreKeepsItsSnapshot(t *testing.T) {
 				if err := fleet.RequireCluster(ctx, f); err != nil {
 					return err
 				}
-				path, err := admin.RequireSnapshot(ctx, f, admin.BeforeRestore)
+				path, err := snapshots.Require(ctx, f, snapshots.BeforeRestore)
 				paths = append(paths, path)
 				return err
 			}))

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/maintain"
 )
@@ -15,7 +15,7 @@ import (
 // stop returns the command slipway stop. Its backup fails with backupErr, unless that is nil.
 func (f file) stop(t *testing.T, w *World, force bool, backupErr error) Command {
 	backup := func(ctx context.Context, f *fleet.Fleet) error {
-		_, err := admin.RequireSnapshot(ctx, f, admin.BeforeStop)
+		_, err := snapshots.Require(ctx, f, snapshots.BeforeStop)
 		return errors.Join(err, backupErr)
 	}
 	return withOutage(f.command(t, w, "stop", agreed(maintain.Stop(maintain.StopOptions{Force: force, Backup: backup}))))

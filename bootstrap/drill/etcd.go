@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/step"
@@ -35,7 +35,7 @@ func drillEtcd(ctx context.Context, f *fleet.Fleet, about report.Report, least i
 func breakCluster(ctx context.Context, f *fleet.Fleet, about report.Report, o Options, s scenario) (rep *report.Report, err error) {
 	_, err = operation.New(operation.Drill, func(ctx context.Context, f *fleet.Fleet, p *operation.Plan) error {
 		if err := connect(ctx, f); err != nil {
-			return admin.ExplainUnreached(ctx, f, err)
+			return quorum.ExplainUnreached(ctx, f, err)
 		}
 		p.Steps = slices.Concat(
 			// The fault of an interrupted drill may keep the API from serving the lock.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/etcd/restore"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/base/event"
@@ -23,7 +23,7 @@ func restoreSnapshot(ctx context.Context, d *drilling) error {
 	kept := time.Now()
 	source := d.fleet.Fork(d.fleet.Sink)
 	defer source.Disconnect()
-	taken, err := admin.Snapshot(ctx, source, admin.SnapshotOptions{})
+	taken, err := snapshots.Save(ctx, source, snapshots.Options{})
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/apply"
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/maintenance"
 	"github.com/slipway/slipway/internal/base/event"
@@ -16,7 +16,7 @@ import (
 // guardHealthy refuses an unhealthy cluster: it might not survive the drill, and the report would blame the drill for
 // earlier faults.
 func guardHealthy(ctx context.Context, f *fleet.Fleet) error {
-	if err := admin.GuardQuorum(ctx, f); err != nil {
+	if err := quorum.Guard(ctx, f); err != nil {
 		return err
 	}
 	return f.RunParallelStage("health", f.ControlPlanes(), func(m *fleet.Machine, sink event.Sink) error {

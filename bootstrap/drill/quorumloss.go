@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/apply"
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/etcd/recovery"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
@@ -59,7 +59,7 @@ func loseQuorum(ctx context.Context, d *drilling) error {
 		if err := m.Agent.StopStaticPods(after, stop, sink); err != nil {
 			return err
 		}
-		return admin.MoveDataAside(after, d.fleet, m, sink)
+		return quorum.MoveDataAside(after, d.fleet, m, sink)
 	})
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step/disruption"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/bootstrap/step/workload"
 	"github.com/slipway/slipway/internal/config"
@@ -59,9 +60,7 @@ func (p *progress) guardOthers(ctx context.Context, m *fleet.Machine, all []*fle
 				strings.ReplaceAll(string(n.Role), "-", " ")), "bring it back first: "+p.record.EndCommand(f, n.Name))
 		}
 	}
-	return explainIndispensable(f, fleet.ConfirmOutage(ctx, func(ctx context.Context) error {
-		return checkDispensable(ctx, f, m)
-	}))
+	return disruption.ExplainIndispensable(f, fleet.ConfirmOutage(ctx, disruptionOf(f, m).CheckDispensable))
 }
 
 // describeOutage says what fails while a machine is down that the cluster cannot do without.

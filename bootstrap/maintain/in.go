@@ -14,8 +14,8 @@ import (
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/maintenance"
 	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/disruption"
 	"github.com/slipway/slipway/bootstrap/step/install"
-	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/bootstrap/step/workload"
 	"github.com/slipway/slipway/distro/kube/lost"
 	"github.com/slipway/slipway/internal/base/event"
@@ -29,7 +29,7 @@ import (
 )
 
 // In returns the operation of slipway node in: the named machine passes its health gate, is uncordoned, and loses its mark. With force
-// it passes no gate, and need not answer. PlanIn changes nothing, and waits until the machine is up. The plan has no
+// it passes no gate, and need not answer. Planning waits until the machine is up. The plan has no
 // steps if the machine is in service.
 func In(name string, force bool) operation.Operation[*Plan] {
 	return operation.Operation[*Plan]{Kind: operation.NodeIn, Plan: func(ctx context.Context, f *fleet.Fleet) (*Plan, error) {
@@ -133,7 +133,7 @@ func (p *progress) waitGate(ctx context.Context, m *fleet.Machine, boot string, 
 func upConditions(f *fleet.Fleet, m *fleet.Machine, boot string) []wait.Condition {
 	if m.Node.Role == config.LoadBalancer {
 		return []wait.Condition{{
-			Name: "its load balancer runs", Test: func(ctx context.Context) error { return checkBalancer(ctx, m) },
+			Name: "its load balancer runs", Test: func(ctx context.Context) error { return disruption.CheckBalancer(ctx, m) },
 		}}
 	}
 	conditions := []wait.Condition{{Name: "the node is Ready in this boot", Test: withAPI(f,
@@ -185,19 +185,10 @@ func newHeartbeat(f *fleet.Fleet, m *fleet.Machine) wait.Condition {
 // release lets m hold the shared address again, uncordons it unless it was cordoned before, and removes its mark. also
 // changes the record in the same write, and may be nil.
 func (p *progress) release(ctx context.Context, m *fleet.Machine, also func(maintenance.Record)) error {
-	f := p.fleet
-	if m.Host != nil {
-		if err := rollout.YieldAddress(ctx, f, m, 0); err != nil {
-			return err
-		}
-	}
-	if a, _ := p.absence(m); (drains(f, m) || a.Stopped) && !a.WasCordoned {
-		err := retryAPI(ctx, f, "it is uncordoned", func(ctx context.Context, client *kube.Client) error {
-			return client.SetUnschedulable(ctx, m.Node.Name, false)
-		})
-		if err != nil {
-			return err
-		}
+	a, _ := p.absence(m)
+	uncordons := (drains(p.fleet, m) || a.Stopped) && !a.WasCordoned
+	if err := disruptionOf(p.fleet, m).Return(ctx, uncordons); err != nil {
+		return err
 	}
 	return p.update(ctx, func(r maintenance.Record) {
 		delete(r.Away, m.Node.Name)

@@ -22,7 +22,7 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// Out returns the operation of slipway node out: the named machine is marked as away and drained, and stays so until [PlanIn]. The
+// Out returns the operation of slipway node out: the named machine is marked as away and drained, and stays so until [In]. The
 // machine need not answer. It refuses a second control plane or load balancer.
 func Out(name string) operation.Operation[*Plan] {
 	return operation.Operation[*Plan]{Kind: operation.NodeOut, Plan: func(ctx context.Context, f *fleet.Fleet) (*Plan, error) {
@@ -85,27 +85,24 @@ func describeOut(f *fleet.Fleet, m *fleet.Machine) string {
 // until slipway node in. It is idempotent. If it fails for a machine that had no mark, it puts that one back in
 // service.
 func (p *progress) takeOut(ctx context.Context, m *fleet.Machine, manual bool, sink event.Sink) error {
-	if err := waitDispensable(ctx, p.fleet, m, sink); err != nil {
+	a, away := p.absence(m)
+	d := disruptionOf(p.fleet, m)
+	marked := false
+	d.Mark = func(ctx context.Context) (err error) {
+		if !away {
+			if a, err = newAbsence(ctx, p.fleet, m, manual, sink); err != nil {
+				return err
+			}
+		}
+		if !away || manual && (!a.Manual || a.Stopped) {
+			a.Manual, a.Stopped = manual, false
+			err = p.update(ctx, func(r maintenance.Record) { r.Away[m.Node.Name] = a })
+		}
+		marked = err == nil
 		return err
 	}
-	a, away := p.absence(m)
-	if !away {
-		var err error
-		if a, err = newAbsence(ctx, p.fleet, m, manual, sink); err != nil {
-			return err
-		}
-	}
-	if !away || manual && (!a.Manual || a.Stopped) {
-		a.Manual, a.Stopped = manual, false
-		if err := p.update(ctx, func(r maintenance.Record) { r.Away[m.Node.Name] = a }); err != nil {
-			return err
-		}
-	}
-	err := drain(ctx, p.fleet, m, sink)
-	if err == nil {
-		err = handOver(ctx, p.fleet, m, sink)
-	}
-	if err != nil && !away && ctx.Err() == nil {
+	err := d.Out(ctx, sink)
+	if err != nil && marked && !away && ctx.Err() == nil {
 		return errors.Join(err, p.release(ctx, m, nil))
 	}
 	return err
@@ -145,40 +142,4 @@ func newAbsence(
 func notReadyError(f *fleet.Fleet, m *fleet.Machine, why error) error {
 	return exit.Wrap(why).WithCode(exit.Machine).WithRemedy(fmt.Sprintf("repair it, or take it out first: %s. "+
 		"Then slipway maintain leaves it alone, unless you name it", f.CommandLine("node out "+m.Node.Name)))
-}
-
-// drain cordons m's node and evicts its pods. The cordon also keeps the cloud controller from fencing the machine. A
-// node that is not Ready is only cordoned: its pods could not end.
-func drain(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
-	if !drains(f, m) {
-		return nil
-	}
-	name, notReady := m.Node.Name, ""
-	err := retryAPI(ctx, f, "it is cordoned", func(ctx context.Context, client *kube.Client) error {
-		n, err := client.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
-		if apierrors.IsNotFound(err) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		notReady = kube.NotReadyReason(n)
-		return client.SetUnschedulable(ctx, name, true)
-	})
-	if err != nil {
-		return err
-	}
-	if notReady != "" {
-		fleet.Warn(sink, "it is not Ready, so pods that are still on it stay there")
-		return nil
-	}
-	client, err := f.AnyAPI(ctx)
-	if err != nil {
-		return err
-	}
-	if err := client.Drain(ctx, name, f.Cluster.Upgrade.DrainTimeout); err != nil {
-		return exit.Wrap(err).WithRemedy("kubectl get pdb -A shows budgets that allow no disruption; " +
-			"upgrade { drain_timeout } in the cluster file allows more time. Then run this again")
-	}
-	return nil
 }

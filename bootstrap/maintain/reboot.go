@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step/disruption"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
@@ -48,10 +49,9 @@ func (t *task) rebootIfDue(ctx context.Context, m *fleet.Machine, sink event.Sin
 		return nil
 	}
 	// The command may have taken an hour, so the quorum and the handover may be out of date.
-	if err := waitDispensable(ctx, f, m, sink); err != nil {
-		return err
-	}
-	if err := handOver(ctx, f, m, sink); err != nil {
+	again := disruptionOf(f, m)
+	again.Drain = disruption.NoDrain
+	if err := again.Out(ctx, sink); err != nil {
 		return err
 	}
 	err = reboot(ctx, f, m, s.Boot, sink)

@@ -12,7 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/lock"
@@ -94,7 +94,7 @@ func (o StopOptions) plan(ctx context.Context, f *fleet.Fleet) (*StopPlan, error
 	out.Steps = append(out.Steps, s.planMachines(out)...)
 	out.Risks = append(out.Risks, plan.StopCluster.Says("All workloads end, and these machines shut down: "+summarize(f.Machines),
 		fleet.Names(f.Machines)...)...)
-	prune := admin.PruneAfter(f, admin.BeforeStop)
+	prune := snapshots.PruneAfter(f, snapshots.BeforeStop)
 	out.Close = func(ctx context.Context, failed error) error {
 		return prune(ctx, errors.Join(append(s.failures, failed)...))
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/check"
@@ -32,7 +32,7 @@ func (overSSH) undeclaredNode(n kube.NodeInfo) status.Node {
 }
 
 func (o overSSH) quorumProblems(ctx context.Context, _ []status.Member) []check.Problem {
-	if lost := new(admin.QuorumLostError); errors.As(admin.CheckQuorum(ctx, o.fleet, admin.ExplainMissingData), &lost) {
+	if lost := new(quorum.LostError); errors.As(quorum.Check(ctx, o.fleet, quorum.ExplainMissingData), &lost) {
 		return []check.Problem{fromMessage(check.TopicQuorum, lost.Error(), lost.Remedy())}
 	}
 	return nil

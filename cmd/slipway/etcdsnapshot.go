@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/ui"
@@ -11,7 +11,7 @@ import (
 
 func newEtcdSnapshot() *cobra.Command {
 	var flags clusterFlags
-	var how admin.SnapshotOptions
+	var how snapshots.Options
 	cmd := &cobra.Command{
 		Use:   "snapshot [PATH]",
 		Short: "Save a verified snapshot of etcd",
@@ -38,7 +38,7 @@ run, and says so. This briefly needs three times the size of the data on that ma
 				how.Path = args[0]
 			}
 			return toldEtcd(cmd, &flags, "snapshot", true,
-				func(r *fleet.Fleet) (*status.Snapshot, error) { return admin.Snapshot(cmd.Context(), r, how) },
+				func(r *fleet.Fleet) (*status.Snapshot, error) { return snapshots.Save(cmd.Context(), r, how) },
 				(*ui.Output).EtcdSnapshot)
 		},
 	}

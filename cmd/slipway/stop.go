@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/etcd/backup"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/maintain"
 	"github.com/slipway/slipway/internal/config"
@@ -69,7 +69,7 @@ interruption, run it again to finish, or run slipway start to bring the cluster 
 // the recipients, it writes a snapshot of etcd.
 func saveBeforeStop(ctx context.Context, f *fleet.Fleet) (path string, err error) {
 	if f.Cluster.Backup == nil {
-		return admin.RequireSnapshot(ctx, f, admin.BeforeStop)
+		return snapshots.Require(ctx, f, snapshots.BeforeStop)
 	}
 	how := backup.Options{Slipway: thisVersion(nil).Version}
 	if how.Recipients, err = declaredRecipients(f.Cluster); err != nil {

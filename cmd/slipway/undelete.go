@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/etcd/backup"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/step"
@@ -165,9 +165,9 @@ func (f *undeleteFlags) plan(ctx context.Context, o *ui.Output, names []string, 
 		return nil
 	}
 	p.Steps = slices.Concat(step.New("snapshot", "etcd's data goes to the state directory", func(ctx context.Context) (err error) {
-		f.snapshot, err = admin.RequireSnapshot(ctx, r, admin.BeforeUndelete)
+		f.snapshot, err = snapshots.Require(ctx, r, snapshots.BeforeUndelete)
 		return err
 	}), p.Steps)
-	p.Close = admin.PruneAfter(r, admin.BeforeUndelete)
+	p.Close = snapshots.PruneAfter(r, snapshots.BeforeUndelete)
 	return fleet.ForEach(r.Machines, func(m *fleet.Machine) error { return m.GatherSelectedFacts(ctx, node.FactsRequest{}) })
 }

@@ -2,13 +2,13 @@ package revoke
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/disruption"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
@@ -38,10 +38,22 @@ func restartSteps(f *fleet.Fleet, restarted func(string)) (steps []plan.Step) {
 	return steps
 }
 
+// restart has no gate, because a thief can make the checks of one fail.
 func restart(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
-	if err := waitOtherReady(ctx, f, m, sink); err != nil {
-		return err
+	d := &disruption.Disruption{Fleet: f, Machine: m, Stops: disruption.APIServer, NoGate: true,
+		Do: func(ctx context.Context) error { return restartAPIServer(ctx, f, m, sink) }}
+	d.Overrule = func(err error) error {
+		if !f.BreakLock {
+			return exit.Wrap(err).WithRemedy("to restart the only API server that is ready: " +
+				f.CommandLine("certs revoke --restart-only --break-lock"))
+		}
+		fleet.Warn(sink, err.Error()) // in a cluster made by hand, a thief can declare control planes that do not exist
+		return nil
 	}
+	return d.Run(ctx, sink)
+}
+
+func restartAPIServer(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	if err := m.Agent.RestartAPIServer(ctx, sink); err != nil {
@@ -56,40 +68,6 @@ func restart(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.S
 	case <-time.After(balancerDelay):
 		return nil
 	}
-}
-
-// waitOtherReady waits for [checkOtherReady]. With f.BreakLock a timeout is a warning: on a cluster that was made by hand,
-// a thief can declare control planes that do not exist.
-func waitOtherReady(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
-	within, cancel := f.WithTimeout(ctx)
-	defer cancel()
-	err := wait.Wait(within, sink, wait.Condition{Name: "another API server is ready", Node: m.Node.Name,
-		Test: func(ctx context.Context) error { return checkOtherReady(ctx, f, m) }})
-	if err == nil || ctx.Err() != nil {
-		return err
-	}
-	if !f.BreakLock {
-		return exit.Wrap(err).WithRemedy("to restart the only API server that is ready: " +
-			f.CommandLine("certs revoke --restart-only --break-lock"))
-	}
-	fleet.Warn(sink, err.Error())
-	return nil
-}
-
-// checkOtherReady returns nil if the API server of a control plane other than m is ready, or if there is no other.
-func checkOtherReady(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
-	var reasons []error
-	for _, other := range f.ControlPlanes() {
-		if other == m {
-			continue
-		}
-		err := other.CheckAPIReady(ctx)
-		if err == nil {
-			return nil
-		}
-		reasons = append(reasons, fleet.NodeError(other.Node.Name, err))
-	}
-	return errors.Join(reasons...)
 }
 
 // EndGrants returns the part of a rotation that revokes the certificates of all people, and restarts the API servers,

@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step/disruption"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
@@ -142,15 +143,17 @@ func refreshTokensOn(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink
 	if check(ctx) == nil { // the rollout has restarted it a moment ago
 		return nil
 	}
-	sink.Emit(event.Event{Kind: event.Changed, Subject: string(node.KubeletUnitID), Message: "restart: its pods need new tokens"})
-	if err := m.Agent.RestartKubelet(ctx); err != nil {
-		return err
+	restart := func(ctx context.Context) error {
+		sink.Emit(event.Event{Kind: event.Changed, Subject: string(node.KubeletUnitID), Message: "restart: its pods need new tokens"})
+		if err := m.Agent.RestartKubelet(ctx); err != nil {
+			return err
+		}
+		within, cancel := context.WithTimeout(ctx, refreshTimeout)
+		defer cancel()
+		if err := wait.Wait(within, sink, wait.Condition{Name: "its pods have new tokens", Node: m.Node.Name, Test: check}); err != nil {
+			fleet.Warn(sink, err.Error())
+		}
+		return ctx.Err()
 	}
-	within, cancel := context.WithTimeout(ctx, refreshTimeout)
-	defer cancel()
-	if err := wait.Wait(within, sink, wait.Condition{Name: "its pods have new tokens", Node: m.Node.Name, Test: check}); err != nil {
-		sink.Emit(event.Event{Kind: event.Warning, Message: err.Error()})
-		return m.CheckNodeReady(ctx)
-	}
-	return nil
+	return (&disruption.Disruption{Fleet: f, Machine: m, Stops: disruption.Kubelet, Do: restart}).Run(ctx, sink)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/step"
@@ -32,15 +33,15 @@ func alarmRemedy(kind string) string {
 	return "slipway etcd alarm disarm takes it back once its cause is mended"
 }
 
-// alarms asks a healthy member for the alarms of all. Without quorum it collects what each member remembers.
-func (q *Members) alarms(ctx context.Context) ([]etcd.Alarm, error) {
-	if well := q.HealthyVoters(); q.hasQuorum() && len(well) > 0 {
+// readAlarms asks a healthy member for the alarms of all. Without quorum it collects what each member remembers.
+func readAlarms(ctx context.Context, q *quorum.Members) ([]etcd.Alarm, error) {
+	if well := q.HealthyVoters(); q.HasQuorum() && len(well) > 0 {
 		return well[0].Conn.Alarms(ctx)
 	}
 	var out []etcd.Alarm
 	for _, e := range q.All {
 		for _, kind := range []string{nospace, corrupt} {
-			if strings.Contains(strings.Join(e.seen.Alarms, "\n"), "alarm:"+kind) {
+			if strings.Contains(strings.Join(e.Seen.Alarms, "\n"), "alarm:"+kind) {
 				out = append(out, etcd.Alarm{Member: e.ID, Kind: kind})
 			}
 		}
@@ -50,28 +51,28 @@ func (q *Members) alarms(ctx context.Context) ([]etcd.Alarm, error) {
 
 // Alarms returns the active alarms of all etcd members. It fails if etcd has no quorum.
 func Alarms(ctx context.Context, f *fleet.Fleet) ([]status.Alarm, error) {
-	q, err := openQuorum(ctx, f, "list alarms")
+	q, err := quorum.OpenQuorum(ctx, f, "list alarms")
 	if err != nil {
 		return nil, err
 	}
-	return q.listAlarms(ctx)
+	return listAlarms(ctx, q)
 }
 
 // listAlarms returns the alarms in the form in which they are printed.
-func (q *Members) listAlarms(ctx context.Context) ([]status.Alarm, error) {
-	alarms, err := q.alarms(ctx)
+func listAlarms(ctx context.Context, q *quorum.Members) ([]status.Alarm, error) {
+	alarms, err := readAlarms(ctx, q)
 	out := []status.Alarm{} // not nil, so that JSON has an empty list
 	for _, a := range alarms {
-		out = append(out, status.Alarm{Kind: a.Kind, Member: q.nameOf(a.Member), ID: fmt.Sprintf("%x", a.Member)})
+		out = append(out, status.Alarm{Kind: a.Kind, Member: nameOf(q, a.Member), ID: fmt.Sprintf("%x", a.Member)})
 	}
 	return out, err
 }
 
 // nameOf returns the name of the member with that ID, or the ID in hex if there is no such member.
-func (q *Members) nameOf(id uint64) string {
+func nameOf(q *quorum.Members, id uint64) string {
 	for _, e := range q.All {
 		if e.ID == id {
-			return e.name()
+			return e.NodeName()
 		}
 	}
 	return fmt.Sprintf("%x", id)
@@ -84,14 +85,14 @@ const corruptRemedy = "replace the member that differs from the majority first; 
 // it refuses if there is a CORRUPT alarm and the members' data differs or cannot be compared.
 func Disarm(force bool) operation.Operation[*operation.Result[[]status.Alarm]] {
 	return operation.Returning(operation.Disarm, func(ctx context.Context, f *fleet.Fleet, p *operation.Result[[]status.Alarm]) error {
-		q, err := openQuorum(ctx, f, "disarm alarms")
+		q, err := quorum.OpenQuorum(ctx, f, "disarm alarms")
 		if err != nil {
 			return err
 		}
-		if p.Value, err = q.listAlarms(ctx); err != nil || len(p.Value) == 0 {
+		if p.Value, err = listAlarms(ctx, q); err != nil || len(p.Value) == 0 {
 			return err
 		}
-		p.Steps = step.Stage(f, "disarm", "the alarms are cleared", q.disarm)
+		p.Steps = step.Stage(f, "disarm", "the alarms are cleared", func(ctx context.Context, sink event.Sink) error { return disarm(ctx, q, sink) })
 		if !force && slices.ContainsFunc(p.Value, func(a status.Alarm) bool { return a.Kind == corrupt }) {
 			return guardDisarmCorrupt(ctx, q)
 		}
@@ -100,10 +101,10 @@ func Disarm(force bool) operation.Operation[*operation.Result[[]status.Alarm]] {
 }
 
 // guardDisarmCorrupt returns an error unless the data of all voters was compared and is equal.
-func guardDisarmCorrupt(ctx context.Context, q *Members) error {
+func guardDisarmCorrupt(ctx context.Context, q *quorum.Members) error {
 	s := &status.Etcd{}
 	for _, e := range q.All {
-		s.Members = append(s.Members, e.status(q))
+		s.Members = append(s.Members, statusOf(q, e))
 	}
 	compareData(ctx, q, s)
 	left := uncompared(q, s)
@@ -128,17 +129,17 @@ func guardDisarmCorrupt(ctx context.Context, q *Members) error {
 
 // uncompared names the voters whose data was not compared. Even if the others agree, one of these may hold different
 // data.
-func uncompared(q *Members, s *status.Etcd) (names []string) {
+func uncompared(q *quorum.Members, s *status.Etcd) (names []string) {
 	for i, e := range q.All {
 		if e.ID != 0 && !e.Learner && s.Members[i].Hash == "" {
-			names = append(names, e.name())
+			names = append(names, e.NodeName())
 		}
 	}
 	return names
 }
 
 // disarm clears all alarms. It returns an error if etcd raises one again at once.
-func (q *Members) disarm(ctx context.Context, sink event.Sink) error {
+func disarm(ctx context.Context, q *quorum.Members, sink event.Sink) error {
 	client := q.HealthyVoters()[0].Conn
 	alarms, err := client.Alarms(ctx)
 	if err != nil {
@@ -148,12 +149,12 @@ func (q *Members) disarm(ctx context.Context, sink event.Sink) error {
 		if err := client.Disarm(ctx, a); err != nil {
 			return err
 		}
-		sink.Emit(event.Event{Kind: event.Changed, Node: q.nameOf(a.Member), Subject: "alarm " + a.Kind,
+		sink.Emit(event.Event{Kind: event.Changed, Node: nameOf(q, a.Member), Subject: "alarm " + a.Kind,
 			Message: "taken back"})
 	}
 	if alarms, err = client.Alarms(ctx); err == nil && len(alarms) > 0 {
 		err = fmt.Errorf("alarm %s of %s is raised again at once: its cause is not mended", alarms[0].Kind,
-			q.nameOf(alarms[0].Member))
+			nameOf(q, alarms[0].Member))
 	}
 	return err
 }

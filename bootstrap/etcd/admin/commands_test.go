@@ -12,6 +12,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/operation"
@@ -42,7 +44,7 @@ func TestEtcdVerbs(t *testing.T) {
 		t.Errorf("%+v, %+v", s, s.Compared)
 	}
 
-	taken, err := Snapshot(ctx, l.LocalFleet(), SnapshotOptions{})
+	taken, err := snapshots.Save(ctx, l.LocalFleet(), snapshots.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,10 +52,10 @@ func TestEtcdVerbs(t *testing.T) {
 	if err != nil || is.Mode().Perm() != 0o600 || is.Size() != taken.Bytes || !taken.Compared || !taken.Quorum || taken.Revision < 40 {
 		t.Errorf("%+v, %v, %v", taken, is, err)
 	}
-	if _, err := Snapshot(ctx, l.LocalFleet(), SnapshotOptions{Path: taken.Path}); err == nil || !strings.Contains(err.Error(), "is there already") {
+	if _, err := snapshots.Save(ctx, l.LocalFleet(), snapshots.Options{Path: taken.Path}); err == nil || !strings.Contains(err.Error(), "is there already") {
 		t.Errorf("a snapshot replaced another: %v", err)
 	}
-	if again, err := Snapshot(ctx, l.LocalFleet(), SnapshotOptions{Path: taken.Path, Force: true}); err != nil || !again.Compared {
+	if again, err := snapshots.Save(ctx, l.LocalFleet(), snapshots.Options{Path: taken.Path, Force: true}); err != nil || !again.Compared {
 		t.Errorf("%+v, %v", again, err)
 	}
 	if left, _ := filepath.Glob(filepath.Join(filepath.Dir(taken.Path), ".*")); len(left) > 0 {
@@ -63,7 +65,7 @@ func TestEtcdVerbs(t *testing.T) {
 	if done, _, err := free(ctx, l.LocalFleet(), Defragment(DefragmentOptions{Threshold: 0.3, MinFreeBytes: 100 << 20})); err != nil || len(done) != 3 || done[0].Skipped == "" {
 		t.Errorf("not worth it, and done: %+v, %v", done, err)
 	}
-	if kept := takenBefore(l, beforeDefrag); len(kept) > 0 {
+	if kept := takenBefore(l, snapshots.BeforeDefrag); len(kept) > 0 {
 		t.Errorf("nothing was rewritten, and kept before is %v", kept)
 	}
 	fills(ctx, l)
@@ -97,10 +99,10 @@ func fills(ctx context.Context, l *fleettest.EtcdLab) {
 	if alarms, err := Alarms(ctx, l.LocalFleet()); err != nil || len(alarms) != 0 {
 		t.Errorf("%+v, %v", alarms, err)
 	}
-	if want := keptOne(l, beforeSpace); snapshot != want {
+	if want := keptOne(l, snapshots.BeforeSpace); snapshot != want {
 		t.Errorf("got snapshot %q, want %q", snapshot, want)
 	}
-	if kept := takenBefore(l, beforeDefrag); len(kept) > 0 {
+	if kept := takenBefore(l, snapshots.BeforeDefrag); len(kept) > 0 {
 		t.Errorf("one act took two snapshots: %v", kept)
 	}
 	if err := l.Write(1); err != nil {
@@ -126,11 +128,11 @@ func loses(ctx context.Context, l *fleettest.EtcdLab) {
 		t.Errorf("defragmented without cp-3: %v", err)
 	}
 	// Those that remain would be two voters of which one is healthy.
-	if _, err := run(ctx, l.LocalFleet(), Remove(RemoveOptions{Member: "cp-2", Force: true})); exit.Remedy(err) == "" || !strings.Contains(err.Error(), "voters that remain") {
+	if _, err := run(ctx, l.LocalFleet(), Remove(RemoveOptions{Member: "cp-2", Force: true})); exit.Remedy(err) == "" || !strings.Contains(err.Error(), "would lose its quorum without cp-2") {
 		t.Errorf("cp-2 was removed beside a dead one: %v", err)
 	}
 	r := l.LocalFleet()
-	q, err := open(ctx, r)
+	q, err := quorum.Open(ctx, r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +142,7 @@ func loses(ctx context.Context, l *fleettest.EtcdLab) {
 		p.Recheck = nil // it would look for the members over SSH
 		return err
 	})
-	if out, err := run(ctx, r, removal); err != nil || out.Snapshot != keptOne(l, beforeRemove) {
+	if out, err := run(ctx, r, removal); err != nil || out.Snapshot != keptOne(l, snapshots.BeforeRemove) {
 		t.Fatalf("%+v, %v", out, err)
 	}
 	s, err := Status(ctx, l.LocalFleet(), StatusOptions{})
@@ -168,7 +170,7 @@ func loses(ctx context.Context, l *fleettest.EtcdLab) {
 		}
 	}
 	keepsNothing(ctx, l)
-	taken, err := Snapshot(ctx, l.LocalFleet(), SnapshotOptions{Path: filepath.Join(t.TempDir(), "last.db")})
+	taken, err := snapshots.Save(ctx, l.LocalFleet(), snapshots.Options{Path: filepath.Join(t.TempDir(), "last.db")})
 	if err != nil || taken.Quorum || taken.Member != "cp-1" || !taken.Compared {
 		t.Errorf("%+v, %v", taken, err)
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/etcd"
@@ -17,10 +18,10 @@ import (
 const compareTries = 3
 
 // compareData compares the members' data at the newest revision that all of them have, and writes the result to s.
-func compareData(ctx context.Context, q *Members, s *status.Etcd) {
+func compareData(ctx context.Context, q *quorum.Members, s *status.Etcd) {
 	var asked []int // learners do not answer this
 	for i, e := range q.All {
-		if e.answers() && !e.Learner && e.ID != 0 {
+		if e.Answers() && !e.Learner && e.ID != 0 {
 			asked = append(asked, i)
 		}
 	}
@@ -53,7 +54,7 @@ func compareData(ctx context.Context, q *Members, s *status.Etcd) {
 }
 
 // commonRevision returns the newest revision that all asked members have.
-func commonRevision(ctx context.Context, q *Members, asked []int) (least int64, err error) {
+func commonRevision(ctx context.Context, q *quorum.Members, asked []int) (least int64, err error) {
 	for _, i := range asked {
 		seen, err := q.All[i].Conn.Status(ctx)
 		if err != nil {
@@ -67,7 +68,7 @@ func commonRevision(ctx context.Context, q *Members, asked []int) (least int64, 
 }
 
 // hashesAt asks all members for their hash at the same time. It returns an error if the hashes cannot be compared.
-func hashesAt(ctx context.Context, q *Members, asked []int, revision int64) ([]etcd.Hash, error) {
+func hashesAt(ctx context.Context, q *quorum.Members, asked []int, revision int64) ([]etcd.Hash, error) {
 	hashes, failures := make([]etcd.Hash, len(asked)), make([]error, len(asked))
 	var wg sync.WaitGroup
 	for at, i := range asked {
@@ -93,13 +94,10 @@ func hashesAt(ctx context.Context, q *Members, asked []int, revision int64) ([]e
 func recordHashes(s *status.Etcd, asked []int, hashes []etcd.Hash) {
 	s.Compared = &status.DataComparison{Revision: hashes[0].Revision, Members: len(asked), Agree: true}
 	for at, i := range asked {
-		s.Members[i].Hash = formatHash(hashes[at])
+		s.Members[i].Hash = hashes[at].String()
 		s.Compared.Agree = s.Compared.Agree && hashes[at].Sum == hashes[0].Sum
 	}
 	if s.Compared.Agree {
-		s.Compared.Hash = formatHash(hashes[0])
+		s.Compared.Hash = hashes[0].String()
 	}
 }
-
-// formatHash formats the checksum of h in hex.
-func formatHash(h etcd.Hash) string { return fmt.Sprintf("%08x", h.Sum) }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/step"
@@ -51,10 +53,10 @@ type Freed struct {
 }
 
 // Defragment returns the operation that frees the unused space in the members' databases, one member at a time. The
-// leader comes last, after it has handed over its leadership. It refuses unless all voters are healthy.
+// Leader comes last, after it has handed over its leadership. It refuses unless all voters are healthy.
 func Defragment(opts DefragmentOptions) operation.Operation[*operation.Result[Freed]] {
 	return operation.Returning(operation.Defragment, func(ctx context.Context, f *fleet.Fleet, p *operation.Result[Freed]) error {
-		q, err := openQuorum(ctx, f, "defragment")
+		q, err := quorum.OpenQuorum(ctx, f, "defragment")
 		if err != nil {
 			return err
 		}
@@ -62,67 +64,70 @@ func Defragment(opts DefragmentOptions) operation.Operation[*operation.Result[Fr
 	})
 }
 
-func (d DefragmentOptions) plan(ctx context.Context, f *fleet.Fleet, q *Members, p *operation.Result[Freed]) error {
-	alarms, err := q.alarms(ctx)
+func (d DefragmentOptions) plan(ctx context.Context, f *fleet.Fleet, q *quorum.Members, p *operation.Result[Freed]) error {
+	alarms, err := readAlarms(ctx, q)
 	if err != nil {
 		return err
 	}
 	for _, a := range alarms {
 		if a.Kind == corrupt {
-			return exit.New(exit.Failed, "alarm CORRUPT of "+q.nameOf(a.Member)+": nothing is rewritten before that is repaired", corruptRemedy)
+			return exit.New(exit.Failed, "alarm CORRUPT of "+nameOf(q, a.Member)+": nothing is rewritten before that is repaired", corruptRemedy)
 		}
 	}
-	if err := q.checkAllHealthy(); err != nil {
+	if err := checkAllHealthy(q); err != nil {
 		return err
 	}
-	worth := func(e *Member) bool { return d.selects(e.seen.DBSize, e.seen.DBSizeInUse) }
+	worth := func(e *quorum.Member) bool { return d.selects(e.Seen.DBSize, e.Seen.DBSizeInUse) }
 	if !d.NoSnapshot && slices.ContainsFunc(q.HealthyVoters(), worth) { // it rewrites the only copy that a member has
-		addSnapshot(&p.Plan, f, q, beforeDefrag, &p.Value.Snapshot)
+		addSnapshot(&p.Plan, f, q, snapshots.BeforeDefrag, &p.Value.Snapshot)
 	}
 	p.Steps = append(p.Steps, d.steps(f, q, &p.Value)...)
 	return nil
 }
 
 // steps returns a step for each voter, which adds its result to freed.
-func (d DefragmentOptions) steps(f *fleet.Fleet, q *Members, freed *Freed) (steps []plan.Step) {
+func (d DefragmentOptions) steps(f *fleet.Fleet, q *quorum.Members, freed *Freed) (steps []plan.Step) {
 	for _, e := range q.HealthyVoters() {
 		steps = append(steps, step.New("defragment", "its database is rewritten, if that frees enough", func(ctx context.Context) error {
 			return f.RunStage("defragment", func(sink event.Sink) error {
-				one, err := defragmentOne(ctx, f, q, e, d, event.On(sink, e.name(), "defragment"))
+				one, err := defragmentOne(ctx, f, q, e, d, event.On(sink, e.NodeName(), "defragment"))
 				if err != nil {
-					return fleet.NodeError(e.name(), err)
+					return fleet.NodeError(e.NodeName(), err)
 				}
 				freed.Members = append(freed.Members, one)
 				return nil
 			})
-		}, e.name())...)
+		}, e.NodeName())...)
 	}
 	return steps
 }
 
 // checkAllHealthy returns an error for each voter that is not healthy.
-func (q *Members) checkAllHealthy() error {
+func checkAllHealthy(q *quorum.Members) error {
 	var sick []error
 	for _, e := range q.All {
-		if !e.healthy() && !e.Learner && e.ID != 0 {
-			sick = append(sick, unhealthyError(e.name(), e.err))
+		if !e.Healthy() && !e.Learner && e.ID != 0 {
+			sick = append(sick, unhealthyError(e.NodeName(), e.Err))
 		}
 	}
 	return errors.Join(sick...)
 }
 
-// defragmentOne defragments e if opts selects it. It waits for all voters to be healthy before and after.
+// defragmentOne defragments e if opts selects it. It then waits until all voters are healthy.
 func defragmentOne(
-	ctx context.Context, f *fleet.Fleet, q *Members, e *Member, opts DefragmentOptions, sink event.Sink,
+	ctx context.Context, f *fleet.Fleet, q *quorum.Members, e *quorum.Member, opts DefragmentOptions, sink event.Sink,
 ) (out status.DefragResult, err error) {
-	if err := waitHealthy(ctx, f, q, sink); err != nil {
+	for _, other := range q.All { // the plan may be minutes old
+		other.Observe(ctx)
+	}
+	if err := q.CheckSpare(e, quorum.Restart); err != nil {
 		return out, err
 	}
 	seen, err := e.Conn.Status(ctx)
 	if err != nil {
 		return out, err
 	}
-	out = status.DefragResult{Member: e.name(), Before: seen.DBSize, After: seen.DBSize}
+	out = status.DefragResult{Member: e.NodeName(), Before: seen.DBSize, After: seen.DBSize}
 	if !opts.selects(seen.DBSize, seen.DBSizeInUse) {
 		out.Skipped = fmt.Sprintf("%d of %d MiB could be freed, which is not worth it",
 			(seen.DBSize-seen.DBSizeInUse)>>20, seen.DBSize>>20)
@@ -150,23 +155,23 @@ func defragmentOne(
 }
 
 // waitHealthy waits until every voter is healthy and has caught up with the others.
-func waitHealthy(ctx context.Context, f *fleet.Fleet, q *Members, sink event.Sink) error {
+func waitHealthy(ctx context.Context, f *fleet.Fleet, q *quorum.Members, sink event.Sink) error {
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	return wait.Wait(ctx, sink,
 		wait.Condition{Name: "every member is healthy and up to date", Test: func(ctx context.Context) error {
 			var newest uint64
 			for _, e := range q.HealthyVoters() {
-				e.observe(ctx)
-				newest = max(newest, e.seen.RaftIndex)
+				e.Observe(ctx)
+				newest = max(newest, e.Seen.RaftIndex)
 			}
-			if err := q.checkAllHealthy(); err != nil {
-				q.observeUnhealthy(ctx)
+			if err := checkAllHealthy(q); err != nil {
+				observeUnhealthy(ctx, q)
 				return err
 			}
 			for _, e := range q.HealthyVoters() {
-				if behind := newest - min(newest, e.seen.Applied); behind > maxCatchUpLag {
-					return fmt.Errorf("%s is %d entries behind", e.name(), behind)
+				if behind := newest - min(newest, e.Seen.Applied); behind > maxCatchUpLag {
+					return fmt.Errorf("%s is %d entries behind", e.NodeName(), behind)
 				}
 			}
 			return nil
@@ -177,10 +182,22 @@ func waitHealthy(ctx context.Context, f *fleet.Fleet, q *Members, sink event.Sin
 const maxCatchUpLag = 500
 
 // observeUnhealthy asks the unhealthy voters for their state again.
-func (q *Members) observeUnhealthy(ctx context.Context) {
+func observeUnhealthy(ctx context.Context, q *quorum.Members) {
 	for _, e := range q.All {
-		if !e.healthy() && !e.Learner && e.ID != 0 {
-			e.observe(ctx)
+		if !e.Healthy() && !e.Learner && e.ID != 0 {
+			e.Observe(ctx)
 		}
 	}
 }
+
+// addSnapshot adds to p the step that saves a snapshot and sets path. Older snapshots of that kind are pruned at the end.
+func addSnapshot(p *operation.Plan, f *fleet.Fleet, q *quorum.Members, before string, path *string) {
+	p.Steps = append(p.Steps, step.New("snapshot", "etcd's data goes to the state directory", func(ctx context.Context) (err error) {
+		*path, err = snapshots.TakeBeforeFrom(ctx, f, q, before, noSnapshotHint)
+		return err
+	})...)
+	p.Close = snapshots.PruneAfter(f, before)
+}
+
+// noSnapshotHint ends the remedy where a user may skip the snapshot.
+const noSnapshotHint = "; --no-snapshot goes on without"

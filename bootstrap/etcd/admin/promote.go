@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/record"
@@ -21,7 +22,7 @@ type MembershipPlan = operation.Result[status.MembershipChange]
 // member. It needs a quorum.
 func Promote(nameOrID string) operation.Operation[*MembershipPlan] {
 	return operation.Returning(operation.Promote, func(ctx context.Context, f *fleet.Fleet, p *MembershipPlan) error {
-		q, err := open(ctx, f)
+		q, err := quorum.Open(ctx, f)
 		if err != nil {
 			return err
 		}
@@ -29,22 +30,22 @@ func Promote(nameOrID string) operation.Operation[*MembershipPlan] {
 	})
 }
 
-func planPromotion(f *fleet.Fleet, q *Members, nameOrID string, p *MembershipPlan) error {
-	e, err := q.find(nameOrID)
+func planPromotion(f *fleet.Fleet, q *quorum.Members, nameOrID string, p *MembershipPlan) error {
+	e, err := q.Find(nameOrID)
 	if err != nil {
 		return err
 	}
 	if !e.Learner {
-		return exit.Errorf(exit.Input, "%s: it votes already", e.name())
+		return exit.Errorf(exit.Input, "%s: it votes already", e.NodeName())
 	}
-	if err := q.requireQuorum("promote " + e.name()); err != nil {
+	if err := q.RequireQuorum("promote " + e.NodeName()); err != nil {
 		return err
 	}
-	if !e.healthy() {
-		return unhealthyError(e.name(), e.err)
+	if !e.Healthy() {
+		return unhealthyError(e.NodeName(), e.Err)
 	}
-	before := q.majority()
-	p.Value = status.MembershipChange{Member: e.name(), ID: fmt.Sprintf("%x", e.ID), Before: before,
+	before := q.Majority()
+	p.Value = status.MembershipChange{Member: e.NodeName(), ID: fmt.Sprintf("%x", e.ID), Before: before,
 		After: status.NewMajority(before.Voters+1, before.Voting+1)}
 	p.Steps = step.Stage(f, "vote", "its member gets a vote when it has caught up", func(ctx context.Context, sink event.Sink) error {
 		if err := record.Amend(ctx, f, nil, "etcd promote", record.Amendment{}); err != nil {
@@ -54,8 +55,8 @@ func planPromotion(f *fleet.Fleet, q *Members, nameOrID string, p *MembershipPla
 		defer cancel()
 		voters := q.HealthyVoters()
 		leader := voters[len(voters)-1] // it knows how far the learner is
-		return wait.Wait(within, sink, wait.Condition{Name: "the learner has caught up and votes", Node: e.name(),
+		return wait.Wait(within, sink, wait.Condition{Name: "the learner has caught up and votes", Node: e.NodeName(),
 			Test: func(ctx context.Context) error { return leader.Conn.Promote(ctx, e.ID) }})
-	}, e.name())
+	}, e.NodeName())
 	return nil
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/step"
@@ -19,31 +21,31 @@ import (
 // https://etcd.io/docs/v3.6/op-guide/maintenance/#space-quota.
 func RecoverSpace(noSnapshot bool) operation.Operation[*operation.Result[Freed]] {
 	return operation.Returning(operation.RecoverSpace, func(ctx context.Context, f *fleet.Fleet, p *operation.Result[Freed]) error {
-		q, err := openQuorum(ctx, f, "recover space")
+		q, err := quorum.OpenQuorum(ctx, f, "recover space")
 		if err != nil {
 			return err
 		}
 		// Check first: defragmentation needs this, and compaction cannot be undone.
-		if err := q.checkAllHealthy(); err != nil {
+		if err := checkAllHealthy(q); err != nil {
 			return err
 		}
 		if !noSnapshot {
-			addSnapshot(&p.Plan, f, q, beforeSpace, &p.Value.Snapshot)
+			addSnapshot(&p.Plan, f, q, snapshots.BeforeSpace, &p.Value.Snapshot)
 		}
 		p.Steps = append(p.Steps, reclaimSteps(f, q, &p.Value)...)
 		return nil
 	})
 }
 
-func reclaimSteps(f *fleet.Fleet, q *Members, freed *Freed) []plan.Step {
+func reclaimSteps(f *fleet.Fleet, q *quorum.Members, freed *Freed) []plan.Step {
 	return slices.Concat(
-		step.Stage(f, "compact", "all but the newest revision of each key is deleted", q.compact),
+		step.Stage(f, "compact", "all but the newest revision of each key is deleted", func(ctx context.Context, sink event.Sink) error { return compact(ctx, q, sink) }),
 		DefragmentOptions{All: true}.steps(f, q, freed),
 		step.Stage(f, "disarm", "the alarms are cleared, if the data fits", func(ctx context.Context, sink event.Sink) error {
-			if err := q.checkBelowQuota(ctx); err != nil {
+			if err := checkBelowQuota(ctx, q); err != nil {
 				return err
 			}
-			return q.disarm(ctx, sink)
+			return disarm(ctx, q, sink)
 		}),
 		step.Stage(f, "write", "a write is tried", func(ctx context.Context, sink event.Sink) error {
 			within, cancel := f.WithTimeout(ctx)
@@ -55,7 +57,7 @@ func reclaimSteps(f *fleet.Fleet, q *Members, freed *Freed) []plan.Step {
 
 // compact deletes all but the newest revision of each key. Clients of the API servers that watch from an older revision
 // start again, as after every regular compaction.
-func (q *Members) compact(ctx context.Context, sink event.Sink) error {
+func compact(ctx context.Context, q *quorum.Members, sink event.Sink) error {
 	client := q.HealthyVoters()[0].Conn
 	seen, err := client.Status(ctx)
 	if err != nil {
@@ -78,7 +80,7 @@ func fullError(name, what string) error {
 
 // checkBelowQuota returns an error for each member that is still full: its alarm would be raised again at the next
 // write.
-func (q *Members) checkBelowQuota(ctx context.Context) error {
+func checkBelowQuota(ctx context.Context, q *quorum.Members) error {
 	var full []error
 	for _, e := range q.HealthyVoters() {
 		seen, err := e.Conn.Status(ctx)
@@ -87,7 +89,7 @@ func (q *Members) checkBelowQuota(ctx context.Context) error {
 		}
 		if seen.Quota > 0 && seen.DBSize >= seen.Quota {
 			full = append(full,
-				fullError(e.name(),
+				fullError(e.NodeName(),
 					fmt.Sprintf("its database is of %d MiB, all of it in use, and its quota %d MiB", seen.DBSize>>20,
 						seen.Quota>>20)))
 		}

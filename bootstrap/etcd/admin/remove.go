@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/record"
@@ -28,7 +30,7 @@ type RemoveOptions struct {
 // would wait for it.
 func Remove(opts RemoveOptions) operation.Operation[*MembershipPlan] {
 	return operation.Returning(operation.RemoveMember, func(ctx context.Context, f *fleet.Fleet, p *MembershipPlan) error {
-		q, err := open(ctx, f)
+		q, err := quorum.Open(ctx, f)
 		if err != nil {
 			return err
 		}
@@ -39,11 +41,11 @@ func Remove(opts RemoveOptions) operation.Operation[*MembershipPlan] {
 // removeMode is the part of [Remove] that depends on where the command runs: [overSSH] or [byHand].
 type removeMode interface {
 	// find returns the member with that name or ID.
-	find(q *Members, nameOrID string) (*Member, error)
+	find(q *quorum.Members, nameOrID string) (*quorum.Member, error)
 	// healthyRemedy returns what to do about the refusal to remove a healthy control plane.
 	healthyRemedy() string
 	// addRemoval adds to p the step that removes e. The step adds notes to p's value.
-	addRemoval(q *Members, e *Member, p *MembershipPlan)
+	addRemoval(q *quorum.Members, e *quorum.Member, p *MembershipPlan)
 }
 
 // removeModeOf returns the mode of the command that made f.
@@ -55,30 +57,30 @@ func removeModeOf(f *fleet.Fleet) removeMode {
 }
 
 // plan checks that the member may be removed from q. It checks again with the lock, because another may have left meanwhile.
-func (o RemoveOptions) plan(f *fleet.Fleet, q *Members, p *MembershipPlan) error {
+func (o RemoveOptions) plan(f *fleet.Fleet, q *quorum.Members, p *MembershipPlan) error {
 	mode := removeModeOf(f)
 	e, err := mode.find(q, o.Member)
 	if err != nil {
 		return err
 	}
-	guard := func(q *Members, e *Member) error {
-		if err := q.requireQuorum("remove " + e.name()); err != nil || e.ID == 0 {
+	guard := func(q *quorum.Members, e *quorum.Member) error {
+		if err := q.RequireQuorum("remove " + e.NodeName()); err != nil || e.ID == 0 {
 			return err
 		}
-		return guardRemove(mode, e, q.majorityWithout(e), o.Force)
+		return guardRemove(mode, q, e, o.Force)
 	}
 	if err := guard(q, e); err != nil {
 		return err
 	}
 	change := &p.Value
-	*change = status.MembershipChange{Member: e.name(), Before: q.majority(), After: q.majority()}
+	*change = status.MembershipChange{Member: e.NodeName(), Before: q.Majority(), After: q.Majority()}
 	if e.ID != 0 {
-		change.ID, change.After = fmt.Sprintf("%x", e.ID), q.majorityWithout(e)
+		change.ID, change.After = fmt.Sprintf("%x", e.ID), q.Without(e, quorum.Removal)
 	}
-	p.Subject = e.name()
-	p.Risks = plan.RemoveMember.Each(fmt.Sprintf("%s leaves etcd for good. Now %s; then %s", e.name(), change.Before, change.After))
+	p.Subject = e.NodeName()
+	p.Risks = plan.RemoveMember.Each(fmt.Sprintf("%s leaves etcd for good. Now %s; then %s", e.NodeName(), change.Before, change.After))
 	p.Recheck = func(ctx context.Context) error {
-		now, err := observeMembers(ctx, f)
+		now, err := quorum.Observe(ctx, f)
 		if err != nil {
 			return err
 		}
@@ -89,40 +91,23 @@ func (o RemoveOptions) plan(f *fleet.Fleet, q *Members, p *MembershipPlan) error
 		return guard(now, same)
 	}
 	if e.ID != 0 && !o.NoSnapshot {
-		addSnapshot(&p.Plan, f, q, beforeRemove, &change.Snapshot)
+		addSnapshot(&p.Plan, f, q, snapshots.BeforeRemove, &change.Snapshot)
 	}
 	mode.addRemoval(q, e, p)
 	return nil
 }
 
-// majorityWithout returns the majority that remains if e is removed.
-func (q *Members) majorityWithout(e *Member) status.Majority {
-	is := q.majority()
-	if e.Learner {
-		return is
-	}
-	healthy := is.Voting
-	if e.healthy() {
-		healthy--
-	}
-	return status.NewMajority(is.Voters-1, healthy)
-}
-
 // guardRemove refuses a removal that would leave no quorum. Unless force is set, it also refuses to remove a healthy,
 // declared control plane.
-func guardRemove(mode removeMode, e *Member, after status.Majority, force bool) error {
-	switch {
-	case !e.Learner && after.Voters == 0:
-		return exit.New(exit.Failed, "remove "+e.name()+": it is the only member",
+func guardRemove(mode removeMode, q *quorum.Members, e *quorum.Member, force bool) error {
+	switch needed := q.CheckSpare(e, quorum.Removal); {
+	case q.Without(e, quorum.Removal).Voters == 0:
+		return exit.New(exit.Failed, "remove "+e.NodeName()+": it is the only member",
 			"slipway reset on the machine, or slipway destroy, takes a whole cluster off")
-	case !e.Learner && after.Voting < after.Quorum:
-		return exit.New(exit.Failed,
-			"remove "+e.name()+": "+
-				fmt.Sprintf("of the %d voters that remain %d are healthy, and %d must be", after.Voters, after.Voting,
-					after.Quorum),
-			"bring another member back first, or remove one that is dead: slipway etcd members shows them")
-	case e.healthy() && e.Machine != nil && !force:
-		return exit.New(exit.Failed, "remove "+e.name()+": it is healthy, and a declared control plane: "+
+	case needed != nil:
+		return exit.Wrap(needed).WithRemedy("bring another member back first, or remove one that is dead: slipway etcd members shows them")
+	case e.Healthy() && e.Machine != nil && !force:
+		return exit.New(exit.Failed, "remove "+e.NodeName()+": it is healthy, and a declared control plane: "+
 			"its machine would be left with an API server that has no etcd",
 			mode.healthyRemedy())
 	}
@@ -132,20 +117,20 @@ func guardRemove(mode removeMode, e *Member, after status.Majority, force bool) 
 // removeMember removes e from etcd, unless it is no member any more. It then adds change to the cluster's record
 // through api, or through any API server if api is nil.
 func removeMember(
-	ctx context.Context, f *fleet.Fleet, q *Members, e *Member, api *kube.Client, change record.Amendment,
+	ctx context.Context, f *fleet.Fleet, q *quorum.Members, e *quorum.Member, api *kube.Client, change record.Amendment,
 ) error {
 	if e.ID != 0 {
 		err := f.RunStage("remove", func(sink event.Sink) error {
-			if e.leads() && q.checkAllHealthy() == nil {
+			if e.Leads() && checkAllHealthy(q) == nil {
 				if err := e.Conn.MoveLeader(ctx); err != nil {
 					return err
 				}
 			}
-			by := slices.DeleteFunc(q.HealthyVoters(), func(o *Member) bool { return o == e })
+			by := slices.DeleteFunc(q.HealthyVoters(), func(o *quorum.Member) bool { return o == e })
 			if err := by[0].Conn.RemoveMember(ctx, e.ID); err != nil {
 				return err
 			}
-			sink.Emit(event.Event{Kind: event.Changed, Node: e.name(), Subject: fmt.Sprintf("etcd member %x", e.ID),
+			sink.Emit(event.Event{Kind: event.Changed, Node: e.NodeName(), Subject: fmt.Sprintf("etcd member %x", e.ID),
 				Message: "removed"})
 			return nil
 		})

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/lock"
@@ -21,13 +22,13 @@ import (
 type byHand struct{ fleet *fleet.Fleet }
 
 // find also returns a control plane whose member an interrupted run has removed already.
-func (h byHand) find(q *Members, nameOrID string) (*Member, error) {
-	e, err := q.find(nameOrID)
-	if err == nil || q.from == nil {
+func (h byHand) find(q *quorum.Members, nameOrID string) (*quorum.Member, error) {
+	e, err := q.Find(nameOrID)
+	if err == nil || q.From == nil {
 		return e, err
 	}
 	for _, e := range q.All {
-		if e.ID == 0 && e.name() == nameOrID && nameOrID != h.fleet.LocalNode {
+		if e.ID == 0 && e.NodeName() == nameOrID && nameOrID != h.fleet.LocalNode {
 			return e, nil
 		}
 	}
@@ -39,27 +40,27 @@ func (byHand) healthyRemedy() string {
 }
 
 // addRemoval changes the declaration last, so that an interrupted removal can be resumed.
-func (h byHand) addRemoval(q *Members, e *Member, p *MembershipPlan) {
+func (h byHand) addRemoval(q *quorum.Members, e *quorum.Member, p *MembershipPlan) {
 	var peers []*kube.Client
 	p.Peers = func(ctx context.Context) (_ []*kube.Client, err error) {
-		peers, err = lock.PeerAPIs(ctx, h.fleet, q.otherVoters(e))
+		peers, err = lock.PeerAPIs(ctx, h.fleet, otherVoters(q, e))
 		return peers, err
 	}
 	p.Steps = append(p.Steps, step.New("remove", "its member leaves etcd, and a dead machine the cluster", func(ctx context.Context) error {
-		if err := removeMember(ctx, h.fleet, q, e, peers[0], record.Amendment{Removed: e.name()}); err != nil || e.Machine == nil {
+		if err := removeMember(ctx, h.fleet, q, e, peers[0], record.Amendment{Removed: e.NodeName()}); err != nil || e.Machine == nil {
 			return err
 		}
-		if !e.healthy() {
+		if !e.Healthy() {
 			return removeDeadNode(ctx, h.fleet, e, peers[0], &p.Value)
 		}
-		p.Value.Notes = append(p.Value.Notes, "Run slipway reset on "+e.name()+
+		p.Value.Notes = append(p.Value.Notes, "Run slipway reset on "+e.NodeName()+
 			": its etcd does not start any more, and its Node and its place among the control planes go with that.")
 		return nil
-	}, e.name())...)
+	}, e.NodeName())...)
 }
 
 // otherVoters returns the nodes of the healthy voters without e.
-func (q *Members) otherVoters(e *Member) (out []config.Node) {
+func otherVoters(q *quorum.Members, e *quorum.Member) (out []config.Node) {
 	for _, w := range q.HealthyVoters() {
 		if w.Machine != nil && w != e {
 			out = append(out, w.Machine.Node)
@@ -69,7 +70,7 @@ func (q *Members) otherVoters(e *Member) (out []config.Node) {
 }
 
 // removeDeadNode deletes the Node of a dead control plane, and removes it from the declaration.
-func removeDeadNode(ctx context.Context, f *fleet.Fleet, e *Member, left *kube.Client, out *status.MembershipChange) error {
+func removeDeadNode(ctx context.Context, f *fleet.Fleet, e *quorum.Member, left *kube.Client, out *status.MembershipChange) error {
 	m := e.Machine
 	err := f.RunStage("node", func(sink event.Sink) error { return fleet.RemoveDeadNode(ctx, f, left, m, sink) })
 	if errors.As(err, new(*fleet.AliveError)) {

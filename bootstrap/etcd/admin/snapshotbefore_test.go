@@ -6,8 +6,11 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/client/etcd"
 )
 
 // takenBefore are the snapshots that were taken before that.
@@ -26,8 +29,16 @@ func keptOne(l *fleettest.EtcdLab, what string) string {
 	if len(found) != 1 {
 		l.T.Fatalf("taken before %s: %v", what, found)
 	}
+	content, err := os.Open(found[0])
+	if err == nil {
+		defer content.Close()
+		_, err = etcd.CheckSnapshot(content)
+	}
+	if err != nil {
+		l.T.Error(err)
+	}
 	file, err := os.Stat(found[0])
-	if err != nil || file.Mode().Perm() != 0o600 || !isIntact(found[0]) {
+	if err != nil || file.Mode().Perm() != 0o600 {
 		l.T.Errorf("%s: %v, %v", found[0], file, err)
 	}
 	if dir, err := os.Stat(filepath.Dir(found[0])); err != nil || dir.Mode().Perm() != 0o700 {
@@ -40,11 +51,11 @@ func keptOne(l *fleettest.EtcdLab, what string) string {
 func keeps(ctx context.Context, l *fleettest.EtcdLab) {
 	t := l.T
 	_, path, err := free(ctx, l.LocalFleet(), Defragment(DefragmentOptions{All: true, NoSnapshot: true}))
-	if err != nil || path != "" || len(takenBefore(l, beforeDefrag)) > 0 {
-		t.Errorf("without: %v, %v", err, takenBefore(l, beforeDefrag))
+	if err != nil || path != "" || len(takenBefore(l, snapshots.BeforeDefrag)) > 0 {
+		t.Errorf("without: %v, %v", err, takenBefore(l, snapshots.BeforeDefrag))
 	}
 	r := l.LocalFleet()
-	if _, path, err = free(ctx, r, Defragment(DefragmentOptions{All: true})); err != nil || path != keptOne(l, beforeDefrag) {
+	if _, path, err = free(ctx, r, Defragment(DefragmentOptions{All: true})); err != nil || path != keptOne(l, snapshots.BeforeDefrag) {
 		t.Errorf("%q, %v", path, err)
 	}
 	if !fleettest.HasEvent(r.Sink.(*fleettest.Log), event.Changed, path) {
@@ -52,10 +63,10 @@ func keeps(ctx context.Context, l *fleettest.EtcdLab) {
 	}
 
 	r = l.LocalFleet()
-	if _, err := open(ctx, r); err != nil {
+	if _, err := quorum.Open(ctx, r); err != nil {
 		t.Fatal(err)
 	}
-	if path, err := SnapshotBeforeChange(ctx, r, BeforeMembers); err != nil || path != keptOne(l, BeforeMembers) {
+	if path, err := snapshots.TakeBefore(ctx, r, snapshots.BeforeMembers); err != nil || path != keptOne(l, snapshots.BeforeMembers) {
 		t.Errorf("%q, %v", path, err)
 	}
 }
@@ -63,11 +74,11 @@ func keeps(ctx context.Context, l *fleettest.EtcdLab) {
 // keepsNothing goes on, and says so, where there is no quorum.
 func keepsNothing(ctx context.Context, l *fleettest.EtcdLab) {
 	r := l.LocalFleet()
-	if _, err := open(ctx, r); err != nil {
+	if _, err := quorum.Open(ctx, r); err != nil {
 		l.T.Fatal(err)
 	}
-	path, err := SnapshotBeforeChange(ctx, r, BeforeRestore)
-	if err != nil || path != "" || len(takenBefore(l, BeforeRestore)) > 0 || !fleettest.HasEvent(r.Sink.(*fleettest.Log), event.Warning, "no snapshot of etcd is taken before the change (restore), since no member has a quorum: cp-1") {
+	path, err := snapshots.TakeBefore(ctx, r, snapshots.BeforeRestore)
+	if err != nil || path != "" || len(takenBefore(l, snapshots.BeforeRestore)) > 0 || !fleettest.HasEvent(r.Sink.(*fleettest.Log), event.Warning, "no snapshot of etcd is taken before the change (restore), since no member has a quorum: cp-1") {
 		l.T.Errorf("%q, %v, %+v", path, err, r.Sink.(*fleettest.Log).Events)
 	}
 }
@@ -76,7 +87,7 @@ func keepsNothing(ctx context.Context, l *fleettest.EtcdLab) {
 func TestSnapshotFirstWithoutMachines(t *testing.T) {
 	r := fleettest.New(t)
 	r.Sink = &fleettest.Log{}
-	path, err := SnapshotBeforeChange(t.Context(), r, BeforeRestore)
+	path, err := snapshots.TakeBefore(t.Context(), r, snapshots.BeforeRestore)
 	if err != nil || path != "" || !fleettest.HasEvent(r.Sink.(*fleettest.Log), event.Warning, "no control plane of this cluster answers") {
 		t.Errorf("%q, %v", path, err)
 	}

@@ -1,3 +1,4 @@
+// Package admin implements the subcommands of "slipway etcd" that inspect and maintain its members.
 package admin
 
 import (
@@ -9,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -35,22 +37,22 @@ const (
 // Status reports the state of etcd's members and changes nothing. It works without quorum. It returns an error only if
 // no member can be asked; a problem of one member is part of the result.
 func Status(ctx context.Context, f *fleet.Fleet, opts StatusOptions) (*status.Etcd, error) {
-	var q *Members
+	var q *quorum.Members
 	s := &status.Etcd{Cluster: f.Cluster.Name, Time: time.Now()}
 	err := f.RunStage("members", func(event.Sink) (err error) {
-		q, err = open(ctx, f)
+		q, err = quorum.Open(ctx, f)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	is := q.majority()
+	is := q.Majority()
 	s.Voters, s.Voting, s.Quorum, s.Tolerates = is.Voters, is.Voting, is.Quorum, is.Tolerates
-	if q.from != nil {
-		s.KnownFrom, s.ID = q.from.name(), fmt.Sprintf("%x", q.from.seen.ClusterID)
+	if q.From != nil {
+		s.KnownFrom, s.ID = q.From.NodeName(), fmt.Sprintf("%x", q.From.Seen.ClusterID)
 	}
 	for _, e := range q.All {
-		s.Members = append(s.Members, e.status(q))
+		s.Members = append(s.Members, statusOf(q, e))
 	}
 	if opts.Disks {
 		_ = f.RunStage("disks", func(event.Sink) error { measureDisks(ctx, q, s); return nil })
@@ -63,7 +65,7 @@ func Status(ctx context.Context, f *fleet.Fleet, opts StatusOptions) (*status.Et
 	}
 	findProblems(q, s)
 	switch {
-	case !q.hasQuorum():
+	case !q.HasQuorum():
 		s.Health = status.Down
 	case len(s.Problems) > 0:
 		s.Health = status.Degraded
@@ -73,24 +75,24 @@ func Status(ctx context.Context, f *fleet.Fleet, opts StatusOptions) (*status.Et
 	return s, ctx.Err()
 }
 
-// status converts the member for output.
-func (e *Member) status(q *Members) status.EtcdMember {
-	out := status.EtcdMember{Name: e.name(), Peer: e.Peer, Client: e.Client, Learner: e.Learner, Answers: e.answers(),
-		Healthy: e.healthy()}
+// statusOf converts the member for output.
+func statusOf(q *quorum.Members, e *quorum.Member) status.EtcdMember {
+	out := status.EtcdMember{Name: e.NodeName(), Peer: e.Peer, Client: e.Client, Learner: e.Learner, Answers: e.Answers(),
+		Healthy: e.Healthy()}
 	if e.Machine != nil {
 		out.Node = e.Machine.Node.Name
 	}
 	if e.ID != 0 {
 		out.ID = fmt.Sprintf("%x", e.ID)
 	}
-	if e.err != nil {
-		out.Error = e.err.Error()
+	if e.Err != nil {
+		out.Error = e.Err.Error()
 	}
-	if !e.answers() {
+	if !e.Answers() {
 		return out
 	}
-	s := e.seen
-	out.Leader, out.Version, out.Storage, out.Term, out.Index, out.Revision = e.leads(), s.Version, s.Storage, s.RaftTerm, s.RaftIndex, s.Revision
+	s := e.Seen
+	out.Leader, out.Version, out.Storage, out.Term, out.Index, out.Revision = e.Leads(), s.Version, s.Storage, s.RaftTerm, s.RaftIndex, s.Revision
 	out.DBBytes, out.InUse, out.Quota = s.DBSize, s.DBSizeInUse, s.Quota
 	if s.DBSize > 0 {
 		out.Free = 1 - float64(s.DBSizeInUse)/float64(s.DBSize)
@@ -98,18 +100,18 @@ func (e *Member) status(q *Members) status.EtcdMember {
 	if s.Quota > 0 {
 		out.Used = float64(s.DBSize) / float64(s.Quota)
 	}
-	if l := q.leader(); l != nil && l.seen.RaftIndex > s.Applied { // they were asked at the same time, but not quite
-		out.Lag = l.seen.RaftIndex - s.Applied
+	if l := q.Leader(); l != nil && l.Seen.RaftIndex > s.Applied { // they were asked at the same time, but not quite
+		out.Lag = l.Seen.RaftIndex - s.Applied
 	}
 	return out
 }
 
 // measureDisks fills in how long the members' disk writes take. etcd tells this only on the machine's loopback address,
 // so only reached machines can be asked.
-func measureDisks(ctx context.Context, q *Members, s *status.Etcd) {
+func measureDisks(ctx context.Context, q *quorum.Members, s *status.Etcd) {
 	var wg sync.WaitGroup
 	for i, e := range q.All {
-		if e.Machine == nil || e.Machine.Host == nil || !e.answers() {
+		if e.Machine == nil || e.Machine.Host == nil || !e.Answers() {
 			continue
 		}
 		wg.Go(func() {
@@ -126,8 +128,8 @@ func measureDisks(ctx context.Context, q *Members, s *status.Etcd) {
 }
 
 // fillAlarms fills in each member's alarms. Without quorum these are only the alarms that members remember.
-func fillAlarms(ctx context.Context, q *Members, s *status.Etcd) error {
-	alarms, err := q.alarms(ctx)
+func fillAlarms(ctx context.Context, q *quorum.Members, s *status.Etcd) error {
+	alarms, err := readAlarms(ctx, q)
 	if err != nil {
 		return err
 	}
@@ -142,24 +144,24 @@ func fillAlarms(ctx context.Context, q *Members, s *status.Etcd) error {
 }
 
 // findProblems adds the problems that need a human, the gravest first.
-func findProblems(q *Members, s *status.Etcd) {
+func findProblems(q *quorum.Members, s *status.Etcd) {
 	add := func(node, remedy, what string, args ...any) {
 		s.Problems = append(s.Problems, check.Problem{Node: node, What: fmt.Sprintf(what, args...), Remedy: remedy})
 	}
-	if !q.hasQuorum() {
-		add("", q.lostRemedy(), "%s; it takes no writes, and the API servers do not answer", q.describeLoss())
+	if !q.HasQuorum() {
+		add("", q.LostRemedy(), "%s; it takes no writes, and the API servers do not answer", q.DescribeLoss())
 	}
 	versions := map[string][]string{}
 	for i, e := range q.All {
-		m, name := s.Members[i], e.name()
+		m, name := s.Members[i], e.NodeName()
 		switch {
-		case e.ID == 0 && q.from != nil:
+		case e.ID == 0 && q.From != nil:
 			add(name, "it becomes one when it joins; a control plane that was removed on purpose must leave the file, too",
-				"declared as a control plane, and no member of etcd: %v", e.err)
-		case e.err != nil && e.Machine != nil && e.Machine.ConnectErr != nil:
-			add(name, q.unhealthyRemedy(e), "%v", e.Machine.ConnectErr)
-		case e.err != nil:
-			add(name, q.unhealthyRemedy(e), "%v", e.err)
+				"declared as a control plane, and no member of etcd: %v", e.Err)
+		case e.Err != nil && e.Machine != nil && e.Machine.ConnectErr != nil:
+			add(name, unhealthyRemedy(q, e), "%v", e.Machine.ConnectErr)
+		case e.Err != nil:
+			add(name, unhealthyRemedy(q, e), "%v", e.Err)
 		case e.Learner:
 			add(name, "slipway etcd promote "+name+" gives it its vote once it has caught up",
 				"a learner, which has no vote: a join that has not finished")
@@ -168,13 +170,13 @@ func findProblems(q *Members, s *status.Etcd) {
 			add(name, "if nobody knows it, slipway etcd remove "+commandLineName(e),
 				"a member at %s, where no control plane is declared", e.Peer)
 		}
-		if !e.answers() {
+		if !e.Answers() {
 			continue
 		}
-		versions[e.seen.Version] = append(versions[e.seen.Version], name)
-		if q.from != nil && e.seen.ClusterID != q.from.seen.ClusterID {
+		versions[e.Seen.Version] = append(versions[e.Seen.Version], name)
+		if q.From != nil && e.Seen.ClusterID != q.From.Seen.ClusterID {
 			add(name, "it was begun anew beside the cluster: take it away before it is taken for a member",
-				"its etcd is another cluster's: %x", e.seen.ClusterID)
+				"its etcd is another cluster's: %x", e.Seen.ClusterID)
 		}
 		if m.Lag > maxLag {
 			add(name, "a slow disk, or a slow way to the others: compare the figures of its disk",
@@ -206,21 +208,21 @@ func findProblems(q *Members, s *status.Etcd) {
 }
 
 // commandLineName returns the name of the member for the command line.
-func commandLineName(e *Member) string {
+func commandLineName(e *quorum.Member) string {
 	if e.Machine != nil || e.Name != "" {
-		return e.name()
+		return e.NodeName()
 	}
 	return fmt.Sprintf("%x", e.ID)
 }
 
 // unhealthyRemedy returns what the user should do about an unhealthy member. It suggests a removal only if etcd has a
 // quorum.
-func (q *Members) unhealthyRemedy(e *Member) string {
+func unhealthyRemedy(q *quorum.Members, e *quorum.Member) string {
 	const look = "/var/log/pods/kube-system_etcd-* on the machine shows why"
 	switch {
-	case q.hasQuorum():
+	case q.HasQuorum():
 		return look + "; if it is gone for good, slipway etcd remove " + commandLineName(e)
-	case e.answers():
+	case e.Answers():
 		return ""
 	}
 	return look

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/journal"
@@ -79,7 +79,7 @@ func isReplaced(ctx context.Context, f *fleet.Fleet, survivor *fleet.Machine) (b
 	if survivor.Facts.Operation != nil || survivor.CheckEtcdHealthy(ctx) != nil {
 		return false, nil
 	}
-	members, _, err := admin.AskMember(ctx, f, survivor)
+	members, _, err := quorum.AskMember(ctx, f, survivor)
 	if err != nil || len(members) < 2 {
 		return false, err
 	}
@@ -109,7 +109,7 @@ func cancelRecovery(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) er
 				return err
 			}
 			if p.Forced {
-				return admin.MoveDataAside(ctx, f, m, sink)
+				return quorum.MoveDataAside(ctx, f, m, sink)
 			}
 			if err := putManifest(ctx, f, m, "etcd", p.Etcd, sink); err != nil {
 				return err
@@ -135,7 +135,7 @@ func waitOthersElect(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, s
 	return wait.Wait(ctx, sink, wait.Condition{Name: "the others have a leader", Test: func(ctx context.Context) error {
 		back, err := findUsableOthers(ctx, f, p)
 		for _, m := range back {
-			_, leader, knownErr := admin.AskMember(ctx, f, m)
+			_, leader, knownErr := quorum.AskMember(ctx, f, m)
 			if knownErr == nil && leader {
 				return nil
 			}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -27,7 +27,7 @@ func findAbsent(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery) ([]
 		return nil, err
 	}
 	for _, n := range members {
-		if admin.MachineOf(f, n) == nil {
+		if quorum.MachineOf(f, n) == nil {
 			n.SSH = f.Cluster.SSH
 			absent = append(absent, f.NewMachine(n))
 		}
@@ -49,11 +49,11 @@ func listMemberNodes(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery
 		return out, nil
 	}
 	for _, m := range reachedMembers(f) {
-		members, _, err := admin.AskMember(ctx, f, m)
+		members, _, err := quorum.AskMember(ctx, f, m)
 		if err != nil { // no member runs on m
 			continue
 		}
-		nodes, err := admin.MemberNodes(members)
+		nodes, err := quorum.MemberNodes(members)
 		if err != nil {
 			return nil, fleet.NodeError(m.Node.Name, err)
 		}
@@ -86,7 +86,7 @@ func guardNames(ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine, fl
 		if !slices.Contains(names, m.Node.Name) {
 			continue
 		}
-		if _, _, err := admin.AskMember(ctx, f, m); err == nil {
+		if _, _, err := quorum.AskMember(ctx, f, m); err == nil {
 			return journal.RecoveryError(exit.Failed, flag+" names "+m.Node.Name+", whose etcd member runs",
 				"leave it out. If its data is no good all the same, name it with --data-lost, and stop it there first: "+
 					"mv /etc/kubernetes/manifests/etcd.yaml /root/")

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step"
@@ -29,7 +29,7 @@ func steps(f *fleet.Fleet, p *journal.Recovery) []plan.Step {
 		)),
 		step.OnMachines(f, "fence", "etcd and API server stop, and the data is moved aside", others,
 			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-				return admin.MoveDataAside(ctx, f, m, sink)
+				return quorum.MoveDataAside(ctx, f, m, sink)
 			}),
 		step.OnMachines(f, "stop", "etcd and API server stop", only,
 			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {

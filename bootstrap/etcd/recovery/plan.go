@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
@@ -52,9 +52,9 @@ func decide(ctx context.Context, f *fleet.Fleet, opts Options) (*journal.Recover
 
 // planNew plans a recovery while none is unfinished.
 func planNew(ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine, opts Options) (*journal.Recovery, error) {
-	var lost *admin.QuorumLostError
+	var lost *quorum.LostError
 	err := f.RunStage("quorum", func(event.Sink) error {
-		err := admin.GuardQuorum(ctx, f, opts.DataLost...)
+		err := quorum.Guard(ctx, f, opts.DataLost...)
 		if err == nil {
 			return explainNoRecovery(ctx, f, absent)
 		}
@@ -108,7 +108,7 @@ func explainNoRecovery(ctx context.Context, f *fleet.Fleet, absent []*fleet.Mach
 // guardLeader returns an error if any member knows a leader. answers reports whether any member answers.
 func guardLeader(ctx context.Context, f *fleet.Fleet) (answers bool, err error) {
 	for _, m := range reachedMembers(f) {
-		_, leader, err := admin.AskMember(ctx, f, m)
+		_, leader, err := quorum.AskMember(ctx, f, m)
 		if err == nil && leader {
 			return true, journal.RecoveryError(exit.Failed, "etcd has its quorum: there is nothing to recover",
 				"slipway status shows what is wrong; slipway apply mends it, and replaces control planes that are gone")
@@ -178,5 +178,5 @@ func guardMounted(f *fleet.Fleet, dataLost []string, unfinished bool) error {
 	}
 	return journal.RecoveryError(refusalCode(unfinished),
 		"the etcd data of "+fleet.JoinWithAnd(missing)+" is missing: is the disk mounted?",
-		admin.MountHint+"If it is lost for good, say so with --data-lost "+strings.Join(missing, ","))
+		quorum.MountHint+"If it is lost for good, say so with --data-lost "+strings.Join(missing, ","))
 }

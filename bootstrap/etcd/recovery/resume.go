@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
@@ -100,7 +100,7 @@ func findUsableOthers(
 		if m.Node.Name == p.Survivor {
 			return nil
 		}
-		why, err := admin.ExplainUnusable(ctx, f, m, givenUp)
+		why, err := quorum.ExplainUnusable(ctx, f, m, givenUp)
 		if err != nil {
 			return fleet.NodeError(m.Node.Name, err)
 		}

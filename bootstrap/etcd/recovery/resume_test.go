@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/journal"
@@ -123,7 +123,7 @@ func TestGuardMounted(t *testing.T) {
 
 	r.Machines[1].Facts.Layout.EtcdUnbound = true
 	fleettest.WantErrorContains(t, guardMounted(r, []string{"cp-1", "cp-2"}, false), "cp-2: "+layout.EtcdUnbound)
-	_, err := admin.ExplainMissingData(t.Context(), r.Machines[1])
+	_, err := quorum.ExplainMissingData(t.Context(), r.Machines[1])
 	fleettest.WantErrorContains(t, err, layout.EtcdUnbound)
 
 	r.Cluster.DataDirectory = "/data"

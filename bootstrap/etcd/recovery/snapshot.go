@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
@@ -15,11 +15,11 @@ import (
 // the data itself is kept on the survivor, too.
 func snapshotSurvivor(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery) error {
 	return f.RunStage("snapshot", func(sink event.Sink) error {
-		path, err := admin.NewSnapshotPath(f, time.Now(), admin.BeforeRecover)
+		path, err := snapshots.NewPath(f, time.Now(), snapshots.BeforeRecover)
 		if err != nil {
 			return err
 		}
-		taken, err := admin.SnapshotFromDisk(ctx, m, path)
+		taken, err := snapshots.FromDisk(ctx, m, path)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}

@@ -7,7 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -21,7 +22,7 @@ func checkAllData(ctx context.Context, f *fleet.Fleet, but string) error {
 		if m.Node.Name == but {
 			return nil
 		}
-		_, err := admin.CheckData(ctx, m)
+		_, err := quorum.CheckData(ctx, m)
 		return err
 	})
 }
@@ -52,7 +53,7 @@ func chooseSurvivor(f *fleet.Fleet, left []string, from string) (*journal.Recove
 			"name one of "+fleet.JoinWithAnd(left)+
 				", or leave --from out; slipway restore makes a cluster of a backup where no data is left")
 	}
-	best := admin.WithLatestData(members)
+	best := snapshots.WithLatestData(members)
 	out := &journal.Recovery{Survivor: best.Node.Name, Revision: best.DataCheck.Revision,
 		Written: best.DataCheck.Written, Begun: time.Now().UTC().Truncate(time.Second)}
 	if !f.Declares(out.Survivor) {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/internal/config"
@@ -25,14 +25,14 @@ func knownMembers(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (out []
 		there = false // its answer is newer than the manifest
 	}
 	for _, member := range members {
-		if n, ok := admin.MemberNode(member.Name, member.Peer); ok {
+		if n, ok := quorum.MemberNode(member.Name, member.Peer); ok {
 			out = append(out, n)
 		}
 	}
 	if there && was.Token == "" {
 		for _, one := range strings.Split(was.Initial, ",") {
 			name, peer, _ := strings.Cut(one, "=")
-			if n, ok := admin.MemberNode(name, peer); ok {
+			if n, ok := quorum.MemberNode(name, peer); ok {
 				out = append(out, n)
 			}
 		}

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -109,7 +109,7 @@ func openArchive(path string, identities []string, largest int64) (_ *source, er
 		return nil, tooLargeError(path, s.size, largest)
 	}
 	for _, member := range m.Etcd.Members {
-		if n, ok := admin.MemberNode(member.Name, member.Peer); ok {
+		if n, ok := quorum.MemberNode(member.Name, member.Peer); ok {
 			s.members = append(s.members, n)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
@@ -211,7 +211,7 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 		Signed: r.signed, Version: s.kubernetes, Revision: s.revision,
 		Base: j.Base, Live: live, Resumes: !j.Begun.IsZero(), HasData: j.HasData, Copy: j.Copy,
 		Plan: operation.Plan{Warnings: warnings, Risks: r.risks(), Recheck: r.history.log.GuardUnchanged, Begin: r.begin,
-			Close: admin.PruneAfter(r.fleet, admin.BeforeRestore)},
+			Close: snapshots.PruneAfter(r.fleet, snapshots.BeforeRestore)},
 		RetiredKey: j.RetiredKey, KeyNotes: r.describeKeys(),
 	}
 	if r.misnamed != "" {

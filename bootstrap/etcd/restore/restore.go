@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/desired"
@@ -26,15 +26,15 @@ func (r *Restore) begin(context.Context) error {
 	if err := r.saveIdentity(); err != nil {
 		return err
 	}
-	admin.KeepSnapshot(r.fleet, r.options.Path)
+	snapshots.Keep(r.fleet, r.options.Path)
 	return nil
 }
 
 // snapshotBefore saves the data of a cluster that still serves. If that fails, the restore goes on: a cluster that
 // gives no snapshot may be the reason for it, and the members' old data is moved aside, not deleted.
 func (r *Restore) snapshotBefore(ctx context.Context) error {
-	path, err := admin.SnapshotBeforeChange(ctx, r.fleet, admin.BeforeRestore)
-	if failed, ok := errors.AsType[*admin.SnapshotError](err); ok {
+	path, err := snapshots.TakeBefore(ctx, r.fleet, snapshots.BeforeRestore)
+	if failed, ok := errors.AsType[*snapshots.Error](err); ok {
 		fleet.Warn(r.fleet.Sink,
 			fmt.Sprintf("no snapshot of the cluster that serves now: %v; its members' data is moved aside", failed.Err))
 		return nil

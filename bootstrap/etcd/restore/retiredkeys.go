@@ -7,8 +7,8 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/step"
-	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/bootstrap/step/rekey"
+	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/pki"
@@ -59,10 +59,7 @@ func (r *Restore) dropRetiredKeys(ctx context.Context) error {
 			if err := desired.Compare(ctx, r.desired, m); err != nil {
 				return err
 			}
-			if err := m.Agent.Converge(ctx, m.State, sink); err != nil {
-				return err
-			}
-			return install.WaitControlPlane(ctx, m, install.GateTimeout(r.fleet), sink)
+			return (&rollout.Rollout{Fleet: r.fleet}).Roll(ctx, m, sink)
 		})
 		if err != nil {
 			return err

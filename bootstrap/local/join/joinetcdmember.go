@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/state/lock"
@@ -46,13 +47,13 @@ func snapshotPeers(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error 
 	if m.Facts.EtcdData == node.EtcdDataPresent { // this machine is a member already
 		return nil
 	}
-	q := &admin.Members{}
+	q := &quorum.Members{}
 	for _, n := range lock.OtherControlPlanes(f, m.Node.Name) {
 		client, err := f.EtcdAt(m.Node.Name, fleet.EtcdClientURL(n.Address))
 		if err != nil {
 			return err
 		}
-		e := &admin.Member{Machine: f.NewMachine(n), Conn: client}
+		e := &quorum.Member{Machine: f.NewMachine(n), Conn: client}
 		f.OnClose(client.Close)
 		q.All = append(q.All, e)
 	}
@@ -71,7 +72,7 @@ func snapshotPeers(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error 
 		}}) != nil {
 		return ctx.Err() // no member can be added either, and that step says why
 	}
-	_, err := admin.SnapshotBeforeChangeFrom(ctx, f, q, admin.BeforeMembers, "")
+	_, err := snapshots.TakeBeforeFrom(ctx, f, q, snapshots.BeforeMembers, "")
 	return err
 }
 
@@ -108,12 +109,12 @@ func guardMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (members
 		return nil, err
 	}
 	defer client.Close()
-	member, known := admin.FindMember(members, m.Node)
+	member, known := quorum.FindMember(members, m.Node)
 	switch data, err := fleet.HasEtcdData(ctx, m); {
 	case err != nil:
 		return nil, err
 	case known && member.Client != "" && !data: // it would vote without knowing what it has acknowledged
-		return nil, fleet.UnfitError(m.Node.Name, "its etcd member has run before, and the data is missing", admin.MountHint+
+		return nil, fleet.UnfitError(m.Node.Name, "its etcd member has run before, and the data is missing", quorum.MountHint+
 			"If it is lost for good, run slipway etcd remove "+m.Node.Name+" on another control plane. "+
 			"Then run slipway reset --force here, and join again")
 	case !known && data:

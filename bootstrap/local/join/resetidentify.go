@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/record"
@@ -75,7 +75,7 @@ func identifyRole(ctx context.Context, l fleet.Local, m *fleet.Machine) (certs *
 // cannot name them once it has left.
 func completeControlPlane(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (err error) {
 	if !m.Node.Address.IsValid() {
-		if m.Node.Address, err = admin.MemberAddress(f.Certs, m.Node.Name); err != nil {
+		if m.Node.Address, err = quorum.MemberAddress(f.Certs, m.Node.Name); err != nil {
 			return err
 		}
 	}

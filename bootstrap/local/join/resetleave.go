@@ -9,7 +9,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/lock"
@@ -55,7 +55,7 @@ func (r *reset) findPeers(ctx context.Context, sink event.Sink) (err error) {
 	var peers []*kube.Client
 	err = waitToLeave(ctx, sink,
 		wait.Condition{Name: "another control plane answers", Node: m.Node.Name, Test: func(ctx context.Context) error {
-			others, err := admin.MemberNodes(voters)
+			others, err := quorum.MemberNodes(voters)
 			if err != nil {
 				return err
 			}

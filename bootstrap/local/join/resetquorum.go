@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/lock"
@@ -14,6 +14,7 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
@@ -30,31 +31,23 @@ func otherVoters(members []etcd.Member, self config.Node) []etcd.Member {
 	})
 }
 
-// guardQuorum returns an [errQuorumNeeded] unless a majority of the other voters is healthy. It returns nil if self is
-// no voter, or the only one.
+// guardQuorum returns an [errQuorumNeeded] unless etcd can spare the member on self. It returns nil if self is the only voter.
 func guardQuorum(ctx context.Context, f *fleet.Fleet, self config.Node, members []etcd.Member) error {
-	votes := slices.ContainsFunc(members, func(o etcd.Member) bool { return !o.Learner && o.Peer == components.PeerURL(self) })
-	others := otherVoters(members, self)
-	if !votes || len(others) == 0 {
+	if len(otherVoters(members, self)) == 0 {
 		return nil
 	}
-	var down []string
-	for _, o := range others {
-		if checkVoter(ctx, f, self, o) != nil {
-			down = append(down, o.Name)
-		}
-	}
-	healthy := len(others) - len(down)
-	if healthy > len(others)/2 || ctx.Err() != nil {
+	q := quorum.Of(members, func(o etcd.Member) error { return checkVoter(ctx, f, self, o) })
+	needed, is := errors.AsType[*quorum.NeededError](q.CheckSpare(q.On(self), quorum.Removal))
+	if !is || ctx.Err() != nil {
 		return ctx.Err()
 	}
+	down := needed.Down
 	remove := "slipway etcd remove " + down[0]
 	if !f.Local.Has(declaration.File) {
 		remove += " -f FILE, where the cluster file is"
 	}
 	return exit.New(exit.Quorum,
-		fmt.Sprintf("etcd would lose its quorum without %s: of the other %d voters, %d are healthy; no vote from %s",
-			self.Name, len(others), healthy, fleet.JoinWithAnd(down)),
+		needed.Error(),
 		"nothing was changed. Bring "+fleet.JoinWithAnd(down)+" back first. A member that is gone for good is removed by "+remove,
 	).WithKind(errQuorumNeeded)
 }
@@ -69,13 +62,13 @@ func guardLostQuorum(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) erro
 	var running []string
 	for _, n := range lock.OtherControlPlanes(f, m.Node.Name) {
 		known, err := etcd.MembersFromPeer(ctx, f.EtcdAccess(components.PeerURL(n), m.Node.Name))
-		if other, isMember := admin.FindMember(known, n); err == nil && isMember && !other.Learner {
+		if other, isMember := quorum.FindMember(known, n); err == nil && isMember && !other.Learner {
 			members, running = known, append(running, n.Name)
 		}
 	}
-	own, isMember := admin.FindMember(members, m.Node)
-	quorum := (len(otherVoters(members, m.Node))+1)/2 + 1
-	if !isMember || own.Learner || len(running)+1 != quorum {
+	own, isMember := quorum.FindMember(members, m.Node)
+	needed := status.NewMajority(len(otherVoters(members, m.Node))+1, 0).Quorum
+	if !isMember || own.Learner || len(running)+1 != needed {
 		return ctx.Err()
 	}
 	return exit.New(exit.Quorum,
@@ -87,6 +80,9 @@ func guardLostQuorum(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) erro
 
 // checkVoter returns nil if the member serves a read that needs a quorum.
 func checkVoter(ctx context.Context, f *fleet.Fleet, self config.Node, member etcd.Member) error {
+	if member.Learner || member.Peer == components.PeerURL(self) { // neither counts afterwards
+		return nil
+	}
 	client, err := f.EtcdAt(self.Name, member.Client)
 	if err != nil {
 		return err
@@ -98,7 +94,7 @@ func checkVoter(ctx context.Context, f *fleet.Fleet, self config.Node, member et
 // leaveEtcd removes the member on self through another voter, unless [guardQuorum] refuses. It does nothing if self is
 // no member, or the only voter.
 func leaveEtcd(ctx context.Context, f *fleet.Fleet, self config.Node, members []etcd.Member) error {
-	own, isMember := admin.FindMember(members, self)
+	own, isMember := quorum.FindMember(members, self)
 	if !isMember {
 		return nil
 	}

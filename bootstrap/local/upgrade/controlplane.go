@@ -25,7 +25,7 @@ type Plan = operation.Result[Progress]
 // this control plane. Checks, an etcd snapshot and images come first. Then it takes the lock, declares the version and
 // changes the machine.
 //
-// If the machine fails, it is reverted, and the error is a [*rollout.NodeError]. If no API server has the new version
+// If the machine fails, it is reverted, and the error is a [*disruption.NodeError]. If no API server has the new version
 // then, the declaration is reverted too.
 func Apply(to string) operation.Operation[*Plan] {
 	return operation.Returning(operation.Upgrade, func(ctx context.Context, f *fleet.Fleet, p *Plan) error {
@@ -137,7 +137,7 @@ func (u *Upgrade) changeControlPlane(ctx context.Context) error {
 	}
 	if len(here.Changes) > 0 {
 		err := u.fleet.RunParallelStage("control-planes", []*fleet.Machine{here}, func(m *fleet.Machine, sink event.Sink) error {
-			return u.rollout().RollControlPlane(ctx, m, sink)
+			return u.rollout().Roll(ctx, m, sink)
 		})
 		if err != nil {
 			return err

@@ -53,7 +53,7 @@ func (u *Upgrade) planWorkerExtension(ctx context.Context, p *operation.Result[E
 	p.Value = Extended{Expires: f.Certs.CAsEnd(), Changed: len(m.Changes) > 0}
 	p.Steps = step.Unlocked(slices.Concat(
 		step.If(p.Value.Changed, slices.Concat(payloadSteps(f),
-			step.OnMachines(f, "workers", install.DescribeRestarts(m.Changes), f.Machines, u.rollout().RollWorker))),
+			step.OnMachines(f, "workers", install.DescribeRestarts(m.Changes), f.Machines, u.rollout().Roll))),
 		step.New("record", "its Node shows that it has the certificates", func(ctx context.Context) error {
 			return markExtended(ctx, f.KubeletAPI, m.Node.Name, published.Serial)
 		}),

@@ -8,8 +8,8 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/disruption"
 	"github.com/slipway/slipway/bootstrap/step/install"
-	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/internal/plan"
 )
 
@@ -26,7 +26,7 @@ func (u *Upgrade) applySteps(apiReady bool, progress *Progress) []plan.Step {
 				}
 			}
 			err := u.changeControlPlane(ctx)
-			if failed, ok := errors.AsType[*rollout.NodeError](err); ok && failed.Reverted() {
+			if failed, ok := errors.AsType[*disruption.NodeError](err); ok && failed.Reverted() {
 				return errors.Join(err, u.cancelUpgrade(ctx))
 			}
 			return err

@@ -68,7 +68,7 @@ func (u *Upgrade) workerSteps(m *fleet.Machine, progress *Progress) []plan.Step 
 	f, name := u.fleet, m.Node.Name
 	var gate *workload.SelfGate
 	change := slices.Concat(payloadSteps(f),
-		step.OnMachines(f, "workers", "drained, changed, Ready again, uncordoned", f.Machines, u.rollout().RollWorker))
+		step.OnMachines(f, "workers", "drained, changed, Ready again, uncordoned", f.Machines, u.rollout().Roll))
 	if len(m.Changes) == 0 { // an interrupted upgrade may have left it cordoned
 		change = step.New("uncordon", "it takes pods again", func(ctx context.Context) error { return f.KubeletAPI.Uncordon(ctx, name) }, name)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/check/status"
 )
 
 // Recovery is the journal of slipway etcd recover, which rebuilds etcd from one surviving member. The state directory
@@ -79,5 +80,5 @@ func (p *Recovery) HasQuorumWith(back []*fleet.Machine) bool {
 	if !p.Forced && whole > 0 {
 		whole++ // the survivor is still one of them
 	}
-	return whole > p.Voters/2
+	return status.NewMajority(p.Voters, whole).HasQuorum()
 }

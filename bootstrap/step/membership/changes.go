@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/client/etcd"
@@ -40,7 +40,7 @@ func (c *Changes) Joins(m *fleet.Machine) bool { return c.joining[m.Node.Name] !
 
 // memberOf returns the member at the address of n.
 func (c *Changes) memberOf(n config.Node) (etcd.Member, bool) {
-	return admin.FindMember(c.Members, n)
+	return quorum.FindMember(c.Members, n)
 }
 
 // dead reports whether the member of a control plane that leaves does not vote. Such a member can only be removed.

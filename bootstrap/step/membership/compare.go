@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/sanitize"
@@ -38,7 +38,7 @@ func (c *Changes) compare(ctx context.Context) error {
 	if c.fleet.IsNewCluster() {
 		return nil
 	}
-	if err := admin.GuardQuorum(ctx, c.fleet); err != nil {
+	if err := quorum.Guard(ctx, c.fleet); err != nil {
 		return err
 	}
 	client, members, err := votingClient(ctx, c.fleet)

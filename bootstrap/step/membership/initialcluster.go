@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/components"
@@ -112,7 +112,7 @@ func (c *Changes) planEntries() {
 	})
 	for _, m := range c.joinOrder(c.fleet.ControlPlanes()) {
 		self := etcd.Member{Name: m.Node.Name, Peer: components.PeerURL(m.Node)}
-		if member, known := admin.FindMember(members, m.Node); known && member.Client != "" {
+		if member, known := quorum.FindMember(members, m.Node); known && member.Client != "" {
 			continue // it has started, and keeps its entry
 		} else if !known {
 			members = append(members, self)

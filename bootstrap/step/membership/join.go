@@ -3,7 +3,7 @@ package membership
 import (
 	"context"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/components"
@@ -18,7 +18,7 @@ import (
 // quorum of the others.
 func (c *Changes) joinMember(ctx context.Context, in *components.Input, m *fleet.Machine, sink event.Sink) error {
 	if c.staleData[m.Node.Name] {
-		if err := admin.MoveDataAside(ctx, c.fleet, m, sink); err != nil {
+		if err := quorum.MoveDataAside(ctx, c.fleet, m, sink); err != nil {
 			return err
 		}
 	}

@@ -1,11 +1,13 @@
 package membership
 
 import (
+	"errors"
 	"fmt"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/client/etcd"
 )
 
 // memberChange is one change of etcd's members, and the state after it.
@@ -34,7 +36,8 @@ const (
 // first, because each of them counts against the quorum. New ones join next, one at a time. Members that vote leave
 // last.
 func (c *Changes) order(declared []*fleet.Machine) (out []memberChange) {
-	voters, healthy := c.countVoters("")
+	now := c.view().Majority()
+	voters, healthy := now.Voters, now.Voting
 	if c.Deferred != nil { // the others will have started
 		voters = len(declared) - len(c.joining)
 		healthy = voters
@@ -53,7 +56,7 @@ func (c *Changes) order(declared []*fleet.Machine) (out []memberChange) {
 		add(kindRemove, m, "its member, which does not vote, is removed")
 	}
 	for _, m := range declared {
-		member, lost := admin.FindMember(c.lostData, m.Node)
+		member, lost := quorum.FindMember(c.lostData, m.Node)
 		if !lost {
 			continue
 		}
@@ -94,27 +97,25 @@ func (c *Changes) joinOrder(declared []*fleet.Machine) []*fleet.Machine {
 	return append(learners, others...)
 }
 
-// countVoters counts the voters, and the healthy ones among them, without the member that has the given peer URL.
-func (c *Changes) countVoters(without string) (voters, healthy int) {
-	for _, m := range c.Members {
-		if m.Learner || m.Peer == without {
-			continue
-		}
-		voters++
+// view returns the members as they were last observed.
+func (c *Changes) view() *quorum.Members {
+	return quorum.Of(c.Members, func(m etcd.Member) error {
 		if c.Healthy[m.Peer] {
-			healthy++
+			return nil
 		}
-	}
-	return voters, healthy
+		return errors.New("it does not answer as a healthy member")
+	})
 }
 
 // tolerated returns how many healthy voters may fail before quorum is lost. It is negative if quorum is lost already.
-func tolerated(healthy, voters int) int { return healthy - (voters/2 + 1) }
+func tolerated(healthy, voters int) int {
+	return healthy - max(1, status.NewMajority(voters, healthy).Quorum)
+}
 
 // tolerance returns how many voters may fail now.
 func (c *Changes) tolerance() int {
-	voters, healthy := c.countVoters("")
-	return tolerated(healthy, voters)
+	now := c.view().Majority()
+	return tolerated(now.Voting, now.Voters)
 }
 
 // warnings says whether the fault tolerance goes down, temporarily or permanently.
@@ -134,11 +135,12 @@ func (c *Changes) warnings(steps []memberChange) (out []string) {
 	return out
 }
 
-// refusal says why m's member must not be removed: the others would have no quorum. It is "" if they would.
-func (c *Changes) refusal(m *fleet.Machine) string {
-	voters, healthy := c.countVoters(components.PeerURL(m.Node))
-	if tolerated(healthy, voters) >= 0 {
-		return ""
+// guardRemoval returns an error if the other members would have no quorum without that of m.
+func (c *Changes) guardRemoval(m *fleet.Machine) error {
+	q := c.view()
+	if err := q.CheckSpare(q.On(m.Node), quorum.Removal); err != nil {
+		return fleet.UnfitError(m.Node.Name, err.Error(), "wait until slipway status shows the others healthy, or repair them, and "+
+			"apply again; if they are gone for good, too, "+c.fleet.CommandLine("etcd recover"))
 	}
-	return fmt.Sprintf("without its member, %d of the other %d voters answer, which is no majority", healthy, voters)
+	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/config"
 )
 
 func TestMemberSteps(t *testing.T) {
@@ -72,8 +73,9 @@ func TestRefusal(t *testing.T) {
 		"a live one of five, of which two are dead":     {Changes{Members: fleettest.Members(1, 2, 3, 4, 5), Healthy: fleettest.PeerURLs(1, 2, 3)}, 3, true},
 		"the last": {Changes{Members: fleettest.Members(1), Healthy: fleettest.PeerURLs(1)}, 1, true},
 	} {
-		if got := test.changes.refusal(fleettest.NewControlPlane(test.gone)); (got != "") != test.refused {
-			t.Errorf("%s: %q, want refused %t", name, got, test.refused)
+		test.changes.fleet = &fleet.Fleet{Cluster: new(config.Cluster)}
+		if got := test.changes.guardRemoval(fleettest.NewControlPlane(test.gone)); (got != nil) != test.refused {
+			t.Errorf("%s: %v, want refused %t", name, got, test.refused)
 		}
 	}
 }

@@ -7,7 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step"
@@ -85,7 +86,7 @@ func (c *Changes) AfterOutageStep(save func(context.Context) error) []plan.Step 
 		if err := save(ctx); err != nil {
 			return err
 		}
-		if _, err := admin.RequireSnapshot(ctx, c.fleet, admin.BeforeMembers); err != nil {
+		if _, err := snapshots.Require(ctx, c.fleet, snapshots.BeforeMembers); err != nil {
 			return err
 		}
 		if err := c.updatePeerURLs(ctx); err != nil {
@@ -102,7 +103,7 @@ func (c *Changes) AfterOutageStep(save func(context.Context) error) []plan.Step 
 	}))
 }
 
-// waitForQuorum waits until a member votes. It returns an [*admin.QuorumLostError] as soon as a member shows that
+// waitForQuorum waits until a member votes. It returns an [*quorum.LostError] as soon as a member shows that
 // too few voters have data.
 func waitForQuorum(ctx context.Context, f *fleet.Fleet) error {
 	return f.RunStage("quorum", func(sink event.Sink) error {
@@ -114,8 +115,8 @@ func waitForQuorum(ctx context.Context, f *fleet.Fleet) error {
 			if err == nil {
 				return client.Close()
 			}
-			found := admin.CheckQuorum(ctx, f, admin.ExplainMissingData)
-			if errors.As(found, new(*admin.QuorumLostError)) {
+			found := quorum.Check(ctx, f, quorum.ExplainMissingData)
+			if errors.As(found, new(*quorum.LostError)) {
 				lost = found
 				cancel()
 			}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/components"
@@ -34,7 +34,7 @@ func withDeclaredPeers(f *fleet.Fleet, members []etcd.Member) (declared, moved [
 // that member then.
 func (c *Changes) guardMoved(ctx context.Context) error {
 	for _, member := range c.moved {
-		n, ok := admin.MemberNode(member.Name, member.Peer)
+		n, ok := quorum.MemberNode(member.Name, member.Peer)
 		reused := slices.ContainsFunc(c.fleet.Cluster.Nodes, func(o config.Node) bool { return o.Address == n.Address })
 		if ok && !reused && c.fleet.NewMachine(n).Probe(ctx).Liveness == fleet.Serving {
 			return fleet.UnfitError(n.Name, "its etcd member still votes at "+n.Address.String(),

@@ -6,7 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step"
@@ -70,7 +71,7 @@ func findRebuild(ctx context.Context, f *fleet.Fleet, moved map[string]config.No
 	if err != nil {
 		return nil, err
 	}
-	r.survivor = admin.WithLatestData(members)
+	r.survivor = snapshots.WithLatestData(members)
 	return r, nil
 }
 
@@ -84,7 +85,7 @@ func (r *rebuild) members() []*fleet.Machine {
 func (r *rebuild) checkData(ctx context.Context) ([]*fleet.Machine, error) {
 	members := r.members()
 	err := r.fleet.RunParallelStage("etcd-data", members, func(m *fleet.Machine, sink event.Sink) error {
-		found, err := admin.CheckData(ctx, m)
+		found, err := quorum.CheckData(ctx, m)
 		if err == nil && found.Broken+found.Untried != "" {
 			fleet.Warn(sink, "its etcd data cannot be used: "+found.Broken+found.Untried)
 		}
@@ -137,7 +138,7 @@ func (c *Changes) RebuildSteps(record func(context.Context) error) []plan.Step {
 		step.OnMachines(f, "fence", "etcd's data is moved aside",
 			slices.DeleteFunc(r.members(), func(m *fleet.Machine) bool { return m == r.survivor }),
 			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-				return admin.MoveDataAside(ctx, f, m, sink)
+				return quorum.MoveDataAside(ctx, f, m, sink)
 			}),
 		step.OnMachines(f, "recover", "its member becomes the only one", []*fleet.Machine{r.survivor},
 			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
@@ -157,7 +158,7 @@ func (r *rebuild) confirmSurvivor(ctx context.Context) error {
 	if err != nil || len(members) == 0 { // an earlier run was interrupted while it exchanged the survivor's data
 		return err
 	}
-	own, latest := r.survivor.DataCheck, admin.WithLatestData(members)
+	own, latest := r.survivor.DataCheck, snapshots.WithLatestData(members)
 	if !slices.Contains(members, r.survivor) || latest.DataCheck.Last != own.Last {
 		remedy := "run slipway apply again, which chooses again"
 		if r.noted.ID != "" {
@@ -169,11 +170,11 @@ func (r *rebuild) confirmSurvivor(ctx context.Context) error {
 		return nil
 	}
 	now := time.Now()
-	path, err := admin.NewSnapshotPath(r.fleet, now, admin.BeforeRecover)
+	path, err := snapshots.NewPath(r.fleet, now, snapshots.BeforeRecover)
 	if err != nil {
 		return err
 	}
-	taken, err := admin.SnapshotFromDisk(ctx, r.survivor, path)
+	taken, err := snapshots.FromDisk(ctx, r.survivor, path)
 	if err != nil {
 		return err
 	}

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/keys"
+	"github.com/slipway/slipway/bootstrap/step/disruption"
 	"github.com/slipway/slipway/distro/kube/issued"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/wait"
@@ -122,7 +124,8 @@ func (r *Removal) removeNode(ctx context.Context, client *kube.Client, m *fleet.
 	if _, revoked := r.fleet.Certs.Access.FindDenial(access.NodePrefix + m.Node.Name); revoked && m.FormerClusterID == "" {
 		return r.removeRevoked(ctx, client, m, sink)
 	}
-	if err := client.Drain(ctx, m.Node.Name, r.fleet.WaitTimeout()); err != nil {
+	leaving := &disruption.Disruption{Fleet: r.fleet, Machine: m, Absence: quorum.Removal, Drain: disruption.DrainAlways}
+	if err := leaving.Out(ctx, sink); err != nil {
 		return err
 	}
 	return client.DeleteNode(ctx, m.Node.Name)

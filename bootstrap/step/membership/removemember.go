@@ -2,11 +2,11 @@ package membership
 
 import (
 	"context"
-	"errors"
 	"slices"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step/disruption"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -24,7 +24,7 @@ func (c *Changes) removeMember(ctx context.Context, m *fleet.Machine, sink event
 	if err := c.findHealthy(ctx); err != nil {
 		return err
 	}
-	member, there := admin.FindMember(members, m.Node)
+	member, there := quorum.FindMember(members, m.Node)
 	if !there {
 		return nil
 	}
@@ -33,10 +33,8 @@ func (c *Changes) removeMember(ctx context.Context, m *fleet.Machine, sink event
 			return fleet.UnfitError(m.Node.Name, "it cannot be reached, but it is not dead either: it "+seen.Seen, seen.Remedy)
 		}
 	}
-	if why := c.refusal(m); why != "" && !member.Learner {
-		return fleet.UnfitError(m.Node.Name, why,
-			"wait until slipway status shows the others healthy, or mend them, and apply again; "+
-				"if they are gone for good, too, slipway etcd recover -f "+c.fleet.Cluster.File)
+	if err := c.guardRemoval(m); err != nil {
+		return err
 	}
 	if err := client.RemoveMember(ctx, member.ID); err != nil {
 		return err
@@ -49,8 +47,8 @@ func (c *Changes) removeMember(ctx context.Context, m *fleet.Machine, sink event
 }
 
 // removeControlPlane removes a control plane that is no longer declared. Its kubelet knows only the API server on the
-// same machine, so the order matters. A member that votes: drain the node, hand over the shared address, stop the API
-// server, hand over etcd's leadership, remove the member, delete the Node. A member that does not vote: that API server
+// same machine, so the order matters. A member that votes: drain the node, hand over etcd's leadership and the shared
+// address, stop the API server, remove the member, delete the Node. A member that does not vote: that API server
 // does not work, so the machine is cleaned first.
 func (c *Changes) removeControlPlane(ctx context.Context, client *kube.Client, m *fleet.Machine, sink event.Sink) error {
 	if c.dead(m) {
@@ -60,28 +58,13 @@ func (c *Changes) removeControlPlane(ctx context.Context, client *kube.Client, m
 		m.TornDown = true
 		return fleet.RemoveDeadNode(ctx, c.fleet, client, m, sink)
 	}
-	if c.refusal(m) != "" { // before anything is drained
-		return c.removeMember(ctx, m, sink)
-	}
-	drain := client.Drain
-	if m.CheckAPIReady(ctx) != nil { // an interrupted run may have stopped it
-		drain = client.DrainDisconnected
-	}
-	if err := drain(ctx, m.Node.Name, c.fleet.WaitTimeout()); err != nil {
+	leaving := &disruption.Disruption{Fleet: c.fleet, Machine: m, Absence: quorum.Removal,
+		Stops: disruption.Etcd | disruption.Balancer, Drain: disruption.DrainAlways}
+	if err := leaving.Out(ctx, sink); err != nil {
 		return err
-	}
-	if err := m.YieldVirtualIP(ctx); err != nil {
-		sink.Emit(event.Event{Kind: event.Warning, Message: err.Error()}) // the address moves when the balancer stops
 	}
 	if err := fleet.StopAPIServer(ctx, m, sink); err != nil { // a machine with a broken disk must be able to leave
 		fleet.Warn(sink, "requests may hang until the load balancers notice that it has left: "+err.Error())
-	}
-	own, err := m.Etcd()
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(own.MoveLeader(ctx), own.Close()); err != nil {
-		sink.Emit(event.Event{Kind: event.Warning, Message: err.Error()}) // the others elect one when it leaves
 	}
 	if err := c.removeMember(ctx, m, sink); err != nil {
 		return err

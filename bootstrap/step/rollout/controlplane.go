@@ -2,45 +2,78 @@ package rollout
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step/disruption"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
 
-// RollControlPlane changes a serving control plane to m.State. If anything restarts, it first waits until etcd can do
-// without the member, and moves etcd's leadership and the shared address away as needed. If m then fails its health
-// gate, it reverts m and returns a [*NodeError].
-func (r *Rollout) RollControlPlane(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-	if !install.NeedsRollout(m.Changes) {
-		if err := m.Agent.Converge(ctx, m.State, sink); err != nil {
+// Roll changes a serving machine to m.State, as a [disruption.Disruption]. If m fails its health gate, it is reverted, and
+// the error is a [*disruption.NodeError].
+func (r *Rollout) Roll(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+	timeout := install.GateTimeout(r.Fleet)
+	if m.Node.Role != config.Worker && !install.NeedsRollout(m.Changes) {
+		if err := m.Agent.Converge(ctx, m.State, sink); err != nil || m.Node.Role == config.LoadBalancer {
 			return err
 		}
-		return install.WaitControlPlane(ctx, m, install.GateTimeout(r.Fleet), sink)
+		return install.WaitControlPlane(ctx, m, timeout, sink)
 	}
-	if err := r.waitQuorumWithout(ctx, m, sink); err != nil {
-		return err
+	d := &disruption.Disruption{Fleet: r.Fleet, Machine: m, Stops: r.stops(m), Drain: r.drainOf(m), Joining: r.Joining, Reverts: true}
+	if r.isHalfUpgraded(m) {
+		d.Gate = install.NewStrictHealthGate(r.Fleet, m)
 	}
-	gate, err := newGate(ctx, r, m, sink)
-	if err != nil {
-		return err
-	}
-	return r.whileDrained(ctx, m, gate, sink, func() error {
-		if err := r.handOver(ctx, m, sink); err != nil {
+	d.Do = func(ctx context.Context) error {
+		if m.Node.Role == config.ControlPlane {
+			return r.convergeInPhases(ctx, m, sink)
+		}
+		if err := m.Agent.Converge(ctx, install.Partial(m.State), sink); err != nil || m.Node.Role == config.Worker {
 			return err
 		}
-		err := r.convergeInPhases(ctx, m, sink)
-		if err == nil {
-			err = r.pass(ctx, gate, m, sink)
+		return install.WaitStaticPods(ctx, m, timeout, sink)
+	}
+	return d.Run(ctx, sink)
+}
+
+// stops returns the programs that the changes of m interrupt. Moving the shared address breaks connections, so it stays
+// in place if only the API server restarts. A kubelet of another version shows by that version that it is at work.
+func (r *Rollout) stops(m *fleet.Machine) (parts disruption.Parts) {
+	for _, c := range m.Changes {
+		switch c.ID {
+		case node.KindFile.ID(fleet.EtcdManifest), node.ContainerdUnitID:
+			if m.Node.Role == config.ControlPlane && !r.pausesEtcd() {
+				parts |= disruption.Etcd
+			}
+		case node.KindFile.ID(fleet.BalancerManifest), node.KindFile.ID(fleet.KeepalivedManifest):
+			parts |= disruption.Balancer
 		}
-		return errors.Join(commitOrRevert(ctx, r.Fleet, m, sink, err), r.yieldAddress(context.WithoutCancel(ctx), m, 0))
-	})
+	}
+	if m.Node.Role == config.LoadBalancer {
+		parts |= disruption.Balancer
+	}
+	if r.Change == nil && install.RestartsKubelet(m.Changes) {
+		parts |= disruption.Kubelet
+	}
+	return parts
+}
+
+// pausesEtcd reports whether the plan has skipped so many control planes that etcd can spare none of the others. It does
+// that only to replace certificates that have expired.
+func (r *Rollout) pausesEtcd() bool {
+	declared, reached := len(r.Fleet.Cluster.ControlPlanes()), len(r.Fleet.ControlPlanes())
+	return reached < declared && !status.NewMajority(declared, reached-1).HasQuorum()
+}
+
+// isHalfUpgraded reports whether an interrupted upgrade has restarted everything on the node m already. Its gate then excuses
+// nothing, because the new version may be the cause. A rollback and other changes may be the repair of a broken cluster.
+func (r *Rollout) isHalfUpgraded(m *fleet.Machine) bool {
+	upgrades := r.Change != nil && !r.IsRollback()
+	return upgrades && m.Node.Role != config.LoadBalancer && node.IsUnfinished(m.Changes) && !install.RestartsWorkloads(m.Changes)
 }
 
 // convergeInPhases converges m to partial states, and waits after each. In an upgrade the static pods change first,
@@ -101,75 +134,4 @@ func waitKubeletSynced(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, si
 	if err != nil {
 		sink.Emit(event.Event{Kind: event.Warning, Message: "its static pods may take two minutes longer: " + err.Error()})
 	}
-}
-
-// rollBalancer changes a machine that is only a load balancer. Another one holds the shared address meanwhile.
-func (r *Rollout) rollBalancer(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-	if !install.NeedsRollout(m.Changes) {
-		return m.Agent.Converge(ctx, m.State, sink)
-	}
-	if err := r.yieldAddress(ctx, m, fleet.YieldDuration); err != nil {
-		return err
-	}
-	err := m.Agent.Converge(ctx, install.Partial(m.State), sink)
-	if err == nil {
-		err = install.WaitStaticPods(ctx, m, install.GateTimeout(r.Fleet), sink)
-	}
-	return errors.Join(commitOrRevert(ctx, r.Fleet, m, sink, err), r.yieldAddress(context.WithoutCancel(ctx), m, 0))
-}
-
-// waitQuorumWithout waits until etcd would keep its quorum while m's member restarts. It returns at once if the member
-// does not restart, or if there are too few members for that.
-func (r *Rollout) waitQuorumWithout(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-	others := slices.DeleteFunc(append(r.Fleet.ControlPlanes(), r.Fleet.Former...), func(o *fleet.Machine) bool {
-		return o == m || r.joins(o) || o.Host == nil
-	})
-	need := (len(others)+1)/2 + 1
-	if len(others) < need || !slices.ContainsFunc(m.Changes, func(c node.Change) bool { return restartsEtcd(c.ID) }) {
-		return nil
-	}
-	ctx, cancel := r.Fleet.WithTimeout(ctx)
-	defer cancel()
-	return wait.Wait(ctx, sink, wait.Condition{Name: "etcd can do without this member", Node: m.Node.Name,
-		Test: func(ctx context.Context) error {
-			failures := make([]error, len(others))
-			votes := 0
-			for i, o := range others {
-				if failures[i] = o.CheckEtcdHealthy(ctx); failures[i] == nil {
-					votes++
-				}
-			}
-			if votes >= need {
-				return nil
-			}
-			return fmt.Errorf("of the other members only %d vote, and %d must: %w", votes, need, errors.Join(failures...))
-		}})
-}
-
-// restartsEtcd reports whether a change of id restarts etcd: id is etcd's manifest, or containerd.
-func restartsEtcd(id node.ResourceID) bool {
-	return id == node.KindFile.ID(fleet.EtcdManifest) || id == node.ContainerdUnitID
-}
-
-// servesSharedAddress reports whether id is one of the static pods that serve the shared address. Moving the address
-// breaks connections, so it stays in place if only the API server restarts.
-func servesSharedAddress(id node.ResourceID) bool {
-	return id == node.KindFile.ID(fleet.BalancerManifest) || id == node.KindFile.ID(fleet.KeepalivedManifest)
-}
-
-// handOver moves the shared address and etcd's leadership away from m, if its changes would interrupt them.
-func (r *Rollout) handOver(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-	if slices.ContainsFunc(m.Changes, func(c node.Change) bool { return servesSharedAddress(c.ID) }) {
-		if err := r.yieldAddress(ctx, m, fleet.YieldDuration); err != nil {
-			sink.Emit(event.Event{Kind: event.Warning, Message: err.Error()}) // it moves when the balancer stops
-		}
-	}
-	if !slices.ContainsFunc(m.Changes, func(c node.Change) bool { return restartsEtcd(c.ID) }) {
-		return nil
-	}
-	return MoveLeader(ctx, m)
-}
-
-func (r *Rollout) yieldAddress(ctx context.Context, m *fleet.Machine, long time.Duration) error {
-	return YieldAddress(ctx, r.Fleet, m, long, r.Joining...)
 }

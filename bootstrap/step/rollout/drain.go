@@ -2,14 +2,12 @@ package rollout
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step/disruption"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 )
@@ -71,48 +69,12 @@ func GuardBarePods(ctx context.Context, f *fleet.Fleet, names []string) error {
 	})
 }
 
-// whileDrained drains m if [Rollout.drains] says so, calls change, and uncordons m. A node that could not be reverted
-// stays cordoned. So does one whose change was interrupted: the next run uncordons it.
-func (r *Rollout) whileDrained(
-	ctx context.Context, m *fleet.Machine, gate *install.HealthGate, sink event.Sink, change func() error,
-) error {
-	uncordon := func(ctx context.Context) error {
-		client, err := r.Fleet.AnyAPI(ctx)
-		if err != nil {
-			return err
-		}
-		return client.Uncordon(ctx, m.Node.Name)
+func (r *Rollout) drainOf(m *fleet.Machine) disruption.Drain {
+	switch {
+	case r.drainsForVersion(m):
+		return disruption.DrainAlways
+	case r.drainsIfReady(m):
+		return disruption.DrainIfReady
 	}
-	drained := r.drainsForVersion(m) || r.drainsIfReady(m) && gate.WasReady()
-	if drained {
-		client, err := r.Fleet.AnyAPI(ctx)
-		if err != nil {
-			return err
-		}
-		if err := client.Cordon(ctx, m.Node.Name); err != nil {
-			return err
-		}
-		if err := drain(ctx, r.Fleet, client, m.Node.Name, sink); err != nil {
-			return errors.Join(err, uncordon(context.WithoutCancel(ctx)))
-		}
-	}
-	err := change()
-	if failed, ok := errors.AsType[*NodeError](err); ctx.Err() != nil || ok && !failed.Reverted() {
-		return err
-	}
-	if m.Node.Role != config.Worker && !drained { // a control plane may be changed while no API server answers
-		return err
-	}
-	return errors.Join(err, uncordon(ctx))
-}
-
-// drain evicts the pods of a node, with the kubelet's credentials if it is a worker that upgrades itself.
-func drain(ctx context.Context, f *fleet.Fleet, client *kube.Client, name string, sink event.Sink) error {
-	if f.KubeletAPI == nil {
-		return client.Drain(ctx, name, f.Cluster.Upgrade.DrainTimeout)
-	}
-	return client.DrainSelf(ctx, name, f.Cluster.Upgrade.DrainTimeout, func(left []string) {
-		sink.Emit(event.Event{Kind: event.Waiting, Subject: "drain",
-			Message: fmt.Sprintf("%d pods are still here, such as %s", len(left), left[0])})
-	})
+	return disruption.NoDrain
 }

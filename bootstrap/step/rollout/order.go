@@ -29,14 +29,14 @@ func (r *Rollout) ControlPlaneSteps(machines, idle []*fleet.Machine, describe fu
 
 // rollStep returns the step that changes one control plane or load balancer that serves.
 func (r *Rollout) rollStep(m *fleet.Machine, does string) plan.Step {
-	name, roll := controlPlanesStep, r.RollControlPlane
+	name := controlPlanesStep
 	if m.Node.Role == config.LoadBalancer {
-		name, roll = "balancers", r.rollBalancer
+		name = "balancers"
 	}
 	if r.drains(m) {
 		does = "drained; " + does
 	}
-	s := step.OnMachines(r.Fleet, name, does, []*fleet.Machine{m}, roll)[0]
+	s := step.OnMachines(r.Fleet, name, does, []*fleet.Machine{m}, r.Roll)[0]
 	change := s.Run
 	s.Run = func(ctx context.Context) error { return r.gateControlPlane(ctx, m, change) }
 	return s

@@ -6,7 +6,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
@@ -21,7 +22,7 @@ func (r *Rollout) SnapshotStep(membersChange bool) []plan.Step {
 		return step.New("snapshot", does, r.snapshotVersion)
 	}
 	return step.If(membersChange, step.New("snapshot", does, func(ctx context.Context) error {
-		_, err := admin.RequireSnapshot(ctx, r.Fleet, admin.BeforeMembers)
+		_, err := snapshots.Require(ctx, r.Fleet, snapshots.BeforeMembers)
 		return err
 	}))
 }
@@ -40,17 +41,17 @@ func (r *Rollout) snapshotVersion(ctx context.Context) error {
 		if r.Change.Forms, err = client.StorageFormats(ctx); err != nil {
 			return err
 		}
-		path, err := admin.NewSnapshotPath(r.Fleet, r.Change.Begun, r.Change.To)
+		path, err := snapshots.NewPath(r.Fleet, r.Change.Begun, r.Change.To)
 		if err != nil {
 			return err
 		}
-		q, why := admin.ConnectMembers(ctx, r.Fleet, r.Fleet.ControlPlanes())
+		q, why := quorum.Connect(ctx, r.Fleet, r.Fleet.ControlPlanes())
 		if len(q.HealthyVoters()) == 0 {
 			return fmt.Errorf("no member of etcd votes, and nothing was changed: %w", why)
 		}
-		taken, err := admin.TakeSnapshot(ctx, q.HealthyVoters(), path, sink)
+		taken, err := snapshots.Take(ctx, q.HealthyVoters(), path, sink)
 		if err != nil {
-			return &admin.SnapshotError{Dir: filepath.Dir(path), Err: err, Skip: ""}
+			return &snapshots.Error{Dir: filepath.Dir(path), Err: err, Skip: ""}
 		}
 		sink.Emit(event.Event{Kind: event.Changed, Node: taken.Member, Subject: "snapshot",
 			Message: fmt.Sprintf("%s, %d bytes", path, taken.Bytes)})

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/bootstrap/step/workload"
 	"github.com/slipway/slipway/internal/base/event"
 )
@@ -41,23 +40,7 @@ func (r *Rollout) rollBatch(ctx context.Context, batch []*fleet.Machine, first b
 			if !registered[m.Node.Name] { // it has no Node to drain or to check
 				return m.Agent.Converge(ctx, m.State, sink)
 			}
-			return r.RollWorker(ctx, m, sink)
+			return r.Roll(ctx, m, sink)
 		})
-	})
-}
-
-// RollWorker changes one worker to m.State, and drains it first if necessary. If m fails its health gate, it reverts m and
-// returns a [*NodeError].
-func (r *Rollout) RollWorker(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-	gate, err := newGate(ctx, r, m, sink)
-	if err != nil {
-		return err
-	}
-	return r.whileDrained(ctx, m, gate, sink, func() error {
-		err := m.Agent.Converge(ctx, install.Partial(m.State), sink)
-		if err == nil {
-			err = r.pass(ctx, gate, m, sink)
-		}
-		return commitOrRevert(ctx, r.Fleet, m, sink, err)
 	})
 }

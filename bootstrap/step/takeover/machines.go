@@ -6,6 +6,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/disruption"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
@@ -22,21 +23,20 @@ import (
 func MachineSteps(ctx context.Context, f *fleet.Fleet, in *components.Input, machines []*fleet.Machine) []plan.Step {
 	var workers, planes []plan.Step
 	var balancers []*fleet.Machine
-	one := func(m *fleet.Machine,
-		converge func(context.Context, *fleet.Fleet, *fleet.Machine, event.Sink) error) []plan.Step {
+	one := func(m *fleet.Machine) []plan.Step {
 		return step.OnMachines(f, "machines", "taken over; "+install.DescribeRestarts(m.Changes), []*fleet.Machine{m},
-			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error { return converge(ctx, f, m, sink) })
+			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error { return takeOver(ctx, f, m, sink) })
 	}
 	for _, m := range machines {
 		switch {
 		case m.Node.Role == config.Worker:
-			workers = append(workers, one(m, convergeWorker)...)
+			workers = append(workers, one(m)...)
 		case m.Node.Role == config.LoadBalancer:
 			balancers = append(balancers, m)
 		case m.IsServing(ctx):
-			planes = append(planes, one(m, convergeControlPlane)...)
+			planes = append(planes, one(m)...)
 		default: // repair one that was interrupted before the next one stops
-			planes = append(one(m, convergeControlPlane), planes...)
+			planes = append(one(m), planes...)
 		}
 	}
 	return slices.Concat(
@@ -52,17 +52,16 @@ func MachineSteps(ctx context.Context, f *fleet.Fleet, in *components.Input, mac
 	)
 }
 
-// convergeWorker takes over m, and waits until its pods are as healthy as before. Otherwise the only API server could
-// stop while the kubelet still probes them, and their Services would have no endpoints until it is back.
-func convergeWorker(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
-	gate, err := install.NewHealthGate(ctx, f, m, sink)
-	if err != nil {
-		return err
+// takeOver takes over m, and waits until its pods are as healthy as before. Otherwise the only API server could stop
+// while a kubelet still probes them, and their Services would have no endpoints until it is back.
+func takeOver(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
+	d := &disruption.Disruption{Fleet: f, Machine: m, Stops: disruption.Kubelet,
+		Do: func(ctx context.Context) error { return m.Agent.Converge(ctx, m.State, sink) }}
+	if m.Node.Role == config.ControlPlane {
+		d.Stops |= disruption.Etcd
+		d.Do = func(ctx context.Context) error { return convergeControlPlane(ctx, f, m, sink) }
 	}
-	if err := m.Agent.Converge(ctx, m.State, sink); err != nil {
-		return err
-	}
-	return gate.Pass(ctx, f.WaitTimeout(), true, sink)
+	return d.Run(ctx, sink)
 }
 
 // convergeControlPlane takes over m, and waits until it is ready. The static pods change first, under the kubelet that

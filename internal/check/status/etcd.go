@@ -109,6 +109,9 @@ type Majority struct {
 	Tolerates int `json:"tolerates"` // how many more voters may fail
 }
 
+// HasQuorum reports whether there are voters, and enough of them are healthy.
+func (m Majority) HasQuorum() bool { return m.Quorum > 0 && m.Voting >= m.Quorum }
+
 // String returns a phrase such as "3 of 3 voters healthy, 1 may fail".
 func (m Majority) String() string {
 	may := fmt.Sprintf("%d may fail", m.Tolerates)

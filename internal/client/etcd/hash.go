@@ -18,6 +18,9 @@ type Hash struct {
 	Compacted int64 // the revision of the last compaction
 }
 
+// String returns the sum as eight hexadecimal digits.
+func (h Hash) String() string { return fmt.Sprintf("%08x", h.Sum) }
+
 // Comparable reports whether both hashes cover the same range of revisions, so that their sums must be equal.
 func (h Hash) Comparable(other Hash) bool {
 	return h.Revision == other.Revision && h.Compacted == other.Compacted

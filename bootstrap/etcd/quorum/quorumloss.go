@@ -1,4 +1,4 @@
-package admin
+package quorum
 
 import (
 	"context"
@@ -12,12 +12,13 @@ import (
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
 )
 
-// QuorumLostError reports that etcd has lost its quorum permanently: too few voters can start again.
-type QuorumLostError struct {
+// LostError reports that etcd has lost its quorum permanently: too few voters can start again.
+type LostError struct {
 	File  string   // path of the cluster file, for the remedy
 	Left  []string // names of the voters that can start
 	Gone  []string // the lost voters, each as its name and the reason
@@ -26,16 +27,16 @@ type QuorumLostError struct {
 	Unproven []string
 }
 
-func (e *QuorumLostError) Error() string {
+func (e *LostError) Error() string {
 	return fmt.Sprintf("etcd has lost its quorum: of %d voters %s; with %s alone nothing can be decided", e.Total,
 		strings.Join(e.Gone, ", "), fleet.JoinWithAnd(e.Left))
 }
 
 // ExitCode returns [exit.Quorum].
-func (*QuorumLostError) ExitCode() int { return exit.Quorum }
+func (*LostError) ExitCode() int { return exit.Quorum }
 
 // Remedy returns what the user should do next.
-func (e *QuorumLostError) Remedy() string {
+func (e *LostError) Remedy() string {
 	command := "slipway etcd recover -f " + e.File
 	if len(e.Unproven) > 0 {
 		command += " --gone " + strings.Join(e.Unproven, ",")
@@ -47,18 +48,18 @@ func (e *QuorumLostError) Remedy() string {
 // electionTimeout is how long a command waits for a leader, from its beginning. An election takes a second or two.
 const electionTimeout = 10 * time.Second
 
-// GuardQuorum returns a [*QuorumLostError] if etcd has lost its quorum permanently: too few voters have a living machine and
-// data that they can start from. A voter that is only stopped does not count as lost. GuardQuorum retries until the fleet is
+// Guard returns a [*LostError] if etcd has lost its quorum permanently: too few voters have a living machine and
+// data that they can start from. A voter that is only stopped does not count as lost. Guard retries until the fleet is
 // ten seconds old, because an election may be in progress. givenUp names the members that the user has declared lost.
-func GuardQuorum(ctx context.Context, f *fleet.Fleet, givenUp ...string) error {
+func Guard(ctx context.Context, f *fleet.Fleet, givenUp ...string) error {
 	unusable := func(ctx context.Context, m *fleet.Machine) (string, error) {
 		return ExplainUnusable(ctx, f, m, givenUp)
 	}
 	within, cancel := context.WithDeadline(ctx, f.Began.Add(electionTimeout))
 	defer cancel()
 	for {
-		err := CheckQuorum(ctx, f, unusable)
-		if lost := new(QuorumLostError); !errors.As(err, &lost) {
+		err := Check(ctx, f, unusable)
+		if lost := new(LostError); !errors.As(err, &lost) {
 			return err
 		}
 		select {
@@ -69,10 +70,10 @@ func GuardQuorum(ctx context.Context, f *fleet.Fleet, givenUp ...string) error {
 	}
 }
 
-// CheckQuorum checks the quorum once, and returns a [*QuorumLostError] if etcd has no leader and no majority of its voters can
+// Check checks the quorum once, and returns a [*LostError] if etcd has no leader and no majority of its voters can
 // start. It returns nil if no member answers. It calls unusable for each reachable voter; unusable returns why that
 // member cannot start, or "". A voter that cannot be reached counts as lost unless [fleet.Machine.Probe] finds it alive.
-func CheckQuorum(
+func Check(
 	ctx context.Context, f *fleet.Fleet, unusable func(context.Context, *fleet.Machine) (why string, err error),
 ) error {
 	machines := f.AllControlPlanes()
@@ -88,7 +89,7 @@ func CheckQuorum(
 	if err != nil {
 		return err
 	}
-	lost := &QuorumLostError{File: f.Cluster.File, Total: len(voters)}
+	lost := &LostError{File: f.Cluster.File, Total: len(voters)}
 	for _, m := range voters {
 		name, why := m.Node.Name, ""
 		if m.Host != nil {
@@ -109,7 +110,7 @@ func CheckQuorum(
 			lost.Gone = append(lost.Gone, name+" "+why)
 		}
 	}
-	if len(lost.Left) > lost.Total/2 {
+	if status.NewMajority(lost.Total, len(lost.Left)).HasQuorum() {
 		return nil
 	}
 	if len(lost.Unproven) > 0 && endpointServes { // the silent voters are only cut off
@@ -220,17 +221,17 @@ func AskMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (members [
 }
 
 // ExplainUnreached takes err, an error about unreachable machines, and checks whether etcd has lost its quorum. If so,
-// it returns a [*QuorumLostError] joined with err; otherwise only err. It may wait as [GuardQuorum] does.
+// it returns a [*LostError] joined with err; otherwise only err. It may wait as [Guard] does.
 func ExplainUnreached(ctx context.Context, f *fleet.Fleet, err error) error {
 	if f.Certs == nil || fleet.IsForeign(err) {
 		return err
 	}
-	var lost *QuorumLostError
+	var lost *LostError
 	found := f.RunStage("quorum", func(event.Sink) error {
 		if err := fleet.ReachFormer(ctx, f); err != nil {
 			return nil // the quorum is unknown, so there is nothing to add
 		}
-		err := GuardQuorum(ctx, f)
+		err := Guard(ctx, f)
 		if errors.As(err, &lost) {
 			return err
 		}

@@ -1,4 +1,4 @@
-package admin
+package snapshots
 
 import (
 	"context"
@@ -39,26 +39,26 @@ type snapshotUse struct {
 	Restored  bool      `json:"restored,omitempty"` // a restore was given this snapshot
 }
 
-// SnapshotName returns the file name of an automatic snapshot, such as "20261129T120000Z-before-restore.db". before
+// Name returns the file name of an automatic snapshot, such as "20261129T120000Z-before-restore.db". before
 // names the change.
-func SnapshotName(at time.Time, before string) string {
+func Name(at time.Time, before string) string {
 	return fmt.Sprintf("%s-before-%s.db", at.UTC().Format("20060102T150405Z"), before)
 }
 
-// NewSnapshotPath returns an unused path in the state directory for an automatic snapshot, and creates its folder. If the
+// NewPath returns an unused path in the state directory for an automatic snapshot, and creates its folder. If the
 // name for that time is taken, it uses a later second: a retry must not replace the first snapshot.
-func NewSnapshotPath(f *fleet.Fleet, at time.Time, before string) (string, error) {
+func NewPath(f *fleet.Fleet, at time.Time, before string) (string, error) {
 	for ; ; at = at.Add(time.Second) {
-		path, err := fleet.PrepareOutputPath(f, "", snapshotsDir, SnapshotName(at, before), false)
+		path, err := fleet.PrepareOutputPath(f, "", snapshotsDir, Name(at, before), false)
 		if err != nil || !fleet.FileExists(path) {
 			return path, err
 		}
 	}
 }
 
-// KeepSnapshot exempts the file at path from [PruneSnapshots] for good, by whichever path or link it is named. It does
+// Keep exempts the file at path from [Prune] for good, by whichever path or link it is named. It does
 // nothing for a file that is not among the snapshots of the state directory. A failure is only a warning.
-func KeepSnapshot(f *fleet.Fleet, path string) {
+func Keep(f *fleet.Fleet, path string) {
 	if err := markRestored(f, path); err != nil {
 		fleet.Warn(f.Sink, fmt.Sprintf("%s is not noted as a snapshot to keep, so copy it to another folder: %v", path, err))
 	}
@@ -90,24 +90,24 @@ func markRestored(f *fleet.Fleet, path string) error {
 	return f.Dir.Put(usesFile, uses)
 }
 
-// PruneSnapshots deletes old automatic snapshots of one kind, such as [BeforeRestore]. Call it only after a change of that
+// Prune deletes old automatic snapshots of one kind, such as [BeforeRestore]. Call it only after a change of that
 // kind has succeeded. A snapshot is deleted if all of this holds:
 //
 //   - a change of its kind has succeeded after it was taken, at least keepSnapshotsFor ago;
 //   - keepSnapshots newer ones of its kind are complete, each read to its end;
-//   - [KeepSnapshot] was never called for it.
+//   - [Keep] was never called for it.
 //
 // A failure is only a warning.
-func PruneSnapshots(f *fleet.Fleet, before string) {
+func Prune(f *fleet.Fleet, before string) {
 	if err := prune(f, before, time.Now()); err != nil {
 		fleet.Warn(f.Sink, "older snapshots stay: "+err.Error())
 	}
 }
 
-// PruneAfter returns a function for [operation.Plan.Close] that calls [PruneSnapshots] if nothing has failed.
+// PruneAfter returns a function for [operation.Plan.Close] that calls [Prune] if nothing has failed.
 func PruneAfter(f *fleet.Fleet, before string) func(context.Context, error) error {
 	return operation.OnSuccess(func(context.Context) error {
-		PruneSnapshots(f, before)
+		Prune(f, before)
 		return nil
 	})
 }

@@ -1,4 +1,4 @@
-package admin
+package snapshots
 
 import (
 	"bytes"
@@ -24,7 +24,7 @@ func writeSnapshot(t *testing.T, f *fleet.Fleet, at time.Time, before string, da
 	if data = append(data, sum[:]...); damaged {
 		data[7]++
 	}
-	path, err := NewSnapshotPath(f, at, before)
+	path, err := NewPath(f, at, before)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +43,7 @@ func expectPruned(t *testing.T, f *fleet.Fleet, now time.Time, want ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := prune(f, beforeDefrag, now); err != nil {
+	if err := prune(f, BeforeDefrag, now); err != nil {
 		t.Fatal(err)
 	}
 	if gone := slices.DeleteFunc(all, fleet.FileExists); !slices.Equal(gone, want) {
@@ -62,19 +62,19 @@ func TestPruneCountsCompleteOnesOfOneKind(t *testing.T) {
 	writeSnapshot(t, f, day(1), "1.30.3", false)
 	writeSnapshot(t, f, day(1), BeforeMembers, false)
 	for _, name := range []string{manualSnapshotName(day(1)), "mine-before-defrag.db"} {
-		if err := os.Rename(writeSnapshot(t, f, day(1), beforeDefrag, false), snapshotPath(f, name)); err != nil {
+		if err := os.Rename(writeSnapshot(t, f, day(1), BeforeDefrag, false), snapshotPath(f, name)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	link := filepath.Join(t.TempDir(), "link.db")
-	if err := os.Symlink(writeSnapshot(t, f, day(2), beforeDefrag, false), link); err != nil {
+	if err := os.Symlink(writeSnapshot(t, f, day(2), BeforeDefrag, false), link); err != nil {
 		t.Fatal(err)
 	}
-	KeepSnapshot(f, link)
-	old := []string{writeSnapshot(t, f, day(3), beforeDefrag, false), writeSnapshot(t, f, day(4), beforeDefrag, true)}
+	Keep(f, link)
+	old := []string{writeSnapshot(t, f, day(3), BeforeDefrag, false), writeSnapshot(t, f, day(4), BeforeDefrag, true)}
 	for n := 10; n < 10+keepSnapshots+2; n++ {
-		writeSnapshot(t, f, day(n), beforeDefrag, n == 11 || n == 12)
-		writeSnapshot(t, f, day(n+10), beforeSpace, false)
+		writeSnapshot(t, f, day(n), BeforeDefrag, n == 11 || n == 12)
+		writeSnapshot(t, f, day(n+10), BeforeSpace, false)
 	}
 	expectPruned(t, f, day(30))
 	expectPruned(t, f, day(300), old...)
@@ -85,11 +85,11 @@ func TestFirstSnapshotOutlivesRetries(t *testing.T) {
 	f := fleettest.New(t)
 	var paths []string
 	for n := 1; n <= 30; n++ {
-		paths = append(paths, writeSnapshot(t, f, day(n), beforeDefrag, false))
+		paths = append(paths, writeSnapshot(t, f, day(n), BeforeDefrag, false))
 	}
 	expectPruned(t, f, day(30))
 	expectPruned(t, f, day(30).Add(keepSnapshotsFor-time.Second))
-	writeSnapshot(t, f, day(-400), beforeDefrag, false) // young, although the clock was set back
+	writeSnapshot(t, f, day(-400), BeforeDefrag, false) // young, although the clock was set back
 	expectPruned(t, f, day(30).Add(keepSnapshotsFor), paths[:30-keepSnapshots]...)
 }
 
@@ -104,16 +104,16 @@ func TestRetryReplacesNoSnapshot(t *testing.T) {
 // TestDamagedUsesDeleteNothing: the file may have named a snapshot that a restore needs.
 func TestDamagedUsesDeleteNothing(t *testing.T) {
 	f, log := fleettest.New(t), &fleettest.Log{}
-	first := writeSnapshot(t, f, day(-400), beforeDefrag, false)
+	first := writeSnapshot(t, f, day(-400), BeforeDefrag, false)
 	for n := range keepSnapshots {
-		writeSnapshot(t, f, day(n), beforeDefrag, false)
+		writeSnapshot(t, f, day(n), BeforeDefrag, false)
 	}
 	expectPruned(t, f, day(-300))
 	if err := f.Dir.Put(usesFile, "no map"); err != nil {
 		t.Fatal(err)
 	}
 	f.Sink = log
-	if PruneSnapshots(f, beforeDefrag); !fleet.FileExists(first) || !fleettest.HasEvent(log, event.Warning, usesFile) {
+	if Prune(f, BeforeDefrag); !fleet.FileExists(first) || !fleettest.HasEvent(log, event.Warning, usesFile) {
 		t.Errorf("%+v", log.Events)
 	}
 }

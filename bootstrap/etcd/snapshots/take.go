@@ -1,4 +1,5 @@
-package admin
+// Package snapshots takes verified snapshots of etcd, on demand and before risky changes, and prunes the automatic ones.
+package snapshots
 
 import (
 	"context"
@@ -6,14 +7,15 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/etcd"
 )
 
-// SnapshotOptions says where [Snapshot] writes its file.
-type SnapshotOptions struct {
+// Options says where [Save] writes its file.
+type Options struct {
 	Path  string // "" for a file in the state directory that is named after the time
 	Force bool   // overwrite an existing file
 }
@@ -21,12 +23,12 @@ type SnapshotOptions struct {
 // snapshotTries is how often a snapshot is taken if the member is compacted before its data can be compared.
 const snapshotTries = 3
 
-// Snapshot writes a snapshot of etcd to a file of mode 0600, which appears only when it is complete. It asks a healthy
+// Save writes a snapshot of etcd to a file of mode 0600, which appears only when it is complete. It asks a healthy
 // follower first, since the leader has more to do. Without quorum it reads the files of the member with the latest
 // data. The file's checksum is verified, and its data is compared with the member's by hash.
-func Snapshot(ctx context.Context, f *fleet.Fleet, opts SnapshotOptions) (*status.Snapshot, error) {
+func Save(ctx context.Context, f *fleet.Fleet, opts Options) (*status.Snapshot, error) {
 	began := time.Now()
-	q, err := open(ctx, f)
+	q, err := quorum.Open(ctx, f)
 	if err != nil {
 		return nil, err
 	}
@@ -36,8 +38,8 @@ func Snapshot(ctx context.Context, f *fleet.Fleet, opts SnapshotOptions) (*statu
 	}
 	var taken *status.Snapshot
 	err = f.RunStage("snapshot", func(sink event.Sink) error {
-		if q.hasQuorum() {
-			taken, err = TakeSnapshot(ctx, q.HealthyVoters(), path, sink)
+		if q.HasQuorum() {
+			taken, err = Take(ctx, q.HealthyVoters(), path, sink)
 			return err
 		}
 		fleet.Warn(sink, "etcd has no quorum: what only members that do not answer had written is not in the snapshot")
@@ -47,39 +49,39 @@ func Snapshot(ctx context.Context, f *fleet.Fleet, opts SnapshotOptions) (*statu
 	if err != nil {
 		return nil, err
 	}
-	taken.Quorum, taken.Seconds = q.hasQuorum(), time.Since(began).Seconds()
+	taken.Quorum, taken.Seconds = q.HasQuorum(), time.Since(began).Seconds()
 	return taken, nil
 }
 
-// TakeSnapshot writes a verified snapshot of etcd to path. It tries the members in their order until one succeeds, and
+// Take writes a verified snapshot of etcd to path. It tries the members in their order until one succeeds, and
 // otherwise returns the errors of all.
-func TakeSnapshot(ctx context.Context, from []*Member, path string, sink event.Sink) (*status.Snapshot, error) {
+func Take(ctx context.Context, from []*quorum.Member, path string, sink event.Sink) (*status.Snapshot, error) {
 	var reasons []error
 	for _, e := range from {
-		taken, err := e.snapshot(ctx, path, sink)
+		taken, err := snapshotOf(ctx, e, path, sink)
 		if err == nil {
 			return taken, nil
 		}
 		if ctx.Err() != nil {
 			return nil, err
 		}
-		reasons = append(reasons, fleet.NodeError(e.name(), err))
+		reasons = append(reasons, fleet.NodeError(e.NodeName(), err))
 	}
 	return nil, errors.Join(reasons...)
 }
 
-// snapshot takes one from this member and compares its data. If the member was compacted meanwhile, they cannot be
+// snapshotOf takes one from this member and compares its data. If the member was compacted meanwhile, they cannot be
 // compared, and the snapshot is taken again.
-func (e *Member) snapshot(ctx context.Context, path string, sink event.Sink) (*status.Snapshot, error) {
-	out := &status.Snapshot{Path: path, Member: e.name()}
+func snapshotOf(ctx context.Context, e *quorum.Member, path string, sink event.Sink) (*status.Snapshot, error) {
+	out := &status.Snapshot{Path: path, Member: e.NodeName()}
 	for try := 1; ; try++ {
 		var stale error
 		var reported time.Time
 		progress := func(bytes int64) {
 			if time.Since(reported) > 200*time.Millisecond {
 				reported = time.Now()
-				sink.Emit(event.Event{Kind: event.Progress, Node: e.name(), Subject: "snapshot", Done: bytes,
-					Total: max(bytes, e.seen.DBSize)})
+				sink.Emit(event.Event{Kind: event.Progress, Node: e.NodeName(), Subject: "snapshot", Done: bytes,
+					Total: max(bytes, e.Seen.DBSize)})
 			}
 		}
 		size, err := e.Conn.SnapshotChecked(ctx, path, progress, func(draft string) error {
@@ -87,15 +89,15 @@ func (e *Member) snapshot(ctx context.Context, path string, sink event.Sink) (*s
 			if err != nil {
 				return err
 			}
-			out.Revision, out.Compacted, out.Hash = found.Revision, found.Compacted, formatHash(found)
-			out.Compared, stale, err = e.compareSnapshot(ctx, found)
+			out.Revision, out.Compacted, out.Hash = found.Revision, found.Compacted, found.String()
+			out.Compared, stale, err = compareSnapshotOf(ctx, e, found)
 			if stale != nil && try < snapshotTries {
 				return stale
 			}
 			return err
 		})
 		if err != nil && stale != nil && errors.Is(err, stale) {
-			sink.Emit(event.Event{Kind: event.Waiting, Node: e.name(), Subject: "snapshot",
+			sink.Emit(event.Event{Kind: event.Waiting, Node: e.NodeName(), Subject: "snapshot",
 				Message: "taken again: " + stale.Error()})
 			continue
 		}
@@ -103,7 +105,7 @@ func (e *Member) snapshot(ctx context.Context, path string, sink event.Sink) (*s
 			return nil, err
 		}
 		if stale != nil {
-			sink.Emit(event.Event{Kind: event.Warning, Node: e.name(),
+			sink.Emit(event.Event{Kind: event.Warning, Node: e.NodeName(),
 				Message: "the snapshot is whole by its sum; its data could not be compared with the member's: " +
 					stale.Error()})
 		}
@@ -112,9 +114,9 @@ func (e *Member) snapshot(ctx context.Context, path string, sink event.Sink) (*s
 	}
 }
 
-// compareSnapshot compares a snapshot's data with the member's at the same revision. stale says why that is impossible:
+// compareSnapshotOf compares a snapshot's data with the member's at the same revision. stale says why that is impossible:
 // the member was compacted since.
-func (e *Member) compareSnapshot(ctx context.Context, found etcd.Hash) (compared bool, stale, err error) {
+func compareSnapshotOf(ctx context.Context, e *quorum.Member, found etcd.Hash) (compared bool, stale, err error) {
 	own, err := e.Conn.HashKV(ctx, found.Revision)
 	switch {
 	case errors.Is(err, etcd.ErrCompacted):
@@ -126,7 +128,7 @@ func (e *Member) compareSnapshot(ctx context.Context, found etcd.Hash) (compared
 			found.Compacted), nil
 	case own.Sum != found.Sum:
 		return false, nil, fmt.Errorf("the snapshot's data is not what the member holds at revision %d: hash %s, "+
-			"and the member's is %s", found.Revision, formatHash(found), formatHash(own))
+			"and the member's is %s", found.Revision, found.String(), own.String())
 	}
 	return true, nil, nil
 }

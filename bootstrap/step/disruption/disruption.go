@@ -1,0 +1,375 @@
+// Package disruption takes a serving machine out of service, and brings it back. Upgrades and other rollouts, takeovers,
+// removals, rotations and maintenance all go through it.
+package disruption
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// Parts is a set of programs on one machine.
+type Parts uint8
+
+const (
+	// Etcd needs a quorum without it, and hands over its leadership.
+	Etcd Parts = 1 << iota
+	// APIServer needs another one that is ready. A rollout leaves it out, because its change may be the repair of all.
+	APIServer
+	// Balancer hands over the shared address.
+	Balancer
+	// Kubelet must renew its Lease afterwards, and its pods must be Ready again.
+	Kubelet
+)
+
+// Drain says when the pods of a node are evicted.
+type Drain int
+
+const (
+	// NoDrain leaves them running.
+	NoDrain Drain = iota
+	// DrainIfReady leaves them on a node that is not Ready: they could not end, and the change may be its repair.
+	DrainIfReady
+	// DrainAlways fails if they do not end within the cluster's drain_timeout.
+	DrainAlways
+)
+
+// Disruption is one absence of one machine. [Disruption.Run] does all of it. A machine that leaves the cluster needs only
+// [Disruption.Out], and one that outlasts the command also [Disruption.Return], later.
+type Disruption struct {
+	Fleet   *fleet.Fleet
+	Machine *fleet.Machine
+	Stops   Parts
+	Absence quorum.Absence
+	Drain   Drain
+	Joining []string // control planes that cannot hold the shared address yet
+
+	// Do makes the change, and waits until the programs that it has restarted run.
+	Do func(context.Context) error
+	// Reverts says that Do converges the machine to parts of its State. The whole State follows if the machine passes
+	// its gate. Otherwise it returns to the last one, and the error is a [*NodeError].
+	Reverts bool
+	// Gate is the health that the machine must have again. If it is nil, Run measures it, unless NoGate is set.
+	Gate   *install.HealthGate
+	NoGate bool
+	// Mark records the absence in the cluster, once the machine may go. The cordon then belongs to that record, and no
+	// apply lifts it. Mark is nil for an absence that ends with the command.
+	Mark func(context.Context) error
+	// Overrule gets the error that the cluster cannot do without the machine. If it returns nil, the machine goes anyway.
+	Overrule func(error) error
+
+	cordoned bool
+}
+
+// Run takes the machine out, changes it, and brings it back. After an interruption the node stays cordoned, and the next
+// rollout lifts that. So does a node that could not be reverted.
+func (d *Disruption) Run(ctx context.Context, sink event.Sink) (err error) {
+	f, m := d.Fleet, d.Machine
+	if d.Gate == nil && !d.NoGate && m.Node.Role != config.LoadBalancer {
+		if d.Gate, err = install.NewHealthGate(ctx, f, m, sink); err != nil {
+			return err
+		}
+	}
+	if err := d.Out(ctx, sink); err != nil {
+		return err
+	}
+	err = d.Do(ctx)
+	if err == nil && d.Gate != nil {
+		err = fleet.Overrule(ctx, f, d.Gate.Pass(ctx, install.GateTimeout(f), d.Stops&Kubelet != 0, sink))
+	}
+	if d.Reverts {
+		err = commitOrRevert(ctx, f, m, sink, err)
+	}
+	failed, isNodeError := errors.AsType[*NodeError](err)
+	if ctx.Err() != nil || isNodeError && !failed.Reverted() {
+		return errors.Join(err, d.yieldAddress(context.WithoutCancel(ctx), 0))
+	}
+	return errors.Join(err, d.in(ctx))
+}
+
+// Out waits until the cluster can do without the machine, marks it, drains it, and hands its duties over. It is
+// idempotent. If it fails, a machine without a mark is back in service.
+func (d *Disruption) Out(ctx context.Context, sink event.Sink) error {
+	if err := d.waitDispensable(ctx, sink); err != nil {
+		return err
+	}
+	if d.Mark != nil {
+		if err := d.Mark(ctx); err != nil {
+			return err
+		}
+	}
+	err := d.drain(ctx, sink)
+	if err == nil {
+		err = d.handOver(ctx, sink)
+	}
+	if err != nil && d.Mark == nil && d.cordoned {
+		return errors.Join(err, d.uncordon(context.WithoutCancel(ctx)))
+	}
+	return err
+}
+
+// in lets the machine hold the shared address again, and uncordons it. An interrupted run may have cordoned a worker. A
+// control plane may be changed while no API server answers.
+func (d *Disruption) in(ctx context.Context) error {
+	if err := d.yieldAddress(ctx, 0); err != nil {
+		return err
+	}
+	if d.cordoned || d.Machine.Node.Role == config.Worker {
+		return d.uncordon(ctx)
+	}
+	return nil
+}
+
+// Return undoes a [Disruption.Out] that had a Mark, apart from the mark itself. The node stays cordoned unless uncordon is set.
+func (d *Disruption) Return(ctx context.Context, uncordon bool) error {
+	if err := d.yieldAddress(ctx, 0); err != nil || !uncordon {
+		return err
+	}
+	return d.retry(ctx, "it is uncordoned", func(ctx context.Context, client *kube.Client) error {
+		return client.SetUnschedulable(ctx, d.Machine.Node.Name, false)
+	})
+}
+
+// waitDispensable waits until [Disruption.CheckDispensable] passes.
+func (d *Disruption) waitDispensable(ctx context.Context, sink event.Sink) error {
+	if d.Stops&(Etcd|APIServer) == 0 && !d.needsOtherBalancer() {
+		return nil
+	}
+	within, cancel := d.Fleet.WithTimeout(ctx)
+	defer cancel()
+	err := wait.Wait(within, sink, wait.Condition{Name: "the cluster can do without it", Node: d.Machine.Node.Name, Test: d.CheckDispensable})
+	switch {
+	case err == nil || ctx.Err() != nil:
+		return err
+	case d.Overrule != nil:
+		return d.Overrule(err)
+	}
+	return ExplainIndispensable(d.Fleet, err)
+}
+
+// ExplainIndispensable adds the remedy to an error of [Disruption.CheckDispensable], which may be nil.
+func ExplainIndispensable(f *fleet.Fleet, err error) error {
+	if err == nil {
+		return nil
+	}
+	return exit.Wrap(err).WithCode(exit.Machine).WithRemedy("repair the others first: " + f.CommandLine("status") + " shows what is wrong")
+}
+
+// CheckDispensable returns nil if other machines can do the work of the parts that stop.
+func (d *Disruption) CheckDispensable(ctx context.Context) error {
+	if d.Stops&Etcd != 0 {
+		if err := quorum.CheckSpare(ctx, d.Fleet, d.Machine.Node, d.Absence); err != nil {
+			return err
+		}
+	}
+	switch {
+	case d.Stops&APIServer != 0:
+		return d.checkAnyOther(ctx, "no other API server is ready", func(ctx context.Context, m *fleet.Machine) error {
+			return m.CheckAPIReady(ctx)
+		})
+	case d.needsOtherBalancer():
+		return d.checkAnyOther(ctx, "no other load balancer works", CheckBalancer)
+	}
+	return nil
+}
+
+func (d *Disruption) needsOtherBalancer() bool {
+	return d.Machine.Node.Role == config.LoadBalancer && d.Absence == quorum.Downtime
+}
+
+// checkAnyOther returns nil if check passes for another machine of the same role, or if the file declares none.
+func (d *Disruption) checkAnyOther(ctx context.Context, problem string, check func(context.Context, *fleet.Machine) error) error {
+	self := d.Machine.Node
+	if !slices.ContainsFunc(d.Fleet.Cluster.Nodes, func(n config.Node) bool { return n.Role == self.Role && n.Name != self.Name }) {
+		return nil
+	}
+	failures := []error{errors.New(problem)}
+	for _, other := range d.Fleet.WithRole(self.Role) {
+		if other == d.Machine {
+			continue
+		}
+		err := check(ctx, other)
+		if err == nil {
+			return nil
+		}
+		failures = append(failures, fleet.NodeError(other.Node.Name, err))
+	}
+	return errors.Join(failures...)
+}
+
+// drain cordons the node and evicts its pods. The cordon also keeps the cloud controller from fencing the machine.
+func (d *Disruption) drain(ctx context.Context, sink event.Sink) error {
+	if d.Drain == NoDrain || d.Drain == DrainIfReady && d.Gate != nil && !d.Gate.WasReady() {
+		return nil
+	}
+	f, name := d.Fleet, d.Machine.Node.Name
+	var ready bool
+	err := d.retry(ctx, "it is cordoned", func(ctx context.Context, client *kube.Client) error {
+		n, err := client.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
+		if apierrors.IsNotFound(err) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		d.cordoned, ready = true, kube.NotReadyReason(n) == ""
+		if d.Mark != nil {
+			return client.SetUnschedulable(ctx, name, true)
+		}
+		return client.Cordon(ctx, name)
+	})
+	if err != nil || !d.cordoned {
+		return err
+	}
+	if d.Drain == DrainIfReady && !ready {
+		fleet.Warn(sink, "it is not Ready, so pods that are still on it stay there")
+		return nil
+	}
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	if err := d.evict(ctx, client, sink); err != nil {
+		return exit.Wrap(err).WithRemedy("kubectl get pdb -A shows budgets that allow no disruption; " +
+			"upgrade { drain_timeout } in the cluster file allows more time. Then run this again")
+	}
+	return nil
+}
+
+func (d *Disruption) evict(ctx context.Context, client *kube.Client, sink event.Sink) error {
+	m, timeout := d.Machine, d.Fleet.Cluster.Upgrade.DrainTimeout
+	leavesAsControlPlane := d.Absence == quorum.Removal && m.Node.Role == config.ControlPlane
+	switch {
+	case d.Fleet.KubeletAPI != nil: // a worker that upgrades itself
+		return client.DrainSelf(ctx, m.Node.Name, timeout, func(left []string) {
+			sink.Emit(event.Event{Kind: event.Waiting, Subject: "drain",
+				Message: fmt.Sprintf("%d pods are still here, such as %s", len(left), left[0])})
+		})
+	case leavesAsControlPlane && m.CheckAPIReady(ctx) != nil: // an interrupted run has stopped its kubelet's API server
+		return client.DrainDisconnected(ctx, m.Node.Name, timeout)
+	}
+	return client.Drain(ctx, m.Node.Name, timeout)
+}
+
+// uncordon lifts a cordon that Slipway has set, and no other.
+func (d *Disruption) uncordon(ctx context.Context) error {
+	client, err := d.Fleet.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	return client.Uncordon(ctx, d.Machine.Node.Name)
+}
+
+// retry repeats an idempotent request until an API server takes it, at most for the fleet's timeout.
+func (d *Disruption) retry(ctx context.Context, what string, request func(context.Context, *kube.Client) error) error {
+	ctx, cancel := d.Fleet.WithTimeout(ctx)
+	defer cancel()
+	return wait.Wait(ctx, event.Discard, wait.Condition{Name: what, Test: func(ctx context.Context) error {
+		client, err := d.Fleet.AnyAPI(ctx)
+		if err != nil {
+			return err
+		}
+		return request(ctx, client)
+	}})
+}
+
+// takeOverTimeout is how long another machine may take to answer at the shared address.
+const takeOverTimeout = 15 * time.Second
+
+// handOver moves etcd's leadership and the shared address away. Both also move when their programs stop, so a failure is
+// a warning. Before a downtime, however, the endpoint must answer without the machine.
+func (d *Disruption) handOver(ctx context.Context, sink event.Sink) error {
+	if d.Machine.Host == nil {
+		return nil
+	}
+	if d.Stops&Etcd != 0 {
+		if err := moveLeader(ctx, d.Machine); err != nil {
+			fleet.Warn(sink, "etcd may have to elect a leader: "+err.Error())
+		}
+	}
+	if d.Stops&Balancer == 0 || !d.sharesAddress() {
+		return nil
+	}
+	err := d.yieldAddress(ctx, fleet.YieldDuration)
+	if d.Absence != quorum.Downtime {
+		if err != nil {
+			fleet.Warn(sink, err.Error())
+		}
+		return nil
+	}
+	if err == nil {
+		within, cancel := context.WithTimeout(ctx, takeOverTimeout)
+		defer cancel()
+		err = wait.Wait(within, sink, *d.Fleet.EndpointCondition())
+	}
+	if err != nil {
+		return errors.Join(err, d.yieldAddress(context.WithoutCancel(ctx), 0))
+	}
+	return nil
+}
+
+// moveLeader does nothing if m's member is unhealthy, or does not lead.
+func moveLeader(ctx context.Context, m *fleet.Machine) error {
+	if m.CheckEtcdHealthy(ctx) != nil {
+		return nil
+	}
+	client, err := m.Etcd()
+	if err != nil {
+		return err
+	}
+	return errors.Join(client.MoveLeader(ctx), client.Close())
+}
+
+// sharesAddress reports whether the machine and another can hold the shared address. One that leaves is no longer declared,
+// and could hold it if the others of its role do.
+func (d *Disruption) sharesAddress() bool {
+	self := d.Machine.Node
+	var holds, hasOthers bool
+	for _, n := range d.Fleet.Cluster.LoadBalancers() {
+		holds = holds || n.Name == self.Name || d.Absence == quorum.Removal && n.Role == self.Role
+		hasOthers = hasOthers || n.Name != self.Name && !slices.Contains(d.Joining, n.Name)
+	}
+	return holds && hasOthers
+}
+
+// yieldAddress makes the machine give up the shared address for the given time. 0 ends that.
+func (d *Disruption) yieldAddress(ctx context.Context, long time.Duration) error {
+	if d.Machine.Host == nil || !d.sharesAddress() {
+		return nil
+	}
+	return d.Machine.Agent.YieldAddress(ctx,
+		node.YieldRequest{File: components.YieldFile, Address: d.Fleet.Cluster.Endpoint.Addr(), For: long})
+}
+
+// CheckBalancer returns nil if HAProxy listens on m, and keepalived runs there.
+func CheckBalancer(ctx context.Context, m *fleet.Machine) error {
+	conn, err := m.Host.Dial(ctx, "tcp", layout.Loopback(layout.HAProxyHealthPort))
+	if err != nil {
+		return fmt.Errorf("HAProxy does not answer: %w", err)
+	}
+	if err := conn.Close(); err != nil {
+		return err
+	}
+	facts, err := m.Agent.GatherFacts(ctx, node.FactsRequest{Programs: []string{"keepalived"}})
+	if err == nil && len(facts.Running) == 0 {
+		return errors.New("keepalived does not run")
+	}
+	return err
+}
