@@ -41,7 +41,7 @@ func (c *cluster) imagesWithoutRegistry(file string, nodes []string) {
 		t.Errorf("the list lacks an image:\n%s", said)
 	}
 	c.says(c.run("image", "remove", own, "-f", file, "--node", "w-2", "--yes"), 1, "from the cluster's bundle")
-	c.says(c.run("image", "remove", ref, "-f", file), 3, ref+" on ", "nothing was changed")
+	c.says(c.run("image", "remove", ref, "-f", file), 3, ref+" is deleted on ", "nothing was changed")
 	c.must("image", "remove", ref, "-f", file, "--yes")
 	if who := holders(); len(who) > 0 {
 		t.Errorf("removed, it is on %v", who)

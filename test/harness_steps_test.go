@@ -41,7 +41,7 @@ func (c *cluster) recordSteps(cmd *exec.Cmd) (check func() (slow []string)) {
 		err = errors.Join(err, event.Decode(bytes.NewReader(text), event.SinkFunc(func(e event.Event) {
 			switch {
 			case e.Kind == event.Step:
-				if e.Done != step.Done+1 {
+				if begins := e.Done == 1 && step.Done == step.Total; e.Done != step.Done+1 && !begins {
 					c.t.Errorf("%s: step %d follows step %d", cmd.Args[1:], e.Done, step.Done)
 				}
 				endStep(e.Time)

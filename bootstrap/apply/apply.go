@@ -119,6 +119,10 @@ func (a *Apply) plan(ctx context.Context) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	a.fleet.OnClose(func() error { // Incomplete may be called afterwards
+		fleet.SkipDisconnected(a.fleet)
+		return nil
+	})
 	p := &Plan{Apply: a, Changes: changes, Plan: operation.Plan{
 		Steps: changes.Steps, Risks: slices.Clone(changes.Risks), Warnings: changes.Warnings,
 		Recheck: a.history.log.GuardUnchanged, Begin: a.begin, End: a.endRecord,

@@ -173,6 +173,17 @@ func (r rule) columns() []column {
 		column{"takeover", r.takeover, guardTakeover})
 }
 
+// Admit returns an error if the table refuses k because of this operator's unfinished restore or recovery. It connects
+// to nothing.
+func (k Kind) Admit(f *fleet.Fleet) error {
+	r, known := rules()[k]
+	if !known {
+		return fmt.Errorf("the operation %q has no row in the table of kinds", k)
+	}
+	_, err := admit(f, r.ownColumns())
+	return err
+}
+
 // admit returns an error for each unfinished operation whose verdict is refuse, and a risk for each that is replaced.
 func admit(f *fleet.Fleet, columns []column) (replaced []plan.Risk, _ error) {
 	if f.Dir == nil {

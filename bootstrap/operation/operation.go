@@ -10,7 +10,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -104,18 +103,14 @@ func OnSuccess(do func(context.Context) error) func(context.Context, error) erro
 // Prepare admits the operation and plans it, which is all that a dry run does. The plan can run as long as f is open.
 func (o Operation[P]) Prepare(ctx context.Context, f *fleet.Fleet) (P, error) {
 	var none P
-	r, known := rules()[o.Kind]
-	if !known {
-		return none, fmt.Errorf("the operation %q has no row in the table of kinds", o.Kind)
-	}
-	if _, err := admit(f, r.ownColumns()); err != nil {
+	if err := o.Kind.Admit(f); err != nil {
 		return none, err
 	}
 	planned, err := o.Plan(ctx, f)
 	if err != nil {
 		return none, err
 	}
-	replaced, err := admit(f, r.columns())
+	replaced, err := admit(f, rules()[o.Kind].columns())
 	if err != nil {
 		return none, err
 	}

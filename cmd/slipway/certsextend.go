@@ -77,6 +77,7 @@ only that machine, does not ask, and names the machines that are left.`,
 
 func extendOverSSH(r runner, signed []byte, onlyPlan bool) (err error) {
 	show := func(e *rotate.Extension) error { return r.out.Table(e, []string{"STEP", "DOES"}, stepRows(e.Steps)) }
+	r.alwaysAsks = true
 	var e *rotate.Extension
 	if onlyPlan {
 		e, err = dryRun(r, rotate.Extend(signed))

@@ -71,6 +71,7 @@ New keys travel only over SSH. For a cluster made by hand, slipway export writes
 						"and slipway certs rotate -f cluster.hcl")
 			}
 			r := flags.runner(cmd, o, c, "")
+			r.alwaysAsks = true
 			if finish {
 				return finishRotation(r, options, onlyPlan)
 			}

@@ -35,6 +35,7 @@ type runner struct {
 
 	query       bool // the display disappears at the end
 	showsTimes  bool // a success ends with the durations of the stages
+	alwaysAsks  bool // nothing is done without consent
 	showsAlways bool // the plan is shown also if nobody is asked
 }
 
@@ -96,6 +97,11 @@ func dryRun[P operation.Planned](r runner, op operation.Operation[P]) (p P, err 
 func operate[P operation.Planned](r runner, op operation.Operation[P], show func(P) error) (P, error) {
 	if show == nil {
 		show = func(p P) error { return r.out.Steps(p.Common().Steps) }
+	}
+	if r.out.Events() != nil { // a program reads either events or the plan, and is never asked
+		if r.query = r.query || r.alwaysAsks && !r.yes; !r.query && !r.showsAlways {
+			show = func(P) error { return nil }
+		}
 	}
 	ctx := r.cmd.Context()
 	var feed live.Feed

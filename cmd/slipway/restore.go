@@ -101,7 +101,7 @@ slipway restore and slipway etcd restore are the same command.`,
 				return err
 			}
 			r := flags.runner(cmd, o, c, name)
-			r.title, r.showsTimes = "restore", true
+			r.title, r.showsTimes, r.alwaysAsks = "restore", true, true
 			r.options.KeysInMemory = r.options.KeysInMemory && name == ""
 			p, err := operate(r, restore.Operation(from), func(p *restore.Plan) error {
 				if err := o.Table(p, []string{"RESTORE", p.Cluster}, restoreRows(p, time.Now())); err != nil {

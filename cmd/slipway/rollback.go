@@ -43,7 +43,7 @@ finish the upgrade: slipway upgrade plan shows what is left.`,
 					return err
 				}
 			}
-			r.showsTimes = true
+			r.showsTimes, r.alwaysAsks = true, true
 			p, err := applyOverruling(r, apply.Options{Rollback: true, Overrule: overrule, SkipUnreachable: true}, full)
 			if err != nil {
 				return err

@@ -155,5 +155,7 @@ func refreshTokensOn(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink
 		}
 		return ctx.Err()
 	}
-	return (&disruption.Disruption{Fleet: f, Machine: m, Stops: disruption.Kubelet, Do: restart}).Run(ctx, sink)
+	// A thief could make each gate last until its timeout, while the old key is still valid.
+	d := &disruption.Disruption{Fleet: f, Machine: m, Stops: disruption.Kubelet, NoGate: f.Force, Do: restart}
+	return d.Run(ctx, sink)
 }

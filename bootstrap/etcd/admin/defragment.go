@@ -53,7 +53,7 @@ type Freed struct {
 }
 
 // Defragment returns the operation that frees the unused space in the members' databases, one member at a time. The
-// Leader comes last, after it has handed over its leadership. It refuses unless all voters are healthy.
+// leader comes last, after it has handed over its leadership. It refuses unless all voters are healthy.
 func Defragment(opts DefragmentOptions) operation.Operation[*operation.Result[Freed]] {
 	return operation.Returning(operation.Defragment, func(ctx context.Context, f *fleet.Fleet, p *operation.Result[Freed]) error {
 		q, err := quorum.OpenQuorum(ctx, f, "defragment")
@@ -117,10 +117,7 @@ func checkAllHealthy(q *quorum.Members) error {
 func defragmentOne(
 	ctx context.Context, f *fleet.Fleet, q *quorum.Members, e *quorum.Member, opts DefragmentOptions, sink event.Sink,
 ) (out status.DefragResult, err error) {
-	for _, other := range q.All { // the plan may be minutes old
-		other.Observe(ctx)
-	}
-	if err := q.CheckSpare(e, quorum.Restart); err != nil {
+	if err := waitSpare(ctx, f, q, e, sink); err != nil {
 		return out, err
 	}
 	seen, err := e.Conn.Status(ctx)
@@ -152,6 +149,18 @@ func defragmentOne(
 	sink.Emit(event.Event{Kind: event.Changed, Subject: "database",
 		Message: fmt.Sprintf("from %d to %d MiB in %.1f s", out.Before>>20, out.After>>20, out.Seconds)})
 	return out, nil
+}
+
+// waitSpare waits until etcd can do without e.
+func waitSpare(ctx context.Context, f *fleet.Fleet, q *quorum.Members, e *quorum.Member, sink event.Sink) error {
+	ctx, cancel := f.WithTimeout(ctx)
+	defer cancel()
+	return wait.Wait(ctx, sink, wait.Condition{Name: "etcd can do without it", Test: func(ctx context.Context) error {
+		for _, member := range q.All {
+			member.Observe(ctx)
+		}
+		return q.CheckSpare(e, quorum.Restart)
+	}})
 }
 
 // waitHealthy waits until every voter is healthy and has caught up with the others.

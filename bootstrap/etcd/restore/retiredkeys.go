@@ -7,8 +7,9 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/disruption"
+	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/bootstrap/step/rekey"
-	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/pki"
@@ -59,7 +60,14 @@ func (r *Restore) dropRetiredKeys(ctx context.Context) error {
 			if err := desired.Compare(ctx, r.desired, m); err != nil {
 				return err
 			}
-			return (&rollout.Rollout{Fleet: r.fleet}).Roll(ctx, m, sink)
+			// The restored workloads may be broken, and no apply can repair them until the restore has ended.
+			d := &disruption.Disruption{Fleet: r.fleet, Machine: m, NoGate: true, Do: func(ctx context.Context) error {
+				if err := m.Agent.Converge(ctx, m.State, sink); err != nil {
+					return err
+				}
+				return install.WaitControlPlane(ctx, m, install.GateTimeout(r.fleet), sink)
+			}}
+			return d.Run(ctx, sink)
 		})
 		if err != nil {
 			return err

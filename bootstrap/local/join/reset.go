@@ -87,7 +87,8 @@ func (o ResetOptions) plan(ctx context.Context, f *fleet.Fleet, p *operation.Pla
 	p.Peers = func(context.Context) ([]*kube.Client, error) { return r.peers, nil }
 	p.LockFailed = func(err error) error { return r.lockFailed(ctx, err) }
 	p.Steps = slices.Concat(
-		step.If(m.Facts.Cluster != "" && f.Certs != nil, step.Stage(f, "leave", "its etcd member and its Node are deleted", r.leave, n.Name)),
+		step.If(m.Facts.Cluster != "" && f.Certs != nil && !r.undeclared,
+			step.Stage(f, "leave", "its etcd member and its Node are deleted", r.leave, n.Name)),
 		step.Unlocked(step.OnMachines(f, "reset", "everything that Slipway installed is removed", f.Machines, r.clean)),
 		// The others must list this machine as long as its keepalived runs.
 		step.If(len(r.peers) > 0, step.Stage(f, "balancers", "the other load balancers forget it, one at a time", r.updateBalancers)),
@@ -102,9 +103,10 @@ type reset struct {
 	self  *fleet.Machine
 	peers []*kube.Client // of the other control planes, if this machine is one
 	// alone says that the cluster cannot be told, or not with its lock. The machine is cleaned all the same.
-	alone      bool
-	undeclared bool // the cluster has given up this control plane already
-	cleaned    bool
+	alone          bool
+	undeclared     bool // the cluster has given up this control plane already
+	cleaned        bool
+	skipsBalancers bool // the lock could not be taken for them
 }
 
 // tolerate returns nil in place of an error that Force passes over. Otherwise it adds the remedy.
@@ -126,7 +128,7 @@ func (r *reset) lockFailed(ctx context.Context, err error) error {
 	if !r.cleaned {
 		return r.tolerate(ctx, err)
 	}
-	r.alone = true
+	r.skipsBalancers = true
 	r.warnOfBalancers(err)
 	return nil
 }
@@ -139,7 +141,7 @@ func (r *reset) leave(ctx context.Context, sink event.Sink) error {
 	case r.alone:
 	case m.Node.Role != config.ControlPlane:
 		err = deleteOwnNode(ctx, m, sink)
-	case len(r.peers) > 0 && !r.undeclared:
+	case len(r.peers) > 0:
 		err = waitToLeave(ctx, sink, wait.Condition{Name: "node and etcd member have left", Node: m.Node.Name,
 			Test: func(ctx context.Context) error { return removeControlPlane(ctx, f, m, r.peers[0]) }})
 	}
@@ -167,7 +169,7 @@ func (r *reset) clean(ctx context.Context, m *fleet.Machine, sink event.Sink) er
 // updateBalancers removes the machine from the other nodes' load balancers. A failure is only a warning: the next join
 // or reset updates them.
 func (r *reset) updateBalancers(ctx context.Context, sink event.Sink) error {
-	if r.alone {
+	if r.skipsBalancers {
 		return nil
 	}
 	s, err := declaration.Refresh(ctx, r.fleet, r.peers[0])

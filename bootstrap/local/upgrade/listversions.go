@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"slices"
 
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -33,6 +34,9 @@ func (vs Versions) CanUpgrade() bool {
 // ListVersions returns the newer versions: the latest patch of each known minor version, and each supported version for
 // which a bundle is found. It changes nothing.
 func (u *Upgrade) ListVersions(ctx context.Context) (list Versions, err error) {
+	if err := operation.Upgrade.Admit(u.fleet); err != nil {
+		return list, err
+	}
 	if _, err := u.refresh(ctx); err != nil {
 		return list, err
 	}

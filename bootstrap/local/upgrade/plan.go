@@ -16,6 +16,9 @@ import (
 // machines. If to is "", it plans the rest of an unfinished upgrade. It refuses what [Apply] would refuse, and
 // changes nothing.
 func (u *Upgrade) Describe(ctx context.Context, to string) (p *plan.Plan, err error) {
+	if err := operation.Upgrade.Admit(u.fleet); err != nil {
+		return nil, err
+	}
 	if _, err := u.refresh(ctx); err != nil {
 		return nil, err
 	}

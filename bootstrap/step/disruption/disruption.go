@@ -82,17 +82,20 @@ type Disruption struct {
 // rollout lifts that. So does a node that could not be reverted.
 func (d *Disruption) Run(ctx context.Context, sink event.Sink) (err error) {
 	f, m := d.Fleet, d.Machine
+	if err := d.waitDispensable(ctx, sink); err != nil {
+		return err
+	}
 	if d.Gate == nil && !d.NoGate && m.Node.Role != config.LoadBalancer {
 		if d.Gate, err = install.NewHealthGate(ctx, f, m, sink); err != nil {
 			return err
 		}
 	}
-	if err := d.Out(ctx, sink); err != nil {
+	if err := d.vacate(ctx, sink); err != nil {
 		return err
 	}
 	err = d.Do(ctx)
 	if err == nil && d.Gate != nil {
-		err = fleet.Overrule(ctx, f, d.Gate.Pass(ctx, install.GateTimeout(f), d.Stops&Kubelet != 0, sink))
+		err = fleet.Overrule(ctx, f, d.Gate.Pass(ctx, d.gateTimeout(), d.Stops&Kubelet != 0, sink))
 	}
 	if d.Reverts {
 		err = commitOrRevert(ctx, f, m, sink, err)
@@ -104,12 +107,25 @@ func (d *Disruption) Run(ctx context.Context, sink event.Sink) (err error) {
 	return errors.Join(err, d.in(ctx))
 }
 
+// gateTimeout is the cluster's gate_timeout if a revert follows, and otherwise the limit of any wait.
+func (d *Disruption) gateTimeout() time.Duration {
+	if d.Reverts {
+		return install.GateTimeout(d.Fleet)
+	}
+	return d.Fleet.WaitTimeout()
+}
+
 // Out waits until the cluster can do without the machine, marks it, drains it, and hands its duties over. It is
 // idempotent. If it fails, a machine without a mark is back in service.
 func (d *Disruption) Out(ctx context.Context, sink event.Sink) error {
 	if err := d.waitDispensable(ctx, sink); err != nil {
 		return err
 	}
+	return d.vacate(ctx, sink)
+}
+
+// vacate is the part of [Disruption.Out] that changes something.
+func (d *Disruption) vacate(ctx context.Context, sink event.Sink) error {
 	if d.Mark != nil {
 		if err := d.Mark(ctx); err != nil {
 			return err
@@ -125,14 +141,14 @@ func (d *Disruption) Out(ctx context.Context, sink event.Sink) error {
 	return err
 }
 
-// in lets the machine hold the shared address again, and uncordons it. An interrupted run may have cordoned a worker. A
+// in lets the machine hold the shared address again, and uncordons it. An interrupted rollout may have cordoned a worker. A
 // control plane may be changed while no API server answers.
 func (d *Disruption) in(ctx context.Context) error {
 	if err := d.yieldAddress(ctx, 0); err != nil {
 		return err
 	}
-	if d.cordoned || d.Machine.Node.Role == config.Worker {
-		return d.uncordon(ctx)
+	if d.cordoned || d.Reverts && d.Machine.Node.Role == config.Worker {
+		return fleet.Overrule(ctx, d.Fleet, d.uncordon(ctx))
 	}
 	return nil
 }

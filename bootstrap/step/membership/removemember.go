@@ -58,6 +58,9 @@ func (c *Changes) removeControlPlane(ctx context.Context, client *kube.Client, m
 		m.TornDown = true
 		return fleet.RemoveDeadNode(ctx, c.fleet, client, m, sink)
 	}
+	if c.guardRemoval(m) != nil { // removeMember looks again, and refuses before anything is drained
+		return c.removeMember(ctx, m, sink)
+	}
 	leaving := &disruption.Disruption{Fleet: c.fleet, Machine: m, Absence: quorum.Removal,
 		Stops: disruption.Etcd | disruption.Balancer, Drain: disruption.DrainAlways}
 	if err := leaving.Out(ctx, sink); err != nil {

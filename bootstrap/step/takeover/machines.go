@@ -58,7 +58,9 @@ func takeOver(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.
 	d := &disruption.Disruption{Fleet: f, Machine: m, Stops: disruption.Kubelet,
 		Do: func(ctx context.Context) error { return m.Agent.Converge(ctx, m.State, sink) }}
 	if m.Node.Role == config.ControlPlane {
-		d.Stops |= disruption.Etcd
+		if m.IsServing(ctx) { // otherwise this is its repair
+			d.Stops |= disruption.Etcd
+		}
 		d.Do = func(ctx context.Context) error { return convergeControlPlane(ctx, f, m, sink) }
 	}
 	return d.Run(ctx, sink)
