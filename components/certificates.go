@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"time"
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
+	"github.com/slipway/slipway/pki/access"
 )
 
 // certificates are the node's files of the PKI, in kubeadm's layout. Those that live inside a
@@ -156,3 +158,73 @@ func (in *Input) kubeletCredentials(n config.Node) (kubeconfig, keys []node.Reso
 
 // KubeletClientCurrent is the path of the file in which a worker's kubelet keeps its client certificate and key.
 const KubeletClientCurrent = pki.KubeletClientCurrent
+
+// signingCAPath holds the certificate of the signing CA alone, while ca.crt has two. The controller manager refuses a
+// file with several.
+const signingCAPath = layout.PKI + "/signing-ca.crt"
+
+// KeyringFile returns the file [pki.KeyringPath] of a control plane, or nothing if the keys have never changed.
+func (in *Input) KeyringFile() []node.Resource {
+	if keyring := in.Certs.Keyring(); keyring != nil {
+		return []node.Resource{secretFile(pki.KeyringPath, keyring)}
+	}
+	return nil
+}
+
+// signingCAFile returns the file at signingCAPath, or nothing unless the Kubernetes CA is being rotated.
+func (in *Input) signingCAFile() []node.Resource {
+	if !slices.Contains(in.Certs.Rotation().Keys, pki.KeyKubernetesCA) {
+		return nil
+	}
+	return []node.Resource{textFile(signingCAPath, 0o644, in.Certs.CA(pki.KubernetesCA).Cert)}
+}
+
+// signingCertificate returns the path of the certificate with which the controller manager signs.
+func (in *Input) signingCertificate() string {
+	if in.signingCAFile() != nil {
+		return signingCAPath
+	}
+	return layout.PKI + "/ca.crt"
+}
+
+// ControlPlaneSecrets returns the secret files that a new control plane needs, keyed by their path on a control plane: the CAs
+// with their keys, the service account key and the encryption configuration. [pki.Rebuild] makes a Set from them.
+func (in *Input) ControlPlaneSecrets() (map[string][]byte, error) {
+	encryption, err := in.EncryptionFile()
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", pki.EncryptionPath, err)
+	}
+	out := map[string][]byte{pki.EncryptionPath: encryption, access.ListPath: in.Certs.AccessFile()}
+	for _, r := range append(slices.Concat(in.KeyringFile(), in.authorityFiles()), in.caFile()) {
+		out[r.File.Path] = r.File.Content
+	}
+	return out, nil
+}
+
+// renewalTurn is how many seconds or minutes lie between the timers of two control planes.
+const renewalTurn = 8
+
+// renewal returns the timer with which a control plane renews its certificates, and its service. The service also runs
+// at boot, before the kubelet.
+func (in *Input) renewal(n config.Node) ([]node.Resource, error) {
+	if n.Role != config.ControlPlane {
+		return nil, nil
+	}
+	return in.timed("slipway-renew", layout.RenewUnit, map[string]any{
+		"Command":  in.agentCommand(n) + " node renew-due --lifetime=" + in.Cluster.PKI.Lifetime.String(),
+		"Schedule": in.renewalSchedule(n),
+		// The kubelet's certificates may be in the data directory, which is not mounted yet at boot.
+		"Mounts": slices.DeleteFunc(in.bindMounts(n), func(m node.Mount) bool { return m.Path != layout.Kubelet }),
+	})
+}
+
+// renewalSchedule returns when n looks at its certificates, as a systemd calendar event: every hour, or every minute if
+// they last less than a day. Each control plane has a turn of its own, so none waits for another.
+func (in *Input) renewalSchedule(n config.Node) string {
+	i := slices.IndexFunc(in.Cluster.ControlPlanes(), func(o config.Node) bool { return o.Name == n.Name })
+	turn := max(i, 0) * renewalTurn % 60
+	if in.Cluster.PKI.Lifetime < 24*time.Hour {
+		return fmt.Sprintf("*:*:%02d UTC", turn)
+	}
+	return fmt.Sprintf("*:%02d:00 UTC", turn)
+}

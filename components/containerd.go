@@ -1,11 +1,21 @@
 package components
 
 import (
+	"encoding/base64"
+	"fmt"
+	"net/url"
 	"path"
 	"slices"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+	nodev1 "k8s.io/api/node/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeflags"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/templates"
 )
@@ -78,3 +88,219 @@ func (in *Input) cniPlugins() (out []node.Resource, err error) {
 // systemdCgroup decides who makes cgroups: systemd where it owns a unified hierarchy, as upstream advises;
 // cgroupfs under version 1 and where systemd is not in charge.
 func systemdCgroup(f node.Facts) bool { return f.Cgroup == 2 && f.Systemd }
+
+// ContainerdConfig returns the fields of containerd's config.toml on n: Slipway's, with those of the cluster file merged
+// over them. It returns an error if the cluster file sets a protected field.
+func (in *Input) ContainerdConfig(n config.Node) (map[string]any, error) {
+	own, err := in.ownContainerdFile(n)
+	if err != nil {
+		return nil, err
+	}
+	var fields map[string]any
+	if err := toml.Unmarshal(own, &fields); err != nil {
+		return nil, fmt.Errorf("parse the settings of containerd: %w", err)
+	}
+	if fields, err = withOverlay(kubeflags.Containerd, fields, in.Cluster.Containerd.For(n)); err != nil {
+		return nil, err
+	}
+	setCgroupDriver(fields, systemdCgroup(in.Facts[n.Name]))
+	return fields, nil
+}
+
+// setCgroupDriver sets SystemdCgroup for each runtime of runc's shim that lacks it. The kubelet takes its cgroup driver
+// from the default runtime, and the other runtimes must have the same one.
+func setCgroupDriver(fields map[string]any, systemd bool) {
+	found, _, _ := unstructured.NestedFieldNoCopy(fields, "plugins", "io.containerd.cri.v1.runtime", "containerd", "runtimes")
+	runtimes, _ := found.(map[string]any)
+	for _, r := range runtimes {
+		runtime, _ := r.(map[string]any)
+		options, _ := runtime["options"].(map[string]any)
+		if runtime["runtime_type"] == "io.containerd.runc.v2" && options["SystemdCgroup"] == nil {
+			config.Merge(runtime, map[string]any{"options": map[string]any{"SystemdCgroup": systemd}})
+		}
+	}
+}
+
+// containerdFile returns the text of config.toml. Without an overlay, it keeps the comments of the template.
+func (in *Input) containerdFile(n config.Node) ([]byte, error) {
+	overlay := in.Cluster.Containerd.For(n)
+	if len(overlay) == 0 {
+		return in.ownContainerdFile(n)
+	}
+	fields, err := in.ContainerdConfig(n)
+	if err != nil {
+		return nil, err
+	}
+	text, err := toml.Marshal(fields)
+	return append(headerFor(overlay), text...), err
+}
+
+func (in *Input) ownContainerdFile(n config.Node) ([]byte, error) {
+	facts := in.Facts[n.Name]
+	return templates.Render("containerd.toml", map[string]any{
+		"Pause":               in.ref("pause"),
+		"RestrictOOMScoreAdj": !facts.CapResource,
+		"SystemdCgroup":       systemdCgroup(facts),
+		"Programs":            in.programs(n),
+		"SELinux":             in.runtimeDomain(n.Name) != "",
+		"Runtimes":            in.runtimesOf(n),
+	})
+}
+
+// registryHost is one server that images come from, as hosts.toml describes it.
+type registryHost struct {
+	Server    string // URL
+	WholePath bool   // the URL has the path of the API, to which nothing is added
+	CA        string // path of certificates, or ""
+	Login     string // value of the Authorization header, or ""
+	Mirrors   []registryHost
+}
+
+// registries is how containerd reaches registries. It reads these files for every image, so nothing restarts. A load balancer runs nothing but
+// the bundle's images, and gets no passwords.
+func (in *Input) registries(n config.Node) ([]node.Resource, error) {
+	if n.Role == config.LoadBalancer {
+		return nil, nil
+	}
+	var out []node.Resource
+	for _, r := range in.Cluster.Registries {
+		out = append(out, dir(path.Dir(HostsFile(r.Host)), 0o755))
+		if r.CA != "" {
+			out = append(out, textFile(authorityOf(r), 0o644, []byte(r.CA)))
+		}
+		text, err := templates.Render("hosts.toml", in.registryHosts(r))
+		if err != nil {
+			return nil, err
+		}
+		// Secret also without a login: it may have had one, which a plan would show as what is removed.
+		out = append(out, secretFile(HostsFile(r.Host), text))
+	}
+	return out, nil
+}
+
+// HostsFile returns the path of containerd's hosts.toml for the registry with that host name.
+func HostsFile(registry string) string { return path.Join(layout.Registries, registry, "hosts.toml") }
+
+func authorityOf(r config.Registry) string {
+	if r.CA == "" {
+		return ""
+	}
+	return path.Join(layout.Registries, r.Host, "ca.crt")
+}
+
+// registryHosts is the registry itself, which is asked last, and its mirrors. What the file says of the registry holds for its mirrors, too, unless
+// they have blocks of their own.
+func (in *Input) registryHosts(r config.Registry) registryHost {
+	server := "https://" + r.Host
+	if r.Host == "docker.io" {
+		server = "https://registry-1.docker.io"
+	}
+	own := registryHost{Server: server, CA: authorityOf(r), Login: in.login(r)}
+	for _, mirror := range r.Mirrors {
+		m, settings := registryHost{Server: mirror}, in.Cluster.MirrorSettings(r, mirror)
+		if u, err := url.Parse(mirror); err == nil {
+			m.WholePath = strings.Trim(u.Path, "/") != ""
+		}
+		m.CA, m.Login = authorityOf(settings), in.login(settings)
+		own.Mirrors = append(own.Mirrors, m)
+	}
+	return own
+}
+
+// login is what a registry is told with every question, and the server that gives out its tokens, too. It is "" where no password is known.
+func (in *Input) login(r config.Registry) string {
+	password := in.Logins.Registries[r.Host]
+	if r.User == "" || password == "" {
+		return ""
+	}
+	return "Basic " + base64.StdEncoding.EncodeToString([]byte(r.User+":"+password))
+}
+
+// ParseRegistryPassword returns the password of the registry's own login in a hosts.toml, and ignores those of mirrors. It returns
+// "" if there is none, or if the file does not parse.
+func ParseRegistryPassword(hosts []byte) string {
+	var file struct{ Header map[string]any }
+	if err := toml.Unmarshal(hosts, &file); err != nil {
+		return ""
+	}
+	header, _ := file.Header["Authorization"].(string)
+	login, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(header, "Basic "))
+	if err != nil {
+		return ""
+	}
+	_, password, _ := strings.Cut(string(login), ":")
+	return password
+}
+
+// proxyEnvironment is what containerd knows the proxy by. What is in the cluster is reached without it. Nodes' addresses are not listed: with each new
+// node, containerd would start again everywhere.
+func (in *Input) proxyEnvironment() []string {
+	c := in.Cluster
+	if c.Proxy.HTTP == "" && c.Proxy.HTTPS == "" {
+		return nil
+	}
+	direct := []string{"localhost", "127.0.0.0/8", "::1"}
+	for _, r := range c.Network.Ranges() {
+		direct = append(direct, r.String())
+	}
+	direct = append(append(direct, ".svc", "."+c.Network.DNS), c.Proxy.NoProxy...)
+	var out []string
+	for _, v := range []struct{ name, value string }{{"HTTP_PROXY", c.Proxy.HTTP}, {"HTTPS_PROXY", c.Proxy.HTTPS}, {"NO_PROXY", strings.Join(direct, ",")}} {
+		if v.value != "" {
+			out = append(out, v.name+"="+v.value)
+		}
+	}
+	return out
+}
+
+// runtimesOf are those that n has beside runc. Other nodes' containerd does not restart for them.
+func (in *Input) runtimesOf(n config.Node) (out []config.Runtime) {
+	for _, r := range in.Cluster.Runtimes {
+		if r.Selects(n) {
+			out = append(out, r)
+		}
+	}
+	return out
+}
+
+// runtimeClasses let pods choose a runtime by its name. The scheduler then gives them a node that has it.
+func (in *Input) runtimeClasses() ([]runtime.Object, error) {
+	var out []runtime.Object
+	for _, r := range in.Cluster.Runtimes {
+		class := &nodev1.RuntimeClass{TypeMeta: typeMeta("node.k8s.io/v1", "RuntimeClass"), ObjectMeta: meta("", r.Name, nil), Handler: r.Name}
+		if len(r.Nodes) > 0 {
+			class.Scheduling = &nodev1.Scheduling{NodeSelector: r.Nodes}
+		}
+		out = append(out, class)
+	}
+	return out, nil
+}
+
+// retiredRuntimes are the classes of runtimes that left the file.
+func (in *Input) retiredRuntimes() []*unstructured.Unstructured {
+	var declared []any
+	for _, r := range in.Cluster.Runtimes {
+		declared = append(declared, r.Name)
+	}
+	return []*unstructured.Unstructured{allBut(object("node.k8s.io/v1", "RuntimeClass", "", ""), declared)}
+}
+
+const crictlConfig = "/etc/crictl.yaml"
+
+// crictl shows a machine's pods, containers and images without an API server. It is configured, so that it asks containerd at once.
+func (in *Input) crictl(n config.Node) ([]node.Resource, error) {
+	binary, err := in.binary("crictl", in.programs(n)+"/crictl")
+	if err != nil {
+		return nil, err
+	}
+	completion := "/usr/local/share/bash-completion/completions/crictl"
+	if in.Facts[n.Name].Layout.OptPrograms {
+		completion = "/etc/bash_completion.d/crictl"
+	}
+	return append(in.loginPath(n), []node.Resource{
+		binary,
+		textFile(crictlConfig, 0o644, []byte("runtime-endpoint: "+runtimeEndpoint+"\nimage-endpoint: "+runtimeEndpoint+"\ntimeout: 10\n")),
+		// Bash reads this file when somebody completes a crictl command for the first time.
+		textFile(completion, 0o644, []byte("source <(crictl completion bash)\n")),
+	}...), nil
+}

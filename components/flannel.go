@@ -5,11 +5,13 @@ import (
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
 )
 
 // network is the pod network: flannel's backends under a main of our own, one pod per node.
@@ -95,4 +97,42 @@ func flannelConfig(n config.Network) map[string]any {
 		fields["NoMasquerade"] = routed
 	}
 	return fields
+}
+
+const (
+	// PolicyDaemonSet is the name of the DaemonSet in kube-system whose pods can enforce NetworkPolicies.
+	PolicyDaemonSet = "flannel"
+	// PolicyFlag is in the command of [PolicyDaemonSet] if NetworkPolicies are enforced.
+	PolicyFlag = "--network-policies"
+)
+
+// enforcePolicies gives flannel's pod and role what the enforcer of NetworkPolicies needs, unless the file turns it off.
+func (in *Input) enforcePolicies(pod *corev1.PodSpec, role *rbacv1.ClusterRole) {
+	if !in.Cluster.Network.EnforcesPolicies() {
+		return
+	}
+	c := &pod.Containers[0]
+	c.Command = append(c.Command, PolicyFlag)
+	role.Rules = append(role.Rules,
+		rule("", []string{"pods"}, "get", "list", "watch"),
+		rule("", []string{"namespaces"}, "list", "watch"),
+		rule("networking.k8s.io", []string{"networkpolicies"}, "list", "watch"),
+	)
+}
+
+// NetworkMark is the content of the file [layout.Network], which records that the user provides the pod network.
+// Without that file, the cluster has flannel and kube-proxy.
+type NetworkMark struct {
+	Plugin  string `json:"plugin"`
+	NoProxy bool   `json:"noProxy,omitempty"`
+}
+
+// networkMark lets control planes tell that the pod network is the user's, if the state directory is lost.
+func (in *Input) networkMark(n config.Node) ([]node.Resource, error) {
+	network := in.Cluster.Network
+	if network.HasFlannel() || n.Role != config.ControlPlane {
+		return nil, nil
+	}
+	text, err := json.Marshal(NetworkMark{Plugin: network.Plugin, NoProxy: !network.HasProxy()})
+	return []node.Resource{textFile(layout.Network, 0o644, append(text, '\n'))}, err
 }

@@ -2,15 +2,20 @@ package components
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/intstr"
+	bootstrapapi "k8s.io/cluster-bootstrap/token/api"
 	"k8s.io/utils/ptr"
+	"sigs.k8s.io/yaml"
 )
 
 // Objects returns the API objects that Slipway manages, such as RBAC rules, kube-proxy, the pod network and CoreDNS, in
@@ -96,4 +101,168 @@ func (in *Input) endpointEnv() (host, port corev1.EnvVar) {
 
 func fieldEnv(name, path string) corev1.EnvVar {
 	return corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{APIVersion: "v1", FieldPath: path}}}
+}
+
+// RetiredObjects returns references to the objects that an apply deletes from the API: those of [InsecureObjects], and those of
+// add-ons that the cluster file turns off. A reference without a name stands for all of Slipway's objects of that kind,
+// except those that it lists.
+func (in *Input) RetiredObjects() []*unstructured.Unstructured {
+	return slices.Concat(InsecureObjects(), in.retiredVolumes(), in.retiredAddresses(), in.retiredMetrics(), in.retiredRuntimes(), in.retiredCloud(),
+		in.retiredAddons())
+}
+
+// InsecureObjects returns references to objects of kubeadm that weaken the cluster's security and must be deleted.
+func InsecureObjects() []*unstructured.Unstructured {
+	return []*unstructured.Unstructured{
+		// With it Kubernetes itself gives whoever has a token the identity of any node.
+		object("rbac.authorization.k8s.io/v1", "ClusterRoleBinding", "", "kubeadm:node-autoapprove-bootstrap"),
+		// With it Kubernetes lets whoever has a node's certificate renew it for ever, whether there is such a Node or not.
+		object("rbac.authorization.k8s.io/v1", "ClusterRoleBinding", "", "kubeadm:node-autoapprove-certificate-rotation"),
+	}
+}
+
+// allBut lets o, which has no name, stand for all that Slipway has made of its kind, except for those with names. Only the API knows what there is.
+func allBut(o *unstructured.Unstructured, names []any) *unstructured.Unstructured {
+	o.Object["except"] = names
+	return o
+}
+
+func object(version, kind, namespace, name string) *unstructured.Unstructured {
+	o := new(unstructured.Unstructured)
+	o.SetAPIVersion(version)
+	o.SetKind(kind)
+	o.SetNamespace(namespace)
+	o.SetName(name)
+	return o
+}
+
+// onlyOwnField marks a retired object that is deleted only if Slipway has applied it. The user may install a
+// replacement with the same name.
+const onlyOwnField = "onlyOwn"
+
+// retiredAddons returns the objects of CoreDNS and metrics-server, if the file turns them off.
+func (in *Input) retiredAddons() (out []*unstructured.Unstructured) {
+	const rbac, system = "rbac.authorization.k8s.io/v1", metav1.NamespaceSystem
+	common := func(name string) {
+		out = append(out,
+			object("apps/v1", "Deployment", system, name), object("v1", "ServiceAccount", system, name),
+			object(rbac, "ClusterRoleBinding", "", "system:"+name), object(rbac, "ClusterRole", "", "system:"+name))
+	}
+	if in.Cluster.NoCoreDNS {
+		common("coredns")
+		out = append(out, object("v1", "Service", system, "kube-dns"), object("v1", "ConfigMap", system, "coredns"),
+			object("policy/v1", "PodDisruptionBudget", system, "coredns"))
+	}
+	if in.Cluster.NoMetricsServer {
+		common("metrics-server")
+		out = append(out, object("v1", "Service", system, "metrics-server"),
+			object(rbac, "ClusterRoleBinding", "", "metrics-server:system:auth-delegator"),
+			object(rbac, "RoleBinding", system, "metrics-server-auth-reader"),
+			object("apiregistration.k8s.io/v1", "APIService", "", "v1beta1.metrics.k8s.io"))
+	}
+	for _, o := range out {
+		o.Object[onlyOwnField] = true
+	}
+	return out
+}
+
+// ManagedObjectFilter returns a function that reports whether Slipway manages an API object or reserves its name. A user's manifest
+// must not declare such an object. Only [Input.Cluster] needs to be set.
+func (in *Input) ManagedObjectFilter() (func(o *unstructured.Unstructured) bool, error) {
+	objects, err := in.Objects()
+	if err != nil {
+		return nil, err
+	}
+	if len(in.pools()) > 0 { // in may have no bundle
+		objects = append(objects, namedCRDs()...)
+	}
+	retired := in.RetiredObjects()
+	same := func(a, b *unstructured.Unstructured) bool {
+		return a.GroupVersionKind().GroupKind() == b.GroupVersionKind().GroupKind() && a.GetName() == b.GetName() &&
+			(a.GetNamespace() == b.GetNamespace() || b.GetNamespace() == "") // charts give a namespace even to what is in none
+	}
+	return func(o *unstructured.Unstructured) bool {
+		for _, own := range objects {
+			if same(o, own) {
+				return true
+			}
+		}
+		for _, own := range retired { // a StorageClass of another provisioner may have the name, and a MetalLB of the user's has kinds of the same names
+			if same(o, own) && own.Object[onlyOwnField] == nil && o.Object["provisioner"] == own.Object["provisioner"] && labels.SelectorFromSet(own.GetLabels()).Matches(labels.Set(o.GetLabels())) {
+				return true
+			}
+		}
+		return reserved(o)
+	}, nil
+}
+
+// reserved reports whether o has a name that Slipway or Kubernetes itself uses, if only at times: machines join by some of these objects.
+func reserved(o *unstructured.Unstructured) bool {
+	name := o.GetName()
+	switch o.GetNamespace() {
+	case "", metav1.NamespaceSystem:
+		return strings.HasPrefix(name, "slipway:") || strings.HasPrefix(name, "kubeadm:") || o.GetNamespace() != "" && (strings.HasPrefix(name, "slipway") || name == approverName) ||
+			o.GetKind() == "Namespace" && (name == metav1.NamespaceDefault || strings.HasPrefix(name, "kube-"))
+	case metav1.NamespacePublic:
+		return name == bootstrapapi.ConfigMapClusterInfo || strings.HasPrefix(name, "kubeadm:")
+	}
+	return false
+}
+
+// encode marshals a typed configuration or object to YAML, without the empty fields that
+// Kubernetes' Go types carry but nobody means (status, creationTimestamp: null).
+func encode(object any) ([]byte, error) {
+	u, err := toUnstructured(object)
+	if err != nil {
+		return nil, err
+	}
+	return yaml.Marshal(u.Object)
+}
+
+// toUnstructured converts a typed object for server-side apply. It drops the status and the fields that are not set.
+func toUnstructured(object any) (*unstructured.Unstructured, error) {
+	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(object)
+	if err != nil {
+		return nil, fmt.Errorf("encode %T: %w", object, err)
+	}
+	delete(fields, "status")
+	return &unstructured.Unstructured{Object: prune(fields).(map[string]any)}, nil
+}
+
+// prune drops nulls and, inside objects, what became empty because of that. Empty maps that
+// carry meaning (emptyDir: {}) are pointers to empty structs in Go and stay.
+func prune(v any) any {
+	switch v := v.(type) {
+	case map[string]any:
+		for k, x := range v {
+			if x == nil {
+				delete(v, k)
+				continue
+			}
+			v[k] = prune(x)
+			if m, ok := v[k].(map[string]any); ok && len(m) == 0 && pointless(k) {
+				delete(v, k)
+			}
+		}
+	case []any:
+		for i := range v {
+			v[i] = prune(v[i])
+		}
+	}
+	return v
+}
+
+// pointless reports whether a field is one that Go's types print as {} although it is unset.
+func pointless(field string) bool {
+	switch field {
+	case "resources", "strategy", "updateStrategy", "loadBalancer", "securityContext", "logging", "options", "metadata",
+		"memorySwap", "crashLoopBackOff", "winkernel", "detectLocal", "x509":
+		return true
+	}
+	return false
+}
+
+// typeMeta spells out kind and version, which typed objects do not carry by themselves.
+func typeMeta(apiVersion, kind string) metav1.TypeMeta {
+	return metav1.TypeMeta{APIVersion: apiVersion, Kind: kind}
 }

@@ -71,9 +71,9 @@ var harmless = regexp.MustCompile(`(^|\.)(` + strings.Join([]string{
 var independent = regexp.MustCompile(`/(` + strings.Join([]string{
 	`internal/lab/\w+`,                           // machines that are thrown away
 	`internal/node/clean/(clean|firewall)_linux`, // takes away as much as it can
-	`cmd/slipway/nodefault_linux`,                // ends each fault of a drill
+	`cmd/slipway/node_linux`,                     // ends each fault of a drill
 	`cmd/slipway/drill`,                          // a report goes to the screen and to a file
-	`internal/node/network/ping_linux`,           // two probes
+	`internal/node/network/probe_linux`,          // two probes
 }, "|") + `)\.go$`)
 
 // TestJoinedCallsDoNotWrite: errors.Join(a(), b()) runs b after a has failed. That must not drop a journal, or

@@ -11,11 +11,10 @@ import (
 // TestBundlesAreOpenedTrusted lists the code that opens a bundle without bundle.OpenTrusted, so that no new path skips the check.
 func TestBundlesAreOpenedTrusted(t *testing.T) {
 	allowed := map[string]string{
-		"bootstrap/images/load.go":            "it has just written the file",
-		"cmd/conformance/machines.go":         "never released",
-		"cmd/release/bundles.go":              "it has just built the file",
-		"cmd/slipway/bundle.go":               "inspect and verify run nothing",
-		"cmd/slipway/bundlesign.go":           "sign runs nothing",
+		"bootstrap/images/images.go":          "it has just written the file",
+		"cmd/conformance/images.go":           "never released",
+		"cmd/release/build.go":                "it has just built the file",
+		"cmd/slipway/bundle.go":               "inspect, verify and sign run nothing",
 		"internal/bundle/vulncheck/bundle.go": "it runs nothing",
 	}
 	opens := regexp.MustCompile(`\bbundle\.Open(Untrusted)?\(`)

@@ -3,19 +3,25 @@ package pki
 import (
 	"bytes"
 	"crypto"
+	"crypto/ecdsa"
+	"crypto/rsa"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/base64"
 	"encoding/hex"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
-	certutil "k8s.io/client-go/util/cert"
 	"log/slog"
 	"net/netip"
+	"regexp"
+	"slices"
 
+	"github.com/cloudflare/cfssl/csr"
 	"github.com/cloudflare/cfssl/helpers"
+	certutil "k8s.io/client-go/util/cert"
 )
 
 // KeyPair is a certificate and its private key, both in PEM. For the service account key, Cert is the public key.
@@ -132,4 +138,58 @@ func publicPEM(key crypto.Signer) ([]byte, error) {
 		return nil, err
 	}
 	return pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}), nil
+}
+
+// keyRequest turns the spec's name of an algorithm into cfssl's.
+func keyRequest(algorithm string) (*csr.KeyRequest, error) {
+	switch algorithm {
+	case "ecdsa-p256":
+		return &csr.KeyRequest{A: "ecdsa", S: 256}, nil
+	case "rsa-2048":
+		return &csr.KeyRequest{A: "rsa", S: 2048}, nil
+	case "rsa-3072":
+		return &csr.KeyRequest{A: "rsa", S: 3072}, nil
+	case "rsa-4096":
+		return &csr.KeyRequest{A: "rsa", S: 4096}, nil
+	}
+	return nil, fmt.Errorf("key algorithm %q is unknown: use ecdsa-p256, rsa-2048, rsa-3072 or rsa-4096", algorithm)
+}
+
+// algorithm names the kind of key that cert is for, in the spec's words where it has them.
+func algorithm(cert *x509.Certificate) string {
+	switch key := cert.PublicKey.(type) {
+	case *ecdsa.PublicKey:
+		return fmt.Sprintf("ecdsa-p%d", key.Curve.Params().BitSize)
+	case *rsa.PublicKey:
+		return fmt.Sprintf("rsa-%d", key.N.BitLen())
+	}
+	return cert.PublicKeyAlgorithm.String()
+}
+
+// encodedPEM matches PEM in base64, as a kubeconfig embeds it. "LS0tLS1CRUdJTi" is "-----BEGIN".
+var encodedPEM = regexp.MustCompile(`LS0tLS1CRUdJTi[A-Za-z0-9+/]+=*`)
+
+// FindCertificates returns the certificates that text holds in PEM, also if that is encoded in base64. It skips what does
+// not parse.
+func FindCertificates(text []byte) (found []*x509.Certificate) {
+	texts := [][]byte{text}
+	for _, encoded := range encodedPEM.FindAll(text, -1) {
+		if decoded, err := base64.StdEncoding.AppendDecode(nil, encoded); err == nil {
+			texts = append(texts, decoded)
+		}
+	}
+	for _, text := range texts {
+		if certs, err := certutil.ParseCertsPEM(text); err == nil {
+			found = append(found, certs...)
+		}
+	}
+	return found
+}
+
+// SharesKey reports whether cert has the public key of one of others. An extended CA shares its key with its former
+// certificate.
+func SharesKey(cert *x509.Certificate, others []*x509.Certificate) bool {
+	return slices.ContainsFunc(others, func(other *x509.Certificate) bool {
+		return bytes.Equal(other.RawSubjectPublicKeyInfo, cert.RawSubjectPublicKeyInfo)
+	})
 }

@@ -1,6 +1,7 @@
 package pki
 
 import (
+	"bytes"
 	"crypto"
 	"crypto/rand"
 	"crypto/x509"
@@ -194,4 +195,170 @@ func signCA(cert, parent *x509.Certificate, key crypto.Signer) ([]byte, error) {
 		return nil, fmt.Errorf("sign the CA %q: %w", cert.Subject.CommonName, err)
 	}
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), nil
+}
+
+// CAStatus says what a Kubernetes CA is to a cluster. A higher value deserves more trust.
+type CAStatus int
+
+// The statuses of a CA.
+const (
+	CAUnknown  CAStatus = iota // the cluster has never had it
+	CARetired                  // a finished rotation has dropped it; its key may be stolen
+	CAOutgoing                 // it signs no more, but the phase [Issuing] still accepts it
+	CACurrent                  // it signs, or is about to
+)
+
+// CAStatuses returns the status of each Kubernetes CA that the cluster has or has had, by its [Set.CAHash]. A lookup of
+// any other hash gives [CAUnknown]. The map is nil for a nil Set.
+func (s *Set) CAStatuses() map[string]CAStatus {
+	if s == nil {
+		return nil
+	}
+	statuses := map[string]CAStatus{}
+	for _, hash := range s.CAHashes() {
+		statuses[hash] = CACurrent
+	}
+	if old := s.OldPublicKey(KeyKubernetesCA); old != nil {
+		statuses[caHash(old)] = CAOutgoing
+	}
+	for _, r := range s.history.Retired {
+		if r.Key == KeyKubernetesCA {
+			statuses[caHash(r.Public)] = CARetired
+		}
+	}
+	return statuses
+}
+
+// RetiredEncryptionKeys returns the encryption keys that rotations have dropped, oldest first. They can read older
+// archives.
+func (s *Set) RetiredEncryptionKeys() (keys []EncryptionKey) {
+	for _, r := range s.history.Retired {
+		if r.Key == KeyEncryption {
+			keys = append(keys, r.encryptionKey())
+		}
+	}
+	return keys
+}
+
+// ReadsRetired reports whether [Set.EncryptionKeys] includes the retired keys.
+func (s *Set) ReadsRetired() bool { return s.history.ReadsRetired }
+
+// SetReadsRetired sets whether API servers can read what retired encryption keys have encrypted. A restore needs that
+// until it has rewritten all Secrets. The keys never encrypt, and [Set.CheckMAC] does not accept them. A change raises
+// [Set.Serial], and leaves an unfinished rotation in its phase. It reports whether the Set has changed.
+func (s *Set) SetReadsRetired(reads bool) bool {
+	if reads == s.history.ReadsRetired || len(s.RetiredEncryptionKeys()) == 0 {
+		return false
+	}
+	s.enter(s.history.Phase, s.history.Since)
+	s.history.ReadsRetired = reads
+	return true
+}
+
+// Supersedes reports whether a rotation has replaced keys of the older Set, so that a machine with those keys, or its
+// data, no longer works with s. older is nil for a machine without a keyring.
+func (s *Set) Supersedes(older *Set) bool {
+	if older == nil {
+		older = newSet()
+	}
+	return s.Serial() > older.Serial() && (len(s.history.Retired) > len(older.history.Retired) ||
+		s.history.Phase == Issuing && older.history.Phase == NotRotating)
+}
+
+// TrustBundle returns the certificates that verifiers must accept for the named CA, in PEM. The one that signs is the
+// first. There is a second one only during a rotation.
+func (s *Set) TrustBundle(name string) []byte { return s.publicKeys(Authority{Name: name}.Key()) }
+
+// ServiceAccountBundle returns the public keys that verify the tokens of service accounts, in PEM. The one that signs is
+// the first.
+func (s *Set) ServiceAccountBundle() []byte { return s.publicKeys(KeyServiceAccount) }
+
+func (s *Set) publicKeys(key Key) []byte {
+	own, other := s.active(key).Public, s.history.Standby[key].Public
+	if other == nil {
+		return own
+	}
+	return slices.Concat(bytes.TrimSpace(own), []byte("\n"), other)
+}
+
+// SettledCA returns the certificate of the Kubernetes CA that was in use when no rotation was last running. A program that
+// reads its CA file only once keeps working as long as this stays the same, because servers send a cross-signed chain.
+func (s *Set) SettledCA() []byte {
+	if old, rotates := s.history.Standby[KeyKubernetesCA]; rotates && s.history.Phase == Issuing {
+		return old.Public
+	}
+	return s.authorities[KubernetesCA].Cert
+}
+
+// OldPublicKey returns the public part of the version of key that the phase [Issuing] still accepts, in PEM. It is nil
+// in other phases, if key does not rotate, and for [KeyEncryption].
+func (s *Set) OldPublicKey(key Key) []byte {
+	if s.history.Phase != Issuing {
+		return nil
+	}
+	return s.history.Standby[key].Public
+}
+
+// RetiredKey describes a key that a finished rotation has dropped.
+type RetiredKey struct {
+	Key    Key
+	At     time.Time
+	Public []byte // PEM; nil for an encryption key
+}
+
+// Retired returns the keys that rotations have dropped, oldest first.
+func (s *Set) Retired() (list []RetiredKey) {
+	for _, r := range s.history.Retired {
+		list = append(list, RetiredKey{r.Key, r.At, r.Public})
+	}
+	return list
+}
+
+// CAHashes returns the hashes of all Kubernetes CAs that the cluster has or has had, in the form of [Set.CAHash]. They
+// show that something belongs to this cluster, but not that it can be trusted: a retired key may be stolen.
+func (s *Set) CAHashes() []string {
+	hashes := []string{s.CAHash()}
+	if other, rotates := s.history.Standby[KeyKubernetesCA]; rotates {
+		hashes = append(hashes, caHash(other.Public))
+	}
+	for _, r := range s.history.Retired {
+		if r.Key == KeyKubernetesCA {
+			hashes = append(hashes, caHash(r.Public))
+		}
+	}
+	return hashes
+}
+
+// EncryptionKey is a key that encrypts Secrets in etcd.
+type EncryptionKey struct {
+	Name   string // etcd's values begin with it
+	Secret Secret
+}
+
+// EncryptionKeys returns the keys that API servers must be able to read with. They write with the first.
+func (s *Set) EncryptionKeys() []EncryptionKey {
+	if s.history.ReadsRetired {
+		return append(s.unretiredEncryptionKeys(), s.RetiredEncryptionKeys()...)
+	}
+	return s.unretiredEncryptionKeys()
+}
+
+func (s *Set) unretiredEncryptionKeys() []EncryptionKey {
+	keys := []EncryptionKey{s.active(KeyEncryption).encryptionKey()}
+	if other, rotates := s.history.Standby[KeyEncryption]; rotates {
+		keys = append(keys, other.encryptionKey())
+	}
+	return keys
+}
+
+func (v version) encryptionKey() EncryptionKey {
+	return EncryptionKey{"key" + strconv.Itoa(v.Number), v.Secret}
+}
+
+// chain returns the certificates that a server of the named CA sends after its own, in PEM.
+func (s *Set) chain(name string) []byte {
+	if name != KubernetesCA {
+		return nil
+	}
+	return slices.Concat(s.history.Cross...)
 }

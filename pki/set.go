@@ -5,11 +5,14 @@ package pki
 
 import (
 	"crypto"
+	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
 	"io"
+	"regexp"
+	"slices"
 	"time"
 
 	"github.com/slipway/slipway/internal/config"
@@ -139,4 +142,86 @@ func FromCACertificate(ca []byte) (*Set, error) {
 		return nil, fmt.Errorf("the cluster's authority: %w", err)
 	}
 	return s, nil
+}
+
+var clusterIDPattern = regexp.MustCompile(`^[0-9a-f]{32}(-[0-9a-z]{8})?$`)
+
+func newClusterID() string {
+	var id [16]byte
+	_, _ = rand.Read(id[:]) // never fails
+	return hex.EncodeToString(id[:])
+}
+
+// ClusterID returns the ID of the cluster that the keys belong to, or "" for a nil Set.
+//
+// [Create] chooses a random ID. Keys do not contain it, so after [Rebuild], [FromFiles] and [FromCACertificate] it is ""
+// until [Set.SetClusterID] is called.
+func (s *Set) ClusterID() string {
+	if s == nil {
+		return ""
+	}
+	return s.id
+}
+
+// SetClusterID sets the cluster ID to one that was read from a state directory, a machine, an archive or the API. It
+// returns an error if id is malformed.
+func (s *Set) SetClusterID(id string) error {
+	if !clusterIDPattern.MatchString(id) {
+		return fmt.Errorf("%.60q is not a cluster ID: expected 32 hexadecimal digits", id)
+	}
+	s.id = id
+	return nil
+}
+
+// SetOrDeriveClusterID is [Set.SetClusterID] for the ID in a machine's inventory. id is "" for a machine without one,
+// such as a node that kubeadm made. The ID is then a hash of the CA certificate, so that every operator who begins a
+// takeover gets the same.
+func (s *Set) SetOrDeriveClusterID(id string) error {
+	if id != "" {
+		return s.SetClusterID(id)
+	}
+	cert, err := s.authorities[KubernetesCA].certificate()
+	if err != nil {
+		return err
+	}
+	sum := sha256.Sum256(cert.Raw)
+	s.id = hex.EncodeToString(sum[:16])
+	return nil
+}
+
+// MAC returns the HMAC-SHA256 of data. Its key is derived from the encryption key in use and from purpose.
+func (s *Set) MAC(purpose string, data []byte) []byte { return mac(s.EncryptionKey, purpose, data) }
+
+// CheckMAC reports whether sum is the [Set.MAC] of data, under an encryption key that is not retired.
+func (s *Set) CheckMAC(purpose string, data, sum []byte) bool {
+	return slices.ContainsFunc(s.unretiredEncryptionKeys(), func(k EncryptionKey) bool {
+		return hmac.Equal(sum, mac(k.Secret, purpose, data))
+	})
+}
+
+// Digest returns a keyed hash of data that stays the same when keys are rotated. It hides data, but does not prove
+// who computed it: its key is derived from the cluster's first encryption key and from purpose.
+func (s *Set) Digest(purpose string, data []byte) []byte {
+	first := s.active(KeyEncryption)
+	if other, rotates := s.history.Standby[KeyEncryption]; rotates && other.Number < first.Number {
+		first = other
+	}
+	if at := slices.IndexFunc(s.history.Retired, func(r retiredVersion) bool { return r.Key == KeyEncryption }); at >= 0 {
+		first = s.history.Retired[at].version
+	}
+	return mac(first.Secret, purpose, data)
+}
+
+// KeyedDigest returns the [Set.Digest] of the digest plain, as "hmac-sha256:HEX". The result is safe to publish: unlike a
+// plain digest of the operator's files, it cannot be used to test guesses of the passwords in them.
+func (s *Set) KeyedDigest(plain string) string {
+	return "hmac-sha256:" + hex.EncodeToString(s.Digest("digest", []byte(plain)))
+}
+
+func mac(secret []byte, purpose string, data []byte) []byte {
+	key := hmac.New(sha256.New, secret)
+	key.Write([]byte("slipway " + purpose))
+	sum := hmac.New(sha256.New, key.Sum(nil))
+	sum.Write(data)
+	return sum.Sum(nil)
 }

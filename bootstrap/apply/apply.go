@@ -7,10 +7,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/bootstrap/state/record"
@@ -184,3 +186,70 @@ func (a *Apply) saveApplied() error {
 func (a *Apply) rollout() *rollout.Rollout {
 	return &rollout.Rollout{Fleet: a.fleet, Change: a.change, Joining: a.members.Joining(), Nodes: a.nodes}
 }
+
+// mode holds all that differs between an apply of a cluster file ([overSSH]) and slipway init ([byHand]).
+type mode interface {
+	// command returns the name under which a run is recorded, unless it is a rollback.
+	command() string
+	// recallVersion corrects the Kubernetes version in the state directory.
+	recallVersion(ctx context.Context, f *fleet.Fleet, recorded bool) error
+	// recall reads the settings and nodes from a running cluster that has no record.
+	recall(ctx context.Context, a *Apply) error
+	// guardEmpty refuses to create an empty cluster in place of one that has run.
+	guardEmpty(f *fleet.Fleet, takingOver bool) error
+	// compareMembers returns the changes of etcd's members.
+	compareMembers(ctx context.Context, f *fleet.Fleet, entries membership.Entries) (*membership.Changes, error)
+	// compareOperators adds to p what other operators have applied, and what p undoes of it.
+	compareOperators(a *Apply, p *plan.Plan) error
+	// markApplied notes that the cluster runs.
+	markApplied(ctx context.Context, f *fleet.Fleet, in *components.Input) error
+}
+
+// overSSH is the [mode] of plan, apply and rollback. The cluster file declares the nodes, and other operators may have
+// applied a newer one.
+type overSSH struct{}
+
+func (overSSH) command() string { return "apply" }
+
+func (overSSH) recallVersion(ctx context.Context, f *fleet.Fleet, recorded bool) error {
+	return recallVersion(ctx, f, recorded)
+}
+
+func (overSSH) recall(ctx context.Context, a *Apply) error { return a.recall(ctx) }
+
+func (overSSH) guardEmpty(f *fleet.Fleet, takingOver bool) error { return guardEmpty(f, takingOver) }
+
+func (overSSH) compareMembers(ctx context.Context, f *fleet.Fleet, e membership.Entries) (*membership.Changes, error) {
+	return membership.Compare(ctx, f, e)
+}
+
+func (overSSH) compareOperators(a *Apply, p *plan.Plan) error { return a.compareOperators(p) }
+
+// markApplied notes in the state directory that the cluster runs. If machines may join by themselves, it also updates
+// the declaration that they read.
+func (overSSH) markApplied(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
+	if err := f.Dir.Put(journal.ServedFile, time.Now().UTC().Truncate(time.Second)); err != nil {
+		return err
+	}
+	return declaration.Update(ctx, f, in)
+}
+
+// byHand is the [mode] of slipway init. It installs only the machine that it runs on. It has no cluster file that could
+// be out of date, and it leaves etcd's members alone, because other machines join by themselves.
+type byHand struct{}
+
+func (byHand) command() string { return "init" }
+
+func (byHand) recallVersion(context.Context, *fleet.Fleet, bool) error { return nil }
+
+func (byHand) recall(context.Context, *Apply) error { return nil }
+
+func (byHand) guardEmpty(*fleet.Fleet, bool) error { return nil }
+
+func (byHand) compareMembers(_ context.Context, f *fleet.Fleet, e membership.Entries) (*membership.Changes, error) {
+	return membership.NoChanges(f, e), nil
+}
+
+func (byHand) compareOperators(*Apply, *plan.Plan) error { return nil }
+
+func (byHand) markApplied(context.Context, *fleet.Fleet, *components.Input) error { return nil }

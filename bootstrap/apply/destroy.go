@@ -5,15 +5,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
 )
@@ -99,4 +102,123 @@ func saveSkipped(f *fleet.Fleet, skipped []*fleet.Machine) error {
 	f.OnClose(dir.Close)
 	err = dir.PutNodes(nil, left...)
 	return errors.Join(err, skippedError(names))
+}
+
+// findTargets connects to the machines that [Destroy] cleans, and checks their owners. It changes no machine.
+// skipped are those that do not answer. A declared machine of another cluster or node is [node.ErrForeign].
+func findTargets(ctx context.Context, f *fleet.Fleet, how DestroyOptions) (reached, skipped []*fleet.Machine, err error) {
+	if _, err := f.ReadStoredCerts(); err != nil && !errors.Is(err, statedir.ErrEmpty) {
+		return nil, nil, err
+	}
+	// The keys on half-cleaned machines may be incomplete. claimOwners decides without them, and about foreign
+	// machines.
+	if _, err := record.Sync(ctx, f); err != nil && f.Certs != nil && !fleet.IsForeign(err) {
+		return nil, nil, err
+	}
+	all, err := allMachines(f)
+	if err != nil {
+		return nil, nil, err
+	}
+	if skipped, err = connectAll(ctx, f, all, how.SkipUnreachable); err != nil {
+		return nil, nil, err
+	}
+	reached, err = claimOwners(f, slices.DeleteFunc(all, func(m *fleet.Machine) bool { return m.Host == nil }), how.Owner)
+	return reached, skipped, err
+}
+
+// allMachines lists the machines that are declared, were applied, or left before without being cleaned.
+// A copy leaves out the machines of its original.
+func allMachines(f *fleet.Fleet) (all []*fleet.Machine, err error) {
+	nodes, left, err := f.UndeclaredNodes()
+	if err != nil {
+		return nil, err
+	}
+	f.Declare(f.Cluster.Nodes)
+	all = slices.Clone(f.Machines)
+	for _, n := range nodes {
+		all = append(all, f.NewMachine(n))
+	}
+	for _, l := range left {
+		i := slices.IndexFunc(f.Machines, func(m *fleet.Machine) bool { return m.Node.Address == l.Address })
+		if i < 0 && fleet.IsOriginalID(f, l.Cluster) {
+			f.Sink.Emit(event.Event{Kind: event.Warning, Node: l.Name, Message: fmt.Sprintf(
+				"its machine at %s may belong to the original of this restored cluster, and is left as it is; "+
+					"slipway reset on it cleans it", l.Address)})
+		} else if i < 0 {
+			m := f.NewMachine(l.Node)
+			m.FormerClusterID = l.Cluster
+			all = append(all, m)
+		} else if i >= 0 && f.Certs == nil {
+			f.Machines[i].FormerClusterID = l.Cluster
+		}
+	}
+	return all, nil
+}
+
+// connectAll connects to all machines. If skip is set, it returns those that do not answer instead of failing, unless
+// none answers. A machine that refuses the connection is never skipped.
+func connectAll(ctx context.Context, f *fleet.Fleet, all []*fleet.Machine, skip bool) (skipped []*fleet.Machine, err error) {
+	err = f.RunStage("connect", func(event.Sink) error {
+		return fleet.ForEach(all, func(m *fleet.Machine) error {
+			err := m.ConnectErr
+			if err == nil && m.Host == nil {
+				err = m.ReachAnyOwner(ctx)
+			}
+			if silent := new(host.UnreachableError); errors.As(err, &silent) && ctx.Err() == nil {
+				m.ConnectErr = err
+				err = withSkipRemedy(err)
+			}
+			if skip && m.ConnectErr != nil {
+				return nil
+			}
+			return err
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range all {
+		if m.ConnectErr != nil {
+			skipped = append(skipped, m)
+		}
+	}
+	if len(skipped) == len(all) {
+		return nil, fmt.Errorf("no machine answers, so nothing was changed: %w",
+			fleet.ForEach(all, func(m *fleet.Machine) error { return m.ConnectErr }))
+	}
+	return skipped, nil
+}
+
+// claimOwners decides which owner the request to each machine names, and returns the machines to clean. It refuses a
+// declared machine of another cluster, unless that is the named owner. It leaves out such a machine if it is not
+// declared.
+//
+// Without keys, the cluster's ID is that of the first declared machine that reports the cluster's name.
+func claimOwners(f *fleet.Fleet, machines []*fleet.Machine, owner string) (clean []*fleet.Machine, err error) {
+	id := f.Certs.ClusterID()
+	for _, m := range f.Machines {
+		if id == "" && m.Facts.ClusterName == f.Cluster.Name {
+			id = m.Facts.Cluster
+		}
+	}
+	var refused []error
+	for _, m := range machines {
+		is := m.Facts.Owner()
+		if f.Certs == nil && m.FormerClusterID == "" && is.Cluster == id && m.CheckOwner() == nil {
+			m.FormerClusterID = id
+		}
+		switch known := f.Certs != nil || m.FormerClusterID != "" || is.Cluster == ""; {
+		case known && m.CheckOwner() == nil:
+		case !slices.Contains(f.Machines, m):
+			f.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name,
+				Message: "its machine is left as it is, because it is now " + is.String()})
+			continue
+		case owner != "" && (owner == is.Cluster || owner == is.ClusterName):
+			m.FormerClusterID, m.Node.Name = is.Cluster, is.Node
+		default:
+			refused = append(refused, fleet.NodeError(m.Node.Name, fleet.ForeignError(m)))
+		}
+		clean = append(clean, m)
+	}
+	return clean, errors.Join(refused...)
 }

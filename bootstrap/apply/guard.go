@@ -4,13 +4,19 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
+	"time"
 
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/check/upstream"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
 )
 
 // guardFile refuses a cluster file that would break the cluster as it was applied, or could never work. It reads only
@@ -55,4 +61,94 @@ func refuseInvalid(f *fleet.Fleet, was journal.Applied, objections []config.Obje
 	}
 	return f.Cluster.Refuse(slices.Concat(objections, refused, skipped,
 		journal.GuardNodes(f, before), journal.GuardApplied(f, was))...)
+}
+
+// guardEmpty refuses to create an empty cluster in place of one that has run. The new cluster would have the same
+// identity, and its retention would delete the archives of the old one.
+func guardEmpty(f *fleet.Fleet, takingOver bool) error {
+	if takingOver || !f.IsNewCluster() {
+		return nil
+	}
+	var served time.Time
+	found, err := f.Dir.Get(journal.ServedFile, &served)
+	if err != nil || !found {
+		return err
+	}
+	return fleet.UnfitError(fleet.JoinWithAnd(fleet.Names(f.ControlPlanes())),
+		"nothing of this cluster is left on any control plane, and it ran on "+served.Format(time.DateOnly)+
+			": an empty one would take its place",
+		"slipway restore brings it back from an archive. For a new and empty cluster run slipway destroy first: "+
+			"it keeps the old keys aside")
+}
+
+// guardInterruptedRecovery refuses to break the lock of another operator's recovery while other control planes serve.
+// The data on the recovering machine may say that they were removed. They would learn that from its etcd, and stop.
+func guardInterruptedRecovery(ctx context.Context, f *fleet.Fleet, down bool) error {
+	for _, m := range f.ControlPlanes() {
+		o := m.Facts.Operation
+		if !f.BreakLock || o == nil || !strings.HasPrefix(o.Command, "etcd recover") || m.IsServing(ctx) ||
+			down && !f.AnyServing(ctx) {
+			continue
+		}
+		return fleet.UnfitError(m.Node.Name,
+			"a recovery of etcd was cut off there, and other control planes serve: "+
+				"its data may tell them that they were removed",
+			fmt.Sprintf("let that operator call it off (slipway etcd recover --abandon). If that is not possible, "+
+				"take node %q out of the file, apply with --break-lock, and put it back", m.Node.Name))
+	}
+	return nil
+}
+
+// guardData refuses to continue while the etcd data of a control plane is missing, unless lost names it. Its disk may
+// only be unmounted: a new member would write to the system disk, and the old data could return later. down says that
+// no API server is ready. If one is ready, etcd has a quorum however many control planes lack their data, because a
+// recovery has removed their members.
+func guardData(f *fleet.Fleet, lost []string, down bool) error {
+	var missing, other, here []string
+	for _, m := range f.ControlPlanes() {
+		if m.Facts.Cluster != f.Certs.ClusterID() {
+			continue
+		}
+		if err := fleet.GuardUnbound(m); err != nil {
+			return err
+		}
+		switch m.Facts.EtcdData {
+		case node.EtcdDataMissing:
+			missing = append(missing, m.Node.Name)
+		case node.EtcdDataForeign:
+			other = append(other, m.Node.Name)
+		case node.EtcdDataPresent:
+			here = append(here, m.Node.Name)
+		}
+	}
+	for _, name := range lost {
+		if !slices.Contains(missing, name) && !slices.Contains(other, name) {
+			return fleet.UnfitError(name, "its etcd data is not missing", "leave --data-lost "+name+" out")
+		}
+	}
+	confirmed := func(name string) bool { return slices.Contains(lost, name) }
+	if strange := slices.DeleteFunc(slices.Clone(other), confirmed); len(strange) > 0 {
+		return fleet.UnfitError(strange[0], "the etcd data on it belongs to another member, or to a restore that was not finished",
+			"finish the restore, or mount the right disk at "+layout.Etcd+". If its own data is lost for good, "+
+				"--data-lost "+strange[0]+" replaces the member, and moves aside what is there")
+	}
+	missing = append(missing, other...)
+	unconfirmed := slices.DeleteFunc(slices.Clone(missing), confirmed)
+	switch {
+	case len(missing) == 0:
+		return nil
+	case len(here) == 0:
+		return fleet.UnfitError(fleet.JoinWithAnd(missing), "the etcd data is missing, and no other control plane has any",
+			quorum.MountHint+"If it is lost for good, slipway restore makes the cluster again from an archive")
+	case len(missing) >= len(here) && down:
+		return fleet.UnfitError(fleet.JoinWithAnd(missing),
+			fmt.Sprintf("the etcd data is missing, and %s alone cannot decide anything", fleet.JoinWithAnd(here)),
+			quorum.MountHint+fmt.Sprintf("If the disks are lost for good, "+
+				"slipway etcd recover -f %s --data-lost %s makes a cluster of what is left", f.Cluster.File,
+				strings.Join(missing, ",")))
+	case len(unconfirmed) > 0:
+		return fleet.UnfitError(unconfirmed[0], "its etcd data is missing: is the disk mounted?",
+			quorum.MountHint+fmt.Sprintf("If the disk is lost for good, --data-lost %s replaces the member", unconfirmed[0]))
+	}
+	return nil
 }

@@ -4,18 +4,32 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/bootstrap/step/membership"
+	"github.com/slipway/slipway/bootstrap/step/podnetwork"
 	"github.com/slipway/slipway/bootstrap/step/readdress"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/bootstrap/step/takeover"
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 )
 
@@ -209,4 +223,228 @@ func (a *Apply) compareCluster(ctx context.Context, p *plan.Plan) error {
 		return err
 	}
 	return a.compareRecord(p)
+}
+
+// compareAPI adds to p the changes that only the API can show, apart from those of the user's manifests.
+func (a *Apply) compareAPI(ctx context.Context, p *plan.Plan) (err error) {
+	if err := install.ObserveObjects(ctx, a.fleet, a.desired, p); err != nil {
+		return err
+	}
+	if err := a.comparePolicies(ctx, p); err != nil {
+		return err
+	}
+	if !fleet.HasServed(a.fleet) {
+		return nil
+	}
+	if a.fleet.LocalNode == "" { // init creates them with its first token
+		if err := declaration.PlanApproverConfigMaps(ctx, a.fleet, p); err != nil {
+			return err
+		}
+	}
+	if err := a.compareExternalIPs(ctx, p); err != nil {
+		return err
+	}
+	if err := membership.FindLosses(ctx, a.fleet, p); err != nil || a.takingOver {
+		return err
+	}
+	if err := a.compareReinstalled(ctx, p); err != nil {
+		return err
+	}
+	a.network, err = podnetwork.Find(a.fleet.Cluster, p)
+	return err
+}
+
+// endOutage waits for the control planes that this run has started, and calls compareAPI. The plan could not show what
+// that finds, so the run ends if there is a risk, or if a change of the network or a drain would need a step.
+func (a *Apply) endOutage(ctx context.Context) (err error) {
+	if err := a.rollout().WaitControlPlanes(ctx); err != nil {
+		return err
+	}
+	a.reuse.WarnLate(ctx, a.fleet)
+	p := new(plan.Plan)
+	a.removal.PlanGone(p)
+	if err := a.compareAPI(ctx, p); err != nil {
+		return err
+	}
+	for _, text := range p.Warnings {
+		fleet.Warn(a.fleet.Sink, text)
+	}
+	unplanned := plan.Texts(apiRisks(a, p))
+	if len(unplanned) == 0 && a.network != nil {
+		unplanned = []string{"The settings of the pod network change"}
+	}
+	roll := a.rollout()
+	if roll.Nodes, err = rollout.ObserveNodes(ctx, a.fleet); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(a.fleet.Machines, roll.CatchesUp) {
+		unplanned = append(unplanned, "Workers that have missed a change of version are drained")
+	}
+	if len(unplanned) > 0 {
+		return fmt.Errorf("the control planes run again, but the plan could not show these changes: %s. "+
+			"Run the same command again to make them", strings.Join(unplanned, "; "))
+	}
+	return a.guardSkipped(ctx, p)
+}
+
+// compareExternalIPs adds to p the Services with externalIPs that the cluster would refuse if they were new. The apply
+// that brings the admission policy asks about them first.
+func (a *Apply) compareExternalIPs(ctx context.Context, p *plan.Plan) error {
+	client, err := a.fleet.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	used, err := client.ExternalIPs(ctx)
+	warnings := externalIPWarnings(a.fleet.Cluster, used)
+	p.Warnings = append(p.Warnings, warnings...)
+	if slices.ContainsFunc(p.Objects, func(o plan.Object) bool {
+		return o.ID == "ValidatingAdmissionPolicy "+components.ExternalIPsPolicy && o.Action == node.Create
+	}) {
+		a.policyRisks = append(a.policyRisks, warnings...)
+	}
+	return err
+}
+
+func externalIPWarnings(c *config.Cluster, used []kube.ExternalIP) (warnings []string) {
+	reserved := components.ReservedRanges(c)
+	var own, others []string
+	for _, u := range used {
+		declared := slices.ContainsFunc(c.Nodes, func(n config.Node) bool { return n.Address == u.Address })
+		if u.OfNode || declared || slices.ContainsFunc(reserved, func(r netip.Prefix) bool { return r.Contains(u.Address) }) {
+			own = append(own, u.String())
+		} else if !c.Network.ExternalIPs {
+			others = append(others, u.String())
+		}
+	}
+	if len(own) > 0 {
+		warnings = append(warnings, "These Services take the traffic to addresses of the cluster itself. They keep working, "+
+			"but cannot get more ports or be created again: "+strings.Join(sanitize.Lines(own, len(own)), "; "))
+	}
+	if len(others) > 0 {
+		warnings = append(warnings,
+			"These Services have externalIPs. They keep working, but cannot get more addresses or be created again "+
+				"without external_ips = true in the network block: "+strings.Join(sanitize.Lines(others, len(others)), "; "))
+	}
+	return warnings
+}
+
+// describeUnprotectedPods returns a warning if flannel runs without the enforcer, which also ties pods to their addresses.
+func describeUnprotectedPods(n config.Network) []string {
+	if !n.HasFlannel() || n.EnforcesPolicies() {
+		return nil
+	}
+	return []string{"with policies = false, a pod can also forge addresses, and take the traffic of other pods on its node. " +
+		"If you do not trust all pods, remove that line from the network block"}
+}
+
+// comparePolicies finds the NetworkPolicies that this apply starts or stops enforcing. Helm charts often include
+// untested ones.
+func (a *Apply) comparePolicies(ctx context.Context, p *plan.Plan) error {
+	a.policyRisks = nil
+	if len(p.Objects) == 0 || !fleet.HasServed(a.fleet) {
+		return nil
+	}
+	client, err := a.fleet.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	enforced, err := client.DaemonSetHasFlag(ctx, components.PolicyDaemonSet, components.PolicyFlag)
+	if err != nil || enforced == a.fleet.Cluster.Network.EnforcesPolicies() {
+		return err
+	}
+	names, err := client.NetworkPolicies(ctx)
+	if err != nil || len(names) == 0 {
+		return err
+	}
+	effect := "take effect, and connections that they forbid are closed (to prevent this, " +
+		"write policies = false in the network block)"
+	if enforced {
+		effect = "are no longer enforced, so their pods are open to all"
+	}
+	a.policyRisks = []string{"These NetworkPolicies " + effect + ": " + strings.Join(names, ", ")}
+	p.Warnings = append(p.Warnings, a.policyRisks...)
+	return nil
+}
+
+// RisksBeyondRestarts returns the texts of p's risks, except that control planes restart.
+func RisksBeyondRestarts(p *plan.Plan) []string {
+	return plan.Texts(slices.DeleteFunc(slices.Clone(p.Risks), func(r plan.Risk) bool { return r.Name == plan.RestartPrograms }))
+}
+
+// risks returns what the operator must agree to before p is applied: nodes that leave, control planes that restart
+// with another image or other flags, changes of the network, and every deletion of an object, an add-on or an image
+// of the user's, and changes to objects that another tool has applied. Renewing certificates or repairing a machine is
+// no risk, so that a regular apply never has to ask.
+func (a *Apply) risks(p *plan.Plan) []plan.Risk {
+	var leaving, replaced, dead, changing, images []string
+	for _, m := range a.removal.Gone {
+		if m.FormerClusterID == "" { // the others have left before, and are only cleaned
+			leaving = append(leaving, m.Node.Name)
+		} else if a.fleet.ReplacesOriginal {
+			replaced = append(replaced, m.Node.Name)
+		}
+	}
+	for _, n := range a.fleet.Cluster.ControlPlanes() {
+		if slices.ContainsFunc(p.Programs, func(changed plan.Program) bool {
+			return slices.Contains(changed.Nodes, n.Name)
+		}) {
+			changing = append(changing, n.Name)
+		}
+	}
+	for _, n := range p.Nodes {
+		if n.Unreachable && n.Role != string(config.LoadBalancer) {
+			dead = append(dead, n.Name)
+		}
+		for _, c := range n.Changes {
+			if ref, user := node.UserImage(c.ID); user && c.Action == node.Delete && !slices.Contains(images, ref) {
+				images = append(images, ref)
+			}
+		}
+	}
+	risks := slices.Concat(
+		plan.RemoveNodes.Lists("These nodes leave the cluster, and their machines are cleaned", leaving),
+		plan.ReplaceOriginal.Lists("These machines of the original are stopped and cleaned, now or by the first apply that reaches them", replaced),
+		plan.PresumeDead.Lists("These machines do not answer. Make sure that they are off, because their volumes are detached "+
+			"and their pods start elsewhere", dead),
+		apiRisks(a, p),
+		plan.RestartPrograms.Lists("These control planes restart programs with another version or other flags, "+
+			"one machine at a time", changing),
+		plan.DeleteImages.Lists("These images are no longer in the bundle, and are deleted from the nodes", images),
+	)
+	if m := a.members.Survivor(); m != nil {
+		risks = append(risks, plan.RebuildEtcd.Says("Most members of etcd have new addresses. etcd continues from the latest data, which "+
+			m.Node.Name+" has. The other members move their data aside, and join again", m.Node.Name)...)
+	}
+	if a.history.olderBundle != "" {
+		risks = append(risks, plan.OlderBundle.Each(a.history.olderBundle)...)
+	}
+	if a.manifests == nil {
+		return risks
+	}
+	return slices.Concat(risks, plan.ChangeChart.Each(a.chartRisks...), plan.OverwriteObjects.Each(a.manifests.Disputes.Risks()...),
+		plan.DeleteObjects.Lists("These objects left your manifests. They are deleted for good, with everything that is in them "+
+			"or belongs to them", a.manifests.Deletions()),
+		plan.RerunJobs.Lists("These Jobs are deleted with their pods, and run again", a.manifests.ReplacedJobs()),
+	)
+}
+
+// apiRisks returns the risks that compareAPI has found.
+func apiRisks(a *Apply, p *plan.Plan) (risks []plan.Risk) {
+	for _, n := range p.Nodes {
+		risks = slices.Concat(risks,
+			plan.StrandClaims.Lists("These claims are stranded, because their volumes stay on "+n.Name, n.StrandedClaims),
+			plan.DeletePods.Lists("These pods on "+n.Name+" are deleted, and no controller creates them again", n.LostPods))
+	}
+	var retired []string
+	for _, o := range p.Objects {
+		weakens := func(w *unstructured.Unstructured) bool { return kube.ID(w) == o.ID }
+		// The operator has agreed to the takeover, and so to the end of kubeadm's own objects.
+		if o.Action == node.Delete && !slices.Contains(a.kubeadmObjects, o) && !slices.ContainsFunc(components.InsecureObjects(), weakens) {
+			retired = append(retired, o.ID)
+		}
+	}
+	risks = slices.Concat(risks, plan.ChangeNetwork.Each(a.network.Risks()...),
+		plan.DeleteObjects.Lists("The cluster file no longer asks for these objects. "+
+			"They are deleted, with everything that is in them or belongs to them", retired))
+	return append(risks, plan.ChangePolicies.Each(a.policyRisks...)...)
 }

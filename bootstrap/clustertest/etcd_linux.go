@@ -1,8 +1,30 @@
 package clustertest
 
 import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
 	"slices"
 	"strings"
+
+	"go.etcd.io/bbolt"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"go.etcd.io/etcd/server/v3/storage/mvcc"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/node"
 )
 
 // cluster is one membership of etcd. Its members agree at once: only one that is stopped falls behind.
@@ -125,4 +147,274 @@ func (w *World) replicate() {
 			e.name, e.started, m.data.store = m.name, true, c.store
 		}
 	}
+}
+
+// etcdData is the folder /var/lib/etcd/member. It is zero if there is none.
+type etcdData struct {
+	mark   string // path of the mark in it
+	origin string // ID of the restore or recovery that made it
+	token  string // of its cluster
+	member uint64 // 0 until etcd has started from it
+	store  *store
+}
+
+func (d etcdData) revision() int64 {
+	if d.store == nil {
+		return 0
+	}
+	return d.store.revision
+}
+
+// wantedMark returns the path of the mark without which m's etcd does not start.
+func (m *machine) wantedMark() string {
+	p := m.programs["etcd"]
+	return components.EtcdMarkFile(p.settings["--initial-cluster-token"], m.name).Path
+}
+
+// dataState models etcddata.State.
+func (m *machine) dataState() node.EtcdDataState {
+	switch ours := m.marks[m.data.mark]; {
+	case m.data.member != 0 && len(m.marks) > 0 && !ours:
+		return node.EtcdDataForeign
+	case m.data.member != 0:
+		return node.EtcdDataPresent
+	case len(m.marks) == 0 || ours:
+		return node.NoEtcdData
+	case slices.ContainsFunc(m.aside, func(d etcdData) bool { return m.marks[d.mark] }):
+		return node.EtcdDataAside
+	}
+	return node.EtcdDataMissing
+}
+
+// replaceData moves the machine's data aside, and puts next in its place.
+func (m *machine) replaceData(next etcdData) {
+	if m.data != (etcdData{}) {
+		m.aside = append(m.aside, m.data)
+	}
+	m.data = next
+}
+
+var errEtcdRuns = errors.New("etcd runs: its data cannot be exchanged under it")
+
+// restoreData models etcddata.Restore. in is the request, followed by the snapshot.
+func (w *World) restoreData(m *machine, in []byte) error {
+	var r node.EtcdRestoreRequest
+	decoder := json.NewDecoder(bytes.NewReader(in))
+	if err := decoder.Decode(&r); err != nil || m.data.origin == r.ID {
+		return err
+	}
+	if m.has("etcd") {
+		return errEtcdRuns
+	}
+	sum := node.Hash(in[decoder.InputOffset():])
+	taken, known := w.snapshots[sum]
+	if !known || sum != "sha256:"+r.SHA256 {
+		return errors.New("the snapshot arrived damaged")
+	}
+	s, c := &store{taken.revision + r.Revision, taken.objects}, w.clusters[r.Token]
+	if c == nil {
+		c = w.newCluster(r.Token, r.InitialCluster, s)
+	}
+	if c.store.revision != s.revision {
+		w.violate("%s is restored at revision %d, and the other members are at %d", m.name, s.revision, c.store.revision)
+	}
+	m.replaceData(etcdData{mark: r.Mark.Path, origin: r.ID, token: r.Token, member: c.find(m.isPeer).id, store: s})
+	return nil
+}
+
+// recoverData models etcddata.Recover.
+func (w *World) recoverData(m *machine, r node.EtcdRecoverRequest) error {
+	switch {
+	case r.Abandon || m.data.origin == r.ID:
+		return nil
+	case m.has("etcd"):
+		return errEtcdRuns
+	case r.Revision <= m.data.revision():
+		return fmt.Errorf("raise the revision to %d: it is at %d", r.Revision, m.data.revision())
+	}
+	s := &store{r.Revision, m.data.store.objects}
+	c := w.newCluster(r.ID, r.Member+"="+w.clusters[m.data.token].find(withID(m.data.member)).peer, s)
+	m.replaceData(etcdData{mark: m.data.mark, origin: r.ID, token: r.ID, member: c.members[0].id, store: s})
+	return nil
+}
+
+// snapshot returns a real database with its checksum. The database has s's revision, and one key in place of s's objects.
+func (w *World) snapshot(s *store) ([]byte, error) {
+	path := filepath.Join(w.Dir, "snapshot.db")
+	defer os.Remove(path)
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true})
+	if err != nil {
+		return nil, err
+	}
+	err = db.Update(func(tx *bbolt.Tx) error {
+		keys, err := tx.CreateBucket([]byte("key"))
+		if err != nil {
+			return err
+		}
+		value, err := proto.Marshal(&mvccpb.KeyValue{
+			Key: fmt.Append(nil, len(w.snapshots)), CreateRevision: s.revision, ModRevision: s.revision, Version: 1,
+		})
+		if err != nil {
+			return err
+		}
+		return keys.Put(mvcc.RevToBytes(mvcc.Revision{Main: s.revision}, mvcc.NewRevBytes()), value)
+	})
+	if err := errors.Join(err, db.Close()); err != nil {
+		return nil, err
+	}
+	hash, err := etcd.HashFile(path)
+	if err != nil {
+		return nil, err
+	}
+	content, err := os.ReadFile(path)
+	sum := sha256.Sum256(content)
+	content = append(content, sum[:]...)
+	w.snapshots[node.Hash(content)], w.lastHash = s, hash
+	return content, err
+}
+
+// etcdServer answers a process's gRPC requests to the member on m. Unlike etcd, it lets a caller remove or promote a
+// member at the cost of the quorum, so that the invariants judge Slipway's own checks.
+type etcdServer struct {
+	*Process
+	m *machine
+}
+
+func (s etcdServer) unary(ctx context.Context, method string, in, out any, _ *grpc.ClientConn, _ grpc.UnaryInvoker, _ ...grpc.CallOption) error {
+	return s.request(ctx, func() error {
+		self := s.w.memberOn(s.m)
+		if self == nil {
+			return errRefused
+		}
+		c := s.w.clusters[s.m.data.token]
+		header := &pb.ResponseHeader{ClusterId: c.id, MemberId: self.id, Revision: s.m.data.revision()}
+		switch out := out.(type) { // these need no quorum
+		case *pb.StatusResponse:
+			out.Header, out.Leader, out.IsLearner, out.Version = header, c.leader, self.learner, "3.6.0"
+			if s.m.cutOff {
+				out.Leader = 0
+			}
+			out.RaftIndex, out.RaftAppliedIndex = uint64(header.Revision), uint64(header.Revision)
+			return nil
+		case *pb.HashKVResponse:
+			out.Hash, out.HashRevision, out.CompactRevision = s.w.lastHash.Sum, s.w.lastHash.Revision, s.w.lastHash.Compacted
+			return nil
+		case *pb.MemberListResponse:
+			if out.Members = c.list(); !in.(*pb.MemberListRequest).Linearizable {
+				return nil
+			}
+		case *pb.RangeResponse:
+			out.Header, out.Count = header, int64(len(c.store.objects))
+		}
+		if !s.w.votes(s.m) {
+			return errors.New("etcdserver: no leader, or the member is a learner")
+		}
+		return s.change(c, path.Base(method), in, out)
+	})
+}
+
+// change serves the requests that change c.
+func (s etcdServer) change(c *cluster, method string, in, out any) error {
+	var target member
+	var effect func()
+	if named, ok := in.(interface{ GetID() uint64 }); ok {
+		e := c.find(withID(named.GetID()))
+		if e == nil {
+			return rpctypes.ErrGRPCMemberNotFound
+		}
+		target = *e
+	}
+	switch in := in.(type) {
+	case *pb.RangeRequest, *pb.MemberListRequest:
+		return nil
+	case *pb.MoveLeaderRequest:
+		if target = *c.find(withID(in.TargetID)); !s.w.runs(c, target) {
+			return errors.New("etcdserver: request timed out, leader transfer took too long")
+		}
+		return s.step(Step{Name: "etcd MoveLeader"}, func() error { c.leader = target.id; return nil })
+	case *pb.MemberAddRequest:
+		target = member{id: s.w.newID(), peer: in.PeerURLs[0], learner: in.IsLearner}
+		if c.find(func(e member) bool { return e.peer == target.peer || e.learner }) != nil {
+			return rpctypes.ErrGRPCTooManyLearners
+		}
+		effect = func() {
+			c.members = append(c.members, target)
+			out := out.(*pb.MemberAddResponse)
+			out.Members = c.list()
+			out.Member = out.Members[len(out.Members)-1]
+		}
+	case *pb.MemberPromoteRequest:
+		if !target.learner {
+			return rpctypes.ErrGRPCMemberNotLearner
+		}
+		effect = func() { c.find(withID(target.id)).learner = false }
+	case *pb.MemberUpdateRequest:
+		if c.find(func(e member) bool { return e.peer == in.PeerURLs[0] }) != nil {
+			return rpctypes.ErrGRPCPeerURLExist
+		}
+		effect = func() { c.find(withID(target.id)).peer = in.PeerURLs[0] }
+	case *pb.MemberRemoveRequest:
+		effect = func() { c.members = slices.DeleteFunc(c.members, withID(target.id)) }
+	default:
+		return s.w.unknown(method)
+	}
+	name := target.name
+	if name == "" { // it has not started yet
+		name = s.w.at(target.peer).name
+	}
+	return s.step(Step{Name: "etcd " + method + " " + name}, func() error {
+		s.w.requireSnapshot("the members change")
+		effect()
+		return nil
+	})
+}
+
+// list returns the members as etcd lists them: one that has never started has no name and no client URL.
+func (c *cluster) list() (list []*pb.Member) {
+	for _, e := range c.members {
+		m := &pb.Member{ID: e.id, Name: e.name, PeerURLs: []string{e.peer}, IsLearner: e.learner}
+		if e.started {
+			m.ClientURLs = []string{strings.Replace(e.peer, ":2380", ":2379", 1)}
+		}
+		list = append(list, m)
+	}
+	return list
+}
+
+// stream serves the only stream that commands ask for, a snapshot.
+func (s etcdServer) stream(
+	ctx context.Context, _ *grpc.StreamDesc, _ *grpc.ClientConn, method string, _ grpc.Streamer, _ ...grpc.CallOption,
+) (grpc.ClientStream, error) {
+	stream := new(snapshotStream)
+	return stream, s.request(ctx, func() error {
+		if path.Base(method) != "Snapshot" {
+			return s.w.unknown(method)
+		}
+		if s.w.memberOn(s.m) == nil {
+			return errRefused
+		}
+		return s.step(Step{Name: snapshotStep}, func() (err error) {
+			stream.content, err = s.w.snapshot(s.m.data.store)
+			return err
+		})
+	})
+}
+
+const snapshotStep = "etcd Snapshot"
+
+type snapshotStream struct {
+	grpc.ClientStream
+	content []byte
+}
+
+func (*snapshotStream) SendMsg(any) error { return nil }
+
+func (*snapshotStream) CloseSend() error { return nil }
+
+func (s *snapshotStream) RecvMsg(out any) error {
+	if s.content == nil {
+		return io.EOF
+	}
+	out.(*pb.SnapshotResponse).Blob, s.content = s.content, nil
+	return nil
 }

@@ -3,19 +3,27 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"slices"
 	"sync"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/version"
+	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/status"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check/diagnose"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -172,4 +180,177 @@ func diffObjects(ctx context.Context, client *kube.Client, objects []*unstructur
 		all = append(all, changes...)
 	}
 	return all, nil
+}
+
+// mostAsked limits each kind of follow-up question.
+const mostAsked = 50
+
+// readAPI connects to the API and reads its objects into the evidence. If reading is not nil, the lists that status
+// also needs come from there.
+func (x *Examination) readAPI(
+	ctx context.Context, connect func(context.Context) (*kube.Client, error), reading *status.Reading,
+) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	client, err := connect(ctx)
+	if x.Now = time.Now(); err != nil {
+		x.NoAPI = err.Error()
+		return
+	}
+	x.api = client
+	var usage sync.WaitGroup
+	defer usage.Wait()
+	usage.Go(func() {
+		defer exit.OnPanic()
+		x.skip("removed APIs and slow webhooks", x.readUsage(ctx))
+	})
+	x.Skew, err = client.ClockSkew(ctx)
+	x.skip("the API server's clock", err)
+	overview := client.ReadOverview
+	if reading != nil {
+		overview = func(context.Context) (*kube.Overview, error) { return reading.Overview() }
+	}
+	if s, err := client.Snapshot(ctx, overview); err != nil {
+		x.Unlisted = err.Error()
+	} else {
+		x.Snapshot = *s
+	}
+}
+
+func (x *Examination) readUsage(ctx context.Context) error {
+	text, err := x.api.Version(ctx)
+	if err != nil {
+		return err
+	}
+	v, err := version.ParseGeneric(text)
+	if err == nil {
+		x.Usage, err = x.api.FetchMetrics(ctx, fmt.Sprintf("%d.%d.0", v.Major(), v.Minor()+1))
+	}
+	return err
+}
+
+// borrowAdmin uses a control plane's admin.conf, for clusters without a state directory. It takes only keys from it: a
+// kubeconfig can name programs to run.
+func borrowAdmin(ctx context.Context, f *fleet.Fleet) (*kube.Client, error) {
+	return fleet.FindFastestAPI(ctx, f, func(m *fleet.Machine) (*kube.Client, error) {
+		found, err := fleet.ReadFiles(ctx, m, []string{layout.AdminConf})
+		if err != nil {
+			return nil, err
+		}
+		config, err := clientcmd.Load(found[layout.AdminConf])
+		if err != nil || len(config.AuthInfos) == 0 {
+			return nil, errors.New(layout.AdminConf + " is missing or damaged")
+		}
+		a := kube.Access{Server: fleet.APIURL(m.Node.Address), Dial: m.Host.Dial}
+		for _, c := range config.Clusters {
+			a.CA = c.CertificateAuthorityData
+		}
+		for _, user := range config.AuthInfos {
+			a.Cert, a.Key = user.ClientCertificateData, user.ClientKeyData
+		}
+		return kube.Connect(a)
+	})
+}
+
+// followUp runs the checks that depend on the evidence so far, and completes the examination.
+func (x *Examination) followUp(whole context.Context, explained diagnose.Object) (*Examination, error) {
+	ctx, cancel := context.WithTimeout(whole, 5*time.Second)
+	defer cancel()
+	var nodes []string
+	for _, n := range x.Nodes.Items {
+		// status has asked the kubelets of the Ready nodes.
+		if explained.Kind == "node" && explained.Name == n.Name || explained.Kind != "node" && x.Status == nil {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	dials := slices.DeleteFunc(diagnose.DialsToTry(&x.Evidence, explained), func(d diagnose.Dial) bool {
+		return x.hosts[d.From] == nil
+	})
+	failing := diagnose.FailingContainers(&x.Evidence, explained)
+	var all sync.WaitGroup
+	all.Go(func() {
+		defer exit.OnPanic()
+		x.Kubelets = askAll(ctx, x, "kubelets", nodes, x.askKubelet)
+	})
+	all.Go(func() {
+		defer exit.OnPanic()
+		x.Dials = askAll(ctx, x, "ports of pods", dials, x.dial)
+	})
+	all.Go(func() {
+		defer exit.OnPanic()
+		x.skip("Pod Security", x.tryHostPath(ctx))
+	})
+	x.Logs = askAll(ctx, x, "logs of failing pods", failing, x.lastError)
+	all.Wait()
+	for _, m := range x.Machines {
+		for _, what := range sanitize.Lines(m.Unchecked, mostAsked) {
+			x.skip(m.Name, errors.New(what))
+		}
+	}
+	slices.Sort(x.Unchecked)
+	x.Now = cmp.Or(x.Now, time.Now())
+	return x, whole.Err()
+}
+
+// askAll asks in parallel. An error's text is the answer.
+func askAll[Q comparable](
+	ctx context.Context, x *Examination, what string, questions []Q, ask func(context.Context, Q) (string, error),
+) map[Q]string {
+	if len(questions) > mostAsked {
+		x.skip(what, fmt.Errorf("only %d of %d were tried", mostAsked, len(questions)))
+		questions = questions[:mostAsked]
+	}
+	answers := map[Q]string{}
+	var all sync.WaitGroup
+	for _, q := range questions {
+		all.Go(func() {
+			defer exit.OnPanic()
+			answer, err := ask(ctx, q)
+			if apierrors.IsForbidden(err) && x.hosts == nil { // the user's own kubeconfig may not allow it
+				x.skip(what, err)
+			} else if err != nil {
+				answer = err.Error()
+			}
+			x.mu.Lock()
+			defer x.mu.Unlock()
+			answers[q] = answer
+		})
+	}
+	all.Wait()
+	return answers
+}
+
+// tryHostPath finds out whether the cluster has a default Pod Security level. It tries several namespaces, since some
+// may be exempt.
+func (x *Examination) tryHostPath(ctx context.Context) (err error) {
+	names := diagnose.UnlabelledNamespaces(&x.Evidence)
+	for _, name := range names[:min(len(names), 5)] {
+		if x.AcceptsHostPath, err = x.api.AcceptsHostPath(ctx, name); !x.AcceptsHostPath {
+			break
+		}
+	}
+	return err
+}
+
+func (x *Examination) askKubelet(ctx context.Context, name string) (string, error) {
+	return "", x.api.CheckKubelet(ctx, name)
+}
+
+func (x *Examination) dial(ctx context.Context, d diagnose.Dial) (string, error) {
+	conn, err := x.hosts[d.From].Dial(ctx, "tcp", d.To)
+	if err == nil {
+		_ = conn.Close() // the server may have hung up first
+	}
+	return "", err
+}
+
+func (x *Examination) lastError(ctx context.Context, c diagnose.Container) (string, error) {
+	stream, err := x.api.Typed.CoreV1().Pods(c.Namespace).GetLogs(c.Pod,
+		&corev1.PodLogOptions{Container: c.Name, TailLines: new(int64(30))}).Stream(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer stream.Close()
+	text, err := io.ReadAll(io.LimitReader(stream, 64<<10))
+	return sanitize.LastError(string(text)), err
 }

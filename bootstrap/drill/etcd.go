@@ -5,15 +5,22 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
+	"github.com/slipway/slipway/bootstrap/etcd/recovery"
+	"github.com/slipway/slipway/bootstrap/etcd/restore"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/drill/report"
+	"github.com/slipway/slipway/internal/node"
 )
 
 // drillEtcd runs a drill that breaks etcd. It needs at least so many control planes.
@@ -118,4 +125,232 @@ func (d *drilling) waitHealthy(ctx context.Context, machines []*fleet.Machine) e
 		d.rec.RecordRecovered()
 	}
 	return err
+}
+
+// LeaderLoss kills the etcd leader's process, as a crash would, and waits until the kubelet has restarted it.
+func LeaderLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
+	return drillEtcd(ctx, f, report.Report{Drill: "leader-loss"}, 3, o, scenario{run: func(ctx context.Context, d *drilling) error {
+		// Looked up only now: the leader may have changed since the load began.
+		m, err := etcdLeader(ctx, d.fleet)
+		if err != nil {
+			return err
+		}
+		only := []*fleet.Machine{m}
+		err = d.fleet.RunParallelStage("kill", only, func(m *fleet.Machine, _ event.Sink) error {
+			d.rec.RecordFault("etcd's leader was killed", false, m.Node.Name)
+			return m.Agent.KillPrograms(ctx, "etcd")
+		})
+		if err != nil {
+			return err
+		}
+		return d.waitHealthy(ctx, only)
+	}})
+}
+
+// survivorLag is how far the surviving member may be behind the lost ones: newer writes are lost with them.
+const survivorLag = time.Second
+
+// QuorumLoss removes etcd from a majority of the control planes: their manifests and data are moved aside, so that the
+// cluster cannot get them back. Then it recovers etcd from a surviving member, and the others join again.
+func QuorumLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
+	return drillEtcd(ctx, f, report.Report{Drill: "quorum-loss"}, 3, o, scenario{choose: chooseMajority, run: loseQuorum})
+}
+
+// chooseMajority chooses the leader and as many others as make a majority. It refuses if the cluster differs from its
+// file.
+func chooseMajority(ctx context.Context, d *drilling) error {
+	if err := guardAsDeclared(ctx, d); err != nil {
+		return err
+	}
+	leader, err := etcdLeader(ctx, d.fleet)
+	if err != nil {
+		return err
+	}
+	planes := d.fleet.ControlPlanes()
+	d.victims = []*fleet.Machine{leader}
+	for _, m := range slices.Backward(planes) {
+		if m != leader && len(d.victims) < len(planes)/2+1 {
+			d.victims = append(d.victims, m)
+		}
+	}
+	return nil
+}
+
+func loseQuorum(ctx context.Context, d *drilling) error {
+	kept := time.Now().Add(-survivorLag)
+	d.rec.RecordFault("etcd and its data were taken away", false, fleet.Names(d.victims)...)
+	aside := "drill-" + kept.UTC().Format("20060102T150405Z")
+	// An interruption from here on would leave the cluster without quorum: recover it first.
+	after := context.WithoutCancel(ctx)
+	err := d.fleet.RunParallelStage("take away", d.victims, func(m *fleet.Machine, sink event.Sink) error {
+		if err := m.Agent.KillPrograms(after, "etcd"); err != nil {
+			return err
+		}
+		stop := node.StopRequest{Pods: []string{"etcd", layout.APIServer}, AsideDir: aside, Grace: fleet.StopGrace}
+		if err := m.Agent.StopStaticPods(after, stop, sink); err != nil {
+			return err
+		}
+		return quorum.MoveDataAside(after, d.fleet, m, sink)
+	})
+	if err != nil {
+		return err
+	}
+	d.api.ExpectRestore(kept) // no majority is left that could acknowledge writes
+	if err := d.recoverEtcd(after); err != nil {
+		return err
+	}
+	if err := d.rejoin(after); err != nil {
+		return err
+	}
+	return d.waitHealthy(after, d.fleet.ControlPlanes())
+}
+
+// recoverEtcd recovers etcd from a surviving member, as slipway etcd recover does.
+func (d *drilling) recoverEtcd(ctx context.Context) error {
+	f := d.fleet.Fork(d.fleet.Sink)
+	defer f.Disconnect()
+	_, err := recovery.Recover(recovery.Options{}).Run(ctx, f, operation.Consent{Yes: true})
+	return err
+}
+
+// rejoin lets the lost members join again, as slipway apply does.
+func (d *drilling) rejoin(ctx context.Context) error {
+	d.rec.RecordReverted()
+	f := d.fleet.Fork(d.fleet.Sink)
+	defer f.Disconnect()
+	_, err := apply.Operation(apply.Options{}).Run(ctx, f, operation.Consent{Yes: true})
+	return err
+}
+
+const (
+	// DefaultDiskFullDuration is the default for how long [DiskFull] keeps the disk full after etcd has stopped.
+	DefaultDiskFullDuration = 20 * time.Second
+	// maxFill is the most that a drill writes, in bytes. A larger disk is seldom etcd's alone, and takes long to fill.
+	maxFill = 64 << 30
+	// writeWeight makes each write larger, in bytes: etcd allocates space ahead, and with small writes it would need
+	// more only after minutes.
+	writeWeight = 32 << 10
+	// fullWithin is how long etcd may take to stop on a full disk.
+	fullWithin = 3 * time.Minute
+)
+
+// DiskFull fills the disk of one etcd follower and waits until its etcd has stopped. After o.Duration it frees the space,
+// and the member must recover by itself.
+func DiskFull(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
+	return drillEtcd(ctx, f, report.Report{Drill: "disk-full"}, 3, o, scenario{weight: writeWeight, choose: chooseDisk, run: fillDisk})
+}
+
+// chooseDisk chooses a follower: losing the leader is another drill.
+func chooseDisk(ctx context.Context, d *drilling) error {
+	leader, err := etcdLeader(ctx, d.fleet)
+	if err != nil {
+		return err
+	}
+	for _, m := range d.fleet.ControlPlanes() {
+		if m.Node.Name != d.Node && (d.Node != "" || m == leader) {
+			continue
+		}
+		err := guardDisk(ctx, m)
+		if err == nil {
+			d.victims = []*fleet.Machine{m}
+			return nil
+		}
+		if !errors.Is(err, fleet.ErrUnfit) || d.Node != "" {
+			return err
+		}
+		d.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: "its disk is not filled: " + err.Error()})
+	}
+	return fleet.UnfitError("", "no control plane but etcd's leader has a file system of its own for "+layout.Etcd,
+		"mount one there that is only etcd's, up to 64 GiB: what else is on a shared one would suffer, "+
+			"and the kubelet would evict pods")
+}
+
+// guardDisk refuses a disk that is not only etcd's, or too large to fill.
+func guardDisk(ctx context.Context, m *fleet.Machine) error {
+	disk, err := m.Agent.EtcdDisk(ctx)
+	if err != nil {
+		return err
+	}
+	refuse := func(what string, args ...any) error {
+		return fleet.UnfitError(m.Node.Name, fmt.Sprintf(what, args...), "mount a file system there that is only etcd's, up to 64 GiB")
+	}
+	switch {
+	case !disk.Dedicated:
+		return refuse("%s is on a file system with other things, which would suffer, too", layout.Etcd)
+	case disk.Free > maxFill:
+		return refuse("%s has %d GiB free, which is more than a drill fills", layout.Etcd, disk.Free>>30)
+	}
+	return nil
+}
+
+func fillDisk(ctx context.Context, d *drilling) error {
+	err := d.fleet.RunParallelStage("fill", d.victims, func(m *fleet.Machine, _ event.Sink) error {
+		// If this program is killed, the machine frees the space by itself: always later than mendVictims would.
+		return m.Agent.FillEtcdDisk(ctx, node.FillRequest{For: fullWithin + d.Duration + 2*time.Minute})
+	})
+	if err != nil {
+		return err
+	}
+	d.rec.RecordFault("the disk of etcd's data was filled", false, fleet.Names(d.victims)...)
+	err = d.waitUntilFull(ctx)
+	if err == nil {
+		err = passTime(ctx, d.fleet, "full", d.Duration)
+	}
+	return d.mendVictims(ctx, "empty", err)
+}
+
+// waitUntilFull waits until the victim's etcd has stopped for lack of space.
+func (d *drilling) waitUntilFull(ctx context.Context) error {
+	return d.fleet.RunParallelStage("felt", d.victims, func(m *fleet.Machine, sink event.Sink) error {
+		ctx, cancel := context.WithTimeout(ctx, fullWithin)
+		defer cancel()
+		return wait.Wait(ctx, sink, wait.Condition{Name: "its etcd stops for want of space", Node: m.Node.Name,
+			Test: func(ctx context.Context) error {
+				if m.CheckEtcdHealthy(ctx) == nil {
+					return errors.New("it has all that it needs: a higher --rate fills what it has allocated ahead sooner")
+				}
+				return nil
+			}})
+	})
+}
+
+// EtcdRestore takes a snapshot under load, lets clients write for o.Duration, and restores it. The snapshot stays in the
+// state directory: if the drill is killed while it restores, slipway restore finishes with it.
+func EtcdRestore(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
+	return drillEtcd(ctx, f, report.Report{Drill: "etcd-restore"}, 1, o, scenario{choose: guardAsDeclared, run: restoreSnapshot})
+}
+
+func restoreSnapshot(ctx context.Context, d *drilling) error {
+	// The member that gives the snapshot answers a linearizable read first: it has everything that was acknowledged until now.
+	kept := time.Now()
+	source := d.fleet.Fork(d.fleet.Sink)
+	defer source.Disconnect()
+	taken, err := snapshots.Save(ctx, source, snapshots.Options{})
+	if err != nil {
+		return err
+	}
+	if err := passTime(ctx, d.fleet, "write on", d.Duration); err != nil {
+		return err
+	}
+	target := d.fleet.Fork(event.SinkFunc(func(e event.Event) {
+		switch {
+		case e.Node != "" || e.Subject != "":
+		case e.Stage == "stop" && e.Kind == event.Started:
+			d.rec.RecordFault("etcd went back to a snapshot", false, fleet.Names(d.fleet.ControlPlanes())...)
+		case e.Stage == "stop-etcd" && e.Kind == event.Done:
+			d.api.ExpectRestore(kept) // no API server answers now
+		}
+		d.fleet.Sink.Emit(e)
+	}))
+	defer target.Disconnect()
+	p, err := restore.Operation(restore.Options{Path: taken.Path}).Prepare(ctx, target)
+	if err != nil {
+		return err
+	}
+	// An interruption from here on would leave the cluster half restored: finish first.
+	after := context.WithoutCancel(ctx)
+	if err := p.Run(after, operation.Consent{Yes: true}); err != nil {
+		return err
+	}
+	return d.waitHealthy(after, d.fleet.ControlPlanes())
 }

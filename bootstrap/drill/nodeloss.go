@@ -3,17 +3,28 @@ package drill
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/power"
+	"github.com/slipway/slipway/distro/kube/bmc"
+	"github.com/slipway/slipway/distro/kube/lost"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/drill/report"
+	"github.com/slipway/slipway/internal/drill/traffic"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -122,4 +133,120 @@ func cutOff(ctx context.Context, d *drilling) error {
 		err = passTime(ctx, d.fleet, "away", d.Duration)
 	}
 	return d.mendVictims(ctx, "plug in", err)
+}
+
+// MachineLoss switches a worker off through its BMC, waits until a StatefulSet's pod has moved to another node, and
+// switches the worker on again. It needs Slipway's cloud controller.
+func MachineLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
+	able := slices.DeleteFunc(f.Cluster.Workers(), func(n config.Node) bool { return n.BMC == nil })
+	if len(able) == 0 || f.Cluster.Cloud != config.OwnCloud {
+		return nil, f.Cluster.Refuse(config.Objection{At: f.Cluster.Places.Cluster, Summary: "No machine to lose",
+			Detail: "The drill machine-loss needs Slipway's cloud controller, and a worker with a bmc block."})
+	}
+	if o.Node == "" {
+		o.Node = able[len(able)-1].Name
+	}
+	if !slices.ContainsFunc(able, func(n config.Node) bool { return n.Name == o.Node }) {
+		return nil, fleet.FlagErrorf("node", "%q is none of the workers with a BMC: %s", o.Node, fleet.JoinNodeNames(able))
+	}
+	return breakCluster(ctx, f, report.Report{Drill: "machine-loss"}, o, scenario{choose: chooseWorker, run: cutPower, away: true})
+}
+
+// chooseWorker refuses unless both this machine and the cloud controller can use the worker's BMC. That of a restored
+// copy cannot.
+func chooseWorker(ctx context.Context, d *drilling) error {
+	if d.Node == d.loadNode(ctx) {
+		return fleet.FlagErrorf("node", "the load goes through %s, since this machine does not reach the endpoint: name another",
+			d.Node)
+	}
+	d.victims = slices.DeleteFunc(slices.Clone(d.fleet.Machines), func(m *fleet.Machine) bool { return m.Node.Name != d.Node })
+	client, err := d.fleet.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	n, err := client.Typed.CoreV1().Nodes().Get(ctx, d.Node, metav1.GetOptions{})
+	if err != nil {
+		return err
+	}
+	for _, m := range d.fleet.ControlPlanes() {
+		if err := m.GatherFacts(ctx); err != nil {
+			return err
+		}
+	}
+	if kube.NodeCondition(n, bmc.Condition).Reason != string(bmc.On) || !inService(n) || n.Spec.Unschedulable ||
+		fleet.IsCopy(d.fleet) {
+		return fleet.UnfitError(d.Node, "the node takes no pods, or the cloud controller cannot use its BMC",
+			"a drill breaks only what is whole: slipway status tells what is wrong")
+	}
+	_, err = power.ReadStates(ctx, d.victims[0].Node)
+	return err
+}
+
+func inService(n *corev1.Node) bool { return lost.Ready(n) == corev1.ConditionTrue && !lost.Is(n) }
+
+func cutPower(ctx context.Context, d *drilling) error {
+	client, err := d.fleet.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	runs := func(onVictim bool) func(context.Context) error {
+		return func(ctx context.Context) error {
+			node, err := traffic.StatefulPodNode(ctx, client.Typed)
+			if err == nil && (node == d.Node) != onVictim {
+				err = errors.New("it is on " + node)
+			}
+			return err
+		}
+	}
+	if err := traffic.CreateStatefulSet(ctx, client.Typed, d.canary.image, d.Node); err != nil {
+		return err
+	}
+	if err := d.await(ctx, "place", "the StatefulSet's pod runs here", runs(true)); err != nil {
+		return err
+	}
+	if err := traffic.UnpinStatefulSet(ctx, client.Typed); err != nil {
+		return err
+	}
+	d.rec.RecordFault("the power was cut", true, d.Node)
+	if err = d.switchVictim(ctx, "power off", bmc.Off); err == nil {
+		if err = d.await(ctx, "move", "the StatefulSet's pod runs elsewhere", runs(false)); err == nil {
+			d.rec.RecordPodMoved()
+		}
+	}
+	d.rec.RecordReverted()
+	if err = errors.Join(err, d.switchVictim(context.WithoutCancel(ctx), "power on", bmc.On)); err != nil {
+		return err
+	}
+	if err = d.await(ctx, "come back", "the node is in service",
+		func(ctx context.Context) error { return d.victimServes(ctx, client) }); err == nil {
+		d.rec.RecordRecovered()
+	}
+	return err
+}
+
+func (d *drilling) victimServes(ctx context.Context, client *kube.Client) error {
+	n, err := client.Typed.CoreV1().Nodes().Get(ctx, d.Node, metav1.GetOptions{})
+	if err != nil {
+		return err
+	}
+	if !inService(n) {
+		return errors.New("it has not come back yet")
+	}
+	ways := d.ways()
+	return ways[slices.IndexFunc(ways, func(w traffic.Route) bool { return w.Node == d.Node })].Probe(ctx, d.canary.url)
+}
+
+func (d *drilling) switchVictim(ctx context.Context, stage string, to bmc.Power) error {
+	return d.fleet.RunParallelStage(stage, d.victims, func(m *fleet.Machine, sink event.Sink) error {
+		return power.Switch(ctx, d.fleet, m.Node, to, sink)
+	})
+}
+
+// await waits for one condition, in a stage of its own.
+func (d *drilling) await(ctx context.Context, stage, what string, test func(context.Context) error) error {
+	return d.fleet.RunParallelStage(stage, d.victims, func(m *fleet.Machine, sink event.Sink) error {
+		ctx, cancel := d.fleet.WithTimeout(ctx)
+		defer cancel()
+		return wait.Wait(ctx, sink, wait.Condition{Name: what, Node: m.Node.Name, Test: test})
+	})
 }

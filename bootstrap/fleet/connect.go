@@ -7,10 +7,15 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strconv"
+	"strings"
+	"time"
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/agent"
+	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
@@ -207,4 +212,104 @@ func RequireCluster(ctx context.Context, f *Fleet) error {
 			"apply the cluster first", err)
 	}
 	return err
+}
+
+// Connector opens a fleet's connections to other machines, API servers and etcd members.
+// Tests use one that leads to a simulated cluster. Its methods may be called concurrently.
+type Connector interface {
+	Host(context.Context, config.Node) (host.Host, error)
+	// LocalHost runs commands on the computer that this process runs on.
+	LocalHost() host.Host
+	API(kube.Access) (*kube.Client, error)
+	Etcd(etcd.Access) (*etcd.Client, error)
+	// Dial connects from this process, without a tunnel.
+	Dial(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+// ConnectAPI returns a client of the API server that a describes. It sends no request.
+func (f *Fleet) ConnectAPI(a kube.Access) (*kube.Client, error) { return f.connector().API(a) }
+
+// ConnectEtcd returns a client of the member that a describes. The caller closes it.
+func (f *Fleet) ConnectEtcd(a etcd.Access) (*etcd.Client, error) { return f.connector().Etcd(a) }
+
+func (f *Fleet) connector() Connector {
+	if f.Connector != nil {
+		return f.Connector
+	}
+	return network{f}
+}
+
+// network is the Connector for real machines.
+type network struct{ fleet *Fleet }
+
+func (n network) Host(ctx context.Context, node config.Node) (host.Host, error) {
+	options, err := sshOptions(node)
+	if err != nil {
+		return nil, err
+	}
+	f := n.fleet
+	options.Shared, options.Config, options.Asker = &f.ssh, f.operator.config, f.operator.asker
+	options.TunnelCommand = func(ctx context.Context, h host.Host) ([]string, error) {
+		return agent.New(h, f.Binaries).TunnelCommand(ctx)
+	}
+	h, err := host.Connect(ctx, options)
+	if key, refused := errors.AsType[*host.HostKeyError](err); refused && key.Known == "" {
+		former, readErr := formerSSHAddress(f, node)
+		if err = cmp.Or(readErr, err); former != "" {
+			options.FormerAddress = former
+			h, err = host.Connect(ctx, options)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := h.PrepareRoot(ctx, min(ownerTimeout, f.WaitTimeout())); err != nil {
+		_ = h.Close() // nothing was written that could be lost
+		return nil, err
+	}
+	return h, nil
+}
+
+func (network) LocalHost() host.Host { return host.NewLocal() }
+
+func (network) API(a kube.Access) (*kube.Client, error) { return kube.Connect(a) }
+
+func (network) Etcd(a etcd.Access) (*etcd.Client, error) { return etcd.Connect(a) }
+
+// dialTimeout limits a connection without a tunnel.
+const dialTimeout = 3 * time.Second
+
+func (network) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, address)
+}
+
+// loggingHost is a [host.Host] that emits an event for each command: its arguments, which hold no secrets, its exit
+// status and its duration. The command's input and output are in no event.
+//
+// Its methods have a pointer receiver, because callers compare hosts and a sink may not be comparable.
+type loggingHost struct {
+	host.Host
+	node string
+	sink event.Sink
+}
+
+func (r *loggingHost) Run(ctx context.Context, c host.Command) error {
+	began := time.Now()
+	err := r.Host.Run(ctx, c)
+	r.sink.Emit(event.Event{
+		Kind: event.Ran, Node: r.node, Subject: strings.Join(c.Args, " "), Message: outcome(err),
+		Seconds: time.Since(began).Seconds(),
+	})
+	return err
+}
+
+func outcome(err error) string {
+	failed := new(host.RunError)
+	switch {
+	case err == nil:
+		return "exit status 0"
+	case errors.As(err, &failed):
+		return "exit status " + strconv.Itoa(failed.Status) // its output may hold secrets
+	}
+	return err.Error() // it did not run to its end
 }

@@ -2,8 +2,11 @@ package fleet
 
 import (
 	"context"
+	"errors"
+	"maps"
 	"slices"
 
+	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/statedir"
 )
@@ -50,4 +53,71 @@ func (f *Fleet) DropFormer(unwanted func(*Machine) bool) {
 		}
 		return drop
 	})
+}
+
+// AnswersAs reports whether a machine with the identity of m answers over SSH as the node former: it belongs to the same
+// cluster and node, or it presents m's host key, which known_hosts refuses there. AnswersAs changes nothing on that
+// machine. An error means that the question stays open, as after a refused login.
+func AnswersAs(ctx context.Context, m *Machine, former config.Node) (bool, error) {
+	other, login := m.fleet.tryLogin(ctx, former)
+	key, strangeKey := errors.AsType[*host.HostKeyError](other.ConnectErr)
+	switch {
+	case other.ConnectErr == nil:
+		return other.Facts.Cluster != "" && other.CheckOwner() == nil, nil
+	case ctx.Err() != nil, login.Liveness == Untested:
+		return false, other.ConnectErr
+	case strangeKey:
+		return hasHostKey(ctx, m, key)
+	case login.Liveness == Silent:
+		return false, nil
+	}
+	return false, other.ConnectErr
+}
+
+// hasHostKey reports whether the refused key is one of m's SSH host keys.
+func hasHostKey(ctx context.Context, m *Machine, refused *host.HostKeyError) (bool, error) {
+	files, err := ReadFiles(ctx, m, []string{
+		"/etc/ssh/ssh_host_ed25519_key.pub", "/etc/ssh/ssh_host_ecdsa_key.pub", "/etc/ssh/ssh_host_rsa_key.pub",
+	})
+	return slices.ContainsFunc(slices.Collect(maps.Values(files)), refused.IsAbout), err
+}
+
+// formerSSHAddress returns the address at which SSH reached n when it was applied, or "" if that has not changed.
+// It also returns "" if another declared node has that address now, because known_hosts may have that node's key for it.
+func formerSSHAddress(f *Fleet, n config.Node) (string, error) {
+	if f.Dir == nil {
+		return "", nil
+	}
+	applied, err := f.Dir.Nodes()
+	i := slices.IndexFunc(applied, func(a config.Node) bool { return a.Name == n.Name && a.Address != n.Address })
+	if i < 0 {
+		return "", err
+	}
+	former := sshRoute(applied[i]).Address
+	if slices.ContainsFunc(f.Cluster.Nodes, func(o config.Node) bool { return sshRoute(o).Address == former }) {
+		return "", nil
+	}
+	return former, nil
+}
+
+// KeepHostKeys adds the new addresses of machines to known_hosts, if that has their keys only under the addresses with
+// which they were applied. It never adds a key that known_hosts did not have for that node.
+func KeepHostKeys(ctx context.Context, f *Fleet, machines []*Machine) error {
+	if f.Connector != nil { // it does not use SSH
+		return nil
+	}
+	found := make([][]host.HostKey, len(machines))
+	err := ForEach(machines, func(m *Machine) (err error) {
+		o := sshRoute(m.Node)
+		o.Shared, o.Config, o.Asker = &f.ssh, f.operator.config, f.operator.asker
+		if o.FormerAddress, err = formerSSHAddress(f, m.Node); err != nil || o.FormerAddress == "" {
+			return err
+		}
+		found[slices.Index(machines, m)], err = host.ScanHostKeys(ctx, o)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return host.AddKnownHosts(slices.DeleteFunc(slices.Concat(found...), func(k host.HostKey) bool { return !k.Moved }))
 }

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/x509"
@@ -131,4 +132,111 @@ func clusterNameIn(kubeconfig []byte) string {
 		return ""
 	}
 	return config.Contexts[config.CurrentContext].Cluster
+}
+
+// FollowKeys gives f.Certs the newest keys that a connected control plane of this cluster has, after another operator has
+// extended or rotated them. It also follows the access list. It saves both if the state directory may be written. It reads nothing: [Machine.ReadOwner]
+// has fetched the keyrings. No other goroutine may use the fleet meanwhile.
+func FollowKeys(f *Fleet) error {
+	if f.Certs == nil || f.Certs.EncryptionKey == nil { // a worker that joined by hand has no keys
+		return nil
+	}
+	before, confirmed := f.Certs.Serial(), false
+	var unreadable error
+	for _, m := range f.connectedControlPlanes() {
+		if m.keyring == nil || m.CheckOwner() != nil {
+			continue
+		}
+		theirs, err := pki.FromKeyring(m.keyring)
+		if err != nil { // an apply writes it again
+			Warn(f.Sink, fmt.Sprintf("%s on %s is ignored: %v", pki.KeyringPath, m.Node.Name, err))
+			unreadable = UnfitError(m.Node.Name, fmt.Sprintf("%v, and no other control plane shows which keys are the newest", err),
+				"nothing was changed. Copy "+pki.KeyringPath+" from another control plane. Or delete it, and apply from "+
+					"a state directory that has seen the last rotation: older keys cannot read the Secrets")
+			continue
+		}
+		confirmed = true
+		if _, err := f.Certs.Follow(theirs); err != nil {
+			return UnfitError(m.Node.Name,
+				fmt.Sprintf("%v than those of the state directory or of another control plane", err),
+				fmt.Sprintf("nothing was changed. If a thief has had this machine, take it out of the file. If the cluster "+
+					"was restored without its latest keys, move the state directory away: mv %s %[1]s.old", f.Cluster.StateDir))
+		}
+	}
+	if unreadable != nil && !confirmed {
+		return unreadable
+	}
+	if !FollowAccessList(f) && f.Certs.Serial() == before {
+		return nil
+	}
+	if err := f.UseKeys(f.Certs); err != nil || f.Dir == nil || f.ReadOnly {
+		return err
+	}
+	return f.Dir.Save(f.Certs)
+}
+
+// UseKeys sets f.Certs to keys of the same cluster, and makes new clients use them. It saves nothing.
+func (f *Fleet) UseKeys(keys *pki.Set) error {
+	f.Certs = keys
+	for _, m := range f.made {
+		m.Kube = nil
+	}
+	return f.ensureClients()
+}
+
+// HasKeyring reports whether the machine had the keyring of the fleet's keys when it was connected.
+func (m *Machine) HasKeyring() bool { return bytes.Equal(m.keyring, m.fleet.Certs.Keyring()) }
+
+// accessHolders returns the connected control planes of this cluster that had an access list when their owner was read.
+func accessHolders(f *Fleet) []*Machine {
+	return slices.DeleteFunc(slices.Concat(f.ControlPlanes(), f.Former), func(m *Machine) bool {
+		return m.Host == nil || m.ConnectErr != nil || m.accessList == nil || m.Facts.Cluster != f.Certs.ClusterID()
+	})
+}
+
+// FollowAccessList merges the access lists of the cluster's connected control planes into f.Certs.Access, and reports
+// whether that has added anything. It ignores a list that is damaged or of a retired CA, which an apply writes again.
+// It does no I/O: [Machine.ReadOwner] has fetched the lists.
+func FollowAccessList(f *Fleet) (changed bool) {
+	for _, m := range accessHolders(f) {
+		changed = f.Certs.MergeAccess(m.accessList, time.Now()) || changed
+	}
+	return changed
+}
+
+// RequireAccessList returns an error unless a connected control plane has an access list.
+func RequireAccessList(f *Fleet) error {
+	if len(accessHolders(f)) > 0 {
+		return nil
+	}
+	return UnfitError("", "no control plane that answers has an access list",
+		"run slipway apply, which writes the list again. For a cluster that was made by hand, slipway export writes the file")
+}
+
+// PublishAccessList merges f.Certs.Access into the lists of the connected control planes. One is enough, because they
+// pass the list on through etcd. It warns of the others that fail.
+func PublishAccessList(ctx context.Context, f *Fleet) error {
+	holders := slices.DeleteFunc(f.ControlPlanes(), func(m *Machine) bool {
+		return m.Host == nil || m.Agent == nil || m.ConnectErr != nil
+	})
+	text, failures := f.Certs.AccessFile(), make([]error, len(holders))
+	failed := ForEach(holders, func(m *Machine) error {
+		at := slices.Index(holders, m)
+		failures[at] = m.Agent.MergeAccessList(ctx, text)
+		return failures[at]
+	})
+	if !slices.Contains(failures, nil) {
+		return errors.Join(errors.New("no control plane has taken the access list"), failed)
+	}
+	if failed != nil {
+		Warn(f.Sink, "not every control plane has taken the access list at once: "+failed.Error())
+	}
+	return nil
+}
+
+// HasExpiredCertificate reports whether a certificate that m's programs use has expired, according to m.Facts.
+func (m *Machine) HasExpiredCertificate() bool {
+	return slices.ContainsFunc(pki.DeployedExpiries(m.Node, m.Facts.Certificates), func(e pki.Expiry) bool {
+		return e.Name != pki.Admin && time.Now().After(e.NotAfter)
+	})
 }

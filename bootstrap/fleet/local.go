@@ -15,8 +15,10 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -197,4 +199,34 @@ func (f *Fleet) UseKubeletCredentials(ctx context.Context, m *Machine) error {
 		return fmt.Errorf("use the rights of this machine's kubelet: %w", err)
 	}
 	return nil
+}
+
+// PrepareOutputPath returns the path at which to save a snapshot or a backup. If path is "", that is folder/name in the state
+// directory, and the folder is created. Otherwise it is path made absolute, with name appended if path is a directory;
+// an existing file is then an error unless force is set.
+func PrepareOutputPath(f *Fleet, path, folder, name string, force bool) (string, error) {
+	if path == "" {
+		dir := filepath.Join(f.Dir.Path(), folder)
+		return filepath.Join(dir, name), durable.MkdirAll(dir, 0o700)
+	}
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return "", err
+	}
+	if is, err := os.Stat(path); err == nil && is.IsDir() {
+		path = filepath.Join(path, name)
+	}
+	switch _, err := os.Stat(path); {
+	case err == nil && !force:
+		return "", exit.Errorf(exit.Input, "%s is there already: name another, or replace it with --force", path)
+	case err != nil && !errors.Is(err, os.ErrNotExist):
+		return "", err
+	}
+	if is, err := os.Stat(filepath.Dir(path)); err != nil || !is.IsDir() {
+		return "", exit.Errorf(exit.Input, "%s is no folder", filepath.Dir(path))
+	}
+	if _, _, err := safefile.SharedDestination(path); err != nil { // another user's link must not choose the place
+		return "", err
+	}
+	return path, nil
 }

@@ -1,10 +1,16 @@
 package fleet
 
 import (
+	"errors"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -55,4 +61,92 @@ func (f *Fleet) NewMachine(n config.Node) *Machine {
 	m := &Machine{fleet: f, Node: n}
 	f.made = append(f.made, m)
 	return m
+}
+
+// WithRole returns the machines in f.Machines that have one of the roles, except for skipped ones.
+func (f *Fleet) WithRole(roles ...config.Role) []*Machine {
+	var out []*Machine
+	for _, m := range f.Machines {
+		for _, role := range roles {
+			if m.Node.Role == role && !m.Skipped() {
+				out = append(out, m)
+			}
+		}
+	}
+	return out
+}
+
+// ControlPlanes returns the control planes in f.Machines, except for skipped ones.
+func (f *Fleet) ControlPlanes() []*Machine { return f.WithRole(config.ControlPlane) }
+
+// AllControlPlanes returns [Fleet.ControlPlanes] followed by f.Former.
+func (f *Fleet) AllControlPlanes() []*Machine { return slices.Concat(f.ControlPlanes(), f.Former) }
+
+// Declares reports whether f.Cluster has a node with that name.
+func (f *Fleet) Declares(name string) bool {
+	return slices.ContainsFunc(f.Cluster.Nodes, func(n config.Node) bool { return n.Name == name })
+}
+
+// Names returns the node names of machines, in the same order.
+func Names(machines []*Machine) (out []string) {
+	for _, m := range machines {
+		out = append(out, m.Node.Name)
+	}
+	return out
+}
+
+// WithChanges returns the machines for which the last [Machine.Diff] has found changes.
+func WithChanges(machines []*Machine) []*Machine {
+	var out []*Machine
+	for _, m := range machines {
+		if len(m.Changes) > 0 {
+			out = append(out, m)
+		}
+	}
+	return out
+}
+
+// connectedControlPlanes returns those of [Fleet.ControlPlanes] that have a connection.
+func (f *Fleet) connectedControlPlanes() []*Machine {
+	return slices.DeleteFunc(f.ControlPlanes(), func(m *Machine) bool { return m.Host == nil })
+}
+
+// Observed returns the machine of the named node, or nil if it is not declared or its facts were not gathered.
+func (f *Fleet) Observed(name string) *Machine {
+	for _, m := range f.Machines {
+		if m.Node.Name == name && m.Agent != nil && m.Facts.Hostname != "" {
+			return m
+		}
+	}
+	return nil
+}
+
+// ForEach calls do for all machines in parallel, and waits for all calls. A failure does not stop the others. The result
+// joins the errors, each with the name of its node, in sorted order.
+func ForEach(machines []*Machine, do func(*Machine) error) error {
+	failures := make([]error, len(machines))
+	var g errgroup.Group
+	for i, m := range machines {
+		g.Go(func() error {
+			defer exit.OnPanic()
+			if err := do(m); err != nil {
+				failures[i] = NodeError(m.Node.Name, err)
+			}
+			return nil
+		})
+	}
+	_ = g.Wait() // the functions return nil; failures are kept by machine
+	failures = slices.DeleteFunc(failures, func(err error) bool { return err == nil })
+	slices.SortStableFunc(failures, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
+	return errors.Join(failures...)
+}
+
+// Start calls do in the background. The function that it returns waits for the result. The caller must call it, once.
+func Start[T any](do func() T) (wait func() T) {
+	result := make(chan T, 1)
+	go func() {
+		defer exit.OnPanic()
+		result <- do()
+	}()
+	return func() T { return <-result }
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/slipway/slipway/internal/base/exit"
@@ -111,4 +112,23 @@ func ownerRemedy(owner, request node.Owner, stateDir string) string {
 	}
 	return check + "If all control planes were reinstalled, slipway restore brings the cluster back. " +
 		"To free the machine, run slipway reset on it. " + aside
+}
+
+// IsCopy reports whether the cluster is a restored copy whose original may still run. It needs the facts of the control
+// planes.
+func IsCopy(f *Fleet) bool {
+	return !f.ReplacesOriginal && slices.ContainsFunc(f.Machines, func(m *Machine) bool { return m.Facts.Copy })
+}
+
+// IsOriginalID reports whether the cluster ID left, which a removed machine has, is that of the cluster from which this
+// one was copied. A copy never changes such a machine. OfOriginal needs the facts of the control planes.
+func IsOriginalID(f *Fleet, left string) bool {
+	id := f.Certs.ClusterID()
+	if left == "" || node.OriginalID(left) != node.OriginalID(id) {
+		return false
+	}
+	if node.IsCopyID(id) {
+		return left != id // the original may be a copy itself
+	}
+	return IsCopy(f) // a restore has not reached all former machines
 }

@@ -1,13 +1,16 @@
 package fleet
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
 )
@@ -106,4 +109,40 @@ func SkipErrors(f *Fleet) error {
 		f.skipped.mu.Unlock()
 	}
 	return errors.Join(all...)
+}
+
+var errAway = errors.New("it is out for maintenance")
+
+// SkipAway is like [Machine.Skip] for a machine that is out for maintenance. That is no failure: see [SkipsOnlyAway].
+func (m *Machine) SkipAway() {
+	if m.skip(errAway) {
+		Warn(event.On(m.fleet.Sink, m.Node.Name, ""), "is out for maintenance, and is skipped")
+	}
+}
+
+// SkipsOnlyAway reports whether [Machine.SkipAway] is the reason for all machines that are skipped.
+func SkipsOnlyAway(f *Fleet) bool {
+	f.skipped.mu.Lock()
+	defer f.skipped.mu.Unlock()
+	for _, why := range f.skipped.why {
+		if !errors.Is(why, errAway) {
+			return false
+		}
+	}
+	return true
+}
+
+// Overrule judges an error that a thief can cause with objects in the API, and that a rotation can ignore without a loss
+// of data. With [Options.Force] it warns of err and returns nil, unless ctx has ended. Otherwise it returns err, whose
+// remedy names that flag if f is that of a rotation.
+func Overrule(ctx context.Context, f *Fleet, err error) error {
+	switch {
+	case err == nil || ctx.Err() != nil || !f.LocksOut:
+		return err
+	case f.Force:
+		Warn(f.Sink, "--force goes on despite this: "+err.Error())
+		return nil
+	}
+	const remedy = "if a thief may have caused this, run the rotation with --force"
+	return exit.Wrap(err).WithRemedy(strings.TrimPrefix(exit.Remedy(err)+"; "+remedy, "; "))
 }

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -14,8 +16,12 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/internal/base/arch"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/scratch"
+	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/bundle/imagefile"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
@@ -120,4 +126,147 @@ func Remove(names, nodes []string) operation.Operation[*Plan] {
 			})
 		return err
 	})
+}
+
+// Load returns the operation that imports all images in the named archive files on the given nodes, or on all control planes and workers if nodes
+// is empty. A node receives the images for its architecture, and only the blobs that it lacks. An image that does not fit
+// a node is an error if the node was given, and otherwise a warning.
+func Load(names, nodes []string) operation.Operation[*Plan] {
+	return operation.Returning(operation.Images, func(ctx context.Context, f *fleet.Fleet, p *Plan) error {
+		return planLoad(ctx, f, names, nodes, p)
+	})
+}
+
+func planLoad(ctx context.Context, f *fleet.Fleet, names, nodes []string, p *Plan) error {
+	if err := reach(ctx, f, nodes); err != nil {
+		return err
+	}
+	if err := fleet.ForEach(f.Machines, func(m *fleet.Machine) error {
+		if err := m.GatherSelectedFacts(ctx, node.FactsRequest{}); err != nil {
+			return err
+		}
+		return arch.Check(m.Facts.Arch)
+	}); err != nil {
+		return err
+	}
+	byArch := fleet.NamesByArch(f.Machines)
+	architectures := slices.Sorted(maps.Keys(byArch))
+	archives, err := Open(names, architectures)
+	if err != nil {
+		return err
+	}
+	f.OnClose(archives.Close)
+	for _, architecture := range architectures {
+		for _, ref := range archives.Unfit(architecture) {
+			problem := fmt.Errorf("%s does not fit %s: save it for linux/%s, too", ref, fleet.JoinWithAnd(byArch[architecture]), architecture)
+			if len(nodes) > 0 {
+				return inputError{problem}
+			}
+			p.Warnings = append(p.Warnings, problem.Error())
+		}
+	}
+	p.Value = archives.Refs(architectures...)
+	p.Steps = step.New("images", "the images are imported", func(ctx context.Context) error { return distribute(ctx, f, archives) },
+		fleet.Names(f.Machines)...)
+	return nil
+}
+
+// distribute packs the images of each architecture into a temporary bundle, and imports them on f's machines.
+func distribute(ctx context.Context, f *fleet.Fleet, archives Archives) (err error) {
+	dir, err := scratch.New(os.TempDir(), "slipway-images-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, dir.Remove()) }()
+	packed := map[string]*bundle.Bundle{}
+	for architecture, files := range archives {
+		path := dir.Path(architecture + ".bundle")
+		if err := bundle.WriteImages(path, architecture, files...); err != nil {
+			return err
+		}
+		if packed[architecture], err = bundle.Open(path); err != nil {
+			return err
+		}
+		defer packed[architecture].Close()
+	}
+	return f.RunParallelStage("images", f.Machines, func(m *fleet.Machine, sink event.Sink) error {
+		return importImages(ctx, m, packed[m.Facts.Arch], sink)
+	})
+}
+
+func importImages(ctx context.Context, m *fleet.Machine, from *bundle.Bundle, sink event.Sink) error {
+	var images []node.Image
+	var needed []node.Change
+	for _, i := range from.Manifest().Images {
+		resource := i.Resource()
+		images = append(images, *resource.Image)
+		needed = append(needed, node.Change{ID: resource.ID(), Action: node.Create, Blobs: resource.Blobs()})
+	}
+	if len(images) == 0 {
+		return nil
+	}
+	if err := m.Agent.SendBlobs(ctx, from, needed, sink); err != nil {
+		return err
+	}
+	return m.Agent.LoadImages(ctx, images, sink)
+}
+
+// Archives are image archives, such as docker save writes, that were opened once for each architecture.
+type Archives map[string][]*imagefile.File
+
+// Open opens the named archives for the architectures. It refuses an image that fits none of them. The caller must
+// close the result.
+func Open(names, architectures []string) (Archives, error) {
+	a := Archives{}
+	for _, arch := range architectures {
+		for _, name := range names {
+			f, err := imagefile.Open(name, arch)
+			if err != nil {
+				return nil, inputError{errors.Join(err, a.Close())}
+			}
+			a[arch] = append(a[arch], f)
+		}
+	}
+	usable := a.Refs(architectures...)
+	for i, f := range a[architectures[0]] {
+		for _, ref := range slices.Sorted(maps.Keys(f.Foreign)) {
+			if !slices.Contains(usable, ref) {
+				wanted := "linux/" + strings.Join(architectures, ",linux/")
+				return nil, inputError{errors.Join(fmt.Errorf("%s: %s is for %s, and the machines are %s: save it with --platform %[4]s",
+					names[i], ref, f.Foreign[ref], wanted), a.Close())}
+			}
+		}
+	}
+	return a, nil
+}
+
+// Refs returns the references of the images that fit at least one of the architectures, each once.
+func (a Archives) Refs(architectures ...string) (refs []string) {
+	for _, arch := range architectures {
+		for _, f := range a[arch] {
+			for _, i := range f.Images {
+				if !slices.Contains(refs, i.Ref) {
+					refs = append(refs, i.Ref)
+				}
+			}
+		}
+	}
+	return refs
+}
+
+// Unfit returns the references of the images that the archives have only for other architectures than arch.
+func (a Archives) Unfit(arch string) []string {
+	fit := a.Refs(arch)
+	return slices.DeleteFunc(a.Refs(slices.Sorted(maps.Keys(a))...), func(ref string) bool { return slices.Contains(fit, ref) })
+}
+
+// Close closes all files.
+func (a Archives) Close() error {
+	var errs []error
+	for _, files := range a {
+		for _, f := range files {
+			errs = append(errs, f.Close())
+		}
+	}
+	return errors.Join(errs...)
 }

@@ -3,10 +3,26 @@
 package kubeconfig
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"syscall"
+
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -33,4 +49,171 @@ func way(f *fleet.Fleet) (*pki.Set, string, error) {
 	}
 	in := components.Input{Cluster: f.Cluster, Certs: certs}
 	return certs, in.AdminServerURL(), nil
+}
+
+// Save writes kubeconfig to path with mode 0600. It refuses to overwrite a file that is not a kubeconfig, or that has
+// other contexts.
+func Save(path string, kubeconfig []byte) error {
+	saved, err := clientcmd.Load(kubeconfig)
+	if err != nil {
+		return err
+	}
+	have, err := clientcmd.LoadFromFile(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		have = api.NewConfig()
+	case errors.Is(err, fs.ErrPermission):
+		return err
+	case err != nil:
+		return overwriteError(path, "it is no kubeconfig")
+	}
+	for _, name := range slices.Sorted(maps.Keys(have.Contexts)) {
+		if saved.Contexts[name] == nil {
+			return overwriteError(path, fmt.Sprintf("it also has the context %q, which would be lost", name))
+		}
+	}
+	if err := durable.MkdirAll(filepath.Dir(path), 0o700); err != nil { // ~/.kube, as kubectl makes it
+		return err
+	}
+	return safefile.WriteSecret(path, kubeconfig, 0o600)
+}
+
+// overwriteError returns the error about a file that holds more than its replacement would.
+func overwriteError(path, why string) error {
+	return exit.New(exit.Input, path+" was not changed: "+why,
+		"name another file with --out, or add --merge to add the cluster to a kubeconfig that is there")
+}
+
+// MergeResult describes the context that [Merge] wrote.
+type MergeResult struct {
+	File    string `json:"file"`
+	Context string `json:"context"`
+	Current bool   `json:"current"` // the context is kubectl's current context
+}
+
+// DefaultPaths returns the kubeconfig files that kubectl reads: those in $KUBECONFIG, or else ~/.kube/config.
+func DefaultPaths() []string {
+	files := filepath.SplitList(os.Getenv(clientcmd.RecommendedConfigPathEnvVar))
+	files = slices.DeleteFunc(files, func(file string) bool { return file == "" })
+	if len(files) == 0 {
+		return []string{clientcmd.RecommendedHomeFile}
+	}
+	return files
+}
+
+// Merge adds the cluster and user of kubeconfig to files[0], under the given context name. It replaces the entries of
+// an earlier Merge and keeps all others. The context becomes the current one if none of the files sets one. After an
+// error, nothing has changed.
+//
+// Merge does not use clientcmd.ModifyConfig, which rewrites the file in place: a concurrent reader or a crash could see
+// half a file.
+func Merge(files []string, kubeconfig []byte, context string) (*MergeResult, error) {
+	added, err := clientcmd.Load(kubeconfig)
+	if err != nil {
+		return nil, err
+	}
+	path := files[0]
+	unlock, err := lock(path)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	if err := owned(path); err != nil {
+		return nil, err
+	}
+	config, err := clientcmd.LoadFromFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		config, err = api.NewConfig(), nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", path, err)
+	}
+	all, err := (&clientcmd.ClientConfigLoadingRules{Precedence: files}).Load()
+	if err != nil {
+		return nil, err
+	}
+	if err := add(config, added, context); err != nil {
+		return nil, fmt.Errorf("%s has %w", path, err)
+	}
+	if all.CurrentContext == "" {
+		config.CurrentContext, all.CurrentContext = context, context
+	}
+	text, err := clientcmd.Write(*config)
+	if err != nil {
+		return nil, err
+	}
+	if err := safefile.WriteSecret(path, text, 0o600); err != nil {
+		return nil, err
+	}
+	return &MergeResult{File: path, Context: context, Current: all.CurrentContext == context}, nil
+}
+
+// add puts the cluster and the user of the current context of added into config.
+func add(config, added *api.Config, context string) error {
+	from := added.Contexts[added.CurrentContext]
+	name, cluster := from.Cluster, added.Clusters[from.Cluster]
+	if have := config.Clusters[name]; have == nil {
+		config.Clusters[name] = cluster
+	} else if bytes.Equal(have.CertificateAuthorityData, cluster.CertificateAuthorityData) {
+		have.Server = cluster.Server // a proxy that the user has set stays
+	} else {
+		return takenError("cluster", name)
+	}
+	if have := config.Contexts[context]; have == nil {
+		config.Contexts[context] = &api.Context{Cluster: name, AuthInfo: context}
+	} else if have.Cluster != name || have.AuthInfo != context { // else it stays, with the namespace that the user has set
+		return takenError("context", context)
+	}
+	for other, uses := range config.Contexts {
+		if other != context && uses.AuthInfo == context {
+			return takenError("user", context)
+		}
+	}
+	config.AuthInfos[context] = added.AuthInfos[from.AuthInfo]
+	return nil
+}
+
+// takenError returns the error about an existing entry that has the name which a new entry needs.
+func takenError(kind, name string) error {
+	return exit.Errorf(exit.Input, "another %s of the name %q", kind, name).WithRemedy(fmt.Sprintf(
+		"if it is of a cluster that is gone, delete it: kubectl config delete-%s %s; else use another file: --out FILE",
+		kind, name))
+}
+
+// lock keeps kubectl and others from writing the file, in kubectl's way.
+func lock(path string) (unlock func(), err error) {
+	if err := durable.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return nil, err
+	}
+	name := path + ".lock"
+	f, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL, 0)
+	if errors.Is(err, fs.ErrExist) {
+		return nil, fmt.Errorf("another program is writing %s: try again. If none is, delete %s", path, name)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("lock %s: %w", path, err)
+	}
+	if err := f.Close(); err != nil {
+		return nil, errors.Join(err, os.Remove(name))
+	}
+	return func() { _ = os.Remove(name) }, nil // who could make it can remove it
+}
+
+// owned refuses a file of another user. There may be none yet.
+func owned(path string) error {
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if is, ok := info.Sys().(*syscall.Stat_t); ok && int(is.Uid) != os.Geteuid() {
+		owner := strconv.Itoa(int(is.Uid))
+		if known, err := user.LookupId(owner); err == nil {
+			owner = known.Username
+		}
+		return fmt.Errorf("%s belongs to user %s: run this as that user, or name another file with --out", path, owner)
+	}
+	return nil
 }

@@ -4,22 +4,28 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/maintenance"
 	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/disruption"
 	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/bootstrap/step/workload"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/plan"
 )
 
 // Out returns the operation of slipway node out: the named machine is marked as away and drained, and stays so until [In]. The
@@ -142,4 +148,98 @@ func newAbsence(
 func notReadyError(f *fleet.Fleet, m *fleet.Machine, why error) error {
 	return exit.Wrap(why).WithCode(exit.Machine).WithRemedy(fmt.Sprintf("repair it, or take it out first: %s. "+
 		"Then slipway maintain leaves it alone, unless you name it", f.CommandLine("node out "+m.Node.Name)))
+}
+
+// assess refuses batches that must not go out one after the other, and returns the outages that they would cause.
+// goDown says that the machines may stop, beyond being drained.
+func (p *progress) assess(ctx context.Context, batches [][]*fleet.Machine, goDown bool) (risks []plan.Risk, err error) {
+	f := p.fleet
+	var drained [][]string
+	first := map[config.Role]*fleet.Machine{}
+	for _, batch := range batches {
+		m := batch[0]
+		if first[m.Node.Role] == nil {
+			first[m.Node.Role] = m
+		}
+		if !isDispensable(f, m) && goDown {
+			risks = append(risks, plan.Outage.Each(describeOutage(f, m))...)
+		}
+		if _, away := p.absence(m); drains(f, m) && !away {
+			drained = append(drained, fleet.Names(batch))
+		}
+	}
+	for _, role := range []config.Role{config.ControlPlane, config.LoadBalancer} {
+		if m := first[role]; m != nil {
+			if err := p.guardOthers(ctx, m, slices.Concat(batches...)); err != nil {
+				return nil, fleet.NodeError(m.Node.Name, err)
+			}
+		}
+	}
+	if err := rollout.GuardBarePods(ctx, f, slices.Concat(drained...)); err != nil {
+		return nil, err
+	}
+	outages, err := workload.Outages(ctx, f, drained)
+	return append(risks, plan.Outage.Each(outages...)...), err
+}
+
+// guardOthers refuses to take out m unless the other machines of its role serve. all are the machines of the plan, and
+// m is the first of its role among them. A machine that is out already may be worked on.
+func (p *progress) guardOthers(ctx context.Context, m *fleet.Machine, all []*fleet.Machine) error {
+	f := p.fleet
+	for _, n := range declaredPeers(f, m) {
+		a, away := p.record.Away[n.Name]
+		alone := !slices.ContainsFunc(all, func(o *fleet.Machine) bool {
+			return o.Node.Role == n.Role && o.Node.Name != n.Name
+		})
+		if away && !alone && (a.Manual || n.Name != m.Node.Name) {
+			return fleet.UnfitError("", fmt.Sprintf("%s is %s, and only one %s goes out at a time", n.Name, a,
+				strings.ReplaceAll(string(n.Role), "-", " ")), "bring it back first: "+p.record.EndCommand(f, n.Name))
+		}
+	}
+	return disruption.ExplainIndispensable(f, fleet.ConfirmOutage(ctx, disruptionOf(f, m).CheckDispensable))
+}
+
+// describeOutage says what fails while a machine is down that the cluster cannot do without.
+func describeOutage(f *fleet.Fleet, m *fleet.Machine) string {
+	switch {
+	case m.Node.Role == config.LoadBalancer:
+		return "The endpoint does not answer while " + m.Node.Name + " is down: it is the only load balancer"
+	case len(f.Cluster.Nodes) == 1:
+		return "The API and all pods stop while " + m.Node.Name + " is down: it is the only node"
+	}
+	return "The API does not answer while " + m.Node.Name + " is down: that takes three control planes to avoid"
+}
+
+// join joins the phrases that are not empty.
+func join(phrases ...string) string {
+	return strings.Join(slices.DeleteFunc(phrases, func(s string) bool { return s == "" }), ", ")
+}
+
+// declaredPeers returns the nodes of the cluster file that have m's role, including m.
+func declaredPeers(f *fleet.Fleet, m *fleet.Machine) []config.Node {
+	return slices.DeleteFunc(slices.Clone(f.Cluster.Nodes), func(n config.Node) bool { return n.Role != m.Node.Role })
+}
+
+// isDispensable reports whether the cluster file has enough machines of m's role to serve without m.
+func isDispensable(f *fleet.Fleet, m *fleet.Machine) bool {
+	least := map[config.Role]int{config.ControlPlane: 3, config.LoadBalancer: 2}
+	return len(declaredPeers(f, m)) >= least[m.Node.Role]
+}
+
+// disruptionOf returns what maintenance does to m. In a cluster that cannot do without m, the plan has announced the outage.
+func disruptionOf(f *fleet.Fleet, m *fleet.Machine) *disruption.Disruption {
+	d := &disruption.Disruption{Fleet: f, Machine: m, Stops: disruption.Balancer}
+	if m.Node.Role == config.ControlPlane {
+		d.Stops |= disruption.Etcd
+	}
+	if isDispensable(f, m) {
+		d.Absence = quorum.Downtime
+		if m.Node.Role == config.ControlPlane {
+			d.Stops |= disruption.APIServer
+		}
+	}
+	if drains(f, m) {
+		d.Drain = disruption.DrainIfReady
+	}
+	return d
 }

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -11,8 +13,11 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // statusBackups reports the scheduled backups. Their history is in etcd, and each machine also keeps its own, for when
@@ -128,3 +133,167 @@ func historyOn(ctx context.Context, m *fleet.Machine) (schedule.History, error) 
 	}
 	return schedule.DecodeHistory(files[schedule.HistoryPath])
 }
+
+// backupsSeen is what was found out about the archives that control planes make by themselves.
+type backupsSeen struct {
+	block   config.Backup
+	history schedule.History // of the cluster and all machines that were asked
+	units   []nodeUnits
+	since   time.Time // when the machines were last told what to do
+	now     time.Time
+	next    func(schedule string, since time.Time) (time.Time, error) // when a schedule comes round after a time, zero for never
+}
+
+// nodeUnits are the states of a machine's units by their names.
+type nodeUnits struct {
+	node   string
+	states map[string]string
+}
+
+// turnUnit is a systemd timer and the service that it starts, which share a name.
+type turnUnit struct {
+	unit, schedule string
+	what, without  string // what it makes, and what a machine does not make without it
+	proofs         bool
+}
+
+// turnUnits returns the units that the backup block needs. There is one for verification only if it has a schedule.
+func turnUnits(b config.Backup) []turnUnit {
+	out := []turnUnit{{unit: layout.BackupUnit, schedule: b.Schedule, what: "backup", without: "it makes no backups"}}
+	if b.Verify != "" {
+		out = append(out, turnUnit{
+			unit: layout.VerifyUnit, schedule: b.Verify, what: "proof of an archive",
+			without: "it proves no archives", proofs: true,
+		})
+	}
+	return out
+}
+
+// status returns what is shown even if nothing is wrong.
+func (s *backupsSeen) status() *status.Backups {
+	h := s.history
+	return &status.Backups{
+		Schedule: s.block.Schedule, Verify: s.block.Verify,
+		Made: s.turn(h.Backup), MakeFailed: s.turn(h.FailedBackup), Proven: s.turn(h.Verification),
+		ProofFailed: s.turn(h.FailedVerification),
+	}
+}
+
+func (s *backupsSeen) turn(t *schedule.Run) *status.BackupRun {
+	if t == nil {
+		return nil
+	}
+	return &status.BackupRun{
+		Node: t.Node, Began: t.Began, Ahead: t.InFuture(s.now), Seconds: t.Seconds, Archive: t.Archive, Places: t.Places,
+		Bytes: t.Bytes, Revision: t.Revision,
+		Kept: t.NotPruned, Found: t.Verified, Open: t.Unverified, Error: t.Error,
+	}
+}
+
+// problems returns what needs a human.
+func (s *backupsSeen) problems() (out []check.Problem) {
+	b := s.status()
+	for _, u := range turnUnits(s.block) {
+		good, failed := b.Made, b.MakeFailed
+		if u.proofs {
+			good, failed = b.Proven, b.ProofFailed
+		}
+		told := ""
+		if failed.IsNewerThan(good) {
+			told = failed.Node
+			out = append(out, s.failed(u, failed))
+		}
+		out = append(out, s.stopped(u, told)...)
+		if good != nil && good.Ahead {
+			out = append(out, wrongClock(u, good))
+		}
+		if late := s.overdue(u, good, failed); late != nil {
+			out = append(out, *late)
+		}
+	}
+	if b.Made != nil {
+		for _, kept := range b.Made.Kept {
+			out = append(out, check.Problem{
+				Node: b.Made.Node, What: "the last backup left more archives than are to be kept", Evidence: []string{kept},
+				Remedy: "archives gather meanwhile: see to it that there is room for them",
+			})
+		}
+	}
+	return out
+}
+
+func (s *backupsSeen) failed(u turnUnit, t *status.BackupRun) check.Problem {
+	p := check.Problem{
+		Node: t.Node, What: fmt.Sprintf("the last %s failed, at %s", u.what, t.Began.Local().Format(time.DateTime)),
+		Evidence: []string{t.Error},
+		Remedy: "when it is mended, the next turn makes up for it; systemctl start " + u.unit +
+			".service on a control plane takes it at once",
+	}
+	if u.proofs && s.history.FailedVerification.BadArchive {
+		p.Remedy += "; until one is proven no older archive is deleted"
+	}
+	return p
+}
+
+// stopped reports machines whose timer does not run, or whose service failed last time. told is the machine whose
+// failure is reported already. A successful backup on another machine does not hide these.
+func (s *backupsSeen) stopped(u turnUnit, told string) (out []check.Problem) {
+	units := slices.SortedFunc(slices.Values(s.units), func(a, b nodeUnits) int { return strings.Compare(a.node, b.node) })
+	for _, n := range units {
+		if n.states[u.unit+".timer"] != "active" {
+			out = append(out, check.Problem{
+				Node: n.node, What: fmt.Sprintf("its timer %s.timer does not run", u.unit), Evidence: []string{u.without},
+				Remedy: "slipway apply puts it there and starts it",
+			})
+		}
+		if n.states[u.unit+".service"] == "failed" && n.node != told {
+			out = append(out, check.Problem{
+				Node: n.node, What: fmt.Sprintf("its service %s.service failed when it ran last", u.unit),
+				Remedy: "journalctl -u " + u.unit + " on it says why; systemctl start " + u.unit + ".service tries again",
+			})
+		}
+	}
+	return out
+}
+
+func wrongClock(u turnUnit, t *status.BackupRun) check.Problem {
+	return check.Problem{
+		Node: t.Node, What: fmt.Sprintf("the last %s is dated in the future, %s", u.what, t.Began.Local().Format(time.DateTime)),
+		Evidence: []string{"its clock is or was wrong, or that of this machine"},
+		Remedy: "timedatectl on each shows its clock; the next turn is taken whatever that date says, " +
+			"and no retention deletes archives that are dated in the future",
+	}
+}
+
+// overdue reports a backup or verification that was due and has no result, good or bad. It allows time for it to run,
+// and expects no verification before there is an archive.
+func (s *backupsSeen) overdue(u turnUnit, good, failed *status.BackupRun) *check.Problem {
+	if u.proofs && s.history.Backup == nil {
+		return nil
+	}
+	since, last := s.since, "there is no "+u.what+" yet"
+	for _, t := range []*status.BackupRun{good, failed} {
+		if t == nil || t.Ahead {
+			continue
+		}
+		since = later(since, t.Began)
+		if t == good {
+			last = fmt.Sprintf("the last %s is of %s", u.what, t.Began.Local().Format(time.DateTime))
+		}
+	}
+	if since.IsZero() {
+		return nil
+	}
+	next, err := s.next(u.schedule, since)
+	// Machines that cannot be asked are told of already.
+	if err != nil || next.IsZero() || s.now.Before(next.Add(schedule.RunTimeout)) {
+		return nil
+	}
+	return &check.Problem{
+		What: fmt.Sprintf("%s, and it was time for one at %s", last, next.Local().Format(time.DateTime)),
+		Remedy: fmt.Sprintf("systemctl start %[1]s.service on a control plane makes one at once; "+
+			"journalctl -u %[1]s on each says what became of its turn", u.unit),
+	}
+}
+
+func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }

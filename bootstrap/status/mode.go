@@ -2,10 +2,20 @@ package status
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
 
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // mode is what differs between a cluster that is managed from a file ([overSSH]) and one that was made by hand and is
@@ -25,4 +35,125 @@ type mode interface {
 	endpointProblems(machines []status.ControlPlane) []check.Problem
 	// upgradeProblems returns a problem if a change of version is unfinished.
 	upgradeProblems(ctx context.Context) ([]check.Problem, error)
+}
+
+// overSSH is the [mode] of a cluster that has a cluster file. The command can connect to every machine.
+type overSSH struct{ fleet *fleet.Fleet }
+
+func (overSSH) repairRemedy(does string) string { return "slipway apply " + does }
+
+func (o overSSH) joinRemedy() string { return o.fleet.CommandLine("apply") }
+
+func (overSSH) mtuRemedy(mtu int) string {
+	return fmt.Sprintf("write mtu = %d in the network block and apply", mtu)
+}
+
+func (overSSH) undeclaredNode(n kube.NodeInfo) status.Node {
+	return status.Node{Name: n.Name, Address: n.Address, Undeclared: true}
+}
+
+func (o overSSH) quorumProblems(ctx context.Context, _ []status.Member) []check.Problem {
+	if lost := new(quorum.LostError); errors.As(quorum.Check(ctx, o.fleet, quorum.ExplainMissingData), &lost) {
+		return []check.Problem{fromMessage(check.TopicQuorum, lost.Error(), lost.Remedy())}
+	}
+	return nil
+}
+
+func (o overSSH) endpointProblems(machines []status.ControlPlane) []check.Problem {
+	if o.fleet.Cluster.LoadBalancer.Kind != config.VIP {
+		return nil
+	}
+	var holders []string
+	for _, c := range machines {
+		if c.Keepalived != nil && c.Keepalived.Leader {
+			holders = append(holders, c.Node)
+		}
+	}
+	if len(holders) == 1 {
+		return nil
+	}
+	return []check.Problem{{
+		Topic: check.TopicEndpoint,
+		What: strings.TrimSpace(fmt.Sprintf("%d machines hold the endpoint's address %s %s",
+			len(holders), o.fleet.Cluster.Endpoint.Addr(), strings.Join(holders, ", "))),
+		Remedy: "logs of the keepalived pods; VRRP (IP protocol 112) must pass between the balancers",
+	}}
+}
+
+func (o overSSH) upgradeProblems(ctx context.Context) ([]check.Problem, error) {
+	log, err := record.Read(ctx, o.fleet)
+	if err != nil {
+		return nil, err
+	}
+	j := log.Upgrade()
+	if !j.Unfinished() {
+		return nil, nil
+	}
+	p := check.Problem{
+		Topic: check.TopicOperation,
+		What: fmt.Sprintf("a change from Kubernetes %s to %s, begun %s, is unfinished",
+			j.From, j.To, j.Begun.Format(time.DateTime)),
+		Remedy: fmt.Sprintf("slipway apply with kubernetes = %q finishes it, slipway rollback takes it back", j.To),
+	}
+	if j.Back {
+		p.What = fmt.Sprintf("a change from Kubernetes %s to %s is being taken back, and that is unfinished",
+			j.From, j.To)
+		p.Remedy = "slipway rollback finishes that"
+	}
+	return []check.Problem{p}, nil
+}
+
+// byHand is the [mode] of a cluster without a cluster file. The command runs on one machine, and sees only the API
+// servers and etcd members of the others.
+type byHand struct {
+	fleet   *fleet.Fleet
+	node    string               // the node that the command runs on
+	upgrade *declaration.Upgrade // the unfinished upgrade; nil if there is none
+}
+
+func (byHand) repairRemedy(does string) string {
+	return "slipway join on the machine, as it was made (init, while it is the only control plane), " + does
+}
+
+func (byHand) joinRemedy() string { return "slipway join on it; slipway join-command prints the rest" }
+
+func (h byHand) mtuRemedy(mtu int) string {
+	return fmt.Sprintf("set MTU %d on this machine's interface: pods follow by themselves",
+		mtu+h.fleet.Cluster.Network.Overhead())
+}
+
+// undeclaredNode returns a worker, because the stored declaration does not list workers.
+func (byHand) undeclaredNode(n kube.NodeInfo) status.Node {
+	return status.Node{Name: n.Name, Address: n.Address, Role: string(config.Worker), Reachable: true}
+}
+
+// quorumProblems returns a problem if this machine's etcd runs but has no quorum, with the members that it cannot see.
+func (h byHand) quorumProblems(_ context.Context, members []status.Member) []check.Problem {
+	own := slices.ContainsFunc(members, func(m status.Member) bool { return m.Node == h.node && m.ID != "" && !m.Healthy })
+	var away []string
+	for _, m := range members {
+		if m.Node != h.node && !m.Healthy {
+			away = append(away, m.Node)
+		}
+	}
+	if !own || 2*len(away) < len(members) {
+		return nil
+	}
+	return []check.Problem{{
+		Topic: check.TopicQuorum, What: "etcd has no quorum, as far as this machine sees",
+		Evidence: []string{fleet.JoinWithAnd(away) + " do not vote"},
+		Remedy: "bring them back, or this machine to them: nothing else is needed. If they are gone for good, " +
+			"slipway etcd recover --gone " + strings.Join(away, ",") + " makes a cluster of what this machine has",
+	}}
+}
+
+// endpointProblems returns nil, because one machine cannot see the addresses of the others.
+func (byHand) endpointProblems([]status.ControlPlane) []check.Problem { return nil }
+
+func (h byHand) upgradeProblems(context.Context) ([]check.Problem, error) {
+	if h.upgrade == nil {
+		return nil, nil
+	}
+	const remedy = "slipway upgrade plan shows what is left of it"
+	return []check.Problem{fromMessage(check.TopicOperation, h.upgrade.String(), remedy)}, nil
 }

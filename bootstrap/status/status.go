@@ -6,11 +6,17 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/state/maintenance"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
@@ -184,3 +190,106 @@ func clusterTime(f *fleet.Fleet, t time.Time) time.Time {
 	skew, _ := fleet.MedianSkew(f.ControlPlanes()) // 0 if it is not known
 	return t.Add(skew)
 }
+
+// statusOperation reports the operation that is running now, and an unfinished one of another operator.
+func statusOperation(ctx context.Context, f *fleet.Fleet, s *status.Status) error {
+	s.Operation = lock.DescribeHolder(ctx, f)
+	o, err := lock.OtherOperation(f)
+	if err == nil && o != nil {
+		half := lock.UnfinishedError(*o)
+		s.Problems = append([]check.Problem{fromMessage(check.TopicOperation, half.Error(), exit.Remedy(half))}, s.Problems...)
+	}
+	return err
+}
+
+// statusRestore reports an unfinished restore.
+func statusRestore(f *fleet.Fleet, s *status.Status) error {
+	var j journal.Restore
+	if _, err := f.Dir.Get(journal.RestoreFile, &j); err != nil || !j.Unfinished() {
+		return err
+	}
+	s.Problems = append([]check.Problem{
+		fromMessage(check.TopicOperation, j.UnfinishedMessage(), journal.RestoreRemedy(f, &j)),
+	}, s.Problems...)
+	return nil
+}
+
+// statusRecovery reports an unfinished recovery.
+func statusRecovery(f *fleet.Fleet, s *status.Status) error {
+	err := journal.GuardRecovery(f)
+	if errors.Is(err, journal.ErrRecovery) {
+		s.Problems = append([]check.Problem{fromMessage(check.TopicOperation, err.Error(), exit.Remedy(err))}, s.Problems...)
+		return nil
+	}
+	return err
+}
+
+// absences are the marks of the machines that are out for maintenance, by name.
+type absences map[string]maintenance.Absence
+
+// readAbsences reads the marks, and sets [status.Node.Away] in s. A record that cannot be read is a problem of s.
+func readAbsences(ctx context.Context, client *kube.Client, s *status.Status) absences {
+	r, err := maintenance.Read(ctx, client)
+	if err != nil {
+		s.Problems = append(s.Problems, fromError(err))
+	}
+	for i, n := range s.Nodes {
+		_, s.Nodes[i].Away = r.Away[n.Name]
+	}
+	return r.Away
+}
+
+// leaveOut returns a copy of o without the Nodes that are away.
+func (all absences) leaveOut(o *kube.Overview) *kube.Overview {
+	present := *o
+	present.Nodes.Items = slices.DeleteFunc(slices.Clone(o.Nodes.Items), func(n corev1.Node) bool {
+		_, away := all[n.Name]
+		return away
+	})
+	return &present
+}
+
+// report replaces the problems of each machine that is away by one that says so. That is only a warning, unless the
+// machine is stopped, or slipway maintain has left it out and does not run any more. Call it when s has all other
+// problems and its operation.
+func (all absences) report(f *fleet.Fleet, s *status.Status) {
+	for _, n := range s.Nodes {
+		if !n.Away {
+			continue
+		}
+		s.Problems = slices.DeleteFunc(s.Problems, func(p check.Problem) bool {
+			return p.Node == n.Name && p.Topic != check.TopicCertificates
+		})
+		a := all[n.Name]
+		in := maintenance.Record{Away: all}.EndCommand(f, n.Name)
+		p := check.Problem{
+			Topic: check.TopicAway, Node: n.Name, What: "is " + a.String(), Warning: true,
+			Remedy: "when the work is done: " + in,
+		}
+		switch {
+		case a.Stopped:
+			p.Warning, p.Remedy = false, "it takes no pods until "+in
+		case a.Manual:
+		case strings.HasPrefix(s.Operation, "slipway maintain "):
+			p.Remedy = "slipway maintain brings it back"
+		default:
+			p.Warning, p.Evidence = false, []string{"slipway maintain has failed there, or was interrupted"}
+			p.Remedy = "run the same slipway maintain again. To give that up: " + in
+		}
+		s.Problems = append(s.Problems, p)
+	}
+}
+
+// fromMessage returns a problem for the message of another package's error or record. If the message has the form
+// "summary: detail", the detail becomes the evidence. A prefix of up to three words, as in "list nodes: timeout", is no
+// summary. [check.Problem.Message] returns the message unchanged in either case.
+func fromMessage(topic check.Topic, message, remedy string) check.Problem {
+	p := check.Problem{Topic: topic, What: message, Remedy: remedy}
+	if summary, detail, ok := strings.Cut(message, ": "); ok && strings.Count(summary, " ") > 2 {
+		p.What, p.Evidence = summary, []string{detail}
+	}
+	return p
+}
+
+// fromError returns a problem without topic or remedy for a check that could not run.
+func fromError(err error) check.Problem { return fromMessage("", err.Error(), "") }

@@ -3,10 +3,12 @@ package main
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -19,8 +21,11 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/safefile"
+	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/drill/report"
+	"github.com/slipway/slipway/internal/ui"
 )
 
 func newDrill() *cobra.Command {
@@ -156,4 +161,276 @@ func writeFile(path string, write func(io.Writer) error) error {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	return safefile.Write(path, text.Bytes())
+}
+
+func newDrillUpgrade() *cobra.Command {
+	var flags drillFlags
+	var to, from string
+	var write bool
+	cmd := &cobra.Command{
+		Use:   "upgrade --to VERSION",
+		Short: "Upgrade the cluster under load, and report what clients noticed",
+		Long: `Drill upgrade upgrades Kubernetes as apply does, while load runs through the cluster's endpoint and
+through kube-proxy of every node. This is a real upgrade: afterwards the cluster runs the new
+version. The cluster file is not changed; write the new version into it before the next plan or
+apply, or give --write.
+
+Goals: no outage over one second, fewer than 0.1 % of requests failed, none failed again after one
+retry, no acknowledged write lost, no event missed by a watch, no object lost or changed. Exit code
+0 if all are met, 7 if the upgrade succeeded and a goal was missed, otherwise as apply.
+
+If it is interrupted, it stops the load, removes its objects, and writes the report. The next apply
+or drill continues the upgrade.`,
+		Example: `  slipway drill upgrade -f cluster.hcl --to VERSION --report upgrade.html
+  slipway drill upgrade -f cluster.hcl --to VERSION --agree prod --write`,
+		Args: asUsed,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := flags.check(); err != nil {
+				return err
+			}
+			c, file, err := flags.loadAt(to, from)
+			if err != nil {
+				return err
+			}
+			report, err := flags.run(cmd, c, "upgrade", fleet.Options{}, func(r *fleet.Fleet) (*report.Report, error) { return drill.Upgrade(cmd.Context(), r, flags.how) })
+			if report == nil || report.Failure != "" || file.Kubernetes == to {
+				return err
+			}
+			o, outErr := output(cmd)
+			return errors.Join(err, outErr, tellVersion(o, c, file, write))
+		},
+	}
+	flags.add(cmd)
+	durationVar(cmd.Flags(), &flags.how.Baseline, "calm", 5*time.Second, "how long to measure before and after the change")
+	cmd.Flags().StringVar(&to, "to", "", "the version of Kubernetes to upgrade to")
+	cmd.Flags().StringVar(&from, "bundle", "", "the bundle of that version (default: beside the one that the file names)")
+	cmd.Flags().BoolVar(&write, "write", false, "write the new version into the cluster file after the upgrade")
+	_ = cmd.MarkFlagRequired("to") // these fail only for a flag that does not exist
+	_ = cmd.MarkFlagFilename("bundle", "bundle")
+	_ = cmd.RegisterFlagCompletionFunc("to", cobra.FixedCompletions(kubeversion.Known().Maintained().Newest(), cobra.ShellCompDirectiveNoFileComp))
+	return cmd
+}
+
+// tellVersion sees to it that the file and the cluster c agree again, or says how.
+func tellVersion(o *ui.Output, c, file *config.Cluster, write bool) error {
+	line, bundle := c.Places.Kubernetes.Start.Line, ""
+	if file.Bundle != "" && file.Bundle != c.Bundle {
+		bundle = fmt.Sprintf(" Its bundle is that of %s still: name that of %s, or none, and it is looked for.", file.Kubernetes, c.Kubernetes)
+	}
+	if write {
+		if err := c.WriteVersion(c.Kubernetes); err != nil {
+			return fmt.Errorf("the cluster runs %s now, and its file could not be changed: %w", c.Kubernetes, err)
+		}
+		o.Note("%s line %d says kubernetes = %q now.%s", c.File, line, c.Kubernetes, bundle)
+		return nil
+	}
+	o.Note("The cluster runs %s now, and %s line %d still says %s: write kubernetes = %q there before the next plan or apply.%s", c.Kubernetes, c.File, line, file.Kubernetes, c.Kubernetes, bundle)
+	return nil
+}
+
+// loadAt reads the file with another version in the place of the one that it declares, and as it is.
+func (f *drillFlags) loadAt(to, from string) (c, file *config.Cluster, err error) {
+	if err := kubeversion.Known().Check(to); err != nil {
+		return nil, nil, exit.Errorf(exit.Input, "--to: %w", err)
+	}
+	if file, err = f.load(); err != nil {
+		return nil, nil, err
+	}
+	options := config.LoadOptions{Vars: f.vars, VarFiles: f.varFiles, Kubernetes: to, Bundle: from}
+	if from != "" {
+		if options.Bundle, err = filepath.Abs(from); err != nil {
+			return nil, nil, err
+		}
+	} else if file.Kubernetes != to && file.Bundle != "" { // that of the version which the file declares
+		if options.Bundle, err = bundle.Find(filepath.Dir(file.Bundle), "", to, bundle.AnyArch); err != nil {
+			return nil, nil, exit.Errorf(exit.Input, "%w; or name it: --bundle FILE", err)
+		}
+	}
+	if c, err = config.Read(f.file, options); err != nil {
+		return nil, nil, exit.Wrap(err).WithCode(exit.Input)
+	}
+	c.TrustedBundles = file.TrustedBundles
+	return c, file, nil
+}
+
+func newDrillWatch() *cobra.Command {
+	var flags drillFlags
+	var long time.Duration
+	cmd := &cobra.Command{
+		Use:   "watch",
+		Short: "Put load on the cluster while you change something yourself",
+		Long: `Drill watch only puts the load on the cluster for a while. Meanwhile you pull a cable, restart a
+machine or apply a change. It reports what clients noticed.
+
+Exit code 0 if every goal is met, 7 if one was missed.`,
+		Example: "  slipway drill watch -f cluster.hcl --for 2m --report watch.html",
+		Args:    asUsed,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := flags.check(); err != nil {
+				return err
+			}
+			if long < time.Second || long > 24*time.Hour {
+				return exit.Errorf(exit.Input, "--for %s is not between 1s and 24h", long)
+			}
+			c, err := flags.load()
+			if err != nil {
+				return err
+			}
+			_, err = flags.run(cmd, c, "watch", fleet.Options{ReadOnly: true}, func(r *fleet.Fleet) (*report.Report, error) { return drill.Watch(cmd.Context(), r, flags.how, long) })
+			return err
+		},
+	}
+	flags.add(cmd)
+	durationVar(cmd.Flags(), &long, "for", time.Minute, "how long to run")
+	return cmd
+}
+
+// etcdDrill is a drill that breaks etcd, and what there is to choose about it.
+type etcdDrill struct {
+	name, short, long, example string
+
+	rate    float64       // requests per second, unless said otherwise
+	during  time.Duration // default of --for; 0 where nothing lasts
+	forWhat string
+	node    string // what --node chooses; "" where nothing can be chosen
+	do      func(context.Context, *fleet.Fleet, drill.Options) (*report.Report, error)
+}
+
+const etcdDrillEnd = `
+
+The report shows when writes worked again, when everything was healthy, and the data-loss window.
+Exit code 0 if every goal is met, 7 if the drill ran to its end and a goal was missed. The drill
+refuses, and breaks nothing, unless every etcd member votes and every API server is ready.`
+
+func etcdDrills() []etcdDrill {
+	return []etcdDrill{
+		{
+			name: "leader-loss", short: "Kill etcd's leader, under load", rate: 100, do: drill.LeaderLoss,
+			long: `Drill leader-loss kills the etcd process of the leader, as a crash would, and changes nothing else.
+The other members elect a new leader, and the kubelet restarts the old one.
+
+Goals: writes work again within 3 s, no acknowledged write is lost, a watch misses no event, and the
+member votes again by itself.`,
+			example: "  slipway drill leader-loss -f cluster.hcl --report leader.html",
+		},
+		{
+			name: "node-loss", short: "Cut a control plane off the network, under load", rate: 20, do: drill.NodeLoss,
+			during: drill.DefaultNodeLossDuration, forWhat: "how long the node is cut off, 5s to 1h", node: "the control plane to cut off (default: the one with the endpoint's address)",
+			long: `Drill node-loss cuts one control plane off the network, as if its cable was pulled: an nftables
+table drops all its traffic, except the SSH connections of this machine. By default it is the one
+with the endpoint's address, which then has to move. The kernel removes the rules by itself half a
+minute after the time is up, even if the drill was killed.
+
+Goals: no outage over 10 s, no acknowledged write lost, no event missed by a watch, and the node is
+Ready again by itself.`,
+			example: "  slipway drill node-loss -f cluster.hcl --for 30s\n  slipway drill node-loss -f cluster.hcl --node cp-2",
+		},
+		{
+			name: "disk-full", short: "Fill the disk of one etcd member, under load", rate: 20, do: drill.DiskFull,
+			during: drill.DefaultDiskFullDuration, forWhat: "how long the disk stays full after etcd has stopped, 5s to 1h", node: "the control plane whose disk to fill (default: a follower with a separate disk for etcd)",
+			long: `Drill disk-full fills the file system of a follower's etcd data with one file until etcd stops,
+waits a while, and removes the file. The file system must be separate, with at most 64 GiB free, so
+that nothing else is affected. A timer on the machine removes the file if the drill cannot. The
+drill writes large values, 32 KiB each, because etcd allocates its files ahead.
+
+Goals: no outage over 3 s, no acknowledged write lost, no event missed by a watch, and the member
+votes again by itself.`,
+			example: "  slipway drill disk-full -f cluster.hcl --node cp-3",
+		},
+		{
+			name: "quorum-loss", short: "Destroy etcd on a majority of the control planes, and recover", rate: 20, do: drill.QuorumLoss,
+			long: `Drill quorum-loss kills etcd on a majority of the control planes, including the leader, and moves
+its manifests and data aside there. etcd has then lost its quorum for good. The drill recovers as
+slipway etcd recover and slipway apply do: one member continues alone, and the others join it again.
+Nothing is deleted: the old files are in /var/lib/etcd/removed-… and /var/lib/slipway/drill-… on
+those machines.
+
+Goals: writes work again, only writes of the last second before the break are lost, revisions never
+go back, old watches expire and list again, and all control planes vote again.
+
+If it is interrupted, it recovers the cluster first. If it is killed, the cluster has no quorum: run
+slipway etcd recover, then slipway apply.`,
+			example: "  slipway drill quorum-loss -f cluster.hcl --report quorum.html",
+		},
+		{
+			name: "etcd-restore", short: "Restore a snapshot under load", rate: 20, do: drill.EtcdRestore,
+			during: 10 * time.Second, forWhat: "how long to continue writing after the snapshot, 5s to 1h",
+			long: `Drill etcd-restore takes a snapshot of etcd, continues to write for a while, and restores the
+snapshot, as slipway restore does. Everything that anybody wrote to the cluster after the snapshot
+is lost. The report shows how many of the drill's own writes that are.
+
+Goals: no write that was acknowledged before the snapshot is lost, revisions never go back, old
+watches expire and list again, and all control planes vote again.
+
+If it is interrupted during the restore, it finishes first. If it is killed there, the cluster is
+down: run slipway restore with the snapshot in the folder snapshots of the state directory. Status
+shows the command.`,
+			example: "  slipway drill etcd-restore -f cluster.hcl --for 30s --report restore.html",
+		},
+	}
+}
+
+func newDrillEtcd(d etcdDrill) *cobra.Command {
+	flags := drillFlags{rate: d.rate}
+	cmd := &cobra.Command{
+		Use: d.name, Short: d.short, Long: d.long + etcdDrillEnd, Example: d.example, Args: asUsed,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := flags.check(); err != nil {
+				return err
+			}
+			if during := flags.how.Duration; d.during > 0 && (during < 5*time.Second || during > time.Hour) {
+				return exit.Errorf(exit.Input, "--for %s is not between 5s and 1h", during)
+			}
+			c, err := flags.load()
+			if err != nil {
+				return err
+			}
+			_, err = flags.run(cmd, c, d.name, fleet.Options{}, func(r *fleet.Fleet) (*report.Report, error) { return d.do(cmd.Context(), r, flags.how) })
+			return err
+		},
+	}
+	flags.add(cmd)
+	durationVar(cmd.Flags(), &flags.how.Baseline, "calm", 5*time.Second, "how long to measure before and after the change")
+	if d.during > 0 {
+		durationVar(cmd.Flags(), &flags.how.Duration, "for", d.during, d.forWhat)
+	}
+	if d.node != "" {
+		cmd.Flags().StringVar(&flags.how.Node, "node", "", d.node)
+		flags.completeNames(cmd, "node", controlPlanes)
+	}
+	return cmd
+}
+
+func newDrillMachineLoss() *cobra.Command {
+	var flags drillFlags
+	cmd := &cobra.Command{
+		Use:   "machine-loss",
+		Short: "Cut a worker's power, under load",
+		Long: `Drill machine-loss starts a StatefulSet's pod on a worker, and cuts that machine's power through its
+BMC. It waits until the pod runs elsewhere, and switches the machine on again. All other pods of the
+worker are killed and moved, too.
+
+Goals: the pod runs elsewhere within 60 s, no outage of the API over 3 s, no acknowledged write
+lost, and the node comes back into service by itself. Exit code 7 if one is missed.
+
+If it is interrupted, it switches the machine on first. If it is killed, run slipway power on.`,
+		Example: "  slipway drill machine-loss -f cluster.hcl --node w-2 --report machine.html",
+		Args:    asUsed,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := flags.check(); err != nil {
+				return err
+			}
+			c, err := flags.load()
+			if err != nil {
+				return err
+			}
+			_, err = flags.run(cmd, c, cmd.Name(), fleet.Options{}, func(f *fleet.Fleet) (*report.Report, error) { return drill.MachineLoss(cmd.Context(), f, flags.how) })
+			return err
+		},
+	}
+	flags.add(cmd)
+	durationVar(cmd.Flags(), &flags.how.Baseline, "calm", 5*time.Second, "how long to measure before and after the change")
+	cmd.Flags().StringVar(&flags.how.Node, "node", "", "the worker to switch off (default: the last one with a BMC)")
+	flags.completeNames(cmd, "node", func(c *config.Cluster) []string { return nodeNames(c.Workers()) })
+	return cmd
 }

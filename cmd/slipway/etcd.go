@@ -1,10 +1,22 @@
 package main
 
 import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
 	"github.com/spf13/cobra"
 
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/recovery"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/ui"
 )
 
@@ -94,4 +106,395 @@ func changeEtcd[T any](
 		return err
 	}
 	return tell(r.out, p.Value, err)
+}
+
+func newEtcdStatus() *cobra.Command {
+	var flags clusterFlags
+	how := admin.StatusOptions{Disks: true, Data: true}
+	var noData bool
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Show leader, log, space, disk speed and version of each member, and compare their data",
+		Long: `Status asks every etcd member, also those that are not in the cluster file, and changes nothing. It
+also works without quorum. Then it shows how many members answer, and what to do.
+
+  LOG         entries of the leader that the member has not applied yet
+  FREE        share of the database that a defragmentation would free
+  QUOTA       share of the size at which etcd accepts no more writes
+  FSYNC P99   99 % of the writes to the log were at least this fast since the member
+              started; above 10 ms is slow, above 50 ms is too slow
+  COMMIT P99  the same for the database; both are known only on the machine itself
+  HASH        hash of all data at one revision; equal if the members hold the same data.
+              Each member reads its whole database for it; --no-hash skips it
+
+Exit code 0 if all is well, 1 if there is a problem, 5 without quorum.`,
+		Example: `  slipway etcd status -f cluster.hcl
+  slipway etcd status -f cluster.hcl -o json | jq '.members[] | {name, lag, fsyncP99Seconds}'`,
+		Args: asUsed,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			how.Data = !noData
+			return etcdLook(cmd, &flags, "status", how, (*ui.Output).Etcd)
+		},
+	}
+	flags.add(cmd)
+	cmd.Flags().BoolVar(&noData, "no-hash", false, "do not compare the members' data")
+	return cmd
+}
+
+func newEtcdMembers() *cobra.Command {
+	var flags clusterFlags
+	cmd := &cobra.Command{
+		Use:   "members",
+		Short: "List the members with their IDs and addresses",
+		Long: `Members lists the members of etcd. It also works without quorum: it shows what the member with the
+latest data knows. Declared control planes that are not members have no ID. Members that are not in
+the cluster file are "not declared".
+
+Exit code 0 if all is well, 1 if there is a problem, 5 without quorum.`,
+		Example: "  slipway etcd members -f cluster.hcl",
+		Args:    asUsed,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return etcdLook(cmd, &flags, "members", admin.StatusOptions{}, (*ui.Output).EtcdMembers)
+		},
+	}
+	flags.add(cmd)
+	return cmd
+}
+
+// etcdLook looks at etcd, shows what it saw, and ends with the exit code that this stands for.
+func etcdLook(cmd *cobra.Command, flags *clusterFlags, title string, how admin.StatusOptions, show func(*ui.Output, *status.Etcd) error) error {
+	look := func(r *fleet.Fleet) (*status.Etcd, error) { return admin.Status(cmd.Context(), r, how) }
+	return toldEtcd(cmd, flags, title, true, look, func(o *ui.Output, s *status.Etcd) error {
+		if err := show(o, s); err != nil {
+			return err
+		}
+		return healthCode(s.Health)
+	})
+}
+
+func newEtcdPromote() *cobra.Command {
+	var flags clusterFlags
+	cmd := &cobra.Command{
+		Use:   "promote NAME|ID",
+		Short: "Give a learner its vote when it has caught up",
+		Long: `Promote finishes a join that was interrupted and left a learner: a member without a vote. It waits
+until the learner has caught up.`,
+		Example:           "  slipway etcd promote cp-3 -f cluster.hcl",
+		Args:              asUsed,
+		ValidArgsFunction: controlPlaneNames(&flags),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return changeEtcd(cmd, &flags, admin.Promote(args[0]), tellMembership("votes"))
+		},
+	}
+	flags.add(cmd)
+	return cmd
+}
+
+func newEtcdRemove() *cobra.Command {
+	var flags clusterFlags
+	var how admin.RemoveOptions
+	cmd := &cobra.Command{
+		Use:   "remove NAME|ID",
+		Short: "Remove a member that is gone for good",
+		Long: `Remove deletes a member from etcd. The data on its machine is then useless; the machine can join
+again only as a new member.
+
+Remove always refuses if the remaining healthy voters would not be a majority. A healthy member of a
+declared control plane needs --force. To remove a machine that works, run slipway reset on it
+instead.
+
+First it saves a verified snapshot in the state directory. --no-snapshot skips this.
+
+In a cluster made by hand, run it on another control plane. It also deletes the dead machine's Node
+and its entry among the control planes, so that other machines can join and leave again.`,
+		Example: `  slipway etcd remove cp-3 -f cluster.hcl
+  slipway etcd remove 8e9e05c52164694d --yes`,
+		Args:              asUsed,
+		ValidArgsFunction: controlPlaneNames(&flags),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			how.Member = args[0]
+			return changeEtcd(cmd, &flags, admin.Remove(how), tellMembership("removed"))
+		},
+	}
+	flags.add(cmd)
+	yesFlag(cmd, &flags.yes)
+	addNoSnapshot(cmd, &how.NoSnapshot)
+	cmd.Flags().BoolVar(&how.Force, "force", false, "also remove a healthy member of a declared control plane")
+	return cmd
+}
+
+func tellMembership(verb string) func(*ui.Output, status.MembershipChange, error) error {
+	return func(o *ui.Output, done status.MembershipChange, failed error) error {
+		if failed != nil {
+			return failed
+		}
+		return o.EtcdMembership(&done, verb)
+	}
+}
+
+func newEtcdAlarm() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "alarm",
+		Short: "List and clear alarms, recover from a full database",
+		Long: `A member raises the alarm NOSPACE when its database has reached the quota: etcd then accepts no more
+writes. It raises CORRUPT when its data differs from that of the others. An alarm stays until it is
+cleared.`,
+	}
+	cmd.AddCommand(newEtcdAlarmList(), newEtcdAlarmRecover(), newEtcdAlarmDisarm())
+	return cmd
+}
+
+func newEtcdAlarmList() *cobra.Command {
+	var flags clusterFlags
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List the alarms; exit code 1 if there are any",
+		Args:  asUsed,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			list := func(f *fleet.Fleet) ([]status.Alarm, error) { return admin.Alarms(cmd.Context(), f) }
+			return toldEtcd(cmd, &flags, "alarm list", true, list, func(o *ui.Output, alarms []status.Alarm) error {
+				if err := o.EtcdAlarms(alarms); err != nil || len(alarms) == 0 {
+					return err
+				}
+				return quietExit(exit.Failed)
+			})
+		},
+	}
+	flags.add(cmd)
+	return cmd
+}
+
+func newEtcdAlarmDisarm() *cobra.Command {
+	var flags clusterFlags
+	var force bool
+	cmd := &cobra.Command{
+		Use:   "disarm",
+		Short: "Clear all alarms after you fixed the cause",
+		Long: `Disarm clears all alarms and lists them. If the cause is not fixed, etcd raises the alarm again.
+CORRUPT is cleared only if every voter was compared and holds the same data, or with --force: a
+voter that is down may be the one that differs.`,
+		Args: asUsed,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return changeEtcd(cmd, &flags, admin.Disarm(force), func(o *ui.Output, were []status.Alarm, failed error) error {
+				if failed != nil {
+					return failed
+				}
+				return o.EtcdAlarms(were)
+			})
+		},
+	}
+	flags.add(cmd)
+	cmd.Flags().BoolVar(&force, "force", false, "clear CORRUPT even if members differ or cannot be compared")
+	return cmd
+}
+
+func newEtcdAlarmRecover() *cobra.Command {
+	var flags clusterFlags
+	var noSnapshot bool
+	cmd := &cobra.Command{
+		Use:   "recover",
+		Short: "Make a full etcd accept writes again",
+		Long: `Recover does what etcd's manual describes for NOSPACE. It compacts old versions of objects,
+defragments the members one by one, clears the alarms, and tests a write. No object is lost. Watches
+that were far behind start again, as after every compaction.
+
+First it saves a verified snapshot in the state directory, which still has the old versions.
+--no-snapshot skips this.
+
+If the database is full of current data, it says so and keeps the alarm. Then raise the quota or
+delete objects.`,
+		Example: "  slipway etcd alarm recover -f cluster.hcl",
+		Args:    asUsed,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return changeEtcd(cmd, &flags, admin.RecoverSpace(noSnapshot), tellFreed)
+		},
+	}
+	flags.add(cmd)
+	addNoSnapshot(cmd, &noSnapshot)
+	return cmd
+}
+
+func newEtcdDefrag() *cobra.Command {
+	var flags clusterFlags
+	var how admin.DefragmentOptions
+	var least int64
+	cmd := &cobra.Command{
+		Use:   "defrag",
+		Short: "Free unused space in the members' databases, one member at a time",
+		Long: `Defrag makes the members rewrite their databases without the unused space. A member does not answer
+while it does that, and the API server beside it waits. So defrag changes one member at a time, and
+waits until it is healthy and has caught up. The leader is last, after it has handed over the
+leadership. Defrag refuses if a voter is not healthy.
+
+First it saves a verified snapshot in the state directory. --no-snapshot skips this.
+
+Members with little unused space are skipped. The unused space must be at least --threshold of the
+database and at least --least-mib.`,
+		Example: `  slipway etcd defrag -f cluster.hcl
+  slipway etcd defrag -f cluster.hcl --threshold 0.5
+  slipway etcd defrag -f cluster.hcl --all`,
+		Args: asUsed,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if how.Threshold < 0 || how.Threshold > 1 {
+				return exit.Errorf(exit.Input, "--threshold %g is not between 0 and 1", how.Threshold)
+			}
+			if least < 0 {
+				return exit.Errorf(exit.Input, "--least-mib %d is less than nothing", least)
+			}
+			how.MinFreeBytes = least << 20
+			return changeEtcd(cmd, &flags, admin.Defragment(how), tellFreed)
+		},
+	}
+	flags.add(cmd)
+	cmd.Flags().Float64Var(&how.Threshold, "threshold", admin.DefragmentThreshold, "skip databases with a smaller unused share, 0 to 1")
+	cmd.Flags().Int64Var(&least, "least-mib", admin.DefragmentMinFreeMiB, "skip databases with less unused space, in MiB")
+	cmd.Flags().BoolVar(&how.All, "all", false, "defragment every member")
+	addNoSnapshot(cmd, &how.NoSnapshot)
+	cmd.MarkFlagsMutuallyExclusive("all", "threshold")
+	cmd.MarkFlagsMutuallyExclusive("all", "least-mib")
+	return cmd
+}
+
+// tellFreed prints what was freed, also by a run that ended early.
+func tellFreed(o *ui.Output, freed admin.Freed, failed error) error {
+	if failed != nil && len(freed.Members) == 0 {
+		return failed
+	}
+	if freed.Snapshot != "" {
+		o.Note("What etcd held before is in %s.", freed.Snapshot)
+	}
+	return errors.Join(failed, o.EtcdDefragmented(freed.Members))
+}
+
+// addNoSnapshot adds the flag that does without the snapshot that is taken first.
+func addNoSnapshot(cmd *cobra.Command, to *bool) {
+	cmd.Flags().BoolVar(to, "no-snapshot", false, "do not take a snapshot first")
+}
+
+func newEtcdRecover() *cobra.Command {
+	var flags clusterFlags
+	var abandon bool
+	var how recovery.Options
+	cmd := &cobra.Command{
+		Use:   "recover",
+		Short: "Rebuild etcd from a surviving member after the quorum is lost for good",
+		Long: `Use recover if so many control planes are gone for good that etcd has no quorum: two of three, or
+three of five. Status and apply then end with exit code 5. If a machine can come back with its disk,
+bring it back instead; then you need no recovery.
+
+A member counts as lost if it has no data, if etcd does not start from a copy of its data, or if
+its machine is off. Silence does not prove that, so name each machine that does not answer with
+--gone, unless its BMC reports that it is off. No flag overrides a sign of life: a refused SSH
+login, an open port of etcd or the API server, a BMC that reports power, or a ready endpoint.
+
+--data-lost gives up the data of a machine that answers. If data is missing because a disk is not
+mounted, mount the disk; use --data-lost only if the disk is lost.
+
+Recover uses the surviving member with the latest data, or the one that you name with --from. It
+shows the age of that data and what it will do, and asks. Then it saves a snapshot of that data,
+stops etcd and the API server on the control planes that answer, moves their etcd data aside, and
+makes the survivor the only member. Nothing is deleted. Writes that had not reached the survivor are
+lost, usually less than the last second.
+
+Lost control planes must not come back with their disks: wipe them or keep them off. If one reaches
+the survivor, it learns that it was removed, and stops. But lost members that reach one another and
+not the survivor would form a second cluster.
+
+Recover refuses if there is a quorum or if one is still possible. If it is interrupted, run it
+again; until it is finished, apply refuses. If the lost machines come back with their disks before
+that, recover does not continue, because they may be the cluster again. Then cancel it with
+--abandon, and run slipway apply to join the survivor again.
+
+Afterwards the cluster has one control plane. To add the others that the cluster file declares, run
+slipway apply.
+
+On a control plane of a cluster made by hand, no file is needed, and that machine is the survivor.`,
+		Example: `  slipway etcd recover -f cluster.hcl --gone cp-2,cp-3
+  slipway apply -f cluster.hcl
+
+  slipway etcd recover --gone cp-2,cp-3`,
+		Args: asUsed,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			r, err := flags.runnerOfEither(cmd)
+			if err != nil {
+				return err
+			}
+			if abandon {
+				r.options.BreakLock = false
+				if _, err := operate(r, recovery.Abandon(), nil); err != nil {
+					return err
+				}
+				r.out.Note("The recovery is called off. slipway status shows what is left to repair.")
+				return nil
+			}
+			r.showsTimes, r.showsAlways = true, !r.out.Quiet
+			p, err := operate(r, recovery.Recover(how), func(p *recovery.Plan) error {
+				if err := sayRecovery(cmd.ErrOrStderr(), p.Value); err != nil {
+					return err
+				}
+				return r.out.Steps(p.Steps)
+			})
+			if err != nil {
+				return err
+			}
+			r.out.Note("The cluster serves again, with %s as its only control plane. %s", p.Value.Survivor,
+				growBack(p.Value, r.cluster, r.options.LocalNode))
+			return nil
+		},
+	}
+	flags.add(cmd)
+	breakLockFlag(cmd, &flags.breakLock)
+	yesFlag(cmd, &flags.yes)
+	cmd.Flags().BoolVar(&abandon, "abandon", false, "cancel an interrupted recovery because the lost machines have come back")
+	cmd.Flags().StringSliceVar(&how.Gone, "gone", nil, "control planes that are off for good: name,…")
+	cmd.Flags().StringSliceVar(&how.DataLost, "data-lost", nil, "control planes that answer, and whose etcd data is lost for good: name,…")
+	cmd.Flags().StringVar(&how.From, "from", "", "the control plane to recover from (default: the one with the latest data)")
+	flags.completeNames(cmd, "gone", controlPlanes)
+	flags.completeNames(cmd, "data-lost", controlPlanes)
+	flags.completeNames(cmd, "from", controlPlanes)
+	cmd.MarkFlagsMutuallyExclusive("abandon", "from")
+	cmd.MarkFlagsMutuallyExclusive("abandon", "gone")
+	cmd.MarkFlagsMutuallyExclusive("abandon", "data-lost")
+	return cmd
+}
+
+// growBack says how the others, or new ones, become control planes again.
+func growBack(p *journal.Recovery, c *config.Cluster, here string) string {
+	if here == "" {
+		return "slipway apply -f " + c.File + " grows it back."
+	}
+	var b strings.Builder
+	b.WriteString("The others are no members any more; let the cluster forget their nodes, too:\n")
+	for _, o := range p.Others {
+		fmt.Fprintf(&b, "  slipway etcd remove %s\n", o.Name)
+	}
+	b.WriteString("A machine that is to be a control plane is clean, or made so by slipway reset, and joins with what slipway join-command --control-plane prints here.")
+	return b.String()
+}
+
+// sayRecovery shows what would be done.
+func sayRecovery(w io.Writer, p *journal.Recovery) error {
+	var b strings.Builder
+	if p.Resumed {
+		fmt.Fprintf(&b, "A recovery was begun at %s and cut off; it is gone on with.\n", p.Begun.Format("2006-01-02 15:04:05 MST"))
+	}
+	fmt.Fprintf(&b, "%s becomes the only member of etcd, with all that it has, up to revision %d.\n", p.Survivor, p.Revision)
+	if p.Written.IsZero() {
+		b.WriteString("When that was last written to, nothing in it tells.\n")
+	} else {
+		fmt.Fprintf(&b, "It was last written to at %s, %s ago: what was written after that is lost.\n", p.Written.Format("2006-01-02 15:04:05 MST"), time.Since(p.Written).Round(time.Second))
+	}
+	if ahead := p.Reached - p.Revision; ahead > 0 {
+		fmt.Fprintf(&b, "Data that another member has reaches %d revisions further.\n", ahead)
+	}
+	for _, other := range p.Others {
+		fmt.Fprintf(&b, "  %s (%s): %s\n", other.Name, other.Address, other.Is)
+	}
+	for _, other := range p.Others {
+		if other.Silent {
+			fmt.Fprintf(&b, "%s must never come back with its disk as it is: keep it off, or install it anew.\n", other.Name)
+		}
+	}
+	_, err := io.WriteString(w, b.String())
+	return err
 }

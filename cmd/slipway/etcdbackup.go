@@ -4,16 +4,71 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/etcd/backup"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/backup/store"
+	"github.com/slipway/slipway/internal/backup/verify"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/bundle/release"
+	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/ui"
+	"github.com/slipway/slipway/internal/ui/live"
 )
+
+func newEtcdSnapshot() *cobra.Command {
+	var flags clusterFlags
+	var how snapshots.Options
+	cmd := &cobra.Command{
+		Use:   "snapshot [PATH]",
+		Short: "Save a verified snapshot of etcd",
+		Long: `Snapshot copies etcd's data from a healthy follower, or from the leader if there is none. It writes
+to PATH, or to snapshots/ in the state directory. The file has mode 0600, because it holds every
+Secret (encrypted, if the cluster encrypts them). It is written completely or not at all.
+
+Snapshot verifies the file with etcd's checksum, and compares the hash of its data with that of the
+member. This briefly needs as much disk space again as the file.
+
+Without quorum, it copies the files of the member with the latest data, even if its etcd does not
+run, and says so. This briefly needs three times the size of the data on that machine.`,
+		Example: `  slipway etcd snapshot -f cluster.hcl
+  slipway etcd snapshot -f cluster.hcl /backup/etcd-$(date +%F).db`,
+		Args: asUsed,
+		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+			if len(args) > 0 {
+				return nil, cobra.ShellCompDirectiveNoFileComp
+			}
+			return nil, cobra.ShellCompDirectiveDefault
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				how.Path = args[0]
+			}
+			return toldEtcd(cmd, &flags, "snapshot", true,
+				func(r *fleet.Fleet) (*status.Snapshot, error) { return snapshots.Save(cmd.Context(), r, how) },
+				(*ui.Output).EtcdSnapshot)
+		},
+	}
+	flags.add(cmd)
+	cmd.Flags().BoolVar(&how.Force, "force", false, "replace PATH if it exists")
+	return cmd
+}
 
 func newEtcdBackup() *cobra.Command {
 	var flags clusterFlags
@@ -158,4 +213,303 @@ func readRecipients(texts, files []string) ([]archive.Recipient, error) {
 		out = append(out, found...)
 	}
 	return out, nil
+}
+
+func newEtcdBackups() *cobra.Command {
+	var flags clusterFlags
+	var objects objectFlags
+	var whole bool
+	var replaces string
+	cmd := &cobra.Command{
+		Use:   "backups [PLACE]",
+		Short: "List archives: time, revision, and whether they are intact",
+		Long: `Backups lists archives, newest first, and changes nothing. PLACE is a folder or s3://BUCKET/PREFIX.
+Without it, backups lists the places in the cluster file: the directory on every control plane and
+the object store of the backup block, and the folder "backups" in the state directory.
+
+Archives in folders are read completely and checked for damage. For archives in an object store,
+only the beginning and the end are read, and the list says "not cut off". --whole reads them
+completely. To test whether an archive can be restored, run slipway etcd verify.
+
+After a restore, the archives of the original cluster stay. The original may still be running,
+because a restored cluster can be a test copy. So scheduled backups count and delete only archives
+that this cluster has written. The others are reported at the end, with the ID of their etcd. If
+this cluster has replaced the original for good, give --replaces ID: then those archives are
+deleted, too, when newer ones are made.
+
+The exit code is 0 even if some archives are damaged.`,
+		Example: `  slipway etcd backups -f cluster.hcl
+  slipway etcd backups -f cluster.hcl --replaces cdf818194e3a8c32
+  slipway etcd backups /mnt/backups -o json
+  slipway etcd backups s3://archives/clusters/prod --s3-endpoint s3.example.com --s3-credentials s3-credentials`,
+		Args: asUsed,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o, err := output(cmd)
+			if err != nil {
+				return err
+			}
+			list := &backup.ArchiveList{Archives: []backup.Archive{}}
+			if len(args) > 0 && replaces != "" {
+				return exit.New(exit.Input, "--replaces is said to a cluster: leave the place out", "")
+			}
+			if len(args) > 0 {
+				s, ok, err := objects.bucket(args[0])
+				if err != nil {
+					return err
+				}
+				if !ok {
+					s = store.Dir(args[0])
+				}
+				found, err := schedule.ListArchives(cmd.Context(), s, whole)
+				if err != nil {
+					return err
+				}
+				list.Add("", s.Path(""), found, nil)
+				return writeArchives(o, list)
+			}
+			c, here, err := flags.which(cmd)
+			if err != nil {
+				return err
+			}
+			if replaces != "" {
+				return changeEtcd(cmd, &flags, backup.AdoptArchives(replaces, whole), func(o *ui.Output, list *backup.ArchiveList, failed error) error {
+					if failed != nil {
+						return failed
+					}
+					return writeArchives(o, list)
+				})
+			}
+			_, err = followOn(o, c, flags.timeout, "backups", true, viewHere(here), func(r *fleet.Fleet) (err error) {
+				list, err = backup.List(cmd.Context(), r, whole)
+				return err
+			})
+			if err != nil {
+				return err
+			}
+			return writeArchives(o, list)
+		},
+	}
+	flags.add(cmd)
+	objects.add(cmd)
+	cmd.Flags().StringVar(&replaces, "replaces", "", "etcd ID of a cluster that this one has replaced for good: backups may delete its archives")
+	cmd.Flags().BoolVar(&whole, "whole", false, "also read archives in object stores completely")
+	return cmd
+}
+
+// writeArchives shows a list to people, or as JSON.
+func writeArchives(o *ui.Output, list *backup.ArchiveList) error {
+	return o.Value(list, func(w io.Writer) error {
+		var rows [][]string
+		for _, a := range list.Archives {
+			row := []string{"-", "-", "-", "-", fmt.Sprint(a.Bytes), soundness(a), a.Path}
+			if m := a.Manifest; m != nil {
+				row[0], row[1], row[2], row[3] = m.Taken.Local().Format("2006-01-02 15:04:05"), m.Cluster.Name, m.Versions.Kubernetes, fmt.Sprint(m.Etcd.Revision)
+			}
+			if a.InFuture {
+				row[5] += "; dated in the future"
+			}
+			if a.Node != "" {
+				row[6] = a.Node + ":" + a.Path
+			}
+			rows = append(rows, row)
+		}
+		if len(rows) == 0 {
+			fmt.Fprintln(w, "There is no archive.")
+		} else if err := o.Table(nil, []string{"Taken", "Cluster", "Kubernetes", "Revision", "Bytes", "Sound", "Archive"}, rows); err != nil {
+			return err
+		}
+		for _, other := range list.Others {
+			fmt.Fprintf(w, "%d of them were written by a cluster whose etcd has the ID %s: the one that this cluster was restored from, or a copy. Backups do not delete them. "+
+				"If this cluster has taken its place for good: --replaces %s\n", other.Archives, other.Writer, other.Writer)
+		}
+		for _, p := range list.Unread {
+			fmt.Fprintf(w, "Not looked at: %s: %s\n", strings.TrimPrefix(p.Node+":"+p.Place, ":"), p.Error)
+		}
+		return nil
+	})
+}
+
+func soundness(a backup.Archive) string {
+	said := "not cut off"
+	switch {
+	case a.Error != "":
+		return "no: " + a.Error
+	case a.ChecksumOK:
+		said = "yes"
+	}
+	switch {
+	case a.Foreign:
+		said += "; not signed by this cluster"
+	case a.Retired:
+		said += "; signed by a retired key"
+	}
+	return said
+}
+
+// mostQuotaGiB is more than any etcd has.
+const mostQuotaGiB = 1 << 10
+
+func newEtcdVerify() *cobra.Command {
+	var identities []string
+	var bundlePath, scratch, caHash string
+	var quota int64
+	var trusted trustFlag
+	var objects objectFlags
+	cmd := &cobra.Command{
+		Use:   "verify ARCHIVE",
+		Short: "Test an archive by restoring it and reading every object",
+		Long: `Verify restores an archive into a scratch folder, runs the real etcd and kube-apiserver of its
+version on it, and reads every object of every resource. With --identity it also decrypts every
+Secret. It compares the data with the hash that etcd had when the archive was made, and the number
+of objects with the number of keys in etcd. It does not touch a cluster.
+
+--ca-hash proves that the archive is yours: the certificate authority of your cluster has signed it.
+Without it, the archive may be intact but forged. Keep the hash away from the archives. To print it,
+run slipway etcd backup or slipway join-command. The hash changes when the CA is rotated: an older
+archive needs the older hash.
+
+Verify needs a Linux machine, a bundle of the archive's Kubernetes version, and disk space: three
+times the snapshot and 250 MB, with another 512 MiB to spare. It needs no root and no network. Only
+you can reach the scratch etcd and API server. An archive at s3://BUCKET/KEY is downloaded first.
+All scratch files are deleted at the end, also after Ctrl-C; if verify was killed, the next run
+deletes them.
+
+Exit code 0: everything was verified. 1: the archive is bad, or the test failed. 2: everything that
+was tested is good, but some things could not be tested, such as the keys without --identity or the
+signature without --ca-hash. They are listed.`,
+		Example: `  slipway etcd verify prod-20261129T020000Z.slipway --identity ~/.config/slipway/backup.key --ca-hash sha256:1234…
+  slipway etcd verify prod-20261129T020000Z.slipway --identity ~/.ssh/id_ed25519 -o json
+  slipway etcd verify s3://archives/prod/prod-20261129T020000Z.slipway --s3-endpoint s3.example.com --s3-credentials s3-credentials`,
+		Args: asUsed,
+		ValidArgsFunction: func(_ *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+			var usual clusterFlags // verify itself needs no cluster
+			cmd := new(cobra.Command)
+			usual.addFile(cmd)
+			return usual.archives(cmd, args, typed)
+		},
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			o, err := output(cmd)
+			if err != nil {
+				return err
+			}
+			if quota < 1 || quota > mostQuotaGiB {
+				return exit.Errorf(exit.Input, "--quota-gib is %d, expected 1 to %d", quota, mostQuotaGiB)
+			}
+			how := verify.Options{Temp: scratch, Quota: quota << 30, CAHash: caHash}
+			if how.Identities, err = readIdentities(identities); err != nil {
+				return err
+			}
+			file, done, err := objects.fetched(cmd.Context(), args[0], scratch)
+			if err != nil {
+				return err
+			}
+			defer func() { err = errors.Join(err, done()) }()
+			if _, err := os.Stat(file); err != nil {
+				return exit.Wrap(err).WithCode(exit.Input)
+			}
+			how.Path = file
+			feed := o.StartProgress(live.Options{Title: "verify " + filepath.Base(args[0]), Query: true})
+			how.Sink, how.FindBundle = feed, bundleOf(bundlePath, trusted, feed)
+			report, err := verify.Archive(cmd.Context(), how)
+			feed.Close()
+			if errors.Is(err, archive.ErrTooLarge) {
+				err = fmt.Errorf("%w: if its cluster has a larger quota, and you know who made the archive, give it with --quota-gib", err)
+			}
+			if errors.Is(err, release.ErrUntrusted) {
+				return err
+			}
+			if err != nil { // a bad archive is this command's result, and no mistake of the user
+				return exit.New(exit.Failed, err.Error(), exit.Remedy(err))
+			}
+			report.Path = args[0]
+			if err := o.Value(report, func(w io.Writer) error { return writeProof(o, w, report) }); err != nil {
+				return err
+			}
+			if !report.Complete {
+				return quietExit(exit.Changes)
+			}
+			return nil
+		},
+	}
+	objects.add(cmd)
+	trusted.add(cmd)
+	cmd.Flags().StringArrayVar(&identities, "identity", nil, "file with the age identity or SSH private key that opens the archive")
+	cmd.Flags().StringVar(&caHash, "ca-hash", "", "hash of the certificate authority that must have signed the archive, sha256:…")
+	cmd.Flags().StringVar(&bundlePath, "bundle", "", "the bundle of the archive's version (default: in the working directory, in build or beside the program)")
+	cmd.Flags().Int64Var(&quota, "quota-gib", config.MaxEtcdQuota>>30, "quota of the cluster's etcd in GiB, if a flag raised it above the maximum of quota_gib; larger archives are refused")
+	cmd.Flags().StringVar(&scratch, "scratch", "", "folder to unpack in (default: the system's temporary folder)")
+	_ = cmd.MarkFlagFilename("identity") // fails only for a flag that does not exist
+	return cmd
+}
+
+// bundleOf opens the bundle for this computer's architecture: the one at path or beside it, or else that of the version.
+func bundleOf(path string, trusted []string, sink event.Sink) func(string) (*bundle.Bundle, error) {
+	return func(version string) (*bundle.Bundle, error) {
+		if path == "" {
+			self, err := os.Executable()
+			if err != nil {
+				return nil, err
+			}
+			if path, err = findSameMinor(self, version); err != nil {
+				return nil, err
+			}
+		}
+		local, err := bundle.FindBeside(path, runtime.GOARCH)
+		if err != nil {
+			return nil, err
+		}
+		return bundle.OpenTrusted(local, trusted, sink)
+	}
+}
+
+// findSameMinor finds the bundle of a version, or else the newest one of its minor version.
+func findSameMinor(self, version string) (string, error) {
+	bundles, err := bundle.List(".", self, runtime.GOARCH)
+	if err != nil {
+		return "", err
+	}
+	maps.DeleteFunc(bundles, func(v, _ string) bool { return !kubeversion.SameMinor(v, version) })
+	if len(bundles) > 0 && bundles[version] == "" {
+		version = slices.MaxFunc(slices.Collect(maps.Keys(bundles)), kubeversion.Compare)
+	}
+	return bundle.Find(".", self, version, runtime.GOARCH)
+}
+
+// writeProof shows a report to people.
+func writeProof(o *ui.Output, w io.Writer, r *verify.Report) error {
+	m := r.Manifest
+	fmt.Fprintf(w, "%s\ncluster %s (%s), Kubernetes %s, etcd %s, taken %s (%s ago) from %s at revision %d\n",
+		r.Path, m.Cluster.Name, m.Cluster.ID, m.Versions.Kubernetes, m.Versions.Etcd, m.Taken.Local().Format("2006-01-02 15:04:05 MST"),
+		time.Duration(r.Age)*time.Second, m.Node, m.Etcd.Revision)
+	fmt.Fprintf(w, "%d bytes, of which the snapshot unpacks to %d\n\n", r.Bytes, m.Snapshot.Size)
+	rows := [][]string{}
+	for _, s := range r.Steps {
+		rows = append(rows, []string{s.What, fmt.Sprintf("%.1f s", s.Seconds), s.Found})
+	}
+	if err := o.Table(nil, []string{"Step", "Took", "Found"}, rows); err != nil {
+		return err
+	}
+	if len(r.Resources) > 0 {
+		fmt.Fprintln(w)
+		rows = rows[:0]
+		for _, c := range r.Resources {
+			rows = append(rows, []string{c.Resource, fmt.Sprint(c.Objects)})
+		}
+		if err := o.Table(nil, []string{"Resource", "Objects"}, rows); err != nil {
+			return err
+		}
+	}
+	fmt.Fprintln(w)
+	for _, n := range r.Notes {
+		fmt.Fprintln(w, n)
+	}
+	for _, open := range r.Unverified {
+		fmt.Fprintln(w, "Not proven:", open)
+	}
+	verdict := "Proven"
+	if !r.Complete {
+		verdict = "Not all of it is proven; the rest holds"
+	}
+	_, err := fmt.Fprintf(w, "%s, in %.1f s.\n", verdict, r.Seconds)
+	return err
 }

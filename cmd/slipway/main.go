@@ -3,14 +3,20 @@ package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"io"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/ui"
 )
 
 func main() {
@@ -140,4 +146,137 @@ func group(cmd *cobra.Command) *cobra.Command {
 	cmd.DisableFlagsInUseLine = true
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 	return cmd
+}
+
+// addGlobalFlags adds those of every verb.
+func addGlobalFlags(root *cobra.Command) {
+	flags := root.PersistentFlags()
+	flags.StringP("output", "o", "text", "output format: text, json or yaml")
+	flags.BoolP("quiet", "q", false, "show only answers, warnings and errors")
+	flags.Var(new(runLog), "log", "also write all events and remote commands to a file, for a bug report")
+	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"text", "json", "yaml"}, cobra.ShellCompDirectiveNoFileComp)) // fails only for a flag that does not exist
+}
+
+// prepare looks at the flags before a verb begins, and opens the log.
+func prepare(cmd *cobra.Command) error {
+	if err := errors.Join(misread(cmd), checkFlagRules(cmd)); err != nil {
+		return err
+	}
+	if err := readEnvironment(cmd); err != nil {
+		return err
+	}
+	if _, err := output(cmd); err != nil {
+		return err
+	}
+	return logOf(cmd).open(cmd)
+}
+
+// output is where the verb writes, as the global flags want it.
+func output(cmd *cobra.Command) (*ui.Output, error) {
+	name, err := cmd.Flags().GetString("output")
+	if err != nil {
+		return nil, err
+	}
+	format, err := ui.ParseFormat(name)
+	if err != nil {
+		return nil, exit.Wrap(err).WithCode(exit.Input)
+	}
+	o := ui.New(cmd.OutOrStdout(), cmd.ErrOrStderr(), format)
+	if o.Quiet, err = cmd.Flags().GetBool("quiet"); err != nil {
+		return nil, err
+	}
+	o.Log = logOf(cmd).sink
+	return o, nil
+}
+
+// variables are the flags that the environment can set, SLIPWAY_FILE for --file. There are no others: whoever agrees to something dangerous says
+// so each time. Not every variable that begins with SLIPWAY_ is a flag: SLIPWAY_VAR_name is none.
+func variables() []string { return []string{"file", "output", "timeout", "log", "keys-in-memory"} }
+
+// fromEnvironment is the annotation of a flag that has its value from there.
+const fromEnvironment = "slipway_environment"
+
+// given reports whether the flag stands on the command line.
+func given(flag *pflag.Flag) bool { return flag.Changed && len(flag.Annotations[fromEnvironment]) == 0 }
+
+func variable(flag string) string {
+	return "SLIPWAY_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+}
+
+// readEnvironment gives cmd's flags the values of their variables. Flags on the command line win.
+func readEnvironment(cmd *cobra.Command) error {
+	for c := cmd; c != nil; c = c.Parent() {
+		if c.Hidden { // what runs on machines does as the operator's process tells it
+			return nil
+		}
+	}
+	for _, name := range variables() {
+		flag, value := cmd.Flags().Lookup(name), os.Getenv(variable(name))
+		if flag == nil || flag.Changed || value == "" || name == "file" && cmd.Name() == "init" { // whose file declares one machine
+			continue
+		}
+		err := flag.Value.Set(value)
+		if name == "output" {
+			_, err = ui.ParseFormat(value)
+		}
+		if err != nil {
+			return fmt.Errorf("%s is %q: %w", variable(name), value, err)
+		}
+		flag.Changed = true
+		if err := cmd.Flags().SetAnnotation(name, fromEnvironment, []string{variable(name)}); err != nil {
+			return err
+		}
+		if cmd.ValidateFlagGroups() == nil {
+			continue
+		}
+		flag.Changed = false // a flag that excludes it was given, and wins
+		if err := flag.Value.Set(flag.DefValue); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// quietExit ends the program with this exit code, and prints no error. The command has already shown its result.
+type quietExit int
+
+func (q quietExit) Error() string { return fmt.Sprintf("exit %d", int(q)) }
+
+// verdict returns the exit code for err, and the error to print, if any. begun is false if the arguments were refused.
+func verdict(begun bool, err error) (int, error) {
+	if quiet, ok := errors.AsType[quietExit](err); ok {
+		return int(quiet), nil
+	}
+	code := exit.Code(err)
+	if code == exit.Failed && !begun {
+		return exit.Input, err
+	}
+	return code, err
+}
+
+// reportError shows on stderr why the command failed, in the format that -o asks for; a format that is
+// itself the mistake is told of in text.
+func reportError(root *cobra.Command, begun bool, err error) {
+	name, flagErr := root.PersistentFlags().GetString("output")
+	if !begun {
+		name, flagErr = askedFormat(os.Args[1:]), nil
+	}
+	format, unknown := ui.ParseFormat(name)
+	if flagErr != nil || unknown != nil {
+		format = ui.Text
+	}
+	ui.New(os.Stdout, os.Stderr, format).Error(err)
+}
+
+// askedFormat looks for -o among arguments that could not be read to their end, and in the environment.
+func askedFormat(args []string) string {
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	flags.ParseErrorsAllowlist.UnknownFlags = true
+	flags.SetOutput(io.Discard)
+	name := flags.StringP("output", "o", "", "")
+	_ = flags.Parse(args)                                                  // what is wrong with them is being reported
+	if *name == "" && (flags.Arg(0) != "node" || flags.Arg(1) == "lost") { // the machine's side takes nothing from there
+		return os.Getenv(variable("output"))
+	}
+	return *name
 }

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"io"
 	"os"
 	"slices"
@@ -11,14 +14,21 @@ import (
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/clean"
 	"github.com/slipway/slipway/internal/node/converge"
+	"github.com/slipway/slipway/internal/node/etcddata"
 	"github.com/slipway/slipway/internal/node/facts"
+	"github.com/slipway/slipway/internal/node/fault"
+	"github.com/slipway/slipway/internal/node/images"
+	"github.com/slipway/slipway/internal/node/inventory"
 	"github.com/slipway/slipway/internal/node/lock"
 	"github.com/slipway/slipway/internal/node/machine"
+	"github.com/slipway/slipway/internal/node/maintenance"
 	"github.com/slipway/slipway/internal/node/network"
 	"github.com/slipway/slipway/internal/node/pods"
+	"github.com/slipway/slipway/internal/node/relay"
 	"github.com/slipway/slipway/internal/node/vitals"
 )
 
@@ -185,4 +195,137 @@ func told(err error) error {
 		toldMachine().Sink.Emit(event.Event{Kind: event.Failed, Message: err.Error()})
 	}
 	return err
+}
+
+// requireOwner makes commands refuse a request that does not name the cluster and the node that m belongs to.
+func requireOwner(m machine.Machine, commands ...*cobra.Command) []*cobra.Command {
+	for _, cmd := range commands {
+		cmd.PreRunE = func(*cobra.Command, []string) error {
+			var request node.Owner
+			if err := json.Unmarshal([]byte(cmp.Or(os.Getenv(node.OwnerVariable), "{}")), &request); err != nil {
+				return fmt.Errorf("read %s: %w", node.OwnerVariable, err)
+			}
+			inv, err := inventory.Read(m)
+			if err != nil {
+				return err
+			}
+			return inv.Owner().Admit(request)
+		}
+	}
+	return commands
+}
+
+func newNodeReplaceOriginal() *cobra.Command {
+	return nodeChange("replace-original", "Give a copy's machine the original's cluster ID", "nothing", func(ctx context.Context, m machine.Machine, _ struct{}) error {
+		return converge.AdoptOriginalID(ctx, m)
+	})
+}
+
+func newNodeRecord() *cobra.Command {
+	return nodeChange("record", "Keep the record of what was applied", "a record", lock.WriteRecord)
+}
+
+func newNodeStore() *cobra.Command {
+	return &cobra.Command{
+		Use: "store", Short: "Keep blobs from a tar stream on standard input", Args: asUsed,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return machine.Machine{}.Blobs().Receive(cmd.InOrStdin())
+		},
+	}
+}
+
+func newNodeMissing() *cobra.Command {
+	return nodeVerb("missing", "Print which blobs of a list are not kept", "a list of digests", func(cmd *cobra.Command, digests []string) error {
+		missing, err := machine.Machine{}.Blobs().Missing(digests)
+		if err != nil {
+			return err
+		}
+		if missing == nil {
+			missing = []string{} // an empty list, not null
+		}
+		return printJSON(cmd.OutOrStdout(), missing)
+	})
+}
+
+func newNodeServe() *cobra.Command {
+	return &cobra.Command{
+		Use: "serve", Short: "Pass files on to other machines, until standard input ends", Args: asUsed,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return relay.Serve(cmd.InOrStdin(), cmd.OutOrStdout(), machine.Machine{}.Blobs())
+		},
+	}
+}
+
+func newNodeFetch() *cobra.Command {
+	return nodeVerb("fetch", "Get blobs from another machine", "an order", func(cmd *cobra.Command, o relay.FetchRequest) error {
+		return relay.Fetch(cmd.Context(), o, machine.Machine{}.Blobs())
+	})
+}
+
+func newNodeLoadImages() *cobra.Command {
+	return nodeChange("load-images", "Hold images whose blobs were sent", "a list of images", images.Load)
+}
+
+func newNodeImages() *cobra.Command {
+	return nodeQuestion("images", "Print the images that the machine holds", "nothing", images.List)
+}
+
+func newNodeRemoveImages() *cobra.Command {
+	return nodeChange("remove-images", "Forget images", "a list of names", images.Remove)
+}
+
+func newNodeStartJob() *cobra.Command {
+	return nodeVerb("start-job", "Start a command", "a job", func(cmd *cobra.Command, j node.JobRequest) error {
+		return maintenance.StartJob(cmd.Context(), toldMachine(), j)
+	})
+}
+
+func newNodeMaintenance() *cobra.Command {
+	return nodeQuestion("maintenance", "Print the boot ID and the status of a job", "an ask", maintenance.Status)
+}
+
+// newNodeReboot is not named "reboot": people would take that for a command that drains a node first.
+func newNodeReboot() *cobra.Command {
+	return nodeVerb("end-boot", "Reboot or power off", "a boot", func(cmd *cobra.Command, r node.RebootRequest) error {
+		return maintenance.Reboot(cmd.Context(), toldMachine(), r)
+	})
+}
+
+func newNodeKill() *cobra.Command {
+	return nodeQuestion("kill", "End programs of pods at once, for a drill", "what to kill", func(_ context.Context, m machine.Machine, k node.KillRequest) (node.KillResult, error) {
+		return fault.Kill(m, k)
+	})
+}
+
+func newNodeSever() *cobra.Command {
+	return nodeVerb("sever", "Cut the machine off the network for a while, for a drill", "what to leave", func(_ *cobra.Command, s node.IsolateRequest) error {
+		return fault.Isolate(machine.Machine{}, s)
+	})
+}
+
+func newNodeDisk() *cobra.Command {
+	return nodeQuestion("disk", "Print what etcd's data is on", "nothing", func(_ context.Context, m machine.Machine, _ struct{}) (node.EtcdDisk, error) {
+		return etcddata.Disk(m)
+	})
+}
+
+func newNodeFill() *cobra.Command {
+	return nodeVerb("fill", "Fill the disk of etcd's data for a while, for a drill", "for how long", func(cmd *cobra.Command, f node.FillRequest) error {
+		return fault.FillDisk(cmd.Context(), machine.Machine{}, f)
+	})
+}
+
+func newNodeMend() *cobra.Command {
+	return nodeVerb("mend", "End what a drill does to the machine", "nothing", func(cmd *cobra.Command, _ struct{}) error {
+		return errors.Join(fault.Reconnect(machine.Machine{}), fault.FreeDisk(cmd.Context(), machine.Machine{}))
+	})
+}
+
+func newNodeTunnel() *cobra.Command {
+	return &cobra.Command{
+		Use: "tunnel", Short: "Open connections for the operator, where sshd forbids forwarding", Args: asUsed,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return host.ServeTunnels(cmd.Context(), os.Stdin, os.Stdout)
+		},
+	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 
@@ -8,8 +9,10 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/step/charts"
 	"github.com/slipway/slipway/bootstrap/step/manifests"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
 func newValidate() *cobra.Command {
@@ -74,4 +77,70 @@ func (v validated) print(w io.Writer) error {
 	_, err := fmt.Fprintf(w, "%s is valid: cluster %s, Kubernetes %s, control planes: %d, workers: %d%s\n",
 		v.File, v.Cluster, v.Kubernetes, v.Nodes[config.ControlPlane], v.Nodes[config.Worker], objects)
 	return err
+}
+
+func newFmt() *cobra.Command {
+	var check bool
+	var usual string
+	cmd := &cobra.Command{
+		Use:   "fmt [FILE…]",
+		Short: "Align and indent cluster files",
+		Long: `Fmt writes cluster files in the usual layout of HCL, and prints the names of those that it changed.
+Without arguments it formats the file that -f names, by default cluster.hcl. With --check it changes
+nothing, and exit code 2 means that a file is not formatted.`,
+		Example: "  slipway fmt cluster.hcl",
+		Args:    asUsed,
+		RunE: func(cmd *cobra.Command, files []string) error {
+			o, err := output(cmd)
+			if err != nil {
+				return err
+			}
+			if len(files) == 0 {
+				files = []string{usual}
+			}
+			found, err := formatFiles(files, !check)
+			if err != nil && len(found.Files) == 0 {
+				return err
+			}
+			if err := errors.Join(err, o.Value(found, found.print)); err != nil {
+				return err
+			}
+			if check && len(found.Files) > 0 {
+				return quietExit(exit.Changes)
+			}
+			return nil
+		},
+	}
+	cmd.Flags().StringVarP(&usual, "file", "f", "cluster.hcl", "the cluster file")
+	cmd.Flags().BoolVar(&check, "check", false, "change nothing; exit code 2 if a file is not formatted")
+	return cmd
+}
+
+// unformatted are the files that had another layout.
+type unformatted struct {
+	Files []string `json:"files"`
+}
+
+func (u unformatted) print(w io.Writer) error {
+	for _, file := range u.Files {
+		if _, err := fmt.Fprintln(w, file); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// formatFiles lists those of the files that have another layout, and gives them the usual one if write is set. With an error, it lists those before.
+func formatFiles(files []string, write bool) (found unformatted, err error) {
+	found.Files = []string{}
+	for _, file := range files {
+		differs, err := hclfile.Format(file, write)
+		if err != nil {
+			return found, exit.Wrap(err).WithCode(exit.Input)
+		}
+		if differs {
+			found.Files = append(found.Files, file)
+		}
+	}
+	return found, nil
 }

@@ -1,21 +1,28 @@
 package bundle
 
 import (
+	"cmp"
 	"context"
 	"debug/buildinfo"
+	"encoding/json"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
-	digest "github.com/opencontainers/go-digest"
+	"github.com/opencontainers/go-digest"
+	"github.com/opencontainers/image-spec/specs-go"
+	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/bundle/compile"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -188,4 +195,141 @@ func (b *builder) writeLayer(l layer) func(io.Writer) error {
 		}
 		return t.writeTo(w)
 	}
+}
+
+// crdSource says where the CustomResourceDefinitions of a bundle come from. The zero value means that it has none.
+type crdSource struct {
+	part  string // its modfile chooses the version of the module
+	pkg   string // any package of the module
+	files string // pattern of YAML files in the module
+}
+
+// recordCRDs adds the recipe's CustomResourceDefinitions to blobs as one YAML stream, and returns their blob.
+func (b *builder) recordCRDs(ctx context.Context, blobs blobSet) (node.Blob, error) {
+	if b.crds.part == "" {
+		return node.Blob{}, nil
+	}
+	found, err := compile.Compiler{Distro: b.Distro, Arch: b.arch()}.FindPackage(ctx, b.parts[b.crds.part].Part, b.crds.pkg)
+	if err != nil {
+		return node.Blob{}, err
+	}
+	module := os.DirFS(found.Module.Dir)
+	names, err := fs.Glob(module, b.crds.files)
+	if err != nil {
+		return node.Blob{}, err
+	}
+	if len(names) == 0 {
+		return node.Blob{}, fmt.Errorf("%s has no CRDs at %s: find them in this version, and correct internal/bundle/recipe.go", found.Module.Dir, b.crds.files)
+	}
+	var stream []byte
+	for _, name := range names {
+		text, err := fs.ReadFile(module, name)
+		if err != nil {
+			return node.Blob{}, fmt.Errorf("read CRDs in %s: %w", found.Module.Dir, err)
+		}
+		stream = fmt.Appendf(stream, "---\n%s\n", text)
+	}
+	blobs.addBytes(stream)
+	return node.Blob{Digest: digest.FromBytes(stream).String(), Size: int64(len(stream)), MediaType: "application/yaml"}, nil
+}
+
+// CRDs returns MetalLB's CustomResourceDefinitions as a YAML stream. [Open] has checked their size and digest.
+func (b *Bundle) CRDs() string { return b.crds }
+
+// registry is the host in the references of bundled images. It does not exist: these images are never pulled.
+const registry = node.OwnRegistry
+
+var notInTag = regexp.MustCompile(`[^A-Za-z0-9_.-]`)
+
+// ImageRef returns the reference of a bundled image, such as slipway.local/etcd:v3.6.14. It replaces characters of
+// version that a tag does not allow.
+func ImageRef(name, version string) string {
+	return registry + "/" + name + ":v" + notInTag.ReplaceAllString(strings.TrimPrefix(version, "v"), "-")
+}
+
+// assemble makes r's image of its packed layers. The small blobs, config and manifest, are added to blobs.
+func (r imageRecipe) assemble(version, arch string, layers []packed, blobs blobSet) (Image, error) {
+	config := v1.Image{
+		Platform: v1.Platform{Architecture: arch, OS: "linux"},
+		Config: v1.ImageConfig{
+			Entrypoint: r.entrypoint,
+			Env:        []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"},
+			WorkingDir: "/",
+		},
+		RootFS: v1.RootFS{Type: "layers"},
+	}
+	for _, l := range r.layers {
+		if l.command != nil {
+			config.Config.Cmd = l.command
+		}
+		config.Config.User = cmp.Or(l.user, config.Config.User)
+	}
+	manifest := v1.Manifest{Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: v1.MediaTypeImageManifest}
+	for _, l := range layers {
+		config.RootFS.DiffIDs = append(config.RootFS.DiffIDs, l.Raw)
+		manifest.Layers = append(manifest.Layers,
+			v1.Descriptor{MediaType: v1.MediaTypeImageLayerZstd, Digest: l.Digest, Size: l.Size})
+		blobs.addPacked(l)
+	}
+	configBytes, err := json.Marshal(config)
+	if err != nil {
+		return Image{}, err
+	}
+	manifest.Config = v1.Descriptor{MediaType: v1.MediaTypeImageConfig, Digest: digest.FromBytes(configBytes), Size: int64(len(configBytes))}
+	manifestBytes, err := json.Marshal(manifest)
+	if err != nil {
+		return Image{}, err
+	}
+	blobs.addBytes(configBytes)
+	blobs.addBytes(manifestBytes)
+	image := Image{Name: r.name, Ref: ImageRef(r.name, version), Roles: r.roles,
+		Manifest: node.Blob{Digest: digest.FromBytes(manifestBytes).String(), Size: int64(len(manifestBytes)), MediaType: v1.MediaTypeImageManifest},
+		Blobs:    []node.Blob{blobOf(manifest.Config)},
+	}
+	for _, l := range manifest.Layers {
+		image.Blobs = append(image.Blobs, blobOf(l))
+	}
+	return image, nil
+}
+
+func blobOf(d v1.Descriptor) node.Blob {
+	return node.Blob{Digest: d.Digest.String(), Size: d.Size, MediaType: d.MediaType}
+}
+
+// slim reports whether a file of a Debian package is left out of images: documentation, installation tools, and what
+// the container runtime provides.
+func slim(name string) bool {
+	if ok, _ := path.Match("usr/share/doc/*/copyright", name); ok {
+		return false // licences ask to travel along
+	}
+	for ; name != "."; name = path.Dir(name) {
+		for _, pattern := range []string{
+			"dev", "proc", "sys", "boot", "home", "media", "mnt", "opt", "root", "srv",
+			"etc/apt", "etc/hostname", "etc/hosts", "etc/resolv.conf", "etc/machine-id", "etc/fstab",
+			"etc/alternatives", "etc/cron.*", "etc/default", "etc/dpkg", "etc/init.d", "etc/logrotate.d",
+			"etc/pam.d", "etc/rc?.d", "etc/rsyslog.d", "etc/security", "etc/systemd",
+			"lib/systemd", "lib/udev", "usr/lib/systemd", "usr/lib/udev", "usr/lib/dpkg", "usr/lib/usrmerge",
+			"usr/games", "usr/include", "usr/local", "usr/src", "usr/share",
+			"var/backups", "var/cache", "var/lib/apt", "var/lib/dpkg", "var/lib/pam", "var/local", "var/log",
+			"var/mail", "var/opt", "var/spool",
+			// Perl runs maintainer scripts (its library stays: keepalived is linked to it); gconv converts
+			// character sets. Together 60 MB.
+			"usr/bin/perl*", "usr/lib/*/perl", "usr/lib/*/perl5", "usr/lib/*/perl-base",
+			"usr/lib/*/gconv",
+			// These install packages and manage accounts.
+			"usr/bin/dpkg*", "usr/bin/deb*", "usr/bin/update-alternatives", "sbin/start-stop-daemon",
+			"usr/sbin/user*", "usr/sbin/group*", "usr/sbin/grp*", "usr/sbin/pw*", "usr/sbin/newusers", "usr/sbin/vi??", "usr/sbin/cp??", "usr/sbin/faillock",
+			"usr/*bin/*passwd", "usr/bin/chage", "usr/bin/chfn", "usr/bin/chsh", "usr/bin/expiry", "sbin/*_helper", "sbin/unix_*", "usr/sbin/pam_*",
+			"lib/*/security", "lib/*/libpam*", "lib/*/libaudit*", "lib/*/libsepol*", "usr/lib/*/libsemanage*",
+			// Of iproute2, ip and ss are enough.
+			"sbin/dcb", "sbin/devlink", "sbin/tipc", "sbin/vdpa", "sbin/tc", "usr/lib/*/tc", "usr/bin/rdma", "usr/sbin/arpd", "usr/sbin/genl",
+			// No program that is left loads these.
+			"usr/lib/*/sasl2", "usr/lib/*/libdb-*", "usr/lib/*/libgdbm*", "lib/*/libmvec*", "usr/lib/*/libsnmp.*", "usr/lib/*/liblua*-c++*", "usr/lib/*/libopentracing_mock*",
+		} {
+			if ok, _ := path.Match(pattern, name); ok {
+				return true
+			}
+		}
+	}
+	return false
 }

@@ -7,12 +7,16 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/bundle/compile"
+	"github.com/slipway/slipway/internal/bundle/debian"
+	"github.com/slipway/slipway/internal/bundle/pin"
 )
 
 func TestTheSameInputsGiveTheSameBytes(t *testing.T) {
@@ -158,5 +162,71 @@ func TestWriteFileFollowsNoPlantedLink(t *testing.T) {
 	}
 	if text, err := os.ReadFile(precious); err != nil || string(text) != "kept" {
 		t.Errorf("the link's target holds %q, %v", text, err)
+	}
+}
+
+// A bundle is built again from its recorded modfiles, although those of the source tree have changed.
+func TestRecordedModulesGiveTheSameBytes(t *testing.T) {
+	d := newTiny(t)
+	first, _ := d.build(sharedCache)
+	d.write("hello/go.mod", "module example.org/hello\n\ngo 1.21.0\n")
+	changed, _ := d.build(sharedCache)
+	if said := open(t, first).manifest.differences(open(t, changed).manifest); !strings.Contains(said, "binary hello") {
+		t.Fatalf("with another modfile: %s", said)
+	}
+
+	o := Options{Kubernetes: "1.2.3", Distro: d.distro, Cache: t.TempDir(), Output: filepath.Join(t.TempDir(), "again.bundle")}
+	all := modules{"hello": pin.Module{}}
+	if err := all.useRecorded(open(t, first), o.Cache); err != nil {
+		t.Fatal(err)
+	}
+	r := d.recipe()
+	r.parts[0].Modfile = all["hello"].Modfile
+	if _, err := build(t.Context(), o, r, d.unpack, event.Discard); err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Equal(contentOf(t, first), contentOf(t, o.Output)) {
+		t.Error("the bundle was built again with other bytes")
+	}
+	o.Like, o.Output = open(t, first), first
+	if _, err := Build(t.Context(), o, event.Discard); err == nil || !strings.Contains(err.Error(), "name another file") {
+		t.Errorf("building over the original: %v", err)
+	}
+}
+
+func TestDamagedListOfModules(t *testing.T) {
+	path, _ := newTiny(t).build(sharedCache)
+	damaged := bytes.Replace(contentOf(t, path), []byte(`{"mod":"module example.org`), []byte(`{"mod":"module exampel.org`), 1)
+	if err := os.WriteFile(path, damaged, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if files, err := open(t, path).Modfiles(); err == nil {
+		t.Errorf("a changed list was accepted: %v", files)
+	}
+}
+
+func TestDifferingParts(t *testing.T) {
+	manifest := func(source, library string) (m Manifest) {
+		b := builder{
+			parts: map[string]compile.Executable{"hello": {Source: source}},
+			roots: map[string]debian.Root{"tools": {Versions: map[string]string{"libc6": library}}},
+		}
+		for _, r := range (tiny{}).recipe().images {
+			m.Images = append(m.Images, Image{Name: r.name, Source: b.imageSource(r)})
+		}
+		m.Images = append(m.Images, Image{Name: source + library, Added: true})
+		return m
+	}
+	for name, test := range map[string]struct {
+		other Manifest
+		want  []string
+	}{
+		"a rebuilt package": {manifest("a", "2.36-9+b2"), nil},
+		"a security update": {manifest("a", "2.36-9+deb12u1"), []string{"tools"}},
+		"other code":        {manifest("b", "2.36-9"), []string{"hello", "tools"}},
+	} {
+		if got := manifest("a", "2.36-9").DifferingParts(test.other); !slices.Equal(got, test.want) {
+			t.Errorf("%s: %q, want %q", name, got, test.want)
+		}
 	}
 }

@@ -1,9 +1,15 @@
 package bundle
 
 import (
+	"cmp"
+	"context"
+	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/bundle/compile"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // The roles of machines, as the spec names them.
@@ -107,4 +113,139 @@ func (r recipe) lists() (names []string) {
 		}
 	}
 	return names
+}
+
+// Versions of the programs that are Slipway's own. All other versions come from the modfiles.
+const (
+	policyPluginVersion = "1.0.0"
+	pauseVersion        = "1.0.0"
+)
+
+// Parts returns the build definitions of all programs in a bundle for o.Kubernetes, in a fixed order. For a patch
+// release that the source tree does not pin, it first writes a modfile into o.Cache, which needs the module proxy.
+func Parts(ctx context.Context, o Options, sink event.Sink) ([]compile.Part, error) {
+	if err := kubeversion.Known().Check(o.Kubernetes); err != nil {
+		return nil, err
+	}
+	modules, err := findModules(ctx, o, sink)
+	if err != nil {
+		return nil, err
+	}
+	released, err := modules["kube"].KubernetesReleaseTime()
+	if err != nil {
+		return nil, err
+	}
+	v, err := modules.versions()
+	if err != nil {
+		return nil, err
+	}
+	if v["kube"] != o.Kubernetes {
+		return nil, fmt.Errorf("%s pins Kubernetes %s, expected %s", modules["kube"].Modfile, v["kube"], o.Kubernetes)
+	}
+	v["kube"] = cmp.Or(o.Relabel, o.Kubernetes)
+	etcd := compile.Part{Name: "etcd", Version: v["etcd"], Dir: "etcd", Package: ".", Output: "etcd", Links: []string{"etcdctl", "etcdutl"},
+		Mains: []string{"go.etcd.io/etcd/etcdutl/v3"}, Upstream: "./upstream"}
+	parts := slices.Concat([]compile.Part{kubePart(v, released), etcd}, containerdParts(v), []compile.Part{runcPart(v)},
+		cniParts(v), addonParts(v), []compile.Part{helmPart(v)})
+	for i := range parts {
+		parts[i].Modfile = modules[parts[i].Dir].Modfile
+	}
+	return parts, nil
+}
+
+// kubePart sets the version variables as upstream's hack/lib/version.sh does. A Go module does not
+// name its commit, so gitCommit stays empty and the tree state says where the source came from. The build date
+// is the time of the release, so that every build is the same.
+func kubePart(v programVersions, released string) compile.Part {
+	fields := strings.Split(v["kube"], ".")
+	var flags []string
+	for _, pkg := range []string{"k8s.io/client-go/pkg/version", "k8s.io/component-base/version"} {
+		flags = append(flags,
+			"-X "+pkg+".gitVersion=v"+v["kube"],
+			"-X "+pkg+".gitMajor="+fields[0],
+			"-X "+pkg+".gitMinor="+fields[1],
+			"-X "+pkg+".gitCommit=",
+			"-X "+pkg+".gitTreeState=archive",
+			"-X "+pkg+".buildDate="+released,
+		)
+	}
+	return compile.Part{
+		Name: "kube", Version: v["kube"], Dir: "kube", Package: ".",
+		LDFlags: flags, Output: "kube",
+		Links: []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet", "kubectl", "flannel"},
+		Holds: map[string]string{"flannel": v["flannel"], "cloud-controller-manager": v["kube"]},
+	}
+}
+
+func containerdParts(v programVersions) []compile.Part {
+	const module = "github.com/containerd/containerd/v2"
+	containerd := compile.Part{
+		Name: "containerd", Version: v["containerd"], Dir: "containerd", Package: ".",
+		Tags:    []string{"urfave_cli_no_docs"},
+		LDFlags: []string{"-X " + module + "/version.Version=v" + v["containerd"]},
+		Output:  "containerd", Links: []string{"ctr"},
+	}
+	shim := containerd
+	shim.Name, shim.Output, shim.Links = "containerd-shim-runc-v2", "containerd-shim-runc-v2", nil
+	shim.Package = module + "/cmd/containerd-shim-runc-v2"
+	shim.Tags = []string{"no_grpc"} // as upstream builds it: it speaks only ttrpc
+	// All of crictl is in a package main, so it cannot be part of another program.
+	crictl := compile.Part{
+		Name: "crictl", Version: v["crictl"], Dir: "containerd", Package: "sigs.k8s.io/cri-tools/cmd/crictl",
+		Tags:    []string{"urfave_cli_no_docs"},
+		LDFlags: []string{"-X sigs.k8s.io/cri-tools/pkg/version.Version=v" + v["crictl"]}, Output: "crictl",
+	}
+	return []compile.Part{containerd, shim, crictl}
+}
+
+// runcPart needs C for the code that enters namespaces before Go's runtime starts, and links
+// libseccomp in: without it no pod with a seccomp profile can start.
+func runcPart(v programVersions) compile.Part {
+	return compile.Part{
+		Name: "runc", Version: v["runc"], Dir: "runc", Package: "github.com/opencontainers/runc",
+		Tags: []string{"seccomp", "netgo", "osusergo"}, CGO: true,
+		LDFlags: []string{"-extldflags -static"}, Output: "runc",
+	}
+}
+
+// policyPlugin is the name of the CNI plugin that delays a new pod until its NetworkPolicies apply.
+const policyPlugin = "slipway-policy"
+
+func cniParts(v programVersions) []compile.Part {
+	const module = "github.com/containernetworking/plugins"
+	var parts []compile.Part
+	for _, path := range []string{"main/bridge", "ipam/host-local", "main/loopback", "meta/portmap"} {
+		name := path[strings.Index(path, "/")+1:]
+		parts = append(parts, compile.Part{
+			Name: name, Version: v["cni"], Dir: "cni", Package: module + "/plugins/" + path,
+			LDFlags: []string{"-X " + module + "/pkg/utils/buildversion.BuildVersion=v" + v["cni"]},
+			Output:  name,
+		})
+	}
+	return append(parts, compile.Part{Name: policyPlugin, Version: policyPluginVersion, Dir: "cni", Package: "./policy", Output: policyPlugin})
+}
+
+// Helm is the name of the program that installs charts. It runs on the operator's computer, and no machine receives it.
+const Helm = "helm"
+
+func helmPart(v programVersions) compile.Part {
+	const module = "helm.sh/helm/v4"
+	return compile.Part{
+		Name: Helm, Version: v[Helm], Dir: Helm, Package: module + "/cmd/helm", Output: Helm,
+		LDFlags: []string{"-X " + module + "/internal/version.version=v" + v[Helm]},
+	}
+}
+
+func addonParts(v programVersions) []compile.Part {
+	return []compile.Part{
+		{Name: "coredns", Version: v["coredns"], Dir: "addons", Package: ".",
+			Mains:    []string{"github.com/rancher/local-path-provisioner", "go.universe.tf/metallb/controller", "go.universe.tf/metallb/speaker"},
+			Upstream: "go.universe.tf/metallb/slipway", // distro/addons/upstream
+			// Upstream's own Makefile uses client-go's variables for metrics-server's version.
+			LDFlags: []string{"-X k8s.io/client-go/pkg/version.gitVersion=v" + v["metrics-server"]},
+			Output:  "coredns", Links: []string{"metrics-server", "local-path-provisioner", "local-path-helper", "metallb-controller", "metallb-speaker"},
+			Holds: map[string]string{"metrics-server": v["metrics-server"], "local-path-provisioner": v["local-path-provisioner"], "metallb": v["metallb"]}},
+		{Name: "pause", Version: pauseVersion, Dir: "pause", Package: ".", Output: "pause",
+			LDFlags: []string{"-X main.version=" + pauseVersion}},
+	}
 }

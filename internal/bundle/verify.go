@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 	digest "github.com/opencontainers/go-digest"
+	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/slipway/slipway/internal/base/blob"
@@ -174,4 +176,116 @@ func (r contextReader) Read(p []byte) (int, error) {
 		return 0, err
 	}
 	return r.Reader.Read(p)
+}
+
+// contents are the digests of what compressed blobs hold, by the blobs' digests: for executables out
+// of the manifest, for layers out of their image's config.
+func (b *Bundle) contents() (map[string]digest.Digest, error) {
+	want := map[string]digest.Digest{}
+	for _, binary := range b.manifest.Binaries {
+		if binary.Image != "" {
+			continue
+		}
+		want[binary.Blob.Digest] = digest.NewDigestFromEncoded(digest.SHA256, binary.SHA256)
+	}
+	var problems []error
+	for _, image := range b.manifest.Images {
+		diffs, err := b.imageContents(image)
+		if err != nil {
+			problems = append(problems, fmt.Errorf("image %s: %w", image.Name, err))
+			continue
+		}
+		for i, d := range diffs {
+			want[image.Blobs[i+1].Digest] = d
+		}
+	}
+	return want, errors.Join(problems...)
+}
+
+// imageContents returns the diff ids of an image's layers. Its manifest, and so the runtime that
+// reads it, must name the very blobs that the bundle lists for it.
+func (b *Bundle) imageContents(image Image) ([]digest.Digest, error) {
+	var m v1.Manifest
+	if err := b.decodeBlob(image.Manifest.Digest, &m); err != nil {
+		return nil, fmt.Errorf("manifest: %w", err)
+	}
+	var named []string
+	for _, d := range append([]v1.Descriptor{m.Config}, m.Layers...) {
+		named = append(named, d.Digest.String())
+	}
+	var listed []string
+	for _, bl := range image.Blobs {
+		listed = append(listed, bl.Digest)
+	}
+	if !slices.Equal(named, listed) {
+		return nil, fmt.Errorf("its manifest names other blobs than the bundle lists for it")
+	}
+	var config v1.Image
+	if err := b.decodeBlob(listed[0], &config); err != nil {
+		return nil, fmt.Errorf("config: %w", err)
+	}
+	if len(config.RootFS.DiffIDs) != len(m.Layers) {
+		return nil, fmt.Errorf("its config tells of %d layers, its manifest of %d",
+			len(config.RootFS.DiffIDs), len(m.Layers))
+	}
+	return config.RootFS.DiffIDs, nil
+}
+
+// decodeBlob decodes a small blob of JSON; one that is corrupt is left to verifyBlob to name.
+func (b *Bundle) decodeBlob(d string, v any) error {
+	r, err := b.Blob(d)
+	if err != nil {
+		return err
+	}
+	if r.Size() > maxManifest {
+		return fmt.Errorf("it has %d bytes, expected some KiB", r.Size())
+	}
+	text, err := io.ReadAll(r)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, v)
+}
+
+// verifyFrame compares the file with what Build writes for its manifest and blobs, so that headers,
+// padding and the end are checked too.
+func (b *Bundle) verifyFrame() error {
+	same := &comparer{r: bufio.NewReaderSize(io.NewSectionReader(b.file, 0, b.size), 1<<20)}
+	if err := writeArchive(same, b.manifest, b.signature, b.sources()); err != nil {
+		return err
+	}
+	if same.at != b.size {
+		return fmt.Errorf("has %d bytes after its end", b.size-same.at)
+	}
+	return nil
+}
+
+// sources are where the blobs come from when the bundle is written again.
+func (b *Bundle) sources() blobSet {
+	all := blobSet{}
+	for d, s := range b.index {
+		all[d] = blobSource{size: s.size, open: func() (io.ReadCloser, error) {
+			return io.NopCloser(io.NewSectionReader(b.file, s.offset, s.size)), nil
+		}}
+	}
+	return all
+}
+
+// comparer is a Writer that fails at the first byte that is not the next one of r.
+type comparer struct {
+	r   io.Reader
+	at  int64
+	buf []byte
+}
+
+func (c *comparer) Write(p []byte) (int, error) {
+	if cap(c.buf) < len(p) {
+		c.buf = make([]byte, len(p))
+	}
+	n, err := io.ReadFull(c.r, c.buf[:len(p)])
+	if err != nil || !bytes.Equal(c.buf[:n], p) {
+		return 0, fmt.Errorf("the archive's own structure was changed or cut off after byte %d", c.at)
+	}
+	c.at += int64(n)
+	return n, nil
 }

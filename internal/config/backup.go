@@ -1,8 +1,13 @@
 package config
 
 import (
+	"errors"
 	"fmt"
+	"net"
 	"path"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 
 	"filippo.io/age"
@@ -123,4 +128,210 @@ func (w writer) backup(k *Backup) {
 	s.text("prefix", k.S3.Prefix)
 	s.text("region", k.S3.Region)
 	s.boolean("insecure", k.S3.Insecure)
+}
+
+// checkSchedule returns an error if text is not a systemd OnCalendar expression. It does not check the name of a time
+// zone, because only the nodes have the list.
+// https://www.freedesktop.org/software/systemd/man/latest/systemd.time.html#Calendar%20Events
+func checkSchedule(text string) error {
+	if slices.Contains([]string{"minutely", "hourly", "daily", "weekly", "monthly", "quarterly", "semiannually", "yearly", "annually"}, strings.ToLower(text)) {
+		return nil
+	}
+	parts := strings.Fields(text)
+	if len(parts) == 0 {
+		return errors.New(`it is empty`)
+	}
+	if len(parts) > 1 && isZone(parts[len(parts)-1]) {
+		parts = parts[:len(parts)-1]
+	}
+	if isLetter(parts[0]) {
+		if err := checkWeekdays(parts[0]); err != nil {
+			return err
+		}
+		parts = parts[1:]
+	}
+	if len(parts) > 0 && !strings.Contains(parts[0], ":") {
+		if err := checkDate(parts[0]); err != nil {
+			return err
+		}
+		parts = parts[1:]
+	}
+	if len(parts) > 0 {
+		if err := checkTime(parts[0]); err != nil {
+			return err
+		}
+		parts = parts[1:]
+	}
+	if len(parts) > 0 {
+		return fmt.Errorf("%q is one part too many", parts[0])
+	}
+	return nil
+}
+
+func isLetter(text string) bool {
+	return text[0] >= 'A' && text[0] <= 'Z' || text[0] >= 'a' && text[0] <= 'z'
+}
+
+// isZone tells a time zone, such as UTC or Europe/Vienna, from days of the week.
+func isZone(text string) bool {
+	return isLetter(text) && regexp.MustCompile(`^[A-Za-z0-9_+/-]+$`).MatchString(text) && checkWeekdays(text) != nil
+}
+
+var errWeekdays = errors.New("days of the week are such as Mon..Fri or Sat,Sun")
+
+func checkWeekdays(text string) error {
+	names := []string{"monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"}
+	for _, item := range strings.Split(strings.TrimSuffix(text, ","), ",") {
+		ends := strings.Split(item, "..")
+		if len(ends) > 2 {
+			return fmt.Errorf("%q: %w", text, errWeekdays)
+		}
+		for _, day := range ends {
+			day = strings.ToLower(day)
+			if !slices.ContainsFunc(names, func(name string) bool { return day == name || day == name[:3] }) {
+				return fmt.Errorf("%q: %w", text, errWeekdays)
+			}
+		}
+	}
+	return nil
+}
+
+// checkDate is for [YEAR-]MONTH-DAY, or with ~DAY to count from the month's end.
+func checkDate(text string) error {
+	fields := strings.Split(strings.Replace(text, "~", "-", 1), "-")
+	switch len(fields) {
+	case 2:
+		fields = append([]string{"*"}, fields...)
+	case 3:
+	default:
+		return fmt.Errorf("%q is no date: expected YEAR-MONTH-DAY or MONTH-DAY, * for any", text)
+	}
+	return errors.Join(
+		checkComponent("year", fields[0], 1970, 2199),
+		checkComponent("month", fields[1], 1, 12),
+		checkComponent("day", fields[2], 1, 31))
+}
+
+// checkTime is for HOUR:MINUTE[:SECOND].
+func checkTime(text string) error {
+	fields := strings.Split(text, ":")
+	if len(fields) != 2 && len(fields) != 3 {
+		return fmt.Errorf("%q is no time: expected HOUR:MINUTE or HOUR:MINUTE:SECOND, * for any", text)
+	}
+	err := errors.Join(checkComponent("hour", fields[0], 0, 23), checkComponent("minute", fields[1], 0, 59))
+	if len(fields) == 3 {
+		err = errors.Join(err, checkComponent("second", fields[2], 0, 59))
+	}
+	return err
+}
+
+// checkComponent is for *, a number, FROM..TO, each with /STEP, and lists of them.
+func checkComponent(what, text string, lowest, highest int) error {
+	for _, item := range strings.Split(text, ",") {
+		item, step, stepped := strings.Cut(item, "/")
+		if n, err := strconv.Atoi(step); stepped && (err != nil || n < 1) {
+			return fmt.Errorf("%s %q: a step is a number, 1 or more", what, text)
+		}
+		if item == "*" {
+			continue
+		}
+		ends := strings.Split(item, "..")
+		if len(ends) > 2 {
+			return fmt.Errorf("%s %q: a range is FROM..TO", what, text)
+		}
+		for _, end := range ends {
+			if n, err := strconv.Atoi(end); err != nil || n < lowest || n > highest {
+				return fmt.Errorf("%s %q: expected *, or numbers from %d to %d", what, text, lowest, highest)
+			}
+		}
+	}
+	return nil
+}
+
+// S3 is the s3 block in the backup block: a bucket that stores archives in addition to the backup directory.
+type S3 struct {
+	Endpoint    string // host, or host:port
+	Bucket      string
+	Prefix      string // without slashes at its ends; "" for none
+	Region      string
+	Insecure    bool   // plain HTTP
+	Credentials string // absolute path on the operator's machine; "" in a stored declaration
+	CA          string // absolute path on the operator's machine; "" for the system's CAs
+}
+
+// defaultRegion is the region that S3 servers without regions accept.
+const defaultRegion = "us-east-1"
+
+func (d *draft) readS3(s hclfile.Section) *S3 {
+	out := &S3{Region: defaultRegion}
+	if text, ok := s.Text("endpoint"); ok {
+		if err := checkS3Endpoint(text); err != nil {
+			d.Errorf(s.At("endpoint"), "Bad endpoint", "%s.", err)
+		}
+		out.Endpoint = text
+	}
+	if text, ok := s.Text("bucket"); ok {
+		if !regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`).MatchString(text) {
+			d.Errorf(s.At("bucket"), "Bad bucket", "%q is not the name of a bucket: expected 3 to 63 lower-case letters, digits, - and .", text)
+		}
+		out.Bucket = text
+	}
+	if text, ok := s.Text("prefix"); ok {
+		out.Prefix = strings.Trim(text, "/")
+		if !regexp.MustCompile(`^[A-Za-z0-9!_.*'()/-]*$`).MatchString(text) || path.Clean("/"+out.Prefix) != "/"+out.Prefix && out.Prefix != "" {
+			d.Errorf(s.At("prefix"), "Bad prefix", "%q is no prefix for keys: expected names of letters, digits, - _ and . with slashes between, such as clusters/prod.", text)
+		}
+	}
+	if text, ok := s.Text("region"); ok {
+		if !regexp.MustCompile(`^[a-z0-9-]{1,64}$`).MatchString(text) {
+			d.Errorf(s.At("region"), "Bad region", "%q is not the name of a region, such as %s.", text, defaultRegion)
+		}
+		out.Region = text
+	}
+	out.Insecure, _ = s.Bool("insecure")
+	out.Credentials, _ = s.File("credentials", "credentials file", s3Credentials)
+	if !s.Has("credentials") && !d.opts.NoSSH { // a machine has its own
+		d.Errorf(s.Head(), `Missing attribute "credentials"`, "An s3 block must set credentials: the path of a file, mode 0600, in the form of AWS's shared credentials.")
+	}
+	out.CA, _ = s.File("ca", "certificate", certificateFile)
+	return out
+}
+
+func checkS3Endpoint(text string) error {
+	if strings.Contains(text, "://") || strings.Contains(text, "/") {
+		return fmt.Errorf("%q is a URL: expected a host, with a port if it is not the usual, such as s3.example.com or 10.0.0.5:9000; insecure = true is for plain HTTP", text)
+	}
+	host, port, err := net.SplitHostPort(text)
+	if err != nil {
+		host, port = strings.Trim(text, "[]"), "443"
+	}
+	if n, err := strconv.Atoi(port); err != nil || n < 1 || n > 65535 || !validHost(host) {
+		return fmt.Errorf("%q is neither HOST nor HOST:PORT, such as s3.example.com or 10.0.0.5:9000", text)
+	}
+	return nil
+}
+
+// s3Credentials refuses what is no file of AWS's shared credentials. It never quotes it.
+func s3Credentials(path string) error {
+	text, err := hclfile.ReadSecretFile(path)
+	if err != nil {
+		return err
+	}
+	for _, key := range []string{"aws_access_key_id", "aws_secret_access_key"} {
+		if !regexp.MustCompile(`(?m)^\s*` + key + `\s*=\s*\S+`).Match(text) {
+			return fmt.Errorf("it sets no %s. Expected lines as in AWS's shared credentials: [default], aws_access_key_id = …, aws_secret_access_key = …", key)
+		}
+	}
+	return nil
+}
+
+func certificateFile(path string) error {
+	text, err := hclfile.ReadFile(path)
+	if err != nil {
+		return errors.New(hclfile.Reason(err))
+	}
+	if !strings.Contains(string(text), "-----BEGIN CERTIFICATE-----") {
+		return errors.New("this holds no certificate in PEM form")
+	}
+	return nil
 }

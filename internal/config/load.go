@@ -1,8 +1,14 @@
 package config
 
 import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
 	"github.com/hashicorp/hcl/v2"
 
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config/hclfile"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
@@ -61,4 +67,187 @@ func Read(path string, opts LoadOptions) (*Cluster, error) {
 
 func (o LoadOptions) reader(path string) *hclfile.Reader {
 	return hclfile.New(path, fileType(), hclfile.Options{Vars: o.Vars, VarFiles: o.VarFiles, SkipFileChecks: o.NoSSH, Text: o.Text})
+}
+
+// draft is a [Cluster] that is being read, with the source positions that checks across blocks need.
+type draft struct {
+	*hclfile.Reader
+	*Cluster
+	opts       LoadOptions
+	file       *hclfile.Block
+	clusterAt  hcl.Range
+	endpointAt hcl.Range
+	podsAt     hcl.Range
+	servicesAt hcl.Range
+	nodes      []place // by index of Nodes
+	// unsure is set when the load balancer or the endpoint could not be read.
+	unsure bool
+	// partial is set when a node could not be read, so that counting nodes would only mislead.
+	partial bool
+}
+
+// assemble reads all blocks of the file, then checks what concerns several of them. It returns nil if the file cannot
+// be parsed.
+func assemble(r *hclfile.Reader, path string, opts LoadOptions) *Cluster {
+	file := r.Read()
+	if file == nil {
+		return nil
+	}
+	if opts.Minors == nil {
+		opts.Minors = kubeversion.Known()
+	}
+	d := &draft{Reader: r, Cluster: &Cluster{File: path}, opts: opts, file: file, clusterAt: file.DefRange}
+	top := r.Section(file, nil)
+	d.readCluster(top)
+	d.readLoadBalancer(top.Sub("load_balancer"))
+	d.SSH = d.readSSH(top.Sub("ssh"), defaultSSH())
+	d.PKI = readPKI(top.Sub("pki"))
+	d.Etcd = readEtcd(top.Sub("etcd"))
+	d.readComponents(top)
+	d.PodSecurity = readPodSecurity(top.Sub("pod_security"))
+	d.Audit = readAudit(top.Sub("audit"))
+	d.Volumes = readVolumes(top.Sub("volumes"))
+	d.readCloud(top.Sub("cloud"))
+	d.Metrics = top.Sub("metrics").Block != nil
+	d.readRegistries(top)
+	d.Proxy = readProxy(top.Sub("proxy"))
+	d.Upgrade = readUpgrade(top.Sub("upgrade"))
+	d.Drill = readDrill(top.Sub("drill"))
+	d.Backup = d.readBackup(top.Sub("backup"))
+	d.readNodes()
+	d.readGroups(top, "kubelet", d.readKubelet)
+	d.readGroups(top, "containerd", func(g NodeGroup, s hclfile.Section) { d.Containerd = append(d.Containerd, readOverlay(g, s)...) })
+	d.readRuntimes(top)
+	d.readNetwork(top.Sub("network"))
+	d.dropRepeatedFields()
+	d.readFirewall(top.Sub("firewall"))
+	d.readAddressPools(top)
+	d.Forwards = readForwards(top.Sub("dns"), d.Network)
+	d.readAddons(top)
+	d.readHosts(top)
+	d.readOIDC(top)
+	d.Charts = readCharts(top)
+	d.checkNodes()
+	d.checkDataDirectories()
+	d.checkCounts()
+	d.checkEndpoint()
+	d.checkRanges()
+	d.checkListeners()
+	d.checkFlagFiles()
+	d.digest, d.sources = r.Digest(), r.Sources()
+	return d.Cluster
+}
+
+// maxStored is the size limit of a stored declaration, in bytes. A ConfigMap holds no more.
+const maxStored = 1 << 20
+
+// ReadStored parses and validates a declaration that [Write] made and that others may have changed, for example one
+// from an archive or the API. It accepts only literal values of the settings that Write emits, and reads no file and no
+// environment. It ignores opts.Vars, opts.VarFiles and opts.NoSSH. Errors call the text name, and never quote it.
+func ReadStored(name string, text []byte, opts LoadOptions) (*Cluster, error) {
+	if len(text) > maxStored {
+		return nil, unusableError(name, []string{fmt.Sprintf("it is larger than %d KiB", maxStored>>10)}, false)
+	}
+	r := hclfile.NewData(name, text, fileType())
+	c := assemble(r, name, opts.ofData())
+	if diags := r.Diagnostics(); diags.HasErrors() {
+		return nil, storedError(name, r, diags)
+	}
+	c.sources = nil // what is told of the cluster later does not quote the text either
+	return c, nil
+}
+
+// Complete validates a cluster that was built in code, and returns a copy with the defaults filled in. The copy has
+// only what [Write] emits, TrustedBundles, Files and Hosts. Errors use name as the file name and quote values, so untrusted values
+// must have passed [ReadStored].
+func Complete(name string, c *Cluster, opts LoadOptions) (*Cluster, error) {
+	r := hclfile.NewData(name, Write(c), fileType())
+	out := assemble(r, name, opts.ofData())
+	if err := r.Err(); err != nil {
+		return nil, err
+	}
+	out.TrustedBundles, out.Files, out.Hosts = c.TrustedBundles, c.Files, c.Hosts
+	return out, nil
+}
+
+// ofData returns the options for a stored declaration: no variables, and no checks of files.
+func (o LoadOptions) ofData() LoadOptions {
+	o.Vars, o.VarFiles, o.NoSSH, o.stored = nil, nil, true, true
+	return o
+}
+
+// unusableError returns the error about a stored declaration that cannot be read. It quotes nothing, because the text
+// may be an attacker's. version says whether one of the problems is an unsupported version of Kubernetes.
+func unusableError(name string, problems []string, version bool) error {
+	shown := problems[:min(len(problems), mostProblems)]
+	text := name + " cannot be used: " + strings.Join(shown, "; ")
+	if more := len(problems) - len(shown); more > 0 {
+		text += fmt.Sprintf("; and %d more", more)
+	}
+	if version {
+		return exit.New(exit.Input, text,
+			"use a slipway that makes clusters of that version; slipway restore makes it one of another: --kubernetes VERSION")
+	}
+	return exit.New(exit.Input, text, "use the slipway that wrote it, or one of the same time; if that cannot read it "+
+		"either, somebody has changed it: find out who before you rely on what lies beside it")
+}
+
+// mostProblems is how many are told of: the rest would say no more.
+const mostProblems = 5
+
+// storedError keeps of each diagnostic the place and the headline. What HCL itself says may quote the text.
+func storedError(name string, r *hclfile.Reader, diags hcl.Diagnostics) error {
+	var problems []string
+	version := false
+	for _, d := range diags {
+		what, ours := d.Extra.(hclfile.Headline)
+		if !ours {
+			what = "Not HCL"
+		}
+		version = version || strings.HasPrefix(string(what), string(unsupported))
+		at := hclfile.Subject(d).Start
+		problems = append(problems, fmt.Sprintf("line %d%s: %s", at.Line, r.SettingAt(at), what))
+	}
+	return unusableError(name, problems, version)
+}
+
+// Places holds the source positions of the settings that an [Objection] can point at. A setting that the file omits has
+// the position of its block's header.
+type Places struct {
+	Cluster    hcl.Range // the head of the cluster block
+	Kubernetes hcl.Range
+	Plugin     hcl.Range
+	Proxy      hcl.Range
+	Pods       hcl.Range
+	Services   hcl.Range
+	DNS        hcl.Range
+	Flags      map[string]map[string]hcl.Range // by program and flag, as in Cluster.Flags
+
+	RouterPassword hcl.Range // the first password_file of a router; the zero Range if there is none
+}
+
+// Objection is a reason to reject a setting that passed loading, for example because the running cluster cannot make
+// that change. [Cluster.Refuse] turns objections into an error.
+type Objection struct {
+	At      hcl.Range
+	Summary string // "Changed address"
+	Detail  string // what was expected, and the remedy, in sentences
+}
+
+// Refuse returns an error that shows the objections with source snippets, in the file's order. It returns nil if there
+// are no objections.
+func (c *Cluster) Refuse(objections ...Objection) error {
+	if len(objections) == 0 {
+		return nil
+	}
+	slices.SortStableFunc(objections, func(a, b Objection) int { return cmp.Compare(a.At.Start.Byte, b.At.Start.Byte) })
+	var diags hcl.Diagnostics
+	for _, o := range objections {
+		at := o.At
+		if at.Filename == "" { // a cluster that was not read from a file
+			at = hcl.Range{Filename: c.File, Start: hcl.InitialPos, End: hcl.InitialPos}
+		}
+		diags = append(diags, &hcl.Diagnostic{Severity: hcl.DiagError, Summary: o.Summary, Detail: o.Detail, Subject: &at})
+	}
+	return hclfile.NewError(diags, c.sources)
 }

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/zclconf/go-cty/cty"
@@ -167,4 +168,332 @@ func (w writer) network(n Network) {
 			b.body.SetAttributeValue("external_ips", cty.True)
 		}
 	})
+}
+
+// Values of the network block's attributes.
+const (
+	Flannel = "flannel" // plugin: Slipway runs flannel as the pod network
+	None    = "none"    // plugin, proxy or pods: the user's own pod network provides it
+)
+
+// flannelOnly are the attributes that mean nothing to another pod network.
+var flannelOnly = [...]string{"backend", "policies", "mtu", "masquerade"}
+
+// HasFlannel reports whether Slipway runs the pod network. If not, the user brings one.
+func (n Network) HasFlannel() bool { return n.Plugin != None }
+
+// HasProxy reports whether Slipway runs kube-proxy.
+func (n Network) HasProxy() bool { return n.Proxy != None }
+
+// PodRange returns the pod ranges as a [CommaList], or "" if the cluster has none (pods = "none").
+func (n Network) PodRange() string { return CommaList(n.PodRanges()) }
+
+// readPlugin comes after the block's other attributes, and refuses those that do not suit the plugin.
+func (d *draft) readPlugin(s hclfile.Section, n Network, noPodRange bool) Network {
+	d.Places.Plugin, d.Places.Proxy = s.At("plugin"), s.At("proxy")
+	if s.Block == nil {
+		d.Places.Plugin, d.Places.Proxy = d.clusterAt, d.clusterAt
+	}
+	if n.Plugin = s.Choice("plugin", Flannel, Flannel, None); n.HasFlannel() {
+		if !n.HasProxy() {
+			d.Errorf(s.At("proxy"), "Services need a proxy", "flannel does not replace kube-proxy, so no Service would answer. Remove proxy, or write plugin = \"none\" and bring a network that does.")
+		}
+		if noPodRange {
+			d.Errorf(s.At("pods"), "Pods need a range", "flannel takes the pods' addresses from this range. Name one, or write plugin = \"none\" and bring a network that has its own.")
+		}
+		return n
+	}
+	for _, name := range flannelOnly {
+		if s.Has(name) {
+			d.Errorf(s.At(name), "Setting of flannel", "%s has no effect with plugin = \"none\". Remove it here, and set it in your own pod network.", name)
+		}
+	}
+	n.Backend, n.MTU, n.Masquerade, n.IgnorePolicies = "", 0, "", false // flannel's defaults
+	return n
+}
+
+func (w writer) plugin(n Network) {
+	w.text("plugin", n.Plugin)
+	if !n.HasFlannel() && !n.Pods.IsValid() {
+		w.text("pods", None)
+	}
+}
+
+// readRanges reads pods and services into n, which has the defaults of the primary family. It reports whether pods is "none".
+func (d *draft) readRanges(s hclfile.Section, n *Network) (noPodRange bool) {
+	pods, secondaryPods, hasPods := readPerFamily(s, "pods", func(it hclfile.Item) netip.Prefix {
+		if noPodRange = it.Value == None && it.At == s.At("pods"); noPodRange {
+			return netip.Prefix{}
+		}
+		return parsePrefix(s, it, n.Pods)
+	})
+	services, secondaryServices, hasServices := readPerFamily(s, "services", func(it hclfile.Item) netip.Prefix {
+		return parsePrefix(s, it, n.Services)
+	})
+	if secondaryPods.IsValid() || secondaryServices.IsValid() || slices.ContainsFunc(d.Nodes, hasSecondaryAddress) {
+		other := DefaultNetwork(otherFamily(familyOf(n.Services.Addr())))
+		n.SecondaryPods, n.SecondaryServices = other.Pods, other.Services
+	}
+	if hasPods {
+		n.Pods, n.SecondaryPods = pods, secondaryPods
+	}
+	if hasServices {
+		n.Services, n.SecondaryServices = services, secondaryServices
+	}
+	return noPodRange
+}
+
+// parsePrefix returns the zero Prefix after an error, whose text shows example.
+func parsePrefix(s hclfile.Section, it hclfile.Item, example netip.Prefix) netip.Prefix {
+	switch p, err := netip.ParsePrefix(it.Value); {
+	case err != nil || p.Addr().Is4In6():
+		s.Errorf(it.At, "Bad range", "%q is not a range in CIDR form, such as %q.", it.Value, example.String())
+	case p != p.Masked():
+		s.Errorf(it.At, "Bad range", "%s has bits set beyond its /%d. Did you mean %q?", p, p.Bits(), p.Masked().String())
+	case p.Addr().Is6() && !p.Addr().IsGlobalUnicast():
+		s.Errorf(it.At, "Bad range", "%s is link-local, multicast or reserved, and cannot be routed. Choose a range in fd00::/8, or in your own prefix.", p)
+	default:
+		return p
+	}
+	return netip.Prefix{}
+}
+
+// checkRanges checks pods and services against each other and everything that has an address.
+// A machine whose address lies inside a range loses its traffic: kube-proxy drops packets to a service
+// address that no Service has, and the pod network routes the rest away.
+func (d *draft) checkRanges() {
+	d.checkRangesOfFamily(d.Network.Pods, d.Network.Services)
+	d.checkRangesOfFamily(d.Network.SecondaryPods, d.Network.SecondaryServices)
+	d.checkFamilies()
+}
+
+func (d *draft) checkRangesOfFamily(pods, services netip.Prefix) {
+	if pods.IsValid() && services.IsValid() && pods.Overlaps(services) {
+		at, usual := d.servicesAt, DefaultNetwork(familyOf(pods.Addr()))
+		if at == d.clusterAt {
+			at = d.podsAt
+		}
+		d.Errorf(at, "Ranges overlap", "services %s and pods %s overlap, so an address in both could not be routed. Choose ranges apart, such as %s and %s.",
+			services, pods, usual.Pods, usual.Services)
+	}
+	d.checkRange(pods, "pods", d.podsAt)
+	d.checkRange(services, "services", d.servicesAt)
+	d.checkPodsSize(pods)
+	d.checkServicesSize(services)
+}
+
+func (d *draft) checkRange(p netip.Prefix, name string, at hcl.Range) {
+	if !p.IsValid() {
+		return
+	}
+	if at == d.clusterAt {
+		name += " (by default)"
+	}
+	const remedy = "Kubernetes would take traffic to it for its own and drop it. Choose a range that holds no machine."
+	if a := d.Endpoint.Addr(); a.IsValid() && d.LoadBalancer.Kind != Direct && p.Contains(a) {
+		d.Errorf(at, "Range holds the endpoint", "%s %s holds the endpoint's address %s (line %d). %s", name, p, a, d.endpointAt.Start.Line, remedy)
+	}
+	for i, n := range d.Nodes {
+		if j := slices.IndexFunc(n.Addresses(), p.Contains); j >= 0 {
+			d.Errorf(at, "Range holds a node", "%s %s holds the address %s of node %q (line %d). %s", name, p, n.Addresses()[j], n.Name, d.nodes[i].address.Start.Line, remedy)
+			return // one is enough: they tend to be all alike
+		}
+		if a, err := netip.ParseAddr(n.SSHAddress); err == nil && p.Contains(a) {
+			d.Errorf(at, "Range holds a node", "%s %s holds the ssh_address %s of node %q (line %d). %s", name, p, a, n.Name, d.nodes[i].head.Start.Line, remedy)
+			return
+		}
+	}
+}
+
+// checkPodsSize: the controller manager cuts the range into one part per node, /24 or /64, and refuses
+// more than 16 bits of parts.
+func (d *draft) checkPodsSize(p netip.Prefix) {
+	if !p.IsValid() {
+		return
+	}
+	part := 24
+	if p.Addr().Is6() {
+		part = 64
+	}
+	need := 0
+	for _, n := range d.Nodes {
+		if n.Role != LoadBalancer {
+			need++
+		}
+	}
+	switch bits := part - p.Bits(); {
+	case bits > 16:
+		d.Errorf(d.podsAt, "Range too large", "Each node gets a /%d out of the pods' range, and Kubernetes cuts at most 65536 of them. Use a /%d or smaller.", part, part-16)
+	case bits < 0 || 1<<bits < need:
+		d.Errorf(d.podsAt, "Range too small", "Each node gets a /%d out of the pods' range, and %s has room for %d; the file declares %d. Use a shorter prefix, such as a /%d.",
+			part, p, room(bits), need, part-8)
+	}
+}
+
+func room(bits int) int {
+	if bits < 0 {
+		return 0
+	}
+	return 1 << bits
+}
+
+// checkServicesSize: the API server takes at most 20 bits, and the cluster's DNS is the tenth address.
+func (d *draft) checkServicesSize(p netip.Prefix) {
+	if !p.IsValid() {
+		return
+	}
+	total := p.Addr().BitLen()
+	switch bits := total - p.Bits(); {
+	case bits > 20:
+		d.Errorf(d.servicesAt, "Range too large", "The API server takes a services range of at most 20 bits. Use a /%d or smaller, such as a /%d.", total-20, total-16)
+	case bits < 4:
+		d.Errorf(d.servicesAt, "Range too small", "%s has %d addresses, and the cluster's own services already need more. Use at least a /%d; a /%d leaves room to grow.", p, 1<<bits, total-4, total-16)
+	}
+}
+
+// ipValue is an address or a range.
+type ipValue interface {
+	netip.Addr | netip.Prefix
+	IsValid() bool
+	String() string
+}
+
+// Addresses returns the node's address in each IP family, the primary one first.
+func (n Node) Addresses() []netip.Addr { return valid(n.Address, n.SecondaryAddress) }
+
+// AddressFor returns the node's address in the IP family of other, or the zero value if it has none.
+func (n Node) AddressFor(other netip.Addr) netip.Addr {
+	if other.Is4() == n.Address.Is4() {
+		return n.Address
+	}
+	return n.SecondaryAddress
+}
+
+// PodRanges returns the pod range of each IP family, the primary one first. There is none with pods = "none".
+func (n Network) PodRanges() []netip.Prefix { return valid(n.Pods, n.SecondaryPods) }
+
+// ServiceRanges returns the Service range of each IP family, the primary one first.
+func (n Network) ServiceRanges() []netip.Prefix { return valid(n.Services, n.SecondaryServices) }
+
+// Ranges returns the pod ranges, followed by the Service ranges.
+func (n Network) Ranges() []netip.Prefix { return append(n.PodRanges(), n.ServiceRanges()...) }
+
+// IsDualStack reports whether the cluster has both IPv4 and IPv6.
+func (n Network) IsDualStack() bool {
+	return n.SecondaryServices.IsValid() || n.SecondaryPods.IsValid()
+}
+
+// HasIPv6 reports whether the cluster has IPv6, alone or beside IPv4.
+func (n Network) HasIPv6() bool { return n.Services.Addr().Is6() || n.IsDualStack() }
+
+// CommaList joins addresses or ranges with commas, as the flags of Kubernetes take them.
+func CommaList[T ipValue](values []T) string {
+	var texts []string
+	for _, v := range values {
+		texts = append(texts, v.String())
+	}
+	return strings.Join(texts, ",")
+}
+
+// QuoteList returns a result of [CommaList] as a value of the cluster file: a text, or a list of texts.
+func QuoteList(list string) string {
+	if !strings.Contains(list, ",") {
+		return strconv.Quote(list)
+	}
+	return "[" + strings.NewReplacer(", ", `", "`, ",", `", "`).Replace(strconv.Quote(list)) + "]"
+}
+
+func valid[T ipValue](values ...T) []T {
+	return slices.DeleteFunc(values, func(v T) bool { return !v.IsValid() })
+}
+
+// readPerFamily reads an attribute that has one value, or a list with one for each IP family. parse returns the zero
+// value after an error. Both results are then zero, so that later checks skip them. set is false without a value.
+func readPerFamily[T ipValue](s hclfile.Section, name string, parse func(hclfile.Item) T) (primary, secondary T, set bool) {
+	items, set := s.List(name)
+	if set && (len(items) == 0 || len(items) > 2) {
+		s.Errorf(s.At(name), "Wrong number of values", "%s takes one value, or for dual-stack one of IPv4 and one of IPv6. This list has %d.", name, len(items))
+		return primary, secondary, set
+	}
+	var values [2]T
+	for i, it := range items {
+		if strings.Contains(it.Value, ",") {
+			s.Errorf(it.At, "Two values in one text", "For dual-stack, write a list: %s = %s", name, QuoteList(it.Value))
+			return primary, secondary, set
+		}
+		if values[i] = parse(it); !values[i].IsValid() {
+			return primary, secondary, set
+		}
+	}
+	if len(items) == 2 && strings.Contains(items[0].Value, ":") == strings.Contains(items[1].Value, ":") {
+		s.Errorf(items[1].At, "Same IP family twice", "%s and %s are of one IP family. Keep one, or for dual-stack write one of IPv4 and one of IPv6.", values[0], values[1])
+		return primary, secondary, set
+	}
+	return values[0], values[1], set
+}
+
+// perFamily writes a result of [CommaList].
+func (w writer) perFamily(name, list string) {
+	if strings.Contains(list, ",") {
+		w.texts(name, strings.Split(list, ","))
+	} else {
+		w.text(name, list)
+	}
+}
+
+// family returns the primary IP family, 4 or 6: that of the first node with an address. It is 0 if there is none.
+func family(nodes []Node) int {
+	for _, n := range nodes {
+		if n.Address.IsValid() {
+			return familyOf(n.Address)
+		}
+	}
+	return 0
+}
+
+func familyOf(a netip.Addr) int {
+	if a.Is4() {
+		return 4
+	}
+	return 6
+}
+
+func otherFamily(family int) int { return 4 + 6 - family }
+
+func hasSecondaryAddress(n Node) bool { return n.SecondaryAddress.IsValid() }
+
+// checkFamilies requires the same IP families, in the same order, of all nodes and ranges. The first node sets the order.
+func (d *draft) checkFamilies() {
+	first := slices.IndexFunc(d.Nodes, func(n Node) bool { return n.Address.IsValid() })
+	if first < 0 {
+		return
+	}
+	want, name := family(d.Nodes), d.Nodes[first].Name
+	dualStack := d.Network.IsDualStack() || slices.ContainsFunc(d.Nodes, hasSecondaryAddress)
+	check := func(primary, secondary netip.Addr, what string, needsBoth bool, at hcl.Range) {
+		switch {
+		case !primary.IsValid():
+		case needsBoth && !secondary.IsValid():
+			d.Errorf(at, "Missing IP family", "%s lacks IPv%d. The file has both families elsewhere, so the cluster is dual-stack. Write a list with one value of each, IPv%d first.",
+				what, otherFamily(familyOf(primary)), want)
+		case familyOf(primary) == want:
+		case secondary.IsValid():
+			d.Errorf(at, "IP families in another order", "%s has IPv%d first, and node %q has IPv%d first. The first is the primary family: use one order everywhere.",
+				what, familyOf(primary), name, want)
+		default:
+			d.Errorf(at, "Mixed address families", "%s is IPv%d while the address of node %q is IPv%d. Use that family.", what, familyOf(primary), name, want)
+		}
+	}
+	for i, n := range d.Nodes { // a load balancer serves only the primary family
+		check(n.Address, n.SecondaryAddress, "The address of node "+n.Name, dualStack && n.Role != LoadBalancer, d.nodes[i].address)
+	}
+	check(d.Network.Pods.Addr(), d.Network.SecondaryPods.Addr(), "The range of pods", dualStack, d.podsAt)
+	check(d.Network.Services.Addr(), d.Network.SecondaryServices.Addr(), "The range of services", dualStack, d.servicesAt)
+	if dualStack && d.Flags[layout.ControllerManager]["node-cidr-mask-size"] != "" {
+		d.Errorf(d.podsAt, "One mask for two IP families",
+			"With dual-stack, kube-controller-manager refuses node-cidr-mask-size. Write node-cidr-mask-size-ipv4 or node-cidr-mask-size-ipv6.")
+	}
+	if d.LoadBalancer.Kind == VIP {
+		check(d.Endpoint.Addr(), netip.Addr{}, "The endpoint", false, d.endpointAt)
+	}
 }

@@ -1,15 +1,20 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
+	"slices"
 	"sort"
 	"strings"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/zclconf/go-cty/cty"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
@@ -204,4 +209,221 @@ func (w writer) node(n Node) {
 		sort.Strings(taints)
 		b.texts("taints", taints)
 	}
+}
+
+// checkNodes reports nodes that share a name, an address or an SSH server.
+func (d *draft) checkNodes() {
+	names, addresses, targets := map[string]int{}, map[netip.Addr]int{}, map[string]int{}
+	for i, n := range d.Nodes {
+		if first, twice := names[n.Name]; twice && n.Name != "" {
+			d.sameName(i, first)
+		} else {
+			names[n.Name] = i
+		}
+		own := n.Addresses()
+		if j := slices.IndexFunc(own, func(a netip.Addr) bool { _, twice := addresses[a]; return twice }); j >= 0 {
+			first := addresses[own[j]]
+			d.Errorf(d.nodes[i].address, "Second node of the same address", "%s is the address of node %q (line %d) already. Every node is a machine of its own.", own[j], d.Nodes[first].Name, d.nodes[first].address.Start.Line)
+			continue
+		}
+		addresses[n.Address], addresses[n.SecondaryAddress] = i, i
+		if n.SSHAddress == "" && !n.Address.IsValid() || d.opts.Growing { // a stored declaration has no SSH ports
+			continue
+		}
+		host := n.SSHAddress
+		if host == "" {
+			host = n.Address.String()
+		}
+		target := fmt.Sprintf("%s:%d via %v", host, cmp.Or(n.SSH.Port, 22), n.SSH.Bastions)
+		if first, twice := targets[target]; twice {
+			d.Errorf(d.nodes[i].head, "Two nodes, one SSH server", "Node %q would be reached at %s port %d, which leads to node %q (line %d). Give each its own ssh_address or port.",
+				n.Name, host, cmp.Or(n.SSH.Port, 22), d.Nodes[first].Name, d.nodes[first].head.Start.Line)
+			continue
+		}
+		targets[target] = i
+	}
+}
+
+func (d *draft) sameName(i, first int) {
+	if d.nodes[i].head == d.nodes[first].head {
+		d.Errorf(d.nodes[i].name, "Second node of the same name", "for_each would declare node %q more than once. Let name depend on each.key, or leave it out.", d.Nodes[i].Name)
+		return
+	}
+	d.Errorf(d.nodes[i].name, "Second node of the same name", "Node %q is declared on line %d already. Rename one of the two.", d.Nodes[i].Name, d.nodes[first].head.Start.Line)
+}
+
+// checkCounts checks the number of control planes, and that the nodes suit the kind of load balancer.
+func (d *draft) checkCounts() {
+	if d.partial {
+		return
+	}
+	cps := d.ControlPlanes()
+	at := func() hcl.Range { // the last control plane is the one to remove or to add to
+		for i, n := range slices.Backward(d.Nodes) {
+			if n.Role == ControlPlane {
+				return d.nodes[i].head
+			}
+		}
+		return d.clusterAt
+	}
+	switch n := len(cps); {
+	case n == 0:
+		d.Errorf(at(), "No control plane", "A cluster needs 1, 3, 5 or 7 nodes with role = \"control-plane\", and there is none.")
+	case n%2 == 0 && !d.opts.Growing:
+		d.Errorf(at(), "Even number of control planes", "There are %d control planes. etcd decides by majority, and %d survive no more failures than %d. Declare %d or %d.", n, n, n-1, n-1, n+1)
+	case n > 7:
+		d.Errorf(at(), "Too many control planes", "There are %d control planes, and every write waits for a majority of them. Declare 3, 5 or 7; more machines are of more use as workers.", n)
+	case n > 1 && d.LoadBalancer.Kind == Direct && !d.unsure:
+		d.Errorf(d.clusterAt, "No load balancer", "With %d control planes clients need one address that outlives each of them. Declare load_balancer \"vip\" {}, \"node_local\" {} or \"external\" {}.", n)
+	}
+	if d.LoadBalancer.Kind == VIP || d.unsure {
+		return
+	}
+	for i, n := range d.Nodes {
+		if n.Role == LoadBalancer {
+			d.Errorf(d.nodes[i].head, "A load-balancer node without a virtual address", "Nodes with role = \"load-balancer\" hold the endpoint of load_balancer \"vip\" {}, which this file does not declare. Declare it, or remove the node.")
+		}
+	}
+}
+
+// HostnameLabel is the label by which a nodes attribute selects one node. Its value is the node's name.
+const HostnameLabel = "kubernetes.io/hostname"
+
+// nodeLabels reads the labels attribute of a node. It refuses those that Kubernetes or Slipway sets itself.
+func nodeLabels(s hclfile.Section, role Role) map[string]string {
+	labels := readLabels(s, "labels", "is set by Kubernetes and Slipway themselves",
+		HostnameLabel, "kubernetes.io/os", "kubernetes.io/arch", layout.ControlPlaneRole)
+	if role == LoadBalancer && len(labels) > 0 {
+		s.Errorf(s.At("labels"), "Labels on a load balancer", "A load-balancer node does not join the cluster, so it has no labels. Remove them.")
+		return nil
+	}
+	return labels
+}
+
+// selector reads the nodes attribute of a block: the labels that a node must have.
+func selector(s hclfile.Section) map[string]string {
+	return readLabels(s, "nodes", "is not known before a node runs", "kubernetes.io/os", "kubernetes.io/arch")
+}
+
+// readLabels reads the attribute name as labels. It refuses the reserved keys, with the reason why.
+func readLabels(s hclfile.Section, name, why string, reserved ...string) map[string]string {
+	pairs, ok := s.Pairs(name)
+	if !ok {
+		return nil
+	}
+	out := map[string]string{}
+	for _, p := range pairs {
+		if wrong := content.IsLabelKey(p.Key); len(wrong) > 0 {
+			s.Errorf(p.At, "Bad label", "The key %q is not one Kubernetes takes: %s.", p.Key, brief(wrong[0]))
+			continue
+		}
+		if wrong := content.IsLabelValue(p.Value); len(wrong) > 0 {
+			s.Errorf(p.At, "Bad label", "The value %q of %q is not one Kubernetes takes: %s.", p.Value, p.Key, brief(wrong[0]))
+			continue
+		}
+		if slices.Contains(reserved, p.Key) {
+			s.Errorf(p.At, "Reserved label", "%s %s. Remove it, or use a key of your own.", p.Key, why)
+			continue
+		}
+		out[p.Key] = p.Value
+	}
+	return out
+}
+
+// isOneOf reports whether n runs pods and has all of the labels. n has those of its block, [HostnameLabel], and the role
+// of a control plane.
+func (n Node) isOneOf(labels map[string]string) bool {
+	if n.Role == LoadBalancer {
+		return false
+	}
+	own := map[string]string{HostnameLabel: n.Name}
+	if n.Role == ControlPlane {
+		own[layout.ControlPlaneRole] = ""
+	}
+	maps.Copy(own, n.Labels)
+	for key, value := range labels {
+		if has, ok := own[key]; !ok || has != value {
+			return false
+		}
+	}
+	return true
+}
+
+// brief leaves out the examples and the pattern that Kubernetes adds to its rules.
+func brief(rule string) string {
+	text, _, _ := strings.Cut(rule, " (e.g.")
+	return text
+}
+
+// Taint is a Kubernetes taint on a node.
+type Taint struct {
+	Key, Value, Effect string
+}
+
+// String returns the taint in kubectl's form: key=value:Effect, or key:Effect.
+func (t Taint) String() string {
+	key := t.Key
+	if t.Value != "" {
+		key += "=" + t.Value
+	}
+	return key + ":" + t.Effect
+}
+
+// taints reads taints as kubectl writes them: key=value:Effect or key:Effect. Nil means that
+// nothing was said, which leaves a control plane its usual taint; an empty list takes that away.
+func taints(s hclfile.Section, role Role) []Taint {
+	items, ok := s.List("taints")
+	if !ok {
+		return nil
+	}
+	if role == LoadBalancer && len(items) > 0 {
+		s.Errorf(s.At("taints"), "Taints on a load balancer", "A load-balancer node does not join the cluster, so it has no taints. Remove them.")
+		return nil
+	}
+	out := []Taint{}
+	for _, it := range items {
+		t, wrong := parseTaint(it.Value)
+		if wrong == "" && slices.ContainsFunc(out, func(o Taint) bool { return o.Key == t.Key && o.Effect == t.Effect }) {
+			wrong = "there is one of that key and effect already"
+		}
+		if wrong != "" {
+			s.Errorf(it.At, "Bad taint", "%q: %s Expected key=value:Effect or key:Effect, such as \"dedicated=gpu:NoSchedule\".", it.Value, hclfile.EndSentence(wrong))
+			continue
+		}
+		out = append(out, t)
+	}
+	return out
+}
+
+// ParseTaint parses a taint of the form key=value:Effect or key:Effect. It rejects keys below node.kubernetes.io/,
+// which Kubernetes manages.
+func ParseTaint(text string) (Taint, error) {
+	t, wrong := parseTaint(text)
+	if wrong != "" {
+		return t, fmt.Errorf("%q: %s Expected key=value:Effect or key:Effect, such as \"dedicated=gpu:NoSchedule\"", text, hclfile.EndSentence(wrong))
+	}
+	return t, nil
+}
+
+func parseTaint(text string) (t Taint, wrong string) {
+	effects := []string{"NoSchedule", "PreferNoSchedule", "NoExecute"}
+	i := strings.LastIndexByte(text, ':')
+	if i < 0 {
+		return t, "it names no effect"
+	}
+	t.Key, t.Value, _ = strings.Cut(text[:i], "=")
+	t.Effect = text[i+1:]
+	if !slices.Contains(effects, t.Effect) {
+		return t, "the effect must be " + hclfile.AnyOf(effects) + "." + hclfile.Suggest(t.Effect, effects)
+	}
+	if bad := content.IsLabelKey(t.Key); len(bad) > 0 {
+		return t, "bad key: " + brief(bad[0])
+	}
+	if bad := content.IsLabelValue(t.Value); len(bad) > 0 {
+		return t, "bad value: " + brief(bad[0])
+	}
+	if strings.HasPrefix(t.Key, "node.kubernetes.io/") {
+		return t, "taints of node.kubernetes.io/ are set and removed by Kubernetes itself"
+	}
+	return t, ""
 }

@@ -1,12 +1,18 @@
 package kubeadm
 
 import (
+	"bytes"
+	"cmp"
+	"encoding/base64"
 	"fmt"
 	"maps"
+	"net/url"
 	"path"
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/pelletier/go-toml"
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
@@ -169,4 +175,208 @@ func (r *reading) label(names []string, key string) map[string]string {
 		}
 	}
 	return map[string]string{key: "true"}
+}
+
+// registry holds what one node's containerd knows of a registry.
+type registry struct {
+	config.Registry
+	password string
+	other    []string // the settings that a registry block cannot say
+	stays    bool     // it is a hosts.toml in the directory that Slipway's containerd reads, too
+}
+
+// compareRegistries declares the mirrors, CAs and logins of the nodes, and reports those that would end. A registry
+// block applies to all nodes. So it is written only if a control plane has the settings, and no node has others: a
+// worker must not decide where all nodes get their images.
+func (r *reading) compareRegistries() {
+	byHost := map[string]map[string]*registry{}
+	for _, n := range r.cluster.Nodes {
+		if m := r.Machines[n.Name]; m != nil {
+			for host, found := range r.readRegistries(n.Name, m.Containerd) {
+				if byHost[host] == nil {
+					byHost[host] = map[string]*registry{}
+				}
+				byHost[host][n.Name] = found
+			}
+		}
+	}
+	for _, host := range slices.Sorted(maps.Keys(byHost)) {
+		r.exportRegistry(byHost[host])
+	}
+	r.cluster.Registries = withMirrorBlocks(r.cluster.Registries)
+	for _, host := range slices.Sorted(maps.Keys(byHost)) {
+		for _, node := range slices.Sorted(maps.Keys(byHost[host])) {
+			r.compareRegistry(node, byHost[host][node])
+		}
+	}
+}
+
+// withMirrorBlocks adds an empty block for each mirror of a registry with a login. A mirror without a block would be sent
+// that login, which containerd did not do.
+func withMirrorBlocks(blocks []config.Registry) []config.Registry {
+	for _, b := range blocks {
+		for _, mirror := range b.Mirrors {
+			u, err := url.Parse(mirror)
+			if err == nil && b.User != "" && !slices.ContainsFunc(blocks, func(o config.Registry) bool { return o.Host == u.Host }) {
+				blocks = append(blocks, config.Registry{Host: u.Host})
+			}
+		}
+	}
+	return blocks
+}
+
+// exportRegistry adds the block for one registry, if the nodes agree on it. byNode has the nodes that know the registry.
+func (r *reading) exportRegistry(byNode map[string]*registry) {
+	var first *registry
+	for _, n := range r.cluster.ControlPlanes() {
+		first = cmp.Or(first, byNode[n.Name])
+	}
+	for _, found := range byNode {
+		if first == nil || !reflect.DeepEqual(found, first) || found.stays && len(found.other) > 0 {
+			return
+		}
+	}
+	block := first.Registry
+	if len(block.Mirrors) == 0 && block.CA == "" && block.User == "" || mayBeSecret("", block.Mirrors) ||
+		!r.isValid(func(c *config.Cluster) { c.Registries = withMirrorBlocks([]config.Registry{block}) }) {
+		return
+	}
+	if block.User != "" {
+		if block.PasswordFile = r.addFile("registry-"+block.Host+".password", []byte(first.password+"\n")); block.PasswordFile == "" {
+			return
+		}
+	}
+	r.cluster.Registries = append(r.cluster.Registries, block)
+}
+
+// compareRegistry reports what node would lose of its settings for a registry.
+func (r *reading) compareRegistry(node string, is *registry) {
+	name, declared := "containerd.registry."+is.Host, r.file().Registries
+	i := slices.IndexFunc(declared, func(d config.Registry) bool { return d.Host == is.Host })
+	if i < 0 && is.stays {
+		r.tellOf(node, "%s/%s stays on the machine and goes on applying; new nodes do not get it", layout.Registries, is.Host)
+		return
+	}
+	var will config.Registry
+	if i >= 0 {
+		will = declared[i]
+	}
+	const remedy = "a registry block keeps it, and gives it to all nodes"
+	if len(is.Mirrors) > 0 && !slices.Equal(is.Mirrors, will.Mirrors) {
+		r.lose(node, name+".mirrors", remedy, "they are %s", show("", is.Mirrors))
+	}
+	if is.CA != "" && will.CA == "" {
+		r.lose(node, name+".ca", remedy, "containerd trusts a CA for this registry")
+	}
+	if is.User != "" && is.User != will.User {
+		r.lose(node, name+".login", remedy+"; export --out saves the password", "containerd logs in to this registry")
+	}
+	for _, setting := range is.other {
+		r.lose(node, name+"."+setting, "a hosts.toml in "+layout.Registries+" can say it, and stays if no registry block "+
+			"names its host", "a registry block cannot say this")
+	}
+}
+
+// readRegistries returns the registries in config.toml and in the hosts.toml files of one node, by host.
+func (r *reading) readRegistries(node string, c effective.Containerd) map[string]*registry {
+	out := map[string]*registry{}
+	of := func(host string) *registry {
+		if host == "registry-1.docker.io" {
+			host = "docker.io"
+		}
+		out[host] = cmp.Or(out[host], &registry{Registry: config.Registry{Host: host}})
+		return out[host]
+	}
+	for _, p := range c.Config.Paths() {
+		if !p.Under(imagesPath("registry")) || p == imagesPath("registry", "config_path") {
+			continue
+		}
+		if keys := p.Keys(); len(keys) > 5 && (keys[3] == "mirrors" || keys[3] == "configs") {
+			of(keys[4]).set(strings.Join(keys[5:], "."), c.Config[p], c.RegistryFiles)
+		} else {
+			r.lose(node, "containerd."+strings.Join(keys[2:min(4, len(keys))], "."), "use a registry block", "config.toml sets it")
+		}
+	}
+	inline := maps.Clone(out)
+	for _, dir := range slices.Backward(c.RegistryDirs()) { // the first directory wins
+		for _, file := range slices.Sorted(maps.Keys(c.RegistryFiles)) {
+			if path.Dir(path.Dir(file)) != path.Clean(dir) {
+				continue
+			}
+			host := path.Base(path.Dir(file))
+			found := of(host)
+			found.stays = path.Clean(dir) == layout.Registries && inline[found.Host] == nil
+			if path.Base(file) == "hosts.toml" {
+				found.readHosts(c.RegistryFiles[file])
+			} else {
+				found.other = append(found.other, path.Base(file))
+			}
+		}
+	}
+	return out
+}
+
+// set takes one setting of the registry from config.toml.
+func (g *registry) set(key string, value any, files map[string][]byte) {
+	text, _ := value.(string)
+	login, err := base64.StdEncoding.DecodeString(text)
+	switch list, _ := value.([]any); {
+	case key == "endpoint":
+		for _, item := range list {
+			g.addMirror(fmt.Sprint(item))
+		}
+	case key == "auth.username":
+		g.User = text
+	case key == "auth.password":
+		g.password = text
+	case key == "auth.auth" && err == nil && bytes.Contains(login, []byte(":")):
+		g.User, g.password, _ = strings.Cut(string(login), ":")
+	case key == "tls.ca_file" && len(files[text]) > 0:
+		g.CA = string(files[text])
+	default:
+		g.other = append(g.other, key)
+	}
+}
+
+// addMirror adds a mirror, unless it is the registry itself.
+func (g *registry) addMirror(url string) {
+	if url = strings.TrimRight(url, "/"); !g.isUpstream(url) && !slices.Contains(g.Mirrors, url) {
+		g.Mirrors = append(g.Mirrors, url)
+	}
+}
+
+func (g *registry) isUpstream(url string) bool {
+	return url == "https://"+g.Host || g.Host == "docker.io" && url == "https://registry-1.docker.io"
+}
+
+// readHosts takes the mirrors from a hosts.toml, in their order.
+// https://github.com/containerd/containerd/blob/v2.1.0/docs/hosts.md
+func (g *registry) readHosts(text []byte) {
+	fields, err := effective.ParseTOML(text)
+	var tree *toml.Tree
+	if err == nil {
+		tree, err = toml.LoadBytes(text)
+	}
+	if err != nil || len(fields) > 100 { // each field could become a finding
+		g.other = append(g.other, "hosts.toml")
+		return
+	}
+	if hosts, ok := tree.Get("host").(*toml.Tree); ok {
+		line := func(url string) int { return hosts.GetPositionPath([]string{url}).Line }
+		urls := hosts.Keys()
+		slices.SortFunc(urls, func(a, b string) int { return cmp.Or(line(a)-line(b), strings.Compare(a, b)) })
+		for _, url := range urls {
+			g.addMirror(url)
+		}
+	}
+	for _, p := range fields.Paths() {
+		keys, value := p.Keys(), effective.Format(fields[p])
+		switch key := keys[len(keys)-1]; {
+		case effective.IsZero(fields[p]) && key != "capabilities":
+		case p == "server" && g.isUpstream(strings.TrimRight(fields.Text("server"), "/")):
+		case key == "capabilities" && strings.Contains(value, "pull") && strings.Contains(value, "resolve"):
+		default:
+			g.other = append(g.other, key)
+		}
+	}
 }

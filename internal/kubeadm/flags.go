@@ -1,8 +1,12 @@
 package kubeadm
 
 import (
+	"cmp"
 	"fmt"
+	"io/fs"
 	"maps"
+	"path"
+	"reflect"
 	"regexp"
 	"slices"
 	"strconv"
@@ -12,6 +16,7 @@ import (
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/flagfile"
 	"github.com/slipway/slipway/internal/config/kubeflags"
+	"github.com/slipway/slipway/internal/kubeadm/effective"
 )
 
 // essentialFlag matches the flags without which stored data, tokens or the cluster's addresses would be lost.
@@ -160,4 +165,171 @@ func (r *reading) keepFlag(p program, all []program, flag string, agreed bool) (
 	}
 	return has && (will == value || kubeflags.IsAdditive(flag) && hasItems(will, value)),
 		fmt.Sprintf("keep it with component %q { flags = { %s = %q } }", p.name, flag, value)
+}
+
+// flagFile returns the file that a flag names, and the files to which that refers. It returns why not if a control
+// plane was not read, or has other files.
+func flagFile(all []program, flag string) (file effective.File, whyNot string) {
+	for i, o := range all {
+		if o.machine == nil {
+			return file, "export could not read it from " + o.node.Name
+		}
+		own, ok := o.machine.Files[o.flags[flag]]
+		switch {
+		case !ok:
+			return file, "there is no such file on " + o.node.Name
+		case i > 0 && !reflect.DeepEqual(own, file):
+			return file, "make the file the same on all control planes"
+		}
+		file = own
+	}
+	return file, ""
+}
+
+// keepFile adds the file of a flag to the export. It reports whether [reading.file] gives the flag the same content,
+// and otherwise what the operator can do.
+func (r *reading) keepFile(p program, all []program, flag string) (kept bool, remedy string) {
+	file, whyNot := flagFile(all, flag)
+	if whyNot != "" {
+		return false, whyNot
+	}
+	parts := maps.Clone(file.Parts)
+	main := flag
+	for parts[main] != nil {
+		main = "_" + main
+	}
+	parts[main] = file.Content
+	is, err := flagfile.ReadWith(p.name, flag, main, func(name string) ([]byte, error) {
+		if content, ok := parts[name]; ok {
+			return content, nil
+		}
+		return nil, fs.ErrNotExist
+	})
+	if err != nil {
+		return false, "Slipway cannot use the file: " + err.Error()
+	}
+	if dir := path.Join(r.dir, p.name, flag); r.dir != "" {
+		for name, content := range parts {
+			r.files[path.Join(dir, name)] = content
+		}
+		r.cluster.AddFile(p.name, flag, config.FlagFile{Path: path.Join(dir, main), File: is})
+	}
+	return reflect.DeepEqual(r.file().Files[p.name][flag].File, is), fmt.Sprintf("export --out saves a copy of the file. "+
+		`Name it, unchanged, in component %q { files = { %s = "…" } }`, p.name, flag)
+}
+
+// keepAuditPolicy writes the API servers' audit policy into the audit block. Its results are those of [reading.keepFile].
+func (r *reading) keepAuditPolicy(all []program) (kept bool, remedy string) {
+	file, whyNot := flagFile(all, "audit-policy-file")
+	if whyNot != "" {
+		return false, whyNot
+	}
+	policy, err := config.ParseAuditPolicy(file.Content)
+	if err != nil {
+		return false, "it is no valid audit policy, or has unknown fields"
+	}
+	r.cluster.Audit.Policy = policy
+	return r.file().Audit.Policy == policy, "keep it with audit { policy = … }"
+}
+
+// podSecurity keeps the default level of an API server that configures no Pod Security: it admits every pod.
+// Any other level is in its file for admission plugins, and is kept or lost with that file.
+func (r *reading) podSecurity(p program) {
+	const keep = `keep that with pod_security { enforce = "privileged" }`
+	if p.flags[flagfile.Admission] != "" {
+		file, whyNot := flagFile([]program{p}, flagfile.Admission)
+		if whyNot != "" || flagfile.Configures(file.Content, flagfile.PodSecurityPlugin) {
+			if !r.file().HasFile(p.name, flagfile.Admission) {
+				r.tell("without its file for admission plugins, the cluster enforces the Pod Security level %s",
+					r.file().PodSecurity.Levels()["enforce"])
+			}
+			return
+		}
+	}
+	r.cluster.PodSecurity.Enforce = "privileged"
+	if r.file().PodSecurity.Enforce != "privileged" {
+		r.lose("", "pod_security.enforce", keep, "namespaces without a Pod Security label admit every pod, and would refuse some")
+	}
+}
+
+// loginFlags are an API server's --oidc-* flags, without that prefix. One may be there several times.
+type loginFlags map[string][]string
+
+func (f loginFlags) last(name string) string {
+	if all := f[name]; len(all) > 0 {
+		return all[len(all)-1]
+	}
+	return ""
+}
+
+// provider converts the flags to an oidc block that gives users the same names and groups. Its CA is a path on the
+// control planes.
+// https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubeapiserver/options/authentication.go
+func (f loginFlags) provider() config.OIDC {
+	p := config.OIDC{
+		Name: "oidc", Issuer: f.last("issuer-url"), ClientIDs: []string{f.last("client-id")}, CA: f.last("ca-file"),
+		UsernameClaim: cmp.Or(f.last("username-claim"), "sub"), UsernamePrefix: f.last("username-prefix"),
+		GroupsClaim: f.last("groups-claim"), GroupsPrefix: f.last("groups-prefix"),
+	}
+	switch {
+	case p.UsernamePrefix == "-":
+		p.UsernamePrefix = ""
+	case p.UsernamePrefix == "" && p.UsernameClaim != "email":
+		p.UsernamePrefix = p.Issuer + "#"
+	}
+	for _, pair := range f["required-claim"] {
+		if p.RequiredClaims == nil {
+			p.RequiredClaims = map[string]string{}
+		}
+		name, value, _ := strings.Cut(pair, "=")
+		p.RequiredClaims[strings.TrimSpace(name)] = strings.TrimSpace(value)
+	}
+	return p
+}
+
+// login takes over how people log in to the API server p, which must be as on the others.
+func (r *reading) login(p program) {
+	var providers []config.OIDC
+	if p.login.last("issuer-url") != "" {
+		providers = append(providers, p.login.provider())
+	}
+	for _, option := range slices.Sorted(maps.Keys(p.login)) {
+		if !convertedOption.MatchString(option) {
+			r.lose(p.node.Name, p.name+".oidc-"+option, "the oidc block cannot say it", "it is %s",
+				showFlag(option, p.login.last(option)))
+		}
+	}
+	if file := p.login.last("ca-file"); file != "" && providers != nil {
+		providers[0].CA = ""
+		if p.machine != nil {
+			providers[0].CA = string(p.machine.Files[file].Content)
+		}
+		if providers[0].CA == "" || !r.isValid(func(c *config.Cluster) { c.OIDC = providers }) {
+			providers[0].CA = ""
+			r.tell("the login provider is checked against %s on the control planes: name a copy as ca in the oidc block", file)
+		}
+	}
+	if r.asked && logins(r.cluster.OIDC) != logins(providers) {
+		r.refuse("set the same --oidc-* flags on all control planes",
+			"people log in to the API server of %s otherwise than to another", p.node.Name)
+	}
+	r.cluster.OIDC, r.asked = providers, true
+	if will := r.file().OIDC; providers != nil && !slices.ContainsFunc(will, func(o config.OIDC) bool {
+		return logins([]config.OIDC{o}) == logins(providers) && (o.CA != "" || p.login.last("ca-file") == "")
+	}) {
+		r.lose("", p.name+".oidc", "write the oidc block as slipway export does, with the provider's CA if it has its own",
+			"people log in by %s, and would have other names and rights, or none", providers[0].Issuer)
+	}
+}
+
+// convertedOption matches the --oidc-* flags that [loginFlags.provider] converts.
+var convertedOption = regexp.MustCompile(`^(issuer-url|client-id|ca-file|(username|groups)-(claim|prefix)|required-claim)$`)
+
+// logins returns the names and groups that users get from the providers, for comparison.
+func logins(providers []config.OIDC) string {
+	providers = slices.Clone(providers)
+	for i := range providers {
+		providers[i].Name, providers[i].CA = "oidc", ""
+	}
+	return string(config.Write(&config.Cluster{OIDC: providers}))
 }

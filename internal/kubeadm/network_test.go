@@ -2,6 +2,7 @@ package kubeadm
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -47,5 +48,38 @@ func TestTheUsersFlannelIsNoLeftover(t *testing.T) {
 		if gone, err := FindLeftovers(t.Context(), client, config.Network{Plugin: plugin}); err != nil || len(gone) != want {
 			t.Errorf("%s: %v, %v", plugin, gone, err)
 		}
+	}
+}
+
+func TestIPv6(t *testing.T) {
+	dualRanges := []string{
+		`"Network": "10.244.0.0/16"`, `"Network": "10.244.0.0/16", "EnableIPv6": true`,
+		"10.244.0.0/16", "10.244.0.0/16,fd00:1::/48", "10.96.0.0/12", "10.96.0.0/12,fd00:2::/112",
+	}
+	only := []string{
+		`"Network": "10.244.0.0/16"`, `"IPv6Network": "fd00:1::/48"`, "10.244.0.0/16", "fd00:1::/48", "10.96.0.0/12", "fd00:2::/112",
+		"10.96.0.10", "fd00:2::a", "//NODE_IP", "//[NODE_IP]", "//127.0.0.1", "//[::1]", "bindAddress: 0.0.0.0", `bindAddress: "::"`,
+	}
+	var dualNodes []string
+	for _, last := range []string{"11", "12", "13", "21"} {
+		old, six := "address: 10.0.0."+last, `address: "fd00::`+last+`"`
+		dualNodes, only = append(dualNodes, old, old+"}, {type: InternalIP, "+six), append(only, old, six)
+	}
+	for want, edit := range map[string][]string{
+		"[10.0.0.11 fd00::11] [10.244.0.0/16 fd00:1::/48 10.96.0.0/12 fd00:2::/112] none": slices.Concat(dualRanges, dualNodes),
+		"[fd00::11] [fd00:1::/48 fd00:2::/112] none":                                      only,
+		"[10.0.0.11] [10.244.0.0/16 10.96.0.0/12] " + config.Flannel:                      dualNodes,
+	} {
+		export := found(t, edit...).Convert(".")
+		if err := Refused(export.Findings); err != nil || len(losses(export.Findings)) > 0 {
+			t.Fatalf("%s: losses %q, error %v", want, losses(export.Findings), err)
+		}
+		c := load(t, export)
+		if got := fmt.Sprint(c.Nodes[0].Addresses(), c.Network.Ranges(), " ", c.Network.Plugin); got != want || c.NoCoreDNS {
+			t.Errorf("got %s, want %s; without CoreDNS: %t", got, want, c.NoCoreDNS)
+		}
+	}
+	if err := Refused(found(t, dualRanges...).Convert("").Findings); err == nil || !strings.Contains(err.Error(), "only one family") {
+		t.Errorf("nodes with one address: %v", err)
 	}
 }

@@ -3,19 +3,24 @@
 package lab
 
 import (
+	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
@@ -165,4 +170,236 @@ func (m instance) removeRuntime() error {
 		}
 	}
 	return removeTree(filepath.Join("/run/systemd/nspawn/propagate", m.label()))
+}
+
+// bootTimeout is how long a machine may take to boot; on two busy cores five take about four seconds.
+const bootTimeout = 90 * time.Second
+
+// ready waits until the machine's sshd answers and its systemd has finished booting.
+func (m instance) ready(ctx context.Context, sink event.Sink) error {
+	begin, caller := time.Now(), ctx
+	ctx, cancel := context.WithTimeout(ctx, bootTimeout)
+	defer cancel()
+	var last error
+	for _, condition := range []func(context.Context) error{m.sshAnswers, m.booted} {
+		for {
+			if last = condition(ctx); last == nil {
+				break
+			}
+			if pids, err := m.supervisors(); err == nil && len(pids) == 0 && time.Since(begin) > time.Second {
+				last = errors.Join(last, errors.New("the machine is off"))
+				cancel()
+			}
+			select {
+			case <-ctx.Done():
+				if caller.Err() != nil {
+					return fmt.Errorf("machine %s (%s) has not booted yet: %w", m.Name, m.Address, caller.Err())
+				}
+				return bootError(fmt.Errorf("machine %s (%s) does not boot: %w\nend of %s:\n%s", m.Name, m.Address, last, m.console(), m.consoleTail()), m)
+			case <-time.After(50 * time.Millisecond):
+			}
+		}
+	}
+	sink.Emit(event.Event{Kind: event.Done, Node: m.Name, Subject: "machine", Message: fmt.Sprintf("%s answers after %.1f s", m.lab.bridge().primary(m.Address), time.Since(begin).Seconds())})
+	return nil
+}
+
+// sshAnswers reads sshd's banner.
+func (m instance) sshAnswers(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", net.JoinHostPort(m.lab.bridge().primary(m.Address).String(), "22"))
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	_ = conn.SetReadDeadline(time.Now().Add(2 * time.Second))
+	banner, err := bufio.NewReader(conn).ReadString('\n')
+	if err != nil {
+		return fmt.Errorf("read sshd's banner: %w", err)
+	}
+	if !strings.HasPrefix(banner, "SSH-2.0-") {
+		return fmt.Errorf("port 22 answers %q, which is not sshd", banner)
+	}
+	return nil
+}
+
+// booted waits for systemd's start jobs. A degraded machine is up too: units may fail by the user's doing.
+func (m instance) booted(ctx context.Context) error {
+	cmd, err := m.command(ctx, "systemctl", "is-system-running", "--wait")
+	if err != nil {
+		return err
+	}
+	out, err := cmd.Output() // exits 1 when degraded
+	if state := strings.TrimSpace(string(out)); state != "running" && state != "degraded" {
+		return fmt.Errorf("systemd is %q: %w", state, err)
+	}
+	return nil
+}
+
+func (m instance) consoleTail() string {
+	raw, err := os.ReadFile(m.console())
+	if err != nil {
+		return err.Error()
+	}
+	return tail(raw, 2048)
+}
+
+// bootError adds a remedy to err, which says that m does not come up. Until m is removed, every Up waits for it again.
+func bootError(err error, m instance) error {
+	l := m.lab
+	which := " --dir " + l.dir
+	if usual, err := filepath.Abs(DefaultDir(l.state.Name)); err == nil && usual == l.dir {
+		which = " --name " + l.state.Name
+		if l.state.Name == DefaultName {
+			which = ""
+		}
+	}
+	return exit.Wrap(err).WithRemedy(fmt.Sprintf(
+		"slipway lab down%s %s removes this machine alone, and slipway lab up makes it anew", which, m.Name))
+}
+
+// raiseLimits raises the host's inotify limits, permanently. All machines share root's limit, and with the usual 128
+// instances the sixth machine would hang while booting.
+func raiseLimits() error {
+	return errors.Join(
+		raise("/proc/sys/fs/inotify/max_user_instances", 8192),
+		raise("/proc/sys/fs/inotify/max_user_watches", 1<<20),
+	)
+}
+
+func raise(path string, floor int) error {
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	now, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	if now >= floor {
+		return nil
+	}
+	return os.WriteFile(path, []byte(strconv.Itoa(floor)), 0o644)
+}
+
+// supervisors returns the host processes that run the machine: nspawn and its wrappers. They are found by their
+// arguments, so no stored process ID can go stale. The machine is off if there are none.
+func (m instance) supervisors() ([]int, error) {
+	want := "--directory=" + m.root()
+	return findProcesses(func(pid int) bool {
+		raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+		if err != nil || !strings.Contains(string(raw), "systemd-nspawn\x00") {
+			return false
+		}
+		for arg := range strings.SplitSeq(string(raw), "\x00") {
+			if arg == want { // nspawn's child looks the same until it becomes init, but has an id of its own in there
+				return strings.Contains(statusOf(pid), fmt.Sprintf("\nNSpid:\t%d\n", pid))
+			}
+		}
+		return false
+	})
+}
+
+// hasProcesses is false only when the machine's last process has ended.
+func (m instance) hasProcesses() (bool, error) {
+	pids, err := m.cgroup().processes()
+	if err == nil && len(pids) == 0 { // it may be about to enter its cgroup
+		pids, err = m.supervisors()
+	}
+	return len(pids) > 0, err
+}
+
+// leader is the process id, on the host, of the machine's init; 0 when there is none (yet).
+func (m instance) leader() (int, error) {
+	keepers, err := m.supervisors()
+	if err != nil || len(keepers) == 0 {
+		return 0, err
+	}
+	found, err := findProcesses(func(pid int) bool {
+		status := statusOf(pid)
+		if !strings.Contains(status, fmt.Sprintf("\nNSpid:\t%d\t1\n", pid)) {
+			return false
+		}
+		return slices.ContainsFunc(keepers, func(keeper int) bool {
+			return strings.Contains(status, fmt.Sprintf("\nPPid:\t%d\n", keeper))
+		})
+	})
+	if err != nil || len(found) == 0 {
+		return 0, err
+	}
+	return found[0], nil
+}
+
+func statusOf(pid int) string {
+	raw, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // empty for a process that is gone
+	return string(raw)
+}
+
+func findProcesses(is func(pid int) bool) ([]int, error) {
+	entries, err := os.ReadDir("/proc")
+	if err != nil {
+		return nil, err
+	}
+	var found []int
+	for _, e := range entries {
+		if pid, err := strconv.Atoi(e.Name()); err == nil && is(pid) {
+			found = append(found, pid)
+		}
+	}
+	return found, nil
+}
+
+// killCommand kills all descendants of pid, or pid itself if it has none. pid is nsenter, or the shell that becomes it.
+// nsenter must stay to reap its child. Otherwise the machine could wait for a zombie that only the host's init can reap.
+func killCommand(pid int) error {
+	descendants, err := suspendTree(pid)
+	for _, d := range descendants {
+		err = errors.Join(err, sendSignal(d, unix.SIGKILL))
+	}
+	if len(descendants) > 0 {
+		return errors.Join(err, sendSignal(pid, unix.SIGCONT))
+	}
+	return errors.Join(err, sendSignal(pid, unix.SIGKILL))
+}
+
+// suspendTree suspends pid and its descendants, and returns the descendants, children before their parents. It suspends
+// each process before it lists its children, so none can fork during the search.
+func suspendTree(pid int) (descendants []int, err error) {
+	if err := suspend(pid); err != nil {
+		return nil, err
+	}
+	children, err := findProcesses(func(child int) bool {
+		return strings.Contains(statusOf(child), fmt.Sprintf("\nPPid:\t%d\n", pid))
+	})
+	for _, child := range children {
+		below, failed := suspendTree(child)
+		descendants, err = append(descendants, below...), errors.Join(err, failed)
+	}
+	return append(descendants, children...), err
+}
+
+// suspend sends SIGSTOP to pid, and waits until the process has stopped or ended. It gives up after two seconds, because
+// a process cannot stop while it waits for a stalled disk.
+func suspend(pid int) error {
+	if err := sendSignal(pid, unix.SIGSTOP); err != nil {
+		return err
+	}
+	for deadline := time.Now().Add(2 * time.Second); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+		if _, state, _ := strings.Cut(statusOf(pid), "\nState:\t"); state == "" || state[0] == 'T' || state[0] == 'Z' {
+			break
+		}
+	}
+	return nil
+}
+
+// sendSignal sends a signal to pid. It is no error if the process has ended.
+func sendSignal(pid int, signal unix.Signal) error {
+	if err := unix.Kill(pid, signal); !errors.Is(err, unix.ESRCH) {
+		return err
+	}
+	return nil
 }

@@ -3,10 +3,16 @@
 package lab
 
 import (
+	"bytes"
 	"context"
+	_ "embed"
 	"errors"
 	"fmt"
 	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -170,6 +176,70 @@ func (l *Lab) makeLocked(ctx context.Context) error {
 		if err := m.powerOn(); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// searchPath is where tools are looked for, on the host and inside machines alike.
+const searchPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+// tool is a program of the host and the Debian package that has it.
+type tool struct{ name, apt string }
+
+var (
+	toolMmdebstrap = tool{"mmdebstrap", "mmdebstrap"}
+	toolMkfs       = tool{"mkfs.ext4", "e2fsprogs"}
+	toolMkfsXFS    = tool{"mkfs.xfs", "xfsprogs"}
+	toolUnshare    = tool{"unshare", "util-linux"}
+	toolMount      = tool{"mount", "mount"}
+	toolNspawn     = tool{"systemd-nspawn", "systemd-container"}
+	toolNsenter    = tool{"nsenter", "util-linux"}
+)
+
+// requireRoot refuses anyone who cannot make namespaces, mounts and bridges.
+func requireRoot() error {
+	if os.Geteuid() != 0 {
+		return errors.New("a lab needs root, for mounts, network namespaces and systemd-nspawn: run this with sudo")
+	}
+	return nil
+}
+
+// requireTools names every missing tool and how to install it.
+func requireTools(tools ...tool) error {
+	var faults []error
+	for _, t := range tools {
+		if _, err := lookTool(t.name); err != nil {
+			faults = append(faults, fmt.Errorf("%s is not installed: apt-get install %s", t.name, t.apt))
+		}
+	}
+	return errors.Join(faults...)
+}
+
+// lookTool searches searchPath: sudo and su often leave the sbin folders out of PATH.
+func lookTool(name string) (string, error) {
+	for _, dir := range filepath.SplitList(searchPath) {
+		path := filepath.Join(dir, name)
+		if info, err := os.Stat(path); err == nil && info.Mode()&0o111 != 0 && !info.IsDir() {
+			return path, nil
+		}
+	}
+	return "", fmt.Errorf("%s: %w", name, exec.ErrNotFound)
+}
+
+//go:embed check.sh
+var checkScript string
+
+// Check runs a script in the named machine that tests the kernel features that containerd and Kubernetes need. The
+// error says which one does not work. The script leaves nothing behind.
+func (l *Lab) Check(ctx context.Context, name string) error {
+	cmd, err := l.Command(ctx, name, "/bin/sh", "-s")
+	if err != nil {
+		return err
+	}
+	var said bytes.Buffer
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(checkScript), &said, &said
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("check %s: %w: %s", name, err, tail(said.Bytes(), 1024))
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"path/filepath"
 	"regexp"
 
 	"github.com/slipway/slipway/internal/base/layout"
@@ -66,4 +67,18 @@ type RebootRequest struct {
 	// KeepPods bypasses the kubelet's graceful shutdown, which marks pods as failed. systemd ends their processes, and
 	// they start again with the machine.
 	KeepPods bool `json:"keepPods,omitempty"`
+}
+
+// CleanRequest asks a machine to remove the cluster and everything that Slipway installed.
+type CleanRequest struct {
+	Owner     Owner    `json:"owner"`               // a machine of another cluster or node is refused
+	Purge     bool     `json:"purge,omitempty"`     // delete etcd's data instead of moving it aside
+	Force     bool     `json:"force,omitempty"`     // clean even if the inventory is lost
+	Addresses []string `json:"addresses,omitempty"` // virtual IP addresses to remove from the interfaces
+	Binary    string   `json:"binary,omitempty"`    // path of another slipway binary to delete at the end, or ""
+}
+
+// KubeadmBackupDir returns the directory that holds a copy of kubeadm's files after the cluster with that ID was taken over.
+func KubeadmBackupDir(cluster string) string {
+	return filepath.Join(layout.Removed, "kubeadm-"+cluster[:min(12, len(cluster))])
 }

@@ -1,5 +1,13 @@
 package node
 
+import (
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/slipway/slipway/internal/base/layout"
+)
+
 // Resource is one thing that Slipway manages on a machine, such as a file or a systemd unit. Exactly one field is set.
 type Resource struct {
 	Dir    *Dir    `json:"dir,omitempty"`
@@ -177,4 +185,91 @@ func (r Resource) Blobs() []Blob {
 		return append([]Blob{r.Image.Manifest}, r.Image.Blobs...)
 	}
 	return nil
+}
+
+// ResourceID identifies a [Resource] on a machine. It is the kind, a space and the name: "file /etc/hosts".
+// Inventories store this text and plans print it, so it must not change.
+type ResourceID string
+
+// ResourceKind is the first word of a [ResourceID].
+type ResourceKind string
+
+// There is one kind for each field of [Resource].
+const (
+	KindDir      ResourceKind = "dir"
+	KindFile     ResourceKind = "file"
+	KindBinary   ResourceKind = "binary"
+	KindImage    ResourceKind = "image"
+	KindUnit     ResourceKind = "unit"
+	KindSysctl   ResourceKind = "sysctl"
+	KindModule   ResourceKind = "module"
+	KindMount    ResourceKind = "mount"
+	KindSwap     ResourceKind = "swap" // its ID has no name
+	KindAccount  ResourceKind = "account"
+	KindFirewall ResourceKind = "firewall"
+
+	KindSELinuxModule ResourceKind = "selinux-module"
+)
+
+// The IDs of the systemd units that run pods.
+const (
+	KubeletUnitID    = ResourceID(KindUnit + " " + layout.KubeletService)
+	ContainerdUnitID = ResourceID(KindUnit + " " + layout.ContainerdService)
+)
+
+// ID returns the ID of the resource of kind k with the given name. The name of a directory, file or binary is its path.
+func (k ResourceKind) ID(name string) ResourceID { return ResourceID(string(k) + " " + name) }
+
+// StaticPodID returns the ID of the manifest file of the named static pod.
+func StaticPodID(pod string) ResourceID { return KindFile.ID(layout.Manifests + "/" + pod + ".yaml") }
+
+// Kind returns the first word of id.
+func (id ResourceID) Kind() ResourceKind {
+	kind, _, _ := strings.Cut(string(id), " ")
+	return ResourceKind(kind)
+}
+
+// Name returns what follows the kind, such as a path or an image reference. It returns "" for swap.
+func (id ResourceID) Name() string {
+	_, name, _ := strings.Cut(string(id), " ")
+	return name
+}
+
+// IsFileWithPrefix reports whether id identifies a [File] whose path begins with prefix.
+func (id ResourceID) IsFileWithPrefix(prefix string) bool {
+	return id.Kind() == KindFile && strings.HasPrefix(id.Name(), prefix)
+}
+
+// StaticPod returns the name of the static pod whose manifest id identifies, or "" for any other resource.
+func (id ResourceID) StaticPod() string {
+	if id.Kind() != KindFile || path.Dir(id.Name()) != layout.Manifests {
+		return ""
+	}
+	return strings.TrimSuffix(path.Base(id.Name()), ".yaml")
+}
+
+// Mount is a resource for a bind mount of the directory Source at Path, from which programs can run. Source equals Path
+// if the mount only lifts noexec. Source is created before the first mount, and never again: its disk may be missing.
+type Mount struct {
+	Path   string `json:"path"`
+	Source string `json:"source"`
+}
+
+// Script returns the shell commands that make the mount at boot, on one line and without quotes. They are idempotent,
+// and fail unless Source has a [layout.DataMark] whose line is in this machine's inventory.
+func (m Mount) Script() string {
+	if m.Source == m.Path {
+		return m.BindScript()
+	}
+	return fmt.Sprintf("grep -qFf %[1]s %[2]s || { echo %[1]s is missing or belongs to another node >&2; exit 1; }; ",
+		layout.DataMark(m.Source), InventoryFile) + m.BindScript()
+}
+
+// BindScript is like [Mount.Script], but does not check the mark. The mount gets a peer group of its own, so that the
+// mounts of pods do not appear at Source too.
+func (m Mount) BindScript() string {
+	// --make-shared fails unless Path is a mount point. mountpoint(1) also counts a mount that another hides.
+	return fmt.Sprintf("if ! { [ %[1]s -ef %[2]s ] && mount --make-shared %[2]s 2>/dev/null; }; then "+
+		"mount --bind %[1]s %[2]s; mount --make-private %[2]s; mount --make-shared %[2]s; fi; "+
+		"mount -o remount,bind,exec %[2]s", m.Source, m.Path)
 }

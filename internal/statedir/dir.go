@@ -3,14 +3,19 @@
 package statedir
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
+	"time"
 
 	"github.com/gofrs/flock"
 
 	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/safefile"
 )
 
 // Dir is an open state directory. Its methods are not safe for concurrent use.
@@ -109,3 +114,99 @@ func (d *Dir) writable() error {
 }
 
 func (d *Dir) at(name string) string { return filepath.Join(d.path, filepath.FromSlash(name)) }
+
+const lockFile = "lock"
+
+// holder identifies the process that holds the lock. It is written into the lock file for error messages.
+type holder struct {
+	PID   int       `json:"pid"`
+	Host  string    `json:"host"`
+	Since time.Time `json:"since"`
+}
+
+// acquire locks dir. The kernel drops the lock when the process ends, however it ends.
+func acquire(dir string) (*flock.Flock, error) {
+	file := filepath.Join(dir, lockFile)
+	lock := flock.New(file, flock.SetFlag(os.O_CREATE|os.O_RDWR), flock.SetPermissions(0o600))
+	ok, err := lock.TryLock()
+	if err != nil {
+		return nil, fmt.Errorf("lock the state directory: %w", err)
+	}
+	if !ok {
+		return nil, fmt.Errorf("state directory %s is in use by %s: wait for it to end, or end it", dir, readHolder(file))
+	}
+	host, err := os.Hostname()
+	if err != nil {
+		host = "an unnamed host"
+	}
+	text, err := json.Marshal(holder{PID: os.Getpid(), Host: host, Since: time.Now().UTC().Truncate(time.Second)})
+	if err == nil {
+		err = os.WriteFile(file, append(text, '\n'), 0o600) // in place: another inode would be another lock
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("note who holds the state directory: %w", err), lock.Unlock())
+	}
+	return lock, nil
+}
+
+// release frees the lock, whose file is in dir.
+func release(lock *flock.Flock, dir string) error {
+	return errors.Join(os.Truncate(filepath.Join(dir, lockFile), 0), lock.Unlock())
+}
+
+func readHolder(file string) string {
+	text, err := os.ReadFile(file)
+	var h holder
+	if err != nil || json.Unmarshal(text, &h) != nil || h.PID == 0 {
+		return "another run of slipway" // which has not got round to writing its name
+	}
+	return fmt.Sprintf("slipway with pid %d on %s since %s", h.PID, h.Host, h.Since.Format(time.RFC3339))
+}
+
+// checkModes refuses a state directory of another user's, and one of which anyone but its owner can read or write a part.
+func checkModes(dir string) error {
+	info, err := os.Stat(dir)
+	if err != nil {
+		return fmt.Errorf("state directory: %w", err)
+	}
+	if !info.IsDir() {
+		return fmt.Errorf("state directory %s is not a directory: name another by \"state\" in the cluster block, or move the file away", dir)
+	}
+	if err := safefile.CheckOwner(dir, info); err != nil {
+		return fmt.Errorf("the state directory holds the cluster's keys, which its owner can read and exchange: %w: if it is this cluster's, run chown -R %d %s", err, os.Geteuid(), dir)
+	}
+	var loose []string
+	err = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		if os.IsNotExist(err) {
+			return nil // a save by the run that holds the lock has just moved it
+		}
+		if err != nil {
+			return err
+		}
+		info, err := os.Stat(path) // of what a link leads to
+		if os.IsNotExist(err) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if info.Mode().Perm()&0o077 != 0 {
+			loose = append(loose, fmt.Sprintf("%s (%04o)", path, info.Mode().Perm()))
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("check the modes in the state directory: %w", err)
+	}
+	if len(loose) == 0 {
+		return nil
+	}
+	const shown = 3
+	more := ""
+	if len(loose) > shown {
+		more = fmt.Sprintf(" and %d more", len(loose)-shown)
+		loose = loose[:shown]
+	}
+	return fmt.Errorf("the state directory holds the cluster's keys, but others can read %s%s: run chmod -R go-rwx %s",
+		strings.Join(loose, ", "), more, dir)
+}

@@ -11,6 +11,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
+
+	"sigs.k8s.io/yaml"
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/ui/live"
@@ -130,4 +133,36 @@ func (o *Output) document(v any) error {
 	enc.SetIndent("", "  ")
 	enc.SetEscapeHTML(false)
 	return enc.Encode(v)
+}
+
+// yamlDocuments turns each JSON document that is written to it, in one piece, into a YAML document.
+type yamlDocuments struct{ w io.Writer }
+
+func (d yamlDocuments) Write(document []byte) (int, error) {
+	text, err := yaml.JSONToYAML(document)
+	if err != nil {
+		return 0, err
+	}
+	if _, err := d.w.Write(append([]byte("---\n"), text...)); err != nil {
+		return 0, err
+	}
+	return len(document), nil
+}
+
+// logged is a feed that also sends every event to a log. Events of kind Ran go only to the log.
+type logged struct {
+	live.Feed
+	log event.Sink // nil for none
+}
+
+func (l logged) Emit(e event.Event) {
+	if e.Time.IsZero() {
+		e.Time = time.Now()
+	}
+	if l.log != nil {
+		l.log.Emit(e)
+	}
+	if e.Kind != event.Ran {
+		l.Feed.Emit(e)
+	}
 }

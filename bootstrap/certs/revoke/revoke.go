@@ -5,20 +5,33 @@ package revoke
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
+
+	authorizationv1 "k8s.io/api/authorization/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/apiserver/pkg/authentication/user"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/disruption"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
+	"github.com/slipway/slipway/pki"
 	"github.com/slipway/slipway/pki/access"
 )
 
@@ -220,4 +233,270 @@ func refreshDeclaration(ctx context.Context, f *fleet.Fleet) error {
 		return fmt.Errorf("%s is not a control plane of the cluster: run this on one", f.LocalNode)
 	}
 	return self.ReadOwner(ctx)
+}
+
+// Request says whose access ends.
+type Request struct {
+	Users []string // people
+	Nodes []string // workers
+	Admin bool
+	All   bool // all people in the access list
+	Undo  bool // accept the certificates of Nodes again
+}
+
+// Parse returns the request for the arguments of the command: "admin", "node/NAME", and people as "NAME" or
+// "user/NAME". c is the cluster. With all, the request is for the administrator and all listed people, too.
+func Parse(c *config.Cluster, args []string, all, undo bool) (Request, error) {
+	r := Request{Admin: all, All: all, Undo: undo}
+	for _, arg := range args {
+		node, isNode := strings.CutPrefix(strings.Replace(arg, access.NodePrefix, "node/", 1), "node/")
+		user, isUser := strings.CutPrefix(arg, "user/")
+		switch {
+		case arg == "admin" || strings.HasPrefix(arg, access.FirstAdmin):
+			r.Admin = true
+		case slices.Contains([]string{"system:masters", pki.SuperAdmin, "kubernetes-super-admin"}, arg):
+			return r, exit.New(exit.Input, arg+" cannot be revoked: Kubernetes lets the group system:masters pass every check",
+				"replace the CA: slipway certs rotate, and then slipway certs rotate --finish")
+		case isNode && len(validation.IsDNS1123Subdomain(node)) > 0:
+			return r, exit.Errorf(exit.Input, "%q is not the name of a node: expected one such as node/w-1", node)
+		case isNode:
+			r.Nodes = append(r.Nodes, node)
+		case !isUser && slices.ContainsFunc(c.Nodes, func(n config.Node) bool { return n.Name == arg }):
+			return r, exit.New(exit.Input, arg+" is the name of a node", "write node/"+arg+", or user/"+arg+" for a person")
+		default:
+			if err := (pki.User{Name: user}).Validate(); err != nil {
+				return r, exit.Errorf(exit.Input, "%w", err).WithRemedy("name a person, admin, or node/NAME")
+			}
+			r.Users = append(r.Users, user)
+		}
+	}
+	if undo && (r.Admin || len(r.Users) > 0) {
+		return r, exit.New(exit.Input, "--undo is only for nodes: other revocations are final",
+			"create a new kubeconfig with slipway kubeconfig")
+	}
+	return r, nil
+}
+
+// apply returns list with the changes of r, and describes them. It refuses to revoke a control plane of c.
+func (r Request) apply(list access.List, c *config.Cluster, now time.Time) (access.List, *Result, error) {
+	result := new(Result)
+	users := slices.Clone(r.Users)
+	for _, g := range list.Grants {
+		if r.All {
+			users = append(users, g.User)
+		}
+		if r.All || slices.Contains(r.Users, g.User) {
+			result.Grants++
+		}
+	}
+	for _, name := range r.Nodes {
+		switch {
+		case r.Undo:
+			list, result.Admitted = list.AdmitNode(name, now), append(result.Admitted, access.NodePrefix+name)
+		case slices.ContainsFunc(c.ControlPlanes(), func(n config.Node) bool { return n.Name == name }):
+			return list, nil, exit.New(exit.Input, name+" is a control plane: it has the CA's key, and can issue any certificate",
+				"remove the machine from the cluster, and replace the keys: slipway certs rotate")
+		default:
+			users = append(users, access.NodePrefix+name)
+		}
+	}
+	slices.Sort(users)
+	for _, user := range slices.Compact(users) {
+		list, result.Revoked = list.Revoke(user, now), append(result.Revoked, user)
+	}
+	if r.Admin {
+		result.Revoked = append(result.Revoked, list.AdminName())
+		list = list.RevokeAdmin(now)
+		result.Admin = list.AdminName()
+	}
+	return list, result, nil
+}
+
+// balancerDelay is how long load balancers need to see that an API server is ready again.
+const balancerDelay = 3 * time.Second
+
+// restartSteps returns a step for each API server that this command reaches. Restarting it ends the watches, logs, exec
+// sessions and port forwards that began before a revocation. It stops only while another one is ready, if the cluster
+// has others. With f.BreakLock that wait may fail. restarted gets the name of each control plane that is done.
+func restartSteps(f *fleet.Fleet, restarted func(string)) (steps []plan.Step) {
+	for _, m := range f.ControlPlanes() {
+		if m.Host == nil || m.IsRemote() {
+			continue
+		}
+		steps = append(steps, step.OnMachines(f, "restart", "its API server restarts, which ends open streams", []*fleet.Machine{m},
+			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+				err := restart(ctx, f, m, sink)
+				if err == nil {
+					restarted(m.Node.Name)
+				}
+				return err
+			})...)
+	}
+	return steps
+}
+
+// restart has no gate, because a thief can make the checks of one fail.
+func restart(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
+	d := &disruption.Disruption{Fleet: f, Machine: m, Stops: disruption.APIServer, NoGate: true,
+		Do: func(ctx context.Context) error { return restartAPIServer(ctx, f, m, sink) }}
+	d.Overrule = func(err error) error {
+		if !f.BreakLock {
+			return exit.Wrap(err).WithRemedy("to restart the only API server that is ready: " +
+				f.CommandLine("certs revoke --restart-only --break-lock"))
+		}
+		fleet.Warn(sink, err.Error()) // in a cluster made by hand, a thief can declare control planes that do not exist
+		return nil
+	}
+	return d.Run(ctx, sink)
+}
+
+func restartAPIServer(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
+	ctx, cancel := f.WithTimeout(ctx)
+	defer cancel()
+	if err := m.Agent.RestartAPIServer(ctx, sink); err != nil {
+		return err
+	}
+	if err := wait.Wait(ctx, sink, m.ReadyConditions()...); err != nil {
+		return err
+	}
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(balancerDelay):
+		return nil
+	}
+}
+
+// EndGrants returns the part of a rotation that revokes the certificates of all people, and restarts the API servers,
+// which then have no stream of theirs. It denies no name, and does nothing if the list has no grant.
+func EndGrants() operation.Operation[*operation.Plan] {
+	return operation.New(operation.Rotate, func(ctx context.Context, f *fleet.Fleet, p *operation.Plan) error {
+		if err := connect(ctx, f); err != nil {
+			return err
+		}
+		if len(f.Certs.Access.Grants) == 0 { // revoked ones count, because their streams may be open
+			return nil
+		}
+		p.Steps = slices.Concat(
+			step.New("revoke", "the certificates of all people are revoked", func(ctx context.Context) error {
+				f.Certs.Access = f.Certs.Access.RevokeGrants(time.Now())
+				if err := fleet.PublishAccessList(ctx, f); err != nil {
+					return err
+				}
+				return saveIfKept(f)
+			}),
+			restartSteps(f, func(string) {}),
+			step.New("trust", "aggregated API servers forget these certificates", func(ctx context.Context) error {
+				return fleet.Overrule(ctx, f, dropRevokedCAs(ctx, f))
+			}),
+		)
+		return nil
+	})
+}
+
+// enforceTimeout is how long an API server may take to enforce a change. It needs about a second. If it cannot watch
+// its files, it reads them once a minute.
+const enforceTimeout = 75 * time.Second
+
+// review is a certificate that the access list must deny, or must not deny.
+type review struct {
+	user   string
+	groups []string
+	denied bool
+}
+
+// waitEnforced waits until each API server that is ready enforces f.Certs.Access. It checks reviews and the TLS
+// handshake. It returns the names of the control planes that do, and of the others. It is an error if no API
+// server is ready, or if one that is does not enforce the list in time.
+func waitEnforced(ctx context.Context, f *fleet.Fleet, reviews []review) (enforcing, pending []string, err error) {
+	planes := f.ControlPlanes()
+	done := make([]bool, len(planes))
+	err = f.RunParallelStage("verify", planes, func(m *fleet.Machine, sink event.Sink) error {
+		if m.Host == nil || m.CheckAPIReady(ctx) != nil {
+			return ctx.Err()
+		}
+		within, cancel := context.WithTimeout(ctx, min(enforceTimeout, f.WaitTimeout()))
+		defer cancel()
+		err := wait.Wait(within, sink, wait.Condition{Name: "its API server enforces the access list", Node: m.Node.Name,
+			Test: func(ctx context.Context) error {
+				return errors.Join(checkClientCAs(ctx, f, m), checkReviews(ctx, m, reviews))
+			}})
+		if done[slices.Index(planes, m)] = err == nil; err != nil {
+			return fmt.Errorf("%w. See journalctl -u %s there. If that service is missing, run slipway apply, "+
+				"or upgrade Kubernetes on a cluster that was made by hand", err, layout.AccessService)
+		}
+		return nil
+	})
+	for i, m := range planes {
+		if done[i] {
+			enforcing = append(enforcing, m.Node.Name)
+		} else {
+			pending = append(pending, m.Node.Name)
+		}
+	}
+	if err == nil && len(enforcing) == 0 {
+		err = errors.New("the access list is stored, but no API server is ready to show that it holds: see slipway status")
+	}
+	return enforcing, pending, err
+}
+
+// checkReviews asks m's API server what it would answer to each certificate.
+func checkReviews(ctx context.Context, m *fleet.Machine, reviews []review) error {
+	client, err := m.API()
+	if err != nil {
+		return err
+	}
+	for _, r := range reviews {
+		answer, err := client.Typed.AuthorizationV1().SubjectAccessReviews().Create(ctx, &authorizationv1.SubjectAccessReview{
+			Spec: authorizationv1.SubjectAccessReviewSpec{
+				User: r.user, Groups: append([]string{user.AllAuthenticated}, r.groups...),
+				Extra:                 map[string]authorizationv1.ExtraValue{user.CredentialIDKey: {access.CertificateID}},
+				NonResourceAttributes: &authorizationv1.NonResourceAttributes{Verb: "get", Path: "/version"},
+			}}, metav1.CreateOptions{})
+		switch {
+		case err != nil:
+			return err
+		case r.denied && !answer.Status.Denied:
+			return fmt.Errorf("it does not deny %s", r.user)
+		case !r.denied && strings.Contains(answer.Status.Reason, access.Reason):
+			return fmt.Errorf("it denies %s", r.user)
+		}
+	}
+	return nil
+}
+
+// checkClientCAs returns an error unless m's API server names the CAs of the accepted grants in its TLS handshake, and
+// none of a revoked one.
+func checkClientCAs(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
+	conn, err := m.Host.Dial(ctx, "tcp", netip.AddrPortFrom(m.Node.Address, layout.APIServerPort).String())
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	var named [][]byte
+	err = tls.Client(conn, &tls.Config{
+		RootCAs: f.CertPool(pki.KubernetesCA), ServerName: m.Node.Address.String(), MinVersion: tls.VersionTLS12,
+		GetClientCertificate: func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			named = request.AcceptableCAs
+			return new(tls.Certificate), nil
+		},
+	}).HandshakeContext(ctx)
+	if err != nil {
+		return err
+	}
+	isNamed := func(g access.Grant) bool {
+		ca, err := x509.ParseCertificate(g.CA)
+		return err == nil && slices.ContainsFunc(named, func(name []byte) bool { return slices.Equal(name, ca.RawSubject) })
+	}
+	for _, g := range f.Certs.Access.Grants {
+		if g.IsRevoked() && isNamed(g) {
+			return fmt.Errorf("it still accepts a kubeconfig of %s", g.User)
+		}
+	}
+	for _, g := range f.Certs.Access.Accepted() {
+		if g.Expires.After(time.Now()) && !isNamed(g) {
+			return fmt.Errorf("it does not accept a kubeconfig of %s", g.User)
+		}
+	}
+	return nil
 }

@@ -1,19 +1,35 @@
 package rotate
 
 import (
+	"bytes"
 	"context"
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/json"
+	"encoding/pem"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step/disruption"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -154,4 +170,216 @@ func mountsToken(p *corev1.Pod) bool {
 		return v.Projected != nil && slices.ContainsFunc(v.Projected.Sources,
 			func(s corev1.VolumeProjection) bool { return s.ServiceAccountToken != nil })
 	})
+}
+
+// oldKeys recognises what the outgoing keys of a rotation have signed.
+type oldKeys struct {
+	cas     []*x509.Certificate
+	current []*x509.Certificate
+	tokenID string // "" unless the service account key rotates
+}
+
+func newOldKeys(keys *pki.Set) oldKeys {
+	old := oldKeys{tokenID: keyID(keys.OldPublicKey(pki.KeyServiceAccount))}
+	for _, a := range pki.Authorities() {
+		old.cas = append(old.cas, pki.FindCertificates(keys.OldPublicKey(a.Key()))...)
+		old.current = append(old.current, pki.FindCertificates(keys.CA(a.Name).Cert)...)
+	}
+	return old
+}
+
+// judge returns how the contents of an object depend on the old keys; why is "" if they do not.
+func (old oldKeys) judge(contents ...[]byte) (why string, breaks bool) {
+	var certs []*x509.Certificate
+	for _, text := range contents {
+		if hasToken(text, old.tokenID) {
+			return "holds a token of the old key", true
+		}
+		certs = append(certs, pki.FindCertificates(text)...)
+	}
+	for _, cert := range certs {
+		signed := slices.ContainsFunc(old.cas, func(ca *x509.Certificate) bool { return cert.CheckSignatureFrom(ca) == nil })
+		if signed && !cert.IsCA && time.Now().Before(cert.NotAfter) {
+			return fmt.Sprintf("holds a certificate of an old CA for %q", cert.Subject.CommonName), true
+		}
+	}
+	has := func(cas []*x509.Certificate) bool {
+		return slices.ContainsFunc(certs, func(cert *x509.Certificate) bool { return pki.SharesKey(cert, cas) })
+	}
+	if has(old.cas) && !has(old.current) { // Kubernetes updates the objects that have both
+		return "trusts only an old CA", false
+	}
+	return "", false
+}
+
+// findInObjects returns the Secrets, ConfigMaps, webhooks and aggregated API servers that use old keys.
+func (old oldKeys) findInObjects(ctx context.Context, client *kube.Client) (found Dependents, _ error) {
+	if len(old.cas) == 0 && old.tokenID == "" {
+		return nil, nil
+	}
+	add := func(what, remedy string, contents ...[]byte) {
+		if why, breaks := old.judge(contents...); why != "" {
+			found = append(found, Dependent{what, why, remedy, breaks})
+		}
+	}
+	const replace = "issue it again, or delete it"
+	if err := client.EachSecret(ctx, func(s *corev1.Secret) error {
+		remedy := replace
+		if s.Type == corev1.SecretTypeServiceAccountToken {
+			remedy = fmt.Sprintf(`kubectl -n %s patch secret %s -p '{"data":{"token":null}}', and hand out the new token`, s.Namespace, s.Name)
+		}
+		add("Secret "+s.Namespace+"/"+s.Name, remedy, slices.Collect(maps.Values(s.Data))...)
+		return nil
+	}); err != nil {
+		return nil, err
+	}
+	if err := client.EachConfigMap(ctx, func(cm *corev1.ConfigMap) error {
+		contents := slices.Collect(maps.Values(cm.BinaryData))
+		for _, text := range cm.Data {
+			contents = append(contents, []byte(text))
+		}
+		if cm.Name != kube.RootCAConfigMap {
+			add("ConfigMap "+cm.Namespace+"/"+cm.Name, replace, contents...)
+		}
+		return nil
+	}); err != nil {
+		return nil, err
+	}
+	bundles, err := client.CABundles(ctx)
+	for _, name := range slices.Sorted(maps.Keys(bundles)) {
+		add(name, "give its server a new certificate, and replace its caBundle", bundles[name])
+	}
+	return found, err
+}
+
+// keyID returns the ID by which tokens name the key that has signed them. public is PEM.
+// https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/serviceaccount/jwt.go
+func keyID(public []byte) string {
+	block, _ := pem.Decode(public)
+	if block == nil {
+		return ""
+	}
+	sum := sha256.Sum256(block.Bytes)
+	return base64.RawURLEncoding.EncodeToString(sum[:])
+}
+
+// tokenHeader matches the first part of a JSON Web Token, with the dot after it.
+const tokenHeader = `eyJ[A-Za-z0-9_-]{20,200}\.`
+
+var anyTokenHeader = regexp.MustCompile(tokenHeader)
+
+// hasToken reports whether text holds a token that the key with that ID has signed.
+func hasToken(text []byte, id string) bool {
+	return id != "" && slices.ContainsFunc(anyTokenHeader.FindAll(text, -1), func(encoded []byte) bool {
+		var header struct {
+			KeyID string `json:"kid"`
+		}
+		decoded, err := base64.RawURLEncoding.AppendDecode(nil, bytes.TrimSuffix(encoded, []byte(".")))
+		return err == nil && json.Unmarshal(decoded, &header) == nil && header.KeyID == id
+	})
+}
+
+// findOldTokens returns the UIDs of the pods on m that have a projected token of the key with that ID. It reads only the
+// headers of tokens, which are not secret.
+func findOldTokens(ctx context.Context, m *fleet.Machine, id string) (map[types.UID]bool, error) {
+	// A pod may end while grep runs, so its status says nothing.
+	const script = `command -v grep >/dev/null || exit; cd "$1" 2>/dev/null || exit 0; ` +
+		`grep -rsaoHE "^$2" -- */volumes/kubernetes.io~projected; true`
+	var found host.LimitedBuffer
+	err := m.Host.Run(ctx, host.Command{
+		Args: []string{"sh", "-c", script, "slipway-tokens", layout.Kubelet + "/pods", tokenHeader}, Stdout: &found, Root: true,
+	})
+	pods := map[types.UID]bool{}
+	for line := range bytes.Lines(found.Bytes()) {
+		if uid, rest, _ := bytes.Cut(line, []byte("/")); hasToken(rest, id) {
+			pods[types.UID(uid)] = true
+		}
+	}
+	return pods, err
+}
+
+// findPodsWithOldTokens returns the running pods on machines that have a token of the old service account key, as
+// "namespace/name", by node.
+func findPodsWithOldTokens(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) (map[string][]string, error) {
+	var mu sync.Mutex
+	id, uids := keyID(f.Certs.OldPublicKey(pki.KeyServiceAccount)), map[types.UID]bool{}
+	if err := fleet.ForEach(machines, func(m *fleet.Machine) error {
+		found, err := findOldTokens(ctx, m, id)
+		mu.Lock()
+		defer mu.Unlock()
+		maps.Copy(uids, found)
+		return err
+	}); err != nil || len(uids) == 0 {
+		return nil, err
+	}
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return nil, err
+	}
+	pods, on := map[string][]string{}, ""
+	if len(machines) == 1 { // a tenth of all machines may poll at once
+		on = machines[0].Node.Name
+	}
+	return pods, client.EachPod(ctx, on, func(p *corev1.Pod) error {
+		if uids[p.UID] && p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil {
+			pods[p.Spec.NodeName] = append(pods[p.Spec.NodeName], p.Namespace+"/"+p.Name)
+		}
+		return nil
+	})
+}
+
+// runningPods returns the connected machines that run pods of the cluster.
+func runningPods(f *fleet.Fleet) []*fleet.Machine {
+	return slices.DeleteFunc(f.WithRole(config.ControlPlane, config.Worker),
+		func(m *fleet.Machine) bool { return m.Host == nil || m.Skipped() })
+}
+
+// refreshTimeout is how long a restarted kubelet may take to replace the tokens of its pods.
+const refreshTimeout = 90 * time.Second
+
+// refreshTokens restarts the kubelets whose pods have tokens of the old key, a tenth of all at a time. A kubelet keeps
+// tokens only in memory, so it asks for new ones. Its pods keep running. A pod that keeps its token is a warning.
+func refreshTokens(ctx context.Context, f *fleet.Fleet) error {
+	all := runningPods(f)
+	stale, err := findPodsWithOldTokens(ctx, f, all)
+	if err != nil {
+		return err
+	}
+	size := max(1, len(all)/10)
+	for batch := range slices.Chunk(slices.DeleteFunc(all, func(m *fleet.Machine) bool { return stale[m.Node.Name] == nil }), size) {
+		if err := f.RunParallelStage("tokens", batch, func(m *fleet.Machine, sink event.Sink) error {
+			return refreshTokensOn(ctx, f, m, sink)
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func refreshTokensOn(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
+	check := func(ctx context.Context) error {
+		stale, err := findPodsWithOldTokens(ctx, f, []*fleet.Machine{m})
+		if pods := stale[m.Node.Name]; err == nil && len(pods) > 0 {
+			err = fmt.Errorf("%d pods have old tokens, such as %s", len(pods), pods[0])
+		}
+		return err
+	}
+	if check(ctx) == nil { // the rollout has restarted it a moment ago
+		return nil
+	}
+	restart := func(ctx context.Context) error {
+		sink.Emit(event.Event{Kind: event.Changed, Subject: string(node.KubeletUnitID), Message: "restart: its pods need new tokens"})
+		if err := m.Agent.RestartKubelet(ctx); err != nil {
+			return err
+		}
+		within, cancel := context.WithTimeout(ctx, refreshTimeout)
+		defer cancel()
+		if err := wait.Wait(within, sink, wait.Condition{Name: "its pods have new tokens", Node: m.Node.Name, Test: check}); err != nil {
+			fleet.Warn(sink, err.Error())
+		}
+		return ctx.Err()
+	}
+	// A thief could make each gate last until its timeout, while the old key is still valid.
+	d := &disruption.Disruption{Fleet: f, Machine: m, Stops: disruption.Kubelet, NoGate: f.Force, Do: restart}
+	return d.Run(ctx, sink)
 }

@@ -3,6 +3,7 @@
 package rotate
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -11,14 +12,18 @@ import (
 	"strings"
 	"time"
 
+	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/certs/revoke"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/rekey"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/pki"
 	"github.com/slipway/slipway/pki/access"
@@ -227,4 +232,218 @@ func reencrypt(ctx context.Context, f *fleet.Fleet) error {
 			"\nOtherwise " + remedy
 	}
 	return exit.Wrap(fmt.Errorf("%w: %w", errNotEncrypted, err)).WithRemedy(remedy)
+}
+
+// phase is one apply of a rotation. It has a fleet of its own, because what a fleet knows of its
+// machines is out of date after one run.
+type phase struct {
+	*apply.Plan
+	fleet *fleet.Fleet
+}
+
+// planPhase plans an apply of the keys as change leaves them. The phase is disconnected with f.
+func planPhase(ctx context.Context, f *fleet.Fleet, change func(*pki.Set) error) (phase, error) {
+	own := f.Fork(f.Sink)
+	f.OnClose(func() error { own.Disconnect(); return nil })
+	p, err := apply.Operation(keyOptions(operation.Rotate, change)).Prepare(ctx, own)
+	return phase{p, own}, explainReverts(err)
+}
+
+func keyOptions(kind operation.Kind, change func(*pki.Set) error) apply.Options {
+	return apply.Options{Keys: &apply.KeyChange{Kind: kind, Change: change}, SkipUnreachable: true}
+}
+
+// explainReverts replaces the remedy of an [*apply.RevertError], because only apply can overrule.
+func explainReverts(err error) error {
+	if reverts, is := errors.AsType[*apply.RevertError](err); is {
+		return exit.New(exit.Input, reverts.Error(), "update the cluster file, for example with git pull, or apply it first")
+	}
+	return err
+}
+
+// run runs the phase. The consent to the rotation covers it, because a phase refuses to change more than the keys.
+func (p phase) run(ctx context.Context) error { return p.Run(ctx, operation.Consent{Yes: true}) }
+
+// skippedError returns an error with the code [exit.Skipped] if the phase has skipped machines.
+func (p phase) skippedError() error {
+	if err := p.Incomplete(); err != nil {
+		return exit.Wrap(err).WithRemedy("all other machines have the keys. Run slipway apply when these answer")
+	}
+	return nil
+}
+
+// after returns a change that calls change only if the cluster still has the keys of complete, which all machines have
+// got. Otherwise another operator has gone on, and it is not known how far.
+func after(complete *pki.Set, change func(*pki.Set) error) func(*pki.Set) error {
+	return func(keys *pki.Set) error {
+		if !bytes.Equal(keys.Keyring(), complete.Keyring()) {
+			return exit.New(exit.Failed, "another command has changed the keys meanwhile", "run the command again")
+		}
+		return change(keys)
+	}
+}
+
+// tokenReload is how long a pod may keep using a token after the kubelet has replaced the file. client-go reads it once a
+// minute.
+const tokenReload = 70 * time.Second
+
+// tokenLifetime is how long after the switch of keys kubelets have replaced the usual tokens by themselves.
+const tokenLifetime = 2 * time.Hour
+
+// ErrDependents matches the error of a [Finish] that found something which needs the old keys.
+var ErrDependents = errors.New("the old keys are still needed, so they stay valid")
+
+// Finish returns the last phase of a rotation: the machines stop accepting the old keys. It first completes the phase
+// before, and fails with [ErrDependents] if something still needs them, unless o.Force is set. If no rotation is
+// unfinished, it completes a last phase that was interrupted.
+//
+// If Secrets cannot be written, o.Force still drops the other old keys, since a thief may need those to refuse the
+// writes. The old encryption key then stays, and the run ends with an error.
+func Finish(o Options) operation.Operation[*operation.Plan] {
+	return operation.New(operation.Rotate, o.planFinish)
+}
+
+func (o Options) planFinish(ctx context.Context, f *fleet.Fleet, p *operation.Plan) error {
+	o.takePrecedence(f)
+	before, err := planPhase(ctx, f, func(keys *pki.Set) error { return guardFinish(keys, f.Cluster) })
+	if err != nil {
+		return err
+	}
+	r := before.fleet.Certs.Rotation()
+	p.Steps = step.Unlocked(step.New("complete", "machines that lack the newest keys get them", before.run))
+	if r.Phase == pki.NotRotating {
+		p.Close = operation.OnSuccess(func(context.Context) error { return before.skippedError() })
+		return nil
+	}
+	var notEncrypted error
+	p.Risks = plan.DropKeys.Each("This drops the old " + journal.JoinKeys(r.Keys))
+	p.Steps = step.Unlocked(slices.Concat(p.Steps,
+		step.New("dependents", "Secrets and tokens get the new keys, and nothing may need the old ones", func(ctx context.Context) error {
+			err := replaceUses(ctx, before.fleet)
+			if o.Force && errors.Is(err, errNotEncrypted) && !r.OnlyEncryption() {
+				notEncrypted = err
+				return nil
+			}
+			if err != nil || o.Force {
+				return err
+			}
+			return waitUnused(ctx, before.fleet, o.Wait)
+		}),
+		step.New("retire", "the machines stop accepting the old keys", func(ctx context.Context) error {
+			return retire(ctx, f, before.fleet.Certs, notEncrypted)
+		}),
+	))
+	return nil
+}
+
+// retire drops the old keys of issuing. If notEncrypted is set, the old encryption key stays, and the result is an error.
+func retire(ctx context.Context, f *fleet.Fleet, issuing *pki.Set, notEncrypted error) error {
+	drop := (*pki.Set).FinishRotation
+	if notEncrypted != nil {
+		drop = (*pki.Set).FinishExceptEncryption
+	}
+	last, err := planPhase(ctx, f, after(issuing, func(keys *pki.Set) error { return drop(keys, time.Now()) }))
+	if err != nil {
+		return err
+	}
+	if err := last.run(ctx); err != nil {
+		return err
+	}
+	if notEncrypted == nil {
+		return last.skippedError()
+	}
+	if err := last.skippedError(); err != nil {
+		fleet.Warn(f.Sink, err.Error()+": "+exit.Remedy(err))
+	}
+	return exit.New(exit.Failed, "the machines that answer have dropped all other old keys, but "+notEncrypted.Error(),
+		"slipway certs rotate --finish -f "+f.Cluster.File+" drops that one, or names what refuses Secrets")
+}
+
+// guardFinish returns an error unless the last phase of a rotation is the next, or may have been interrupted.
+func guardFinish(keys *pki.Set, c *config.Cluster) error {
+	remedy := "run slipway certs rotate -f " + c.File + " first"
+	switch phase := keys.Rotation().Phase; {
+	case phase == pki.Trusting:
+		return exit.New(exit.Input, "the new keys are not in use yet, so nothing was changed", remedy)
+	case phase == pki.NotRotating && len(keys.Retired()) == 0:
+		return exit.New(exit.Input, "there is no rotation to finish", remedy)
+	}
+	return nil
+}
+
+// waitUnused returns [ErrDependents] if something needs the old keys: at once, or if patient is set, at the end of the
+// fleet's timeout. It then gives pods the time to read their new tokens.
+func waitUnused(ctx context.Context, f *fleet.Fleet, patient bool) error {
+	check := func(ctx context.Context) error {
+		found, err := findDependents(ctx, f)
+		return cmp.Or(err, found.Err())
+	}
+	return f.RunStage("dependents", func(sink event.Sink) error {
+		err := check(ctx)
+		if patient && err != nil {
+			within, cancel := f.WithTimeout(ctx)
+			defer cancel()
+			err = wait.Wait(within, sink, wait.Condition{Name: "nothing needs the old keys", Test: check})
+		}
+		r := f.Certs.Rotation()
+		if err != nil || !slices.Contains(r.Keys, pki.KeyServiceAccount) || time.Since(r.Since) > tokenLifetime {
+			return err
+		}
+		sink.Emit(event.Event{Kind: event.Waiting, Subject: "tokens", Message: "pods get " + tokenReload.String() + " to read their new tokens"})
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(tokenReload):
+			return nil
+		}
+	})
+}
+
+// Extension is the plan of [Extend].
+type Extension struct {
+	operation.Plan
+	Until time.Time `json:"until"` // the earliest end of a CA afterwards
+}
+
+// Extend returns the operation that signs the CAs again with their own keys, for the ca_lifetime of the cluster file, and
+// gives all machines the new certificates. It also repairs a cluster whose CAs have expired. signed is as for
+// [pki.Set.Extend].
+func Extend(signed []byte) operation.Operation[*Extension] {
+	return operation.Operation[*Extension]{Kind: operation.Extend, Plan: func(ctx context.Context, f *fleet.Fleet) (*Extension, error) {
+		p, err := apply.Operation(keyOptions(operation.Extend, func(keys *pki.Set) error {
+			_, err := keys.Extend(f.Cluster.PKI.CALifetime, signed, time.Now())
+			if errors.Is(err, pki.ErrRotating) { // which the state directory did not know
+				return journal.RotationError(f, keys.Rotation())
+			}
+			return err
+		})).Plan(ctx, f)
+		if err != nil {
+			return nil, explainReverts(err)
+		}
+		e := &Extension{Plan: p.Plan, Until: f.Certs.CAsEnd()}
+		if len(e.Steps) > 0 {
+			e.Risks = append(e.Risks, plan.ExtendCAs.Says("The CAs will be valid until "+e.Until.UTC().Format(time.RFC3339))...)
+		}
+		e.Close = func(ctx context.Context, failed error) error {
+			if p.Close != nil {
+				failed = p.Close(ctx, failed)
+			}
+			if failed != nil {
+				return failed
+			}
+			skipped := phase{p, f}.skippedError()
+			return errors.Join(warnUnmanaged(ctx, f), skipped)
+		}
+		return e, nil
+	}}
+}
+
+// warnUnmanaged warns of the nodes that an extension has not reached, because the file lacks them.
+func warnUnmanaged(ctx context.Context, f *fleet.Fleet) error {
+	unmanaged, err := findUnmanagedNodes(ctx, f)
+	for _, d := range unmanaged {
+		d.Why = "is not in the cluster file, and stops working when its former CA certificate ends"
+		fleet.Warn(f.Sink, d.String())
+	}
+	return err
 }

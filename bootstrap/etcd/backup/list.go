@@ -1,16 +1,27 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/desired"
+	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/backup/store"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/scratch"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
@@ -125,4 +136,162 @@ func bucket(f *fleet.Fleet) (store.Store, error) {
 		path = schedule.CredentialsPath
 	}
 	return store.S3(store.Bucket{Endpoint: s3.Endpoint, Name: s3.Bucket, Prefix: s3.Prefix, Region: s3.Region, Insecure: s3.Insecure, CA: known.CA}, path)
+}
+
+// newest leaves out the archives of the cluster's copies, which have the same keys.
+func newest(ctx context.Context, f *fleet.Fleet, archives []Archive) (name string, own []Archive, _ error) {
+	var history schedule.History
+	if f.Cluster.Backup != nil {
+		err := owned(ctx, f, func(owner schedule.Owner, member *etcd.Client) (err error) {
+			archives = slices.DeleteFunc(slices.Clone(archives), func(a Archive) bool { return !owner.Owns(a.Manifest) || a.InFuture })
+			history, err = schedule.ReadHistory(ctx, member)
+			return err
+		})
+		if err != nil {
+			return "", nil, err
+		}
+	}
+	if len(archives) == 0 {
+		return "", nil, exit.New(exit.Input, "no backup of this cluster was found", "name an archive with --from")
+	}
+	retired := func(a Archive) bool { return a.Retired }
+	if current := slices.DeleteFunc(slices.Clone(archives), retired); len(current) > 0 {
+		archives = current // a thief of a retired key could choose any date and any name
+	}
+	latest := archives[0].Name
+	if p := history.Verification; p != nil && slices.ContainsFunc(archives, func(a Archive) bool { return a.Name == p.Archive }) {
+		if p.Archive != latest {
+			fleet.Warn(f.Sink, "a newer backup is not proven yet; to use it: --from "+latest)
+		}
+		return p.Archive, archives, nil
+	}
+	fleet.Warn(f.Sink, "no backup has been proven, so the newest is used")
+	return latest, archives, nil
+}
+
+// Fetch finds the named archive among those that [List] returns, and downloads it into dir unless it is a local file.
+// It returns the local path and the manifest from the listing. With an empty name, Fetch chooses the last verified
+// archive, or else the newest.
+func Fetch(ctx context.Context, f *fleet.Fleet, name string, dir *scratch.Dir) (file string, listed *archive.Manifest, err error) {
+	if err := loadKeys(ctx, f); err != nil {
+		return "", nil, err
+	}
+	f = f.ForkWithCerts()
+	defer f.Disconnect()
+	list, err := List(ctx, f, false)
+	if err != nil {
+		return "", nil, err
+	}
+	for _, u := range list.Unread {
+		fleet.Warn(f.Sink, "archives in "+u.Place+" could not be listed: "+u.Error)
+	}
+	sound := slices.DeleteFunc(list.Archives, func(a Archive) bool { return a.Error != "" || a.Foreign || a.Manifest == nil })
+	if name == "" {
+		if name, sound, err = newest(ctx, f, sound); err != nil {
+			return "", nil, err
+		}
+	}
+	var failures []error
+	for _, a := range sound {
+		if a.Name == name {
+			if file, err = fetch(ctx, f, a, dir); err == nil {
+				return file, a.Manifest, nil
+			}
+			failures = append(failures, fmt.Errorf("fetch %s: %w", a.Path, err))
+		}
+	}
+	return "", nil, cmp.Or[error](errors.Join(failures...), exit.New(exit.Input, "there is no file and no sound backup called "+name,
+		"slipway etcd backups lists the backups"))
+}
+
+func fetch(ctx context.Context, f *fleet.Fleet, a Archive, dir *scratch.Dir) (string, error) {
+	name := filepath.Base(a.Name)
+	if i := slices.Index(fleet.Names(f.Machines), a.Node); i >= 0 {
+		r, w := io.Pipe()
+		defer r.Close()
+		go func() {
+			defer exit.OnPanic()
+			w.CloseWithError(f.Machines[i].Host.Run(ctx, host.Command{Args: []string{"cat", "--", a.Path}, Stdout: w, Root: true}))
+		}()
+		return dir.Path(name), dir.Receive(name, r)
+	}
+	if !strings.HasPrefix(a.Path, "s3://") {
+		return a.Path, nil
+	}
+	objects, err := bucket(f)
+	if err = errors.Join(err, scratch.CheckFreeSpace(dir.Path(""), "the archive", a.Bytes, scratch.FreeBytes)); err != nil {
+		return "", err
+	}
+	return dir.Path(name), store.Fetch(ctx, objects, a.Name, dir.Path(name), a.Bytes)
+}
+
+// OtherWriter is another cluster with the same CA that has written archives: the original that this cluster was
+// restored from, or a restored copy.
+type OtherWriter struct {
+	Writer   string `json:"writer"` // etcd cluster ID, in hex
+	Archives int    `json:"archives"`
+}
+
+// others counts the archives that this cluster's backups never delete, because another cluster wrote them.
+func (l *ArchiveList) others(ctx context.Context, f *fleet.Fleet) error {
+	return owned(ctx, f, func(owner schedule.Owner, _ *etcd.Client) error {
+		for _, a := range l.Archives {
+			if !owner.SameCluster(a.Manifest) || owner.Owns(a.Manifest) {
+				continue
+			}
+			i := slices.IndexFunc(l.Others, func(o OtherWriter) bool { return o.Writer == a.Manifest.Etcd.Cluster })
+			if i < 0 {
+				i, l.Others = len(l.Others), append(l.Others, OtherWriter{Writer: a.Manifest.Etcd.Cluster})
+			}
+			l.Others[i].Archives++
+		}
+		return nil
+	})
+}
+
+// AdoptArchives returns the operation that records in etcd that this cluster has permanently replaced writer, which must
+// be among the list's other writers. The writer's archives then count as this cluster's own, so retention may delete
+// them. The value is the result of [List], without writer.
+func AdoptArchives(writer string, whole bool) operation.Operation[*operation.Result[*ArchiveList]] {
+	return operation.Returning(operation.AdoptArchives, func(ctx context.Context, f *fleet.Fleet, p *operation.Result[*ArchiveList]) error {
+		l, err := List(ctx, f, whole)
+		if err != nil {
+			return err
+		}
+		i := slices.IndexFunc(l.Others, func(o OtherWriter) bool { return o.Writer == writer })
+		if i < 0 {
+			return fleet.FlagErrorf("replaces", "no archive that was found is of another etcd with the ID %s, and of this cluster: slipway etcd backups tells of those that are",
+				writer)
+		}
+		p.Value, l.Others = l, slices.Delete(l.Others, i, i+1)
+		p.Steps = step.New("adopt", "its archives count as this cluster's own", func(ctx context.Context) error {
+			return owned(ctx, f, func(owner schedule.Owner, member *etcd.Client) error { return owner.Adopt(ctx, member, writer) })
+		})
+		return nil
+	})
+}
+
+// owned calls work with the owner that the first answering member gives.
+func owned(ctx context.Context, f *fleet.Fleet, work func(schedule.Owner, *etcd.Client) error) (err error) {
+	if f.Certs == nil {
+		if err := f.LoadCerts(); err != nil {
+			return err
+		}
+	}
+	reasons := []error{errors.New("no member says which archives are the cluster's own")}
+	for _, m := range f.Machines {
+		if m.Host == nil { // which was told of where it was to be reached
+			continue
+		}
+		member, err := m.Etcd()
+		if err != nil {
+			return err
+		}
+		owner, err := schedule.ReadOwner(ctx, member, f.Certs)
+		if err == nil {
+			return errors.Join(work(owner, member), member.Close())
+		}
+		reasons = append(reasons, fleet.NodeError(m.Node.Name, err), member.Close())
+	}
+	return errors.Join(reasons...)
 }

@@ -4,14 +4,22 @@ package quorum
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
+	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/pki"
 )
 
 // Member is an etcd member with a client for it and its last known state. A declared control plane that is not a member
@@ -178,3 +186,137 @@ func (q *Members) Find(nameOrID string) (*Member, error) {
 	}
 	return nil, exit.Errorf(exit.Input, "%s: no such member: there are %s", nameOrID, strings.Join(names, ", "))
 }
+
+// MemberNodes returns a control plane node for each member, with the address from its peer URL. A member that has
+// never started is named by its address. It fails if a URL has no IP address.
+func MemberNodes(members []etcd.Member) (out []config.Node, err error) {
+	for _, v := range members {
+		address, err := peerAddress(v.Peer)
+		if err != nil {
+			return nil, fmt.Errorf("member %s: %w", v.Name, err)
+		}
+		name := cmp.Or(sanitize.Line(v.Name), address.String())
+		out = append(out, config.Node{Name: name, Role: config.ControlPlane, Address: address})
+	}
+	return out, nil
+}
+
+// peerAddress returns the address in the peer URL of an etcd member.
+func peerAddress(peer string) (netip.Addr, error) {
+	u, err := url.Parse(peer)
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	at, err := netip.ParseAddrPort(u.Host)
+	return at.Addr(), err
+}
+
+// MemberAddress returns the IP address in the etcd peer certificate of the named node.
+func MemberAddress(certs *pki.Set, name string) (netip.Addr, error) {
+	address, err := certs.NodeLeaves(name)[pki.EtcdPeer].Address()
+	if err != nil {
+		return netip.Addr{}, fmt.Errorf("find out this machine's address among the nodes: %w", err)
+	}
+	return address, nil
+}
+
+// MemberNode returns a control plane node with that name and the address from the peer URL. It returns false if the
+// name is empty or the URL has no IP address.
+func MemberNode(name, peer string) (config.Node, bool) {
+	address, err := peerAddress(peer)
+	return config.Node{Name: name, Role: config.ControlPlane, Address: address}, err == nil && name != ""
+}
+
+// FindMember returns the member whose peer URL is that of n, and whether there is one.
+func FindMember(members []etcd.Member, n config.Node) (etcd.Member, bool) {
+	i := slices.IndexFunc(members, func(m etcd.Member) bool { return m.Peer == components.PeerURL(n) })
+	if i < 0 {
+		return etcd.Member{}, false
+	}
+	return members[i], true
+}
+
+// Absence is how a member is away.
+type Absence int
+
+const (
+	// Restart is an absence that has to happen at some time. With fewer than three voters, etcd pauses for it.
+	Restart Absence = iota
+	// Downtime is an absence during which etcd must serve.
+	Downtime
+	// Removal ends the membership, so the quorum is that of the other voters.
+	Removal
+)
+
+// NeededError says that etcd cannot spare a member.
+type NeededError struct {
+	Name    string
+	After   status.Majority // without the member
+	Down    []string        // names of the other voters that are not healthy
+	reasons error
+}
+
+func (e *NeededError) Error() string {
+	text := fmt.Sprintf("etcd would lose its quorum without %s: it needs %d of %d voters, and %d would be healthy",
+		e.Name, e.After.Quorum, e.After.Voters, e.After.Voting)
+	if e.reasons == nil {
+		return text
+	}
+	return text + "; no vote from " + e.reasons.Error()
+}
+
+// CheckSpare observes the members, and calls [Members.CheckSpare] for the one on n.
+func CheckSpare(ctx context.Context, f *fleet.Fleet, n config.Node, a Absence) error {
+	q, err := Observe(ctx, f)
+	if err != nil {
+		return err
+	}
+	defer q.Close()
+	return q.CheckSpare(q.On(n), a)
+}
+
+// On returns the member whose peer URL is that of n, or nil.
+func (q *Members) On(n config.Node) *Member {
+	if i := slices.IndexFunc(q.All, func(e *Member) bool { return e.Peer == components.PeerURL(n) }); i >= 0 {
+		return q.All[i]
+	}
+	return nil
+}
+
+// CheckSpare returns a [*NeededError] unless etcd keeps its quorum while e is away. e may be nil for a machine without a
+// member. This is the only rule for that question.
+func (q *Members) CheckSpare(e *Member, a Absence) error {
+	if e == nil || !q.votes(e) {
+		return nil
+	}
+	after := q.Without(e, a)
+	if after.HasQuorum() || a == Restart && after.Voters < 3 {
+		return nil
+	}
+	needed := &NeededError{Name: e.NodeName(), After: after}
+	for _, other := range q.All {
+		if other != e && q.votes(other) && !other.Healthy() {
+			needed.Down = append(needed.Down, other.NodeName())
+			needed.reasons = errors.Join(needed.reasons, fmt.Errorf("%s: %w", other.NodeName(), other.Err))
+		}
+	}
+	return needed
+}
+
+// Without counts the voters and the healthy ones while e is away.
+func (q *Members) Without(e *Member, a Absence) status.Majority {
+	now := q.Majority()
+	if !q.votes(e) {
+		return now
+	}
+	if e.Healthy() {
+		now.Voting--
+	}
+	if a == Removal {
+		now.Voters--
+	}
+	return status.NewMajority(now.Voters, now.Voting)
+}
+
+// votes reports whether e counts for the quorum. If no member has given a list, every declared control plane does.
+func (q *Members) votes(e *Member) bool { return !e.Learner && (e.ID != 0 || q.From == nil) }

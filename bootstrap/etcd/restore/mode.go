@@ -2,11 +2,20 @@ package restore
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
 )
 
 // mode is the part of a restore that depends on where the command runs: [overSSH] or [byHand].
@@ -35,4 +44,198 @@ func modeOf(f *fleet.Fleet) mode {
 		return byHand{}
 	}
 	return overSSH{}
+}
+
+// overSSH is the [mode] of a restore with a cluster file. It can inspect and stop every machine that answers.
+type overSSH struct{}
+
+// guardSettings refuses nothing: the settings come from the cluster file.
+func (overSSH) guardSettings(*Restore, *config.Cluster) error { return nil }
+
+// guardReverts refuses a cluster file that undoes the work of other operators, because a restore applies the file to
+// the machines. [Options.Overrule] overrides this check.
+func (overSSH) guardReverts(r *Restore) error {
+	reverts, serial := r.history.log.DescribeReverts(r.history.inputs, true), strconv.FormatInt(r.history.log.Last().Serial, 10)
+	if len(reverts) == 0 || r.options.Overrule == serial {
+		return nil
+	}
+	return exit.New(exit.Input, "nothing was changed: "+strings.Join(reverts, ". "),
+		"update the cluster file, for example with git pull. If you mean to undo that work, add --overrule "+serial)
+}
+
+// guardServing refuses a running cluster whose version is being changed.
+func (overSSH) guardServing(ctx context.Context, f *fleet.Fleet, client *kube.Client) error {
+	if err := guardVersionChange(f); err != nil {
+		return err
+	}
+	return declaration.GuardUpgrade(ctx, client)
+}
+
+// guardVersionChange refuses an unfinished change of version. Only a cluster that serves can finish one or roll it
+// back.
+func guardVersionChange(f *fleet.Fleet) error {
+	var j journal.VersionChange
+	if _, err := f.Dir.Get(journal.VersionChangeFile, &j); err != nil || !j.Unfinished() {
+		return err
+	}
+	return exit.New(exit.Input,
+		fmt.Sprintf("a change from Kubernetes %s to %s is unfinished: no one version describes the cluster", j.From, j.To),
+		fmt.Sprintf("slipway apply with kubernetes = %q finishes it, slipway rollback takes it back; then restore", j.To))
+}
+
+// pastNodes adds the archive's etcd members, unless a control plane has shown that the state directory is up to date.
+func (overSSH) pastNodes(r *Restore, applied []config.Node) ([]config.Node, error) {
+	if applied != nil && r.inPlace {
+		return applied, nil
+	}
+	return slices.Concat(applied, r.source.members), nil
+}
+
+// judgeFormer connects to m, so that the restore can stop it. If that fails, m must show no sign of life, and the user
+// must confirm that it is dead.
+func (overSSH) judgeFormer(ctx context.Context, r *Restore, m *fleet.Machine, confirmed bool) error {
+	if m.ConnectErr = m.ReachAnyOwner(ctx); ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if m.ConnectErr == nil {
+		if r.copyOf != "" && node.OriginalID(m.Facts.Cluster) == node.OriginalID(r.copyOf) {
+			return fleet.UnfitError(m.Node.Name,
+				fmt.Sprintf("it answers at %s, and belongs to the original. "+
+					"The file declares no control plane of that cluster, so this restore would make a copy", m.Node.Address),
+				"to move the cluster to the new machines, add --replaces-original: the old ones are then stopped and cleaned. "+
+					"To rehearse, use a network from which the original cannot be reached, and name its control planes with --gone")
+		}
+		if m.Facts.Cluster != r.fleet.Certs.ClusterID() {
+			return nil
+		}
+		m.Node.Name = m.Facts.Node // an archive may know it by an earlier name
+		if confirmed {
+			return fleet.UnfitError(m.Node.Name, fmt.Sprintf("it answers at %s, although --gone names it", m.Node.Address),
+				"leave it out of --gone: it is stopped first, and cleaned at the end; or power it off")
+		}
+		return nil
+	}
+	if r.copyOf != "" { // the original of a rehearsal keeps running
+		m.Node.BMC = nil
+	}
+	if seen := m.Probe(ctx); seen.Runs() {
+		return fleet.UnfitError(m.Node.Name, "it "+seen.Seen+", and cannot be stopped",
+			"two clusters must not run side by side: "+seen.Remedy)
+	}
+	if !confirmed {
+		return fleet.UnfitError(m.Node.Name,
+			fmt.Sprintf("it was a control plane at %s, is not declared there any more, and does not answer: %v",
+				m.Node.Address, m.ConnectErr),
+			"if it only cannot be reached, the cluster that it is part of may go on there: bring it back, "+
+				"and it is stopped; if it is dead for good, say so: --gone "+m.Node.Name)
+	}
+	return nil
+}
+
+// saveDeclaration does nothing: the user has the cluster file.
+func (overSSH) saveDeclaration(*fleet.Fleet, bool) error { return nil }
+
+// connectToAbandon connects to all declared machines. It refuses a restore that has replaced machines.
+func (overSSH) connectToAbandon(ctx context.Context, f *fleet.Fleet, j *journal.Restore) error {
+	if j.Members != initialCluster(f.Cluster) || len(j.Former) > 0 {
+		return exit.New(exit.Input, j.UnfinishedMessage()+", and it exchanged machines", journal.StaleStateRemedy(f))
+	}
+	if err := f.LoadCerts(); err != nil {
+		return err
+	}
+	return f.Connect(ctx)
+}
+
+// byHand is the [mode] of a restore on a machine of a cluster made by hand. That machine becomes the only control
+// plane. It cannot reach or stop the other machines; they join again afterwards.
+type byHand struct{}
+
+// guardSettings refuses an archive that was replaced after [LocalOptions.Cluster] read it, which was before its signature
+// was checked.
+func (byHand) guardSettings(r *Restore, archived *config.Cluster) error {
+	if archived != nil && sharedSettings(r.fleet.Cluster) != sharedSettings(archived) {
+		return exit.New(exit.Input, r.source.path+" changed while it was read",
+			"copy it to where nobody else can write, and restore it from there")
+	}
+	return nil
+}
+
+// guardReverts refuses nothing: the user supplies no cluster file that could be out of date.
+func (byHand) guardReverts(*Restore) error { return nil }
+
+// guardServing refuses a running cluster that slipway apply manages from a cluster file. It allows an unfinished
+// upgrade, which may be the reason for the restore.
+func (byHand) guardServing(ctx context.Context, _ *fleet.Fleet, client *kube.Client) error {
+	kept, err := declaration.GetConfigMap(ctx, client.Typed)
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if since, applied := kept.Annotations[declaration.FileAnnotation]; applied {
+		return exit.New(exit.Input, "slipway apply looks after this cluster from a file, since "+since,
+			"restore with that file: slipway restore -f FILE ARCHIVE")
+	}
+	return nil
+}
+
+// pastNodes adds [Options.Others] and the archive's control planes: this machine may know nothing of the others.
+func (byHand) pastNodes(r *Restore, applied []config.Node) ([]config.Node, error) {
+	archived, err := r.archivedPlanes()
+	return slices.Concat(applied, r.options.Others, archived), err
+}
+
+// judgeFormer can only probe the ports of m, so the user must always confirm that m is dead.
+func (byHand) judgeFormer(ctx context.Context, r *Restore, m *fleet.Machine, confirmed bool) error {
+	seen := m.ProbeAgain(ctx)
+	if seen.Runs() {
+		return fleet.UnfitError(m.Node.Name, "it "+seen.Seen,
+			"it may be the cluster: where it serves, nothing need be restored, "+
+				"and two clusters must not run side by side. Else switch it off, or slipway reset on it")
+	}
+	if !confirmed {
+		return fleet.UnfitError(m.Node.Name,
+			fmt.Sprintf("it was a control plane at %s, and whether it is dead or only out of reach cannot be told from here: it %s",
+				m.Node.Address, seen.Seen),
+			"see to it that it stays off, or was taken off by slipway reset, and say so: --gone "+m.Node.Name)
+	}
+	return nil
+}
+
+// saveDeclaration saves the cluster file on this machine. A machine that was in no cluster saves it before the first
+// step. A machine that was in the cluster keeps its old file until the journal lists the former machines.
+func (byHand) saveDeclaration(f *fleet.Fleet, journaled bool) error {
+	if !journaled && f.Local.Has(declaration.File) {
+		return nil
+	}
+	return declaration.SaveLocal(f)
+}
+
+// connectToAbandon connects to this machine only.
+func (byHand) connectToAbandon(ctx context.Context, f *fleet.Fleet, _ *journal.Restore) error {
+	if err := f.LoadCerts(); err != nil {
+		return err
+	}
+	_, err := fleet.ReachLocal(ctx, f)
+	return err
+}
+
+// archivedPlanes lists the control planes in the archive: its etcd members, and those that its cluster file declares.
+func (r *Restore) archivedPlanes() ([]config.Node, error) {
+	archived, err := r.source.cluster(r.fleet.Cluster.Kubernetes)
+	if err != nil || archived == nil {
+		return r.source.members, err
+	}
+	return slices.Concat(r.source.members, archived.ControlPlanes()), nil
+}
+
+// wasLocalMachine reports whether the control plane of that name is this machine, or had its address.
+func (r *Restore) wasLocalMachine(name string) (bool, error) {
+	if r.fleet.Declares(name) {
+		return true, nil
+	}
+	archived, err := r.archivedPlanes()
+	self := r.fleet.Cluster.Nodes[0].Address
+	return slices.ContainsFunc(archived, func(n config.Node) bool { return n.Name == name && n.Address == self }), err
 }

@@ -2,10 +2,12 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
@@ -16,11 +18,14 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 )
 
@@ -265,4 +270,85 @@ func restoredMembers(f *fleet.Fleet, j *journal.Restore) map[string]components.E
 		out[m.Node.Name] = membership
 	}
 	return out
+}
+
+// chooseIdentity decides whether the restore makes a copy, and gives a copy a cluster ID of its own.
+// The cluster keeps its ID if the file declares one of its control planes, or if the operator says that it is replaced.
+// It refuses control planes of other clusters.
+func (r *Restore) chooseIdentity() error {
+	if err := fleet.GuardOwners(r.fleet.ControlPlanes()); err != nil {
+		return err
+	}
+	id := r.fleet.Certs.ClusterID()
+	var begun journal.NewCopy
+	if _, err := r.fleet.Dir.Get(journal.NewCopyFile, &begun); err != nil {
+		return err
+	}
+	r.inPlace = slices.ContainsFunc(r.fleet.ControlPlanes(), func(m *fleet.Machine) bool { return m.Facts.Cluster == id })
+	switch {
+	case r.fleet.ReplacesOriginal && r.inPlace && node.IsCopyID(id):
+		return exit.New(exit.Input, "the machines are a restored copy already, and a restore does not change that",
+			"restore without --replaces-original, and then run slipway apply --replaces-original")
+	case r.fleet.ReplacesOriginal:
+		id = node.OriginalID(id)
+	case begun.ID == id:
+		r.copyOf, r.inPlace = begun.Of, false
+	case !r.inPlace:
+		r.copyOf, id = id, node.NewCopyID(id)
+	}
+	if r.fleet.Dir.KeysInMemory && !r.inPlace {
+		return fleet.FlagErrorf("keys-in-memory",
+			"a restore on new machines must save the keys before the machines have them. Run it without this flag")
+	}
+	return r.fleet.Certs.SetClusterID(id)
+}
+
+// saveIdentity saves the keys and the ID that chooseIdentity has chosen.
+func (r *Restore) saveIdentity() error {
+	if r.copyOf != "" {
+		if err := r.fleet.Dir.Put(journal.NewCopyFile,
+			journal.NewCopy{ID: r.fleet.Certs.ClusterID(), Of: r.copyOf}); err != nil {
+			return err
+		}
+	}
+	return r.fleet.Dir.Save(r.fleet.Certs)
+}
+
+// history holds the cluster's record of operations, and the inputs that the restore adds to it.
+type history struct {
+	fleet  *fleet.Fleet
+	log    *record.Log // as Plan has read it
+	inputs record.Inputs
+}
+
+// readRecord brings the state directory up to date with the cluster, so that the restore knows all its machines.
+func (r *Restore) readRecord(ctx context.Context) error {
+	log, err := record.Read(ctx, r.fleet)
+	if err != nil {
+		return err
+	}
+	if !r.journal.Unfinished() {
+		if err := log.UpdateCache(); err != nil {
+			return err
+		}
+	}
+	inputs, err := record.NewInputs(r.fleet, "", nil)
+	if err != nil {
+		return err
+	}
+	r.history = history{fleet: r.fleet, log: log, inputs: inputs}
+	if r.journal.Unfinished() {
+		return nil
+	}
+	return cmp.Or(r.guardClusterFile(), r.mode.guardReverts(r))
+}
+
+// addRestore adds the restore to the record. It reads the record again: on new machines, only the restored data has the
+// earlier entries.
+func (h history) addRestore(ctx context.Context) error {
+	log, err := record.Read(ctx, h.fleet)
+	if err != nil {
+		return err
+	}
+	return log.Add(ctx, "restore", h.inputs)
 }

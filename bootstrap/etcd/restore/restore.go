@@ -2,8 +2,15 @@ package restore
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"path"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
@@ -11,11 +18,19 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/pki"
 )
 
 // begin runs after the lock was taken, and before the first step.
@@ -141,4 +156,172 @@ func (r *Restore) finish(ctx context.Context) error {
 		return err
 	}
 	return r.fleet.Dir.Delete(journal.NewCopyFile)
+}
+
+// preloadSteps returns the steps that copy programs and images to the machines while the cluster still runs. They
+// shorten the outage.
+func preloadSteps(f *fleet.Fleet) []plan.Step {
+	changed := fleet.WithChanges(f.Machines)
+	ready := slices.DeleteFunc(slices.Clone(changed), func(m *fleet.Machine) bool {
+		return m.Node.Role == config.Worker && m.Facts.Cluster == ""
+	})
+	return slices.Concat(
+		install.SendStep(f, changed),
+		step.If(len(ready) > 0, step.New("images", "images and etcd's tools are installed, which disturbs nothing",
+			func(ctx context.Context) error {
+				return install.UnpackImages(ctx, f, ready, preloadState)
+			}, fleet.Names(ready)...)),
+	)
+}
+
+// preloadState is the part of m's State that can be installed without disturbing anything. On a machine in use, these
+// are images and etcd's tools, which restore the data. On a new machine it is everything but the kubelet and its static
+// pods.
+func preloadState(m *fleet.Machine) node.State {
+	s := install.Partial(m.State)
+	fresh := slices.ContainsFunc(m.Changes, func(c node.Change) bool {
+		return c.ID == node.KubeletUnitID && c.Action != node.Restart
+	})
+	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(res node.Resource) bool {
+		if fresh {
+			return res.ID() == node.KubeletUnitID || res.File != nil && path.Dir(res.File.Path) == layout.Manifests
+		}
+		return res.Image == nil && (res.Binary == nil || !strings.HasPrefix(path.Base(res.Binary.Path), "etcd"))
+	})
+	return s
+}
+
+// stopGrace is how long a kubelet may take to end static pods. API servers finish open requests for up to half a
+// minute.
+const stopGrace = 45 * time.Second
+
+// Pods are stopped in this order, each group on all machines before the next one: no member may serve old data while
+// another has the new. Load balancers keep running, except on machines that are no longer part of the cluster.
+var (
+	clientPods   = []string{layout.APIServer, layout.ControllerManager, layout.Scheduler}
+	etcdPod      = []string{"etcd"}
+	balancerPods = []string{"keepalived", "haproxy"}
+)
+
+// stopStep returns the step that stops static pods on these control planes and on former machines. On former machines
+// it also stops formerOnly and the kubelet, which would go on as a node that another machine may be by now.
+func (r *Restore) stopStep(name, does string, planes []*fleet.Machine, pods, formerOnly []string) []plan.Step {
+	machines, former := slices.Clone(planes), map[*fleet.Machine]bool{}
+	for _, m := range r.fleet.Former {
+		if m.Host != nil {
+			machines, former[m] = append(machines, m), true
+		}
+	}
+	return step.OnMachines(r.fleet, name, does, machines,
+		func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+			h := node.StopRequest{Pods: pods, AsideDir: "restore-" + r.journal.ID, Grace: stopGrace}
+			if former[m] {
+				h.Pods, h.StopKubelet = append(slices.Clone(pods), formerOnly...), true
+			}
+			return m.Agent.StopStaticPods(ctx, h, sink)
+		})
+}
+
+// relistProbe is a Service that did not exist before: it answers only through a kube-proxy that has read the restored
+// data.
+const relistProbe = "slipway-relisted"
+
+// waitReady waits until the cluster is ready, and all components have read the restored data.
+func (r *Restore) waitReady(ctx context.Context) error {
+	if err := install.WaitRegistered(ctx, r.fleet); err != nil {
+		return err
+	}
+	if err := install.RequireNetwork(ctx, r.fleet); errors.Is(err, install.ErrNoNetwork) {
+		// The restore must end: until then, the apply that would bring a network is refused.
+		r.fleet.Sink.Emit(event.Event{Kind: event.Warning, Message: err.Error() + ": " + exit.Remedy(err)})
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if err := install.WaitReady(ctx, r.fleet, r.desired, r.fleet.LocalNode); err != nil {
+		return err
+	}
+	return waitRelisted(ctx, r.fleet, r.journal.Base)
+}
+
+// waitRelisted waits until all components work with the restored data, which begins with revision base. Kubelets,
+// controllers and the scheduler must have renewed their leases; on every node a new Service must answer, and the
+// cluster's DNS.
+func waitRelisted(ctx context.Context, f *fleet.Fleet, base int64) error {
+	nodes := f.WithRole(config.ControlPlane, config.Worker)
+	conditions := []wait.Condition{{Name: "kubelets, controllers and scheduler have written since",
+		Test: func(ctx context.Context) error {
+			client, err := f.AnyAPI(ctx)
+			if err != nil {
+				return err
+			}
+			return client.CheckLeasesRenewed(ctx, fleet.Names(nodes), base)
+		}}}
+	return f.RunStage("relist", func(sink event.Sink) (err error) {
+		client, address, err := createProbe(ctx, f)
+		if err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, client.DeleteProbeService(context.WithoutCancel(ctx), relistProbe)) }()
+		for _, m := range nodes {
+			conditions = append(conditions,
+				wait.Condition{Name: "a new Service answers through it", Node: m.Node.Name,
+					Test: func(ctx context.Context) error {
+						return checkProbe(ctx, f, m, address)
+					}})
+			// In a cluster made by hand, DNS may have run on a machine that is gone, and comes back only when its pods
+			// are evicted.
+			if f.LocalNode == "" {
+				conditions = append(conditions,
+					wait.Condition{Name: "Services answer through it", Node: m.Node.Name,
+						Test: func(ctx context.Context) error {
+							return install.CheckServices(ctx, f, m)
+						}})
+			}
+		}
+		ctx, cancel := f.WithTimeout(ctx)
+		defer cancel()
+		return wait.Wait(ctx, sink, conditions...)
+	})
+}
+
+// createProbe creates the new Service, with all API servers behind it.
+func createProbe(ctx context.Context, f *fleet.Fleet) (client *kube.Client, address string, err error) {
+	if client, err = f.AnyAPI(ctx); err != nil {
+		return nil, "", err
+	}
+	var servers []netip.Addr
+	for _, m := range f.ControlPlanes() {
+		servers = append(servers, m.Node.Address)
+	}
+	address, err = client.CreateProbeService(ctx, relistProbe, layout.APIServerPort, servers...)
+	return client, address, err
+}
+
+// checkProbe sends a request from m to the API servers, through the address of the probe Service.
+func checkProbe(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, address string) error {
+	h := m.Host // a cancelled request may dial after the fleet is closed
+	transport := &http.Transport{
+		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return h.Dial(ctx, network, address)
+		},
+		TLSClientConfig: &tls.Config{RootCAs: f.CertPool(pki.KubernetesCA), ServerName: "kubernetes",
+			MinVersion: tls.VersionTLS12},
+		DisableKeepAlives: true,
+	}
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+"/readyz", nil)
+	if err != nil {
+		return err
+	}
+	answer, err := transport.RoundTrip(request)
+	if err != nil {
+		return fmt.Errorf("%s: %w", address, err)
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s", address, answer.Status)
+	}
+	return nil
 }

@@ -2,9 +2,14 @@
 package snapshots
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
@@ -135,3 +140,151 @@ func compareSnapshotOf(ctx context.Context, e *quorum.Member, found etcd.Hash) (
 
 // manualSnapshotName returns the file name of a snapshot that a user asked for.
 func manualSnapshotName(at time.Time) string { return at.UTC().Format("20060102T150405Z") + ".db" }
+
+// The changes before which a snapshot is taken automatically. The value becomes part of the file name, and is the
+// snapshot's kind for [Prune].
+const (
+	BeforeMembers  = "members" // apply adds or removes members
+	BeforeRemove   = "remove"  // slipway etcd remove
+	BeforeSpace    = "space"   // slipway etcd alarm recover
+	BeforeDefrag   = "defrag"
+	BeforeRestore  = "restore"  // a restore replaces the data of a running cluster
+	BeforeRecover  = "recover"  // slipway etcd recover
+	BeforeStop     = "stop"     // slipway stop, in a cluster without a backup block
+	BeforeUndelete = "undelete" // an undelete overwrites objects
+)
+
+// Error reports that the snapshot before a risky change failed, although etcd has a quorum. Nothing was
+// changed.
+type Error struct {
+	Dir  string // where the snapshot was to be saved
+	Err  error
+	Skip string // end of the remedy that says how to skip the snapshot; "" if it is required
+}
+
+func (e *Error) Error() string {
+	return fmt.Sprintf("no snapshot of etcd could be taken first, and nothing was changed: %v", e.Err)
+}
+
+func (e *Error) Unwrap() error { return e.Err }
+
+// Remedy returns what the user should do next.
+func (e *Error) Remedy() string {
+	return "slipway etcd snapshot shows what it fails for; in " + e.Dir + " it needs twice the room of the database" + e.Skip
+}
+
+// TakeBefore saves a snapshot of etcd in the state directory before a risky change, and returns its path. before
+// names the change, such as [BeforeRestore]. If no member has a quorum, it emits a warning and returns "" without an
+// error. If the snapshot fails, the error is a [*Error].
+func TakeBefore(ctx context.Context, f *fleet.Fleet, before string) (path string, err error) {
+	q, why := quorum.Connect(ctx, f, f.AllControlPlanes())
+	if ctx.Err() != nil {
+		return "", context.Cause(ctx)
+	}
+	if len(q.HealthyVoters()) == 0 {
+		f.Sink.Emit(event.Event{Kind: event.Warning,
+			Message: fmt.Sprintf("no snapshot of etcd is taken before the change (%s), since no member has a quorum: %v",
+				before, why)})
+		return "", nil
+	}
+	return TakeBeforeFrom(ctx, f, q, before, "")
+}
+
+// Require is like [TakeBefore], but returns an error if no member has a quorum.
+func Require(ctx context.Context, f *fleet.Fleet, before string) (path string, err error) {
+	q, why := quorum.Connect(ctx, f, f.AllControlPlanes())
+	if len(q.HealthyVoters()) == 0 {
+		return "", fmt.Errorf("no member of etcd votes, so no snapshot could be taken, and nothing was changed: %w", why)
+	}
+	return TakeBeforeFrom(ctx, f, q, before, "")
+}
+
+// TakeBeforeFrom is like [TakeBefore], but uses the healthy voters of q, which are connected already.
+// skip becomes [Error.Skip].
+func TakeBeforeFrom(ctx context.Context, f *fleet.Fleet, q *quorum.Members, before, skip string) (saved string, err error) {
+	err = f.RunStage("snapshot", func(sink event.Sink) error {
+		path, err := NewPath(f, time.Now(), before)
+		if err != nil {
+			return err
+		}
+		taken, err := Take(ctx, q.HealthyVoters(), path, sink)
+		if err != nil {
+			return &Error{filepath.Dir(path), err, skip}
+		}
+		sink.Emit(event.Event{Kind: event.Changed, Node: taken.Member, Subject: "snapshot",
+			Message: fmt.Sprintf("%s, %d bytes", path, taken.Bytes)})
+		saved = path
+		return nil
+	})
+	return saved, err
+}
+
+// snapshotLatest takes a snapshot of an etcd without quorum from the files of the member with the latest data. Running
+// members are not asked first: without quorum one may serve no clients, or may leave out entries that it does not know
+// to be committed. They are asked only if no machine can give its files.
+func snapshotLatest(
+	ctx context.Context, f *fleet.Fleet, q *quorum.Members, path string, sink event.Sink,
+) (*status.Snapshot, error) {
+	reached := slices.DeleteFunc(slices.Clone(f.Machines), func(m *fleet.Machine) bool { return m.Host == nil })
+	reasons := []error{fleet.ForEach(reached, func(m *fleet.Machine) error {
+		if err := m.GatherFacts(ctx); err != nil || m.Facts.Cluster != f.Certs.ClusterID() {
+			return err
+		}
+		_, err := quorum.CheckData(ctx, m)
+		return err
+	})}
+	var members []*fleet.Machine
+	for _, m := range reached {
+		switch s := m.DataCheck; {
+		case s == nil || !s.HasData:
+			reasons = append(reasons, fleet.NodeError(m.Node.Name, errors.New("it has no etcd data")))
+		case s.Broken+s.Untried != "":
+			reasons = append(reasons, fleet.NodeError(m.Node.Name, errors.New(cmp.Or(s.Broken, s.Untried))))
+		default:
+			members = append(members, m)
+		}
+	}
+	if len(members) > 0 {
+		m := WithLatestData(members)
+		sink.Emit(event.Event{Kind: event.Progress, Node: m.Node.Name, Subject: "snapshot", Message: "taken from its files"})
+		return FromDisk(ctx, m, path)
+	}
+	for _, e := range q.All {
+		if e.Answers() && !e.Learner && e.ID != 0 {
+			taken, err := snapshotOf(ctx, e, path, sink)
+			if err == nil {
+				return taken, nil
+			}
+			reasons = append(reasons, fleet.NodeError(e.NodeName(), err))
+		}
+	}
+	return nil, errors.Join(append([]error{q.NoQuorumError("take a snapshot")}, reasons...)...)
+}
+
+// FromDisk writes a snapshot to path that m makes from the data files of its etcd member. It needs neither a
+// running member nor a quorum. The machine checks the snapshot against what etcd reads from the same files.
+func FromDisk(ctx context.Context, m *fleet.Machine, path string) (*status.Snapshot, error) {
+	out := &status.Snapshot{Path: path, Member: m.Node.Name, Compared: true}
+	var err error
+	out.Bytes, err = etcd.SaveSnapshot(path, func(to io.Writer) error {
+		return m.Agent.SnapshotEtcd(ctx, to)
+	}, func(draft string) error {
+		found, err := etcd.HashFile(draft)
+		out.Revision, out.Compacted, out.Hash = found.Revision, found.Compacted, found.String()
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("snapshot of the files of %s: %w", m.Node.Name, err)
+	}
+	return out, nil
+}
+
+// WithLatestData returns the machine whose etcd member has the newest Raft log, by term and then index. members must not be
+// empty, and [quorum.CheckData] must have succeeded for each.
+func WithLatestData(members []*fleet.Machine) *fleet.Machine {
+	return slices.MaxFunc(members, func(a, b *fleet.Machine) int {
+		one, other := a.DataCheck.Last, b.DataCheck.Last
+		return cmp.Or(cmp.Compare(one.Term, other.Term), cmp.Compare(one.Index, other.Index),
+			strings.Compare(b.Node.Name, a.Node.Name))
+	})
+}

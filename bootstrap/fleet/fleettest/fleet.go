@@ -4,9 +4,12 @@ package fleettest
 
 import (
 	"context"
+	"crypto/sha256"
 	"crypto/tls"
+	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -14,22 +17,32 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"filippo.io/age"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
 	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/client/host/hosttest"
+	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/hclfile"
 	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/config/kubeversion/versiontest"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
@@ -209,4 +222,174 @@ func Deploy(r *fleet.Fleet, certs *pki.Set) {
 			}
 		}
 	}
+}
+
+// Objections returns the diagnostics of an [hclfile.Error], each as "summary: detail". It returns nil for nil, and
+// fails the test for any other error.
+func Objections(t *testing.T, err error) []string {
+	t.Helper()
+	if err == nil {
+		return nil
+	}
+	var refused *hclfile.Error
+	if !errors.As(err, &refused) {
+		t.Fatalf("not an error about the file: %v", err)
+	}
+	var out []string
+	for _, d := range refused.Diags {
+		out = append(out, d.Summary+": "+d.Detail)
+	}
+	return out
+}
+
+// WantErrorContains fails the test unless err is not nil and its message contains all parts.
+func WantErrorContains(t *testing.T, err error, parts ...string) {
+	t.Helper()
+	for _, p := range parts {
+		if err == nil || !strings.Contains(err.Error(), p) {
+			t.Errorf("%v does not say %q", err, p)
+		}
+	}
+}
+
+// HasEvent reports whether l has an event of that kind whose message contains part.
+func HasEvent(l *Log, kind event.Kind, part string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, e := range l.Events {
+		if e.Kind == kind && strings.Contains(e.Message, part) {
+			return true
+		}
+	}
+	return false
+}
+
+// NewInitCluster returns a cluster of one control plane, as slipway init makes it. endpoint is its virtual IP with port, or ""
+// for none.
+func NewInitCluster(t *testing.T, endpoint string) *config.Cluster {
+	t.Helper()
+	c := &config.Cluster{Name: "test", Kubernetes: kubeversion.Default(),
+		Nodes: []config.Node{NewNode("cp-1", config.ControlPlane, "10.0.0.11")}}
+	c.LoadBalancer.Kind = config.Direct
+	if endpoint != "" {
+		c.Endpoint, c.LoadBalancer.Kind = netip.MustParseAddrPort(endpoint), config.VIP
+	}
+	out, err := config.Complete("flags", c,
+		config.LoadOptions{Growing: true, StateDir: "/var/lib/slipway/cluster/state"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
+
+// NewDeclarationAPI returns a fake API client that holds these Nodes and the declaration of a cluster with that Kubernetes
+// version.
+func NewDeclarationAPI(t *testing.T, version string, more ...corev1.Node) *kube.Client {
+	t.Helper()
+	declared := NewInitCluster(t, "10.0.0.100:6443")
+	declared.Kubernetes = version
+	m := &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Name: layout.DeclarationConfigMap, Namespace: metav1.NamespaceSystem},
+		Data:       map[string]string{components.DeclarationKey: string(config.Write(declared))},
+	}
+	client := &kube.Client{Typed: fake.NewClientset(m)}
+	for _, n := range more {
+		if _, err := client.Typed.CoreV1().Nodes().Create(t.Context(), &n, metav1.CreateOptions{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return client
+}
+
+// Rotated returns a copy of certs after the first phases of a rotation of keys: 1 for [pki.Trusting], 2 for
+// [pki.Issuing], and 3 for all.
+func Rotated(t *testing.T, certs *pki.Set, phases int, keys ...pki.Key) *pki.Set {
+	t.Helper()
+	certs = certs.Clone()
+	begin := func(now time.Time) error {
+		return certs.BeginRotation(keys, config.PKI{Algorithm: "ecdsa-p256", CALifetime: 10 * 365 * 24 * time.Hour}, now)
+	}
+	for _, phase := range []func(time.Time) error{begin, certs.SwitchKeys, certs.FinishRotation}[:phases] {
+		if err := phase(time.Now()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return certs
+}
+
+// MadeWith returns a change for [NewArchive] that gives the archive the keys certs, and their signature.
+func MadeWith(t *testing.T, certs *pki.Set) func(*archive.Contents) {
+	t.Helper()
+	signer, err := certs.CASigner()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return func(c *archive.Contents) {
+		c.Secrets, c.Signer, c.Manifest.Keyring = IrreplaceableFiles(certs), signer, schedule.DescribeKeyring(certs)
+		c.Secrets[pki.KeyringPath] = certs.Keyring()
+	}
+}
+
+// Recipient is a valid age recipient for tests that never decrypt.
+const Recipient = "age1t7rxyev2z3rw82stdlrrepyc39nvn86l5078zqkf5uasdy86jp6svpy7pa"
+
+// IrreplaceableFiles returns the contents of the files at [pki.IrreplaceablePaths] on a control plane with these keys, by
+// path.
+func IrreplaceableFiles(certs *pki.Set) map[string][]byte {
+	files := map[string][]byte{
+		pki.ServiceAccountPath + ".pub": certs.ServiceAccount.Cert,
+		pki.ServiceAccountPath + ".key": certs.ServiceAccount.Key,
+		pki.EncryptionPath: []byte("resources:\n- resources: [secrets]\n  providers:\n  - secretbox: {keys: " +
+			"[{name: a, secret: " + base64.StdEncoding.EncodeToString(certs.EncryptionKey) + "}]}\n"),
+	}
+	for _, a := range pki.Authorities() {
+		files[a.Path+".crt"], files[a.Path+".key"] = certs.CA(a.Name).Cert, certs.CA(a.Name).Key
+	}
+	return files
+}
+
+// NewArchive writes a backup archive of r's cluster, and returns its path and the path of the age identity that
+// decrypts it. change may edit the contents first, or be nil.
+func NewArchive(t *testing.T, r *fleet.Fleet, change func(*archive.Contents)) (path, identity string) {
+	t.Helper()
+	key, err := age.GenerateX25519Identity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	recipient, err := archive.ParseRecipient(key.Recipient().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	page := make([]byte, 4096)
+	sum := sha256.Sum256(page)
+	snapshot := filepath.Join(dir, "snapshot.db")
+	identity = filepath.Join(dir, "key.txt")
+	if err := errors.Join(os.WriteFile(snapshot, append(page, sum[:]...), 0o600),
+		os.WriteFile(identity, []byte(key.String()+"\n"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	c := archive.Contents{
+		Manifest: archive.Manifest{
+			Taken: time.Now().Add(-time.Hour), Cluster: archive.Cluster{Name: r.Cluster.Name, ID: r.Certs.ClusterID()},
+			Node:     "cp-1",
+			Versions: archive.Versions{Kubernetes: versiontest.LaterPatch(), Etcd: "3.6.14"},
+			Etcd: archive.Etcd{Revision: 4000, Members: []archive.Member{
+				{Name: "cp-0", Peer: "https://10.0.0.10:2380"}, {Name: "cp-1", Peer: "https://10.0.0.11:2380"},
+			}},
+		},
+		Spec: config.Write(r.Cluster), Secrets: IrreplaceableFiles(r.Certs), Snapshot: snapshot,
+		Recipients: []archive.Recipient{recipient},
+	}
+	if c.Signer, err = r.Certs.CASigner(); err != nil {
+		t.Fatal(err)
+	}
+	if change != nil {
+		change(&c)
+	}
+	path = filepath.Join(dir, "prod.slipway")
+	if _, err := archive.Create(path, c); err != nil {
+		t.Fatal(err)
+	}
+	return path, identity
 }

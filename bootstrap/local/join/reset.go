@@ -5,22 +5,32 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
@@ -203,4 +213,318 @@ func keepKeys(certs *pki.Set, removed string, sink event.Sink) error {
 	}
 	fleet.Warn(sink, "the cluster's keys are kept in "+path+", because etcd's data needs them: delete them with that data")
 	return nil
+}
+
+// sharedAddressLine matches the virtual IP address in the keepalived configuration that Slipway writes.
+var sharedAddressLine = regexp.MustCompile(`(?m)^\s+(\S+)/\d+ dev \S+$`)
+
+// identifyCluster returns the cluster of the local machine m. Without a local cluster file, the result holds only the
+// virtual IP address from the keepalived configuration, if any: a killed keepalived leaves that address on the
+// interface, and reset must remove it.
+func identifyCluster(ctx context.Context, l fleet.Local, m *fleet.Machine) (*config.Cluster, error) {
+	c, err := declaration.LoadLocalCluster(l)
+	if errors.Is(err, fs.ErrNotExist) {
+		c, err = new(config.Cluster), nil
+	}
+	if err != nil || c.LoadBalancer.Kind != "" {
+		return c, err
+	}
+	files, err := fleet.ReadFiles(ctx, m, []string{components.KeepalivedFile})
+	found := sharedAddressLine.FindSubmatch(files[components.KeepalivedFile])
+	if err != nil || found == nil {
+		return c, err
+	}
+	address, err := netip.ParseAddr(string(found[1]))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", components.KeepalivedFile, err)
+	}
+	c.LoadBalancer.Kind, c.Endpoint = config.VIP, netip.AddrPortFrom(address, layout.APIServerPort)
+	return c, nil
+}
+
+// identifyRole returns the cluster's keys as far as the local machine m has them, and the role that follows from
+// them. It returns nil and "" if the machine has no CA certificate.
+func identifyRole(ctx context.Context, l fleet.Local, m *fleet.Machine) (certs *pki.Set, role config.Role, err error) {
+	// After an interrupted join, the state directory has the certificates, but nothing is installed yet.
+	if dir, err := statedir.OpenReadOnly(l.Path(declaration.StateDir)); err == nil {
+		if certs, err := dir.Load(); err == nil && m.Facts.Cluster == certs.ClusterID() {
+			return certs, config.ControlPlane, nil
+		}
+	}
+	files, err := fleet.ReadFiles(ctx, m, pki.RebuildPaths(config.ControlPlane))
+	if len(files[layout.PKI+"/ca.key"]) > 0 {
+		role = config.ControlPlane
+		certs, err = pki.Rebuild(map[string]map[string][]byte{m.Facts.Node: files})
+	} else if ca := files[layout.PKI+"/ca.crt"]; len(ca) > 0 {
+		role = config.Worker
+		certs, err = pki.FromCACertificate(ca)
+	}
+	if err != nil || certs == nil {
+		return nil, "", err
+	}
+	return certs, role, certs.SetOrDeriveClusterID(m.Facts.Cluster)
+}
+
+// completeControlPlane adds what a machine that apply has made lacks without a cluster file: its own address, a client
+// certificate for the API, and the other control planes. Those come from its copy of the record, because its own member
+// cannot name them once it has left.
+func completeControlPlane(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (err error) {
+	if !m.Node.Address.IsValid() {
+		if m.Node.Address, err = quorum.MemberAddress(f.Certs, m.Node.Name); err != nil {
+			return err
+		}
+	}
+	if f.Cluster.PKI.Algorithm == "" {
+		f.Cluster.PKI = config.DefaultPKI()
+	}
+	if err := f.Certs.EnsureClients(f.Cluster, []config.Node{m.Node}, time.Now()); err != nil {
+		return err
+	}
+	if len(f.Cluster.Nodes) > 0 {
+		return nil
+	}
+	log, err := record.Read(ctx, f)
+	if err != nil {
+		return err
+	}
+	f.Cluster.Nodes = log.ControlPlanes()
+	return nil
+}
+
+// findPeers sets r.peers if the machine is a control plane, but not the last. It works through the others, because its own
+// API server is about to stop. It refuses if etcd would lose its quorum.
+func (r *reset) findPeers(ctx context.Context, sink event.Sink) (err error) {
+	f, m := r.fleet, r.self
+	if m.Facts.Cluster == "" || f.Certs == nil || m.Node.Role != config.ControlPlane {
+		return nil
+	}
+	if err := completeControlPlane(ctx, f, m); err != nil {
+		return err
+	}
+	var members []etcd.Member
+	err = waitToLeave(ctx, sink,
+		wait.Condition{Name: "the others are found", Node: m.Node.Name, Test: func(ctx context.Context) (err error) {
+			members, err = listMembers(ctx, f, m.Node)
+			return err
+		}})
+	if err != nil {
+		if err := guardLostQuorum(ctx, f, m); err != nil {
+			return err
+		}
+		r.peers, err = leaveUndeclared(ctx, f, m, err)
+		r.undeclared = err == nil
+		return err
+	}
+	if err := guardQuorum(ctx, f, m.Node, members); err != nil {
+		return err
+	}
+	voters := otherVoters(members, m.Node)
+	if len(voters) == 0 {
+		return nil
+	}
+	var peers []*kube.Client
+	err = waitToLeave(ctx, sink,
+		wait.Condition{Name: "another control plane answers", Node: m.Node.Name, Test: func(ctx context.Context) error {
+			others, err := quorum.MemberNodes(voters)
+			if err != nil {
+				return err
+			}
+			if peers, err = lock.PeerAPIs(ctx, f, others); err != nil {
+				return err
+			}
+			_, err = peers[0].NodeNames(ctx) // the wait for the lock would not end if the API refused this client
+			return err
+		}})
+	if err == nil {
+		r.peers = peers
+	}
+	return err
+}
+
+// leaveUndeclared handles a control plane that reaches no etcd, for the reason why. If it is not in the declaration,
+// it is no member, and the others' firewalls rightly keep it out. It has nothing to leave then. Otherwise the result
+// is why.
+func leaveUndeclared(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, why error) ([]*kube.Client, error) {
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+	defer cancel()
+	others := lock.OtherControlPlanes(f, m.Node.Name)
+	if len(others) == 0 {
+		return nil, why
+	}
+	peers, err := lock.PeerAPIs(ctx, f, others)
+	if err != nil {
+		return nil, why
+	}
+	c, err := declaration.Read(ctx, peers[0].Typed, "")
+	if err != nil || slices.ContainsFunc(c.Nodes, func(n config.Node) bool { return n.Name == m.Node.Name }) {
+		return nil, why
+	}
+	return peers, nil
+}
+
+// removeControlPlane deletes the etcd member, the Node and the declaration's entry of m. The member goes first, because that may be refused. The
+// caller must hold the join lock.
+func removeControlPlane(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, api *kube.Client) error {
+	members, err := listMembers(ctx, f, m.Node) // others may have left before this machine had the lock
+	if err != nil {
+		return err
+	}
+	if err := leaveEtcd(ctx, f, m.Node, members); err != nil {
+		return err
+	}
+	if err := api.DeleteNode(ctx, m.Node.Name); err != nil {
+		return err
+	}
+	if err := record.Amend(ctx, f, api, "reset", record.Amendment{Removed: m.Node.Name}); err != nil {
+		return err
+	}
+	return declaration.RemoveNode(ctx, f, api, m.Node.Name)
+}
+
+// listMembers returns etcd's members, as a member with a quorum knows them.
+func listMembers(ctx context.Context, f *fleet.Fleet, self config.Node) ([]etcd.Member, error) {
+	client, members, err := quorumClient(ctx, f, self)
+	if err != nil {
+		return nil, err
+	}
+	return members, client.Close()
+}
+
+// deleteOwnNode deletes the Node of the worker m, with the rights of its kubelet.
+func deleteOwnNode(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+	return waitToLeave(ctx, sink,
+		wait.Condition{Name: "the node is deleted", Node: m.Node.Name, Test: func(ctx context.Context) error {
+			client, err := m.KubeletClient()
+			if errors.Is(err, fs.ErrNotExist) {
+				return nil // it was interrupted before it had joined
+			}
+			if err != nil {
+				return err
+			}
+			err = client.DeleteNode(ctx, m.Node.Name)
+			if apierrors.IsForbidden(err) { // the cluster is not open for joining, or the Node has taints or protected labels
+				fleet.Warn(sink, "the Node stays in the cluster, because only an administrator may delete it: kubectl delete node "+m.Node.Name)
+				return nil
+			}
+			return err
+		}})
+}
+
+// leaveTimeout is how long [Reset] tries each request to a cluster that may be gone.
+const leaveTimeout = 20 * time.Second
+
+// waitToLeave waits for the condition for at most leaveTimeout.
+func waitToLeave(ctx context.Context, sink event.Sink, done wait.Condition) error {
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+	defer cancel()
+	return wait.Wait(ctx, sink, done)
+}
+
+// errQuorumNeeded matches the refusal to reset a control plane without which etcd has no quorum. --force does not
+// override it.
+var errQuorumNeeded = errors.New("etcd needs this member for its quorum")
+
+// otherVoters returns the voters among members, without the one on self.
+func otherVoters(members []etcd.Member, self config.Node) []etcd.Member {
+	return slices.DeleteFunc(slices.Clone(members), func(o etcd.Member) bool {
+		return o.Learner || o.Peer == components.PeerURL(self)
+	})
+}
+
+// guardQuorum returns an [errQuorumNeeded] unless etcd can spare the member on self. It returns nil if self is the only voter.
+func guardQuorum(ctx context.Context, f *fleet.Fleet, self config.Node, members []etcd.Member) error {
+	if len(otherVoters(members, self)) == 0 {
+		return nil
+	}
+	q := quorum.Of(members, func(o etcd.Member) error { return checkVoter(ctx, f, self, o) })
+	needed, is := errors.AsType[*quorum.NeededError](q.CheckSpare(q.On(self), quorum.Removal))
+	if !is || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	down := needed.Down
+	remove := "slipway etcd remove " + down[0]
+	if !f.Local.Has(declaration.File) {
+		remove += " -f FILE, where the cluster file is"
+	}
+	return exit.New(exit.Quorum,
+		needed.Error(),
+		"nothing was changed. Bring "+fleet.JoinWithAnd(down)+" back first. A member that is gone for good is removed by "+remove,
+	).WithKind(errQuorumNeeded)
+}
+
+// guardLostQuorum returns an [errQuorumNeeded] if etcd has no quorum now, and would have one with the member on m. A
+// reset would make that outage last.
+func guardLostQuorum(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
+	if m.Facts.EtcdData != node.EtcdDataPresent {
+		return nil
+	}
+	var members []etcd.Member
+	var running []string
+	for _, n := range lock.OtherControlPlanes(f, m.Node.Name) {
+		known, err := etcd.MembersFromPeer(ctx, f.EtcdAccess(components.PeerURL(n), m.Node.Name))
+		if other, isMember := quorum.FindMember(known, n); err == nil && isMember && !other.Learner {
+			members, running = known, append(running, n.Name)
+		}
+	}
+	own, isMember := quorum.FindMember(members, m.Node)
+	needed := status.NewMajority(len(otherVoters(members, m.Node))+1, 0).Quorum
+	if !isMember || own.Learner || len(running)+1 != needed {
+		return ctx.Err()
+	}
+	return exit.New(exit.Quorum,
+		fmt.Sprintf("etcd has no quorum, and needs the member on %s beside %s to get one", m.Node.Name, fleet.JoinWithAnd(running)),
+		"nothing was changed. Start it with systemctl start containerd kubelet, and let it reach the others at port 2380. "+
+			"If its data is lost, switch this machine off, and run slipway etcd recover first",
+	).WithKind(errQuorumNeeded)
+}
+
+// checkVoter returns nil if the member serves a read that needs a quorum.
+func checkVoter(ctx context.Context, f *fleet.Fleet, self config.Node, member etcd.Member) error {
+	if member.Learner || member.Peer == components.PeerURL(self) { // neither counts afterwards
+		return nil
+	}
+	client, err := f.EtcdAt(self.Name, member.Client)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	return client.CheckHealthy(ctx)
+}
+
+// leaveEtcd removes the member on self through another voter, unless [guardQuorum] refuses. It does nothing if self is
+// no member, or the only voter.
+func leaveEtcd(ctx context.Context, f *fleet.Fleet, self config.Node, members []etcd.Member) error {
+	own, isMember := quorum.FindMember(members, self)
+	if !isMember {
+		return nil
+	}
+	if err := guardQuorum(ctx, f, self, members); err != nil {
+		return err
+	}
+	var reasons []error
+	for _, v := range otherVoters(members, self) {
+		client, err := f.EtcdAt(self.Name, v.Client)
+		if err != nil {
+			return err
+		}
+		if err = errors.Join(client.RemoveMember(ctx, own.ID), client.Close()); err == nil {
+			return nil
+		}
+		reasons = append(reasons, err)
+	}
+	return errors.Join(reasons...)
+}
+
+// forceLeaveEtcd takes the member on self out of etcd without the API and its lock. A member that is cleaned away, and
+// not removed, would count against the quorum. It does nothing if no member with a quorum answers.
+func forceLeaveEtcd(ctx context.Context, f *fleet.Fleet, self config.Node, sink event.Sink) error {
+	members, err := listMembers(ctx, f, self)
+	if err != nil {
+		return ctx.Err()
+	}
+	if err := guardQuorum(ctx, f, self, members); err != nil { // a refusal needs no retries
+		return err
+	}
+	return waitToLeave(ctx, sink, wait.Condition{Name: "its etcd member has left", Node: self.Name,
+		Test: func(ctx context.Context) error { return leaveEtcd(ctx, f, self, members) }})
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -23,6 +24,7 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
@@ -146,4 +148,119 @@ func (u *Upgrade) allObjects(
 	}
 	joining, err := declaration.JoinObjects(in, true)
 	return append(objects, joining...), err
+}
+
+// deleteSparedImages deletes the old version's images on every machine. A failure on another machine is only a
+// warning: that machine keeps the images until its next change.
+func (u *Upgrade) deleteSparedImages(ctx context.Context, client *kube.Client) error {
+	names, err := client.NodeNames(ctx)
+	if err != nil {
+		return err
+	}
+	self := u.fleet.Machines[0]
+	return u.fleet.RunStage("settle", func(sink event.Sink) error {
+		own := event.On(sink, self.Node.Name, "settle")
+		var g sync.WaitGroup
+		for name := range names {
+			if name == self.Node.Name {
+				continue
+			}
+			g.Go(func() {
+				defer exit.OnPanic()
+				if err := u.deleteImagesOn(ctx, client, name, event.On(sink, name, "settle")); err != nil {
+					sink.Emit(event.Event{Kind: event.Warning, Node: name,
+						Message: "it keeps images of the version before until its next change, which does no harm: " + err.Error()})
+				}
+			})
+		}
+		err := self.Agent.DeleteSparedImages(ctx, own)
+		g.Wait()
+		return err
+	})
+}
+
+// deleteImagesOn deletes old images on another node by running slipway in a pod there.
+func (u *Upgrade) deleteImagesOn(ctx context.Context, client *kube.Client, name string, sink event.Sink) error {
+	ctx, cancel := u.fleet.WithTimeout(ctx)
+	defer cancel()
+	_, err := join.RunOnce(ctx, client, u.fleet.Binaries, kube.OneShot{
+		Name: "slipway-settle-" + name, Node: name, Image: bundle.ImageRef("kube", u.change.To),
+		Command: []string{"node", "delete-images-in-pod", "--root", kube.HostMount},
+	}, "it gives up the images of the version before", sink)
+	return err
+}
+
+// spareImages drops the deletions of images from m.Changes. Until the whole cluster is upgraded, pods need the old
+// images to start again after a reboot.
+func spareImages(m *fleet.Machine) {
+	m.Changes = slices.DeleteFunc(m.Changes, func(c node.Change) bool {
+		old := c.Action == node.Delete && c.ID.Kind() == node.KindImage
+		if old {
+			m.State.Spared = append(m.State.Spared, c.ID)
+		}
+		return old
+	})
+}
+
+// Progress is the result of an upgrade command: what it changed, and which machines still need the new version.
+type Progress struct {
+	Version       string   `json:"version"`                 // the target version
+	Changed       bool     `json:"changed"`                 // this command changed something
+	Finished      bool     `json:"finished"`                // all machines and objects have the new version
+	ControlPlanes []string `json:"controlPlanes,omitempty"` // control planes without the new version
+	Workers       []string `json:"workers,omitempty"`       // workers without the new version
+	Cordoned      bool     `json:"cordoned,omitempty"`      // this worker is still cordoned
+}
+
+// serverVersions returns the version of each API server that answers and the error of each other one, by node name.
+func serverVersions(ctx context.Context, f *fleet.Fleet) (at map[string]string, failed map[string]error) {
+	at, failed = map[string]string{}, map[string]error{}
+	for _, m := range f.ControlPlanes() {
+		client, err := m.API()
+		if err == nil {
+			at[m.Node.Name], err = client.Version(ctx)
+		}
+		if err != nil {
+			failed[m.Node.Name] = err
+		}
+	}
+	return at, failed
+}
+
+// listOutdated returns a [Progress] that lists the machines whose API server or kubelet does not run version.
+func listOutdated(ctx context.Context, f *fleet.Fleet, client *kube.Client, version string) (progress Progress, err error) {
+	progress.Version = version
+	at, _ := serverVersions(ctx, f)
+	kubelets, err := client.KubeletVersions(ctx)
+	if err != nil {
+		return progress, err
+	}
+	for _, m := range f.ControlPlanes() {
+		_, found := kubelets[m.Node.Name]
+		if at[m.Node.Name] != progress.Version || found && kubelets[m.Node.Name] != progress.Version {
+			progress.ControlPlanes = append(progress.ControlPlanes, m.Node.Name)
+		}
+		delete(kubelets, m.Node.Name)
+	}
+	for name, v := range kubelets {
+		if v != progress.Version {
+			progress.Workers = append(progress.Workers, name)
+		}
+	}
+	slices.Sort(progress.ControlPlanes)
+	slices.Sort(progress.Workers)
+	return progress, nil
+}
+
+// guardSameVersion refuses a new upgrade while a machine does not run the cluster's current version.
+func (u *Upgrade) guardSameVersion(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
+	progress, err := listOutdated(ctx, u.fleet, client, u.change.From)
+	if err != nil {
+		return err
+	}
+	for _, name := range append(progress.ControlPlanes, progress.Workers...) {
+		refuse(name, fmt.Sprintf("it does not run Kubernetes %s, which the cluster is of", u.change.From),
+			"slipway upgrade node on it, with the bundle of that version; or take it out: slipway reset")
+	}
+	return nil
 }

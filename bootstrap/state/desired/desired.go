@@ -4,13 +4,21 @@ package desired
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/flagfile"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/pki"
 )
 
 // Input returns all that the desired state is computed from, apart from credentials: the cluster file, the keys, the
@@ -86,4 +94,145 @@ func Compare(ctx context.Context, in *components.Input, m *fleet.Machine) error 
 // CompareAll calls [Compare] for all of f's machines in parallel, as the stage "diff".
 func CompareAll(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 	return f.RunParallelStage("diff", f.Machines, func(m *fleet.Machine, _ event.Sink) error { return Compare(ctx, in, m) })
+}
+
+// Payload converts a bundle's manifest to the programs and images, by name, from which package components renders the
+// desired state.
+func Payload(m bundle.Manifest) components.Payload {
+	p := components.Payload{
+		Arch: m.Arch, Binaries: map[string]node.Binary{}, Images: map[string]node.Image{}, Sources: map[string]string{},
+	}
+	for _, b := range m.Binaries {
+		p.Binaries[b.Name] = *b.Resource("").Binary
+	}
+	for _, i := range m.Images {
+		p.Images[i.Name], p.Sources[i.Name] = *i.Resource().Image, i.Source
+		if i.Added {
+			p.Added = append(p.Added, i.Name)
+		}
+	}
+	return p
+}
+
+// readPlatforms returns [components.Input.Platforms] for the machines whose facts f has.
+func readPlatforms(f *fleet.Fleet) (map[string]components.Platform, error) {
+	bundles, err := f.SelectBundles()
+	if err != nil {
+		return nil, err
+	}
+	platforms := map[string]components.Platform{}
+	for _, b := range bundles {
+		p := components.Platform{Payload: Payload(b.Manifest())}
+		if p.ProgramPath, err = f.Binaries.InstallPath(p.Payload.Arch); err != nil {
+			return nil, err
+		}
+		platforms[p.Payload.Arch] = p
+	}
+	return platforms, nil
+}
+
+// Nodes returns the labels, taints and provider IDs that the Nodes of f's machines must have.
+func Nodes(f *fleet.Fleet) []kube.DesiredNode {
+	in := components.Input{Cluster: f.Cluster}
+	var out []kube.DesiredNode
+	for _, m := range f.WithRole(config.ControlPlane, config.Worker) {
+		desired := kube.DesiredNode{Name: m.Node.Name, Labels: map[string]string{}, Taints: in.Taints(m.Node)}
+		maps.Copy(desired.Labels, m.Node.Labels)
+		desired.Labels[layout.RoleLabelPrefix+string(m.Node.Role)] = ""
+		if f.Cluster.Cloud == config.OwnCloud { // its controller sets these only once, and only on new Nodes
+			desired.ProviderID = components.ProviderID(f.Cluster, desired.Name)
+			for _, l := range config.CloudLabels() {
+				if value, ok := desired.Labels[l.Key]; ok {
+					desired.Labels[l.OldKey] = value
+				}
+			}
+		}
+		out = append(out, desired)
+	}
+	return out
+}
+
+// installedFiles is what one control plane has for its flags.
+type installedFiles struct {
+	machine *fleet.Machine
+	flagfile.Set
+}
+
+// readInstalledFiles reads the files for flags from the connected control planes, including those that leave.
+func readInstalledFiles(ctx context.Context, f *fleet.Fleet) ([]installedFiles, error) {
+	planes := slices.DeleteFunc(slices.Concat(f.ControlPlanes(), f.Former), func(m *fleet.Machine) bool {
+		return m.Host == nil || m.ConnectErr != nil || f.LocalNode != "" && m.Node.Name != f.LocalNode
+	})
+	all := make([]installedFiles, len(planes))
+	return all, fleet.ForEach(planes, func(m *fleet.Machine) error {
+		files, err := fleet.ReadFiles(ctx, m, []string{pki.FlagFilesPath})
+		if err != nil {
+			return err
+		}
+		set, err := flagfile.Decode(files[pki.FlagFilesPath])
+		if err != nil {
+			return fleet.UnfitError(m.Node.Name, pki.FlagFilesPath+": "+err.Error(),
+				"copy that file from another control plane")
+		}
+		all[slices.Index(planes, m)] = installedFiles{m, set}
+		return nil
+	})
+}
+
+// readFlagFiles sets in.FlagFiles. The content of a file comes from the operator; or else from f.Certs, which have it in
+// a join or a restore; or else from a control plane. It returns an error if none has it.
+func readFlagFiles(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
+	if len(f.ControlPlanes()) == 0 { // a worker that changes only itself
+		return nil
+	}
+	installed, err := readInstalledFiles(ctx, f)
+	if err != nil {
+		return err
+	}
+	handed, err := flagfile.Decode(f.Certs.FlagFiles)
+	if err != nil {
+		return fmt.Errorf("%s, which came with the cluster's keys: %w", pki.FlagFilesPath, err)
+	}
+	sources := []flagfile.Set{handed}
+	for _, i := range installed {
+		sources = append(sources, i.Set)
+	}
+	for _, program := range slices.Sorted(maps.Keys(f.Cluster.Files)) {
+		for _, flag := range slices.Sorted(maps.Keys(f.Cluster.Files[program])) {
+			file := f.Cluster.Files[program][flag].File
+			for i := 0; file.Content == nil && i < len(sources); i++ {
+				file = sources[i].Files[program][flag]
+			}
+			if file.Content == nil {
+				return exit.New(exit.Input,
+					fmt.Sprintf("--%s of %s has a file, and no control plane that was asked has its content", flag,
+						program),
+					"name the file's path in the cluster file. A restore reads it from the archive with --identity FILE. "+
+						"A joining control plane gets it with a new command from slipway token create --control-plane")
+			}
+			in.FlagFiles.Add(program, flag, file)
+		}
+	}
+	enabled := f.Cluster.Flags[layout.APIServer]["enable-admission-plugins"]
+	if plugin := flagfile.Unconfigured(enabled,
+		in.FlagFiles.Files[layout.APIServer][flagfile.Admission].Content); plugin != "" {
+		return exit.New(exit.Input, "the admission plugin "+plugin+" is enabled, and has no configuration",
+			"name a file with its settings for "+flagfile.Admission+" in the cluster file")
+	}
+	return chooseEncryption(ctx, f, in, handed, installed)
+}
+
+// ReadEncryption returns the EncryptionConfiguration of a connected control plane, which reads all that the cluster has
+// written. It returns nil if no control plane has a file of the operator's for it.
+func ReadEncryption(ctx context.Context, f *fleet.Fleet) ([]byte, error) {
+	installed, err := readInstalledFiles(ctx, f)
+	if err != nil {
+		return nil, err
+	}
+	for _, i := range installed {
+		if i.Encryption != nil {
+			return i.Encryption, nil
+		}
+	}
+	return nil, nil
 }

@@ -4,10 +4,23 @@ package lock
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/json"
 	"errors"
+	"fmt"
+	"os"
+	"os/user"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -53,4 +66,133 @@ func WithCluster(ctx context.Context, f *fleet.Fleet, command string, finishesAp
 		return errors.Join(taken, err)
 	}
 	return errors.Join(err, unlockMachines(context.WithoutCancel(ctx), f, err == nil))
+}
+
+// WithNodeLease calls do while the named node holds the cluster's Lease, to join, leave or upgrade by hand. It waits while
+// another node holds the Lease, and returns [ErrHeld] if an operator does. It renews the Lease through any of peers.
+func WithNodeLease(ctx context.Context, f *fleet.Fleet, peers []*kube.Client, name string, do func(context.Context) error) error {
+	return kube.Lock{Lease: layout.OperationLease, Holder: name, Servers: peers, Keys: leaseKeys(f),
+		OnHeld: func(other kube.LockInfo) error {
+			if other.Released {
+				return nil
+			}
+			if other.Renewed && other.Note != "" {
+				return leaseHeldError(other)
+			}
+			f.Sink.Emit(event.Event{Kind: event.Waiting, Stage: "turn", Subject: "turn",
+				Message: leaseHeldError(other).Error() + ": one at a time"})
+			return nil
+		}}.Run(ctx, do)
+}
+
+// OtherControlPlanes returns the declared control planes, except for the one named self.
+func OtherControlPlanes(f *fleet.Fleet, self string) []config.Node {
+	return slices.DeleteFunc(f.Cluster.ControlPlanes(), func(n config.Node) bool { return n.Name == self })
+}
+
+// PeerAPIs returns clients of the API servers of nodes, with a ready one first. It fails if none is ready. The clients
+// use the nodes' own addresses, because the endpoint may move while load balancers are reconfigured.
+func PeerAPIs(ctx context.Context, f *fleet.Fleet, nodes []config.Node) ([]*kube.Client, error) {
+	peers := make([]*kube.Client, len(nodes))
+	for i, n := range nodes {
+		var err error
+		if peers[i], err = fleet.NewAPIClient(f, n.Address); err != nil {
+			return nil, err
+		}
+	}
+	var reasons []error
+	for i, n := range nodes {
+		err := peers[i].CheckReady(ctx)
+		if err == nil {
+			peers[0], peers[i] = peers[i], peers[0]
+			return peers, nil
+		}
+		reasons = append(reasons, fleet.NodeError(n.Name, err))
+	}
+	return nil, fmt.Errorf("no other control plane's API server is ready: %w", errors.Join(reasons...))
+}
+
+// operatorFile holds a random ID. It distinguishes state directories that had the same path, as in successive CI jobs.
+const operatorFile = "operator"
+
+// ensureOperatorID writes [operatorFile] if it is missing.
+func ensureOperatorID(f *fleet.Fleet) error {
+	var id string
+	found, err := f.Dir.Get(operatorFile, &id)
+	if err != nil || found {
+		return err
+	}
+	return f.Dir.Put(operatorFile, strings.ToLower(rand.Text()[:6]))
+}
+
+// Operator returns the identity of this command's operator: user, host and state directory. Only one command at a time
+// can lock a state directory, so an earlier command with the same identity has ended.
+func Operator(f *fleet.Fleet) (string, error) {
+	name, host := "somebody", "an unnamed host"
+	if u, err := user.Current(); err == nil {
+		name = u.Username
+	}
+	if h, err := os.Hostname(); err == nil {
+		host = h
+	}
+	if f.Dir == nil {
+		return name + "@" + host, nil
+	}
+	var id string
+	if found, err := f.Dir.Get(operatorFile, &id); err != nil || !found {
+		return fmt.Sprintf("%s@%s:%s", name, host, f.Dir.Path()), err
+	}
+	return fmt.Sprintf("%s@%s:%s (%s)", name, host, f.Dir.Path(), id), nil
+}
+
+// ErrHeld matches the errors which say that another operation holds the cluster's lock, or may hold it.
+var ErrHeld = errors.New("another operation holds the lock")
+
+// breakLockUse ends the remedies that name the flag.
+const breakLockUse = "--break-lock with apply, rollback, restore, etcd recover, destroy, reset, certs revoke or certs rotate"
+
+func heldError(what, remedy string) error {
+	return exit.New(exit.Failed, what, remedy).WithKind(ErrHeld)
+}
+
+// leaseHeldError returns the [ErrHeld] that names the holder of the Lease. A holder without a note is a node that
+// joins, leaves or is upgraded by hand.
+func leaseHeldError(t kube.LockInfo) error {
+	what := fmt.Sprintf("%s is joining, leaving or being upgraded by hand, since %s", sanitize.Line(t.Holder),
+		t.Since.UTC().Format("2006-01-02 15:04:05 MST"))
+	if by := new(node.Operation); t.Note != "" && json.Unmarshal([]byte(t.Note), by) == nil {
+		what = sanitize.Line(by.String()) + " is at work"
+	}
+	if t.Released {
+		return heldError(what+", or was until just now",
+			"it may have changed what this run has looked at: run this again")
+	}
+	return heldError(what, "one operation at a time changes a cluster: run this again when that has ended")
+}
+
+// leaseRefusal is [leaseHeldError] for a command with these options. Its remedy also says how to get past a thief.
+func leaseRefusal(options fleet.Options, t kube.LockInfo) error {
+	err := leaseHeldError(t)
+	switch {
+	case t.Released:
+		return err
+	case !t.Authentic:
+		return exit.Wrap(err).WithRemedy("the holder does not show that it has the cluster's keys. If it is no colleague, " +
+			"run slipway certs revoke admin, and use " + breakLockUse)
+	case options.LocksOut:
+		return exit.Wrap(err).WithRemedy(exit.Remedy(err) + ". If the holder is a thief, add --break-lock")
+	}
+	return err
+}
+
+// UnfinishedError returns the [ErrHeld] for another operator's operation o, which the control planes store. It says that o is
+// running or was interrupted, and who can finish it.
+func UnfinishedError(o node.Operation) error {
+	if o.Command == apply {
+		return heldError(sanitize.Line(o.String())+": it is running, or was interrupted and is unfinished",
+			"wait until it has ended; then any operator can finish it with slipway apply")
+	}
+	return heldError(sanitize.Line(o.String())+": it is running, or was interrupted and is unfinished",
+		"that operator finishes it by running it again. If nobody will, use "+breakLockUse+
+			": the data that it was about to replace may then serve again")
 }

@@ -1,14 +1,19 @@
 package record
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/bundle/release"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
@@ -156,6 +161,159 @@ func (l *Log) GuardUnchanged(ctx context.Context) error {
 		return fmt.Errorf("%w: %s. Run the command again", ErrChanged, now.Entry)
 	case now == nil && l.last != nil:
 		return fmt.Errorf("%w: its record is gone. Run the command again", ErrChanged)
+	}
+	return nil
+}
+
+// Begin adds an unfinished entry for a command that applies in. It also records what the state directory knows of
+// nodes and version. The caller must hold the cluster's lock.
+func (l *Log) Begin(ctx context.Context, command string, in Inputs) error {
+	if err := l.advance(command); err != nil {
+		return err
+	}
+	if err := l.setInputs(in); err != nil {
+		return err
+	}
+	return l.write(ctx, true)
+}
+
+// End stores the entry of [Log.Begin] again, with what the state directory knows now. The entry stays unfinished unless
+// done is set.
+func (l *Log) End(ctx context.Context, done bool) error {
+	l.last.Revision++
+	return l.write(ctx, !done)
+}
+
+// Add appends and stores a finished entry for a command that has applied in. It does the work of [Log.Begin] and
+// [Log.End] in one write.
+func (l *Log) Add(ctx context.Context, command string, in Inputs) error {
+	if err := l.advance(command); err != nil {
+		return err
+	}
+	if err := l.setInputs(in); err != nil {
+		return err
+	}
+	return l.write(ctx, false)
+}
+
+// Acknowledge notes in the state directory that its cluster file agrees with the last entry, as if this directory had
+// applied it.
+func (l *Log) Acknowledge() error {
+	l.cursor.Cluster, l.cursor.Applied = node.OriginalID(l.fleet.Certs.ClusterID()), new(l.Last())
+	return l.fleet.Dir.Put(cursorFile, l.cursor)
+}
+
+// advance moves the last entry to the history, and starts the next one.
+func (l *Log) advance(command string) error {
+	f, serial := l.fleet, l.Last().Serial
+	operator, err := lock.Operator(f)
+	if err != nil {
+		return err
+	}
+	// An entry of this operator is unseen if its command was killed while it was stored.
+	l.informed = !slices.ContainsFunc(l.UnseenEntries(), func(e Entry) bool { return e.Operator != operator })
+	if l.cursor.Applied != nil { // it is ahead if the machines were lost, or reset to snapshots
+		serial = max(serial, l.cursor.Applied.Serial)
+	}
+	if l.last == nil {
+		l.last = new(Record)
+	} else {
+		all := l.last.entries()
+		l.last.History = all[max(0, len(all)-historyLength):]
+	}
+	r := l.last
+	r.Format, r.Cluster, r.Revision = recordFormat, f.Certs.ClusterID(), 0
+	r.Entry = Entry{
+		Serial: serial + 1, Time: time.Now().UTC(), Command: command, Operator: operator,
+		Slipway: release.CurrentBuild().Version, Kubernetes: cmp.Or(r.Kubernetes, f.Cluster.Kubernetes),
+	}
+	return nil
+}
+
+func (l *Log) setInputs(in Inputs) error {
+	bundles, err := l.fleet.SelectBundles()
+	if err != nil {
+		return err
+	}
+	r, bundle := l.last, l.fleet.Bundle.Manifest()
+	r.File, r.Kubernetes, r.Versions = in.digest, l.fleet.Cluster.Kubernetes, bundle.Versions
+	r.Bundles = map[string]string{}
+	for _, b := range bundles {
+		r.Bundles[b.Manifest().Arch] = b.Manifest().Digest
+	}
+	l.informed = l.informed || in.objects
+	isNew := len(r.History) == 0 && l.fleet.IsNewCluster()
+	for _, key := range in.changed(r) {
+		r.set(key, in.values[key], isNew)
+	}
+	r.dropOldSettings()
+	return nil
+}
+
+func (l *Log) write(ctx context.Context, unfinished bool) (err error) {
+	if l.last.State, err = readState(l.fleet.Dir); err != nil {
+		return err
+	}
+	l.last.Unfinished = unfinished
+	if err := store(ctx, l.fleet, nil, l.last, !unfinished); err != nil {
+		return err
+	}
+	l.cursor.Cached = l.last.version()
+	if !l.informed { // the next apply must still compare the manifests with the others' work
+		return l.fleet.Dir.Put(cursorFile, l.cursor)
+	}
+	return l.Acknowledge()
+}
+
+// Amendment is what a command without a cluster file has changed. The zero value only raises the serial number.
+type Amendment struct {
+	Joined     *config.Node                    // a control plane that has joined
+	Removed    string                          // the name of a node that has left
+	Kubernetes string                          // the version after an upgrade
+	Members    map[string]components.EtcdEntry // replaces the entries of etcd's members, unless it is nil
+}
+
+// Amend adds an entry for a command that applies no cluster file, such as join or etcd recover. The caller must hold
+// the cluster's lock. api may be nil: then the API server of any connected control plane is used.
+func Amend(ctx context.Context, f *fleet.Fleet, api *kube.Client, command string, a Amendment) error {
+	l, err := read(ctx, f, api)
+	if err != nil {
+		return err
+	}
+	if err := l.advance(command); err != nil {
+		return err
+	}
+	if err := a.applyTo(l.last, f); err != nil {
+		return err
+	}
+	if err := store(ctx, f, api, l.last, false); err != nil || !l.informed || l.cursor.Applied == nil {
+		return err
+	}
+	return l.Acknowledge()
+}
+
+func (a Amendment) applyTo(r *Record, f *fleet.Fleet) error {
+	in, err := newSettings(f)
+	if err != nil {
+		return err
+	}
+	s := cmp.Or(r.State, new(State)) // without one, the next plan asks the machines
+	if a.Joined != nil {
+		s.Nodes = append(slices.DeleteFunc(s.Nodes, func(n Node) bool { return n.Name == a.Joined.Name }),
+			newNode(*a.Joined, ""))
+		r.set(config.NodeSetting(a.Joined.Name), in.values[config.NodeSetting(a.Joined.Name)], false)
+	}
+	if a.Removed != "" {
+		s.Nodes = slices.DeleteFunc(s.Nodes, func(n Node) bool { return n.Name == a.Removed })
+		delete(s.Members, a.Removed)
+		delete(r.Settings, config.NodeSetting(a.Removed)) // a file that still declares it may bring it back
+	}
+	if a.Kubernetes != "" {
+		r.Kubernetes, s.Applied.Kubernetes = a.Kubernetes, a.Kubernetes
+		r.set(config.VersionSetting, in.values[config.VersionSetting], false)
+	}
+	if a.Members != nil {
+		s.Members = a.Members
 	}
 	return nil
 }

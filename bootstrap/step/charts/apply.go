@@ -1,10 +1,12 @@
 package charts
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -12,6 +14,8 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/client/helm"
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
@@ -148,4 +152,193 @@ func (c *Charts) applyEach(
 		}
 		return nil
 	})
+}
+
+// applyRelease compares r again, and makes the change. It refuses a risk that the plan did not show.
+func (c *Charts) applyRelease(ctx context.Context, client *kube.Client, sink event.Sink, r *release) error {
+	if !r.isPending() {
+		return nil
+	}
+	if err := c.recheck(ctx, client, r); err != nil || !r.isPending() {
+		return err
+	}
+	if crds := r.change.missingCRDs; len(crds) > 0 {
+		if err := c.createCRDs(ctx, client, sink, crds); err != nil {
+			return fmt.Errorf("create the CRDs of release %s: %w", r.id(), err)
+		}
+		// With its CRDs, the chart may render other objects, and its lookups work.
+		if err := c.recheck(ctx, client, r); err != nil || !r.isPending() {
+			return err
+		}
+	}
+	ch := r.change
+	if ch.action == upgrade && ch.refused != "" { // it was rendered without lookups, so its deletions are unknown
+		return exit.New(exit.Failed, "release "+r.id()+" was not changed, because its dry run failed: "+ch.refused,
+			"correct the chart or its values, and run slipway apply again")
+	}
+	subject := fmt.Sprintf("%s %s", ch.action, r.id())
+	sink.Emit(event.Event{Kind: event.Started, Subject: subject})
+	err := c.runHelm(ctx, client, r, ch.action, ch.history)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err != nil {
+		return c.handleFailure(ctx, client, sink, r, err)
+	}
+	sink.Emit(event.Event{Kind: event.Done, Subject: subject})
+	ch.action = keep
+	return nil
+}
+
+// recheck compares r again. It returns an error if the change has a risk that the plan did not show.
+func (c *Charts) recheck(ctx context.Context, client *kube.Client, r *release) error {
+	if err := c.compare(ctx, client, r); err != nil || !r.isPending() {
+		return err
+	}
+	if risk := c.unagreed(r.change.consents(r)); risk != "" {
+		return exit.New(exit.Failed, "release "+r.id()+" was not changed, because the plan did not show this: "+risk,
+			"run slipway apply again")
+	}
+	return nil
+}
+
+// runHelm runs the command of an action on a release with that history. The error may quote values.
+func (c *Charts) runHelm(ctx context.Context, client *kube.Client, r *release, do action, history helm.History) error {
+	store := r.store(client)
+	if err := repairHistory(ctx, client, do, history); err != nil {
+		return err
+	}
+	if err := store.Write(ctx, history); err != nil {
+		return err
+	}
+	cmd := helm.Command{Store: &store, Args: []string{string(do), r.Name}}
+	switch do {
+	case install:
+		cmd.Args = append(cmd.Args, helm.ChartFile, "--replace")
+	case upgrade:
+		cmd.Args = append(cmd.Args, helm.ChartFile, "--reset-values")
+	case rollback:
+		cmd.Args = append(cmd.Args, strconv.Itoa(history.Find(helm.Deployed).Number))
+	}
+	if do == install || do == upgrade {
+		cmd.Chart, cmd.Values = r.archive, r.values
+		cmd.Args = append(cmd.Args, "--skip-crds", "--labels="+helm.ChartLabel+"="+r.archive.Digest)
+	}
+	if do != uninstall {
+		// As for manifests, the file wins over kubectl edit. A client-side apply would need the content that a stand-in lacks.
+		cmd.Args = append(cmd.Args, "--server-side=true", "--force-conflicts")
+	}
+	if r.Wait {
+		cmd.Args = append(cmd.Args, "--wait=watcher")
+		if do != uninstall {
+			cmd.Args = append(cmd.Args, "--wait-for-jobs")
+		}
+	}
+	cmd.Args = append(cmd.Args, "--namespace="+r.Namespace, "--timeout="+cmp.Or(r.Timeout, c.fleet.WaitTimeout()).String())
+	_, err := c.helm.Run(ctx, cmd) // the output has the chart's notes, which may show passwords
+	return err
+}
+
+// repairHistory removes the two reasons for which Helm refuses to touch a release: a revision that an interrupted helm
+// has left unfinished, and stored objects of an API that the cluster no longer serves. It changes only history.
+func repairHistory(ctx context.Context, client *kube.Client, do action, history helm.History) error {
+	last := history.Last()
+	if last != nil && do != uninstall && (last.IsPending() || last.Info.Status == helm.Uninstalling) {
+		last.Info.Status, last.Info.Description = helm.Failed, last.Info.Description+" (interrupted)"
+	}
+	client.ResetDiscovery()
+	for _, revision := range slices.Compact([]*helm.Revision{last, history.Find(helm.Deployed)}) {
+		if revision != nil && do != install {
+			if err := replaceRemovedAPIs(ctx, client, revision); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// replaceRemovedAPIs rewrites the stored manifest of a revision if the API no longer serves some of its objects. Such an
+// object gets the version in which it exists now, or is dropped if it does not exist.
+func replaceRemovedAPIs(ctx context.Context, client *kube.Client, revision *helm.Revision) error {
+	rendering, err := helm.ParseRendering(revision.Manifest)
+	if err != nil {
+		return err
+	}
+	var objects []*unstructured.Unstructured
+	changed := false
+	for _, o := range rendering.Objects {
+		served, err := client.DefaultNamespace(o.DeepCopy())
+		if err != nil {
+			return err
+		}
+		if !served {
+			changed = true
+			live, err := client.GetByName(ctx, o.GroupVersionKind().GroupKind(),
+				cmp.Or(o.GetNamespace(), revision.Namespace), o.GetName())
+			if err != nil {
+				return err
+			}
+			if live == nil {
+				continue
+			}
+			o.SetAPIVersion(live.GetAPIVersion())
+		}
+		objects = append(objects, o)
+	}
+	if changed {
+		revision.Manifest, err = helm.FormatManifest(objects)
+	}
+	return err
+}
+
+// handleFailure rolls back a failed upgrade, and returns the error for the operator. A failed installation stays as it
+// is: its pods show what is wrong, and uninstalling it would delete its claims.
+func (c *Charts) handleFailure(ctx context.Context, client *kube.Client, sink event.Sink, r *release, failure error) error {
+	ch := r.change
+	for _, o := range ch.after.Objects {
+		if kube.IsWorkload(o) {
+			if why := client.CheckAvailable(ctx, o); why != nil && !apierrors.IsNotFound(why) {
+				failure = fmt.Errorf("%w; %s: %w", failure, kube.ID(o), why)
+			}
+		}
+	}
+	message := fmt.Sprintf("the %s of release %s failed: %s", ch.action, r.id(), ch.redactor.Message(failure.Error()))
+	if ch.canRollBack() {
+		if outcome, err := c.rollBack(ctx, client, sink, r); err != nil {
+			message += ". It was not rolled back: " + ch.redactor.Message(err.Error())
+		} else {
+			message += ". " + outcome
+		}
+	} else if ch.action == upgrade {
+		message += ". It was not rolled back, because Slipway has made no revision that is deployed"
+	}
+	return exit.New(exit.Failed, message, fmt.Sprintf("correct the chart or its values, and run slipway apply again. "+
+		"To see the revisions: slipway helm -f %s history %s -n %s", c.fleet.Cluster.File, r.Name, r.Namespace))
+}
+
+// rollBack returns r to its last good revision after a failed upgrade, and says in a sentence what it has done.
+func (c *Charts) rollBack(ctx context.Context, client *kube.Client, sink event.Sink, r *release) (string, error) {
+	history, err := r.store(client).Read(ctx)
+	if err != nil {
+		return "", err
+	}
+	good := history.Find(helm.Deployed)
+	if good == nil || history.Last() == good || history.Last().Number <= r.change.revision() {
+		return "There is nothing to roll back", nil
+	}
+	// The failed revision may have other objects than the plan's rendering had.
+	back := &change{action: rollback, history: history}
+	if err := back.compareRevisions(ctx, client, r); err != nil {
+		return "", err
+	}
+	if risk := c.unagreed(consentToLosses(r, "the rollback deletes these for good", back.losses)); risk != "" {
+		return "", errors.New("the plan did not show this: " + risk)
+	}
+	subject := fmt.Sprintf("%s %s", rollback, r.id())
+	sink.Emit(event.Event{Kind: event.Started, Subject: subject})
+	if err := c.runHelm(ctx, client, r, rollback, history); err != nil {
+		return "", err
+	}
+	sink.Emit(event.Event{Kind: event.Done, Subject: subject})
+	return fmt.Sprintf("It was rolled back to revision %d", good.Number), nil
 }

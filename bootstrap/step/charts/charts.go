@@ -1,5 +1,5 @@
 // Package charts installs, upgrades, rolls back and uninstalls the Helm releases that the cluster file declares.
-// foreign.go reads the history of a release, decide.go chooses what happens to it, compare.go describes that for the
+// foreign.go reads the history of a release, compare.go chooses what happens to it and describes that for the
 // plan, and apply.go does it.
 package charts
 
@@ -8,12 +8,18 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/helm"
+	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
@@ -121,3 +127,105 @@ func (c *Charts) Pending() bool {
 // Leaving reports whether [Charts.Remove] has work to do. It is false if the releases could not be compared, so the next
 // apply removes them.
 func (c *Charts) Leaving() bool { return c.compared && len(c.leaving) > 0 }
+
+// A ConfigMap in kube-system lists Slipway's releases in their order, one "namespace/name" on each line.
+const inventoryName, inventoryKey = "slipway-charts", "releases"
+
+// readInventory sets c.inventory and c.leaving.
+func (c *Charts) readInventory(ctx context.Context, client *kube.Client) error {
+	stored, err := client.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, inventoryName, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("read the list of releases: %w", err)
+	}
+	c.inventory, c.leaving = strings.Fields(stored.Data[inventoryKey]), nil
+	for _, id := range slices.Backward(c.inventory) {
+		namespace, name, _ := strings.Cut(id, "/")
+		if len(validation.IsDNS1123Label(namespace))+len(validation.IsDNS1123Subdomain(name)) > 0 {
+			return fmt.Errorf("the list of releases is damaged; correct it: kubectl edit configmap -n %s %s",
+				metav1.NamespaceSystem, inventoryName)
+		}
+		if !slices.ContainsFunc(c.declared, func(r *release) bool { return r.id() == id }) {
+			c.leaving = append(c.leaving, &release{Chart: config.Chart{Namespace: namespace, Name: name, Wait: true}})
+		}
+	}
+	return nil
+}
+
+// wantedInventory returns the declared releases, and then those that are still to be uninstalled.
+func (c *Charts) wantedInventory() (ids []string) {
+	for _, r := range c.declared {
+		ids = append(ids, r.id())
+	}
+	for _, r := range slices.Backward(c.leaving) {
+		ids = append(ids, r.id())
+	}
+	return ids
+}
+
+// isUnlisted reports whether the inventory lacks a declared release, or has another order.
+func (c *Charts) isUnlisted() bool {
+	return len(c.declared) > 0 && !slices.Equal(c.inventory, c.wantedInventory())
+}
+
+func (c *Charts) writeInventory(ctx context.Context, client *kube.Client) (err error) {
+	ids := c.wantedInventory()
+	switch {
+	case slices.Equal(ids, c.inventory):
+	case len(ids) == 0:
+		err = client.DeleteConfigMap(ctx, metav1.NamespaceSystem, inventoryName)
+	default:
+		_, err = client.ApplyOne(ctx, &unstructured.Unstructured{Object: map[string]any{
+			"apiVersion": "v1", "kind": "ConfigMap",
+			"metadata": map[string]any{"namespace": metav1.NamespaceSystem, "name": inventoryName},
+			"data":     map[string]any{inventoryKey: strings.Join(ids, "\n") + "\n"},
+		}})
+	}
+	if err == nil {
+		c.inventory = ids
+	}
+	return err
+}
+
+// Helm marks the objects of a release with these annotations.
+const nameAnnotation, namespaceAnnotation = "meta.helm.sh/release-name", "meta.helm.sh/release-namespace"
+
+// namespace returns the Namespace to create for r. If the chart has that object too, it is marked as the release's, or
+// Helm would refuse it.
+func (r *release) namespace() *corev1.Namespace {
+	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: r.Namespace}}
+	if r.rendersNamespace() {
+		namespace.Labels = map[string]string{"app.kubernetes.io/managed-by": "Helm"}
+		namespace.Annotations = map[string]string{nameAnnotation: r.Name, namespaceAnnotation: r.Namespace}
+	}
+	return namespace
+}
+
+func newNamespace(name string) *unstructured.Unstructured {
+	return &unstructured.Unstructured{Object: map[string]any{
+		"apiVersion": "v1", "kind": "Namespace", "metadata": map[string]any{"name": name},
+	}}
+}
+
+// rendersNamespace reports whether the release's namespace is one of the chart's objects.
+func (r *release) rendersNamespace() bool {
+	return r.change != nil && len(without([]*unstructured.Unstructured{newNamespace(r.Namespace)}, r.change.after.Objects)) == 0
+}
+
+// lacksNamespace reports whether neither the cluster nor the chart has r's namespace. client is nil if there is no cluster
+// yet.
+func lacksNamespace(ctx context.Context, client *kube.Client, r *release) (bool, error) {
+	if r.rendersNamespace() || r.Namespace == metav1.NamespaceSystem || r.Namespace == metav1.NamespaceDefault {
+		return false, nil
+	}
+	if client == nil {
+		return true, nil
+	}
+	_, err := client.Typed.CoreV1().Namespaces().Get(ctx, r.Namespace, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return true, nil
+	}
+	return false, err
+}

@@ -8,11 +8,14 @@ import (
 	"slices"
 	"strings"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/helm"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config/usermanifest"
@@ -256,4 +259,120 @@ func (ch *change) describe(r *release) (out plan.Chart, err error) {
 		out.Objects = append(out.Objects, plan.Object{ID: id, Action: node.Delete})
 	}
 	return out, nil
+}
+
+// action is what happens to a release. The values are Helm's commands.
+type action string
+
+const (
+	keep      action = ""
+	install   action = "install"
+	upgrade   action = "upgrade"
+	rollback  action = "rollback"
+	uninstall action = "uninstall"
+)
+
+// hookEvent returns the word by which hooks name the action.
+func (a action) hookEvent() string {
+	if a == uninstall {
+		return "delete"
+	}
+	return string(a)
+}
+
+// decide returns what brings a release with that history to its declared state.
+//
+// A release that has never been deployed is installed again, so that its install hooks run and its claims stay. If the
+// file declares the last good revision, a failed or interrupted upgrade is rolled back.
+func decide(r *release, history helm.History) action {
+	last, good := history.Last(), history.Find(helm.Deployed)
+	switch {
+	case r.archive == nil && last != nil && last.Info.Status != helm.Uninstalled:
+		return uninstall
+	case r.archive == nil:
+		return keep
+	case last == nil || last.Info.Status == helm.Uninstalled || last.Info.Status == helm.Uninstalling,
+		good == nil && history.Find(helm.Superseded) == nil:
+		return install
+	case good == nil || !good.Matches(r.archive, r.values):
+		return upgrade
+	case good != last:
+		return rollback
+	}
+	return keep
+}
+
+// describeForeignWork returns a sentence if changing the release replaces somebody else's work with helm, or "".
+func describeForeignWork(r *release, history helm.History) string {
+	last := history.Last()
+	switch {
+	case r.archive == nil || last == nil || !last.IsStandIn() || last.Info.Status == helm.Uninstalled:
+		return ""
+	case !slices.ContainsFunc(history, func(r *helm.Revision) bool { return !r.IsStandIn() }):
+		return fmt.Sprintf("Release %s is adopted. It gets the file's chart and values in place of its own, "+
+			"and is uninstalled when its block leaves the file. Make sure that no helm is working on it", r.id())
+	}
+	return fmt.Sprintf("Somebody has upgraded release %s with helm, or has changed its Secrets. "+
+		"The file's chart and values replace theirs. Make sure that no helm is working on it", r.id())
+}
+
+// compareCRDs compares the objects in the chart's crds folders with the cluster. It sets ch.missingCRDs, and warns of
+// those that differ. Nothing changes a CRD that exists: other releases and stored objects may depend on it.
+func (ch *change) compareCRDs(ctx context.Context, client *kube.Client, r *release) error {
+	var differing []string
+	for _, crd := range ch.after.CRDs {
+		changes, err := []kube.Change{{Create: true}}, error(nil)
+		if client != nil {
+			changes, err = client.Diff(ctx, []*unstructured.Unstructured{crd})
+		}
+		switch {
+		case err != nil && !apierrors.IsInvalid(err):
+			return err
+		case err == nil && len(changes) == 0:
+		case err == nil && changes[0].Create && ch.action != keep:
+			ch.missingCRDs = append(ch.missingCRDs, crd)
+		default:
+			differing = append(differing, crd.GetName())
+		}
+	}
+	if len(differing) == 0 {
+		return nil
+	}
+	ref := r.Source
+	if r.IsOCI() {
+		ref += "@" + r.Digest
+	}
+	ch.warn("the CRDs in its crds folder differ from the cluster's, and Helm neither upgrades nor rolls back those: %s. "+
+		"To apply them: slipway helm -f %s show crds '%s' | "+
+		"slipway kubectl -f %[2]s apply --server-side --force-conflicts -f -",
+		strings.Join(sanitize.Lines(differing, shownContents), ", "), r.At.Filename, ref)
+	return nil
+}
+
+// createCRDs creates the missing CRDs, and waits until the API serves their kinds. Helm would create them only at an
+// installation, and Helm 4 would then overwrite those that exist.
+func (c *Charts) createCRDs(
+	ctx context.Context, client *kube.Client, sink event.Sink, crds []*unstructured.Unstructured,
+) error {
+	if err := client.Apply(ctx, crds); err != nil {
+		return err
+	}
+	ctx, cancel := c.fleet.WithTimeout(ctx)
+	defer cancel()
+	return wait.Wait(ctx, sink, wait.Condition{Name: "the API serves the chart's CRDs", Test: func(context.Context) error {
+		client.ResetDiscovery()
+		for _, crd := range crds {
+			if !isCRD(crd) {
+				continue
+			}
+			probe := &unstructured.Unstructured{}
+			probe.SetGroupVersionKind(definedKind(crd).WithVersion(""))
+			if served, err := client.DefaultNamespace(probe); err != nil {
+				return err
+			} else if !served {
+				return fmt.Errorf("%s is not established yet", kube.ID(crd))
+			}
+		}
+		return nil
+	}})
 }

@@ -5,16 +5,23 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"reflect"
+	"slices"
 	"sync"
 	"time"
 
+	"sigs.k8s.io/yaml"
+
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
 )
 
 // baselineTimeout is how long a check may fail before a change until it counts as broken.
@@ -214,4 +221,79 @@ func CheckServices(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error 
 		return fmt.Errorf("the cluster's DNS does not answer from it: %w", err)
 	}
 	return nil
+}
+
+// Excuses returns what was broken when g was made: the workloads of kube-system that did not run on the node, and
+// whether Services did not answer through it.
+func (g *HealthGate) Excuses() (workloads []string, services bool) {
+	return g.brokenWorkloads, g.brokenServices
+}
+
+// ReturnConditions returns the checks of a [HealthGate] with these [HealthGate.Excuses], for a node that comes back at
+// whichever version it had. The caller must first wait until the Node is Ready.
+func ReturnConditions(f *fleet.Fleet, m *fleet.Machine, workloads []string, services bool) []wait.Condition {
+	g := &HealthGate{fleet: f, machine: m, brokenWorkloads: workloads, brokenServices: services}
+	return g.functionConditions()
+}
+
+// pressureDelay is how long a restarted kubelet may take to report pressure. Its first measurement often fails. The
+// second follows after 10 seconds, and the node's status after 10 more.
+const pressureDelay = 23 * time.Second
+
+// changesEviction reports whether changes alter the kubelet's eviction thresholds or reservations.
+func changesEviction(changes []node.Change) bool {
+	type limits struct{ EvictionHard, EvictionSoft, SystemReserved, KubeReserved map[string]any }
+	return slices.ContainsFunc(changes, func(c node.Change) bool {
+		var before, after limits
+		return c.ID == node.KindFile.ID(layout.KubeletConfig) && (yaml.Unmarshal([]byte(c.Before), &before) != nil ||
+			yaml.Unmarshal([]byte(c.After), &after) != nil || !reflect.DeepEqual(before, after))
+	})
+}
+
+// noNewPressure returns the condition that the node has no pressure that it did not have before its change. It is not met
+// during the first [pressureDelay].
+func (g *HealthGate) noNewPressure() wait.Condition {
+	name, start := g.machine.Node.Name, time.Now()
+	return wait.Condition{Name: "its kubelet evicts no pods", Node: name,
+		Test: withAPI(g.fleet, func(ctx context.Context, c *kube.Client) error {
+			now, err := c.Pressures(ctx, name)
+			if err != nil {
+				return err
+			}
+			for _, pressure := range now {
+				if !slices.Contains(g.pressures, pressure) {
+					return fmt.Errorf("with the new thresholds and reservations, the node has %s", pressure)
+				}
+			}
+			if time.Since(start) < pressureDelay {
+				return errors.New("the kubelet has not measured the node yet")
+			}
+			return nil
+		})}
+}
+
+// waitNewPodStarts waits until the node has started a new pod, if its change has other settings for the kubelet or
+// containerd. Many bad settings spare the pods that run. A worker that changes itself may not create pods, and skips this.
+func (g *HealthGate) waitNewPodStarts(ctx context.Context, sink event.Sink) error {
+	f, m := g.fleet, g.machine
+	if f.KubeletAPI != nil || !slices.ContainsFunc(m.Changes, components.ChangesOverlay) {
+		return nil
+	}
+	pod := &kube.TrialPod{Node: m.Node.Name, Image: desired.Payload(f.Bundle.Manifest()).Images["pause"].Ref}
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), baselineTimeout)
+		defer cancel()
+		if err := withAPI(f, pod.Delete)(ctx); err != nil {
+			sink.Emit(event.Event{Kind: event.Warning, Message: "its trial pod is left in kube-system: " + err.Error()})
+		}
+	}()
+	return wait.Wait(ctx, sink, wait.Condition{Name: "a new pod starts on it", Node: m.Node.Name,
+		Test: func(ctx context.Context) error {
+			err := withAPI(f, pod.CheckStarted)(ctx)
+			if errors.Is(err, kube.ErrNoTrial) {
+				sink.Emit(event.Event{Kind: event.Warning, Message: err.Error()})
+				return nil
+			}
+			return err
+		}})
 }

@@ -5,15 +5,23 @@ package install
 import (
 	"context"
 	"errors"
+	"net/netip"
+	"path"
 	"slices"
+	"strings"
 	"sync"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 )
 
@@ -157,4 +165,160 @@ func startCluster(
 	})
 	wg.Wait()
 	return errors.Join(up, objects)
+}
+
+// RestartsWorkloads reports whether changes change a static pod, or start or restart a systemd unit that pods depend on.
+func RestartsWorkloads(changes []node.Change) bool {
+	return ChangesPods(changes) || slices.ContainsFunc(changes, func(c node.Change) bool {
+		return c.ID.Kind() == node.KindUnit && !isBackground(c) && (c.Action == node.Restart || c.Action == node.Start)
+	})
+}
+
+// isBackground reports whether c is about a timer, or the firewall or access service. Restarting those disturbs nothing.
+func isBackground(c node.Change) bool {
+	return strings.HasSuffix(c.ID.Name(), ".timer") || c.ID.Name() == layout.FirewallService ||
+		c.ID.Name() == layout.AccessService
+}
+
+// NeedsRollout reports whether a machine must pass a health gate after changes: they restart something, or an
+// interrupted run has begun them.
+func NeedsRollout(changes []node.Change) bool {
+	return RestartsWorkloads(changes) || node.IsUnfinished(changes)
+}
+
+// IsImage reports whether c adds or updates a container image.
+func IsImage(c node.Change) bool { return c.ID.Kind() == node.KindImage && c.Action != node.Delete }
+
+// StartsUnit reports whether changes start a unit that does not run before them.
+func StartsUnit(changes []node.Change, unit node.ResourceID) bool {
+	return slices.ContainsFunc(changes, func(c node.Change) bool {
+		return c.ID == unit && (c.Action == node.Create || c.Action == node.Start)
+	})
+}
+
+// Partial returns s marked as partial. Converging to a partial state deletes nothing, so the machine can still be
+// reverted.
+func Partial(s node.State) node.State {
+	s.Partial = true
+	return s
+}
+
+// ChangesPods reports whether changes include a static pod.
+func ChangesPods(changes []node.Change) bool {
+	return slices.ContainsFunc(changes, func(c node.Change) bool { return c.ID.StaticPod() != "" })
+}
+
+// ChangedPods returns the names of the static pods among changes.
+func ChangedPods(changes []node.Change) (names []string) {
+	for _, c := range changes {
+		if name := c.ID.StaticPod(); name != "" {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// ChangesPod reports whether the static pod of that name is among the changes.
+func ChangesPod(changes []node.Change, name string) bool {
+	return slices.ContainsFunc(changes, func(c node.Change) bool { return c.ID == node.StaticPodID(name) })
+}
+
+// RestartsKubelet reports whether changes restart the kubelet.
+func RestartsKubelet(changes []node.Change) bool {
+	return slices.ContainsFunc(changes, func(c node.Change) bool {
+		return c.ID == node.KubeletUnitID && c.Action == node.Restart
+	})
+}
+
+// WithoutKubelet returns s as a partial state without the kubelet's unit. Converging to it does not start or restart
+// the kubelet.
+func WithoutKubelet(s node.State) node.State {
+	s.Partial = true
+	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r node.Resource) bool {
+		return r.ID() == node.KubeletUnitID
+	})
+	return s
+}
+
+// WithoutPods returns s as a partial state without the manifests of static pods.
+func WithoutPods(s node.State) node.State {
+	s.Partial = true
+	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r node.Resource) bool {
+		return r.File != nil && path.Dir(r.File.Path) == layout.Manifests
+	})
+	return s
+}
+
+// DescribeRestarts returns a phrase for a plan that names the static pods and units which changes restart, such as
+// "restarts etcd, kubelet".
+func DescribeRestarts(changes []node.Change) string {
+	var what []string
+	for _, c := range changes {
+		switch {
+		case c.ID.StaticPod() != "":
+			what = append(what, c.ID.StaticPod())
+		case c.ID.Kind() == node.KindUnit && !isBackground(c) && (c.Action == node.Restart || c.Action == node.Start):
+			what = append(what, strings.TrimSuffix(c.ID.Name(), ".service"))
+		}
+	}
+	if len(what) == 0 && node.IsUnfinished(changes) {
+		return "changed already by a run that was cut off, looked at again"
+	}
+	if len(what) == 0 {
+		return "nothing restarts"
+	}
+	return "restarts " + strings.Join(what, ", ")
+}
+
+// FirewallStep returns the step that updates the firewalls of machines before anything else changes. New machines
+// must be admitted before they fetch files or join etcd. There is no step if no rules change.
+func FirewallStep(f *fleet.Fleet, machines []*fleet.Machine) []plan.Step {
+	changed := slices.DeleteFunc(slices.Clone(machines), func(m *fleet.Machine) bool {
+		return !slices.ContainsFunc(m.Changes, func(c node.Change) bool {
+			return c.ID.Kind() == node.KindFirewall && c.Action != node.Delete
+		})
+	})
+	return step.If(len(changed) > 0, step.New("firewall", "the rules for the cluster's machines and pods are written",
+		func(ctx context.Context) error {
+			joined := nodeAddresses(ctx, f)
+			return f.RunParallelStage("firewall", changed, func(m *fleet.Machine, sink event.Sink) error {
+				return m.Agent.Converge(ctx, firewallState(m, joined), sink)
+			})
+		}, fleet.Names(changed)...))
+}
+
+// firewallState returns the part of m's state that has its rules. A node also admits the addresses in joined.
+func firewallState(m *fleet.Machine, joined []netip.Addr) node.State {
+	s := Partial(m.State)
+	s.Resources = nil
+	for _, r := range m.State.Resources {
+		if r.Firewall != nil {
+			rules := *r.Firewall
+			if m.Node.Role != config.LoadBalancer {
+				rules.Joined = joined
+			}
+			s.Resources = append(s.Resources, node.Resource{Firewall: &rules})
+		}
+	}
+	return s
+}
+
+// nodeAddresses returns the addresses of the Nodes, which include machines that are not declared. There are none while
+// no API server answers. The firewall service adds them later then.
+func nodeAddresses(ctx context.Context, f *fleet.Fleet) (addresses []netip.Addr) {
+	if !fleet.HasServed(f) {
+		return nil
+	}
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return nil
+	}
+	nodes, err := client.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
+	if err != nil {
+		return nil
+	}
+	for i := range nodes.Items {
+		addresses = append(addresses, kube.InternalAddresses(&nodes.Items[i])...)
+	}
+	return addresses
 }

@@ -6,14 +6,19 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config/usermanifest"
@@ -232,4 +237,206 @@ func (m *Manifests) isPermanent(o usermanifest.Object, err error) bool {
 	}
 	return apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) || apierrors.IsForbidden(err) ||
 		strings.Contains(err.Error(), "failed to create typed patch object") // it has a field that its kind does not
+}
+
+// ApplyEarly applies the changed objects before the nodes are Ready, because the pod network may be among them. It
+// waits for no workload and deletes nothing; [Manifests.Apply] does the rest. An invalid manifest is an error here only
+// if no node has a network. Otherwise it is a warning.
+func (m *Manifests) ApplyEarly(ctx context.Context) error {
+	client, err := m.begin(ctx)
+	if client == nil {
+		return err
+	}
+	return m.fleet.RunStage("pod-network", func(sink event.Sink) error {
+		failed := m.putWithNetwork(ctx, client, sink)
+		if failed == nil || ctx.Err() != nil || errors.Is(failed, install.ErrNoNetwork) {
+			return failed
+		}
+		if none, err := client.NoNodeHasNetwork(ctx); err != nil || none {
+			return errors.Join(&Error{failed}, err)
+		}
+		sink.Emit(event.Event{Kind: event.Warning,
+			Message: "your manifests are tried again when the cluster is ready: " + failed.Error()})
+		return nil
+	})
+}
+
+// putWithNetwork applies the changed objects. It omits the last wave if there is still no pod network, because that
+// wave needs running pods.
+func (m *Manifests) putWithNetwork(ctx context.Context, client *kube.Client, sink event.Sink) error {
+	if err := m.applyWaves(ctx, client, sink, workloadWave); err != nil {
+		return err
+	}
+	if err := install.RequireNetwork(ctx, m.fleet); err != nil {
+		return err
+	}
+	return m.applyExcept(ctx, client, sink, lastWave, func(o usermanifest.Object) bool { // a later chart defines its kind
+		served, err := client.DefaultNamespace(o.Unstructured)
+		return err == nil && !served && slices.ContainsFunc(m.expected, func(d *unstructured.Unstructured) bool {
+			return isDefinition(d) && needs(o.Unstructured, d)
+		})
+	})
+}
+
+// Objects returns the declared objects.
+func (m *Manifests) Objects() (objects []*unstructured.Unstructured) {
+	for _, o := range m.objects {
+		objects = append(objects, o.Unstructured)
+	}
+	return objects
+}
+
+// Expect names objects that charts create before the manifests are applied. [Manifests.Compare] then takes their
+// namespaces and kinds as given.
+func (m *Manifests) Expect(objects []*unstructured.Unstructured) { m.expected = objects }
+
+// ApplyPrerequisites applies the changed objects that a chart may need before its pods can start. If the pod network is
+// the user's, that includes the workloads. A failure is only a warning, because [Manifests.Apply] tries again.
+func (m *Manifests) ApplyPrerequisites(ctx context.Context) error {
+	client, err := m.begin(ctx)
+	if client == nil {
+		return err
+	}
+	later := func(o usermanifest.Object) bool {
+		return m.fleet.Cluster.Network.HasFlannel() && !isPrerequisite(o.Unstructured)
+	}
+	return m.fleet.RunStage("prerequisites", func(sink event.Sink) error {
+		if failed := m.applyExcept(ctx, client, sink, workloadWave, later); failed != nil && ctx.Err() == nil {
+			sink.Emit(event.Event{Kind: event.Warning,
+				Message: "your manifests are tried again after the charts: " + failed.Error()})
+		}
+		return ctx.Err()
+	})
+}
+
+// applyExcept is like applyWaves, but leaves out the objects for which later is true.
+func (m *Manifests) applyExcept(
+	ctx context.Context, client *kube.Client, sink event.Sink, until int, later func(usermanifest.Object) bool,
+) error {
+	all := m.changed
+	defer func() { m.changed = all }()
+	m.changed = slices.DeleteFunc(slices.Clone(all), later)
+	return m.applyWaves(ctx, client, sink, until)
+}
+
+func isPrerequisite(o *unstructured.Unstructured) bool {
+	return wave(o) == firstWave || !isCustom(o) && slices.Contains([]string{"Secret", "ConfigMap", "ServiceAccount",
+		"Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding", "PersistentVolume", "PersistentVolumeClaim",
+		"StorageClass", "PriorityClass", "RuntimeClass"}, o.GetKind())
+}
+
+// refusalRetryTime is how long an object is retried although the refusal looks permanent: its namespace may have no
+// ServiceAccount yet.
+const refusalRetryTime = 10 * time.Second
+
+// attempt is the state of applying one object.
+type attempt struct {
+	usermanifest.Object
+	uid  types.UID // "" until the API has taken it
+	done bool
+	err  error // of the last try
+}
+
+// applyAll applies objects in parallel, and retries each until the API has accepted it or has refused it for good.
+func (m *Manifests) applyAll(ctx context.Context, client *kube.Client, sink event.Sink, objects []usermanifest.Object) error {
+	if len(objects) == 0 {
+		return nil
+	}
+	attempts := make([]attempt, len(objects))
+	for i, o := range objects {
+		attempts[i].Object = o
+	}
+	began := time.Now()
+	within, cancel := m.fleet.WithTimeout(ctx)
+	defer cancel()
+	err := wait.Wait(within, sink, wait.Condition{
+		Name: fmt.Sprintf("the API holds %d objects of the manifests, from %s on", len(objects),
+			kube.ID(objects[0].Unstructured)),
+		Test: func(ctx context.Context) error {
+			client.ResetDiscovery()
+			var wg sync.WaitGroup
+			turns := make(chan struct{}, 16)
+			for i := range attempts {
+				if a := &attempts[i]; !a.done {
+					wg.Go(func() {
+						defer exit.OnPanic()
+						turns <- struct{}{}
+						defer func() { <-turns }()
+						if err := m.applyOne(ctx, client, a); err == nil || ctx.Err() == nil || a.err == nil {
+							// keep the last error over a cancellation
+							a.err = err
+						}
+						a.done = a.err == nil || m.isPermanent(a.Object, a.err) && time.Since(began) > refusalRetryTime
+					})
+				}
+			}
+			wg.Wait()
+			for _, a := range attempts {
+				if !a.done {
+					return errorWithPlace(a)
+				}
+			}
+			return nil
+		},
+	})
+	if ctx.Err() != nil {
+		return err
+	}
+	var failed []error
+	for _, a := range attempts {
+		key := usermanifest.Key(a.Unstructured)
+		if a.uid != "" {
+			m.owned.uids[key] = a.uid
+		}
+		if m.applied[key] = a.err == nil; a.err != nil {
+			failed = append(failed, errorWithPlace(a))
+		}
+	}
+	return errors.Join(failed...)
+}
+
+func errorWithPlace(a attempt) error { return fmt.Errorf("%s: %w", a.Place, a.err) }
+
+// applyOne applies the object of a, and stores its UID in a. For a definition, it returns an error until the API serves
+// the kind.
+func (m *Manifests) applyOne(ctx context.Context, client *kube.Client, a *attempt) error {
+	o := a.Unstructured
+	served, err := client.DefaultNamespace(o)
+	if err != nil {
+		return err
+	}
+	if !served {
+		return fmt.Errorf("apply %s: %w", kube.ID(o), errUnserved)
+	}
+	live, err := client.ApplyOne(ctx, o)
+	if err == nil {
+		a.uid = live.GetUID()
+	}
+	switch {
+	case isImmutableJobError(o, err) && slices.Contains(m.replaced, kube.ID(o)):
+		return m.owned.deleteForReplace(ctx, client, o, err)
+	case err != nil:
+		return err
+	case live.GetDeletionTimestamp() != nil:
+		return fmt.Errorf("%s is still being deleted. After that, it is made again", kube.ID(o))
+	case isDefinition(o):
+		return checkEstablished(live)
+	}
+	return nil
+}
+
+// checkEstablished returns an error until the API serves the kind that a CustomResourceDefinition defines.
+func checkEstablished(live *unstructured.Unstructured) error {
+	conditions, _, _ := unstructured.NestedSlice(live.Object, "status", "conditions") // none yet where it is none
+	why := ""
+	for _, c := range conditions {
+		c, _ := c.(map[string]any)
+		switch {
+		case c["type"] == "Established" && c["status"] == "True":
+			return nil
+		case c["type"] == "NamesAccepted" && c["status"] == "False":
+			why = fmt.Sprint(": ", c["message"])
+		}
+	}
+	return fmt.Errorf("%s: the API does not serve its kind yet%s", kube.ID(live), why)
 }

@@ -2,6 +2,9 @@ package membership
 
 import (
 	"context"
+	"errors"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -11,6 +14,7 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/node"
 )
 
 // joinMember makes m a control plane of a cluster that serves. Its etcd member is added as a learner, the machine
@@ -45,4 +49,93 @@ func stuckMemberError(name string, votes bool, err error) error {
 	return exit.Errorf(exit.Failed, "%s has no vote in etcd yet, and does not count for the quorum: %w",
 		name, err).WithNode(name).WithRemedy("repair the machine and apply again, which continues with it; " +
 		"or take it out of the file and apply, which removes it from etcd")
+}
+
+// Connect is a function that returns a client of a voting etcd member, and the members that it knows. The caller closes
+// the client.
+type Connect func(context.Context) (*etcd.Client, []etcd.Member, error)
+
+// AddLearner adds m's etcd member as a learner, unless it is a member already, and returns its ID. It adds the
+// member's entry to in.Members, saves the entries, and sets m.State to start the member with it.
+func AddLearner(
+	ctx context.Context, f *fleet.Fleet, in *components.Input, m *fleet.Machine, connect Connect, sink event.Sink,
+) (id uint64, err error) {
+	client, _, err := connect(ctx)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, client.Close()) }()
+	self, members, err := client.AddLearner(ctx, components.PeerURL(m.Node))
+	if err != nil {
+		return 0, err
+	}
+	hasRun, err := fleet.HasEtcdData(ctx, m)
+	if err != nil {
+		return 0, err
+	}
+	if _, known := in.Members[m.Node.Name]; !known || !hasRun { // a member keeps the entry that it has started with
+		in.Members[m.Node.Name] = newEntry(f, m.Node, members)
+	}
+	if err := SaveEntries(f.Dir, in.Members); err != nil {
+		return 0, err
+	}
+	sink.Emit(event.Event{Kind: event.Changed, Subject: "etcd member", Message: "is a learner, which has no vote"})
+	m.State, err = in.State(m.Node)
+	return self.ID, err
+}
+
+// StartAndPromote converges m, and promotes its learner when that has caught up. votes reports whether the member
+// counts for the quorum, also if there is an error.
+func StartAndPromote(
+	ctx context.Context, f *fleet.Fleet, m *fleet.Machine, id uint64, connect Connect, sink event.Sink,
+) (votes bool, err error) {
+	return startAndVote(ctx,
+		func(ctx context.Context) error { return startMember(ctx, m, sink) },
+		func(ctx context.Context) error { return promote(ctx, f, m, id, connect, sink) })
+}
+
+// startAndVote runs start and vote at the same time, because each waits for the other.
+func startAndVote(ctx context.Context, start, vote func(context.Context) error) (votes bool, err error) {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error {
+		defer exit.OnPanic()
+		return start(ctx)
+	})
+	g.Go(func() error {
+		defer exit.OnPanic()
+		err := vote(ctx)
+		votes = err == nil
+		return err
+	})
+	err = g.Wait()
+	return votes, err
+}
+
+func startMember(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+	if err := m.Agent.Converge(ctx, m.State, sink); err != nil || m.Facts.EtcdData != node.EtcdDataMissing {
+		return err
+	}
+	// The kubelet has been waiting for the lost data. Without a restart it would retry only after minutes.
+	return m.Agent.RestartKubelet(ctx)
+}
+
+// promote waits until the learner on m has caught up, and gives it its vote.
+func promote(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, id uint64, connect Connect, sink event.Sink) error {
+	ctx, cancel := f.WithTimeout(ctx)
+	defer cancel()
+	err := wait.Wait(ctx, sink,
+		wait.Condition{Name: "etcd member has caught up", Node: m.Node.Name, Test: func(ctx context.Context) error {
+			if err := m.CheckEtcdHasLeader(ctx); err != nil {
+				return err
+			}
+			client, _, err := connect(ctx)
+			if err != nil {
+				return err
+			}
+			return errors.Join(client.Promote(ctx, id), client.Close())
+		}})
+	if err == nil {
+		sink.Emit(event.Event{Kind: event.Changed, Subject: "etcd member", Message: "votes"})
+	}
+	return err
 }

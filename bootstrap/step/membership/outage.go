@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -12,8 +13,10 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
@@ -123,5 +126,246 @@ func waitForQuorum(ctx context.Context, f *fleet.Fleet) error {
 			return err
 		}})
 		return cmp.Or(lost, err)
+	})
+}
+
+// rebuild continues etcd from the member with the latest data, after most members have changed their addresses. They
+// cannot find each other then, and without a quorum nobody can tell them the new addresses.
+type rebuild struct {
+	fleet    *fleet.Fleet
+	survivor *fleet.Machine
+	voters   int             // at most so many members vote; 0 if an earlier run has chosen the survivor
+	noted    journal.Rebuild // zero until the choice is recorded
+}
+
+// survivorLost is the remedy if the survivor's data is lost during a rebuild.
+const survivorLost = "If its data is lost for good, run slipway restore with the snapshot " +
+	"that the unfinished apply has saved in its state directory"
+
+// findRebuild returns the rebuild that is unfinished or needed. It returns nil if etcd finds a quorum when its members
+// start: it has one member, or a majority keeps its addresses.
+func findRebuild(ctx context.Context, f *fleet.Fleet, moved map[string]config.Node) (*rebuild, error) {
+	r := &rebuild{fleet: f}
+	if found, err := f.Dir.Get(journal.RebuildFile, &r.noted); err != nil {
+		return nil, err
+	} else if found {
+		if r.survivor = f.Observed(r.noted.Survivor); r.survivor == nil || r.survivor.Facts.Cluster == "" {
+			return nil, fleet.UnfitError(r.noted.Survivor,
+				"an unfinished apply continues etcd from its data, but it is missing or was reinstalled",
+				"bring it back and apply again. "+survivorLost)
+		}
+		return r, nil
+	}
+	applied, err := f.Dir.Nodes()
+	if err != nil {
+		return nil, err
+	}
+	if applied == nil {
+		applied = f.Cluster.Nodes
+	}
+	staying, moves := 0, false
+	for _, n := range applied {
+		m := f.Observed(n.Name)
+		if n.Role != config.ControlPlane || m != nil && m.Facts.Cluster != "" && isEmpty(m) { // it has yet to join
+			continue
+		}
+		r.voters++
+		if m != nil && hasMoved(moved, m) {
+			moves = true
+		} else if m != nil && m.Facts.EtcdData == node.EtcdDataPresent {
+			staying++
+		}
+	}
+	if !moves || r.voters == 1 || 2*staying > r.voters {
+		return nil, nil
+	}
+	members, err := r.checkData(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r.survivor = snapshots.WithLatestData(members)
+	return r, nil
+}
+
+// members returns the declared control planes that belong to the cluster.
+func (r *rebuild) members() []*fleet.Machine {
+	return slices.DeleteFunc(r.fleet.ControlPlanes(), func(m *fleet.Machine) bool { return m.Facts.Cluster == "" })
+}
+
+// checkData returns the members whose etcd starts from a copy of its data. It fails unless they are a majority of the
+// voters. Only a majority is certain to include a member with every acknowledged write.
+func (r *rebuild) checkData(ctx context.Context) ([]*fleet.Machine, error) {
+	members := r.members()
+	err := r.fleet.RunParallelStage("etcd-data", members, func(m *fleet.Machine, sink event.Sink) error {
+		found, err := quorum.CheckData(ctx, m)
+		if err == nil && found.Broken+found.Untried != "" {
+			fleet.Warn(sink, "its etcd data cannot be used: "+found.Broken+found.Untried)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	members = slices.DeleteFunc(members, func(m *fleet.Machine) bool {
+		return !m.DataCheck.HasData || m.DataCheck.Broken+m.DataCheck.Untried != ""
+	})
+	if r.voters > 0 && 2*len(members) <= r.voters {
+		return nil, fleet.UnfitError("",
+			fmt.Sprintf("control planes have new addresses, and only %d of etcd's %d voters have usable data: "+
+				"acknowledged writes could be lost", len(members), r.voters),
+			"bring the others back with their disks, and apply again. If they are lost for good, slipway restore makes "+
+				"the cluster again from an archive; or give a member its former address, and run slipway etcd recover")
+	}
+	return members, nil
+}
+
+// Survivor returns the control plane from whose data etcd is rebuilt, or nil if there is no rebuild.
+func (c *Changes) Survivor() *fleet.Machine {
+	if c == nil || c.rebuild == nil {
+		return nil
+	}
+	return c.rebuild.survivor
+}
+
+// RebuildSteps returns the steps that make [Changes.Survivor] the only member of etcd, and leave it stopped. All former
+// data stays on its machine. record must copy the state directory's journal to the cluster's record.
+func (c *Changes) RebuildSteps(record func(context.Context) error) []plan.Step {
+	r := c.rebuild
+	if r == nil {
+		return nil
+	}
+	f, name := c.fleet, r.survivor.Node.Name
+	return slices.Concat(
+		step.OnMachines(f, "stop", "the kubelet and the control plane stop", r.members(), fleet.StopControlPlane),
+		step.New("snapshot", "the members' data is compared again, and the latest is copied to the state directory",
+			func(ctx context.Context) error {
+				if err := r.confirmSurvivor(ctx); err != nil {
+					return err
+				}
+				if err := journal.SaveRebuild(f.Dir, r.noted); err != nil {
+					return err
+				}
+				return record(ctx)
+			}, name),
+		step.OnMachines(f, "fence", "etcd's data is moved aside",
+			slices.DeleteFunc(r.members(), func(m *fleet.Machine) bool { return m == r.survivor }),
+			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+				return quorum.MoveDataAside(ctx, f, m, sink)
+			}),
+		step.OnMachines(f, "recover", "its member becomes the only one", []*fleet.Machine{r.survivor},
+			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+				request := node.EtcdRecoverRequest{ID: r.noted.ID, Member: name, Revision: r.noted.Revision}
+				return m.Agent.RecoverEtcd(ctx, request, sink)
+			}),
+	)
+}
+
+// confirmSurvivor compares the data of the stopped members, because they may have written since the plan was made.
+// Unless an earlier run has done so, it then takes a snapshot and sets r.noted.
+func (r *rebuild) confirmSurvivor(ctx context.Context) error {
+	for _, m := range r.members() {
+		m.DataCheck = nil
+	}
+	members, err := r.checkData(ctx)
+	if err != nil || len(members) == 0 { // an earlier run was interrupted while it exchanged the survivor's data
+		return err
+	}
+	own, latest := r.survivor.DataCheck, snapshots.WithLatestData(members)
+	if !slices.Contains(members, r.survivor) || latest.DataCheck.Last != own.Last {
+		remedy := "run slipway apply again, which chooses again"
+		if r.noted.ID != "" {
+			remedy = "mount the disk with the etcd data of " + r.noted.Survivor + ", and apply again. " + survivorLost
+		}
+		return fleet.UnfitError(latest.Node.Name, "it has later etcd data than "+r.survivor.Node.Name+" by now", remedy)
+	}
+	if r.noted.ID != "" {
+		return nil
+	}
+	now := time.Now()
+	path, err := snapshots.NewPath(r.fleet, now, snapshots.BeforeRecover)
+	if err != nil {
+		return err
+	}
+	taken, err := snapshots.FromDisk(ctx, r.survivor, path)
+	if err != nil {
+		return err
+	}
+	r.fleet.Sink.Emit(event.Event{Kind: event.Changed, Node: taken.Member, Subject: "snapshot",
+		Message: fmt.Sprintf("%s, %d bytes", path, taken.Bytes)})
+	r.noted = journal.Rebuild{ID: "move-" + now.UTC().Format("20060102T150405Z"), Survivor: r.survivor.Node.Name,
+		Revision: journal.RevisionBeyond(own.Revision, now)}
+	return nil
+}
+
+// withDeclaredPeers returns members with the peer URLs that the cluster file gives them. moved has those members for
+// which that is a change, with their present URLs. A member is found by its name.
+func withDeclaredPeers(f *fleet.Fleet, members []etcd.Member) (declared, moved []etcd.Member) {
+	declared = slices.Clone(members)
+	for _, m := range f.ControlPlanes() {
+		i := slices.IndexFunc(members, func(e etcd.Member) bool { return e.Name == m.Node.Name })
+		peer := components.PeerURL(m.Node)
+		if i >= 0 && members[i].Peer != peer && m.Facts.Cluster == f.Certs.ClusterID() {
+			declared[i].Peer, moved = peer, append(moved, members[i])
+		}
+	}
+	return declared, moved
+}
+
+// guardMoved refuses to give a member another URL while it votes at the present one. The declared machine is a copy of
+// that member then.
+func (c *Changes) guardMoved(ctx context.Context) error {
+	for _, member := range c.moved {
+		n, ok := quorum.MemberNode(member.Name, member.Peer)
+		reused := slices.ContainsFunc(c.fleet.Cluster.Nodes, func(o config.Node) bool { return o.Address == n.Address })
+		if ok && !reused && c.fleet.NewMachine(n).Probe(ctx).Liveness == fleet.Serving {
+			return fleet.UnfitError(n.Name, "its etcd member still votes at "+n.Address.String(),
+				fmt.Sprintf("nothing was changed. Switch the machine at that address off for good, or write address = %q",
+					n.Address))
+		}
+	}
+	return nil
+}
+
+// PeerURLsStep returns the step that tells etcd the new addresses of its members. There is none if no address changes,
+// or if etcd has no quorum: see [Changes.AfterOutageStep].
+func (c *Changes) PeerURLsStep() []plan.Step {
+	var names []string
+	for _, member := range c.moved {
+		names = append(names, member.Name)
+	}
+	return step.If(len(names) > 0,
+		step.New("peer-urls", "etcd learns the new address; the member keeps its data", c.updatePeerURLs, names...))
+}
+
+// updatePeerURLs gives each member the peer URL of the control plane with its name. It needs a quorum, and is
+// idempotent.
+func (c *Changes) updatePeerURLs(ctx context.Context) error {
+	return c.fleet.RunStage("peer-urls", func(sink event.Sink) (err error) {
+		client, members, err := votingClient(ctx, c.fleet)
+		if err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, client.Close()) }()
+		declared, moved := withDeclaredPeers(c.fleet, members)
+		// etcd refuses a URL that another member has. So members that swap addresses first get a placeholder.
+		for _, member := range moved {
+			if slices.ContainsFunc(declared, func(d etcd.Member) bool { return d.Peer == member.Peer }) {
+				nowhere := fmt.Sprintf("https://%x.invalid:2380", member.ID)
+				if err := client.UpdatePeerURL(ctx, member.ID, nowhere); err != nil {
+					return err
+				}
+			}
+		}
+		for i, member := range declared {
+			if member == members[i] {
+				continue
+			}
+			if err := client.UpdatePeerURL(ctx, member.ID, member.Peer); err != nil {
+				return err
+			}
+			sink.Emit(event.Event{Kind: event.Changed, Node: member.Name, Subject: "etcd member",
+				Message: "is at " + member.Peer})
+		}
+		return nil
 	})
 }

@@ -1,16 +1,164 @@
 package membership
 
 import (
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
 	"testing"
 
+	"golang.org/x/crypto/ssh/knownhosts"
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/keys"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/client/host/hosttest"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/statedir"
 )
+
+func gone(name string, how config.SSH) config.Node {
+	return config.Node{Name: name, Role: config.Worker, Address: netip.MustParseAddr("10.0.0.2" + name[len(name)-1:]), SSHAddress: "127.0.0.1", SSH: how}
+}
+
+// out is the same as one that left the cluster before.
+func out(r *fleet.Fleet, name string, how config.SSH) statedir.RemovedNode {
+	return statedir.RemovedNode{Node: gone(name, how), Cluster: r.Certs.ClusterID()}
+}
+
+func kept(t *testing.T, r *fleet.Fleet) (nodes, left string) {
+	t.Helper()
+	n, err := r.Dir.Nodes()
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, err := r.Dir.RemovedNodes()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var leftNodes []config.Node
+	for _, one := range l {
+		leftNodes = append(leftNodes, one.Node)
+	}
+	return fleet.JoinNodeNames(n), fleet.JoinNodeNames(leftNodes)
+}
+
+// newRemoval is one on New's cluster.
+func newRemoval(t *testing.T) *Removal {
+	t.Helper()
+	return NewRemoval(NoChanges(fleettest.New(t), nil), nil)
+}
+
+// TestLeftMachines: one that answers again is planned to be cleaned; one that does not is told of, with the
+// remedy, and is no change; one that joined again unseen has to leave again.
+func TestLeftMachines(t *testing.T) {
+	r := newRemoval(t)
+	up, down := fleettest.StartSSHServer(t)
+	if err := r.fleet.Dir.PutNodes(r.fleet.Cluster.Nodes, out(r.fleet, "w-5", up), out(r.fleet, "w-6", down), out(r.fleet, "w-7", down)); err != nil {
+		t.Fatal(err)
+	}
+	fleettest.ServeNodes(t, r.fleet, fleettest.NewAPINode("w-7", "worker", "10.0.0.27"))
+	p := &plan.Plan{}
+	if err := r.FindGone(t.Context(), p); err != nil {
+		t.Fatal(err)
+	}
+	if len(p.Nodes) != 2 || p.Nodes[0].Name != "w-5" || p.Nodes[1].Name != "w-7" || !p.Nodes[0].Removed || !p.Nodes[1].Removed {
+		t.Errorf("%+v", p.Nodes)
+	}
+	if len(p.Warnings) != 1 || !strings.HasPrefix(p.Warnings[0], "w-6: it is out of the cluster") ||
+		!strings.Contains(p.Warnings[0], "bring it back and apply again") || !strings.Contains(p.Warnings[0], "slipway apply -f cluster.hcl --forget w-6") {
+		t.Errorf("%q", p.Warnings)
+	}
+	if err := r.SaveApplied(journal.AppliedFrom(r.fleet.Cluster)); err != nil {
+		t.Fatal(err)
+	}
+	if nodes, left := kept(t, r.fleet); nodes != "cp-1, lb-1, w-1, w-7" || left != "w-5, w-6" {
+		t.Errorf("%s; left %s", nodes, left)
+	}
+}
+
+// TestForget gives up what does not answer, and nothing else.
+func TestForget(t *testing.T) {
+	r := newRemoval(t)
+	up, down := fleettest.StartSSHServer(t)
+	if err := r.fleet.Dir.PutNodes(append(slices.Clone(r.fleet.Cluster.Nodes), gone("w-4", down)), out(r.fleet, "w-5", up), out(r.fleet, "w-6", down)); err != nil {
+		t.Fatal(err)
+	}
+	for name, why := range map[string]string{"w-1": "take its block out first", "w-9": "no machine of that name"} {
+		r.Forget = []string{"w-6", name}
+		if err := r.FindGone(t.Context(), &plan.Plan{}); exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "forget "+name+": ") || !strings.Contains(err.Error(), why) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	r.Forget, r.Gone = []string{"w-4", "w-5", "w-6"}, nil
+	p := &plan.Plan{}
+	if err := r.FindGone(t.Context(), p); err != nil || len(p.Warnings) > 0 {
+		t.Fatalf("%v, %q", err, p.Warnings)
+	}
+	if err := r.SaveApplied(journal.AppliedFrom(r.fleet.Cluster)); err != nil {
+		t.Fatal(err)
+	}
+	// Of w-4 the node is in the cluster yet; w-5 answers and will be cleaned.
+	if nodes, left := kept(t, r.fleet); nodes != "cp-1, lb-1, w-1, w-4" || left != "w-5" {
+		t.Errorf("%s; left %s", nodes, left)
+	}
+}
+
+// TestLeftAndDeclaredAgain: a machine that is in the file again is no longer one to clean.
+func TestLeftAndDeclaredAgain(t *testing.T) {
+	r := newRemoval(t)
+	r.fleet.Machines[1].Facts.Cluster, r.fleet.Machines[1].Facts.Node = r.fleet.Certs.ClusterID(), "w-1"
+	_, down := fleettest.StartSSHServer(t)
+	moved, other := out(r.fleet, "w-1", down), out(r.fleet, "w-8", down)
+	moved.Address, other.Address = netip.MustParseAddr("10.0.0.99"), r.fleet.Machines[2].Node.Address // its disk is new, and so is its name
+	for want, left := range map[string][]statedir.RemovedNode{"": {moved, other}, "w-2": {out(r.fleet, "w-2", down)}} {
+		if err := r.fleet.Dir.PutNodes(r.fleet.Cluster.Nodes, left...); err != nil {
+			t.Fatal(err)
+		}
+		r.Gone = nil
+		if err := r.FindGone(t.Context(), &plan.Plan{}); err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		for _, m := range r.Gone {
+			got = append(got, m.Node.Name)
+		}
+		if strings.Join(got, ", ") != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+	// Another machine of that name is not the one that left.
+	r.fleet.Machines[1].Facts.Cluster, r.fleet.Machines[1].Facts.Node = "", ""
+	if isDeclaredAgain(r.fleet, moved) {
+		t.Error("a bare machine at another address was taken for the one that left")
+	}
+}
+
+// TestUnreachedKeyIsNoAnswer: a machine whose host key has changed is not the one that was applied.
+func TestUnreachedKeyIsNoAnswer(t *testing.T) {
+	r := newRemoval(t)
+	up, _ := fleettest.StartSSHServer(t)
+	_, other := hosttest.NewKey(t, t.TempDir(), "other", "ed25519")
+	up.KnownHosts = filepath.Join(t.TempDir(), "known_hosts")
+	line := knownhosts.Line([]string{knownhosts.Normalize("127.0.0.1:" + strconv.Itoa(up.Port))}, other)
+	if err := os.WriteFile(up.KnownHosts, []byte(line+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := r.fleet.Dir.PutNodes(r.fleet.Cluster.Nodes, out(r.fleet, "w-5", up)); err != nil {
+		t.Fatal(err)
+	}
+	p := &plan.Plan{}
+	if err := r.FindGone(t.Context(), p); err != nil || len(p.Nodes) > 0 || len(p.Warnings) != 1 || !strings.Contains(p.Warnings[0], "host key has changed") {
+		t.Errorf("%+v, %q, %v", p.Nodes, p.Warnings, err)
+	}
+}
 
 func TestRemovalOrder(t *testing.T) {
 	worker := &fleet.Machine{Node: fleettest.NewNode("w-1", config.Worker, "10.0.0.21")}

@@ -3,10 +3,30 @@
 package rollout
 
 import (
+	"cmp"
+	"context"
+	"fmt"
 	"slices"
+	"sync"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/disruption"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/bootstrap/step/workload"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
 )
 
 // Rollout changes the machines of a cluster that serves, without an outage.
@@ -21,3 +41,418 @@ type Rollout struct {
 func (r *Rollout) IsRollback() bool { return r.Change != nil && r.Change.Back }
 
 func (r *Rollout) joins(m *fleet.Machine) bool { return slices.Contains(r.Joining, m.Node.Name) }
+
+// Nodes is what the API says about the nodes of a fleet before a rollout. Each field has names. The zero value stands
+// for a cluster whose API does not answer.
+type Nodes struct {
+	Ready        []string
+	OtherVersion []string // their kubelets do not have the declared version
+	Cordoned     []string // by Slipway, in an earlier run
+	Unfinished   []string // their batch has not passed its gate: see [workload.Unfinished]
+}
+
+// ObserveNodes reads the Nodes of f.Machines. It needs an API server.
+func ObserveNodes(ctx context.Context, f *fleet.Fleet) (nodes Nodes, err error) {
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return nodes, err
+	}
+	list, err := client.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nodes, fmt.Errorf("list nodes: %w", err)
+	}
+	names := fleet.Names(f.Machines)
+	for _, n := range list.Items {
+		if !slices.Contains(names, n.Name) {
+			continue
+		}
+		if kube.NotReadyReason(&n) == "" {
+			nodes.Ready = append(nodes.Ready, n.Name)
+		}
+		if v := n.Status.NodeInfo.KubeletVersion; v != "" && v != "v"+f.Cluster.Kubernetes {
+			nodes.OtherVersion = append(nodes.OtherVersion, n.Name)
+		}
+		if kube.IsCordonedBySlipway(&n) {
+			nodes.Cordoned = append(nodes.Cordoned, n.Name)
+		}
+	}
+	nodes.Unfinished, err = workload.Unfinished(ctx, f)
+	return nodes, err
+}
+
+// NeedFinish reports whether an earlier run has left something for [Rollout.Finish] to do.
+func (n Nodes) NeedFinish() bool { return len(n.Cordoned)+len(n.Unfinished) > 0 }
+
+// partition splits machines into those that names has, and the others.
+func partition(machines []*fleet.Machine, names []string) (named, others []*fleet.Machine) {
+	for _, m := range machines {
+		if slices.Contains(names, m.Node.Name) {
+			named = append(named, m)
+		} else {
+			others = append(others, m)
+		}
+	}
+	return named, others
+}
+
+// ControlPlaneSteps returns the steps that change the control planes and load balancers among machines, apart from
+// those that join. The idle ones, as [Rollout.FindIdle] returns them, are changed first and at once. Each of the others
+// has a step of its own, which describe explains.
+func (r *Rollout) ControlPlaneSteps(machines, idle []*fleet.Machine, describe func(*fleet.Machine) string) []plan.Step {
+	steps := step.If(len(idle) > 0, step.New("machines", "changed and started at once, since they do not serve",
+		func(ctx context.Context) error { return r.startIdle(ctx, idle) }, fleet.Names(idle)...))
+	_, others := splitWorkers(machines)
+	for _, m := range slices.Concat(partition(HolderLast(r.Fleet, others), r.Nodes.Unfinished)) {
+		if !r.joins(m) && !slices.Contains(idle, m) {
+			steps = append(steps, r.rollStep(m, describe(m)))
+		}
+	}
+	return steps
+}
+
+// rollStep returns the step that changes one control plane or load balancer that serves.
+func (r *Rollout) rollStep(m *fleet.Machine, does string) plan.Step {
+	name := controlPlanesStep
+	if m.Node.Role == config.LoadBalancer {
+		name = "balancers"
+	}
+	if r.drains(m) {
+		does = "drained; " + does
+	}
+	s := step.OnMachines(r.Fleet, name, does, []*fleet.Machine{m}, r.Roll)[0]
+	change := s.Run
+	s.Run = func(ctx context.Context) error { return r.gateControlPlane(ctx, m, change) }
+	return s
+}
+
+// WorkerSteps returns the steps that change the workers among machines. Those for which disrupted returns false are
+// changed first and at once. The others follow in batches, and each must pass its health gate and that of
+// the workloads.
+func (r *Rollout) WorkerSteps(machines []*fleet.Machine, disrupted func(*fleet.Machine) bool) []plan.Step {
+	workers, _ := splitWorkers(machines)
+	busy := slices.DeleteFunc(slices.Clone(workers), func(m *fleet.Machine) bool { return !disrupted(m) })
+	steps := step.OnMachines(r.Fleet, "machines", "changed at once, which disturbs nothing",
+		slices.DeleteFunc(workers, disrupted),
+		func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+			return m.Agent.Converge(ctx, m.State, sink)
+		})
+	for i, batch := range r.batches(busy) {
+		does := "changed, Ready again"
+		if r.Change != nil || slices.ContainsFunc(batch, r.drains) {
+			does = "drained, changed, Ready again, uncordoned"
+		}
+		steps = append(steps, step.New(workersStep, does, func(ctx context.Context) error {
+			return r.rollBatch(ctx, batch, i == 0)
+		}, fleet.Names(batch)...)...)
+	}
+	return steps
+}
+
+// splitWorkers separates the workers from the other machines.
+func splitWorkers(machines []*fleet.Machine) (workers, others []*fleet.Machine) {
+	for _, m := range machines {
+		if m.Node.Role == config.Worker {
+			workers = append(workers, m)
+		} else {
+			others = append(others, m)
+		}
+	}
+	return workers, others
+}
+
+// HolderLast puts the machine that has the shared address last: the address then moves once, to one that is done.
+func HolderLast(f *fleet.Fleet, machines []*fleet.Machine) []*fleet.Machine {
+	out := slices.Clone(machines)
+	slices.SortStableFunc(out, func(a, b *fleet.Machine) int {
+		return cmp.Compare(holdsSharedAddress(f, a), holdsSharedAddress(f, b))
+	})
+	return out
+}
+
+// holdsSharedAddress returns 1 if m had the shared address when it was observed, and otherwise 0.
+func holdsSharedAddress(f *fleet.Fleet, m *fleet.Machine) int {
+	if f.Cluster.LoadBalancer.Kind != config.VIP {
+		return 0
+	}
+	if _, has := m.Facts.Addresses[f.Cluster.Endpoint.Addr().String()]; has {
+		return 1
+	}
+	return 0
+}
+
+// Roll changes a serving machine to m.State, as a [disruption.Disruption]. If m fails its health gate, it is reverted, and
+// the error is a [*disruption.NodeError].
+func (r *Rollout) Roll(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+	timeout := install.GateTimeout(r.Fleet)
+	if m.Node.Role != config.Worker && !install.NeedsRollout(m.Changes) {
+		if err := m.Agent.Converge(ctx, m.State, sink); err != nil || m.Node.Role == config.LoadBalancer {
+			return err
+		}
+		return install.WaitControlPlane(ctx, m, timeout, sink)
+	}
+	d := &disruption.Disruption{Fleet: r.Fleet, Machine: m, Stops: r.stops(m), Drain: r.drainOf(m), Joining: r.Joining, Reverts: true}
+	if r.isHalfUpgraded(m) {
+		d.Gate = install.NewStrictHealthGate(r.Fleet, m)
+	}
+	d.Do = func(ctx context.Context) error {
+		if m.Node.Role == config.ControlPlane {
+			return r.convergeInPhases(ctx, m, sink)
+		}
+		if err := m.Agent.Converge(ctx, install.Partial(m.State), sink); err != nil || m.Node.Role == config.Worker {
+			return err
+		}
+		return install.WaitStaticPods(ctx, m, timeout, sink)
+	}
+	return d.Run(ctx, sink)
+}
+
+// stops returns the programs that the changes of m interrupt. Moving the shared address breaks connections, so it stays
+// in place if only the API server restarts. A kubelet of another version shows by that version that it is at work.
+func (r *Rollout) stops(m *fleet.Machine) (parts disruption.Parts) {
+	for _, c := range m.Changes {
+		switch c.ID {
+		case node.KindFile.ID(fleet.EtcdManifest), node.ContainerdUnitID:
+			if m.Node.Role == config.ControlPlane && !r.pausesEtcd() {
+				parts |= disruption.Etcd
+			}
+		case node.KindFile.ID(fleet.BalancerManifest), node.KindFile.ID(fleet.KeepalivedManifest):
+			parts |= disruption.Balancer
+		}
+	}
+	if m.Node.Role == config.LoadBalancer {
+		parts |= disruption.Balancer
+	}
+	if r.Change == nil && install.RestartsKubelet(m.Changes) {
+		parts |= disruption.Kubelet
+	}
+	return parts
+}
+
+// pausesEtcd reports whether the plan has skipped so many control planes that etcd can spare none of the others. It does
+// that only to replace certificates that have expired.
+func (r *Rollout) pausesEtcd() bool {
+	declared, reached := len(r.Fleet.Cluster.ControlPlanes()), len(r.Fleet.ControlPlanes())
+	return reached < declared && !status.NewMajority(declared, reached-1).HasQuorum()
+}
+
+// isHalfUpgraded reports whether an interrupted upgrade has restarted everything on the node m already. Its gate then excuses
+// nothing, because the new version may be the cause. A rollback and other changes may be the repair of a broken cluster.
+func (r *Rollout) isHalfUpgraded(m *fleet.Machine) bool {
+	upgrades := r.Change != nil && !r.IsRollback()
+	return upgrades && m.Node.Role != config.LoadBalancer && node.IsUnfinished(m.Changes) && !install.RestartsWorkloads(m.Changes)
+}
+
+// convergeInPhases converges m to partial states, and waits after each. In an upgrade the static pods change first,
+// under the running kubelet. In a rollback they change last, because no kubelet may be newer than its API server.
+func (r *Rollout) convergeInPhases(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+	successors := r.successorConditions(ctx, m, sink)
+	if !r.IsRollback() && hasStuckPods(ctx, m) { // a rollback changes the static pods last
+		if err := stopStuckPods(ctx, m, sink); err != nil {
+			return err
+		}
+	}
+	if r.replacesEtcdFirst(m) {
+		if err := r.replaceEtcd(ctx, m, sink); err != nil {
+			return err
+		}
+	}
+	steps := []node.State{install.Partial(m.State)}
+	switch {
+	case r.IsRollback():
+		steps = []node.State{install.WithoutPods(m.State), install.Partial(m.State)}
+	case install.ChangesPods(m.Changes) && install.RestartsKubelet(m.Changes):
+		steps = []node.State{install.WithoutKubelet(m.State), install.Partial(m.State)}
+	}
+	for i, s := range steps {
+		if err := m.Agent.Converge(ctx, s, sink); err != nil {
+			return err
+		}
+		if i == 0 && r.IsRollback() { // its static pods have not changed yet
+			if err := install.WaitEtcdAndAPIServer(ctx, r.Fleet, m, sink); err != nil {
+				return err
+			}
+			if install.RestartsKubelet(m.Changes) {
+				waitKubeletSynced(ctx, r.Fleet, m, sink)
+			}
+			continue
+		}
+		if err := r.waitControlPlane(ctx, m, successors, sink); err != nil {
+			return err
+		}
+		successors = nil // the static pods change only once
+	}
+	return nil
+}
+
+// waitKubeletSynced waits until a restarted kubelet reports its static pods, before their manifests change. Otherwise
+// it may wait two minutes for the volumes of the new pods. A failure only costs time, so it is a warning.
+func waitKubeletSynced(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	err := wait.Wait(ctx, sink, wait.Condition{Name: "the kubelet knows its static pods", Node: m.Node.Name,
+		Test: func(ctx context.Context) error {
+			client, err := f.AnyAPI(ctx)
+			if err != nil {
+				return err
+			}
+			return client.CheckStaticPodsRunning(ctx, m.Node.Name)
+		}})
+	if err != nil {
+		sink.Emit(event.Event{Kind: event.Warning, Message: "its static pods may take two minutes longer: " + err.Error()})
+	}
+}
+
+// replacesEtcdFirst reports whether both etcd and the API server of m restart, while another control plane serves. The
+// only API server of a cluster is never left without its manifest. Nor is one in an upgrade: a rollback needs it.
+func (r *Rollout) replacesEtcdFirst(m *fleet.Machine) bool {
+	return install.ChangesPod(m.Changes, "etcd") && install.ChangesPod(m.Changes, layout.APIServer) && r.Change == nil &&
+		slices.ContainsFunc(r.Fleet.ControlPlanes(), func(o *fleet.Machine) bool { return o != m && o.Host != nil && !r.joins(o) })
+}
+
+// replaceEtcd stops the API server of m, and then gives m its new etcd. The next converge starts the API server again. If
+// both restarted together, the API server would accept requests that it cannot answer, and hang until it is killed.
+func (r *Rollout) replaceEtcd(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+	if err := fleet.StopAPIServer(ctx, m, sink); err != nil {
+		return err
+	}
+	etcdOnly := install.WithoutKubelet(m.State)
+	etcdOnly.Resources = slices.DeleteFunc(etcdOnly.Resources, func(r node.Resource) bool {
+		return slices.Contains([]string{layout.APIServer, layout.ControllerManager, layout.Scheduler}, r.ID().StaticPod())
+	})
+	if err := m.Agent.Converge(ctx, etcdOnly, sink); err != nil {
+		return err
+	}
+	return install.WaitPodsOf(ctx, m, etcdOnly, install.GateTimeout(r.Fleet), sink)
+}
+
+// successorTimeout is how long new leaders may take after the API server has become ready.
+const successorTimeout = 30 * time.Second
+
+// successorConditions returns a condition for each leading controller manager or scheduler that m's changes restart.
+// Call it before the restart. A condition releases the Lease of the ended leader, and holds when there is a successor.
+//
+// The controller manager never releases its Lease itself. The scheduler does so only if its API server still runs.
+func (r *Rollout) successorConditions(ctx context.Context, m *fleet.Machine, sink event.Sink) (conditions []wait.Condition) {
+	for _, candidate := range m.Candidates() {
+		if !install.ChangesPod(m.Changes, candidate.Name) {
+			continue
+		}
+		var identity string
+		client, err := fleet.ReadyAPI(ctx, r.Fleet)
+		if err == nil {
+			identity, err = client.LeaderIdentity(ctx, candidate)
+		}
+		if err != nil || identity == "" {
+			continue // the change may be the repair of this program, and a Lease expires by itself
+		}
+		conditions = append(conditions, wait.Condition{Name: candidate.Name + " has a leader", Node: m.Node.Name,
+			Test: func(ctx context.Context) error {
+				client, err := fleet.ReadyAPI(ctx, r.Fleet)
+				if err != nil {
+					return err
+				}
+				released, err := client.ReplaceLeader(ctx, candidate, identity)
+				if released {
+					sink.Emit(event.Event{Kind: event.Changed, Subject: "Lease " + candidate.Name, Message: "released"})
+				}
+				return err
+			}})
+	}
+	return conditions
+}
+
+// waitControlPlane is like [install.WaitControlPlane], and also waits for the result of [Rollout.successorConditions].
+// A missing successor is only a warning, because the health gate decides whether m works.
+func (r *Rollout) waitControlPlane(ctx context.Context, m *fleet.Machine, successors []wait.Condition, sink event.Sink) error {
+	timeout := install.GateTimeout(r.Fleet)
+	if err := install.WaitStaticPods(ctx, m, timeout, sink); err != nil { // first, or the old leaders would answer
+		return err
+	}
+	election, cancel := context.WithCancel(ctx)
+	var waiting sync.WaitGroup
+	defer waiting.Wait()
+	defer cancel()
+	var missing error
+	waiting.Go(func() {
+		defer exit.OnPanic()
+		missing = wait.Wait(election, sink, successors...)
+	})
+	if err := install.WaitServing(ctx, m, timeout, sink); err != nil {
+		return err
+	}
+	defer time.AfterFunc(successorTimeout, cancel).Stop()
+	waiting.Wait()
+	if missing != nil && ctx.Err() == nil {
+		sink.Emit(event.Event{Kind: event.Warning, Message: "continuing without a new leader: " + missing.Error()})
+	}
+	return nil
+}
+
+// rollBatch changes one batch of workers in parallel. first says that no batch came before it in this run.
+func (r *Rollout) rollBatch(ctx context.Context, batch []*fleet.Machine, first bool) error {
+	// An interrupted run may have left other nodes cordoned. The pods of this batch need them, and so do their own.
+	if first && (r.Change != nil || len(r.Nodes.Unfinished) > 0 || slices.ContainsFunc(batch, r.drains)) {
+		if err := fleet.Overrule(ctx, r.Fleet, r.uncordonExcept(ctx, fleet.Names(batch)...)); err != nil {
+			return err
+		}
+	}
+	if first && r.IsRollback() { // its workers come before its objects
+		if err := r.cordonSkipped(ctx); err != nil {
+			return err
+		}
+	}
+	registered, err := fleet.ListNodeNames(ctx, r.Fleet)
+	if err != nil {
+		return err
+	}
+	fleet.SkipDisconnected(r.Fleet)
+	if batch = slices.DeleteFunc(slices.Clone(batch), (*fleet.Machine).Skipped); len(batch) == 0 {
+		return nil
+	}
+	gate, err := workload.NewGate(ctx, r.Fleet, fleet.Names(batch)...)
+	if gate, err = r.overruleGate(ctx, gate, err); err != nil {
+		return err
+	}
+	return r.withWorkloadGate(ctx, gate, func(ctx context.Context) error {
+		// A worker that dies of its change is not skipped, or the next batch would get that change, too.
+		return r.Fleet.RunParallelStageStrict(workersStep, batch, func(m *fleet.Machine, sink event.Sink) error {
+			if !registered[m.Node.Name] { // it has no Node to drain or to check
+				return m.Agent.Converge(ctx, m.State, sink)
+			}
+			return r.Roll(ctx, m, sink)
+		})
+	})
+}
+
+// Finish uncordons the nodes that an earlier run has left cordoned, unless they are skipped. It looks at the workloads
+// of an unfinished batch, and saves a change of version as finished. Call it when the cluster is ready.
+func (r *Rollout) Finish(ctx context.Context) error {
+	if err := r.uncordonExcept(ctx); err != nil {
+		return err
+	}
+	if err := workload.Finish(ctx, r.Fleet); err != nil {
+		return err
+	}
+	if r.Change == nil {
+		return nil
+	}
+	r.Change.Finished = time.Now().UTC().Truncate(time.Second)
+	if err := r.Fleet.Dir.Put(journal.AppliedFile, journal.AppliedFrom(r.Fleet.Cluster)); err != nil {
+		return err
+	}
+	return r.Fleet.Dir.Put(journal.VersionChangeFile, r.Change)
+}
+
+// Applied returns the settings to save as applied while the rollout runs. During a change of version they have the
+// version that the cluster is leaving.
+func (r *Rollout) Applied() journal.Applied {
+	w := journal.AppliedFrom(r.Fleet.Cluster)
+	switch {
+	case r.Change == nil:
+	case r.Change.Back:
+		w.Kubernetes = r.Change.To
+	default:
+		w.Kubernetes = r.Change.From
+	}
+	return w
+}

@@ -3,7 +3,9 @@ package takeover
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +14,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/kubeadm"
@@ -193,4 +196,80 @@ func announce(f *fleet.Fleet) {
 		f.Sink.Emit(event.Event{Kind: event.Warning,
 			Message: "taking over the cluster of kubeadm on " + strings.Join(names, ", ")})
 	}
+}
+
+// guardRemaining runs [guardSettings] for the machines that an interrupted takeover has not reached: the cluster file may
+// have been edited since. If the API is down, it only warns, because continuing is what brings the API back.
+func guardRemaining(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
+	if len(kubeadmNodeNames(f)) == 0 {
+		return nil
+	}
+	var found *kubeadm.Observed
+	client, err := f.AnyAPI(ctx)
+	if err == nil {
+		found, err = kubeadm.Read(ctx, client)
+	}
+	if found == nil || err != nil {
+		p.Warnings = append(p.Warnings, "kubeadm's settings are not compared with the file again: "+
+			sanitize.Line(cmp.Or(err, errors.New("its ConfigMap is gone")).Error()))
+		return nil
+	}
+	return guardSettings(ctx, f, found, p)
+}
+
+// guardSettings reads the settings of kubeadm's machines and compares them with the cluster file. It refuses a
+// takeover that would end a setting which the file does not accept by name. It adds all other changes to p as warnings.
+func guardSettings(ctx context.Context, f *fleet.Fleet, found *kubeadm.Observed, p *plan.Plan) error {
+	machines := slices.DeleteFunc(slices.Clone(f.Machines), func(m *fleet.Machine) bool { return !m.FromKubeadm })
+	failed := readMachines(ctx, f, machines, found)
+	found.Facts, found.TakenOver = map[string]node.Facts{}, map[string]bool{}
+	var errs []error
+	for _, m := range f.Machines {
+		found.Facts[m.Node.Name], found.TakenOver[m.Node.Name] = m.Facts, m.Facts.Cluster != ""
+		if err := failed[m.Node.Name]; err != nil {
+			errs = append(errs, fleet.UnfitError(m.Node.Name, "its settings cannot be read: "+sanitize.Line(err.Error()),
+				"correct that on the machine: a takeover must know all that it would replace"))
+		}
+	}
+	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+	findings := found.Compare(f.Cluster)
+	if err := cmp.Or(kubeadm.Refused(findings), kubeadm.Unaccepted(findings, f.Cluster.AcceptLosses)); err != nil {
+		return err
+	}
+	for _, finding := range findings {
+		if finding.Loss != "" {
+			finding.Remedy = "this ends, as accept_losses allows"
+		}
+		p.Warnings = append(p.Warnings, finding.String())
+	}
+	return nil
+}
+
+// guardEtcd refuses a control plane whose etcd data is in a newer format than the bundle's etcd reads.
+//
+// The remedy is the first half of etcd's downgrade, which converts the data. The takeover is the second half, because
+// it replaces the members one at a time. https://etcd.io/docs/v3.6/downgrades/downgrading-etcd/
+func guardEtcd(ctx context.Context, m *fleet.Machine, bundled string) error {
+	client, err := m.Etcd()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	status, err := client.Status(ctx)
+	if err != nil {
+		return fmt.Errorf("ask its etcd for its version: %w", err)
+	}
+	if kubeversion.SameMinor(status.Storage, bundled) || !kubeversion.Older(bundled, status.Storage) {
+		return nil
+	}
+	return fleet.UnfitError(m.Node.Name,
+		fmt.Sprintf("its etcd keeps data in the format of %s, which the bundle's etcd %s cannot read",
+			kubeversion.MinorOf(status.Storage), bundled),
+		fmt.Sprintf("let etcd convert its data while it runs, once for the cluster: "+
+			"kubectl -n kube-system exec etcd-%s -- etcdctl --endpoints '%[4]s' "+
+			"--cacert %[2]s/etcd/ca.crt --cert %[2]s/etcd/healthcheck-client.crt --key "+
+			"%[2]s/etcd/healthcheck-client.key downgrade enable %[3]s",
+			m.Node.Name, layout.PKI, kubeversion.MinorOf(bundled), fleet.EtcdClientURL(m.Node.Address)))
 }

@@ -2,16 +2,22 @@ package workload
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -259,4 +265,200 @@ const mostPhrases = 10
 func summarize(phrases []string) string {
 	phrases = slices.Sorted(slices.Values(phrases))
 	return strings.Join(sanitize.Abbreviate(phrases, mostPhrases), "; ")
+}
+
+// NewGateAhead is [NewGate] for a node that must go down before the run changes an unfinished batch again. That change
+// may be the repair of the batch's workloads, so the gate waits only for those that have a pod on this node. The batch
+// stays unfinished.
+func NewGateAhead(ctx context.Context, f *fleet.Fleet, node string) (*Gate, error) {
+	c, earlier, err := observe(ctx, f, []string{node})
+	if err != nil {
+		return nil, err
+	}
+	if earlier == nil || earlier.covers([]string{node}) || countReady(c.nodes) == 0 {
+		return NewGate(ctx, f, node)
+	}
+	baselines, boots, _, err := c.measure(ctx)
+	if err != nil {
+		return nil, err
+	}
+	// The baseline of a DaemonSet holds only for the nodes of its own batch.
+	spread := slices.DeleteFunc(slices.Clone(baselines), func(b baseline) bool { return b.is("DaemonSet") })
+	shared := &Gate{fleet: f, record: &record{Nodes: earlier.Nodes}}
+	for _, b := range earlier.Workloads {
+		if slices.ContainsFunc(spread, func(own baseline) bool { return own.workload == b.workload }) {
+			shared.record.Workloads = append(shared.record.Workloads, b)
+		}
+	}
+	err = f.RunStage("workloads", func(sink event.Sink) error { return shared.waitHealthy(ctx, sink) })
+	if err != nil {
+		return nil, err
+	}
+	earlier.merge(spread, nil)
+	if err := earlier.save(ctx, c.client); err != nil {
+		return nil, err
+	}
+	return &Gate{fleet: f, record: &record{Nodes: boots, Workloads: baselines}, ahead: true}, nil
+}
+
+// SelfGate stands in for a [Gate] on a worker that upgrades itself. Its kubelet may read only the node's own pods and
+// their volumes. So the gate waits only for pods that a local volume ties to the node, and is not saved.
+type SelfGate struct {
+	fleet *fleet.Fleet
+	tied  map[workload]int // Ready pods before the drain
+}
+
+// NewSelfGate must be called before the node f.LocalNode is drained. It needs f.KubeletAPI.
+func NewSelfGate(ctx context.Context, f *fleet.Fleet) (*SelfGate, error) {
+	g := &SelfGate{fleet: f}
+	var err error
+	g.tied, err = g.countTied(ctx)
+	return g, err
+}
+
+// Pass waits until the node has as many tied pods Ready as before, at most for the fleet's timeout. It must be called
+// after the node is uncordoned.
+func (g *SelfGate) Pass(ctx context.Context, sink event.Sink) error {
+	if len(g.tied) == 0 {
+		return nil
+	}
+	ctx, cancel := g.fleet.WithTimeout(ctx)
+	defer cancel()
+	err := wait.Wait(ctx, sink, wait.Condition{
+		Name: "the pods with local volumes are back", Node: g.fleet.LocalNode,
+		Test: func(ctx context.Context) error {
+			now, err := g.countTied(ctx)
+			if err != nil {
+				return err
+			}
+			var phrases []string
+			for w, before := range g.tied {
+				if now[w] < before {
+					phrases = append(phrases, describe(w, now[w], before, "on this node"))
+				}
+			}
+			if len(phrases) > 0 {
+				return errors.New(summarize(phrases))
+			}
+			return nil
+		},
+	})
+	if err != nil {
+		return exit.Wrap(err).WithRemedy("this node is upgraded. Look at these workloads with kubectl before you " +
+			"upgrade the next worker")
+	}
+	return nil
+}
+
+// countTied counts, for each workload, the node's Ready pods that cannot run elsewhere.
+func (g *SelfGate) countTied(ctx context.Context) (map[workload]int, error) {
+	client, on := g.fleet.KubeletAPI, metav1.ListOptions{FieldSelector: "spec.nodeName=" + g.fleet.LocalNode}
+	tied := map[workload]int{}
+	var failed error
+	err := eachPod(ctx, client, metav1.NamespaceAll, on, func(p *corev1.Pod) {
+		if w, ok := ownerOf(p); ok && isReady(p) && failed == nil {
+			var is bool
+			if is, failed = client.HasLocalVolume(ctx, p); is {
+				tied[w]++
+			}
+		}
+	})
+	if err := errors.Join(err, failed); err != nil {
+		return nil, fmt.Errorf("read the pods of %s: %w", g.fleet.LocalNode, err)
+	}
+	return tied, nil
+}
+
+const recordKey = "batch.json"
+
+// acceptCommand returns the command that deletes the record. The workloads then count as broken before.
+func acceptCommand(f *fleet.Fleet) string {
+	return f.CommandLine("kubectl") + " -n kube-system delete configmap " + layout.GateConfigMap
+}
+
+// record describes a batch that has not passed its gate. It is kept in the cluster from before the drain, so that no
+// later run takes the damage of the batch for something that was broken before.
+type record struct {
+	Nodes     map[string]boot `json:"nodes"`
+	Changed   time.Time       `json:"changed,omitzero"` // when [Gate.Pass] began, if there are checks
+	Workloads []baseline      `json:"workloads"`
+}
+
+// names returns the sorted names of the batch's nodes.
+func (r *record) names() []string {
+	return sanitize.Lines(slices.Sorted(maps.Keys(r.Nodes)), len(r.Nodes))
+}
+
+// covers reports whether all of nodes belong to the batch. It is false for a nil record.
+func (r *record) covers(nodes []string) bool {
+	return r != nil && !slices.ContainsFunc(nodes, func(name string) bool {
+		_, has := r.Nodes[name]
+		return !has
+	})
+}
+
+// merge adds a later measurement of the batch's nodes. Of two baselines, the one with more pods stays.
+func (r *record) merge(baselines []baseline, boots map[string]boot) {
+	for name, now := range boots {
+		// After a reboot, the pods must still be told from those of the earlier boot.
+		if before, known := r.Nodes[name]; !known || before.ID == now.ID {
+			r.Nodes[name] = now
+		}
+	}
+	for _, b := range baselines {
+		i := slices.IndexFunc(r.Workloads, func(o baseline) bool { return o.workload == b.workload })
+		if i < 0 {
+			r.Workloads = append(r.Workloads, b)
+		} else if b.Available > r.Workloads[i].Available {
+			r.Workloads[i] = b
+		}
+	}
+}
+
+// loadRecord returns the cluster's record, or nil if there is none.
+func loadRecord(ctx context.Context, f *fleet.Fleet, client *kube.Client) (*record, error) {
+	configMaps := client.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem)
+	o, err := configMaps.Get(ctx, layout.GateConfigMap, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the ConfigMap %s: %w", layout.GateConfigMap, err)
+	}
+	r := new(record)
+	if json.Unmarshal([]byte(o.Data[recordKey]), r) != nil || len(r.Nodes) == 0 {
+		return nil, exit.New(exit.Failed,
+			"the ConfigMap kube-system/"+layout.GateConfigMap+" is not as Slipway writes it",
+			"make sure that your workloads are available, and delete it: "+acceptCommand(f))
+	}
+	return r, nil
+}
+
+// save creates or replaces the cluster's record.
+func (r *record) save(ctx context.Context, client *kube.Client) error {
+	text, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	o := &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Name: layout.GateConfigMap}, Data: map[string]string{recordKey: string(text)},
+	}
+	configMaps := client.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem)
+	if _, err = configMaps.Create(ctx, o, metav1.CreateOptions{}); apierrors.IsAlreadyExists(err) {
+		_, err = configMaps.Update(ctx, o, metav1.UpdateOptions{})
+	}
+	if err != nil {
+		return fmt.Errorf("write the ConfigMap %s: %w", layout.GateConfigMap, err)
+	}
+	return nil
+}
+
+// deleteRecord deletes the cluster's record. A missing one is not an error.
+func deleteRecord(ctx context.Context, client *kube.Client) error {
+	configMaps := client.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem)
+	err := configMaps.Delete(ctx, layout.GateConfigMap, metav1.DeleteOptions{})
+	if err != nil && !apierrors.IsNotFound(err) {
+		return fmt.Errorf("delete the ConfigMap %s: %w", layout.GateConfigMap, err)
+	}
+	return nil
 }

@@ -1,11 +1,21 @@
 package schedule
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
 	"time"
 
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/backup/store"
+	"github.com/slipway/slipway/internal/base/format"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/etcd"
 )
 
@@ -127,3 +137,157 @@ const (
 	// ServiceTimeout limits the whole process: the wait for the lock, the run, and the cleanup.
 	ServiceTimeout = lockTimeout + RunTimeout + 2*grace
 )
+
+// Kind is the kind of a scheduled run: backup or verification.
+type Kind int
+
+// The kinds of scheduled runs.
+const (
+	KindBackup Kind = iota // creates an archive
+	KindVerify             // verifies the newest archive
+)
+
+// last returns the last successful run of kind k, or nil.
+func (k Kind) last(h History) *Run {
+	if k == KindVerify {
+		return h.Verification
+	}
+	return h.Backup
+}
+
+// history returns a history that holds only t.
+func (k Kind) history(t *Run) History {
+	switch {
+	case k == KindVerify && t.Error != "":
+		return History{FailedVerification: t}
+	case k == KindVerify:
+		return History{Verification: t}
+	case t.Error != "":
+		return History{FailedBackup: t}
+	}
+	return History{Backup: t}
+}
+
+// RecordStartFailure records in the history file at path that a run on node failed with err before it could start. It does not
+// write to etcd, which may be unreachable. It returns the failed run, and any error from writing the file.
+func (k Kind) RecordStartFailure(path, node string, err error) (*Run, error) {
+	t := &Run{Node: node, Began: time.Now().UTC()}
+	t.finish(err)
+	return t, updateHistoryFile(path, k.history(t))
+}
+
+// Paths on a control plane: the backup settings, the object store's credentials, and the local [History].
+const (
+	SettingsPath    = layout.Settings + "/backup.json"
+	CredentialsPath = layout.Settings + "/s3-credentials" // in the form of AWS's shared credentials
+	HistoryPath     = layout.Home + "/backup/last.json"
+)
+
+// SettingsVersion is the format version of [Settings] that this program writes and reads.
+const SettingsVersion = 1
+
+// Settings configures scheduled backups on one control plane. It is stored at [SettingsPath] and holds no secrets.
+type Settings struct {
+	Version    int             `json:"version"`
+	Node       string          `json:"node"`
+	Etcd       string          `json:"etcd"` // URL of the machine's own member
+	Cluster    archive.Cluster `json:"cluster"`
+	Kubernetes string          `json:"kubernetes"`       // version declared
+	Schedule   string          `json:"schedule"`         // when to back up, as a systemd calendar expression
+	Verify     string          `json:"verify,omitempty"` // when to verify, likewise; "" for never
+	Retain     int             `json:"retain"`           // how many archives to keep
+	Recipients []string        `json:"recipients"`
+	Directory  string          `json:"directory"`
+	Bucket     *store.Bucket   `json:"s3,omitempty"`
+	Spec       string          `json:"spec"` // the cluster file
+}
+
+// Encode returns s as JSON for [ReadSettings]. Equal settings give equal bytes.
+func (s Settings) Encode() ([]byte, error) {
+	s.Version = SettingsVersion
+	text, err := json.MarshalIndent(s, "", "  ")
+	return append(text, '\n'), err
+}
+
+// ReadSettings reads the settings file at path. The error wraps [fs.ErrNotExist] if the machine has no scheduled
+// backups.
+func ReadSettings(path string) (s Settings, err error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return s, err
+	}
+	if err := format.Check(text, "version", SettingsVersion); err != nil {
+		return s, fmt.Errorf("%s %w: apply the cluster's file again", path, err)
+	}
+	in := json.NewDecoder(bytes.NewReader(text))
+	in.DisallowUnknownFields()
+	if err := in.Decode(&s); err != nil {
+		return s, fmt.Errorf("%s: %w", path, err)
+	}
+	return s, nil
+}
+
+// Stores returns the stores that archives are written to: the local directory, and then the bucket if there is one.
+// credentials is the path of the bucket's credentials file.
+func (s Settings) Stores(credentials string) ([]store.Store, error) {
+	out := []store.Store{store.Dir(s.Directory)}
+	if s.Bucket == nil {
+		return out, nil
+	}
+	objects, err := store.S3(*s.Bucket, credentials)
+	if err != nil {
+		return nil, err
+	}
+	return append(out, objects), nil
+}
+
+func (s Settings) recipients() (out []archive.Recipient, err error) {
+	for _, text := range s.Recipients {
+		r, err := archive.ParseRecipient(text)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, r)
+	}
+	return out, nil
+}
+
+// IsDue reports whether the systemd calendar expression schedule has elapsed between since and now. It runs
+// systemd-analyze.
+func IsDue(ctx context.Context, schedule string, since time.Time) (bool, error) {
+	ask := NextElapseCommand(schedule, since)
+	said, err := exec.CommandContext(ctx, ask[0], ask[1:]...).Output()
+	var exit *exec.ExitError
+	if errors.As(err, &exit) {
+		return false, fmt.Errorf("systemd does not take the schedule %q: %s", schedule, exit.Stderr)
+	}
+	if err != nil {
+		return false, err
+	}
+	next, err := ParseNextElapse(string(said))
+	if err != nil {
+		return false, fmt.Errorf("schedule %q: %w", schedule, err)
+	}
+	return !next.IsZero() && !next.After(time.Now()), nil
+}
+
+// NextElapseCommand returns the systemd-analyze command line that prints when schedule next elapses after since. Run it
+// on a control plane: other machines may lack systemd or have another time zone.
+func NextElapseCommand(schedule string, since time.Time) []string {
+	const form = "2006-01-02 15:04:05 MST"
+	return []string{"env", "LC_ALL=C", "SYSTEMD_COLORS=0", "systemd-analyze", "calendar", "--base-time=" + since.UTC().Format(form), "--", schedule}
+}
+
+// ParseNextElapse parses the output of the command from [NextElapseCommand], and returns the time in UTC. It returns the
+// zero time if the schedule never elapses again.
+func ParseNextElapse(said string) (time.Time, error) {
+	for _, line := range []string{`(?m)^\s*\(in UTC\): \w+ (\S+ \S+) UTC$`, `(?m)^\s*Next elapse: \w+ (\S+ \S+) UTC$`} {
+		if found := regexp.MustCompile(line).FindStringSubmatch(said); found != nil {
+			return time.Parse(time.DateTime, found[1])
+		}
+	}
+	if regexp.MustCompile(`(?m)^\s*Next elapse: never$`).MatchString(said) {
+		return time.Time{}, nil
+	}
+	return time.Time{}, fmt.Errorf("systemd-analyze calendar said nothing that is known: %q", said)
+}

@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/rest"
 
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/etcd"
@@ -184,4 +185,36 @@ func (r *run) ready(ctx context.Context, a *api) (err error) {
 // progress tells how far the reading has come.
 func (r *run) progress(done, total int) {
 	r.Sink.Emit(event.Event{Kind: event.Progress, Subject: "read every object", Done: int64(done), Total: int64(total)})
+}
+
+// EncryptionFor returns an EncryptionConfiguration that reads the archives of a cluster, including those from before
+// its rotations. installed is the configuration that the cluster has for a file of the operator's, or nil.
+func EncryptionFor(certs *pki.Set, installed []byte) ([]byte, error) {
+	certs = certs.Clone()
+	certs.SetReadsRetired(true)
+	text, err := (&components.Input{Certs: certs}).EncryptionFile()
+	if err != nil || installed == nil {
+		return text, err
+	}
+	own, err := flagfile.ParseRules(text)
+	if err != nil {
+		return nil, err
+	}
+	rules, err := flagfile.ParseRules(installed)
+	if err == nil {
+		rules, err = rules.Merge(own, nil)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the file for %s: %w", flagfile.Encryption, err)
+	}
+	return rules.Encode()
+}
+
+// encryptionOfFiles is [EncryptionFor] for the contents of pki.ArchivedPaths.
+func encryptionOfFiles(certs *pki.Set, files map[string][]byte) ([]byte, error) {
+	set, err := flagfile.Decode(files[pki.FlagFilesPath])
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", pki.FlagFilesPath, err)
+	}
+	return EncryptionFor(certs, set.Encryption)
 }

@@ -12,7 +12,9 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/client/etcd"
 )
 
 // extract writes a bundled executable to path. It verifies the checksum, and that no other user can replace the file.
@@ -100,4 +102,111 @@ func (p *program) lastLogLine() string {
 func lastLine(text []byte) string {
 	lines := bytes.Split(bytes.TrimSpace(text), []byte("\n"))
 	return sanitize.Line(string(lines[len(lines)-1]))
+}
+
+// startTimeout limits how long a server may take to start. A large database on a busy machine needs minutes.
+const startTimeout = 5 * time.Minute
+
+// await waits until test passes. It fails early if the program exits.
+func (r *run) await(ctx context.Context, p *program, what string, test func(context.Context) error) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout,
+		fmt.Errorf("%s did not serve within %s", p.name, startTimeout))
+	defer cancel()
+	go func() {
+		defer exit.OnPanic()
+		select {
+		case <-p.ended:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	err := wait.Wait(ctx, r.Sink, wait.Condition{Name: what, Test: test})
+	if err == nil {
+		return nil
+	}
+	if ended := p.alive(); ended != nil {
+		return ended
+	}
+	return fmt.Errorf("%w; the last that %s said: %s", err, p.name, p.lastLogLine())
+}
+
+// The temporary etcd listens only on Unix sockets in its private directory. etcd requires a host and a port in each
+// URL, and uses both as the socket's name.
+const (
+	clientSocket = "client:1"
+	peerSocket   = "peer:1"
+	clientURL    = "unix://" + clientSocket
+	peerURL      = "unix://" + peerSocket
+)
+
+// serve restores the snapshot with etcdutl and reads it back through etcd and, with the keys or without, an API server.
+func (r *run) serve(ctx context.Context) (err error) {
+	if err := r.etcdutl(ctx); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	began := time.Now()
+	server, err := r.start(ctx, "etcd", "etcd",
+		"--name=proof", "--data-dir="+r.dir.Path("data"),
+		"--listen-client-urls="+clientURL, "--advertise-client-urls="+clientURL,
+		"--listen-peer-urls="+peerURL, "--initial-advertise-peer-urls="+peerURL, "--initial-cluster=proof="+peerURL,
+		"--unsafe-no-fsync", "--log-level=warn", "--quota-backend-bytes=-1", // none: whatever was restored must have room
+	)
+	if err != nil {
+		return err
+	}
+	defer server.stop()
+	client, err := etcd.ConnectSocket(r.dir.Path(clientSocket))
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, client.Close()) }()
+	if err := r.await(ctx, server, "the restored etcd answers", client.CheckHealthy); err != nil {
+		return err
+	}
+	if err := r.compare(ctx, client, began); err != nil {
+		return err
+	}
+	stored, err := client.ListRegistry(ctx, r.report.Manifest.Etcd.Revision)
+	if err != nil {
+		return err
+	}
+	r.report.Keys = len(stored.Keys)
+	return r.readBack(ctx, stored)
+}
+
+// etcdutl restores the snapshot with etcdutl, as an operator would.
+func (r *run) etcdutl(ctx context.Context) error {
+	began := time.Now()
+	said, err := r.command(ctx, "etcd", "etcdutl", "snapshot", "restore", r.dir.Path("snapshot.db"),
+		"--name=proof", "--data-dir="+r.dir.Path("data"), "--initial-cluster=proof="+peerURL, "--initial-advertise-peer-urls="+peerURL,
+	).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("archive %s: etcdutl snapshot restore: %w: %s", r.Path, err, lastLine(said))
+	}
+	if err := os.Remove(r.dir.Path("snapshot.db")); err != nil { // it takes as much room again
+		return err
+	}
+	r.recordStep("restore the snapshot", "etcdutl snapshot restore", began)
+	return nil
+}
+
+// compare checks that the restored data has the hash that the manifest records.
+func (r *run) compare(ctx context.Context, client *etcd.Client, began time.Time) error {
+	was := r.report.Manifest.Etcd
+	own, err := client.HashKV(ctx, was.Revision)
+	if err != nil {
+		return err
+	}
+	if own.Sum != was.HashKV || own.Compacted != was.CompactRevision {
+		return fmt.Errorf("archive %s: the restored data is not what %s held at revision %d: its hash is %d compacted at %d, expected %d compacted at %d",
+			r.Path, r.report.Manifest.Node, was.Revision, own.Sum, own.Compacted, was.HashKV, was.CompactRevision)
+	}
+	status, err := client.Status(ctx)
+	if err != nil {
+		return err
+	}
+	r.recordStep("run etcd "+status.Version, fmt.Sprintf("at revision %d its data has the hash %d, as on %s", was.Revision, own.Sum, r.report.Manifest.Node), began)
+	return nil
 }

@@ -3,6 +3,8 @@
 package blob
 
 import (
+	"archive/tar"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -10,7 +12,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
+	"github.com/klauspost/compress/zstd"
 	digest "github.com/opencontainers/go-digest"
 
 	"github.com/slipway/slipway/internal/base/durable"
@@ -133,4 +137,157 @@ func parse(d string) (digest.Digest, error) {
 		return "", fmt.Errorf("%q is no digest: expected sha256: and 64 hexadecimal digits", d)
 	}
 	return id, nil
+}
+
+// staleAfter is the age at which the temporary file of an interrupted transfer is deleted.
+const staleAfter = time.Hour
+
+// Receive stores the blobs of a tar stream whose entries are named by EntryName, to the stream's end.
+// Each is checked while it is written and appears only once it is whole: a changed byte is
+// [ErrCorrupt], and blobs before it stay. A blob that is there already is replaced.
+//
+// A blob is on the disk before it gets its name, so a power cut leaves no partial one. A stream cut
+// off between two entries is no error here; ask Missing for what did not come.
+func (s Store) Receive(r io.Reader) error {
+	if err := s.prepare(); err != nil {
+		return err
+	}
+	tr := tar.NewReader(r)
+	for {
+		header, err := tr.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("receive blobs: %w", err)
+		}
+		d, err := EntryDigest(header.Name)
+		if err != nil {
+			return fmt.Errorf("receive blobs: %w", err)
+		}
+		if header.Typeflag != tar.TypeReg {
+			return fmt.Errorf("receive blobs: entry %q is not a regular file", header.Name)
+		}
+		if err := s.store(d, tr); err != nil {
+			return fmt.Errorf("receive: %w", err)
+		}
+	}
+}
+
+// Put stores the content of r as the blob with digest d, atomically. It fails if the content does not match d.
+func (s Store) Put(d string, r io.Reader) error {
+	if err := s.prepare(); err != nil {
+		return err
+	}
+	return s.store(d, r)
+}
+
+func (s Store) prepare() error {
+	dir := filepath.Join(s.Dir, digest.SHA256.String())
+	if err := cmp.Or(durable.MkdirAll(dir, 0o700), sweep(dir)); err != nil {
+		return fmt.Errorf("receive blobs: %w", err)
+	}
+	return nil
+}
+
+// store writes r to the blob's place by way of a temporary file beside it.
+func (s Store) store(d string, r io.Reader) (err error) {
+	path, err := s.path(d)
+	if err != nil {
+		return err
+	}
+	tmp, err := os.CreateTemp(filepath.Dir(path), tempPrefix+"*")
+	if err != nil {
+		return fmt.Errorf("blob %s: %w", d, err)
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, os.Remove(tmp.Name()))
+		}
+	}()
+	hash := digest.SHA256.Digester()
+	_, err = io.CopyBuffer(io.MultiWriter(tmp, hash.Hash()), r, make([]byte, 256<<10))
+	if err = errors.Join(err, tmp.Sync(), tmp.Close()); err != nil {
+		return fmt.Errorf("blob %s: %w", d, err)
+	}
+	if got := hash.Digest().String(); got != d {
+		return CorruptError(d, got)
+	}
+	if err := durable.Rename(tmp.Name(), path); err != nil {
+		return fmt.Errorf("blob %s: %w", d, err)
+	}
+	return nil
+}
+
+const tempPrefix = ".receiving-"
+
+// sweep removes the temporary files of earlier runs that were killed.
+func sweep(dir string) error {
+	left, err := filepath.Glob(filepath.Join(dir, tempPrefix+"*"))
+	if err != nil {
+		return err
+	}
+	for _, path := range left {
+		info, err := os.Stat(path)
+		if err == nil && time.Since(info.ModTime()) > staleAfter {
+			err = os.Remove(path)
+		}
+		if err != nil && !os.IsNotExist(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// ErrCorrupt matches the errors that [CorruptError] returns.
+var ErrCorrupt = errors.New("corrupt")
+
+// CorruptError returns the error about a blob whose bytes do not have the digest want. got is the digest that they
+// have, or "" if it is unknown.
+func CorruptError(want, got string) error {
+	if got == "" {
+		return fmt.Errorf("blob %s is %w", want, ErrCorrupt)
+	}
+	return fmt.Errorf("blob %s is %w: its bytes are %s", want, ErrCorrupt, got)
+}
+
+// reader checks a stored blob while it is read.
+type reader struct {
+	file     *os.File
+	digest   string
+	verifier digest.Verifier
+	err      error
+}
+
+func (r *reader) Read(p []byte) (int, error) {
+	if r.err != nil {
+		return 0, r.err
+	}
+	n, err := r.file.Read(p)
+	_, _ = r.verifier.Write(p[:n]) // a hash never fails
+	switch {
+	case err == nil:
+		return n, nil
+	case err != io.EOF:
+		r.err = fmt.Errorf("read blob %s: %w", r.digest, err)
+	case r.verifier.Verified():
+		r.err = io.EOF
+	default:
+		r.err = CorruptError(r.digest, "")
+		if err := os.Remove(r.file.Name()); err != nil && !os.IsNotExist(err) {
+			r.err = fmt.Errorf("%w, and %w", r.err, err)
+		}
+	}
+	return n, r.err
+}
+
+func (r *reader) Close() error { return r.file.Close() }
+
+// maxWindow limits the zstd window, and so the decoder's memory, in bytes. Slipway's encoders use at most 16 MiB.
+// Without a limit, a few bytes of input could demand half a GiB.
+const maxWindow = 32 << 20
+
+// Decompress returns a zstd decoder that reads from r, with its window limited to 32 MiB. The caller must close it.
+func Decompress(r io.Reader, options ...zstd.DOption) (*zstd.Decoder, error) {
+	return zstd.NewReader(r, append(options, zstd.WithDecoderMaxWindow(maxWindow))...)
 }

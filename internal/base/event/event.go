@@ -2,7 +2,15 @@
 // operator's process both emit them. They travel as lines of JSON.
 package event
 
-import "time"
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+)
 
 // Kind is the type of an [Event], such as started or failed.
 type Kind string
@@ -62,4 +70,67 @@ func On(s Sink, node, stage string) Sink {
 		}
 		s.Emit(e)
 	})
+}
+
+// Relay is a [Sink] whose receiver changes while senders hold it. It is safe for concurrent use. The zero value drops
+// all events until [Relay.Attach] is called.
+type Relay struct {
+	// Default receives the events while no sink is attached. It may be nil, and must be set before the first event.
+	Default Sink
+
+	attached atomic.Pointer[Sink]
+}
+
+// Attach sends all events to s instead of r.Default, until [Relay.Detach] or the next Attach.
+func (r *Relay) Attach(s Sink) { r.attached.Store(&s) }
+
+// Detach sends later events to r.Default again. It does not wait for events that are being delivered.
+func (r *Relay) Detach() { r.attached.Store(nil) }
+
+// Emit passes e to the attached sink, or else to r.Default.
+func (r *Relay) Emit(e Event) {
+	if s := r.attached.Load(); s != nil {
+		(*s).Emit(e)
+	} else if r.Default != nil {
+		r.Default.Emit(e)
+	}
+}
+
+// Tee returns a sink that passes each event to first, and then to second.
+func Tee(first, second Sink) Sink {
+	return SinkFunc(func(e Event) {
+		first.Emit(e)
+		second.Emit(e)
+	})
+}
+
+// NewEncoder returns a Sink that writes each event to w as one line of JSON.
+// It is safe for concurrent use. Write errors are dropped: the reader's side notices a closed pipe.
+func NewEncoder(w io.Writer) Sink {
+	var mu sync.Mutex
+	enc := json.NewEncoder(w)
+	return SinkFunc(func(e Event) {
+		mu.Lock()
+		defer mu.Unlock()
+		_ = enc.Encode(e)
+	})
+}
+
+// Decode reads lines of JSON from r until its end and emits each to s.
+// A line that is no event is an error that quotes its beginning.
+func Decode(r io.Reader, s Sink) error {
+	lines := bufio.NewScanner(r)
+	lines.Buffer(nil, 4<<20)
+	for lines.Scan() {
+		line := lines.Bytes()
+		if len(line) == 0 {
+			continue
+		}
+		var e Event
+		if err := json.Unmarshal(line, &e); err != nil || e.Kind == "" {
+			return fmt.Errorf("not an event: %.120q", line)
+		}
+		s.Emit(e)
+	}
+	return lines.Err()
 }

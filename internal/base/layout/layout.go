@@ -2,6 +2,15 @@
 // that runbooks and tools for kubeadm clusters work here too.
 package layout
 
+import (
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
 // Paths of Kubernetes, etcd and containerd on a node.
 const (
 	Kubernetes     = "/etc/kubernetes"             // directory of the configuration of Kubernetes
@@ -56,3 +65,155 @@ const (
 	// Copy is a marker file on the control planes of a restored cluster whose original may still run.
 	Copy = Home + "/copy"
 )
+
+// DataPaths returns the directories that data_directory moves to another disk.
+func DataPaths() []string { return []string{Containerd, Kubelet, Etcd} }
+
+// DataSource returns where the content of dir is stored on a node with that data directory. That is dir itself, unless
+// dir is one of the [DataPaths] and dataDirectory is set.
+func DataSource(dataDirectory, dir string) string {
+	if dataDirectory == "" || !slices.Contains(DataPaths(), dir) {
+		return dir
+	}
+	return path.Join(dataDirectory, path.Base(dir))
+}
+
+var plainPath = regexp.MustCompile(`^(/[A-Za-z0-9._+-]+)+$`)
+
+// IsPlainPath reports whether path is absolute, and needs no quoting in a shell or in a systemd unit.
+func IsPlainPath(path string) bool { return plainPath.MatchString(path) }
+
+// DataMark returns the file beside source, a directory in a data directory, which shows that Slipway has made it. Its one
+// line names the node and the cluster.
+func DataMark(source string) string { return source + ".slipway" }
+
+// EtcdUnbound describes a machine whose etcd data is on its disk, but not mounted at [Etcd].
+const EtcdUnbound = "its etcd data is in its data directory, but is not mounted at " + Etcd
+
+// BindEtcdRemedy is the remedy for [EtcdUnbound]. The kubelet's unit mounts it.
+const BindEtcdRemedy = "the data is not lost. Run on the machine: systemctl unmask kubelet; systemctl enable --now kubelet"
+
+// Agents is the directory of the slipway binaries on a machine. Each is named after its digest.
+const Agents = Home + "/bin"
+
+// AgentFallbacks returns the directories that hold the slipway binaries if [Agents] is mounted noexec, in the order of
+// preference. Agents then has symbolic links to them, so the path of a binary is the same on every machine.
+func AgentFallbacks() []string {
+	return []string{"/opt/slipway-agent", "/usr/local/lib/slipway-agent", "/etc/slipway-agent"}
+}
+
+// FindPrograms returns the directory in which this machine has Slipway's programs: [Programs] or [OptPrograms]. root is
+// the machine's root directory, or "". It returns Programs if none are installed.
+func FindPrograms(root string) string {
+	if _, err := os.Stat(root + Programs + "/kube"); err != nil {
+		if _, err := os.Stat(root + OptPrograms + "/kube"); err == nil {
+			return OptPrograms
+		}
+	}
+	return Programs
+}
+
+// The programs of the control plane. Each is also the name of its static pod.
+const (
+	APIServer         = "kube-apiserver"
+	ControllerManager = "kube-controller-manager"
+	Scheduler         = "kube-scheduler"
+)
+
+// The systemd units of a node.
+const (
+	RenewUnit             = "slipway-renew" // without .service and .timer
+	KubeletService        = "kubelet.service"
+	ContainerdService     = "containerd.service"
+	RouteService          = "slipway-route.service"    // adds the route to the service range on boot
+	AccessService         = "slipway-access.service"   // enforces grants and revocations on a control plane
+	FirewallService       = "slipway-firewall.service" // keeps the firewall rules in place, and admits machines that join
+	NetworkManagerService = "NetworkManager.service"
+	NetworkdService       = "systemd-networkd.service"
+	// BackupUnit and VerifyUnit each name a service and its timer, without the suffix.
+	BackupUnit = "slipway-backup"
+	VerifyUnit = "slipway-verify"
+)
+
+// Slipway's objects in the namespace kube-system.
+const (
+	// OperationLease is the Lease that is held while the cluster is changed: by an operator, or by a control plane
+	// that joins or leaves. distro/kube/cloud has a copy of the name, which a test compares.
+	OperationLease = "slipway-join"
+	// DeclarationConfigMap holds the cluster file, for machines that join by themselves.
+	DeclarationConfigMap = "slipway"
+	// RecordConfigMap holds the record of what was applied.
+	RecordConfigMap = "slipway-record"
+	// GateConfigMap holds how many pods the workloads had before a batch of nodes, until they have them again.
+	GateConfigMap = "slipway-gate"
+	// CertificatesSecret holds the encrypted certificate authorities for two hours, for control planes that join.
+	CertificatesSecret = "slipway-certs"
+)
+
+// Labels and annotations of Nodes.
+const (
+	// RoleLabelPrefix is followed by the node's role.
+	RoleLabelPrefix = "node-role.kubernetes.io/"
+	// ControlPlaneRole is the key of the label and of the taint that mark a control plane.
+	ControlPlaneRole = RoleLabelPrefix + "control-plane"
+	// OwnedAnnotation lists what Slipway has set on a Node, such as labels and taints.
+	OwnedAnnotation = "slipway.dev/owned"
+)
+
+// Names that belong to local volumes.
+const (
+	// LocalProvisioner is the provisioner in the StorageClass.
+	LocalProvisioner = "slipway.dev/local"
+	// VolumeHelperPolicy is the admission policy that restricts the provisioner's helper pods.
+	VolumeHelperPolicy = "slipway-volume-helper"
+)
+
+// IsOwnNamespace reports whether Slipway's own pods run in the namespace of this name.
+func IsOwnNamespace(name string) bool {
+	return name == "kube-system" || strings.HasPrefix(name, "slipway-")
+}
+
+// TCP ports that other nodes connect to.
+const (
+	APIServerPort         = 6443 // also the default port of the cluster's endpoint
+	EtcdClientPort        = 2379
+	EtcdPeerPort          = 2380
+	KubeletPort           = 10250
+	MetalLBMemberlistPort = 7946  // the speakers find each other here, over TCP and UDP
+	RelayPort             = 10270 // machines pass blobs to each other here during an apply
+)
+
+// VXLANPort is the UDP port of flannel's VXLAN backend.
+const VXLANPort = 8472
+
+// IsFlannelTunnel reports whether name is that of flannel's VXLAN device for IPv4 or for IPv6.
+func IsFlannelTunnel(name string) bool { return name == "flannel.1" || name == "flannel-v6.1" }
+
+// TCP ports of health checks and metrics. Slipway reaches them at the node's loopback address.
+const (
+	EtcdMetricsPort       = 2381 // plain HTTP
+	HAProxyHealthPort     = 8405
+	FlannelHealthPort     = 10246
+	KubeletHealthPort     = 10248
+	KubeProxyMetricsPort  = 10249
+	KubeProxyHealthPort   = 10256
+	ControllerManagerPort = 10257
+	SchedulerPort         = 10259
+	MetalLBHealthPort     = 17472
+)
+
+// AccessWebhookPort is the loopback port at which a control plane tells its API server why a certificate is denied.
+const AccessWebhookPort = 10271
+
+// NodeLocalPort is the default loopback port of the node-local load balancer. It differs from [APIServerPort],
+// because the API server of a control plane may listen on loopback too.
+const NodeLocalPort = 7443
+
+// TCP ports at the addresses of pods.
+const (
+	CoreDNSMetricsPort = 9153
+	MetricsServerPort  = 10250
+)
+
+// Loopback returns "127.0.0.1:PORT".
+func Loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }

@@ -2,14 +2,20 @@ package safefile
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
+	"os/user"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 
+	accounts "github.com/moby/sys/user"
 	"golang.org/x/sys/unix"
+
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // mostLinks is how many links the kernel follows on the way to one file.
@@ -128,3 +134,112 @@ func listed(path string) bool {
 	size, err := unix.Lgetxattr(path, "system.posix_acl_access", nil)
 	return err == nil && size > 0
 }
+
+// trusted are the users whose files may be used.
+type trusted struct {
+	users  []int
+	passwd string // path
+	group  string // path
+}
+
+// caller returns the trusted users: root, the current user and, under sudo, the user who called sudo.
+func caller() trusted {
+	t := trusted{users: []int{0}, passwd: "/etc/passwd", group: "/etc/group"}
+	if id := os.Geteuid(); id != 0 {
+		t.users = append(t.users, id)
+	} else if id, err := strconv.Atoi(os.Getenv("SUDO_UID")); err == nil && id > 0 {
+		t.users = append(t.users, id)
+	}
+	return t
+}
+
+// has reports whether nobody is in the group but trusted users. Many systems give each user a group of the same name,
+// and let it write to whatever the user makes.
+func (t trusted) has(gid int) bool {
+	if gid == 0 {
+		return true // by the same rule as sudo's
+	}
+	groups, err := accounts.ParseGroupFileFilter(t.group, func(g accounts.Group) bool { return g.Gid == gid })
+	if err != nil || len(groups) == 0 {
+		return false // who is in it only a directory such as LDAP knows
+	}
+	var named []string
+	for _, g := range groups {
+		named = append(named, g.List...)
+	}
+	members, err := accounts.ParsePasswdFileFilter(t.passwd, func(u accounts.User) bool { return u.Gid == gid || slices.Contains(named, u.Name) })
+	if err != nil {
+		return false
+	}
+	known := map[string]bool{"": true}
+	for _, m := range members {
+		if !slices.Contains(t.users, m.Uid) {
+			return false
+		}
+		known[m.Name] = true
+	}
+	return !slices.ContainsFunc(named, func(name string) bool { return !known[name] })
+}
+
+// names are the trusted users for people to read: "root and alice".
+func (t trusted) names() string {
+	var out []string
+	for _, id := range t.users {
+		out = append(out, nameOf(id))
+	}
+	return strings.Join(out, " and ")
+}
+
+func nameOf(id int) string {
+	if u, err := user.LookupId(strconv.Itoa(id)); err == nil {
+		return u.Username
+	}
+	return "user " + strconv.Itoa(id)
+}
+
+// ErrUnsafe matches the error about a file that untrusted users may have made or changed.
+var ErrUnsafe = errors.New("not safe to use")
+
+// unsafeError returns an [ErrUnsafe] about path. trusted names the trusted users.
+func unsafeError(path, trusted string, faults []fault) error {
+	var why []string
+	for _, f := range faults {
+		why = append(why, f.String())
+	}
+	return exit.Errorf(exit.Failed, "%s is %w, for others than %s may have put it there: %s",
+		path, ErrUnsafe, trusted, strings.Join(why, "; ")).WithRemedy(unsafeRemedy(trusted, faults))
+}
+
+func unsafeRemedy(trusted string, faults []fault) string {
+	move := fmt.Sprintf("if you know that the file is good, copy it to a folder that only %s can write to, "+
+		"such as /opt, and use it there", trusted)
+	var open []string
+	for _, f := range faults {
+		if f.foreign || f.sticky() { // /tmp is as it has to be
+			return move
+		}
+		open = append(open, f.path)
+	}
+	return fmt.Sprintf("chmod go-w %s; or, %s", strings.Join(open, " "), move)
+}
+
+// fault is one folder, link or file on the way to it.
+type fault struct {
+	path    string
+	owner   int
+	mode    fs.FileMode
+	foreign bool // it belongs to another user; else others can write to it
+}
+
+func (f *fault) String() string {
+	if f.foreign {
+		return fmt.Sprintf("%s belongs to %s", f.path, nameOf(f.owner))
+	}
+	mode := f.mode.Perm()
+	if f.sticky() {
+		mode |= 0o1000 // as chmod and ls have it
+	}
+	return fmt.Sprintf("others can write to %s (owner %s, mode %04o)", f.path, nameOf(f.owner), mode)
+}
+
+func (f *fault) sticky() bool { return f.mode&fs.ModeSticky != 0 }

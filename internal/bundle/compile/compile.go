@@ -1,8 +1,10 @@
+// Package compile turns the parts of the distribution into executables, and keeps them in a cache.
 package compile
 
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -13,14 +15,62 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/slipway/slipway/internal/base/arch"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/bundle/overlay"
 	"github.com/slipway/slipway/internal/bundle/pin"
 )
+
+// Part is one executable of the distribution and how it is compiled. It stands for:
+//
+//	cd distro/<Dir>
+//	CGO_ENABLED=0|1 go build <goFlags> -buildvcs=false [-modfile=<Modfile>] [-overlay=<for Mains>] \
+//	    -tags <Tags, by commas> -ldflags "-s -w <LDFlags, by spaces>" -o <Output> <Package>
+//
+// The same Part, Go release and (with CGO) C toolchain give the same bytes.
+type Part struct {
+	Name    string   // unique: kube, etcd, containerd, bridge …
+	Version string   // as released, without a v
+	Dir     string   // below distro/
+	Modfile string   `json:"-"` // absolute or below Dir; empty for go.mod
+	Package string   // what go build is given: "." or an import path
+	Test    bool     `json:",omitempty"` // the executable is the package's tests: go test -c instead of go build
+	Tags    []string // build tags
+	CGO     bool     // whether a C compiler takes part
+	LDFlags []string // each one whole linker flag: "-X path=value"
+	Output  string   // file name of the executable
+	Links   []string // names by which the executable, being many programs, is also called
+	// Holds are versions of programs in the executable that have their own.
+	Holds map[string]string
+	// Mains are main packages of other modules that the executable holds. Each needs a tool line in the modfile.
+	// An overlay puts them below the package Upstream, and replaces its file run.go with one whose Run calls them.
+	Mains    []string `json:",omitempty"`
+	Upstream string   `json:",omitempty"`
+}
+
+// buildFlags are the flags of the go command that choose p's modules and files.
+func (p Part) buildFlags() []string {
+	flags := []string{"-buildvcs=false"}
+	if p.Modfile != "" {
+		flags = append(flags, "-modfile="+p.Modfile)
+	}
+	if len(p.Tags) > 0 {
+		flags = append(flags, "-tags="+strings.Join(p.Tags, ","))
+	}
+	return flags
+}
+
+// Module returns the Go module that p is compiled in.
+func (p Part) Module(distro string) pin.Module {
+	return pin.Module{Dir: filepath.Join(distro, p.Dir), Modfile: cmp.Or(p.Modfile, "go.mod")}
+}
 
 // Compiler compiles parts into executables, and caches them.
 type Compiler struct {
@@ -211,4 +261,65 @@ func HashModule(hash io.Writer, m pin.Module) error {
 		_, err = fmt.Fprintf(hash, "%s %d\n%s", rel, len(content), content)
 		return err
 	})
+}
+
+// FindPackage runs go list with p's modfile and build tags, and returns the package that pattern names. Go downloads the
+// module if needed.
+func (c Compiler) FindPackage(ctx context.Context, p Part, pattern string) (overlay.Package, error) {
+	out, err := c.list(ctx, p, pattern, append([]string{"-find", "-json"}, p.buildFlags()...))
+	if err != nil {
+		return overlay.Package{}, err
+	}
+	var found overlay.Package
+	if err := json.Unmarshal(out, &found); err != nil {
+		return overlay.Package{}, fmt.Errorf("go list %s in %s: %w", pattern, p.Module(c.Distro).Dir, err)
+	}
+	return found, nil
+}
+
+// writeOverlay writes the overlay for p.Mains into dir. It returns the argument for go build -overlay.
+func (c Compiler) writeOverlay(ctx context.Context, p Part, dir string) (string, error) {
+	var packages []overlay.Package
+	for _, path := range append([]string{p.Upstream}, p.Mains...) {
+		found, err := c.FindPackage(ctx, p, path)
+		if err != nil {
+			return "", err
+		}
+		packages = append(packages, found)
+	}
+	return overlay.Write(dir, packages[0], packages[1:])
+}
+
+// crossEnv returns the variables that make cgo use Debian's compiler and libraries for the architecture target.
+// It returns none if this computer has that architecture.
+func crossEnv(target string) []string {
+	if target == runtime.GOARCH {
+		return nil
+	}
+	// Without -L, the compiler prefers the libc of Debian's cross packages, which gets no security updates.
+	return []string{"CC=" + crossCompiler(target), "CGO_LDFLAGS=-O2 -g -L" + libraryDir(target),
+		"PKG_CONFIG_LIBDIR=" + libraryDir(target) + "/pkgconfig"}
+}
+
+func crossCompiler(target string) string { return arch.Triplet(target) + "-gcc" }
+
+func libraryDir(target string) string { return "/usr/lib/" + arch.Triplet(target) }
+
+// CheckCrossTools returns an error if this computer lacks the C compiler or the libraries for another architecture than
+// its own.
+func CheckCrossTools(target string) error {
+	if target == runtime.GOARCH {
+		return nil
+	}
+	_, err := exec.LookPath(crossCompiler(target))
+	for _, library := range []string{"libc.a", "libseccomp.a"} {
+		if err == nil {
+			_, err = os.Stat(libraryDir(target) + "/" + library)
+		}
+	}
+	if err != nil {
+		return exit.Errorf(exit.Failed, "runc needs a C compiler and libraries for %s: %w", target, err).
+			WithRemedy("install them as root: make cross-deps")
+	}
+	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/node"
@@ -155,4 +156,149 @@ func (j judge) ports() (found []Finding) {
 		}
 	}
 	return found
+}
+
+// RenewalTime returns the time from which c is renewed. It is zero for a certificate that nobody renews.
+func RenewalTime(c node.Certificate) time.Time {
+	switch c.RenewedBy {
+	case "":
+		return time.Time{}
+	case node.RenewedByKubelet:
+		// It picks a time between 70 and 90 percent of the lifetime: k8s.io/client-go/util/certificate.
+		return c.NotAfter.Add(-lifetime(c) / 10 * 3)
+	}
+	return c.NotAfter.Add(-lifetime(c) / 3)
+}
+
+// overdueTime returns the time by which the renewal of c must have happened. It leaves room for control planes to wait
+// for each other.
+func overdueTime(c node.Certificate) time.Time {
+	if c.RenewedBy == node.RenewedByKubelet {
+		return c.NotAfter.Add(-lifetime(c) / 15)
+	}
+	return c.NotAfter.Add(-lifetime(c) / 5)
+}
+
+func lifetime(c node.Certificate) time.Duration { return c.NotAfter.Sub(c.NotBefore) }
+
+// Remedies chooses the commands that fit the way in which a cluster is managed. The zero value is for a cluster file
+// with the default name.
+type Remedies struct {
+	File    string // the cluster file
+	ByHand  bool   // slipway init and join made the cluster, and it has no file
+	Kubeadm bool   // kubeadm manages the machine
+}
+
+func (r Remedies) command(args string) string {
+	if r.ByHand || r.File == "" {
+		return "slipway " + args
+	}
+	return "slipway " + args + " -f " + r.File
+}
+
+// renew returns the remedy for a leaf certificate that is overdue or has expired.
+func (r Remedies) renew(c node.Certificate, expired bool) string {
+	switch kubelet := c.RenewedBy == node.RenewedByKubelet; {
+	case kubelet && !expired:
+		return "journalctl -u kubelet on the machine, and kubectl get csr, show why; " + r.renewNow()
+	case r.Kubeadm:
+		return "kubeadm certs renew all, and restart the static pods; that does not renew the kubelet's certificates"
+	case r.ByHand && kubelet:
+		return "kubectl delete node NAME and slipway join-command on a control plane, then the printed command on the machine"
+	case c.RenewedBy == node.RenewedByOperator: // this installs the renewal, too
+		return r.repair()
+	case r.ByHand:
+		return "on the machine: slipway certs renew"
+	case expired:
+		return r.command("apply")
+	}
+	return r.command("certs renew") + "; systemctl status slipway-renew.timer on the machine shows whether the timer runs"
+}
+
+func (r Remedies) renewNow() string {
+	if r.Kubeadm || r.ByHand {
+		return "the kubelet keeps trying"
+	}
+	return "to renew it now: " + r.command("certs renew")
+}
+
+// extend returns the remedy for a CA that ends soon or has ended.
+func (r Remedies) extend(ca node.Certificate, rotating bool) string {
+	switch {
+	case r.Kubeadm:
+		return "kubeadm cannot extend a CA; after slipway apply --take-over, slipway certs extend can"
+	case rotating:
+		return "finish the rotation first; if this CA is not part of it, then: " + r.command("certs extend")
+	case ca.Subject != ca.Issuer && slices.Contains(pki.Keys(), pki.Key(ca.Name)): // the machine chooses the name
+		return "have its issuer sign it again, and run " + r.command("certs extend --signed FILE") +
+			"; or replace it: " + r.command("certs rotate "+ca.Name)
+	case r.ByHand:
+		return "on every machine, control planes first: slipway certs extend"
+	}
+	return r.command("certs extend")
+}
+
+// repair returns the remedy for a damaged file.
+func (r Remedies) repair() string {
+	switch {
+	case r.Kubeadm:
+		return "restore the file from a backup"
+	case r.ByHand:
+		return "slipway join on the machine, as it was made (init, while it is the only control plane)"
+	}
+	return r.command("apply")
+}
+
+// reloadRemedy returns the remedy for a port that serves another certificate than its file has.
+func reloadRemedy(port uint16) string {
+	if port == layout.KubeletPort {
+		return "if that lasts for more than a minute, on the machine: systemctl restart kubelet"
+	}
+	return fmt.Sprintf("if that lasts for more than a minute, restart the program that this names on the machine: "+
+		"ss -ltnp sport = :%d", port)
+}
+
+// The limits of a merged problem, and of what one machine may add.
+const (
+	mostNamed    = 3
+	mostFindings = 100
+)
+
+// Problems collects the findings of many machines. Findings that say the same become one problem, with the evidence of
+// the first. The zero value is empty.
+type Problems struct{ merged []check.Problem }
+
+// Add adds the findings of the named node.
+func (ps *Problems) Add(node string, found []Finding) {
+	for _, f := range found[:min(len(found), mostFindings)] {
+		i := slices.IndexFunc(ps.merged, func(p check.Problem) bool { return p.What == f.What && p.Remedy == f.Remedy })
+		if i < 0 {
+			i, ps.merged = len(ps.merged), append(ps.merged, f.Problem)
+		}
+		p := &ps.merged[i]
+		if p.Warning = p.Warning && f.Warning; !slices.Contains(p.Nodes, node) {
+			p.Nodes = append(p.Nodes, node)
+		}
+	}
+}
+
+// List returns the problems, in the order in which they were first added.
+func (ps *Problems) List() []check.Problem {
+	list := slices.Clone(ps.merged)
+	for i, p := range list {
+		if len(p.Nodes) == 1 {
+			list[i].Node = p.Nodes[0]
+		} else {
+			list[i].What = NameSome(p.Nodes) + ": " + p.What
+		}
+	}
+	return list
+}
+
+// NameSome returns the first few of names and the number of the others, as in "w-1, w-2, w-3 and 497 more".
+func NameSome(names []string) string {
+	if len(names) <= mostNamed {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:mostNamed], ", "), len(names)-mostNamed)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/gauge"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -174,4 +175,29 @@ func broken(m *Machine, p node.ProgramStatus, remedy string) *finding {
 			"if the machine is idle, remove the CPU limit of %s", word(p.Name))
 	}
 	return f.seen(labelled("log", p.LastError)).fix("%s", remedy)
+}
+
+// checkAway finds the machines that are out for maintenance. That explains their silence and their cordons.
+func checkAway(e *Evidence) (out []*finding) {
+	if e.Status == nil {
+		return nil
+	}
+	for _, p := range e.Status.Problems {
+		if p.Topic != check.TopicAway {
+			continue
+		}
+		for _, k := range []kind{hardware, cordon} {
+			f := failure(k.of(p.Node), "the machine %s", p.What).seen(p.Evidence...).fix("%s", p.Remedy)
+			f.Node, f.Warning, f.intended = p.Node, p.Warning, p.Warning
+			out = append(out, f)
+		}
+	}
+	return out
+}
+
+// isAway reports whether the named machine is out for maintenance.
+func isAway(e *Evidence, name string) bool {
+	return e.Status != nil && slices.ContainsFunc(e.Status.Problems, func(p check.Problem) bool {
+		return p.Topic == check.TopicAway && p.Node == name
+	})
 }

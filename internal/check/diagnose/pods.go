@@ -3,12 +3,18 @@ package diagnose
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/client/kube"
 )
 
 // checkPods leaves out pods that have ended. It leaves out static pods, too, if their machine has told of them.
@@ -170,4 +176,138 @@ func (p podCase) needsCluster(f *finding) *finding {
 
 func (p podCase) log(c corev1.ContainerStatus) string {
 	return labelled("log", p.e.Logs[Container{p.Namespace, p.Name, c.Name}])
+}
+
+// FailingContainers returns the failing containers whose logs the caller should read into [Answers.Logs]. It takes
+// one pod of each workload, and puts the explained pod first.
+func FailingContainers(e *Evidence, explained Object) (out []Container) {
+	seen := map[part]bool{}
+	for i := range e.Pods.Items {
+		p := &e.Pods.Items[i]
+		asked := explained == Object{"pod", p.Namespace, p.Name}
+		for _, c := range containers(p) {
+			switch failing := !c.Ready && c.ContainerID != "" && !ended(p) && p.DeletionTimestamp == nil; {
+			case failing && asked:
+				out = slices.Insert(out, 0, Container{p.Namespace, p.Name, c.Name})
+			case failing && !seen[workloadOf(p)]:
+				seen[workloadOf(p)], out = true, append(out, Container{p.Namespace, p.Name, c.Name})
+			}
+		}
+	}
+	return out
+}
+
+func ended(p *corev1.Pod) bool {
+	return p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
+}
+
+func workloadOf(p *corev1.Pod) part { return workload.of(p.Namespace + "/" + kube.WorkloadName(p)) }
+
+func claimsOf(p *corev1.Pod) (out []part) {
+	for _, v := range p.Spec.Volumes {
+		if c := v.PersistentVolumeClaim; c != nil {
+			out = append(out, claim.of(p.Namespace+"/"+c.ClaimName))
+		}
+	}
+	return out
+}
+
+func containers(p *corev1.Pod) []corev1.ContainerStatus {
+	return slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses)
+}
+
+func condition(p *corev1.Pod, which corev1.PodConditionType) corev1.PodCondition {
+	for _, c := range p.Status.Conditions {
+		if c.Type == which {
+			return c
+		}
+	}
+	return corev1.PodCondition{}
+}
+
+// lastExit is "" for a container that never ended.
+func lastExit(c corev1.ContainerStatus) string {
+	last := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
+	if last == nil {
+		return ""
+	}
+	text := fmt.Sprintf("container %s ended with exit code %d (%s); restarts: %d", c.Name, last.ExitCode, last.Reason, c.RestartCount)
+	if last.Reason == "StartError" { // other messages are the application's own, and may hold anything
+		text += "; " + last.Message
+	}
+	return text
+}
+
+// startHint returns what in the spec of a container may keep it from starting, or "". runc's error does not say that.
+func startHint(p *corev1.Pod, s corev1.ContainerStatus) string {
+	all := slices.Concat(p.Spec.InitContainers, p.Spec.Containers)
+	i := slices.IndexFunc(all, func(c corev1.Container) bool { return c.Name == s.Name })
+	if i < 0 {
+		return ""
+	}
+	if limit := all[i].Resources.Limits.Memory(); !limit.IsZero() && limit.Value() < 16<<20 {
+		return "its memory limit is only " + limit.String() + ", which may be too little to start"
+	}
+	for _, m := range all[i].VolumeMounts {
+		if strings.Contains(lastExit(s), "stat "+path.Clean(m.MountPath)+"/") {
+			return fmt.Sprintf("the volume %s is mounted at %s, and hides the image's files there", m.Name, m.MountPath)
+		}
+	}
+	return ""
+}
+
+func (p podCase) placement() *finding {
+	if p.Spec.NodeName != "" {
+		return nil
+	}
+	c := condition(p.Pod, corev1.PodScheduled)
+	f := p.fails("is Pending: no node fits").seen(c.Message).since(p.CreationTimestamp.Time).maybeFrom(claimsOf(p.Pod)...)
+	switch {
+	case len(p.Spec.SchedulingGates) > 0:
+		f.Warning, f.harmless, f.What = true, true, "pod "+id(p)+" waits for the scheduling gate "+p.Spec.SchedulingGates[0].Name
+	case c.Type == "":
+		f.What = "pod " + id(p) + " is Pending: no scheduler has placed it"
+		if f.seen("its schedulerName is " + p.Spec.SchedulerName); p.Spec.SchedulerName == corev1.DefaultSchedulerName {
+			f.maybeFrom(scheduling.of(""), scheduler.of(anyOne))
+		}
+	case strings.Contains(c.Message, "Insufficient"):
+		for _, container := range p.Spec.Containers {
+			asks := container.Resources.Requests
+			f.seen(fmt.Sprintf("container %s requests cpu %s and memory %s", container.Name, asks.Cpu(), asks.Memory()))
+		}
+		f.fix("lower its requests, or add a node; kubectl describe nodes shows what is free")
+	default:
+		f.seen(labelled("its nodeSelector", labels.Set(p.Spec.NodeSelector).String()))
+		for i := range p.e.Nodes.Items {
+			n := &p.e.Nodes.Items[i]
+			if len(n.Spec.Taints) > 0 && strings.Contains(c.Message, "node(s)") && labels.ValidatedSetSelector(p.Spec.NodeSelector).Matches(labels.Set(n.Labels)) &&
+				!slices.ContainsFunc(n.Spec.Taints, func(t corev1.Taint) bool { return t.Key == layout.ControlPlaneRole }) {
+				f.maybeFrom(cordon.of(n.Name), pressure.of(n.Name), readiness.of(n.Name))
+			}
+		}
+	}
+	return f
+}
+
+const enforceLabel = "pod-security.kubernetes.io/enforce"
+
+// UnlabelledNamespaces returns the namespaces without a Pod Security label, to which the cluster's default level
+// applies. It leaves out "kube-*" and terminating namespaces.
+func UnlabelledNamespaces(e *Evidence) (names []string) {
+	for _, n := range e.Namespaces.Items {
+		if n.Labels[enforceLabel] == "" && !strings.HasPrefix(n.Name, "kube-") && n.Status.Phase != corev1.NamespaceTerminating {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// checkPodSecurity warns if the cluster enforces no level by default.
+func checkPodSecurity(e *Evidence) []*finding {
+	if !e.AcceptsHostPath {
+		return nil
+	}
+	return []*finding{advice(remark.of(""), "no Pod Security level is enforced, so a user who may create a pod can read the cluster's keys").
+		seen("namespaces without a level: "+strings.Join(sanitize.Lines(UnlabelledNamespaces(e), 10), ", ")).
+		fix(`write pod_security { enforce = "baseline" } in the cluster file; a namespace opts out with the label %s=privileged`, enforceLabel)}
 }

@@ -3,15 +3,20 @@ package diagnose
 import (
 	"cmp"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
 
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 )
 
 func checkServices(e *Evidence) []*finding { return followAll(e, e.Services.Items, serviceSteps) }
@@ -179,4 +184,171 @@ func (s serviceCase) external() *finding {
 	f := s.fails("of type LoadBalancer has no external address").seen(cmp.Or(s.e.lastWarning(s), "nothing has tried to give it one"))
 	f.Warning, f.part = true, symptom.of("")
 	return f.fix("add an address_pool block to the cluster file, or make the pool larger")
+}
+
+// mostDialled is how many pods of an explained Service are tried, and from how many nodes.
+const mostDialled = 5
+
+// DialsToTry returns the TCP connections that the caller should try, and record in [Answers.Dials]. For the explained
+// Service, these go to its cluster IP and its pods. For other Services they go only to target ports that the pod
+// does not declare, because some servers penalize a client for an empty connection.
+func DialsToTry(e *Evidence, explained Object) (out []Dial) {
+	for i := range e.Services.Items {
+		s := newServiceCase(e, &e.Services.Items[i])
+		asked := explained == Object{"service", s.Namespace, s.Name}
+		for _, port := range s.Spec.Ports {
+			for j, p := range s.ready[:min(mostDialled, len(s.ready))] {
+				target := kube.PodPort(p, port.TargetPort)
+				switch {
+				case port.Protocol != corev1.ProtocolTCP || target == 0 || p.Status.PodIP == "":
+				case asked:
+					out = slices.Insert(out, 0, dialPod(p, port))
+				case (j == 0 || workloadOf(p) != workloadOf(s.ready[j-1])) && s.Spec.ClusterIP != corev1.ClusterIPNone && !slices.Contains(declaredPorts(p), target):
+					out = append(out, dialPod(p, port))
+				}
+			}
+		}
+		if asked {
+			out = append(s.clusterIPDials(), out...)
+		}
+	}
+	return out
+}
+
+// dialPod returns a connection to p from its own node, which no NetworkPolicy blocks.
+func dialPod(p *corev1.Pod, port corev1.ServicePort) Dial {
+	return Dial{p.Spec.NodeName, net.JoinHostPort(p.Status.PodIP, fmt.Sprint(kube.PodPort(p, port.TargetPort)))}
+}
+
+func declaredPorts(p *corev1.Pod) (ports []int32) {
+	for _, c := range p.Spec.Containers {
+		for _, port := range c.Ports {
+			ports = append(ports, port.ContainerPort)
+		}
+	}
+	return ports
+}
+
+// clusterIPDials returns connections from nodes to the cluster IP, or none if nodes are not meant to reach it.
+func (s serviceCase) clusterIPDials() (out []Dial) {
+	i := slices.IndexFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return p.Protocol == corev1.ProtocolTCP })
+	guarded := slices.ContainsFunc(s.ready, func(p *corev1.Pod) bool { return len(policiesOf(s.e, p, networkingv1.PolicyTypeIngress)) > 0 })
+	if i < 0 || guarded || net.ParseIP(s.Spec.ClusterIP) == nil || ptr.Deref(s.Spec.InternalTrafficPolicy, "") == corev1.ServiceInternalTrafficPolicyLocal {
+		return nil
+	}
+	for _, m := range s.e.Machines {
+		if m.Unreached == "" && m.Role != config.LoadBalancer && len(out) < mostDialled {
+			out = append(out, Dial{m.Name, net.JoinHostPort(s.Spec.ClusterIP, fmt.Sprint(s.Spec.Ports[i].Port))})
+		}
+	}
+	return out
+}
+
+// clusterIPSteps have a step for each node that has tried the Service's address.
+func clusterIPSteps(e *Evidence, svc *corev1.Service) (steps []step) {
+	s := newServiceCase(e, svc)
+	for _, d := range s.clusterIPDials() {
+		if why, tried := e.Dials[d]; tried {
+			steps = append(steps, step{d.To + " answers on " + d.From, func() *finding {
+				if why == "" {
+					return nil
+				}
+				return s.fails("does not answer on %s", d.From).seen(why).fix("%s", restartOn("kube-proxy", d.From)).
+					maybeFrom(proxy.of(d.From), podNetwork.of(d.From), paths.of(anyOne), firewall.of(d.From))
+			}})
+		}
+	}
+	return steps
+}
+
+// Who should reach whom, only the owner knows. These checks find the two usual mistakes: a Service that nobody may use, and pods without DNS.
+
+func (s serviceCase) allowed() *finding {
+	p := s.ready[0]
+	policies := policiesOf(s.e, p, networkingv1.PolicyTypeIngress)
+	if len(policies) == 0 || len(s.Spec.Ports) == 0 {
+		return nil
+	}
+	for _, policy := range policies {
+		for _, rule := range policy.Spec.Ingress {
+			if slices.ContainsFunc(s.Spec.Ports, func(port corev1.ServicePort) bool {
+				return opens(rule.Ports, port.Protocol, kube.PodPort(p, port.TargetPort))
+			}) {
+				return nil
+			}
+		}
+	}
+	return warning(service.of(id(s)), "NetworkPolicy %s lets nobody reach Service %s", id(policies[0]), s.Name).
+		seen("it selects pod "+p.Name+", and no ingress rule allows a port of the Service").
+		fix("add an ingress rule: kubectl -n %s edit networkpolicy %s", s.Namespace, policies[0].Name)
+}
+
+// checkGuardedDNS suspects every policy that limits who reaches the cluster's DNS.
+func checkGuardedDNS(e *Evidence) (out []*finding) {
+	for _, p := range e.selected(metav1.NamespaceSystem, map[string]string{"k8s-app": "kube-dns"}) {
+		for _, policy := range policiesOf(e, p, networkingv1.PolicyTypeIngress) {
+			out = append(out, suspect(networkPolicy.of("dns"), "NetworkPolicy %s limits who reaches the cluster's DNS", id(policy)).seen("it selects pod "+p.Name).
+				fix("allow UDP and TCP port 53 from all pods: kubectl -n kube-system edit networkpolicy %s", policy.Name))
+		}
+	}
+	return out
+}
+
+func checkEgress(e *Evidence) (out []*finding) {
+	for i := range e.Pods.Items {
+		p := &e.Pods.Items[i]
+		policies := policiesOf(e, p, networkingv1.PolicyTypeEgress)
+		if len(policies) == 0 || ended(p) || slices.ContainsFunc(policies, func(policy *networkingv1.NetworkPolicy) bool {
+			return slices.ContainsFunc(policy.Spec.Egress, func(r networkingv1.NetworkPolicyEgressRule) bool {
+				return opens(r.Ports, corev1.ProtocolUDP, 53) && mayIncludeDNS(e, policy.Namespace, r.To)
+			})
+		}) {
+			continue
+		}
+		out = append(out, warning(networkPolicy.of(id(policies[0])), "NetworkPolicy %s keeps pods from DNS", id(policies[0])).
+			seen("it selects pod "+p.Name+", and no egress rule allows UDP port 53 of the cluster's DNS").
+			fix("if they need names, add an egress rule: kubectl -n %s edit networkpolicy %s", p.Namespace, policies[0].Name))
+	}
+	return out
+}
+
+// mayIncludeDNS reports whether the peers of a rule in a namespace may include a DNS server. Any block of addresses may.
+func mayIncludeDNS(e *Evidence, namespace string, peers []networkingv1.NetworkPolicyPeer) bool {
+	system := find(e.Namespaces.Items, "", metav1.NamespaceSystem)
+	servers := e.selected(metav1.NamespaceSystem, map[string]string{"k8s-app": "kube-dns"})
+	if len(peers) == 0 || system == nil || len(servers) == 0 {
+		return true
+	}
+	matches := func(s *metav1.LabelSelector, set labels.Set) bool {
+		selector, err := metav1.LabelSelectorAsSelector(s)
+		return s == nil || err != nil || selector.Matches(set)
+	}
+	return slices.ContainsFunc(peers, func(peer networkingv1.NetworkPolicyPeer) bool {
+		if peer.IPBlock == nil && peer.NamespaceSelector == nil && namespace != system.Name {
+			return false
+		}
+		return matches(peer.NamespaceSelector, system.Labels) && matches(peer.PodSelector, servers[0].Labels)
+	})
+}
+
+// policiesOf are those that isolate a pod in one direction.
+func policiesOf(e *Evidence, p *corev1.Pod, direction networkingv1.PolicyType) (out []*networkingv1.NetworkPolicy) {
+	for i := range e.Policies.Items {
+		policy := &e.Policies.Items[i]
+		if policy.Namespace != p.Namespace || p.Spec.HostNetwork || !slices.Contains(policy.Spec.PolicyTypes, direction) {
+			continue
+		}
+		if selector, err := metav1.LabelSelectorAsSelector(&policy.Spec.PodSelector); err == nil && selector.Matches(labels.Set(p.Labels)) {
+			out = append(out, policy)
+		}
+	}
+	return out
+}
+
+// opens gives a named port the benefit of the doubt.
+func opens(ports []networkingv1.NetworkPolicyPort, protocol corev1.Protocol, number int32) bool {
+	return len(ports) == 0 || slices.ContainsFunc(ports, func(p networkingv1.NetworkPolicyPort) bool {
+		return ptr.Deref(p.Protocol, corev1.ProtocolTCP) == protocol &&
+			(p.Port == nil || p.Port.Type == intstr.String || p.Port.IntVal <= number && number <= ptr.Deref(p.EndPort, p.Port.IntVal))
+	})
 }

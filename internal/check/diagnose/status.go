@@ -2,8 +2,11 @@ package diagnose
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/slipway/slipway/internal/check"
+	"github.com/slipway/slipway/internal/check/certificates"
+	"github.com/slipway/slipway/internal/client/kube"
 )
 
 // checkStatus turns the problems of "slipway status" into findings. Most are symptoms, whose causes other checks
@@ -97,4 +100,30 @@ func place(e *Evidence, f *finding, p check.Problem) {
 	default:
 		f.part = programKind(p.Component).of(p.Node)
 	}
+}
+
+func checkCertificates(e *Evidence, m *Machine) (out []*finding) {
+	for _, c := range certificates.Judge(m.Certificates, m.Time, e.Remedies) {
+		f := &finding{Problem: c.Problem, part: remark.of(""), advisory: !strings.Contains(c.What, "cannot be read")}
+		if c.Broken != "" {
+			f.part = readerOf(c.Broken).of(m.Name)
+		}
+		out = append(out, f)
+	}
+	return out
+}
+
+// checkUpgrade finds what would stop the next upgrade.
+func checkUpgrade(e *Evidence) (out []*finding) {
+	for _, b := range e.Budgets.Items {
+		if why := kube.StuckBudgetReason(b); why != "" {
+			out = append(out, advice(symptom.of(""), "PodDisruptionBudget %s blocks every drain", id(&b)).seen(why).
+				fix("run more replicas, or: kubectl -n %s edit pdb %s", b.Namespace, b.Name))
+		}
+	}
+	if len(e.Usage.RemovedAPIs) > 0 {
+		out = append(out, advice(remark.of(""), "clients use APIs that the next version of Kubernetes removes").seen(e.Usage.RemovedAPIs...).
+			fix("update them; the audit log marks their requests with k8s.io/removed-release"))
+	}
+	return out
 }

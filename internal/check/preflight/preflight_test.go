@@ -2,12 +2,15 @@ package preflight
 
 import (
 	"net/netip"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/config/kubeversion/versiontest"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -89,6 +92,24 @@ func TestTwins(t *testing.T) {
 	for range 10 { // a map is walked inside
 		if diff := cmp.Diff(want, Check(c, ours, machines)); diff != "" {
 			t.Fatal(diff)
+		}
+	}
+}
+
+func TestHop(t *testing.T) {
+	for _, test := range []struct{ from, to, want string }{
+		{"1.28.4", "1.28.4", ""},
+		{"1.28.4", "1.29.4", ""},
+		{"1.28.9", "1.28.10", ""},
+		{versiontest.Older(), kubeversion.Default(), `Write kubernetes = "` + versiontest.Previous() + `" first`},
+		{"1.20.1", "1.30.3", "does not know the version between"},
+		{"1.30.3", "1.29.4", "slipway rollback"},
+		{"1.30.10", "1.30.9", "an apply goes up only"},
+		{"what", "1.30.1", "cannot be read"},
+	} {
+		got := UpgradeObstacle(test.from, test.to)
+		if test.want == "" && got != "" || !strings.Contains(got, test.want) {
+			t.Errorf("%s → %s: %q, want %q", test.from, test.to, got, test.want)
 		}
 	}
 }

@@ -109,3 +109,118 @@ type Certificate struct {
 	CA      bool      `json:"ca,omitempty"`
 	Expires time.Time `json:"expires"`
 }
+
+// Backups is the state of the scheduled backups: their schedules, and the latest successful and failed runs. A run
+// is nil if there has been none of its kind.
+type Backups struct {
+	Schedule    string     `json:"schedule"`              // a systemd calendar expression
+	Verify      string     `json:"verify,omitempty"`      // the schedule of verifications; "" for none
+	Made        *BackupRun `json:"made,omitempty"`        // the last successful backup
+	MakeFailed  *BackupRun `json:"makeFailed,omitempty"`  // the last failed backup
+	Proven      *BackupRun `json:"proven,omitempty"`      // the last successful verification
+	ProofFailed *BackupRun `json:"proofFailed,omitempty"` // the last failed verification
+}
+
+// BackupRun is the result of one scheduled backup or verification on one control plane.
+type BackupRun struct {
+	Node     string    `json:"node"`
+	Began    time.Time `json:"began"`
+	Ahead    bool      `json:"ahead,omitempty"`   // Began is in the future, so a clock is or was wrong
+	Seconds  float64   `json:"seconds"`           // duration
+	Archive  string    `json:"archive,omitempty"` // the archive's name
+	Places   []string  `json:"places,omitempty"`  // where the archive is stored
+	Bytes    int64     `json:"bytes,omitempty"`
+	Revision int64     `json:"revision,omitempty"` // etcd's revision in the archive
+	Kept     []string  `json:"kept,omitempty"`     // where old archives could not be deleted, and why
+	Found    string    `json:"found,omitempty"`    // what a verification has confirmed
+	Open     []string  `json:"open,omitempty"`     // what a verification could not check
+	Error    string    `json:"error,omitempty"`
+}
+
+// IsNewerThan reports whether t began after good. It is false if t is nil, and otherwise true if good is nil. A run that
+// is dated in the future counts as older than one that is not.
+func (t *BackupRun) IsNewerThan(good *BackupRun) bool {
+	if t == nil || good == nil {
+		return t != nil
+	}
+	if t.Ahead != good.Ahead {
+		return good.Ahead
+	}
+	return t.Began.After(good.Began)
+}
+
+// Network holds the MTU of the pod network, and the results of testing it between nodes.
+type Network struct {
+	MTU   int       `json:"mtu"`             // of pods; the smallest, if nodes differ
+	Paths []MTUTest `json:"paths,omitempty"` // those that were tried
+}
+
+// MTUTest is the result of an MTU test from one node to another.
+type MTUTest struct {
+	From    string `json:"from"`
+	To      string `json:"to"`
+	Size    int    `json:"size"`    // bytes that should get through
+	Largest int    `json:"largest"` // bytes that did get through; 0 if pings are not answered
+}
+
+// FunctionalTests holds the results of the functional tests: the API servers, DNS, Services and traffic between pods.
+type FunctionalTests struct {
+	APITests
+	Names    Score `json:"names"`    // nodes on which a Service's name resolves
+	Services Score `json:"services"` // nodes on which a Service answers
+	Paths    Score `json:"paths"`    // pings from one node's pods to another's
+	Ready    int   `json:"ready"`    // Ready nodes; a large cluster is tested on a sample of them
+}
+
+// APITests holds the results of the tests that must pass through every ready API server.
+type APITests struct {
+	Writes   bool  `json:"writes"`   // the API accepts writes and admits a new pod
+	Tokens   Score `json:"tokens"`   // it issues and accepts the tokens of service accounts
+	Webhooks Score `json:"webhooks"` // admission webhooks that can block a write
+	Kubelets Score `json:"kubelets"` // kubelets of Ready nodes
+}
+
+// Score counts how many attempts of a test were made, and how many passed.
+type Score struct {
+	Passed int `json:"passed"`
+	Tried  int `json:"tried"`
+}
+
+// Add records one attempt and whether it passed.
+func (c *Score) Add(passed bool) {
+	if c.Tried++; passed {
+		c.Passed++
+	}
+}
+
+// AllPassed reports whether there was an attempt, and none has failed.
+func (c *Score) AllPassed() bool { return c.Tried > 0 && c.Passed == c.Tried }
+
+// Diagnosis is the report of "slipway doctor": the root causes of what is wrong with a cluster or one of its
+// objects.
+type Diagnosis struct {
+	Subject   string    `json:"subject"` // the cluster's name, or "pod shop/web"
+	Time      time.Time `json:"time"`
+	Health    Health    `json:"health"`              // warnings leave it healthy or uncertain
+	Path      []Step    `json:"path,omitempty"`      // for one object: its steps, up to the first that fails
+	Findings  []Finding `json:"findings"`            // failures first, and among them the deepest cause
+	Settling  []string  `json:"settling,omitempty"`  // problems that are too new to be findings
+	Unchecked []string  `json:"unchecked,omitempty"` // what could not be examined, and why
+}
+
+// Finding is one root cause in a [Diagnosis]. It merges the equal problems of several nodes, and lists the problems
+// that follow from them as Consequences.
+type Finding struct {
+	Warning      bool     `json:"warning,omitempty"` // nothing is known to fail because of it
+	Nodes        []string `json:"nodes,omitempty"`
+	What         string   `json:"what"`
+	Evidence     []string `json:"evidence,omitempty"`
+	Remedy       string   `json:"remedy,omitempty"`
+	Consequences []string `json:"consequences,omitempty"`
+}
+
+// Step is one condition that must hold for a pod, node, Service or claim to work, with the result of its check.
+type Step struct {
+	Name   string `json:"name"`
+	Failed string `json:"failed,omitempty"` // why the condition does not hold; "" if it does
+}

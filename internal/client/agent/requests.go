@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
+	"os"
 	"strings"
 
 	"github.com/slipway/slipway/internal/base/event"
@@ -191,3 +192,199 @@ func asRunError(err error) (*host.RunError, bool) {
 func (a *Agent) AdoptNetwork(ctx context.Context, sink event.Sink) error {
 	return a.events(ctx, strings.NewReader("{}"), sink, "network")
 }
+
+// MergeAccessList merges an encoded access list into that of a control plane, and writes its API server's files. It
+// needs no lock, and is idempotent.
+func (a *Agent) MergeAccessList(ctx context.Context, list []byte) error {
+	return a.events(ctx, bytes.NewReader(list), event.Discard, "merge-access")
+}
+
+// RestartAPIServer stops the machine's API server gracefully. It does not wait until the kubelet has started it again.
+func (a *Agent) RestartAPIServer(ctx context.Context, sink event.Sink) error {
+	return a.change(ctx, struct{}{}, sink, "restart-apiserver")
+}
+
+// RenewCertificates renews all certificates of the machine now, and returns their names. A worker's kubelet restarts.
+func (a *Agent) RenewCertificates(ctx context.Context, r node.RenewRequest) (renewed []string, err error) {
+	err = a.request(ctx, r, &renewed, "renew")
+	return renewed, err
+}
+
+// DeleteSparedImages deletes the old images that the last applied state kept for running pods. See [node.State.Spared].
+func (a *Agent) DeleteSparedImages(ctx context.Context, sink event.Sink) error {
+	return a.events(ctx, bytes.NewReader(nil), sink, "delete-images")
+}
+
+// LoadImages imports images into the machine's containerd. [Agent.SendBlobs] must have transferred their blobs.
+func (a *Agent) LoadImages(ctx context.Context, images []node.Image, sink event.Sink) error {
+	return a.change(ctx, images, sink, "load-images")
+}
+
+// ListImages returns the images in the machine's containerd, sorted by name.
+func (a *Agent) ListImages(ctx context.Context) (held []node.ImageInfo, err error) {
+	err = a.request(ctx, struct{}{}, &held, "images")
+	return held, err
+}
+
+// RemoveImages deletes the named images from the machine's containerd. It refuses images of the cluster's bundle.
+func (a *Agent) RemoveImages(ctx context.Context, refs []string, sink event.Sink) error {
+	return a.change(ctx, refs, sink, "remove-images")
+}
+
+// maxObjectsSize is the largest response to [Agent.ReadArchive], in bytes of JSON.
+const maxObjectsSize = 2 << 30
+
+// ReadArchive streams a backup archive from the local file to the control plane, which reads the Kubernetes objects
+// that query selects. It decodes the JSON response into out.
+func (a *Agent) ReadArchive(ctx context.Context, query any, file string, out any) error {
+	text, err := json.Marshal(query)
+	if err != nil {
+		return err
+	}
+	in, err := os.Open(file)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	answer := host.LimitedBuffer{Limit: maxObjectsSize}
+	if err := a.call(ctx, io.MultiReader(bytes.NewReader(text), in), &answer, "read-archive"); err != nil {
+		return err
+	}
+	return json.Unmarshal(answer.Bytes(), out)
+}
+
+// ListArchives lists the backup archives in a directory of the machine, and decodes the JSON list into out.
+func (a *Agent) ListArchives(ctx context.Context, folder string, out any) error {
+	return a.request(ctx, folder, out, "archives")
+}
+
+// StartJob starts the operator's command on the machine, apart from the connection. A job with the same ID never runs
+// twice.
+func (a *Agent) StartJob(ctx context.Context, job node.JobRequest) error {
+	return a.send(ctx, job, "start-job")
+}
+
+// MaintenanceStatus returns the machine's boot, and the parts that ask selects. It changes nothing.
+func (a *Agent) MaintenanceStatus(
+	ctx context.Context, ask node.MaintenanceRequest,
+) (s node.MaintenanceStatus, err error) {
+	err = a.request(ctx, ask, &s, "maintenance")
+	return s, err
+}
+
+// Reboot asks the machine to reboot, and does not wait. The connection may break before the answer. It is idempotent.
+func (a *Agent) Reboot(ctx context.Context, r node.RebootRequest) error {
+	return a.send(ctx, r, "end-boot")
+}
+
+// KillPrograms sends SIGKILL to the processes in the machine's static pods that run one of the programs. It fails if there are none.
+// Drills use it.
+func (a *Agent) KillPrograms(ctx context.Context, programs ...string) error {
+	var killed node.KillResult
+	return a.request(ctx, node.KillRequest{Programs: programs}, &killed, "kill")
+}
+
+// Isolate cuts the machine off from the network for the duration in s. SSH connections from the peer in s keep working.
+// Drills use it.
+func (a *Agent) Isolate(ctx context.Context, s node.IsolateRequest) error {
+	return a.send(ctx, s, "sever")
+}
+
+// EtcdDisk returns the size and the free space of the file system that holds etcd's data.
+func (a *Agent) EtcdDisk(ctx context.Context) (node.EtcdDisk, error) {
+	var out node.EtcdDisk
+	err := a.request(ctx, struct{}{}, &out, "disk")
+	return out, err
+}
+
+// FillEtcdDisk fills the file system that holds etcd's data for the duration in f. Drills use it.
+func (a *Agent) FillEtcdDisk(ctx context.Context, f node.FillRequest) error {
+	return a.send(ctx, f, "fill")
+}
+
+// EndFaults undoes [Agent.Isolate] and [Agent.FillEtcdDisk] before their duration is over.
+func (a *Agent) EndFaults(ctx context.Context) error { return a.send(ctx, struct{}{}, "mend") }
+
+// send runs a command that reads one JSON document, and discards its output.
+func (a *Agent) send(ctx context.Context, in any, verb string) error {
+	text, err := json.Marshal(in)
+	if err != nil {
+		return err
+	}
+	return a.call(ctx, bytes.NewReader(text), io.Discard, verb)
+}
+
+// StopStaticPods stops the static pods in h by moving their manifests aside. They stay stopped. Events go to sink.
+func (a *Agent) StopStaticPods(ctx context.Context, h node.StopRequest, sink event.Sink) error {
+	return a.change(ctx, h, sink, "halt")
+}
+
+// EtcdOrigin reports whether the machine has etcd data, whether etcd runs, and which restore or recovery made the data.
+func (a *Agent) EtcdOrigin(ctx context.Context) (node.EtcdOrigin, error) {
+	var out node.EtcdOrigin
+	err := a.request(ctx, struct{}{}, &out, "etcd-origin")
+	return out, err
+}
+
+// RestoreEtcd replaces the machine's etcd data with the snapshot that write produces. The old data is moved aside. etcd
+// must be stopped.
+func (a *Agent) RestoreEtcd(ctx context.Context, s node.EtcdRestoreRequest, write func(io.Writer) error, sink event.Sink) error {
+	text, err := json.Marshal(s)
+	if err != nil {
+		return err
+	}
+	r, w := io.Pipe()
+	var failed error
+	done := make(chan struct{})
+	go func() {
+		defer exit.OnPanic()
+		failed = write(w)
+		w.CloseWithError(failed)
+		close(done)
+	}()
+	err = a.events(ctx, io.MultiReader(bytes.NewReader(text), r), sink, "etcd-restore")
+	r.CloseWithError(errStopped)
+	<-done
+	if failed != nil && !errors.Is(failed, errStopped) { // why the machine got no more
+		return failed
+	}
+	return err
+}
+
+// CheckEtcd starts etcd from a copy of the machine's data, and reports whether that works and how recent the data is.
+func (a *Agent) CheckEtcd(ctx context.Context) (node.EtcdCheck, error) {
+	var out node.EtcdCheck
+	err := a.request(ctx, struct{}{}, &out, "etcd-check")
+	return out, err
+}
+
+// SnapshotEtcd streams a snapshot of the machine's etcd data into to. It works on a copy of the data, so it needs
+// neither quorum nor a running member.
+func (a *Agent) SnapshotEtcd(ctx context.Context, to io.Writer) error {
+	return a.call(ctx, nil, to, "etcd-snapshot")
+}
+
+// RecoverEtcd rewrites the machine's etcd data so that its member is the only one of the cluster. etcd must be stopped.
+func (a *Agent) RecoverEtcd(ctx context.Context, v node.EtcdRecoverRequest, sink event.Sink) error {
+	return a.change(ctx, v, sink, "etcd-recover")
+}
+
+// MoveEtcdDataAside renames the data directory of the machine's etcd member, and returns the new path. It returns ""
+// if there is no data. The caller must have stopped etcd.
+func (a *Agent) MoveEtcdDataAside(ctx context.Context) (path string, err error) {
+	err = a.request(ctx, struct{}{}, &path, "etcd-move-aside")
+	return path, err
+}
+
+// RestoreEtcdManifest copies etcd's manifest back from [node.StoppedManifestsDir]. It does nothing if etcd has a manifest, or if
+// none was moved there.
+func (a *Agent) RestoreEtcdManifest(ctx context.Context) error {
+	return a.send(ctx, struct{}{}, "etcd-restore-manifest")
+}
+
+// RestartKubelet restarts the machine's kubelet, or starts it if it is stopped.
+func (a *Agent) RestartKubelet(ctx context.Context) error {
+	return a.send(ctx, struct{}{}, "restart-kubelet")
+}
+
+var errStopped = errors.New("the machine stopped reading")

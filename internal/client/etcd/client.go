@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -116,4 +117,83 @@ func ConnectSocket(path string) (*Client, error) {
 	return &Client{api: api, endpoint: endpoint, dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "unix", path)
 	}}, nil
+}
+
+// Put stores value under key. The key must be outside of Kubernetes' prefix /registry/.
+func (c *Client) Put(ctx context.Context, key string, value []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if _, err := c.api.Put(ctx, key, string(value)); err != nil {
+		return fmt.Errorf("etcd %s: write %s: %w", c.endpoint, key, err)
+	}
+	return nil
+}
+
+// Get returns the value of key, or nil if the key does not exist. If allowStale is set, the read needs no quorum and
+// the value may be out of date.
+func (c *Client) Get(ctx context.Context, key string, allowStale bool) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if err := c.checkListening(ctx); err != nil {
+		return nil, err
+	}
+	var how []clientv3.OpOption
+	if allowStale {
+		how = append(how, clientv3.WithSerializable())
+	}
+	got, err := c.api.Get(ctx, key, how...)
+	if err != nil {
+		return nil, fmt.Errorf("etcd %s: read %s: %w", c.endpoint, key, err)
+	}
+	if len(got.Kvs) == 0 {
+		return nil, nil
+	}
+	return got.Kvs[0].Value, nil
+}
+
+// Names returns the keys that begin with prefix, without it, in their order. It needs quorum.
+func (c *Client) Names(ctx context.Context, prefix string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	got, err := c.api.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithKeysOnly())
+	if err != nil {
+		return nil, fmt.Errorf("etcd %s: list %s: %w", c.endpoint, prefix, err)
+	}
+	var names []string
+	for _, kv := range got.Kvs {
+		names = append(names, strings.TrimPrefix(string(kv.Key), prefix))
+	}
+	return names, nil
+}
+
+// pollTimeout limits one read of [Client.Poll]. It is short, because the caller connects again sooner than gRPC would.
+const pollTimeout = 2 * time.Second
+
+// Poll reads key with quorum, and passes its value to use, with a pause between the reads. The value is nil if the key
+// does not exist. Poll returns when ctx ends, a read fails, or use returns an error. Unlike a watch, it notices a
+// member that is cut off or was restored.
+func (c *Client) Poll(ctx context.Context, key string, pause time.Duration, use func(value []byte) error) error {
+	if err := c.checkListening(ctx); err != nil {
+		return err
+	}
+	for {
+		within, cancel := context.WithTimeout(ctx, pollTimeout)
+		got, err := c.api.Get(within, key)
+		cancel()
+		if err != nil {
+			return fmt.Errorf("etcd %s: read %s: %w", c.endpoint, key, err)
+		}
+		var value []byte
+		if len(got.Kvs) > 0 {
+			value = got.Kvs[0].Value
+		}
+		if err := use(value); err != nil {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(pause):
+		}
+	}
 }

@@ -4,12 +4,27 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/protobuf/proto"
+	coordinationv1 "k8s.io/api/coordination/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // Snapshot saves a snapshot of the member's database to path, atomically and with mode 0600, and returns its size in
@@ -99,4 +114,249 @@ func CheckSnapshot(f *os.File) (size int64, err error) {
 		return 0, errors.New("it is damaged, by the sum at its end")
 	}
 	return size, nil
+}
+
+// defaultQuota is the quota in bytes that etcd uses if it is given 0.
+const defaultQuota = 2 << 30
+
+// MaxSnapshotSize returns an upper bound, in bytes, for a snapshot of a member with the given quota. A quota of 0 means
+// etcd's default, and a negative one means no limit.
+//
+// The bound is the quota plus a quarter. Uncommitted writes, deletions and compactions make a database exceed its
+// quota; etcd itself allows a tenth for that.
+// https://github.com/etcd-io/etcd/blob/v3.6.0/server/storage/quota.go
+func MaxSnapshotSize(quota int64) int64 {
+	if quota < 0 || quota > math.MaxInt64/2 {
+		return math.MaxInt64
+	}
+	if quota == 0 {
+		quota = defaultQuota
+	}
+	return quota + quota/4
+}
+
+// VerifiedSnapshot describes a snapshot file whose data has the same hash as its member's.
+type VerifiedSnapshot struct {
+	Size      int64  // bytes
+	Revision  int64  // the last revision in the snapshot
+	Compacted int64  // the revision of the member's last compaction; -1 if there was none
+	Hash      uint32 // the [Hash.Sum] at Revision
+}
+
+// snapshotAttempts is how many snapshots are tried if the member compacts meanwhile. Kubernetes compacts every five
+// minutes.
+const snapshotAttempts = 3
+
+// SnapshotVerified saves a snapshot to path like [Client.Snapshot], and then compares the hash of its data with the member's own
+// hash at the same revision. The file's checksum alone only proves that the transfer was intact. If the hashes differ,
+// it returns an error and the caller must delete the file.
+func (c *Client) SnapshotVerified(ctx context.Context, path string) (t VerifiedSnapshot, err error) {
+	var own Hash
+	for range snapshotAttempts {
+		if t.Size, err = c.Snapshot(ctx, path); err != nil {
+			return t, err
+		}
+		var compacted int64
+		if t.Revision, compacted, err = readRevisions(path); err != nil {
+			return t, fmt.Errorf("etcd %s: snapshot: %w", c.endpoint, err)
+		}
+		own, err = c.HashKV(ctx, t.Revision)
+		switch {
+		case err == nil && own.Compacted == compacted:
+			t.Compacted, t.Hash = own.Compacted, own.Sum
+			return t, c.compareHash(path, own)
+		case err == nil:
+			err = fmt.Errorf("etcd %s: it was compacted while it gave a snapshot", c.endpoint)
+		case !errors.Is(err, ErrCompacted):
+			return t, err
+		}
+	}
+	return t, err
+}
+
+// compareHash returns an error unless the database file at path has the member's hash own.
+func (c *Client) compareHash(path string, own Hash) error {
+	found, err := HashFile(path)
+	if err != nil {
+		return fmt.Errorf("etcd %s: snapshot: %w", c.endpoint, err)
+	}
+	if found != own {
+		return fmt.Errorf("etcd %s: the snapshot's data is not what the member holds: it has the hash %08x at revision %d compacted at %d, and the member's is %08x at revision %d compacted at %d: "+
+			"its disk or memory may be failing; slipway etcd status says whether the members agree", c.endpoint, found.Sum, found.Revision, found.Compacted, own.Sum, own.Revision, own.Compacted)
+	}
+	return nil
+}
+
+// neverCompacted is the compaction revision that a member reports before its first compaction.
+const neverCompacted = -1
+
+// readRevisions returns the last revision in a database file, and the revision of its finished or scheduled compaction.
+// https://github.com/etcd-io/etcd/blob/v3.6.0/server/storage/mvcc/kvstore.go
+func readRevisions(path string) (last, compacted int64, err error) {
+	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true})
+	if err != nil {
+		return 0, 0, err
+	}
+	defer db.Close()
+	err = db.View(func(tx *bbolt.Tx) error {
+		keys := tx.Bucket([]byte("key"))
+		if keys == nil {
+			return errors.New("it is no database of etcd's: it has no keys")
+		}
+		key, _ := keys.Cursor().Last()
+		last = mainRevision(key)
+		if last == 0 {
+			return errors.New("it has no revision")
+		}
+		if meta := tx.Bucket([]byte("meta")); meta != nil {
+			compacted = max(mainRevision(meta.Get([]byte("scheduledCompactRev"))),
+				mainRevision(meta.Get([]byte("finishedCompactRev"))))
+		}
+		if compacted == 0 {
+			compacted = neverCompacted
+		}
+		return nil
+	})
+	return last, compacted, err
+}
+
+// mainRevision is the first part of a revision as the database has it; 0 where there is none.
+func mainRevision(b []byte) int64 {
+	if len(b) < 8 {
+		return 0
+	}
+	return int64(binary.BigEndian.Uint64(b))
+}
+
+// SnapshotInfo describes the content of a snapshot file.
+type SnapshotInfo struct {
+	Revision int64             // the last revision
+	Keys     int               // the number of keys that exist at that revision
+	Storage  string            // etcd's storage version, such as 3.6.0; "" before 3.6
+	CA       string            // the Kubernetes cluster's CA certificate as PEM; "" if there is none
+	Kubelets map[string]string // kubelet version by control plane name, such as v1.30.3
+}
+
+const (
+	rootCA = registry + "configmaps/kube-system/kube-root-ca.crt"
+	nodes  = registry + "minions/" // what the API calls nodes
+	// A revision is its main part, a mark and its sub part; one more byte says that the key was deleted there.
+	// https://github.com/etcd-io/etcd/blob/v3.6.0/server/storage/mvcc/revision.go
+	revisionSize = 8 + 1 + 8
+)
+
+// IsUsed reports whether a member has ever applied an entry to the database at path. It returns false if the database
+// is missing or damaged, or if a running etcd has locked it.
+func IsUsed(path string) (used bool) {
+	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
+	if err != nil {
+		return false
+	}
+	defer db.Close()
+	err = db.View(func(tx *bbolt.Tx) error {
+		if meta := tx.Bucket([]byte("meta")); meta != nil {
+			used = slices.ContainsFunc(meta.Get([]byte("consistent_index")), func(b byte) bool { return b != 0 })
+		}
+		return nil
+	})
+	return err == nil && used
+}
+
+// InspectSnapshot reads the revision, the key count and the versions from the snapshot file at path. It does not verify the
+// checksum: [CheckSnapshot] does.
+func InspectSnapshot(path string) (SnapshotInfo, error) {
+	out := SnapshotInfo{Kubelets: map[string]string{}}
+	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true})
+	if err != nil {
+		return out, fmt.Errorf("snapshot %s: %w", path, err)
+	}
+	defer db.Close()
+	last := map[string][]byte{} // values of the keys that are looked at below, nil of all others
+	err = db.View(func(tx *bbolt.Tx) error {
+		if meta := tx.Bucket([]byte("meta")); meta != nil {
+			out.Storage = string(meta.Get([]byte("storageVersion")))
+		}
+		keys := tx.Bucket([]byte("key"))
+		if keys == nil {
+			return errors.New("it is no database of etcd's: it has no keys")
+		}
+		return keys.ForEach(func(revision, value []byte) error {
+			if len(revision) < revisionSize {
+				return errors.New("a revision in it cannot be read")
+			}
+			out.Revision = int64(binary.BigEndian.Uint64(revision))
+			var kv mvccpb.KeyValue
+			if err := proto.Unmarshal(value, &kv); err != nil {
+				return fmt.Errorf("a value in it cannot be read: %w", err)
+			}
+			switch key := string(kv.Key); {
+			case len(revision) > revisionSize:
+				delete(last, key)
+			case key == rootCA || strings.HasPrefix(key, nodes):
+				last[key] = kv.Value
+			default:
+				last[key] = nil
+			}
+			return nil
+		})
+	})
+	if err != nil {
+		return out, fmt.Errorf("snapshot %s: %w", path, err)
+	}
+	out.Keys = len(last)
+	for key, value := range last {
+		if err := out.learn(key, value); err != nil {
+			return out, fmt.Errorf("snapshot %s: %s: %w", path, key, err)
+		}
+	}
+	return out, nil
+}
+
+func (i *SnapshotInfo) learn(key string, value []byte) error {
+	text, ok := strings.CutPrefix(string(value), string(protobufPrefix))
+	if !ok {
+		return nil // one of the others, or stored in another form
+	}
+	var u runtime.Unknown
+	if err := u.Unmarshal([]byte(text)); err != nil {
+		return err
+	}
+	if key == rootCA {
+		var c corev1.ConfigMap
+		err := c.Unmarshal(u.Raw)
+		i.CA = c.Data["ca.crt"]
+		return err
+	}
+	var n corev1.Node
+	if err := n.Unmarshal(u.Raw); err != nil {
+		return err
+	}
+	said := n.Status.NodeInfo.KubeletVersion
+	_, err := version.ParseSemantic(said) // anything else may be an attacker's, and versions stand in commands that people copy
+	if _, leads := n.Labels[layout.ControlPlaneRole]; leads && err == nil {
+		i.Kubelets[n.Name] = said
+	}
+	return nil
+}
+
+// LastWrite estimates when Kubernetes last wrote to etcd: it returns the renew time of the most recently written Lease,
+// or the zero time if there is none. Leases are renewed every few seconds. File times would mislead, because a member
+// also writes when it only starts.
+func (c *Client) LastWrite(ctx context.Context) (time.Time, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	got, err := c.api.Get(ctx, registry+"leases/", clientv3.WithPrefix(), clientv3.WithSerializable(),
+		clientv3.WithSort(clientv3.SortByModRevision, clientv3.SortDescend), clientv3.WithLimit(10))
+	if err != nil {
+		return time.Time{}, fmt.Errorf("etcd %s: read: %w", c.endpoint, err)
+	}
+	for _, kv := range got.Kvs {
+		text, ok := bytes.CutPrefix(kv.Value, protobufPrefix)
+		var u runtime.Unknown
+		var lease coordinationv1.Lease
+		if ok && u.Unmarshal(text) == nil && lease.Unmarshal(u.Raw) == nil && lease.Spec.RenewTime != nil {
+			return lease.Spec.RenewTime.UTC(), nil
+		}
+	}
+	return time.Time{}, nil
 }

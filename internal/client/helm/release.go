@@ -1,6 +1,7 @@
 package helm
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"compress/gzip"
@@ -9,12 +10,21 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
+	"sigs.k8s.io/yaml"
+
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
 // ChartLabel has the [Archive.Digest] of a revision's chart. Helm does not store subcharts, so only this shows their
@@ -184,4 +194,172 @@ func rewrite(secret *corev1.Secret, status, description, manifest string) (_ *co
 	secret.Labels["status"] = status
 	secret.Data, err = encodeRelease(fields)
 	return secret, err
+}
+
+// Rendering holds the objects of a chart.
+type Rendering struct {
+	Objects []*unstructured.Unstructured // belong to the release
+	Hooks   []*unstructured.Unstructured // are created at events of the release
+	CRDs    []*unstructured.Unstructured // come from crds folders, and belong to no release
+	Kept    []*unstructured.Unstructured // those of Objects that an uninstallation leaves
+}
+
+// ParseRendering parses the output of helm template, or the manifest of a release. Its errors quote nothing.
+func ParseRendering(text string) (r Rendering, err error) {
+	documents, inCRDs := utilyaml.NewYAMLReader(bufio.NewReader(strings.NewReader(text+"\n"))), false
+	for n := 1; ; n++ {
+		document, err := documents.Read()
+		if errors.Is(err, io.EOF) {
+			return r, nil
+		}
+		var fields map[string]any
+		if err != nil || utilyaml.Unmarshal(document, &fields) != nil {
+			return r, fmt.Errorf("document %d of the chart's objects is no YAML map", n)
+		}
+		if m := sourceComment.FindSubmatch(document); m != nil { // only the first document of a file in crds has this comment
+			inCRDs = isInCRDs(string(m[1]))
+		}
+		// Helm sorts whole documents: the annotations of a List count here, and those of its items do not.
+		whole := &unstructured.Unstructured{Object: fields}
+		objects, events := expandList(whole), annotation(whole, hookAnnotation)
+		switch {
+		case inCRDs:
+			r.CRDs = append(r.CRDs, objects...)
+		case events != "":
+			for _, o := range objects {
+				o.SetAnnotations(labels.Merge(o.GetAnnotations(), labels.Set{hookAnnotation: events}))
+			}
+			r.Hooks = append(r.Hooks, objects...)
+		case IsKept(whole):
+			r.Objects, r.Kept = append(r.Objects, objects...), append(r.Kept, objects...)
+		default:
+			r.Objects = append(r.Objects, objects...)
+		}
+	}
+}
+
+// ParseOutput parses what helm template has printed for a. A file in a crds folder is often the output of helm template
+// itself. Its own "# Source:" comments must not be taken for Helm's.
+func (a *Archive) ParseOutput(text string) (Rendering, error) {
+	for name, content := range a.files {
+		if file := strings.TrimSpace(string(content)); isInCRDs("chart/" + name) {
+			text = strings.ReplaceAll(text, file, sourceComment.ReplaceAllString(file, "#"))
+		}
+	}
+	return ParseRendering(text)
+}
+
+var (
+	sourceComment = regexp.MustCompile(`(?m)^# Source: (.*)$`)
+	// isInCRDs takes a path that starts with the chart's name.
+	isInCRDs = regexp.MustCompile(`^[^/]+(/charts/[^/]+)*/crds/`).MatchString
+)
+
+// expandList returns the items of a List, nothing for an empty document, and otherwise o.
+func expandList(o *unstructured.Unstructured) (items []*unstructured.Unstructured) {
+	if o.GetKind() == "" {
+		return nil
+	}
+	collect := func(item runtime.Object) error {
+		items = append(items, item.(*unstructured.Unstructured))
+		return nil
+	}
+	if !o.IsList() || o.EachListItem(collect) != nil {
+		return []*unstructured.Unstructured{o}
+	}
+	return items
+}
+
+// FormatManifest returns objects as the manifest of a revision.
+func FormatManifest(objects []*unstructured.Unstructured) (string, error) {
+	var manifest strings.Builder
+	for _, o := range objects {
+		text, err := yaml.Marshal(o.Object)
+		if err != nil {
+			return "", err
+		}
+		manifest.WriteString("---\n" + string(text))
+	}
+	return manifest.String(), nil
+}
+
+const hookAnnotation = "helm.sh/hook"
+
+// PolicyAnnotation is the annotation that [IsKept] reads.
+const PolicyAnnotation = "helm.sh/resource-policy"
+
+// annotation returns one annotation of o, even if others are null or no strings.
+func annotation(o *unstructured.Unstructured, name string) string {
+	value, _, _ := unstructured.NestedString(o.Object, "metadata", "annotations", name)
+	return value
+}
+
+// HooksOf returns the hooks that run before or after the operation: "install", "upgrade", "rollback" or "delete".
+func (r Rendering) HooksOf(operation string) []*unstructured.Unstructured {
+	return slices.DeleteFunc(slices.Clone(r.Hooks), func(o *unstructured.Unstructured) bool {
+		return !strings.Contains(strings.ToLower(annotation(o, hookAnnotation)), "-"+operation)
+	})
+}
+
+// IsKept reports whether o has the annotation with which Helm does not delete it. An upgrade accepts no other
+// spelling.
+func IsKept(o *unstructured.Unstructured) bool {
+	return annotation(o, PolicyAnnotation) == "keep"
+}
+
+// Values are the values of a release, with the types of encoding/json. They may be secret.
+type Values map[string]any
+
+// ReadValues merges the values files of c and its values attribute, as helm merges the files of --values. Its errors
+// quote nothing from the files.
+func ReadValues(c config.Chart) (Values, error) {
+	merged := map[string]any{}
+	for _, file := range c.ValuesFiles {
+		text, err := os.ReadFile(file.Path)
+		if err != nil {
+			return nil, fmt.Errorf("%s cannot be read: %s", file.Path, hclfile.Reason(err))
+		}
+		if err := mergeDocuments(merged, text); err != nil {
+			return nil, fmt.Errorf("%s is no YAML map%s", file.Path, regexp.MustCompile(`: line \d+`).FindString(err.Error()))
+		}
+	}
+	config.Merge(merged, c.Values)
+	text, err := json.Marshal(merged)
+	if err != nil {
+		return nil, err
+	}
+	var values Values
+	return values, json.Unmarshal(text, &values)
+}
+
+func mergeDocuments(into map[string]any, text []byte) error {
+	documents := utilyaml.NewYAMLReader(bufio.NewReader(bytes.NewReader(append(text, '\n'))))
+	for {
+		document, err := documents.Read()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		var values map[string]any
+		if err := yaml.Unmarshal(document, &values); err != nil {
+			return err
+		}
+		config.Merge(into, values)
+	}
+}
+
+// Marshal returns the values as JSON with sorted keys. Helm parses that as YAML, so it also escapes the characters that
+// YAML refuses or takes for a line break.
+func (v Values) Marshal() ([]byte, error) {
+	text, err := json.Marshal(v)
+	return regexp.MustCompile(`[\x7f-\x9f\x{feff}\x{fffe}\x{ffff}]`).ReplaceAllFunc(text, func(c []byte) []byte {
+		return fmt.Appendf(nil, `\u%04x`, bytes.Runes(c)[0])
+	}), err
+}
+
+// Equal reports whether both have the same values.
+func (v Values) Equal(other Values) bool {
+	return len(v)+len(other) == 0 || reflect.DeepEqual(v, other)
 }

@@ -1,10 +1,14 @@
 package host
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -163,4 +167,96 @@ func (o *outputWriter) Write(p []byte) (int, error) {
 		o.fail(fmt.Errorf("write %s: %w", o.name, err))
 	}
 	return len(p), nil
+}
+
+// maxLine is what Linux allows one argument (MAX_ARG_STRLEN, with its NUL), and the whole command
+// line is one argument of the remote user's shell.
+const maxLine = 128 << 10
+
+// validate returns an error if c has no program, or an argument with a NUL byte.
+func (c Command) validate() error {
+	if len(c.Args) == 0 || c.Args[0] == "" {
+		return errors.New("run: no program named")
+	}
+	for i, a := range c.Args {
+		if strings.ContainsRune(a, 0) {
+			return fmt.Errorf("run %s: argument %d holds a NUL byte, which no program can receive", c.Args[0], i)
+		}
+	}
+	return nil
+}
+
+// quoteAll renders args as one line that a POSIX shell splits back into exactly args.
+func quoteAll(args ...string) string {
+	words := make([]string, len(args))
+	for i, a := range args {
+		words[i] = quote(a)
+	}
+	return strings.Join(words, " ")
+}
+
+func quote(s string) string {
+	if s != "" && !slices.ContainsFunc([]byte(s), special) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
+
+// special reports whether some shell gives c a meaning; when in doubt it does.
+func special(c byte) bool {
+	plain := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' ||
+		strings.IndexByte("_-./:,@+", c) >= 0
+	return !plain
+}
+
+// defaultOutputLimit is the default of [LimitedBuffer.Limit], in bytes.
+const defaultOutputLimit = 64 << 20
+
+// LimitedBuffer is a writer that collects the output of a command in memory, up to a limit. The limit keeps a compromised
+// machine from exhausting the operator's memory. The zero value is ready to use.
+type LimitedBuffer struct {
+	Limit int // bytes; 0 means 64 MiB
+	text  bytes.Buffer
+}
+
+// Write appends p. It returns an error, and appends nothing, if that would exceed the limit.
+func (a *LimitedBuffer) Write(p []byte) (int, error) {
+	if most := cmp.Or(a.Limit, defaultOutputLimit); a.text.Len()+len(p) > most {
+		return 0, fmt.Errorf("the answer is larger than %d MiB", most>>20)
+	}
+	return a.text.Write(p)
+}
+
+// Bytes returns everything that was written.
+func (a *LimitedBuffer) Bytes() []byte { return a.text.Bytes() }
+
+const tailSize = 4 << 10
+
+// tail keeps the end of what is added. Safe for concurrent use.
+type tail struct {
+	mu  sync.Mutex
+	buf []byte // at most tailSize
+	cut bool   // earlier bytes were dropped
+}
+
+func (t *tail) add(p []byte) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(p) > tailSize {
+		p, t.cut = p[len(p)-tailSize:], true
+	}
+	if over := len(t.buf) + len(p) - tailSize; over > 0 {
+		t.buf, t.cut = append(t.buf[:0], t.buf[over:]...), true
+	}
+	t.buf = append(t.buf, p...)
+}
+
+// String returns whole lines where it can.
+func (t *tail) String() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if _, lines, ok := bytes.Cut(t.buf, []byte("\n")); t.cut && ok && len(lines) > 0 {
+		return string(lines)
+	}
+	return string(t.buf)
 }

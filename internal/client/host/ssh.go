@@ -1,14 +1,23 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
 	"net/netip"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/crypto/ssh/knownhosts"
+	"golang.org/x/sync/singleflight"
+
 	"github.com/slipway/slipway/internal/base/askpass"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/sshconfig"
 )
 
@@ -173,4 +182,241 @@ func (s *SSH) Close() error {
 		s.links[i].close(errClosed)
 	}
 	return nil
+}
+
+// target is one SSH server on the way to a machine, with the settings of [Options] laid over those of the operator's
+// SSH configuration. Its User is never "".
+type target struct {
+	sshconfig.Host
+	privateKey   string // that Options names; it replaces IdentityFiles
+	proxyCommand string // "" to connect by TCP
+	// moreKnownHosts is a file that counts if KnownHosts says nothing about the server. New keys belong there.
+	moreKnownHosts string
+	formerAddress  string // as Options.FormerAddress
+}
+
+func (t target) addr() string { return net.JoinHostPort(t.HostName, strconv.Itoa(t.Port)) }
+
+// knownName returns the name of the server in known_hosts.
+func (t target) knownName() string {
+	return strings.ToLower(cmp.Or(t.HostKeyAlias, knownhosts.Normalize(t.addr())))
+}
+
+// route is the servers on the way to a machine: the bastions first to last, and then the machine itself.
+type route []target
+
+// name returns what messages call element i of the route to the named node.
+func (r route) name(node string, i int) string {
+	machine := r[len(r)-1]
+	name := displayName(node, machine.HostName, machine.Port)
+	if i < len(r)-1 {
+		return fmt.Sprintf("%s: bastion %s", name, r[i].addr())
+	}
+	return name
+}
+
+// maxJumpDepth limits jump hosts that are reached through jump hosts of their own.
+const maxJumpDepth = 8
+
+// resolve returns the route to the machine. Bastions and Direct replace ProxyJump and ProxyCommand.
+func (o *Options) resolve(ctx context.Context) (r route, err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("%s: %w", cmp.Or(o.Name, o.Address), err)
+		}
+	}()
+	for _, b := range o.Bastions {
+		h, err := o.Config.Lookup(ctx, b.Address, b.User, b.Port)
+		if err != nil {
+			return nil, err
+		}
+		r = append(r, o.declared(h, b.PrivateKey))
+	}
+	h, err := o.lookupMachine(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r = append(r, o.declared(h, o.PrivateKey))
+	r[len(r)-1].formerAddress = o.FormerAddress
+	if o.Direct {
+		return r, nil
+	}
+	// As in OpenSSH, only the first server of a chain is reached in the way that its own settings say.
+	for range maxJumpDepth {
+		if len(r[0].Jumps) == 0 {
+			r[0].proxyCommand = r[0].ProxyCommand(r[0].User)
+			return r, nil
+		}
+		var jumps route
+		for _, j := range r[0].Jumps {
+			h, err := o.Config.Lookup(ctx, j.Name, j.User, j.Port)
+			if err != nil {
+				return nil, err
+			}
+			h.User = cmp.Or(h.User, h.LocalUser)
+			jumps = append(jumps, target{Host: h, moreKnownHosts: o.KnownHosts})
+		}
+		r = append(jumps, r...)
+	}
+	return nil, exit.Errorf(exit.Input, "ProxyJump of the SSH configuration leads in a circle through %s", r[0].HostName).
+		WithRemedy("give the jump host the setting ProxyJump none")
+}
+
+// declared returns the target for a server that o names.
+func (o *Options) declared(h sshconfig.Host, privateKey string) target {
+	h.User = cmp.Or(h.User, "root")
+	if o.KnownHosts != "" {
+		h.KnownHosts = []string{o.KnownHosts}
+	}
+	if privateKey != "" {
+		h.IdentityFiles = []string{privateKey}
+	}
+	return target{Host: h, privateKey: privateKey}
+}
+
+var interfaceName = regexp.MustCompile(`^[\w.-]+$`)
+
+// lookupMachine returns what the SSH configuration says about the machine. Only o.Alias and IP addresses are looked up.
+// The zone of an address is left out, because it is free text that may come from a cluster.
+func (o *Options) lookupMachine(ctx context.Context) (sshconfig.Host, error) {
+	addr, notIP := netip.ParseAddr(o.Address)
+	if o.Alias != "" {
+		// An alias that leads to another address may be a node of the same name in another cluster.
+		h, err := o.Config.Lookup(ctx, o.Alias, o.User, o.Port)
+		if o.Alias == o.Address || err == nil && h.HostName == o.Address {
+			return h, err
+		}
+		// The alias is only a guess. If the whole configuration is broken, the next lookup says so.
+		if err != nil && notIP != nil && !o.IP.IsValid() {
+			return h, err
+		}
+	}
+	if zone := addr.Zone(); zone != "" {
+		if !interfaceName.MatchString(zone) {
+			return sshconfig.Host{}, fmt.Errorf("the zone of the SSH address %q is not the name of an interface", o.Address)
+		}
+		bare := addr.WithZone("").String()
+		h, err := o.Config.Lookup(ctx, bare, o.User, o.Port)
+		if h.HostName == bare && h.ProxyCommand("") == "" {
+			h.HostName = o.Address
+		}
+		return h, err
+	}
+	if notIP == nil {
+		return o.Config.Lookup(ctx, o.Address, o.User, o.Port)
+	}
+	if !o.IP.IsValid() {
+		return sshconfig.Host{}, fmt.Errorf("the SSH address %q is not declared, and the node has no IP address", o.Address)
+	}
+	h, err := o.Config.Lookup(ctx, o.IP.WithZone("").String(), o.User, o.Port)
+	if h.ProxyCommand("") == "" {
+		h.HostName = o.Address
+	}
+	return h, err
+}
+
+const (
+	// maxConcurrentLogins limits parallel logins. Each holds a connection to the SSH agent.
+	maxConcurrentLogins = 128
+	// maxConcurrentProxies limits parallel logins through ProxyCommands. These often log in to one jump host, whose
+	// sshd drops connections while more than ten are logging in.
+	maxConcurrentProxies = 10
+	// machinesPerBastionLogin is how many machines share one login to a bastion. Its sshd needs a file descriptor for
+	// each, and often has only 1024.
+	machinesPerBastionLogin = 500
+)
+
+// Shared lets many SSH connections share their logins to bastions and the parsed keys and known_hosts files. It
+// also limits parallel logins. The zero value is ready for concurrent use. Close it after the connections.
+type Shared struct {
+	mu       sync.Mutex
+	known    map[string][]knownLine // by file
+	keys     map[string]*keyFile    // by path
+	bastions map[string]*link       // by the route to them
+	logins   chan struct{}
+	proxies  chan struct{}
+	machines int
+	dials    singleflight.Group
+}
+
+// lock locks s, and initializes it at the first call.
+func (s *Shared) lock() {
+	s.mu.Lock()
+	if s.logins == nil {
+		s.logins, s.proxies = make(chan struct{}, maxConcurrentLogins), make(chan struct{}, maxConcurrentProxies)
+		s.known, s.keys, s.bastions = map[string][]knownLine{}, map[string]*keyFile{}, map[string]*link{}
+	}
+}
+
+// admit waits for a free login slot, which release frees again. It returns the machine's sequence number.
+func (s *Shared) admit() (number int, release func()) {
+	s.lock()
+	s.machines++
+	number = s.machines
+	s.mu.Unlock()
+	s.logins <- struct{}{}
+	return number, func() { <-s.logins }
+}
+
+// admitProxy waits until a ProxyCommand may start. Call release when its login has ended.
+func (s *Shared) admitProxy() (release func()) {
+	s.lock()
+	proxies := s.proxies
+	s.mu.Unlock()
+	proxies <- struct{}{}
+	return func() { <-proxies }
+}
+
+// knownKeys returns what the known_hosts files say about t. It reads each file once.
+func (s *Shared) knownKeys(t target) (*knownKeys, error) {
+	return findKnownKeys(t, func(file string) (lines []knownLine, err error) {
+		s.lock()
+		defer s.mu.Unlock()
+		lines, ok := s.known[file]
+		if !ok {
+			if lines, err = readKnownHosts(file); err == nil {
+				s.known[file] = lines
+			}
+		}
+		return lines, err
+	})
+}
+
+// keyFile returns the key at path. It reads each file once.
+func (s *Shared) keyFile(path string) *keyFile {
+	s.lock()
+	defer s.mu.Unlock()
+	if s.keys[path] == nil {
+		s.keys[path] = readKeyFile(path)
+	}
+	return s.keys[path]
+}
+
+// bastion returns the shared link for a route, and calls dial only if there is no live one.
+func (s *Shared) bastion(way string, dial func() (*link, error)) (*link, error) {
+	found, err, _ := s.dials.Do(way, func() (any, error) {
+		s.mu.Lock()
+		l := s.bastions[way]
+		s.mu.Unlock()
+		if l != nil && l.lost() == nil {
+			return l, nil
+		}
+		l, err := dial()
+		if err == nil {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.bastions[way] = l
+		}
+		return l, err
+	})
+	return found.(*link), err
+}
+
+// Close logs out of the bastions.
+func (s *Shared) Close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range s.bastions {
+		l.close(errClosed)
+	}
 }

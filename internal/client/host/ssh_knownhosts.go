@@ -2,14 +2,26 @@ package host
 
 import (
 	"cmp"
+	"context"
+	"crypto/hmac"
+	"crypto/sha1" //nolint:gosec // the format of hashed names
+	"encoding/base64"
 	"errors"
 	"fmt"
+	"io/fs"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"golang.org/x/crypto/ssh"
+	"golang.org/x/crypto/ssh/knownhosts"
 
+	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/client/sshconfig"
 )
 
@@ -214,4 +226,274 @@ func plain(key ssh.PublicKey) ssh.PublicKey {
 		return cert.Key
 	}
 	return key
+}
+
+// The markers of known_hosts: see sshd(8).
+const (
+	markerAuthority = "@cert-authority"
+	markerRevoked   = "@revoked"
+)
+
+// knownLine is one line of a known_hosts file. Package knownhosts does not read the files, because it differs from
+// OpenSSH: its patterns match only port 22, it takes an authority's key for a host's, and it skips a damaged revocation.
+type knownLine struct {
+	file       string
+	number     int
+	marker     string
+	patterns   []string // in lower case; nil if the name is hashed
+	salt, hash []byte
+	key        ssh.PublicKey
+}
+
+// readKnownHosts reads file. A file that does not exist has no lines. It skips lines that it cannot read, as OpenSSH
+// does, but such a revocation is an error: the key that it means would stay valid.
+func readKnownHosts(file string) (lines []knownLine, _ error) {
+	data, err := os.ReadFile(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("read known_hosts: %w", err)
+	}
+	for i, text := range strings.Split(string(data), "\n") {
+		fields := strings.Fields(text)
+		if len(fields) == 0 || strings.HasPrefix(fields[0], "#") {
+			continue
+		}
+		l, err := parseKnownLine(fields)
+		if err == nil {
+			l.file, l.number = file, i+1
+			lines = append(lines, l)
+		} else if l.marker == markerRevoked {
+			return nil, exit.Errorf(exit.Input, "%s:%d: this @revoked line cannot be read, so it revokes nothing: %w",
+				file, i+1, err).WithRemedy("correct it to @revoked * TYPE KEY, or delete it")
+		}
+	}
+	return lines, nil
+}
+
+func parseKnownLine(fields []string) (l knownLine, err error) {
+	if strings.HasPrefix(fields[0], "@") {
+		if l.marker, fields = fields[0], fields[1:]; l.marker != markerAuthority && l.marker != markerRevoked {
+			return l, errors.New("unknown marker")
+		}
+	}
+	if len(fields) < 3 {
+		return l, errors.New("a field is missing")
+	}
+	blob, err := base64.StdEncoding.DecodeString(fields[2])
+	if err != nil {
+		return l, err
+	}
+	if l.key, err = ssh.ParsePublicKey(blob); err != nil {
+		return l, err
+	}
+	hashed, ok := strings.CutPrefix(fields[0], "|1|")
+	if !ok {
+		l.patterns = strings.Split(strings.ToLower(fields[0]), ",")
+		return l, nil
+	}
+	salt, hash, _ := strings.Cut(hashed, "|")
+	if l.salt, err = base64.StdEncoding.DecodeString(salt); err == nil {
+		l.hash, err = base64.StdEncoding.DecodeString(hash)
+	}
+	return l, err
+}
+
+// matches reports whether the line is about name, which is "host" or "[host]:port" in lower case.
+func (l *knownLine) matches(name string) (found bool) {
+	if l.patterns == nil {
+		mac := hmac.New(sha1.New, l.salt)
+		mac.Write([]byte(name))
+		return hmac.Equal(mac.Sum(nil), l.hash)
+	}
+	for _, p := range l.patterns {
+		pattern, negated := strings.CutPrefix(p, "!")
+		if sshconfig.Match(pattern, name) || pattern == "["+name+"]:22" {
+			if negated {
+				return false
+			}
+			found = true
+		}
+	}
+	return found
+}
+
+// AddKnownHosts appends keys that [ScanHostKeys] returned to their known_hosts files, and creates missing files. Each file is
+// replaced atomically. Keys that are known already are skipped. If a file has a different key for a machine, it stays
+// unchanged and the error is a [*HostKeyError].
+func AddKnownHosts(keys []HostKey) error {
+	byFile := map[string][]HostKey{}
+	for _, k := range keys {
+		byFile[k.File] = append(byFile[k.File], k)
+	}
+	for _, file := range slices.Sorted(maps.Keys(byFile)) {
+		if err := addKnownHosts(file, byFile[file]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func addKnownHosts(file string, keys []HostKey) error {
+	again := new(Shared) // the files may have changed while somebody compared fingerprints
+	text, err := os.ReadFile(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("read known_hosts: %w", err)
+	}
+	if len(text) > 0 && text[len(text)-1] != '\n' {
+		text = append(text, '\n')
+	}
+	if keys[0].declared {
+		if err := checkIsKnownHosts(file); err != nil {
+			return err
+		}
+	}
+	added, by := false, map[string]string{}
+	for _, k := range keys {
+		if other := by[k.Address]; other != "" && other != k.Fingerprint {
+			return fmt.Errorf("%s was not changed: %s answered with two keys, %s and %s. Somebody may be in between: find out which is the machine's", file, k.Address, other, k.Fingerprint)
+		}
+		by[k.Address] = k.Fingerprint
+		known, err := again.knownKeys(k.target)
+		if err != nil {
+			return err
+		}
+		switch refused := known.check(k.host, k.key); {
+		case refused == nil:
+			continue
+		case !refused.unknown():
+			return refused
+		}
+		text = append(text, knownhosts.Line([]string{k.Address}, k.key)+"\n"...)
+		added = true
+	}
+	if !added {
+		return nil
+	}
+	if err := durable.MkdirAll(filepath.Dir(file), 0o700); err != nil { // ~/.ssh, as ssh makes it
+		return fmt.Errorf("write known_hosts: %w", err)
+	}
+	if err := safefile.Edit(file, text); err != nil {
+		return fmt.Errorf("write known_hosts: %w", err)
+	}
+	return nil
+}
+
+// checkIsKnownHosts refuses a file that shows neither by its name nor by its content that it holds host keys. A cluster
+// file could otherwise have a line of its choice added to authorized_keys or to a shell's startup file.
+func checkIsKnownHosts(file string) error {
+	path := file
+	if target, err := filepath.EvalSymlinks(file); err == nil {
+		path = target
+	} else if _, err := os.Lstat(file); err == nil {
+		path = "" // a link to a file that does not exist
+	}
+	name := strings.ToLower(filepath.Base(path))
+	if strings.Contains(name, "host") || strings.Contains(name, "known") {
+		return nil
+	}
+	if lines, err := readKnownHosts(file); err != nil || len(lines) > 0 && !strings.HasPrefix(name, "authorized_keys") {
+		return err
+	}
+	return exit.Errorf(exit.Input, "%s was not changed: it does not look like a known_hosts file", file).
+		WithRemedy(`name a file such as "known_hosts" in the ssh block`)
+}
+
+// HostKey is the SSH host key of a machine or a bastion, as [ScanHostKeys] found it.
+type HostKey struct {
+	Name        string `json:"name,omitempty"`    // of the node; "" for a bastion
+	Address     string `json:"address"`           // as known_hosts spells it: "10.0.0.11" or "[10.0.0.11]:2222"
+	Type        string `json:"type"`              // ssh-ed25519
+	Fingerprint string `json:"fingerprint"`       // "SHA256:…"
+	File        string `json:"knownHosts"`        // path of the known_hosts file
+	Known       bool   `json:"known"`             // File has this key already
+	Bastion     bool   `json:"bastion,omitempty"` // the key is a bastion's
+	Moved       bool   `json:"-"`                 // File has this key only under Options.FormerAddress
+
+	host     string // as in HostKeyError
+	target   target
+	declared bool // the cluster file has named File
+	key      ssh.PublicKey
+}
+
+// ScanHostKeys returns the host keys of the bastions in o and of the machine, in that order. It logs in to bastions only. The
+// result ends early at a bastion whose key is not in known_hosts. A key that conflicts with known_hosts is a
+// [*HostKeyError].
+func ScanHostKeys(ctx context.Context, o Options) ([]HostKey, error) {
+	d := newDialer(o)
+	_, release := d.shared.admit()
+	defer release()
+	route, err := o.resolve(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var shown []HostKey
+	var via *link
+	for i, hop := range route {
+		k, err := d.hostKey(ctx, route.name(o.Name, i), via, hop)
+		if err != nil {
+			return nil, err
+		}
+		if k.Bastion = i < len(route)-1; !k.Bastion {
+			k.Name = o.Name
+		}
+		k.declared = k.File == o.KnownHosts
+		shown = append(shown, k)
+		if !k.Bastion || !k.Known {
+			break
+		}
+		if via, err = d.dial(ctx, route.name(o.Name, i), via, hop); err != nil {
+			return nil, err
+		}
+		defer via.close(errClosed)
+	}
+	return shown, nil
+}
+
+// errSeen ends a connection that was made for the host key alone.
+var errSeen = errors.New("the host key was all that was asked for")
+
+// hostKey has hop prove that it holds its key, and hangs up before any login.
+func (d *dialer) hostKey(ctx context.Context, name string, via *link, hop target) (k HostKey, err error) {
+	known, err := d.shared.knownKeys(hop)
+	if err != nil {
+		return k, fmt.Errorf("%s: %w", name, err)
+	}
+	err = d.connect(ctx, name, via, hop, func(clock *loginClock, conn *activityConn) error {
+		key, err := readHostKey(clock.limit, conn, hop.addr(), known.algorithms())
+		if err != nil {
+			return d.unreachable(ctx, clock, name, PhaseHandshake, err)
+		}
+		_ = conn.Close() // nothing more is said
+		refused := known.check(name, key)
+		if refused != nil && !refused.unknown() {
+			return refused
+		}
+		key, hop.formerAddress = plain(key), "" // AddKnownHosts asks for the present address only
+		k = HostKey{
+			Address: known.name, Type: key.Type(), Fingerprint: ssh.FingerprintSHA256(key),
+			File: known.file, Known: refused == nil, host: name, target: hop, key: key,
+			Moved: refused == nil && len(known.former) > 0,
+		}
+		return nil
+	})
+	return k, err
+}
+
+// readHostKey does the part of the SSH handshake in which the server signs with its host key.
+func readHostKey(limit context.Context, conn net.Conn, addr string, algorithms []string) (ssh.PublicKey, error) {
+	stop := context.AfterFunc(limit, func() { _ = conn.Close() })
+	defer stop()
+	seen := make(chan ssh.PublicKey, 1)
+	_, _, _, err := ssh.NewClientConn(conn, addr, &ssh.ClientConfig{
+		HostKeyAlgorithms: algorithms,
+		HostKeyCallback: func(_ string, _ net.Addr, key ssh.PublicKey) error {
+			seen <- key
+			return errSeen
+		},
+	})
+	select {
+	case key := <-seen:
+		return key, nil
+	default:
+		return nil, err
+	}
 }

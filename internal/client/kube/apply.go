@@ -1,8 +1,13 @@
 package kube
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -11,8 +16,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/dynamic"
+	"sigs.k8s.io/yaml"
 
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // Change describes how one API object would be created, updated or deleted.
@@ -195,4 +202,144 @@ func (c *Client) resource(o *unstructured.Unstructured) dynamic.ResourceInterfac
 		return r.Namespace(ns)
 	}
 	return r
+}
+
+// renderDiff returns both versions of an object as YAML, and "" for nil. It hides the values of a Secret, but shows
+// which of them change.
+func renderDiff(before, after *unstructured.Unstructured) (was, will string, err error) {
+	before, after = readable(before), readable(after)
+	hideValues(before, after)
+	if was, err = text(before); err != nil {
+		return "", "", err
+	}
+	will, err = text(after)
+	return was, will, err
+}
+
+func text(o *unstructured.Unstructured) (string, error) {
+	if o == nil {
+		return "", nil
+	}
+	out, err := yaml.Marshal(o.Object)
+	return string(out), err
+}
+
+// readable is a copy without what the server keeps for itself.
+func readable(o *unstructured.Unstructured) *unstructured.Unstructured {
+	if o == nil {
+		return nil
+	}
+	o = o.DeepCopy()
+	stripServerFields(o)
+	return o
+}
+
+// hideValues puts words in the place of a Secret's values. kubectl keeps a copy of them in an annotation.
+func hideValues(before, after *unstructured.Unstructured) {
+	values := func(o *unstructured.Unstructured, field string) map[string]any {
+		if o == nil || o.GetKind() != "Secret" || o.GetAPIVersion() != "v1" {
+			return nil
+		}
+		unstructured.RemoveNestedField(o.Object, "metadata", "annotations",
+			"kubectl.kubernetes.io/last-applied-configuration")
+		found, _ := o.Object[field].(map[string]any)
+		return found
+	}
+	for _, field := range []string{"data", "stringData"} {
+		was, will := values(before, field), values(after, field)
+		for key, value := range will {
+			will[key] = "(hidden)"
+			if old, there := was[key]; there && !equality.Semantic.DeepEqual(old, value) {
+				will[key] = "(hidden, another value)"
+			}
+		}
+		for key := range was {
+			was[key] = "(hidden)"
+		}
+	}
+}
+
+// defaultClass marks the StorageClass of claims that name none. The older annotation counts as well.
+const (
+	defaultClass     = "storageclass.kubernetes.io/is-default-class"
+	defaultClassBeta = "storageclass.beta.kubernetes.io/is-default-class"
+)
+
+// withDefaultClass returns a copy of the StorageClass o with the annotation that says whether it is the default. It
+// returns other objects unchanged, and nil if a class of that name has another provisioner.
+//
+// A new class becomes the default if there is no other default and no volume yet, because claims without a class may be
+// meant for hand-made volumes. After that the user's choice stays.
+func (c *Client) withDefaultClass(ctx context.Context, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
+	if o.GetKind() != "StorageClass" || c.kinds != nil { // users say it themselves
+		return o, nil
+	}
+	classes, err := c.Typed.StorageV1().StorageClasses().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("list the StorageClasses: %w", err)
+	}
+	volumes, err := c.Typed.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{Limit: 1})
+	if err != nil {
+		return nil, fmt.Errorf("list the PersistentVolumes: %w", err)
+	}
+	is := strconv.FormatBool(len(volumes.Items) == 0)
+	chosen := ""
+	for _, class := range classes.Items {
+		switch {
+		case class.Name == o.GetName() && class.Provisioner != o.Object["provisioner"]:
+			return nil, nil
+		case class.Name == o.GetName():
+			chosen = class.Annotations[defaultClass]
+		case class.Annotations[defaultClass] == "true" || class.Annotations[defaultClassBeta] == "true":
+			is = "false"
+		}
+	}
+	o = o.DeepCopy()
+	annotations := o.GetAnnotations()
+	if annotations == nil {
+		annotations = map[string]string{}
+	}
+	annotations[defaultClass] = cmp.Or(chosen, is)
+	o.SetAnnotations(annotations)
+	return o, nil
+}
+
+// withFormerDirectories returns the admission policy of the volume helper with the directories that hold volumes and
+// are no longer in the cluster file, so that those volumes can be deleted. It returns any other object as it is.
+func (c *Client) withFormerDirectories(
+	ctx context.Context, o *unstructured.Unstructured,
+) (*unstructured.Unstructured, error) {
+	if o.GetKind() != "ValidatingAdmissionPolicy" || o.GetName() != layout.VolumeHelperPolicy {
+		return o, nil
+	}
+	volumes, err := c.Typed.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("list the PersistentVolumes: %w", err)
+	}
+	list, _, err := unstructured.NestedSlice(o.Object, "spec", "variables")
+	if err != nil {
+		return nil, err
+	}
+	variables := map[any]map[string]any{}
+	for _, v := range list {
+		variables[v.(map[string]any)["name"]] = v.(map[string]any)
+	}
+	var former []string
+	for _, v := range volumes.Items {
+		folder := ""
+		if v.Spec.Local != nil {
+			folder = v.Spec.Local.Path
+		} else if v.Spec.HostPath != nil {
+			folder = v.Spec.HostPath.Path
+		}
+		dir := strconv.Quote(path.Dir(folder))
+		if v.Annotations["pv.kubernetes.io/provisioned-by"] == layout.LocalProvisioner &&
+			!strings.Contains(fmt.Sprint(variables["directories"]["expression"]), dir) {
+			former = append(former, dir)
+		}
+	}
+	slices.Sort(former)
+	variables["formerDirectories"]["expression"] = "[" + strings.Join(slices.Compact(former), ", ") + "]"
+	o = o.DeepCopy()
+	return o, unstructured.SetNestedSlice(o.Object, list, "spec", "variables")
 }

@@ -6,18 +6,34 @@
 package kube
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
+	"crypto/subtle"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
+	"log"
 	"net"
 	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"os"
 	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/version"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+	"k8s.io/client-go/util/cert"
+
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // FieldManager is the server-side apply field manager for Slipway's own objects.
@@ -122,4 +138,133 @@ func ConnectWithKubeconfig(path string) (*Client, error) {
 		return nil, fmt.Errorf("kubeconfig %s: %w", path, err)
 	}
 	return client, nil
+}
+
+// Version returns the API server's version, without "v". Any authenticated user may read it.
+func (c *Client) Version(ctx context.Context) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	text, err := c.Typed.Discovery().RESTClient().Get().AbsPath("/version").DoRaw(ctx)
+	if err != nil {
+		return "", fmt.Errorf("ask %s for its version: %w", c.server, err)
+	}
+	var info version.Info
+	if err := json.Unmarshal(text, &info); err != nil {
+		return "", fmt.Errorf("ask %s for its version: %w", c.server, err)
+	}
+	return strings.TrimPrefix(info.GitVersion, "v"), nil
+}
+
+// ClockSkew returns how far the API server's clock is ahead of this computer's, to about a second.
+func (c *Client) ClockSkew(ctx context.Context) (skew time.Duration, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	core := c.Typed.CoreV1().RESTClient().(*rest.RESTClient)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, core.Get().AbsPath("version").URL().String(), nil)
+	if err != nil {
+		return 0, err
+	}
+	answer, err := skewRecorder{cmp.Or(core.Client.Transport, http.DefaultTransport), &skew}.RoundTrip(request)
+	if err != nil {
+		return 0, err
+	}
+	return skew, answer.Body.Close()
+}
+
+// skewRecorder measures the server's clock skew from the Date header.
+type skewRecorder struct {
+	http.RoundTripper
+	into *time.Duration
+}
+
+func (t skewRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
+	asked := time.Now()
+	answer, err := t.RoundTripper.RoundTrip(r)
+	if err != nil {
+		return answer, err
+	}
+	said, dateErr := http.ParseTime(answer.Header.Get("Date")) // of whole seconds; a server without a date has no skew
+	if earliest, latest := asked.Add(-time.Second), time.Now(); dateErr == nil && said.Before(earliest) {
+		*t.into = said.Sub(earliest)
+	} else if dateErr == nil && said.After(latest) {
+		*t.into = said.Sub(latest)
+	}
+	return answer, err
+}
+
+// StartProxy lets another program use the client's connection and credentials. It serves the API on a loopback port, and
+// writes a kubeconfig with a random token for that port to path. The token is worthless after stop, or once this
+// process has ended. So no key is written, and a program that outlives this process cannot change the cluster.
+//
+// Each of filters wraps the API's handler, and may answer requests itself.
+func (c *Client) StartProxy(path string, filters ...func(api http.Handler) http.Handler) (stop func() error, err error) {
+	upstream, ok := c.Typed.Discovery().RESTClient().(*rest.RESTClient)
+	target, err := url.Parse(c.server)
+	if !ok || err != nil {
+		return nil, fmt.Errorf("the client of %s has no connection to share", c.server)
+	}
+	chain, key, err := cert.GenerateSelfSignedCertKey("127.0.0.1", nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	pair, err := tls.X509KeyPair(chain, key)
+	if err != nil {
+		return nil, err
+	}
+	listener, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{pair}})
+	if err != nil {
+		return nil, err
+	}
+	token := rand.Text()
+	if err := writeProxyKubeconfig(path, listener.Addr(), chain, token); err != nil {
+		return nil, errors.Join(err, listener.Close())
+	}
+	quiet := log.New(io.Discard, "", 0) // the other program gets the errors
+	var proxy http.Handler = &httputil.ReverseProxy{
+		Transport: upstream.Client.Transport, FlushInterval: -1, ErrorLog: quiet,
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.SetURL(target)
+			r.Out.Header.Del("Authorization")
+		},
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			http.Error(w, err.Error(), http.StatusBadGateway)
+		},
+	}
+	for _, filter := range filters {
+		proxy = filter(proxy)
+	}
+	server := &http.Server{ReadHeaderTimeout: requestTimeout, ErrorLog: quiet}
+	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if subtle.ConstantTimeCompare([]byte(r.Header.Get("Authorization")), []byte("Bearer "+token)) != 1 {
+			http.Error(w, "wrong token", http.StatusUnauthorized)
+			return
+		}
+		proxy.ServeHTTP(w, r)
+	})
+	served := make(chan error, 1)
+	go func() {
+		defer exit.OnPanic()
+		served <- server.Serve(listener)
+	}()
+	return func() error {
+		closed := server.Close()
+		if err := <-served; !errors.Is(err, http.ErrServerClosed) {
+			return err
+		}
+		return closed
+	}, nil
+}
+
+func writeProxyKubeconfig(path string, address net.Addr, ca []byte, token string) error {
+	const name = "slipway"
+	text, err := clientcmd.Write(clientcmdapi.Config{
+		Clusters:       map[string]*clientcmdapi.Cluster{name: {Server: "https://" + address.String(), CertificateAuthorityData: ca}},
+		AuthInfos:      map[string]*clientcmdapi.AuthInfo{name: {Token: token}},
+		Contexts:       map[string]*clientcmdapi.Context{name: {Cluster: name, AuthInfo: name}},
+		CurrentContext: name,
+	})
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(path, text, 0o600)
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
@@ -11,7 +13,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/pager"
+	bootstrapapi "k8s.io/cluster-bootstrap/token/api"
+	bootstraputil "k8s.io/cluster-bootstrap/token/util"
 
 	"github.com/slipway/slipway/internal/base/exit"
 )
@@ -81,4 +86,82 @@ func (c *Client) RewriteSecrets(ctx context.Context) error {
 		return fmt.Errorf("%d of %d Secrets could not be written, such as %w", len(failures), len(names), failures[0])
 	}
 	return nil
+}
+
+// expiresAnnotation holds the time after which a Secret must not be used, even if it is not deleted yet.
+const expiresAnnotation = "slipway.dev/expires"
+
+// WriteExpiringSecret creates or replaces a Secret in kube-system that Kubernetes deletes at the time expires. Joining control
+// planes get their certificates this way. As in kubeadm, a bootstrap token without any usage owns the Secret, and takes
+// it along when it expires.
+func (c *Client) WriteExpiringSecret(ctx context.Context, name string, data map[string][]byte, expires time.Time) error {
+	owner, err := c.createOwnerToken(ctx, name, expires)
+	if err != nil {
+		return err
+	}
+	secret := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{
+			Name: name, Namespace: metav1.NamespaceSystem,
+			Annotations:     map[string]string{expiresAnnotation: expires.UTC().Format(time.RFC3339)},
+			OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Secret", Name: owner.Name, UID: owner.UID}},
+		},
+		Data: data,
+	}
+	secrets := c.Typed.CoreV1().Secrets(metav1.NamespaceSystem)
+	_, err = secrets.Create(ctx, secret, metav1.CreateOptions{FieldManager: FieldManager})
+	if apierrors.IsAlreadyExists(err) {
+		_, err = secrets.Update(ctx, secret, metav1.UpdateOptions{FieldManager: FieldManager})
+	}
+	if err != nil {
+		return fmt.Errorf("keep the Secret %s: %w", name, err)
+	}
+	return nil
+}
+
+// createOwnerToken creates a bootstrap token that grants nothing and only expires.
+func (c *Client) createOwnerToken(ctx context.Context, what string, expires time.Time) (*corev1.Secret, error) {
+	token, err := bootstraputil.GenerateBootstrapToken()
+	if err != nil {
+		return nil, err
+	}
+	id, secret, _ := strings.Cut(token, ".")
+	owner, err := c.Typed.CoreV1().Secrets(metav1.NamespaceSystem).Create(ctx, &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Name: bootstraputil.BootstrapTokenSecretName(id), Namespace: metav1.NamespaceSystem},
+		Type:       corev1.SecretTypeBootstrapToken,
+		StringData: map[string]string{
+			bootstrapapi.BootstrapTokenIDKey:          id,
+			bootstrapapi.BootstrapTokenSecretKey:      secret,
+			bootstrapapi.BootstrapTokenDescriptionKey: "lets nobody in; the Secret " + what + " goes when it expires",
+			bootstrapapi.BootstrapTokenExpirationKey:  expires.UTC().Format(time.RFC3339),
+		},
+	}, metav1.CreateOptions{FieldManager: FieldManager})
+	if err != nil {
+		return nil, fmt.Errorf("create token %s: %w", id, err)
+	}
+	return owner, nil
+}
+
+const newCertificateKey = "on a control plane, slipway join-command --control-plane prints a command that is good for two hours"
+
+// WrongKey is a certificate key that does not open what was handed over.
+func WrongKey(why string) error { return exit.New(exit.Input, why, newCertificateKey) }
+
+// ReadExpiringSecret returns the data that [Client.WriteExpiringSecret] stored under name. It fails with a remedy if the Secret is
+// missing, or has expired by now.
+func ReadExpiringSecret(ctx context.Context, client kubernetes.Interface, name string, now time.Time) (map[string][]byte, error) {
+	secret, err := client.CoreV1().Secrets(metav1.NamespaceSystem).Get(ctx, name, metav1.GetOptions{})
+	switch {
+	case apierrors.IsNotFound(err), apierrors.IsForbidden(err): // before the first handover nobody may ask
+		return nil, WrongKey("the cluster has no certificates to hand over: they are kept for two hours after they were offered")
+	case err != nil:
+		return nil, fmt.Errorf("read the cluster's certificates: %w", err)
+	}
+	expires, err := time.Parse(time.RFC3339, secret.Annotations[expiresAnnotation])
+	if err != nil {
+		return nil, fmt.Errorf("the Secret %s does not say until when it is good: %w", name, err)
+	}
+	if now.After(expires) {
+		return nil, WrongKey("the certificate key has expired, " + now.Sub(expires).Round(time.Second).String() + " ago")
+	}
+	return secret.Data, nil
 }

@@ -5,11 +5,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/kubectl/pkg/util/podutils"
 	"k8s.io/utils/ptr"
 )
 
@@ -79,4 +85,129 @@ func (c *Client) CheckAvailable(ctx context.Context, o *unstructured.Unstructure
 	}
 	return fmt.Errorf("%d of %d pods are available; %s", has, wants,
 		cmp.Or(why, summarize(notReadyPods(pods.Items)), "the others are not there yet"))
+}
+
+// FailingWorkloads names the workloads outside kube-system that fail. lasting has those that have failed for longer than
+// grace, and recent the others. Each is "" if there are none.
+//
+// A workload fails if one of its pods is not Ready, or if it is a Deployment that cannot
+// create pods. Pods do not count if they belong to a Job, have ended, have scheduling gates, or are on a node in away.
+// A crash loop counts at any age. The text has no reasons, because their messages can quote Secrets.
+func (o *Overview) FailingWorkloads(now time.Time, grace time.Duration, away []string) (lasting, recent string) {
+	lasts := map[string]bool{} // by name
+	add := func(name string, old bool) { lasts[name] = lasts[name] || old }
+	for i := range o.Pods.Items {
+		p := &o.Pods.Items[i]
+		if p.Namespace == metav1.NamespaceSystem || p.Status.Phase == corev1.PodFailed ||
+			len(p.Spec.SchedulingGates) > 0 || slices.Contains(away, p.Spec.NodeName) {
+			continue
+		}
+		if why := podNotReadyReason(p); why != "" {
+			// A kubelet whose clock is far ahead must not hide its pods.
+			add(p.Namespace+"/"+WorkloadName(p), now.Sub(ReadinessChanged(p)).Abs() > grace || strings.HasPrefix(why, "CrashLoopBackOff"))
+		}
+	}
+	for _, d := range o.Deployments.Items {
+		for _, c := range d.Status.Conditions {
+			if d.Namespace != metav1.NamespaceSystem && c.Type == appsv1.DeploymentReplicaFailure && c.Status == corev1.ConditionTrue {
+				add(d.Namespace+"/"+d.Name, now.Sub(c.LastTransitionTime.Time) > grace)
+			}
+		}
+	}
+	names := map[bool][]string{}
+	for _, name := range slices.Sorted(maps.Keys(lasts)) {
+		names[lasts[name]] = append(names[lasts[name]], name)
+	}
+	return summarize(names[true]), summarize(names[false])
+}
+
+// ReadinessChanged returns when the pod's Ready condition last changed. Without that condition, it returns when the
+// pod was created.
+func ReadinessChanged(p *corev1.Pod) time.Time {
+	for _, c := range p.Status.Conditions {
+		if c.Type == corev1.PodReady {
+			return c.LastTransitionTime.Time
+		}
+	}
+	return p.CreationTimestamp.Time
+}
+
+// minReadyTime is how long pods must stay Ready. A restarted kubelet marks young pods as not ready until it has probed
+// them, and needs a moment to reject those that no longer fit.
+const minReadyTime = 5 * time.Second
+
+// ReadyPods records which pods on a node were Ready before a change, so that [ReadyPods.Again] can check that they
+// recover. It omits the pods of Jobs.
+type ReadyPods struct {
+	node  string
+	pods  map[types.UID]bool
+	since time.Time // since when all are Ready again; zero if they are not
+}
+
+// RecordReadyPods records which pods on the node are Ready now.
+func (c *Client) RecordReadyPods(ctx context.Context, node string) (*ReadyPods, error) {
+	pods, err := c.podsOn(ctx, metav1.NamespaceAll, node)
+	if err != nil {
+		return nil, err
+	}
+	out := &ReadyPods{node: node, pods: map[types.UID]bool{}}
+	for _, p := range pods {
+		owner := metav1.GetControllerOf(&p)
+		out.pods[p.UID] = podutils.IsPodReady(&p) && (owner == nil || owner.Kind != "Job")
+	}
+	return out, nil
+}
+
+// CheckRecovered returns nil once the recorded pods have been Ready for five seconds of repeated calls. It ignores pods that
+// were deleted, or that completed and are not meant to restart.
+func (r *ReadyPods) CheckRecovered(ctx context.Context, c *Client) error {
+	pods, err := c.podsOn(ctx, metav1.NamespaceAll, r.node)
+	if err != nil {
+		return err
+	}
+	var waiting []string
+	for _, p := range pods {
+		ended := p.Status.Phase == corev1.PodSucceeded && p.Spec.RestartPolicy != corev1.RestartPolicyAlways
+		if r.pods[p.UID] && p.DeletionTimestamp == nil && !ended && !podutils.IsPodReady(&p) {
+			waiting = append(waiting, fmt.Sprintf("pod %s/%s was Ready before: %s", p.Namespace, p.Name, cmp.Or(podNotReadyReason(&p), strings.TrimSpace(p.Status.Reason+" "+p.Status.Message), "it has ended")))
+		}
+	}
+	if len(waiting) > 0 {
+		r.since = time.Time{}
+		slices.Sort(waiting)
+		return errors.New(summarize(waiting))
+	}
+	if r.since.IsZero() {
+		r.since = time.Now()
+	}
+	if time.Since(r.since) < minReadyTime {
+		return fmt.Errorf("they are, for less than %s", minReadyTime)
+	}
+	return nil
+}
+
+// podsOn are the pods on the node, of one namespace or of metav1.NamespaceAll.
+func (c *Client) podsOn(ctx context.Context, namespace, node string) ([]corev1.Pod, error) {
+	pods, err := c.Typed.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=" + node})
+	if err != nil {
+		return nil, err
+	}
+	return pods.Items, nil
+}
+
+// Pressures returns the conditions of the node that make its kubelet evict pods, such as MemoryPressure.
+func (c *Client) Pressures(ctx context.Context, node string) (pressures []string, err error) {
+	n, err := c.Typed.CoreV1().Nodes().Get(ctx, node, metav1.GetOptions{})
+	if err != nil {
+		return nil, err
+	}
+	for _, condition := range n.Status.Conditions {
+		switch condition.Type {
+		case corev1.NodeMemoryPressure, corev1.NodeDiskPressure, corev1.NodePIDPressure:
+			if condition.Status == corev1.ConditionTrue {
+				pressures = append(pressures, string(condition.Type))
+			}
+		}
+	}
+	return pressures, nil
 }

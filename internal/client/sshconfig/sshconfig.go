@@ -8,11 +8,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
+	"net/url"
 	"os"
 	"os/exec"
 	"os/user"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -188,4 +191,299 @@ func (s *settings) get(keyword string) string {
 		return v[0]
 	}
 	return ""
+}
+
+// Host holds the settings for one host, with paths and tokens expanded. It has no field for StrictHostKeyChecking,
+// ForwardAgent, forwardings or commands: Slipway ignores those.
+type Host struct {
+	HostName  string
+	Port      int
+	User      string // "" if nobody has named one
+	LocalUser string // the operator's login name, which ssh uses then
+
+	IdentityFiles    []string // they need not exist
+	CertificateFiles []string
+	IdentitiesOnly   bool
+	IdentityAgent    string   // path of a socket; "" for $SSH_AUTH_SOCK; "none" for no agent
+	Methods          []string // of authentication, in order
+	BatchMode        bool     // ask no questions
+
+	KnownHosts   []string // the user's files, and then the system's; new keys belong in the first
+	HostKeyAlias string
+
+	Jumps        []Jump // first to last
+	proxyCommand string
+	name         string // that was looked up
+}
+
+// Jump is one element of ProxyJump. User and Port may be zero.
+type Jump struct {
+	Name, User string
+	Port       int
+}
+
+// authMethods returns the methods of authentication that Slipway has, in OpenSSH's order.
+func authMethods() []string { return []string{"publickey", "keyboard-interactive", "password"} }
+
+// addDefaults adds the files that OpenSSH uses without a configuration.
+func (c *Config) addDefaults(h *Host) {
+	h.KnownHosts = []string{filepath.Join(c.home, ".ssh", "known_hosts")}
+	if c.defaultKeys {
+		h.KnownHosts = append(h.KnownHosts, "/etc/ssh/ssh_known_hosts")
+		for _, name := range []string{"id_rsa", "id_ecdsa", "id_ed25519"} {
+			h.IdentityFiles = append(h.IdentityFiles, filepath.Join(c.home, ".ssh", name))
+		}
+	}
+}
+
+// host completes h by s, which may be the answer for another host of the same class.
+func (c *Config) host(h Host, s *settings) (_ Host, err error) {
+	h.name = h.HostName
+	if name := s.get("hostname"); name != s.name {
+		h.HostName = name
+	}
+	if h.Port, err = strconv.Atoi(s.get("port")); err != nil {
+		return h, fmt.Errorf("ssh -G %s names no port: expected the ssh of OpenSSH 6.8 or later", h.name)
+	}
+	// ssh prints the operator's login name if no user is configured.
+	if user := s.get("user"); user != c.local.Username || c.outline.namesLocalUser(h.name, h.HostName) {
+		h.User = user
+	}
+	h.HostKeyAlias = s.get("hostkeyalias")
+	h.IdentitiesOnly, h.BatchMode = s.get("identitiesonly") == "yes", s.get("batchmode") == "yes"
+	h.Methods = enabledMethods(s)
+	h.IdentityFiles = c.expandPaths(h, s.values["identityfile"])
+	h.CertificateFiles = c.expandPaths(h, s.values["certificatefile"])
+	switch agent := s.get("identityagent"); {
+	case strings.HasPrefix(agent, "$"):
+		h.IdentityAgent = cmp.Or(os.Getenv(agent[1:]), "none")
+	case agent != "SSH_AUTH_SOCK":
+		h.IdentityAgent = c.rehome(agent)
+	}
+	if h.KnownHosts = c.splitPaths(s.get("userknownhostsfile")); len(h.KnownHosts) == 0 {
+		h.KnownHosts = []string{filepath.Join(c.home, ".ssh", "known_hosts")} // keys are checked all the same
+	}
+	h.KnownHosts = append(h.KnownHosts, c.splitPaths(s.get("globalknownhostsfile"))...)
+	if command := s.get("proxycommand"); command != "none" {
+		h.proxyCommand = command
+	}
+	h.Jumps, err = parseJumps(s.get("proxyjump"))
+	return h, err
+}
+
+func enabledMethods(s *settings) []string {
+	methods := authMethods()
+	if preferred := s.get("preferredauthentications"); preferred != "" {
+		methods = strings.Split(preferred, ",")
+	}
+	switches := map[string]string{"publickey": "pubkeyauthentication", "password": "passwordauthentication",
+		"keyboard-interactive": "kbdinteractiveauthentication"}
+	return slices.DeleteFunc(methods, func(m string) bool {
+		return switches[m] == "" || s.get(switches[m]) == "no" || s.get(switches[m]) == "false"
+	})
+}
+
+// ProxyCommand returns the shell command whose standard streams lead to the host, or "" if there is none. login is the
+// user who logs in there.
+func (h Host) ProxyCommand(login string) string {
+	return strings.NewReplacer(h.tokens(login)...).Replace(h.proxyCommand)
+}
+
+// tokens returns the tokens of ssh_config(5) that describe the host, each followed by its value.
+func (h Host) tokens(login string) []string {
+	return []string{"%%", "%", "%h", h.HostName, "%n", h.name, "%p", strconv.Itoa(h.Port), "%r", login,
+		"%k", cmp.Or(h.HostKeyAlias, h.name)}
+}
+
+var variable = regexp.MustCompile(`\$\{\w+\}`)
+
+// expandPaths expands ~, tokens and ${VARIABLES}, which ssh -G leaves in the paths of keys.
+func (c *Config) expandPaths(h Host, paths []string) (out []string) {
+	machine, _ := os.Hostname() // without it, a path with %l names no file
+	short, _, _ := strings.Cut(machine, ".")
+	tokens := strings.NewReplacer(append(h.tokens(cmp.Or(h.User, h.LocalUser)),
+		"%d", c.home, "%u", c.local.Username, "%i", c.local.Uid, "%l", machine, "%L", short)...)
+	for _, path := range paths {
+		if path != "none" {
+			out = append(out, c.rehome(tokens.Replace(variable.ReplaceAllStringFunc(path, os.ExpandEnv))))
+		}
+	}
+	return out
+}
+
+var nextPath = regexp.MustCompile(` ([/~])`)
+
+// splitPaths splits a list of files, which ssh -G prints without quotes. It drops those that stand for no file.
+func (c *Config) splitPaths(list string) (out []string) {
+	for path := range strings.SplitSeq(nextPath.ReplaceAllString(list, "\n$1"), "\n") {
+		if path != "" && path != "none" && path != os.DevNull {
+			out = append(out, c.rehome(path))
+		}
+	}
+	return out
+}
+
+// rehome expands ~, and moves the paths in the account's ~/.ssh to $HOME.
+func (c *Config) rehome(path string) string {
+	if rest, ok := strings.CutPrefix(path, "~/"); ok {
+		return filepath.Join(c.home, rest)
+	}
+	if rest, ok := strings.CutPrefix(path, filepath.Join(c.local.HomeDir, ".ssh")+"/"); ok {
+		return filepath.Join(c.home, ".ssh", rest)
+	}
+	return path
+}
+
+// parseJumps parses the value of ProxyJump: a list of [ssh://][user@]host[:port].
+func parseJumps(list string) (jumps []Jump, _ error) {
+	if list == "" || list == "none" {
+		return nil, nil
+	}
+	for text := range strings.SplitSeq(list, ",") {
+		var j Jump
+		address := strings.TrimPrefix(text, "ssh://")
+		if at := strings.LastIndex(address, "@"); at >= 0 {
+			j.User, address = address[:at], address[at+1:]
+		}
+		u := url.URL{Host: address}
+		j.Name = u.Hostname()
+		var err error
+		if j.Port, err = strconv.Atoi(cmp.Or(u.Port(), "0")); err != nil || j.Name == "" {
+			return nil, exit.Errorf(exit.Input, "ProxyJump %s: expected [user@]host[:port]", text)
+		}
+		jumps = append(jumps, j)
+	}
+	return jumps, nil
+}
+
+// outline is what the text of the configuration files shows about which hosts can get different settings. It evaluates
+// nothing, and errs towards asking ssh.
+type outline struct {
+	patterns  []string // every word of the Host and Match lines
+	perHost   bool     // settings may depend on a name in other ways than by patterns
+	reparsed  bool     // ssh reads the files again, and then compares Host lines with HostName
+	localUser []block  // those with a User line that has the operator's own login name
+}
+
+var readingLine = regexp.MustCompile(`(?m)^debug1: Reading configuration data (.*?)\r?$`)
+
+// readOutline reads the files that ssh -v has named in log. They include those of all Include lines.
+func readOutline(log, localUser string) *outline {
+	o := &outline{reparsed: strings.Contains(log, "re-parsing configuration")}
+	files := readingLine.FindAllStringSubmatch(log, -1)
+	o.perHost = len(files) == 0 // another ssh may log in other words
+	for _, file := range files {
+		text, err := os.ReadFile(file[1])
+		o.perHost = o.perHost || err != nil
+		var current block
+		for line := range strings.Lines(strings.ToLower(string(text))) {
+			o.addLine(line, &current, strings.ToLower(localUser))
+		}
+	}
+	slices.Sort(o.patterns)
+	o.patterns = slices.Compact(o.patterns)
+	return o
+}
+
+func (o *outline) addLine(line string, current *block, localUser string) {
+	words := strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune(" \t\r\n=,!\"'", r) })
+	if len(words) < 2 {
+		return
+	}
+	switch words[0] {
+	case "host", "match":
+		*current = parseBlock(line)
+		o.patterns = append(o.patterns, words[1:]...)
+		o.perHost = o.perHost || words[0] == "match" && slices.Contains(words, "exec")
+	case "canonicalizehostname":
+		o.perHost = o.perHost || words[1] != "no"
+	case "user":
+		if words[1] == localUser {
+			o.localUser = append(o.localUser, *current)
+		}
+	case "hostname": // the answer for this name would look as if it had no HostName
+		o.patterns = append(o.patterns, words[1])
+	}
+	expanded := []string{"user", "hostname", "include", "userknownhostsfile", "identityagent"} // by ssh -G
+	o.perHost = o.perHost || slices.Contains(expanded, words[0]) && strings.Contains(line, "%")
+}
+
+// namesLocalUser reports whether a User line with the operator's own login name may apply to name, whose HostName is
+// hostName.
+func (o *outline) namesLocalUser(name, hostName string) bool {
+	return slices.ContainsFunc(o.localUser, func(b block) bool {
+		return (matchList(b.names, name) || o.reparsed && matchList(b.names, hostName)) && matchList(b.hostNames, hostName)
+	})
+}
+
+// block holds the patterns by which a Host or Match line selects hosts. A nil list selects all.
+type block struct{ names, hostNames []string }
+
+// parseBlock parses a Host or Match line in lower case. It takes criteria other than host names as met.
+func parseBlock(line string) (b block) {
+	line, _, _ = strings.Cut(line, " #")
+	words := strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune(" \t\r\n=\"'", r) })
+	for i := 0; i < len(words)-1; i++ {
+		switch {
+		case words[0] == "host":
+			return block{names: words[1:]}
+		case words[i] == "originalhost":
+			b.names = strings.Split(words[i+1], ",")
+		case words[i] == "host":
+			b.hostNames = strings.Split(words[i+1], ",")
+		}
+	}
+	return b
+}
+
+// matchList reports whether name matches one of patterns, and none that is negated. A nil list matches every name.
+func matchList(patterns []string, name string) bool {
+	matched := patterns == nil
+	for _, p := range patterns {
+		if p, negated := strings.CutPrefix(p, "!"); Match(p, strings.ToLower(name)) {
+			if negated {
+				return false
+			}
+			matched = true
+		}
+	}
+	return matched
+}
+
+var plainName = regexp.MustCompile(`^[a-z][a-z0-9_.-]*$`)
+
+// class returns a key that is the same for names that get the same settings.
+func (o *outline) class(name string) string {
+	// ssh rewrites other names, such as "Node" to "node" and "1" to "0.0.0.1".
+	address, err := netip.ParseAddr(name)
+	if o.perHost || !plainName.MatchString(name) && (err != nil || address.String() != name || address.Is4In6()) {
+		return "=" + name
+	}
+	var matched []string
+	for _, p := range o.patterns {
+		if Match(p, name) {
+			matched = append(matched, p)
+		}
+	}
+	return strings.Join(matched, " ")
+}
+
+// Match reports whether name matches an OpenSSH pattern, in which * stands for any text and ? for one character.
+func Match(pattern, name string) bool {
+	p, n, star, resume := 0, 0, -1, 0
+	for n < len(name) {
+		switch {
+		case p < len(pattern) && pattern[p] == '*':
+			star, resume = p, n
+			p++
+		case p < len(pattern) && (pattern[p] == '?' || pattern[p] == name[n]):
+			p, n = p+1, n+1
+		case star >= 0:
+			resume++
+			p, n = star+1, resume
+		default:
+			return false
+		}
+	}
+	return strings.Trim(pattern[p:], "*") == ""
 }

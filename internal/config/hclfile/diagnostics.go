@@ -1,10 +1,14 @@
 package hclfile
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 
+	"github.com/agext/levenshtein"
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/zclconf/go-cty/cty"
@@ -110,4 +114,93 @@ func setting(body *hclsyntax.Body, t *BlockType, at hcl.Pos) string {
 		}
 	}
 	return ""
+}
+
+// syntaxErrors makes the parser's errors about a file ones that say what to do. The parser stumbles several times over
+// one mistake: of each line only the first error is kept.
+func syntaxErrors(src []byte, path string, diags hcl.Diagnostics) hcl.Diagnostics {
+	if language := otherLanguage(src); language != "" {
+		return hcl.Diagnostics{{
+			Severity: hcl.DiagError, Summary: "Not HCL",
+			Detail:  fmt.Sprintf("This looks like %s, and a cluster file is HCL. Write blocks such as cluster \"prod\" { … }, with settings such as kubernetes = \"…\". slipway new writes a first file.", language),
+			Subject: &hcl.Range{Filename: path, Start: hcl.InitialPos, End: hcl.InitialPos},
+		}}
+	}
+	var out hcl.Diagnostics
+	line := 0
+	for _, d := range diags {
+		at := Subject(d)
+		endless := strings.HasPrefix(d.Detail, "Quoted strings may not be split over multiple lines")
+		if at.Start.Line != line {
+			line = at.Start.Line
+			told := *d
+			switch {
+			case d.Summary == "Invalid number literal":
+				told.Summary, told.Detail = "Text without quotes", fmt.Sprintf("A text needs quotes: %q", at.SliceBytes(src))
+			case strings.Contains(d.Detail, "use the equals sign"):
+				told.Summary, told.Detail = "Setting without an equals sign", fmt.Sprintf("Write: %s = …", at.SliceBytes(src))
+			case d.Summary == "Unclosed configuration block":
+				told.Summary, told.Detail = "Block without an end", "No closing brace, }, is left for this block. If it seems to have one, a block inside of it lacks its own."
+			case endless:
+				told.Summary, told.Detail = "Text without an end", "A text begins and ends on one line, each with a quote. This line has an odd number of quotes."
+			}
+			out = append(out, &told)
+		}
+		if endless { // from here on the parser takes text for settings, and settings for text
+			break
+		}
+	}
+	return out
+}
+
+// otherLanguage tells what a file is in that was written for another tool, by how it begins.
+func otherLanguage(src []byte) string {
+	for line := range bytes.Lines(src) {
+		switch line = bytes.TrimSpace(line); {
+		case len(line) == 0 || line[0] == '#':
+		case line[0] == '{' || line[0] == '[':
+			return "JSON"
+		case regexp.MustCompile(`^(---|[A-Za-z_][A-Za-z0-9_-]*:(\s.*)?)$`).Match(line):
+			return "YAML"
+		default:
+			return ""
+		}
+	}
+	return ""
+}
+
+// Suggest returns ` Did you mean "x"?`, with a leading space, where x is the [Closest] known name. It returns "" if no
+// name is close.
+func Suggest(given string, known []string) string {
+	if best := Closest(given, known); best != "" {
+		return fmt.Sprintf(" Did you mean %q?", best)
+	}
+	return ""
+}
+
+// Closest returns the name in known that given most likely misspells, or "" if none is within two edits.
+func Closest(given string, known []string) string {
+	best, least := "", 3 // HCL's own threshold: two edits away at most
+	for _, k := range known {
+		if strings.EqualFold(k, given) || strings.ReplaceAll(given, "-", "_") == strings.ReplaceAll(k, "-", "_") {
+			return k
+		}
+		if d := levenshtein.Distance(given, k, nil); d < least && d < len(k) {
+			best, least = k, d
+		}
+	}
+	return best
+}
+
+// AnyOf quotes names and joins them for a message: `"a"`, `"a" or "b"`, `"a", "b" or "c"`.
+func AnyOf(names []string) string {
+	quoted := make([]string, len(names))
+	for i, n := range names {
+		quoted[i] = fmt.Sprintf("%q", n)
+	}
+	if len(quoted) < 2 {
+		return strings.Join(quoted, "")
+	}
+	last := len(quoted) - 1
+	return strings.Join(quoted[:last], ", ") + " or " + quoted[last]
 }

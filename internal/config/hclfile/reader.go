@@ -4,11 +4,14 @@ package hclfile
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
@@ -176,4 +179,132 @@ func readRemedy(path string, err error) string {
 		return "Make it readable for your user."
 	}
 	return "Name a file of HCL, such as cluster.hcl."
+}
+
+// sources are the texts that were read, to show errors in.
+type sources struct {
+	byName map[string]*hcl.File
+	order  map[string]int // by first use
+}
+
+func (s sources) add(name string, f *hcl.File) {
+	if _, known := s.order[name]; !known {
+		s.order[name] = len(s.order)
+	}
+	s.byName[name] = f
+}
+
+// inputs holds a hash of each input that the reader has read.
+type inputs struct{ seen []string }
+
+// add records content read as kind ("file", "var", …). Where it lay is not part of it, except for name,
+// so that a plan made in one checkout can be applied from another.
+func (in *inputs) add(kind, name string, content []byte) {
+	if kind == "file" {
+		name = ""
+	}
+	in.seen = append(in.seen, fmt.Sprintf("%s %q %x", kind, name, sha256.Sum256(content)))
+}
+
+// digest hashes the set: the order in which locals and functions were evaluated does not show.
+func (in *inputs) digest() string {
+	lines := slices.Clone(in.seen)
+	slices.Sort(lines)
+	h := sha256.New()
+	for _, l := range slices.Compact(lines) {
+		fmt.Fprintln(h, l)
+	}
+	return "sha256:" + hex.EncodeToString(h.Sum(nil))
+}
+
+// maxFile bounds every file that is read, which also bounds how deep the parser can nest.
+const maxFile = 256 << 10
+
+// ReadFile returns the content of the file at path. It fails unless that is a regular file of at most 256 KiB.
+func ReadFile(path string) ([]byte, error) {
+	info, err := os.Stat(path)
+	switch {
+	case err != nil:
+		return nil, err
+	case info.IsDir():
+		return nil, errors.New("is a folder, not a file")
+	case !info.Mode().IsRegular():
+		return nil, errors.New("is not a regular file")
+	case info.Size() > maxFile:
+		return nil, errors.New("is larger than 256 KiB")
+	}
+	return os.ReadFile(path)
+}
+
+// Reason returns the message of err without the operation and path of an [fs.PathError], so that the caller can name
+// the path as the user wrote it.
+func Reason(err error) string {
+	var pe *fs.PathError
+	if errors.As(err, &pe) {
+		return pe.Err.Error()
+	}
+	return err.Error()
+}
+
+// ReadSecretFile is like [ReadFile], but fails if the file's mode gives its group or others any access.
+func ReadSecretFile(path string) ([]byte, error) {
+	content, err := ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("%s. Expected a file that your user can read; a relative path is taken from the cluster file's folder", Reason(err))
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, err
+	}
+	if mode := info.Mode().Perm(); mode&0o077 != 0 {
+		return nil, fmt.Errorf("its mode is %04o, so others than you may read it. Set it right: chmod 600 %s", mode, path)
+	}
+	return content, nil
+}
+
+// maxNesting limits the depth of brackets and templates. The parser recurses for each level, and its time doubles with
+// each level of templates, so a small file could otherwise exhaust the stack or hang.
+const maxNesting = 64
+
+// nested reports whether src is nested too deeply to be parsed, and says so.
+func (r *Reader) nested(src []byte, name string) bool {
+	at, deep := tooDeep(src, name)
+	if deep {
+		r.Errorf(at, "Nested too deeply", "Expected no more than %d brackets and templates inside each other, and no expression of a thousand words. Put parts of it into locals.", maxNesting)
+	}
+	return deep
+}
+
+// tooDeep finds the token at which src nests too deeply, if any: by brackets and templates, or by one
+// expression of a thousand tokens, since operators make deep trees as well (!!!x, a ? b : c ? d : e, 1+1+1).
+func tooDeep(src []byte, name string) (hcl.Range, bool) {
+	tokens, _ := hclsyntax.LexConfig(src, name, hcl.InitialPos) // its errors come again when parsing
+	var open []hclsyntax.TokenType
+	chain := 0
+	for _, tok := range tokens {
+		switch tok.Type {
+		case hclsyntax.TokenOBrace, hclsyntax.TokenOBrack, hclsyntax.TokenOParen, hclsyntax.TokenOQuote, hclsyntax.TokenOHeredoc,
+			hclsyntax.TokenTemplateInterp, hclsyntax.TokenTemplateControl:
+			open = append(open, tok.Type)
+		case hclsyntax.TokenCBrace, hclsyntax.TokenCBrack, hclsyntax.TokenCParen, hclsyntax.TokenCQuote, hclsyntax.TokenCHeredoc,
+			hclsyntax.TokenTemplateSeqEnd:
+			if len(open) > 0 {
+				open = open[:len(open)-1]
+			}
+		case hclsyntax.TokenNewline, hclsyntax.TokenComment:
+			// Between braces a newline ends the expression; between other brackets it goes on.
+			if len(open) == 0 || open[len(open)-1] == hclsyntax.TokenOBrace {
+				chain = 0
+			}
+		case hclsyntax.TokenComma:
+			chain = 0
+		}
+		if tok.Type != hclsyntax.TokenStringLit && tok.Type != hclsyntax.TokenQuotedLit {
+			chain++
+		}
+		if len(open) > maxNesting || chain > 16*maxNesting {
+			return tok.Range, true
+		}
+	}
+	return hcl.Range{}, false
 }

@@ -1,13 +1,25 @@
 package hclfile
 
 import (
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/hcl/v2"
+	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/zclconf/go-cty/cty"
 	"github.com/zclconf/go-cty/cty/convert"
+	"github.com/zclconf/go-cty/cty/function"
+	"github.com/zclconf/go-cty/cty/function/stdlib"
 	"github.com/zclconf/go-cty/cty/gocty"
+	ctyjson "github.com/zclconf/go-cty/cty/json"
+	utiljson "k8s.io/apimachinery/pkg/util/json"
+	"sigs.k8s.io/yaml"
 )
 
 // Section reads the attributes of one [Block]. Its methods return ok = false for an attribute that is absent, null or
@@ -188,4 +200,276 @@ func (s Section) Choice(name, otherwise string, allowed ...string) string {
 	}
 	s.ErrorAbout(s.At(name), Headline("Unknown "+name), v, "%s must be %s.%s", name, AnyOf(allowed), Suggest(v, allowed))
 	return otherwise
+}
+
+// Item is one element of a list or map attribute, with its source range.
+type Item struct {
+	Key, Value string // the key is "" in a list
+	At         hcl.Range
+}
+
+// List reads the attribute name as a list of strings. It reports and skips null elements.
+func (s Section) List(name string) ([]Item, bool) {
+	v, ok := s.Value(name)
+	if !ok {
+		return nil, false
+	}
+	expr := s.Block.attrs[name].Expr
+	if v.Type().IsPrimitiveType() { // see [Attribute.OrList]
+		return []Item{{Value: v.AsString(), At: expr.Range()}}, true
+	}
+	tuple, literal := expr.(*hclsyntax.TupleConsExpr)
+	var items []Item
+	for i, e := range v.AsValueSlice() {
+		it := Item{At: expr.Range()}
+		if literal && len(tuple.Exprs) == v.LengthInt() {
+			it.At = tuple.Exprs[i].Range()
+		}
+		if e.IsNull() {
+			s.Errorf(it.At, "Null in a list", "%s takes texts. Remove the null.", name)
+			continue
+		}
+		it.Value = e.AsString()
+		items = append(items, it)
+	}
+	return items, true
+}
+
+// Pairs reads the attribute name as a map of strings, and returns its entries sorted by key. It reports and skips null
+// values.
+func (s Section) Pairs(name string) ([]Item, bool) {
+	v, ok := s.Value(name)
+	if !ok {
+		return nil, false
+	}
+	expr := s.Block.attrs[name].Expr
+	places := map[string]hcl.Range{}
+	if obj, literal := expr.(*hclsyntax.ObjectConsExpr); literal {
+		for _, it := range obj.Items {
+			if k, diags := it.KeyExpr.Value(s.scope.ctx); !diags.HasErrors() && k.Type() == cty.String && k.IsKnown() && !k.IsNull() {
+				places[k.AsString()] = hcl.RangeBetween(it.KeyExpr.Range(), it.ValueExpr.Range())
+			}
+		}
+	}
+	var items []Item
+	for it := v.ElementIterator(); it.Next(); {
+		k, e := it.Element()
+		entry := Item{Key: k.AsString(), At: expr.Range()}
+		if at, known := places[entry.Key]; known {
+			entry.At = at
+		}
+		if e.IsNull() {
+			s.Errorf(entry.At, "Null in a map", "%s takes texts, and %q has none. Remove it or give it a value.", name, entry.Key)
+			continue
+		}
+		entry.Value = e.AsString()
+		items = append(items, entry)
+	}
+	return items, true
+}
+
+// Positions holds the source ranges of the entries of an attribute that [Section.Object] has read.
+type Positions struct {
+	at      hcl.Range
+	entries map[string]Positions
+}
+
+// At returns the range of the entry at path. If that entry is computed, or absent, At returns the range of its nearest
+// parent that is written out.
+func (p Positions) At(path ...string) hcl.Range {
+	if len(path) > 0 {
+		if entry, ok := p.entries[path[0]]; ok {
+			return entry.At(path[1:]...)
+		}
+	}
+	return p.at
+}
+
+// Object reads the attribute name as nested maps. The values have the types of an unstructured Kubernetes object:
+// map[string]any, []any, string, bool, int64, float64 and nil. The schema must give the attribute no type.
+func (s Section) Object(name string) (map[string]any, Positions, bool) {
+	v, ok := s.Value(name)
+	if !ok {
+		return nil, Positions{}, false
+	}
+	if t := v.Type(); !t.IsObjectType() && !t.IsMapType() {
+		s.Errorf(s.At(name), Headline(fmt.Sprintf("Wrong type for %q", name)),
+			`It must be a map, such as { key = "…" }, and this is %s. To read a file, write yamldecode(file("…")).`, DescribeType(t))
+		return nil, Positions{}, false
+	}
+	var object map[string]any
+	text, err := ctyjson.SimpleJSONValue{Value: v}.MarshalJSON()
+	if err == nil {
+		err = utiljson.Unmarshal(text, &object)
+	}
+	if err != nil {
+		s.Errorf(s.At(name), "Number out of range", "%s holds a number that is infinite or too large.", name)
+		return nil, Positions{}, false
+	}
+	return object, s.positions(s.Block.attrs[name].Expr, s.At(name)), true
+}
+
+func (s Section) positions(expr hclsyntax.Expression, at hcl.Range) Positions {
+	p := Positions{at: at, entries: map[string]Positions{}}
+	object, ok := expr.(*hclsyntax.ObjectConsExpr)
+	if !ok {
+		return p
+	}
+	for _, item := range object.Items {
+		key, diags := item.KeyExpr.Value(s.scope.ctx)
+		if diags.HasErrors() || key.Type() != cty.String || !key.IsKnown() || key.IsNull() {
+			continue
+		}
+		if first, again := p.entries[key.AsString()]; again { // HCL would keep the last one silently
+			s.Errorf(item.KeyExpr.Range(), "Key given twice", "%q is set on line %d already. Merge the two.", key.AsString(), first.at.Start.Line)
+		}
+		p.entries[key.AsString()] = s.positions(item.ValueExpr, hcl.RangeBetween(item.KeyExpr.Range(), item.ValueExpr.Range()))
+	}
+	return p
+}
+
+// yamlDecodeFunc returns the function yamldecode, which parses one YAML document as Kubernetes does.
+func yamlDecodeFunc() function.Function {
+	return function.New(&function.Spec{
+		Description: "The value of a YAML document.",
+		Params:      oneString("yaml"),
+		Type:        function.StaticReturnType(cty.DynamicPseudoType),
+		Impl: func(args []cty.Value, _ cty.Type) (cty.Value, error) {
+			text, err := yaml.YAMLToJSONStrict([]byte(args[0].AsString()))
+			if err != nil {
+				return cty.NilVal, function.NewArgError(0, err)
+			}
+			return stdlib.JSONDecode(cty.StringVal(string(text)))
+		},
+	})
+}
+
+const day = 24 * time.Hour
+
+// Duration reads the attribute name as a duration from lo to hi, inclusive. See [ParseDuration] for the form.
+func (s Section) Duration(name string, lo, hi time.Duration) (time.Duration, bool) {
+	text, ok := s.Text(name)
+	if !ok {
+		return 0, false
+	}
+	v, err := ParseDuration(text)
+	if err != nil {
+		s.Errorf(s.At(name), "Bad duration", "%q is not a length of time: %s.", text, err)
+		return 0, false
+	}
+	if v < lo || v > hi {
+		s.Errorf(s.At(name), "Duration out of range", "%s must be from %s to %s, and this is %s.", name, FormatDuration(lo), FormatDuration(hi), FormatDuration(v))
+		return 0, false
+	}
+	return v, true
+}
+
+// ParseDuration is like [time.ParseDuration], but also accepts whole days, such as "365d".
+func ParseDuration(text string) (time.Duration, error) {
+	expected := fmt.Errorf("expected a number with a unit, such as 365d, 8760h, 90m or 10s")
+	if m := regexp.MustCompile(`^([0-9]{1,6})d$`).FindStringSubmatch(text); m != nil {
+		days, err := strconv.Atoi(m[1])
+		if err != nil || days > 100*366 {
+			return 0, fmt.Errorf("it is longer than 100 years")
+		}
+		return time.Duration(days) * day, nil
+	}
+	v, err := time.ParseDuration(text)
+	if err != nil {
+		return 0, expected
+	}
+	return v, nil
+}
+
+// FormatDuration formats v in the largest whole unit, as the cluster file writes it: "365d", "2h", "90m" or "10s".
+func FormatDuration(v time.Duration) string {
+	if v >= day && v%day == 0 {
+		return fmt.Sprintf("%dd", v/day)
+	}
+	if v >= time.Hour && v%time.Hour == 0 {
+		return fmt.Sprintf("%dh", v/time.Hour)
+	}
+	if v >= time.Minute && v%time.Minute == 0 {
+		return fmt.Sprintf("%dm", v/time.Minute)
+	}
+	return v.String()
+}
+
+// Path resolves a path from the file to an absolute path. "~" is the home directory, and a relative path starts at the
+// file's directory. Path always fails for a reader from [NewData].
+func (r *Reader) Path(p string) (string, error) {
+	switch {
+	case r.data != nil:
+		return "", errors.New("what others may have written names no files")
+	case p == "":
+		return "", errors.New("the path is empty")
+	case strings.ContainsFunc(p, func(r rune) bool { return r < ' ' || r == 0x7f }):
+		return "", errors.New("the path holds a control character")
+	case p == "~" || strings.HasPrefix(p, "~/"):
+		home, err := os.UserHomeDir()
+		if err != nil {
+			return "", fmt.Errorf("~ has no meaning here: %w", err)
+		}
+		return filepath.Join(home, p[1:]), nil
+	case strings.HasPrefix(p, "~"):
+		return "", fmt.Errorf("other users' home folders (%s) are not looked up; write the path in full", p)
+	case filepath.IsAbs(p):
+		return filepath.Clean(p), nil
+	}
+	return filepath.Join(r.dir, p), nil
+}
+
+// File reads the attribute name as a file path, and returns the absolute path. kind names the file in errors, such as
+// "private key". check validates the file, once for each attribute name and path. It is skipped if it is nil or
+// [Options.SkipFileChecks] is set.
+func (s Section) File(name, kind string, check func(path string) error) (string, bool) {
+	written, ok := s.Text(name)
+	if !ok {
+		return "", false
+	}
+	if strings.Contains(written, "PRIVATE KEY-----") {
+		s.Errorf(s.At(name), "Secret in the file",
+			"%s takes the path of a file, and this is a private key itself. Keep the key in a file of its own with mode 0600 and name that.", name)
+		return "", false
+	}
+	path, err := s.Path(written)
+	if err != nil {
+		s.Errorf(s.At(name), Headline(fmt.Sprintf("Bad path in %q", name)), "Expected the path of a %s, but %s.", kind, err)
+		return "", false
+	}
+	if check == nil || s.opts.SkipFileChecks {
+		return path, true
+	}
+	wrong, known := s.seen[name+" "+path]
+	if !known {
+		if err := check(path); err != nil {
+			wrong = err.Error()
+		}
+		s.seen[name+" "+path] = wrong
+	}
+	if wrong != "" {
+		s.Errorf(s.At(name), Headline("Unusable "+kind), "%s: %s", written, EndSentence(wrong))
+		return "", false
+	}
+	return path, true
+}
+
+// Content returns the text of the attribute name if it has several lines, and otherwise the content of the file that it
+// names. kind names the file in errors. from describes the source for the caller's errors: the path, or "this text".
+func (s Section) Content(name, kind string) (text, from string, ok bool) {
+	if text, ok = s.Text(name); !ok || strings.Contains(text, "\n") {
+		return text, "this text", ok
+	}
+	path, err := s.Path(text)
+	if err != nil {
+		s.Errorf(s.At(name), Headline(fmt.Sprintf("Bad path in %q", name)), "Expected the path of a %s, but %s.", kind, err)
+		return "", "", false
+	}
+	content, err := ReadFile(path)
+	if err != nil {
+		s.Errorf(s.At(name), Headline("Unusable "+kind), "%s: %s.", text, Reason(err))
+		return "", "", false
+	}
+	s.inputs.add("content", text, content)
+	return string(content), text, true
 }

@@ -1,6 +1,7 @@
 package traffic
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,7 +9,10 @@ import (
 	"sync"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
 )
 
 // entry is one object with the numbers that were written to it. Only one write of it is under way at a time.
@@ -155,4 +159,127 @@ func (l *ledger) snapshot() account {
 		out.entries = append(out.entries, *e)
 	}
 	return out
+}
+
+// findLostWrites returns the acknowledged writes that are missing or wrong in there.
+func findLostWrites(entries []entry, there []corev1.ConfigMap) (lost []string) {
+	byName := map[string]*corev1.ConfigMap{}
+	for i := range there {
+		byName[there[i].Name] = &there[i]
+	}
+	for _, e := range entries {
+		got := byName[e.name]
+		if got == nil {
+			if e.acked > 0 {
+				lost = append(lost, fmt.Sprintf("%s: number %d was acknowledged, and it is gone", e.name, e.acked))
+			}
+			continue
+		}
+		if wrong := compare(e, got); wrong != "" {
+			lost = append(lost, wrong)
+		} else if number, _ := strconv.ParseInt(got.Data[numberKey], 10, 64); number > e.attempted { // compare has read it
+			lost = append(lost, fmt.Sprintf("%s: number %d was the last that was sent, and it holds %d", e.name, e.attempted, number))
+		}
+	}
+	return lost
+}
+
+// Verification is the result of [APILoad.Verify].
+type Verification struct {
+	Writes Writes
+	Watch  Watch
+	Loss   *Loss // nil unless etcd was restored to an earlier state
+}
+
+// Verify checks that the cluster still has every acknowledged write, and that the watch delivered each one. Call it
+// after [APILoad.Run] has returned. client may use any API server.
+func (a *APILoad) Verify(ctx context.Context, client kubernetes.Interface) Verification {
+	all := a.ledger.snapshot()
+	out := Verification{Writes: Writes{Acknowledged: len(all.acks), Unknown: all.unknown, Stale: all.stale, Backwards: all.backwards}}
+	list, err := client.CoreV1().ConfigMaps(Namespace).List(ctx, metav1.ListOptions{})
+	switch {
+	case err != nil:
+		out.Writes.Unchecked = "list what was written: " + err.Error()
+	case all.era.number == 0:
+		out.Writes.Lost = findLostWrites(all.entries, list.Items)
+	default:
+		lost, loss := all.outlived(list.Items, a.rec.Offset)
+		out.Writes.Lost, out.Loss = append(lost, findLostWrites(all.ofEra(), list.Items)...), loss
+	}
+	if a.watch == nil {
+		out.Watch = Watch{Unchecked: "there was no watch"}
+		return out
+	}
+	out.Watch = a.watch.settle(ctx, all.acks)
+	return out
+}
+
+// ofEra are the entries whose last write was acknowledged in this era, or that never had one.
+func (a *account) ofEra() (out []entry) {
+	for _, e := range a.entries {
+		if e.era == a.era.number {
+			out = append(out, e)
+		}
+	}
+	return out
+}
+
+// outlived checks the writes from before a restore. A missing write is lost if it was acknowledged until era.kept. A
+// later one counts as expected loss, and is removed from a.acks.
+func (a *account) outlived(there []corev1.ConfigMap, since func(time.Time) float64) (lost []string, loss *Loss) {
+	holds := map[string]*corev1.ConfigMap{}
+	for i := range there {
+		holds[there[i].Name] = &there[i]
+	}
+	loss = &Loss{Before: a.era.before, After: a.era.after}
+	var first time.Time
+	for _, e := range a.entries {
+		if e.era == a.era.number || e.acked == 0 {
+			continue
+		}
+		number, wrong := held(e, holds[e.name])
+		if wrong != "" {
+			lost = append(lost, wrong)
+			continue
+		}
+		due := int64(0) // the latest that had to be there
+		for n := number + 1; n <= e.acked; n++ {
+			key := ack{e.name, n}
+			at, acknowledged := a.acks[key]
+			switch {
+			case !acknowledged:
+			case !at.After(a.era.kept):
+				due = n
+			default:
+				delete(a.acks, key)
+				if loss.Writes++; first.IsZero() || at.Before(first) {
+					first = at
+				}
+			}
+		}
+		if due > 0 {
+			lost = append(lost, fmt.Sprintf("%s: number %d was acknowledged before what the cluster was brought back from, and it holds %d", e.name, due, number))
+		}
+	}
+	if loss.Writes > 0 {
+		loss.First = since(first)
+	}
+	return lost, loss
+}
+
+// held returns the number stored in e's object, or 0 if the object is missing, and describes any inconsistency.
+func held(e entry, got *corev1.ConfigMap) (number int64, wrong string) {
+	if got == nil {
+		return 0, ""
+	}
+	number, err := strconv.ParseInt(got.Data[numberKey], 10, 64)
+	switch {
+	case got.UID != e.uid:
+		wrong = fmt.Sprintf("%s: uid %s was acknowledged, and it is %s", e.name, e.uid, got.UID)
+	case err != nil:
+		wrong = fmt.Sprintf("%s: number %d was acknowledged, and it holds %q", e.name, e.acked, got.Data[numberKey])
+	case number > e.attempted:
+		wrong = fmt.Sprintf("%s: number %d was the last that was sent, and it holds %d", e.name, e.attempted, number)
+	}
+	return number, wrong
 }

@@ -5,8 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
@@ -15,6 +20,7 @@ import (
 	"github.com/slipway/slipway/internal/node/etcddata"
 	"github.com/slipway/slipway/internal/node/fault"
 	"github.com/slipway/slipway/internal/node/inventory"
+	"github.com/slipway/slipway/internal/node/kernel"
 	"github.com/slipway/slipway/internal/node/lock"
 	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/node/resource"
@@ -158,4 +164,55 @@ func releaseAll(ctx context.Context, p *resource.Pass, pick func(*inventory.Entr
 		}
 	}
 	return errors.Join(errs...)
+}
+
+func restoreSysctls(p *resource.Pass) error {
+	var errs []error
+	for key, was := range p.Inventory.Found.Sysctls {
+		got, err := kernel.ReadParameter(p.Machine, key)
+		if err != nil || got == was {
+			continue // gone with its module or interface
+		}
+		if err := kernel.WriteParameter(p.Machine, key, was); err != nil && !errors.Is(err, os.ErrPermission) {
+			errs = append(errs, fmt.Errorf("set %s back to %s: %w", key, was, err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// restoreUnits makes systemd forget our unit files, and starts what ran before under the same names.
+func restoreUnits(ctx context.Context, p *resource.Pass) error {
+	var again []string
+	ours := false
+	for _, e := range p.Inventory.Entries {
+		ours = ours || e.ID.Kind() == node.KindUnit
+		if e.ID.Kind() == node.KindUnit && strings.Contains(e.Before, "active") {
+			again = append(again, e.ID.Name())
+		}
+	}
+	if !ours {
+		return nil
+	}
+	if err := p.ReloadUnits(ctx); err != nil || len(again) == 0 {
+		return err
+	}
+	_, err := machine.Output(ctx, nil, append([]string{"systemctl", "start", "--"}, again...)...)
+	return err
+}
+
+// syncPlaces makes the removal of places, or of their content, survive a power cut. It syncs each place that still
+// exists, and the nearest parent of each other one.
+func syncPlaces(m machine.Machine, places ...string) error {
+	for _, place := range places {
+		path := m.Path(place)
+		err := durable.SyncDir(path)
+		for errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR) {
+			path = filepath.Dir(path)
+			err = durable.SyncDir(path)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -2,11 +2,18 @@ package facts
 
 import (
 	"bufio"
+	"context"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/vishvananda/netlink"
@@ -15,6 +22,7 @@ import (
 	"github.com/slipway/slipway/distro/kube/netdump"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/inventory"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
@@ -148,4 +156,145 @@ func CheckResolver(m machine.Machine, file string) string {
 		}
 	}
 	return ""
+}
+
+// findNetworkManagers sets l.NetworkManagers and l.NetworkFiles.
+func findNetworkManagers(ctx context.Context, m machine.Machine, l *node.Layout) error {
+	units := []string{layout.NetworkManagerService, layout.NetworkdService}
+	said, err := machine.Output(ctx, nil, append([]string{"systemctl", "show", "--property=ActiveState,UnitFileState"}, units...)...)
+	if err != nil {
+		return err
+	}
+	for i, paragraph := range strings.SplitN(said, "\n\n", len(units)) {
+		if strings.Contains(paragraph, "ActiveState=activ") || strings.Contains(paragraph, "UnitFileState=enabled") {
+			l.NetworkManagers = append(l.NetworkManagers, units[i])
+		}
+	}
+	if !slices.Contains(l.NetworkManagers, layout.NetworkdService) {
+		return nil
+	}
+	interfaces, err := net.Interfaces()
+	l.NetworkFiles = map[string]string{}
+	for _, i := range interfaces {
+		state := "/run/systemd/netif/links/" + strconv.Itoa(i.Index)
+		if file := m.Field(state, "NETWORK_FILE="); file != "" && m.Field(state, "ADMIN_STATE=") != "unmanaged" {
+			l.NetworkFiles[i.Name] = filepath.Base(file)
+		}
+	}
+	return err
+}
+
+// acceptRAKeys returns the parameter accept_ra of each interface that would stop accepting router advertisements when
+// the machine forwards IPv6, and of each for which Slipway has already prevented that.
+// Source: https://docs.kernel.org/networking/ip-sysctl.html
+func acceptRAKeys(m machine.Machine, inv *inventory.Inventory) (keys []string, _ error) {
+	const conf = "/proc/sys/net/ipv6/conf/"
+	interfaces, err := os.ReadDir(m.Path(conf))
+	for _, i := range interfaces {
+		name := i.Name()
+		if name == "all" || name == "default" || name == "lo" || strings.HasPrefix(name, "veth") || inventory.IsPodLink(name) {
+			continue
+		}
+		key := "net.ipv6.conf." + strings.ReplaceAll(name, ".", "/") + ".accept_ra"
+		accepts := m.FirstLine(conf+name+"/accept_ra") == "1" && m.FirstLine(conf+name+"/forwarding") == "0"
+		if accepts || inv.Entry(node.KindSysctl.ID(key)) != nil {
+			keys = append(keys, key)
+		}
+	}
+	return keys, machine.Ignore(fs.ErrNotExist, err)
+}
+
+// Listeners tells which of the TCP ports are listened on here, and by which process.
+func Listeners(m machine.Machine, ports []int) (map[int]string, error) {
+	out := map[int]string{}
+	inodes := map[string]int{} // socket → port
+	for _, table := range []string{"tcp", "tcp6"} {
+		listening, err := sockets(m, table, "0A") // TCP_LISTEN
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // no IPv6
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range listening {
+			if port := localPort(s.local); slices.Contains(ports, port) {
+				inodes["socket:["+s.inode+"]"] = port
+				out[port] = "another process"
+			}
+		}
+	}
+	if len(inodes) == 0 {
+		return out, nil
+	}
+	open, err := filepath.Glob(m.Path("/proc/[0-9]*/fd/*"))
+	if err != nil {
+		return nil, err
+	}
+	for _, fd := range open {
+		target, err := os.Readlink(fd)
+		if err != nil {
+			continue // the process has ended since
+		}
+		if port, ok := inodes[target]; ok {
+			comm, _ := os.ReadFile(filepath.Join(filepath.Dir(filepath.Dir(fd)), "comm"))
+			pid, err := strconv.Atoi(filepath.Base(filepath.Dir(filepath.Dir(fd))))
+			if name := strings.TrimSpace(string(comm)); name != "" && err == nil {
+				out[port] = name + " (pid " + strconv.Itoa(pid) + ")"
+			}
+		}
+	}
+	return out, nil
+}
+
+// localPort is the port of "0100007F:1F90"; 0 where it is none.
+func localPort(address string) int {
+	_, port, _ := strings.Cut(address, ":")
+	b, err := hex.DecodeString(port)
+	if err != nil || len(b) != 2 {
+		return 0
+	}
+	return int(binary.BigEndian.Uint16(b))
+}
+
+// connected lists those of the servers to which a TCP connection is open here.
+func connected(m machine.Machine, servers []netip.AddrPort) ([]netip.AddrPort, error) {
+	if len(servers) == 0 {
+		return nil, nil
+	}
+	open := map[string]bool{}
+	for _, table := range []string{"tcp", "tcp6"} {
+		established, err := sockets(m, table, "01")
+		if err != nil && !errors.Is(err, os.ErrNotExist) { // a kernel may lack IPv6
+			return nil, err
+		}
+		for _, s := range established {
+			open[s.remote] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(servers), func(s netip.AddrPort) bool {
+		var text []byte // as the kernel prints it
+		for word := range slices.Chunk(s.Addr().AsSlice(), 4) {
+			text = fmt.Appendf(text, "%08X", binary.NativeEndian.Uint32(word))
+		}
+		return !open[fmt.Sprintf("%s:%04X", text, s.Port())]
+	}), nil
+}
+
+// socket is a line of the kernel's table. Addresses are as the kernel prints them: 0100007F:1F90.
+type socket struct{ local, remote, inode string }
+
+// sockets are those of the table, tcp or tcp6, that are in this state.
+func sockets(m machine.Machine, table, state string) (out []socket, err error) {
+	// Of this thread: the process's first one may have gone into a namespace of its own to probe.
+	b, err := os.ReadFile(m.Path("/proc/thread-self/net/" + table))
+	if err != nil {
+		return nil, err
+	}
+	for line := range strings.Lines(string(b)) {
+		// sl local_address rem_address st tx_queue:rx_queue tr:tm->when retrnsmt uid timeout inode
+		if fields := strings.Fields(line); len(fields) >= 10 && fields[3] == state {
+			out = append(out, socket{local: fields[1], remote: fields[2], inode: fields[9]})
+		}
+	}
+	return out, nil
 }

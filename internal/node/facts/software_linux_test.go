@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/nodetest"
 )
 
@@ -33,5 +34,25 @@ func TestOtherContainerSoftwareIsFoundWhileItIsStopped(t *testing.T) {
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestOverrides(t *testing.T) {
+	m := nodetest.New(t)
+	nodetest.Write(t, m, "/usr/lib/systemd/system/kubelet.service.d/10-kubeadm.conf", "[Service]\nEnvironment=X=y\nExecStart=\nExecStart=/usr/bin/kubelet $X\n")
+	nodetest.Write(t, m, "/etc/systemd/system/kubelet.service.d/http-proxy.conf", "[Service]\nEnvironment=HTTP_PROXY=http://proxy\n#ExecStart=/no\n")
+	nodetest.Write(t, m, "/etc/systemd/system/containerd.service.d/mine.conf", "[Service]\nLimitNOFILE=1\n")
+	for range 2 {
+		if got := overrides(m, "kubelet.service"); !slices.Equal(got, []string{"10-kubeadm.conf"}) {
+			t.Errorf("%q", got)
+		}
+		// Hidden, and the package gone, it is still to be hidden: or else it would come and go.
+		nodetest.Write(t, m, "/etc/systemd/system/kubelet.service.d/10-kubeadm.conf", node.EmptyDropIn)
+		if err := os.RemoveAll(m.Path("/usr/lib/systemd")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := overrides(m, "containerd.service"); len(got) > 0 {
+		t.Errorf("%q", got)
 	}
 }

@@ -8,11 +8,20 @@ package firewall
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
+
+	"go4.org/netipx"
+	"golang.org/x/sys/unix"
 
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/layout"
@@ -226,4 +235,219 @@ func change(ctx context.Context, m machine.Machine, f node.Firewall) error {
 		return err
 	}
 	return run(ctx, m, u.commands)
+}
+
+// direction is the way of a packet through the machine.
+type direction string
+
+const (
+	input   direction = "input"
+	forward direction = "forward"
+	output  direction = "output"
+)
+
+// opening is a [node.Flow] as one machine sees it.
+type opening struct {
+	flow      node.Flow
+	direction direction
+
+	// peers are the addresses at the other end, or for a routed flow those of the pods. The zero prefix is any address.
+	peers []netip.Prefix
+
+	// toPeers is set if peers are the destination of the first packet, and not its source.
+	toPeers bool
+}
+
+// openingsOf returns what the machine of f must let pass.
+func openingsOf(f node.Firewall) (out []opening) {
+	isIn := func(g node.Group) bool { return g == node.Anyone || contains(f.Groups[g], f.Address) }
+	add := func(flow node.Flow, d direction, toPeers bool, groups ...node.Group) {
+		o := opening{flow: flow, direction: d, toPeers: toPeers}
+		for _, g := range groups {
+			if g == node.Anyone {
+				o.peers = append(o.peers, netip.Prefix{})
+			}
+			for _, p := range f.Groups[g] {
+				if !p.IsSingleIP() || p.Addr() != f.AddressFor(p.Addr()) { // loopback is always open
+					o.peers = append(o.peers, p)
+				}
+			}
+		}
+		if len(o.peers) > 0 {
+			out = append(out, o)
+		}
+	}
+	for _, flow := range f.Flows {
+		switch {
+		case flow.Routed && isIn(node.Nodes) && flow.To == node.Anyone:
+			add(flow, forward, false, flow.From...)
+		case flow.Routed && isIn(node.Nodes):
+			add(flow, forward, true, flow.To)
+		case !flow.Routed:
+			if isIn(flow.To) {
+				add(flow, input, false, flow.From...)
+			}
+			if slices.ContainsFunc(flow.From, isIn) {
+				add(flow, output, true, flow.To)
+			}
+		}
+	}
+	return out
+}
+
+func contains(prefixes []netip.Prefix, address netip.Addr) bool {
+	return slices.ContainsFunc(prefixes, func(p netip.Prefix) bool { return p.Contains(address) })
+}
+
+// withMembers returns f with the addresses that were read from the API, and with each group summarized.
+func withMembers(f node.Firewall, members node.AddressGroups) node.Firewall {
+	groups := node.AddressGroups{}
+	for g, declared := range f.Groups {
+		if f.Provisional && len(members[g]) > 0 { // the machine's own Node may not exist yet
+			declared = slices.DeleteFunc(slices.Clone(declared), func(p netip.Prefix) bool { return !p.Contains(f.AddressFor(p.Addr())) })
+		}
+		// A kubelet may write any address. ufw fails at one of a family that it has turned off.
+		added := slices.DeleteFunc(slices.Clone(members[g]), func(p netip.Prefix) bool {
+			return !f.AddressFor(p.Addr()).IsValid() || contains(f.Groups[node.Pods], p.Addr())
+		})
+		groups[g] = summarize(slices.Concat(declared, added))
+	}
+	f.Groups = groups
+	return f
+}
+
+// mostListed is the size up to which a group is a list of single addresses. ufw takes a fifth of a second for each rule.
+const mostListed = 16
+
+// summarize sorts prefixes, and removes duplicates. If there are many, it joins neighbors. It never adds an address.
+func summarize(prefixes []netip.Prefix) []netip.Prefix {
+	slices.SortFunc(prefixes, netipx.ComparePrefix)
+	if prefixes = slices.Compact(prefixes); len(prefixes) <= mostListed {
+		return prefixes
+	}
+	return setOf(prefixes).Prefixes()
+}
+
+func setOf(prefixes []netip.Prefix) *netipx.IPSet {
+	var b netipx.IPSetBuilder
+	for _, p := range prefixes {
+		b.AddPrefix(p)
+	}
+	set, _ := b.IPSet() // it leaves out invalid prefixes, and is otherwise complete
+	return set
+}
+
+// formatPrefix omits the length of a single address, as the tools do when they list their rules.
+func formatPrefix(p netip.Prefix) string {
+	if p.IsSingleIP() {
+		return p.Addr().String()
+	}
+	return p.String()
+}
+
+func formatPrefixes(prefixes []netip.Prefix) (out []string) {
+	for _, p := range prefixes {
+		out = append(out, formatPrefix(p))
+	}
+	return out
+}
+
+// formatPorts returns each range as one port, or as two with dash between them.
+func formatPorts(ports [][2]int, dash string) (out []string) {
+	for _, r := range ports {
+		text := strconv.Itoa(r[0])
+		if r[1] != r[0] {
+			text += dash + strconv.Itoa(r[1])
+		}
+		out = append(out, text)
+	}
+	return out
+}
+
+// protocolNumber returns the IP protocol of a [node.Flow], or 0 if it has all.
+func protocolNumber(name string) byte {
+	return map[string]byte{"tcp": unix.IPPROTO_TCP, "udp": unix.IPPROTO_UDP, "vrrp": 112}[name]
+}
+
+// without returns the elements of all that are not in others.
+func without(all, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(all), func(s string) bool { return slices.Contains(others, s) })
+}
+
+// lock keeps an apply and the firewall service from changing the rules at the same time. There is nothing to lock
+// before the first [Apply].
+func lock(m machine.Machine) (unlock func(), err error) {
+	f, err := os.Open(m.Path(dir))
+	if err != nil {
+		return func() {}, machine.Ignore(fs.ErrNotExist, err)
+	}
+	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX); err != nil {
+		return nil, errors.Join(fmt.Errorf("lock %s: %w", dir, err), f.Close())
+	}
+	return func() { _ = f.Close() }, nil // nothing was written
+}
+
+func path(m machine.Machine, name string) string { return m.Path(dir, name+".json") }
+
+// read decodes a saved file into value. It leaves value as it is if there is no such file.
+func read(m machine.Machine, name string, value any) error {
+	text, err := os.ReadFile(path(m, name))
+	if err != nil {
+		return machine.Ignore(fs.ErrNotExist, err)
+	}
+	if err := json.Unmarshal(text, value); err != nil {
+		return fmt.Errorf("%s is damaged: %w; delete it, and run this again", path(m, name), err)
+	}
+	return nil
+}
+
+func write(m machine.Machine, name string, value any) error {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return durable.WriteFile(path(m, name), text, 0o600)
+}
+
+// readMembers returns the content of [membersFile], and never nil. A damaged file counts as empty: it is a cache, and
+// must not keep the rules for the declared machines from being loaded.
+func readMembers(m machine.Machine) node.AddressGroups {
+	var members node.AddressGroups
+	if read(m, membersFile, &members) != nil || members == nil {
+		return node.AddressGroups{}
+	}
+	return members
+}
+
+// neededSpace is the room in bytes that /etc must have. ufw and firewalld rewrite their files in place. On a full
+// disk they would lose the owner's rules, and with them SSH.
+const neededSpace = 1 << 20
+
+// run runs commands of ufw or firewalld in order, and stops at the first that fails. It syncs their files, which
+// neither tool does. A command that has begun is not interrupted.
+func run(ctx context.Context, m machine.Machine, commands [][]string) (err error) {
+	etc, err := os.Open(m.Path("/etc"))
+	if err != nil {
+		return err
+	}
+	defer etc.Close()
+	var disk unix.Statfs_t
+	if err := unix.Fstatfs(int(etc.Fd()), &disk); err != nil {
+		return os.NewSyscallError("fstatfs", err)
+	}
+	if int64(disk.Bfree)*disk.Bsize < neededSpace {
+		return errors.New("the disk of /etc is full, so the firewall cannot be changed safely: free some space")
+	}
+	defer func() { err = errors.Join(err, os.NewSyscallError("syncfs", unix.Syncfs(int(etc.Fd())))) }()
+	for _, command := range commands {
+		if slices.Contains(command, "--reload") {
+			if err := guardReload(ctx, m); err != nil {
+				return err
+			}
+		}
+		if _, err := machine.Output(context.WithoutCancel(ctx), nil, command...); err != nil {
+			return err
+		}
+	}
+	return nil
 }

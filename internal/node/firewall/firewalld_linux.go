@@ -3,8 +3,15 @@ package firewall
 import (
 	"context"
 	"fmt"
+	"maps"
+	"net"
 	"slices"
+	"strings"
+	"sync"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
@@ -187,4 +194,89 @@ func firewalldRules(openings []opening, d direction) (rules []string) {
 	}
 	slices.Sort(rules)
 	return slices.Compact(rules)
+}
+
+// listing is the output of firewall-cmd --list-all-…: the values of each setting, by zone or policy.
+type listing map[string]map[string][]string
+
+const richRules = "rich rules"
+
+// readFirewalld returns the permanent and the runtime configuration that the --list-all-… options print. runtime is nil
+// if firewalld does not run. Zones and policies share one name space.
+func readFirewalld(ctx context.Context, options ...string) (permanent, runtime listing, err error) {
+	var g errgroup.Group
+	var mu sync.Mutex
+	list := func(into listing, command ...string) {
+		g.Go(func() error {
+			defer exit.OnPanic()
+			text, err := machine.Output(ctx, nil, command...)
+			mu.Lock()
+			defer mu.Unlock()
+			maps.Copy(into, parseListing(text))
+			return err
+		})
+	}
+	if permanent = (listing{}); firewalldRuns(ctx) {
+		runtime = listing{}
+	}
+	for _, option := range options {
+		if runtime == nil {
+			list(permanent, "firewall-offline-cmd", option)
+			continue
+		}
+		list(permanent, "firewall-cmd", "--permanent", option)
+		list(runtime, "firewall-cmd", option)
+	}
+	return permanent, runtime, g.Wait()
+}
+
+func parseListing(text string) listing {
+	all, settings := listing{}, map[string][]string{}
+	for line := range strings.Lines(text) {
+		trimmed := strings.TrimSpace(line)
+		switch key, values, _ := strings.Cut(trimmed, ":"); {
+		case trimmed == "":
+		case strings.HasPrefix(trimmed, "rule "):
+			settings[richRules] = append(settings[richRules], trimmed)
+		case line[0] == ' ':
+			settings[key] = strings.Fields(values)
+		default: // "public (active)"
+			settings = map[string][]string{}
+			all[strings.Fields(trimmed)[0]] = settings
+		}
+	}
+	return all
+}
+
+// unsavedInFirewalld lists what a reload would close, because only the runtime configuration allows it. SSH may depend
+// on it.
+func unsavedInFirewalld(ctx context.Context, m machine.Machine) (lost []string, err error) {
+	saved, loaded, err := readFirewalld(ctx, "--list-all-zones")
+	for _, zone := range slices.Sorted(maps.Keys(loaded)) {
+		for _, key := range []string{"services", "ports", "protocols", "sources", "forward-ports", "interfaces", richRules} {
+			for _, value := range without(loaded[zone][key], saved[zone][key]) {
+				if key == richRules && !strings.Contains(value, " accept") || key == "interfaces" && isOfNetworkManager(m, value) {
+					continue
+				}
+				lost = append(lost, value+" in zone "+zone)
+			}
+		}
+	}
+	return lost, err
+}
+
+// isOfNetworkManager reports whether NetworkManager puts the interface back into its zone after a reload.
+func isOfNetworkManager(m machine.Machine, name string) bool {
+	link, err := net.InterfaceByName(name)
+	return err == nil && m.Field(fmt.Sprint("/run/NetworkManager/devices/", link.Index), "managed=") == "true"
+}
+
+// guardReload returns an error if a reload of firewalld would close anything.
+func guardReload(ctx context.Context, m machine.Machine) error {
+	lost, err := unsavedInFirewalld(ctx, m)
+	if err != nil || len(lost) == 0 {
+		return err
+	}
+	return fmt.Errorf("firewalld must be reloaded, which would close what is not saved: %s; "+
+		"save it with firewall-cmd --runtime-to-permanent, or drop it with firewall-cmd --reload", strings.Join(lost, ", "))
 }

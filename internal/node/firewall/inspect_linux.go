@@ -3,6 +3,7 @@ package firewall
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"math"
 	"net"
@@ -11,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
 	"github.com/vishvananda/netlink"
 	"go4.org/netipx"
 	"golang.org/x/sys/unix"
@@ -228,4 +230,99 @@ func findLegacyBlocks(ctx context.Context, m machine.Machine, f node.Firewall) [
 		return nil
 	}
 	return []node.FirewallBlock{block}
+}
+
+// acceptCommand returns the shell command that lets the packets of o, of one family, pass a base chain. chain is as
+// [chainName] returns it. A chain of iptables gets a command of iptables, which cannot read all rules that nft writes.
+func acceptCommand(chain string, o opening, is4 bool) string {
+	peers := slices.DeleteFunc(slices.Clone(o.peers), func(p netip.Prefix) bool { return !p.IsValid() || p.Addr().Is4() != is4 })
+	addresses := strings.Join(formatPrefixes(peers), ",")
+	end := map[bool]string{true: "d", false: "s"}[o.toPeers]
+	protocol := o.flow.Protocol
+	if protocol != "" && len(o.flow.Ports) == 0 {
+		protocol = fmt.Sprint(protocolNumber(protocol))
+	}
+	words := strings.Fields(chain)
+	if words[0] != "inet" && slices.Contains([]string{"PREROUTING", "INPUT", "FORWARD", "OUTPUT"}, words[2]) {
+		command := fmt.Sprintf("%stables -t %s -I %s -%s %s", words[0], words[1], words[2], end, addresses)
+		if protocol != "" {
+			command += " -p " + protocol
+		}
+		if len(o.flow.Ports) > 0 {
+			command += " -m multiport --dports " + strings.Join(formatPorts(o.flow.Ports, ":"), ",")
+		}
+		return command + " -j ACCEPT"
+	}
+	rule := fmt.Sprintf("insert rule %s %s %saddr { %s }", chain, map[bool]string{true: "ip", false: "ip6"}[is4], end, addresses)
+	if len(o.flow.Ports) > 0 {
+		rule += fmt.Sprintf(" %s dport { %s }", protocol, strings.Join(formatPorts(o.flow.Ports, "-"), ","))
+	} else if protocol != "" {
+		rule += " meta l4proto " + protocol
+	}
+	return formatCommands([][]string{{"nft", rule + " accept"}})[0]
+}
+
+// formatCommands returns each command as a line for a shell.
+func formatCommands(commands [][]string) (out []string) {
+	for _, command := range commands {
+		words := slices.Clone(command)
+		for i, word := range words {
+			if strings.Contains(word, " ") {
+				words[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+			}
+		}
+		out = append(out, strings.Join(words, " "))
+	}
+	return out
+}
+
+// DescribeRule returns the protocols, ports and addresses that r matches, and whether it drops or rejects. The words
+// are enough to find the rule in the output of nft list ruleset.
+func DescribeRule(c *nftables.Conn, r *nftables.Rule) (words []string, drops bool) {
+	var loaded expr.Any
+	for _, e := range r.Exprs {
+		switch e := e.(type) {
+		case *expr.Cmp:
+			words = append(words, describeValue(loaded, e.Data)...)
+		case *expr.Range:
+			words = slices.Concat(words, describeValue(loaded, e.FromData), []string{"to"}, describeValue(loaded, e.ToData))
+		case *expr.Lookup:
+			elements, err := c.GetSetElements(&nftables.Set{Table: r.Table, Name: e.SetName})
+			if err != nil || len(elements) > 8 {
+				words, elements = append(words, "@"+e.SetName), nil
+			}
+			for _, element := range elements {
+				words = append(words, describeValue(loaded, element.Key)...)
+			}
+		case *expr.Verdict:
+			drops = e.Kind == expr.VerdictDrop
+		case *expr.Reject:
+			return append(words, "reject"), true
+		case *expr.Target:
+			return append(words, "reject"), e.Name == "REJECT"
+		case *expr.Bitwise: // a mask over what was loaded
+		default:
+			loaded = e
+		}
+	}
+	return append(words, "drop"), drops
+}
+
+func describeValue(loaded expr.Any, value []byte) []string {
+	header, _ := loaded.(*expr.Payload)
+	meta, _ := loaded.(*expr.Meta)
+	inIP := func(offset uint32) bool {
+		return header != nil && header.Base == expr.PayloadBaseNetworkHeader && header.Offset == offset
+	}
+	switch {
+	case len(value) == 1 && (inIP(9) || meta != nil && meta.Key == expr.MetaKeyL4PROTO):
+		return []string{cmp.Or(map[byte]string{1: "icmp", 6: "tcp", 17: "udp", 112: "vrrp"}[value[0]], fmt.Sprint("protocol ", value[0]))}
+	case len(value) == 2 && header != nil && header.Base == expr.PayloadBaseTransportHeader:
+		return []string{fmt.Sprint("port ", binary.BigEndian.Uint16(value))}
+	case inIP(12) || inIP(16):
+		var address [4]byte
+		copy(address[:], value)
+		return []string{netip.AddrFrom4(address).String()}
+	}
+	return nil
 }

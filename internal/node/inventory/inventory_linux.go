@@ -10,10 +10,12 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/slipway/slipway/distro/kube/netdump"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/format"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
+	"github.com/slipway/slipway/internal/node/kernel"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
@@ -139,4 +141,98 @@ func (inv *Inventory) MarkMade(m machine.Machine, r node.Resource) {
 // Owner returns the cluster and the node that the machine belongs to.
 func (inv *Inventory) Owner() node.Owner {
 	return node.Owner{Cluster: inv.Cluster, ClusterName: inv.ClusterName, Node: inv.Node}
+}
+
+// podLinks are the interfaces that the pod network and kube-proxy make.
+var podLinks = [...]string{"cni0", "flannel.1", "flannel-v6.1", "flannel-wg", "flannel-wg-v6", "kube-ipvs0"}
+
+// Baseline records how the machine was before its first converge, so that cleaning can restore that.
+type Baseline struct {
+	Places  map[string]string `json:"places"`            // PathState of each of the ClusterPaths
+	Sysctls map[string]string `json:"sysctls,omitempty"` // values of the parameters that Kubernetes changes by itself
+	Links   []string          `json:"links,omitempty"`   // network interfaces
+}
+
+// clusterSysctls are kernel parameters that the kubelet, kube-proxy and network plugins set by themselves.
+var clusterSysctls = [...]string{
+	"kernel.keys.root_maxbytes", "kernel.keys.root_maxkeys", "kernel.panic", "kernel.panic_on_oops",
+	"vm.overcommit_memory", "vm.panic_on_oom",
+	"net.ipv4.ip_forward", "net.ipv6.conf.all.forwarding", "net.ipv6.conf.default.forwarding",
+	"net.ipv4.conf.all.route_localnet", "net.ipv4.conf.all.arp_ignore", "net.ipv4.conf.all.arp_announce",
+	"net.ipv4.vs.conntrack", "net.ipv4.vs.conn_reuse_mode", "net.ipv4.vs.expire_nodest_conn",
+	"net.ipv4.vs.expire_quiescent_template",
+	"net.bridge.bridge-nf-call-iptables", "net.bridge.bridge-nf-call-ip6tables",
+	"net.netfilter.nf_conntrack_max", "net.netfilter.nf_conntrack_tcp_be_liberal",
+	"net.netfilter.nf_conntrack_tcp_timeout_established", "net.netfilter.nf_conntrack_tcp_timeout_close_wait",
+}
+
+// IsPodLink reports whether the pod network or kube-proxy makes an interface of that name.
+func IsPodLink(name string) bool { return slices.Contains(podLinks[:], name) }
+
+// RecordBaseline returns the current state of the directories, kernel parameters and interfaces that a cluster changes.
+// It omits what cannot be read.
+func RecordBaseline(m machine.Machine) *Baseline {
+	f := &Baseline{Places: map[string]string{}, Sysctls: map[string]string{}}
+	for _, place := range clusterPaths {
+		f.Places[place] = PathState(m, place)
+	}
+	for _, key := range clusterSysctls {
+		if value, err := kernel.ReadParameter(m, key); err == nil {
+			f.Sysctls[key] = value
+		}
+	}
+	links, err := netdump.Links()
+	if err == nil {
+		for _, l := range links {
+			f.Links = append(f.Links, l.Attrs().Name)
+		}
+	}
+	return f
+}
+
+// The results of [PathState]. The inventory stores them.
+const (
+	Absent = "absent" // nothing is at the path
+	Empty  = "empty"  // an empty directory
+	Used   = "used"   // a directory with content, or a file
+)
+
+// clusterPaths backs [ClusterPaths].
+var clusterPaths = [...]string{
+	"/etc/kubernetes",
+	"/etc/cni",
+	"/opt/cni",
+	"/opt/containerd",
+	"/var/lib/cni",
+	"/var/lib/kubelet",
+	"/var/lib/containerd",
+	"/var/lib/etcd",
+	"/var/log/pods",
+	"/var/log/containers",
+	"/var/log/kubernetes",
+	"/run/containerd",
+	"/run/flannel",
+	"/run/netns",
+	"/run/xtables.lock",
+	"/usr/libexec/kubernetes",
+}
+
+// ClusterPaths returns the paths that a running cluster fills by itself, such as /var/lib/kubelet. They are not
+// resources of a state.
+func ClusterPaths() []string { return slices.Clone(clusterPaths[:]) }
+
+// PathState returns [Absent], [Empty] or [Used] for one of the [ClusterPaths].
+func PathState(m machine.Machine, place string) string {
+	list, err := os.ReadDir(m.Path(place))
+	list = slices.DeleteFunc(list, func(e fs.DirEntry) bool { return e.Name() == machine.BlobsDirName }) // sent before the first look
+	switch {
+	case err == nil && len(list) == 0:
+		return Empty
+	case err == nil:
+		return Used
+	}
+	if _, err := os.Lstat(m.Path(place)); err == nil {
+		return Used // a file
+	}
+	return Absent
 }

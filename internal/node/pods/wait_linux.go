@@ -2,17 +2,26 @@ package pods
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
+	"sigs.k8s.io/yaml"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/containerd"
+	"github.com/slipway/slipway/internal/node/files"
+	"github.com/slipway/slipway/internal/node/lock"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
@@ -141,4 +150,102 @@ func named(a node.WaitRequest, sandbox string) string {
 		}
 	}
 	return found
+}
+
+const (
+	nudgeEvery      = time.Second
+	nudgeLasts      = 150 * time.Millisecond // the kubelet sees changes that are closer together as one
+	nudgeAnnotation = "slipway.dev/nudge"
+)
+
+// nudge makes the kubelet look again at static pods that replace others. The kubelet checks only every 10 to 15 s
+// whether the old pod has ended, unless the manifest changes. So each manifest gets an extra annotation for a moment.
+// That restarts nothing, since the pod keeps its UID. The next apply removes an annotation that was left behind.
+// https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/pod_workers.go (allowStaticPodStart)
+func nudge(ctx context.Context, m machine.Machine, names []string) (err error) {
+	release, err := lock.Acquire(ctx, m)
+	if err != nil {
+		return err
+	}
+	defer release()
+	plain := map[string][]byte{}
+	defer func() {
+		for path, text := range plain {
+			err = errors.Join(err, files.ReplacePrivate(path, text))
+		}
+	}()
+	for _, name := range names {
+		path := m.Path(layout.Manifests, name+".yaml")
+		text, err := os.ReadFile(path)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		var pod corev1.Pod
+		if err := yaml.UnmarshalStrict(text, &pod); err != nil {
+			return err
+		}
+		if pod.Annotations == nil {
+			pod.Annotations = map[string]string{}
+		}
+		pod.Annotations[nudgeAnnotation] = time.Now().Format(time.RFC3339Nano)
+		marked, err := yaml.Marshal(&pod)
+		if err != nil {
+			return err
+		}
+		plain[path] = text
+		if err := files.ReplacePrivate(path, marked); err != nil {
+			return err
+		}
+	}
+	time.Sleep(nudgeLasts)
+	return nil
+}
+
+// logTail is how much of a log's end is looked at for its last line.
+const logTail = 8 << 10
+
+// describeExit returns how a container exited, and the last line of its log. Control plane programs say there why they
+// cannot start, and log no secrets.
+func describeExit(ctx context.Context, cri runtimeapi.RuntimeServiceClient, id string, times int) string {
+	answer, err := cri.ContainerStatus(ctx, &runtimeapi.ContainerStatusRequest{ContainerId: id})
+	if err != nil {
+		return "its container has ended"
+	}
+	said := fmt.Sprintf("it has ended %d times, last with exit code %d", times, answer.Status.ExitCode)
+	if line, err := lastLine(answer.Status.LogPath); err == nil && line != "" {
+		said += ": " + line
+	}
+	return said
+}
+
+func lastLine(path string) (string, error) {
+	text, err := LogTail(path)
+	return machine.Tail(text[strings.LastIndex(text, "\n")+1:], 500), err
+}
+
+// LogTail returns the last 8 KiB of the container log at path, without the time, stream and tag before each line.
+// https://github.com/kubernetes/design-proposals-archive/blob/main/node/kubelet-cri-logging.md
+func LogTail(path string) (string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	end, err := f.Seek(0, io.SeekEnd)
+	if err != nil {
+		return "", err
+	}
+	text, err := io.ReadAll(io.NewSectionReader(f, max(0, end-logTail), logTail))
+	if err != nil {
+		return "", err
+	}
+	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
+	for i, line := range lines {
+		fields := strings.SplitN(line, " ", 4)
+		lines[i] = fields[len(fields)-1]
+	}
+	return strings.Join(lines, "\n"), nil
 }

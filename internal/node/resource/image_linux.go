@@ -2,10 +2,18 @@ package resource
 
 import (
 	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"strings"
 
+	"github.com/slipway/slipway/distro/addons/rmtree"
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/containerd"
+	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/inventory"
 )
 
@@ -134,4 +142,102 @@ func (p *Pass) releaseImage(ctx context.Context, ref string) error {
 	}
 	defer client.Close()
 	return client.Remove(ctx, ref)
+}
+
+// layerCopies begins the path of each copy of a layer. Programs can run from containerd's directory, and hard links to
+// its snapshots need no space there.
+const layerCopies = layout.Containerd + "/slipway-layer-"
+
+// layerLink is a file with [node.File.LayerOf]. It links to a copy, and never to a snapshot: once containerd's store is
+// wiped, any image can get the snapshot's number.
+type layerLink struct{ *node.File }
+
+// layerCopy returns the directory to which the link at path leads.
+func layerCopy(path string) string { return layerCopies + filepath.Base(path) }
+
+// isLayerLink reports whether path is a link to its [layerCopy].
+func (p *Pass) isLayerLink(path string) bool {
+	target, err := os.Readlink(p.Path(path))
+	return err == nil && target == p.Path(layerCopy(path))
+}
+
+// diff does not ask containerd, which may be down. The path of the link stands for the image.
+func (l layerLink) diff(_ context.Context, p *Pass) (*node.Change, error) {
+	if p.isLayerLink(l.Path) && p.Exists(l.Path+l.LayerOf.Path) {
+		return nil, nil
+	}
+	return &node.Change{Action: node.Create, After: "a link to a copy of the layer with " + l.LayerOf.Path + " of " + l.LayerOf.Ref}, nil
+}
+
+func (l layerLink) claim(_ context.Context, p *Pass, e *inventory.Entry) error {
+	e.Created = true
+	return p.claimParents(l.Path)
+}
+
+func (l layerLink) apply(ctx context.Context, p *Pass) error {
+	ref := l.LayerOf.Ref
+	layers, err := containerd.Layers(p.Machine, p.resources[node.KindImage.ID(ref)].Image)
+	if err != nil {
+		return fmt.Errorf("image %s: %w", ref, err)
+	}
+	client, err := containerd.Dial(p.Machine)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	for _, layer := range layers {
+		dir, err := client.LayerDir(ctx, layer.Chain)
+		if err != nil {
+			return fmt.Errorf("image %s: %w", ref, err)
+		}
+		if p.Exists(dir + l.LayerOf.Path) {
+			if err := copyLayer(p.Path(dir), p.Path(layerCopy(l.Path))); err != nil {
+				return fmt.Errorf("copy a layer of image %s: %w", ref, err)
+			}
+			return files.ReplaceLink(p.Path(l.Path), p.Path(layerCopy(l.Path)))
+		}
+	}
+	return fmt.Errorf("image %s holds no %s: build the bundle again", ref, l.LayerOf.Path)
+}
+
+// copyLayer replaces the directory to with the files and links below from. It appears whole or not at all, and only
+// root can enter it.
+func copyLayer(from, to string) error {
+	tmp := files.TempPath(to)
+	if err := rmtree.RemoveAll(tmp); err != nil {
+		return err
+	}
+	err := filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
+		target := tmp + strings.TrimPrefix(path, from)
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir():
+			return os.Mkdir(target, 0o700)
+		case d.Type()&^fs.ModeSymlink != 0: // a whiteout or a device
+			return nil
+		}
+		if err := os.Link(path, target); err != nil { // the snapshots may have a file system of their own
+			return files.Copy(path, target)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if err := durable.SyncFS(tmp); err != nil {
+		return err
+	}
+	if err := rmtree.RemoveAll(to); err != nil {
+		return err
+	}
+	return durable.Rename(tmp, to)
+}
+
+// releaseLayerCopy deletes the copy of a layer, if path is the link to one.
+func (p *Pass) releaseLayerCopy(path string) error {
+	if !p.isLayerLink(path) {
+		return nil
+	}
+	return rmtree.RemoveAll(p.Path(layerCopy(path)))
 }

@@ -3,16 +3,27 @@ package storetest
 import (
 	"bytes"
 	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/hex"
+	"encoding/pem"
+	"errors"
 	"fmt"
+	"math/big"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/gofrs/flock"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
@@ -137,4 +148,117 @@ func (s *Server) makeBucket(t testing.TB) {
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
+}
+
+// kind describes how to build and start one S3 server implementation.
+type kind struct {
+	program func() (path string, err error)
+	args    func(s *Server) []string
+	env     func(s *Server) []string
+}
+
+var (
+	versitygw = kind{
+		compiled("s3", "github.com/versity/versitygw/cmd/versitygw", "versitygw"),
+		func(s *Server) []string {
+			return append(append([]string{"--port", s.Endpoint, "--region", s.Region}, s.tls...), "posix", s.Folder)
+		},
+		func(s *Server) []string { return []string{"ROOT_ACCESS_KEY=tester", "ROOT_SECRET_KEY=" + s.Secret} },
+	}
+	rclone = kind{
+		compiled("rclone", ".", "rclone"),
+		func(s *Server) []string {
+			return append(append([]string{"serve", "s3", "--addr", s.Endpoint}, s.tls...), s.Folder)
+		},
+		func(s *Server) []string { return []string{`RCLONE_AUTH_KEY="tester,` + s.Secret + `"`} },
+	}
+)
+
+// compiled returns a function that builds a program of a module below test/ into build/test, once per process.
+func compiled(module, source, name string) func() (string, error) {
+	return sync.OnceValues(func() (path string, err error) {
+		dir, err := tests()
+		if err != nil {
+			return "", err
+		}
+		path = filepath.Join(dir, "../build/test", name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+			return "", err
+		}
+		// Tests of several packages run at the same time.
+		lock := flock.New(path + ".lock")
+		if err := lock.Lock(); err != nil {
+			return "", err
+		}
+		defer func() { err = errors.Join(err, lock.Close()) }()
+		cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", path, source)
+		cmd.Dir, cmd.Env = filepath.Join(dir, module), append(os.Environ(), "CGO_ENABLED=0")
+		if said, err := cmd.CombinedOutput(); err != nil {
+			return "", fmt.Errorf("build the S3 server %s: %w: %s", name, err, said)
+		}
+		return path, nil
+	})
+}
+
+// tests returns the test/ directory of the source tree.
+func tests() (string, error) {
+	dir, err := os.Getwd()
+	for err == nil {
+		path := filepath.Join(dir, "test")
+		if _, missing := os.Stat(filepath.Join(path, "s3", "go.mod")); missing == nil {
+			return path, nil
+		}
+		if dir == filepath.Dir(dir) {
+			err = errors.New("there is no folder test/s3 above the package")
+		}
+		dir = filepath.Dir(dir)
+	}
+	return "", err
+}
+
+// pair is a self-signed certificate for 127.0.0.1 and its key, in PEM form.
+type pair struct{ cert, key []byte }
+
+func newPair(t testing.TB) *pair {
+	t.Helper()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := &x509.Certificate{
+		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "objects"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature,
+	}
+	cert, err := x509.CreateCertificate(rand.Reader, want, want, key.Public(), key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	private, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &pair{
+		cert: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}),
+		key:  pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}),
+	}
+}
+
+// write puts the pair into dir, and returns the flags by which servers take it.
+func (p *pair) write(t testing.TB, dir string) []string {
+	t.Helper()
+	cert, key := filepath.Join(dir, "server.crt"), filepath.Join(dir, "server.key")
+	if err := errors.Join(os.WriteFile(cert, p.cert, 0o600), os.WriteFile(key, p.key, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	return []string{"--cert", cert, "--key", key}
+}
+
+// trusting returns a transport that trusts the given CA.
+func trusting(t testing.TB, ca []byte) http.RoundTripper {
+	t.Helper()
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(ca) {
+		t.Fatal("no certificate")
+	}
+	return &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}}
 }

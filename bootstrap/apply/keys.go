@@ -1,0 +1,193 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/state/desired"
+	"github.com/slipway/slipway/bootstrap/state/keys"
+	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/rollout"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/pki"
+)
+
+// ensureCerts chooses every node's certificates. It prefers those on the machines, then those of a saved plan.
+func (a *Apply) ensureCerts(ctx context.Context) error {
+	if a.options.Leaves != nil {
+		if err := a.fleet.Certs.OpenLeaves(a.options.Leaves); err != nil {
+			return fmt.Errorf("the saved plan cannot be applied: %w: plan again", err)
+		}
+	}
+	return keys.Ensure(ctx, a.fleet)
+}
+
+// SealLeaves returns the certificates of the machines that the last Plan changes, encrypted with the cluster's keys.
+// A saved plan carries them, because planning does not save new certificates.
+func (a *Apply) SealLeaves() ([]byte, error) {
+	return a.fleet.Certs.SealLeaves(fleet.Names(fleet.WithChanges(a.fleet.Machines)))
+}
+
+// guardUnsavedKeys refuses to create keys that would be lost if the run were interrupted.
+func (a *Apply) guardUnsavedKeys() error {
+	if a.fleet.Dir.KeysInMemory && (a.fleet.IsNewCluster() || a.takingOver) {
+		return fleet.FlagErrorf("keys-in-memory",
+			"the first apply creates the cluster's keys, and must save them before the machines have them. "+
+				"Run it once without this flag")
+	}
+	return nil
+}
+
+// KeyChange makes an apply a phase of a key rotation, or an extension of the CAs. Such an apply refuses a cluster file
+// with other changes, and needs every control plane. If a CA has expired, no other apply can run first. The rules of an
+// ordinary apply then decide which control planes may be skipped.
+type KeyChange struct {
+	// Kind is operation.Rotate or operation.Extend. The run is recorded under that name.
+	Kind operation.Kind
+	// Change changes a copy of the cluster's newest keys. The machines then get those. nil leaves the keys as they are.
+	Change func(*pki.Set) error
+}
+
+// changeKeys replaces the fleet's keys as the options say. The step of [rekey.PublishStep] saves them.
+func (a *Apply) changeKeys(ctx context.Context) error {
+	f, keys := a.fleet, a.options.Keys
+	if keys == nil {
+		return nil
+	}
+	if !a.history.log.HasState() {
+		return exit.New(exit.Input, "the cluster has no record of an apply, so nothing was changed",
+			"run slipway apply -f "+f.Cluster.File+" first")
+	}
+	a.caExpired = time.Now().After(f.Certs.CAsEnd())
+	if err := fleet.ConnectErrors(f); err != nil && !a.caExpired {
+		return errors.Join(err, exit.New(exit.Machine, "keys change only while every control plane answers",
+			"bring it back, or take it out of the file and apply; nothing was changed"))
+	}
+	if keys.Change == nil {
+		return nil
+	}
+	// An empty state directory must get the cluster's keys now. Later it would get the changed ones, even from a plan.
+	if err := fleet.EnsureKeys(ctx, f, false); err != nil {
+		return err
+	}
+	changed := f.Certs.Clone()
+	if err := keys.Change(changed); err != nil {
+		return err
+	}
+	a.unpublishedKeys = changed.Serial() != f.Certs.Serial()
+	return f.UseKeys(changed)
+}
+
+// guardOnlyKeys refuses a [KeyChange] whose plan p does more than that. The pki block of the file may differ: it says how
+// new keys are made. If a CA has expired, p may also finish what was applied last.
+func (a *Apply) guardOnlyKeys(p *plan.Plan) error {
+	if a.options.Keys == nil {
+		return nil
+	}
+	other := slices.DeleteFunc(a.history.log.ChangedSettings(a.history.inputs), func(setting string) bool {
+		return strings.HasPrefix(setting, "pki") && !strings.HasPrefix(setting, "pki.extra_sans")
+	})
+	for _, program := range p.Programs {
+		if program.From != "" && !a.caExpired {
+			other = append(other, "the image of "+program.Name)
+		}
+	}
+	if (a.change != nil || a.takingOver || len(p.Members) > 0) && !a.caExpired {
+		other = append(other, "an unfinished upgrade, takeover or change of etcd's members")
+	}
+	other = append(other, RisksBeyondRestarts(p)...)
+	if len(other) == 0 {
+		return nil
+	}
+	return exit.New(exit.Input, "the cluster differs from the file in more than its keys, so nothing was changed: "+
+		strings.Join(sanitize.Lines(other, 10), ", "),
+		"run slipway apply -f "+a.fleet.Cluster.File+" first, or use the file and the bundle that were last applied")
+}
+
+// encryptionStep returns the step that lets the API servers write with a new key, once all of them can read with it.
+// There is none unless the operator's encryption configuration has such a key.
+func (a *Apply) encryptionStep() []plan.Step {
+	return step.If(a.desired.EncryptionUnfinished,
+		step.New("encryption-key", "all API servers can read with the new key; they restart again, one at a time, and write with it",
+			a.switchEncryptionKey, fleet.Names(a.fleet.ControlPlanes())...))
+}
+
+// switchEncryptionKey rolls out the remaining stages of the encryption configuration. There are at most two.
+func (a *Apply) switchEncryptionKey(ctx context.Context) error {
+	f := a.fleet
+	for range 2 {
+		in, err := desired.Read(ctx, f, a.members.Entries)
+		if err != nil {
+			return err
+		}
+		in.TakingOver = a.takingOver
+		for _, m := range f.ControlPlanes() {
+			if err := desired.Compare(ctx, in, m); err != nil {
+				return err
+			}
+			if len(m.Changes) == 0 {
+				continue
+			}
+			roll := func(m *fleet.Machine, sink event.Sink) error { return a.rollout().Roll(ctx, m, sink) }
+			if err := f.RunParallelStage("control-planes", []*fleet.Machine{m}, roll); err != nil {
+				return err
+			}
+		}
+		if !in.EncryptionUnfinished {
+			return nil
+		}
+	}
+	return errors.New("an API server still cannot read with the new key, so none writes with it: apply again")
+}
+
+// A thief with rights in the API can make every request and every gate fail. A rotation with --force needs only the
+// machines.
+
+// observeNodes reads the Nodes. A forced rotation drains no worker only because its Node shows another version.
+func (a *Apply) observeNodes(ctx context.Context) (err error) {
+	f := a.fleet
+	a.nodes, err = rollout.ObserveNodes(ctx, f)
+	for _, m := range f.Machines {
+		if f.Force && !slices.ContainsFunc(m.Changes, func(c node.Change) bool { return c.ID.Kind() == node.KindBinary }) {
+			a.nodes.OtherVersion = slices.DeleteFunc(a.nodes.OtherVersion, func(name string) bool { return name == m.Node.Name })
+		}
+	}
+	return fleet.Overrule(ctx, f, err)
+}
+
+// compareObjects calls [Apply.compareAPI]. A forced rotation leaves the cluster's objects alone if that fails, or if it
+// finds a change that needs the operator's consent.
+func (a *Apply) compareObjects(ctx context.Context, p *plan.Plan) error {
+	err := a.compareAPI(ctx, p)
+	if risks := apiRisks(a, p); err == nil && a.fleet.Force && len(risks) > 0 {
+		err = errors.New(strings.Join(plan.Texts(risks), "; "))
+	}
+	if err == nil {
+		return nil
+	}
+	if err := fleet.Overrule(ctx, a.fleet, err); err != nil {
+		return err
+	}
+	a.leavesObjects, a.network, a.policyRisks, p.Objects = true, nil, nil, nil
+	p.Warnings = append(p.Warnings, "the cluster's objects are left as they are. Afterwards, run slipway apply")
+	return nil
+}
+
+// overrulable returns steps whose errors are judged by [fleet.Overrule]. They must not change keys or machines.
+func (a *Apply) overrulable(steps []plan.Step) []plan.Step {
+	steps = slices.Clone(steps)
+	for i, s := range steps {
+		steps[i].Run = func(ctx context.Context) error { return fleet.Overrule(ctx, a.fleet, s.Run(ctx)) }
+	}
+	return steps
+}

@@ -1,0 +1,303 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// LostError reports that etcd has lost its quorum permanently: too few voters can start again.
+type LostError struct {
+	File  string   // path of the cluster file, for the remedy
+	Left  []string // names of the voters that can start
+	Gone  []string // the lost voters, each as its name and the reason
+	Total int      // number of voters
+	// Unproven names the lost voters whose machines are not proven off. The operator must name them with --gone.
+	Unproven []string
+}
+
+func (e *LostError) Error() string {
+	return fmt.Sprintf("etcd has lost its quorum: of %d voters %s; with %s alone nothing can be decided", e.Total,
+		strings.Join(e.Gone, ", "), fleet.JoinWithAnd(e.Left))
+}
+
+// ExitCode returns [exit.Quorum].
+func (*LostError) ExitCode() int { return exit.Quorum }
+
+// Remedy returns what the user should do next.
+func (e *LostError) Remedy() string {
+	command := "slipway etcd recover -f " + e.File
+	if len(e.Unproven) > 0 {
+		command += " --gone " + strings.Join(e.Unproven, ",")
+	}
+	return "if a machine that is away can come back with its disk, bring it back: nothing else is needed. " +
+		"If they are gone for good, " + command + " makes a cluster of what is left"
+}
+
+// electionTimeout is how long a command waits for a leader, from its beginning. An election takes a second or two.
+const electionTimeout = 10 * time.Second
+
+// Guard returns a [*LostError] if etcd has lost its quorum permanently: too few voters have a living machine and
+// data that they can start from. A voter that is only stopped does not count as lost. Guard retries until the fleet is
+// ten seconds old, because an election may be in progress. givenUp names the members that the user has declared lost.
+func Guard(ctx context.Context, f *fleet.Fleet, givenUp ...string) error {
+	unusable := func(ctx context.Context, m *fleet.Machine) (string, error) {
+		return ExplainUnusable(ctx, f, m, givenUp)
+	}
+	within, cancel := context.WithDeadline(ctx, f.Began.Add(electionTimeout))
+	defer cancel()
+	for {
+		err := Check(ctx, f, unusable)
+		if lost := new(LostError); !errors.As(err, &lost) {
+			return err
+		}
+		select {
+		case <-within.Done():
+			return err
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+// Check checks the quorum once, and returns a [*LostError] if etcd has no leader and no majority of its voters can
+// start. It returns nil if no member answers. It calls unusable for each reachable voter; unusable returns why that
+// member cannot start, or "". A voter that cannot be reached counts as lost unless [fleet.Machine.Probe] finds it alive.
+func Check(
+	ctx context.Context, f *fleet.Fleet, unusable func(context.Context, *fleet.Machine) (why string, err error),
+) error {
+	machines := f.AllControlPlanes()
+	members, err := findLeaderlessMembers(ctx, f, machines)
+	if members == nil || err != nil {
+		return err
+	}
+	voters, err := votersMachines(f, members)
+	if err != nil {
+		return err
+	}
+	endpointServes, err := lookForLife(ctx, f, voters)
+	if err != nil {
+		return err
+	}
+	lost := &LostError{File: f.Cluster.File, Total: len(voters)}
+	for _, m := range voters {
+		name, why := m.Node.Name, ""
+		if m.Host != nil {
+			if why, err = unusable(ctx, m); err != nil {
+				return fleet.NodeError(name, err)
+			}
+		} else if seen := m.Probe(ctx); seen.Liveness == fleet.Serving {
+			return nil
+		} else if !seen.Runs() {
+			why = seen.Seen
+			if seen.Liveness != fleet.Off {
+				lost.Unproven = append(lost.Unproven, name)
+			}
+		}
+		if why == "" {
+			lost.Left = append(lost.Left, name)
+		} else {
+			lost.Gone = append(lost.Gone, name+" "+why)
+		}
+	}
+	if status.NewMajority(lost.Total, len(lost.Left)).HasQuorum() {
+		return nil
+	}
+	if len(lost.Unproven) > 0 && endpointServes { // the silent voters are only cut off
+		return nil
+	}
+	return lost
+}
+
+// lookForLife probes the voters that have no connection. If there are any, it also reports whether an API server is ready
+// at the endpoint. Both wait for dead machines, so they run at once.
+func lookForLife(ctx context.Context, f *fleet.Fleet, voters []*fleet.Machine) (endpointServes bool, err error) {
+	if !slices.ContainsFunc(voters, func(m *fleet.Machine) bool { return m.Host == nil }) {
+		return false, nil
+	}
+	askEndpoint := fleet.Start(func() string { return f.ServingEndpoint(ctx) })
+	err = ProbeUnreached(ctx, voters)
+	return askEndpoint() != "", err
+}
+
+// votersMachines returns a machine for each of members that votes. That is a new, unconnected one if the fleet has none
+// for the member.
+func votersMachines(f *fleet.Fleet, members []etcd.Member) (voters []*fleet.Machine, err error) {
+	nodes, err := MemberNodes(slices.DeleteFunc(slices.Clone(members), func(m etcd.Member) bool { return m.Learner }))
+	for _, n := range nodes {
+		m := MachineOf(f, n)
+		if m == nil {
+			m = f.NewMachine(n)
+		}
+		voters = append(voters, m)
+	}
+	return voters, err
+}
+
+// MachineOf returns the declared or former control plane on which the etcd member with n's name and address runs, or
+// nil. A machine at another address counts only if it says that it is that node: the file may be wrong, or name a
+// replacement.
+func MachineOf(f *fleet.Fleet, n config.Node) *fleet.Machine {
+	var atAddress *fleet.Machine
+	for _, m := range f.AllControlPlanes() {
+		isNode := m.Host != nil && m.Facts.Cluster == f.Certs.ClusterID()
+		sameAddress := m.Node.Address == n.Address
+		if m.Node.Name == n.Name && (isNode || sameAddress) {
+			return m
+		}
+		if sameAddress && atAddress == nil {
+			atAddress = m
+		}
+	}
+	return atAddress
+}
+
+// ProbeUnreached calls [fleet.Machine.Probe] in parallel for those of machines that have no connection. It fails only
+// if ctx ends.
+func ProbeUnreached(ctx context.Context, machines []*fleet.Machine) error {
+	var unreached []*fleet.Machine
+	for _, m := range machines {
+		if m.Host == nil && !slices.Contains(unreached, m) {
+			unreached = append(unreached, m)
+		}
+	}
+	return fleet.ForEach(unreached, func(m *fleet.Machine) error {
+		m.Probe(ctx)
+		return ctx.Err()
+	})
+}
+
+// findLeaderlessMembers returns the members of a cluster that has no leader now, as one of them knows it. There are
+// none if a leader exists, if no member answers, or if the cluster never had a quorum: then no member has published its
+// client URL yet.
+func findLeaderlessMembers(
+	ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine,
+) (members []etcd.Member, err error) {
+	for _, m := range machines {
+		if m.Host == nil {
+			continue
+		}
+		known, leader, err := AskMember(ctx, f, m)
+		switch {
+		case err != nil: // no member runs on m
+		case leader:
+			return nil, nil
+		case slices.ContainsFunc(known, func(o etcd.Member) bool { return o.Client != "" }):
+			members = known
+		}
+	}
+	return members, nil
+}
+
+// AskMember asks m's member for the members that it knows, and whether it knows a leader. A member that started without
+// quorum answers only its peers, so it is asked as a peer.
+func AskMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (members []etcd.Member, leader bool, err error) {
+	client, err := m.Etcd()
+	if err != nil {
+		return nil, false, err
+	}
+	s, err := client.Status(ctx)
+	if err == nil {
+		members, err = client.KnownMembers(ctx)
+		return members, s.Leader != 0, errors.Join(err, client.Close())
+	}
+	a := m.EtcdAccess()
+	a.Endpoint = components.PeerURL(m.Node)
+	members, peerErr := etcd.MembersFromPeer(ctx, a)
+	if peerErr != nil {
+		return nil, false, errors.Join(err, peerErr, client.Close())
+	}
+	return members, false, client.Close()
+}
+
+// ExplainUnreached takes err, an error about unreachable machines, and checks whether etcd has lost its quorum. If so,
+// it returns a [*LostError] joined with err; otherwise only err. It may wait as [Guard] does.
+func ExplainUnreached(ctx context.Context, f *fleet.Fleet, err error) error {
+	if f.Certs == nil || fleet.IsForeign(err) {
+		return err
+	}
+	var lost *LostError
+	found := f.RunStage("quorum", func(event.Sink) error {
+		if err := fleet.ReachFormer(ctx, f); err != nil {
+			return nil // the quorum is unknown, so there is nothing to add
+		}
+		err := Guard(ctx, f)
+		if errors.As(err, &lost) {
+			return err
+		}
+		return nil
+	})
+	return errors.Join(found, err)
+}
+
+// ExplainMissingData returns the reason "has no data" if m has no etcd data, and otherwise "". It does not check whether etcd can
+// start from the data.
+func ExplainMissingData(ctx context.Context, m *fleet.Machine) (why string, err error) {
+	if data, err := fleet.HasEtcdData(ctx, m); err != nil || data {
+		return "", err
+	}
+	return "has no data", nil
+}
+
+// ExplainUnusable returns why the etcd member on m cannot start again: it has no data, its name is in givenUp, or etcd fails
+// to start from a copy of the data. It returns "" if the member runs or can start, and if the copy could not be tested.
+func ExplainUnusable(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, givenUp []string) (why string, err error) {
+	if why, err := ExplainMissingData(ctx, m); err != nil || why != "" {
+		return why, err
+	}
+	if _, _, err := AskMember(ctx, f, m); err == nil {
+		return "", nil
+	}
+	if slices.Contains(givenUp, m.Node.Name) {
+		return "is given up", nil
+	}
+	s, err := CheckData(ctx, m)
+	if err != nil || s.Broken == "" {
+		return "", err
+	}
+	return "has data that etcd cannot start from (" + s.Broken + ")", nil
+}
+
+// CheckData examines the etcd data on m, without changing it. The result is kept in m.DataCheck, so a second call costs
+// nothing.
+func CheckData(ctx context.Context, m *fleet.Machine) (*node.EtcdCheck, error) {
+	if m.DataCheck != nil {
+		return m.DataCheck, nil
+	}
+	s, err := m.Agent.CheckEtcd(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("look into its etcd data: %w", err)
+	}
+	s.Broken, s.Untried = sanitize.Line(s.Broken), sanitize.Line(s.Untried)
+	m.DataCheck = &s
+	return m.DataCheck, nil
+}
+
+// MountHint begins the remedy for missing etcd data: it tells the user to mount the data disk. It ends with a space.
+const MountHint = "mount the disk that belongs at " + layout.Etcd + "; etcd then starts by itself within minutes. "
+
+// MoveDataAside stops etcd and the API server on m, and moves the data of its removed member to another directory: etcd
+// refuses to start from it. Nothing is deleted.
+func MoveDataAside(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
+	if err := m.StopPods(ctx, sink, "etcd", layout.APIServer); err != nil {
+		return err
+	}
+	to, err := m.Agent.MoveEtcdDataAside(ctx)
+	if err == nil && to != "" {
+		fleet.Warn(sink, "the data that its etcd member had was moved to "+to+": delete it when it is not wanted any more")
+	}
+	return err
+}

@@ -1,0 +1,265 @@
+package restore
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/pki"
+)
+
+// source is the file that a restore reads: an archive, or a bare snapshot of etcd, which has no keys with it.
+type source struct {
+	path    string
+	fileSum string // SHA-256 of everything in the file, in hex
+	snapshot
+	origin
+	secrets map[string][]byte // the node's keys, by path; nil if they were not opened
+
+	write func(io.Writer) error // writes the snapshot
+	close func() error
+}
+
+// snapshot describes the etcd data in a source.
+type snapshot struct {
+	sum        string    // SHA-256 in hex: an interrupted restore goes on only with the same data
+	size       int64     // bytes
+	taken      time.Time // of a bare snapshot, when the file was written
+	revision   int64
+	kubernetes string // version; "" if a bare snapshot does not tell
+	etcd       string // version of the storage format; "" before 3.6
+}
+
+// origin describes the cluster that a source was taken from. A bare snapshot has only ca.
+type origin struct {
+	name, id string
+	node     string          // whose etcd member gave the snapshot
+	declared []byte          // the cluster file, as HCL
+	members  []config.Node   // the etcd members
+	signedBy string          // hash of the authority that signed the archive; "" for a bare snapshot
+	keyring  archive.Keyring // zero for a bare snapshot
+	ca       string          // PEM; the authority that the pods of a bare snapshot trust
+}
+
+// archiveMagic is how an archive begins: the name of its first entry.
+const archiveMagic = "manifest.json\x00"
+
+// openSource opens an archive or a bare snapshot. It checks that the file is undamaged, and that the snapshot has at
+// most largest bytes. identities are files with keys that open the archive's secrets.
+func openSource(path string, identities []string, largest int64) (*source, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, exit.New(exit.Input, err.Error(), "name an archive, or a snapshot of etcd")
+	}
+	begin := make([]byte, len(archiveMagic))
+	_, err = io.ReadFull(f, begin)
+	if err == nil && string(begin) != archiveMagic && isDatabase(f) {
+		return openSnapshot(f, largest)
+	}
+	if err := f.Close(); err != nil {
+		return nil, err
+	}
+	return openArchive(path, identities, largest)
+}
+
+// isDatabase reports whether f is a bbolt database, by the magic number behind the header of the first page.
+// https://github.com/etcd-io/bbolt/blob/v1.4.3/internal/common/types.go
+func isDatabase(f *os.File) bool {
+	mark := make([]byte, 4)
+	_, err := f.ReadAt(mark, 16)
+	return err == nil && bytes.Equal(mark, []byte{0xED, 0xDA, 0x0C, 0xED})
+}
+
+// openArchive implements [openSource] for an archive.
+func openArchive(path string, identities []string, largest int64) (_ *source, err error) {
+	a, err := archive.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, a.Close())
+		}
+	}()
+	m := a.Manifest()
+	s := &source{
+		path: path, fileSum: a.Sum(),
+		snapshot: snapshot{
+			sum: m.Snapshot.SHA256, size: m.Snapshot.Size, taken: m.Taken, revision: m.Etcd.Revision,
+			kubernetes: m.Versions.Kubernetes, etcd: m.Versions.Etcd,
+		},
+		origin: origin{name: m.Cluster.Name, id: m.Cluster.ID, node: m.Node, declared: a.ClusterFile(),
+			signedBy: m.SignedBy(), keyring: m.Keyring},
+		close: a.Close,
+		write: func(w io.Writer) error { return a.WriteSnapshot(w, largest) },
+	}
+	if s.size > largest {
+		return nil, tooLargeError(path, s.size, largest)
+	}
+	for _, member := range m.Etcd.Members {
+		if n, ok := quorum.MemberNode(member.Name, member.Peer); ok {
+			s.members = append(s.members, n)
+		}
+	}
+	if len(identities) > 0 {
+		if s.secrets, err = openKeys(a, identities); err != nil {
+			return nil, err
+		}
+	}
+	return s, s.write(io.Discard) // the checksum of the file does not prove that it unpacks to the declared size
+}
+
+// openKeys decrypts the cluster's keys in a with the identity files at paths.
+func openKeys(a *archive.Archive, paths []string) (map[string][]byte, error) {
+	var keys []archive.Identity
+	for _, path := range paths {
+		found, err := archive.ReadIdentities(path)
+		if err != nil {
+			return nil, exit.New(exit.Input, err.Error(), "name a file of identities with --identity")
+		}
+		keys = append(keys, found...)
+	}
+	return a.DecryptKeys(keys...)
+}
+
+// tooLargeError refuses a snapshot above the quota: etcd would accept no more writes with it. It may also be forged, to
+// fill disks.
+func tooLargeError(path string, size, largest int64) error {
+	return exit.New(exit.Input,
+		fmt.Sprintf("the snapshot in %s has %d MiB, and with the quota of the cluster's etcd it can have %d MiB at most",
+			path, size>>20, largest>>20),
+		"if it is this cluster's, raise the quota in the cluster's file (etcd { quota_gib = … }), and restore with that file")
+}
+
+// openSnapshot implements [openSource] for a plain etcd snapshot. It closes f if it fails.
+func openSnapshot(f *os.File, largest int64) (_ *source, err error) {
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, f.Close())
+		}
+	}()
+	damaged := func(err error) error {
+		return exit.New(exit.Input, fmt.Sprintf("snapshot %s: %v", f.Name(), err),
+			"take another one: nothing of a damaged one can be relied upon")
+	}
+	size, err := etcd.CheckSnapshot(f)
+	if err != nil {
+		return nil, damaged(err)
+	}
+	if size > largest {
+		return nil, tooLargeError(f.Name(), size, largest)
+	}
+	found, err := etcd.InspectSnapshot(f.Name())
+	if err != nil {
+		return nil, damaged(err)
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	h := sha256.New()
+	if _, err := io.Copy(h, io.NewSectionReader(f, 0, size)); err != nil {
+		return nil, err
+	}
+	sum := hex.EncodeToString(h.Sum(nil))
+	s := &source{
+		path: f.Name(), fileSum: sum,
+		snapshot: snapshot{sum: sum, size: size, taken: info.ModTime(), revision: found.Revision, etcd: found.Storage},
+		origin:   origin{ca: found.CA},
+		close:    f.Close,
+		write:    func(w io.Writer) error { _, err := io.Copy(w, io.NewSectionReader(f, 0, size)); return err },
+	}
+	// In an unfinished upgrade take the newest: older versions cannot read everything that it has written.
+	for _, v := range found.Kubelets {
+		if s.kubernetes == "" || kubeversion.Older(s.kubernetes, v) {
+			s.kubernetes = v
+		}
+	}
+	s.kubernetes = strings.TrimPrefix(s.kubernetes, "v")
+	return s, nil
+}
+
+// cluster reads the archive's cluster file as if it declared that version of Kubernetes. It is nil for a bare snapshot,
+// which has none.
+func (s *source) cluster(kubernetes string) (*config.Cluster, error) {
+	if s.declared == nil {
+		return nil, nil
+	}
+	return declaration.ReadStoredAsVersion(s.path, s.declared, kubernetes)
+}
+
+// guardSigned refuses an archive that the cluster's own CA has not signed: anyone who can write to the backup storage
+// could put a forged one there, with another CA. If only the archive has the CA, the user must give its hash. The
+// signature of a retired CA needs a consent that no other flag gives.
+func (r *Restore) guardSigned() error {
+	s, options, cas := r.source, r.options, r.fleet.Certs.CAStatuses()
+	if !r.keysKnown { // a forged keyring could name any CA as a former one
+		cas = map[string]pki.CAStatus{r.fleet.Certs.CAHash(): pki.CACurrent}
+	}
+	if options.CAHash != "" && cas[options.CAHash] == pki.CAUnknown {
+		return exit.New(exit.Input, fmt.Sprintf("the authority of %s is another than --ca-hash says", s.path),
+			"do not restore it, unless the hash is mistyped: it is of another cluster, or somebody made it up. "+
+				"If the CA was rotated, give the hash that it had when the archive was taken")
+	}
+	signer := cas[s.signedBy]
+	r.signed = signer != pki.CAUnknown && (r.keysKnown || options.CAHash != "")
+	r.journal.RetiredKey = signer == pki.CARetired
+	switch {
+	case signer == pki.CARetired && !options.TrustRetired:
+		return archive.RetiredKeyError(s.path)
+	case s.signedBy != "" && signer == pki.CAUnknown && r.hasSealedNewerKeys():
+		return r.sealedNewerKeysError()
+	case s.signedBy != "" && signer == pki.CAUnknown:
+		return exit.New(exit.Input, s.path+" is signed, and not by the authority of its cluster: somebody made it up",
+			"restore another one, and find out who can write to where it lay")
+	case r.signed, options.Trust, isInside(filepath.Join(r.fleet.Dir.Path(), "snapshots"), options.Path):
+	case s.signedBy == "":
+		return exit.New(exit.Input,
+			fmt.Sprintf("nothing proves who made %s: a snapshot bears no signature. "+
+				"An attacker who can write to its folder or bucket could have forged it", s.path),
+			"restore an archive; or say that you know where this snapshot comes from, such as your own etcdctl: --trust-archive")
+	default:
+		return exit.New(exit.Input,
+			fmt.Sprintf("%s is signed by an authority of which nothing but the archive itself says that it is your cluster's", s.path),
+			"give the hash of your cluster's authority: --ca-hash sha256:… as slipway etcd backup and slipway "+
+				"join-command print it, and the manual says how to get it from any kubeconfig; "+
+				"or say that you know where the archive comes from: --trust-archive")
+	}
+	if called, ok := schedule.ParseArchiveTime(filepath.Base(s.path)); ok &&
+		s.taken.Sub(called).Abs() > schedule.RunTimeout {
+		r.misnamed = fmt.Sprintf("%s was taken at %s, and is called as one of another time: "+
+			"somebody may have put an old archive in the place of a newer",
+			s.path, s.taken.Local().Format(time.DateTime))
+	}
+	return nil
+}
+
+// isInside reports whether the file lies in the folder. A snapshot in the state directory's own folder needs no
+// signature: only Slipway puts files there, and anyone else who can write there has the cluster's keys anyway. Archives
+// may have been copied into the state directory from anywhere.
+func isInside(folder, file string) bool {
+	folder, err := filepath.Abs(folder)
+	if err != nil {
+		return false
+	}
+	if file, err = filepath.Abs(file); err != nil {
+		return false
+	}
+	path, err := filepath.Rel(folder, file)
+	return err == nil && filepath.IsLocal(path)
+}

@@ -1,0 +1,327 @@
+package restore
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/desired"
+	"github.com/slipway/slipway/bootstrap/state/keys"
+	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/disruption"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/bootstrap/step/rekey"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/config/flagfile"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/statedir"
+	"github.com/slipway/slipway/pki"
+)
+
+// findCerts finds the cluster's certificates and keys: in the state directory; if that is empty, in the archive if an
+// identity opens it; else on control planes that still have them. If one of these places has newer keys than that,
+// they count. It issues what new machines lack, and saves nothing yet.
+func (r *Restore) findCerts(ctx context.Context) error {
+	certs, err := r.fleet.ReadStoredCerts()
+	if r.keysKnown = err == nil; errors.Is(err, statedir.ErrEmpty) {
+		certs, r.keysKnown, err = r.recoverCerts(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	r.fleet.Certs, r.fleet.Restoring = certs, true
+	certs.FlagFiles = r.source.secrets[pki.FlagFilesPath]
+	if _, err := r.followMachines(ctx, r.fleet.ControlPlanes()); err != nil {
+		return err
+	}
+	if err := r.followArchive(); err != nil {
+		return err
+	}
+	if err := guardCluster(r.source, r.fleet.Certs); err != nil {
+		return err
+	}
+	if err := r.guardSigned(); err != nil {
+		return err
+	}
+	if err := r.guardSealedKeys(); err != nil {
+		return err
+	}
+	if err := r.guardEncryptionKeys(ctx); err != nil {
+		return err
+	}
+	_, err = r.fleet.Certs.Ensure(r.fleet.Cluster, time.Now())
+	return err
+}
+
+// recoverCerts finds the certificates and keys of a cluster whose state directory is lost. known reports whether a
+// machine has the same authority: one that only the archive has may be forged.
+func (r *Restore) recoverCerts(ctx context.Context) (certs *pki.Set, known bool, err error) {
+	s := r.source
+	found, err := fleet.FetchKeys(ctx, r.fleet, false)
+	switch {
+	case s.secrets != nil: // damaged keys on the machines are replaced
+		if certs, err = pki.Rebuild(map[string]map[string][]byte{s.node: s.secrets}); err != nil {
+			return nil, false, err
+		}
+	case err != nil:
+		return nil, false, err
+	case found == nil && s.name == "":
+		return nil, false, exit.New(exit.Input,
+			r.fleet.Dir.Path()+" holds no keys, no machine does, and neither does a bare snapshot",
+			"restore an archive, or bring the state directory back")
+	case found == nil:
+		return nil, false, exit.New(exit.Input,
+			"the state directory is empty, no machine holds the cluster's keys, and those in "+s.path+" are sealed",
+			"open them with --identity FILE")
+	default:
+		certs = found
+	}
+	if known = found.CAHash() == certs.CAHash(); found != nil && !known {
+		_, err := certs.Follow(found) // succeeds if a rotation leads from one to the other
+		known = err == nil
+	}
+	if found != nil && !known && node.OriginalID(found.ClusterID()) == s.id {
+		return nil, false, exit.New(exit.Input,
+			s.path+" has the ID of the cluster on the machines, but another authority: somebody made it up",
+			"restore another one, and find out who can write to where it lay")
+	}
+	id := s.id
+	if known && !r.fleet.IsNewCluster() || id == "" { // the machines may be a copy, or another cluster
+		id = found.ClusterID()
+	}
+	return certs, known, certs.SetClusterID(id)
+}
+
+// guardEncryptionKeys refuses an archive of a cluster with an encryption configuration of the operator's, unless its keys
+// are opened or a machine has them. Its objects may be encrypted with a key that has left the operator's file since.
+func (r *Restore) guardEncryptionKeys(ctx context.Context) error {
+	s := r.source
+	if s.secrets != nil || !bytes.Contains(s.declared, []byte(flagfile.Encryption+" ")) {
+		return nil
+	}
+	if installed, err := desired.ReadEncryption(ctx, r.fleet); err != nil || installed != nil {
+		return err
+	}
+	return exit.New(exit.Input,
+		s.path+" is of a cluster with a file for "+flagfile.Encryption+": no machine has its keys, and those in the archive are sealed",
+		"open them with --identity FILE")
+}
+
+// followMachines gives r.fleet.Certs the newest keyring of those machines that answer and belong to the cluster or to a
+// copy of it. It reports whether the keys have changed.
+func (r *Restore) followMachines(ctx context.Context, machines []*fleet.Machine) (changed bool, err error) {
+	certs := r.fleet.Certs
+	for _, m := range machines {
+		if m.Host == nil || node.OriginalID(m.Facts.Cluster) != node.OriginalID(certs.ClusterID()) {
+			continue
+		}
+		files, err := fleet.ReadFiles(ctx, m, []string{pki.KeyringPath})
+		if err != nil {
+			return false, fleet.NodeError(m.Node.Name, err)
+		}
+		if files[pki.KeyringPath] == nil {
+			continue
+		}
+		found, err := pki.FromKeyring(files[pki.KeyringPath])
+		if err != nil { // the restore replaces it
+			fleet.Warn(r.fleet.Sink, fmt.Sprintf("%s on %s is ignored: %v", pki.KeyringPath, m.Node.Name, err))
+			continue
+		}
+		followed, err := certs.Follow(found)
+		if err != nil {
+			return false, fleet.UnfitError(m.Node.Name, fmt.Sprintf("%s does not fit the other keys: %v", pki.KeyringPath, err),
+				"the archive is forged, or one of them belongs to a copy that has changed its keys. "+
+					"Restore another archive, or run slipway reset on the machine")
+		}
+		changed, r.keysKnown = changed || followed, true
+	}
+	return changed, nil
+}
+
+// followFormer takes the keys of former control planes if these are newer, and their revocations. It then judges the
+// archive again.
+func (r *Restore) followFormer(ctx context.Context) error {
+	changed, err := r.followMachines(ctx, r.fleet.Former)
+	if err != nil || !fleet.FollowAccessList(r.fleet) && !changed {
+		return err
+	}
+	if err := r.guardSigned(); err != nil {
+		return err
+	}
+	if err := keys.Ensure(ctx, r.fleet); err != nil {
+		return err
+	}
+	return keys.AdmitNodes(r.fleet, nil)
+}
+
+// followArchive gives r.fleet.Certs the keys of the archive if these are opened and newer. Only a holder of the known
+// keys can write a newer keyring: see [pki.Set.Follow]. It refuses keys that have another history.
+func (r *Restore) followArchive() error {
+	s, certs := r.source, r.fleet.Certs
+	if s.secrets == nil || s.id != node.OriginalID(certs.ClusterID()) {
+		return nil
+	}
+	if signer := certs.CAStatuses()[s.signedBy]; signer == pki.CARetired || signer == pki.CAOutgoing {
+		return nil // the known keys are newer than any that such an archive can rightly have
+	}
+	archived, err := pki.Rebuild(map[string]map[string][]byte{s.node: s.secrets})
+	if err != nil {
+		return err
+	}
+	if archived.Serial() == 0 && certs.Serial() == 0 {
+		if bytes.Equal(archived.EncryptionKey, certs.EncryptionKey) &&
+			bytes.Equal(archived.ServiceAccount.Key, certs.ServiceAccount.Key) {
+			return nil
+		}
+		return exit.New(exit.Input,
+			fmt.Sprintf("%s and %s hold different keys of one cluster: "+
+				"Secrets and tokens of the one could not be read with the other", s.path, r.fleet.Dir.Path()),
+			"move the state directory aside, to have it rebuilt from the archive")
+	}
+	if _, err := certs.Follow(archived); err != nil {
+		return exit.New(exit.Input, fmt.Sprintf("%s does not fit the cluster's keys: %v", s.path, err),
+			"restore another archive. This one is forged, or belongs to a copy that has changed its keys")
+	}
+	return nil
+}
+
+// hasSealedNewerKeys reports whether the archive says that it has newer keys than all known ones, and no identity has
+// opened them.
+func (r *Restore) hasSealedNewerKeys() bool {
+	return r.source.secrets == nil && r.source.keyring.Serial > r.fleet.Certs.Serial()
+}
+
+// guardSealedKeys refuses to restore with keys that the archive's own may have retired. With
+// [Options.TrustRetired] it refuses only if the Secrets could not be read.
+func (r *Restore) guardSealedKeys() error {
+	if !r.hasSealedNewerKeys() {
+		return nil
+	}
+	known := slices.Concat(r.fleet.Certs.EncryptionKeys(), r.fleet.Certs.RetiredEncryptionKeys())
+	lacksKey := slices.ContainsFunc(r.source.keyring.EncryptionKeys, func(name string) bool {
+		return !slices.ContainsFunc(known, func(k pki.EncryptionKey) bool { return k.Name == name })
+	})
+	if lacksKey || !r.options.TrustRetired {
+		return r.sealedNewerKeysError()
+	}
+	r.journal.RetiredKey = true
+	return nil
+}
+
+func (r *Restore) sealedNewerKeysError() error {
+	return exit.New(exit.Input,
+		r.source.path+" says that it has newer keys than the state directory and the control planes, and they are sealed",
+		"open them with --identity FILE, or use a state directory that has seen the last rotation")
+}
+
+// describeKeys returns [Plan.KeyNotes].
+func (r *Restore) describeKeys() (notes []string) {
+	f := r.fleet
+	if r.mayPredateRotation() {
+		notes = append(notes, "Retired keys stay retired. But data from before a rotation brings back all that was deleted "+
+			"since: accounts, role bindings, bootstrap tokens, and Secrets that a thief may have read. "+
+			"Token Secrets of a retired service-account key come back, and do not work: create them again.")
+	}
+	if !slices.ContainsFunc(slices.Concat(f.ControlPlanes(), f.Former), func(m *fleet.Machine) bool {
+		return m.Host != nil && node.OriginalID(m.Facts.Cluster) == node.OriginalID(f.Certs.ClusterID())
+	}) {
+		notes = append(notes, "No control plane is left to confirm that these keys are the newest. If keys were rotated "+
+			"later, the cluster has the retired ones again: old credentials work, and newer ones do not. "+
+			"Run slipway certs rotate in that case.")
+	}
+	if f.Certs.Rotation().Phase != pki.NotRotating {
+		notes = append(notes, "A rotation of keys is unfinished. After the restore, slipway certs rotate continues it.")
+	}
+	return notes
+}
+
+// mayPredateRotation reports whether the restored data may be older than a rotation that has retired keys.
+func (r *Restore) mayPredateRotation() bool {
+	retired, s := r.fleet.Certs.Retired(), r.source
+	// The date of a bare snapshot is that of its last copy.
+	return len(retired) > 0 && (s.name == "" || s.keyring.Serial < r.fleet.Certs.Serial() &&
+		(s.keyring.Serial == 0 || r.journal.RetiredKey || !s.taken.After(retired[len(retired)-1].At)))
+}
+
+// needsRetiredKeys reports whether the restored data may have Secrets that only a retired key can read.
+func (r *Restore) needsRetiredKeys() bool {
+	names := r.source.keyring.EncryptionKeys // nil for a bare snapshot, and before the first rotation
+	return r.fleet.Certs.ReadsRetired() ||
+		slices.ContainsFunc(r.fleet.Certs.RetiredEncryptionKeys(), func(k pki.EncryptionKey) bool {
+			return names == nil || slices.Contains(names, k.Name)
+		})
+}
+
+// reencryptSteps returns the steps that rewrite the restored Secrets with the key in use. They follow the wait for the
+// cluster, because admission webhooks for Secrets must answer.
+func (r *Restore) reencryptSteps() []plan.Step {
+	f, rotation := r.fleet, r.fleet.Certs.Rotation()
+	switched := rotation.Phase == pki.Issuing && slices.Contains(rotation.Keys, pki.KeyEncryption)
+	return slices.Concat(
+		step.If(switched || r.needsRetiredKeys(), step.New("reencrypt", "all Secrets are encrypted with the key in use",
+			func(ctx context.Context) error { return rekey.Reencrypt(ctx, f) })),
+		step.If(r.needsRetiredKeys(), step.New("retire", "API servers restart one by one, without the retired encryption keys",
+			r.dropRetiredKeys, fleet.Names(f.ControlPlanes())...)),
+	)
+}
+
+// setReadsRetired changes the keyring with [pki.Set.SetReadsRetired], saves it, and updates the desired state.
+func (r *Restore) setReadsRetired(ctx context.Context, reads bool) (err error) {
+	if !r.fleet.Certs.SetReadsRetired(reads) {
+		return nil
+	}
+	if err := r.fleet.Dir.Save(r.fleet.Certs); err != nil {
+		return err
+	}
+	r.desired, err = desired.Read(ctx, r.fleet, r.desired.Members)
+	return err
+}
+
+// dropRetiredKeys takes the retired encryption keys from the API servers. A restore that is interrupted here hands them
+// out once more, and rewrites the Secrets again.
+func (r *Restore) dropRetiredKeys(ctx context.Context) error {
+	if err := r.setReadsRetired(ctx, false); err != nil {
+		return err
+	}
+	for _, m := range r.fleet.ControlPlanes() {
+		err := r.fleet.RunParallelStage("retire", []*fleet.Machine{m}, func(m *fleet.Machine, sink event.Sink) error {
+			if err := desired.Compare(ctx, r.desired, m); err != nil {
+				return err
+			}
+			// The restored workloads may be broken, and no apply can repair them until the restore has ended.
+			d := &disruption.Disruption{Fleet: r.fleet, Machine: m, NoGate: true, Do: func(ctx context.Context) error {
+				if err := m.Agent.Converge(ctx, m.State, sink); err != nil {
+					return err
+				}
+				return install.WaitControlPlane(ctx, m, install.GateTimeout(r.fleet), sink)
+			}}
+			return d.Run(ctx, sink)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// formerCAsStep returns the step that restarts those of Slipway's pods which have read a former CA from the restored data.
+// Its failure is only a warning: the pods work, and no apply can repair a cluster until the restore has ended. A restore
+// by hand waits for no worker, and has no such step.
+func (r *Restore) formerCAsStep() []plan.Step {
+	steps := step.If(r.fleet.LocalNode == "" && r.mayPredateRotation(), rekey.FormerCAsStep(r.fleet, r.desired))
+	for i, s := range steps {
+		steps[i].Run = func(ctx context.Context) error {
+			if err := s.Run(ctx); err != nil && ctx.Err() == nil {
+				fleet.Warn(r.fleet.Sink, "some of Slipway's pods may trust a retired CA until they restart: "+err.Error())
+			}
+			return ctx.Err()
+		}
+	}
+	return steps
+}

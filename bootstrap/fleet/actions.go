@@ -1,0 +1,65 @@
+package fleet
+
+import (
+	"context"
+	"time"
+
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// Clean removes the cluster and all that Slipway installed from m. It moves etcd's data aside, or deletes it if purge
+// is set. The machine refuses if it belongs to another cluster by now.
+func (m *Machine) Clean(ctx context.Context, purge bool, sink event.Sink) error {
+	program, err := m.Agent.BinaryPath(ctx)
+	if err != nil {
+		return err
+	}
+	cleaning := node.CleanRequest{Owner: m.expectedOwner(), Purge: purge, Binary: program}
+	if m.fleet.Cluster.LoadBalancer.Kind == config.VIP {
+		cleaning.Addresses = []string{m.fleet.Cluster.Endpoint.Addr().String()}
+	}
+	if m.fleet.BreakLock && !m.HoldsLock { // a machine that was skipped may still store an old operation
+		facts, err := m.Agent.GatherFacts(ctx, node.FactsRequest{})
+		if err != nil {
+			return err
+		}
+		if o := facts.Operation; o != nil {
+			m.Agent.Operation = func() node.Operation { return *o }
+		}
+	}
+	if err := m.Agent.Clean(ctx, cleaning, sink); err != nil {
+		return err
+	}
+	m.HoldsLock = false // cleaning has removed the operation's file
+	return nil
+}
+
+// RestartKubelets restarts the kubelet on all machines in parallel, as the stage "rejoin". why is the reason that the
+// user sees.
+func RestartKubelets(ctx context.Context, f *Fleet, machines []*Machine, why string) error {
+	return f.RunParallelStage("rejoin", machines, func(m *Machine, sink event.Sink) error {
+		sink.Emit(event.Event{Kind: event.Changed, Subject: string(node.KubeletUnitID), Message: "restart: " + why})
+		if m.Host == nil {
+			return m.notConnected()
+		}
+		return m.Agent.RestartKubelet(ctx)
+	})
+}
+
+// YieldVirtualIP makes keepalived on m hand the virtual IP to another control plane, for up to [YieldDuration]. It does
+// nothing unless the control planes hold a virtual IP.
+func (m *Machine) YieldVirtualIP(ctx context.Context) error {
+	if m.fleet.Cluster.LoadBalancer.Kind != config.VIP ||
+		m.fleet.Cluster.LoadBalancers()[0].Role != config.ControlPlane {
+		return nil
+	}
+	return m.Agent.YieldAddress(ctx, node.YieldRequest{File: components.YieldFile,
+		Address: m.fleet.Cluster.Endpoint.Addr(), For: YieldDuration})
+}
+
+// YieldDuration is how long a control plane stays without the virtual IP after yielding it, if the command is interrupted
+// before it ends the yield.
+const YieldDuration = 10 * time.Minute

@@ -1,0 +1,174 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/util/retry"
+
+	"github.com/slipway/slipway/distro/kube/lost"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/kube"
+)
+
+// AliveError says that a machine which was to be declared dead shows a sign of life. Its pods may still run.
+type AliveError struct {
+	sign, remedy string
+	heartbeat    bool // the sign is a recent heartbeat, which ends a minute after the machine has died
+}
+
+func (e *AliveError) Error() string { return e.sign + ", so its pods and volumes were left alone" }
+
+// Remedy returns what the user should do next.
+func (e *AliveError) Remedy() string { return e.remedy }
+
+// ExitCode returns [exit.Machine].
+func (*AliveError) ExitCode() int { return exit.Machine }
+
+// ProveDead returns an [*AliveError] at any sign of life from m: a heartbeat of its kubelet, or one that
+// [Machine.Probe] finds. Silence proves nothing more, so the operator must confirm, too.
+// It changes nothing. If the API has no such Node, the error is a NotFound of the API.
+func ProveDead(ctx context.Context, client *kube.Client, m *Machine) error {
+	if _, err := silentNode(ctx, client, m.Node.Name); err != nil {
+		return err
+	}
+	return proveOff(ctx, m)
+}
+
+// DeclareDead repeats [ProveDead], takes m's node out of service, and deletes its pods without grace. Kubernetes
+// then detaches its volumes. It returns the pods as "namespace/name". Idempotent.
+func DeclareDead(ctx context.Context, client *kube.Client, m *Machine) (deleted []string, err error) {
+	if err := ProveDead(ctx, client, m); err != nil {
+		return nil, err
+	}
+	err = retry.RetryOnConflict(retry.DefaultRetry, func() error {
+		n, err := silentNode(ctx, client, m.Node.Name)
+		if err == nil {
+			deleted, err = lost.Declare(ctx, client.Typed.CoreV1(), n)
+		}
+		return err
+	})
+	return deleted, err
+}
+
+// silentNode reads a Node whose kubelet is silent. A kubelet that reports "not Ready" is alive.
+func silentNode(ctx context.Context, client *kube.Client, name string) (*corev1.Node, error) {
+	n, err := client.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("read node %s: %w", name, err)
+	}
+	if lost.Ready(n) != corev1.ConditionUnknown {
+		return nil, &AliveError{"its kubelet has sent a heartbeat within the last minute",
+			"switch the machine off, wait a minute, and run this again", true}
+	}
+	return n, nil
+}
+
+// proveOff looks for the machine itself, because pods keep running without a kubelet.
+func proveOff(ctx context.Context, m *Machine) error {
+	if m.TornDown { // this run has stopped its pods
+		return nil
+	}
+	seen := m.ProbeAgain(ctx)
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case seen.Runs(), seen.Liveness == Untested:
+		return &AliveError{sign: "the machine " + seen.Seen, remedy: seen.Remedy}
+	case seen.Liveness == Silent && m.Node.BMC != nil:
+		Warn(event.On(m.fleet.Sink, m.Node.Name, ""), seen.Seen)
+	}
+	return nil
+}
+
+// RemoveDeadNode removes the node of a dead machine from the cluster. It waits until the heartbeats have ended, calls
+// [DeclareDead], waits for the volumes, and deletes the Node. The error is an [*AliveError] at any sign of life.
+// Idempotent.
+func RemoveDeadNode(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, sink event.Sink) error {
+	name := m.Node.Name
+	if err := waitUntilDead(ctx, f, client, m, sink); err != nil {
+		return err
+	}
+	if err := waitForDetach(ctx, client, m, sink); err != nil {
+		return err
+	}
+	if err := client.DeleteNode(ctx, name); err != nil {
+		return err
+	}
+	// DaemonSets have recreated their pods for as long as the Node existed.
+	within, cancel := f.WithTimeout(ctx)
+	defer cancel()
+	return wait.Wait(within, sink, PodsDeletedCondition(client, name))
+}
+
+// heartbeatTimeout limits the wait until the API sees that a machine is dead. That takes about 50 s.
+const heartbeatTimeout = 3 * time.Minute
+
+// waitUntilDead calls DeclareDead until the last heartbeat is old enough. Any other sign of life ends the wait.
+func waitUntilDead(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, sink event.Sink) error {
+	within, cancel := context.WithTimeout(ctx, cmp.Or(f.Timeout, heartbeatTimeout))
+	defer cancel()
+	var running error
+	declare := func(ctx context.Context) error {
+		_, err := DeclareDead(ctx, client, m)
+		if alive, is := errors.AsType[*AliveError](err); is && !alive.heartbeat {
+			running = alive
+			cancel()
+		}
+		if apierrors.IsNotFound(err) {
+			return nil
+		}
+		return err
+	}
+	err := wait.Wait(within, sink, wait.Condition{Name: "its kubelet is silent", Node: m.Node.Name, Test: declare})
+	return cmp.Or(running, err)
+}
+
+// detachTimeout limits the wait for the volumes of a dead machine. Kubernetes detaches them anyway, some minutes
+// after the Node is gone.
+const detachTimeout = 30 * time.Second
+
+// waitForDetach waits up to [detachTimeout] for m's volumes to be detached, so that their pods can start elsewhere.
+// Volumes that stay attached cause only a warning.
+func waitForDetach(ctx context.Context, client *kube.Client, m *Machine, sink event.Sink) error {
+	within, cancel := context.WithTimeout(ctx, detachTimeout)
+	defer cancel()
+	var volumes []string
+	err := wait.Wait(within, sink, wait.Condition{Name: "its volumes are detached", Node: m.Node.Name,
+		Test: func(ctx context.Context) (err error) {
+			attached, err := client.AttachedVolumes(ctx, m.Node.Name)
+			if err != nil {
+				return err
+			}
+			if volumes = attached; len(volumes) > 0 {
+				return fmt.Errorf("still attached: %s", strings.Join(volumes, ", "))
+			}
+			return nil
+		}})
+	if err != nil && len(volumes) > 0 && ctx.Err() == nil {
+		sink.Emit(event.Event{Kind: event.Warning, Message: "volumes stay attached for some minutes, and pods " +
+			"that need them wait: " + strings.Join(volumes, ", ")})
+		return nil
+	}
+	return err
+}
+
+// PodsDeletedCondition returns the condition that the named node has no pods. Each test force-deletes the pods that it finds.
+func PodsDeletedCondition(client *kube.Client, name string) wait.Condition {
+	return wait.Condition{Name: "its pods are given up", Node: name, Test: func(ctx context.Context) error {
+		n, err := client.ForceDeletePods(ctx, name)
+		if err == nil && n > 0 {
+			err = fmt.Errorf("%d pods", n)
+		}
+		return err
+	}}
+}

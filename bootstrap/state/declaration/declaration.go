@@ -1,0 +1,334 @@
+// Package declaration reads and writes the declaration: the copy of the cluster file that the cluster itself stores. A
+// ConfigMap holds it in every cluster that is open for joining. Each machine that slipway init or join made also has a
+// local copy in [File].
+package declaration
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/util/retry"
+	bootstrapapi "k8s.io/cluster-bootstrap/token/api"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// Read gets the declaration from the API and parses it, with bundle as the path of its bundle. The result has the
+// control planes that joined by hand, but not such workers.
+func Read(ctx context.Context, client kubernetes.Interface, bundle string) (*config.Cluster, error) {
+	cm, err := GetConfigMap(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	return FromConfigMap(cm, bundle)
+}
+
+// FromConfigMap parses the declaration in cm, with bundle as the path of its bundle.
+func FromConfigMap(cm *corev1.ConfigMap, bundle string) (*config.Cluster, error) {
+	return ReadStored(place, []byte(cm.Data[components.DeclarationKey]), bundle)
+}
+
+// place names the declaration's ConfigMap in errors.
+const place = "ConfigMap " + metav1.NamespaceSystem + "/" + layout.DeclarationConfigMap
+
+// GetConfigMap gets from the API the ConfigMap that holds the declaration and any unfinished [Upgrade]. The error
+// satisfies apierrors.IsNotFound if the cluster is not open for joining.
+func GetConfigMap(ctx context.Context, client kubernetes.Interface) (*corev1.ConfigMap, error) {
+	cm, err := getIfOpen(ctx, client)
+	if err != nil {
+		return nil, fmt.Errorf("read the cluster's declaration: %w", err)
+	}
+	return cm, nil
+}
+
+// getIfOpen gets the ConfigMap. One without a declaration counts as not found.
+func getIfOpen(ctx context.Context, client kubernetes.Interface) (*corev1.ConfigMap, error) {
+	cm, err := client.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, layout.DeclarationConfigMap, metav1.GetOptions{})
+	if err == nil && !hasDeclaration(cm) {
+		return nil, apierrors.NewNotFound(corev1.Resource("configmaps"), layout.DeclarationConfigMap)
+	}
+	return cm, err
+}
+
+// Change reads the declaration from the API, lets change modify it, and writes it back if it differs. After a
+// conflicting write, it calls change again with the newer declaration.
+func Change(ctx context.Context, client kubernetes.Interface, change func(*config.Cluster) error) error {
+	return Edit(ctx, client, func(c *config.Cluster, _ *corev1.ConfigMap) error { return change(c) })
+}
+
+// Edit is like [Change], but change may also modify the other data of the ConfigMap.
+func Edit(ctx context.Context, client kubernetes.Interface, change func(*config.Cluster, *corev1.ConfigMap) error) error {
+	return editConfigMap(ctx, client, func(cm *corev1.ConfigMap) error {
+		c, err := FromConfigMap(cm, "")
+		if err != nil {
+			return err
+		}
+		if err := change(c, cm); err != nil {
+			return err
+		}
+		return putCluster(cm, c)
+	})
+}
+
+// putCluster writes c into cm as the declaration. Other data of cm stays.
+func putCluster(cm *corev1.ConfigMap, c *config.Cluster) error {
+	declaration, err := components.DeclarationData(c)
+	maps.Copy(cm.Data, declaration)
+	return err
+}
+
+// editConfigMap changes the ConfigMap, and tries again after a conflict. It writes nothing if change changed nothing.
+func editConfigMap(ctx context.Context, client kubernetes.Interface, change func(*corev1.ConfigMap) error) error {
+	configs := client.CoreV1().ConfigMaps(metav1.NamespaceSystem)
+	err := retry.RetryOnConflict(retry.DefaultBackoff, func() error {
+		before, err := getIfOpen(ctx, client)
+		if err != nil {
+			return err
+		}
+		after := before.DeepCopy()
+		if err := change(after); err != nil {
+			return err
+		}
+		if equality.Semantic.DeepEqual(before, after) {
+			return nil
+		}
+		_, err = configs.Update(ctx, after, metav1.UpdateOptions{FieldManager: kube.FieldManager})
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("change the cluster's declaration: %w", err)
+	}
+	return nil
+}
+
+// CompleteAs is like [Complete], with name as the file name in errors and bundle as the path of the bundle. The result
+// has [StateDir] as its state directory. Nothing is saved.
+func CompleteAs(name string, c *config.Cluster, bundle string) (*config.Cluster, error) {
+	return config.Complete(name, c, config.LoadOptions{Growing: true, StateDir: StateDir, Bundle: bundle})
+}
+
+// ReadStored parses the text of a declaration, with bundle as the path of its bundle. where names the text's source in
+// errors. The text is untrusted, so it cannot call functions or name files.
+func ReadStored(where string, text []byte, bundle string) (*config.Cluster, error) {
+	return config.ReadStored("the declaration in "+where, text,
+		config.LoadOptions{Growing: true, StateDir: StateDir, Bundle: bundle})
+}
+
+// ReadStoredAsVersion is like [ReadStored], but replaces the declaration's Kubernetes version, which may no longer be supported,
+// by the given one.
+func ReadStoredAsVersion(where string, text []byte, kubernetes string) (*config.Cluster, error) {
+	return config.ReadStored("the declaration in "+where, text,
+		config.LoadOptions{Growing: true, StateDir: StateDir, Kubernetes: kubernetes, AllowUnsupported: true})
+}
+
+// Complete validates a cluster that the program has modified, and returns a copy with defaults filled in.
+func Complete(c *config.Cluster) (*config.Cluster, error) {
+	return CompleteAs(fleet.FlagsFileName, c, c.Bundle)
+}
+
+// Update writes f.Cluster, plus the control planes that joined by hand, into the declaration after an apply or a
+// restore, and updates the objects that joining needs. It clears an unfinished [Upgrade], and sets [FileAnnotation]
+// unless the command runs on a cluster node. If the cluster is not open for joining, it writes only the settings of
+// the CSR approver.
+func Update(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	var whole *config.Cluster
+	err = editConfigMap(ctx, client.Typed, func(cm *corev1.ConfigMap) error {
+		declared, err := ReadStoredAsVersion(place, []byte(cm.Data[components.DeclarationKey]), f.Cluster.Kubernetes)
+		if err != nil {
+			return err
+		}
+		if whole, err = withJoined(ctx, f, client, declared); err != nil {
+			return err
+		}
+		cm.Data[components.ClusterIDKey] = f.Certs.ClusterID()
+		return setDeclaration(cm, whole, f.LocalNode == "")
+	})
+	if apierrors.IsNotFound(err) { // the cluster is not open for joining
+		if err := prepareApprover(ctx, client.Typed, f.Cluster); err != nil {
+			return err
+		}
+		return updateClusterInfo(ctx, client, in)
+	}
+	if err != nil {
+		return err
+	}
+	in = new(*in)
+	in.Cluster = whole
+	objects, err := JoinObjects(in, true)
+	if err != nil {
+		return err
+	}
+	if err := install.ApplyObjects(ctx, client, in, objects); err != nil {
+		return fmt.Errorf("open the cluster for joining: %w", err)
+	}
+	return nil
+}
+
+// updateClusterInfo writes the current CA into cluster-info, if that exists and the keys have ever changed.
+func updateClusterInfo(ctx context.Context, client *kube.Client, in *components.Input) error {
+	if in.Certs.Serial() == 0 {
+		return nil
+	}
+	_, err := client.Typed.CoreV1().ConfigMaps(metav1.NamespacePublic).Get(ctx, bootstrapapi.ConfigMapClusterInfo, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("read cluster-info: %w", err)
+	}
+	objects, err := in.JoinObjects()
+	if err != nil {
+		return err
+	}
+	return client.Apply(ctx, slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool { return !components.DescribesCAs(o) }))
+}
+
+// AnnounceNodes reserves the names and addresses of f.Cluster's nodes in the declaration's ConfigMap before those
+// nodes start, so that the certificate approver gives them to no other machine. Nodes that are about to leave stay
+// listed. It does nothing if no API server answers.
+func AnnounceNodes(ctx context.Context, f *fleet.Fleet) error {
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return nil // without an API server, nobody gets a certificate
+	}
+	err = editConfigMap(ctx, client.Typed, func(cm *corev1.ConfigMap) error {
+		declared, err := ReadStoredAsVersion(place, []byte(cm.Data[components.DeclarationKey]), f.Cluster.Kubernetes)
+		if err != nil {
+			return err
+		}
+		all := *f.Cluster
+		all.Nodes = slices.Clone(all.Nodes)
+		for _, n := range declared.Nodes {
+			if !f.Declares(n.Name) {
+				all.Nodes = append(all.Nodes, n)
+			}
+		}
+		facts, err := components.DeclarationData(&all)
+		delete(facts, components.DeclarationKey)
+		maps.Copy(cm.Data, facts)
+		return err
+	})
+	if apierrors.IsNotFound(err) { // the cluster is not open for joining
+		return writeApproverSettings(ctx, client.Typed, f.Cluster)
+	}
+	return err
+}
+
+// setDeclaration replaces the declaration in cm and clears an unfinished upgrade. fromFile says whether slipway apply
+// manages the cluster from a file.
+func setDeclaration(cm *corev1.ConfigMap, whole *config.Cluster, fromFile bool) error {
+	delete(cm.Data, UpgradeKey) // all machines have the declared version now
+	if !fromFile {
+		delete(cm.Annotations, FileAnnotation)
+	} else if cm.Annotations[FileAnnotation] == "" {
+		metav1.SetMetaDataAnnotation(&cm.ObjectMeta, FileAnnotation, time.Now().UTC().Format(time.DateOnly))
+	}
+	return putCluster(cm, whole)
+}
+
+// Status is what [Refresh] found out about the declaration in the API.
+type Status struct {
+	Open     bool     // the cluster is open for joining: there is a declaration
+	UpToDate bool     // the declaration equals f.Cluster
+	Upgrade  *Upgrade // an unfinished upgrade by hand; always nil if the cluster comes from a file
+}
+
+// Refresh updates f.Cluster from the declaration in the API. If the command runs on a cluster node, the declaration
+// replaces f.Cluster, because the local file may be outdated, and f.Certs follows an extension of the CAs.
+// Otherwise Refresh only adds the control planes that
+// joined by hand. It returns the zero [Status] if the cluster is not open for joining.
+func Refresh(ctx context.Context, f *fleet.Fleet, client *kube.Client) (s Status, err error) {
+	cm, err := GetConfigMap(ctx, client.Typed)
+	if apierrors.IsNotFound(err) {
+		return s, nil
+	}
+	if err != nil {
+		return s, err
+	}
+	s.Open = true
+	c, err := FromConfigMap(cm, f.Cluster.Bundle)
+	if err != nil {
+		return s, err
+	}
+	if f.LocalNode != "" {
+		c.StateDir = f.Cluster.StateDir
+		f.Cluster, s.UpToDate = c, true
+		s.Upgrade, err = ReadUpgrade(cm)
+		return s, errors.Join(err, FollowExtension(cm, f.Certs))
+	}
+	if f.Cluster, err = withJoined(ctx, f, client, c); err != nil {
+		return s, err
+	}
+	s.UpToDate = cm.Data[components.DeclarationKey] == string(config.Write(f.Cluster))
+	return s, nil
+}
+
+// withJoined returns a copy of f.Cluster plus the control planes that joined by hand: those of declared that have a
+// Node.
+func withJoined(
+	ctx context.Context, f *fleet.Fleet, client *kube.Client, declared *config.Cluster,
+) (*config.Cluster, error) {
+	registered, err := client.NodeNames(ctx)
+	if err != nil {
+		return nil, err
+	}
+	whole := *f.Cluster
+	whole.Nodes = slices.Clone(f.Cluster.Nodes)
+	for _, n := range declared.ControlPlanes() {
+		known := slices.ContainsFunc(whole.Nodes, func(o config.Node) bool { return o.Name == n.Name })
+		if !known && registered[n.Name] {
+			whole.Nodes = append(whole.Nodes, n)
+		}
+	}
+	return &whole, nil
+}
+
+// RemoveNode refreshes f.Cluster and then removes the named node from the declaration in the API. api must not be
+// served by that node. It does nothing if the cluster is not open for joining.
+func RemoveNode(ctx context.Context, f *fleet.Fleet, api *kube.Client, name string) error {
+	s, err := Refresh(ctx, f, api)
+	if err != nil || !s.Open {
+		return err
+	}
+	return Change(ctx, api.Typed, func(c *config.Cluster) error {
+		c.Nodes = slices.DeleteFunc(c.Nodes, func(n config.Node) bool { return n.Name == name })
+		return nil
+	})
+}
+
+// TryRefresh calls [Refresh] with the first API server that answers, and returns the unfinished upgrade by hand, or
+// nil. It ignores errors, and does nothing unless the command runs on a cluster node.
+func TryRefresh(ctx context.Context, f *fleet.Fleet) *Upgrade {
+	if f.LocalNode == "" {
+		return nil
+	}
+	for _, n := range f.Cluster.ControlPlanes() {
+		client, err := f.ConnectReadyAPI(ctx, n.Address)
+		if err != nil {
+			continue
+		}
+		if s, err := Refresh(ctx, f, client); err == nil {
+			return s.Upgrade
+		}
+	}
+	return nil
+}

@@ -1,0 +1,129 @@
+package declaration
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/util/retry"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// JoinObjects returns the Kubernetes objects that machines need to join the cluster. If declared is true, it leaves
+// out the declaration's ConfigMap, which exists already and which a joining machine may be changing.
+func JoinObjects(in *components.Input, declared bool) ([]*unstructured.Unstructured, error) {
+	objects, err := in.JoinObjects()
+	if !declared {
+		return objects, err
+	}
+	return slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool {
+		return o.GetKind() == "ConfigMap" && o.GetName() == layout.DeclarationConfigMap
+	}), err
+}
+
+// GuardJoin returns an error if the kubelet of a control plane other than self is older than c.Kubernetes. An upgrade
+// is then in progress, and the joining node self would be newer than that control plane.
+func GuardJoin(ctx context.Context, client kubernetes.Interface, c *config.Cluster, self string) error {
+	var behind []string
+	for _, n := range c.ControlPlanes() {
+		live, err := client.CoreV1().Nodes().Get(ctx, n.Name, metav1.GetOptions{})
+		if n.Name == self || apierrors.IsNotFound(err) {
+			continue
+		}
+		if err != nil {
+			return fmt.Errorf("ask for the version of %s: %w", n.Name, err)
+		}
+		if kubeversion.Older(live.Status.NodeInfo.KubeletVersion, c.Kubernetes) {
+			behind = append(behind, n.Name)
+		}
+	}
+	if len(behind) == 0 {
+		return nil
+	}
+	slices.Sort(behind)
+	return fleet.UnfitError(self, fmt.Sprintf("the cluster is on its way to Kubernetes %s, and of its control planes %s are not there yet", c.Kubernetes, fleet.JoinWithAnd(behind)),
+		"slipway upgrade node on those first; then join, with the bundle of "+c.Kubernetes)
+}
+
+// ControlPlaneTaint is the NoSchedule taint that keeps workloads off control planes. kubeadm sets the same one.
+var ControlPlaneTaint = config.Taint{Key: layout.ControlPlaneRole, Effect: "NoSchedule"}
+
+// The CSR approver reads its settings from the declaration's ConfigMap. So a cluster that is not open for joining has
+// that ConfigMap too, with nothing but those settings.
+
+// writeApproverSettings creates or updates the ConfigMap of a cluster that is not open for joining.
+func writeApproverSettings(ctx context.Context, client kubernetes.Interface, c *config.Cluster) error {
+	settings, err := components.DeclarationData(c)
+	if err != nil {
+		return err
+	}
+	delete(settings, components.DeclarationKey)
+	configs := client.CoreV1().ConfigMaps(metav1.NamespaceSystem)
+	err = retry.RetryOnConflict(retry.DefaultBackoff, func() error {
+		cm, err := configs.Get(ctx, layout.DeclarationConfigMap, metav1.GetOptions{})
+		switch {
+		case apierrors.IsNotFound(err):
+			cm = &corev1.ConfigMap{Data: settings,
+				ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: layout.DeclarationConfigMap}}
+			_, err = configs.Create(ctx, cm, metav1.CreateOptions{FieldManager: kube.FieldManager})
+		case err == nil && !hasDeclaration(cm) && !maps.Equal(cm.Data, settings):
+			cm.Data = settings
+			_, err = configs.Update(ctx, cm, metav1.UpdateOptions{FieldManager: kube.FieldManager})
+		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("write the approver's settings to %s: %w", place, err)
+	}
+	return nil
+}
+
+// prepareApprover gives the approver of a cluster that is not open for joining its empty records and its settings.
+func prepareApprover(ctx context.Context, client kubernetes.Interface, c *config.Cluster) error {
+	configs := client.CoreV1().ConfigMaps(metav1.NamespaceSystem)
+	for _, name := range components.ApproverRecords() {
+		_, err := configs.Get(ctx, name, metav1.GetOptions{})
+		if apierrors.IsNotFound(err) {
+			empty := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: name}}
+			_, err = configs.Create(ctx, empty, metav1.CreateOptions{FieldManager: kube.FieldManager})
+		}
+		if err != nil {
+			return fmt.Errorf("create ConfigMap %s for the approver: %w", name, err)
+		}
+	}
+	return writeApproverSettings(ctx, client, c)
+}
+
+func hasDeclaration(cm *corev1.ConfigMap) bool { return cm.Data[components.DeclarationKey] != "" }
+
+// PlanApproverConfigMaps adds to p the creation of each ConfigMap that the approver needs and lacks. [Update] creates
+// them.
+func PlanApproverConfigMaps(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	for _, name := range append(components.ApproverRecords(), layout.DeclarationConfigMap) {
+		_, err := client.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, name, metav1.GetOptions{})
+		if apierrors.IsNotFound(err) {
+			p.Objects = append(p.Objects, plan.Object{ID: "ConfigMap " + metav1.NamespaceSystem + "/" + name, Action: node.Create})
+		} else if err != nil {
+			return fmt.Errorf("read ConfigMap %s: %w", name, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,258 @@
+// Package readdress gives nodes the new addresses that the cluster file declares. Package membership does that for
+// their etcd members. See docs/decisions/0087-addresses-follow-the-file.md.
+package readdress
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/state/keys"
+	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/distro/kube/issued"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// Moves is the nodes whose addresses change in one apply. The zero value has none.
+type Moves struct {
+	fleet  *fleet.Fleet
+	former map[string]config.Node // by name
+}
+
+// Find returns the moves of f's nodes. It refuses one unless the node's own machine answers at the new address, and no
+// longer at the former one. It needs the machines' facts and [journal.GuardMachines], and changes nothing.
+func Find(ctx context.Context, f *fleet.Fleet) (Moves, error) {
+	former, err := journal.MovedNodes(f)
+	if err != nil || len(former) == 0 {
+		return Moves{}, err
+	}
+	v := Moves{f, former}
+	for _, n := range f.Cluster.Nodes {
+		if was, moved := former[n.Name]; moved && f.Observed(n.Name) == nil {
+			return v, fleet.UnfitError(n.Name,
+				fmt.Sprintf("it was applied as %s, and does not answer at its new address %s", was.Address, n.Address),
+				fmt.Sprintf("give the machine that address, or write address = %q; nothing was changed", was.Address))
+		}
+	}
+	return v, f.RunParallelStageStrict("addresses", v.Machines(), func(m *fleet.Machine, sink event.Sink) error {
+		return v.guard(ctx, m, sink)
+	})
+}
+
+// guard refuses the move of m if two machines could act as its node afterwards.
+func (v Moves) guard(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+	name, was := m.Node.Name, v.former[m.Node.Name]
+	keep := fmt.Sprintf("nothing was changed. If the node has not moved, update the cluster file: address = %q. ",
+		was.Address)
+	if _, has := m.Facts.Addresses[was.Address.String()]; has {
+		return fleet.UnfitError(name, "the machine still has its former address "+was.Address.String(),
+			keep+"Otherwise remove that address from the machine and from its network settings, and apply again")
+	}
+	reused := slices.ContainsFunc(v.fleet.Machines, func(o *fleet.Machine) bool { return o.Node.Address == was.Address })
+	if sameRoute := was.SSHAddress != "" && was.SSHAddress == m.Node.SSHAddress; !reused && !sameRoute {
+		switch answers, err := fleet.AnswersAs(ctx, m, was); {
+		case answers:
+			return fleet.UnfitError(name,
+				fmt.Sprintf("it still answers at %s, so the machine at %s is a copy or another one",
+					was.Address, m.Node.Address),
+				keep+"If a copy takes the node's place, switch the original off for good, and apply again")
+		case host.IsInconclusive(err):
+			fleet.Warn(sink, fmt.Sprintf("make sure that no copy of it runs at %s, which could not be asked: %v",
+				was.Address, err))
+		case err != nil:
+			return fleet.UnfitError(name, fmt.Sprintf("it may still run at %s: %v", was.Address, err),
+				keep+"Otherwise switch that machine off, or remove that address from known_hosts, and apply again")
+		}
+	}
+	if m.Facts.Cluster == "" {
+		return fleet.UnfitError(name,
+			fmt.Sprintf("it was applied as %s, and the machine at %s is in no cluster", was.Address, m.Node.Address),
+			keep+"If that machine replaces the node, give its block another name")
+	}
+	return nil
+}
+
+// Any reports whether an address changes.
+func (v Moves) Any() bool { return len(v.former) > 0 }
+
+// Machines returns the machines whose addresses change, in the order of the file.
+func (v Moves) Machines() []*fleet.Machine {
+	if !v.Any() {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(v.fleet.Machines), func(m *fleet.Machine) bool { return !v.has(m) })
+}
+
+func (v Moves) has(m *fleet.Machine) bool {
+	_, has := v.former[m.Node.Name]
+	return has
+}
+
+// Describe returns a sentence for each move.
+func (v Moves) Describe() (lines []string) {
+	for _, m := range v.Machines() {
+		lines = append(lines, fmt.Sprintf("%s: its address changes from %s to %s",
+			m.Node.Name, v.former[m.Node.Name].Address, m.Node.Address))
+	}
+	return lines
+}
+
+// ControlPlanes returns the control planes among [Moves.Machines].
+func (v Moves) ControlPlanes() []*fleet.Machine {
+	return slices.DeleteFunc(v.Machines(), func(m *fleet.Machine) bool { return m.Node.Role != config.ControlPlane })
+}
+
+// StartSteps returns the steps that start control planes at their declared addresses, all at once. They must not serve.
+// Nothing is reverted after a failure, because the former settings cannot work. If othersServe is set, the step waits
+// until they are ready, and leaves the shared address to the others until [Moves.ReleaseStep].
+func StartSteps(f *fleet.Fleet, planes []*fleet.Machine, othersServe bool) []plan.Step {
+	return slices.Concat(install.SendStep(f, planes),
+		step.OnMachines(f, "move", "the control plane stops, and starts at its declared address", planes,
+			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+				// A kubelet that has not reached the API would keep the old pods running.
+				if err := fleet.StopControlPlane(ctx, m, sink); err != nil {
+					return err
+				}
+				if err := m.Agent.Converge(ctx, m.State, sink); err != nil || !othersServe {
+					return err
+				}
+				// Its keepalived hears the others only when they know its address, and would claim the shared one.
+				if err := m.YieldVirtualIP(ctx); err != nil {
+					fleet.Warn(sink, err.Error())
+				}
+				return install.WaitControlPlane(ctx, m, f.WaitTimeout(), sink)
+			}))
+}
+
+// ReleaseStep returns the step that lets the moved control planes hold the shared address again. The other load
+// balancers must know them by then.
+func (v Moves) ReleaseStep() []plan.Step {
+	if !v.Any() || v.fleet.Cluster.LoadBalancer.Kind != config.VIP {
+		return nil
+	}
+	return step.OnMachines(v.fleet, "endpoint", "may hold the shared address again", v.ControlPlanes(),
+		func(ctx context.Context, m *fleet.Machine, _ event.Sink) error {
+			return m.Agent.YieldAddress(ctx,
+				node.YieldRequest{File: components.YieldFile, Address: v.fleet.Cluster.Endpoint.Addr()})
+		})
+}
+
+// Workers returns the workers that a move has cut off from the cluster: they have moved themselves, or the API has
+// moved away from them. They cannot be drained, and their health says nothing until all of them are changed.
+func (v Moves) Workers() []*fleet.Machine {
+	if !v.Any() {
+		return nil
+	}
+	planes := len(v.ControlPlanes())
+	all := planes == len(v.fleet.Cluster.ControlPlanes())
+	return slices.DeleteFunc(v.fleet.WithRole(config.Worker), func(m *fleet.Machine) bool {
+		follows := all || planes > 0 && getsNewEndpoint(m)
+		return m.Facts.Cluster == "" || !v.has(m) && !follows
+	})
+}
+
+func getsNewEndpoint(m *fleet.Machine) bool {
+	return slices.ContainsFunc(m.Changes, func(c node.Change) bool {
+		return c.ID == node.KindFile.ID(layout.KubeletConf)
+	})
+}
+
+// OnlyWorkers reports whether only workers move, and the endpoint stays. [Moves.NodeSteps] need no other step then, and
+// should come first: the others may depend on pods of these workers, such as admission webhooks.
+func (v Moves) OnlyWorkers() bool {
+	return !slices.ContainsFunc(v.Machines(), func(m *fleet.Machine) bool {
+		return m.Node.Role != config.Worker || getsNewEndpoint(m)
+	})
+}
+
+// NodeSteps returns the steps that change [Moves.Workers], restart the pods that know former addresses, and call commit
+// to record the new ones. Unless [Moves.OnlyWorkers], the API must have the cluster's objects by then.
+func (v Moves) NodeSteps(commit func() error) []plan.Step {
+	if !v.Any() {
+		return nil
+	}
+	f, workers := v.fleet, v.Workers()
+	return slices.Concat(
+		install.SendStep(f, fleet.WithChanges(workers)),
+		step.OnMachines(f, "move-workers", "changed at once, since they are cut off from the cluster",
+			fleet.WithChanges(workers),
+			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+				// A kubelet that has not reached the API would keep its old load balancer running.
+				if pods := install.ChangedPods(m.Changes); len(pods) > 0 {
+					if err := m.StopPods(ctx, sink, pods...); err != nil {
+						return err
+					}
+				}
+				return m.Agent.Converge(ctx, m.State, sink)
+			}),
+		step.OnMachines(f, "host-pods", "pods in the host's network restart", slices.Concat(v.ControlPlanes(), workers),
+			v.restartHostPods),
+		step.New("addresses", "the new addresses are recorded", func(ctx context.Context) error {
+			if err := v.recordCertificates(ctx); err != nil {
+				return err
+			}
+			return commit()
+		}),
+	)
+}
+
+// restartHostPods waits until m's Node has the declared address, and replaces the pods that were given the former one.
+// On a machine that has not moved, only those of kube-system are replaced: they know the endpoint.
+func (v Moves) restartHostPods(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+	ctx, cancel := v.fleet.WithTimeout(ctx)
+	defer cancel()
+	name, namespace := m.Node.Name, metav1.NamespaceSystem
+	if v.has(m) {
+		namespace = metav1.NamespaceAll
+	}
+	for _, stage := range []struct {
+		name string
+		test func(*kube.Client) error
+	}{
+		{"its Node has the address", func(c *kube.Client) error { return c.CheckNodeAddress(ctx, name, m.Node.Address) }},
+		{"its pods are deleted", func(c *kube.Client) error { return c.DeleteHostNetworkPods(ctx, namespace, name) }},
+		{"its old system pods have ended", func(c *kube.Client) error { return c.CheckHostNetworkPodsEnded(ctx, name) }},
+	} {
+		err := wait.Wait(ctx, sink, wait.Condition{Name: stage.name, Node: name, Test: func(ctx context.Context) error {
+			client, err := v.fleet.AnyAPI(ctx)
+			if err != nil {
+				return err
+			}
+			return stage.test(client)
+		}})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// recordCertificates records that workers have certificates for their former addresses, so that no control plane gets
+// one of these unnoticed.
+func (v Moves) recordCertificates(ctx context.Context) error {
+	client, err := v.fleet.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	err = keys.RecordWorkers(ctx, client.Typed, v.fleet.Cluster, slices.Collect(maps.Values(v.former)))
+	if errors.Is(err, issued.ErrFull) {
+		fleet.Warn(v.fleet.Sink, "do not give the former addresses of workers to control planes: "+err.Error())
+		return nil
+	}
+	return err
+}

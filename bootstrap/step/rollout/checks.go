@@ -1,0 +1,302 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/version"
+	"k8s.io/client-go/kubernetes/scheme"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config/kubeflags"
+	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// minCertificateLifetime is how long certificates must still be valid. The rollout of a large cluster may take hours.
+const minCertificateLifetime = 24 * time.Hour
+
+// Preflight returns an error if a change of version, a rollback or other drains must not begin. It lets an
+// unfinished upgrade continue, because this run may be the repair. down is the result of [FindOutage].
+func (r *Rollout) Preflight(ctx context.Context, down error) error {
+	if down == nil {
+		if err := r.checkDrains(ctx); err != nil {
+			return err
+		}
+	}
+	switch {
+	case r.IsRollback():
+		return r.checkRollback(ctx)
+	case r.Change == nil || !r.Change.Begun.IsZero():
+		return nil
+	case down != nil: // even if it is back by now: this run would restart the control planes before the snapshot
+		return fmt.Errorf("a change of version needs a cluster that serves: %w", down)
+	}
+	return RunChecks(ctx, r.Fleet, r.Checks()...)
+}
+
+// Checks returns the checks that must pass before a change of version begins.
+func (r *Rollout) Checks() []Check {
+	return []Check{r.CheckMembers, r.checkNodesReady, r.CheckVersionSkew, r.CheckCertificates, r.CheckDiskSpace,
+		r.checkDisruptionBudgets, r.CheckBarePods, r.checkRemovedAPIs, r.checkStoredVersions}
+}
+
+// Check is a check before a change of version. It calls refuse for each obstacle, with the name of the node or object.
+// It returns an error only if it could not check.
+type Check func(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error
+
+// RunChecks runs the given checks as one stage, and returns one error with all obstacles that they find. It needs an API
+// server.
+func RunChecks(ctx context.Context, f *fleet.Fleet, guards ...Check) error {
+	return f.RunStage("guards", func(event.Sink) error {
+		client, err := f.AnyAPI(ctx)
+		if err != nil {
+			return fmt.Errorf("a change of version needs a cluster that serves: %w", err)
+		}
+		var found []error
+		refuse := func(name, what, remedy string) {
+			found = append(found, fleet.UnfitError(name, what, remedy))
+		}
+		for _, guard := range guards {
+			if err := guard(ctx, client, refuse); err != nil { // an obstacle may be its cause, and has a remedy
+				return cmp.Or(errors.Join(found...), err)
+			}
+		}
+		return errors.Join(found...)
+	})
+}
+
+// CheckMembers is a [Check] that refuses control planes whose etcd members do not vote. The others must keep the quorum
+// while each restarts.
+func (r *Rollout) CheckMembers(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
+	remedy := "slipway status shows more. Repair the member before you upgrade"
+	if r.Change != nil && r.Fleet.LocalNode == "" {
+		remedy += fmt.Sprintf(". Write kubernetes = %q if an apply is to repair it", r.Change.From)
+	}
+	for _, m := range r.Fleet.ControlPlanes() {
+		if err := m.CheckEtcdHealthy(ctx); err != nil {
+			refuse(m.Node.Name, "its etcd member is not well: "+err.Error(), remedy)
+		}
+	}
+	return nil
+}
+
+func (r *Rollout) checkNodesReady(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
+	sick, err := client.NotReadyNodes(ctx)
+	skipped := fleet.SkipDisconnected(r.Fleet)
+	for _, n := range sick {
+		name, why, _ := strings.Cut(n, ": ")
+		if slices.Contains(skipped, name) {
+			continue
+		}
+		refuse(name, "is not Ready: "+why,
+			"journalctl -u kubelet on the machine; or take it out of the file and apply with the version that runs")
+	}
+	return err
+}
+
+// CheckVersionSkew is a [Check] that refuses kubelets which are newer than the target's minor version, or more than three
+// minor versions older. See https://kubernetes.io/releases/version-skew-policy/#kubelet
+func (r *Rollout) CheckVersionSkew(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
+	kubelets, err := client.KubeletVersions(ctx)
+	if err != nil {
+		return err
+	}
+	target, err := version.ParseSemantic(r.Change.To)
+	if err != nil {
+		return err
+	}
+	catchUp := "bring it to a newer version first"
+	if r.Fleet.LocalNode == "" {
+		catchUp = fmt.Sprintf("bring the machine back or take it out of the file, and first apply with kubernetes = %q",
+			r.Change.From)
+	}
+	for _, name := range slices.Sorted(maps.Keys(kubelets)) {
+		v, err := version.ParseSemantic(kubelets[name])
+		switch {
+		case err != nil:
+			refuse(name, "the version of its kubelet cannot be read: "+err.Error(), "look at the machine")
+		case v.Minor() > target.Minor():
+			refuse(name, fmt.Sprintf("its kubelet is of %s, newer than the API servers would be", kubelets[name]),
+				"no kubelet may be newer than an API server: take the node out first")
+		case target.Minor() > v.Minor()+3:
+			refuse(name, fmt.Sprintf("its kubelet is of %s, more than three minor versions older than %s",
+				kubelets[name], r.Change.To), catchUp)
+		}
+	}
+	return nil
+}
+
+func (r *Rollout) checkDisruptionBudgets(
+	ctx context.Context, client *kube.Client, refuse func(name, what, remedy string),
+) error {
+	workers, err := workersToDrain(ctx, r.Fleet, client)
+	if err != nil || len(workers) == 0 {
+		return err
+	}
+	stuck, err := client.StuckBudgets(ctx)
+	for _, b := range stuck {
+		name, why, _ := strings.Cut(b, ": ")
+		refuse("PodDisruptionBudget "+name, why+", so that no node with one of them can be drained",
+			"let it allow one disruption, or run more pods")
+	}
+	return err
+}
+
+// CheckBarePods is a [Check] that refuses pods without a controller on the workers that are drained, unless the cluster
+// file allows their deletion.
+func (r *Rollout) CheckBarePods(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
+	if r.Fleet.Cluster.Upgrade.DeleteBarePods {
+		return nil
+	}
+	workers, err := workersToDrain(ctx, r.Fleet, client)
+	if err != nil {
+		return err
+	}
+	return refuseBarePods(ctx, client, workers, refuse)
+}
+
+// refuseBarePods calls refuse for each pod without a controller on the nodes.
+func refuseBarePods(ctx context.Context, client *kube.Client, nodes map[string]bool, refuse func(name, what, remedy string)) error {
+	bare, err := client.BarePods(ctx, nodes)
+	for _, p := range bare {
+		refuse("", "pod "+p+" has no controller, so that draining would delete it for good",
+			"let a Deployment or a Job make it, delete it, or allow it by upgrade { delete_bare_pods = true }")
+	}
+	return err
+}
+
+// workersToDrain returns the names of the workers that a change of version drains. On a control plane that upgrades
+// itself, they come from the API, because workers that joined by themselves are not declared. A worker that upgrades
+// itself knows of no other.
+func workersToDrain(ctx context.Context, f *fleet.Fleet, client *kube.Client) (map[string]bool, error) {
+	workers := map[string]bool{}
+	for _, n := range f.Cluster.Workers() {
+		workers[n.Name] = true
+	}
+	for _, name := range fleet.SkipDisconnected(f) {
+		delete(workers, name)
+	}
+	if f.LocalNode == "" || f.KubeletAPI != nil {
+		return workers, nil
+	}
+	nodes, err := client.NodeNames(ctx)
+	for _, n := range f.Cluster.ControlPlanes() {
+		delete(nodes, n.Name)
+	}
+	return nodes, err
+}
+
+// checkRemovedAPIs is a [Check] that refuses if clients still use an API that the new version has removed.
+func (r *Rollout) checkRemovedAPIs(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
+	for _, m := range r.Fleet.ControlPlanes() {
+		client, err := m.API()
+		if err != nil {
+			return err
+		}
+		usage, err := client.FetchMetrics(ctx, r.Change.To)
+		if err != nil {
+			return fleet.NodeError(m.Node.Name, err)
+		}
+		for _, api := range usage.RemovedAPIs {
+			refuse(m.Node.Name, "its API server was asked for "+api+", which "+r.Change.To+" does not have any more",
+				"find the client in the audit log (k8s.io/deprecated) and update it; "+
+					"the count begins anew when the API server restarts")
+		}
+	}
+	return nil
+}
+
+// CheckCertificates is a [Check] that refuses CAs which expire within a day, and so possibly during the rollout. The
+// machines renew all other certificates.
+func (r *Rollout) CheckCertificates(_ context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
+	for _, e := range r.Fleet.Certs.Expiries() {
+		if e.CA && time.Until(e.NotAfter) < minCertificateLifetime {
+			refuse("", fmt.Sprintf("the %s CA ends at %s", e.Name, e.NotAfter.Format(time.DateTime)),
+				"run slipway certs extend with the version that runs")
+		}
+	}
+	return nil
+}
+
+const (
+	// unpackedTimes is the disk space that a blob needs, as a multiple of its size: it is stored and unpacked.
+	unpackedTimes = 4
+	mib           = 1 << 20
+)
+
+// CheckDiskSpace is a [Check] that refuses machines without enough disk space for both versions, which they hold until they
+// pass the health gate.
+func (r *Rollout) CheckDiskSpace(_ context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
+	for _, m := range r.Fleet.Machines {
+		seen := map[string]bool{}
+		var need int64
+		for _, c := range m.Changes {
+			for _, b := range c.Blobs {
+				if !seen[b.Digest] {
+					seen[b.Digest] = true
+					need += b.Size * unpackedTimes
+				}
+			}
+		}
+		programs := m.Facts.Layout.Programs()
+		if fs := m.Facts.Layout.FileSystems[programs]; fs.ReadOnly && slices.ContainsFunc(m.Changes, func(c node.Change) bool {
+			return path.Dir(c.ID.Name()) == programs
+		}) {
+			refuse(m.Node.Name, "its programs change, and "+programs+" is read-only now", "mount it read-write for the change")
+		}
+		for _, path := range []string{"/", layout.Containerd} {
+			if free, known := m.Facts.DiskFree[path]; known && need > 0 && free < need {
+				refuse(m.Node.Name, fmt.Sprintf("%d MiB free below %s, and %d MiB are needed for two versions",
+					free/mib, path, need/mib), "free some space, or grow the file system")
+			}
+		}
+	}
+	return nil
+}
+
+// checkStoredVersions refuses objects that etcd holds in an API version which the new minor version has removed. Its
+// API servers could not read them.
+func (r *Rollout) checkStoredVersions(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
+	releases, err := kubeflags.Kubernetes()
+	if err != nil {
+		return err
+	}
+	target := slices.IndexFunc(releases, func(release *kubeflags.Release) bool {
+		return release.Version == kubeversion.MinorOf(r.Change.To)
+	})
+	if target < 0 || kubeversion.MinorsBetween(r.Change.From, r.Change.To) != 1 {
+		return nil
+	}
+	client, err := r.Fleet.ControlPlanes()[0].Etcd()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	stored, err := client.StoredKinds(ctx)
+	if err != nil {
+		return err
+	}
+	for _, kind := range slices.SortedFunc(maps.Keys(stored), func(a, b schema.GroupVersionKind) int {
+		return strings.Compare(a.String(), b.String())
+	}) {
+		if scheme.Scheme.IsGroupRegistered(kind.Group) && releases[target].Removed(kind.GroupVersion().String(), kind.Kind) {
+			refuse("", fmt.Sprintf("etcd holds %d objects as %s %s, which Kubernetes %s does not know any more",
+				stored[kind], kind.GroupVersion(), kind.Kind, r.Change.To),
+				"write them anew with the version that runs, such as with kubectl get --all-namespaces -o json | "+
+					"kubectl replace -f -")
+		}
+	}
+	return nil
+}

@@ -1,0 +1,266 @@
+package takeover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/desired"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/disruption"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/kubeadm"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// BeginStep returns the step that starts or continues a takeover. It saves the objects that will be replaced, and
+// lets Slipway's API servers access all kubelets.
+func BeginStep(f *fleet.Fleet, in *components.Input) []plan.Step {
+	return step.New("take-over", "kubeadm's objects are saved in the state directory",
+		func(ctx context.Context) error { return begin(ctx, f, in) }, fleet.Names(f.ControlPlanes())...)
+}
+
+func begin(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
+	announce(f)
+	if err := fleet.ForEach(f.ControlPlanes(), func(m *fleet.Machine) error { return restoreEtcd(ctx, m) }); err != nil {
+		return err
+	}
+	// After an interruption, the only API server may still be restarting.
+	if err := install.WaitStage(ctx, f, "take-over",
+		wait.Condition{Name: "an API server is ready", Test: func(ctx context.Context) error {
+			_, err := f.AnyAPI(ctx)
+			return err
+		}}); err != nil {
+		return err
+	}
+	client, objects, err := apiObjects(ctx, f, in)
+	if err != nil {
+		return err
+	}
+	var kept journal.TakeOver
+	found, err := f.Dir.Get(journal.TakeOverFile, &kept)
+	if err != nil {
+		return err
+	}
+	if !found || !kept.Unfinished {
+		was, err := client.ListForeign(ctx, slices.Concat(objects, in.RetiredObjects()))
+		if err != nil {
+			return err
+		}
+		gone, err := kubeadm.FindLeftovers(ctx, client, f.Cluster.Network)
+		if err != nil {
+			return err
+		}
+		kept = journal.TakeOver{Unfinished: true}
+		for _, o := range append(was, gone.Objects()...) {
+			kept.Replaced = append(kept.Replaced, o.Object)
+		}
+		if err := f.Dir.Put(journal.TakeOverFile, kept); err != nil {
+			return err
+		}
+	}
+	access := slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool {
+		return o.GetKind() != "ClusterRoleBinding" || o.GetName() != components.KubeletClientBinding
+	})
+	return client.Apply(ctx, access)
+}
+
+// restoreEtcd restores the manifest of m's etcd if a takeover was interrupted while etcd's data changed its owner. The
+// manifest is kubeadm's, which runs etcd as root: root can read the data in either state.
+func restoreEtcd(ctx context.Context, m *fleet.Machine) error {
+	if m.Host == nil {
+		return cmp.Or(m.ConnectErr, errors.New("there is no connection to the machine"))
+	}
+	return m.Agent.RestoreEtcdManifest(ctx)
+}
+
+// MachineSteps returns the steps that take over machines and the objects in the API. It asks which control planes
+// serve.
+//
+// Workers come first, one at a time: old and new API servers trust the kubelets' new certificates, but new API
+// servers do not trust the old ones. Load balancers follow, and then the control planes, one at a time.
+func MachineSteps(ctx context.Context, f *fleet.Fleet, in *components.Input, machines []*fleet.Machine) []plan.Step {
+	var workers, planes []plan.Step
+	var balancers []*fleet.Machine
+	one := func(m *fleet.Machine) []plan.Step {
+		return step.OnMachines(f, "machines", "taken over; "+install.DescribeRestarts(m.Changes), []*fleet.Machine{m},
+			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error { return takeOver(ctx, f, m, sink) })
+	}
+	for _, m := range machines {
+		switch {
+		case m.Node.Role == config.Worker:
+			workers = append(workers, one(m)...)
+		case m.Node.Role == config.LoadBalancer:
+			balancers = append(balancers, m)
+		case m.IsServing(ctx):
+			planes = append(planes, one(m)...)
+		default: // repair one that was interrupted before the next one stops
+			planes = append(one(m), planes...)
+		}
+	}
+	return slices.Concat(
+		install.SendStep(f, machines),
+		workers,
+		step.If(len(balancers) > 0, step.New("machines", "installed",
+			func(ctx context.Context) error { return install.Converge(ctx, f, balancers) }, fleet.Names(balancers)...)),
+		planes,
+		step.New("take-over", "kubeadm's objects become Slipway's", func(ctx context.Context) error {
+			return adoptObjects(ctx, f, in)
+		}),
+		install.ObjectsStep(f, in),
+	)
+}
+
+// takeOver takes over m, and waits until its pods are as healthy as before. Otherwise the only API server could stop
+// while a kubelet still probes them, and their Services would have no endpoints until it is back.
+func takeOver(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
+	d := &disruption.Disruption{Fleet: f, Machine: m, Stops: disruption.Kubelet,
+		Do: func(ctx context.Context) error { return m.Agent.Converge(ctx, m.State, sink) }}
+	if m.Node.Role == config.ControlPlane {
+		if m.IsServing(ctx) { // otherwise this is its repair
+			d.Stops |= disruption.Etcd
+		}
+		d.Do = func(ctx context.Context) error { return convergeControlPlane(ctx, f, m, sink) }
+	}
+	return d.Run(ctx, sink)
+}
+
+// convergeControlPlane takes over m, and waits until it is ready. The static pods change first, under the kubelet that
+// runs. A kubelet that starts while etcd is down waits for its API server, and that waits for etcd.
+func convergeControlPlane(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
+	for _, state := range []node.State{install.WithoutKubelet(m.State), m.State} {
+		if err := m.Agent.Converge(ctx, state, sink); err != nil {
+			return err
+		}
+		if err := install.WaitControlPlane(ctx, m, f.WaitTimeout(), sink); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// adoptObjects makes Slipway the owner of the objects that kubeadm created and Slipway also has. It deletes the old
+// agent of the pod network; what that has set up on the machines stays, and Slipway's agent uses it.
+func adoptObjects(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
+	return f.RunStage("take-over", func(sink event.Sink) error {
+		client, objects, err := apiObjects(ctx, f, in)
+		if err != nil {
+			return err
+		}
+		if err := client.TakeOwnership(ctx, objects); err != nil {
+			return err
+		}
+		gone, err := kubeadm.FindLeftovers(ctx, client, f.Cluster.Network)
+		if err != nil {
+			return err
+		}
+		ctx, cancel := f.WithTimeout(ctx)
+		defer cancel()
+		var conditions []wait.Condition
+		for _, g := range gone {
+			if g.Kind != "DaemonSet" {
+				continue
+			}
+			conditions = append(conditions, wait.Condition{Name: g.ID() + " is gone", Test: func(ctx context.Context) error {
+				return client.DeleteDaemonSet(ctx, g.Namespace, g.Name)
+			}})
+		}
+		return wait.Wait(ctx, sink, conditions...)
+	})
+}
+
+// apiObjects returns a client, and the objects that Slipway manages.
+func apiObjects(
+	ctx context.Context, f *fleet.Fleet, in *components.Input,
+) (*kube.Client, []*unstructured.Unstructured, error) {
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	objects, err := in.Objects()
+	return client, objects, err
+}
+
+// FinishSteps returns the steps that must wait until Slipway manages all machines and objects. New pods get their
+// network from Slipway's flannel. Secrets are encrypted, which the old API servers could not have read. Last, kubeadm's
+// ConfigMap is deleted, so that kubeadm no longer manages the cluster.
+func FinishSteps(f *fleet.Fleet, in *components.Input) []plan.Step {
+	return slices.Concat(
+		step.If(f.Cluster.Network.HasFlannel(),
+			step.OnMachines(f, "network", "new pods get their network from Slipway's flannel",
+				f.WithRole(config.ControlPlane, config.Worker),
+				func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+					return m.Agent.AdoptNetwork(ctx, sink)
+				})),
+		step.New("encryption", "API servers begin to encrypt Secrets, one at a time", func(ctx context.Context) error {
+			if err := encryptSecrets(ctx, f, in.Members); err != nil {
+				return fmt.Errorf("seal Secrets: %w", err)
+			}
+			return nil
+		}, fleet.Names(f.ControlPlanes())...),
+		step.New("take-over", "kubeadm's ConfigMap is deleted", func(ctx context.Context) error {
+			return finish(ctx, f, in)
+		}),
+	)
+}
+
+func finish(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	if err := client.DeleteConfigMap(ctx, metav1.NamespaceSystem, kubeadm.ConfigName); err != nil {
+		return err
+	}
+	var kept journal.TakeOver
+	if _, err := f.Dir.Get(journal.TakeOverFile, &kept); err != nil {
+		return err
+	}
+	kept.Unfinished = false
+	if err := f.Dir.Put(journal.TakeOverFile, kept); err != nil {
+		return err
+	}
+	return install.WaitReady(ctx, f, in, "")
+}
+
+// encryptSecrets converges the control planes once more, now with encryption of Secrets.
+func encryptSecrets(ctx context.Context, f *fleet.Fleet, entries map[string]components.EtcdEntry) error {
+	planes := f.ControlPlanes()
+	err := fleet.ForEach(planes, func(m *fleet.Machine) (err error) {
+		m.FromKubeadm = false
+		m.Facts, err = m.Agent.GatherFacts(ctx, preflight.FactsRequest(f.Cluster, m.Node))
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	in, err := desired.Read(ctx, f, entries)
+	if err != nil {
+		return err
+	}
+	in.TakingOver = true
+	if err := fleet.ForEach(planes, func(m *fleet.Machine) error { return desired.Compare(ctx, in, m) }); err != nil {
+		return err
+	}
+	converge := func(m *fleet.Machine, sink event.Sink) error { return convergeControlPlane(ctx, f, m, sink) }
+	for _, m := range fleet.WithChanges(planes) {
+		if err := f.RunParallelStage("machines", []*fleet.Machine{m}, converge); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,332 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/slipway/slipway/bootstrap/etcd/backup"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/backup/store"
+	"github.com/slipway/slipway/internal/backup/undelete"
+	"github.com/slipway/slipway/internal/backup/verify"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/scratch"
+	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/ui"
+	"github.com/slipway/slipway/internal/ui/live"
+)
+
+const archiveHelp = `
+
+ARCHIVE is a file, s3://BUCKET/KEY, or a name from slipway etcd backups. The values of Secrets are
+shown as hashes, which can be compared only within one run. Nothing is changed.`
+
+func newEtcdShow() *cobra.Command {
+	var f archiveFlags
+	cmd := &cobra.Command{
+		Use:   "show ARCHIVE [KIND/NAME…]",
+		Short: "List or print the objects in an archive",
+		Long:  "Show lists the objects in an archive. With -o yaml or -o json it prints them." + archiveHelp,
+		Example: `  slipway etcd show prod-20261129T020000Z.slipway -n shop
+  slipway etcd show prod-20261129T020000Z.slipway -n shop deployment/web -o yaml`,
+		Args: asUsed, ValidArgsFunction: f.archives,
+	}
+	secrets := f.addViewing(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return f.with(cmd, false, func(o *ui.Output) error {
+			past, err := f.read(cmd.Context(), o, args[0])
+			if err != nil {
+				return err
+			}
+			set, hasher := undelete.NewSet(past.Contents), secrets()
+			chosen, err := undelete.Selection{Namespace: f.reader.Namespace, Names: args[1:]}.Filter(set)
+			if err != nil {
+				return errors.Join(err, unreadKinds(set))
+			}
+			var items []any
+			var rows [][]string
+			for _, c := range chosen {
+				items = append(items, hasher.Redact(c))
+				rows = append(rows, []string{c.GetKind(), c.GetNamespace(), c.GetName(), c.GetCreationTimestamp().Format(time.DateTime)})
+			}
+			var document any = map[string]any{"apiVersion": "v1", "kind": "List", "items": items}
+			if len(items) == 1 && len(args) == 2 && strings.Contains(args[1], "/") {
+				document = items[0]
+			}
+			return cmp.Or(o.Table(document, []string{"kind", "namespace", "name", "created"}, rows), unreadKinds(set))
+		})
+	}
+	return cmd
+}
+
+func newEtcdDiff() *cobra.Command {
+	var f archiveFlags
+	cmd := &cobra.Command{
+		Use:   "diff ARCHIVE [ARCHIVE]",
+		Short: "Show what has changed since an archive, or between two",
+		Long: `Diff shows which objects were created, changed and deleted. It leaves out status, and what
+controllers make, such as the pods of Deployments. Exit code 2 if there are differences.` + archiveHelp,
+		Example: "  slipway etcd diff prod-20261129T020000Z.slipway -n shop",
+		Args:    asUsed, ValidArgsFunction: f.archives,
+	}
+	secrets := f.addViewing(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return f.with(cmd, len(args) == 1, func(o *ui.Output) error {
+			past, err := f.read(cmd.Context(), o, args[0])
+			later := new(backup.ArchivedObjects)
+			if err == nil && len(args) == 1 {
+				_, later.Contents, err = f.readLive(cmd.Context(), past)
+			} else if err == nil {
+				later, err = f.read(cmd.Context(), o, args[1])
+			}
+			if err != nil {
+				return err
+			}
+			before, after := undelete.NewSet(past.Contents), undelete.NewSet(later.Contents)
+			found := undelete.Diff(before, after, undelete.Selection{Namespace: f.reader.Namespace}, secrets())
+			if err := errors.Join(o.Differences(found), unreadKinds(before), unreadKinds(after)); err != nil || len(found) == 0 {
+				return err
+			}
+			return quietExit(exit.Changes)
+		})
+	}
+	return cmd
+}
+
+// addViewing adds the flags of show and diff. secrets tells how Secrets are to be shown.
+func (f *archiveFlags) addViewing(cmd *cobra.Command) (secrets func() *undelete.Redactor) {
+	f.add(cmd)
+	f.addKeys(cmd)
+	plain := cmd.Flags().Bool("show-secrets", false, "show the values of Secrets")
+	return func() *undelete.Redactor {
+		if *plain {
+			return nil
+		}
+		return undelete.NewRedactor()
+	}
+}
+
+func unreadKinds(s *undelete.Set) error {
+	if kinds := s.Unread(); len(kinds) > 0 {
+		return errors.New("some kinds could not be read: " + strings.Join(kinds, "; "))
+	}
+	return nil
+}
+
+// archiveFlags are those of the verbs that read objects out of archives.
+type archiveFlags struct {
+	clusterFlags
+	objects    objectFlags
+	reader     backup.Reader
+	identities []string
+	bundle     string
+	exclusive  bool        // the command needs the state directory for itself
+	events     event.Relay // the fleet's sink: the progress display while there is one, or else the log
+}
+
+func (f *archiveFlags) add(cmd *cobra.Command) {
+	f.addFile(cmd)
+	f.objects.add(cmd)
+	flags := cmd.Flags()
+	flags.StringVarP(&f.reader.Namespace, "namespace", "n", "", "only this namespace")
+	flags.StringVar(&f.bundle, "bundle", "", "the bundle whose programs read the archive (default: the cluster's)")
+	flags.BoolVar(&f.reader.Trust, "trust-archive", false, "use an archive although nothing proves who made it")
+	flags.BoolVar(&f.reader.TrustRetired, "trust-retired-key", false, "use an archive although a retired key has signed it")
+}
+
+// addKeys adds the flags with which an archive is read without its cluster.
+func (f *archiveFlags) addKeys(cmd *cobra.Command) {
+	cmd.Flags().StringArrayVar(&f.identities, "identity", nil, "file with the key that opens the archive; then no cluster file is needed")
+	cmd.Flags().StringVar(&f.reader.CAHash, "ca-hash", "", "hash of the certificate authority that must have signed the archive, sha256:…")
+}
+
+// with calls work with the cluster, if it is needed: for itself, or for its keys.
+func (f *archiveFlags) with(cmd *cobra.Command, needsCluster bool, work func(*ui.Output) error) error {
+	o, err := output(cmd)
+	if err != nil {
+		return err
+	}
+	if f.reader.Identities, err = readIdentities(f.identities); err != nil {
+		return err
+	}
+	if !needsCluster && len(f.identities) > 0 {
+		return work(o)
+	}
+	f.events.Default = logOf(cmd).orDiscard()
+	return onClusterWith(cmd, &f.clusterFlags, !f.exclusive, &f.events, func(r *fleet.Fleet) error {
+		f.reader.Fleet = r
+		return work(o)
+	})
+}
+
+// read takes a file, s3://BUCKET/KEY, the name of one of the cluster's backups, or "" for the best of those.
+func (f *archiveFlags) read(ctx context.Context, o *ui.Output, place string) (_ *backup.ArchivedObjects, err error) {
+	feed, r := o.StartProgress(live.Options{Title: "read the archive", Query: true}), f.reader
+	defer feed.Close()
+	file, done, err := f.objects.fetched(ctx, place, "")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, done()) }()
+	trusted := []string(f.trusted)
+	if r.Fleet != nil {
+		trusted = r.Fleet.TrustedBundles
+	}
+	r.Sink, r.FindBundle = feed, bundleOf(f.bundle, trusted, feed)
+	if r.Fleet == nil {
+		return r.Read(ctx, file)
+	}
+	f.events.Attach(feed)
+	defer f.events.Detach()
+	if f.bundle == "" {
+		r.FindBundle = func(written string) (*bundle.Bundle, error) {
+			if c := r.Fleet.Cluster; verify.CanRead(c.Kubernetes, written) {
+				return bundleOf(c.Bundle, trusted, feed)(c.Kubernetes)
+			}
+			return bundleOf("", trusted, feed)(written)
+		}
+	}
+	if fleet.FileExists(file) {
+		return r.Read(ctx, file)
+	}
+	dir, err := scratch.New(os.TempDir(), "slipway-fetch-")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, dir.Remove()) }()
+	if file, r.Listed, err = backup.Fetch(ctx, r.Fleet, place, dir); err != nil {
+		return nil, err
+	}
+	return r.Read(ctx, file)
+}
+
+// readLive reads what the cluster holds now, to compare it with past.
+func (f *archiveFlags) readLive(ctx context.Context, past *backup.ArchivedObjects) (*kube.Client, []kube.Collection, error) {
+	if err := backup.ConnectControlPlanes(ctx, f.reader.Fleet); err != nil {
+		return nil, nil, err
+	}
+	client, err := fleet.FindFastestAPI(ctx, f.reader.Fleet, (*fleet.Machine).API)
+	if err != nil {
+		return nil, nil, err
+	}
+	now, err := client.ListAll(ctx, kube.ListAllOptions{Namespace: f.reader.Namespace, SameVersionsAs: past.Contents})
+	return client, now, err
+}
+
+func readIdentities(paths []string) (all []archive.Identity, err error) {
+	for _, file := range paths {
+		found, err := archive.ReadIdentities(file)
+		if err != nil {
+			return nil, exit.Errorf(exit.Input, "--identity: %w", err)
+		}
+		all = append(all, found...)
+	}
+	return all, nil
+}
+
+// objectFlags say how an object store is reached, for verbs that take s3://BUCKET/… where others take a path.
+type objectFlags struct {
+	endpoint, region, credentials, ca string
+	insecure                          bool
+}
+
+func (f *objectFlags) add(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.endpoint, "s3-endpoint", "s3.amazonaws.com", "host of the object store, with its port if it is not the default")
+	flags.StringVar(&f.credentials, "s3-credentials", "", "file with the object store's credentials, mode 0600, in the format of AWS's shared credentials")
+	flags.StringVar(&f.region, "s3-region", "us-east-1", "region of the object store")
+	flags.StringVar(&f.ca, "s3-ca", "", "file with the object store's certificate authority, PEM (default: the system's)")
+	flags.BoolVar(&f.insecure, "s3-insecure", false, "use plain HTTP for the object store")
+	_ = cmd.MarkFlagFilename("s3-credentials") // fails only for a flag that does not exist
+}
+
+// bucket is the store that s3://BUCKET/PREFIX names; ok is false for any other place.
+func (f *objectFlags) bucket(place string) (s store.Store, ok bool, err error) {
+	b, ok, err := store.ParseBucket(place)
+	if err != nil || !ok {
+		return nil, ok, wrongFlags(err)
+	}
+	if f.credentials == "" {
+		return nil, true, wrongFlags(fmt.Errorf("%s: name the file with the object store's credentials: --s3-credentials FILE", place))
+	}
+	info, err := os.Stat(f.credentials)
+	if err != nil {
+		return nil, true, wrongFlags(fmt.Errorf("--s3-credentials: %w", err))
+	}
+	if mode := info.Mode().Perm(); mode&0o077 != 0 {
+		return nil, true, wrongFlags(fmt.Errorf("--s3-credentials: the mode of %s is %04o, so others than you may read it: chmod 600 %s", f.credentials, mode, f.credentials))
+	}
+	b.Endpoint, b.Region, b.Insecure = f.endpoint, f.region, f.insecure
+	if f.ca != "" {
+		if b.CA, err = os.ReadFile(f.ca); err != nil {
+			return nil, true, wrongFlags(fmt.Errorf("--s3-ca: %w", err))
+		}
+	}
+	s, err = store.S3(b, f.credentials)
+	return s, true, wrongFlags(err)
+}
+
+func wrongFlags(err error) error {
+	if err == nil {
+		return nil
+	}
+	return exit.Wrap(err).WithCode(exit.Input)
+}
+
+// fetched is the file at a path, or a copy of the object at s3://BUCKET/KEY in a folder that only this user can look into; done deletes the copy.
+func (f *objectFlags) fetched(ctx context.Context, place, temp string) (file string, done func() error, err error) {
+	nothing := func() error { return nil }
+	b, ok, err := store.ParseBucket(place)
+	if err != nil || !ok {
+		return place, nothing, wrongFlags(err)
+	}
+	name := path.Base(b.Prefix)
+	if b.Prefix == "" {
+		return "", nothing, wrongFlags(fmt.Errorf("%s names a bucket and no archive in it: expected s3://BUCKET/KEY; slipway etcd backups %s lists them", place, place))
+	}
+	folder := ""
+	if dir := path.Dir(b.Prefix); dir != "." {
+		folder = "/" + dir
+	}
+	s, _, err := f.bucket("s3://" + b.Name + folder)
+	if err != nil {
+		return "", nothing, err
+	}
+	if temp == "" {
+		temp = os.TempDir()
+	}
+	dir, err := scratch.New(temp, "slipway-fetch-")
+	if err != nil {
+		return "", nothing, err
+	}
+	file = dir.Path(filepath.Base(name))
+	free, err := scratch.FreeBytes(temp)
+	if err != nil {
+		return "", nil, errors.Join(err, dir.Remove())
+	}
+	// How large it is, only its end tells for sure. It may take what is free, but for what others need.
+	if err := store.Fetch(ctx, s, name, file, free-scratch.ReservedBytes); err != nil {
+		err = errors.Join(err, dir.Remove())
+		if errors.Is(err, store.ErrTooLarge) {
+			err = fmt.Errorf("there is no room for %s in %s: %d MB are free on its file system, of which %d stay free for others: name another folder in the variable TMPDIR",
+				place, temp, free>>20, int64(scratch.ReservedBytes)>>20)
+		}
+		if errors.Is(err, os.ErrNotExist) {
+			err = wrongFlags(err)
+		}
+		return "", nothing, err
+	}
+	return file, dir.Remove, nil
+}

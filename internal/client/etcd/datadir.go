@@ -1,0 +1,117 @@
+package etcd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"runtime/debug"
+
+	"go.etcd.io/etcd/server/v3/storage/backend"
+	"go.etcd.io/etcd/server/v3/storage/mvcc"
+	"go.etcd.io/etcd/server/v3/storage/schema"
+	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+)
+
+// BumpRevision raises the revision of the database file at path to the revision to, and schedules a compaction there.
+// No member may use the file. It fails unless to is above the current revision.
+//
+// Watchers that have seen later revisions than the file has must then list everything again. etcdutl snapshot restore
+// does the same with --bump-revision --mark-compacted.
+// https://github.com/etcd-io/etcd/blob/v3.6.16/etcdutl/snapshot/v3_snapshot.go
+func BumpRevision(path string, to int64) (err error) {
+	defer func() {
+		if why := recover(); why != nil {
+			err = fmt.Errorf("raise the revision of %s: %v", path, why)
+		}
+	}()
+	last, _, err := readRevisions(path)
+	if err != nil {
+		return fmt.Errorf("raise the revision of %s: %w", path, err)
+	}
+	if last >= to {
+		return fmt.Errorf("raise the revision of %s to %d: it is at %d", path, to, last)
+	}
+	config := backend.DefaultBackendConfig(zap.NewNop())
+	config.Path = path
+	b := backend.New(config)
+	defer func() { err = errors.Join(err, b.Close()) }() // which commits
+	tx := b.BatchTx()
+	tx.LockOutsideApply()
+	defer tx.Unlock()
+	tx.UnsafePut(schema.Key, mvcc.RevToBytes(mvcc.Revision{Main: to}, mvcc.NewRevBytes()), []byte{})
+	mvcc.UnsafeSetScheduledCompact(tx, to)
+	return nil
+}
+
+// ReadRevision returns the last revision in the database file at path. No member may use the file. A damaged file
+// causes an error, not a crash.
+func ReadRevision(path string) (last int64, err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // the file is mapped, and damaged pages point anywhere
+	defer func() {
+		if why := recover(); why != nil {
+			err = fmt.Errorf("%s is damaged: %v", path, why)
+		}
+	}()
+	last, _, err = readRevisions(path)
+	return last, err
+}
+
+// LogPosition is the term and index of an entry in a member's raft log. Of two members, the one with the later last entry has
+// every acknowledged write that the other has. Raft elects leaders by the same rule.
+type LogPosition struct {
+	Term  uint64 `json:"term"`
+	Index uint64 `json:"index"`
+}
+
+// CommitWAL marks every entry of the write-ahead log in dir as committed, and returns the position of the last one. The
+// member must not run.
+//
+// etcd with --force-new-cluster drops uncommitted entries. A member learns of a commit only with the next message and
+// does not sync that, so without this step the last acknowledged writes could be lost.
+func CommitWAL(dir string) (last LogPosition, err error) {
+	defer func() { // its code panics at records that it cannot make sense of
+		if why := recover(); why != nil {
+			err = fmt.Errorf("the log is damaged: %v", why)
+		}
+	}()
+	last, err = commitLog(dir)
+	if errors.Is(err, io.ErrUnexpectedEOF) && wal.Repair(zap.NewNop(), dir) { // cut off in the middle of a write; etcd does the same
+		last, err = commitLog(dir)
+	}
+	if err != nil {
+		return LogPosition{}, fmt.Errorf("the log is damaged: %w", err)
+	}
+	return last, nil
+}
+
+func commitLog(dir string) (last LogPosition, err error) {
+	snapshots, err := wal.ValidSnapshotEntries(zap.NewNop(), dir)
+	if err != nil {
+		return last, err
+	}
+	if len(snapshots) == 0 {
+		return last, errors.New("it has no beginning")
+	}
+	from := snapshots[len(snapshots)-1]
+	w, err := wal.Open(zap.NewNop(), dir, from)
+	if err != nil {
+		return last, err
+	}
+	defer func() { err = errors.Join(err, w.Close()) }() // which syncs
+	_, state, entries, err := w.ReadAll()
+	if err != nil {
+		return last, err
+	}
+	last = LogPosition{from.GetTerm(), from.GetIndex()}
+	if len(entries) > 0 {
+		end := entries[len(entries)-1]
+		last = LogPosition{end.GetTerm(), end.GetIndex()}
+	}
+	if state.GetCommit() >= last.Index {
+		return last, nil
+	}
+	return last, w.Save(&raftpb.HardState{Term: proto.Uint64(state.GetTerm()), Vote: proto.Uint64(state.GetVote()), Commit: proto.Uint64(last.Index)}, nil)
+}

@@ -1,0 +1,193 @@
+package etcd
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/embed"
+	"google.golang.org/protobuf/proto"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+)
+
+// alone is a client of a real member that is a cluster by itself.
+func alone(t *testing.T) *Client {
+	t.Helper()
+	dir := t.TempDir()
+	t.Chdir(dir) // etcd takes the host and port of a URL for the name of a socket
+	startMember(t, dir, "1", "1=unix://peer:1", embed.ClusterStateFlagNew)
+	c, err := ConnectSocket(filepath.Join(dir, "client:1"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+// startMember starts a member whose name is a number. It listens on the sockets client:NUMBER and peer:NUMBER.
+func startMember(t *testing.T, dir, number, cluster, state string) {
+	t.Helper()
+	at := func(name string) []url.URL { return []url.URL{{Scheme: "unix", Host: name + ":" + number}} }
+	config := embed.NewConfig()
+	config.Name, config.Dir = number, filepath.Join(dir, "data"+number)
+	config.ListenClientUrls, config.AdvertiseClientUrls = at("client"), at("client")
+	config.ListenPeerUrls, config.AdvertisePeerUrls = at("peer"), at("peer")
+	config.InitialCluster, config.ClusterState = cluster, state
+	config.LogLevel, config.LogOutputs = "panic", []string{"stderr"}
+	member, err := embed.StartEtcd(config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(member.Close)
+	select {
+	case <-member.Server.ReadyNotify():
+	case <-time.After(time.Minute):
+		t.Fatal("etcd is not ready")
+	}
+}
+
+// otherwise is a member whose own data has another hash than what it gives away.
+type otherwise struct{ clientv3.Maintenance }
+
+func (o otherwise) HashKV(ctx context.Context, endpoint string, revision int64) (*clientv3.HashKVResponse, error) {
+	h, err := o.Maintenance.HashKV(ctx, endpoint, revision)
+	if err == nil {
+		h.Hash++
+	}
+	return h, err
+}
+
+// TestTakeCompares: a snapshot that is whole by its sum is taken only where its data is the member's, never compacted and compacted.
+func TestTakeCompares(t *testing.T) {
+	c := alone(t)
+	for i := range 20 {
+		if _, err := c.api.Put(t.Context(), fmt.Sprintf("/registry/%d", i%7), strings.Repeat("x", 100)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	path := filepath.Join(t.TempDir(), "db")
+	first, err := c.SnapshotVerified(t.Context(), path)
+	if err != nil || first.Revision != 21 || first.Compacted != neverCompacted || first.Hash == 0 {
+		t.Fatalf("%+v, %v", first, err)
+	}
+	if _, err := c.api.Compact(t.Context(), 10, clientv3.WithCompactPhysical()); err != nil {
+		t.Fatal(err)
+	}
+	if taken, err := c.SnapshotVerified(t.Context(), path); err != nil || taken.Compacted != 10 {
+		t.Fatalf("%+v, %v", taken, err)
+	}
+	c.api.Maintenance = otherwise{c.api.Maintenance}
+	if taken, err := c.SnapshotVerified(t.Context(), path); err == nil || !strings.Contains(err.Error(), "is not what the member holds") {
+		t.Errorf("%+v, %v", taken, err)
+	}
+}
+
+// write is one revision of a database: a value of a key, or its deletion.
+type write struct {
+	key     string
+	value   []byte
+	deleted bool
+}
+
+// database is a database as etcd keeps it, with these writes.
+func database(t *testing.T, storage string, writes ...write) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "snapshot.db")
+	db, err := bbolt.Open(path, 0o600, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = db.Update(func(tx *bbolt.Tx) error {
+		meta, err := tx.CreateBucket([]byte("meta"))
+		if err != nil {
+			return err
+		}
+		if err := meta.Put([]byte("storageVersion"), []byte(storage)); err != nil {
+			return err
+		}
+		keys, err := tx.CreateBucket([]byte("key"))
+		if err != nil {
+			return err
+		}
+		for i, w := range writes {
+			revision := append(binary.BigEndian.AppendUint64(nil, uint64(i+2)), '_')
+			revision = binary.BigEndian.AppendUint64(revision, 0)
+			if w.deleted {
+				revision = append(revision, 't')
+			}
+			kv, err := proto.Marshal(&mvccpb.KeyValue{Key: []byte(w.key), Value: w.value})
+			if err != nil {
+				return err
+			}
+			if err := keys.Put(revision, kv); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := db.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// stored is an object as an API server stores it.
+func stored(t *testing.T, o interface{ Marshal() ([]byte, error) }) []byte {
+	t.Helper()
+	raw, err := o.Marshal()
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := (&runtime.Unknown{Raw: raw}).Marshal()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return append([]byte("k8s\x00"), text...)
+}
+
+func storedNode(t *testing.T, name, role, version string) write {
+	n := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"node-role.kubernetes.io/" + role: ""}}}
+	n.Status.NodeInfo.KubeletVersion = version
+	return write{key: "/registry/minions/" + name, value: stored(t, &n)}
+}
+
+func TestInspect(t *testing.T) {
+	ca := write{key: "/registry/configmaps/kube-system/kube-root-ca.crt", value: stored(t, &corev1.ConfigMap{Data: map[string]string{"ca.crt": "PEM"}})}
+	path := database(t, "3.6.0", ca, storedNode(t, "cp-1", "control-plane", "v1.29.4"), storedNode(t, "cp-1", "control-plane", "v1.30.3"),
+		storedNode(t, "w-1", "worker", "v1.28.4"), storedNode(t, "cp-2", "control-plane", "v1.29.4"), write{key: "/registry/minions/cp-2", deleted: true},
+		storedNode(t, "cp-3", "control-plane", "v1.30.3; reboot"),
+		write{key: "/registry/secrets/default/s", value: []byte("k8s:enc:secretbox:v1:key1:…")})
+	want := SnapshotInfo{Revision: 9, Keys: 5, Storage: "3.6.0", CA: "PEM", Kubelets: map[string]string{"cp-1": "v1.30.3"}}
+	got, err := InspectSnapshot(path)
+	if d := cmp.Diff(want, got); err != nil || d != "" {
+		t.Errorf("%v (-want +got):\n%s", err, d)
+	}
+}
+
+func TestInspectRefuses(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "x.db")
+	if err := os.WriteFile(path, []byte(strings.Repeat("no database ", 2000)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := InspectSnapshot(path); err == nil || !strings.Contains(err.Error(), path) {
+		t.Errorf("%v", err)
+	}
+	if _, err := InspectSnapshot(database(t, "3.6.0", write{key: "/registry/minions/cp-1", value: []byte("k8s\x00rubbish")})); err == nil || !strings.Contains(err.Error(), "minions/cp-1") {
+		t.Errorf("%v", err)
+	}
+}

@@ -1,0 +1,149 @@
+package converge_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/converge"
+	"github.com/slipway/slipway/internal/node/converge/convergetest"
+	"github.com/slipway/slipway/internal/node/nodetest"
+	"github.com/slipway/slipway/pki"
+)
+
+// TestRestoreGoesBackToTheWhole: files, and executables whose blobs are long gone.
+func TestRestoreGoesBackToTheWhole(t *testing.T) {
+	m := nodetest.New(t)
+	if err := converge.Revert(context.Background(), m); err == nil || !strings.Contains(err.Error(), "last.json") {
+		t.Fatalf("a machine that never was whole: %v", err)
+	}
+	convergetest.Converge(t, m, nodetest.State(nodetest.File("/etc/one", "1"), nodetest.StoreBinary(t, m, "/usr/local/bin/tool", "old"), nodetest.File("/etc/gone", "g")))
+	part := nodetest.State(nodetest.File("/etc/one", "2"), nodetest.StoreBinary(t, m, "/usr/local/bin/tool", "new"), nodetest.File("/etc/added", "a"))
+	part.Partial = true
+	convergetest.Converge(t, m, part)
+	if got := nodetest.Read(t, m, "/usr/local/bin/tool"); got != "new" {
+		t.Fatalf("the part's executable is %q", got)
+	}
+	for range 2 { // the second finds nothing to do
+		if err := converge.Revert(context.Background(), m); err != nil {
+			t.Fatal(err)
+		}
+		for path, want := range map[string]string{"/etc/one": "1", "/usr/local/bin/tool": "old", "/etc/gone": "g"} {
+			if got := nodetest.Read(t, m, path); got != want {
+				t.Errorf("%s is %q, want %q", path, got, want)
+			}
+		}
+		if nodetest.Has(m, "/etc/added") {
+			t.Error("what the part added is still there")
+		}
+	}
+}
+
+// TestWholeForgetsWhatLiesAside: there is nothing to go back to any more, and it takes room.
+func TestWholeForgetsWhatLiesAside(t *testing.T) {
+	m := nodetest.New(t)
+	convergetest.Converge(t, m, nodetest.State(nodetest.StoreBinary(t, m, "/usr/local/bin/tool", "old")))
+	part := nodetest.State(nodetest.StoreBinary(t, m, "/usr/local/bin/tool", "new"))
+	part.Partial = true
+	convergetest.Converge(t, m, part)
+	if !nodetest.Has(m, layout.Home+"/aside") {
+		t.Fatal("the old executable does not lie aside")
+	}
+	part.Partial = false
+	convergetest.Converge(t, m, part)
+	if nodetest.Has(m, layout.Home+"/aside") {
+		t.Error("it still lies aside")
+	}
+}
+
+// TestPartsAreFinished: a machine that is all that it should be, but was never converged as a whole, says so until it is.
+func TestPartsAreFinished(t *testing.T) {
+	m := nodetest.New(t)
+	convergetest.Converge(t, m, nodetest.State(nodetest.File("/etc/one", "1")))
+	part := nodetest.State(nodetest.File("/etc/one", "2"))
+	part.Partial = true
+	convergetest.Converge(t, m, part)
+	if changes := convergetest.Diff(t, m, part); len(changes) > 0 {
+		t.Errorf("the part itself has nothing left: %v", changes)
+	}
+	whole := nodetest.State(nodetest.File("/etc/one", "2"))
+	if changes := convergetest.Diff(t, m, whole); len(changes) != 1 || !strings.HasPrefix(changes[0], "update "+string(node.UnfinishedID)) {
+		t.Errorf("after the part alone: %v", changes)
+	}
+	convergetest.Converge(t, m, whole)
+	if changes := convergetest.Diff(t, m, whole); len(changes) > 0 {
+		t.Errorf("after the whole: %v", changes)
+	}
+	convergetest.Converge(t, m, part)
+	if err := converge.Revert(context.Background(), m); err != nil {
+		t.Fatal(err)
+	}
+	if changes := convergetest.Diff(t, m, whole); len(changes) > 0 {
+		t.Errorf("after it was put back: %v", changes)
+	}
+}
+
+// TestAdjustLasts: what a machine was told of others stays when it is put back.
+func TestAdjustLasts(t *testing.T) {
+	m := nodetest.New(t)
+	if err := converge.Amend(context.Background(), m, nodetest.State(nodetest.File("/etc/peers", "a"))); err != nil {
+		t.Fatalf("a machine that never was whole: %v", err)
+	}
+	whole := nodetest.State(nodetest.File("/etc/own", "1"), nodetest.File("/etc/peers", "a"))
+	convergetest.Converge(t, m, whole)
+	if err := converge.Amend(context.Background(), m, nodetest.State(nodetest.File("/etc/peers", "a b"), nodetest.File("/etc/more", "m"))); err != nil {
+		t.Fatal(err)
+	}
+	adjusted := nodetest.State(nodetest.File("/etc/own", "1"), nodetest.File("/etc/peers", "a b"), nodetest.File("/etc/more", "m"))
+	if changes := convergetest.Diff(t, m, adjusted); len(changes) > 0 {
+		t.Errorf("adjusted: %v", changes)
+	}
+	part := nodetest.State(nodetest.File("/etc/own", "2"))
+	part.Partial = true
+	convergetest.Converge(t, m, part)
+	if err := converge.Revert(context.Background(), m); err != nil {
+		t.Fatal(err)
+	}
+	if changes := convergetest.Diff(t, m, adjusted); len(changes) > 0 {
+		t.Errorf("put back: %v", changes)
+	}
+}
+
+// With older keys, the machine could not read its access list, and would take the grants of its last state back.
+func TestRevertKeepsTheKeyring(t *testing.T) {
+	m := nodetest.New(t)
+	convergetest.Converge(t, m, nodetest.State(nodetest.File("/etc/one", "1")))
+	for _, keyring := range []string{"first", "second"} {
+		part := nodetest.State(nodetest.File(pki.KeyringPath, keyring))
+		part.Partial = true
+		convergetest.Converge(t, m, part)
+		if err := converge.Revert(context.Background(), m); err != nil {
+			t.Fatal(err)
+		}
+		if got := nodetest.Read(t, m, pki.KeyringPath); got != keyring {
+			t.Errorf("the keyring is %q, want %q", got, keyring)
+		}
+	}
+}
+
+// TestAPartLeavesTheRest: what is not in it is neither taken away nor forgotten.
+func TestAPartLeavesTheRest(t *testing.T) {
+	m := nodetest.New(t)
+	whole := nodetest.State(nodetest.File("/etc/one", "1"), nodetest.File("/etc/two", "2"))
+	convergetest.Converge(t, m, whole)
+	part := nodetest.State(nodetest.File("/etc/two", "new"))
+	part.Partial = true
+	convergetest.Converge(t, m, part)
+	if got := nodetest.Read(t, m, "/etc/two"); got != "new" {
+		t.Errorf("the part says new, the machine %q", got)
+	}
+	if got := nodetest.Read(t, m, "/etc/one"); got != "1" {
+		t.Errorf("the rest is %q", got)
+	}
+	convergetest.Converge(t, m, nodetest.State(nodetest.File("/etc/two", "new")))
+	if nodetest.Has(m, "/etc/one") {
+		t.Error("the rest was forgotten: it stays although it is no longer wanted")
+	}
+}
