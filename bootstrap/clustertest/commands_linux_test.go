@@ -250,7 +250,8 @@ func sweepApply(t *testing.T, prepare func(*testing.T, *World), to file, always 
 			return w.Run(to.apply(t, w), f)
 		},
 		Finish: func(t *testing.T, w *World, first *Process) {
-			if interrupted(t, first) {
+			leavesImages := slices.ContainsFunc(first.Warnings, func(text string) bool { return strings.Contains(text, "until the next apply") })
+			if interrupted(t, first) || leavesImages {
 				succeed(t, w, to.apply(t, w))
 			}
 			to.check(t, w)
