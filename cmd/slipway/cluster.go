@@ -55,14 +55,9 @@ func (f *clusterFlags) addFile(cmd *cobra.Command) {
 	cmd.Args = pointToFile(cmd.Args)
 }
 
-// addKeysInMemory adds the flag of commands that would save the cluster's keys. They must use f.options.
+// addKeysInMemory adds the flag of commands that would save the cluster's keys. They must use [clusterFlags.runner].
 func (f *clusterFlags) addKeysInMemory(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.keysInMemory, "keys-in-memory", false, "read the cluster's keys from its control planes, and write none to the state directory")
-}
-
-// options returns the options of a command that may change the cluster over SSH.
-func (f *clusterFlags) options() fleet.Options {
-	return fleet.Options{KeysInMemory: f.keysInMemory, BreakLock: f.breakLock, ReplacesOriginal: f.replacesOriginal}
 }
 
 func timeoutFlag(flags *pflag.FlagSet, timeout *time.Duration) {
