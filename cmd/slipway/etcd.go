@@ -59,8 +59,8 @@ with the reason.`,
 	return cmd
 }
 
-// onEtcd runs one verb under a live display: view to look only, and else alone on the cluster.
-func onEtcd(cmd *cobra.Command, flags *clusterFlags, title string, view bool, work func(*fleet.Fleet) error) error {
+// viewEtcd runs look, which only reads from the cluster, under a display of the control planes. tell gets its value.
+func viewEtcd[T any](cmd *cobra.Command, flags *clusterFlags, title string, look func(*fleet.Fleet) (T, error), tell func(*ui.Output, T) error) error {
 	o, err := output(cmd)
 	if err != nil {
 		return err
@@ -69,27 +69,15 @@ func onEtcd(cmd *cobra.Command, flags *clusterFlags, title string, view bool, wo
 	if err != nil {
 		return err
 	}
-	open := fleet.Options{LocalNode: here, ReadOnly: view}
-	// The display shows only the control planes: the other nodes have no part in this.
-	_, err = followNodes(o, c, c.ControlPlanes(), flags.timeout, "etcd "+title, true, open, work)
-	return err
-}
-
-// toldEtcd runs one verb and tells what came of it.
-func toldEtcd[T any](cmd *cobra.Command, flags *clusterFlags, title string, view bool, work func(*fleet.Fleet) (T, error), tell func(*ui.Output, T) error) error {
-	var done T
-	err := onEtcd(cmd, flags, title, view, func(r *fleet.Fleet) (err error) {
-		done, err = work(r)
-		return err
-	})
-	if err != nil {
+	var seen T
+	work := func(f *fleet.Fleet) (err error) {
+		seen, err = look(f)
 		return err
 	}
-	o, err := output(cmd)
-	if err != nil {
+	if _, err := followNodes(o, c, c.ControlPlanes(), flags.timeout, "etcd "+title, true, viewHere(here), work); err != nil {
 		return err
 	}
-	return tell(o, done)
+	return tell(o, seen)
 }
 
 // changeEtcd runs op under a display of the control planes. tell gets its value and its error, unless planning fails.
@@ -164,7 +152,7 @@ Exit code 0 if all is well, 1 if there is a problem, 5 without quorum.`,
 // etcdLook looks at etcd, shows what it saw, and ends with the exit code that this stands for.
 func etcdLook(cmd *cobra.Command, flags *clusterFlags, title string, how admin.StatusOptions, show func(*ui.Output, *status.Etcd) error) error {
 	look := func(r *fleet.Fleet) (*status.Etcd, error) { return admin.Status(cmd.Context(), r, how) }
-	return toldEtcd(cmd, flags, title, true, look, func(o *ui.Output, s *status.Etcd) error {
+	return viewEtcd(cmd, flags, title, look, func(o *ui.Output, s *status.Etcd) error {
 		if err := show(o, s); err != nil {
 			return err
 		}
@@ -252,7 +240,7 @@ func newEtcdAlarmList() *cobra.Command {
 		Args:  asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			list := func(f *fleet.Fleet) ([]status.Alarm, error) { return admin.Alarms(cmd.Context(), f) }
-			return toldEtcd(cmd, &flags, "alarm list", true, list, func(o *ui.Output, alarms []status.Alarm) error {
+			return viewEtcd(cmd, &flags, "alarm list", list, func(o *ui.Output, alarms []status.Alarm) error {
 				if err := o.EtcdAlarms(alarms); err != nil || len(alarms) == 0 {
 					return err
 				}

@@ -60,7 +60,7 @@ run, and says so. This briefly needs three times the size of the data on that ma
 			if len(args) > 0 {
 				how.Path = args[0]
 			}
-			return toldEtcd(cmd, &flags, "snapshot", true,
+			return viewEtcd(cmd, &flags, "snapshot",
 				func(r *fleet.Fleet) (*status.Snapshot, error) { return snapshots.Save(cmd.Context(), r, how) },
 				(*ui.Output).EtcdSnapshot)
 		},
