@@ -250,8 +250,7 @@ func sweepApply(t *testing.T, prepare func(*testing.T, *World), to file, always 
 			return w.Run(to.apply(t, w), f)
 		},
 		Finish: func(t *testing.T, w *World, first *Process) {
-			leavesImages := slices.ContainsFunc(first.Warnings, func(text string) bool { return strings.Contains(text, "until the next apply") })
-			if interrupted(t, first) || leavesImages {
+			if interrupted(t, first) || leftImages(first) {
 				succeed(t, w, to.apply(t, w))
 			}
 			to.check(t, w)
@@ -327,4 +326,9 @@ func upgradeNodeOn(w *World, name, version string) Command {
 
 func upgradeFinishOn(w *World, name, version string) Command {
 	return onNode(name, "upgrade finish", w.Bundle(version), agreed(upgrade.Finish()))
+}
+
+// leftImages reports whether p has succeeded, but warned that the next apply must delete the old images.
+func leftImages(p *Process) bool {
+	return slices.ContainsFunc(p.Warnings, func(text string) bool { return strings.Contains(text, "until the next apply") })
 }

@@ -45,6 +45,9 @@ func TestRollback(t *testing.T) {
 							t.Fatal(err)
 						}
 					}
+					if leftImages(first) {
+						succeed(t, w, from.apply(t, w))
+					}
 					from.check(t, w)
 				},
 			})
