@@ -190,7 +190,10 @@ func (m *machine) updateBalancer(declared []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(m.amend(s), join.SaveDeclaration(m.local(), declared, m.name)); err != nil {
+	if err := m.amend(s); err != nil {
+		return nil, err
+	}
+	if err := join.SaveDeclaration(m.local(), declared, m.name); err != nil {
 		return nil, err
 	}
 	return json.Marshal(marks)

@@ -234,7 +234,10 @@ func (w *World) saveFiles(dir string) (restore func()) {
 		default:
 			content, err = os.ReadFile(path)
 			create = append(create, func() error {
-				return errors.Join(os.WriteFile(path, content, 0o600), os.Chtimes(path, info.ModTime(), info.ModTime()))
+				if err := os.WriteFile(path, content, 0o600); err != nil {
+					return err
+				}
+				return os.Chtimes(path, info.ModTime(), info.ModTime())
 			})
 		}
 		if errors.Is(err, fs.ErrNotExist) { // a temporary file of another goroutine
