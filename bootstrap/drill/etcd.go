@@ -47,7 +47,7 @@ func breakCluster(ctx context.Context, f *fleet.Fleet, about report.Report, o Op
 		p.Steps = slices.Concat(
 			// The fault of an interrupted drill may keep the API from serving the lock.
 			step.Unlocked(step.New("prepare", "the faults of earlier drills end, and the cluster must be healthy", func(ctx context.Context) error {
-				if err := mend(ctx, f); err != nil {
+				if err := endFaults(ctx, f); err != nil {
 					return err
 				}
 				if err := guardHealthy(ctx, f); err != nil {
@@ -71,15 +71,15 @@ func breakCluster(ctx context.Context, f *fleet.Fleet, about report.Report, o Op
 			}
 			late, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTimeout)
 			defer cancel()
-			return errors.Join(failed, mend(late, f))
+			return errors.Join(failed, endFaults(late, f))
 		}
 		return nil
 	}).Run(ctx, f, operation.Consent{})
 	return rep, err
 }
 
-// mend undoes what drills do to control planes. It does nothing on healthy ones.
-func mend(ctx context.Context, f *fleet.Fleet) error {
+// endFaults undoes what drills do to control planes. It does nothing on healthy ones.
+func endFaults(ctx context.Context, f *fleet.Fleet) error {
 	return f.RunParallelStage("mend", f.ControlPlanes(), func(m *fleet.Machine, _ event.Sink) error { return m.Agent.EndFaults(ctx) })
 }
 

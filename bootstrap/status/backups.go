@@ -28,7 +28,7 @@ func statusBackups(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 	}
 	seen := backupsSeen{block: *f.Cluster.Backup, now: clusterTime(f, time.Now())}
 	var mu sync.Mutex
-	// Machines and members that do not answer are told of already.
+	// Machines and members that do not answer are already reported.
 	_ = fleet.ForEach(f.ControlPlanes(), func(m *fleet.Machine) error {
 		units, asked := backupUnits(ctx, f, m)
 		since := settingsWritten(ctx, m)
@@ -226,7 +226,7 @@ func (s *backupsSeen) failed(u turnUnit, t *status.BackupRun) check.Problem {
 	p := check.Problem{
 		Node: t.Node, What: fmt.Sprintf("the last %s failed, at %s", u.what, t.Began.Local().Format(time.DateTime)),
 		Evidence: []string{t.Error},
-		Remedy: "when it is mended, the next turn makes up for it; systemctl start " + u.unit +
+		Remedy: "once the cause is fixed, the next run catches up; systemctl start " + u.unit +
 			".service on a control plane takes it at once",
 	}
 	if u.proofs && s.history.FailedVerification.BadArchive {
@@ -285,7 +285,7 @@ func (s *backupsSeen) overdue(u turnUnit, good, failed *status.BackupRun) *check
 		return nil
 	}
 	next, err := s.next(u.schedule, since)
-	// Machines that cannot be asked are told of already.
+	// Machines that cannot be asked are already reported.
 	if err != nil || next.IsZero() || s.now.Before(next.Add(schedule.RunTimeout)) {
 		return nil
 	}

@@ -295,7 +295,7 @@ func statusEtcd(ctx context.Context, f *fleet.Fleet, mode mode, s *status.Status
 func statusMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (status.Member, error) {
 	out := status.Member{Node: m.Node.Name}
 	if connectionFailed(m) {
-		return out, nil // told of already
+		return out, nil // already reported
 	}
 	client, err := m.Etcd()
 	if err != nil {

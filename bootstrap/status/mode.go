@@ -140,7 +140,7 @@ func (h byHand) quorumProblems(_ context.Context, members []status.Member) []che
 		return nil
 	}
 	return []check.Problem{{
-		Topic: check.TopicQuorum, What: "etcd has no quorum, as far as this machine sees",
+		Topic: check.TopicQuorum, What: "etcd has no quorum, as seen from this machine",
 		Evidence: []string{fleet.JoinWithAnd(away) + " do not vote"},
 		Remedy: "bring them back, or this machine to them: nothing else is needed. If they are gone for good, " +
 			"slipway etcd recover --gone " + strings.Join(away, ",") + " makes a cluster of what this machine has",

@@ -224,7 +224,7 @@ func (f turnFiles) inTurn(ctx context.Context, kind schedule.Kind, work func(*sc
 	}
 	if err != nil {
 		if s.Node == "" { // nothing of the settings can be relied upon
-			s.Node, _ = os.Hostname() // a machine without a name is told of without one
+			s.Node, _ = os.Hostname() // the name stays empty if the machine has none
 		}
 		t, unkept := kind.RecordStartFailure(f.history, s.Node, err)
 		return t, errors.Join(err, unkept)

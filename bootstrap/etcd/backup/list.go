@@ -280,7 +280,7 @@ func owned(ctx context.Context, f *fleet.Fleet, work func(schedule.Owner, *etcd.
 	}
 	reasons := []error{errors.New("no member says which archives are the cluster's own")}
 	for _, m := range f.Machines {
-		if m.Host == nil { // which was told of where it was to be reached
+		if m.Host == nil { // the failed connection was already reported
 			continue
 		}
 		member, err := m.Etcd()

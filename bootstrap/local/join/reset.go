@@ -242,7 +242,7 @@ func identifyCluster(ctx context.Context, l fleet.Local, m *fleet.Machine) (*con
 	return c, nil
 }
 
-// identifyRole returns the cluster's keys as far as the local machine m has them, and the role that follows from
+// identifyRole returns the cluster's keys that the local machine m has, and the role that follows from
 // them. It returns nil and "" if the machine has no CA certificate.
 func identifyRole(ctx context.Context, l fleet.Local, m *fleet.Machine) (certs *pki.Set, role config.Role, err error) {
 	// After an interrupted join, the state directory has the certificates, but nothing is installed yet.

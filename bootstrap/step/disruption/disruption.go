@@ -426,14 +426,14 @@ func (e *NodeError) Remedy() string {
 	switch {
 	case e.local && e.RevertErr != nil:
 		return "journalctl -u kubelet and /var/log/pods show what it does; " +
-			"mend the cause and run the same command again, which goes on"
+			"fix the cause and run the same command again to continue"
 	case e.local:
-		return "the cluster is served as before; mend the cause and run the same command again, which goes on"
+		return "the cluster is served as before; fix the cause and run the same command again to continue"
 	case e.RevertErr != nil:
 		return "slipway status shows what the cluster does without it; " +
-			"mend the cause in the file or on the machine and apply again"
+			"fix the cause in the file or on the machine and apply again"
 	}
-	return "the cluster is served as before; mend the cause and apply again, which goes on with this node, " +
+	return "the cluster is served as before; fix the cause and apply again to continue with this node, " +
 		"or go back: the file as it was, or for another version slipway rollback"
 }
 
