@@ -9,7 +9,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/pki"
@@ -117,6 +119,20 @@ func ReadyAPI(ctx context.Context, f *Fleet) (*kube.Client, error) {
 // use it, because in a broken cluster each search waits for its timeout.
 func PinAPI(ctx context.Context, f *Fleet) {
 	f.pinned = sync.OnceValues(func() (*kube.Client, error) { return FindFastestAPI(ctx, f, (*Machine).API) })
+}
+
+// RetryAPI repeats an idempotent request until an API server takes it, at most for the fleet's timeout.
+// what names the condition in the error.
+func (f *Fleet) RetryAPI(ctx context.Context, what string, request func(context.Context, *kube.Client) error) error {
+	ctx, cancel := f.WithTimeout(ctx)
+	defer cancel()
+	return wait.Wait(ctx, event.Discard, wait.Condition{Name: what, Test: func(ctx context.Context) error {
+		client, err := f.AnyAPI(ctx)
+		if err != nil {
+			return err
+		}
+		return request(ctx, client)
+	}})
 }
 
 // AnyAPI asks the connected control planes in turn, and returns a client of the first API server that is ready. It

@@ -133,7 +133,7 @@ func newAbsence(
 		}
 		a.BrokenPods, a.BrokenServices = gate.Excuses()
 	}
-	err = retryAPI(ctx, f, "its Node is read", func(ctx context.Context, client *kube.Client) error {
+	err = f.RetryAPI(ctx, "its Node is read", func(ctx context.Context, client *kube.Client) error {
 		n, err := client.Typed.CoreV1().Nodes().Get(ctx, m.Node.Name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
 			return nil

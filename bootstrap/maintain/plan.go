@@ -47,7 +47,7 @@ type progress struct {
 
 // load reads the record from the cluster. No other goroutine may use p meanwhile.
 func (p *progress) load(ctx context.Context) error {
-	return retryAPI(ctx, p.fleet, "the record is read", func(ctx context.Context, client *kube.Client) (err error) {
+	return p.fleet.RetryAPI(ctx, "the record is read", func(ctx context.Context, client *kube.Client) (err error) {
 		p.record, err = maintenance.Read(ctx, client)
 		return err
 	})
@@ -68,7 +68,7 @@ func (p *progress) update(ctx context.Context, change func(maintenance.Record)) 
 	p.mu.Lock()
 	change(p.record)
 	p.mu.Unlock()
-	return retryAPI(ctx, p.fleet, "the progress is saved", p.record.Write)
+	return p.fleet.RetryAPI(ctx, "the progress is saved", p.record.Write)
 }
 
 // updateAbsence is [progress.update] for the mark of m, which must have one.
@@ -78,11 +78,6 @@ func (p *progress) updateAbsence(ctx context.Context, m *fleet.Machine, change f
 		change(&a)
 		r.Away[m.Node.Name] = a
 	})
-}
-
-// retryAPI repeats an idempotent request until an API server takes it, at most for the fleet's timeout.
-func retryAPI(ctx context.Context, f *fleet.Fleet, what string, do func(context.Context, *kube.Client) error) error {
-	return await(ctx, event.Discard, f.WaitTimeout(), what, withAPI(f, do))
 }
 
 // withAPI returns a test that calls do with a client of any ready API server.

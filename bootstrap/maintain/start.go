@@ -262,7 +262,7 @@ const parallelCordons = 64
 // setUnschedulable cordons or uncordons the named nodes. It does so in parallel: the first node that opens would
 // otherwise get all pods that wait.
 func setUnschedulable(ctx context.Context, f *fleet.Fleet, names []string, unschedulable bool) error {
-	return retryAPI(ctx, f, "the Nodes are changed", func(ctx context.Context, client *kube.Client) error {
+	return f.RetryAPI(ctx, "the Nodes are changed", func(ctx context.Context, client *kube.Client) error {
 		var group errgroup.Group
 		group.SetLimit(parallelCordons)
 		for _, name := range names {

@@ -288,7 +288,7 @@ func (s *shutdown) endPods(ctx context.Context) error {
 }
 
 func listNodes(ctx context.Context, f *fleet.Fleet) (nodes []corev1.Node, err error) {
-	err = retryAPI(ctx, f, "the Nodes are read", func(ctx context.Context, client *kube.Client) error {
+	err = f.RetryAPI(ctx, "the Nodes are read", func(ctx context.Context, client *kube.Client) error {
 		list, err := client.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 		if err == nil {
 			nodes = list.Items

@@ -158,7 +158,7 @@ func (d *Disruption) Return(ctx context.Context, uncordon bool) error {
 	if err := d.yieldAddress(ctx, 0); err != nil || !uncordon {
 		return err
 	}
-	return d.retry(ctx, "it is uncordoned", func(ctx context.Context, client *kube.Client) error {
+	return d.Fleet.RetryAPI(ctx, "it is uncordoned", func(ctx context.Context, client *kube.Client) error {
 		return client.SetUnschedulable(ctx, d.Machine.Node.Name, false)
 	})
 }
@@ -237,7 +237,7 @@ func (d *Disruption) drain(ctx context.Context, sink event.Sink) error {
 	}
 	f, name := d.Fleet, d.Machine.Node.Name
 	var ready bool
-	err := d.retry(ctx, "it is cordoned", func(ctx context.Context, client *kube.Client) error {
+	err := d.Fleet.RetryAPI(ctx, "it is cordoned", func(ctx context.Context, client *kube.Client) error {
 		n, err := client.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
 			return nil
@@ -291,19 +291,6 @@ func (d *Disruption) uncordon(ctx context.Context) error {
 		return err
 	}
 	return client.Uncordon(ctx, d.Machine.Node.Name)
-}
-
-// retry repeats an idempotent request until an API server takes it, at most for the fleet's timeout.
-func (d *Disruption) retry(ctx context.Context, what string, request func(context.Context, *kube.Client) error) error {
-	ctx, cancel := d.Fleet.WithTimeout(ctx)
-	defer cancel()
-	return wait.Wait(ctx, event.Discard, wait.Condition{Name: what, Test: func(ctx context.Context) error {
-		client, err := d.Fleet.AnyAPI(ctx)
-		if err != nil {
-			return err
-		}
-		return request(ctx, client)
-	}})
 }
 
 // takeOverTimeout is how long another machine may take to answer at the shared address.
