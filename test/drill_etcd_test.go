@@ -15,8 +15,8 @@ import (
 
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/drill/report"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // TestDrillEtcd breaks one cluster of three control planes in every way that there is a drill for, one after the other, and wants each to
@@ -143,7 +143,7 @@ func quorumLost(t *testing.T, r *report.Report) {
 
 // etcdRestored wants what was written after the snapshot, and only that, to be gone.
 func etcdRestored(t *testing.T, r *report.Report) {
-	if r.Loss == nil || r.Loss.Writes < 50 || r.Loss.Seconds < 10 || r.Loss.After-r.Loss.Before < journal.MinRevisionBump || r.Watch.Relists == 0 {
+	if r.Loss == nil || r.Loss.Writes < 50 || r.Loss.Seconds < 10 || r.Loss.After-r.Loss.Before < statedir.MinRevisionBump || r.Watch.Relists == 0 {
 		t.Errorf("%+v, %+v", r.Loss, r.Watch)
 	}
 }

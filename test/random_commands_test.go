@@ -3,21 +3,17 @@
 package test
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/test/random"
 )
 
@@ -185,20 +181,12 @@ func (c *campaign) trackWindow(cmd campaignCommand, begun time.Duration) {
 // readUnfinished returns the first word of the command that is unfinished in the actor's state directory, or "".
 // A restore replaces an unfinished recovery.
 func (c *campaign) readUnfinished(actor random.Actor) string {
-	read := func(name string, into any) bool {
-		text, err := os.ReadFile(filepath.Join(c.stateDir(actor), name+".json"))
-		if errors.Is(err, fs.ErrNotExist) {
-			return false
-		}
-		c.check(err)
-		c.check(json.Unmarshal(text, into))
-		return true
-	}
-	var restore journal.Restore
-	switch {
-	case read(journal.RestoreFile, &restore) && restore.Unfinished():
+	dir, err := statedir.OpenReadOnly(c.stateDir(actor))
+	c.check(err)
+	switch unfinished := dir.State().Unfinished; {
+	case unfinished.Restore != nil:
 		return "restore"
-	case read(journal.RecoveryFile, &journal.Recovery{}):
+	case unfinished.Recovery != nil:
 		return "etcd"
 	}
 	return ""

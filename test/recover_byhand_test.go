@@ -62,5 +62,5 @@ func TestRecoverByHand(t *testing.T) {
 // halfHere is whether the machine keeps a recovery that is unfinished.
 func (c *cluster) halfHere(machine string) bool {
 	c.t.Helper()
-	return strings.Contains(c.exec(machine, "sh", "-c", "ls /var/lib/slipway/cluster/state"), "recovery.json")
+	return strings.Contains(c.exec(machine, "sh", "-c", "cat /var/lib/slipway/cluster/state/state.json"), `"recovery": {`)
 }

@@ -3,8 +3,6 @@
 package test
 
 import (
-	"errors"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +11,8 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // TestRecover loses two of three control planes in three ways, and returns to three each time. First the two come back before a
@@ -92,11 +92,11 @@ func (c *cluster) recoversKilled(file string, whole time.Duration) {
 // halfRecovered is whether the state directory keeps a recovery that is unfinished.
 func (c *cluster) halfRecovered() bool {
 	c.t.Helper()
-	_, err := os.Stat(filepath.Join(c.dir, ".slipway", c.name, "recovery.json"))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	dir, err := statedir.OpenReadOnly(filepath.Join(c.dir, ".slipway", c.name))
+	if err != nil {
 		c.t.Fatal(err)
 	}
-	return err == nil
+	return dir.State().Unfinished.Recovery != nil
 }
 
 // comesBack kills a recover half way, and lets the others come back with their data: it is not gone on with, but called off. Early, the
@@ -123,7 +123,7 @@ func (c *cluster) comesBack(file string, before map[string]string) {
 // halfWay kills recovers until one has begun: before or after the survivor is a cluster of its own.
 func (c *cluster) halfWay(file string, late bool) {
 	c.t.Helper()
-	path := filepath.Join(c.dir, ".slipway", c.name, "recovery.json")
+	path := filepath.Join(c.dir, ".slipway", c.name, "state.json")
 	cmd := exec.Command(c.binary, "etcd", "recover", "-f", file, "--yes", goneBoth)
 	cmd.Dir = c.dir
 	if err := cmd.Start(); err != nil {

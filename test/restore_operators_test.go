@@ -10,7 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,7 +20,8 @@ import (
 )
 
 // twoOperators has a second operator, with a copy of file and state directory, come in the way of a restore that was killed after etcd was
-// stopped. Only --break-lock gets past it. The first operator's restore then saves what the cluster has stored meanwhile.
+// stopped. Only --break-lock gets past it, and the first operator learns of that. A new restore, which the second
+// operator finishes, saves what the cluster has stored meanwhile.
 func (c *cluster) twoOperators(t *testing.T, file, archive string, archived map[string]string) {
 	other := c.secondOperator(file)
 	c.killedAt(`cluster +stop-etcd +done`, "restore", "-f", file, archive, "--yes")
@@ -31,10 +32,10 @@ func (c *cluster) twoOperators(t *testing.T, file, archive string, archived map[
 		}
 	}
 	r := c.run("apply", "-f", other)
-	c.says(r, 1, "slipway restore by", c.dir+"/.slipway/", "begun", "at the step", "--break-lock")
+	c.says(r, 3, "is unfinished", "slipway restore -f "+other)
 	t.Logf("the second operator's apply was refused after %.1f s:\n%s", r.took.Seconds(), r.stderr)
 
-	r = c.run("apply", "-f", other, "--break-lock")
+	r = c.run("apply", "-f", other, "--break-lock", "--yes")
 	if r.code != 0 {
 		t.Fatalf("apply --break-lock: exit %d\n%s", r.code, r.stderr)
 	}
@@ -48,27 +49,23 @@ func (c *cluster) twoOperators(t *testing.T, file, archive string, archived map[
 		}
 	}
 
-	if err := os.Rename(filepath.Join(c.dir, ".slipway"), filepath.Join(c.dir, "kept")); err != nil {
-		t.Fatal(err)
-	}
-	c.copied("kept", ".slipway")
-	c.says(c.run("apply", "-f", file), 3, "is unfinished")
-	c.must("restore", "-f", file, "--abandon")
+	c.says(c.run("restore", "-f", file, archive, "--yes"), 3, "another operator has finished or given up")
+	c.killedAt(`cluster +data +done`, "restore", "-f", file, archive, "--yes")
+	r = c.run("restore", "-f", other, archive, "--yes")
+	c.says(r, 0)
+	t.Logf("the second operator has finished the restore in %.1f s", r.took.Seconds())
 	c.must("apply", "-f", file)
-	if err := errors.Join(os.RemoveAll(filepath.Join(c.dir, ".slipway")), os.Rename(filepath.Join(c.dir, "kept"), filepath.Join(c.dir, ".slipway"))); err != nil {
-		t.Fatal(err)
-	}
-
-	r = c.run("restore", "-f", file, archive, "--yes")
-	c.says(r, 0, "the cluster has served since this restore was begun")
-	t.Logf("the restore that was gone on with took %.1f s", r.took.Seconds())
 	if err := same(archived, c.contents()); err != nil {
 		t.Error(err)
 	}
-	kept := regexp.MustCompile(`\S+/snapshots/\S+-before-restore\.db`).FindString(r.stderr)
+	snapshots, err := filepath.Glob(filepath.Join(c.dir, ".slipway", c.name, "snapshots", "*-before-restore.db"))
+	if err != nil || len(snapshots) == 0 {
+		t.Fatalf("the restore has saved no snapshot: %v", err)
+	}
+	kept := slices.Max(snapshots)
 	snapshot, err := os.ReadFile(kept)
 	if err != nil {
-		t.Fatalf("%v\n%s", err, r.stderr)
+		t.Fatal(err)
 	}
 	lost := 0
 	for i := range acknowledged {

@@ -13,7 +13,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/bootstrap/step"
@@ -25,6 +24,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // Options are the settings of an apply that come from the command line.
@@ -61,10 +61,10 @@ type Apply struct {
 	mode    mode
 
 	// compare sets the other fields. The steps get what they need from them when they are made.
-	change          *journal.VersionChange // nil if the Kubernetes version stays
-	takingOver      bool                   // a takeover from kubeadm begins, or is unfinished
-	kubeadmObjects  []plan.Object          // those that the takeover deletes
-	down            error                  // why no API server answers; nil if one does, or if none ever has
+	change          *statedir.VersionChange // nil if the Kubernetes version stays
+	takingOver      bool                    // a takeover from kubeadm begins, or is unfinished
+	kubeadmObjects  []plan.Object           // those that the takeover deletes
+	down            error                   // why no API server answers; nil if one does, or if none ever has
 	nodes           rollout.Nodes
 	desired         *components.Input
 	members         *membership.Changes
@@ -228,7 +228,7 @@ func (overSSH) compareOperators(a *Apply, p *plan.Plan) error { return a.compare
 // markApplied notes in the state directory that the cluster runs. If machines may join by themselves, it also updates
 // the declaration that they read.
 func (overSSH) markApplied(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
-	if err := f.Dir.Put(journal.ServedFile, time.Now().UTC().Truncate(time.Second)); err != nil {
+	if err := f.Dir.Update(func(s *statedir.State) { s.Served = time.Now().UTC().Truncate(time.Second) }); err != nil {
 		return err
 	}
 	return declaration.Update(ctx, f, in)

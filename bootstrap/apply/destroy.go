@@ -100,7 +100,7 @@ func saveSkipped(f *fleet.Fleet, skipped []*fleet.Machine) error {
 		return err
 	}
 	f.OnClose(dir.Close)
-	err = dir.PutNodes(nil, left...)
+	err = dir.Update(func(s *statedir.State) { s.SetNodes(nil, left...) })
 	return errors.Join(err, skippedError(names))
 }
 
@@ -115,10 +115,7 @@ func findTargets(ctx context.Context, f *fleet.Fleet, how DestroyOptions) (reach
 	if _, err := record.Sync(ctx, f); err != nil && f.Certs != nil && !fleet.IsForeign(err) {
 		return nil, nil, err
 	}
-	all, err := allMachines(f)
-	if err != nil {
-		return nil, nil, err
-	}
+	all := allMachines(f)
 	if skipped, err = connectAll(ctx, f, all, how.SkipUnreachable); err != nil {
 		return nil, nil, err
 	}
@@ -128,11 +125,8 @@ func findTargets(ctx context.Context, f *fleet.Fleet, how DestroyOptions) (reach
 
 // allMachines lists the machines that are declared, were applied, or left before without being cleaned.
 // A copy leaves out the machines of its original.
-func allMachines(f *fleet.Fleet) (all []*fleet.Machine, err error) {
-	nodes, left, err := f.UndeclaredNodes()
-	if err != nil {
-		return nil, err
-	}
+func allMachines(f *fleet.Fleet) (all []*fleet.Machine) {
+	nodes, left := f.UndeclaredNodes()
 	f.Declare(f.Cluster.Nodes)
 	all = slices.Clone(f.Machines)
 	for _, n := range nodes {
@@ -152,7 +146,7 @@ func allMachines(f *fleet.Fleet) (all []*fleet.Machine, err error) {
 			f.Machines[i].FormerClusterID = l.Cluster
 		}
 	}
-	return all, nil
+	return all
 }
 
 // connectAll connects to all machines. If skip is set, it returns those that do not answer instead of failing, unless

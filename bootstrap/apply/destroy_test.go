@@ -43,11 +43,8 @@ func answering(t *testing.T, r *fleet.Fleet, names ...string) {
 func TestReachMost(t *testing.T) {
 	r := fleettest.New(t)
 	answering(t, r, "cp-1")
-	all, err := allMachines(r)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = connectAll(t.Context(), r, all, false)
+	all := allMachines(r)
+	_, err := connectAll(t.Context(), r, all, false)
 	if err == nil || !strings.Contains(err.Error(), "w-1 (127.0.0.1:1)") || !strings.Contains(exit.Remedy(err), "--skip-unreachable") || !errors.As(err, new(*host.UnreachableError)) {
 		t.Errorf("without skipping: %v", err)
 	}
@@ -78,10 +75,7 @@ func TestRefusingIsNotSilent(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.Cluster.Nodes[1].SSH.KnownHosts = empty
-	all, err := allMachines(r)
-	if err != nil {
-		t.Fatal(err)
-	}
+	all := allMachines(r)
 	if _, err := connectAll(t.Context(), r, all, true); !errors.As(err, new(*host.HostKeyError)) {
 		t.Errorf("%v", err)
 	}
@@ -96,20 +90,17 @@ func TestSkippedAreRemembered(t *testing.T) {
 		t.Fatal(err)
 	}
 	lost := config.Node{Name: "w-9", Role: config.Worker, Address: netip.MustParseAddr("10.0.0.29")}
-	if err := r.fleet.Dir.PutNodes(append(r.fleet.Cluster.Nodes, lost)); err != nil {
+	if err := r.fleet.Dir.Update(func(s *statedir.State) { s.SetNodes(append(r.fleet.Cluster.Nodes, lost)) }); err != nil {
 		t.Fatal(err)
 	}
 	r.fleet.Machines = nil
-	all, err := allMachines(r.fleet)
-	if err != nil {
-		t.Fatal(err)
-	}
+	all := allMachines(r.fleet)
 	skipped := []*fleet.Machine{all[0], all[3]}
 	aside := filepath.Join(t.TempDir(), "aside")
 	if err := r.fleet.Dir.MoveAside(aside); err != nil {
 		t.Fatal(err)
 	}
-	err = saveSkipped(r.fleet, skipped)
+	err := saveSkipped(r.fleet, skipped)
 	var told *exit.Error
 	if !errors.As(err, &told) || exit.Code(err) != exit.Machine || err.Error() != "left as they are, since they do not answer: cp-1 (10.0.0.11), w-9 (10.0.0.29)" || !strings.Contains(told.Remedy(), "destroy again") {
 		t.Errorf("%v", err)
@@ -127,9 +118,7 @@ func TestSkippedAreRemembered(t *testing.T) {
 	if _, err := r.fleet.ReadStoredCerts(); !errors.Is(err, statedir.ErrEmpty) {
 		t.Errorf("the new state directory: %v", err)
 	}
-	if all, err = allMachines(r.fleet); err != nil {
-		t.Fatal(err)
-	}
+	all = allMachines(r.fleet)
 	if len(r.fleet.Machines) != 3 || r.fleet.Machines[0].FormerClusterID != id || r.fleet.Machines[1].FormerClusterID != "" || len(all) != 4 || all[3].FormerClusterID != id {
 		t.Errorf("%+v", r.fleet.Machines[0])
 	}
@@ -201,7 +190,7 @@ func TestCopyDoesNotDestroyItsOriginal(t *testing.T) {
 		ownID := c.ownID
 		f := fleettest.New(t)
 		original := statedir.RemovedNode{Node: fleettest.NewNode("cp-9", config.ControlPlane, "10.0.0.19"), Cluster: f.Certs.ClusterID() + c.suffix}
-		if err := f.Dir.PutNodes(f.Cluster.Nodes, original); err != nil {
+		if err := f.Dir.Update(func(s *statedir.State) { s.SetNodes(f.Cluster.Nodes, original) }); err != nil {
 			t.Fatal(err)
 		}
 		f.Machines[0].Host, f.Machines[0].Facts.Copy = fleettest.Unprivileged{Local: host.NewLocal()}, !ownID
@@ -210,8 +199,8 @@ func TestCopyDoesNotDestroyItsOriginal(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if all, err := allMachines(f); err != nil || slices.Contains(fleet.Names(all), "cp-9") {
-			t.Errorf("with an ID of its own %t: %v, %v", ownID, fleet.Names(all), err)
+		if all := allMachines(f); slices.Contains(fleet.Names(all), "cp-9") {
+			t.Errorf("with an ID of its own %t: %v", ownID, fleet.Names(all))
 		}
 	}
 }

@@ -11,21 +11,19 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/state/guard"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/check/upstream"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // guardFile refuses a cluster file that would break the cluster as it was applied, or could never work. It reads only
 // the file and the state directory. It also finds the change of version.
 func (a *Apply) guardFile() error {
-	var was journal.Applied
-	if _, err := a.fleet.Dir.Get(journal.AppliedFile, &was); err != nil {
-		return err
-	}
+	was := a.fleet.Dir.State().Applied
 	version, err := a.findVersionChange(was.Kubernetes)
 	if err != nil {
 		return err
@@ -46,12 +44,9 @@ func (a *Apply) guardSettings(ctx context.Context) error {
 
 // refuseInvalid returns one error with the given objections and all others to the cluster file, or nil if there are
 // none.
-func refuseInvalid(f *fleet.Fleet, was journal.Applied, objections []config.Objection) error {
-	before, err := f.Dir.Nodes()
-	if err != nil {
-		return err
-	}
-	skipped, err := journal.GuardSkipped(f)
+func refuseInvalid(f *fleet.Fleet, was statedir.Applied, objections []config.Objection) error {
+	before := f.Dir.State().AppliedNodes()
+	skipped, err := guard.Skipped(f)
 	if err != nil {
 		return err
 	}
@@ -60,7 +55,7 @@ func refuseInvalid(f *fleet.Fleet, was journal.Applied, objections []config.Obje
 		return err
 	}
 	return f.Cluster.Refuse(slices.Concat(objections, refused, skipped,
-		journal.GuardNodes(f, before), journal.GuardApplied(f, was))...)
+		guard.Nodes(f, before), guard.Settings(f, was))...)
 }
 
 // guardEmpty refuses to create an empty cluster in place of one that has run. The new cluster would have the same
@@ -69,10 +64,9 @@ func guardEmpty(f *fleet.Fleet, takingOver bool) error {
 	if takingOver || !f.IsNewCluster() {
 		return nil
 	}
-	var served time.Time
-	found, err := f.Dir.Get(journal.ServedFile, &served)
-	if err != nil || !found {
-		return err
+	served := f.Dir.State().Served
+	if served.IsZero() {
+		return nil
 	}
 	return fleet.UnfitError(fleet.JoinWithAnd(fleet.Names(f.ControlPlanes())),
 		"nothing of this cluster is left on any control plane, and it ran on "+served.Format(time.DateOnly)+
@@ -86,7 +80,7 @@ func guardEmpty(f *fleet.Fleet, takingOver bool) error {
 func guardInterruptedRecovery(ctx context.Context, f *fleet.Fleet, down bool) error {
 	for _, m := range f.ControlPlanes() {
 		o := m.Facts.Operation
-		if !f.BreakLock || o == nil || !strings.HasPrefix(o.Command, "etcd recover") || m.IsServing(ctx) ||
+		if !f.BreakLock || o == nil || !strings.HasPrefix(o.Command, node.RecoverCommand) || m.IsServing(ctx) ||
 			down && !f.AnyServing(ctx) {
 			continue
 		}

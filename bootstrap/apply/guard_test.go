@@ -13,13 +13,13 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/config/kubeversion/versiontest"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 func TestGuardNodes(t *testing.T) {
@@ -63,7 +63,7 @@ func TestGuardNodes(t *testing.T) {
 	} {
 		r := fixedMembers(t)
 		if test.before != nil {
-			if err := r.fleet.Dir.PutNodes(test.before); err != nil {
+			if err := r.fleet.Dir.Update(func(s *statedir.State) { s.SetNodes(test.before) }); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -149,7 +149,9 @@ func TestGuardFlags(t *testing.T) {
 	}
 	// On the way back they are judged by the version before.
 	begun := time.Now()
-	if err := r.fleet.Dir.Put(journal.VersionChangeFile, &journal.VersionChange{From: versiontest.Previous(), To: kubeversion.Default(), Begun: begun, Finished: begun}); err != nil {
+	if err := r.fleet.Dir.Update(func(s *statedir.State) {
+		s.SetVersionChange(statedir.VersionChange{From: versiontest.Previous(), To: kubeversion.Default(), Begun: begun, Finished: begun})
+	}); err != nil {
 		t.Fatal(err)
 	}
 	r.options.Rollback = true
@@ -270,7 +272,7 @@ func TestGuardEmpty(t *testing.T) {
 	if err := guardEmpty(r, false); err != nil {
 		t.Errorf("a first install: %v", err)
 	}
-	if err := r.Dir.Put(journal.ServedFile, time.Now()); err != nil {
+	if err := r.Dir.Update(func(s *statedir.State) { s.Served = time.Now() }); err != nil {
 		t.Fatal(err)
 	}
 	if err := guardEmpty(r, false); err == nil || !strings.Contains(err.Error(), "cp-1: nothing of this cluster is left") {

@@ -18,7 +18,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/desired"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
 	"github.com/slipway/slipway/internal/client/agent"
@@ -76,15 +75,15 @@ func TestThePlanShowsTheSnapshot(t *testing.T) {
 	for name, test := range map[string]struct {
 		members []int
 		former  bool // cp-3 is no longer declared
-		change  *journal.VersionChange
+		change  *statedir.VersionChange
 		want    int
 	}{
 		"nothing of that":         {[]int{1}, false, nil, 0},
 		"a member leaves":         {[]int{1, 2, 3}, true, nil, 1},
 		"a member that left":      {[]int{1, 2}, true, nil, 0},
-		"the version":             {nil, false, &journal.VersionChange{From: "1.29.4", To: "1.30.3"}, 1},
-		"the version, on its way": {nil, false, &journal.VersionChange{From: "1.29.4", To: "1.30.3", Snapshot: "/s.db"}, 0},
-		"both":                    {[]int{1, 2, 3}, true, &journal.VersionChange{From: "1.29.4", To: "1.30.3"}, 1},
+		"the version":             {nil, false, &statedir.VersionChange{From: "1.29.4", To: "1.30.3"}, 1},
+		"the version, on its way": {nil, false, &statedir.VersionChange{From: "1.29.4", To: "1.30.3", Snapshot: "/s.db"}, 0},
+		"both":                    {[]int{1, 2, 3}, true, &statedir.VersionChange{From: "1.29.4", To: "1.30.3"}, 1},
 	} {
 		r := serving(t)
 		r.members.Members, r.members.Healthy = fleettest.Members(test.members...), fleettest.PeerURLs(test.members...)
@@ -110,7 +109,7 @@ func TestThePlanOfAnOutage(t *testing.T) {
 		m.Changes = restartKubelet()
 	}
 	r.fleet.Machines[0].Host, r.down = fleettest.RedirectHost{To: "127.0.0.1:1"}, errors.New("no API server is ready")
-	r.change = &journal.VersionChange{From: "1.29.4", To: "1.30.3", Snapshot: "/s.db", Back: true}
+	r.change = &statedir.VersionChange{From: "1.29.4", To: "1.30.3", Snapshot: "/s.db", Back: true}
 	checkOrder(t, stepsOf(t, r),
 		"record", "machines cp-1,lb-1", "control-plane", "workers w-1", "objects", "addons", "ready", "finish", "test")
 }
@@ -153,7 +152,9 @@ func TestThePlanShowsWhatLeavingTakes(t *testing.T) {
 	gone.Facts.Cluster = f.Certs.ClusterID()
 	f.Former, r.removal.Gone = []*fleet.Machine{gone}, []*fleet.Machine{gone}
 	r.members.Members, r.members.Healthy = fleettest.Members(1, 2, 3), fleettest.PeerURLs(1, 2, 3)
-	if err := f.Dir.PutTimings([]statedir.Timing{{Stage: "members", Took: 4 * time.Second}, {Stage: "remove", Took: time.Minute}}); err != nil {
+	if err := f.Dir.Update(func(s *statedir.State) {
+		s.Local.Timings = []statedir.Timing{{Stage: "members", Took: 4 * time.Second}, {Stage: "remove", Took: time.Minute}}
+	}); err != nil {
 		t.Fatal(err)
 	}
 	r.members.Entries["cp-1"] = components.EtcdEntry{Initial: "as it has started"}

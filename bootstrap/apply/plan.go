@@ -14,7 +14,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/desired"
-	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/state/guard"
 	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/step/install"
@@ -115,7 +115,7 @@ func (a *Apply) observe(ctx context.Context) (err error) {
 		return err
 	}
 	f.Drop((*fleet.Machine).Skipped)
-	if err := journal.GuardMachines(f); err != nil {
+	if err := guard.Machines(f); err != nil {
 		return err
 	}
 	if a.takingOver, err = takeover.Find(ctx, f, a.options.TakeOver); err != nil {

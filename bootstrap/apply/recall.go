@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
@@ -26,9 +25,9 @@ import (
 // is lost. The nodes are left out if no API server answers.
 func (a *Apply) recall(ctx context.Context) error {
 	f := a.fleet
-	known, err := f.Dir.Nodes()
-	if err != nil || f.IsNewCluster() || known != nil && a.history.log.HasState() {
-		return err
+	known := f.Dir.State().AppliedNodes()
+	if f.IsNewCluster() || known != nil && a.history.log.HasState() {
+		return nil
 	}
 	if err := recallApplied(ctx, f); err != nil {
 		return err
@@ -46,10 +45,7 @@ func (a *Apply) recall(ctx context.Context) error {
 // because the file may be old.
 func (a *Apply) recallNodes(ctx context.Context, client *kube.Client, known []config.Node) error {
 	f := a.fleet
-	left, err := f.Dir.RemovedNodes()
-	if err != nil {
-		return err
-	}
+	left := f.Dir.State().RemovedNodes()
 	isKnown := func(name string) bool {
 		return slices.ContainsFunc(known, func(n config.Node) bool { return n.Name == name }) ||
 			slices.ContainsFunc(left, func(n statedir.RemovedNode) bool { return n.Name == name })
@@ -85,7 +81,7 @@ func (a *Apply) recallNodes(ctx context.Context, client *kube.Client, known []co
 			known = append(known, m.Node)
 		}
 	}
-	return f.Dir.PutNodes(known, left...)
+	return f.Dir.Update(func(s *statedir.State) { s.SetNodes(known, left...) })
 }
 
 // asRegistered returns n with the role and the address of its Node.
@@ -103,8 +99,8 @@ func asRegistered(n config.Node, live kube.NodeSummary) config.Node {
 // recallApplied reads the version, address ranges and domain from the first control plane with complete manifests, and
 // saves them if the state directory lacks them. It warns if no control plane has such manifests.
 func recallApplied(ctx context.Context, f *fleet.Fleet) error {
-	if found, err := f.Dir.Get(journal.AppliedFile, new(journal.Applied)); err != nil || found {
-		return err
+	if f.Dir.State().Applied != (statedir.Applied{}) {
+		return nil
 	}
 	var reasons []string
 	for _, m := range f.ControlPlanes() {
@@ -118,10 +114,10 @@ func recallApplied(ctx context.Context, f *fleet.Fleet) error {
 		}
 		was, err := appliedFromManifests(files)
 		if m.FromKubeadm {
-			was.Plugin = journal.UnknownPlugin
+			was.Plugin = statedir.UnknownPlugin
 		}
 		if err == nil {
-			return f.Dir.Put(journal.AppliedFile, was)
+			return f.Dir.Update(func(s *statedir.State) { s.Applied = was })
 		}
 		reasons = append(reasons, m.Node.Name+": "+err.Error())
 	}
@@ -131,18 +127,18 @@ func recallApplied(ctx context.Context, f *fleet.Fleet) error {
 }
 
 // appliedFromManifests returns the cluster's settings as the static pod manifests of a control plane have them.
-func appliedFromManifests(files map[string][]byte) (journal.Applied, error) {
+func appliedFromManifests(files map[string][]byte) (statedir.Applied, error) {
 	api, err := fleet.ParseStaticPodContainer(files, fleet.APIServerManifest)
 	if err != nil {
-		return journal.Applied{}, err
+		return statedir.Applied{}, err
 	}
 	controllers, err := fleet.ParseStaticPodContainer(files, fleet.ControllerManifest)
 	if err != nil {
-		return journal.Applied{}, err
+		return statedir.Applied{}, err
 	}
 	_, version, _ := strings.Cut(api.Image, ":v")
 	issuer := fleet.FlagValue(api, "--service-account-issuer")
-	was := journal.Applied{
+	was := statedir.Applied{
 		Kubernetes: version, Pods: fleet.FlagValue(controllers, "--cluster-cidr"),
 		Services: fleet.FlagValue(api, "--service-cluster-ip-range"),
 		DNS:      strings.TrimPrefix(issuer, "https://kubernetes.default.svc."),
@@ -153,12 +149,12 @@ func appliedFromManifests(files map[string][]byte) (journal.Applied, error) {
 	if text, marked := files[layout.Network]; marked {
 		var mark components.NetworkMark
 		if err := json.Unmarshal(text, &mark); err != nil {
-			return journal.Applied{}, fmt.Errorf("%s: %w", layout.Network, err)
+			return statedir.Applied{}, fmt.Errorf("%s: %w", layout.Network, err)
 		}
 		was.Plugin, was.NoProxy = mark.Plugin, mark.NoProxy
 	}
 	if was.Kubernetes == "" || was.Pods == "" || was.Services == "" || was.DNS == "" {
-		return journal.Applied{}, fmt.Errorf("%s and %s do not say all of it", fleet.APIServerManifest,
+		return statedir.Applied{}, fmt.Errorf("%s and %s do not say all of it", fleet.APIServerManifest,
 			fleet.ControllerManifest)
 	}
 	return was, nil
@@ -173,14 +169,8 @@ func recallVersion(ctx context.Context, f *fleet.Fleet, recorded bool) error {
 		return err
 	}
 	newest := slices.MaxFunc(running, kubeversion.Compare)
-	var was journal.Applied
-	var change journal.VersionChange
-	if _, err := f.Dir.Get(journal.AppliedFile, &was); err != nil {
-		return err
-	}
-	if _, err := f.Dir.Get(journal.VersionChangeFile, &change); err != nil {
-		return err
-	}
+	known := f.Dir.State()
+	was, change := known.Applied, known.VersionChange()
 	switch {
 	case change.Unfinished() && !kubeversion.Older(change.To, newest), was.Kubernetes == newest:
 		return nil
@@ -190,18 +180,16 @@ func recallVersion(ctx context.Context, f *fleet.Fleet, recorded bool) error {
 	if err := recallApplied(ctx, f); err != nil {
 		return err
 	}
-	if _, err := f.Dir.Get(journal.AppliedFile, &was); err != nil {
-		return err
-	}
-	was.Kubernetes, change = slices.MinFunc(running, kubeversion.Compare), journal.VersionChange{}
+	was = f.Dir.State().Applied
+	was.Kubernetes, change = slices.MinFunc(running, kubeversion.Compare), statedir.VersionChange{}
 	if was.Kubernetes != newest {
-		change = journal.VersionChange{From: was.Kubernetes, To: newest, Inferred: true,
+		change = statedir.VersionChange{From: was.Kubernetes, To: newest, Inferred: true,
 			Begun: time.Now().UTC().Truncate(time.Second)}
 	}
-	if err := f.Dir.Put(journal.VersionChangeFile, change); err != nil {
-		return err
-	}
-	return f.Dir.Put(journal.AppliedFile, was)
+	return f.Dir.Update(func(s *statedir.State) {
+		s.Applied = was
+		s.SetVersionChange(change)
+	})
 }
 
 // controlPlaneVersions returns the versions in the API servers' manifests on the connected machines of this cluster.

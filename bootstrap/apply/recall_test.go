@@ -12,9 +12,9 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // TestRecall: without a record, the file is checked against the Nodes. No node that it lacks is removed.
@@ -39,9 +39,9 @@ func TestRecall(t *testing.T) {
 			}
 			continue
 		}
-		nodes, errNodes := r.fleet.Dir.Nodes()
-		if got := fleet.JoinNodeNames(nodes); err != nil || errNodes != nil || got != "cp-1, lb-1, w-1" {
-			t.Errorf("%s: %s, %v, %v", name, got, err, errNodes)
+		nodes := r.fleet.Dir.State().AppliedNodes()
+		if got := fleet.JoinNodeNames(nodes); err != nil || got != "cp-1, lb-1, w-1" {
+			t.Errorf("%s: %s, %v", name, got, err)
 		}
 	}
 }
@@ -65,7 +65,7 @@ func TestManifested(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(journal.Applied{Kubernetes: "1", Pods: "10.244.0.0/16", Services: "10.96.0.0/16", DNS: "cluster.local"}, got); diff != "" {
+	if diff := cmp.Diff(statedir.Applied{Kubernetes: "1", Pods: "10.244.0.0/16", Services: "10.96.0.0/16", DNS: "cluster.local"}, got); diff != "" {
 		t.Error(diff)
 	}
 	files[fleet.APIServerManifest] = []byte(strings.ReplaceAll(string(files[fleet.APIServerManifest]), "--service-cluster-ip-range", "--another"))

@@ -6,11 +6,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/maintenance"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -47,7 +45,7 @@ func (a *Apply) connect(ctx context.Context) error {
 // canSkip reports whether the run may continue without the machines in away. It may not if they are the majority of a
 // role, which points to the network or the file. A new cluster can skip only workers.
 func (a *Apply) canSkip(away []*fleet.Machine) bool {
-	served, err := a.fleet.Dir.Get(journal.ServedFile, new(time.Time))
+	served := a.fleet.Dir.State().HasServed()
 	count := map[config.Role]int{}
 	for _, m := range away {
 		if count[m.Node.Role]++; !fleet.IsUnreachable(m.ConnectErr) || m.Node.Role != config.Worker && !served {
@@ -59,7 +57,7 @@ func (a *Apply) canSkip(away []*fleet.Machine) bool {
 			return false
 		}
 	}
-	return err == nil
+	return true
 }
 
 // guardSkipped refuses a plan that is not safe without the machines that are skipped.

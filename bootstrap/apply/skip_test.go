@@ -6,9 +6,9 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 func TestCanSpare(t *testing.T) {
@@ -35,7 +35,7 @@ func TestCanSpare(t *testing.T) {
 			f.Machines[i].ConnectErr, away = c.why, append(away, f.Machines[i])
 		}
 		if c.served {
-			if err := f.Dir.Put(journal.ServedFile, time.Now()); err != nil {
+			if err := f.Dir.Update(func(s *statedir.State) { s.Served = time.Now() }); err != nil {
 				t.Fatal(err)
 			}
 		}

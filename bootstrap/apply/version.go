@@ -5,22 +5,19 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step/takeover"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // findVersionChange finds the change of version that this run begins or continues. was is the version that was applied
 // last. It returns an objection if the cluster cannot go to the file's version, or if a change to another version is
 // unfinished.
 func (a *Apply) findVersionChange(was string) ([]config.Objection, error) {
-	var j journal.VersionChange
-	if _, err := a.fleet.Dir.Get(journal.VersionChangeFile, &j); err != nil {
-		return nil, err
-	}
+	j := a.fleet.Dir.State().VersionChange()
 	if a.options.Rollback {
 		return nil, a.startRollback(&j, was)
 	}
@@ -42,10 +39,10 @@ func (a *Apply) findVersionChange(was string) ([]config.Objection, error) {
 	case was == "" || was == now:
 	case a.options.TakeOver && kubeversion.SameMinor(was, now):
 		// was may be from a takeover that never began: guardVersion decides
-		a.change = &journal.VersionChange{From: was, To: now}
+		a.change = &statedir.VersionChange{From: was, To: now}
 	default:
 		if at.Detail = preflight.UpgradeObstacle(was, now); at.Detail == "" {
-			a.change = &journal.VersionChange{From: was, To: now}
+			a.change = &statedir.VersionChange{From: was, To: now}
 		}
 	}
 	if at.Detail != "" {
@@ -90,7 +87,7 @@ func nothingToRollBack(why string) error {
 }
 
 // startRollback sets up this run to undo the change j, from j.To to j.From. was is the version that was applied last.
-func (a *Apply) startRollback(j *journal.VersionChange, was string) error {
+func (a *Apply) startRollback(j *statedir.VersionChange, was string) error {
 	switch {
 	case j.Begun.IsZero():
 		return nothingToRollBack("the version of this cluster was never changed")

@@ -7,31 +7,31 @@ import (
 	"testing"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // TestJournalOfAChangeOfVersion: what the file may say while a change is unfinished, and what rollback may do.
 func TestJournalOfAChangeOfVersion(t *testing.T) {
 	begun := time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC)
-	half := journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: begun}
+	half := statedir.VersionChange{From: "1.29.4", To: "1.30.3", Begun: begun}
 	done, back, undone := half, half, half
 	done.Finished, back.Back, undone.Back, undone.Finished = begun.Add(time.Hour), true, true, begun.Add(time.Hour)
 	for name, test := range map[string]struct {
-		journal  journal.VersionChange
+		journal  statedir.VersionChange
 		was, now string
 		takeBack bool
 		refused  string // "" for none
 		aim      string // of the run; "" for the file's
 	}{
-		"a first change":                   {journal.VersionChange{}, "1.29.4", "1.30.3", false, "", "1.30.3"},
+		"a first change":                   {statedir.VersionChange{}, "1.29.4", "1.30.3", false, "", "1.30.3"},
 		"no change":                        {done, "1.30.3", "1.30.3", false, "", ""},
 		"half way, and on":                 {half, "1.29.4", "1.30.3", false, "", "1.30.3"},
 		"half way, and the file back":      {half, "1.29.4", "1.29.4", false, "slipway rollback", ""},
 		"half way, and another":            {half, "1.29.4", "1.28.4", false, "which finishes it", ""},
 		"on the way back":                  {back, "1.30.3", "1.30.3", false, "is being taken back", ""},
 		"back, and up again":               {undone, "1.29.4", "1.30.3", false, "", "1.30.3"},
-		"rollback of nothing":              {journal.VersionChange{}, "1.30.3", "1.30.3", true, "never changed", ""},
+		"rollback of nothing":              {statedir.VersionChange{}, "1.30.3", "1.30.3", true, "never changed", ""},
 		"rollback half way":                {half, "1.29.4", "1.30.3", true, "", "1.29.4"},
 		"rollback of a finished one":       {done, "1.30.3", "1.30.3", true, "", "1.29.4"},
 		"rollback goes on":                 {back, "1.30.3", "1.30.3", true, "", "1.29.4"},
@@ -41,7 +41,7 @@ func TestJournalOfAChangeOfVersion(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := fixedMembers(t)
 			r.fleet.Cluster.Kubernetes, r.options.Rollback = test.now, test.takeBack
-			if err := r.fleet.Dir.Put(journal.VersionChangeFile, test.journal); err != nil {
+			if err := r.fleet.Dir.Update(func(s *statedir.State) { s.SetVersionChange(test.journal) }); err != nil {
 				t.Fatal(err)
 			}
 			refusals, err := r.findVersionChange(test.was)

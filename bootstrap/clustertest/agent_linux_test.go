@@ -42,7 +42,7 @@ func TestDeniedWorkers(t *testing.T) {
 
 		connected(func(ctx context.Context, f *fleet.Fleet) error {
 			f.Certs.Access = f.Certs.Access.Revoke(user, time.Now())
-			return lock.WithCluster(ctx, f, "certs revoke", false, func(ctx context.Context) error { return fleet.PublishAccessList(ctx, f) })
+			return lock.WithCluster(ctx, f, "certs revoke", nil, func(ctx context.Context) error { return fleet.PublishAccessList(ctx, f) })
 		})
 		if err := w.Run(with.apply(t, w), Fault{}).Err; err == nil || !strings.Contains(err.Error(), "were revoked") {
 			t.Fatalf("the apply ends with %v, want a refusal", err)

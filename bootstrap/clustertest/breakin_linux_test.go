@@ -175,7 +175,7 @@ func TestColleagueHoldsTheLease(t *testing.T) {
 		changed.extra = "kubelet { max_pods = 50 }"
 		err := w.Run(colleague.command(t, w, "etcd defrag", func(ctx context.Context, f *fleet.Fleet) error {
 			must(t, fleet.RequireCluster(ctx, f))
-			return lock.WithCluster(ctx, f, "etcd defrag", false, func(ctx context.Context) error {
+			return lock.WithCluster(ctx, f, "etcd defrag", nil, func(ctx context.Context) error {
 				for _, c := range []Command{own.rotateKeys(t, w), own.revokeAdmin(t, w), withBreakLock(changed.apply(t, w))} {
 					p := w.Run(c, Fault{})
 					if !errors.Is(p.Err, lock.ErrHeld) || hasRequest(p, "cp-1 converge") || hasRequest(p, "cp-1 restart") || ctx.Err() != nil {

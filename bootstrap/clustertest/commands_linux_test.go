@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -22,7 +23,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/maintain"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/plan"
@@ -148,9 +148,8 @@ func (f file) plan(t *testing.T, w *World) Command {
 		if !p.Empty() || len(p.Steps) > 0 {
 			return fmt.Errorf("the plan is not empty: %+v", p)
 		}
-		var change journal.VersionChange
-		if _, err := f.Dir.Get(journal.VersionChangeFile, &change); err != nil || change.Unfinished() {
-			return errors.Join(errors.New("a change of version is unfinished"), err)
+		if unfinished := f.Dir.State().Unfinished; !reflect.ValueOf(unfinished).IsZero() {
+			return fmt.Errorf("the state lists an unfinished operation: %+v", unfinished)
 		}
 		return nil
 	})

@@ -8,19 +8,31 @@ import (
 	"testing"
 	"time"
 
+	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/etcd/backup"
 	"github.com/slipway/slipway/bootstrap/etcd/recovery"
+	"github.com/slipway/slipway/bootstrap/etcd/restore"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/node"
 )
 
+// successor returns the file of the operator who finishes a command after fault. For one mode that is a colleague
+// without a state directory.
+func (f file) successor(fault Fault) file {
+	if fault.Mode == KillAfter {
+		f.operator = "second"
+	}
+	return f
+}
+
 func TestRestore(t *testing.T) {
 	t.Parallel()
 	f := declare("cp-1 cp-2 cp-3 w-1")
+	var next file
 	Sweep(t, Scenario{
 		Prepare: func(t *testing.T, w *World) {
 			f.create(t, w)
@@ -28,19 +40,89 @@ func TestRestore(t *testing.T) {
 			time.Sleep(time.Minute)
 			w.Write("new")
 		},
-		Run: func(t *testing.T, w *World, fault Fault) *Process { return w.Run(f.restore(t, w), fault) },
+		Run: func(t *testing.T, w *World, fault Fault) *Process {
+			next = f.successor(fault)
+			return w.Run(f.restore(t, w), fault)
+		},
 		Finish: func(t *testing.T, w *World, first *Process) {
 			if interrupted(t, first) {
-				succeed(t, w, f.restore(t, w))
+				succeed(t, w, next.restore(t, w))
+			}
+			if next.operator != f.operator {
+				succeed(t, w, f.apply(t, w))
 			}
 			f.check(t, w)
 			if w.Has("new") {
 				t.Error("the cluster has data from after the backup")
 			}
-			if found, err := filepath.Glob(filepath.Join(w.Dir, "state", "snapshots", "*-before-restore.db")); len(found) == 0 {
+			if found, err := filepath.Glob(filepath.Join(w.Dir, "state*", "snapshots", "*-before-restore.db")); len(found) == 0 {
 				t.Errorf("there is no snapshot of the data that was replaced: %v", err)
 			}
 		},
+	})
+}
+
+// A colleague can finish a restore, or give it up. The first operator learns of that from the control planes.
+func TestColleagueEndsARestore(t *testing.T) {
+	t.Parallel()
+	ann := declare("cp-1")
+	bob := ann
+	bob.operator = "bob"
+	Test(t, func(t *testing.T, w *World) {
+		ann.create(t, w)
+		succeed(t, w, ann.backup(t, w))
+		interrupt := func() {
+			if p := w.Run(ann.restore(t, w), Fault{Step: "cp-1 halt #2", Mode: KillAfter}); !p.Struck {
+				t.Fatalf("the restore ends with %v after %v", p.Err, p.Steps)
+			}
+			fleettest.WantErrorContains(t, w.Run(bob.apply(t, w), Fault{}).Err, "is unfinished")
+			fleettest.WantErrorContains(t, w.Run(ann.apply(t, w), Fault{}).Err, "is unfinished")
+		}
+		interrupt()
+		succeed(t, w, bob.restore(t, w))
+		w.Write("after")
+		fleettest.WantErrorContains(t, w.Run(ann.restore(t, w), Fault{}).Err, "another operator has finished or given up")
+
+		interrupt()
+		succeed(t, w, withOutage(withBreakLock(bob.apply(t, w))))
+		succeed(t, w, ann.apply(t, w))
+		bob.check(t, w)
+		if !w.Has("after") {
+			t.Error("a write from after the first restore is lost")
+		}
+	})
+}
+
+// A colleague who finishes the restore of a copy leaves the original's workers alone.
+func TestColleagueFinishesACopy(t *testing.T) {
+	t.Parallel()
+	original, copied := declare("cp-1 w-1"), declare("cp-2")
+	bob := copied
+	bob.operator = "bob"
+	Test(t, func(t *testing.T, w *World) {
+		original.create(t, w)
+		succeed(t, w, original.backup(t, w))
+		w.PowerOff("cp-1")
+		restoreCopy := func(f file) Command {
+			o := restore.Options{Path: archivePath(w), Gone: []string{"cp-1"}}
+			return withOutage(f.command(t, w, "restore", agreed(restore.Operation(o))))
+		}
+		if p := w.Run(restoreCopy(copied), Fault{Step: "cp-2 converge #2", Mode: KillAfter}); !p.Struck {
+			t.Fatalf("the restore ends with %v after %v", p.Err, p.Steps)
+		}
+		if p := succeed(t, w, restoreCopy(bob)); hasStep(p, "w-1 ") || hasStep(p, "cp-2 etcd-restore") {
+			t.Errorf("the second restore has the steps %v", p.Steps)
+		}
+		if !w.Has("old") {
+			t.Error("the copy lacks the data")
+		}
+		succeed(t, w, copied.command(t, w, "plan", func(ctx context.Context, f *fleet.Fleet) error {
+			p, err := planApply(ctx, f, apply.Options{})
+			if err == nil && p.Serial < 2 {
+				t.Errorf("the record has the serial %d, and lacks the entry of the original", p.Serial)
+			}
+			return err
+		}))
 	})
 }
 
@@ -94,6 +176,7 @@ func TestRecover(t *testing.T) {
 	t.Parallel()
 	lost := recovery.Options{DataLost: []string{"cp-2"}, Gone: []string{"cp-3"}}
 	f := declare("cp-1 cp-2 cp-3")
+	var next file
 	Sweep(t, Scenario{
 		// The survivor cp-1 lacks the last writes. The machine of cp-2 answers, and that of cp-3 does not.
 		Prepare: func(t *testing.T, w *World) {
@@ -107,13 +190,14 @@ func TestRecover(t *testing.T) {
 			w.PowerOn("cp-1")
 		},
 		Run: func(t *testing.T, w *World, fault Fault) *Process {
+			next = f.successor(fault)
 			return w.Run(f.recoverWith(t, w, lost), fault)
 		},
 		Finish: func(t *testing.T, w *World, first *Process) {
 			if interrupted(t, first) {
-				err := w.Run(f.recoverWith(t, w, lost), Fault{}).Err
+				err := w.Run(next.recoverWith(t, w, lost), Fault{}).Err
 				// A recovery that was all but finished is not begun again.
-				if err != nil && (!errors.Is(err, journal.ErrRecovery) || exit.Code(err) == exit.Quorum || !w.Has("old")) {
+				if err != nil && (!errors.Is(err, operation.ErrRecovery) || exit.Code(err) == exit.Quorum || !w.Has("old")) {
 					t.Fatal(err)
 				}
 			}
@@ -131,12 +215,16 @@ func TestRecover(t *testing.T) {
 func TestDestroy(t *testing.T) {
 	t.Parallel()
 	f := declare("cp-1 cp-2 cp-3 w-1")
+	var next file
 	Sweep(t, Scenario{
 		Prepare: f.create,
-		Run:     func(t *testing.T, w *World, fault Fault) *Process { return w.Run(f.destroy(t, w), fault) },
+		Run: func(t *testing.T, w *World, fault Fault) *Process {
+			next = f.successor(fault)
+			return w.Run(f.destroy(t, w), fault)
+		},
 		Finish: func(t *testing.T, w *World, first *Process) {
 			if interrupted(t, first) {
-				succeed(t, w, f.destroy(t, w))
+				succeed(t, w, next.destroy(t, w))
 			}
 			w.CheckClean()
 		},

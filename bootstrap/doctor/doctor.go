@@ -232,7 +232,8 @@ func (x *Examination) readUsage(ctx context.Context) error {
 // borrowAdmin uses a control plane's admin.conf, for clusters without a state directory. It takes only keys from it: a
 // kubeconfig can name programs to run.
 func borrowAdmin(ctx context.Context, f *fleet.Fleet) (*kube.Client, error) {
-	return fleet.FindFastestAPI(ctx, f, func(m *fleet.Machine) (*kube.Client, error) {
+	planes := slices.DeleteFunc(f.ControlPlanes(), func(m *fleet.Machine) bool { return m.Host == nil })
+	return fleet.FindAPI(ctx, planes, func(m *fleet.Machine) (*kube.Client, error) {
 		found, err := fleet.ReadFiles(ctx, m, []string{layout.AdminConf})
 		if err != nil {
 			return nil, err

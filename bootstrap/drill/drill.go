@@ -15,7 +15,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/maintenance"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/base/event"
@@ -99,14 +98,8 @@ func connect(ctx context.Context, f *fleet.Fleet) error {
 // guardTarget refuses a version that the cluster cannot be upgraded to. The error names the flag --to, since the
 // version comes from there.
 func guardTarget(f *fleet.Fleet) error {
-	var was journal.Applied
-	if _, err := f.Dir.Get(journal.AppliedFile, &was); err != nil {
-		return err
-	}
-	var last journal.VersionChange
-	if _, err := f.Dir.Get(journal.VersionChangeFile, &last); err != nil {
-		return err
-	}
+	was := f.Dir.State().Applied
+	last := f.Dir.State().VersionChange()
 	to := f.Cluster.Kubernetes
 	switch {
 	case last.Unfinished() && last.Back:

@@ -15,12 +15,12 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/client/host/hosttest"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/drill/report"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // TestDrillTarget: a version that the cluster cannot be taken to is the flag's mistake, and told of as that.
@@ -28,36 +28,36 @@ func TestDrillTarget(t *testing.T) {
 	began := time.Date(2026, 3, 14, 9, 0, 0, 0, time.UTC)
 	for name, test := range map[string]struct {
 		applied string
-		last    journal.VersionChange
+		last    statedir.VersionChange
 		want    string
 	}{
-		"the next minor":     {"1.29.4", journal.VersionChange{}, ""},
-		"never applied":      {"", journal.VersionChange{}, ""},
-		"there already":      {"1.30.3", journal.VersionChange{}, "runs 1.30.3 already"},
-		"two minors at once": {"1.28.4", journal.VersionChange{}, "one minor version at a time"},
-		"half way there":     {"1.29.4", journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: began}, ""},
+		"the next minor":     {"1.29.4", statedir.VersionChange{}, ""},
+		"never applied":      {"", statedir.VersionChange{}, ""},
+		"there already":      {"1.30.3", statedir.VersionChange{}, "runs 1.30.3 already"},
+		"two minors at once": {"1.28.4", statedir.VersionChange{}, "one minor version at a time"},
+		"half way there":     {"1.29.4", statedir.VersionChange{From: "1.29.4", To: "1.30.3", Begun: began}, ""},
 		"half way to another": {
-			"1.28.4", journal.VersionChange{From: "1.28.4", To: "1.29.4", Begun: began}, "--to 1.29.4 finishes it",
+			"1.28.4", statedir.VersionChange{From: "1.28.4", To: "1.29.4", Begun: began}, "--to 1.29.4 finishes it",
 		},
 		"half way back": {
-			"1.30.3", journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: began, Back: true},
+			"1.30.3", statedir.VersionChange{From: "1.29.4", To: "1.30.3", Begun: began, Back: true},
 			"slipway rollback finishes it",
 		},
 		"after a finished one": {
 			"1.29.4",
-			journal.VersionChange{From: "1.28.4", To: "1.29.4", Begun: began, Finished: began.Add(time.Hour)}, "",
+			statedir.VersionChange{From: "1.28.4", To: "1.29.4", Begun: began, Finished: began.Add(time.Hour)}, "",
 		},
 		"back from it, and now": {
 			"1.29.4",
-			journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: began, Back: true, Finished: began.Add(time.Hour)},
+			statedir.VersionChange{From: "1.29.4", To: "1.30.3", Begun: began, Back: true, Finished: began.Add(time.Hour)},
 			"",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := fleettest.New(t)
 			r.Cluster.Kubernetes = "1.30.3"
-			if err := errors.Join(r.Dir.Put(journal.AppliedFile, journal.Applied{Kubernetes: test.applied}),
-				r.Dir.Put(journal.VersionChangeFile, test.last)); err != nil {
+			if err := errors.Join(r.Dir.Update(func(s *statedir.State) { s.Applied = statedir.Applied{Kubernetes: test.applied} }),
+				r.Dir.Update(func(s *statedir.State) { s.SetVersionChange(test.last) })); err != nil {
 				t.Fatal(err)
 			}
 			err := guardTarget(r)

@@ -9,9 +9,9 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/drill/report"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // TestPeer: without a way back a machine is not cut off.
@@ -61,11 +61,11 @@ func TestEtcdDrillRefuses(t *testing.T) {
 		}, `--node: "cp-9" is none of the control planes: cp-1, cp-2, cp-3`},
 		"a restore half way": {func(f *fleet.Fleet, _ *Options) error {
 			three(f)
-			return f.Dir.Put(journal.RestoreFile, journal.Restore{File: "a.slipway", Begun: began})
+			return f.Dir.Update(func(s *statedir.State) { s.BeginRestore(&statedir.Restore{File: "a.slipway", Begun: began}) })
 		}, "is unfinished"},
 		"a recovery half way": {func(f *fleet.Fleet, _ *Options) error {
 			three(f)
-			return f.Dir.Put(journal.RecoveryFile, journal.Recovery{Survivor: "cp-1", Begun: began})
+			return f.Dir.Update(func(s *statedir.State) { s.BeginRecovery(&statedir.Recovery{Survivor: "cp-1", Begun: began}) })
 		},
 			"the recovery of etcd from cp-1 is unfinished"},
 	} {

@@ -6,19 +6,22 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/pki"
 )
 
 // API returns an administrator's client of the API server on m. The client connects through m.Host, so the operator
-// needs no route to the API. API sends no request, and may be called concurrently.
+// needs no route to the API, or directly if [Machine.IsRemote]. API sends no request, and may be called concurrently.
 func (m *Machine) API() (*kube.Client, error) {
 	m.kubeMu.Lock()
 	defer m.kubeMu.Unlock()
@@ -26,7 +29,9 @@ func (m *Machine) API() (*kube.Client, error) {
 		return m.Kube, nil
 	}
 	a := adminAccess(m.fleet, m.Node.Address)
-	a.Dial = m.dialer()
+	if !m.IsRemote() {
+		a.Dial = m.dialer()
+	}
 	client, err := m.fleet.ConnectAPI(a)
 	if m.Host != nil { // otherwise a later connection needs a new client
 		m.Kube = client
@@ -44,19 +49,6 @@ func (m *Machine) Candidates() []kube.Candidate {
 	return []kube.Candidate{
 		candidate(layout.ControllerManager, layout.ControllerManagerPort), candidate(layout.Scheduler, layout.SchedulerPort),
 	}
-}
-
-// ConnectReadyAPI returns an administrator's client of the API server at address, without an SSH tunnel. It fails unless that
-// server is ready.
-func (f *Fleet) ConnectReadyAPI(ctx context.Context, address netip.Addr) (*kube.Client, error) {
-	client, err := NewAPIClient(f, address)
-	if err != nil {
-		return nil, err
-	}
-	if err := client.CheckReady(ctx); err != nil {
-		return nil, err
-	}
-	return client, nil
 }
 
 // NewAPIClient returns an administrator's client of the API server at address, without an SSH tunnel. It sends no request.
@@ -83,42 +75,90 @@ func ListNodeNames(ctx context.Context, f *Fleet) (map[string]bool, error) {
 	return client.NodeNames(ctx)
 }
 
-// FindFastestAPI asks all connected control planes in parallel, and returns the client of the first API server that serves
-// a read. A server that hangs causes no delay. connect makes the client for one machine.
-func FindFastestAPI(ctx context.Context, f *Fleet, connect func(*Machine) (*kube.Client, error)) (*kube.Client, error) {
-	ctx, found := context.WithCancel(ctx)
-	defer found()
+// ErrNoAPI matches the errors of [FindAPI].
+var ErrNoAPI = errors.New("no API server is ready")
+
+// headStart is how long [FindAPI] waits for one API server before it also asks the next.
+const headStart = time.Second
+
+// FindAPI returns a client of the first of the control planes whose API server serves reads. It asks them in their order.
+// A server that hangs delays the next one only by [headStart]. connect makes the client for one of them.
+func FindAPI(ctx context.Context, planes []*Machine, connect func(*Machine) (*kube.Client, error)) (*kube.Client, error) {
+	if len(planes) == 0 {
+		return nil, fmt.Errorf("%w: none of the control planes was reached", ErrNoAPI)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	turns := make([]chan struct{}, len(planes)+1) // each is closed when that control plane may be asked
+	for i := range turns {
+		turns[i] = make(chan struct{})
+	}
+	close(turns[0])
 	var first atomic.Pointer[kube.Client]
-	err := ForEach(f.connectedControlPlanes(), func(m *Machine) error {
+	err := ForEach(planes, func(m *Machine) error {
+		i := slices.Index(planes, m)
+		next := sync.OnceFunc(func() { close(turns[i+1]) })
+		defer next()
+		if <-turns[i]; first.Load() != nil {
+			return nil
+		}
+		defer time.AfterFunc(headStart, next).Stop()
 		client, err := connect(m)
 		if err != nil {
 			return err
 		}
 		if err = client.CheckReadable(ctx); err == nil && first.CompareAndSwap(nil, client) {
-			found()
+			cancel()
 		}
 		return err
 	})
 	if client := first.Load(); client != nil {
 		return client, nil
 	}
-	return nil, fmt.Errorf("no API server is ready: %w",
-		cmp.Or(err, errors.New("none of the control planes was reached")))
+	return nil, fmt.Errorf("%w: %w", ErrNoAPI, err)
 }
 
-// ReadyAPI returns a client of an API server that serves reads: the result of the one search after [PinAPI], or else
-// that of a new [FindFastestAPI].
-func ReadyAPI(ctx context.Context, f *Fleet) (*kube.Client, error) {
-	if f.pinned != nil {
+// AnyAPI calls [FindAPI] for the connected control planes. It returns f.KubeletAPI if that is set, and after [PinAPI] the
+// result of the one search.
+func (f *Fleet) AnyAPI(ctx context.Context) (*kube.Client, error) {
+	switch {
+	case f.KubeletAPI != nil:
+		return f.KubeletAPI, nil
+	case f.pinned != nil:
 		return f.pinned()
 	}
-	return FindFastestAPI(ctx, f, (*Machine).API)
+	return FindAPI(ctx, f.connectedControlPlanes(), (*Machine).API)
 }
 
-// PinAPI makes [Fleet.AnyAPI] and [ReadyAPI] search only once, and reuse the client or the error. Read-only commands
-// use it, because in a broken cluster each search waits for its timeout.
-func PinAPI(ctx context.Context, f *Fleet) {
-	f.pinned = sync.OnceValues(func() (*kube.Client, error) { return FindFastestAPI(ctx, f, (*Machine).API) })
+// DirectAPI calls [FindAPI] for nodes, without SSH. It asks the node that this process runs on first.
+func (f *Fleet) DirectAPI(ctx context.Context, nodes []config.Node) (*kube.Client, error) {
+	var planes []*Machine
+	for _, n := range nodes {
+		at := len(planes)
+		if n.Name == f.LocalNode {
+			at = 0
+		}
+		planes = slices.Insert(planes, at, &Machine{fleet: f, Node: n})
+	}
+	return FindAPI(ctx, planes, func(m *Machine) (*kube.Client, error) { return NewAPIClient(f, m.Node.Address) })
+}
+
+// PinAPI makes [Fleet.AnyAPI] search only once, and reuse the client or the error, until unpin is called. Use it while a
+// command only observes: each search costs a round trip, and in a broken cluster its timeout.
+func PinAPI(ctx context.Context, f *Fleet) (unpin func()) {
+	f.pinned = sync.OnceValues(func() (*kube.Client, error) { return FindAPI(ctx, f.connectedControlPlanes(), (*Machine).API) })
+	return func() { f.pinned = nil }
+}
+
+// WithAPI returns a function that calls do with a client of any ready API server, which may differ between calls.
+func (f *Fleet) WithAPI(do func(context.Context, *kube.Client) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		client, err := f.AnyAPI(ctx)
+		if err != nil {
+			return err
+		}
+		return do(ctx, client)
+	}
 }
 
 // RetryAPI repeats an idempotent request until an API server takes it, at most for the fleet's timeout.
@@ -126,41 +166,7 @@ func PinAPI(ctx context.Context, f *Fleet) {
 func (f *Fleet) RetryAPI(ctx context.Context, what string, request func(context.Context, *kube.Client) error) error {
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
-	return wait.Wait(ctx, event.Discard, wait.Condition{Name: what, Test: func(ctx context.Context) error {
-		client, err := f.AnyAPI(ctx)
-		if err != nil {
-			return err
-		}
-		return request(ctx, client)
-	}})
-}
-
-// AnyAPI asks the connected control planes in turn, and returns a client of the first API server that is ready. It
-// returns f.KubeletAPI if that is set, and after [PinAPI] the result of the one search.
-func (f *Fleet) AnyAPI(ctx context.Context) (*kube.Client, error) {
-	if f.KubeletAPI != nil {
-		return f.KubeletAPI, nil
-	}
-	if f.pinned != nil {
-		return f.pinned()
-	}
-	var reasons []error
-	for _, m := range f.ControlPlanes() {
-		if m.Host == nil {
-			continue
-		}
-		client, err := m.API()
-		if err == nil {
-			if err = client.CheckReady(ctx); err == nil {
-				return client, nil
-			}
-		}
-		reasons = append(reasons, NodeError(m.Node.Name, err))
-	}
-	if reasons == nil {
-		return nil, errors.New("no API server is ready: none of the control planes was reached")
-	}
-	return nil, fmt.Errorf("no API server is ready: %w", errors.Join(reasons...))
+	return wait.Wait(ctx, event.Discard, wait.Condition{Name: what, Test: f.WithAPI(request)})
 }
 
 // ReachAPI connects to the control planes with [RequireCluster], and returns a client of the first API server that is

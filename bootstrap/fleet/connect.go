@@ -254,9 +254,7 @@ func (n network) Host(ctx context.Context, node config.Node) (host.Host, error) 
 	}
 	h, err := host.Connect(ctx, options)
 	if key, refused := errors.AsType[*host.HostKeyError](err); refused && key.Known == "" {
-		former, readErr := formerSSHAddress(f, node)
-		if err = cmp.Or(readErr, err); former != "" {
-			options.FormerAddress = former
+		if options.FormerAddress = formerSSHAddress(f, node); options.FormerAddress != "" {
 			h, err = host.Connect(ctx, options)
 		}
 	}

@@ -180,9 +180,9 @@ type Operation struct {
 	Leased     atomic.Bool // the operation has held the Lease at some time
 	OnMachines atomic.Bool // the control planes store the operation
 
-	// FinishesApply says that the command finishes or replaces an interrupted apply.
-	FinishesApply bool
-	// Unfinished says that work without a journal has begun. The control planes then store the operation until an
+	// Succeeds names the commands that this one finishes or replaces, if they were interrupted.
+	Succeeds []string
+	// Unfinished says that work has begun that the state does not list. The control planes then store the operation until an
 	// apply, a restore or a recovery succeeds.
 	Unfinished bool
 }

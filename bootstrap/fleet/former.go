@@ -4,36 +4,32 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"net/netip"
 	"slices"
 
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/statedir"
+	"github.com/slipway/slipway/pki"
 )
 
 // UndeclaredNodes reads two lists from the state directory. nodes were applied and are no longer in the cluster file.
 // left have left the cluster, and their machines are not cleaned yet.
-func (f *Fleet) UndeclaredNodes() (nodes []config.Node, left []statedir.RemovedNode, err error) {
-	if nodes, err = f.Dir.Nodes(); err != nil {
-		return nil, nil, err
-	}
-	left, err = f.Dir.RemovedNodes()
-	return slices.DeleteFunc(nodes, func(n config.Node) bool { return f.Declares(n.Name) }), left, err
+func (f *Fleet) UndeclaredNodes() (nodes []config.Node, left []statedir.RemovedNode) {
+	s := f.Dir.State()
+	return slices.DeleteFunc(s.AppliedNodes(), func(n config.Node) bool { return f.Declares(n.Name) }), s.RemovedNodes()
 }
 
 // ReachFormer calls [FindFormer], and connects to the machines that it finds with [ReachAndGatherFacts].
 func ReachFormer(ctx context.Context, f *Fleet) error {
-	if err := FindFormer(f); err != nil {
-		return err
-	}
+	FindFormer(f)
 	return ReachAndGatherFacts(ctx, f, f.Former)
 }
 
 // FindFormer sets f.Former to the control planes that were applied and are no longer declared. It connects to none.
-func FindFormer(f *Fleet) error {
-	nodes, _, err := f.UndeclaredNodes()
+func FindFormer(f *Fleet) {
+	nodes, _ := f.UndeclaredNodes()
 	f.DeclareFormer(slices.DeleteFunc(nodes, func(n config.Node) bool { return n.Role != config.ControlPlane }))
-	return err
 }
 
 // DeclareFormer sets f.Former to new machines for nodes.
@@ -53,6 +49,31 @@ func (f *Fleet) DropFormer(unwanted func(*Machine) bool) {
 		}
 		return drop
 	})
+}
+
+// MovedNodes returns, by name, the declared nodes whose address changes. Each has its former address and SSH address.
+// They come from the state directory, which keeps them until the change is complete, or else from the certificate on
+// the machine. MovedNodes needs the machines' facts.
+func MovedNodes(f *Fleet) map[string]config.Node {
+	applied := f.Dir.State().AppliedNodes()
+	moved := map[string]config.Node{}
+	for _, n := range f.Cluster.Nodes {
+		i := slices.IndexFunc(applied, func(a config.Node) bool { return a.Name == n.Name })
+		var certified netip.Addr
+		if m := f.Observed(n.Name); m != nil && m.Facts.Cluster == f.Certs.ClusterID() {
+			certified = pki.DeployedAddress(n, m.Facts.Certificates)
+		}
+		switch {
+		case i >= 0 && applied[i].Address != n.Address:
+			n.Address, n.SSHAddress = applied[i].Address, applied[i].SSHAddress
+		case certified.IsValid() && certified != n.Address.Unmap():
+			n.Address = certified
+		default:
+			continue
+		}
+		moved[n.Name] = n
+	}
+	return moved
 }
 
 // AnswersAs reports whether a machine with the identity of m answers over SSH as the node former: it belongs to the same
@@ -84,20 +105,17 @@ func hasHostKey(ctx context.Context, m *Machine, refused *host.HostKeyError) (bo
 
 // formerSSHAddress returns the address at which SSH reached n when it was applied, or "" if that has not changed.
 // It also returns "" if another declared node has that address now, because known_hosts may have that node's key for it.
-func formerSSHAddress(f *Fleet, n config.Node) (string, error) {
-	if f.Dir == nil {
-		return "", nil
-	}
-	applied, err := f.Dir.Nodes()
+func formerSSHAddress(f *Fleet, n config.Node) string {
+	applied := f.Dir.State().AppliedNodes()
 	i := slices.IndexFunc(applied, func(a config.Node) bool { return a.Name == n.Name && a.Address != n.Address })
 	if i < 0 {
-		return "", err
+		return ""
 	}
 	former := sshRoute(applied[i]).Address
 	if slices.ContainsFunc(f.Cluster.Nodes, func(o config.Node) bool { return sshRoute(o).Address == former }) {
-		return "", nil
+		return ""
 	}
-	return former, nil
+	return former
 }
 
 // KeepHostKeys adds the new addresses of machines to known_hosts, if that has their keys only under the addresses with
@@ -110,8 +128,8 @@ func KeepHostKeys(ctx context.Context, f *Fleet, machines []*Machine) error {
 	err := ForEach(machines, func(m *Machine) (err error) {
 		o := sshRoute(m.Node)
 		o.Shared, o.Config, o.Asker = &f.ssh, f.operator.config, f.operator.asker
-		if o.FormerAddress, err = formerSSHAddress(f, m.Node); err != nil || o.FormerAddress == "" {
-			return err
+		if o.FormerAddress = formerSSHAddress(f, m.Node); o.FormerAddress == "" {
+			return nil
 		}
 		found[slices.Index(machines, m)], err = host.ScanHostKeys(ctx, o)
 		return err

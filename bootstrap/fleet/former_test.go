@@ -22,7 +22,7 @@ func TestFormerSSHAddress(t *testing.T) {
 			{Name: "w-1", Role: config.Worker, Address: netip.MustParseAddr(worker)},
 		}
 	}
-	if err := dir.PutNodes(nodes("10.0.0.11", "10.0.0.21")); err != nil {
+	if err := dir.Update(func(s *statedir.State) { s.SetNodes(nodes("10.0.0.11", "10.0.0.21")) }); err != nil {
 		t.Fatal(err)
 	}
 	for _, test := range []struct{ plane, worker, want string }{
@@ -31,8 +31,8 @@ func TestFormerSSHAddress(t *testing.T) {
 		{"10.0.0.31", "10.0.0.11", ""},
 	} {
 		f := &Fleet{Dir: dir, Cluster: &config.Cluster{Nodes: nodes(test.plane, test.worker)}}
-		if got, err := formerSSHAddress(f, f.Cluster.Nodes[0]); got != test.want || err != nil {
-			t.Errorf("%+v: got %q, %v", test, got, err)
+		if got := formerSSHAddress(f, f.Cluster.Nodes[0]); got != test.want {
+			t.Errorf("%+v: got %q", test, got)
 		}
 	}
 }

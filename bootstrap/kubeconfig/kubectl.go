@@ -20,7 +20,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/bundle"
@@ -183,7 +182,7 @@ func Follow(ctx context.Context, f *fleet.Fleet) {
 // isRefused reports whether the API at server answers, and does not accept the administrator's certificate or CA in
 // f.Certs. It asks only if the state directory has seen the cluster run.
 func isRefused(ctx context.Context, f *fleet.Fleet, server string) bool {
-	if served, _ := f.Dir.Get(journal.ServedFile, new(time.Time)); !served { // apply reports a damaged file
+	if !f.Dir.State().HasServed() {
 		return false
 	}
 	admin := f.Certs.SharedLeaf(pki.Admin)

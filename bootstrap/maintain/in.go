@@ -136,8 +136,7 @@ func upConditions(f *fleet.Fleet, m *fleet.Machine, boot string) []wait.Conditio
 			Name: "its load balancer runs", Test: func(ctx context.Context) error { return disruption.CheckBalancer(ctx, m) },
 		}}
 	}
-	conditions := []wait.Condition{{Name: "the node is Ready in this boot", Test: withAPI(f,
-		func(ctx context.Context, client *kube.Client) error { return checkBoot(ctx, f, client, m, boot) })}}
+	conditions := []wait.Condition{{Name: "the node is Ready in this boot", Test: f.WithAPI(func(ctx context.Context, client *kube.Client) error { return checkBoot(ctx, f, client, m, boot) })}}
 	if m.Node.Role == config.ControlPlane {
 		conditions = append(conditions, m.ReadyConditions()...)
 	}
@@ -179,7 +178,7 @@ func newHeartbeat(f *fleet.Fleet, m *fleet.Machine) wait.Condition {
 		}
 		return nil
 	}
-	return wait.Condition{Name: "its kubelet is at work", Test: withAPI(f, test)}
+	return wait.Condition{Name: "its kubelet is at work", Test: f.WithAPI(test)}
 }
 
 // release lets m hold the shared address again, uncordons it unless it was cordoned before, and removes its mark. also

@@ -119,9 +119,9 @@ func (p *progress) takeOut(ctx context.Context, m *fleet.Machine, manual bool, s
 func newAbsence(
 	ctx context.Context, f *fleet.Fleet, m *fleet.Machine, manual bool, sink event.Sink,
 ) (a maintenance.Absence, err error) {
-	a = maintenance.Absence{Since: time.Now().UTC().Truncate(time.Second), Manual: manual}
-	if a.Operator, err = lock.Operator(f); err != nil || m.Node.Role == config.LoadBalancer {
-		return a, err
+	a = maintenance.Absence{Since: time.Now().UTC().Truncate(time.Second), Manual: manual, Operator: lock.Operator(f)}
+	if m.Node.Role == config.LoadBalancer {
+		return a, nil
 	}
 	if m.Host != nil {
 		gate, err := install.NewHealthGate(ctx, f, m, sink)

@@ -80,17 +80,6 @@ func (p *progress) updateAbsence(ctx context.Context, m *fleet.Machine, change f
 	})
 }
 
-// withAPI returns a test that calls do with a client of any ready API server.
-func withAPI(f *fleet.Fleet, do func(context.Context, *kube.Client) error) func(context.Context) error {
-	return func(ctx context.Context) error {
-		client, err := f.AnyAPI(ctx)
-		if err != nil {
-			return err
-		}
-		return do(ctx, client)
-	}
-}
-
 // permanent is the error of a test that will not pass by waiting.
 type permanent struct{ error }
 

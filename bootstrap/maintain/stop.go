@@ -219,10 +219,7 @@ func (s *shutdown) tolerate(ctx context.Context, err error) error {
 // cordon measures the workloads, marks all machines and Nodes that have no mark as stopped, and cordons them.
 func (s *shutdown) cordon(ctx context.Context) error {
 	f := s.fleet
-	operator, err := lock.Operator(f)
-	if err != nil {
-		return err
-	}
+	operator := lock.Operator(f)
 	nodes, err := listNodes(ctx, f)
 	if err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 // Estimate sets the estimate of each step to how long that kind of step last took on its nodes, or else on any node.
 // dir may be nil.
 func Estimate(dir *statedir.Dir, steps []plan.Step) {
-	timings := loadTimings(dir)
+	timings := dir.State().Local.Timings
 	for i, s := range steps {
 		var onOwn, onAny time.Duration
 		for _, t := range timings {
@@ -29,19 +29,6 @@ func Estimate(dir *statedir.Dir, steps []plan.Step) {
 	}
 }
 
-// loadTimings returns the timings in dir, which may be nil. A damaged file counts as empty: estimates are no reason to
-// refuse a restore, and the next run replaces the file.
-func loadTimings(dir *statedir.Dir) []statedir.Timing {
-	if dir == nil {
-		return nil
-	}
-	timings, err := dir.Timings()
-	if err != nil {
-		return nil
-	}
-	return timings
-}
-
 // timedNodes returns the names under which the time of s is kept. A step without nodes has "".
 func timedNodes(s plan.Step) []string {
 	if len(s.Nodes) == 0 {
@@ -52,16 +39,13 @@ func timedNodes(s plan.Step) []string {
 
 // saveTimings adds measured to the timings in the state directory, if f may write to one. It keeps the last one for each step and node.
 func saveTimings(f *fleet.Fleet, measured []statedir.Timing) error {
-	dir := f.Dir
-	if dir == nil || f.ReadOnly || len(measured) == 0 {
+	if f.Dir == nil || f.ReadOnly || len(measured) == 0 {
 		return nil
 	}
-	timings := loadTimings(dir)
-	for _, now := range measured {
-		timings = slices.DeleteFunc(timings, func(t statedir.Timing) bool {
-			return t.Stage == now.Stage && t.Node == now.Node
-		})
-		timings = append(timings, now)
-	}
-	return dir.PutTimings(timings)
+	return f.Dir.Update(func(s *statedir.State) {
+		for _, now := range measured {
+			isEarlier := func(t statedir.Timing) bool { return t.Stage == now.Stage && t.Node == now.Node }
+			s.Local.Timings = append(slices.DeleteFunc(s.Local.Timings, isEarlier), now)
+		}
+	})
 }

@@ -13,7 +13,7 @@ import (
 func TestEstimate(t *testing.T) {
 	kept := []statedir.Timing{{Stage: "workers", Node: "w-1", Took: 20 * time.Second}, {Stage: "workers", Node: "w-2", Took: 30 * time.Second}, {Stage: "images", Node: "w-1", Took: time.Hour}}
 	dir := fleettest.New(t).Dir
-	if err := dir.PutTimings(kept); err != nil {
+	if err := dir.Update(func(s *statedir.State) { s.Local.Timings = kept }); err != nil {
 		t.Fatal(err)
 	}
 	estimate := func(name string, nodes []string) time.Duration {

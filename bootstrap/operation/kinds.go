@@ -1,16 +1,17 @@
 package operation
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
-	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
-	"github.com/slipway/slipway/pki"
 )
 
 // Kind names an operation, mostly by its command. Other operators see that name while it has the lock.
@@ -28,8 +29,7 @@ const (
 	Revoke          Kind = "certs revoke"
 	Grant           Kind = "kubeconfig --user"
 	Restore         Kind = node.RestoreCommand
-	AbandonRestore  Kind = "restore --abandon"
-	Recover         Kind = "etcd recover"
+	Recover         Kind = node.RecoverCommand
 	AbandonRecovery Kind = "etcd recover --abandon"
 	Defragment      Kind = "etcd defrag"
 	RecoverSpace    Kind = "etcd alarm recover"
@@ -84,8 +84,8 @@ const (
 	replace                    // the other is given up, with the operator's consent
 )
 
-// rule is a row of the table. Its verdicts are about what this operator has left unfinished, except for otherApply.
-// Another operator's restore, recovery or destroy stops all that lock, unless --break-lock is given.
+// rule is a row of the table. It does not matter which operator has left an operation unfinished. With --break-lock, an
+// operation replaces a restore or a recovery that it would refuse.
 type rule struct {
 	lock                                           lockPolicy
 	restore, recovery, version, rotation, takeover verdict
@@ -110,7 +110,6 @@ func rules() map[Kind]rule {
 		Grant:  {unlocked, allow, allow, allow, allow, allow, allow},
 
 		Restore:         {asOperator, resume, replace, replace, allow, allow, replace},
-		AbandonRestore:  {unlocked, resume, allow, allow, allow, allow, allow},
 		Recover:         {asOperator, refuse, resume, allow, allow, allow, replace},
 		AbandonRecovery: {asOperator, refuse, resume, allow, allow, allow, refuse},
 
@@ -153,87 +152,87 @@ func (k Kind) command() string {
 	return string(k)
 }
 
+// Succeeds returns the commands whose lock k may take over from another operator, once that has timed out.
+func (k Kind) Succeeds() []string {
+	r, commands := rules()[k], []string{string(k)}
+	if r.otherApply != refuse {
+		commands = append(commands, string(Apply))
+	}
+	if r.restore.ends() {
+		commands = append(commands, string(Restore))
+	}
+	if r.recovery.ends() {
+		commands = append(commands, string(Recover))
+	}
+	return commands
+}
+
+// ends reports whether the unfinished operation is over when the new one has succeeded.
+func (v verdict) ends() bool { return v == resume || v == replace }
+
 // column is a kind of unfinished operation, with the verdict of one row about it.
 type column struct {
 	name    string
 	verdict verdict
-	guard   func(*fleet.Fleet) error // fails if that operation is unfinished
+	guard   func(*fleet.Fleet, *statedir.State) error // fails if that operation is unfinished
 }
 
-// ownColumns returns the operations that only this state directory knows of.
-func (r rule) ownColumns() []column {
-	return []column{{"restore", r.restore, journal.GuardRestore}, {"recovery", r.recovery, journal.GuardRecovery}}
+// dataColumns returns the operations that replace etcd's data. No other plan can be trusted while they are unfinished.
+func (r rule) dataColumns(breakLock bool) []column {
+	columns := []column{{"restore", r.restore, GuardRestore}, {"recovery", r.recovery, GuardRecovery}}
+	for i, c := range columns {
+		if breakLock && c.verdict == refuse {
+			columns[i].verdict = replace
+		}
+	}
+	return columns
 }
 
-// columns adds the operations that the cluster records. Planning brings the state directory up to date about them.
-func (r rule) columns() []column {
-	return append(r.ownColumns(),
+// columns adds the other operations. Planning brings the state directory up to date about them.
+func (r rule) columns(breakLock bool) []column {
+	return append(r.dataColumns(breakLock),
 		column{"version", r.version, guardVersion},
 		column{"rotation", r.rotation, guardRotation},
 		column{"takeover", r.takeover, guardTakeover})
 }
 
-// Admit returns an error if the table refuses k because of this operator's unfinished restore or recovery. It connects
-// to nothing.
-func (k Kind) Admit(f *fleet.Fleet) error {
+// Admit returns an error if the table refuses k because of an unfinished restore or recovery. It connects only if the
+// state directory lists one, because another operator may have ended that.
+func (k Kind) Admit(ctx context.Context, f *fleet.Fleet) error {
 	r, known := rules()[k]
 	if !known {
 		return fmt.Errorf("the operation %q has no row in the table of kinds", k)
 	}
-	_, err := admit(f, r.ownColumns())
-	return err
+	_, refusal := admit(f, r.dataColumns(f.BreakLock))
+	s := f.Dir.State()
+	isRecorded := s.Unfinished.ReplacesData() && s.Local.Cursor.Copied != ""
+	// A restore reads the record itself. What needs no lock must not wait for machines that hang.
+	if !isRecorded || k == Restore || r.lock == unlocked && refusal == nil {
+		return refusal
+	}
+	fork := f.Fork(event.Discard)
+	defer fork.Disconnect()
+	if _, err := record.Sync(ctx, fork); err != nil {
+		return cmp.Or(context.Cause(ctx), refusal) // the plan meets the same error
+	}
+	_, refusal = admit(f, r.dataColumns(f.BreakLock))
+	return refusal
 }
 
 // admit returns an error for each unfinished operation whose verdict is refuse, and a risk for each that is replaced.
 func admit(f *fleet.Fleet, columns []column) (replaced []plan.Risk, _ error) {
-	if f.Dir == nil {
-		return nil, nil
-	}
 	var refusals []error
+	s := f.Dir.State()
 	for _, c := range columns {
 		switch c.verdict {
 		case refuse:
-			refusals = append(refusals, c.guard(f))
+			refusals = append(refusals, c.guard(f, s))
 		case replace:
-			if err := c.guard(f); err != nil {
+			if err := c.guard(f, s); err != nil {
 				replaced = append(replaced, plan.ReplaceUnfinished.Says("This gives up another operation: "+err.Error(), c.name)...)
 			}
 		case allow, resume:
 		}
 	}
 	return replaced, errors.Join(refusals...)
-}
-
-func guardVersion(f *fleet.Fleet) error {
-	var j journal.VersionChange
-	if _, err := f.Dir.Get(journal.VersionChangeFile, &j); err != nil || !j.Unfinished() {
-		return err
-	}
-	from, to, command := j.From, j.To, f.CommandLine("apply")
-	switch {
-	case j.Back:
-		from, to, command = j.To, j.From, f.CommandLine("rollback")
-	case f.LocalNode != "":
-		command = "slipway upgrade plan shows how"
-	}
-	return exit.New(exit.Input, fmt.Sprintf("a change from %s to %s is unfinished", from, to), "finish it first: "+command)
-}
-
-func guardRotation(f *fleet.Fleet) error {
-	keys, err := f.ReadStoredCerts()
-	if errors.Is(err, statedir.ErrEmpty) {
-		return nil
-	}
-	if err != nil || keys.Rotation().Phase == pki.NotRotating {
-		return err
-	}
-	return journal.RotationError(f, keys.Rotation())
-}
-
-func guardTakeover(f *fleet.Fleet) error {
-	var j journal.TakeOver
-	if _, err := f.Dir.Get(journal.TakeOverFile, &j); err != nil || !j.Unfinished {
-		return err
-	}
-	return exit.New(exit.Input, "the takeover from kubeadm is unfinished", "finish it first: "+f.CommandLine("apply --take-over"))
 }

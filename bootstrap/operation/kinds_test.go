@@ -12,9 +12,9 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -35,7 +35,7 @@ func TestEveryKindHasAWholeRow(t *testing.T) {
 		t.Errorf("there are %d kinds and %d rows", kinds, len(rules()))
 	}
 	for kind, r := range rules() {
-		if r.lock == 0 || r.otherApply == 0 || slices.ContainsFunc(r.columns(), func(c column) bool { return c.verdict == 0 }) {
+		if r.lock == 0 || r.otherApply == 0 || slices.ContainsFunc(r.columns(false), func(c column) bool { return c.verdict == 0 }) {
 			t.Errorf("%s: the row %v has an empty cell", kind, r)
 		}
 		// Only an operation that holds the lock as an operator meets the note of another.
@@ -52,15 +52,15 @@ func leaveUnfinished(t *testing.T, name string) *fleet.Fleet {
 	var err error
 	switch name {
 	case "restore":
-		err = f.Dir.Put(journal.RestoreFile, journal.Restore{Begun: time.Now()})
+		err = f.Dir.Update(func(s *statedir.State) { s.BeginRestore(&statedir.Restore{Begun: time.Now()}) })
 	case "recovery":
-		err = f.Dir.Put(journal.RecoveryFile, journal.Recovery{Begun: time.Now()})
+		err = f.Dir.Update(func(s *statedir.State) { s.BeginRecovery(&statedir.Recovery{Begun: time.Now()}) })
 	case "version":
-		err = f.Dir.Put(journal.VersionChangeFile, journal.VersionChange{Begun: time.Now()})
+		err = f.Dir.Update(func(s *statedir.State) { s.SetVersionChange(statedir.VersionChange{Begun: time.Now()}) })
 	case "rotation":
 		err = f.Dir.Save(fleettest.Rotated(t, f.Certs, 1, pki.KeyEncryption))
 	case "takeover":
-		err = f.Dir.Put(journal.TakeOverFile, journal.TakeOver{Unfinished: true})
+		err = f.Dir.Update(func(s *statedir.State) { s.Unfinished.Takeover = true })
 	default:
 		t.Fatalf("the test does not know the column %s", name)
 	}
@@ -73,11 +73,11 @@ func leaveUnfinished(t *testing.T, name string) *fleet.Fleet {
 func planNothing(context.Context, *fleet.Fleet, *Plan) error { return nil }
 
 func TestEveryCell(t *testing.T) {
-	for i, c := range (rule{}).columns() {
+	for i, c := range (rule{}).columns(false) {
 		f := leaveUnfinished(t, c.name)
 		for kind, r := range rules() {
 			p, err := New(kind, planNothing).Prepare(t.Context(), f)
-			switch want := r.columns()[i].verdict; {
+			switch want := r.columns(false)[i].verdict; {
 			case want == refuse:
 				if err == nil || !strings.Contains(exit.Remedy(err), "slipway ") {
 					t.Errorf("%s during a %s: got %v, want a refusal with a command", kind, c.name, err)

@@ -103,20 +103,24 @@ func OnSuccess(do func(context.Context) error) func(context.Context, error) erro
 // Prepare admits the operation and plans it, which is all that a dry run does. The plan can run as long as f is open.
 func (o Operation[P]) Prepare(ctx context.Context, f *fleet.Fleet) (P, error) {
 	var none P
-	if err := o.Kind.Admit(f); err != nil {
+	if err := o.Kind.Admit(ctx, f); err != nil {
 		return none, err
 	}
 	planned, err := o.Plan(ctx, f)
 	if err != nil {
 		return none, err
 	}
-	replaced, err := admit(f, rules()[o.Kind].columns())
+	replaced, err := admit(f, rules()[o.Kind].columns(f.BreakLock))
 	if err != nil {
 		return none, err
 	}
 	p := planned.Common()
 	p.kind, p.fleet, p.Subject = o.Kind, f, cmp.Or(p.Subject, f.Cluster.Name)
 	p.Risks = append(p.Risks, replaced...)
+	if _, refused := admit(f, rules()[o.Kind].dataColumns(false)); refused != nil { // --break-lock has admitted it
+		p.Steps = append(p.Steps, plan.Step{Name: "give-up", Does: "the unfinished restore or recovery is forgotten",
+			Run: func(context.Context) error { return f.Dir.Update((*statedir.State).EndReplacement) }})
+	}
 	Estimate(f.Dir, p.Steps)
 	return planned, nil
 }
@@ -211,7 +215,7 @@ func (p *Plan) withLock(ctx context.Context, do func(context.Context) error) err
 		}
 		return lock.WithNodeLease(ctx, f, peers, cmp.Or(f.LocalNode, f.Machines[0].Node.Name), locked)
 	default:
-		return lock.WithCluster(ctx, f, p.kind.command(), r.otherApply != refuse, locked)
+		return lock.WithCluster(ctx, f, p.kind.command(), p.kind.Succeeds(), locked)
 	}
 }
 
@@ -254,7 +258,7 @@ func (p *Plan) runSteps(ctx context.Context, steps []plan.Step) error {
 			return err
 		}
 		for _, name := range timedNodes(s) {
-			p.measured = append(p.measured, statedir.Timing{Stage: s.Name, Node: name, Started: began, Took: time.Since(began)})
+			p.measured = append(p.measured, statedir.Timing{Stage: s.Name, Node: name, Took: time.Since(began)})
 		}
 	}
 	return nil

@@ -61,10 +61,7 @@ func TestRunStopsAtFirstError(t *testing.T) {
 		if err := runSteps(t, f, steps); !errors.Is(err, broken) || len(log.Events) != 3 {
 			t.Errorf("got %v after %+v", err, log.Events)
 		}
-		timings, err := f.Dir.Timings()
-		if err != nil {
-			t.Fatal(err)
-		}
+		timings := f.Dir.State().Local.Timings
 		var got []string
 		for _, timing := range timings {
 			got = append(got, timing.Stage+"/"+timing.Node)
@@ -87,25 +84,6 @@ func TestWithoutStateDirectory(t *testing.T) {
 }
 
 func succeed(context.Context) error { return nil }
-
-// TestDamagedTimings: estimates never stand in the way of a command, and a run replaces the file.
-func TestDamagedTimings(t *testing.T) {
-	f := fleettest.New(t)
-	if err := f.Dir.Put("timings", "no list"); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := f.Dir.Timings(); err == nil {
-		t.Fatal("the file is not damaged")
-	}
-	steps := step.New("ready", "", func(context.Context) error { return nil })
-	Estimate(f.Dir, steps)
-	if err := runSteps(t, f, steps); err != nil {
-		t.Fatal(err)
-	}
-	if timings, err := f.Dir.Timings(); err != nil || len(timings) != 1 {
-		t.Errorf("%v, %v", timings, err)
-	}
-}
 
 // runSteps runs steps as an operation that takes no lock.
 func runSteps(t *testing.T, f *fleet.Fleet, steps []plan.Step) error {

@@ -66,7 +66,7 @@ func statusControlPlane(
 func askComponents(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) status.ControlPlane {
 	c := status.ControlPlane{Node: m.Node.Name}
 	if m.Node.Role == config.ControlPlane {
-		_, err := connectReadyAPI(ctx, f, m)
+		_, err := connectReadyAPI(ctx, m)
 		c.APIServer = component(err)
 	}
 	if m.IsRemote() {
@@ -166,11 +166,8 @@ type apiTest struct {
 }
 
 // connectReadyAPI returns a client of the API server on m. It fails unless that server is ready.
-func connectReadyAPI(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (*kube.Client, error) {
-	switch {
-	case m.IsRemote():
-		return f.ConnectReadyAPI(ctx, m.Node.Address)
-	case m.Host == nil:
+func connectReadyAPI(ctx context.Context, m *fleet.Machine) (*kube.Client, error) {
+	if connectionFailed(m) {
 		return nil, errUnreached
 	}
 	if err := m.CheckAPIReady(ctx); err != nil {
@@ -190,7 +187,7 @@ func findAPIServers(ctx context.Context, f *fleet.Fleet, inService []corev1.Node
 	}
 	servers := make([]apiServer, len(machines))
 	_ = fleet.ForEach(machines, func(m *fleet.Machine) error { // statusControlPlane reports those that are not ready
-		client, err := connectReadyAPI(ctx, f, m)
+		client, err := connectReadyAPI(ctx, m)
 		servers[slices.Index(machines, m)] = apiServer{m, client}
 		return err
 	})

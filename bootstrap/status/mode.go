@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // mode is what differs between a cluster that is managed from a file ([overSSH]) and one that was made by hand and is
@@ -33,8 +34,9 @@ type mode interface {
 	quorumProblems(ctx context.Context, members []status.Member) []check.Problem
 	// endpointProblems returns a problem unless exactly one machine has the shared address.
 	endpointProblems(machines []status.ControlPlane) []check.Problem
-	// upgradeProblems returns a problem if a change of version is unfinished.
-	upgradeProblems(ctx context.Context) ([]check.Problem, error)
+	// unfinished returns the cluster's state, also together with an error, and a problem if a change of version is
+	// unfinished.
+	unfinished(ctx context.Context) (*statedir.State, []check.Problem, error)
 }
 
 // overSSH is the [mode] of a cluster that has a cluster file. The command can connect to every machine.
@@ -80,14 +82,14 @@ func (o overSSH) endpointProblems(machines []status.ControlPlane) []check.Proble
 	}}
 }
 
-func (o overSSH) upgradeProblems(ctx context.Context) ([]check.Problem, error) {
+func (o overSSH) unfinished(ctx context.Context) (*statedir.State, []check.Problem, error) {
 	log, err := record.Read(ctx, o.fleet)
 	if err != nil {
-		return nil, err
+		return o.fleet.Dir.State(), nil, err
 	}
-	j := log.Upgrade()
+	j := log.State().VersionChange()
 	if !j.Unfinished() {
-		return nil, nil
+		return log.State(), nil, nil
 	}
 	p := check.Problem{
 		Topic: check.TopicOperation,
@@ -100,7 +102,7 @@ func (o overSSH) upgradeProblems(ctx context.Context) ([]check.Problem, error) {
 			j.From, j.To)
 		p.Remedy = "slipway rollback finishes that"
 	}
-	return []check.Problem{p}, nil
+	return log.State(), []check.Problem{p}, nil
 }
 
 // byHand is the [mode] of a cluster without a cluster file. The command runs on one machine, and sees only the API
@@ -150,10 +152,10 @@ func (h byHand) quorumProblems(_ context.Context, members []status.Member) []che
 // endpointProblems returns nil, because one machine cannot see the addresses of the others.
 func (byHand) endpointProblems([]status.ControlPlane) []check.Problem { return nil }
 
-func (h byHand) upgradeProblems(context.Context) ([]check.Problem, error) {
+func (h byHand) unfinished(context.Context) (*statedir.State, []check.Problem, error) {
 	if h.upgrade == nil {
-		return nil, nil
+		return h.fleet.Dir.State(), nil, nil
 	}
 	const remedy = "slipway upgrade plan shows what is left of it"
-	return []check.Problem{fromMessage(check.TopicOperation, h.upgrade.String(), remedy)}, nil
+	return h.fleet.Dir.State(), []check.Problem{fromMessage(check.TopicOperation, h.upgrade.String(), remedy)}, nil
 }

@@ -13,8 +13,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/maintenance"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -118,9 +118,9 @@ func (r *Reading) Status(ctx context.Context) *status.Status {
 	s.Etcd, s.ControlPlane, s.Backups = parts.Etcd, parts.ControlPlane, kept.Backups
 	s.Problems = slices.Concat(s.Problems, parts.Problems, kept.Problems, strayEndpoints(f.Cluster, f.Machines), driftProblems(f.Machines))
 	statusCertificates(f, s)
-	unfinished, err := mode.upgradeProblems(ctx)
-	s.Problems = append(s.Problems, unfinished...)
-	err = errors.Join(err, statusRestore(f, s), statusRecovery(f, s), statusOperation(ctx, f, s))
+	state, upgrade, err := mode.unfinished(ctx)
+	s.Operation = lock.DescribeHolder(ctx, f)
+	s.Problems = slices.Concat(operationProblems(f, state), s.Problems, upgrade)
 	if err != nil {
 		s.Problems = append(s.Problems, check.Problem{
 			What: "it is not known whether an operation is unfinished", Evidence: []string{err.Error()},
@@ -191,37 +191,18 @@ func clusterTime(f *fleet.Fleet, t time.Time) time.Time {
 	return t.Add(skew)
 }
 
-// statusOperation reports the operation that is running now, and an unfinished one of another operator.
-func statusOperation(ctx context.Context, f *fleet.Fleet, s *status.Status) error {
-	s.Operation = lock.DescribeHolder(ctx, f)
-	o, err := lock.OtherOperation(f)
-	if err == nil && o != nil {
-		half := lock.UnfinishedError(*o)
-		s.Problems = append([]check.Problem{fromMessage(check.TopicOperation, half.Error(), exit.Remedy(half))}, s.Problems...)
+// operationProblems returns the unfinished restore or recovery in s, and the lock that another operator has left.
+func operationProblems(f *fleet.Fleet, s *statedir.State) (problems []check.Problem) {
+	var held error
+	if o := lock.OtherOperation(f); o != nil {
+		held = lock.UnfinishedError(*o)
 	}
-	return err
-}
-
-// statusRestore reports an unfinished restore.
-func statusRestore(f *fleet.Fleet, s *status.Status) error {
-	var j journal.Restore
-	if _, err := f.Dir.Get(journal.RestoreFile, &j); err != nil || !j.Unfinished() {
-		return err
+	for _, err := range []error{held, operation.GuardRecovery(f, s), operation.GuardRestore(f, s)} {
+		if err != nil {
+			problems = append(problems, fromMessage(check.TopicOperation, err.Error(), exit.Remedy(err)))
+		}
 	}
-	s.Problems = append([]check.Problem{
-		fromMessage(check.TopicOperation, j.UnfinishedMessage(), journal.RestoreRemedy(f, &j)),
-	}, s.Problems...)
-	return nil
-}
-
-// statusRecovery reports an unfinished recovery.
-func statusRecovery(f *fleet.Fleet, s *status.Status) error {
-	err := journal.GuardRecovery(f)
-	if errors.Is(err, journal.ErrRecovery) {
-		s.Problems = append([]check.Problem{fromMessage(check.TopicOperation, err.Error(), exit.Remedy(err))}, s.Problems...)
-		return nil
-	}
-	return err
+	return problems
 }
 
 // absences are the marks of the machines that are out for maintenance, by name.

@@ -3,19 +3,20 @@ package status
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 func TestHealth(t *testing.T) {
@@ -153,28 +154,17 @@ func TestStatusOfNothing(t *testing.T) {
 	}
 }
 
-// TestTellsHalfRecovered: a recovery that is unfinished is a problem.
-func TestTellsHalfRecovered(t *testing.T) {
-	r, s := fleettest.New(t), &status.Status{}
-	if err := statusRecovery(r, s); err != nil || len(s.Problems) != 0 {
-		t.Errorf("%v, %+v", err, s.Problems)
+func TestOperationProblems(t *testing.T) {
+	f, s := fleettest.New(t), new(statedir.State)
+	if got := operationProblems(f, s); len(got) != 0 {
+		t.Errorf("a cluster at rest has the problems %+v", got)
 	}
-	if err := r.Dir.Put(journal.RecoveryFile, &journal.Recovery{Survivor: "cp-1", Begun: time.Now()}); err != nil {
-		t.Fatal(err)
-	}
-	if err := statusRecovery(r, s); err != nil || len(s.Problems) != 1 ||
-		!strings.Contains(s.Problems[0].Message(), "the recovery of etcd from cp-1 is unfinished") {
-		t.Errorf("%v, %+v", err, s.Problems)
-	}
-}
-
-// TestTellsOthersOperation: so is what another operator has left.
-func TestTellsOthersOperation(t *testing.T) {
-	r, s := fleettest.New(t), &status.Status{}
-	r.Machines[0].Facts.Operation = &node.Operation{Command: "restore", Operator: "ann@ops:/srv/a (1)", Claimed: true}
-	if err := statusOperation(t.Context(), r, s); err != nil || len(s.Problems) != 1 ||
-		!strings.Contains(s.Problems[0].Message(), "is unfinished") {
-		t.Errorf("%+v, %v", s, err)
+	s.BeginRecovery(&statedir.Recovery{Survivor: "cp-1", Begun: time.Now()})
+	f.Machines[0].Facts.Operation = &node.Operation{Command: node.RecoverCommand, Operator: "ann@ops:/srv/a (1)", Claimed: true}
+	want := []string{"slipway etcd recover by ann@ops", "the recovery of etcd from cp-1 is unfinished"}
+	got := operationProblems(f, s)
+	if !slices.EqualFunc(got, want, func(p check.Problem, text string) bool { return strings.Contains(p.Message(), text) }) {
+		t.Errorf("got %+v, want %q", got, want)
 	}
 }
 

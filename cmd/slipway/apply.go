@@ -81,7 +81,7 @@ this state directory last did, plan says who and when, and what the file would u
 
 // breakLockFlag is what it takes to change a cluster that another operator has left half way.
 func breakLockFlag(cmd *cobra.Command, into *bool) {
-	cmd.Flags().BoolVar(into, "break-lock", false, "continue although another operator's restore, recovery or destroy is unfinished; use it only if nobody will ever finish that")
+	cmd.Flags().BoolVar(into, "break-lock", false, "give up an unfinished restore, recovery or destroy instead of finishing it")
 }
 
 // takeOverFlag is what it takes to make a cluster Slipway's that others made: nobody does so by a mistyped address.

@@ -217,7 +217,7 @@ func (f *archiveFlags) readLive(ctx context.Context, past *backup.ArchivedObject
 	if err := backup.ConnectControlPlanes(ctx, f.reader.Fleet); err != nil {
 		return nil, nil, err
 	}
-	client, err := fleet.FindFastestAPI(ctx, f.reader.Fleet, (*fleet.Machine).API)
+	client, err := f.reader.Fleet.AnyAPI(ctx)
 	if err != nil {
 		return nil, nil, err
 	}

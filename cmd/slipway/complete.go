@@ -81,17 +81,8 @@ func formerNodes(c *config.Cluster) (names []string) {
 	if err != nil {
 		return nil
 	}
-	nodes, err := dir.Nodes()
-	if err != nil {
-		return nil
-	}
-	left, err := dir.RemovedNodes()
-	if err != nil {
-		return nil
-	}
-	names = nodeNames(nodes)
-	for _, l := range left {
-		names = append(names, l.Name)
+	for _, n := range dir.State().Nodes {
+		names = append(names, n.Name)
 	}
 	declared := nodeNames(c.Nodes)
 	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(declared, name) })

@@ -13,10 +13,10 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/recovery"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/internal/ui"
 )
 
@@ -447,7 +447,7 @@ On a control plane of a cluster made by hand, no file is needed, and that machin
 }
 
 // growBack says how the others, or new ones, become control planes again.
-func growBack(p *journal.Recovery, c *config.Cluster, here string) string {
+func growBack(p *statedir.Recovery, c *config.Cluster, here string) string {
 	if here == "" {
 		return "slipway apply -f " + c.File + " grows it back."
 	}
@@ -461,7 +461,7 @@ func growBack(p *journal.Recovery, c *config.Cluster, here string) string {
 }
 
 // sayRecovery shows what would be done.
-func sayRecovery(w io.Writer, p *journal.Recovery) error {
+func sayRecovery(w io.Writer, p *statedir.Recovery) error {
 	var b strings.Builder
 	if p.Resumed {
 		fmt.Fprintf(&b, "A recovery was begun at %s and cut off; it is gone on with.\n", p.Begun.Format("2006-01-02 15:04:05 MST"))

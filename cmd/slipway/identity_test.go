@@ -15,8 +15,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/state/journal"
-	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
 	"github.com/slipway/slipway/internal/client/host/hosttest"
 	"github.com/slipway/slipway/internal/config"
@@ -30,7 +28,7 @@ import (
 // NAME stands for the cluster's name in the file, and ARCHIVE for an archive of that cluster.
 var changing = []string{
 	"apply --yes", "apply --yes --break-lock --take-over --overrule 0", "rollback --yes", "destroy --yes --purge --break-lock", "destroy",
-	"restore ARCHIVE --yes --break-lock --trust-archive", "restore --abandon", "etcd restore ARCHIVE --yes --trust-archive", "undelete --yes --overwrite --from ARCHIVE",
+	"restore ARCHIVE --yes --break-lock --trust-archive", "etcd restore ARCHIVE --yes --trust-archive", "undelete --yes --overwrite --from ARCHIVE",
 	"certs revoke alice", "certs revoke --restart-only", "kubeconfig --user alice",
 	"join-command", "token create", "token delete abcdef",
 	"etcd alarm disarm", "etcd alarm recover", "etcd defrag", "etcd promote cp-1", "etcd remove cp-1 --yes --force", "etcd recover --yes --break-lock", "etcd recover --abandon --yes",
@@ -157,10 +155,7 @@ func TestWrongIdentity(t *testing.T) {
 			file := filepath.Join(folder.Root, "cluster.hcl")
 			archive, saveState := operatorOf(t, file, c.state)
 			for _, line := range changing {
-				if line == "restore --abandon" && c.state == "" {
-					continue // it is about a journal in the state directory
-				}
-				saveState(line == "restore --abandon")
+				saveState()
 				root := newRoot()
 				root.SetArgs(append(strings.Fields(strings.NewReplacer("NAME", c.file, "ARCHIVE", archive).Replace(line)), "-f", file))
 				root.SetIn(strings.NewReader(c.file + "\n"))
@@ -182,7 +177,7 @@ func TestWrongIdentity(t *testing.T) {
 
 // operatorOf returns an archive of the cluster in file, and a function that makes its state directory anew. That
 // directory has the ID, and with restoring an unfinished restore. There is none if id is "".
-func operatorOf(t *testing.T, file, id string) (archive string, saveState func(restoring bool)) {
+func operatorOf(t *testing.T, file, id string) (archive string, saveState func()) {
 	t.Helper()
 	must := func(err error) {
 		t.Helper()
@@ -202,7 +197,7 @@ func operatorOf(t *testing.T, file, id string) (archive string, saveState func(r
 	setID(node.OriginalID(id))
 	archive, _ = fleettest.NewArchive(t, &fleet.Fleet{Cluster: c, Certs: certs}, nil)
 	setID(id)
-	return archive, func(restoring bool) {
+	return archive, func() {
 		if id == "" {
 			must(os.RemoveAll(c.StateDir))
 			return
@@ -211,9 +206,5 @@ func operatorOf(t *testing.T, file, id string) (archive string, saveState func(r
 		must(err)
 		defer dir.Close()
 		must(dir.Save(certs))
-		must(dir.Delete(journal.RestoreFile))
-		if restoring {
-			must(dir.Put(journal.RestoreFile, journal.Restore{Begun: time.Now(), Members: (&components.Input{Cluster: c}).EtcdEntry(config.Node{}).Initial}))
-		}
 	}
 }

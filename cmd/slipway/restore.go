@@ -23,7 +23,6 @@ import (
 
 func newRestore() *cobra.Command {
 	var flags clusterFlags
-	var abandon bool
 	var from restore.Options
 	var objects objectFlags
 	var here hereFlags
@@ -78,19 +77,11 @@ slipway restore and slipway etcd restore are the same command.`,
   slipway restore ARCHIVE --gone cp-2,cp-3
   slipway restore --here ARCHIVE --identity key.txt --ca-hash sha256:1234… --gone cp-1,cp-2,cp-3`,
 		ValidArgsFunction: flags.archives,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if abandon {
-				return cobra.NoArgs(cmd, args)
-			}
-			return asUsed(cmd, args)
-		},
+		Args:              asUsed,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			o, err := output(cmd)
 			if err != nil {
 				return err
-			}
-			if abandon {
-				return abandonRestore(cmd, o, &flags)
 			}
 			file, done, err := objects.fetched(cmd.Context(), args[0], "")
 			if err != nil {
@@ -151,23 +142,9 @@ slipway restore and slipway etcd restore are the same command.`,
 	cmd.Flags().StringSliceVar(&from.Gone, "gone", nil, "old control planes that are dead for good: name,…")
 	flags.completeNames(cmd, "gone", func(c *config.Cluster) []string { return append(controlPlanes(c), formerNodes(c)...) })
 	cmd.Flags().BoolVar(&from.Anew, "anew", false, "start again with this archive although the restore of another one is unfinished")
-	cmd.Flags().BoolVar(&abandon, "abandon", false, "forget an unfinished restore that another operator has replaced with --break-lock")
-	cmd.MarkFlagsMutuallyExclusive("abandon", "here")
 	yesFlag(cmd, &flags.yes)
 	_ = cmd.MarkFlagFilename("identity") // fails only for a flag that does not exist
 	return cmd
-}
-
-func abandonRestore(cmd *cobra.Command, o *ui.Output, flags *clusterFlags) error {
-	c, here, err := flags.which(cmd)
-	if err != nil {
-		return err
-	}
-	if _, err := operate(newRunner(cmd, o, c, here, flags.timeout), restore.Abandon(), nil); err != nil {
-		return err
-	}
-	o.Note("The restore is forgotten, and the cluster stays as it is. slipway plan shows whether it is as declared.")
-	return nil
 }
 
 // restoreRows tell people what a restore would do, most important first.

@@ -31,9 +31,12 @@ const ApplyCommand = "apply"
 // RestoreCommand is the [Operation.Command] of restore.
 const RestoreCommand = "restore"
 
-// ApplyTimeout is how long the OperationFile of an apply stays valid after it was last touched. Then any operator may
-// finish the apply. Other operations never time out.
-const ApplyTimeout = time.Minute
+// RecoverCommand is the [Operation.Command] of etcd recover.
+const RecoverCommand = "etcd recover"
+
+// OperationTimeout is how long the [OperationFile] stays valid after it was last touched. Then another operator may
+// finish the operation: see [ClaimRequest.Succeeds].
+const OperationTimeout = time.Minute
 
 // ParseOperation decodes the content of [OperationFile].
 func ParseOperation(text []byte) (*Operation, error) {
@@ -57,6 +60,8 @@ func (o Operation) String() string {
 type ClaimRequest struct {
 	Operation Operation `json:"operation"`
 	Break     bool      `json:"break,omitempty"` // replace another operator's operation
+	// Succeeds names the commands whose operations are replaced once they have timed out.
+	Succeeds []string `json:"succeeds,omitempty"`
 }
 
 // ClaimResult is the response to [ClaimRequest]. It is zero if the machine belongs to another cluster.

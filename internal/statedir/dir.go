@@ -1,5 +1,5 @@
 // Package statedir manages the state directory on the operator's machine. The directory holds a cluster's keys and
-// certificates, and JSON records of earlier runs. Only one process at a time may write to it.
+// certificates, and a copy of its [State]. Only one process at a time may write to it.
 package statedir
 
 import (
@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gofrs/flock"
@@ -18,13 +20,17 @@ import (
 	"github.com/slipway/slipway/internal/base/safefile"
 )
 
-// Dir is an open state directory. Its methods are not safe for concurrent use.
+// Dir is an open state directory. Its methods are not safe for concurrent use, unless they say so.
 type Dir struct {
 	// KeysInMemory makes Save write nothing, so that no key reaches the disk.
 	KeysInMemory bool
 
 	path string
 	lock *flock.Flock // nil if the directory is read-only or closed
+
+	state    atomic.Pointer[State]
+	updating sync.Mutex // guards stored
+	stored   []byte     // the content of stateFile
 }
 
 // Open opens and locks the state directory at path, and creates it with mode 0700 if needed. It completes an
@@ -52,6 +58,9 @@ func Open(path string) (*Dir, error) {
 	if err := d.ignoreInGit(); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
+	if err := d.readState(); err != nil {
+		return nil, errors.Join(err, d.Close())
+	}
 	return d, nil
 }
 
@@ -68,14 +77,16 @@ func (d *Dir) ignoreInGit() error {
 // see a partial [Dir.Save]. A missing directory reads as empty.
 func OpenReadOnly(path string) (*Dir, error) {
 	path = filepath.Clean(path)
-	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
-		return &Dir{path: path}, nil
+	d := &Dir{path: path}
+	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
+		if err := checkModes(path); err != nil {
+			return nil, err
+		}
 	}
-	if err := checkModes(path); err != nil {
+	if err := d.checkFormat(); err != nil {
 		return nil, err
 	}
-	d := &Dir{path: path}
-	if err := d.checkFormat(); err != nil {
+	if err := d.readState(); err != nil {
 		return nil, err
 	}
 	return d, nil

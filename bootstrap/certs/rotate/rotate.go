@@ -16,7 +16,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/certs/revoke"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/rekey"
 	"github.com/slipway/slipway/internal/base/event"
@@ -97,7 +96,7 @@ func (o Options) plan(ctx context.Context, f *fleet.Fleet) (*Plan, error) {
 			p.Notes = append(p.Notes, d.String())
 		}
 	}
-	p.Risks = plan.ReplaceKeys.Each("This replaces " + journal.JoinKeys(r.Keys))
+	p.Risks = plan.ReplaceKeys.Each("This replaces " + operation.JoinKeys(r.Keys))
 	p.Steps = step.Unlocked(slices.Concat(
 		step.If(r.Phase == pki.Trusting, step.New("trust", trusting, func(ctx context.Context) (err error) {
 			if err := endGrants(ctx, f, ended); err != nil {
@@ -159,9 +158,9 @@ func begin(keys *pki.Set, f *fleet.Fleet, wanted []pki.Key) (ended []access.Gran
 		return ended, keys.BeginRotation(wanted, f.Cluster.PKI, time.Now())
 	}
 	if slices.ContainsFunc(wanted, func(key pki.Key) bool { return !slices.Contains(r.Keys, key) }) {
-		return nil, journal.RotationError(f, r)
+		return nil, operation.RotationError(f, r)
 	}
-	fleet.Warn(f.Sink, "this continues the unfinished rotation of "+journal.JoinKeys(r.Keys)+", and makes no new keys. "+
+	fleet.Warn(f.Sink, "this continues the unfinished rotation of "+operation.JoinKeys(r.Keys)+", and makes no new keys. "+
 		"If keys were stolen since it began, finish it and rotate once more")
 	return nil, nil
 }
@@ -316,7 +315,7 @@ func (o Options) planFinish(ctx context.Context, f *fleet.Fleet, p *operation.Pl
 		return nil
 	}
 	var notEncrypted error
-	p.Risks = plan.DropKeys.Each("This drops the old " + journal.JoinKeys(r.Keys))
+	p.Risks = plan.DropKeys.Each("This drops the old " + operation.JoinKeys(r.Keys))
 	p.Steps = step.Unlocked(slices.Concat(p.Steps,
 		step.New("dependents", "Secrets and tokens get the new keys, and nothing may need the old ones", func(ctx context.Context) error {
 			err := replaceUses(ctx, before.fleet)
@@ -413,7 +412,7 @@ func Extend(signed []byte) operation.Operation[*Extension] {
 		p, err := apply.Operation(keyOptions(operation.Extend, func(keys *pki.Set) error {
 			_, err := keys.Extend(f.Cluster.PKI.CALifetime, signed, time.Now())
 			if errors.Is(err, pki.ErrRotating) { // which the state directory did not know
-				return journal.RotationError(f, keys.Rotation())
+				return operation.RotationError(f, keys.Rotation())
 			}
 			return err
 		})).Plan(ctx, f)

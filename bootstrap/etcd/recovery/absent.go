@@ -10,9 +10,10 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // A control plane is absent if the command has no connection to it. A recovery cannot stop its etcd, and cannot read its
@@ -20,7 +21,7 @@ import (
 
 // findAbsent returns the absent control planes. It includes members that neither the file nor the record knows at their
 // addresses. kept is the unfinished recovery, or empty.
-func findAbsent(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery) ([]*fleet.Machine, error) {
+func findAbsent(ctx context.Context, f *fleet.Fleet, kept *statedir.Recovery) ([]*fleet.Machine, error) {
 	absent := slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool { return m.Host != nil })
 	members, err := listMemberNodes(ctx, f, kept)
 	if err != nil {
@@ -37,7 +38,7 @@ func findAbsent(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery) ([]
 
 // listMemberNodes returns the other nodes of the unfinished recovery, or else those of all members that the connected
 // control planes know. There are none if no member answers.
-func listMemberNodes(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery) (out []config.Node, err error) {
+func listMemberNodes(ctx context.Context, f *fleet.Fleet, kept *statedir.Recovery) (out []config.Node, err error) {
 	for _, o := range kept.Others {
 		address, err := netip.ParseAddr(o.Address)
 		if err != nil {
@@ -78,7 +79,7 @@ func guardNames(ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine, fl
 	known := slices.Compact(slices.Sorted(slices.Values(fleet.Names(slices.Concat(f.AllControlPlanes(), absent)))))
 	for _, name := range names {
 		if !slices.Contains(known, name) {
-			return journal.RecoveryError(exit.Failed, flag+" names "+name+", which is no control plane",
+			return operation.RecoveryError(exit.Failed, flag+" names "+name+", which is no control plane",
 				"expected of "+fleet.JoinWithAnd(known))
 		}
 	}
@@ -87,7 +88,7 @@ func guardNames(ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine, fl
 			continue
 		}
 		if _, _, err := quorum.AskMember(ctx, f, m); err == nil {
-			return journal.RecoveryError(exit.Failed, flag+" names "+m.Node.Name+", whose etcd member runs",
+			return operation.RecoveryError(exit.Failed, flag+" names "+m.Node.Name+", whose etcd member runs",
 				"leave it out. If its data is no good all the same, name it with --data-lost, and stop it there first: "+
 					"mv /etc/kubernetes/manifests/etcd.yaml /root/")
 		}
@@ -101,23 +102,20 @@ func guardNoLife(
 	ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine,
 	probe func(*fleet.Machine, context.Context) fleet.Presence, code int,
 ) error {
-	applied, err := f.Dir.Nodes()
-	if err != nil {
-		return err
-	}
+	applied := f.Dir.State().AppliedNodes()
 	askEndpoint := fleet.Start(func() string { return f.ServingEndpoint(ctx) })
-	err = fleet.ForEach(absent, func(m *fleet.Machine) error {
+	err := fleet.ForEach(absent, func(m *fleet.Machine) error {
 		if fleet.IsForeign(m.ConnectErr) && m.Facts.Cluster != f.Certs.ClusterID() { // it runs, for another cluster
 			return nil
 		}
 		switch seen := probe(m, ctx); {
 		case seen.Liveness == fleet.Serving:
-			return journal.RecoveryError(code, "it "+seen.Seen+": etcd has its quorum, and a recovery would lose its writes",
+			return operation.RecoveryError(code, "it "+seen.Seen+": etcd has its quorum, and a recovery would lose its writes",
 				servingRemedy(f, code))
 		case seen.Runs() && isReplacement(f, m, applied):
 			return replacementError(f, seen, code)
 		case seen.Runs():
-			return journal.RecoveryError(code, "it "+seen.Seen+", so its etcd may have the latest writes", seen.Remedy)
+			return operation.RecoveryError(code, "it "+seen.Seen+", so its etcd may have the latest writes", seen.Remedy)
 		}
 		return ctx.Err()
 	})
@@ -128,7 +126,7 @@ func guardNoLife(
 	if slices.ContainsFunc(reachedMembers(f), func(m *fleet.Machine) bool { return m.IsServing(ctx) }) {
 		return nil // an unfinished recovery has started the survivor, which answers at the endpoint
 	}
-	return journal.RecoveryError(code,
+	return operation.RecoveryError(code,
 		"an API server is ready at "+endpoint+": etcd has its quorum elsewhere, and a recovery would lose its writes",
 		servingRemedy(f, code))
 }
@@ -147,7 +145,7 @@ func replacementError(f *fleet.Fleet, seen fleet.Presence, code int) error {
 		remedy += ". If it has never joined, you can also recover with the control planes that " + f.Cluster.File +
 			" had before, and declare it afterwards"
 	}
-	return journal.RecoveryError(code,
+	return operation.RecoveryError(code,
 		"it is new in the cluster file, and only a login can show that it has not joined etcd yet. It "+seen.Seen, remedy)
 }
 
@@ -178,7 +176,7 @@ func guardNamed(ctx context.Context, absent []*fleet.Machine, named []string, co
 	if len(unnamed) == 0 {
 		return nil
 	}
-	return journal.RecoveryError(code,
+	return operation.RecoveryError(code,
 		fmt.Sprintf("whether %s are dead or only cut off cannot be told from here: %s",
 			fleet.JoinWithAnd(unnamed), strings.Join(evidence, "; ")),
 		"if they run elsewhere, they are the cluster. Make sure that they are off for good, and say so with --gone "+

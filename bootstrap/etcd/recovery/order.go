@@ -6,15 +6,15 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // steps returns the steps of the recovery p, in their order. decide must have returned p for the same fleet.
-func steps(f *fleet.Fleet, p *journal.Recovery) []plan.Step {
+func steps(f *fleet.Fleet, p *statedir.Recovery) []plan.Step {
 	survivor := controlPlaneNamed(f, p.Survivor)
 	only := []*fleet.Machine{survivor}
 	others := slices.DeleteFunc(reachedMembers(f), func(m *fleet.Machine) bool { return m == survivor })

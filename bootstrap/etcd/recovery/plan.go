@@ -13,7 +13,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
@@ -33,12 +33,12 @@ type Options struct {
 // decide checks that etcd has lost its quorum permanently, and chooses the member to recover from. It returns an error if
 // no recovery is needed or possible. If a recovery is unfinished, it returns that one, with Resumed set. It changes
 // nothing in the cluster.
-func decide(ctx context.Context, f *fleet.Fleet, opts Options) (*journal.Recovery, error) {
+func decide(ctx context.Context, f *fleet.Fleet, opts Options) (*statedir.Recovery, error) {
 	kept, err := openRecovery(ctx, f, opts.Gone)
 	if err != nil {
 		return nil, err
 	}
-	absent, err := findAbsent(ctx, f, cmp.Or(kept, new(journal.Recovery)))
+	absent, err := findAbsent(ctx, f, cmp.Or(kept, new(statedir.Recovery)))
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func decide(ctx context.Context, f *fleet.Fleet, opts Options) (*journal.Recover
 }
 
 // planNew plans a recovery while none is unfinished.
-func planNew(ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine, opts Options) (*journal.Recovery, error) {
+func planNew(ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine, opts Options) (*statedir.Recovery, error) {
 	var lost *quorum.LostError
 	err := f.RunStage("quorum", func(event.Sink) error {
 		err := quorum.Guard(ctx, f, opts.DataLost...)
@@ -98,11 +98,11 @@ func explainNoRecovery(ctx context.Context, f *fleet.Fleet, absent []*fleet.Mach
 		return err
 	}
 	if !answers {
-		return journal.RecoveryError(exit.Failed, "no etcd member answers on any control plane that does",
+		return operation.RecoveryError(exit.Failed, "no etcd member answers on any control plane that does",
 			"start one: systemctl start containerd kubelet on a machine that has /var/lib/etcd/member; "+
 				"slipway restore makes a cluster of a backup where no data is left")
 	}
-	return journal.RecoveryError(exit.Failed,
+	return operation.RecoveryError(exit.Failed,
 		"etcd has no leader, but a majority of its members have data that they can start from, on machines that answer",
 		"they come to a quorum by themselves once they run and reach each other: "+
 			"see to ports 2379 and 2380 between them, and slipway apply starts what does not run. "+
@@ -114,7 +114,7 @@ func guardLeader(ctx context.Context, f *fleet.Fleet) (answers bool, err error) 
 	for _, m := range reachedMembers(f) {
 		_, leader, err := quorum.AskMember(ctx, f, m)
 		if err == nil && leader {
-			return true, journal.RecoveryError(exit.Failed, "etcd has its quorum: there is nothing to recover",
+			return true, operation.RecoveryError(exit.Failed, "etcd has its quorum: there is nothing to recover",
 				"slipway status shows what is wrong; slipway apply mends it, and replaces control planes that are gone")
 		}
 		answers = answers || err == nil
@@ -124,22 +124,14 @@ func guardLeader(ctx context.Context, f *fleet.Fleet) (answers bool, err error) 
 
 // openRecovery connects to the control planes, and returns the unfinished recovery, or nil if there is none.
 // It refuses a control plane of another cluster, unless gone names it.
-func openRecovery(ctx context.Context, f *fleet.Fleet, gone []string) (*journal.Recovery, error) {
-	kept := new(journal.Recovery)
-	begun, err := f.Dir.Get(journal.RecoveryFile, kept)
-	if err != nil {
-		return nil, err
-	}
-	err = connect(ctx, f, kept, gone)
+func openRecovery(ctx context.Context, f *fleet.Fleet, gone []string) (*statedir.Recovery, error) {
+	err := connect(ctx, f, cmp.Or(f.Dir.State().Unfinished.Recovery, new(statedir.Recovery)), gone)
 	if errors.Is(err, statedir.ErrEmpty) {
-		err = journal.RecoveryError(exit.Failed,
+		err = operation.RecoveryError(exit.Failed,
 			f.Cluster.StateDir+" knows no cluster, and no control plane that answers has its keys",
 			"run it where the cluster is applied from: its state directory holds the keys to etcd")
 	}
-	if !begun {
-		return nil, err
-	}
-	return kept, err
+	return f.Dir.State().Unfinished.Recovery, err // connect has read the record
 }
 
 // controlPlaneNamed returns the declared or former control plane with that name, or nil.
@@ -162,14 +154,14 @@ func guardMounted(f *fleet.Fleet, dataLost []string, unfinished bool) error {
 			continue
 		}
 		if err := fleet.GuardUnbound(m); err != nil {
-			return journal.RecoveryError(refusalCode(unfinished), err.Error(), layout.BindEtcdRemedy)
+			return operation.RecoveryError(refusalCode(unfinished), err.Error(), layout.BindEtcdRemedy)
 		}
 		if slices.Contains(dataLost, m.Node.Name) {
 			continue
 		}
 		source := layout.DataSource(f.Cluster.DataDir(m.Node), layout.Etcd)
 		if m.Facts.Cluster == "" && slices.Contains(m.Facts.Layout.ForeignData, source) {
-			return journal.RecoveryError(refusalCode(unfinished),
+			return operation.RecoveryError(refusalCode(unfinished),
 				m.Node.Name+" was installed again, and "+source+" still has data, which may have the latest writes",
 				"a recovery cannot use that data, and leaves it there. To go on without it, say so with --data-lost "+m.Node.Name)
 		}
@@ -180,7 +172,7 @@ func guardMounted(f *fleet.Fleet, dataLost []string, unfinished bool) error {
 	if len(missing) == 0 {
 		return nil
 	}
-	return journal.RecoveryError(refusalCode(unfinished),
+	return operation.RecoveryError(refusalCode(unfinished),
 		"the etcd data of "+fleet.JoinWithAnd(missing)+" is missing: is the disk mounted?",
 		quorum.MountHint+"If it is lost for good, say so with --data-lost "+strings.Join(missing, ","))
 }
@@ -198,7 +190,7 @@ func checkAllData(ctx context.Context, f *fleet.Fleet, but string) error {
 
 // chooseSurvivor plans the recovery from the member with the latest data, or from the one named by from. left names the
 // members that can start; all must have been checked.
-func chooseSurvivor(f *fleet.Fleet, left []string, from string) (*journal.Recovery, error) {
+func chooseSurvivor(f *fleet.Fleet, left []string, from string) (*statedir.Recovery, error) {
 	var members []*fleet.Machine
 	for _, m := range f.AllControlPlanes() {
 		if !slices.Contains(left, m.Node.Name) || from != "" && from != m.Node.Name {
@@ -206,11 +198,11 @@ func chooseSurvivor(f *fleet.Fleet, left []string, from string) (*journal.Recove
 		}
 		switch s := m.DataCheck; {
 		case s.Untried != "" && (from != "" || len(left) == 1):
-			return nil, journal.RecoveryError(exit.Failed,
+			return nil, operation.RecoveryError(exit.Failed,
 				"the etcd data of "+m.Node.Name+" could not be looked into: "+s.Untried,
 				"nothing is done without a copy of it: see to that, and run this again")
 		case s.Untried != "":
-			return nil, journal.RecoveryError(exit.Failed,
+			return nil, operation.RecoveryError(exit.Failed,
 				"whether "+m.Node.Name+" has the latest data cannot be told: "+s.Untried,
 				"see to that, or name the survivor with --from; what the others have is moved aside, not deleted")
 		case s.HasData && s.Broken == "":
@@ -218,15 +210,15 @@ func chooseSurvivor(f *fleet.Fleet, left []string, from string) (*journal.Recove
 		}
 	}
 	if len(members) == 0 {
-		return nil, journal.RecoveryError(exit.Failed, "no member on "+cmp.Or(from, "any control plane")+" can start",
+		return nil, operation.RecoveryError(exit.Failed, "no member on "+cmp.Or(from, "any control plane")+" can start",
 			"name one of "+fleet.JoinWithAnd(left)+
 				", or leave --from out; slipway restore makes a cluster of a backup where no data is left")
 	}
 	best := snapshots.WithLatestData(members)
-	out := &journal.Recovery{Survivor: best.Node.Name, Revision: best.DataCheck.Revision,
+	out := &statedir.Recovery{Survivor: best.Node.Name, Revision: best.DataCheck.Revision,
 		Written: best.DataCheck.Written, Begun: time.Now().UTC().Truncate(time.Second)}
 	if !f.Declares(out.Survivor) {
-		return nil, journal.RecoveryError(exit.Failed, out.Survivor+" has the data, and is not in the file",
+		return nil, operation.RecoveryError(exit.Failed, out.Survivor+" has the data, and is not in the file",
 			"put it back into the file until another has joined")
 	}
 	out.Reached = highestRevision(f, 0)
@@ -246,13 +238,13 @@ func highestRevision(f *fleet.Fleet, before int64) int64 {
 // describeOthers lists the control planes except the survivor, and says what happens to each.
 func describeOthers(
 	ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine, survivor string,
-) (out []journal.OtherControlPlane) {
+) (out []statedir.OtherControlPlane) {
 	reached := slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool { return m.Host == nil })
 	for _, m := range slices.Concat(reached, absent) {
 		if m.Node.Name == survivor {
 			continue
 		}
-		other := journal.OtherControlPlane{Name: m.Node.Name, Address: m.Node.Address.String()}
+		other := statedir.OtherControlPlane{Name: m.Node.Name, Address: m.Node.Address.String()}
 		switch {
 		case m.Host == nil:
 			other.Is, other.Silent = m.Probe(ctx).Seen, true
@@ -302,7 +294,7 @@ func guardSurvivorKeys(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) er
 	if !f.Certs.Supersedes(own) {
 		return nil
 	}
-	return journal.RecoveryError(exit.Failed, m.Node.Name+" has missed a rotation of keys, and would bring the former keys back",
+	return operation.RecoveryError(exit.Failed, m.Node.Name+" has missed a rotation of keys, and would bring the former keys back",
 		fmt.Sprintf("restore its data with the new keys: slipway etcd snapshot -f %s, then slipway restore -f %[1]s "+
 			"with the file that it names. A backup may be newer than that data", f.Cluster.File))
 }

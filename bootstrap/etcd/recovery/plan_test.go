@@ -11,12 +11,13 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // threePlanes is a run over three control planes of this cluster, of which the third does not answer.
@@ -45,7 +46,7 @@ func TestChooseSurvivor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []journal.OtherControlPlane{
+	want := []statedir.OtherControlPlane{
 		{Name: "cp-1", Address: "10.0.0.11", Is: "its data reaches revision 800, last written to at 2026-03-04 05:06:07 UTC: its etcd and API server are stopped, and the data moved aside"},
 		{Name: "cp-3", Address: "127.0.0.96", Is: "does not answer", Silent: true},
 	}
@@ -78,14 +79,14 @@ func TestChooseSurvivor(t *testing.T) {
 // TestHalfRecovered: until it is finished, nothing else may be done to the cluster, nor by another member.
 func TestHalfRecovered(t *testing.T) {
 	r := threePlanes(t)
-	if err := journal.GuardRecovery(r); err != nil {
+	if err := operation.GuardRecovery(r, r.Dir.State()); err != nil {
 		t.Fatal(err)
 	}
-	p := &journal.Recovery{Survivor: "cp-1", Begun: time.Now().UTC()}
-	if err := r.Dir.Put(journal.RecoveryFile, p); err != nil {
+	p := &statedir.Recovery{Survivor: "cp-1", Begun: time.Now().UTC()}
+	if err := r.Dir.Update(func(s *statedir.State) { s.BeginRecovery(p) }); err != nil {
 		t.Fatal(err)
 	}
-	if err := journal.GuardRecovery(r); !errors.Is(err, journal.ErrRecovery) || exit.Code(err) != exit.Quorum {
+	if err := operation.GuardRecovery(r, r.Dir.State()); !errors.Is(err, operation.ErrRecovery) || exit.Code(err) != exit.Quorum {
 		t.Errorf("it is unfinished: %v", err)
 	}
 	for from, want := range map[string]string{"": "", "cp-1": "", "cp-2": "was begun from cp-1"} {
@@ -99,20 +100,17 @@ func TestHalfRecovered(t *testing.T) {
 		t.Errorf("the survivor is away: %v", err)
 	}
 	first, second := components.EtcdEntry{Initial: "one"}, components.EtcdEntry{Initial: "two", Existing: true}
-	if err := r.Dir.Put(journal.MembersFile, map[string]components.EtcdEntry{"cp-1": first, "cp-2": second}); err != nil {
+	if err := r.Dir.Update(func(s *statedir.State) { s.Members = map[string]components.EtcdEntry{"cp-1": first, "cp-2": second} }); err != nil {
 		t.Fatal(err)
 	}
 	if err := finishRecovery(t.Context(), r, p); err != nil {
 		t.Fatal(err)
 	}
-	var entries map[string]components.EtcdEntry
-	if _, err := r.Dir.Get(journal.MembersFile, &entries); err != nil {
-		t.Fatal(err)
-	}
+	entries := r.Dir.State().Members
 	if diff := cmp.Diff(map[string]components.EtcdEntry{"cp-1": first}, entries); diff != "" {
 		t.Error(diff)
 	}
-	if err := journal.GuardRecovery(r); err != nil {
+	if err := operation.GuardRecovery(r, r.Dir.State()); err != nil {
 		t.Errorf("it is finished: %v", err)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
@@ -24,10 +23,11 @@ import (
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // Plan is the plan of [Recover] or [Abandon].
-type Plan = operation.Result[*journal.Recovery]
+type Plan = operation.Result[*statedir.Recovery]
 
 // Recover returns the operation that makes the surviving member the only one. It saves a snapshot of the survivor's data,
 // stops the other control planes that answer, and starts etcd and the API server on the survivor. The cluster keeps its
@@ -48,7 +48,7 @@ func Recover(opts Options) operation.Operation[*Plan] {
 
 // guardLost refuses to go on if the cluster has come back since the recovery was planned. The snapshot may have taken
 // minutes.
-func guardLost(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
+func guardLost(ctx context.Context, f *fleet.Fleet, p *statedir.Recovery) error {
 	return f.RunStage("quorum", func(event.Sink) error {
 		absent, err := findAbsent(ctx, f, p)
 		if err != nil {
@@ -61,7 +61,7 @@ func guardLost(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 }
 
 // beginJournal records the recovery together with the survivor's manifests, before they are removed.
-func beginJournal(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery) error {
+func beginJournal(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *statedir.Recovery) error {
 	files, err := fleet.ReadFiles(ctx, m, []string{fleet.EtcdManifest, fleet.APIServerManifest})
 	if err != nil {
 		return fleet.NodeError(m.Node.Name, err)
@@ -71,24 +71,24 @@ func beginJournal(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *jour
 		return fleet.UnfitError(m.Node.Name, "it lacks "+fleet.EtcdManifest+" or "+fleet.APIServerManifest,
 			"it was no whole control plane; --from names another")
 	}
-	return f.Dir.Put(journal.RecoveryFile, p)
+	return record.Decide(ctx, f, func(s *statedir.State) { s.BeginRecovery(p) })
 }
 
 // forceSingleMember changes the survivor's data so that it is the only member. Revisions continue far above any that a
 // client can have seen: nobody knows how far ahead the lost members were.
-func forceSingleMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery, sink event.Sink) error {
+func forceSingleMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *statedir.Recovery, sink event.Sink) error {
 	if p.Base == 0 {
-		p.Base = journal.RevisionBeyond(max(p.Revision, p.Reached), time.Now())
+		p.Base = statedir.RevisionBeyond(max(p.Revision, p.Reached), time.Now())
 	}
 	p.Forced = true // from here on, the survivor is a separate cluster
-	if err := f.Dir.Put(journal.RecoveryFile, p); err != nil {
+	if err := record.Decide(ctx, f, func(s *statedir.State) { s.Unfinished.Recovery = p }); err != nil {
 		return err
 	}
 	return m.Agent.RecoverEtcd(ctx, node.EtcdRecoverRequest{ID: p.ID(), Member: m.Node.Name, Revision: p.Base}, sink)
 }
 
 // startSurvivor starts the survivor's etcd with its old manifest, and then its API server.
-func startSurvivor(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery, sink event.Sink) error {
+func startSurvivor(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *statedir.Recovery, sink event.Sink) error {
 	if err := putManifest(ctx, f, m, "etcd", p.Etcd, sink); err != nil {
 		return err
 	}
@@ -128,27 +128,32 @@ func waitSingleMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sin
 			}})
 }
 
-// finishRecovery deletes the entries of the other members, which will join as new ones, and the record of the recovery.
-func finishRecovery(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
-	entries := membership.Entries{}
-	if _, err := f.Dir.Get(journal.MembersFile, &entries); err != nil {
-		return err
-	}
+// finishRecovery deletes the entries of the other members, which will join as new ones, and ends the recovery.
+func finishRecovery(ctx context.Context, f *fleet.Fleet, p *statedir.Recovery) error {
 	kept := membership.Entries{}
-	if entry, known := entries[p.Survivor]; known {
+	if entry, known := f.Dir.State().Members[p.Survivor]; known {
 		kept[p.Survivor] = entry
 	}
-	if err := membership.SaveEntries(f.Dir, kept); err != nil {
+	return endRecovery(ctx, f, operation.Recover, kept)
+}
+
+// endRecovery removes the recovery from the state, and adds an entry for the command to the record. members replaces the
+// entries of etcd's members.
+func endRecovery(ctx context.Context, f *fleet.Fleet, command operation.Kind, members membership.Entries) error {
+	if err := f.Dir.Update(func(s *statedir.State) {
+		s.Members = members
+		s.EndReplacement()
+	}); err != nil {
 		return err
 	}
-	if err := record.Amend(ctx, f, nil, "etcd recover", record.Amendment{Members: kept}); err != nil {
-		fleet.Warn(f.Sink, err.Error()) // the cluster serves, and an unfinished recovery would block its repair
+	if err := record.Amend(ctx, f, nil, string(command), record.Amendment{Members: members}); err != nil {
+		fleet.Warn(f.Sink, err.Error()) // the cluster serves, and the next apply writes the record
 	}
-	return f.Dir.Delete(journal.RecoveryFile)
+	return nil
 }
 
 // connect loads the keys and finds the control planes. kept is the unfinished recovery, or empty.
-func connect(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery, gone []string) error {
+func connect(ctx context.Context, f *fleet.Fleet, kept *statedir.Recovery, gone []string) error {
 	if f.LocalNode != "" {
 		return connectByHand(ctx, f, kept)
 	}
@@ -156,7 +161,7 @@ func connect(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery, gone [
 }
 
 // connectOverSSH connects to all declared and former control planes. It skips those that do not answer.
-func connectOverSSH(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery, gone []string) error {
+func connectOverSSH(ctx context.Context, f *fleet.Fleet, kept *statedir.Recovery, gone []string) error {
 	return f.RunStage("connect", func(event.Sink) error {
 		if err := fleet.ReachControlPlanes(ctx, f, slices.Concat(gone, kept.Silent())...); err != nil {
 			return err
@@ -168,16 +173,14 @@ func connectOverSSH(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery,
 		if err := log.UpdateCache(); err != nil {
 			return err
 		}
-		if err := fleet.FindFormer(f); err != nil {
-			return err
-		}
+		fleet.FindFormer(f)
 		return fleet.ReachAndGatherFacts(ctx, f, f.AllControlPlanes())
 	})
 }
 
 // connectByHand connects to this machine, the last control plane of a cluster made by hand. It finds the others in kept
 // or in etcd's list of members, because the cluster file on this machine may be older than both.
-func connectByHand(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery) error {
+func connectByHand(ctx context.Context, f *fleet.Fleet, kept *statedir.Recovery) error {
 	if err := f.LoadCerts(); err != nil {
 		return err
 	}
@@ -194,7 +197,7 @@ func connectByHand(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery) 
 		}
 		others, err := listMemberNodes(ctx, f, kept)
 		if err == nil && len(others) == 0 {
-			err = journal.RecoveryError(exit.Failed, "this machine's member of etcd does not answer",
+			err = operation.RecoveryError(exit.Failed, "this machine's member of etcd does not answer",
 				"start it: systemctl start containerd kubelet")
 		}
 		f.DeclareFormer(slices.DeleteFunc(others, func(n config.Node) bool { return n.Address == self.Node.Address }))
@@ -204,7 +207,7 @@ func connectByHand(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery) 
 
 // snapshotSurvivor saves a snapshot of the survivor's data in the state directory. If that fails, the recovery goes on:
 // the data itself is kept on the survivor, too.
-func snapshotSurvivor(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery) error {
+func snapshotSurvivor(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *statedir.Recovery) error {
 	return f.RunStage("snapshot", func(sink event.Sink) error {
 		path, err := snapshots.NewPath(f, time.Now(), snapshots.BeforeRecover)
 		if err != nil {

@@ -12,14 +12,15 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // An unfinished recovery is resumed, unless the cluster has come back. In that case the user can abandon it.
@@ -27,8 +28,8 @@ import (
 // resume checks that the unfinished recovery p may continue, and updates it with the present state of the other control
 // planes.
 func resume(
-	ctx context.Context, f *fleet.Fleet, p *journal.Recovery, absent []*fleet.Machine, opts Options,
-) (*journal.Recovery, error) {
+	ctx context.Context, f *fleet.Fleet, p *statedir.Recovery, absent []*fleet.Machine, opts Options,
+) (*statedir.Recovery, error) {
 	p.Resumed = true
 	if err := guardResume(ctx, f, p, opts.From); err != nil {
 		return nil, err
@@ -58,15 +59,15 @@ func resume(
 
 // guardResume refuses to continue from another member than the one that the recovery began with. It also corrects
 // p.Forced: copying the data takes minutes, and an interruption may have left the survivor's old member in place.
-func guardResume(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, from string) error {
+func guardResume(ctx context.Context, f *fleet.Fleet, p *statedir.Recovery, from string) error {
 	if from != "" && from != p.Survivor {
-		return journal.RecoveryError(exit.Quorum,
+		return operation.RecoveryError(exit.Quorum,
 			"the recovery was begun from "+p.Survivor+", and must be finished from there",
 			"leave --from out")
 	}
 	m := controlPlaneNamed(f, p.Survivor)
 	if m == nil || m.Host == nil {
-		return journal.RecoveryError(exit.Quorum, "the recovery was begun from "+p.Survivor+", which does not answer",
+		return operation.RecoveryError(exit.Quorum, "the recovery was begun from "+p.Survivor+", which does not answer",
 			"bring it back: what its etcd had before lies aside there")
 	}
 	if !p.Forced {
@@ -82,9 +83,9 @@ func guardResume(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, from 
 
 // guardMajorityBack refuses to continue if enough of the others have come back with their data. A majority holds every
 // acknowledged write, and may have accepted more since.
-func guardMajorityBack(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, givenUp []string) error {
+func guardMajorityBack(ctx context.Context, f *fleet.Fleet, p *statedir.Recovery, givenUp []string) error {
 	back, err := findUsableOthers(ctx, f, p, givenUp...)
-	if err != nil || !p.HasQuorumWith(back) {
+	if err != nil || !hasQuorumWith(p, back) {
 		return err
 	}
 	names := fleet.JoinWithAnd(fleet.Names(back))
@@ -94,14 +95,14 @@ func guardMajorityBack(ctx context.Context, f *fleet.Fleet, p *journal.Recovery,
 		what = fmt.Sprintf("%s came back with data and are a majority of etcd's %d voters, while %s is a cluster of its own by now",
 			names, p.Voters, p.Survivor)
 	}
-	return journal.RecoveryError(exit.Quorum, what,
+	return operation.RecoveryError(exit.Quorum, what,
 		fmt.Sprintf("%s --abandon calls the recovery off; to go on nevertheless, switch off for good %s",
 			f.CommandLine("etcd recover"), names))
 }
 
 // findUsableOthers returns the other control planes of the cluster that answer and have data from which etcd can start.
 func findUsableOthers(
-	ctx context.Context, f *fleet.Fleet, p *journal.Recovery, givenUp ...string,
+	ctx context.Context, f *fleet.Fleet, p *statedir.Recovery, givenUp ...string,
 ) (back []*fleet.Machine, err error) {
 	var mu sync.Mutex
 	err = fleet.ForEach(reachedMembers(f), func(m *fleet.Machine) error {
@@ -123,8 +124,7 @@ func findUsableOthers(
 	return back, err
 }
 
-// Abandon returns the operation that cancels an unfinished recovery. If another operator has replaced that, only its
-// journal is deleted. Otherwise the survivor gets its manifests back. If it is a cluster of its own already, its data is
+// Abandon returns the operation that cancels an unfinished recovery. The survivor gets its manifests back. If it is a cluster of its own already, its data is
 // moved to another directory instead, and the next apply joins it again.
 func Abandon() operation.Operation[*Plan] {
 	return operation.Returning(operation.AbandonRecovery, planAbandon)
@@ -138,7 +138,7 @@ func planAbandon(ctx context.Context, f *fleet.Fleet, p *Plan) error {
 	if j == nil { // only the control planes know of a recovery that ended before its journal; taking the lock clears it
 		p.Steps = step.New("unlock", "the control planes forget this operator's lock", func(context.Context) error { return nil })
 		p.Close = func(_ context.Context, failed error) error {
-			return errors.Join(failed, journal.RecoveryError(exit.Failed, "no recovery is unfinished", "there is nothing to call off"))
+			return errors.Join(failed, operation.RecoveryError(exit.Failed, "no recovery is unfinished", "there is nothing to call off"))
 		}
 		return nil
 	}
@@ -146,10 +146,7 @@ func planAbandon(ctx context.Context, f *fleet.Fleet, p *Plan) error {
 		return err
 	}
 	effect := "gets its manifests back, and its etcd starts as the member that it was"
-	switch {
-	case j.Replaced:
-		effect = "stays as it is, since another operator has taken the cluster over"
-	case j.Forced:
+	if j.Forced {
 		effect = "is stopped, and its data moved aside: what was written to it alone is lost"
 	}
 	p.Value, p.Subject = j, j.Survivor
@@ -160,52 +157,22 @@ func planAbandon(ctx context.Context, f *fleet.Fleet, p *Plan) error {
 }
 
 // guardAbandon returns nil if the recovery p can be cancelled without loss: the survivor's data is unchanged, or the
-// other members are a majority with data, or another operator has taken the cluster over, and it serves. It sets p.Replaced.
-func guardAbandon(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) (err error) {
-	if err := guardResume(ctx, f, p, ""); err != nil {
-		return err
-	}
-	if p.Replaced, err = isReplaced(ctx, f, controlPlaneNamed(f, p.Survivor)); err != nil || p.Replaced || !p.Forced {
+// other members are a majority with data.
+func guardAbandon(ctx context.Context, f *fleet.Fleet, p *statedir.Recovery) error {
+	if err := guardResume(ctx, f, p, ""); err != nil || !p.Forced {
 		return err
 	}
 	back, err := findUsableOthers(ctx, f, p)
-	if err == nil && !p.HasQuorumWith(back) {
-		err = journal.RecoveryError(exit.Quorum,
+	if err == nil && !hasQuorumWith(p, back) {
+		err = operation.RecoveryError(exit.Quorum,
 			p.Survivor+" is a cluster of its own already, and the others are no majority that has its data",
 			"finish the recovery: "+f.CommandLine("etcd recover"))
 	}
 	return err
 }
 
-// isReplaced reports whether another operator has replaced the recovery and finished: the survivor no longer holds the
-// operation, and votes together with other members. It refuses a state directory that is older than the cluster.
-func isReplaced(ctx context.Context, f *fleet.Fleet, survivor *fleet.Machine) (bool, error) {
-	if survivor.Facts.Operation != nil || survivor.CheckEtcdHealthy(ctx) != nil {
-		return false, nil
-	}
-	members, _, err := quorum.AskMember(ctx, f, survivor)
-	if err != nil || len(members) < 2 {
-		return false, err
-	}
-	api, err := f.AnyAPI(ctx)
-	if err != nil {
-		return false, err
-	}
-	old, err := journal.DescribeVersionDrift(ctx, f, api)
-	if err == nil && old != "" {
-		err = journal.RecoveryError(exit.Quorum, old, journal.StaleStateRemedy(f))
-	}
-	return err == nil, err
-}
-
 // cancelRecovery does the work of [Abandon].
-func cancelRecovery(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
-	if p.Replaced { // the next apply reads the present members from the machines
-		if err := f.Dir.Delete(journal.MembersFile); err != nil {
-			return err
-		}
-		return f.Dir.Delete(journal.RecoveryFile)
-	}
+func cancelRecovery(ctx context.Context, f *fleet.Fleet, p *statedir.Recovery) error {
 	err := f.RunParallelStage("abandon", []*fleet.Machine{controlPlaneNamed(f, p.Survivor)},
 		func(m *fleet.Machine, sink event.Sink) error {
 			// Delete an unused copy of the data first: it is out of date once the member runs again.
@@ -228,12 +195,12 @@ func cancelRecovery(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) er
 			return err
 		}
 	}
-	return f.Dir.Delete(journal.RecoveryFile)
+	return endRecovery(ctx, f, operation.AbandonRecovery, f.Dir.State().Members)
 }
 
 // waitOthersElect waits until the members other than the survivor have a leader again. They stopped when they learned
 // from the survivor that they were removed.
-func waitOthersElect(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, sink event.Sink) error {
+func waitOthersElect(ctx context.Context, f *fleet.Fleet, p *statedir.Recovery, sink event.Sink) error {
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	return wait.Wait(ctx, sink, wait.Condition{Name: "the others have a leader", Test: func(ctx context.Context) error {
@@ -247,4 +214,13 @@ func waitOthersElect(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, s
 		}
 		return cmp.Or(err, errors.New("none of them has"))
 	}})
+}
+
+// hasQuorumWith reports whether etcd has a quorum again without the recovery. back are the other members that have returned.
+func hasQuorumWith(p *statedir.Recovery, back []*fleet.Machine) bool {
+	whole := len(back)
+	if !p.Forced && whole > 0 {
+		whole++ // the survivor is still one of them
+	}
+	return status.NewMajority(p.Voters, whole).HasQuorum()
 }

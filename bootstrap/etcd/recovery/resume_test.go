@@ -14,12 +14,13 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // holder is a machine on which whatever is looked for is there. Its agent answers verbs as it is told.
@@ -52,16 +53,16 @@ func TestGuardLiving(t *testing.T) {
 	for name, c := range map[string]struct {
 		back   bool
 		broken string // what it came back with
-		p      journal.Recovery
+		p      statedir.Recovery
 		refuse string
 	}{
-		"nobody came back":             {false, "", journal.Recovery{Voters: 3}, ""},
-		"one did, with the survivor 2": {true, "", journal.Recovery{Voters: 3}, "cp-2 came back with data: with cp-1 that is a majority of etcd's 3 voters"},
-		"one did, with broken data":    {true, "checksum error", journal.Recovery{Voters: 3}, ""},
-		"one is given up":              {true, "", journal.Recovery{Voters: 3, GivenUp: []string{"cp-2"}}, ""},
-		"no majority yet":              {true, "", journal.Recovery{Voters: 5}, ""},
-		"one, which is no majority":    {true, "", journal.Recovery{Voters: 3, Forced: true}, ""},
-		"one that was the only voter":  {true, "", journal.Recovery{Voters: 1, Forced: true}, "while cp-1 is a cluster of its own"},
+		"nobody came back":             {false, "", statedir.Recovery{Voters: 3}, ""},
+		"one did, with the survivor 2": {true, "", statedir.Recovery{Voters: 3}, "cp-2 came back with data: with cp-1 that is a majority of etcd's 3 voters"},
+		"one did, with broken data":    {true, "checksum error", statedir.Recovery{Voters: 3}, ""},
+		"one is given up":              {true, "", statedir.Recovery{Voters: 3, GivenUp: []string{"cp-2"}}, ""},
+		"no majority yet":              {true, "", statedir.Recovery{Voters: 5}, ""},
+		"one, which is no majority":    {true, "", statedir.Recovery{Voters: 3, Forced: true}, ""},
+		"one that was the only voter":  {true, "", statedir.Recovery{Voters: 1, Forced: true}, "while cp-1 is a cluster of its own"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := threePlanes(t)
@@ -74,7 +75,7 @@ func TestGuardLiving(t *testing.T) {
 			switch {
 			case c.refuse == "" && err != nil:
 				t.Error(err)
-			case c.refuse != "" && (!errors.Is(err, journal.ErrRecovery) || exit.Code(err) != exit.Quorum || !strings.Contains(err.Error(), c.refuse) || !strings.Contains(exit.Remedy(err), "--abandon calls")):
+			case c.refuse != "" && (!errors.Is(err, operation.ErrRecovery) || exit.Code(err) != exit.Quorum || !strings.Contains(err.Error(), c.refuse) || !strings.Contains(exit.Remedy(err), "--abandon calls")):
 				t.Errorf("%v", err)
 			}
 		})
@@ -94,7 +95,7 @@ func TestCutOffBeforeItsData(t *testing.T) {
 		r := threePlanes(t)
 		makeHolder(r.Machines[0], map[string]string{"etcd-origin": has})
 		makeHolder(r.Machines[1], map[string]string{"etcd-check": `{"data": true, "revision": 900}`})
-		p, err := resume(t.Context(), r, &journal.Recovery{Survivor: "cp-1", Begun: begun, Revision: 800, Reached: 800, Voters: 3, Forced: true}, r.Machines[2:], Options{Gone: []string{"cp-3"}})
+		p, err := resume(t.Context(), r, &statedir.Recovery{Survivor: "cp-1", Begun: begun, Revision: 800, Reached: 800, Voters: 3, Forced: true}, r.Machines[2:], Options{Gone: []string{"cp-3"}})
 		if !forced {
 			if err == nil || !strings.Contains(err.Error(), "with cp-1 that is a majority") {
 				t.Errorf("%s: %v", has, err)
@@ -114,7 +115,7 @@ func TestGuardMounted(t *testing.T) {
 		t.Error(err)
 	}
 	r.Machines[0].Facts.EtcdData, r.Machines[1].Facts.EtcdData = node.EtcdDataMissing, node.EtcdDataMissing
-	if err := guardMounted(r, nil, false); !errors.Is(err, journal.ErrRecovery) || !strings.Contains(err.Error(), "cp-1 and cp-2 is missing") || !strings.Contains(exit.Remedy(err), "--data-lost cp-1,cp-2") {
+	if err := guardMounted(r, nil, false); !errors.Is(err, operation.ErrRecovery) || !strings.Contains(err.Error(), "cp-1 and cp-2 is missing") || !strings.Contains(exit.Remedy(err), "--data-lost cp-1,cp-2") {
 		t.Errorf("%v", err)
 	}
 	if err := guardMounted(r, []string{"cp-1", "cp-2"}, false); err != nil {
@@ -139,11 +140,11 @@ func TestGuardLost(t *testing.T) {
 	reachable, silent := fleettest.StartSSHServer(t)
 	cp3 := r.Machines[2]
 	cp3.Node.SSHAddress, cp3.Node.SSH = "127.0.0.1", silent
-	if err := guardLost(t.Context(), r, &journal.Recovery{}); err != nil {
+	if err := guardLost(t.Context(), r, &statedir.Recovery{}); err != nil {
 		t.Errorf("nothing has changed: %v", err)
 	}
 	cp3.Node.SSH = reachable
-	if err := guardLost(t.Context(), r, &journal.Recovery{}); err == nil || !strings.Contains(err.Error(), "cp-3: it answers over SSH") {
+	if err := guardLost(t.Context(), r, &statedir.Recovery{}); err == nil || !strings.Contains(err.Error(), "cp-3: it answers over SSH") {
 		t.Errorf("one is back: %v", err)
 	}
 	l := fleettest.NewEtcdLab(t, 0)
@@ -151,7 +152,7 @@ func TestGuardLost(t *testing.T) {
 	m := r.NewMachine(l.Cluster.Nodes[0])
 	m.Host = host.NewLocal()
 	r.Certs, r.Machines, m.Facts.Cluster = l.Certs, []*fleet.Machine{m}, l.Certs.ClusterID()
-	if err := guardLost(t.Context(), r, &journal.Recovery{}); err == nil || !strings.Contains(err.Error(), "etcd has its quorum") {
+	if err := guardLost(t.Context(), r, &statedir.Recovery{}); err == nil || !strings.Contains(err.Error(), "etcd has its quorum") {
 		t.Errorf("all are back: %v", err)
 	}
 }
@@ -159,7 +160,7 @@ func TestGuardLost(t *testing.T) {
 // TestRestoreComesFirst: while a restore is unfinished, nothing is recovered.
 func TestRestoreComesFirst(t *testing.T) {
 	r := threePlanes(t)
-	if err := errors.Join(r.Dir.Save(r.Certs), r.Dir.Put(journal.RestoreFile, &journal.Restore{Begun: time.Now()})); err != nil {
+	if err := errors.Join(r.Dir.Save(r.Certs), r.Dir.Update(func(s *statedir.State) { s.BeginRestore(&statedir.Restore{Begun: time.Now()}) })); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Recover(Options{}).Prepare(t.Context(), r); exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "restore") {

@@ -22,5 +22,5 @@ func opened(t *testing.T, change func(*archive.Contents)) (*Restore, error) {
 		t.Fatal(err)
 	}
 	r.options.Path, r.source = path, s
-	return r, errors.Join(r.guardInputs(), r.resume())
+	return r, errors.Join(r.guardInputs(), r.resume(nil))
 }

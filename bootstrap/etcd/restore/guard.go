@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/state/guard"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -35,11 +36,7 @@ func (r *Restore) guardInputs() error {
 				s.path, ahead.Round(time.Second), s.taken.Local().Format(time.DateTime)),
 			"set the clock right: certificates and leases go by it")
 	}
-	var taking journal.TakeOver
-	if _, err := r.fleet.Dir.Get(journal.TakeOverFile, &taking); err != nil {
-		return err
-	}
-	if taking.Unfinished {
+	if r.fleet.Dir.State().Unfinished.Takeover {
 		return exit.New(exit.Input, "the cluster is being taken over from kubeadm, which is unfinished",
 			"finish it first: slipway apply --take-over")
 	}
@@ -48,36 +45,29 @@ func (r *Restore) guardInputs() error {
 
 // guardClusterFile refuses a cluster file that does not fit the restored data.
 func (r *Restore) guardClusterFile() error {
-	var was journal.Applied
-	found, err := r.fleet.Dir.Get(journal.AppliedFile, &was)
-	if err != nil {
-		return err
-	}
+	was := r.fleet.Dir.State().Applied
 	s := r.source
 	archived, err := s.cluster(r.fleet.Cluster.Kubernetes)
 	if err != nil {
 		return err
 	}
-	if !found && archived != nil {
-		was = journal.AppliedFrom(archived)
+	if was == (statedir.Applied{}) && archived != nil {
+		was = statedir.AppliedFrom(archived)
 	}
 	if err := r.mode.guardSettings(r, archived); err != nil {
 		return err
 	}
-	objections, err := journal.GuardSkipped(r.fleet)
+	objections, err := guard.Skipped(r.fleet)
 	if err != nil {
 		return err
 	}
-	objections = append(objections, journal.GuardApplied(r.fleet, was)...)
-	before, err := r.fleet.Dir.Nodes()
-	if err != nil {
-		return err
-	}
+	objections = append(objections, guard.Settings(r.fleet, was)...)
+	before := r.fleet.Dir.State().AppliedNodes()
 	for _, n := range r.fleet.Cluster.Nodes {
 		for _, old := range before {
 			if n.Address == old.Address && n.Role != old.Role {
 				objections = append(objections,
-					journal.NodeObjection(n, "Changed role",
+					guard.NodeObjection(n, "Changed role",
 						"The machine at %s was applied as %s, a %s. Restore with role = %q, and change it afterwards.",
 						n.Address, old.Name, old.Role, old.Role))
 			}
@@ -169,7 +159,7 @@ func guardDiskSpace(f *fleet.Fleet, size int64) error {
 // cluster that something else is changing or managing.
 func (r *Restore) observeLive(ctx context.Context) (*LiveData, error) {
 	// During an unfinished restore, the restored cluster itself may answer.
-	if client, err := r.fleet.AnyAPI(ctx); err == nil && !r.journal.Unfinished() && !r.replaces {
+	if client, err := r.fleet.AnyAPI(ctx); err == nil && r.fleet.Dir.State().Unfinished.Restore == nil {
 		if err := r.mode.guardServing(ctx, r.fleet, client); err != nil {
 			return nil, err
 		}
@@ -195,11 +185,8 @@ func (r *Restore) observeLive(ctx context.Context) (*LiveData, error) {
 }
 
 // findGoneWorkers adds the workers and load balancers that the file no longer declares to r.removal.
-func (r *Restore) findGoneWorkers() error {
-	nodes, left, err := r.fleet.UndeclaredNodes()
-	if err != nil {
-		return err
-	}
+func (r *Restore) findGoneWorkers() {
+	nodes, left := r.fleet.UndeclaredNodes()
 	for _, n := range nodes {
 		if n.Role != config.ControlPlane {
 			m := r.fleet.NewMachine(n)
@@ -208,5 +195,4 @@ func (r *Restore) findGoneWorkers() error {
 		}
 	}
 	r.removal.AddUncleaned(left)
-	return nil
 }

@@ -18,14 +18,15 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/config/kubeversion/versiontest"
+	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -206,8 +207,9 @@ func TestJudgeHere(t *testing.T) {
 	fleettest.WantErrorContains(t, (byHand{}).judgeFormer(t.Context(), newRestore(r, Options{}), m, false), "another cluster takes connections at 127.0.0.94, port 6443")
 	shows.Store(&tls.Config{Certificates: []tls.Certificate{own}})
 	fleettest.WantErrorContains(t, (byHand{}).judgeFormer(t.Context(), newRestore(r, Options{}), m, true), "it takes connections at 127.0.0.94, port 6443")
-	j := &journal.Restore{File: "/a.slipway", Kubernetes: "1.29.4", Former: []journal.FormerNode{{Name: "cp-2"}, {Name: "cp-3"}}}
-	if got := journal.RestoreRemedy(r, j); got != "slipway restore /a.slipway --kubernetes 1.29.4 --gone cp-2,cp-3 finishes it" {
+	j := &statedir.Restore{File: "/a;b.slipway", Kubernetes: "1.29.4", Former: []statedir.FormerNode{{Name: "cp-2"}, {Name: "cp-3"}}}
+	s := &statedir.State{Unfinished: statedir.Unfinished{Restore: j}}
+	if got := exit.Remedy(operation.GuardRestore(r, s)); got != "slipway restore '/a;b.slipway' --kubernetes 1.29.4 --gone cp-2,cp-3 finishes it" {
 		t.Error(got)
 	}
 }

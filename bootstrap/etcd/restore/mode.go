@@ -11,7 +11,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -34,8 +33,6 @@ type mode interface {
 	// saveDeclaration saves the cluster file where later commands read it. journaled is whether the journal lists the
 	// former machines already.
 	saveDeclaration(f *fleet.Fleet, journaled bool) error
-	// connectToAbandon loads the keys and connects to the machines that [Abandon] inspects.
-	connectToAbandon(ctx context.Context, f *fleet.Fleet, j *journal.Restore) error
 }
 
 // modeOf returns the mode of the command that made f.
@@ -74,9 +71,9 @@ func (overSSH) guardServing(ctx context.Context, f *fleet.Fleet, client *kube.Cl
 // guardVersionChange refuses an unfinished change of version. Only a cluster that serves can finish one or roll it
 // back.
 func guardVersionChange(f *fleet.Fleet) error {
-	var j journal.VersionChange
-	if _, err := f.Dir.Get(journal.VersionChangeFile, &j); err != nil || !j.Unfinished() {
-		return err
+	j := f.Dir.State().VersionChange()
+	if !j.Unfinished() {
+		return nil
 	}
 	return exit.New(exit.Input,
 		fmt.Sprintf("a change from Kubernetes %s to %s is unfinished: no one version describes the cluster", j.From, j.To),
@@ -134,17 +131,6 @@ func (overSSH) judgeFormer(ctx context.Context, r *Restore, m *fleet.Machine, co
 
 // saveDeclaration does nothing: the user has the cluster file.
 func (overSSH) saveDeclaration(*fleet.Fleet, bool) error { return nil }
-
-// connectToAbandon connects to all declared machines. It refuses a restore that has replaced machines.
-func (overSSH) connectToAbandon(ctx context.Context, f *fleet.Fleet, j *journal.Restore) error {
-	if j.Members != initialCluster(f.Cluster) || len(j.Former) > 0 {
-		return exit.New(exit.Input, j.UnfinishedMessage()+", and it exchanged machines", journal.StaleStateRemedy(f))
-	}
-	if err := f.LoadCerts(); err != nil {
-		return err
-	}
-	return f.Connect(ctx)
-}
 
 // byHand is the [mode] of a restore on a machine of a cluster made by hand. That machine becomes the only control
 // plane. It cannot reach or stop the other machines; they join again afterwards.
@@ -210,15 +196,6 @@ func (byHand) saveDeclaration(f *fleet.Fleet, journaled bool) error {
 		return nil
 	}
 	return declaration.SaveLocal(f)
-}
-
-// connectToAbandon connects to this machine only.
-func (byHand) connectToAbandon(ctx context.Context, f *fleet.Fleet, _ *journal.Restore) error {
-	if err := f.LoadCerts(); err != nil {
-		return err
-	}
-	_, err := fleet.ReachLocal(ctx, f)
-	return err
 }
 
 // archivedPlanes lists the control planes in the archive: its etcd members, and those that its cluster file declares.

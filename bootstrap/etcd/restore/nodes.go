@@ -11,7 +11,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/internal/base/event"
@@ -19,6 +18,7 @@ import (
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -53,7 +53,7 @@ func (r *Restore) findFormer(ctx context.Context) error {
 	r.journal.Former = nil
 	for _, f := range r.fleet.Former {
 		r.journal.Former = append(r.journal.Former,
-			journal.FormerNode{Name: f.Node.Name, Role: f.Node.Role, Address: f.Node.Address})
+			statedir.FormerNode{Name: f.Node.Name, Role: f.Node.Role, Address: f.Node.Address})
 	}
 	return nil
 }
@@ -61,11 +61,8 @@ func (r *Restore) findFormer(ctx context.Context) error {
 // formerCandidates lists nodes that may be former machines. It knows them from the state directory, or if that is empty
 // from the archive; from etcd members that still answer; and from etcd manifests on the machines.
 func (r *Restore) formerCandidates(ctx context.Context) ([]config.Node, error) {
-	known, err := r.fleet.Dir.Nodes()
+	known, err := r.mode.pastNodes(r, r.fleet.Dir.State().AppliedNodes())
 	if err != nil {
-		return nil, err
-	}
-	if known, err = r.mode.pastNodes(r, known); err != nil {
 		return nil, err
 	}
 	var out []config.Node

@@ -15,7 +15,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/desired"
-	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/state/guard"
 	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/record"
@@ -27,6 +27,7 @@ import (
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // Options names the archive to restore, and holds what the user has confirmed about it and about unreachable machines.
@@ -89,14 +90,13 @@ type Restore struct {
 	desired   *components.Input
 	options   Options
 	source    *source
-	journal   journal.Restore
+	journal   statedir.Restore
 	history   history
 	inPlace   bool   // the file declares control planes of the cluster
 	copyOf    string // ID of the original if this run makes a new copy; else ""
 	signed    bool   // the archive is signed by the cluster's known CA
 	keysKnown bool   // the state directory or a control plane vouches for the CA
 	misnamed  string // why the archive's name does not fit its time; "" if it does
-	replaces  bool   // another restore is unfinished, and this one replaces it
 }
 
 // Operation returns the restore that options describe. After an interruption, a restore of the same archive finishes it.
@@ -126,7 +126,7 @@ func (r *Restore) plan(ctx context.Context) (*Plan, error) {
 	if r.options.Name != "" {
 		r.source.path = r.options.Name
 	}
-	if err := errors.Join(r.guardInputs(), r.resume()); err != nil {
+	if err := r.guardInputs(); err != nil {
 		return nil, err
 	}
 	if err := r.fleet.OpenBundle(); err != nil {
@@ -172,7 +172,10 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 	}); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(lock.GuardFacts(r.fleet, false), journal.GuardMachines(r.fleet)); err != nil {
+	if err := guard.Machines(r.fleet); err != nil {
+		return nil, err
+	}
+	if err := lock.GuardFacts(r.fleet, false, operation.Restore.Succeeds()...); err != nil {
 		return nil, err
 	}
 	if err := keys.Ensure(ctx, r.fleet); err != nil {
@@ -236,9 +239,7 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 			p.Gone = append(p.Gone, nameAndAddress(f))
 		}
 	}
-	if err := r.findGoneWorkers(); err != nil {
-		return nil, err
-	}
+	r.findGoneWorkers()
 	for _, m := range r.removal.Gone {
 		if m.FormerClusterID == "" {
 			p.Leaving = append(p.Leaving, nameAndAddress(m))
@@ -262,7 +263,7 @@ func (r *Restore) risks() []plan.Risk {
 
 // restoredMembers is the etcd membership that the restore creates. Every member's data contains it already. It also
 // stands in the manifests, for a member that loses its data later.
-func restoredMembers(f *fleet.Fleet, j *journal.Restore) map[string]components.EtcdEntry {
+func restoredMembers(f *fleet.Fleet, j *statedir.Restore) map[string]components.EtcdEntry {
 	out, in := map[string]components.EtcdEntry{}, components.Input{Cluster: f.Cluster}
 	for _, m := range f.ControlPlanes() {
 		membership := in.EtcdEntry(m.Node)
@@ -280,10 +281,7 @@ func (r *Restore) chooseIdentity() error {
 		return err
 	}
 	id := r.fleet.Certs.ClusterID()
-	var begun journal.NewCopy
-	if _, err := r.fleet.Dir.Get(journal.NewCopyFile, &begun); err != nil {
-		return err
-	}
+	begun := r.fleet.Dir.State().Unfinished.Copy
 	r.inPlace = slices.ContainsFunc(r.fleet.ControlPlanes(), func(m *fleet.Machine) bool { return m.Facts.Cluster == id })
 	switch {
 	case r.fleet.ReplacesOriginal && r.inPlace && node.IsCopyID(id):
@@ -306,8 +304,8 @@ func (r *Restore) chooseIdentity() error {
 // saveIdentity saves the keys and the ID that chooseIdentity has chosen.
 func (r *Restore) saveIdentity() error {
 	if r.copyOf != "" {
-		if err := r.fleet.Dir.Put(journal.NewCopyFile,
-			journal.NewCopy{ID: r.fleet.Certs.ClusterID(), Of: r.copyOf}); err != nil {
+		begun := statedir.Copy{ID: r.fleet.Certs.ClusterID(), Of: r.copyOf}
+		if err := r.fleet.Dir.Update(func(s *statedir.State) { s.Unfinished.Copy = begun }); err != nil {
 			return err
 		}
 	}
@@ -316,39 +314,31 @@ func (r *Restore) saveIdentity() error {
 
 // history holds the cluster's record of operations, and the inputs that the restore adds to it.
 type history struct {
-	fleet  *fleet.Fleet
 	log    *record.Log // as Plan has read it
 	inputs record.Inputs
 }
 
-// readRecord brings the state directory up to date with the cluster, so that the restore knows all its machines.
+// readRecord brings the state directory up to date with the cluster, so that the restore knows all its machines,
+// and continues what another operator has begun.
 func (r *Restore) readRecord(ctx context.Context) error {
 	log, err := record.Read(ctx, r.fleet)
 	if err != nil {
 		return err
 	}
-	if !r.journal.Unfinished() {
-		if err := log.UpdateCache(); err != nil {
-			return err
-		}
+	known := r.fleet.Dir.State().Unfinished.Restore
+	if err := log.UpdateCache(); err != nil {
+		return err
+	}
+	if err := r.resume(known); err != nil {
+		return err
 	}
 	inputs, err := record.NewInputs(r.fleet, "", nil)
 	if err != nil {
 		return err
 	}
-	r.history = history{fleet: r.fleet, log: log, inputs: inputs}
-	if r.journal.Unfinished() {
+	r.history = history{log: log, inputs: inputs}
+	if !r.journal.Begun.IsZero() {
 		return nil
 	}
 	return cmp.Or(r.guardClusterFile(), r.mode.guardReverts(r))
-}
-
-// addRestore adds the restore to the record. It reads the record again: on new machines, only the restored data has the
-// earlier entries.
-func (h history) addRestore(ctx context.Context) error {
-	log, err := record.Read(ctx, h.fleet)
-	if err != nil {
-		return err
-	}
-	return log.Add(ctx, "restore", h.inputs)
 }

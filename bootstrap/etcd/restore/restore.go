@@ -17,10 +17,9 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/desired"
-	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
-	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -30,6 +29,7 @@ import (
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -60,18 +60,12 @@ func (r *Restore) snapshotBefore(ctx context.Context) error {
 	return err
 }
 
-// beginJournal notes the restore in the state directory. It must precede the first stop.
-func (r *Restore) beginJournal(context.Context) error {
-	if r.journal.HasData {
-		return nil
-	}
+// beginJournal records the restore on all control planes. It must precede the first stop.
+func (r *Restore) beginJournal(ctx context.Context) error {
 	if r.journal.Begun.IsZero() {
 		r.journal.Begun = time.Now().UTC().Truncate(time.Second)
 	}
-	if err := r.fleet.Dir.Put(journal.RestoreFile, r.journal); err != nil {
-		return err
-	}
-	if err := membership.SaveEntries(r.fleet.Dir, r.desired.Members); err != nil {
+	if err := record.Decide(ctx, r.fleet, func(s *statedir.State) { s.BeginRestore(&r.journal) }); err != nil {
 		return err
 	}
 	return r.mode.saveDeclaration(r.fleet, true)
@@ -86,7 +80,9 @@ func (r *Restore) replaceData(ctx context.Context) error {
 		return err
 	}
 	r.journal.HasData = true
-	return r.fleet.Dir.Put(journal.RestoreFile, r.journal)
+	return record.Decide(ctx, r.fleet, func(s *statedir.State) {
+		s.Unfinished.Restore, s.Members = &r.journal, r.desired.Members
+	})
 }
 
 // restoreData restores the snapshot into m's etcd, unless this restore has done so already.
@@ -122,40 +118,34 @@ func (r *Restore) start(ctx context.Context) error {
 	return install.Install(ctx, r.fleet, r.desired, changed)
 }
 
-// finish records the restored cluster, and drops the journals of changes that it has replaced.
+// finish ends the restore in the state, and adds it to the record.
 func (r *Restore) finish(ctx context.Context) error {
-	if err := r.removal.SaveApplied(journal.AppliedFrom(r.fleet.Cluster)); err != nil {
+	f := r.fleet
+	if err := r.removal.SaveApplied(statedir.AppliedFrom(f.Cluster)); err != nil {
 		return err
 	}
-	var change journal.VersionChange
-	found, err := r.fleet.Dir.Get(journal.VersionChangeFile, &change)
+	if err := declaration.Update(ctx, f, r.desired); err != nil {
+		return err
+	}
+	log, err := record.Read(ctx, f) // on new machines, only the restored data has the earlier entries
 	if err != nil {
 		return err
 	}
-	// That change is not in the restored data.
-	if found && (change.To != r.fleet.Cluster.Kubernetes || change.Unfinished() || r.fleet.LocalNode != "") {
-		if err := r.fleet.Dir.Delete(journal.VersionChangeFile); err != nil {
-			return err
+	if err := f.Dir.Update(func(s *statedir.State) {
+		change := s.VersionChange()
+		isRestored := change.To == f.Cluster.Kubernetes && !change.Unfinished()
+		if !isRestored || f.LocalNode != "" {
+			s.SetVersionChange(statedir.VersionChange{})
 		}
-	}
-	// The restore has replaced what was being recovered.
-	if err := r.fleet.Dir.Delete(journal.RecoveryFile); err != nil {
+		if f.LocalNode != "" {
+			s.Local.Former = r.journal.Former
+		}
+		s.Served = time.Now().UTC().Truncate(time.Second)
+		s.EndReplacement()
+	}); err != nil {
 		return err
 	}
-	if err := declaration.Update(ctx, r.fleet, r.desired); err != nil {
-		return err
-	}
-	if err := r.fleet.Dir.Put(journal.ServedFile, time.Now().UTC().Truncate(time.Second)); err != nil {
-		return err
-	}
-	if err := r.history.addRestore(ctx); err != nil {
-		return err
-	}
-	r.journal.Finished = time.Now().UTC().Truncate(time.Second)
-	if err := r.fleet.Dir.Put(journal.RestoreFile, r.journal); err != nil {
-		return err
-	}
-	return r.fleet.Dir.Delete(journal.NewCopyFile)
+	return log.Add(ctx, "restore", r.history.inputs)
 }
 
 // preloadSteps returns the steps that copy programs and images to the machines while the cluster still runs. They

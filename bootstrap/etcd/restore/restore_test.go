@@ -14,7 +14,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -23,6 +22,7 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/config/kubeversion/versiontest"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -49,7 +49,9 @@ func TestRestoreRefuses(t *testing.T) {
 	fleettest.WantErrorContains(t, r.findCerts(context.Background()), "another cluster of that name")
 
 	r, _ = opened(t, nil)
-	if err := r.fleet.Dir.Put(journal.VersionChangeFile, journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: time.Now()}); err != nil {
+	if err := r.fleet.Dir.Update(func(s *statedir.State) {
+		s.SetVersionChange(statedir.VersionChange{From: "1.29.4", To: "1.30.3", Begun: time.Now()})
+	}); err != nil {
 		t.Fatal(err)
 	}
 	fleettest.WantErrorContains(t, r.mode.guardServing(t.Context(), r.fleet, nil), "a change from Kubernetes 1.29.4 to 1.30.3 is unfinished")
@@ -119,7 +121,9 @@ func TestFormer(t *testing.T) {
 	if got := names(); !slices.Equal(got, []string{"cp-0=10.0.0.10"}) { // by the archive
 		t.Errorf("%q", got)
 	}
-	err := r.fleet.Dir.PutNodes([]config.Node{fleettest.NewNode("cp-1", config.ControlPlane, "10.0.0.9"), fleettest.NewNode("cp-2", config.ControlPlane, "10.0.0.12"), fleettest.NewNode("w-1", config.Worker, "10.0.0.22"), fleettest.NewNode("w-2", config.Worker, "10.0.0.23")})
+	err := r.fleet.Dir.Update(func(s *statedir.State) {
+		s.SetNodes([]config.Node{fleettest.NewNode("cp-1", config.ControlPlane, "10.0.0.9"), fleettest.NewNode("cp-2", config.ControlPlane, "10.0.0.12"), fleettest.NewNode("w-1", config.Worker, "10.0.0.22"), fleettest.NewNode("w-2", config.Worker, "10.0.0.23")})
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,61 +1,69 @@
 package restore
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"slices"
+	"fmt"
 	"sync/atomic"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
-	"github.com/slipway/slipway/bootstrap/state/journal"
-	"github.com/slipway/slipway/bootstrap/state/lock"
-	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
-// resume loads the journal of an unfinished restore, or starts a new journal in memory. It refuses to continue with
-// other data or another cluster file.
-func (r *Restore) resume() error {
-	j, s := &r.journal, r.source
-	if _, err := r.fleet.Dir.Get(journal.RestoreFile, j); err != nil {
-		return err
+// resume continues the unfinished restore, or starts a new one in memory. It refuses to continue with other data or
+// another cluster file. known is the restore that the state directory listed before the record was read, or nil.
+func (r *Restore) resume(known *statedir.Restore) error {
+	f, s, state := r.fleet, r.source, r.fleet.Dir.State()
+	unfinished, retiredKey, members := state.Unfinished.Restore, r.journal.RetiredKey, initialCluster(f.Cluster)
+	if begun := state.Unfinished.Copy; begun.ID == f.Certs.ClusterID() {
+		r.copyOf, r.inPlace = begun.Of, false
 	}
-	members := initialCluster(r.fleet.Cluster)
-	if j.Unfinished() && !r.options.Anew {
-		var other string
-		switch {
-		case j.SHA256 != s.sum:
-			other = "of other data than that of " + s.path
-		case j.Kubernetes != r.fleet.Cluster.Kubernetes:
-			other = "to Kubernetes " + j.Kubernetes + ", and the file says " + r.fleet.Cluster.Kubernetes
-		case j.Members != members:
-			other = "on " + j.Members + ", and the control planes in the file are others"
-		default:
-			return nil
-		}
-		return exit.New(exit.Input, j.UnfinishedMessage()+", "+other,
-			journal.RestoreRemedy(r.fleet, j)+
-				", with what was declared as it was; to begin anew with what is given now, add --anew")
+	switch {
+	case r.options.Anew:
+	case unfinished != nil:
+		r.journal = *unfinished
+		r.journal.RetiredKey = r.journal.RetiredKey || retiredKey
+		return r.guardSameInputs(members)
+	case known != nil:
+		return exit.New(exit.Input,
+			fmt.Sprintf("another operator has finished or given up the restore that began %s, so nothing was changed",
+				known.Begun.Local().Format(time.DateTime)),
+			f.CommandLine("status")+" shows the cluster. To replace its data once more, run this command again")
 	}
-	r.replaces = j.Unfinished()
-	now := time.Now().UTC()
-	*j = journal.Restore{ID: now.Format("20060102T150405Z"), SHA256: s.sum, File: s.path, Taken: s.taken,
-		Kubernetes: r.fleet.Cluster.Kubernetes,
-		Members:    members, Former: j.PendingFormer(r.fleet.LocalNode != ""), Base: j.Base}
+	r.journal = statedir.Restore{ID: time.Now().UTC().Format("20060102T150405Z"), SHA256: s.sum, File: s.path, Taken: s.taken,
+		Kubernetes: f.Cluster.Kubernetes, Members: members, RetiredKey: retiredKey, Base: state.Epoch, Former: state.Local.Former}
+	if unfinished != nil {
+		r.journal.Former = unfinished.Former
+	}
 	return nil
+}
+
+// guardSameInputs refuses to continue r.journal with other data, another version or other members.
+func (r *Restore) guardSameInputs(members string) error {
+	var other string
+	switch j := r.journal; {
+	case j.SHA256 != r.source.sum:
+		other = "of other data than that of " + r.source.path
+	case j.Kubernetes != r.fleet.Cluster.Kubernetes:
+		other = "to Kubernetes " + j.Kubernetes + ", and the file says " + r.fleet.Cluster.Kubernetes
+	case j.Members != members:
+		other = "on " + j.Members + ", and the control planes in the file are others"
+	default:
+		return nil
+	}
+	unfinished := operation.GuardRestore(r.fleet, r.fleet.Dir.State())
+	return exit.New(exit.Input, unfinished.Error()+", "+other,
+		exit.Remedy(unfinished)+", with what was declared as it was; to begin anew with what is given now, add --anew")
 }
 
 // setRevisions chooses the revision that the restored cluster begins with. It must be higher than any that a client has
 // seen: in the snapshot, in the running cluster, or after an earlier restore. Those are unknown if the machines and the
 // state directory are lost, so the clock sets a minimum, too. An unfinished restore keeps its revisions.
-func setRevisions(j *journal.Restore, snapshot int64, live *LiveData, now time.Time) {
+func setRevisions(j *statedir.Restore, snapshot int64, live *LiveData, now time.Time) {
 	if j.Bump > 0 {
 		return
 	}
@@ -63,13 +71,13 @@ func setRevisions(j *journal.Restore, snapshot int64, live *LiveData, now time.T
 	if live != nil {
 		reached = max(reached, live.Revision)
 	}
-	j.Base = journal.RevisionBeyond(reached, now)
+	j.Base = statedir.RevisionBeyond(reached, now)
 	j.Bump = j.Base - snapshot
 }
 
 // guardRestoredData refuses to go on with a restore if no control plane has its data any more: the cluster was restored
 // from something else since.
-func guardRestoredData(ctx context.Context, f *fleet.Fleet, j *journal.Restore) error {
+func guardRestoredData(ctx context.Context, f *fleet.Fleet, j *statedir.Restore) error {
 	if !j.HasData {
 		return nil
 	}
@@ -84,7 +92,7 @@ func guardRestoredData(ctx context.Context, f *fleet.Fleet, j *journal.Restore) 
 	if err != nil || left.Load() {
 		return err
 	}
-	return exit.New(exit.Input, j.UnfinishedMessage()+
+	return exit.New(exit.Input, operation.GuardRestore(f, f.Dir.State()).Error()+
 		", and no control plane has its data any more: the cluster was restored or recovered otherwise since",
 		"to replace what it holds now, add --anew")
 }
@@ -92,71 +100,4 @@ func guardRestoredData(ctx context.Context, f *fleet.Fleet, j *journal.Restore) 
 // initialCluster returns the control planes of c as the value of etcd's --initial-cluster flag.
 func initialCluster(c *config.Cluster) string {
 	return (&components.Input{Cluster: c}).EtcdEntry(config.Node{}).Initial
-}
-
-// Abandon returns the operation that marks an unfinished restore as finished in the state directory, after another operator has replaced it with
-// --break-lock. It refuses unless the cluster serves, all control planes have their etcd data, and none still holds
-// this operator's restore. It changes no machine.
-func Abandon() operation.Operation[*operation.Plan] {
-	return operation.New(operation.AbandonRestore, planAbandon)
-}
-
-func planAbandon(ctx context.Context, f *fleet.Fleet, p *operation.Plan) error {
-	var j journal.Restore
-	if _, err := f.Dir.Get(journal.RestoreFile, &j); err != nil {
-		return err
-	}
-	if !j.Unfinished() {
-		return exit.New(exit.Input, "no restore is unfinished", "there is nothing to abandon")
-	}
-	if err := modeOf(f).connectToAbandon(ctx, f, &j); err != nil {
-		return err
-	}
-	if err := fleet.GuardOwners(f.Machines); err != nil {
-		return err
-	}
-	if err := f.RunParallelStage("facts", f.Machines, func(m *fleet.Machine, _ event.Sink) error {
-		return m.GatherFacts(ctx)
-	}); err != nil {
-		return err
-	}
-	if err := errors.Join(guardReplaced(f, &j), lock.GuardFacts(f, false)); err != nil {
-		return err
-	}
-	api, err := f.AnyAPI(ctx)
-	if err != nil {
-		return exit.New(exit.Input, j.UnfinishedMessage()+", and the cluster does not serve: "+err.Error(),
-			journal.RestoreRemedy(f, &j))
-	}
-	if old, err := journal.DescribeVersionDrift(ctx, f, api); err != nil || old != "" {
-		return cmp.Or(err, error(exit.New(exit.Input, j.UnfinishedMessage()+", and "+old, journal.StaleStateRemedy(f))))
-	}
-	p.Steps = step.New("abandon", "the state directory forgets the restore", func(context.Context) error {
-		// Keep the journal: a later restore must begin above its revisions.
-		j.Finished = time.Now().UTC().Truncate(time.Second)
-		if err := f.Dir.Delete(journal.MembersFile); err != nil {
-			return err
-		}
-		if err := f.Dir.Delete(journal.RecoveryFile); err != nil {
-			return err
-		}
-		return f.Dir.Put(journal.RestoreFile, j)
-	})
-	return nil
-}
-
-// guardReplaced refuses while a control plane holds this operator's restore, or lacks the etcd data of the running
-// cluster.
-func guardReplaced(f *fleet.Fleet, j *journal.Restore) error {
-	own, err := lock.OwnOperation(f)
-	if err != nil {
-		return err
-	}
-	if own == nil && !slices.ContainsFunc(f.ControlPlanes(), func(m *fleet.Machine) bool {
-		return m.Facts.EtcdData != node.EtcdDataPresent
-	}) {
-		return nil
-	}
-	return exit.New(exit.Input, j.UnfinishedMessage()+", and nobody has taken its place: the cluster may be partly restored",
-		journal.RestoreRemedy(f, j))
 }

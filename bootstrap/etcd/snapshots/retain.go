@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 const (
@@ -27,17 +28,6 @@ const (
 
 // snapshotsDir is the folder of snapshots in the state directory.
 const snapshotsDir = "snapshots"
-
-// usesFile is the file in the state directory that holds a [snapshotUse] for each file name. A snapshot that it does not
-// list is never deleted.
-const usesFile = "snapshot-uses"
-
-// snapshotUse is what has happened since a snapshot was taken.
-type snapshotUse struct {
-	// Succeeded is when a change of its kind first succeeded. Age counts from here, because retries may go on for weeks.
-	Succeeded time.Time `json:"succeeded,omitzero"`
-	Restored  bool      `json:"restored,omitempty"` // a restore was given this snapshot
-}
 
 // Name returns the file name of an automatic snapshot, such as "20261129T120000Z-before-restore.db". before
 // names the change.
@@ -80,14 +70,11 @@ func markRestored(f *fleet.Fleet, path string) error {
 	if len(names) == 0 {
 		return nil
 	}
-	uses, err := readUses(f)
-	if err != nil {
-		return err
-	}
+	uses := readUses(f)
 	for _, name := range names {
-		uses[name] = snapshotUse{Restored: true}
+		uses[name] = statedir.SnapshotUse{Restored: true}
 	}
-	return f.Dir.Put(usesFile, uses)
+	return saveUses(f, uses)
 }
 
 // Prune deletes old automatic snapshots of one kind, such as [BeforeRestore]. Call it only after a change of that
@@ -117,10 +104,7 @@ func prune(f *fleet.Fleet, before string, now time.Time) error {
 	if err != nil || len(names) == 0 {
 		return err
 	}
-	uses, err := readUses(f)
-	if err != nil {
-		return err
-	}
+	uses := readUses(f)
 	var failures error
 	complete := 0
 	for _, name := range names {
@@ -143,21 +127,21 @@ func prune(f *fleet.Fleet, before string, now time.Time) error {
 				Message: fmt.Sprintf("%s is removed: %d newer ones of its kind are complete", path, complete)})
 		}
 	}
-	maps.DeleteFunc(uses, func(name string, use snapshotUse) bool {
+	maps.DeleteFunc(uses, func(name string, use statedir.SnapshotUse) bool {
 		return !use.Restored && !fleet.FileExists(snapshotPath(f, name))
 	})
-	return errors.Join(failures, f.Dir.Put(usesFile, uses))
+	return errors.Join(failures, saveUses(f, uses))
 }
 
-// readUses returns the content of usesFile. The map is not nil.
-func readUses(f *fleet.Fleet) (uses map[string]snapshotUse, err error) {
-	if _, err := f.Dir.Get(usesFile, &uses); err != nil {
-		return nil, fmt.Errorf("%w: delete that file", err)
-	}
-	if uses == nil {
-		uses = map[string]snapshotUse{}
-	}
-	return uses, nil
+// readUses returns what the state knows of the snapshots. The map is not nil.
+func readUses(f *fleet.Fleet) map[string]statedir.SnapshotUse {
+	uses := map[string]statedir.SnapshotUse{}
+	maps.Copy(uses, f.Dir.State().Local.Snapshots)
+	return uses
+}
+
+func saveUses(f *fleet.Fleet, uses map[string]statedir.SnapshotUse) error {
+	return f.Dir.Update(func(s *statedir.State) { s.Local.Snapshots = uses })
 }
 
 func snapshotPath(f *fleet.Fleet, name string) string {

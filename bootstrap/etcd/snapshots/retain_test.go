@@ -100,20 +100,3 @@ func TestRetryReplacesNoSnapshot(t *testing.T) {
 		t.Errorf("%s came after %s", second, first)
 	}
 }
-
-// TestDamagedUsesDeleteNothing: the file may have named a snapshot that a restore needs.
-func TestDamagedUsesDeleteNothing(t *testing.T) {
-	f, log := fleettest.New(t), &fleettest.Log{}
-	first := writeSnapshot(t, f, day(-400), BeforeDefrag, false)
-	for n := range keepSnapshots {
-		writeSnapshot(t, f, day(n), BeforeDefrag, false)
-	}
-	expectPruned(t, f, day(-300))
-	if err := f.Dir.Put(usesFile, "no map"); err != nil {
-		t.Fatal(err)
-	}
-	f.Sink = log
-	if Prune(f, BeforeDefrag); !fleet.FileExists(first) || !fleettest.HasEvent(log, event.Warning, usesFile) {
-		t.Errorf("%+v", log.Events)
-	}
-}

@@ -62,7 +62,7 @@ func NewEtcdLab(t *testing.T, quota int64) *EtcdLab {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(dir.Save(l.Certs), dir.Put("operator", "one"), dir.Close()); err != nil {
+	if err := errors.Join(dir.Save(l.Certs), dir.Update(func(s *statedir.State) { s.Local.Operator = "one" }), dir.Close()); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {

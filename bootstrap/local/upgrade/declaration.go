@@ -10,11 +10,11 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/slipway/slipway/bootstrap/state/declaration"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // readDeclaration reads the cluster's declaration and an unfinished upgrade from the API, if the cluster is open for
@@ -132,5 +132,5 @@ func (u *Upgrade) cancelUpgrade(ctx context.Context) error {
 	if err := u.endUpgrade(ctx, client, u.change.From); err != nil {
 		return err
 	}
-	return u.fleet.Dir.Delete(journal.VersionChangeFile)
+	return u.fleet.Dir.Update(func(s *statedir.State) { s.SetVersionChange(statedir.VersionChange{}) })
 }

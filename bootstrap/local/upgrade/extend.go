@@ -26,12 +26,9 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
-
-// extensionFile is the journal of an unfinished extension in the state directory. It holds the [pki.Set.Serial] that this
-// machine is changing to.
-const extensionFile = "extension"
 
 // restartTimeout is how long a control plane whose CA had expired waits for its API server. That may need other control
 // planes, which are not extended yet.
@@ -70,15 +67,11 @@ func (u *Upgrade) planExtension(ctx context.Context, lifetime time.Duration, sig
 	if err := u.guardExtension(ctx); err != nil {
 		return err
 	}
-	var unfinished int
-	if _, err := f.Dir.Get(extensionFile, &unfinished); err != nil {
-		return err
-	}
 	stored := f.Certs.Serial()
-	resumes := stored > 0 && unfinished == stored
+	resumes := stored > 0 && f.Dir.State().Unfinished.Extension == stored
 	end := f.Certs.CAsEnd()
 	_, down := u.connectAtOwnVersion(ctx)
-	if down != nil && (!errors.Is(down, errNoAPI) || !resumes && time.Now().Before(end)) {
+	if down != nil && (!errors.Is(down, fleet.ErrNoAPI) || !resumes && time.Now().Before(end)) {
 		return down
 	}
 	if down != nil {
@@ -101,7 +94,7 @@ func (u *Upgrade) planExtension(ctx context.Context, lifetime time.Duration, sig
 	}
 	saveKeys := p.Begin
 	p.Begin = func(ctx context.Context) error {
-		if err := f.Dir.Put(extensionFile, f.Certs.Serial()); err != nil {
+		if err := f.Dir.Update(func(s *statedir.State) { s.Unfinished.Extension = f.Certs.Serial() }); err != nil {
 			return err
 		}
 		return saveKeys(ctx)
@@ -128,7 +121,7 @@ func (u *Upgrade) finishExtension(ctx context.Context, wasDown bool, result *Ext
 		return err
 	}
 	client, err := u.connectAtOwnVersion(ctx)
-	if result.NoAPI = wasDown && errors.Is(err, errNoAPI); result.NoAPI {
+	if result.NoAPI = wasDown && errors.Is(err, fleet.ErrNoAPI); result.NoAPI {
 		return nil
 	}
 	if err != nil {
@@ -142,7 +135,7 @@ func (u *Upgrade) finishExtension(ctx context.Context, wasDown bool, result *Ext
 	if err := u.applyCAObjects(ctx, client); err != nil {
 		return err
 	}
-	return f.Dir.Delete(extensionFile)
+	return f.Dir.Update(func(s *statedir.State) { s.Unfinished.Extension = 0 })
 }
 
 // guardExtension loads the keys, and refuses while an upgrade is unfinished on this machine.
@@ -150,9 +143,9 @@ func (u *Upgrade) guardExtension(ctx context.Context) error {
 	if err := fleet.RequireCluster(ctx, u.fleet); err != nil { // it follows the machine's keyring
 		return err
 	}
-	j, err := u.readJournal()
-	if err != nil || !j.Unfinished() {
-		return err
+	j := u.fleet.Dir.State().VersionChange()
+	if !j.Unfinished() {
+		return nil
 	}
 	if time.Now().Before(u.fleet.Certs.CAsEnd()) {
 		return exit.New(exit.Input, "the upgrade of this machine to Kubernetes "+j.To+" is unfinished",
@@ -165,8 +158,8 @@ func (u *Upgrade) guardExtension(ctx context.Context) error {
 // guardOwnVersion refuses a machine whose API server has another version than the local copy of the declaration.
 // Without an API, that is the sign that slipway apply has managed the machine since.
 func (u *Upgrade) guardOwnVersion(ctx context.Context) error {
-	if j, err := u.readJournal(); err != nil || j.Unfinished() {
-		return err
+	if u.fleet.Dir.State().VersionChange().Unfinished() {
+		return nil
 	}
 	files, err := fleet.ReadFiles(ctx, u.fleet.Machines[0], []string{fleet.APIServerManifest})
 	if err != nil {
@@ -180,20 +173,13 @@ func (u *Upgrade) guardOwnVersion(ctx context.Context) error {
 	return nil // a missing or damaged manifest is written again
 }
 
-var errNoAPI = errors.New("no API server is ready")
-
 // connectAtOwnVersion returns a client of a ready API server, and reads the declaration from it. The machine keeps its
 // version of Kubernetes, although an unfinished upgrade may have declared another. It sets the fleet's machines also
-// if the error is errNoAPI.
+// if the error is fleet.ErrNoAPI.
 func (u *Upgrade) connectAtOwnVersion(ctx context.Context) (*kube.Client, error) {
 	f, version := u.fleet, u.fleet.Cluster.Kubernetes
-	var reasons []error
-	for _, n := range localFirst(f, f.Cluster.ControlPlanes()) {
-		client, err := f.ConnectReadyAPI(ctx, n.Address)
-		if err != nil {
-			reasons = append(reasons, fleet.NodeError(n.Name, err))
-			continue
-		}
+	client, down := f.DirectAPI(ctx, f.Cluster.ControlPlanes())
+	if down == nil {
 		if err := u.readDeclaration(ctx, client.Typed); err != nil {
 			return nil, err
 		}
@@ -206,8 +192,7 @@ func (u *Upgrade) connectAtOwnVersion(ctx context.Context) (*kube.Client, error)
 	if err := setMachines(f); err != nil {
 		return nil, err
 	}
-	return nil, exit.Errorf(exit.Quorum, "%w: %w", errNoAPI, errors.Join(reasons...)).
-		WithRemedy("slipway doctor shows why")
+	return nil, exit.Errorf(exit.Quorum, "%w", down).WithRemedy("slipway doctor shows why")
 }
 
 // startExtended changes a control plane that does not serve. If its API server does not come back, that is a warning.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
@@ -20,13 +19,14 @@ import (
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // Describe returns what an upgrade to the version to changes on this machine, and which commands must follow on other
 // machines. If to is "", it plans the rest of an unfinished upgrade. It refuses what [Apply] would refuse, and
 // changes nothing.
 func (u *Upgrade) Describe(ctx context.Context, to string) (p *plan.Plan, err error) {
-	if err := operation.Upgrade.Admit(u.fleet); err != nil {
+	if err := operation.Upgrade.Admit(ctx, u.fleet); err != nil {
 		return nil, err
 	}
 	if _, err := u.refresh(ctx); err != nil {
@@ -127,16 +127,13 @@ func (vs Versions) CanUpgrade() bool {
 // ListVersions returns the newer versions: the latest patch of each known minor version, and each supported version for
 // which a bundle is found. It changes nothing.
 func (u *Upgrade) ListVersions(ctx context.Context) (list Versions, err error) {
-	if err := operation.Upgrade.Admit(u.fleet); err != nil {
+	if err := operation.Upgrade.Admit(ctx, u.fleet); err != nil {
 		return list, err
 	}
 	if _, err := u.refresh(ctx); err != nil {
 		return list, err
 	}
-	j, err := u.readJournal()
-	if err != nil {
-		return list, err
-	}
+	j := u.fleet.Dir.State().VersionChange()
 	list.From = u.fleet.Cluster.Kubernetes
 	switch {
 	case u.declared != nil:
@@ -206,16 +203,13 @@ func guardVersionSkew(from, to string) error {
 // chooseTarget sets u.change to the unfinished upgrade, or else to a new one to the version to, and gives the fleet's
 // cluster the target version. u.change stays nil if there is nothing to upgrade.
 func (u *Upgrade) chooseTarget(to string) error {
-	j, err := u.readJournal()
-	if err != nil {
-		return err
-	}
+	j := u.fleet.Dir.State().VersionChange()
 	from := u.fleet.Cluster.Kubernetes
 	switch c := u.declared; {
 	case c != nil && to != "" && to != c.To:
 		return exit.New(exit.Input, c.String(), "finish it first: slipway upgrade plan shows what is left of it")
 	case c != nil:
-		u.change = &journal.VersionChange{From: c.From, To: c.To, Begun: c.Begun, Snapshot: c.Snapshot}
+		u.change = &statedir.VersionChange{From: c.From, To: c.To, Begun: c.Begun, Snapshot: c.Snapshot}
 		if j.From == c.From && j.To == c.To && j.Begun.Equal(c.Begun) {
 			u.change.Forms = j.Forms
 		}
@@ -230,7 +224,7 @@ func (u *Upgrade) chooseTarget(to string) error {
 		if err := guardVersionSkew(from, to); err != nil {
 			return err
 		}
-		u.change = &journal.VersionChange{From: from, To: to}
+		u.change = &statedir.VersionChange{From: from, To: to}
 	}
 	u.useTargetVersion()
 	if u.change.Unfinished() { // a check could fail on what this command is about to repair

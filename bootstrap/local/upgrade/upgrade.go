@@ -21,7 +21,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/desired"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/step"
@@ -38,14 +37,15 @@ import (
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // Upgrade holds the state of one slipway upgrade command on one machine. Call only one of its methods.
 type Upgrade struct {
 	fleet          *fleet.Fleet
-	change         *journal.VersionChange // nil if there is nothing to upgrade
-	declared       *declaration.Upgrade   // the cluster's unfinished upgrade, from the API; nil if there is none
-	openForJoining bool                   // the cluster is open for joining: the API holds its declaration
+	change         *statedir.VersionChange // nil if there is nothing to upgrade
+	declared       *declaration.Upgrade    // the cluster's unfinished upgrade, from the API; nil if there is none
+	openForJoining bool                    // the cluster is open for joining: the API holds its declaration
 }
 
 // New returns an [Upgrade] for the machine f.LocalNode. It does no I/O.
@@ -64,25 +64,16 @@ func (u *Upgrade) refresh(ctx context.Context) (apiReady bool, err error) {
 	if u.fleet.Certs, err = u.fleet.ReadStoredCerts(); err != nil {
 		return false, fmt.Errorf("read the cluster's certificates: %w", err)
 	}
-	var reasons []error
-	for _, n := range localFirst(u.fleet, u.fleet.Cluster.ControlPlanes()) {
-		client, err := u.fleet.ConnectReadyAPI(ctx, n.Address)
-		if err != nil {
-			reasons = append(reasons, fleet.NodeError(n.Name, err))
-			continue
-		}
+	client, down := u.fleet.DirectAPI(ctx, u.fleet.Cluster.ControlPlanes())
+	if down == nil {
 		if err := u.readDeclaration(ctx, client.Typed); err != nil {
 			return false, err
 		}
 		return true, setMachines(u.fleet)
 	}
-	j, err := u.readJournal()
-	if err != nil {
-		return false, err
-	}
+	j := u.fleet.Dir.State().VersionChange()
 	if !j.Unfinished() {
-		return false, fmt.Errorf("a change of version needs a cluster that serves: no API server is ready: %w",
-			errors.Join(reasons...))
+		return false, fmt.Errorf("a change of version needs a cluster that serves: %w", down)
 	}
 	return false, setMachines(u.fleet)
 }
@@ -94,30 +85,6 @@ func setMachines(f *fleet.Fleet) error {
 			"slipway reset, then join it again")
 	}
 	return nil
-}
-
-// localFirst returns a copy of nodes in which this machine comes first.
-func localFirst(f *fleet.Fleet, nodes []config.Node) []config.Node {
-	out := slices.Clone(nodes)
-	slices.SortStableFunc(out, func(a, b config.Node) int {
-		switch f.LocalNode {
-		case b.Name:
-			return 1
-		case a.Name:
-			return -1
-		}
-		return 0
-	})
-	return out
-}
-
-// readJournal reads this machine's record of the last upgrade. The result is the zero value if there is none.
-func (u *Upgrade) readJournal() (j journal.VersionChange, err error) {
-	if u.fleet.Dir == nil {
-		return j, nil
-	}
-	_, err = u.fleet.Dir.Get(journal.VersionChangeFile, &j)
-	return j, err
 }
 
 // Plan is the plan of an upgrade command on one machine.
@@ -186,10 +153,7 @@ func (u *Upgrade) planControlPlane(ctx context.Context, p *Plan) error {
 	if err := u.prepare(ctx, &p.Plan); err != nil {
 		return err
 	}
-	before, err := u.readJournal()
-	if err != nil {
-		return err
-	}
+	before := u.fleet.Dir.State().VersionChange()
 	p.Steps = u.nodeSteps(&p.Value)
 	// An interrupted upgrade of this machine may continue without checks: they could fail on what it is about to repair.
 	resumes := before.Unfinished() && before.To == u.change.To
@@ -259,15 +223,10 @@ func (u *Upgrade) changeControlPlane(ctx context.Context) error {
 // recordChanged records that this machine has the new version, and finishes the upgrade if it was the last. It returns
 // the progress.
 func (u *Upgrade) recordChanged(ctx context.Context) (progress Progress, err error) {
-	j := *u.change
-	j.Finished = time.Now().UTC().Truncate(time.Second)
 	if err := declaration.SaveLocal(u.fleet); err != nil {
 		return progress, err
 	}
-	if err := u.fleet.Dir.Put(journal.AppliedFile, journal.AppliedFrom(u.fleet.Cluster)); err != nil {
-		return progress, err
-	}
-	if err := u.fleet.Dir.Put(journal.VersionChangeFile, &j); err != nil {
+	if err := rollout.SaveFinished(u.fleet, *u.change); err != nil {
 		return progress, err
 	}
 	client, err := u.fleet.AnyAPI(ctx)
@@ -330,9 +289,7 @@ func prepareControlPlane(ctx context.Context, f *fleet.Fleet, in *components.Inp
 		return err
 	}
 	if !found { // an interrupted run has stopped etcd
-		if _, err := f.Dir.Get(journal.MembersFile, &in.Members); err != nil {
-			return err
-		}
+		maps.Copy(in.Members, f.Dir.State().Members)
 	}
 	if found && was != in.EtcdEntry(m.Node) {
 		in.Members[m.Node.Name] = was
@@ -369,7 +326,7 @@ func (u *Upgrade) applySteps(apiReady bool, progress *Progress) []plan.Step {
 // nodeSteps returns the steps of slipway upgrade node on a control plane. The last step sets progress.
 func (u *Upgrade) nodeSteps(progress *Progress) []plan.Step {
 	change := func(ctx context.Context) error {
-		if err := u.fleet.Dir.Put(journal.VersionChangeFile, u.change); err != nil {
+		if err := u.rollout().SaveChange(); err != nil {
 			return err
 		}
 		return u.changeControlPlane(ctx)
@@ -419,7 +376,7 @@ func (u *Upgrade) planWorker(ctx context.Context, p *Plan) error {
 		progress.Finished = true
 		return nil
 	}
-	u.change = &journal.VersionChange{From: from, To: u.fleet.Cluster.Kubernetes, Begun: time.Now()}
+	u.change = &statedir.VersionChange{From: from, To: u.fleet.Cluster.Kubernetes, Begun: time.Now()}
 	if err := u.guardControlPlanes(ctx); err != nil {
 		return err
 	}

@@ -10,10 +10,8 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/kube"
-	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/hclfile"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/config/kubeversion/versiontest"
@@ -53,7 +51,7 @@ func TestGuardVersionSkew(t *testing.T) {
 func begin(t *testing.T, client *kube.Client, c declaration.Upgrade) {
 	t.Helper()
 	r := New(&fleet.Fleet{Options: fleet.Options{LocalNode: c.By}})
-	r.openForJoining, r.change = true, &journal.VersionChange{From: c.From, To: c.To, Begun: c.Begun, Snapshot: c.Snapshot}
+	r.openForJoining, r.change = true, &statedir.VersionChange{From: c.From, To: c.To, Begun: c.Begun, Snapshot: c.Snapshot}
 	if err := r.declare(t.Context(), client); err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +87,7 @@ func TestChange(t *testing.T) {
 		t.Errorf("declared again: %v", err)
 	}
 	other := handRun(t, "cp-2")
-	other.openForJoining, other.change = true, &journal.VersionChange{From: previous, To: newest}
+	other.openForJoining, other.change = true, &statedir.VersionChange{From: previous, To: newest}
 	if err := other.declare(t.Context(), client); err == nil || !strings.Contains(err.Error(), "begun on cp-1, since this run began") {
 		t.Errorf("two began at once: %v", err)
 	}
@@ -122,17 +120,6 @@ func TestSpareImages(t *testing.T) {
 	spareImages(m)
 	if len(m.Changes) != 2 || m.Changes[0].Action != node.Create || len(m.State.Spared) != 1 || m.State.Spared[0] != "image slipway.local/kube-proxy:v1.29.4" {
 		t.Errorf("changes %v, spared %q", m.Changes, m.State.Spared)
-	}
-}
-
-func TestLocalFirst(t *testing.T) {
-	r := &fleet.Fleet{Options: fleet.Options{LocalNode: "cp-2"}}
-	var names []string
-	for _, n := range localFirst(r, []config.Node{{Name: "cp-1"}, {Name: "cp-2"}, {Name: "cp-3"}}) {
-		names = append(names, n.Name)
-	}
-	if got := strings.Join(names, " "); got != "cp-2 cp-1 cp-3" {
-		t.Error(got)
 	}
 }
 

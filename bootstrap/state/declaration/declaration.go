@@ -321,14 +321,13 @@ func TryRefresh(ctx context.Context, f *fleet.Fleet) *Upgrade {
 	if f.LocalNode == "" {
 		return nil
 	}
-	for _, n := range f.Cluster.ControlPlanes() {
-		client, err := f.ConnectReadyAPI(ctx, n.Address)
-		if err != nil {
-			continue
-		}
-		if s, err := Refresh(ctx, f, client); err == nil {
-			return s.Upgrade
-		}
+	client, err := f.DirectAPI(ctx, f.Cluster.ControlPlanes())
+	if err != nil {
+		return nil
 	}
-	return nil
+	s, err := Refresh(ctx, f, client)
+	if err != nil {
+		return nil
+	}
+	return s.Upgrade
 }

@@ -10,7 +10,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -89,9 +88,8 @@ func GuardLocalRollback() error {
 		return nil //nolint:nilerr // on other machines, a cluster file says which cluster is meant
 	}
 	remedy := "it goes forward: slipway upgrade plan, on a control plane, shows what is left; a machine that does not come through is put back by itself"
-	var j journal.VersionChange
 	if dir, err := statedir.OpenReadOnly(StateDir); err == nil && local.Role == config.ControlPlane {
-		if found, err := dir.Get(journal.VersionChangeFile, &j); found && err == nil && j.Snapshot != "" {
+		if j := dir.State().VersionChange(); j.Snapshot != "" {
 			remedy += fmt.Sprintf("; what etcd held before %s is in %s", j.To, j.Snapshot)
 		}
 	}

@@ -45,10 +45,10 @@ func NewReuseGuard(c *config.Cluster, controlPlanes []config.Node, names, allowe
 // API servers' certificates. Those in allowed are not checked. It needs the machines' facts. The returned guard serves
 // for a second check, once the approver knows the names.
 func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed []string) (ReuseGuard, error) {
-	applied, err := f.Dir.Nodes()
-	if err != nil || !fleet.HasServed(f) {
-		return ReuseGuard{}, err
+	if !fleet.HasServed(f) {
+		return ReuseGuard{}, nil
 	}
+	applied := f.Dir.State().AppliedNodes()
 	names := without(pki.APIServerNames(f.Cluster), []string{"localhost", "127.0.0.1", "::1"}) // no worker gets these
 	var planes []config.Node
 	var deployed []string

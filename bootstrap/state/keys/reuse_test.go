@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -28,7 +29,7 @@ func applied(t *testing.T, certificates ...issued.Certificate) *fleet.Fleet {
 	for _, m := range f.Machines {
 		m.Facts.Cluster, m.Facts.EtcdData = f.Certs.ClusterID(), node.EtcdDataPresent
 	}
-	if err := f.Dir.PutNodes(f.Cluster.Nodes); err != nil {
+	if err := f.Dir.Update(func(s *statedir.State) { s.SetNodes(f.Cluster.Nodes) }); err != nil {
 		t.Fatal(err)
 	}
 	f.KubeletAPI = &kube.Client{Typed: fake.NewClientset()}
@@ -86,7 +87,7 @@ func TestGuardReuse(t *testing.T) {
 		"a worker's address": {san("10.0.0.21"), "10.0.0.21", `for w-1 and 10.0.0.21, requested by "slipway apply"`},
 		"after an interrupted apply": {func(f *fleet.Fleet) {
 			addControlPlane(f, "cp-4", "10.0.0.14")
-			if err := f.Dir.PutNodes(f.Cluster.Nodes); err != nil {
+			if err := f.Dir.Update(func(s *statedir.State) { s.SetNodes(f.Cluster.Nodes) }); err != nil {
 				t.Error(err)
 			}
 		}, "cp-4", "client"},
@@ -131,7 +132,7 @@ func TestGuardReuseWithoutAPI(t *testing.T) {
 	addControlPlane(f, "cp-2", "10.0.0.12")
 	_, err := GuardReuse(t.Context(), f, nil)
 	fleettest.WantErrorContains(t, err, "cannot check", "10.0.0.12, cp-2")
-	if err := f.Dir.PutNodes(f.Cluster.Nodes); err != nil {
+	if err := f.Dir.Update(func(s *statedir.State) { s.SetNodes(f.Cluster.Nodes) }); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := GuardReuse(t.Context(), f, nil); err != nil {

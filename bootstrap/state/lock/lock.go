@@ -22,28 +22,24 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // WithCluster calls do while it holds the cluster's lock for the named command. Only package operation calls it.
-// finishesApply says that the command may take the place of another operator's interrupted apply.
-// The error is [ErrHeld] if another command
-// holds the lock or takes it; do's context is then cancelled. If f holds the lock already, or has no cluster ID,
+// The error is [ErrHeld] if another command holds the lock or takes it; do's context is then cancelled.
+// If f holds the lock already, or has no cluster ID,
 // WithCluster only calls do.
 //
-// An interrupted operation stays on the control planes. The same operator can resume it, and another one needs
-// [fleet.Options.BreakLock].
-func WithCluster(ctx context.Context, f *fleet.Fleet, command string, finishesApply bool, do func(context.Context) error) error {
+// An interrupted operation stays on the control planes. If it is another operator's, its command must be among
+// succeeds, or [fleet.Options.BreakLock] must be set.
+func WithCluster(ctx context.Context, f *fleet.Fleet, command string, succeeds []string, do func(context.Context) error) error {
 	if f.Operation() != nil || f.Certs.ClusterID() == "" {
 		return do(ctx)
 	}
 	if err := ensureOperatorID(f); err != nil {
 		return err
 	}
-	operator, err := Operator(f)
-	if err != nil {
-		return err
-	}
-	o := &fleet.Operation{FinishesApply: finishesApply, Operation: node.Operation{Command: command, Operator: operator,
+	o := &fleet.Operation{Succeeds: succeeds, Operation: node.Operation{Command: command, Operator: Operator(f),
 		Begun: time.Now().UTC().Truncate(time.Second), Cluster: f.Certs.ClusterID()}}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -93,41 +89,35 @@ func OtherControlPlanes(f *fleet.Fleet, self string) []config.Node {
 // PeerAPIs returns clients of the API servers of nodes, with a ready one first. It fails if none is ready. The clients
 // use the nodes' own addresses, because the endpoint may move while load balancers are reconfigured.
 func PeerAPIs(ctx context.Context, f *fleet.Fleet, nodes []config.Node) ([]*kube.Client, error) {
-	peers := make([]*kube.Client, len(nodes))
-	for i, n := range nodes {
-		var err error
-		if peers[i], err = fleet.NewAPIClient(f, n.Address); err != nil {
+	ready, err := f.DirectAPI(ctx, nodes)
+	if err != nil {
+		return nil, fmt.Errorf("ask the other control planes: %w", err)
+	}
+	peers := []*kube.Client{ready}
+	for _, n := range nodes {
+		if fleet.APIURL(n.Address) == ready.Server() {
+			continue
+		}
+		peer, err := fleet.NewAPIClient(f, n.Address)
+		if err != nil {
 			return nil, err
 		}
+		peers = append(peers, peer)
 	}
-	var reasons []error
-	for i, n := range nodes {
-		err := peers[i].CheckReady(ctx)
-		if err == nil {
-			peers[0], peers[i] = peers[i], peers[0]
-			return peers, nil
-		}
-		reasons = append(reasons, fleet.NodeError(n.Name, err))
-	}
-	return nil, fmt.Errorf("no other control plane's API server is ready: %w", errors.Join(reasons...))
+	return peers, nil
 }
 
-// operatorFile holds a random ID. It distinguishes state directories that had the same path, as in successive CI jobs.
-const operatorFile = "operator"
-
-// ensureOperatorID writes [operatorFile] if it is missing.
+// ensureOperatorID sets [statedir.Local.Operator] if it is missing.
 func ensureOperatorID(f *fleet.Fleet) error {
-	var id string
-	found, err := f.Dir.Get(operatorFile, &id)
-	if err != nil || found {
-		return err
+	if f.Dir.State().Local.Operator != "" {
+		return nil
 	}
-	return f.Dir.Put(operatorFile, strings.ToLower(rand.Text()[:6]))
+	return f.Dir.Update(func(s *statedir.State) { s.Local.Operator = strings.ToLower(rand.Text()[:6]) })
 }
 
 // Operator returns the identity of this command's operator: user, host and state directory. Only one command at a time
 // can lock a state directory, so an earlier command with the same identity has ended.
-func Operator(f *fleet.Fleet) (string, error) {
+func Operator(f *fleet.Fleet) string {
 	name, host := "somebody", "an unnamed host"
 	if u, err := user.Current(); err == nil {
 		name = u.Username
@@ -136,13 +126,13 @@ func Operator(f *fleet.Fleet) (string, error) {
 		host = h
 	}
 	if f.Dir == nil {
-		return name + "@" + host, nil
+		return name + "@" + host
 	}
-	var id string
-	if found, err := f.Dir.Get(operatorFile, &id); err != nil || !found {
-		return fmt.Sprintf("%s@%s:%s", name, host, f.Dir.Path()), err
+	operator := fmt.Sprintf("%s@%s:%s", name, host, f.Dir.Path())
+	if id := f.Dir.State().Local.Operator; id != "" {
+		operator += " (" + id + ")"
 	}
-	return fmt.Sprintf("%s@%s:%s (%s)", name, host, f.Dir.Path(), id), nil
+	return operator
 }
 
 // ErrHeld matches the errors which say that another operation holds the cluster's lock, or may hold it.
@@ -188,11 +178,15 @@ func leaseRefusal(options fleet.Options, t kube.LockInfo) error {
 // UnfinishedError returns the [ErrHeld] for another operator's operation o, which the control planes store. It says that o is
 // running or was interrupted, and who can finish it.
 func UnfinishedError(o node.Operation) error {
-	if o.Command == apply {
-		return heldError(sanitize.Line(o.String())+": it is running, or was interrupted and is unfinished",
-			"wait until it has ended; then any operator can finish it with slipway apply")
+	const breakIt = ". To give it up, use " + breakLockUse + ": the data that it was about to replace may then serve again"
+	remedy := "that operator finishes it by running it again. If nobody will, use " + breakLockUse
+	switch o.Command {
+	case apply, destroy:
+		remedy = "wait until it has ended; then any operator can finish it with slipway " + o.Command
+	case node.RestoreCommand:
+		remedy = "wait until it has ended; then any operator can finish it with slipway restore and the same archive" + breakIt
+	case node.RecoverCommand:
+		remedy = "wait until it has ended; then any operator can finish it with slipway " + o.Command + breakIt
 	}
-	return heldError(sanitize.Line(o.String())+": it is running, or was interrupted and is unfinished",
-		"that operator finishes it by running it again. If nobody will, use "+breakLockUse+
-			": the data that it was about to replace may then serve again")
+	return heldError(sanitize.Line(o.String())+": it is running, or was interrupted and is unfinished", remedy)
 }

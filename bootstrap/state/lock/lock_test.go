@@ -17,12 +17,9 @@ func TestOthersOperation(t *testing.T) {
 	if err := ensureOperatorID(r); err != nil {
 		t.Fatal(err)
 	}
-	self, err := Operator(r)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if again, err := Operator(r); again != self || err != nil || !strings.Contains(self, r.Dir.Path()) {
-		t.Errorf("%q, then %q, %v", self, again, err)
+	self := Operator(r)
+	if !strings.Contains(self, r.Dir.Path()) {
+		t.Errorf("the operator %q lacks the state directory", self)
 	}
 	left := &node.Operation{Command: "restore", Operator: self, Begun: time.Date(2026, 12, 17, 12, 0, 0, 0, time.UTC), Step: "stop-etcd", Claimed: true}
 	r.Machines[0].Facts.Operation = left

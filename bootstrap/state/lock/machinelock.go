@@ -9,12 +9,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/host"
-	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -25,16 +23,12 @@ func connectedControlPlanes(f *fleet.Fleet) []*fleet.Machine {
 }
 
 // GuardMachineLock reads the operation that the control planes store, and returns [ErrHeld] if it is another operator's. It
-// takes the lock over instead if f.BreakLock is set, or if that operation is an apply that has timed out and this
-// command may finish it. It sets [fleet.Machine.HoldsLock].
+// takes the lock over instead if f.BreakLock is set, or if that operation has timed out and is among
+// [fleet.Operation.Succeeds]. It sets [fleet.Machine.HoldsLock].
 func GuardMachineLock(ctx context.Context, f *fleet.Fleet) error {
-	self, err := Operator(f)
-	if err != nil {
-		return err
-	}
-	planes := connectedControlPlanes(f)
+	self, planes := Operator(f), connectedControlPlanes(f)
 	found := make([]*node.Operation, len(planes))
-	err = fleet.ForEach(planes, func(m *fleet.Machine) error {
+	err := fleet.ForEach(planes, func(m *fleet.Machine) error {
 		files, err := fleet.ReadFiles(ctx, m, []string{node.OperationFile})
 		if text := files[node.OperationFile]; err == nil && len(text) > 0 {
 			o, err := node.ParseOperation(text)
@@ -56,8 +50,8 @@ func GuardMachineLock(ctx context.Context, f *fleet.Fleet) error {
 			if f.Operation() != nil && (o.Command == apply || o.Command == destroy) {
 				f.Operation().Unfinished = true
 			}
-		case !f.BreakLock && o.Command == apply && f.Operation() != nil && f.Operation().FinishesApply:
-			return takeOverApply(ctx, f, *o)
+		case !f.BreakLock && f.Operation() != nil && slices.Contains(f.Operation().Succeeds, o.Command):
+			return takeOver(ctx, f, *o)
 		case !f.BreakLock:
 			return UnfinishedError(*o)
 		default:
@@ -79,7 +73,7 @@ func LockMachines(ctx context.Context, f *fleet.Fleet) error {
 	if f.Operation() == nil {
 		return nil
 	}
-	claim := node.ClaimRequest{Operation: f.Operation().Current(), Break: f.BreakLock}
+	claim := node.ClaimRequest{Operation: f.Operation().Current(), Break: f.BreakLock, Succeeds: f.Operation().Succeeds}
 	err := fleet.ForEach(connectedControlPlanes(f), func(m *fleet.Machine) error {
 		claimed, err := m.Agent.ClaimOperation(ctx, claim)
 		m.HoldsLock = m.HoldsLock || claimed.Granted
@@ -91,21 +85,22 @@ func LockMachines(ctx context.Context, f *fleet.Fleet) error {
 	if err != nil {
 		return errors.Join(err, unlockMachines(context.WithoutCancel(ctx), f, false))
 	}
-	if !f.Operation().OnMachines.Swap(true) && f.Operation().Command == apply {
+	if !f.Operation().OnMachines.Swap(true) {
 		renewOnMachines(ctx, connectedControlPlanes(f))
 	}
 	f.Operation().Unfinished = f.Operation().Unfinished || f.Operation().Command == destroy
 	return nil
 }
 
-// These commands keep no journal. Only the operation on the control planes shows that they are unfinished.
+// These commands may leave no trace in the state. Then only the operation on the control planes shows that they are unfinished.
 const apply, destroy = node.ApplyCommand, "destroy"
 
-// unlockMachines removes this command's operation from the control planes, unless work is unfinished that only this
-// operator can finish. done says whether the command has succeeded.
+// unlockMachines removes this command's operation from the control planes, unless its work is unfinished.
+// done says whether the command has succeeded.
 func unlockMachines(ctx context.Context, f *fleet.Fleet, done bool) error {
-	repaired := done && f.Operation().FinishesApply && f.Operation().Command != destroy
-	if errors.Join(journal.GuardRestore(f), journal.GuardRecovery(f)) != nil || f.Operation().Unfinished && !repaired {
+	o := f.Operation()
+	repaired := done && slices.Contains(o.Succeeds, apply) && o.Command != destroy
+	if f.Dir.State().Unfinished.ReplacesData() || o.Unfinished && !repaired {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
@@ -118,45 +113,36 @@ func unlockMachines(ctx context.Context, f *fleet.Fleet, done bool) error {
 }
 
 // GuardFacts returns [ErrHeld] if the facts of a control plane show another operator's operation, unless f.BreakLock is
-// set. It only warns if dryRun is set, or if that operation is an apply. Call it before judging the cluster's health,
-// since the other operator may have stopped parts of it.
-func GuardFacts(f *fleet.Fleet, dryRun bool) error {
-	o, err := OtherOperation(f)
-	if err != nil || o == nil || f.BreakLock {
-		return err
+// set. It only warns if dryRun is set, or if that operation is an apply or among succeeds. Call it before judging the
+// cluster's health, since the other operator may have stopped parts of it.
+func GuardFacts(f *fleet.Fleet, dryRun bool, succeeds ...string) error {
+	o := OtherOperation(f)
+	if o == nil || f.BreakLock {
+		return nil
 	}
 	held := UnfinishedError(*o)
-	if dryRun || o.Command == apply { // GuardKept finds out whether an apply still runs
-		f.Sink.Emit(event.Event{Kind: event.Warning, Message: held.Error()})
+	if dryRun || o.Command == apply || slices.Contains(succeeds, o.Command) { // taking the lock shows whether it still runs
+		fleet.Warn(f.Sink, held.Error())
 		return nil
 	}
 	return held
 }
 
 // OtherOperation returns another operator's operation from the facts of the control planes, or nil if there is none.
-func OtherOperation(f *fleet.Fleet) (*node.Operation, error) { return findOperation(f, false) }
-
-// OwnOperation returns this operator's operation from the facts of the control planes, or nil if there is none.
-func OwnOperation(f *fleet.Fleet) (*node.Operation, error) { return findOperation(f, true) }
-
-func findOperation(f *fleet.Fleet, own bool) (*node.Operation, error) {
-	for _, m := range f.WithRole(config.ControlPlane) {
-		if m.Facts.Operation == nil {
-			continue
-		}
-		self, err := Operator(f)
-		if err != nil || (m.Facts.Operation.Operator == self) == own {
-			return m.Facts.Operation, err
+func OtherOperation(f *fleet.Fleet) *node.Operation {
+	for _, m := range f.ControlPlanes() {
+		if o := m.Facts.Operation; o != nil && o.Operator != Operator(f) {
+			return o
 		}
 	}
-	return nil, nil
+	return nil
 }
 
-// While no API server answers, the note on the control planes serves as the Lease of an apply. Its operator renews it,
-// and any operator may take it over after node.ApplyTimeout.
+// While no API server answers, the note on the control planes serves as the Lease. Its operator renews it,
+// and an operation that succeeds it may take it over after node.OperationTimeout.
 
-// renewInterval is how often the note of an apply is renewed, and how often another operator tries to take it over.
-const renewInterval = node.ApplyTimeout / 6
+// renewInterval is how often the note is renewed, and how often another operator tries to take it over.
+const renewInterval = node.OperationTimeout / 6
 
 // renewOnMachines renews the note on each machine until ctx ends.
 func renewOnMachines(ctx context.Context, machines []*fleet.Machine) {
@@ -172,11 +158,11 @@ func renewOnMachines(ctx context.Context, machines []*fleet.Machine) {
 	}
 }
 
-// takeOverApply waits until another operator's note has timed out, and replaces it. It fails if the note is renewed.
-func takeOverApply(ctx context.Context, f *fleet.Fleet, other node.Operation) error {
-	for end := time.Now().Add(node.ApplyTimeout + renewInterval); ; {
+// takeOver waits until another operator's note has timed out, and replaces it. It fails if the note is renewed.
+func takeOver(ctx context.Context, f *fleet.Fleet, other node.Operation) error {
+	for end := time.Now().Add(node.OperationTimeout + renewInterval); ; {
 		err := LockMachines(ctx, f)
-		if err == nil {
+		if err == nil && (other.Command == apply || other.Command == destroy) {
 			f.Operation().Unfinished = true
 		}
 		if !errors.Is(err, ErrHeld) || time.Now().After(end) {

@@ -20,8 +20,8 @@ import (
 // base returns the serial that this state directory last applied. known is false for a new directory, and for one
 // whose last apply the cluster has forgotten.
 func (l *Log) base() (serial int64, known bool) {
-	own := l.cursor.Applied
-	if own == nil || own.Serial > l.Last().Serial {
+	own := l.cursor
+	if !own.Applied || own.Serial > l.Last().Serial {
 		return 0, false
 	}
 	other := func(e Entry) bool { return e.Serial == own.Serial && !e.Time.Equal(own.Time) }
@@ -42,7 +42,7 @@ func (l *Log) UnseenEntries() []Entry {
 
 // Matches reports whether the last apply has finished, and has applied exactly the settings of in.
 func (l *Log) Matches(in Inputs) bool {
-	return l.HasState() && !l.last.Unfinished && len(in.changed(l.last)) == 0
+	return l.HasState() && !l.Unfinished() && len(in.changed(l.last)) == 0
 }
 
 // ChangedSettings returns the keys of the settings in which in differs from the last apply, sorted. The record must

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
@@ -20,22 +19,12 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// cursorFile is where a state directory keeps its cursor.
-const cursorFile = "serial"
-
-// cursor says how much of the record a state directory knows.
-type cursor struct {
-	Cluster string `json:"cluster"`           // original ID of the cluster that the other fields are about
-	Applied *Entry `json:"applied,omitempty"` // the last entry that this directory applied
-	Cached  string `json:"cached,omitempty"`  // which record the directory's files come from
-}
-
 // Log reads and extends the [Record] of a cluster during one command. It also tracks which entry this state directory
 // last applied.
 type Log struct {
 	fleet  *fleet.Fleet
 	last   *Record // nil if the cluster has none
-	cursor cursor
+	cursor statedir.Cursor
 	// informed says that the command knows all earlier entries, or has compared everything with them.
 	informed bool
 }
@@ -58,36 +47,28 @@ func Sync(ctx context.Context, f *fleet.Fleet) (l *Log, err error) {
 }
 
 // Read reads the record from the control planes that are connected, and from the API if it answers.
-func Read(ctx context.Context, f *fleet.Fleet) (*Log, error) { return read(ctx, f, nil) }
+func Read(ctx context.Context, f *fleet.Fleet) (*Log, error) { return read(ctx, f, f.AnyAPI) }
 
-func read(ctx context.Context, f *fleet.Fleet, api *kube.Client) (*Log, error) {
+func read(ctx context.Context, f *fleet.Fleet, findAPI apiFinder) (*Log, error) {
 	l := &Log{fleet: f}
 	if f.Certs == nil {
 		return l, nil
 	}
-	last, ignored, err := load(ctx, f, api)
+	last, ignored, err := load(ctx, f, findAPI)
 	if err != nil {
 		return nil, err
 	}
 	for _, text := range ignored {
 		fleet.Warn(f.Sink, text)
 	}
-	l.last = last
-	return l, l.readCursor()
-}
-
-func (l *Log) readCursor() error {
-	dir, id := l.fleet.Dir, node.OriginalID(l.fleet.Certs.ClusterID())
-	if dir == nil {
-		return nil
+	own, id := f.Dir.State(), node.OriginalID(f.Certs.ClusterID())
+	if l.last = last; last != nil {
+		last.State.Merge(own)
 	}
-	if _, err := dir.Get(cursorFile, &l.cursor); err != nil {
-		return err
+	if l.cursor = own.Local.Cursor; l.cursor.Cluster != id {
+		l.cursor = statedir.Cursor{Cluster: id}
 	}
-	if l.cursor.Cluster != id {
-		l.cursor = cursor{Cluster: id}
-	}
-	return nil
+	return l, nil
 }
 
 // version identifies one write of a record.
@@ -95,38 +76,8 @@ func (r *Record) version() string {
 	return fmt.Sprintf("%d.%d %s", r.Serial, r.Revision, r.Time.Format(time.RFC3339Nano))
 }
 
-// UpdateCache replaces what the state directory knows of the cluster, if somebody else has written the record since.
-// A machine of a cluster made by hand follows the declaration instead.
-func (l *Log) UpdateCache() error {
-	if !l.HasState() || l.fleet.LocalNode != "" || l.cursor.Cached == l.last.version() {
-		return nil
-	}
-	l.cursor.Cached = "" // first, or an interruption would make the cached files look like this directory's own apply
-	if err := l.fleet.Dir.Put(cursorFile, l.cursor); err != nil {
-		return err
-	}
-	if err := writeState(l.fleet, l.last.State); err != nil {
-		return err
-	}
-	l.cursor.Cached = l.last.version()
-	return l.fleet.Dir.Put(cursorFile, l.cursor)
-}
-
-// HasState reports whether the record knows the cluster's nodes and version.
-func (l *Log) HasState() bool { return l.last != nil && l.last.State != nil }
-
-// ControlPlanes returns the names and addresses of the control planes that were applied, and have not left.
-func (l *Log) ControlPlanes() (nodes []config.Node) {
-	if !l.HasState() {
-		return nil
-	}
-	for _, n := range l.last.State.Nodes {
-		if n.Role == config.ControlPlane && n.Left == "" {
-			nodes = append(nodes, config.Node{Name: n.Name, Role: n.Role, Address: n.Address})
-		}
-	}
-	return nodes
-}
+// HasState reports whether an entry of the record has left the cluster's nodes and version.
+func (l *Log) HasState() bool { return l.Last().Serial > 0 && l.last.State.Nodes != nil }
 
 // Last returns the newest entry. Its serial is 0 if the cluster has no record.
 func (l *Log) Last() Entry {
@@ -137,15 +88,7 @@ func (l *Log) Last() Entry {
 }
 
 // Unfinished reports whether the last apply is running, has failed, or was interrupted.
-func (l *Log) Unfinished() bool { return l.last != nil && l.last.Unfinished }
-
-// Upgrade returns the last change of version, which is zero if there was none.
-func (l *Log) Upgrade() journal.VersionChange {
-	if !l.HasState() {
-		return journal.VersionChange{}
-	}
-	return l.last.State.Upgrade
-}
+func (l *Log) Unfinished() bool { return l.last != nil && l.last.State.Unfinished.Apply }
 
 // ErrChanged says that another command has changed the cluster since this one made its plan.
 var ErrChanged = errors.New("another command has changed the cluster since the plan was made, so nothing was changed")
@@ -153,7 +96,7 @@ var ErrChanged = errors.New("another command has changed the cluster since the p
 // GuardUnchanged reads the record again, and returns [ErrChanged] if another command has written it since.
 // Call it after taking the cluster's lock.
 func (l *Log) GuardUnchanged(ctx context.Context) error {
-	now, _, err := load(ctx, l.fleet, nil)
+	now, _, err := load(ctx, l.fleet, l.fleet.AnyAPI)
 	switch {
 	case err != nil:
 		return err
@@ -168,9 +111,7 @@ func (l *Log) GuardUnchanged(ctx context.Context) error {
 // Begin adds an unfinished entry for a command that applies in. It also records what the state directory knows of
 // nodes and version. The caller must hold the cluster's lock.
 func (l *Log) Begin(ctx context.Context, command string, in Inputs) error {
-	if err := l.advance(command); err != nil {
-		return err
-	}
+	l.advance(command)
 	if err := l.setInputs(in); err != nil {
 		return err
 	}
@@ -187,9 +128,7 @@ func (l *Log) End(ctx context.Context, done bool) error {
 // Add appends and stores a finished entry for a command that has applied in. It does the work of [Log.Begin] and
 // [Log.End] in one write.
 func (l *Log) Add(ctx context.Context, command string, in Inputs) error {
-	if err := l.advance(command); err != nil {
-		return err
-	}
+	l.advance(command)
 	if err := l.setInputs(in); err != nil {
 		return err
 	}
@@ -199,22 +138,22 @@ func (l *Log) Add(ctx context.Context, command string, in Inputs) error {
 // Acknowledge notes in the state directory that its cluster file agrees with the last entry, as if this directory had
 // applied it.
 func (l *Log) Acknowledge() error {
-	l.cursor.Cluster, l.cursor.Applied = node.OriginalID(l.fleet.Certs.ClusterID()), new(l.Last())
-	return l.fleet.Dir.Put(cursorFile, l.cursor)
+	last := l.Last()
+	l.cursor.Cluster = node.OriginalID(l.fleet.Certs.ClusterID())
+	l.cursor.Applied, l.cursor.Serial, l.cursor.Time = true, last.Serial, last.Time
+	return l.saveCursor()
+}
+
+func (l *Log) saveCursor() error {
+	return l.fleet.Dir.Update(func(s *statedir.State) { s.Local.Cursor = l.cursor })
 }
 
 // advance moves the last entry to the history, and starts the next one.
-func (l *Log) advance(command string) error {
-	f, serial := l.fleet, l.Last().Serial
-	operator, err := lock.Operator(f)
-	if err != nil {
-		return err
-	}
+func (l *Log) advance(command string) {
+	f, operator := l.fleet, lock.Operator(l.fleet)
 	// An entry of this operator is unseen if its command was killed while it was stored.
 	l.informed = !slices.ContainsFunc(l.UnseenEntries(), func(e Entry) bool { return e.Operator != operator })
-	if l.cursor.Applied != nil { // it is ahead if the machines were lost, or reset to snapshots
-		serial = max(serial, l.cursor.Applied.Serial)
-	}
+	serial := max(l.Last().Serial, l.cursor.Serial) // the cursor is ahead if the machines were lost, or reset to snapshots
 	if l.last == nil {
 		l.last = new(Record)
 	} else {
@@ -227,7 +166,6 @@ func (l *Log) advance(command string) error {
 		Serial: serial + 1, Time: time.Now().UTC(), Command: command, Operator: operator,
 		Slipway: release.CurrentBuild().Version, Kubernetes: cmp.Or(r.Kubernetes, f.Cluster.Kubernetes),
 	}
-	return nil
 }
 
 func (l *Log) setInputs(in Inputs) error {
@@ -250,17 +188,17 @@ func (l *Log) setInputs(in Inputs) error {
 	return nil
 }
 
-func (l *Log) write(ctx context.Context, unfinished bool) (err error) {
-	if l.last.State, err = readState(l.fleet.Dir); err != nil {
+func (l *Log) write(ctx context.Context, unfinished bool) error {
+	if err := l.fleet.Dir.Update(func(s *statedir.State) { s.Unfinished.Apply = unfinished }); err != nil {
 		return err
 	}
-	l.last.Unfinished = unfinished
-	if err := store(ctx, l.fleet, nil, l.last, !unfinished); err != nil {
+	l.last.State = l.fleet.Dir.State().Shared()
+	if err := store(ctx, l.fleet, l.fleet.AnyAPI, l.last, !unfinished); err != nil {
 		return err
 	}
-	l.cursor.Cached = l.last.version()
+	l.cursor.Copied = l.last.version()
 	if !l.informed { // the next apply must still compare the manifests with the others' work
-		return l.fleet.Dir.Put(cursorFile, l.cursor)
+		return l.saveCursor()
 	}
 	return l.Acknowledge()
 }
@@ -276,17 +214,19 @@ type Amendment struct {
 // Amend adds an entry for a command that applies no cluster file, such as join or etcd recover. The caller must hold
 // the cluster's lock. api may be nil: then the API server of any connected control plane is used.
 func Amend(ctx context.Context, f *fleet.Fleet, api *kube.Client, command string, a Amendment) error {
-	l, err := read(ctx, f, api)
+	findAPI := f.AnyAPI
+	if api != nil {
+		findAPI = func(context.Context) (*kube.Client, error) { return api, nil }
+	}
+	l, err := read(ctx, f, findAPI)
 	if err != nil {
 		return err
 	}
-	if err := l.advance(command); err != nil {
-		return err
-	}
+	l.advance(command)
 	if err := a.applyTo(l.last, f); err != nil {
 		return err
 	}
-	if err := store(ctx, f, api, l.last, false); err != nil || !l.informed || l.cursor.Applied == nil {
+	if err := store(ctx, f, findAPI, l.last, false); err != nil || !l.informed || !l.cursor.Applied {
 		return err
 	}
 	return l.Acknowledge()
@@ -297,14 +237,17 @@ func (a Amendment) applyTo(r *Record, f *fleet.Fleet) error {
 	if err != nil {
 		return err
 	}
-	s := cmp.Or(r.State, new(State)) // without one, the next plan asks the machines
+	s := &r.State
 	if a.Joined != nil {
-		s.Nodes = append(slices.DeleteFunc(s.Nodes, func(n Node) bool { return n.Name == a.Joined.Name }),
-			newNode(*a.Joined, ""))
+		if s.Nodes != nil { // otherwise the next plan asks the machines
+			others := slices.DeleteFunc(s.AppliedNodes(), func(n config.Node) bool { return n.Name == a.Joined.Name })
+			removed := slices.DeleteFunc(s.RemovedNodes(), func(n statedir.RemovedNode) bool { return n.Name == a.Joined.Name })
+			s.SetNodes(append(others, *a.Joined), removed...)
+		}
 		r.set(config.NodeSetting(a.Joined.Name), in.values[config.NodeSetting(a.Joined.Name)], false)
 	}
 	if a.Removed != "" {
-		s.Nodes = slices.DeleteFunc(s.Nodes, func(n Node) bool { return n.Name == a.Removed })
+		s.Nodes = slices.DeleteFunc(s.Nodes, func(n statedir.Node) bool { return n.Name == a.Removed })
 		delete(s.Members, a.Removed)
 		delete(r.Settings, config.NodeSetting(a.Removed)) // a file that still declares it may bring it back
 	}
@@ -315,5 +258,6 @@ func (a Amendment) applyTo(r *Record, f *fleet.Fleet) error {
 	if a.Members != nil {
 		s.Members = a.Members
 	}
+	r.State = s.Shared()
 	return nil
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -57,12 +58,12 @@ func (e Entry) String() string {
 type Record struct {
 	Format  int    `json:"format"`
 	Cluster string `json:"cluster"` // ID
+	// Entry is zero if only [Decide] has written the record.
 	Entry
-	Revision   int  `json:"revision"`             // orders the writes of one command
-	Unfinished bool `json:"unfinished,omitempty"` // the last apply is running, has failed, or was interrupted
+	Revision int `json:"revision"` // orders the writes of one entry
 
-	// State is nil if the record was lost, and only commands without a cluster file have run since.
-	State    *State             `json:"state,omitempty"`
+	// State lacks the nodes if the record was lost, and only commands without a cluster file have run since.
+	State    statedir.State     `json:"state"`
 	Versions map[string]string  `json:"versions,omitempty"` // of the parts of the bundle, by name
 	Settings map[string]Setting `json:"settings,omitempty"`
 	History  []Entry            `json:"history,omitempty"` // earlier entries, oldest first
@@ -75,7 +76,12 @@ func (r *Record) newerThan(other *Record) bool {
 }
 
 // entries returns the history and the last entry, oldest first.
-func (r *Record) entries() []Entry { return append(slices.Clone(r.History), r.Entry) }
+func (r *Record) entries() []Entry {
+	if r.Serial == 0 {
+		return nil
+	}
+	return append(slices.Clone(r.History), r.Entry)
+}
 
 // envelope is a stored Record. The MAC proves that a holder of the cluster's keys wrote it: others may be allowed to
 // write ConfigMaps.
@@ -124,18 +130,20 @@ const configMapKey = "record.json"
 // apiTimeout limits one request for the ConfigMap. The control planes have the record, too.
 const apiTimeout = 10 * time.Second
 
-// holders returns the connected control planes of this cluster.
-func holders(f *fleet.Fleet) []*fleet.Machine {
-	return slices.DeleteFunc(f.ControlPlanes(), func(m *fleet.Machine) bool {
+// holders returns those of planes that are connected, and belong to this cluster.
+func holders(planes []*fleet.Machine) []*fleet.Machine {
+	return slices.DeleteFunc(planes, func(m *fleet.Machine) bool {
 		return m.Host == nil || m.Agent == nil || m.ConnectErr != nil || m.CheckOwner() != nil
 	})
 }
 
-// load returns the newest record that a control plane or the API has, or nil. ignored says which copies were invalid.
-// api may be nil: then any API server that answers is asked.
-func load(ctx context.Context, f *fleet.Fleet, api *kube.Client) (newest *Record, ignored []string, err error) {
+// load returns the newest record that a control plane or the API has, or nil. Its state is merged with that of the other
+// copies. ignored says which copies were invalid.
+// It asks the API server that findAPI returns, unless findAPI is nil.
+func load(ctx context.Context, f *fleet.Fleet, findAPI apiFinder) (newest *Record, ignored []string, err error) {
 	var mu sync.Mutex
 	var otherFormat error
+	var states []statedir.State
 	consider := func(where string, text []byte, inAPI bool) {
 		if len(text) == 0 {
 			return
@@ -151,13 +159,19 @@ func load(ctx context.Context, f *fleet.Fleet, api *kube.Client) (newest *Record
 			ignored = append(ignored, fmt.Sprintf("the record of what was applied in %s is ignored: %v", where, err))
 			return
 		}
+		if inAPI { // it is part of the data that a restore or a recovery replaces
+			r.State.CopyReplacement(new(statedir.State))
+		}
 		// A copy has the same keys as its original. The other's record counts only in data that was just restored.
-		planted := inAPI && newest != nil && r.Cluster != f.Certs.ClusterID()
+		planted := inAPI && newest != nil && newest.Serial > 0 && r.Cluster != f.Certs.ClusterID()
+		if !planted {
+			states = append(states, r.State)
+		}
 		if r.newerThan(newest) && !planted {
 			newest = r
 		}
 	}
-	err = fleet.ForEach(holders(f), func(m *fleet.Machine) error {
+	err = fleet.ForEach(holders(f.ControlPlanes()), func(m *fleet.Machine) error {
 		files, err := fleet.ReadFiles(ctx, m, []string{node.RecordFile})
 		consider(m.Node.Name+":"+node.RecordFile, files[node.RecordFile], false)
 		return err
@@ -166,9 +180,9 @@ func load(ctx context.Context, f *fleet.Fleet, api *kube.Client) (newest *Record
 		return nil, nil, err
 	}
 	// A thief of the keys can forge the copy in the API at any time, so a forced rotation prefers the machines.
-	if !f.Force || newest == nil {
+	if findAPI != nil && (!f.Force || newest == nil) {
 		// A cluster without an API must still be repaired, so a failure here is no error.
-		_ = withAPI(ctx, f, api, func(ctx context.Context, configMaps typedcorev1.ConfigMapInterface) error {
+		_ = withConfigMaps(ctx, findAPI, func(ctx context.Context, configMaps typedcorev1.ConfigMapInterface) error {
 			kept, err := configMaps.Get(ctx, layout.RecordConfigMap, metav1.GetOptions{})
 			if err == nil {
 				consider("ConfigMap kube-system/"+layout.RecordConfigMap, []byte(kept.Data[configMapKey]), true)
@@ -179,25 +193,28 @@ func load(ctx context.Context, f *fleet.Fleet, api *kube.Client) (newest *Record
 	if otherFormat != nil {
 		return nil, nil, fleet.Overrule(ctx, f, otherFormat)
 	}
+	for i := range states {
+		newest.State.Merge(&states[i])
+	}
 	return newest, ignored, ctx.Err()
 }
 
 // store writes r to the connected control planes and to the API. One copy is enough. It warns of each control plane
 // that fails, and of the API if apiExpected is set.
-func store(ctx context.Context, f *fleet.Fleet, api *kube.Client, r *Record, apiExpected bool) error {
+func store(ctx context.Context, f *fleet.Fleet, findAPI apiFinder, r *Record, apiExpected bool) error {
 	text, err := encode(r, f.Certs)
 	if err != nil {
 		return err
 	}
 	var stored atomic.Bool
-	failed := fleet.ForEach(holders(f), func(m *fleet.Machine) error {
+	failed := fleet.ForEach(holders(f.ControlPlanes()), func(m *fleet.Machine) error {
 		err := m.Agent.WriteRecord(ctx, text)
 		if err == nil {
 			stored.Store(true)
 		}
 		return err
 	})
-	err = withAPI(ctx, f, api, func(ctx context.Context, configMaps typedcorev1.ConfigMapInterface) error {
+	err = withConfigMaps(ctx, findAPI, func(ctx context.Context, configMaps typedcorev1.ConfigMapInterface) error {
 		wanted := corev1ac.ConfigMap(layout.RecordConfigMap, metav1.NamespaceSystem).
 			WithData(map[string]string{configMapKey: string(text)})
 		_, err := configMaps.Apply(ctx, wanted, metav1.ApplyOptions{FieldManager: kube.FieldManager, Force: true})
@@ -215,13 +232,15 @@ func store(ctx context.Context, f *fleet.Fleet, api *kube.Client, r *Record, api
 	return nil
 }
 
-func withAPI(ctx context.Context, f *fleet.Fleet, api *kube.Client, do func(context.Context, typedcorev1.ConfigMapInterface) error) (err error) {
+// apiFinder returns a client of an API server that is ready.
+type apiFinder func(context.Context) (*kube.Client, error)
+
+func withConfigMaps(ctx context.Context, findAPI apiFinder, do func(context.Context, typedcorev1.ConfigMapInterface) error) error {
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
-	if api == nil {
-		if api, err = fleet.ReadyAPI(ctx, f); err != nil {
-			return err
-		}
+	api, err := findAPI(ctx)
+	if err != nil {
+		return err
 	}
 	return do(ctx, api.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem))
 }

@@ -18,12 +18,12 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // team is a cluster whose only control plane keeps the record in memory, and the operators who apply to it.
@@ -87,8 +87,8 @@ func (o *operator) plan() (*Log, Inputs) {
 func (o *operator) apply() {
 	o.t.Helper()
 	l, in := o.plan()
-	o.must(o.f.Dir.PutNodes(o.f.Cluster.Nodes))
-	o.must(o.f.Dir.Put(journal.AppliedFile, journal.AppliedFrom(o.f.Cluster)))
+	o.must(o.f.Dir.Update(func(s *statedir.State) { s.SetNodes(o.f.Cluster.Nodes) }))
+	o.must(o.f.Dir.Update(func(s *statedir.State) { s.Applied = statedir.AppliedFrom(o.f.Cluster) }))
 	o.must(l.Begin(o.t.Context(), "apply", in))
 	o.must(l.End(o.t.Context(), true))
 }
@@ -223,17 +223,16 @@ func TestStateDirectoryIsACache(t *testing.T) {
 	alice, bob := tm.operator(), tm.operator()
 	bob.f.Cluster.SSH.User = "bob"
 	addNode(alice)
-	change := journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: time.Now().UTC()}
-	tm.must(alice.f.Dir.Put(journal.VersionChangeFile, change))
+	change := statedir.VersionChange{From: "1.29.4", To: "1.30.3", Begun: time.Now().UTC()}
+	tm.must(alice.f.Dir.Update(func(s *statedir.State) { s.SetVersionChange(change) }))
 	alice.apply()
 	l, _ := bob.plan()
-	undeclared, _, err := bob.f.UndeclaredNodes()
-	if err != nil || len(undeclared) != 1 || undeclared[0].Name != "cp-2" || undeclared[0].SSH.User != "bob" {
-		t.Errorf("%+v, %v", undeclared, err)
+	undeclared, _ := bob.f.UndeclaredNodes()
+	if len(undeclared) != 1 || undeclared[0].Name != "cp-2" || undeclared[0].SSH.User != "bob" {
+		t.Errorf("%+v", undeclared)
 	}
-	var got journal.VersionChange
-	if _, err := bob.f.Dir.Get(journal.VersionChangeFile, &got); err != nil || !got.Unfinished() || got.To != change.To {
-		t.Errorf("%+v, %v", got, err)
+	if got := bob.f.Dir.State().VersionChange(); !got.Unfinished() || got.To != change.To {
+		t.Errorf("%+v", got)
 	}
 	if since := l.UnseenEntries(); len(since) != 1 || !strings.Contains(since[0].String(), alice.f.Dir.Path()) {
 		t.Errorf("%v", since)
@@ -251,8 +250,8 @@ func TestCacheKeepsTheBMC(t *testing.T) {
 	alice.apply()
 	dropWorker(bob)
 	bob.plan()
-	if gone, _, err := bob.f.UndeclaredNodes(); err != nil || len(gone) != 1 || gone[0].BMC == nil {
-		t.Errorf("%+v, %v", gone, err)
+	if gone, _ := bob.f.UndeclaredNodes(); len(gone) != 1 || gone[0].BMC == nil {
+		t.Errorf("%+v", gone)
 	}
 }
 

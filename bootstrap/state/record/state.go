@@ -2,137 +2,106 @@ package record
 
 import (
 	"cmp"
-	"net/netip"
+	"context"
+	"fmt"
 	"slices"
-	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
-	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// State is what a state directory needs to continue another operator's work. It holds no secret.
-type State struct {
-	Applied    journal.Applied                 `json:"applied"`
-	Nodes      []Node                          `json:"nodes"`
-	Members    map[string]components.EtcdEntry `json:"members,omitempty"`
-	Upgrade    journal.VersionChange           `json:"upgrade,omitzero"` // the last change of version, which may be unfinished
-	Rebuild    journal.Rebuild                 `json:"rebuild,omitzero"` // zero unless it is unfinished
-	TakingOver bool                            `json:"takingOver,omitempty"`
-	Served     time.Time                       `json:"served,omitzero"` // when the cluster was last healthy after an apply
+// State returns the cluster's state as the record has it. Without a record, it is that of the state directory.
+func (l *Log) State() *statedir.State {
+	if l.last == nil {
+		return l.fleet.Dir.State()
+	}
+	return &l.last.State
 }
 
-// Node is a node that was applied, or one that has left and is not cleaned yet.
-type Node struct {
-	Name       string      `json:"name"`
-	Role       config.Role `json:"role"`
-	Address    netip.Addr  `json:"address"`
-	SSHAddress string      `json:"sshAddress,omitempty"`
-	SSHPort    int         `json:"sshPort,omitempty"`
-	Left       string      `json:"left,omitempty"` // ID of the cluster that it has left
-
-	SecondaryAddress netip.Addr `json:"secondaryAddress,omitzero"`
-}
-
-func newNode(n config.Node, left string) Node {
-	return Node{Name: n.Name, Role: n.Role, Address: n.Address, SSHAddress: n.SSHAddress, SSHPort: n.SSH.Port,
-		SecondaryAddress: n.SecondaryAddress, Left: left}
-}
-
-// readState collects the State from a state directory. It returns nil if the directory does not know the nodes.
-func readState(dir *statedir.Dir) (*State, error) {
-	nodes, err := dir.Nodes()
-	if err != nil || nodes == nil {
-		return nil, err
+// UpdateCache copies the record's state to the state directory, if somebody else has written the record since.
+// A machine of a cluster made by hand follows the declaration instead, and copies only restores and recoveries.
+func (l *Log) UpdateCache() error {
+	f := l.fleet
+	if l.last == nil || l.cursor.Copied == l.last.version() {
+		return nil
 	}
-	left, err := dir.RemovedNodes()
-	if err != nil {
-		return nil, err
-	}
-	s := new(State)
-	for _, n := range nodes {
-		s.Nodes = append(s.Nodes, newNode(n, ""))
-	}
-	for _, n := range left {
-		s.Nodes = append(s.Nodes, newNode(n.Node, n.Cluster))
-	}
-	var takeOver journal.TakeOver
-	for name, into := range map[string]any{
-		journal.AppliedFile: &s.Applied, journal.MembersFile: &s.Members, journal.VersionChangeFile: &s.Upgrade,
-		journal.ServedFile: &s.Served, journal.TakeOverFile: &takeOver, journal.RebuildFile: &s.Rebuild,
-	} {
-		if _, err := dir.Get(name, into); err != nil {
-			return nil, err
+	l.cursor.Copied = l.last.version()
+	return f.Dir.Update(func(s *statedir.State) {
+		recorded := l.last.State.Shared()
+		if recorded.Nodes != nil && f.LocalNode == "" {
+			recorded.Nodes, recorded.Local = withOwnAccess(f, recorded.Nodes, s.Nodes), s.Local
+			*s = recorded
 		}
-	}
-	s.TakingOver = takeOver.Unfinished
-	return s, nil
-}
-
-// writeState replaces what the state directory of f knows by s.
-func writeState(f *fleet.Fleet, s *State) error {
-	if err := writeNodes(f, s.Nodes); err != nil {
-		return err
-	}
-	var takeOver journal.TakeOver
-	if _, err := f.Dir.Get(journal.TakeOverFile, &takeOver); err != nil {
-		return err
-	}
-	files := map[string]any{journal.AppliedFile: s.Applied, journal.MembersFile: s.Members,
-		journal.VersionChangeFile: s.Upgrade}
-	if takeOver.Unfinished != s.TakingOver {
-		takeOver.Unfinished = s.TakingOver
-		files[journal.TakeOverFile] = takeOver
-	}
-	if !s.Served.IsZero() {
-		files[journal.ServedFile] = s.Served
-	}
-	for name, value := range files {
-		if err := f.Dir.Put(name, value); err != nil {
-			return err
-		}
-	}
-	return journal.SaveRebuild(f.Dir, s.Rebuild)
-}
-
-// writeNodes replaces the nodes in the state directory. Users and key files differ between operators, so the SSH
-// settings of a node are those that this operator has for it, or else the defaults of the cluster file.
-// A node's BMC is never taken from the record: it names a file of the operator's, and an address that receives it.
-func writeNodes(f *fleet.Fleet, recorded []Node) error {
-	known, err := f.Dir.Nodes()
-	if err != nil {
-		return err
-	}
-	left, err := f.Dir.RemovedNodes()
-	if err != nil {
-		return err
-	}
-	for _, l := range left {
-		known = append(known, l.Node)
-	}
-	known = slices.Concat(f.Cluster.Nodes, known)
-	// What an earlier cluster has left behind may be known here alone.
-	left = slices.DeleteFunc(left, func(l statedir.RemovedNode) bool {
-		return node.OriginalID(l.Cluster) == node.OriginalID(f.Certs.ClusterID()) ||
-			slices.ContainsFunc(recorded, func(r Node) bool { return r.Address == l.Address })
+		s.CopyReplacement(&recorded)
+		s.Local.Cursor = l.cursor
 	})
-	var nodes []config.Node
-	for _, r := range recorded {
-		n := config.Node{Name: r.Name, Role: r.Role, Address: r.Address, SSHAddress: r.SSHAddress, SSH: f.Cluster.SSH,
-			SecondaryAddress: r.SecondaryAddress}
-		n.SSH.Port = cmp.Or(r.SSHPort, n.SSH.Port)
-		if i := slices.IndexFunc(known, func(k config.Node) bool { return k.Address == r.Address }); i >= 0 {
-			n.SSHAddress, n.SSH = known[i].SSHAddress, known[i].SSH
-			n.BMC = known[i].BMC
+}
+
+// withOwnAccess returns the recorded nodes with this operator's settings. own are the nodes in the state directory.
+// Users and key files differ between operators, so the SSH settings of a node are those that this operator has for it,
+// or else the defaults of the cluster file. A BMC is never taken from the record: it names a file of the operator's,
+// and an address that receives it.
+func withOwnAccess(f *fleet.Fleet, recorded, own []statedir.Node) []statedir.Node {
+	var declared statedir.State
+	declared.SetNodes(f.Cluster.Nodes)
+	known := slices.Concat(declared.Nodes, own)
+	at := func(n statedir.Node) func(statedir.Node) bool {
+		return func(other statedir.Node) bool { return other.Address == n.Address }
+	}
+	nodes := make([]statedir.Node, 0, len(recorded))
+	for _, n := range recorded {
+		port := n.SSH.Port
+		n.SSH = f.Cluster.SSH
+		n.SSH.Port = cmp.Or(port, n.SSH.Port)
+		if i := slices.IndexFunc(known, at(n)); i >= 0 {
+			n.SSHAddress, n.SSH, n.BMC = known[i].SSHAddress, known[i].SSH, known[i].BMC
 		}
-		if r.Left == "" {
+		nodes = append(nodes, n)
+	}
+	for _, n := range own { // what an earlier cluster has left behind may be known here alone
+		ofEarlierCluster := n.Left != "" && node.OriginalID(n.Left) != node.OriginalID(f.Certs.ClusterID())
+		if ofEarlierCluster && !slices.ContainsFunc(recorded, at(n)) {
 			nodes = append(nodes, n)
-		} else {
-			left = append(left, statedir.RemovedNode{Node: n, Cluster: r.Left})
 		}
 	}
-	return f.Dir.PutNodes(nodes, left...)
+	return nodes
+}
+
+// Decide changes the state on every connected control plane, declared or former, and then in the state directory. It
+// fails unless all of them have it, so call it before a step that any other operator must know of. It adds no entry, and
+// needs no API server. The caller must hold the cluster's lock.
+func Decide(ctx context.Context, f *fleet.Fleet, change func(*statedir.State)) error {
+	l, err := read(ctx, f, nil)
+	if err != nil {
+		return err
+	}
+	if l.last == nil {
+		l.last = &Record{Format: recordFormat}
+	}
+	r, s := l.last, f.Dir.State()
+	change(s)
+	if f.LocalNode == "" {
+		r.State = s.Shared()
+	}
+	r.State.CopyReplacement(s)
+	r.Cluster = f.Certs.ClusterID()
+	r.Revision++
+	text, err := encode(r, f.Certs)
+	if err != nil {
+		return err
+	}
+	err = fleet.ForEach(holders(f.AllControlPlanes()), func(m *fleet.Machine) error { return m.Agent.WriteRecord(ctx, text) })
+	if err != nil {
+		return fmt.Errorf("record the operation: %w", err)
+	}
+	l.cursor.Copied = r.version()
+	s.Local.Cursor = l.cursor
+	return f.Dir.Update(func(local *statedir.State) { *local = *s })
+}
+
+// ControlPlanes returns the control planes that were applied, and have not left.
+func (l *Log) ControlPlanes() []config.Node {
+	return slices.DeleteFunc(l.State().AppliedNodes(), func(n config.Node) bool { return n.Role != config.ControlPlane })
 }

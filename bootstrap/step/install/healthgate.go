@@ -55,14 +55,14 @@ func NewHealthGate(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink e
 			return err
 		},
 		func(ctx context.Context) error { return CheckServices(ctx, f, m) },
-		withAPI(f, func(ctx context.Context, c *kube.Client) (err error) {
+		f.WithAPI(func(ctx context.Context, c *kube.Client) (err error) {
 			if g.pods, err = c.RecordReadyPods(ctx, m.Node.Name); err == nil {
 				g.pressures, err = c.Pressures(ctx, m.Node.Name)
 			}
 			return err
 		}),
 		// Such a DaemonSet may be between two pods on this node.
-		withAPI(f, func(ctx context.Context, c *kube.Client) (err error) {
+		f.WithAPI(func(ctx context.Context, c *kube.Client) (err error) {
 			if f.KubeletAPI == nil { // a kubelet may not list them
 				dead, err = c.DeadDaemonSets(ctx)
 			}
@@ -129,7 +129,7 @@ func (g *HealthGate) Pass(ctx context.Context, timeout time.Duration, kubeletRes
 func (g *HealthGate) Conditions() []wait.Condition {
 	name := g.machine.Node.Name
 	ready := wait.Condition{Name: "the node is Ready at its version", Node: name,
-		Test: withAPI(g.fleet, func(ctx context.Context, c *kube.Client) error {
+		Test: g.fleet.WithAPI(func(ctx context.Context, c *kube.Client) error {
 			return c.CheckNodeVersion(ctx, name, g.fleet.Cluster.Kubernetes)
 		})}
 	return append([]wait.Condition{ready}, g.functionConditions()...)
@@ -162,7 +162,7 @@ func (g *HealthGate) kubeletConditions(ctx context.Context) ([]wait.Condition, e
 		return nil, err
 	}
 	out := []wait.Condition{{Name: "its kubelet is at work", Node: g.machine.Node.Name,
-		Test: withAPI(g.fleet, func(ctx context.Context, c *kube.Client) error {
+		Test: g.fleet.WithAPI(func(ctx context.Context, c *kube.Client) error {
 			now, err := c.LastHeartbeat(ctx, g.machine.Node.Name)
 			if err == nil && !now.After(before) {
 				err = errors.New("it has not renewed its lease yet")
@@ -176,18 +176,7 @@ func (g *HealthGate) kubeletConditions(ctx context.Context) ([]wait.Condition, e
 		out = append(out, g.noNewPressure())
 	}
 	return append(out, wait.Condition{Name: "its pods are Ready as before", Node: g.machine.Node.Name,
-		Test: withAPI(g.fleet, g.pods.CheckRecovered)}), nil
-}
-
-// withAPI returns a test that calls what with a client of any ready API server, which may differ between calls.
-func withAPI(f *fleet.Fleet, what func(context.Context, *kube.Client) error) func(context.Context) error {
-	return func(ctx context.Context) error {
-		client, err := f.AnyAPI(ctx)
-		if err != nil {
-			return err
-		}
-		return what(ctx, client)
-	}
+		Test: g.fleet.WithAPI(g.pods.CheckRecovered)}), nil
 }
 
 // checkSystemPods returns an error unless the pods of kube-system run on the node, apart from those that were broken
@@ -255,7 +244,7 @@ func changesEviction(changes []node.Change) bool {
 func (g *HealthGate) noNewPressure() wait.Condition {
 	name, start := g.machine.Node.Name, time.Now()
 	return wait.Condition{Name: "its kubelet evicts no pods", Node: name,
-		Test: withAPI(g.fleet, func(ctx context.Context, c *kube.Client) error {
+		Test: g.fleet.WithAPI(func(ctx context.Context, c *kube.Client) error {
 			now, err := c.Pressures(ctx, name)
 			if err != nil {
 				return err
@@ -283,13 +272,13 @@ func (g *HealthGate) waitNewPodStarts(ctx context.Context, sink event.Sink) erro
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), baselineTimeout)
 		defer cancel()
-		if err := withAPI(f, pod.Delete)(ctx); err != nil {
+		if err := f.WithAPI(pod.Delete)(ctx); err != nil {
 			sink.Emit(event.Event{Kind: event.Warning, Message: "its trial pod is left in kube-system: " + err.Error()})
 		}
 	}()
 	return wait.Wait(ctx, sink, wait.Condition{Name: "a new pod starts on it", Node: m.Node.Name,
 		Test: func(ctx context.Context) error {
-			err := withAPI(f, pod.CheckStarted)(ctx)
+			err := f.WithAPI(pod.CheckStarted)(ctx)
 			if errors.Is(err, kube.ErrNoTrial) {
 				sink.Emit(event.Event{Kind: event.Warning, Message: err.Error()})
 				return nil

@@ -37,7 +37,7 @@ func WaitReady(ctx context.Context, f *fleet.Fleet, in *components.Input, on str
 // baseConditions returns the conditions of a ready cluster that need no pod network.
 func baseConditions(f *fleet.Fleet) (conditions []wait.Condition) {
 	conditions = append(conditions, wait.Condition{Name: "labels and taints are set",
-		Test: withAPI(f, func(ctx context.Context, client *kube.Client) error {
+		Test: f.WithAPI(func(ctx context.Context, client *kube.Client) error {
 			return client.UpdateNodes(ctx, desired.Nodes(f))
 		})})
 	if e := f.EndpointCondition(); e != nil {

@@ -201,10 +201,7 @@ func (c *Changes) PlanMembers(p *plan.Plan) {
 // snapshot and without being members. A machine is not new if it was applied before, or if the others name it as an
 // initial member.
 func guardNewcomers(ctx context.Context, f *fleet.Fleet, why error) error {
-	applied, err := f.Dir.Nodes()
-	if err != nil {
-		return err
-	}
+	applied := f.Dir.State().AppliedNodes()
 	newcomers := slices.DeleteFunc(f.ControlPlanes(), func(m *fleet.Machine) bool {
 		return m.Facts.Cluster != "" || slices.ContainsFunc(applied, func(n config.Node) bool {
 			return n.Name == m.Node.Name

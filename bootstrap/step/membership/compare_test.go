@@ -9,6 +9,7 @@ import (
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // TestNewcomersWaitForAQuorum: while etcd is down, only a bare machine that is a member already may start.
@@ -30,7 +31,7 @@ func TestNewcomersWaitForAQuorum(t *testing.T) {
 		files.Root = t.TempDir()
 		bare.Host, f.Machines = files, append(f.Machines, bare)
 		if c.applied {
-			if err := f.Dir.PutNodes([]config.Node{old.Node, bare.Node}); err != nil {
+			if err := f.Dir.Update(func(s *statedir.State) { s.SetNodes([]config.Node{old.Node, bare.Node}) }); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
@@ -25,12 +24,13 @@ type Entries = map[string]components.EtcdEntry
 // LoadEntries returns the entries, and updates them in the state directory. Once the cluster has served, the manifests
 // on the machines take precedence: another operator may have added members. Without an error the map is not nil.
 func LoadEntries(ctx context.Context, f *fleet.Fleet) (entries Entries, err error) {
-	found, err := f.Dir.Get(journal.MembersFile, &entries)
-	if entries == nil {
+	entries = f.Dir.State().Members
+	found := entries != nil
+	if !found {
 		entries = Entries{}
 	}
-	if err != nil || f.IsNewCluster() || found && !fleet.HasServed(f) {
-		return entries, err
+	if f.IsNewCluster() || found && !fleet.HasServed(f) {
+		return entries, nil
 	}
 	in := components.Input{Cluster: f.Cluster, Members: entries}
 	for _, m := range f.ControlPlanes() {
@@ -69,16 +69,13 @@ func ReadEntry(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (was compo
 
 // SaveEntries writes entries to the state directory. Even an empty map saves [LoadEntries] from asking new machines.
 func SaveEntries(dir *statedir.Dir, entries Entries) error {
-	return dir.Put(journal.MembersFile, entries)
+	return dir.Update(func(s *statedir.State) { s.Members = entries })
 }
 
 // keepFirstEntries adds an entry for each member that has none, before the declared control planes change: the defaults
 // follow from them, and would change, too.
 func (c *Changes) keepFirstEntries(ctx context.Context) error {
-	before, err := c.fleet.Dir.Nodes()
-	if err != nil {
-		return err
-	}
+	before := c.fleet.Dir.State().AppliedNodes()
 	was := slices.DeleteFunc(before, func(n config.Node) bool { return n.Role != config.ControlPlane })
 	now := c.fleet.Cluster.ControlPlanes()
 	same := slices.EqualFunc(was, now, func(a, b config.Node) bool { return a.Name == b.Name && a.Address == b.Address })
@@ -147,28 +144,20 @@ func newEntry(f *fleet.Fleet, n config.Node, members []etcd.Member) components.E
 
 // SaveApplied saves in the state directory what was applied: the nodes, the settings in was, and the entries of etcd's
 // members.
-func (r *Removal) SaveApplied(was journal.Applied) error {
-	if err := r.rememberNodes(); err != nil {
-		return err
-	}
-	if err := r.fleet.Dir.Put(journal.AppliedFile, was); err != nil {
-		return err
-	}
-	if r.members.rebuild == nil { // etcd has a quorum again, or was restored
-		if err := journal.SaveRebuild(r.fleet.Dir, journal.Rebuild{}); err != nil {
-			return err
+func (r *Removal) SaveApplied(was statedir.Applied) error {
+	return r.fleet.Dir.Update(func(s *statedir.State) {
+		r.rememberNodes(s)
+		s.Applied, s.Members = was, r.members.Entries
+		if r.members.rebuild == nil { // etcd has a quorum again, or was restored
+			s.Unfinished.Rebuild = statedir.Rebuild{}
 		}
-	}
-	return SaveEntries(r.fleet.Dir, r.members.Entries)
+	})
 }
 
-// rememberNodes records the declared nodes, and the removed ones until their machines are cleaned or forgotten.
-func (r *Removal) rememberNodes() error {
-	nodes, left := append([]config.Node(nil), r.fleet.Cluster.Nodes...), []statedir.RemovedNode(nil)
-	known, err := r.fleet.Dir.Nodes()
-	if err != nil {
-		return err
-	}
+// rememberNodes gives s the declared nodes, and the removed ones until their machines are cleaned or forgotten.
+func (r *Removal) rememberNodes(s *statedir.State) {
+	var left []statedir.RemovedNode
+	nodes, known := slices.Clone(r.fleet.Cluster.Nodes), s.AppliedNodes()
 	skipped := fleet.SkipDisconnected(r.fleet)
 	nodes = slices.DeleteFunc(nodes, func(n config.Node) bool {
 		// A new node that was never reached may have a mistyped address. A new control plane that waits for etcd must
@@ -190,5 +179,5 @@ func (r *Removal) rememberNodes() error {
 			nodes = append(nodes, m.Node)
 		}
 	}
-	return r.fleet.Dir.PutNodes(nodes, left...)
+	s.SetNodes(nodes, left...)
 }

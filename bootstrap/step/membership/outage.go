@@ -11,7 +11,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
@@ -20,16 +19,14 @@ import (
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // compareStopped finds the changes while no member votes. why is the reason for that. The members that have data start
 // first. Control planes without data join afterwards, because their initial flags could create an empty cluster.
-func (c *Changes) compareStopped(ctx context.Context, why error) error {
+func (c *Changes) compareStopped(ctx context.Context, why error) (err error) {
 	f := c.fleet
-	moved, err := journal.MovedNodes(f)
-	if err != nil {
-		return err
-	}
+	moved := fleet.MovedNodes(f)
 	moves := slices.ContainsFunc(f.ControlPlanes(), func(m *fleet.Machine) bool { return hasMoved(moved, m) })
 	if len(f.Former) > 0 && (!moves || len(c.StillRunning()) > 0) {
 		return fleet.UnfitError(f.Former[0].Node.Name,
@@ -44,10 +41,9 @@ func (c *Changes) compareStopped(ctx context.Context, why error) error {
 	if c.rebuild, err = findRebuild(ctx, f, moved); err != nil {
 		return err
 	}
-	served, err := f.Dir.Get(journal.ServedFile, new(time.Time))
-	served = served || c.rebuild != nil || moves && fleet.HasServed(f)
-	if err != nil || !served { // the first apply is unfinished
-		return err
+	served := f.Dir.State().HasServed() || c.rebuild != nil || moves && fleet.HasServed(f)
+	if !served { // the first apply is unfinished
+		return nil
 	}
 	c.joining, c.staleData = map[string]string{}, map[string]bool{}
 	for _, m := range f.ControlPlanes() {
@@ -134,8 +130,8 @@ func waitForQuorum(ctx context.Context, f *fleet.Fleet) error {
 type rebuild struct {
 	fleet    *fleet.Fleet
 	survivor *fleet.Machine
-	voters   int             // at most so many members vote; 0 if an earlier run has chosen the survivor
-	noted    journal.Rebuild // zero until the choice is recorded
+	voters   int              // at most so many members vote; 0 if an earlier run has chosen the survivor
+	noted    statedir.Rebuild // zero until the choice is recorded
 }
 
 // survivorLost is the remedy if the survivor's data is lost during a rebuild.
@@ -145,10 +141,8 @@ const survivorLost = "If its data is lost for good, run slipway restore with the
 // findRebuild returns the rebuild that is unfinished or needed. It returns nil if etcd finds a quorum when its members
 // start: it has one member, or a majority keeps its addresses.
 func findRebuild(ctx context.Context, f *fleet.Fleet, moved map[string]config.Node) (*rebuild, error) {
-	r := &rebuild{fleet: f}
-	if found, err := f.Dir.Get(journal.RebuildFile, &r.noted); err != nil {
-		return nil, err
-	} else if found {
+	r := &rebuild{fleet: f, noted: f.Dir.State().Unfinished.Rebuild}
+	if r.noted != (statedir.Rebuild{}) {
 		if r.survivor = f.Observed(r.noted.Survivor); r.survivor == nil || r.survivor.Facts.Cluster == "" {
 			return nil, fleet.UnfitError(r.noted.Survivor,
 				"an unfinished apply continues etcd from its data, but it is missing or was reinstalled",
@@ -156,10 +150,7 @@ func findRebuild(ctx context.Context, f *fleet.Fleet, moved map[string]config.No
 		}
 		return r, nil
 	}
-	applied, err := f.Dir.Nodes()
-	if err != nil {
-		return nil, err
-	}
+	applied := f.Dir.State().AppliedNodes()
 	if applied == nil {
 		applied = f.Cluster.Nodes
 	}
@@ -228,7 +219,7 @@ func (c *Changes) Survivor() *fleet.Machine {
 }
 
 // RebuildSteps returns the steps that make [Changes.Survivor] the only member of etcd, and leave it stopped. All former
-// data stays on its machine. record must copy the state directory's journal to the cluster's record.
+// data stays on its machine. record must copy the state to the cluster's record.
 func (c *Changes) RebuildSteps(record func(context.Context) error) []plan.Step {
 	r := c.rebuild
 	if r == nil {
@@ -242,7 +233,7 @@ func (c *Changes) RebuildSteps(record func(context.Context) error) []plan.Step {
 				if err := r.confirmSurvivor(ctx); err != nil {
 					return err
 				}
-				if err := journal.SaveRebuild(f.Dir, r.noted); err != nil {
+				if err := f.Dir.Update(func(s *statedir.State) { s.Unfinished.Rebuild = r.noted }); err != nil {
 					return err
 				}
 				return record(ctx)
@@ -292,8 +283,8 @@ func (r *rebuild) confirmSurvivor(ctx context.Context) error {
 	}
 	r.fleet.Sink.Emit(event.Event{Kind: event.Changed, Node: taken.Member, Subject: "snapshot",
 		Message: fmt.Sprintf("%s, %d bytes", path, taken.Bytes)})
-	r.noted = journal.Rebuild{ID: "move-" + now.UTC().Format("20060102T150405Z"), Survivor: r.survivor.Node.Name,
-		Revision: journal.RevisionBeyond(own.Revision, now)}
+	r.noted = statedir.Rebuild{ID: "move-" + now.UTC().Format("20060102T150405Z"), Survivor: r.survivor.Node.Name,
+		Revision: statedir.RevisionBeyond(own.Revision, now)}
 	return nil
 }
 

@@ -43,10 +43,7 @@ func NewRemoval(members *Changes, forget []string) *Removal {
 // FindGone finds the nodes that are no longer declared, connects to them, stores them in r.Gone, and adds their removal
 // to p. It includes machines that left earlier and could not be cleaned. p warns of those that still do not answer.
 func (r *Removal) FindGone(ctx context.Context, p *plan.Plan) error {
-	nodes, left, err := r.fleet.UndeclaredNodes()
-	if err != nil {
-		return err
-	}
+	nodes, left := r.fleet.UndeclaredNodes()
 	if err := r.checkForget(nodes, left); err != nil {
 		return err
 	}
@@ -230,7 +227,7 @@ func (r *Removal) removeAll(ctx context.Context, machines []*fleet.Machine) erro
 		return errors.Join(err, failed)
 	}
 	r.Gone = slices.DeleteFunc(r.Gone, func(m *fleet.Machine) bool { return m.Cleaned })
-	return errors.Join(err, r.rememberNodes())
+	return errors.Join(err, r.fleet.Dir.Update(r.rememberNodes))
 }
 
 // denyRemoved makes the API servers refuse those of workers that have left. That cannot be done earlier: a drain needs

@@ -14,7 +14,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/host/hosttest"
@@ -35,14 +34,7 @@ func out(r *fleet.Fleet, name string, how config.SSH) statedir.RemovedNode {
 
 func kept(t *testing.T, r *fleet.Fleet) (nodes, left string) {
 	t.Helper()
-	n, err := r.Dir.Nodes()
-	if err != nil {
-		t.Fatal(err)
-	}
-	l, err := r.Dir.RemovedNodes()
-	if err != nil {
-		t.Fatal(err)
-	}
+	n, l := r.Dir.State().AppliedNodes(), r.Dir.State().RemovedNodes()
 	var leftNodes []config.Node
 	for _, one := range l {
 		leftNodes = append(leftNodes, one.Node)
@@ -61,7 +53,9 @@ func newRemoval(t *testing.T) *Removal {
 func TestLeftMachines(t *testing.T) {
 	r := newRemoval(t)
 	up, down := fleettest.StartSSHServer(t)
-	if err := r.fleet.Dir.PutNodes(r.fleet.Cluster.Nodes, out(r.fleet, "w-5", up), out(r.fleet, "w-6", down), out(r.fleet, "w-7", down)); err != nil {
+	if err := r.fleet.Dir.Update(func(s *statedir.State) {
+		s.SetNodes(r.fleet.Cluster.Nodes, out(r.fleet, "w-5", up), out(r.fleet, "w-6", down), out(r.fleet, "w-7", down))
+	}); err != nil {
 		t.Fatal(err)
 	}
 	fleettest.ServeNodes(t, r.fleet, fleettest.NewAPINode("w-7", "worker", "10.0.0.27"))
@@ -76,7 +70,7 @@ func TestLeftMachines(t *testing.T) {
 		!strings.Contains(p.Warnings[0], "bring it back and apply again") || !strings.Contains(p.Warnings[0], "slipway apply -f cluster.hcl --forget w-6") {
 		t.Errorf("%q", p.Warnings)
 	}
-	if err := r.SaveApplied(journal.AppliedFrom(r.fleet.Cluster)); err != nil {
+	if err := r.SaveApplied(statedir.AppliedFrom(r.fleet.Cluster)); err != nil {
 		t.Fatal(err)
 	}
 	if nodes, left := kept(t, r.fleet); nodes != "cp-1, lb-1, w-1, w-7" || left != "w-5, w-6" {
@@ -88,7 +82,9 @@ func TestLeftMachines(t *testing.T) {
 func TestForget(t *testing.T) {
 	r := newRemoval(t)
 	up, down := fleettest.StartSSHServer(t)
-	if err := r.fleet.Dir.PutNodes(append(slices.Clone(r.fleet.Cluster.Nodes), gone("w-4", down)), out(r.fleet, "w-5", up), out(r.fleet, "w-6", down)); err != nil {
+	if err := r.fleet.Dir.Update(func(s *statedir.State) {
+		s.SetNodes(append(slices.Clone(r.fleet.Cluster.Nodes), gone("w-4", down)), out(r.fleet, "w-5", up), out(r.fleet, "w-6", down))
+	}); err != nil {
 		t.Fatal(err)
 	}
 	for name, why := range map[string]string{"w-1": "take its block out first", "w-9": "no machine of that name"} {
@@ -102,7 +98,7 @@ func TestForget(t *testing.T) {
 	if err := r.FindGone(t.Context(), p); err != nil || len(p.Warnings) > 0 {
 		t.Fatalf("%v, %q", err, p.Warnings)
 	}
-	if err := r.SaveApplied(journal.AppliedFrom(r.fleet.Cluster)); err != nil {
+	if err := r.SaveApplied(statedir.AppliedFrom(r.fleet.Cluster)); err != nil {
 		t.Fatal(err)
 	}
 	// Of w-4 the node is in the cluster yet; w-5 answers and will be cleaned.
@@ -119,7 +115,7 @@ func TestLeftAndDeclaredAgain(t *testing.T) {
 	moved, other := out(r.fleet, "w-1", down), out(r.fleet, "w-8", down)
 	moved.Address, other.Address = netip.MustParseAddr("10.0.0.99"), r.fleet.Machines[2].Node.Address // its disk is new, and so is its name
 	for want, left := range map[string][]statedir.RemovedNode{"": {moved, other}, "w-2": {out(r.fleet, "w-2", down)}} {
-		if err := r.fleet.Dir.PutNodes(r.fleet.Cluster.Nodes, left...); err != nil {
+		if err := r.fleet.Dir.Update(func(s *statedir.State) { s.SetNodes(r.fleet.Cluster.Nodes, left...) }); err != nil {
 			t.Fatal(err)
 		}
 		r.Gone = nil
@@ -151,7 +147,7 @@ func TestUnreachedKeyIsNoAnswer(t *testing.T) {
 	if err := os.WriteFile(up.KnownHosts, []byte(line+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.fleet.Dir.PutNodes(r.fleet.Cluster.Nodes, out(r.fleet, "w-5", up)); err != nil {
+	if err := r.fleet.Dir.Update(func(s *statedir.State) { s.SetNodes(r.fleet.Cluster.Nodes, out(r.fleet, "w-5", up)) }); err != nil {
 		t.Fatal(err)
 	}
 	p := &plan.Plan{}

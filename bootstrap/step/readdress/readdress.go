@@ -12,7 +12,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
@@ -35,11 +34,11 @@ type Moves struct {
 }
 
 // Find returns the moves of f's nodes. It refuses one unless the node's own machine answers at the new address, and no
-// longer at the former one. It needs the machines' facts and [journal.GuardMachines], and changes nothing.
+// longer at the former one. It needs the machines' facts and [guard.Machines], and changes nothing.
 func Find(ctx context.Context, f *fleet.Fleet) (Moves, error) {
-	former, err := journal.MovedNodes(f)
-	if err != nil || len(former) == 0 {
-		return Moves{}, err
+	former := fleet.MovedNodes(f)
+	if len(former) == 0 {
+		return Moves{}, nil
 	}
 	v := Moves{f, former}
 	for _, n := range f.Cluster.Nodes {

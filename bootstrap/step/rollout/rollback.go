@@ -10,10 +10,10 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // SnapshotStep returns the step that saves etcd's data in the state directory, if a change of version has no snapshot
@@ -58,7 +58,7 @@ func (r *Rollout) snapshotVersion(ctx context.Context) error {
 		sink.Emit(event.Event{Kind: event.Changed, Node: taken.Member, Subject: "snapshot",
 			Message: fmt.Sprintf("%s, %d bytes", path, taken.Bytes)})
 		r.Change.Snapshot = path
-		return r.Fleet.Dir.Put(journal.VersionChangeFile, r.Change)
+		return r.SaveChange()
 	})
 }
 
@@ -97,10 +97,9 @@ func (r *Rollout) checkRollback(ctx context.Context) error {
 // interrupted restore: the stored data cannot be checked. It allows the rollback of an interrupted change of version,
 // which may be the cause.
 func checkEtcdServes(ctx context.Context, r *Rollout) error {
-	var begun journal.VersionChange
-	if _, err := r.Fleet.Dir.Get(journal.VersionChangeFile, &begun); err != nil || begun.Back ||
-		begun.Unfinished() && !r.Fleet.BreakLock {
-		return err
+	begun := r.Fleet.Dir.State().VersionChange()
+	if begun.Back || begun.Unfinished() && !r.Fleet.BreakLock {
+		return nil
 	}
 	var silent []error
 	for _, m := range r.Fleet.ControlPlanes() {
@@ -120,5 +119,19 @@ func (r *Rollout) BeginRollback() error {
 	if !r.IsRollback() {
 		return nil
 	}
-	return r.Fleet.Dir.Put(journal.VersionChangeFile, r.Change)
+	return r.SaveChange()
+}
+
+// SaveChange saves r.Change in the state directory.
+func (r *Rollout) SaveChange() error {
+	return r.Fleet.Dir.Update(func(s *statedir.State) { s.SetVersionChange(*r.Change) })
+}
+
+// SaveFinished saves in the state directory that change is finished, and that the declared version is applied.
+func SaveFinished(f *fleet.Fleet, change statedir.VersionChange) error {
+	change.Finished = time.Now().UTC().Truncate(time.Second)
+	return f.Dir.Update(func(s *statedir.State) {
+		s.Applied = statedir.AppliedFrom(f.Cluster)
+		s.SetVersionChange(change)
+	})
 }

@@ -13,7 +13,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/disruption"
 	"github.com/slipway/slipway/bootstrap/step/install"
@@ -27,13 +26,14 @@ import (
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // Rollout changes the machines of a cluster that serves, without an outage.
 type Rollout struct {
 	Fleet   *fleet.Fleet
-	Change  *journal.VersionChange // nil if the Kubernetes version stays
-	Joining []string               // control planes that join etcd after the others were changed
+	Change  *statedir.VersionChange // nil if the Kubernetes version stays
+	Joining []string                // control planes that join etcd after the others were changed
 	Nodes   Nodes
 }
 
@@ -338,7 +338,7 @@ func (r *Rollout) successorConditions(ctx context.Context, m *fleet.Machine, sin
 			continue
 		}
 		var identity string
-		client, err := fleet.ReadyAPI(ctx, r.Fleet)
+		client, err := r.Fleet.AnyAPI(ctx)
 		if err == nil {
 			identity, err = client.LeaderIdentity(ctx, candidate)
 		}
@@ -347,7 +347,7 @@ func (r *Rollout) successorConditions(ctx context.Context, m *fleet.Machine, sin
 		}
 		conditions = append(conditions, wait.Condition{Name: candidate.Name + " has a leader", Node: m.Node.Name,
 			Test: func(ctx context.Context) error {
-				client, err := fleet.ReadyAPI(ctx, r.Fleet)
+				client, err := r.Fleet.AnyAPI(ctx)
 				if err != nil {
 					return err
 				}
@@ -436,17 +436,13 @@ func (r *Rollout) Finish(ctx context.Context) error {
 	if r.Change == nil {
 		return nil
 	}
-	r.Change.Finished = time.Now().UTC().Truncate(time.Second)
-	if err := r.Fleet.Dir.Put(journal.AppliedFile, journal.AppliedFrom(r.Fleet.Cluster)); err != nil {
-		return err
-	}
-	return r.Fleet.Dir.Put(journal.VersionChangeFile, r.Change)
+	return SaveFinished(r.Fleet, *r.Change)
 }
 
 // Applied returns the settings to save as applied while the rollout runs. During a change of version they have the
 // version that the cluster is leaving.
-func (r *Rollout) Applied() journal.Applied {
-	w := journal.AppliedFrom(r.Fleet.Cluster)
+func (r *Rollout) Applied() statedir.Applied {
+	w := statedir.AppliedFrom(r.Fleet.Cluster)
 	switch {
 	case r.Change == nil:
 	case r.Change.Back:

@@ -14,11 +14,11 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // withoutWorker returns an upgrade that skips w-1. The Node of w-1 is Ready, and has that version.
@@ -29,7 +29,7 @@ func withoutWorker(kubelet string) (*Rollout, *fake.Clientset) {
 	api := fake.NewClientset(n)
 	f := &fleet.Fleet{Cluster: new(config.Cluster), Sink: event.Discard, KubeletAPI: &kube.Client{Typed: api}}
 	f.NewMachine(config.Node{Name: "w-1"}).Skip(exit.New(exit.Machine, "no route", ""))
-	return &Rollout{Fleet: f, Change: &journal.VersionChange{From: "1.30.3", To: "1.31.0"}}, api
+	return &Rollout{Fleet: f, Change: &statedir.VersionChange{From: "1.30.3", To: "1.31.0"}}, api
 }
 
 func TestOnlyDeadWorkersAreSkipped(t *testing.T) {

@@ -3,8 +3,10 @@ package takeover
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -12,11 +14,11 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/desired"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/disruption"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/check/preflight"
@@ -25,6 +27,7 @@ import (
 	"github.com/slipway/slipway/internal/kubeadm"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // BeginStep returns the step that starts or continues a takeover. It saves the objects that will be replaced, and
@@ -51,12 +54,7 @@ func begin(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 	if err != nil {
 		return err
 	}
-	var kept journal.TakeOver
-	found, err := f.Dir.Get(journal.TakeOverFile, &kept)
-	if err != nil {
-		return err
-	}
-	if !found || !kept.Unfinished {
+	if !f.Dir.State().Unfinished.Takeover {
 		was, err := client.ListForeign(ctx, slices.Concat(objects, in.RetiredObjects()))
 		if err != nil {
 			return err
@@ -65,11 +63,10 @@ func begin(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 		if err != nil {
 			return err
 		}
-		kept = journal.TakeOver{Unfinished: true}
-		for _, o := range append(was, gone.Objects()...) {
-			kept.Replaced = append(kept.Replaced, o.Object)
+		if err := saveReplaced(f, append(was, gone.Objects()...)); err != nil {
+			return err
 		}
-		if err := f.Dir.Put(journal.TakeOverFile, kept); err != nil {
+		if err := f.Dir.Update(func(s *statedir.State) { s.Unfinished.Takeover = true }); err != nil {
 			return err
 		}
 	}
@@ -77,6 +74,18 @@ func begin(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 		return o.GetKind() != "ClusterRoleBinding" || o.GetName() != components.KubeletClientBinding
 	})
 	return client.Apply(ctx, access)
+}
+
+// replacedFile is the file in the state directory that keeps kubeadm's objects for the operator. Slipway never reads it.
+const replacedFile = "kubeadm-objects.json"
+
+// saveReplaced writes objects to [replacedFile] as a List. None of them is secret.
+func saveReplaced(f *fleet.Fleet, objects []*unstructured.Unstructured) error {
+	text, err := json.MarshalIndent(map[string]any{"apiVersion": "v1", "kind": "List", "items": objects}, "", "  ")
+	if err != nil {
+		return err
+	}
+	return durable.WriteFile(filepath.Join(f.Dir.Path(), replacedFile), text, 0o600)
 }
 
 // restoreEtcd restores the manifest of m's etcd if a takeover was interrupted while etcd's data changed its owner. The
@@ -226,12 +235,7 @@ func finish(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 	if err := client.DeleteConfigMap(ctx, metav1.NamespaceSystem, kubeadm.ConfigName); err != nil {
 		return err
 	}
-	var kept journal.TakeOver
-	if _, err := f.Dir.Get(journal.TakeOverFile, &kept); err != nil {
-		return err
-	}
-	kept.Unfinished = false
-	if err := f.Dir.Put(journal.TakeOverFile, kept); err != nil {
+	if err := f.Dir.Update(func(s *statedir.State) { s.Unfinished.Takeover = false }); err != nil {
 		return err
 	}
 	return install.WaitReady(ctx, f, in, "")

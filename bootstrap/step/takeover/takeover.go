@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/state/guard"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
@@ -20,6 +20,7 @@ import (
 	"github.com/slipway/slipway/internal/kubeadm"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -27,11 +28,8 @@ import (
 // certificate authority. It reports whether a takeover begins or is unfinished. If the user has not asked for a
 // takeover, now or when it was started, it refuses with [fleet.ErrTakeOver].
 func Find(ctx context.Context, f *fleet.Fleet, asked bool) (takingOver bool, err error) {
-	var kept journal.TakeOver
-	if _, err := f.Dir.Get(journal.TakeOverFile, &kept); err != nil {
-		return false, err
-	}
-	asked = asked || kept.Unfinished
+	unfinished := f.Dir.State().Unfinished.Takeover
+	asked = asked || unfinished
 	ca := bytes.TrimSpace(f.Certs.CA(pki.KubernetesCA).Cert)
 	const caPath, kubeletPath = layout.PKI + "/ca.crt", layout.KubeletConf
 	err = fleet.ForEach(f.Machines, func(m *fleet.Machine) error {
@@ -48,13 +46,13 @@ func Find(ctx context.Context, f *fleet.Fleet, asked bool) (takingOver bool, err
 	if names := kubeadmNodeNames(f); !asked && len(names) > 0 {
 		return false, fleet.TakeOverError(names)
 	}
-	if !kept.Unfinished && len(kubeadmNodeNames(f)) == 0 {
+	if !unfinished && len(kubeadmNodeNames(f)) == 0 {
 		return false, nil
 	}
 	var out []config.Objection
 	for _, m := range f.Machines {
 		if m.Node.Role == config.ControlPlane && !m.FromKubeadm && m.Facts.Cluster != f.Certs.ClusterID() {
-			out = append(out, journal.NodeObjection(m.Node, "No control plane of the cluster",
+			out = append(out, guard.NodeObjection(m.Node, "No control plane of the cluster",
 				"%s (%s) is not a control plane of the cluster that is to be taken over. "+
 					"Leave the control planes as slipway export wrote them.", m.Node.Name, m.Node.Address))
 		}
@@ -111,7 +109,7 @@ func Guard(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 
 // guardLive refuses a cluster file that differs from the running cluster.
 func guardLive(f *fleet.Fleet, live *config.Cluster) (out []config.Objection) {
-	out = journal.GuardApplied(f, journal.AppliedFrom(live))
+	out = guard.Settings(f, statedir.AppliedFrom(live))
 	at := f.Cluster.Places
 	if now, was := f.Cluster.Kubernetes, live.Kubernetes; !kubeversion.SameMinor(now, was) || kubeversion.Older(now, was) {
 		out = append(out, config.Objection{At: at.Kubernetes, Summary: "Changed version",
@@ -140,7 +138,7 @@ func guardLive(f *fleet.Fleet, live *config.Cluster) (out []config.Objection) {
 				Detail: fmt.Sprintf("%s (%s) is a node of the cluster, and the file does not declare it. Put it in, "+
 					"as slipway export writes it, or take it out of the cluster first.", n.Name, n.Address)})
 		case !slices.Equal(f.Cluster.Nodes[i].Addresses(), n.Addresses()) || f.Cluster.Nodes[i].Role != n.Role:
-			out = append(out, journal.NodeObjection(f.Cluster.Nodes[i], "Another node",
+			out = append(out, guard.NodeObjection(f.Cluster.Nodes[i], "Another node",
 				"In the cluster %s is a %s at %s. Write that.", n.Name, n.Role, config.CommaList(n.Addresses())))
 		}
 	}

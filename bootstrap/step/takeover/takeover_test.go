@@ -11,10 +11,10 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/desired"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -83,7 +83,7 @@ func TestFindTaken(t *testing.T) {
 	}
 	// One that was begun goes on without being asked for again.
 	r = onKubeadm(t)
-	if err := r.Dir.Put(journal.TakeOverFile, journal.TakeOver{Unfinished: true}); err != nil {
+	if err := r.Dir.Update(func(s *statedir.State) { s.Unfinished.Takeover = true }); err != nil {
 		t.Fatal(err)
 	}
 	if takingOver, err := Find(ctx, r, false); err != nil || !takingOver || !r.Machines[0].FromKubeadm {

@@ -66,8 +66,8 @@ func TestChangesSurviveAPowerCut(t *testing.T) {
 		}},
 		{"the whole converges", func() error { return converge.Converge(ctx, m, nodetest.State()) }},
 		{"etcd's data is moved aside", func() error { return etcddata.MoveAside(m, false) }},
-		{"the state is written", inState(func(d *statedir.Dir) error { return d.Put("journal", 1) })},
-		{"the state is dropped", inState(func(d *statedir.Dir) error { return d.Delete("journal") })},
+		{"the state is written", inState(func(d *statedir.Dir) error { return d.Update(func(s *statedir.State) { s.Epoch++ }) })},
+
 		{"the state is moved aside", inState(func(d *statedir.Dir) error { return d.MoveAside(m.Path("/home/former")) })},
 		{"a user's file is written", func() error { return safefile.WriteSecret(m.Path("/home/kubeconfig"), text, 0o600) }},
 		{"an archive is stored", func() error { return store.Dir(m.Path("/backups/one")).Put(ctx, "a.age", m.Path("/etc/owned")) }},

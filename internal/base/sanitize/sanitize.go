@@ -79,3 +79,11 @@ func message(line string) string {
 	})
 	return strings.Join(append([]string{entry.Msg}, reasons...), ": ")
 }
+
+// ShellWord returns text as one word for a POSIX shell, for a command that the user may paste.
+func ShellWord(text string) string {
+	if regexp.MustCompile(`^[\w/][\w/.:@+-]*$`).MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(Line(text), "'", `'\''`) + "'"
+}

@@ -177,7 +177,7 @@ func (j *judge) fileSystems() {
 	reported := map[string]bool{}
 	for _, dir := range j.directories() {
 		fs, source := l.FileSystems[dir], layout.DataSource(dataDirectory, dir)
-		point := quote(fs.MountPoint)
+		point := sanitize.ShellWord(fs.MountPoint)
 		runs := slices.Contains([]string{l.Programs(), layout.CNIPlugins, layout.Kubelet}, dir)
 		switch {
 		case reported[point]:
@@ -227,7 +227,7 @@ func (j *judge) dataDirectory() {
 	switch {
 	case (j.ours && l.Installed || j.machine.FromKubeadm) && declared != l.DataDirectory:
 		j.fail(fmt.Sprintf("write data_directory = %q in its node block, or give --data-directory %s; to move the data, "+
-			"take the node out of the cluster and add it again", installed, quote(installed)),
+			"take the node out of the cluster and add it again", installed, sanitize.ShellWord(installed)),
 			"its data is in %s, and data_directory cannot change to %s on an installed node",
 			installed, cmp.Or(declared, layout.DataDirectory))
 	case l.ForeignMark != "":
@@ -235,13 +235,13 @@ func (j *judge) dataDirectory() {
 			"the disk at its data directory %s is not its own. Its mark says: %s", installed, sanitize.Line(l.ForeignMark))
 	case l.MissingDisk != "" && l.Installed:
 		j.fail(fmt.Sprintf("mount the disk; the node then starts by itself. If the disk is lost, mount another and run: "+
-			"cd %s && mkdir -m 755 containerd kubelet etcd && echo %s | tee %s %s %s", quote(installed), quote(l.OwnMark),
+			"cd %s && mkdir -m 755 containerd kubelet etcd && echo %s | tee %s %s %s", sanitize.ShellWord(installed), sanitize.ShellWord(l.OwnMark),
 			layout.DataMark("containerd"), layout.DataMark("kubelet"), layout.DataMark("etcd")),
 			"the disk of its data directory %s is not mounted", installed)
 	case l.EtcdUnbound:
 		j.fail(layout.BindEtcdRemedy, "its etcd data is in %s, but is not mounted at %s", installed, layout.Etcd)
 	case l.MissingDisk != "":
-		j.fail("mount "+quote(l.MissingDisk), "/etc/fstab has a disk for its data directory %s, which is not mounted", declared)
+		j.fail("mount "+sanitize.ShellWord(l.MissingDisk), "/etc/fstab has a disk for its data directory %s, which is not mounted", declared)
 	case declared != "" && !l.Installed && l.FileSystems[layout.Kubelet].MountPoint == "/":
 		j.warn("if it should be on another disk, mount that first", "its data directory %s is on the root file system", declared)
 	}
@@ -249,7 +249,7 @@ func (j *judge) dataDirectory() {
 		return j.machine.Node.Role == config.ControlPlane || dir != layout.DataSource(cmp.Or(l.DataDirectory, declared), layout.Etcd)
 	}
 	move := func(dir string) string {
-		return "name another data_directory, or move it: mv --backup=numbered -T " + quote(dir) + " " + quote(dir+".old")
+		return "name another data_directory, or move it: mv --backup=numbered -T " + sanitize.ShellWord(dir) + " " + sanitize.ShellWord(dir+".old")
 	}
 	for _, u := range l.UnsafePaths {
 		switch {
@@ -257,7 +257,7 @@ func (j *judge) dataDirectory() {
 		case u.NoDirectory:
 			j.fail(move(u.Path), "%s is a link or a file, and must be a directory", sanitize.Line(u.Path))
 		default:
-			j.fail(fmt.Sprintf("name another data_directory, or run: chown -h root %[1]s && chmod go-w %[1]s", quote(u.Path)),
+			j.fail(fmt.Sprintf("name another data_directory, or run: chown -h root %[1]s && chmod go-w %[1]s", sanitize.ShellWord(u.Path)),
 				"another user than root can write to %s, and could become root through the data directory", sanitize.Line(u.Path))
 		}
 	}
@@ -274,7 +274,7 @@ func (j *judge) gauges() {
 	for _, dir := range j.directories() {
 		if fs := j.machine.Facts.Layout.FileSystems[dir]; !fs.ReadOnly && !seen[fs.MountPoint] {
 			seen[fs.MountPoint] = true
-			all = append(all, node.Gauge{Kind: node.Inodes, Path: quote(fs.MountPoint), Used: fs.Inodes - fs.FreeInodes, Total: fs.Inodes})
+			all = append(all, node.Gauge{Kind: node.Inodes, Path: sanitize.ShellWord(fs.MountPoint), Used: fs.Inodes - fs.FreeInodes, Total: fs.Inodes})
 		}
 	}
 	for _, g := range all {

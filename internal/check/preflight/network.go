@@ -32,7 +32,7 @@ func (j *judge) paths() {
 	if network.HasFlannel() && network.Backend == "vxlan" {
 		for _, name := range f.RivalTunnels {
 			name = sanitize.Line(name)
-			j.failNew("if no other network needs it: ip link delete dev "+quote(name),
+			j.failNew("if no other network needs it: ip link delete dev "+sanitize.ShellWord(name),
 				"interface %s holds UDP port %d, which the pod network needs", name, layout.VXLANPort)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 
 func TestLeftoversThatKeepPodsFromStarting(t *testing.T) {
 	for want, change := range map[string]func(*node.Facts){
-		"ip link delete dev 'cilium_vxlan'": func(f *node.Facts) { f.RivalTunnels = []string{"cilium_vxlan"} },
-		"0 MiB free below /run":             func(f *node.Facts) { f.DiskFree["/run"] = 512 << 10 },
+		"ip link delete dev cilium_vxlan": func(f *node.Facts) { f.RivalTunnels = []string{"cilium_vxlan"} },
+		"0 MiB free below /run":           func(f *node.Facts) { f.DiskFree["/run"] = 512 << 10 },
 	} {
 		c := cluster()
 		machines := fit(c)

@@ -43,10 +43,10 @@ func (j *judge) software() {
 		return
 	}
 	for _, file := range f.Leftovers {
-		move := "mv --backup=numbered " + quote(file) + " /root/"
+		move := "mv --backup=numbered " + sanitize.ShellWord(file) + " /root/"
 		switch {
 		case strings.HasPrefix(file, "/run/") && len(f.Software) == 0:
-			j.fail("stop the program that listens there: ss -xlp src "+quote(file)+" names it", "another containerd runs: %s", file)
+			j.fail("stop the program that listens there: ss -xlp src "+sanitize.ShellWord(file)+" names it", "another containerd runs: %s", file)
 		case strings.HasPrefix(file, "/run/"):
 		case path.Dir(file) == layout.PodNetworks && strings.Contains(file, "podman"):
 			j.fail("Podman can stay, and works without the file: "+move, "pods would join Podman's network: %s", file)
@@ -70,7 +70,7 @@ func (j *judge) staticPods() {
 		own := node.StaticPodID(file.Pod).Name()
 		second := slices.Contains(files, node.StaticPodFile{Path: own, Pod: file.Pod})
 		controlPlane := slices.Contains([]string{"etcd", layout.APIServer, layout.ControllerManager, layout.Scheduler}, file.Pod)
-		move := "on the machine: mv --backup=numbered " + quote(file.Path) + " /root/"
+		move := "on the machine: mv --backup=numbered " + sanitize.ShellWord(file.Path) + " /root/"
 		switch {
 		case file.Pod == "" || file.Path == own:
 		case controlPlane && j.machine.Node.Role == config.ControlPlane, second && (file.Pod == "haproxy" || file.Pod == "keepalived"):
@@ -79,14 +79,6 @@ func (j *judge) staticPods() {
 			j.warn(move, "%s and %s declare the same static pod", file.Path, own)
 		}
 	}
-}
-
-// quote returns a path from a machine as one word for a shell.
-func quote(path string) string {
-	if layout.IsPlainPath(path) {
-		return path
-	}
-	return "'" + strings.ReplaceAll(sanitize.Line(path), "'", `'\''`) + "'"
 }
 
 // isLike reports whether the machine's distribution has one of the IDs of os-release, or is derived from one.

@@ -101,6 +101,9 @@ func ConnectWithConfig(config *rest.Config) (*Client, error) {
 	return &Client{Typed: typed, dynamic: dyn, server: config.Host}, nil
 }
 
+// Server returns the URL of the API server.
+func (c *Client) Server() string { return c.server }
+
 // CheckReady returns nil if the API server's /readyz succeeds. Otherwise the error names the failing checks.
 func (c *Client) CheckReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)

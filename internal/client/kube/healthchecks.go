@@ -20,6 +20,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	coordination "k8s.io/client-go/applyconfigurations/coordination/v1"
 	"k8s.io/client-go/rest"
+
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 const statusName = "slipway-status"
@@ -32,11 +34,19 @@ var ErrUntested = errors.New("not tested")
 func (c *Client) CheckReadable(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+	read := make(chan error, 1)
+	go func() {
+		defer exit.OnPanic()
+		_, err := c.Typed.CoreV1().Namespaces().Get(ctx, metav1.NamespaceSystem, metav1.GetOptions{})
+		read <- err
+	}()
 	if err := c.CheckReady(ctx); err != nil {
 		return err
 	}
-	_, err := c.Typed.CoreV1().Namespaces().Get(ctx, metav1.NamespaceSystem, metav1.GetOptions{})
-	return err
+	if err := <-read; !apierrors.IsNotFound(err) { // a new server creates the namespace a moment later
+		return err
+	}
+	return nil
 }
 
 // CheckWritable returns nil if the API server accepts a write. It renews the Lease kube-system/slipway-status, because

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -152,8 +153,8 @@ func ensurePrivate(dir string) error {
 }
 
 // Claim stores an operation on the machine until [Release], which locks other operators out. It stores nothing on a
-// machine of another cluster. If another operator's operation is stored, it returns that one, unless that has timed out
-// or c.Break is set.
+// machine of another cluster. If another operator's operation is stored, it returns that one, unless c succeeds it and it
+// has timed out, or c.Break is set.
 func Claim(ctx context.Context, m machine.Machine, c node.ClaimRequest) (out node.ClaimResult, err error) {
 	release, err := lockFile(ctx, m, waitTimeout)
 	if err != nil {
@@ -168,8 +169,11 @@ func Claim(ctx context.Context, m machine.Machine, c node.ClaimRequest) (out nod
 	if err != nil {
 		return out, err
 	}
-	if was != nil && was.Operator != c.Operation.Operator && !c.Break && !timedOut(m, was) {
-		return node.ClaimResult{Other: was}, nil
+	if was != nil && was.Operator != c.Operation.Operator {
+		succeeds := slices.Contains(c.Succeeds, was.Command) && timedOut(m)
+		if !succeeds && !c.Break {
+			return node.ClaimResult{Other: was}, nil
+		}
 	}
 	if was != nil && was.Operator == c.Operation.Operator && was.Command == c.Operation.Command {
 		c.Operation.Begun = was.Begun // it goes on
@@ -177,10 +181,10 @@ func Claim(ctx context.Context, m machine.Machine, c node.ClaimRequest) (out nod
 	return node.ClaimResult{Granted: true}, writeOperation(m, c.Operation)
 }
 
-// timedOut reports whether o is an apply whose operator has stopped touching its file.
-func timedOut(m machine.Machine, o *node.Operation) bool {
+// timedOut reports whether the operator of the stored operation has stopped touching its file.
+func timedOut(m machine.Machine) bool {
 	info, err := os.Stat(m.Path(node.OperationFile))
-	return o.Command == node.ApplyCommand && err == nil && time.Since(info.ModTime()).Abs() > node.ApplyTimeout
+	return err == nil && time.Since(info.ModTime()).Abs() > node.OperationTimeout
 }
 
 // Release deletes the stored operation if it belongs to the operator of o.

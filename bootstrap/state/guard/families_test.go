@@ -1,4 +1,4 @@
-package journal
+package guard
 
 import (
 	"strings"
@@ -6,13 +6,14 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 func TestAFamilyCannotBeAdded(t *testing.T) {
 	c, six := &config.Cluster{Network: config.DefaultNetwork(4)}, config.DefaultNetwork(6)
-	was := AppliedFrom(c)
+	was := statedir.AppliedFrom(c)
 	c.Network.SecondaryPods, c.Network.SecondaryServices = six.Pods, six.Services
-	got := GuardApplied(&fleet.Fleet{Cluster: c}, was)
+	got := Settings(&fleet.Fleet{Cluster: c}, was)
 	if len(got) != 1 || !strings.Contains(got[0].Detail, "made with IPv4, and the file has IPv4 and IPv6") {
 		t.Errorf("got %+v", got)
 	}

@@ -1,79 +1,23 @@
-// Package journal defines the files in which the state directory records what was applied and which operation is
-// unfinished. Its Guard functions refuse changes that conflict with those records.
-package journal
+// Package guard refuses a cluster file that conflicts with what was applied, or with what the machines are.
+package guard
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// AppliedFile is the file in the state directory that holds [Applied].
-const AppliedFile = "applied"
-
-// Applied holds the settings of the last apply that later applies must compare with: the version, and the network
-// settings that cannot change.
-type Applied struct {
-	Kubernetes string `json:"kubernetes"`
-	Pods       string `json:"pods"`
-	Services   string `json:"services"`
-	DNS        string `json:"dns"`
-	Plugin     string `json:"plugin,omitempty"` // "" means flannel; may be UnknownPlugin
-	NoProxy    bool   `json:"noProxy,omitempty"`
-}
-
-// AppliedFrom returns the values that [Applied] has after c is applied.
-func AppliedFrom(c *config.Cluster) Applied {
-	n := c.Network
-	return Applied{
-		Kubernetes: c.Kubernetes, Pods: cmp.Or(n.PodRange(), config.None), Services: config.CommaList(n.ServiceRanges()), DNS: n.DNS,
-		Plugin: n.Plugin, NoProxy: !n.HasProxy(),
-	}
-}
-
-// DescribeVersionDrift returns a sentence if the cluster runs another Kubernetes version than this state directory last applied,
-// and otherwise "". The next apply would silently revert that version. The result is always "" on a node of the
-// cluster, where nothing is applied.
-func DescribeVersionDrift(ctx context.Context, f *fleet.Fleet, api *kube.Client) (string, error) {
-	var was Applied
-	if found, err := f.Dir.Get(AppliedFile, &was); err != nil || !found || f.LocalNode != "" {
-		return "", err
-	}
-	runs, err := api.Version(ctx)
-	if err != nil || runs == was.Kubernetes {
-		return "", err
-	}
-	return fmt.Sprintf("the cluster runs Kubernetes %s by now, and %s was applied from here", runs, was.Kubernetes), nil
-}
-
-// StaleStateRemedy returns the remedy for a state directory that no longer matches the cluster: move it aside, and let slipway
-// plan rebuild it.
-func StaleStateRemedy(f *fleet.Fleet) string {
-	return "if the cluster serves as it should, move " + f.Cluster.StateDir +
-		" aside: slipway plan reads back from the cluster what it needs"
-}
-
-// ServedFile is the file in the state directory that holds the time at which the cluster was last healthy after an
-// apply.
-const ServedFile = "served"
-
-// MembersFile is the file in the state directory that holds a [components.EtcdEntry] for each etcd member that joined
-// after the cluster was made, by name.
-const MembersFile = "etcd"
-
-// GuardApplied returns an objection for each network setting that differs from was: the ranges, the DNS domain, the
+// Settings returns an objection for each network setting that differs from was: the ranges, the DNS domain, the
 // plugin, and whether kube-proxy runs. Existing objects and pods would not follow such a change.
-func GuardApplied(f *fleet.Fleet, was Applied) (out []config.Objection) {
-	now, at := AppliedFrom(f.Cluster), f.Cluster.Places
+func Settings(f *fleet.Fleet, was statedir.Applied) (out []config.Objection) {
+	now, at := statedir.AppliedFrom(f.Cluster), f.Cluster.Places
 	if was.Services != "" && families(was.Services) != families(now.Services) {
 		return []config.Objection{{At: at.Services, Summary: "Changed IP families", Detail: fmt.Sprintf(
 			"The cluster was made with %s, and the file has %s. A Node's pod ranges and a Service's primary family cannot change. "+
@@ -94,7 +38,7 @@ func GuardApplied(f *fleet.Fleet, was Applied) (out []config.Objection) {
 			out = append(out, v.place)
 		}
 	}
-	return append(out, guardPlugin(f.Cluster, was)...)
+	return append(out, objectToPlugin(f.Cluster, was)...)
 }
 
 // families names the IP families of ranges, which commas separate: "IPv6 and IPv4".
@@ -110,13 +54,9 @@ func families(ranges string) string {
 	return strings.Join(names, " and ")
 }
 
-// UnknownPlugin is the value of [Applied.Plugin] for a kubeadm cluster until it is taken over. Only its API knows its
-// pod network.
-const UnknownPlugin = "unknown"
-
-// guardPlugin refuses to change the pod network, and to add or remove kube-proxy.
-func guardPlugin(c *config.Cluster, was Applied) (out []config.Objection) {
-	if was.Services == "" || was.Plugin == UnknownPlugin { // nothing was applied yet
+// objectToPlugin refuses to change the pod network, and to add or remove kube-proxy.
+func objectToPlugin(c *config.Cluster, was statedir.Applied) (out []config.Objection) {
+	if was.Services == "" || was.Plugin == statedir.UnknownPlugin { // nothing was applied yet
 		return nil
 	}
 	const anew = "or make a new cluster and move the workloads."
@@ -140,12 +80,12 @@ func guardPlugin(c *config.Cluster, was Applied) (out []config.Objection) {
 	return out
 }
 
-// GuardSkipped returns an objection for each declared node that slipway destroy skipped in an earlier cluster. Such a
+// Skipped returns an objection for each declared node that slipway destroy skipped in an earlier cluster. Such a
 // control plane would be mistaken for the running cluster, and the others for members that have lost their data.
-func GuardSkipped(f *fleet.Fleet) (out []config.Objection, err error) {
-	left, err := f.Dir.RemovedNodes()
-	if err != nil || len(left) == 0 {
-		return nil, err
+func Skipped(f *fleet.Fleet) (out []config.Objection, err error) {
+	left := f.Dir.State().RemovedNodes()
+	if len(left) == 0 {
+		return nil, nil
 	}
 	certs := f.Certs
 	if certs == nil {
@@ -168,9 +108,9 @@ func GuardSkipped(f *fleet.Fleet) (out []config.Objection, err error) {
 	return out, nil
 }
 
-// GuardMachines returns an error if a machine's facts say that it is another node of this cluster, or belongs to
+// Machines returns an error if a machine's facts say that it is another node of this cluster, or belongs to
 // another cluster. It does not depend on the state directory.
-func GuardMachines(f *fleet.Fleet) error {
+func Machines(f *fleet.Fleet) error {
 	var out []config.Objection
 	for _, m := range f.Machines {
 		if m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.Node != m.Node.Name {
@@ -188,10 +128,10 @@ func NodeObjection(n config.Node, summary, detail string, args ...any) config.Ob
 	return config.Objection{At: n.Range, Summary: summary, Detail: fmt.Sprintf(detail, args...)}
 }
 
-// GuardNodes compares the declared nodes with the applied ones in before. It returns an objection for each changed
+// Nodes compares the declared nodes with the applied ones in before. It returns an objection for each changed
 // role or name, for each new address that cannot be applied, and one if all control planes are replaced. Certificates,
 // etcd's membership and API objects depend on those values.
-func GuardNodes(f *fleet.Fleet, before []config.Node) (out []config.Objection) {
+func Nodes(f *fleet.Fleet, before []config.Node) (out []config.Objection) {
 	was, at := map[string]config.Node{}, map[string]config.Node{}
 	kept, running := false, false
 	for _, n := range before {

@@ -1,0 +1,119 @@
+package operation
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/statedir"
+	"github.com/slipway/slipway/pki"
+)
+
+// Each guard returns an error with a remedy if its operation is unfinished in s.
+
+// GuardRestore returns an error if s lists an unfinished restore.
+func GuardRestore(f *fleet.Fleet, s *statedir.State) error {
+	r := s.Unfinished.Restore
+	if r == nil {
+		return nil
+	}
+	return exit.New(exit.Input,
+		fmt.Sprintf("a restore of %s, begun %s, is unfinished", sanitize.Line(r.File), r.Begun.Local().Format(time.DateTime)),
+		restoreCommand(f, r)+" finishes it")
+}
+
+// restoreCommand returns the command that finishes r. Another operator may have recorded r, so its values are quoted.
+func restoreCommand(f *fleet.Fleet, r *statedir.Restore) string {
+	args := []string{"slipway", "restore"}
+	if f.LocalNode == "" {
+		args = append(args, "-f", f.Cluster.File)
+	}
+	args = append(args, sanitize.ShellWord(r.File))
+	if r.RetiredKey {
+		args = append(args, "--trust-retired-key")
+	}
+	if f.LocalNode != "" && r.Kubernetes != f.Cluster.Kubernetes {
+		args = append(args, "--kubernetes", sanitize.ShellWord(r.Kubernetes))
+	}
+	if f.LocalNode != "" && len(r.Former) > 0 {
+		var names []string
+		for _, n := range r.Former {
+			names = append(names, sanitize.ShellWord(n.Name))
+		}
+		args = append(args, "--gone", strings.Join(names, ","))
+	}
+	return strings.Join(args, " ")
+}
+
+// ErrRecovery matches the errors that [RecoveryError] returns.
+var ErrRecovery = errors.New("the recovery of etcd is refused or unfinished")
+
+// RecoveryError returns the error about a cluster that must not be recovered, or whose recovery must be finished first.
+// code is [exit.Quorum] if a recovery is unfinished, and [exit.Failed] otherwise.
+func RecoveryError(code int, what, remedy string) error {
+	return exit.New(code, what, remedy).WithKind(ErrRecovery)
+}
+
+// GuardRecovery returns an [ErrRecovery] if s lists an unfinished recovery of etcd.
+func GuardRecovery(f *fleet.Fleet, s *statedir.State) error {
+	r := s.Unfinished.Recovery
+	if r == nil {
+		return nil
+	}
+	return RecoveryError(exit.Quorum,
+		"the recovery of etcd from "+sanitize.Line(r.Survivor)+" is unfinished, begun "+r.Begun.Format(time.DateTime),
+		"finish it: "+f.CommandLine("etcd recover"))
+}
+
+func guardVersion(f *fleet.Fleet, s *statedir.State) error {
+	c := s.VersionChange()
+	if !c.Unfinished() {
+		return nil
+	}
+	from, to, command := c.From, c.To, f.CommandLine("apply")
+	switch {
+	case c.Back:
+		from, to, command = c.To, c.From, f.CommandLine("rollback")
+	case f.LocalNode != "":
+		command = "slipway upgrade plan shows how"
+	}
+	return exit.New(exit.Input, fmt.Sprintf("a change from %s to %s is unfinished", from, to), "finish it first: "+command)
+}
+
+func guardTakeover(f *fleet.Fleet, s *statedir.State) error {
+	if !s.Unfinished.Takeover {
+		return nil
+	}
+	return exit.New(exit.Input, "the takeover from kubeadm is unfinished", "finish it first: "+f.CommandLine("apply --take-over"))
+}
+
+// guardRotation reads the phase from the keys.
+func guardRotation(f *fleet.Fleet, _ *statedir.State) error {
+	keys, err := f.ReadStoredCerts()
+	if errors.Is(err, statedir.ErrEmpty) {
+		return nil
+	}
+	if err != nil || keys.Rotation().Phase == pki.NotRotating {
+		return err
+	}
+	return RotationError(f, keys.Rotation())
+}
+
+// RotationError returns the error that the rotation r is unfinished, with the commands that end it.
+func RotationError(f *fleet.Fleet, r pki.Rotation) error {
+	return exit.New(exit.Input, "the rotation of "+JoinKeys(r.Keys)+" is unfinished",
+		"end it first: "+f.CommandLine("certs rotate")+" && "+f.CommandLine("certs rotate --finish"))
+}
+
+// JoinKeys returns the names of keys as a phrase.
+func JoinKeys(keys []pki.Key) string {
+	var names []string
+	for _, key := range keys {
+		names = append(names, string(key))
+	}
+	return fleet.JoinWithAnd(names)
+}

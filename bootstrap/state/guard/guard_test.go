@@ -1,0 +1,52 @@
+package guard
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/statedir"
+)
+
+func TestGuardPlugin(t *testing.T) {
+	const services = "10.96.0.0/16"
+	for name, test := range map[string]struct {
+		was                 statedir.Applied
+		plugin, proxy, want string
+	}{
+		"a new cluster":         {statedir.Applied{}, "none", "none", ""},
+		"kubeadm's":             {statedir.Applied{Services: services, Plugin: statedir.UnknownPlugin}, "none", "none", ""},
+		"flannel by default":    {statedir.Applied{Services: services}, "flannel", "ipvs", ""},
+		"that, without flannel": {statedir.Applied{Services: services}, "none", "ipvs", "Changed pod network"},
+		"flannel comes":         {statedir.Applied{Services: services, Plugin: "none"}, "flannel", "ipvs", "Changed pod network"},
+		"kube-proxy goes":       {statedir.Applied{Services: services, Plugin: "none"}, "none", "none", "Changed proxy"},
+		"kube-proxy comes":      {statedir.Applied{Services: services, Plugin: "none", NoProxy: true}, "none", "ipvs", "Changed proxy"},
+		"the same":              {statedir.Applied{Services: services, Plugin: "none", NoProxy: true}, "none", "none", ""},
+	} {
+		got := ""
+		for _, o := range objectToPlugin(&config.Cluster{Network: config.Network{Plugin: test.plugin, Proxy: test.proxy}}, test.was) {
+			got += o.Summary
+		}
+		if got != test.want {
+			t.Errorf("%s: %q, want %q", name, got, test.want)
+		}
+	}
+}
+
+// TestGuardMachines: a machine says itself which node it is, also to who remembers nothing.
+func TestGuardMachines(t *testing.T) {
+	r := fleettest.New(t)
+	for _, m := range r.Machines {
+		m.Facts.Cluster, m.Facts.Node = r.Certs.ClusterID(), m.Node.Name
+	}
+	r.Machines[2].Facts.Cluster, r.Machines[2].Facts.Node = "", ""
+	if err := Machines(r); err != nil {
+		t.Error(err)
+	}
+	r.Machines[1].Facts.Node = "w-7"
+	got := fleettest.Objections(t, Machines(r))
+	if len(got) != 1 || !strings.HasPrefix(got[0], "Another node's machine: The machine at 10.0.0.21 is w-7 of this cluster") || !strings.Contains(got[0], `Write node "w-7"`) {
+		t.Errorf("%q", got)
+	}
+}
