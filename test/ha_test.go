@@ -86,7 +86,7 @@ func (c *cluster) driftIsMended(file string) {
 	t := c.t
 	c.exec("w-2", "sed", "-i", "s/RestartSec=2/RestartSec=3/", "/etc/systemd/system/kubelet.service")
 	if out := c.run("status", "-f", file, "-o", "json").stdout; !strings.Contains(out, "kubelet.service was changed") ||
-		strings.Count(out, "differs from what Slipway has applied") != 1 {
+		strings.Count(out, `"warning": true`) != 1 {
 		t.Errorf("status must report drift on w-2, and on no other machine:\n%s", out)
 	}
 	c.exec("w-1", "sh", "-c", "sysctl -q -w net.bridge.bridge-nf-call-iptables=0; systemctl stop kubelet; ctr -n k8s.io images rm $(ctr -n k8s.io images ls -q | grep coredns) >/dev/null; chmod 600 /etc/containerd/config.toml")

@@ -1,4 +1,4 @@
-// Package doctor collects the evidence for "slipway doctor" from a cluster's machines and its API, even if they are
+// Package doctor collects the evidence for "slipway doctor" and "slipway status" from a cluster's machines and its API, even if they are
 // broken. Package diagnose finds the problems in that evidence.
 package doctor
 
@@ -25,6 +25,7 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check/diagnose"
+	report "github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/client/kube"
 )
@@ -45,16 +46,31 @@ type Examination struct {
 // status". explained is the object that the user asked about; the zero value means the whole cluster. What cannot be
 // reached is recorded in the evidence. The only error is that of ctx.
 func ExamineCluster(ctx context.Context, f *fleet.Fleet, explained diagnose.Object) (*Examination, error) {
-	x := &Examination{Evidence: diagnose.Evidence{Name: f.Cluster.Name, Repair: f.CommandLine("apply")}, hosts: map[string]host.Host{}}
-	x.Remedies = f.CertificateRemedies()
-	compare := x.compareObjects
+	x := new(Examination)
+	x.skip("DNS, Services, paths between pods and backups", f.LoadCerts())
+	x.collect(ctx, f)
+	return x.followUp(ctx, explained)
+}
+
+// Status returns the report of slipway status. It collects the evidence of [ExamineCluster] about the cluster's own parts,
+// and judges it by the same rules. It changes nothing in the cluster but one Lease of its own. A machine or component
+// that does not answer is a problem in the report, not an error.
+func Status(ctx context.Context, f *fleet.Fleet) (*report.Status, error) {
+	if absent, err := status.LoadKeys(ctx, f); absent != nil || err != nil {
+		return absent, err
+	}
+	x := &Examination{Evidence: diagnose.Evidence{Brief: true}}
+	x.collect(ctx, f)
+	return diagnose.Status(&x.Evidence), ctx.Err()
+}
+
+// collect examines the machines and the API, in parallel.
+func (x *Examination) collect(ctx context.Context, f *fleet.Fleet) {
+	x.Name, x.Repair, x.Remedies = f.Cluster.Name, f.CommandLine("apply"), f.CertificateRemedies()
+	x.hosts = map[string]host.Host{}
 	if f.LocalNode != "" {
-		compare = func(context.Context, *fleet.Fleet) error { return nil } // there is no file to compare with
 		x.Repair = "slipway join or slipway init on the machine, as it was made"
 		x.skip("other machines", errors.New("run slipway doctor there"))
-	}
-	if err := f.LoadCerts(); err != nil {
-		x.skip("DNS, Services, paths between pods and backups", err)
 	}
 	reading := status.Begin(ctx, f)
 	var all sync.WaitGroup
@@ -69,17 +85,18 @@ func ExamineCluster(ctx context.Context, f *fleet.Fleet, explained diagnose.Obje
 			defer exit.OnPanic()
 			x.readAPI(ctx, f.AnyAPI, reading)
 		})
-		all.Go(func() {
-			defer exit.OnPanic()
-			x.skip("Slipway's own objects", compare(ctx, f))
-		})
+		if !x.Brief && f.LocalNode == "" { // a machine has no file to compare with
+			all.Go(func() {
+				defer exit.OnPanic()
+				x.skip("Slipway's own objects", x.compareObjects(ctx, f))
+			})
+		}
 		x.Status = reading.Status(ctx)
 	}
 	all.Wait()
 	if skew, ok := fleet.MedianSkew(f.ControlPlanes()); ok { // the API server that answered may have the only wrong clock
 		x.Skew = skew
 	}
-	return x.followUp(ctx, explained)
 }
 
 // ExamineAPI collects evidence from any cluster through its API alone, with the credentials of a kubeconfig file. It
@@ -200,17 +217,19 @@ func (x *Examination) readAPI(
 	x.api = client
 	var usage sync.WaitGroup
 	defer usage.Wait()
-	usage.Go(func() {
-		defer exit.OnPanic()
-		x.skip("removed APIs and slow webhooks", x.readUsage(ctx))
-	})
+	if !x.Brief {
+		usage.Go(func() {
+			defer exit.OnPanic()
+			x.skip("removed APIs and slow webhooks", x.readUsage(ctx))
+		})
+	}
 	x.Skew, err = client.ClockSkew(ctx)
 	x.skip("the API server's clock", err)
 	overview := client.ReadOverview
 	if reading != nil {
 		overview = func(context.Context) (*kube.Overview, error) { return reading.Overview() }
 	}
-	if s, err := client.Snapshot(ctx, overview); err != nil {
+	if s, err := client.Snapshot(ctx, overview, x.Brief); err != nil {
 		x.Unlisted = err.Error()
 	} else {
 		x.Snapshot = *s

@@ -5,6 +5,7 @@ package fleet
 import (
 	"encoding/json"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -81,6 +82,7 @@ type Fleet struct {
 	pinned    func() (*kube.Client, error) // the result of AnyAPI; nil if it searches
 	made      []*Machine                   // all that NewMachine has returned
 	closers   []func() error
+	closing   sync.Mutex // guards closers
 }
 
 // New returns a fleet without a state directory. It connects to nothing and does not open the bundle.
@@ -118,8 +120,12 @@ func Open(c *config.Cluster, sink event.Sink, o Options) (*Fleet, error) {
 	return f, nil
 }
 
-// OnClose registers a function that [Fleet.Disconnect] calls. Its error is ignored.
-func (f *Fleet) OnClose(end func() error) { f.closers = append(f.closers, end) }
+// OnClose registers a function that [Fleet.Disconnect] calls. Its error is ignored. It may be called concurrently.
+func (f *Fleet) OnClose(end func() error) {
+	f.closing.Lock()
+	defer f.closing.Unlock()
+	f.closers = append(f.closers, end)
+}
 
 // ReadStoredCerts reads the cluster's keys and certificates from the state directory. The error is [statedir.ErrEmpty] if
 // there are none.

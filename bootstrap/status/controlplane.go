@@ -12,9 +12,10 @@ import (
 	"golang.org/x/sync/errgroup"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -24,7 +25,6 @@ import (
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/node"
 )
 
 // errUnreached is the error of each part on a machine that could not be reached. The reason is reported once, with the machine.
@@ -48,7 +48,7 @@ func statusControlPlane(
 	o, _ := overview() // statusNodes reports the error
 	for i, m := range machines {
 		c := &s.ControlPlane[i]
-		if j := slices.IndexFunc(s.Etcd, func(e status.Member) bool { return e.Node == c.Node }); j >= 0 {
+		if j := slices.IndexFunc(s.Etcd, func(e status.EtcdMember) bool { return e.Node == c.Node }); j >= 0 {
 			c.Etcd = &status.Component{Healthy: s.Etcd[j].Healthy, Leader: s.Etcd[j].Leader}
 		}
 		if o != nil && c.Scheduler != nil {
@@ -250,90 +250,36 @@ func (t apiTest) record(servers []apiServer, results []error) []check.Problem {
 	return []check.Problem{p}
 }
 
-// statusEtcd asks every member about itself.
+// statusEtcd adds the members and the problems that slipway etcd status reports. It leaves out the problems of machines
+// that cannot be reached, which are reported once.
 func statusEtcd(ctx context.Context, f *fleet.Fleet, mode mode, s *status.Status) {
-	members := f.ControlPlanes()
-	s.Etcd = make([]status.Member, len(members))
-	var wg sync.WaitGroup
-	var mu sync.Mutex
-	for i, m := range members {
-		wg.Go(func() {
-			defer exit.OnPanic()
-			found, err := statusMember(ctx, f, m)
-			s.Etcd[i] = found
-			remedy := "/var/log/pods/kube-system_etcd-* on the machine shows why; " + mode.repairRemedy("starts it again")
-			if m.Facts.Layout.EtcdUnbound {
-				err, remedy = errors.New(layout.EtcdUnbound), layout.BindEtcdRemedy
-			} else if m.Facts.EtcdData == node.EtcdDataMissing {
-				err = errors.New("its etcd data is missing: is the disk mounted that belongs at " + layout.Etcd + "?")
-			}
-			if err != nil {
-				mu.Lock()
-				defer mu.Unlock()
-				p := fromMessage(check.TopicEtcdMember, err.Error(), remedy)
-				p.Node = m.Node.Name
-				s.Problems = append(s.Problems, p)
-			}
-		})
+	q, err := quorum.Observe(ctx, f)
+	if err != nil {
+		s.Problems = append(s.Problems, fromError(err))
+		return
 	}
-	wg.Wait()
-	s.Problems = append(s.Problems, mode.quorumProblems(ctx, s.Etcd)...)
-	var newest uint64
-	for _, m := range s.Etcd {
-		newest = max(newest, m.Index)
-	}
-	for i := range s.Etcd {
-		if s.Etcd[i].Index > 0 {
-			s.Etcd[i].Lag = newest - s.Etcd[i].Index
+	report := admin.Report(ctx, f, q, admin.StatusOptions{})
+	lost := mode.quorumProblems(ctx, report.Members) // it has the better remedy
+	s.Etcd = report.Members
+	for _, p := range report.Problems {
+		unreached := slices.ContainsFunc(f.Machines, func(m *fleet.Machine) bool { return m.Node.Name == p.Node && connectionFailed(m) })
+		if !unreached && (p.Topic != check.TopicQuorum || lost == nil) {
+			s.Problems = append(s.Problems, p)
 		}
 	}
+	s.Problems = append(s.Problems, lost...)
 }
 
-func statusMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (status.Member, error) {
-	out := status.Member{Node: m.Node.Name}
-	if connectionFailed(m) {
-		return out, nil // already reported
-	}
-	client, err := m.Etcd()
-	if err != nil {
-		return out, err
-	}
-	defer client.Close()
-	s, err := client.Status(ctx)
-	if err != nil {
-		return out, err
-	}
-	out.ID, out.Leader, out.Learner, out.Version = fmt.Sprintf("%x", s.ID), s.ID == s.Leader, s.Learner, s.Version
-	out.DBBytes, out.InUse, out.Index = s.DBSize, s.DBSizeInUse, s.RaftIndex
-	err = client.CheckHealthy(ctx)
-	out.Healthy = err == nil
-	return out, err
-}
-
-// idleControllers warns if no scheduler, controller manager or volume provisioner works. That can happen while all
-// pods are Ready. These are only warnings, because a Lease also expires in each normal change of leader.
-func idleControllers(c *config.Cluster, o *kube.Overview, now time.Time) (problems []check.Problem) {
-	warn := func(name, evidence string) {
-		problems = append(problems, check.Problem{
-			Topic: check.TopicControllers, What: "no " + name + " is at work", Evidence: []string{evidence},
-			Remedy: askDoctor, Warning: true,
-		})
-	}
-	for _, l := range o.Leases.Items {
-		isLeader := l.Namespace == metav1.NamespaceSystem && (l.Name == layout.Scheduler || l.Name == layout.ControllerManager)
-		if !isLeader || l.Spec.RenewTime == nil {
-			continue
-		}
-		duration := time.Duration(ptr.Deref(l.Spec.LeaseDurationSeconds, 0)) * time.Second
-		if age := now.Sub(l.Spec.RenewTime.Time); age > max(duration, check.GracePeriod) {
-			warn(l.Name, fmt.Sprintf("its Lease was last renewed %s ago", age.Round(time.Second)))
-		}
-	}
+// idleProvisioner warns if no volume provisioner works. That can happen while all pods are Ready.
+func idleProvisioner(c *config.Cluster, o *kube.Overview) []check.Problem {
 	provisions := func(d appsv1.Deployment) bool {
 		return d.Namespace == components.VolumesNamespace && ptr.Deref(d.Spec.Replicas, 1) > 0
 	}
-	if !c.Volumes.Disabled && !slices.ContainsFunc(o.Deployments.Items, provisions) {
-		warn("volume provisioner", "its Deployment in "+components.VolumesNamespace+" is missing, or is scaled to zero")
+	if c.Volumes.Disabled || slices.ContainsFunc(o.Deployments.Items, provisions) {
+		return nil
 	}
-	return problems
+	return []check.Problem{{
+		Topic: check.TopicControllers, What: "no volume provisioner is at work", Remedy: askDoctor, Warning: true,
+		Evidence: []string{"its Deployment in " + components.VolumesNamespace + " is missing, or is scaled to zero"},
+	}}
 }

@@ -3,12 +3,9 @@ package status
 import (
 	"context"
 	"errors"
-	"strings"
 	"testing"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
-	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -48,36 +45,22 @@ func TestRunAPITests(t *testing.T) {
 	}
 }
 
-func TestIdleControllers(t *testing.T) {
+func TestIdleProvisioner(t *testing.T) {
 	for name, tc := range map[string]struct {
-		cluster                 config.Cluster
-		namespace               string
-		age, duration, replicas int32
-		want                    string
+		cluster  config.Cluster
+		replicas int32
+		warns    bool
 	}{
-		"all work":         {namespace: "kube-system", age: 2, duration: 30, replicas: 1},
-		"an expired Lease": {namespace: "kube-system", age: 40, duration: 30, replicas: 1, want: "no kube-scheduler is at work"},
-		"a long Lease":     {namespace: "kube-system", age: 40, duration: 60, replicas: 1},
-		"a released Lease": {namespace: "kube-system", age: 2, duration: 1, replicas: 1},
-		"a tenant's Lease": {namespace: "shop", age: 40, duration: 30, replicas: 1},
-		"scaled to zero":   {want: "no volume provisioner is at work"},
-		"without volumes":  {cluster: config.Cluster{Volumes: config.Volumes{Disabled: true}}},
+		"it works":        {replicas: 1},
+		"scaled to zero":  {warns: true},
+		"without volumes": {cluster: config.Cluster{Volumes: config.Volumes{Disabled: true}}},
 	} {
 		var o kube.Overview
-		renewed := metav1.NowMicro()
-		o.Leases.Items = []coordinationv1.Lease{{
-			ObjectMeta: metav1.ObjectMeta{Namespace: tc.namespace, Name: "kube-scheduler"},
-			Spec:       coordinationv1.LeaseSpec{RenewTime: &renewed, LeaseDurationSeconds: &tc.duration},
-		}}
 		o.Deployments.Items = []appsv1.Deployment{{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "slipway-volumes"}, Spec: appsv1.DeploymentSpec{Replicas: &tc.replicas},
 		}}
-		var got []string
-		for _, p := range idleControllers(&tc.cluster, &o, renewed.Add(time.Duration(tc.age)*time.Second)) {
-			got = append(got, p.What)
-		}
-		if strings.Join(got, "; ") != tc.want {
-			t.Errorf("%s: got %q, want %q", name, got, tc.want)
+		if got := idleProvisioner(&tc.cluster, &o); (len(got) > 0) != tc.warns {
+			t.Errorf("%s: got %+v, want a warning: %t", name, got, tc.warns)
 		}
 	}
 }

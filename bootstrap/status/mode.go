@@ -31,7 +31,7 @@ type mode interface {
 	// undeclaredNode describes a node that is in the API and is not one of the fleet's machines.
 	undeclaredNode(n kube.NodeInfo) status.Node
 	// quorumProblems returns a problem if etcd has lost its quorum.
-	quorumProblems(ctx context.Context, members []status.Member) []check.Problem
+	quorumProblems(ctx context.Context, members []status.EtcdMember) []check.Problem
 	// endpointProblems returns a problem unless exactly one machine has the shared address.
 	endpointProblems(machines []status.ControlPlane) []check.Problem
 	// unfinished returns the cluster's state, also together with an error, and a problem if a change of version is
@@ -54,7 +54,7 @@ func (overSSH) undeclaredNode(n kube.NodeInfo) status.Node {
 	return status.Node{Name: n.Name, Address: n.Address, Undeclared: true}
 }
 
-func (o overSSH) quorumProblems(ctx context.Context, _ []status.Member) []check.Problem {
+func (o overSSH) quorumProblems(ctx context.Context, _ []status.EtcdMember) []check.Problem {
 	if lost := new(quorum.LostError); errors.As(quorum.Check(ctx, o.fleet, quorum.ExplainMissingData), &lost) {
 		return []check.Problem{fromMessage(check.TopicQuorum, lost.Error(), lost.Remedy())}
 	}
@@ -130,12 +130,12 @@ func (byHand) undeclaredNode(n kube.NodeInfo) status.Node {
 }
 
 // quorumProblems returns a problem if this machine's etcd runs but has no quorum, with the members that it cannot see.
-func (h byHand) quorumProblems(_ context.Context, members []status.Member) []check.Problem {
-	own := slices.ContainsFunc(members, func(m status.Member) bool { return m.Node == h.node && m.ID != "" && !m.Healthy })
+func (h byHand) quorumProblems(_ context.Context, members []status.EtcdMember) []check.Problem {
+	own := slices.ContainsFunc(members, func(m status.EtcdMember) bool { return m.Node == h.node && m.Answers && !m.Healthy })
 	var away []string
 	for _, m := range members {
 		if m.Node != h.node && !m.Healthy {
-			away = append(away, m.Node)
+			away = append(away, m.Name)
 		}
 	}
 	if !own || 2*len(away) < len(members) {

@@ -46,7 +46,7 @@ func statusNodes(
 		s.Problems = append(s.Problems, check.Problem{
 			Topic: check.TopicAPI, What: err.Error(),
 			Remedy: "journalctl -u kubelet and /var/log/pods on a control plane show why; " +
-				mode.repairRemedy("mends what differs"),
+				mode.repairRemedy("repairs what differs"),
 		})
 		return nil
 	}
@@ -109,7 +109,7 @@ func statusNodes(
 	now := clusterTime(f, s.Time)
 	apis, settlingAPIs := unavailableAPIs(aggregated, o, absent, now)
 	workloads, settlingWorkloads := failingWorkloads(o, absent, now)
-	s.Problems = slices.Concat(s.Problems, failed, apis, idleControllers(f.Cluster, o, now), workloads)
+	s.Problems = slices.Concat(s.Problems, failed, apis, idleProvisioner(f.Cluster, o), workloads)
 	s.Settling = append(settlingAPIs, settlingWorkloads...)
 	return away
 }
@@ -261,29 +261,6 @@ func outOfService(f *fleet.Fleet, n *corev1.Node) check.Problem {
 		What:   "pods of StatefulSets cannot leave it, since its machine may still run them",
 		Remedy: "if you know that the machine is off: slipway node lost " + n.Name,
 	}
-}
-
-// maxDriftLines is how many changes of one machine are named.
-const maxDriftLines = 3
-
-// driftProblems warns of the machines that have changed since the last apply. Such a change may break only new pods,
-// which the functional tests do not start.
-func driftProblems(machines []*fleet.Machine) (problems []check.Problem) {
-	for _, m := range machines {
-		if len(m.Facts.Drift) > 0 {
-			problems = append(problems, check.Problem{
-				Topic: check.TopicDrift, Node: m.Node.Name, What: "differs from what Slipway has applied", Warning: true,
-				Evidence: sanitize.Lines(m.Facts.Drift, maxDriftLines), Remedy: "slipway doctor shows each change with its remedy",
-			})
-		}
-		if m.Facts.DriftError != "" {
-			problems = append(problems, check.Problem{
-				Topic: check.TopicDrift, Node: m.Node.Name, What: "could not be compared with what Slipway has applied", Warning: true,
-				Evidence: []string{sanitize.Line(m.Facts.DriftError)}, Remedy: "if that lasts, slipway plan says more",
-			})
-		}
-	}
-	return problems
 }
 
 // strayEndpoints reports the machines that have the virtual IP address, but are not load balancers. They take some

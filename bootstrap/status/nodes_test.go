@@ -2,7 +2,6 @@ package status
 
 import (
 	"net/netip"
-	"slices"
 	"strings"
 	"testing"
 
@@ -12,14 +11,6 @@ import (
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
-
-func TestDriftIsBoundedAndPrintable(t *testing.T) {
-	changed := &fleet.Machine{Node: config.Node{Name: "w-1"}, Facts: node.Facts{Drift: slices.Repeat([]string{"file \x1b[2J was changed"}, 1000)}}
-	got := driftProblems([]*fleet.Machine{{}, changed})
-	if len(got) != 1 || got[0].Node != "w-1" || len(got[0].Message()) > 200 || strings.Contains(got[0].Message(), "\x1b") {
-		t.Errorf("got %+v", got)
-	}
-}
 
 func TestStrayEndpoints(t *testing.T) {
 	c := &config.Cluster{

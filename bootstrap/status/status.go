@@ -26,10 +26,9 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// Check checks the cluster of f and returns the report. It changes nothing in the cluster but one Lease of its own.
-// A machine or component that does not answer is a problem in the report, not an error. It returns an error if the
-// cluster's keys exist but cannot be loaded.
-func Check(ctx context.Context, f *fleet.Fleet) (*status.Status, error) {
+// LoadKeys sets f.Certs from the state directory, or else from the control planes. If nobody has the keys, it returns the
+// report about a cluster that does not exist.
+func LoadKeys(ctx context.Context, f *fleet.Fleet) (absent *status.Status, _ error) {
 	err := f.LoadCerts()
 	if errors.Is(err, statedir.ErrEmpty) {
 		err = fleet.ReachControlPlanes(ctx, f)
@@ -42,10 +41,8 @@ func Check(ctx context.Context, f *fleet.Fleet) (*status.Status, error) {
 			Remedy: "slipway apply -f " + f.Cluster.File,
 		})
 		return s, nil
-	} else if err != nil {
-		return nil, err
 	}
-	return begin(ctx, f, true).Status(ctx), nil
+	return nil, err
 }
 
 func newStatus(f *fleet.Fleet) *status.Status {
@@ -68,11 +65,8 @@ type Reading struct {
 }
 
 // Begin connects to the machines of f and gathers their facts. A machine that does not answer becomes a problem of
-// [Reading.Status]. ctx must last as long as the Reading is used. Unlike [Check], the Reading does not look for drift,
-// because doctor does that in more detail.
-func Begin(ctx context.Context, f *fleet.Fleet) *Reading { return begin(ctx, f, false) }
-
-func begin(ctx context.Context, f *fleet.Fleet, withDrift bool) *Reading {
+// [Reading.Status]. ctx must last as long as the Reading is used.
+func Begin(ctx context.Context, f *fleet.Fleet) *Reading {
 	r := &Reading{fleet: f, found: newStatus(f), mode: overSSH{f}}
 	if f.LocalNode != "" {
 		local := byHand{fleet: f, node: f.LocalNode}
@@ -81,7 +75,7 @@ func begin(ctx context.Context, f *fleet.Fleet, withDrift bool) *Reading {
 		}
 		r.mode = local
 	}
-	reachAll(ctx, f, r.found, withDrift)
+	reachAll(ctx, f, r.found)
 	if err := fleet.FollowKeys(f); err != nil {
 		r.found.Problems = append(r.found.Problems, check.Problem{Topic: check.TopicMachine, What: err.Error(), Remedy: exit.Remedy(err)})
 	}
@@ -98,7 +92,7 @@ func begin(ctx context.Context, f *fleet.Fleet, withDrift bool) *Reading {
 	return r
 }
 
-// Status runs all checks and returns the report. Call it once. It needs the cluster's keys. It does not change the
+// Status runs all tests and returns the report, which has no verdict yet. Call it once. It needs the cluster's keys. It does not change the
 // fleet, so other goroutines may use the machines at the same time.
 func (r *Reading) Status(ctx context.Context) *status.Status {
 	f, mode, s := r.fleet, r.mode, r.found
@@ -116,7 +110,7 @@ func (r *Reading) Status(ctx context.Context) *status.Status {
 	statusVolumes(f, s)
 	all.Wait()
 	s.Etcd, s.ControlPlane, s.Backups = parts.Etcd, parts.ControlPlane, kept.Backups
-	s.Problems = slices.Concat(s.Problems, parts.Problems, kept.Problems, strayEndpoints(f.Cluster, f.Machines), driftProblems(f.Machines))
+	s.Problems = slices.Concat(s.Problems, parts.Problems, kept.Problems, strayEndpoints(f.Cluster, f.Machines))
 	statusCertificates(f, s)
 	state, upgrade, err := mode.unfinished(ctx)
 	s.Operation = lock.DescribeHolder(ctx, f)
@@ -127,12 +121,12 @@ func (r *Reading) Status(ctx context.Context) *status.Status {
 		})
 	}
 	away.report(f, s)
-	s.Health, s.EndOfLife = health(s), endOfLife(kubeversion.Known(), s)
+	s.EndOfLife = endOfLife(kubeversion.Known(), s)
 	return s
 }
 
 // reachAll connects to all machines and gathers their facts. It adds a problem to s for each that fails.
-func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status, withDrift bool) {
+func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 	f.Declare(f.Cluster.Nodes)
 	_ = fleet.ForEach(f.Machines, func(m *fleet.Machine) error { // failures are told as problems
 		if m.IsRemote() {
@@ -143,7 +137,7 @@ func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status, withDrift b
 			volumes := f.Cluster.VolumesDir(m.Node)
 			m.ConnectErr = m.GatherSelectedFacts(ctx, node.FactsRequest{
 				Programs: []string{keepalived}, Disks: []string{volumes}, Volumes: volumes, Servers: bgpServers(f.Cluster),
-				CertificateReport: new(node.CertificateRequest), PodObstacle: true, Drift: withDrift,
+				CertificateReport: new(node.CertificateRequest), PodObstacle: true,
 			})
 		}
 		return nil
@@ -164,26 +158,6 @@ func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status, withDrift b
 
 // connectionFailed reports whether [reachAll] tried to connect to m and could not. That problem is reported only once.
 func connectionFailed(m *fleet.Machine) bool { return m.Host == nil && !m.IsRemote() }
-
-// health sums up the status: down without an API server or quorum, degraded with any problem
-// that is more than a warning, and uncertain with a warning about something that may fail users.
-func health(s *status.Status) status.Health {
-	voting := slices.ContainsFunc(s.Etcd, func(m status.Member) bool { return m.Healthy && !m.Learner })
-	serving := slices.ContainsFunc(s.ControlPlane, func(c status.ControlPlane) bool {
-		return c.APIServer != nil && c.APIServer.Healthy
-	})
-	mayFailUsers := []check.Topic{check.TopicWorkloads, check.TopicControllers, check.TopicNodeSummary, check.TopicDrift}
-	switch {
-	// One that reads through its leader is enough of a proof: there may be fewer members than the file has control planes.
-	case !serving || !voting:
-		return status.Down
-	case slices.ContainsFunc(s.Problems, func(p check.Problem) bool { return !p.Warning }):
-		return status.Degraded
-	case slices.ContainsFunc(s.Problems, func(p check.Problem) bool { return slices.Contains(mayFailUsers, p.Topic) }):
-		return status.Uncertain
-	}
-	return status.Healthy
-}
 
 // clusterTime converts t from this computer's clock to that of the control planes, which date the cluster's objects.
 func clusterTime(f *fleet.Fleet, t time.Time) time.Time {

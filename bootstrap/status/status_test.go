@@ -12,49 +12,13 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/check"
+	"github.com/slipway/slipway/internal/check/diagnose"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
 )
-
-func TestHealth(t *testing.T) {
-	member := func(healthy, learner bool) status.Member { return status.Member{Healthy: healthy, Learner: learner} }
-	good, bad := member(true, false), member(false, false)
-	serving := []status.ControlPlane{{}, {APIServer: &status.Component{Healthy: true}}}
-	silent := []status.ControlPlane{{APIServer: &status.Component{}}}
-	problem := []check.Problem{{What: "x"}}
-	for name, test := range map[string]struct {
-		etcd     []status.Member
-		serving  []status.ControlPlane
-		problems []check.Problem
-		want     status.Health
-	}{
-		"drift":              {[]status.Member{good}, serving, []check.Problem{{Topic: check.TopicDrift, Warning: true}}, status.Uncertain},
-		"no scheduler":       {[]status.Member{good}, serving, []check.Problem{{Topic: check.TopicControllers, Warning: true}}, status.Uncertain},
-		"all is well":        {[]status.Member{good, good, good}, serving, nil, status.Healthy},
-		"workloads fail":     {[]status.Member{good, good, good}, serving, []check.Problem{{Topic: check.TopicWorkloads, Warning: true}}, status.Uncertain},
-		"something":          {[]status.Member{good, good, good}, serving, problem, status.Degraded},
-		"a member is away":   {[]status.Member{good, good, bad}, serving, problem, status.Degraded},
-		"no quorum":          {[]status.Member{bad, bad, bad}, serving, problem, status.Down},
-		"fewer members":      {[]status.Member{good, bad, bad}, serving, problem, status.Degraded},
-		"learners vote not":  {[]status.Member{member(true, true), bad, bad}, serving, problem, status.Down},
-		"no API server":      {[]status.Member{good, good, good}, silent, problem, status.Down},
-		"nothing was looked": {nil, nil, nil, status.Down},
-	} {
-		r := fleettest.New(t)
-		r.Cluster.Nodes = []config.Node{
-			fleettest.NewNode("a", config.ControlPlane, "10.0.0.1"),
-			fleettest.NewNode("b", config.ControlPlane, "10.0.0.2"),
-			fleettest.NewNode("c", config.ControlPlane, "10.0.0.3"),
-		}
-		s := &status.Status{Etcd: test.etcd, ControlPlane: test.serving, Problems: test.problems}
-		if got := health(s); got != test.want {
-			t.Errorf("%s: %s, want %s", name, got, test.want)
-		}
-	}
-}
 
 // TestStatusCertificates checks the summary, and that only an overdue renewal degrades the cluster.
 func TestStatusCertificates(t *testing.T) {
@@ -70,8 +34,7 @@ func TestStatusCertificates(t *testing.T) {
 				"/b.crt":  {Name: "first", NotBefore: now.Add(left - 365*day), NotAfter: now.Add(left), RenewedBy: node.RenewedByTimer},
 			}
 		}
-		s := &status.Status{Etcd: []status.Member{{Healthy: true}},
-			ControlPlane: []status.ControlPlane{{APIServer: &status.Component{Healthy: true}}}}
+		s := new(status.Status)
 		statusCertificates(f, s)
 		var listed []string
 		for _, c := range s.Certificates {
@@ -80,8 +43,9 @@ func TestStatusCertificates(t *testing.T) {
 		if got := strings.Join(listed, " "); got != "/kubernetes cp-1/first w-1/first" {
 			t.Errorf("listed %s", got)
 		}
-		if health(s) != want || s.Problems[len(s.Problems)-1].Remedy != "slipway certs extend -f cluster.hcl" {
-			t.Errorf("%s left: %s, want %s; %+v", left, health(s), want, s.Problems)
+		got := diagnose.Status(&diagnose.Evidence{Status: s}).Health
+		if got != want || s.Problems[len(s.Problems)-1].Remedy != "slipway certs extend -f cluster.hcl" {
+			t.Errorf("%s left: %s, want %s; %+v", left, got, want, s.Problems)
 		}
 	}
 }
@@ -145,7 +109,7 @@ func TestStatusOfNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Close()
-	s, err := Check(t.Context(), r)
+	s, err := LoadKeys(t.Context(), r)
 	if err != nil || s.Health != status.Absent || len(s.Problems) != 1 || s.Problems[0].Remedy != "slipway apply -f cluster.hcl" {
 		t.Errorf("%+v, %v", s, err)
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/doctor"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	statuscmd "github.com/slipway/slipway/bootstrap/status"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/check/diagnose"
 	"github.com/slipway/slipway/internal/check/status"
@@ -48,7 +47,7 @@ machine, and what the others show to the network.`,
 				return err
 			}
 			_, err = followOn(o, c, flags.timeout, "status", true, viewHere(here), func(r *fleet.Fleet) (err error) {
-				s, err = statuscmd.Check(cmd.Context(), r)
+				s, err = doctor.Status(cmd.Context(), r)
 				return err
 			})
 			if err != nil {

@@ -62,9 +62,8 @@ const (
 	TopicNode         Topic = "node"         // a node has not joined, is not Ready, or cannot run or release pods
 	TopicPods         Topic = "pods"         // system pods are not ready
 	TopicWorkloads    Topic = "workloads"    // workloads outside kube-system, or aggregated APIs, fail
-	TopicControllers  Topic = "controllers"  // no scheduler, controller manager or volume provisioner works
+	TopicControllers  Topic = "controllers"  // no volume provisioner works
 	TopicNodeSummary  Topic = "node summary" // admission policies have no current summary of the Nodes
-	TopicDrift        Topic = "drift"        // a machine has changed since the last apply
 	TopicPodStart     Topic = "pod start"    // a Ready node cannot start pods
 	TopicServerKeys   Topic = "server keys"  // an API server has the wrong certificate, or cannot decrypt Secrets
 	TopicAPI          Topic = "api"          // no API server is ready

@@ -69,10 +69,6 @@ type Facts struct {
 	Certificates map[string][]byte `json:"certificates,omitempty"`
 	// PodObstacle says why no new pod can start. It is "" if one can, or if that was not asked.
 	PodObstacle string `json:"podObstacle,omitempty"`
-	// Drift has a line for each difference from the last applied state. It is nil unless it was asked for.
-	Drift []string `json:"drift,omitempty"`
-	// DriftError says why Drift may be incomplete.
-	DriftError string `json:"driftError,omitempty"`
 	// CertificateReport is zero unless it was asked for.
 	CertificateReport CertificateReport `json:"certificateReport,omitzero"`
 
@@ -125,7 +121,6 @@ type FactsRequest struct {
 	Schedules   []string `json:"schedules,omitempty"`
 	Sync        bool     `json:"sync,omitempty"`        // measure Facts.SyncTime, which takes up to a second
 	PodObstacle bool     `json:"podObstacle,omitempty"` // look for Facts.PodObstacle
-	Drift       bool     `json:"drift,omitempty"`       // look for Facts.Drift
 }
 
 // EmptyDropIn is the content of a systemd drop-in that masks another of the same name, which would replace a unit's

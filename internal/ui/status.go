@@ -255,7 +255,7 @@ func (s statusText) component(c *status.Component, lead string) string {
 	return mark
 }
 
-func (s statusText) etcdTable(members []status.Member) string {
+func (s statusText) etcdTable(members []status.EtcdMember) string {
 	var rows [][]string
 	for _, m := range members {
 		role := "voter"
@@ -273,7 +273,7 @@ func (s statusText) etcdTable(members []status.Member) string {
 		if !m.Healthy {
 			health, sync, db = s.Bad.Render(s.Fail), s.Dim.Render(s.Rule), s.Dim.Render(s.Rule)
 		}
-		rows = append(rows, []string{s.Bold.Render(look.Clean(m.Node)), m.ID, role, health, look.Clean(m.Version), db, sync})
+		rows = append(rows, []string{s.Bold.Render(look.Clean(cmp.Or(m.Node, m.Name))), m.ID, role, health, look.Clean(m.Version), db, sync})
 	}
 	return s.Table([]string{"etcd", "member", "role", "healthy", "version", "database", "log"}, rows)
 }

@@ -34,7 +34,7 @@ func healthy() *status.Status {
 		{Node: "cp-3", Etcd: ok(), APIServer: ok(), ControllerManager: ok(), Scheduler: ok(), HAProxy: ok(), Keepalived: ok()},
 	}
 	for i, id := range []string{"8e9e05c52164694d", "91bc3c398fb3c146", "fd422379fda50e48"} {
-		st.Etcd = append(st.Etcd, status.Member{Node: machines[i], ID: id, Leader: i == 0, Healthy: true, Version: "3.6.14",
+		st.Etcd = append(st.Etcd, status.EtcdMember{Node: machines[i], ID: id, Leader: i == 0, Healthy: true, Version: "3.6.14",
 			DBBytes: 21_300_000, InUse: 8_100_000, Index: 48211})
 	}
 	st.Certificates = []status.Certificate{
@@ -61,7 +61,7 @@ func degraded() *status.Status {
 	st.ControlPlane[0].Scheduler.Healthy, st.ControlPlane[0].Scheduler.Message = false, "dial tcp 127.0.0.1:10259: connect: connection refused"
 	st.ControlPlane[2].HAProxy = &status.Component{Message: "dial tcp 127.0.0.1:8405: connect: connection refused"}
 	st.ControlPlane[2].Keepalived = &status.Component{Message: "no process keepalived runs", Leader: true}
-	st.Etcd[1] = status.Member{Node: "cp-2", ID: "91bc3c398fb3c146"}
+	st.Etcd[1] = status.EtcdMember{Node: "cp-2", ID: "91bc3c398fb3c146"}
 	st.Etcd[2].Learner, st.Etcd[2].Lag = true, 1200
 	st.Certificates[2].Expires = noon.Add(5 * 24 * time.Hour)
 	st.Certificates[3].Expires = noon.Add(-time.Hour)

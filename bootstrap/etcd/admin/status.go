@@ -17,8 +17,11 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/check"
+	"github.com/slipway/slipway/internal/check/diagnose"
+	"github.com/slipway/slipway/internal/check/gauge"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/node"
 )
 
 // StatusOptions selects the optional, slower checks of [Status].
@@ -27,19 +30,14 @@ type StatusOptions struct {
 	Data  bool // compare the members' data by hash; each member reads its whole database
 }
 
-const (
-	// maxLag is how many Raft entries a member may be behind before etcd rejects writes.
-	// https://github.com/etcd-io/etcd/blob/v3.6.0/server/etcdserver/v3_server.go (maxGapBetweenApplyAndCommitIndex)
-	maxLag = 5000
-	// fullQuota is the used fraction of the quota above which [Status] reports a problem.
-	fullQuota = 0.8
-)
+// maxLag is how many Raft entries a member may be behind before etcd rejects writes.
+// https://github.com/etcd-io/etcd/blob/v3.6.0/server/etcdserver/v3_server.go (maxGapBetweenApplyAndCommitIndex)
+const maxLag = 5000
 
 // Status reports the state of etcd's members and changes nothing. It works without quorum. It returns an error only if
 // no member can be asked; a problem of one member is part of the result.
 func Status(ctx context.Context, f *fleet.Fleet, opts StatusOptions) (*status.Etcd, error) {
 	var q *quorum.Members
-	s := &status.Etcd{Cluster: f.Cluster.Name, Time: time.Now()}
 	err := f.RunStage("members", func(event.Sink) (err error) {
 		q, err = quorum.Open(ctx, f)
 		return err
@@ -47,6 +45,12 @@ func Status(ctx context.Context, f *fleet.Fleet, opts StatusOptions) (*status.Et
 	if err != nil {
 		return nil, err
 	}
+	return Report(ctx, f, q, opts), ctx.Err()
+}
+
+// Report returns the state and the problems of the members in q, which were just observed. slipway status uses it, too.
+func Report(ctx context.Context, f *fleet.Fleet, q *quorum.Members, opts StatusOptions) *status.Etcd {
+	s := &status.Etcd{Cluster: f.Cluster.Name, Time: time.Now()}
 	is := q.Majority()
 	s.Voters, s.Voting, s.Quorum, s.Tolerates = is.Voters, is.Voting, is.Quorum, is.Tolerates
 	if q.From != nil {
@@ -61,19 +65,13 @@ func Status(ctx context.Context, f *fleet.Fleet, opts StatusOptions) (*status.Et
 	if opts.Data {
 		_ = f.RunStage("data", func(event.Sink) error { compareData(ctx, q, s); return nil })
 	}
-	if err := fillAlarms(ctx, q, s); err != nil {
-		return nil, err
-	}
+	unread := fillAlarms(ctx, q, s)
 	findProblems(q, s)
-	switch {
-	case !q.HasQuorum():
-		s.Health = status.Down
-	case len(s.Problems) > 0:
-		s.Health = status.Degraded
-	default:
-		s.Health = status.Healthy
+	if unread != nil {
+		s.Problems = append(s.Problems, check.Problem{What: "etcd's alarms cannot be read", Evidence: []string{unread.Error()}})
 	}
-	return s, ctx.Err()
+	s.Health = diagnose.Etcd(s.Problems)
+	return s
 }
 
 // statusOf converts the member for output.
@@ -131,9 +129,6 @@ func measureDisks(ctx context.Context, q *quorum.Members, s *status.Etcd) {
 // fillAlarms fills in each member's alarms. Without quorum these are only the alarms that members remember.
 func fillAlarms(ctx context.Context, q *quorum.Members, s *status.Etcd) error {
 	alarms, err := readAlarms(ctx, q)
-	if err != nil {
-		return err
-	}
 	for i, e := range q.All {
 		for _, a := range alarms {
 			if a.Member == e.ID {
@@ -141,21 +136,30 @@ func fillAlarms(ctx context.Context, q *quorum.Members, s *status.Etcd) error {
 			}
 		}
 	}
-	return nil
+	return err
 }
 
 // findProblems adds the problems that need a human, the gravest first.
 func findProblems(q *quorum.Members, s *status.Etcd) {
-	add := func(node, remedy, what string, args ...any) {
-		s.Problems = append(s.Problems, check.Problem{Node: node, What: fmt.Sprintf(what, args...), Remedy: remedy})
+	add := func(name, remedy, what string, args ...any) {
+		s.Problems = append(s.Problems, check.Problem{Topic: check.TopicEtcdMember, Node: name, What: fmt.Sprintf(what, args...), Remedy: remedy})
 	}
-	if !q.HasQuorum() {
-		add("", q.LostRemedy(), "%s; it takes no writes, and the API servers do not answer", q.DescribeLoss())
+	if len(q.HealthyVoters()) == 0 { // one that reads through its leader proves a quorum, even if the others are out of reach
+		s.Problems = append(s.Problems, check.Problem{Topic: check.TopicQuorum,
+			What: q.DescribeLoss() + "; it takes no writes, and the API servers do not answer", Remedy: q.LostRemedy()})
 	}
 	versions := map[string][]string{}
 	for i, e := range q.All {
 		m, name := s.Members[i], e.NodeName()
+		var facts node.Facts // only slipway status has gathered them
+		if e.Machine != nil {
+			facts = e.Machine.Facts
+		}
 		switch {
+		case facts.Layout.EtcdUnbound:
+			add(name, layout.BindEtcdRemedy, "%s", layout.EtcdUnbound)
+		case facts.EtcdData == node.EtcdDataMissing:
+			add(name, "slipway plan says what to do if it is lost", "its etcd data is missing: is the disk mounted that belongs at %s?", layout.Etcd)
 		case e.ID == 0 && q.From != nil:
 			add(name, "it becomes one when it joins; a control plane that was removed on purpose must leave the file, too",
 				"declared as a control plane, and no member of etcd: %v", e.Err)
@@ -183,10 +187,9 @@ func findProblems(q *quorum.Members, s *status.Etcd) {
 			add(name, "a slow disk, or a slow way to the others: compare the figures of its disk",
 				"%d entries behind the leader", m.Lag)
 		}
-		if m.Used > fullQuota && !slices.Contains(m.Alarms, nospace) {
-			add(name, "slipway etcd defrag gives back what is free; etcd { quota_gib = … } in the cluster's file allows more",
-				"its database takes %.0f %% of the quota, at which etcd takes no more writes",
-				100*m.Used)
+		p, full := gauge.Judge(node.Gauge{Kind: node.EtcdQuota, Used: m.DBBytes, Total: m.Quota})
+		if full && !slices.Contains(m.Alarms, nospace) {
+			add(name, p.Remedy, "%s", p.Message())
 		}
 		for _, kind := range m.Alarms {
 			add(name, alarmRemedy(kind), "alarm %s", kind)

@@ -25,26 +25,37 @@ const (
 
 // Cluster runs all checks on the evidence, and returns the root causes of the problems of the whole cluster.
 func Cluster(e *Evidence) *status.Diagnosis {
+	d, _ := judge(e)
+	return d
+}
+
+// judge is the only source of a verdict about a cluster. It also returns all findings, with their causes.
+func judge(e *Evidence) (*status.Diagnosis, []*finding) {
 	all, settling := runChecks(e)
 	link(all)
 	d := report(e, all)
 	d.Settling = sanitize.Lines(unique(settling), mostConsequences)
-	return d
+	addUnexplained(e, d)
+	return d, all
 }
 
-// runChecks runs every check. Of two findings about one part, the earlier is the cause. Of the findings that are not
-// due yet, it returns only the headlines.
+// runChecks runs every check that the depth of the evidence allows. Of two findings about one part, the earlier is the
+// cause. Of the findings that are not due yet, it returns only the headlines.
 func runChecks(e *Evidence) (all []*finding, settling []string) {
 	all = append(checkAway(e), checkAddresses(e)...)
 	for i := range e.Machines {
 		all = append(all, checkMachine(e, &e.Machines[i])...)
 	}
-	for _, more := range []func(*Evidence) []*finding{
+	checks := []func(*Evidence) []*finding{
 		checkControlPlane, checkObjectDrift, checkAddedFields, checkNodes, checkDaemons,
 		checkWebhooks, checkAPIServices, checkGuardedDNS, checkEgress, checkControllers,
 		checkSubnetLeases, checkPodAddresses, checkRejectedPods, checkPods, checkClaims, checkServices, checkNamespaces, checkUpgrade,
 		checkPodSecurity, checkStatus, checkAutoscalers, checkJobs,
-	} {
+	}
+	if e.Brief {
+		checks = []func(*Evidence) []*finding{checkControlPlane, checkNodes, checkDaemons, checkPodAddresses, checkStatus}
+	}
+	for _, more := range checks {
 		all = append(all, more(e)...)
 	}
 	for _, f := range all {
@@ -94,16 +105,21 @@ func (f *finding) root() *finding {
 	return f
 }
 
-// report lists the roots among the findings. Those that say the same of several nodes become one.
-func report(e *Evidence, all []*finding) *status.Diagnosis {
-	slices.SortStableFunc(all, func(a, b *finding) int { return cmp.Compare(a.part.kind, b.part.kind) })
-	addOutliers(e, all)
+func consequencesByRoot(all []*finding) map[*finding][]*finding {
 	consequences := map[*finding][]*finding{}
 	for _, f := range all {
 		if f.cause != nil {
 			consequences[f.root()] = append(consequences[f.root()], f)
 		}
 	}
+	return consequences
+}
+
+// report lists the roots among the findings. Those that say the same of several nodes become one.
+func report(e *Evidence, all []*finding) *status.Diagnosis {
+	slices.SortStableFunc(all, func(a, b *finding) int { return cmp.Compare(a.part.kind, b.part.kind) })
+	addOutliers(e, all)
+	consequences := consequencesByRoot(all)
 	var failures, warnings []status.Finding
 	uncertain := false
 	for _, f := range all {

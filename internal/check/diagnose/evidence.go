@@ -1,5 +1,5 @@
-// Package diagnose holds the checks of "slipway doctor". It finds problems in the [Evidence] about a cluster, and
-// reduces them to their root causes. It does no I/O.
+// Package diagnose judges the health of a cluster, for doctor, status and etcd status. It finds problems in the
+// [Evidence], and reduces them to their root causes. It does no I/O.
 package diagnose
 
 import (
@@ -25,6 +25,8 @@ type Evidence struct {
 	Skew     time.Duration // the cluster's clock minus that of this computer
 	Machines []Machine
 	Status   *status.Status // nil without the cluster's file and keys
+	// Brief says that the evidence is that of slipway status: of the API, it has only a [kube.Overview] and warnings.
+	Brief bool
 	Gaps
 	kube.Snapshot
 	Usage kube.Metrics

@@ -23,6 +23,7 @@ type finding struct {
 	advisory bool      // only with Warning: it names a risk, and does not put the cluster's health in doubt
 	intended bool      // only with Warning: it stays a warning, whatever it explains
 	specific bool      // its own text and remedy are better than a guess, so no suspect is its cause
+	listed   bool      // it stands for a problem of [Evidence.Status]
 	part     part      // what the problem is about
 	needs    []part    // possible causes, beside those of [part.needs]
 	due      time.Time // the finding is dropped before this time, since the problem may pass by itself

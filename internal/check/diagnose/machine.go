@@ -84,7 +84,7 @@ func checkGauges(m *Machine) (out []*finding) {
 		f := failure(hardware.of(m.Name), "%s", p.What)
 		switch {
 		case g.Kind == node.EtcdQuota:
-			f = advice(etcdProcess.of(m.Name), "etcd's database has almost reached its quota")
+			f = failure(etcdProcess.of(m.Name), "%s", p.What)
 		case p.Warning:
 			f = advice(pressure.of(m.Name), "%s", p.What)
 		}

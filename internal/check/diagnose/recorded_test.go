@@ -18,6 +18,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"sigs.k8s.io/yaml"
 
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/diagnose"
 	"github.com/slipway/slipway/internal/check/diagnose/diagnosetest"
 	"github.com/slipway/slipway/internal/check/status"
@@ -186,6 +187,41 @@ func TestRecordedFindings(t *testing.T) {
 		}
 	}
 	compareGolden(t, "testdata/recorded.golden", got.String())
+}
+
+// status has a part of doctor's evidence. It must never be more alarmed, and must list a failure if it says degraded.
+func TestStatusAgreesWithDoctor(t *testing.T) {
+	all := readRecordings(t)
+	order := []status.Health{status.Healthy, status.Uncertain, status.Degraded, status.Down}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		e := all.evidence(t, name)
+		if e.Status == nil {
+			continue
+		}
+		doctor := diagnose.Cluster(e).Health
+		brief := diagnose.Evidence{Brief: true, Now: e.Now, Skew: e.Skew, Machines: e.Machines, Status: e.Status, Gaps: e.Gaps}
+		brief.Nodes, brief.Pods, brief.Warnings, brief.Leases = e.Nodes, e.Pods, e.Warnings, e.Leases
+		brief.Deployments, brief.DaemonSets, brief.IgnoredLeases = e.Deployments, e.DaemonSets, e.IgnoredLeases
+		s := diagnose.Status(&brief)
+		if slices.Index(order, s.Health) > slices.Index(order, doctor) {
+			t.Errorf("%s: status says %s, and doctor %s", name, s.Health, doctor)
+		}
+		if s.Health == status.Degraded && !slices.ContainsFunc(s.Problems, func(p check.Problem) bool { return !p.Warning }) {
+			t.Errorf("%s: status says degraded, and lists only %+v", name, s.Problems)
+		}
+	}
+}
+
+func TestEtcdVerdict(t *testing.T) {
+	for want, problems := range map[status.Health][]check.Problem{
+		status.Healthy:  nil,
+		status.Degraded: {{Topic: check.TopicEtcdMember, Node: "cp-1", What: "alarm NOSPACE"}},
+		status.Down:     {{Topic: check.TopicQuorum, What: "etcd has lost its quorum"}},
+	} {
+		if got := diagnose.Etcd(problems); got != want {
+			t.Errorf("%+v: got %s, want %s", problems, got, want)
+		}
+	}
 }
 
 func severity(f status.Finding) string {

@@ -4,10 +4,95 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/certificates"
+	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
 )
+
+// Status completes e.Status, which must not be nil, and returns it. It sets the verdict, and adds the causes that count
+// for the verdict and that no problem covers.
+func Status(e *Evidence) *status.Status {
+	d, all := judge(e)
+	s, known := e.Status, slices.Clone(e.Status.Problems)
+	s.Health = d.Health
+	consequences := consequencesByRoot(all)
+	for _, f := range all {
+		counts := f.cause == nil && !f.intended && (len(consequences[f]) > 0 || !f.harmless && !f.advisory)
+		covers := func(p check.Problem) bool {
+			return p.Node == f.Node && (p.What == f.What || p.Node != "" && !p.Warning)
+		}
+		if counts && !f.listed && f.part.kind != api && !slices.ContainsFunc(known, covers) {
+			shown := merge(nil, f, consequences[f])[0]
+			s.Problems = append(s.Problems, check.Problem{
+				Node: sanitize.Line(f.Node), What: shown.What, Evidence: shown.Evidence, Remedy: shown.Remedy, Warning: shown.Warning,
+			})
+		}
+	}
+	return s
+}
+
+// Etcd returns the verdict about a cluster of which only these problems of etcd are known.
+func Etcd(problems []check.Problem) status.Health {
+	return Cluster(&Evidence{Brief: true, Status: &status.Status{Problems: problems}}).Health
+}
+
+// healthWith returns the best verdict that a cluster with the problem p can have.
+func healthWith(p check.Problem) status.Health {
+	mayFailUsers := []check.Topic{check.TopicWorkloads, check.TopicControllers, check.TopicNodeSummary}
+	switch {
+	case p.Topic == check.TopicQuorum, p.Topic == check.TopicAPI:
+		return status.Down
+	case !p.Warning:
+		return status.Degraded
+	case slices.Contains(mayFailUsers, p.Topic):
+		return status.Uncertain
+	}
+	return status.Healthy
+}
+
+// addUnexplained makes d at least as bad as each problem of status. [checkStatus] leaves some to other checks, which may
+// find nothing, or nothing yet. Such a problem becomes a finding.
+func addUnexplained(e *Evidence, d *status.Diagnosis) {
+	if e.Status == nil {
+		return
+	}
+	rank := func(h status.Health) int {
+		return slices.Index([]status.Health{status.Healthy, status.Uncertain, status.Degraded, status.Down}, h)
+	}
+	explained := rank(d.Health)
+	var failures []status.Finding
+	for _, p := range e.Status.Problems {
+		h := healthWith(p)
+		switch {
+		case rank(h) <= explained || !hasOwnCheck(e, p):
+		case p.Warning:
+			d.Findings = merge(d.Findings, &finding{Problem: p}, nil)
+		default:
+			failures = merge(failures, &finding{Problem: p}, nil)
+		}
+		if rank(h) > rank(d.Health) {
+			d.Health = h
+		}
+	}
+	d.Findings = slices.Insert(d.Findings, 0, failures...)
+}
+
+// hasOwnCheck reports whether another check says more about p.
+func hasOwnCheck(e *Evidence, p check.Problem) bool {
+	switch p.Topic {
+	case check.TopicMachine, check.TopicAPI, check.TopicCertificates, check.TopicAway, check.TopicWorkloads, check.TopicControllers:
+		return true
+	case check.TopicPods:
+		return len(e.Pods.Items) > 0
+	case check.TopicSubnetLease:
+		return len(e.IgnoredLeases) > 0
+	case check.TopicKubelet:
+		return e.Kubelets[p.Node] != ""
+	}
+	return false
+}
 
 // checkStatus turns the problems of "slipway status" into findings. Most are symptoms, whose causes other checks
 // find.
@@ -16,18 +101,13 @@ func checkStatus(e *Evidence) (out []*finding) {
 		return nil
 	}
 	for _, p := range e.Status.Problems {
-		// Other checks say more about these.
-		if p.Topic == check.TopicMachine || p.Topic == check.TopicAPI || p.Topic == check.TopicCertificates ||
-			p.Topic == check.TopicAway || p.Topic == check.TopicWorkloads ||
-			p.Topic == check.TopicControllers ||
-			p.Topic == check.TopicPods && len(e.Pods.Items) > 0 ||
-			p.Topic == check.TopicSubnetLease && len(e.IgnoredLeases) > 0 ||
-			p.Topic == check.TopicKubelet && e.Kubelets[p.Node] != "" {
+		if hasOwnCheck(e, p) {
 			continue
 		}
-		f := failure(symptom.of(""), "%s", p.What).seen(p.Evidence...) // every problem of status degrades the cluster
+		f := failure(symptom.of(""), "%s", p.What).seen(p.Evidence...)
 		f.Node, f.Remedy = p.Node, p.Remedy
 		place(e, f, p)
+		f.listed, f.Warning, f.advisory = true, p.Warning, healthWith(p) == status.Healthy
 		out = append(out, f)
 	}
 	return out

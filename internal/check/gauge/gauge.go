@@ -11,16 +11,23 @@ import (
 )
 
 // Judge returns the problem of a resource that is at least 90 % used, and whether there is one. It is a warning below
-// 99 %. g.Path must be safe to paste into a shell.
+// 99 %. etcd stops all writes at its quota, so that is a failure from 80 %.
+// g.Path must be safe to paste into a shell.
 func Judge(g node.Gauge) (p check.Problem, low bool) {
 	share := float64(g.Used) / float64(g.Total)
 	plenty := g.Kind == node.DiskSpace && g.Total-g.Used > 20<<30
-	if g.Total <= 0 || share < 0.9 || plenty {
+	limit := 0.9
+	if g.Kind == node.EtcdQuota {
+		limit = 0.8
+	}
+	if g.Total <= 0 || share < limit || plenty {
 		return check.Problem{}, false
 	}
 	what := strings.TrimSuffix(string(g.Kind)+" in "+g.Path, " in ")
 	p = check.Problem{What: "the machine has run out of " + what}
-	if share < 0.99 {
+	if g.Kind == node.EtcdQuota {
+		p.What = "etcd's database has almost reached its quota"
+	} else if share < 0.99 {
 		p = check.Problem{What: "the machine is running out of " + what, Warning: true}
 	}
 	p.Evidence = []string{fmt.Sprintf("%.0f %% full: %d of %d", 100*share, g.Used, g.Total)}
@@ -33,7 +40,8 @@ func Judge(g node.Gauge) (p check.Problem, low bool) {
 		node.Memory:    "find what takes it, on the machine: ps -eo rss,comm --sort=-rss | head",
 		node.PIDs:      "find what takes them, on the machine: ps -eo nlwp,comm --sort=-nlwp | head",
 		node.Conntrack: fmt.Sprint("sysctl -w net.netfilter.nf_conntrack_max=", 2*g.Total),
-		node.EtcdQuota: "slipway etcd defrag; if it is full already: slipway etcd alarm recover",
+		node.EtcdQuota: "slipway etcd defrag frees space, and etcd { quota_gib = … } in the cluster file allows more; " +
+			"if it is full already: slipway etcd alarm recover",
 	}[g.Kind]
 	return p, true
 }

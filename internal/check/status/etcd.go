@@ -36,7 +36,7 @@ type DataComparison struct {
 	Why      string `json:"why,omitempty"`  // why fewer than two members could be compared
 }
 
-// EtcdMember is the detailed state of one etcd member. It also stands for a declared control plane that is not a
+// EtcdMember is the state of one etcd member. It also stands for a declared control plane that is not a
 // member, and then has no ID.
 type EtcdMember struct {
 	Name     string   `json:"name"`           // the node's name, or else the member's own

@@ -20,7 +20,7 @@ type Status struct {
 	// NodesUnknown says that the API could not be read, so nothing is known about whether nodes have joined or are Ready.
 	NodesUnknown bool           `json:"nodesUnknown,omitempty"`
 	ControlPlane []ControlPlane `json:"controlPlane"` // one per control-plane or load-balancer node
-	Etcd         []Member       `json:"etcd"`
+	Etcd         []EtcdMember   `json:"etcd"`
 	Certificates []Certificate  `json:"certificates"`
 	TestResults
 	Backups   *Backups `json:"backups,omitempty"`   // nil if the cluster file has no backup block
@@ -85,20 +85,6 @@ type Component struct {
 	Healthy bool   `json:"healthy"`
 	Leader  bool   `json:"leader,omitempty"`  // it is the elected leader; keepalived holds the virtual IP
 	Message string `json:"message,omitempty"` // why it is unhealthy
-}
-
-// Member is the short state of one etcd member, as "slipway status" shows it. [EtcdMember] is the detailed one.
-type Member struct {
-	Node    string `json:"node"`
-	ID      string `json:"id"` // hexadecimal, as etcdctl prints it
-	Leader  bool   `json:"leader,omitempty"`
-	Learner bool   `json:"learner,omitempty"`
-	Healthy bool   `json:"healthy"`
-	Version string `json:"version,omitempty"`
-	DBBytes int64  `json:"dbBytes"` // size of the database file
-	InUse   int64  `json:"inUse"`   // bytes of the file in use; defragmentation frees the rest
-	Index   uint64 `json:"index"`   // raft index
-	Lag     uint64 `json:"lag"`     // raft entries behind the most advanced member
 }
 
 // Certificate is the expiry time of one certificate. [Status] lists every CA, and for each node the certificate that

@@ -150,8 +150,8 @@ func (a APIService) Unavailable() *metav1.Condition {
 
 // Snapshot reads all lists in parallel, from the API server's cache. It takes those of an [Overview] from overview,
 // which is [Client.ReadOverview] unless the caller shares them with another reader. It fails if any list does: a
-// missing list would look like missing objects.
-func (c *Client) Snapshot(ctx context.Context, overview func(context.Context) (*Overview, error)) (*Snapshot, error) {
+// missing list would look like missing objects. If brief is set, it adds only the warnings to the overview.
+func (c *Client) Snapshot(ctx context.Context, overview func(context.Context) (*Overview, error), brief bool) (*Snapshot, error) {
 	const admission = "apis/admissionregistration.k8s.io/v1/"
 	s := new(Snapshot)
 	all, listCtx := errgroup.WithContext(ctx)
@@ -180,6 +180,9 @@ func (c *Client) Snapshot(ctx context.Context, overview func(context.Context) (*
 		admission + "validatingwebhookconfigurations":            &s.Validating,
 		admission + "mutatingwebhookconfigurations":              &s.Mutating,
 	} {
+		if brief && into != &s.Warnings {
+			continue
+		}
 		all.Go(func() error {
 			defer exit.OnPanic()
 			request := c.Typed.Discovery().RESTClient().Get().AbsPath(at)

@@ -68,7 +68,7 @@ func TestSnapshotSharesOverview(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := client.Snapshot(t.Context(), func(context.Context) (*Overview, error) { return o, nil })
+	s, err := client.Snapshot(t.Context(), func(context.Context) (*Overview, error) { return o, nil }, false)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -135,42 +135,15 @@ func etcdMetrics(ctx context.Context, m machine.Machine) (etcd.Metrics, error) {
 	return etcd.FetchMetrics(ctx, layout.Loopback(layout.EtcdMetricsPort), new(net.Dialer).DialContext)
 }
 
-// AddFacts sets PodObstacle, Drift and DriftError of f, if r asks for them. It takes at most 12 seconds, even if a disk hangs.
+// AddFacts sets f.PodObstacle, if r asks for it. It takes at most 12 seconds, even if a disk hangs.
 func AddFacts(ctx context.Context, m machine.Machine, r node.FactsRequest, f *node.Facts) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	finishDrift := func() error { return nil }
-	if r.Drift {
-		finishDrift = start(ctx, m, "changed files", &f.Drift, findDrift)
-	}
 	if r.PodObstacle {
 		if err := start(ctx, m, "the files that pods need", &f.PodObstacle, findPodObstacle)(); err != nil {
 			f.PodObstacle = err.Error()
 		}
 	}
-	if err := finishDrift(); err != nil {
-		f.DriftError = err.Error()
-	}
-}
-
-// findDrift returns a line for each of Slipway's files and settings that has changed since the last apply, and for
-// each static pod with a second manifest. The lines hold no content of files. Slipway's own unfinished change is not drift.
-func findDrift(ctx context.Context, m machine.Machine) (lines []string, _ error) {
-	changes, uncompared := converge.Drift(ctx, m)
-	for _, c := range changes {
-		lines = append(lines, c.DescribeAsDrift())
-	}
-	files, unlisted := facts.ListManifests(m)
-	declared := map[string]bool{}
-	for _, file := range files {
-		if pod, err := facts.ReadManifest(m, file); err == nil { // the kubelet ignores the other files
-			if declared[pod.Namespace+"/"+pod.Name] {
-				lines = append(lines, pod.Name+" "+node.TwoManifests)
-			}
-			declared[pod.Namespace+"/"+pod.Name] = true
-		}
-	}
-	return lines, errors.Join(machine.Ignore(converge.ErrUnfinished, uncompared), unlisted)
 }
 
 // gauges has each file system once, under the first of its paths. A Total is 0 where the kernel has no such limit.

@@ -59,7 +59,7 @@
 - name: etcd is near its quota
   patch:
     Machines: {cp-1: {gauges: [{kind: etcd quota, used: 103809024, total: 104857600}]}}
-  first: 'warning cp-1: etcd''s database has almost reached'
+  first: 'failure cp-1: etcd''s database has almost reached'
 
 - name: a check hangs
   patch:
