@@ -25,8 +25,7 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 	if a.onlyWaits(p) {
 		return append(ready, connectivity.Step(f)...), nil
 	}
-	if a.isIdle(p) && !a.nodes.NeedFinish() && a.history.log.Matches(a.history.inputs) &&
-		install.CheckReady(ctx, f, a.desired) == nil && connectivity.Check(ctx, f) == nil {
+	if a.isIdle(p) && !a.nodes.NeedFinish() && a.history.log.Matches(a.history.inputs) && a.isHealthy(ctx) {
 		return nil, nil
 	}
 
@@ -146,6 +145,13 @@ func (a *Apply) isIdle(p *plan.Plan) bool {
 	return p.Empty() && !a.takingOver && a.change == nil && !locked && len(a.options.Forget) == 0 && !a.moves.Any()
 }
 
+// isHealthy reports whether the steps "ready" and "test" would pass at once.
+func (a *Apply) isHealthy(ctx context.Context) bool {
+	tested := fleet.Start(func() error { return connectivity.Check(ctx, a.fleet) })
+	unready := install.CheckReady(ctx, a.fleet, a.desired)
+	return tested() == nil && unready == nil
+}
+
 // onlyWaits reports whether p comes from an old file that makes no difference. That file must not be recorded.
 func (a *Apply) onlyWaits(p *plan.Plan) bool { return a.isIdle(p) && len(a.history.reverts) > 0 }
 
@@ -153,6 +159,9 @@ func (a *Apply) onlyWaits(p *plan.Plan) bool { return a.isIdle(p) && len(a.histo
 func (a *Apply) nodeNames(ctx context.Context) map[string]bool {
 	if a.down != nil || !fleet.HasServed(a.fleet) {
 		return nil
+	}
+	if a.nodes.Registered != nil {
+		return a.nodes.Registered
 	}
 	names, err := fleet.ListNodeNames(ctx, a.fleet)
 	if err != nil {

@@ -27,6 +27,7 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
@@ -41,12 +42,17 @@ func (a *Apply) compare(ctx context.Context) (_ *plan.Plan, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if a.options.SkipUnreachable && !a.options.TakeOver {
+		f.SkipSilentWorkers()
+	}
+	defer f.BeginObservation(ctx)()
 	if err := a.readRecord(ctx); err != nil {
 		return nil, err
 	}
 	if err := a.changeKeys(ctx); err != nil {
 		return nil, err
 	}
+	f.ConnectEtcdEarly()
 	if err := a.guardFile(); err != nil {
 		return nil, err
 	}
@@ -75,7 +81,7 @@ func (a *Apply) compare(ctx context.Context) (_ *plan.Plan, err error) {
 	if err := a.compareMachines(ctx, p); err != nil {
 		return nil, err
 	}
-	if err := a.compareCluster(ctx, p); err != nil {
+	if err := f.RunStage("compare", func(event.Sink) error { return a.compareCluster(ctx, p) }); err != nil {
 		return nil, err
 	}
 	if a.options.DryRun {
@@ -227,7 +233,21 @@ func (a *Apply) compareCluster(ctx context.Context, p *plan.Plan) error {
 
 // compareAPI adds to p the changes that only the API can show, apart from those of the user's manifests.
 func (a *Apply) compareAPI(ctx context.Context, p *plan.Plan) (err error) {
-	if err := install.ObserveObjects(ctx, a.fleet, a.desired, p); err != nil {
+	var approver plan.Plan
+	var externalIPs []kube.ExternalIP
+	reads := []func(context.Context) error{
+		func(ctx context.Context) error { return install.ObserveObjects(ctx, a.fleet, a.desired, p) },
+	}
+	if fleet.HasServed(a.fleet) {
+		reads = append(reads, a.fleet.WithAPI(func(ctx context.Context, client *kube.Client) (err error) {
+			externalIPs, err = client.ExternalIPs(ctx)
+			return err
+		}))
+	}
+	if fleet.HasServed(a.fleet) && a.fleet.LocalNode == "" { // init creates them with its first token
+		reads = append(reads, func(ctx context.Context) error { return declaration.PlanApproverConfigMaps(ctx, a.fleet, &approver) })
+	}
+	if err := wait.All(ctx, reads...); err != nil {
 		return err
 	}
 	if err := a.comparePolicies(ctx, p); err != nil {
@@ -236,14 +256,8 @@ func (a *Apply) compareAPI(ctx context.Context, p *plan.Plan) (err error) {
 	if !fleet.HasServed(a.fleet) {
 		return nil
 	}
-	if a.fleet.LocalNode == "" { // init creates them with its first token
-		if err := declaration.PlanApproverConfigMaps(ctx, a.fleet, p); err != nil {
-			return err
-		}
-	}
-	if err := a.compareExternalIPs(ctx, p); err != nil {
-		return err
-	}
+	p.Objects = append(p.Objects, approver.Objects...)
+	a.compareExternalIPs(p, externalIPs)
 	if err := membership.FindLosses(ctx, a.fleet, p); err != nil || a.takingOver {
 		return err
 	}
@@ -289,12 +303,7 @@ func (a *Apply) endOutage(ctx context.Context) (err error) {
 
 // compareExternalIPs adds to p the Services with externalIPs that the cluster would refuse if they were new. The apply
 // that brings the admission policy asks about them first.
-func (a *Apply) compareExternalIPs(ctx context.Context, p *plan.Plan) error {
-	client, err := a.fleet.AnyAPI(ctx)
-	if err != nil {
-		return err
-	}
-	used, err := client.ExternalIPs(ctx)
+func (a *Apply) compareExternalIPs(p *plan.Plan, used []kube.ExternalIP) {
 	warnings := externalIPWarnings(a.fleet.Cluster, used)
 	p.Warnings = append(p.Warnings, warnings...)
 	if slices.ContainsFunc(p.Objects, func(o plan.Object) bool {
@@ -302,7 +311,6 @@ func (a *Apply) compareExternalIPs(ctx context.Context, p *plan.Plan) error {
 	}) {
 		a.policyRisks = append(a.policyRisks, warnings...)
 	}
-	return err
 }
 
 func externalIPWarnings(c *config.Cluster, used []kube.ExternalIP) (warnings []string) {

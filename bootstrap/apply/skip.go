@@ -21,9 +21,6 @@ import (
 // connect connects to the machines. It skips unreachable ones if the options allow it. [Apply.guardSkipped] later
 // checks that the plan is safe without them.
 func (a *Apply) connect(ctx context.Context) error {
-	if a.options.SkipUnreachable && !a.options.TakeOver {
-		a.fleet.SkipSilentWorkers()
-	}
 	err := a.fleet.Connect(ctx)
 	if err == nil {
 		return nil

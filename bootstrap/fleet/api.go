@@ -127,7 +127,11 @@ func (f *Fleet) AnyAPI(ctx context.Context) (*kube.Client, error) {
 	case f.pinned != nil:
 		return f.pinned()
 	}
-	return FindAPI(ctx, f.connectedControlPlanes(), (*Machine).API)
+	find := func() (*kube.Client, error) { return FindAPI(ctx, f.connectedControlPlanes(), (*Machine).API) }
+	if f.observation != nil {
+		return f.observation.anyAPI(find)
+	}
+	return find()
 }
 
 // DirectAPI calls [FindAPI] for nodes, without SSH. It asks the node that this process runs on first.
@@ -143,11 +147,10 @@ func (f *Fleet) DirectAPI(ctx context.Context, nodes []config.Node) (*kube.Clien
 	return FindAPI(ctx, planes, func(m *Machine) (*kube.Client, error) { return NewAPIClient(f, m.Node.Address) })
 }
 
-// PinAPI makes [Fleet.AnyAPI] search only once, and reuse the client or the error, until unpin is called. Use it while a
-// command only observes: each search costs a round trip, and in a broken cluster its timeout.
-func PinAPI(ctx context.Context, f *Fleet) (unpin func()) {
+// PinAPI makes [Fleet.AnyAPI] search only once, and reuse the client or the error. Read-only commands use it, because in a
+// broken cluster each search waits for its timeout.
+func PinAPI(ctx context.Context, f *Fleet) {
 	f.pinned = sync.OnceValues(func() (*kube.Client, error) { return FindAPI(ctx, f.connectedControlPlanes(), (*Machine).API) })
-	return func() { f.pinned = nil }
 }
 
 // WithAPI returns a function that calls do with a client of any ready API server, which may differ between calls.
@@ -185,6 +188,13 @@ func ReachAPI(ctx context.Context, f *Fleet) (*kube.Client, error) {
 // Etcd returns a client of the etcd member on m. The client connects through m.Host, or directly if [Machine.IsRemote].
 // The caller closes it.
 func (m *Machine) Etcd() (*etcd.Client, error) {
+	if o := m.fleet.observation; o != nil && m.Host != nil {
+		return o.etcdClient(m)
+	}
+	return m.connectEtcd()
+}
+
+func (m *Machine) connectEtcd() (*etcd.Client, error) {
 	if m.IsRemote() {
 		return m.fleet.EtcdAt(m.fleet.LocalNode, EtcdClientURL(m.Node.Address))
 	}

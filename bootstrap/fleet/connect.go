@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/host"
@@ -25,6 +26,7 @@ import (
 // It returns an error for each one that cannot be reached. It does not check their owners: see [GuardOwners].
 func (f *Fleet) Connect(ctx context.Context) error {
 	return f.RunStage("connect", func(event.Sink) error {
+		f.Machines = append(f.Machines, f.observation.earlyMachines()...)
 		f.Declare(f.Cluster.Nodes)
 		unreached := f.connectAll(ctx)
 		return cmp.Or(FollowKeys(f), unreached)
@@ -129,6 +131,12 @@ func (m *Machine) connect(ctx context.Context, readOwner bool) error {
 		return err
 	}
 	m.setHost(h)
+	if o, a := m.fleet.observation, m.Agent; o != nil {
+		o.background.Go(func() {
+			defer exit.OnPanic()
+			a.LookForBinary(o.ctx)
+		})
+	}
 	if readOwner {
 		if err = m.ReadOwner(ctx); err != nil {
 			m.disconnect(err)

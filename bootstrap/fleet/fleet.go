@@ -74,15 +74,16 @@ type Fleet struct {
 	// KubeletAPI has the rights of this machine's kubelet. It is a worker's only client; nil elsewhere.
 	KubeletAPI *kube.Client
 
-	operation *Operation
-	skipped   skipped
-	ssh       host.Shared
-	operator  operatorSSH
-	peers     *agent.Peers
-	pinned    func() (*kube.Client, error) // the result of AnyAPI; nil if it searches
-	made      []*Machine                   // all that NewMachine has returned
-	closers   []func() error
-	closing   sync.Mutex // guards closers
+	observation *observation // nil unless the command only plans
+	operation   *Operation
+	skipped     skipped
+	ssh         host.Shared
+	operator    operatorSSH
+	peers       *agent.Peers
+	pinned      func() (*kube.Client, error) // the result of AnyAPI; nil if it searches
+	made        []*Machine                   // all that NewMachine has returned
+	closers     []func() error
+	closing     sync.Mutex // guards closers
 }
 
 // New returns a fleet without a state directory. It connects to nothing and does not open the bundle.

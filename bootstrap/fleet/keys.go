@@ -181,6 +181,7 @@ func (f *Fleet) UseKeys(keys *pki.Set) error {
 	for _, m := range f.made {
 		m.Kube = nil
 	}
+	f.observation.dropClients()
 	return f.ensureClients()
 }
 

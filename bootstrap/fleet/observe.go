@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeflags"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
@@ -126,6 +127,13 @@ func HasEtcdData(ctx context.Context, m *Machine) (bool, error) {
 // ReadFiles reads files on m as root, in one round trip, and returns their contents by path. Missing and empty files are
 // left out. Nothing is written to the local disk.
 func ReadFiles(ctx context.Context, m *Machine, paths []string) (map[string][]byte, error) {
+	if m.fleet != nil && m.fleet.observation != nil && m.Node.Role == config.ControlPlane {
+		return m.fleet.observation.readFiles(ctx, m, paths)
+	}
+	return fetchFiles(ctx, m, paths)
+}
+
+func fetchFiles(ctx context.Context, m *Machine, paths []string) (map[string][]byte, error) {
 	const script = `i=0; for f; do test ! -e "$f" || { printf '%d ' $i; base64 -w0 -- "$f" || exit; echo; }; i=$((i + 1)); done`
 	var text host.LimitedBuffer
 	args := append([]string{"sh", "-c", script, "slipway-fetch"}, paths...)

@@ -105,7 +105,9 @@ func operate[P operation.Planned](r runner, op operation.Operation[P], show func
 	}
 	ctx := r.cmd.Context()
 	var feed live.Feed
+	var began time.Time // of the last attempt, so that the time of an answer does not count
 	p, err := withConsent(r.cmd, r.out, r.yes, show, func(c operation.Consent) (p P, err error) {
+		began = time.Now()
 		feed, err = r.follow(func(f *fleet.Fleet) (err error) {
 			if p, err = op.Prepare(ctx, f); err != nil {
 				return err
@@ -123,7 +125,7 @@ func operate[P operation.Planned](r runner, op operation.Operation[P], show func
 		return p, err
 	})
 	if err == nil && r.showsTimes {
-		r.out.Times(feed.Times())
+		r.out.Times(feed.Times(), time.Since(began))
 	}
 	return p, err
 }

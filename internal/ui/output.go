@@ -120,11 +120,11 @@ func (o *Output) Events() event.Sink {
 }
 
 // Times prints a chart of the stage durations to stderr. It prints nothing for JSON output, or if Quiet is set.
-func (o *Output) Times(times []live.StageTime) {
+func (o *Output) Times(times []live.StageTime, elapsed time.Duration) {
 	if o.format == JSON || o.Quiet || len(times) == 0 {
 		return
 	}
-	fmt.Fprint(o.err.W, "\n"+live.TimeTable(o.err, times))
+	fmt.Fprint(o.err.W, "\n"+live.TimeTable(o.err, times, elapsed))
 }
 
 // document writes v on stdout, indented.

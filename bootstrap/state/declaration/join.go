@@ -95,13 +95,13 @@ func writeApproverSettings(ctx context.Context, client kubernetes.Interface, c *
 // prepareApprover gives the approver of a cluster that is not open for joining its empty records and its settings.
 func prepareApprover(ctx context.Context, client kubernetes.Interface, c *config.Cluster) error {
 	configs := client.CoreV1().ConfigMaps(metav1.NamespaceSystem)
-	for _, name := range components.ApproverRecords() {
-		_, err := configs.Get(ctx, name, metav1.GetOptions{})
-		if apierrors.IsNotFound(err) {
-			empty := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: name}}
-			_, err = configs.Create(ctx, empty, metav1.CreateOptions{FieldManager: kube.FieldManager})
-		}
-		if err != nil {
+	missing, err := missingConfigMaps(ctx, client, components.ApproverRecords())
+	if err != nil {
+		return err
+	}
+	for _, name := range missing {
+		empty := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: name}}
+		if _, err := configs.Create(ctx, empty, metav1.CreateOptions{FieldManager: kube.FieldManager}); err != nil {
 			return fmt.Errorf("create ConfigMap %s for the approver: %w", name, err)
 		}
 	}
@@ -117,13 +117,29 @@ func PlanApproverConfigMaps(ctx context.Context, f *fleet.Fleet, p *plan.Plan) e
 	if err != nil {
 		return err
 	}
-	for _, name := range append(components.ApproverRecords(), layout.DeclarationConfigMap) {
-		_, err := client.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, name, metav1.GetOptions{})
-		if apierrors.IsNotFound(err) {
-			p.Objects = append(p.Objects, plan.Object{ID: "ConfigMap " + metav1.NamespaceSystem + "/" + name, Action: node.Create})
+	missing, err := missingConfigMaps(ctx, client.Typed, append(components.ApproverRecords(), layout.DeclarationConfigMap))
+	for _, name := range missing {
+		p.Objects = append(p.Objects, plan.Object{ID: "ConfigMap " + metav1.NamespaceSystem + "/" + name, Action: node.Create})
+	}
+	return err
+}
+
+// missingConfigMaps returns those of names that kube-system lacks. It asks for all of them in parallel.
+func missingConfigMaps(ctx context.Context, client kubernetes.Interface, names []string) (missing []string, _ error) {
+	var answers []func() error
+	for _, name := range names {
+		answers = append(answers, fleet.Start(func() error {
+			_, err := client.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, name, metav1.GetOptions{})
+			return err
+		}))
+	}
+	var failed error
+	for i, answer := range answers {
+		if err := answer(); apierrors.IsNotFound(err) {
+			missing = append(missing, names[i])
 		} else if err != nil {
-			return fmt.Errorf("read ConfigMap %s: %w", name, err)
+			failed = fmt.Errorf("read ConfigMap %s: %w", names[i], err)
 		}
 	}
-	return nil
+	return missing, failed
 }

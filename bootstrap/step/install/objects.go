@@ -32,15 +32,20 @@ func ObserveObjects(ctx context.Context, f *fleet.Fleet, in *components.Input, p
 	if err != nil {
 		return err
 	}
-	changes, err := client.Diff(ctx, objects)
-	if err != nil {
+	var changed, retired, nodes []kube.Change
+	if err := wait.All(ctx,
+		func(ctx context.Context) (err error) { changed, err = client.Diff(ctx, objects); return err },
+		func(ctx context.Context) (err error) {
+			retired, err = client.DiffRetired(ctx, in.RetiredObjects())
+			return err
+		},
+		func(ctx context.Context) (err error) {
+			nodes, err = client.DiffNodes(ctx, desired.Nodes(f))
+			return err
+		},
+	); err != nil {
 		return err
 	}
-	retired, err := client.DiffRetired(ctx, in.RetiredObjects())
-	if err != nil {
-		return err
-	}
-	changes = append(changes, retired...)
 	if fleet.IsCopy(f) && len(f.Cluster.AddressPools) > 0 {
 		p.Warnings = append(p.Warnings,
 			"the addresses of Services are not announced: the cluster was restored, and the original may still run. "+
@@ -51,9 +56,8 @@ func ObserveObjects(ctx context.Context, f *fleet.Fleet, in *components.Input, p
 			"the cluster uses no BMC: it was restored, and the original may still run. "+
 				"If it has taken the original's place for good: slipway apply --replaces-original")
 	}
-	nodes, err := client.DiffNodes(ctx, desired.Nodes(f))
-	AddObjectChanges(p, append(changes, nodes...))
-	return err
+	AddObjectChanges(p, slices.Concat(changed, retired, nodes))
+	return nil
 }
 
 // AddObjectChanges appends changes to p.Objects.

@@ -53,20 +53,17 @@ func CheckReady(ctx context.Context, f *fleet.Fleet, in *components.Input) error
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(f.CheckNodesReady(ctx), checkSystemReady(ctx, f, in, client)); err != nil {
-		return err
+	checks := []func(context.Context) error{
+		f.CheckNodesReady,
+		func(ctx context.Context) error { return checkSystemReady(ctx, f, in, client) },
 	}
 	for _, m := range f.ControlPlanes() { // the API may still show the pods of a dead member as ready
-		for _, c := range m.ReadyConditions() {
-			if err := c.Test(ctx); err != nil {
-				return err
-			}
-		}
+		checks = append(checks, m.CheckEtcdHealthy, m.CheckAPIReady)
 	}
 	if e := f.EndpointCondition(); e != nil {
-		return e.Test(ctx)
+		checks = append(checks, e.Test)
 	}
-	return nil
+	return wait.All(ctx, checks...)
 }
 
 // waitAllControlPlanes waits for every etcd member and every API server.

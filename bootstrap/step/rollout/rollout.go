@@ -45,6 +45,7 @@ func (r *Rollout) joins(m *fleet.Machine) bool { return slices.Contains(r.Joinin
 // Nodes is what the API says about the nodes of a fleet before a rollout. Each field has names. The zero value stands
 // for a cluster whose API does not answer.
 type Nodes struct {
+	Registered   map[string]bool // the names of all Nodes, also of undeclared ones; nil if they were not read
 	Ready        []string
 	OtherVersion []string // their kubelets do not have the declared version
 	Cordoned     []string // by Slipway, in an earlier run
@@ -57,12 +58,19 @@ func ObserveNodes(ctx context.Context, f *fleet.Fleet) (nodes Nodes, err error) 
 	if err != nil {
 		return nodes, err
 	}
+	unfinished := fleet.Start(func() (err error) {
+		nodes.Unfinished, err = workload.Unfinished(ctx, f)
+		return err
+	})
 	list, err := client.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+	gateErr := unfinished()
 	if err != nil {
 		return nodes, fmt.Errorf("list nodes: %w", err)
 	}
 	names := fleet.Names(f.Machines)
+	nodes.Registered = map[string]bool{}
 	for _, n := range list.Items {
+		nodes.Registered[n.Name] = true
 		if !slices.Contains(names, n.Name) {
 			continue
 		}
@@ -76,8 +84,7 @@ func ObserveNodes(ctx context.Context, f *fleet.Fleet) (nodes Nodes, err error) 
 			nodes.Cordoned = append(nodes.Cordoned, n.Name)
 		}
 	}
-	nodes.Unfinished, err = workload.Unfinished(ctx, f)
-	return nodes, err
+	return nodes, gateErr
 }
 
 // NeedFinish reports whether an earlier run has left something for [Rollout.Finish] to do.

@@ -144,7 +144,11 @@ func (g *Gate) waitHealthy(ctx context.Context, sink event.Sink) error {
 // Unfinished returns the nodes of a batch that has not passed its gate, or nil. A run should take those first, in a
 // batch of their own: their workloads may not recover before. It needs an administrator's API.
 func Unfinished(ctx context.Context, f *fleet.Fleet) ([]string, error) {
-	_, earlier, err := observe(ctx, f, nil)
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return nil, err
+	}
+	earlier, err := loadRecord(ctx, f, client)
 	if earlier == nil {
 		return nil, err
 	}

@@ -3,9 +3,11 @@
 package wait
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -75,4 +77,18 @@ func (c Condition) wait(ctx context.Context, sink event.Sink) error {
 		last = err
 	}
 	return fmt.Errorf("still waiting for %q: %w", c.Name, last)
+}
+
+// All calls the functions in parallel, waits for all of them, and returns the first error in the order of the arguments.
+func All(ctx context.Context, do ...func(context.Context) error) error {
+	failures := make([]error, len(do))
+	var all sync.WaitGroup
+	for i, one := range do {
+		all.Go(func() {
+			defer exit.OnPanic()
+			failures[i] = one(ctx)
+		})
+	}
+	all.Wait()
+	return cmp.Or(failures...)
 }

@@ -134,6 +134,23 @@ func (a *Agent) TunnelCommand(ctx context.Context) ([]string, error) {
 	return []string{program, "node", "tunnel"}, err
 }
 
+// LookForBinary saves the first request a round trip if the machine has the binary already. It changes nothing, and
+// leaves all errors to that request.
+func (a *Agent) LookForBinary(ctx context.Context) {
+	a.installMu.Lock()
+	defer a.installMu.Unlock()
+	if a.installedPath != "" {
+		return
+	}
+	var err error
+	if a.binary, err = a.binaries.likely(); err != nil {
+		return
+	}
+	if path, installed, _ := a.findInstalled(ctx); installed {
+		a.installedPath = path
+	}
+}
+
 // ensureBinary installs the binary unless the machine has it, and returns its path. After one success it does nothing
 // more. It trusts an existing file, because a file gets its name only after its digest was checked.
 func (a *Agent) ensureBinary(ctx context.Context) (string, error) {

@@ -16,6 +16,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
 )
 
 // Access holds the endpoint and the client credentials of one member.
@@ -57,6 +58,7 @@ const (
 type Client struct {
 	api      *clientv3.Client
 	endpoint string
+	borrowed bool
 	dial     func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
@@ -94,6 +96,9 @@ func hostPort(endpoint string) string {
 // checkListening returns an error at once if the member refuses connections. The etcd client would retry until its
 // timeout.
 func (c *Client) checkListening(ctx context.Context) error {
+	if c.api.ActiveConnection().GetState() == connectivity.Ready {
+		return nil
+	}
 	conn, err := c.dial(ctx, "tcp", hostPort(c.endpoint))
 	if err != nil {
 		return fmt.Errorf("etcd %s: %w", c.endpoint, err)
@@ -101,8 +106,22 @@ func (c *Client) checkListening(ctx context.Context) error {
 	return conn.Close()
 }
 
-// Close ends the connection.
-func (c *Client) Close() error { return c.api.Close() }
+// Close ends the connection, unless c comes from [Client.Borrow].
+func (c *Client) Close() error {
+	if c.borrowed {
+		return nil
+	}
+	return c.api.Close()
+}
+
+// Borrow returns a client that shares the connection of c, and works until c is closed. It starts to
+// connect, unless c has done so.
+func (c *Client) Borrow() *Client {
+	c.api.ActiveConnection().Connect()
+	borrowed := *c
+	borrowed.borrowed = true
+	return &borrowed
+}
 
 // ConnectSocket returns a client for a member that listens on the Unix socket at path, without TLS. It does not wait
 // for the connection.

@@ -9,6 +9,8 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // Status is what one member reports about itself.
@@ -32,7 +34,9 @@ func (c *Client) Status(ctx context.Context) (Status, error) {
 	if err := c.checkListening(ctx); err != nil {
 		return Status{}, err
 	}
-	s, err := c.api.Status(ctx, c.endpoint)
+	// c.api.Status would open a connection of its own.
+	maintenance := clientv3.NewMaintenanceFromMaintenanceClient(etcdserverpb.NewMaintenanceClient(c.api.ActiveConnection()), c.api)
+	s, err := maintenance.Status(ctx, c.endpoint)
 	if err != nil {
 		return Status{}, fmt.Errorf("etcd %s: %w", c.endpoint, err)
 	}
@@ -46,6 +50,14 @@ func (c *Client) Status(ctx context.Context) (Status, error) {
 
 // CheckHealthy returns nil if the member has a leader, is not a learner, and serves a linearizable read.
 func (c *Client) CheckHealthy(ctx context.Context) error {
+	readCtx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	read := make(chan error, 1)
+	go func() {
+		defer exit.OnPanic()
+		_, err := c.api.Get(readCtx, "health")
+		read <- err
+	}()
 	s, err := c.Status(ctx)
 	if err != nil {
 		return err
@@ -56,9 +68,7 @@ func (c *Client) CheckHealthy(ctx context.Context) error {
 	case s.Learner:
 		return fmt.Errorf("etcd %s is still a learner", c.endpoint)
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	if _, err := c.api.Get(ctx, "health"); err != nil {
+	if err := <-read; err != nil {
 		return fmt.Errorf("etcd %s: read: %w", c.endpoint, err)
 	}
 	return nil

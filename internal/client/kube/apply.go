@@ -41,12 +41,15 @@ func ID(o *unstructured.Unstructured) string {
 	return o.GetKind() + " " + o.GetNamespace() + "/" + o.GetName()
 }
 
+// parallelReads limits the requests of one comparison. Two comparisons fit into the 100 streams of a connection.
+const parallelReads = 45
+
 // Diff returns the changes that [Client.Apply] would make for objects. It uses server-side dry runs and changes
 // nothing.
 func (c *Client) Diff(ctx context.Context, objects []*unstructured.Unstructured) ([]Change, error) {
 	found := make([]*Change, len(objects))
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(16)
+	g.SetLimit(parallelReads)
 	for i, o := range objects {
 		g.Go(func() (err error) {
 			defer exit.OnPanic()

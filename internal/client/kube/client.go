@@ -90,11 +90,15 @@ func Connect(a Access) (*Client, error) {
 func ConnectWithConfig(config *rest.Config) (*Client, error) {
 	config = rest.CopyConfig(config)
 	config.UserAgent, config.WarningHandler = FieldManager, rest.NoWarnings{} // or else client-go writes them to stderr
-	typed, err := kubernetes.NewForConfig(config)
+	shared, err := rest.HTTPClientFor(config)                                 // one connection serves both clients
 	if err != nil {
 		return nil, fmt.Errorf("client of %s: %w", config.Host, err)
 	}
-	dyn, err := dynamic.NewForConfig(config)
+	typed, err := kubernetes.NewForConfigAndClient(config, shared)
+	if err != nil {
+		return nil, fmt.Errorf("client of %s: %w", config.Host, err)
+	}
+	dyn, err := dynamic.NewForConfigAndClient(config, shared)
 	if err != nil {
 		return nil, fmt.Errorf("client of %s: %w", config.Host, err)
 	}

@@ -35,7 +35,7 @@ func (c *Client) existing(ctx context.Context, objects []*unstructured.Unstructu
 	var out []*unstructured.Unstructured
 	var lock sync.Mutex
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(16)
+	g.SetLimit(parallelReads)
 	for _, o := range objects {
 		g.Go(func() error {
 			defer exit.OnPanic()

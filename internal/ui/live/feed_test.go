@@ -110,7 +110,7 @@ func TestBundleLines(t *testing.T) {
 func TestTimes(t *testing.T) {
 	tr := after(t, recorded(t), machines, time.Hour)
 	var b bytes.Buffer
-	golden(t, "times.txt", TimeTable(plain(&b), tr.times(tr.began.Add(time.Hour))))
+	golden(t, "times.txt", TimeTable(plain(&b), tr.times(tr.began.Add(time.Hour)), 0))
 }
 
 func TestJSONFeed(t *testing.T) {

@@ -300,8 +300,9 @@ func (t *tracker) timeOf(name string, now time.Time) StageTime {
 const axis = 28
 
 // TimeTable returns a chart of the stages' durations, styled for s. Each stage is a bar on a shared time axis.
-func TimeTable(s look.Stream, times []StageTime) string {
-	total, name := 0.0, len("total")
+// elapsed is the duration of the whole command, which may end after its last stage.
+func TimeTable(s look.Stream, times []StageTime, elapsed time.Duration) string {
+	total, name := elapsed.Seconds(), len("total")
 	for _, t := range times {
 		total = max(total, t.Start+t.Seconds)
 		name = max(name, len(t.Stage))

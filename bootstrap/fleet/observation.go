@@ -1,0 +1,184 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/pki"
+)
+
+// observation is what a fleet keeps while a command only looks at the cluster. A nil observation keeps nothing.
+type observation struct {
+	ctx        context.Context // ends with the observation
+	background sync.WaitGroup
+	early      []func() *Machine // each waits until a machine's login has ended
+
+	mu    sync.Mutex
+	files map[*Machine]map[string][]byte // nil content means that the file is missing
+	etcd  map[*Machine]*etcd.Client
+	api   *kube.Client
+}
+
+// BeginObservation saves round trips while a command plans. Until end is called, the fleet reads each file of a control
+// plane once, and keeps its clients of etcd and of the API. Nothing may change the cluster meanwhile.
+//
+// It also starts to log in to the machines that are not control planes. [Fleet.Connect] waits for that.
+func (f *Fleet) BeginObservation(ctx context.Context) (end func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	o := &observation{ctx: ctx, files: map[*Machine]map[string][]byte{}, etcd: map[*Machine]*etcd.Client{}}
+	f.observation = o
+	for _, n := range f.Cluster.Nodes {
+		isKnown := slices.ContainsFunc(f.Machines, func(m *Machine) bool { return m.Node.Name == n.Name })
+		if n.Role == config.ControlPlane || isKnown || f.LocalNode != "" {
+			continue
+		}
+		m := f.NewMachine(n)
+		o.early = append(o.early, Start(func() *Machine {
+			m.ConnectErr = m.connect(ctx, n.Role != config.Worker)
+			return m
+		}))
+	}
+	return func() {
+		cancel()
+		o.earlyMachines()
+		o.background.Wait()
+		o.dropClients()
+		f.observation = nil
+	}
+}
+
+// earlyMachines waits for the logins that [Fleet.BeginObservation] has started, and returns their machines once. It leaves
+// out those with an unknown host key, because the record may know their former addresses by now.
+func (o *observation) earlyMachines() (machines []*Machine) {
+	if o == nil {
+		return nil
+	}
+	for _, wait := range o.early {
+		m := wait()
+		if _, unknown := errors.AsType[*host.HostKeyError](m.ConnectErr); !unknown {
+			machines = append(machines, m)
+		}
+	}
+	o.early = nil
+	return machines
+}
+
+// readFiles is [ReadFiles] for a control plane. Its first request also fetches the files that every plan reads.
+func (o *observation) readFiles(ctx context.Context, m *Machine, paths []string) (map[string][]byte, error) {
+	usual := []string{node.RecordFile, EtcdManifest, APIServerManifest, pki.FlagFilesPath}
+	o.mu.Lock()
+	missing := slices.DeleteFunc(slices.Concat(paths, usual), func(path string) bool {
+		_, known := o.files[m][path]
+		return known
+	})
+	o.mu.Unlock()
+	var fetched map[string][]byte
+	if len(missing) > 0 {
+		var err error
+		if fetched, err = fetchFiles(ctx, m, missing); err != nil {
+			return nil, err
+		}
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.files[m] == nil {
+		o.files[m] = map[string][]byte{}
+	}
+	for _, path := range missing {
+		o.files[m][path] = fetched[path]
+	}
+	found := map[string][]byte{}
+	for _, path := range paths {
+		if content := o.files[m][path]; content != nil {
+			found[path] = content
+		}
+	}
+	return found, nil
+}
+
+// etcdClient returns the kept client of m's member. Closing the result has no effect.
+func (o *observation) etcdClient(m *Machine) (*etcd.Client, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.etcd[m] == nil {
+		client, err := m.connectEtcd()
+		if err != nil {
+			return nil, err
+		}
+		o.etcd[m] = client
+	}
+	return o.etcd[m].Borrow(), nil
+}
+
+// ConnectEtcdEarly starts to connect to the members on this cluster's control planes, and does not wait. It does nothing
+// outside of an observation. It needs the keys.
+func (f *Fleet) ConnectEtcdEarly() {
+	if f.observation == nil || f.Certs == nil {
+		return
+	}
+	for _, m := range f.connectedControlPlanes() {
+		if m.Facts.Cluster == f.Certs.ClusterID() {
+			_, _ = f.observation.etcdClient(m) // the first request reports what is wrong
+		}
+	}
+}
+
+// apiCheckInterval is how often the kept API server is asked whether it is still ready.
+const apiCheckInterval = 500 * time.Millisecond
+
+// anyAPI returns the kept client, or else keeps the one that find returns. That is checked in the background, because an
+// interrupted command may have left its server about to restart.
+func (o *observation) anyAPI(find func() (*kube.Client, error)) (*kube.Client, error) {
+	o.mu.Lock()
+	client := o.api
+	o.mu.Unlock()
+	if client != nil {
+		return client, nil
+	}
+	client, err := find()
+	if err != nil {
+		return nil, err
+	}
+	o.setAPI(client)
+	o.background.Go(func() {
+		defer exit.OnPanic()
+		defer o.setAPI(nil)
+		for ready := true; ready; ready = client.CheckReady(o.ctx) == nil {
+			select {
+			case <-o.ctx.Done():
+				return
+			case <-time.After(apiCheckInterval):
+			}
+		}
+	})
+	return client, nil
+}
+
+func (o *observation) setAPI(client *kube.Client) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.api = client
+}
+
+// dropClients makes the next requests connect again.
+func (o *observation) dropClients() {
+	if o == nil {
+		return
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, client := range o.etcd {
+		_ = client.Close() // every request has had its answer
+	}
+	clear(o.etcd)
+	o.api = nil
+}
