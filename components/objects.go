@@ -201,8 +201,10 @@ func reserved(o *unstructured.Unstructured) bool {
 	name := o.GetName()
 	switch o.GetNamespace() {
 	case "", metav1.NamespaceSystem:
-		return strings.HasPrefix(name, "slipway:") || strings.HasPrefix(name, "kubeadm:") || o.GetNamespace() != "" && (strings.HasPrefix(name, "slipway") || name == approverName) ||
-			o.GetKind() == "Namespace" && (name == metav1.NamespaceDefault || strings.HasPrefix(name, "kube-"))
+		isRBAC := strings.HasPrefix(name, "slipway:") || strings.HasPrefix(name, "kubeadm:")
+		isOwn := o.GetNamespace() != "" && (strings.HasPrefix(name, "slipway") || name == approverName)
+		isBuiltIn := o.GetKind() == "Namespace" && (name == metav1.NamespaceDefault || strings.HasPrefix(name, "kube-"))
+		return isRBAC || isOwn || isBuiltIn
 	case metav1.NamespacePublic:
 		return name == bootstrapapi.ConfigMapClusterInfo || strings.HasPrefix(name, "kubeadm:")
 	}

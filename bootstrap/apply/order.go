@@ -142,7 +142,8 @@ func (a *Apply) snapshotWaits() bool { return a.down != nil && !a.members.Change
 // isIdle reports whether p changes nothing, and no earlier operation is unfinished.
 func (a *Apply) isIdle(p *plan.Plan) bool {
 	locked := slices.ContainsFunc(a.fleet.Machines, func(m *fleet.Machine) bool { return m.Facts.Operation != nil })
-	return p.Empty() && !a.takingOver && a.change == nil && !locked && len(a.options.Forget) == 0 && !a.moves.Any()
+	isUnfinished := locked || a.takingOver || a.change != nil || a.moves.Any()
+	return p.Empty() && !isUnfinished && len(a.options.Forget) == 0
 }
 
 // isHealthy reports whether the steps "ready" and "test" would pass at once.

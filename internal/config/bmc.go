@@ -56,7 +56,9 @@ func (d *draft) readBMC(s hclfile.Section, role Role) *BMC {
 		d.Errorf(s.At("fence"), "Nothing would fence", "Slipway's cloud controller fences machines, and the cloud block turns it off. Remove fence, or that block.")
 	}
 	for _, other := range d.Nodes {
-		if o := other.BMC; o != nil && b.Address != "" && o.Address == b.Address && (o.System == b.System || o.System == "" || b.System == "") {
+		o := other.BMC
+		isSameBMC := o != nil && b.Address != "" && o.Address == b.Address
+		if isSameBMC && (o.System == b.System || o.System == "" || b.System == "") {
 			d.Errorf(s.At("address"), "One BMC for two nodes", "%s has this BMC, too. Correct the address. If the BMC manages several machines, give each node its own system.", other.Name)
 			break
 		}

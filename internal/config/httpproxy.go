@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"net/url"
 	"regexp"
+	"slices"
 
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
@@ -38,10 +39,11 @@ func proxyURL(s hclfile.Section, name string) string {
 		return ""
 	}
 	u, err := url.Parse(text)
+	isOrigin := err == nil && text == u.Scheme+"://"+u.Host && validHostPort(u.Host)
 	switch {
 	case err == nil && u.User != nil:
 		s.Errorf(s.At(name), "Secret in the file", "The address holds a name or a password, and everybody on a machine can read this setting. Let the proxy know the machines by their addresses.")
-	case err != nil || u.Scheme != "http" && u.Scheme != "https" && u.Scheme != "socks5" || text != u.Scheme+"://"+u.Host || !validHostPort(u.Host):
+	case !isOrigin || !slices.Contains([]string{"http", "https", "socks5"}, u.Scheme):
 		s.Errorf(s.At(name), "Bad proxy", "Expected http://HOST:PORT, such as http://proxy.example.com:3128.")
 	}
 	return text

@@ -421,7 +421,8 @@ func waitEnforced(ctx context.Context, f *fleet.Fleet, reviews []review) (enforc
 			Test: func(ctx context.Context) error {
 				return errors.Join(checkClientCAs(ctx, f, m), checkReviews(ctx, m, reviews))
 			}})
-		if done[slices.Index(planes, m)] = err == nil; err != nil {
+		done[slices.Index(planes, m)] = err == nil
+		if err != nil {
 			return fmt.Errorf("%w. See journalctl -u %s there. If that service is missing, run slipway apply, "+
 				"or upgrade Kubernetes on a cluster that was made by hand", err, layout.AccessService)
 		}

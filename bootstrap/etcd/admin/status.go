@@ -66,7 +66,7 @@ func Report(ctx context.Context, f *fleet.Fleet, q *quorum.Members, opts StatusO
 		_ = f.RunStage("data", func(event.Sink) error { compareData(ctx, q, s); return nil })
 	}
 	unread := fillAlarms(ctx, q, s)
-	findProblems(q, s)
+	findProblems(f, q, s)
 	if unread != nil {
 		s.Problems = append(s.Problems, check.Problem{What: "etcd's alarms cannot be read", Evidence: []string{unread.Error()}})
 	}
@@ -140,7 +140,7 @@ func fillAlarms(ctx context.Context, q *quorum.Members, s *status.Etcd) error {
 }
 
 // findProblems adds the problems that need a human, the gravest first.
-func findProblems(q *quorum.Members, s *status.Etcd) {
+func findProblems(f *fleet.Fleet, q *quorum.Members, s *status.Etcd) {
 	add := func(name, remedy, what string, args ...any) {
 		s.Problems = append(s.Problems, check.Problem{Topic: check.TopicEtcdMember, Node: name, What: fmt.Sprintf(what, args...), Remedy: remedy})
 	}
@@ -164,9 +164,9 @@ func findProblems(q *quorum.Members, s *status.Etcd) {
 			add(name, "it becomes one when it joins; a control plane that was removed on purpose must leave the file, too",
 				"declared as a control plane, and no member of etcd: %v", e.Err)
 		case e.Err != nil && e.Machine != nil && e.Machine.ConnectErr != nil:
-			add(name, unhealthyRemedy(q, e), "%v", e.Machine.ConnectErr)
+			add(name, unhealthyRemedy(f, q, e), "%v", e.Machine.ConnectErr)
 		case e.Err != nil:
-			add(name, unhealthyRemedy(q, e), "%v", e.Err)
+			add(name, unhealthyRemedy(f, q, e), "%v", e.Err)
 		case e.Learner:
 			add(name, "slipway etcd promote "+name+" gives it its vote once it has caught up",
 				"a learner, which has no vote: a join that has not finished")
@@ -221,8 +221,11 @@ func commandLineName(e *quorum.Member) string {
 
 // unhealthyRemedy returns what the user should do about an unhealthy member. It suggests a removal only if etcd has a
 // quorum.
-func unhealthyRemedy(q *quorum.Members, e *quorum.Member) string {
-	const look = "/var/log/pods/kube-system_etcd-* on the machine shows why"
+func unhealthyRemedy(f *fleet.Fleet, q *quorum.Members, e *quorum.Member) string {
+	look := "/var/log/pods/kube-system_etcd-* on the machine shows why"
+	if f.LocalNode == "" && e.Machine != nil {
+		look += "; slipway apply starts it again"
+	}
 	switch {
 	case q.HasQuorum():
 		return look + "; if it is gone for good, slipway etcd remove " + commandLineName(e)

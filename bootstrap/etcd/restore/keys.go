@@ -29,7 +29,8 @@ import (
 // they count. It issues what new machines lack, and saves nothing yet.
 func (r *Restore) findCerts(ctx context.Context) error {
 	certs, err := r.fleet.ReadStoredCerts()
-	if r.keysKnown = err == nil; errors.Is(err, statedir.ErrEmpty) {
+	r.keysKnown = err == nil
+	if errors.Is(err, statedir.ErrEmpty) {
 		certs, r.keysKnown, err = r.recoverCerts(ctx)
 	}
 	if err != nil {

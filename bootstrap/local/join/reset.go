@@ -507,7 +507,9 @@ func leaveEtcd(ctx context.Context, f *fleet.Fleet, self config.Node, members []
 		if err != nil {
 			return err
 		}
-		if err = errors.Join(client.RemoveMember(ctx, own.ID), client.Close()); err == nil {
+		err = client.RemoveMember(ctx, own.ID)
+		_ = client.Close() // the request has had its answer
+		if err == nil {
 			return nil
 		}
 		reasons = append(reasons, err)

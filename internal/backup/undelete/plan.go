@@ -181,7 +181,9 @@ func (p *Plan) addNeeds(s *step) {
 
 func (p *Plan) need(s *step, k key) {
 	needed, was, is := p.byKey[k], p.past.byKey[k], p.live.byKey[k]
-	if needed == nil && was != nil && !excluded(p.past, was) && !p.slipwaysOwn(was) && (is == nil || k.kind == claimKind || is.GetDeletionTimestamp() != nil || is.GetAnnotations()[unfinished] != "") {
+	canRestore := was != nil && !excluded(p.past, was) && !p.slipwaysOwn(was)
+	isLacking := is == nil || is.GetDeletionTimestamp() != nil || is.GetAnnotations()[unfinished] != ""
+	if needed == nil && canRestore && (isLacking || k.kind == claimKind) {
 		needed = p.add(was, false)
 	}
 	if needed != nil && (needed.Action == plan.Create || needed.Refused != "") {

@@ -48,8 +48,9 @@ func (sel Selection) has(o *Object) bool {
 func (sel Selection) matches(typed string, o *Object) bool {
 	kind, name, one := strings.Cut(typed, "/")
 	kind, group, grouped := strings.Cut(strings.ToLower(kind), ".")
-	return slices.Contains(o.of.Names, kind) && (!grouped || group == o.of.Resource.Group) && (!one || name == o.GetName()) &&
-		(o.GetNamespace() == "" || o.GetNamespace() == cmp.Or(sel.Namespace, metav1.NamespaceDefault))
+	isOfKind := slices.Contains(o.of.Names, kind) && (!grouped || group == o.of.Resource.Group)
+	isInNamespace := o.GetNamespace() == "" || o.GetNamespace() == cmp.Or(sel.Namespace, metav1.NamespaceDefault)
+	return isOfKind && isInNamespace && (!one || name == o.GetName())
 }
 
 // containers returns the keys of o's namespace and CustomResourceDefinition. Deleting either deletes o.

@@ -133,7 +133,8 @@ func (a *authenticator) passwordQuestion() string { return "SSH password of " + 
 
 func (a *authenticator) askPassword(ctx context.Context) (string, error) {
 	password, err := a.ask(func() (string, error) { return a.asker.Password(ctx, a.passwordQuestion()) })
-	if a.password = err == nil; a.password && !slices.Contains(a.tried, "a password") {
+	a.password = err == nil
+	if a.password && !slices.Contains(a.tried, "a password") {
 		a.tried = append(a.tried, "a password")
 	}
 	return password, err

@@ -116,7 +116,8 @@ func splitKeys(p provider) (out []provider, err error) {
 	}
 	for _, key := range keys {
 		secret, err := base64.StdEncoding.DecodeString(key.Secret)
-		if n := len(secret); err != nil || key.Name == "" || n != 32 && (kind == "secretbox" || n != 16 && n != 24) {
+		isShortAES := kind != "secretbox" && (len(secret) == 16 || len(secret) == 24)
+		if err != nil || key.Name == "" || len(secret) != 32 && !isShortAES {
 			return nil, errors.New("needs a name and a secret for each key. Make one with: head -c 32 /dev/urandom | base64")
 		}
 		one := []apiserverv1.Key{key}

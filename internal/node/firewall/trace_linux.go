@@ -295,7 +295,8 @@ func (p *packet) matchMultiport(data []byte) (matches, known bool) {
 		return false, false
 	}
 	for i, port := range info.Ports[:min(int(info.Count), len(info.Ports))] {
-		matches = matches || port == p.port || i > 0 && info.StartsRange[i-1] && info.Ports[i-1] <= p.port && p.port <= port
+		isInRange := i > 0 && info.StartsRange[i-1] && info.Ports[i-1] <= p.port && p.port <= port
+		matches = matches || port == p.port || isInRange
 	}
 	return matches != info.Invert, true
 }

@@ -138,7 +138,8 @@ func (t *Tree) fetch(m, from *Member, digests []string) (ok bool) {
 		if err == nil {
 			err = m.Fetch(at, digests)
 		}
-		if ok = err == nil; !ok {
+		ok = err == nil
+		if !ok {
 			m.Failed(from.Name, err)
 		}
 	})
