@@ -27,8 +27,8 @@ func (c *cluster) twoOperators(t *testing.T, file, archive string, archived map[
 	c.killedAt(`cluster +stop-etcd +done`, "restore", "-f", file, archive, "--yes")
 	for _, verb := range []string{"plan", "status"} {
 		r := c.run(verb, "-f", other)
-		if text := r.stdout + r.stderr; !strings.Contains(text, "slipway restore by") {
-			t.Errorf("%s does not tell of the restore: exit %d\n%s", verb, r.code, text)
+		if text := r.stdout + r.stderr; !strings.Contains(text, "a restore of "+archive) {
+			t.Errorf("%s does not report the restore: exit %d\n%s", verb, r.code, text)
 		}
 	}
 	r := c.run("apply", "-f", other)

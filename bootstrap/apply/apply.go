@@ -102,18 +102,21 @@ type Plan struct {
 // Operation returns the apply, rollback or init that o describes. Its run fails with [record.ErrChanged] if the plan is
 // out of date by the time it has the lock.
 func Operation(o Options) operation.Operation[*Plan] {
-	kind := operation.Apply
-	switch {
-	case o.Init:
-		kind = operation.Init
-	case o.Rollback:
-		kind = operation.Rollback
-	case o.Keys != nil:
-		kind = o.Keys.Kind
-	}
-	return operation.Operation[*Plan]{Kind: kind, Plan: func(ctx context.Context, f *fleet.Fleet) (*Plan, error) {
+	return operation.Operation[*Plan]{Kind: o.kind(), Plan: func(ctx context.Context, f *fleet.Fleet) (*Plan, error) {
 		return newApply(f, o).plan(ctx)
 	}}
+}
+
+func (o Options) kind() operation.Kind {
+	switch {
+	case o.Init:
+		return operation.Init
+	case o.Rollback:
+		return operation.Rollback
+	case o.Keys != nil:
+		return o.Keys.Kind
+	}
+	return operation.Apply
 }
 
 func (a *Apply) plan(ctx context.Context) (*Plan, error) {

@@ -49,6 +49,9 @@ func (a *Apply) compare(ctx context.Context) (_ *plan.Plan, err error) {
 	if err := a.readRecord(ctx); err != nil {
 		return nil, err
 	}
+	if err := a.options.kind().Admit(ctx, f); err != nil { // the record may list what another operator has begun
+		return nil, err
+	}
 	if err := a.changeKeys(ctx); err != nil {
 		return nil, err
 	}
@@ -143,7 +146,7 @@ func (a *Apply) observe(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := lock.GuardFacts(f, a.options.DryRun); err != nil {
+	if err := lock.GuardFacts(f, a.options.DryRun, a.options.kind().Succeeds()...); err != nil {
 		return err
 	}
 	down := a.down != nil

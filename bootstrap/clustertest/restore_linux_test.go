@@ -15,6 +15,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/node"
@@ -89,6 +90,65 @@ func TestColleagueEndsARestore(t *testing.T) {
 		bob.check(t, w)
 		if !w.Has("after") {
 			t.Error("a write from after the first restore is lost")
+		}
+	})
+}
+
+// A restore has ended, and its operator died before releasing the lock. Nobody must be told to restore again.
+func TestApplyRemovesTheLockOfAFinishedRestore(t *testing.T) {
+	t.Parallel()
+	ann := declare("cp-1")
+	bob := ann
+	bob.operator = "bob"
+	Test(t, func(t *testing.T, w *World) {
+		ann.create(t, w)
+		succeed(t, w, ann.backup(t, w))
+		if p := w.Run(ann.restore(t, w), Fault{Step: "cp-1 release #1", Mode: KillBefore}); !p.Struck {
+			t.Fatalf("the restore ends with %v after %v", p.Err, p.Steps)
+		}
+		succeed(t, w, bob.apply(t, w))
+		bob.check(t, w)
+	})
+}
+
+// A colleague's older file must not remove a worker by way of a restore that is resumed.
+func TestResumedRestoreRefusesAnOldFile(t *testing.T) {
+	t.Parallel()
+	old, ann := declare("cp-1"), declare("cp-1 w-1")
+	bob := old
+	bob.operator = "bob"
+	Test(t, func(t *testing.T, w *World) {
+		old.create(t, w)
+		succeed(t, w, ann.apply(t, w))
+		succeed(t, w, ann.backup(t, w))
+		w.Run(ann.restore(t, w), Fault{Step: "cp-1 halt #2", Mode: KillAfter})
+		fleettest.WantErrorContains(t, w.Run(bob.restore(t, w), Fault{}).Err, `undoes these changes: node "w-1"`)
+	})
+}
+
+// A colleague has planned to resume a recovery, which its operator finishes first.
+func TestRecoveryIsNotResumedAfterItsEnd(t *testing.T) {
+	t.Parallel()
+	ann := declare("cp-1 cp-2 cp-3")
+	bob := ann
+	bob.operator = "bob"
+	Test(t, func(t *testing.T, w *World) {
+		ann.create(t, w)
+		w.PowerOff("cp-2")
+		w.PowerOff("cp-3")
+		if p := w.Run(ann.recover(t, w, "cp-2", "cp-3"), Fault{Step: "cp-1 halt #1", Mode: KillAfter}); !p.Struck {
+			t.Fatalf("the recovery ends with %v after %v", p.Err, p.Steps)
+		}
+		late := withOutage(bob.command(t, w, "etcd recover", func(ctx context.Context, f *fleet.Fleet) error {
+			p, err := recovery.Recover(recovery.Options{}).Prepare(ctx, f)
+			if err != nil {
+				return err
+			}
+			succeed(t, w, ann.recover(t, w))
+			return p.Run(ctx, operation.Consent{Yes: true})
+		}))
+		if p := w.Run(late, Fault{}); !errors.Is(p.Err, record.ErrChanged) || hasStep(p, "cp-1 halt") {
+			t.Errorf("the second recovery ends with %v after %v", p.Err, p.Steps)
 		}
 	})
 }

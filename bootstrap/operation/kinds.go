@@ -85,7 +85,7 @@ const (
 )
 
 // rule is a row of the table. It does not matter which operator has left an operation unfinished. With --break-lock, an
-// operation replaces a restore or a recovery that it would refuse.
+// apply or a recovery replaces a restore or a recovery that it would refuse.
 type rule struct {
 	lock                                           lockPolicy
 	restore, recovery, version, rotation, takeover verdict
@@ -158,13 +158,19 @@ func (k Kind) Succeeds() []string {
 	if r.otherApply != refuse {
 		commands = append(commands, string(Apply))
 	}
-	if r.restore.ends() {
+	// The lock may outlast its operation. An apply is admitted only if the state lists none.
+	if r.restore.ends() || r.lock == asApply {
 		commands = append(commands, string(Restore))
 	}
-	if r.recovery.ends() {
-		commands = append(commands, string(Recover))
+	if r.recovery.ends() || r.lock == asApply {
+		commands = append(commands, string(Recover), string(AbandonRecovery))
 	}
 	return commands
+}
+
+// dependsOnDecisions reports whether the plan is wrong once another operator has worked on a restore or a recovery.
+func (r rule) dependsOnDecisions() bool {
+	return r.lock == asApply || r.restore.ends() || r.recovery.ends()
 }
 
 // ends reports whether the unfinished operation is over when the new one has succeeded.
@@ -181,7 +187,7 @@ type column struct {
 func (r rule) dataColumns(breakLock bool) []column {
 	columns := []column{{"restore", r.restore, GuardRestore}, {"recovery", r.recovery, GuardRecovery}}
 	for i, c := range columns {
-		if breakLock && c.verdict == refuse {
+		if breakLock && c.verdict == refuse && r.dependsOnDecisions() {
 			columns[i].verdict = replace
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/plan"
@@ -224,6 +225,11 @@ var errLockTimeout = errors.New("the cluster's lock could not be taken in time")
 // begin runs between the lock and the steps.
 func (p *Plan) begin(ctx context.Context) error {
 	f := p.fleet
+	if rules()[p.kind].dependsOnDecisions() {
+		if err := record.GuardDecided(ctx, f); err != nil {
+			return err
+		}
+	}
 	if p.Recheck != nil {
 		if err := p.Recheck(ctx); err != nil {
 			return err

@@ -101,6 +101,7 @@ type Restore struct {
 	File       string       `json:"file"`
 	Taken      time.Time    `json:"taken"`
 	Kubernetes string       `json:"kubernetes"`
+	Settings   string       `json:"settings"`             // keyed digest of the cluster file
 	Members    string       `json:"members"`              // NAME=URL,… of all that get the data
 	Former     []FormerNode `json:"former,omitempty"`     // earlier control planes, which are recorded nowhere else
 	Copy       bool         `json:"copy,omitempty"`       // the original cluster may still run

@@ -337,8 +337,10 @@ func (r *Restore) readRecord(ctx context.Context) error {
 		return err
 	}
 	r.history = history{log: log, inputs: inputs}
-	if !r.journal.Begun.IsZero() {
+	settings := r.fleet.Certs.KeyedDigest(r.fleet.Cluster.Digest())
+	if r.journal.Settings == settings { // it has passed the checks, and the state may have changed since
 		return nil
 	}
+	r.journal.Settings = settings
 	return cmp.Or(r.guardClusterFile(), r.mode.guardReverts(r))
 }

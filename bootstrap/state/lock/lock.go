@@ -178,15 +178,13 @@ func leaseRefusal(options fleet.Options, t kube.LockInfo) error {
 // UnfinishedError returns the [ErrHeld] for another operator's operation o, which the control planes store. It says that o is
 // running or was interrupted, and who can finish it.
 func UnfinishedError(o node.Operation) error {
-	const breakIt = ". To give it up, use " + breakLockUse + ": the data that it was about to replace may then serve again"
 	remedy := "that operator finishes it by running it again. If nobody will, use " + breakLockUse
 	switch o.Command {
 	case apply, destroy:
 		remedy = "wait until it has ended; then any operator can finish it with slipway " + o.Command
-	case node.RestoreCommand:
-		remedy = "wait until it has ended; then any operator can finish it with slipway restore and the same archive" + breakIt
-	case node.RecoverCommand:
-		remedy = "wait until it has ended; then any operator can finish it with slipway " + o.Command + breakIt
+	case node.RestoreCommand, node.RecoverCommand:
+		remedy = "wait until it has ended. If it was interrupted, slipway apply names the command that finishes it, " +
+			"or removes the lock if nothing is left to do"
 	}
 	return heldError(sanitize.Line(o.String())+": it is running, or was interrupted and is unfinished", remedy)
 }

@@ -28,7 +28,7 @@ func TestOthersOperation(t *testing.T) {
 	}
 
 	left.Operator = "ann@ops:/srv/a (1)\x1b[2J"
-	if err := GuardFacts(r, false); !errors.Is(err, ErrHeld) || !strings.Contains(exit.Remedy(err), "--break-lock") ||
+	if err := GuardFacts(r, false); !errors.Is(err, ErrHeld) || !strings.Contains(exit.Remedy(err), "slipway apply") ||
 		!strings.Contains(err.Error(), "slipway restore by ann@ops:/srv/a (1) [2J, begun 2026-12-17 12:00:00 UTC, at the step stop-etcd") {
 		t.Errorf("%v", err)
 	}

@@ -71,9 +71,10 @@ func read(ctx context.Context, f *fleet.Fleet, findAPI apiFinder) (*Log, error) 
 	return l, nil
 }
 
-// version identifies one write of a record.
+// version identifies one write of a record, and what other copies have added to its state.
 func (r *Record) version() string {
-	return fmt.Sprintf("%d.%d %s", r.Serial, r.Revision, r.Time.Format(time.RFC3339Nano))
+	return fmt.Sprintf("%d.%d %s %d %t", r.Serial, r.Revision, r.Time.Format(time.RFC3339Nano),
+		r.State.Epoch, r.State.Unfinished.ReplacesData())
 }
 
 // HasState reports whether an entry of the record has left the cluster's nodes and version.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -32,6 +33,7 @@ func (l *Log) UpdateCache() error {
 		recorded := l.last.State.Shared()
 		if recorded.Nodes != nil && f.LocalNode == "" {
 			recorded.Nodes, recorded.Local = withOwnAccess(f, recorded.Nodes, s.Nodes), s.Local
+			recorded.Served = cmp.Or(recorded.Served, s.Served)
 			*s = recorded
 		}
 		s.CopyReplacement(&recorded)
@@ -67,6 +69,25 @@ func withOwnAccess(f *fleet.Fleet, recorded, own []statedir.Node) []statedir.Nod
 		}
 	}
 	return nodes
+}
+
+// GuardDecided returns [ErrChanged] if the control planes know more about restores and recoveries than the state
+// directory, and updates that. Call it after taking the cluster's lock. It needs no API server.
+func GuardDecided(ctx context.Context, f *fleet.Fleet) error {
+	l, err := read(ctx, f, nil)
+	if err != nil || l.last == nil {
+		return err
+	}
+	known, now := f.Dir.State(), &l.last.State
+	isSame := known.Epoch == now.Epoch && reflect.DeepEqual(known.Unfinished.Restore, now.Unfinished.Restore) &&
+		reflect.DeepEqual(known.Unfinished.Recovery, now.Unfinished.Recovery)
+	if isSame {
+		return nil
+	}
+	if err := f.Dir.Update(func(s *statedir.State) { s.CopyReplacement(now) }); err != nil {
+		return err
+	}
+	return fmt.Errorf("%w: it has worked on a restore or a recovery. Run the command again", ErrChanged)
 }
 
 // Decide changes the state on every connected control plane, declared or former, and then in the state directory. It

@@ -91,7 +91,11 @@ func link(all []*finding) {
 				seen[p], candidates, queue = true, append(candidates, byPart[p]...), append(queue, p.needs()...)
 			}
 		}
-		candidates = slices.DeleteFunc(candidates, func(c *finding) bool { return c.root() == f || f.specific && c.harmless })
+		needsAnyMachine := f.part.kind == controllers || f.part.kind == scheduling // so maintenance of one does not explain it
+		candidates = slices.DeleteFunc(candidates, func(c *finding) bool {
+			isExcuse := needsAnyMachine && c.root().intended
+			return c.root() == f || f.specific && c.harmless || isExcuse
+		})
 		if len(candidates) > 0 {
 			f.cause = candidates[max(0, slices.IndexFunc(candidates, func(c *finding) bool { return !c.harmless }))]
 		}
