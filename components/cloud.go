@@ -72,7 +72,7 @@ func (in *Input) cloud() ([]runtime.Object, error) {
 	), nil
 }
 
-// inventory is what distro/kube/cloud/inventory.go reads.
+// inventory is what distro/kube/cloud/cloud.go reads.
 func inventory(c *config.Cluster) ([]byte, error) {
 	all := map[string]map[string]string{}
 	for _, n := range c.Nodes {

@@ -5,11 +5,19 @@
 package approver
 
 import (
+	"cmp"
 	"context"
+	"crypto/x509"
+	"errors"
 	"flag"
 	"fmt"
+	"maps"
+	"net/netip"
 	"os"
 	"os/signal"
+	"reflect"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -19,15 +27,18 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/util/retry"
 	"k8s.io/client-go/util/workqueue"
 	"k8s.io/klog/v2"
 
+	"github.com/slipway/slipway/distro/kube/issued"
 	"github.com/slipway/slipway/distro/kube/nodesummary"
 )
 
@@ -137,4 +148,125 @@ func (a *approver) look(ctx context.Context, name string) error {
 		klog.InfoS("decided", "request", name, "by", csr.Spec.Username, "decision", verdict.kind, "why", verdict.why)
 	}
 	return err
+}
+
+func (a *approver) record(c *cluster) issued.Record {
+	return issued.Record{Client: a.client, Lifetime: cmp.Or(c.SigningDuration, issued.DefaultLifetime), ControlPlanes: c.ControlPlanes,
+		DualStack: c.isDualStack()}
+}
+
+// beginRecord records the traces of certificates that no approver has recorded, before a new decision can erase them.
+// It tries again until ctx ends.
+func (a *approver) beginRecord(ctx context.Context) error {
+	return wait.PollUntilContextCancel(ctx, time.Second, true, func(ctx context.Context) (bool, error) {
+		c, err := a.cluster(ctx)
+		if err == nil {
+			err = a.record(c).Begin(ctx)
+		}
+		if err != nil {
+			klog.ErrorS(err, "earlier certificates are not recorded yet")
+		}
+		return err == nil || errors.Is(err, issued.ErrFull), nil // slipway then reads the traces itself
+	})
+}
+
+// recordRequest records the certificate that csr asks for. It must succeed before csr is approved. c is what csr was judged by.
+func (a *approver) recordRequest(ctx context.Context, c *cluster, csr *certificatesv1.CertificateSigningRequest, request *x509.CertificateRequest) error {
+	record := a.record(c)
+	lifetime := record.Lifetime
+	if s := csr.Spec.ExpirationSeconds; s != nil {
+		lifetime = min(lifetime, time.Duration(*s)*time.Second)
+	}
+	entry, _ := issued.Requested(csr, request.Subject.CommonName, time.Now().Add(lifetime)) // judge has checked the signer
+	addresses, err := c.requestedAddresses(request.IPAddresses)
+	if err != nil {
+		return err
+	}
+	entries := []issued.Certificate{entry} // the record merges this one with the next
+	for _, entry.Address = range addresses {
+		entries = append(entries, entry)
+	}
+	if csr.Spec.Username == request.Subject.CommonName {
+		err = record.Add(ctx, entries...)
+	} else if err = record.AddJoining(ctx, entry); errors.Is(err, issued.ErrFull) {
+		return refuse("%v", issued.ErrFull)
+	}
+	if err != nil {
+		return err
+	}
+	// Slipway declares a control plane and then reads the record. The approver writes the record and then reads the declaration.
+	// So at least one of them sees the other.
+	now, err := a.cluster(ctx)
+	if err == nil && !reflect.DeepEqual(now, c) {
+		return errors.New("the cluster's declaration has changed meanwhile")
+	}
+	return err
+}
+
+// recordSigned records the real end of csr's certificate. The signer may have been late or have another lifetime than declared, and
+// an administrator may have approved the request.
+func (a *approver) recordSigned(ctx context.Context, csr *certificatesv1.CertificateSigningRequest) error {
+	if len(issued.Record{}.Signed(csr)) == 0 { // not a kubelet's
+		return nil
+	}
+	c, err := a.cluster(ctx)
+	if err != nil {
+		return err
+	}
+	record := a.record(c)
+	return record.Add(ctx, record.Signed(csr)...)
+}
+
+// addressMap is the ConfigMap in kube-system that remembers, by node name, the address for which a certificate was approved first. Nodes
+// cannot write it. An entry outlives its Node: a node could delete its Node and register with another address.
+const addressMap = issued.AddressMap
+
+// rememberAddress keeps the address as the node's if it has none yet and judge agrees. A node that has another is refused.
+// In a dual-stack cluster, that holds for each IP family, and a space separates the two addresses.
+func (a *approver) rememberAddress(
+	ctx context.Context, c *cluster, node string, address netip.Addr, judge func(approved map[string]string) error,
+) error {
+	return a.editAddresses(ctx, func(approved map[string]string) error {
+		first := approved[node]
+		switch known := strings.Fields(first); {
+		case slices.Contains(known, address.String()):
+			return nil
+		case len(known) == 0, len(known) == 1 && c.isDualStack() && strings.Contains(first, ":") != address.Is6():
+			if err := judge(approved); err != nil {
+				return err
+			}
+			approved[node] = strings.Join(append(known, address.String()), " ")
+			return nil
+		default:
+			return refuse("%s is not the address of node %s: it joined with %s. If it has moved: slipway reset there, then join again", address, node, first)
+		}
+	})
+}
+
+// forgetAddress lets a machine that joins anew have another address than the one that had its name before.
+func (a *approver) forgetAddress(ctx context.Context, node string) error {
+	return a.editAddresses(ctx, func(approved map[string]string) error {
+		delete(approved, node)
+		return nil
+	})
+}
+
+// editAddresses changes what is remembered, again from the start if another approver does so at the same time.
+func (a *approver) editAddresses(ctx context.Context, change func(map[string]string) error) error {
+	list := a.client.CoreV1().ConfigMaps(metav1.NamespaceSystem)
+	return retry.RetryOnConflict(retry.DefaultBackoff, func() error {
+		kept, err := list.Get(ctx, addressMap, metav1.GetOptions{})
+		if err != nil {
+			return fmt.Errorf("read the approved addresses: %w", err)
+		}
+		changed := kept.DeepCopy()
+		if changed.Data == nil {
+			changed.Data = map[string]string{}
+		}
+		if err := change(changed.Data); err != nil || maps.Equal(kept.Data, changed.Data) {
+			return err
+		}
+		_, err = list.Update(ctx, changed, metav1.UpdateOptions{})
+		return err
+	})
 }

@@ -4,7 +4,14 @@ package bmc
 
 import (
 	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
 	"fmt"
+	"net"
+	"net/http"
+	"net/url"
 	"path"
 	"slices"
 	"strings"
@@ -113,4 +120,118 @@ func (b BMC) find(ctx context.Context) (_ *redfish.ComputerSystem, err error) {
 		return nil, &Error{UnknownSystem, fmt.Sprintf("the BMC manages the systems %.200q, expected exactly one", strings.Join(names, ", "))}
 	}
 	return redfish.GetComputerSystem(client, all.ItemLinks[0])
+}
+
+const maxAnswer = 1 << 20
+
+// client talks to this BMC alone, without a proxy. It trusts only b's CA or fingerprint.
+func (b BMC) client() *http.Client {
+	config := &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
+	config.RootCAs.AppendCertsFromPEM([]byte(b.CA))
+	if b.Fingerprint != "" {
+		// Certificates from the factory name no address, so the usual check cannot pass. This one replaces it.
+		config.InsecureSkipVerify = true
+		config.VerifyConnection = func(s tls.ConnectionState) error {
+			if Fingerprint(s.PeerCertificates[0]) != b.Fingerprint {
+				return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: errors.New("it is not the declared one")}
+			}
+			return nil
+		}
+	}
+	return &http.Client{Transport: confined{b.Address, &http.Transport{
+		DialContext: (&net.Dialer{Timeout: 5 * time.Second}).DialContext, TLSClientConfig: config, TLSHandshakeTimeout: timeout,
+		DisableKeepAlives: true, MaxResponseHeaderBytes: maxAnswer,
+	}}}
+}
+
+// Fingerprint identifies a certificate: "sha256:" and 64 hexadecimal digits.
+func Fingerprint(c *x509.Certificate) string { return fmt.Sprintf("sha256:%x", sha256.Sum256(c.Raw)) }
+
+// confined keeps links and redirects from leading the password elsewhere, and bounds answers.
+type confined struct {
+	address string
+	next    http.RoundTripper
+}
+
+func (c confined) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Scheme != "https" || r.URL.Host != c.address {
+		return nil, &Error{BadAnswer, "the BMC refers to another address"}
+	}
+	answer, err := c.next.RoundTrip(r)
+	if err == nil {
+		answer.Body = http.MaxBytesReader(nil, answer.Body, maxAnswer)
+	}
+	return answer, err
+}
+
+// Condition is set by the cloud controller on each Node with a BMC. If it is True, its reason is a Reason. If it is False, its reason is a Power.
+const Condition = "BMCUnavailable"
+
+// Reason says why a BMC is of no use.
+type Reason string
+
+const (
+	Unreachable        Reason = "Unreachable"
+	UnknownCertificate Reason = "UnknownCertificate"
+	LoginRefused       Reason = "LoginRefused"
+	UnknownSystem      Reason = "UnknownSystem"
+	WrongMachine       Reason = "WrongMachine"
+	BadAnswer          Reason = "BadAnswer"
+)
+
+// Remedy says what to do.
+func (r Reason) Remedy() string {
+	switch r {
+	case Unreachable:
+		return "check address in the node's bmc block, and the route to the BMC"
+	case UnknownCertificate:
+		return "compare the fingerprint with that on the BMC's own console, then set fingerprint or ca in the node's bmc block"
+	case LoginRefused:
+		return "check user and password_file in the node's bmc block; the user needs the role Operator"
+	case UnknownSystem:
+		return "name the machine's system in the node's bmc block: system = \"…\""
+	case WrongMachine:
+		return "check address and system in the node's bmc block"
+	}
+	return "check that Redfish is turned on in the BMC, or restart the BMC"
+}
+
+// Error means that nothing is known of the machine.
+type Error struct {
+	Reason Reason
+	What   string // one short line
+}
+
+func (e *Error) Error() string { return e.What }
+
+// Remedy says what to do.
+func (e *Error) Remedy() string { return e.Reason.Remedy() }
+
+// explain makes err an *Error. It leaves out the body of a refusal, which may repeat the login.
+func explain(err error) error {
+	if err == nil {
+		return nil
+	}
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e
+	}
+	if e, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return &Error{UnknownCertificate, fmt.Sprintf("the BMC's certificate %s is not trusted: %.200q", Fingerprint(e.UnverifiedCertificates[0]), e.Err)}
+	}
+	if e, ok := errors.AsType[*common.Error](err); ok {
+		if code := e.HTTPReturnedStatusCode; code == http.StatusUnauthorized || code == http.StatusForbidden {
+			return &Error{LoginRefused, "the BMC refuses the user or the password"}
+		}
+		return &Error{BadAnswer, fmt.Sprintf("the BMC answers with HTTP status %d", e.HTTPReturnedStatusCode)}
+	}
+	if e, ok := errors.AsType[*net.OpError](err); ok {
+		return &Error{Unreachable, "the BMC cannot be reached: " + e.Err.Error()}
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return &Error{Unreachable, "the BMC does not answer in time"}
+	}
+	if e, ok := errors.AsType[*url.Error](err); ok {
+		err = e.Err
+	}
+	return &Error{BadAnswer, fmt.Sprintf("the BMC's answer cannot be used: %.200q", err)}
 }

@@ -1,18 +1,22 @@
 package flannel
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 	"k8s.io/klog/v2"
 
 	"github.com/slipway/slipway/distro/kube/netdump"
+	"github.com/slipway/slipway/distro/kube/repair"
 	"github.com/slipway/slipway/distro/kube/subnetlease"
 )
 
@@ -109,4 +113,54 @@ func enableForwarding(f family, names []string) error {
 		}
 	}
 	return nil
+}
+
+// externalInterface returns the interface that has the node's address. That of the default route would be wrong on a
+// machine with several, such as a Vagrant VM.
+func externalInterface(address netip.Addr) (*netlink.LinkAttrs, error) {
+	all, err := netdump.Addresses(nil, familyOf(address).af)
+	if err != nil {
+		return nil, fmt.Errorf("list addresses: %w", err)
+	}
+	for _, a := range all {
+		if addrOf(a.IP) != address {
+			continue
+		}
+		link, err := netlink.LinkByIndex(a.LinkIndex)
+		if err != nil {
+			return nil, fmt.Errorf("the interface of %s: %w", address, err)
+		}
+		return link.Attrs(), nil
+	}
+	return nil, fmt.Errorf("the node's address %s must be an address of this machine", address)
+}
+
+// watchKernel returns a channel that signals whenever the kernel may have lost what [router.sync] writes, until ctx
+// ends.
+func (r *router) watchKernel(ctx context.Context) (<-chan struct{}, error) {
+	groups := []uint{unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV4_ROUTE, unix.RTNLGRP_IPV4_NETCONF}
+	if r.family() == ipv6 {
+		groups = []uint{unix.RTNLGRP_IPV6_IFADDR, unix.RTNLGRP_IPV6_ROUTE, unix.RTNLGRP_IPV6_NETCONF}
+	}
+	return repair.Watch(ctx, unix.NETLINK_ROUTE, r.concerns, append(groups, unix.RTNLGRP_LINK, unix.RTNLGRP_NEIGH)...)
+}
+
+// concerns reports whether a notification is a reason to sync. It is true for one that cannot be parsed. Changes of
+// interfaces and addresses count, because the kernel deletes their routes without a notification.
+func (r *router) concerns(m syscall.NetlinkMessage) bool {
+	switch m.Header.Type {
+	case unix.RTM_NEWLINK, unix.RTM_DELLINK:
+		link, err := netlink.LinkDeserialize(nil, m.Data)
+		return err != nil || slices.Contains([]string{r.iface, r.family().tunnel, podBridge}, link.Attrs().Name)
+	case unix.RTM_NEWROUTE, unix.RTM_DELROUTE: // a routing daemon may change many others
+		attributes, err := syscall.ParseNetlinkRouteAttr(&m)
+		return err != nil || slices.ContainsFunc(attributes, func(a syscall.NetlinkRouteAttr) bool {
+			to, _ := netip.AddrFromSlice(a.Value)
+			return a.Attr.Type == unix.RTA_DST && r.network.Contains(to)
+		})
+	case unix.RTM_NEWNEIGH, unix.RTM_DELNEIGH: // those of other interfaces change all the time
+		entry, err := netlink.NeighDeserialize(m.Data)
+		return err != nil || int64(entry.LinkIndex) == r.tunnelIndex.Load()
+	}
+	return m.Header.Type != unix.RTM_GETNEIGH // that is a request for an ARP daemon
 }

@@ -4,16 +4,26 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 
+	"github.com/slipway/slipway/distro/kube/netdump"
 	"github.com/slipway/slipway/distro/kube/subnetlease"
 )
 
@@ -199,4 +209,178 @@ func (r *router) publish(announced mtus, peers []peer) {
 		r.announced, r.accepted = announced, peers
 		notify(r.changed)
 	}
+}
+
+// Annotations of a Node.
+const (
+	linkMTUAnnotation = "slipway.dev/link-mtu" // for the other nodes
+	podMTUAnnotation  = "slipway.dev/pod-mtu"  // for slipway status
+)
+
+// announcement is what a Node says about its network. Only [router] may read the claim, which is unchecked.
+type announcement struct {
+	claim subnetlease.Claim
+	mtus
+}
+
+// mtus are a node's MTUs. A missing or invalid one is zero.
+type mtus struct{ linkMTU, podMTU int }
+
+// peer is another node with an accepted lease.
+type peer struct {
+	subnetlease.Lease
+	linkMTU int
+}
+
+func announcementOf(n *corev1.Node) announcement {
+	size := func(annotation string) int {
+		if mtu, err := strconv.Atoi(n.Annotations[annotation]); err == nil && mtu >= ipv4.leastMTU {
+			return mtu
+		}
+		return 0
+	}
+	return announcement{subnetlease.ClaimOf(n), mtus{linkMTU: size(linkMTUAnnotation), podMTU: size(podMTUAnnotation)}}
+}
+
+// nodeWatch follows the announcements of all nodes.
+type nodeWatch struct {
+	store  cache.Store
+	synced cache.InformerSynced
+
+	// These signal a changed announcement, but no heartbeat.
+	changed      map[family]chan struct{} // for the routers
+	leaseChanged chan struct{}            // for [ownLease.awaitLoss]
+}
+
+// watchNodes follows the nodes until ctx ends. It does not wait for the first list.
+func watchNodes(ctx context.Context, client kubernetes.Interface) *nodeWatch {
+	w := &nodeWatch{
+		changed:      map[family]chan struct{}{ipv4: make(chan struct{}, 1), ipv6: make(chan struct{}, 1)},
+		leaseChanged: make(chan struct{}, 1),
+	}
+	tell := func(any) {
+		notify(w.changed[ipv4])
+		notify(w.changed[ipv6])
+		notify(w.leaseChanged)
+	}
+	store, informer := cache.NewInformerWithOptions(cache.InformerOptions{
+		ListerWatcher: cache.NewListWatchFromClient(client.CoreV1().RESTClient(), "nodes", "", fields.Everything()),
+		ObjectType:    &corev1.Node{},
+		Transform: func(o any) (any, error) {
+			if n, ok := o.(*corev1.Node); ok {
+				n.Status, n.ManagedFields = corev1.NodeStatus{Addresses: n.Status.Addresses}, nil // most of its size
+			}
+			return o, nil
+		},
+		Handler: cache.ResourceEventHandlerFuncs{AddFunc: tell, DeleteFunc: tell, UpdateFunc: func(was, is any) {
+			if announcementOf(was.(*corev1.Node)) != announcementOf(is.(*corev1.Node)) {
+				tell(is)
+			}
+		}},
+	})
+	w.store, w.synced = store, informer.HasSynced
+	go informer.RunWithContext(ctx)
+	return w
+}
+
+// list returns the announcements of all nodes by name.
+func (w *nodeWatch) list() map[string]announcement {
+	all := map[string]announcement{}
+	for _, o := range w.store.List() {
+		n := o.(*corev1.Node)
+		all[n.Name] = announcementOf(n)
+	}
+	return all
+}
+
+// get returns the named Node, or nil.
+func (w *nodeWatch) get(name string) *corev1.Node {
+	o, _, _ := w.store.GetByKey(name) // this store never fails
+	n, _ := o.(*corev1.Node)
+	return n
+}
+
+// notify signals on c, unless a signal is pending.
+func notify(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// announceMTUs writes a node's MTUs into its Node.
+func announceMTUs(ctx context.Context, client kubernetes.Interface, node string, m mtus) error {
+	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"%d",%q:"%d"}}}`, linkMTUAnnotation, m.linkMTU, podMTUAnnotation, m.podMTU)
+	if _, err := client.CoreV1().Nodes().Patch(ctx, node, types.MergePatchType, patch, metav1.PatchOptions{}, "status"); err != nil {
+		return fmt.Errorf("announce the MTU of node %s: %w", node, err)
+	}
+	return nil
+}
+
+// route is a route through a gateway, in the main table.
+type route struct {
+	to     netip.Prefix
+	via    netip.Addr
+	link   int // index of the interface
+	onLink bool
+}
+
+func (r route) toNetlink() *netlink.Route {
+	out := &netlink.Route{Dst: ipNetOf(r.to), Gw: r.via.AsSlice(), LinkIndex: r.link}
+	if r.onLink {
+		out.SetFlag(netlink.FLAG_ONLINK)
+	}
+	return out
+}
+
+// listRoutes returns the routes of the kind that flannel makes. Those of DHCP clients and routing daemons have another protocol.
+func listRoutes(f family) ([]route, error) {
+	all, err := netdump.Routes(f.af)
+	if err != nil {
+		return nil, fmt.Errorf("list routes: %w", err)
+	}
+	var routes []route
+	for _, r := range all {
+		if r.Dst != nil && r.Gw != nil && r.Protocol == unix.RTPROT_BOOT && r.Priority == f.routeMetric {
+			routes = append(routes, route{to: prefixOf(r.Dst), via: addrOf(r.Gw), link: r.LinkIndex, onLink: r.Flags&unix.RTNH_F_ONLINK != 0})
+		}
+	}
+	return routes, nil
+}
+
+// syncRoutes writes the wanted routes that are not present, and deletes the present ones that are not wanted. A route to the same range is
+// replaced in one step. It goes on after a failure.
+func syncRoutes(present, wanted []route) error {
+	stale := map[route]bool{}
+	for _, r := range present {
+		stale[r] = true
+	}
+	var failures []error
+	for _, r := range wanted {
+		if stale[r] {
+			delete(stale, r)
+		} else if err := netlink.RouteReplace(r.toNetlink()); err != nil {
+			failures = append(failures, fmt.Errorf("add the route to %s via %s: %w", r.to, r.via, err))
+		}
+	}
+	for r := range stale {
+		if err := netlink.RouteDel(r.toNetlink()); err != nil && !errors.Is(err, unix.ESRCH) {
+			failures = append(failures, fmt.Errorf("delete the route to %s via %s: %w", r.to, r.via, err))
+		}
+	}
+	return errors.Join(failures...)
+}
+
+func addrOf(address net.IP) netip.Addr {
+	a, _ := netip.AddrFromSlice(address) // zero for nil
+	return a.Unmap()
+}
+
+func prefixOf(n *net.IPNet) netip.Prefix {
+	bits, _ := n.Mask.Size()
+	return netip.PrefixFrom(addrOf(n.IP), bits)
+}
+
+func ipNetOf(p netip.Prefix) *net.IPNet {
+	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}
 }

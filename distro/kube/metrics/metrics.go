@@ -9,13 +9,21 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/signal"
 	"syscall"
 	"time"
 
+	"k8s.io/apiserver/pkg/authentication/authenticator"
+	"k8s.io/apiserver/pkg/authentication/authenticatorfactory"
+	"k8s.io/apiserver/pkg/authorization/authorizer"
+	"k8s.io/apiserver/pkg/authorization/authorizerfactory"
 	"k8s.io/apiserver/pkg/server"
 	"k8s.io/apiserver/pkg/server/dynamiccertificates"
+	"k8s.io/apiserver/pkg/server/options"
+	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
 )
@@ -94,4 +102,100 @@ func serve(ctx context.Context, listener net.Listener, cert, key string, handler
 	serving := server.SecureServingInfo{Listener: listener, Cert: pair, DisableHTTP2: true}
 	_, _, err = serving.Serve(handler, 5*time.Second, ctx.Done())
 	return err
+}
+
+// path is the only one that is answered, and what clients must have the right to get: the one that the components themselves ask for.
+const path = "/metrics"
+
+// gate asks the API server who a client is, and what he may do.
+type gate struct {
+	authenticator authenticator.Request
+	authorizer    authorizer.Authorizer
+}
+
+// newGate has the same patience and memory as Kubernetes' own components: a token that is withdrawn is good for ten seconds more.
+func newGate(config *rest.Config) (*gate, error) {
+	config = rest.CopyConfig(config)
+	config.QPS, config.Burst = 200, 400
+	client, err := kubernetes.NewForConfig(config)
+	if err != nil {
+		return nil, err
+	}
+	who, _, err := authenticatorfactory.DelegatingAuthenticatorConfig{
+		TokenAccessReviewClient: client.AuthenticationV1(), TokenAccessReviewTimeout: 10 * time.Second,
+		WebhookRetryBackoff: options.DefaultAuthWebhookRetryBackoff(), CacheTTL: 10 * time.Second,
+	}.New()
+	if err != nil {
+		return nil, err
+	}
+	may, err := authorizerfactory.DelegatingAuthorizerConfig{
+		SubjectAccessReviewClient: client.AuthorizationV1(), WebhookRetryBackoff: options.DefaultAuthWebhookRetryBackoff(),
+		AllowCacheTTL: 10 * time.Second, DenyCacheTTL: 10 * time.Second,
+	}.New()
+	return &gate{who, may}, err
+}
+
+// guard lets next answer those who may read metrics, and only what they may ask.
+func (g *gate) guard(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != path {
+			http.Error(w, "there is nothing but "+path, http.StatusNotFound)
+			return
+		}
+		if r.Method != http.MethodGet {
+			http.Error(w, "only GET is answered", http.StatusMethodNotAllowed)
+			return
+		}
+		client, known, err := g.authenticator.AuthenticateRequest(r)
+		if err != nil {
+			klog.ErrorS(err, "client not authenticated", "from", r.RemoteAddr)
+		}
+		if err != nil || !known {
+			http.Error(w, "expected the token of a ServiceAccount", http.StatusUnauthorized)
+			return
+		}
+		decision, _, err := g.authorizer.Authorize(r.Context(), authorizer.AttributesRecord{User: client.User, Verb: "get", Path: path})
+		if err != nil {
+			klog.ErrorS(err, "client not authorized", "user", client.User.GetName())
+		}
+		if err != nil || decision != authorizer.DecisionAllow {
+			http.Error(w, fmt.Sprintf("%s may not get the nonResourceURL %s", client.User.GetName(), path), http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// patience is how long a component may take: longer than a Prometheus waits.
+const patience = 30 * time.Second
+
+// transport reaches t as this program itself. Clients' tokens, which may be worth more, go no further than here. The components sign their
+// certificates themselves, so they cannot be checked; on loopback they need not be.
+func (t target) transport(config *rest.Config) (http.RoundTripper, error) {
+	if !t.strict {
+		return rest.TransportFor(&rest.Config{})
+	}
+	return rest.TransportFor(&rest.Config{
+		BearerToken: config.BearerToken, BearerTokenFile: config.BearerTokenFile, TLSClientConfig: rest.TLSClientConfig{Insecure: true},
+	})
+}
+
+// forward answers with the metrics of t. Of the request, only the wished format goes on.
+func forward(t target, transport http.RoundTripper) http.Handler {
+	proxy := &httputil.ReverseProxy{Transport: transport, Rewrite: func(r *httputil.ProxyRequest) {
+		to, err := url.Parse(t.url)
+		if err != nil {
+			panic(err) // it is one of targets
+		}
+		r.Out.URL, r.Out.Host, r.Out.Header = to, "", http.Header{}
+		r.Out.Body, r.Out.ContentLength = http.NoBody, 0
+		for _, name := range []string{"Accept", "Accept-Encoding"} {
+			r.Out.Header[name] = r.In.Header[name]
+		}
+	}}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx, stop := context.WithTimeout(r.Context(), patience)
+		defer stop()
+		proxy.ServeHTTP(w, r.WithContext(ctx))
+	})
 }

@@ -123,7 +123,7 @@ func (e overBudgetError) Error() string {
 	return text + "; use fewer policies, peers and ports, or let each policy select fewer pods"
 }
 
-// allowanceCost returns at least what chains.go writes for one rule of a policy that selects that many addresses. Elements are not included.
+// allowanceCost returns at least what filter.go writes for one rule of a policy that selects that many addresses. Elements are not included.
 // The first rule also pays for the policy's chain and for the jumps to it.
 func allowanceCost(peers []networkingv1.NetworkPolicyPeer, ports []networkingv1.NetworkPolicyPort, selected int, first bool) cost {
 	peerRules, portRules, setRules := 0, 0, 0

@@ -1,9 +1,9 @@
 // Package policy enforces NetworkPolicies for the pods of one node, with nftables, for IPv4 and IPv6.
 //
-// The API (cluster.go) and the container runtime (attachment.go) say which pods there are. compile.go turns them and the policies into rules,
+// The API and the container runtime say which pods there are (cluster.go). compile.go turns them and the policies into rules,
 // within the budget of each namespace (budget.go).
-// filter.go and bridge.go write the rules as nftables tables, and table.go puts what differs into the kernel. A new pod waits for this (admit.go).
-// closer.go then closes the connections that are no longer allowed. docs/decisions/0050-network-policies.md says why it is built this way.
+// filter.go writes the rules as nftables tables, and table.go puts what differs into the kernel. A new pod waits for this (admit.go).
+// connections.go then closes the connections that are no longer allowed. docs/decisions/0050-network-policies.md says why it is built this way.
 package policy
 
 import (
