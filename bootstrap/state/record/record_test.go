@@ -239,6 +239,24 @@ func TestStateDirectoryIsACache(t *testing.T) {
 	}
 }
 
+// A recovery was begun from a control plane that had missed the last apply. The others return with a higher serial number.
+func TestRecoveryFromAnOlderRecordIsSeen(t *testing.T) {
+	tm := newTeam(t)
+	alice, bob := tm.operator(), tm.operator()
+	alice.apply()
+	behind := &controlPlane{RedirectHost: tm.plane.RedirectHost, record: tm.plane.record}
+	alice.apply()
+	bob.f.Machines[0].Host, bob.f.Machines[0].Agent = behind, agent.New(behind, bob.f.Binaries)
+	tm.must(Decide(t.Context(), bob.f, func(s *statedir.State) { s.BeginRecovery(&statedir.Recovery{Survivor: "cp-2"}) }))
+
+	survivor := alice.f.NewMachine(fleettest.NewNode("cp-2", config.ControlPlane, "10.0.0.12"))
+	survivor.Host, survivor.Agent = behind, bob.f.Machines[0].Agent
+	alice.f.Machines = append(alice.f.Machines, survivor)
+	if l, _ := alice.plan(); l.Last().Serial != 2 || alice.f.Dir.State().Unfinished.Recovery == nil {
+		t.Errorf("got serial %d and %+v, want serial 2 and the recovery", l.Last().Serial, alice.f.Dir.State().Unfinished)
+	}
+}
+
 // TestCacheKeepsTheBMC: the proof of death needs the BMC of a node that has left the file.
 func TestCacheKeepsTheBMC(t *testing.T) {
 	tm := newTeam(t)

@@ -191,6 +191,13 @@
     Leases: {items: {kube-controller-manager: {spec: {renewTime: NOW-5m}}}}
   first: failure no kube-controller-manager is at work
 
+- name: maintenance of one control plane does not explain that none schedules
+  patch:
+    Leases: {items: {kube-scheduler: {spec: {renewTime: NOW-5m}}}}
+    Status: {problems: [{node: cp-2, topic: away, what: is out for maintenance, remedy: slipway node in cp-2, warning: true}]}
+  first: failure
+  effect: no kube-scheduler is at work
+
 - name: clients use a removed API
   patch:
     Usage: {Removed: [widgets.v1beta1.example.com]}
