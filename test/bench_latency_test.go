@@ -25,7 +25,9 @@ func TestBenchLatency(t *testing.T) {
 	line := new(delayLine)
 	knownHosts := filepath.Join(c.labDir(), "known_hosts")
 	keys, err := os.ReadFile(knownHosts)
-	c.check(err)
+	if err != nil {
+		t.Fatal(err)
+	}
 	body := regexp.MustCompile(`address = "NET\.(\d+)"`).ReplaceAllStringFunc(highlyAvailable(), func(attribute string) string {
 		address := strings.Replace(strings.Split(attribute, `"`)[1], "NET", c.net, 1)
 		port := strconv.Itoa(line.forward(t, address+":22"))
@@ -34,11 +36,13 @@ func TestBenchLatency(t *testing.T) {
 		}
 		return attribute + "\n  ssh_address = \"127.0.0.1\"\n  ssh { port = " + port + " }"
 	})
-	c.check(os.WriteFile(knownHosts, keys, 0o600))
+	if err := os.WriteFile(knownHosts, keys, 0o600); err != nil {
+		t.Fatal(err)
+	}
 	file := c.write(body)
 	c.must("apply", "-f", file)
 
-	delays := []time.Duration{50 * time.Millisecond, 350 * time.Millisecond}
+	delays := []time.Duration{200 * time.Millisecond, 600 * time.Millisecond}
 	took := make([][]time.Duration, len(delays))
 	for range runs {
 		for i, delay := range delays {

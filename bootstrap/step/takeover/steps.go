@@ -20,6 +20,7 @@ import (
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -137,6 +138,11 @@ func MachineSteps(ctx context.Context, f *fleet.Fleet, in *components.Input, mac
 // takeOver takes over m, and waits until its pods are as healthy as before. Otherwise the only API server could stop
 // while a kubelet still probes them, and their Services would have no endpoints until it is back.
 func takeOver(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
+	if m.FromKubeadm && (m.Node.Role == config.Worker || m.IsServing(ctx)) {
+		if err := waitTakenOver(ctx, f, sink); err != nil {
+			return err
+		}
+	}
 	d := &disruption.Disruption{Fleet: f, Machine: m, Stops: disruption.Kubelet,
 		Do: func(ctx context.Context) error { return m.Agent.Converge(ctx, m.State, sink) }}
 	if m.Node.Role == config.ControlPlane {
@@ -146,6 +152,30 @@ func takeOver(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.
 		d.Do = func(ctx context.Context) error { return convergeControlPlane(ctx, f, m, sink) }
 	}
 	return d.Run(ctx, sink)
+}
+
+// waitTakenOver waits until the nodes that an earlier run has taken over are Ready. A takeover cannot be reverted, so
+// without this each new run would break one more node. A new worker may still lack its pod network.
+func waitTakenOver(ctx context.Context, f *fleet.Fleet, sink event.Sink) error {
+	var conditions []wait.Condition
+	for _, m := range f.WithRole(config.ControlPlane, config.Worker) {
+		if m.Facts.Cluster == "" || len(m.Changes) > 0 {
+			continue
+		}
+		conditions = append(conditions, wait.Condition{Name: "it is Ready since its takeover", Node: m.Node.Name,
+			Test: func(ctx context.Context) error {
+				if err := m.CheckNodeReady(ctx); err != nil && !kube.IsNetworkNotReady(err.Error()) {
+					return err
+				}
+				return nil
+			}})
+	}
+	ctx, cancel := f.WithTimeout(ctx)
+	defer cancel()
+	if err := wait.Wait(ctx, sink, conditions...); err != nil {
+		return exit.Wrap(err).WithRemedy("repair that node or its settings first: " + f.CommandLine("doctor") + " shows why. Then apply again")
+	}
+	return nil
 }
 
 // convergeControlPlane takes over m, and waits until it is ready. The static pods change first, under the kubelet that

@@ -7,13 +7,21 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/desired"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
@@ -128,5 +136,32 @@ func TestUnsealed(t *testing.T) {
 	r.Machines[0].FromKubeadm = false
 	if desired.Input(r, nil).WritesPlaintext {
 		t.Error("both know the key")
+	}
+}
+
+func TestNodeThatAnEarlierRunBrokeStopsTheTakeover(t *testing.T) {
+	for name, c := range map[string]struct {
+		ready           corev1.ConditionStatus
+		message         string
+		changes, passes bool
+	}{
+		"it is Ready":              {ready: corev1.ConditionTrue, passes: true},
+		"its kubelet is silent":    {ready: corev1.ConditionUnknown},
+		"this run repairs it":      {ready: corev1.ConditionUnknown, changes: true, passes: true},
+		"it lacks its pod network": {ready: corev1.ConditionFalse, message: "NetworkReady=false reason:NetworkPluginNotReady", passes: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "w-1"}}
+			n.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: c.ready, Message: c.message}}
+			f := &fleet.Fleet{Cluster: new(config.Cluster), KubeletAPI: &kube.Client{Typed: fake.NewClientset(n)}}
+			f.Declare([]config.Node{{Name: "w-1", Role: config.Worker}, {Name: "w-2", Role: config.Worker}})
+			f.Machines[0].Facts.Cluster = "0123"
+			if c.changes {
+				f.Machines[0].Changes = []node.Change{{ID: node.KubeletUnitID}}
+			}
+			if err := waitTakenOver(t.Context(), f, event.Discard); (err == nil) != c.passes {
+				t.Errorf("%s: got %v, want it to pass: %t", name, err, c.passes)
+			}
+		})
 	}
 }
