@@ -95,7 +95,7 @@ func (a *Apply) startRollback(j *statedir.VersionChange, was string) error {
 		return nothingToRollBack(fmt.Sprintf("the change from %s to %s is not in the cluster's record, "+
 			"so only the state directory that began it can take it back", j.From, j.To))
 	case j.Back && a.history.rollbackUnfinished():
-		// The journal may be finished already, because the last steps of a rollback come after that.
+		// The change may be finished already, because the last steps of a rollback come after that.
 	case j.Back && !j.Finished.IsZero():
 		return nothingToRollBack(fmt.Sprintf("the change from %s to %s was taken back already", j.From, j.To))
 	case !j.Unfinished() && was != j.To:

@@ -113,7 +113,7 @@ func (u *Upgrade) declareStage(ctx context.Context) error {
 	})
 }
 
-// cancelUpgrade cancels the upgrade in the declaration and in the local journal, if all API servers still run the old
+// cancelUpgrade cancels the upgrade in the declaration and in the local state, if all API servers still run the old
 // version. Otherwise it does nothing.
 func (u *Upgrade) cancelUpgrade(ctx context.Context) error {
 	at, failed := serverVersions(ctx, u.fleet)

@@ -58,7 +58,7 @@ func (u *Upgrade) rollout() *rollout.Rollout {
 }
 
 // refresh loads the keys, and reads the declaration and any unfinished upgrade from the API. If no API server is
-// ready, it returns false and relies on the local journal, which must show an unfinished upgrade. That happens while
+// ready, it returns false and relies on the local state, which must show an unfinished upgrade. That happens while
 // the only control plane is upgraded.
 func (u *Upgrade) refresh(ctx context.Context) (apiReady bool, err error) {
 	if u.fleet.Certs, err = u.fleet.ReadStoredCerts(); err != nil {

@@ -27,8 +27,7 @@ import (
 
 // WithCluster calls do while it holds the cluster's lock for the named command. Only package operation calls it.
 // The error is [ErrHeld] if another command holds the lock or takes it; do's context is then cancelled.
-// If f holds the lock already, or has no cluster ID,
-// WithCluster only calls do.
+// If f holds the lock already, or has no cluster ID, WithCluster only calls do.
 //
 // An interrupted operation stays on the control planes. If it is another operator's, its command must be among
 // succeeds, or [fleet.Options.BreakLock] must be set.

@@ -138,8 +138,7 @@ func holders(planes []*fleet.Machine) []*fleet.Machine {
 }
 
 // load returns the newest record that a control plane or the API has, or nil. Its state is merged with that of the other
-// copies. ignored says which copies were invalid.
-// It asks the API server that findAPI returns, unless findAPI is nil.
+// copies. ignored says which copies were invalid. It asks the API server that findAPI returns, unless findAPI is nil.
 func load(ctx context.Context, f *fleet.Fleet, findAPI apiFinder) (newest *Record, ignored []string, err error) {
 	var mu sync.Mutex
 	var otherFormat error
