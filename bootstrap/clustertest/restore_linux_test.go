@@ -21,11 +21,17 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
+// colleague returns the same file in the hands of an operator who has no state directory yet.
+func (f file) colleague() file {
+	f.operator = "second"
+	return f
+}
+
 // successor returns the file of the operator who finishes a command after fault. For one mode that is a colleague
 // without a state directory.
 func (f file) successor(fault Fault) file {
 	if fault.Mode == KillAfter {
-		f.operator = "second"
+		return f.colleague()
 	}
 	return f
 }
@@ -67,8 +73,7 @@ func TestRestore(t *testing.T) {
 func TestColleagueEndsARestore(t *testing.T) {
 	t.Parallel()
 	ann := declare("cp-1")
-	bob := ann
-	bob.operator = "bob"
+	bob := ann.colleague()
 	Test(t, func(t *testing.T, w *World) {
 		ann.create(t, w)
 		succeed(t, w, ann.backup(t, w))
@@ -98,8 +103,7 @@ func TestColleagueEndsARestore(t *testing.T) {
 func TestApplyRemovesTheLockOfAFinishedRestore(t *testing.T) {
 	t.Parallel()
 	ann := declare("cp-1")
-	bob := ann
-	bob.operator = "bob"
+	bob := ann.colleague()
 	Test(t, func(t *testing.T, w *World) {
 		ann.create(t, w)
 		succeed(t, w, ann.backup(t, w))
@@ -115,8 +119,7 @@ func TestApplyRemovesTheLockOfAFinishedRestore(t *testing.T) {
 func TestResumedRestoreRefusesAnOldFile(t *testing.T) {
 	t.Parallel()
 	old, ann := declare("cp-1"), declare("cp-1 w-1")
-	bob := old
-	bob.operator = "bob"
+	bob := old.colleague()
 	Test(t, func(t *testing.T, w *World) {
 		old.create(t, w)
 		succeed(t, w, ann.apply(t, w))
@@ -130,8 +133,7 @@ func TestResumedRestoreRefusesAnOldFile(t *testing.T) {
 func TestRecoveryIsNotResumedAfterItsEnd(t *testing.T) {
 	t.Parallel()
 	ann := declare("cp-1 cp-2 cp-3")
-	bob := ann
-	bob.operator = "bob"
+	bob := ann.colleague()
 	Test(t, func(t *testing.T, w *World) {
 		ann.create(t, w)
 		w.PowerOff("cp-2")
@@ -157,8 +159,7 @@ func TestRecoveryIsNotResumedAfterItsEnd(t *testing.T) {
 func TestColleagueFinishesACopy(t *testing.T) {
 	t.Parallel()
 	original, copied := declare("cp-1 w-1"), declare("cp-2")
-	bob := copied
-	bob.operator = "bob"
+	bob := copied.colleague()
 	Test(t, func(t *testing.T, w *World) {
 		original.create(t, w)
 		succeed(t, w, original.backup(t, w))

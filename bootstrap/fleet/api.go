@@ -21,7 +21,7 @@ import (
 )
 
 // API returns an administrator's client of the API server on m. The client connects through m.Host, so the operator
-// needs no route to the API, or directly if [Machine.IsRemote]. API sends no request, and may be called concurrently.
+// needs no route to the API. It connects directly if [Machine.IsRemote]. API sends no request, and may be called concurrently.
 func (m *Machine) API() (*kube.Client, error) {
 	m.kubeMu.Lock()
 	defer m.kubeMu.Unlock()
@@ -127,11 +127,15 @@ func (f *Fleet) AnyAPI(ctx context.Context) (*kube.Client, error) {
 	case f.pinned != nil:
 		return f.pinned()
 	}
-	find := func() (*kube.Client, error) { return FindAPI(ctx, f.connectedControlPlanes(), (*Machine).API) }
 	if f.observation != nil {
-		return f.observation.anyAPI(find)
+		return f.observation.anyAPI(f.apiSearch(ctx))
 	}
-	return find()
+	return f.apiSearch(ctx)()
+}
+
+// apiSearch returns a function that calls [FindAPI] for the connected control planes.
+func (f *Fleet) apiSearch(ctx context.Context) func() (*kube.Client, error) {
+	return func() (*kube.Client, error) { return FindAPI(ctx, f.connectedControlPlanes(), (*Machine).API) }
 }
 
 // DirectAPI calls [FindAPI] for nodes, without SSH. It asks the node that this process runs on first.
@@ -150,7 +154,7 @@ func (f *Fleet) DirectAPI(ctx context.Context, nodes []config.Node) (*kube.Clien
 // PinAPI makes [Fleet.AnyAPI] search only once, and reuse the client or the error. Read-only commands use it, because in a
 // broken cluster each search waits for its timeout.
 func PinAPI(ctx context.Context, f *Fleet) {
-	f.pinned = sync.OnceValues(func() (*kube.Client, error) { return FindAPI(ctx, f.connectedControlPlanes(), (*Machine).API) })
+	f.pinned = sync.OnceValues(f.apiSearch(ctx))
 }
 
 // WithAPI returns a function that calls do with a client of any ready API server, which may differ between calls.

@@ -62,7 +62,10 @@ func NewEtcdLab(t *testing.T, quota int64) *EtcdLab {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(dir.Save(l.Certs), dir.Update(func(s *statedir.State) { s.Local.Operator = "one" }), dir.Close()); err != nil {
+	if err := dir.Save(l.Certs); err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(dir.Update(func(s *statedir.State) { s.Local.Operator = "one" }), dir.Close()); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {

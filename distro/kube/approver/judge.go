@@ -133,7 +133,7 @@ func (a *approver) judgeJoining(ctx context.Context, csr *certificatesv1.Certifi
 	return "No Node has this name, and no control plane.", nil
 }
 
-// judgeRenewal decides about the next client certificate of a kubelet. Upstream would let whoever has a node's certificate renew it for ever,
+// judgeRenewal decides about the next client certificate of a kubelet. Upstream would let any holder of a node's certificate renew it forever,
 // also when there is no such Node, or when it is a control plane's by now.
 func (a *approver) judgeRenewal(ctx context.Context, csr *certificatesv1.CertificateSigningRequest) (why string, err error) {
 	request, err := parse(csr.Spec.Request)
@@ -177,7 +177,7 @@ const controlPlaneLabel = "node-role.kubernetes.io/control-plane"
 // judgeServing decides about a kubelet's serving certificate. The authority that signs it signs those of the API servers too, so it may
 // hold nothing but the node's name and its one address in each IP family. A kubelet writes the addresses in its Node itself: they prove nothing.
 //
-// Upstream leaves this decision to whoever runs the cluster:
+// Upstream leaves this decision to the cluster's operator:
 // https://kubernetes.io/docs/reference/access-authn-authz/kubelet-tls-bootstrapping/#certificate-rotation
 func (a *approver) judgeServing(ctx context.Context, csr *certificatesv1.CertificateSigningRequest) (why string, err error) {
 	name, isNode := strings.CutPrefix(csr.Spec.Username, nodeUser)

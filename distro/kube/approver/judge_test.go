@@ -141,7 +141,7 @@ func TestServingCertificates(t *testing.T) {
 	}
 }
 
-// TestControlPlanesGetNothing: whoever has become a control plane's kubelet would ask for its address next.
+// TestControlPlanesGetNothing: an attacker with the credentials of a control plane's kubelet would ask for its address next.
 func TestControlPlanesGetNothing(t *testing.T) {
 	later := node("cp-9", "10.0.0.19")
 	later.Labels = map[string]string{controlPlaneLabel: ""}

@@ -107,13 +107,13 @@ func serve(ctx context.Context, listener net.Listener, cert, key string, handler
 // path is the only one that is answered, and what clients must have the right to get: the one that the components themselves ask for.
 const path = "/metrics"
 
-// gate asks the API server who a client is, and what he may do.
+// gate asks the API server who a client is, and what it may do.
 type gate struct {
 	authenticator authenticator.Request
 	authorizer    authorizer.Authorizer
 }
 
-// newGate has the same patience and memory as Kubernetes' own components: a token that is withdrawn is good for ten seconds more.
+// newGate uses the retries and cache times of Kubernetes' own components: a revoked token stays valid for ten more seconds.
 func newGate(config *rest.Config) (*gate, error) {
 	config = rest.CopyConfig(config)
 	config.QPS, config.Burst = 200, 400
@@ -166,8 +166,8 @@ func (g *gate) guard(next http.Handler) http.Handler {
 	})
 }
 
-// patience is how long a component may take: longer than a Prometheus waits.
-const patience = 30 * time.Second
+// scrapeTimeout is how long a component may take. It is longer than the default of Prometheus.
+const scrapeTimeout = 30 * time.Second
 
 // transport reaches t as this program itself. Clients' tokens, which may be worth more, go no further than here. The components sign their
 // certificates themselves, so they cannot be checked; on loopback they need not be.
@@ -180,7 +180,7 @@ func (t target) transport(config *rest.Config) (http.RoundTripper, error) {
 	})
 }
 
-// forward answers with the metrics of t. Of the request, only the wished format goes on.
+// forward answers with the metrics of t. It passes on only the requested format.
 func forward(t target, transport http.RoundTripper) http.Handler {
 	proxy := &httputil.ReverseProxy{Transport: transport, Rewrite: func(r *httputil.ProxyRequest) {
 		to, err := url.Parse(t.url)
@@ -194,7 +194,7 @@ func forward(t target, transport http.RoundTripper) http.Handler {
 		}
 	}}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		ctx, stop := context.WithTimeout(r.Context(), patience)
+		ctx, stop := context.WithTimeout(r.Context(), scrapeTimeout)
 		defer stop()
 		proxy.ServeHTTP(w, r.WithContext(ctx))
 	})
