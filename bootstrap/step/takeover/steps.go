@@ -290,7 +290,11 @@ func encryptSecrets(ctx context.Context, f *fleet.Fleet, entries map[string]comp
 	if err := fleet.ForEach(planes, func(m *fleet.Machine) error { return desired.Compare(ctx, in, m) }); err != nil {
 		return err
 	}
-	converge := func(m *fleet.Machine, sink event.Sink) error { return convergeControlPlane(ctx, f, m, sink) }
+	converge := func(m *fleet.Machine, sink event.Sink) error {
+		d := &disruption.Disruption{Fleet: f, Machine: m,
+			Do: func(ctx context.Context) error { return convergeControlPlane(ctx, f, m, sink) }}
+		return d.Run(ctx, sink)
+	}
 	for _, m := range fleet.WithChanges(planes) {
 		if err := f.RunParallelStage("machines", []*fleet.Machine{m}, converge); err != nil {
 			return err

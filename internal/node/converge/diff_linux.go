@@ -88,18 +88,15 @@ func orphanChanges(p *resource.Pass, s node.State) ([]node.Change, error) {
 	return changes, nil
 }
 
-// ErrUnfinished means that a partial state is applied, so the machine cannot be compared.
-var ErrUnfinished = errors.New("a change by Slipway is unfinished")
-
 // Drift returns how the machine differs from its last complete state, or nil if it has none. It skips units and images,
-// because systemd or containerd may hang. It lists no restarts, and returns [ErrUnfinished] while a partial state is applied.
+// because systemd or containerd may hang. It lists no restarts, and fails while a partial state is applied.
 func Drift(ctx context.Context, m machine.Machine) ([]node.Change, error) {
 	s, err := readLast(m)
 	if err != nil {
 		return nil, machine.Ignore(fs.ErrNotExist, err)
 	}
 	if half, err := unfinished(m, s); err != nil || len(half) > 0 {
-		return nil, cmp.Or(err, ErrUnfinished)
+		return nil, cmp.Or(err, errors.New("a change by Slipway is unfinished"))
 	}
 	inv, err := inventory.Read(m)
 	if err != nil {
