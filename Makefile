@@ -92,7 +92,7 @@ $(NFPM):
 $(GOVULNCHECK): $(GO_PIN)
 	GOBIN=$(CURDIR)/build/tools $(ROOMY) go install -ldflags "-s -w" golang.org/x/vuln/cmd/govulncheck@$(GOVULNCHECK_VERSION)
 
-# Known flaws in Slipway and in a bundle. BUNDLE=FILE checks that bundle and builds none. VULNDB=golang.org/x/vulndb works offline.
+# Known CVEs in Slipway and in a bundle. BUNDLE=FILE checks that bundle and builds none. VULNDB=golang.org/x/vulndb works offline.
 vulncheck: $(SLIPWAY) $(GOVULNCHECK) $(if $(filter command,$(origin BUNDLE)),,bundle)
 	go run ./cmd/vulncheck $(if $(VULNDB),--vulndb '$(VULNDB)') --bundle '$(BUNDLE)' $(SLIPWAY)
 
@@ -103,7 +103,7 @@ release: deps cross-deps $(GOVULNCHECK) $(if $(ONLY_BUNDLE),,$(NFPM))
 	go run ./cmd/release --key $(KEY) $(if $(VULNDB),--vulndb '$(VULNDB)') $(if $(ONLY_BUNDLE),--only-bundle $(ONLY_BUNDLE)) $(FLAGS)
 
 lab-up: deps $(SLIPWAY)
-	$(SLIPWAY) lab up --control-planes 3 --workers 2
+	$(SLIPWAY) lab up --control-plane-count 3 --worker-count 2
 
 # Downloads and the machines' base system need little processor time, so they run beside the compiler.
 up: KUBECTL = $(SLIPWAY) lab exec cp-1 -- kubectl --kubeconfig /etc/kubernetes/admin.conf

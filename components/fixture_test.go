@@ -28,7 +28,7 @@ func cases() []string {
 
 // fixedVersion accepts the version that the files in testdata name. It never has to change.
 func fixedVersion() config.LoadOptions {
-	return config.LoadOptions{NoSSH: true, Minors: kubeversion.List{{Newest: "1.30.3"}}}
+	return config.LoadOptions{OnNode: true, Minors: kubeversion.List{{Newest: "1.30.3"}}}
 }
 
 // load is what testdata/name declares, with certificates of its own and facts that fit it.

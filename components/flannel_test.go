@@ -11,10 +11,10 @@ import (
 
 // TestOtherNetwork: neither the API nor a machine gets what the user's network replaces.
 func TestOtherNetwork(t *testing.T) {
-	for _, proxy := range []string{"nftables", config.None} {
+	for _, proxy := range []string{"nftables", config.Off} {
 		in := load(t, "vip")
 		n := &in.Cluster.Network
-		n.Plugin, n.Proxy, n.Backend, n.Pods = config.None, proxy, "", netip.Prefix{}
+		n.Plugin, n.Proxy, n.Backend, n.Pods = config.Off, proxy, "", netip.Prefix{}
 		objects, err := in.Objects()
 		if err != nil {
 			t.Fatal(err)

@@ -39,7 +39,7 @@ func (in *Input) copyMark(n config.Node) ([]node.Resource, error) {
 		return nil, nil
 	}
 	return []node.Resource{textFile(layout.Copy, 0o644, []byte("This cluster was restored from an archive, and the original may still run. So it gives Services no addresses, and uses no BMC.\n"+
-		"If it has taken the original's place for good: slipway apply --replaces-original\n"))}, nil
+		"If it has taken the original's place for good: slipway apply --accept replace-original\n"))}, nil
 }
 
 // addresses gives Services of type LoadBalancer addresses that clients outside of the cluster reach. MetalLB runs only where there is a pool.

@@ -92,7 +92,7 @@ func TestCopiesHaveNoAddresses(t *testing.T) {
 	if image("cp-1") || image("w-1") {
 		t.Error("a copy could start speakers")
 	}
-	if text := string(in.file(t, "cp-1", layout.Copy)); !strings.Contains(text, "--replaces-original") {
+	if text := string(in.file(t, "cp-1", layout.Copy)); !strings.Contains(text, "--accept replace-original") {
 		t.Errorf("the mark says %q", text)
 	}
 	objects, err := in.Objects()

@@ -1,4 +1,4 @@
-# Archives by schedule: every night one control plane makes one, keeps it in a directory of its own and in an object
+# Backups by schedule: every night one control plane makes one, keeps it in a directory of its own and in an object
 # store, and every Sunday the newest is proven by restoring it.
 
 cluster "prod" {
@@ -10,10 +10,10 @@ load_balancer "vip" {}
 
 backup {
   schedule = "*-*-* 02:00:00" # as systemd's OnCalendar takes it, in the machines' time zone
-  retain   = 14               # archives in each place
+  retain   = 14               # backups in each place
   verify   = "Sun 04:00"
 
-  # Whom the keys in archives are sealed to. What opens them, the identities, belongs neither here nor on the machines.
+  # Whom the keys in backups are sealed to. What opens them, the identities, belongs neither here nor on the machines.
   recipients = ["age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"]
 
   s3 {

@@ -38,7 +38,7 @@ pod_security {
 }
 
 # How the machines are reached. The lab makes the key, and collects the machines' host keys;
-# on machines of your own, slipway hosts scan does that.
+# on machines of your own, slipway node scan does that.
 ssh {
   user        = "root"
   private_key = "../build/lab/id_ed25519"

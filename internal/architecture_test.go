@@ -193,7 +193,7 @@ func TestOnePackageKnows(t *testing.T) {
 // TestOnlyTheOperatorsFileIsEvaluated: config.Read and config.Load run functions, which read files. Whatever else holds a declaration is for
 // config.ReadStored.
 func TestOnlyTheOperatorsFileIsEvaluated(t *testing.T) {
-	want := []string{"bootstrap/local/join/init.go", "cmd/conformance/images.go", "cmd/slipway/cluster.go", "cmd/slipway/drill.go", // each reads what -f names
+	want := []string{"bootstrap/local/join/init.go", "cmd/conformance/images.go", "cmd/slipway/cluster.go", // each reads what -f names
 		"internal/config/scaffold/scaffold.go"} // what the operator has just answered
 	var got []string
 	for name := range found(t) {

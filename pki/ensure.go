@@ -129,7 +129,7 @@ func (s *Set) signers(now time.Time) (map[string]authoritySigner, error) {
 			return nil, fmt.Errorf("the %s authority: %w", name, err)
 		}
 		if now.After(cert.NotAfter) {
-			return nil, fmt.Errorf("the %s authority expired on %s: sign it again with slipway certs extend",
+			return nil, fmt.Errorf("the %s authority expired on %s: sign it again with `slipway certs extend`",
 				name, cert.NotAfter.Format(time.DateOnly))
 		}
 		out[name] = authoritySigner{cert, key, s.chain(name)}

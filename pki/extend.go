@@ -143,7 +143,7 @@ func checkSigned(a Authority, next, old, issuer *x509.Certificate, now time.Time
 func intermediateError(a Authority, cert *x509.Certificate, now time.Time) error {
 	remedy := "have that CA sign " + a.Path + ".crt of a control plane again, and add --signed FILE with the result"
 	if canRotate := now.Before(cert.NotAfter) && (a.Name != KubernetesCA || !cert.MaxPathLenZero); canRotate {
-		remedy += ". Or replace it by a self-signed CA: slipway certs rotate " + string(a.Key())
+		remedy += ". Or replace it by a self-signed CA: `slipway certs rotate " + string(a.Key()) + "`"
 	}
 	return exit.New(exit.Input, fmt.Sprintf("the %s CA is signed by %.100q, and only that CA can extend it, so nothing was changed",
 		a.Name, cert.Issuer.String()), remedy)

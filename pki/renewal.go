@@ -95,7 +95,7 @@ func splitChain(chain []byte) (*x509.Certificate, []byte, error) {
 }
 
 // ErrOtherCA says that a certificate is about to expire, and cannot be renewed because another CA has signed it.
-var ErrOtherCA = errors.New("another CA has signed it: slipway apply replaces it")
+var ErrOtherCA = errors.New("another CA has signed it: `slipway apply` replaces it")
 
 // Renewer renews the certificate files of a control plane with one CA.
 type Renewer struct {
@@ -156,7 +156,7 @@ func (r Renewer) signer() (*x509.Certificate, crypto.Signer, error) {
 		return nil, nil, fmt.Errorf("the clock says %s, which is before the CA was made: set the clock",
 			r.Now.UTC().Format(time.RFC3339))
 	case r.Now.After(ca.NotAfter):
-		return nil, nil, fmt.Errorf("it expired on %s: if the clock is right, run slipway certs extend",
+		return nil, nil, fmt.Errorf("it expired on %s: if the clock is right, run `slipway certs extend`",
 			ca.NotAfter.Format(time.DateOnly))
 	}
 	return ca, key, nil

@@ -58,9 +58,9 @@ func (s *Set) BeginRotation(keys []Key, settings config.PKI, now time.Time) erro
 	}
 	// Clients that have only the old CA would refuse the cross-signed one. Slipway's load balancers are among them.
 	if ca, err := s.authorities[KubernetesCA].certificate(); err == nil && ca.MaxPathLenZero && slices.Contains(keys, KeyKubernetesCA) {
-		first := "run slipway certs extend with a ca_lifetime that ends later than the CA"
+		first := "run `slipway certs extend` with a ca_lifetime that ends later than the CA"
 		if !isSelfSigned(ca) {
-			first = "have its issuer sign it again with a path length of 1 and a later end, run slipway certs extend --signed FILE"
+			first = "have its issuer sign it again with a path length of 1 and a later end, run `slipway certs extend --signed FILE`"
 		}
 		return errors.New("the kubernetes CA has a path length of 0, so it cannot sign its successor: " + first +
 			", restart your pods, replace all kubeconfigs, and then rotate")

@@ -22,9 +22,9 @@ func (c *cluster) failuresNameTheRemedy(file string) {
 		}
 	}
 
-	c.lab("cut", "w-1")
+	c.lab("disconnect", "w-1")
 	wants(c.want(4, "apply", "-f", file), "w-1", c.net+".21")
-	c.lab("mend", "w-1")
+	c.lab("connect", "w-1")
 
 	known := filepath.Join(c.labDir(), "known_hosts")
 	right, err := os.ReadFile(known)

@@ -37,7 +37,7 @@ func TestAccidents(t *testing.T) {
 	c.part("the support bundle has no secrets", c.bundleHasNoSecrets)
 	c.part("doctor does without the file or the keys", c.doctorDoesWithout)
 	c.step("a namespace is undeleted", c.undeletesNamespace)
-	c.part("archives are shown and compared", c.readsArchive)
+	c.part("backups are shown and compared", c.readsArchive)
 }
 
 // doctorSays waits until slipway doctor ARGUMENTS ends with that code and says all of parts.
@@ -73,7 +73,7 @@ func (c *cluster) bundleHasNoSecrets(t *testing.T) {
 	c.inShop("run", "leaky", "--image", c.imageRef("coredns"), "--env", "A=planted-variable", "--annotations", "a=planted-note", "--command", "--", "coredns", "-planted-argument")
 	c.doctorSays("pod shop/leaky", 1, "crashes", "planted-argument") // which it has logged
 	c.exec("cp-1", "sh", "-c", `{ echo marker planted-in-a-secret password=planted-word; cat /etc/kubernetes/pki/sa.key; } >>$(ls /var/log/pods/*_etcd-*/etcd/*.log | tail -1)`)
-	c.says(c.run("doctor", "--bundle", "help.tar.gz"), 1, "Wrote help.tar.gz")
+	c.says(c.run("doctor", "--out", "help.tar.gz"), 1, "Wrote help.tar.gz")
 	all, err := exec.Command("tar", "-xOf", filepath.Join(c.dir, "help.tar.gz")).Output()
 	if err != nil {
 		t.Fatal(err)

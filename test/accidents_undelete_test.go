@@ -107,8 +107,8 @@ func (c *cluster) undeletesNamespace(t *testing.T) {
 	c.deleteShop()
 	c.kubectl("create", "service", "nodeport", "later", "--tcp", "80", "--node-port", "30080")
 	before := others()
-	c.says(c.run("undelete", "-n", "shop"), 3, "create Namespace shop", "data-db-1 ITS DATA IS GONE", "Service default/later has 30080 now", "nothing was changed")
-	r := c.run("undelete", "-n", "shop", "--yes")
+	c.says(c.run("backup", "undelete", "-n", "shop"), 3, "create Namespace shop", "data-db-1 ITS DATA IS GONE", "Service default/later has 30080 now", "nothing was changed")
+	r := c.run("backup", "undelete", "-n", "shop", "--yes")
 	t.Log(r.took, r.stderr, regexp.MustCompile(`.*shop/c\d+\n`).ReplaceAllString(r.stdout, ""))
 	c.says(r, 0, "create Namespace shop", "brought back, 0 refused")
 	c.shopWorks(2)
@@ -118,10 +118,10 @@ func (c *cluster) undeletesNamespace(t *testing.T) {
 	c.kubectl("create", "namespace", "shop")
 	c.createInShop("{apiVersion: v1, kind: ConfigMap, metadata: {name: c0}, data: {a: new}}", noIngresses)
 	c.killUndelete()
-	r = c.run("undelete", "-n", "shop", "--yes")
+	r = c.run("backup", "undelete", "-n", "shop", "--yes")
 	c.says(r, 1, "keep ConfigMap shop/c0", "refused Ingress shop/web", "brought back, 1 refused")
 	c.kubectl("delete", "validatingwebhookconfiguration", "closed")
-	c.says(c.run("undelete", "namespace/shop", "--yes"), 0, " 1 object brought back")
+	c.says(c.run("backup", "undelete", "namespace/shop", "--yes"), 0, " 1 object brought back")
 	c.shopWorks(3)
 	c.wantField("configmap/c0", ".data.a", "new")
 	if after := others(); after != before {
@@ -131,7 +131,7 @@ func (c *cluster) undeletesNamespace(t *testing.T) {
 
 // killUndelete ends one when some of its objects are back.
 func (c *cluster) killUndelete() {
-	client, cmd := c.client(), exec.Command(c.binary, "undelete", "-n", "shop", "--yes")
+	client, cmd := c.client(), exec.Command(c.binary, "backup", "undelete", "-n", "shop", "--yes")
 	cmd.Dir = c.dir
 	if err := cmd.Start(); err != nil {
 		c.t.Fatal(err)
@@ -146,15 +146,15 @@ func (c *cluster) killUndelete() {
 
 func (c *cluster) readsArchive(t *testing.T) {
 	var list struct{ Archives []struct{ Name string } }
-	c.decode(&list, "etcd", "backups", "-o", "json")
+	c.decode(&list, "backup", "list", "-o", "json")
 	name := list.Archives[0].Name
 	c.inShop("patch", "secret", "db", "-p", `{"stringData":{"password":"other"}}`)
-	c.says(c.run("etcd", "diff", name), 2, "created Service default/later", "changed ConfigMap shop/c0", "+ a: new", "- password: (hash ")
-	c.says(c.run("undelete", "-n", "shop", "cm/c0", "--overwrite", "--yes", "--from", name), 0, "- a: new", " 1 object brought back", "-before-undelete.db")
+	c.says(c.run("backup", "diff", name), 2, "created Service default/later", "changed ConfigMap shop/c0", "+ a: new", "- password: (hash ")
+	c.says(c.run("backup", "undelete", "-n", "shop", "cm/c0", "--overwrite", "--yes", "--from", name), 0, "- a: new", " 1 object brought back", "-before-undelete.db")
 	c.wantField("configmap/c0", ".data.a", "old")
-	c.says(c.run("undelete", "-n", "kube-system", "cm/coredns", "--overwrite", "--yes", "--from", name), 1, "belongs to Slipway")
+	c.says(c.run("backup", "undelete", "-n", "kube-system", "cm/coredns", "--overwrite", "--yes", "--from", name), 1, "belongs to Slipway")
 	// Without a bundle here, a control plane reads it.
-	c.says(c.run("etcd", "show", name, "-n", "shop", "secret/db", "-o", "yaml", "--show-secrets", "--bundle", "none"), 0, "password: aHVudGVyMg==", "node: cp-1")
+	c.says(c.run("backup", "show", name, "-n", "shop", "secret/db", "-o", "yaml", "--show-secrets", "--bundle", "none"), 0, "password: aHVudGVyMg==", "node: cp-1")
 	if left := c.exec("cp-1", "find", "/var/lib/slipway", "-name", "read-*", "-o", "-name", "slipway-verify-*"); left != "" {
 		t.Error("left on the control plane:", left)
 	}

@@ -88,7 +88,7 @@ func TestARM64Archive(t *testing.T) {
 	c.must("apply", "-f", c.write("load_balancer \"vip\" {}\n"+nodeBlock("cp-1", "control-plane", "11")))
 	c.createInShop(shopPolicies)
 	identity, recipient := c.key("identity")
-	c.must("etcd", "backup", "--recipient", recipient, "amd64.slipway")
+	c.must("backup", "create", "--recipients", recipient, "amd64.slipway")
 	c.bootARM()
 	c.copyToARM(identity, filepath.Join(c.dir, "amd64.slipway"))
 	t.Log(c.onARM("./slipway-linux-arm64 etcd verify amd64.slipway --identity identity --ca-hash " + c.caHash("cp-1")))

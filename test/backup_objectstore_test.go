@@ -47,9 +47,9 @@ backup {
 
 	c.exec("cp-1", "systemctl", "start", "slipway-backup.service") // which need not wait for the minute
 	kept := map[string]bool{}
-	within(t, 4*time.Minute, "an archive in both places", func() bool {
+	within(t, 4*time.Minute, "a backup in both places", func() bool {
 		var list backup.ArchiveList
-		c.decode(&list, "etcd", "backups", "-f", file, "-o", "json")
+		c.decode(&list, "backup", "list", "-f", file, "-o", "json")
 		for _, a := range list.Archives {
 			kept[strings.SplitN(a.Path, "/", 3)[0]] = a.Error == "" // those in object stores are not read whole for a list
 		}
@@ -58,14 +58,14 @@ backup {
 
 	how := []string{"--s3-endpoint", server.Endpoint, "--s3-credentials", server.Credentials, "--s3-insecure"}
 	const place = "s3://archives/by-hand/"
-	c.must(append([]string{"etcd", "backup", "-f", file, "--recipient", recipient, place}, how...)...)
+	c.must(append([]string{"backup", "create", "-f", file, "--recipients", recipient, place}, how...)...)
 	var list backup.ArchiveList
-	c.decode(&list, append([]string{"etcd", "backups", place, "-o", "json"}, how...)...)
+	c.decode(&list, append([]string{"backup", "list", place, "-o", "json"}, how...)...)
 	if len(list.Archives) != 1 || list.Archives[0].Error != "" {
 		t.Fatalf("%+v", list)
 	}
 	archive := list.Archives[0].Path
-	said := c.must(append([]string{"etcd", "verify", archive, "--identity", identity, "--ca-hash", c.caHash("cp-1"), "--bundle", c.bundle()}, how...)...)
+	said := c.must(append([]string{"backup", "verify", archive, "--identity", identity, "--ca-hash", c.caHash("cp-1"), "--bundle", c.bundle()}, how...)...)
 	if !strings.Contains(said, "Proven, in") {
 		t.Errorf("not proven:\n%s", said)
 	}
@@ -73,9 +73,9 @@ backup {
 	if err := os.RemoveAll(filepath.Join(c.dir, ".slipway")); err != nil {
 		t.Fatal(err)
 	}
-	c.must(append([]string{"restore", "-f", file, archive, "--yes"}, how...)...)
+	c.must(append([]string{"backup", "restore", "-f", file, archive, "--yes"}, how...)...)
 	if spaces := c.kubectl("get", "namespaces", "-o", "name"); strings.Contains(spaces, "later") {
-		t.Errorf("what came after the archive is still there:\n%s", spaces)
+		t.Errorf("what came after the backup is still there:\n%s", spaces)
 	}
 	if left, err := filepath.Glob(filepath.Join(c.dir, ".slipway", "*", "*scratch*")); err != nil || len(left) > 0 {
 		t.Errorf("left: %q, %v", left, err)

@@ -30,22 +30,22 @@ func (c *cluster) rehearses(file, archive, identity string, how []string) {
 	if err := os.WriteFile(copied, []byte(other), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c.lab("cut", "cp-1")
+	c.lab("disconnect", "cp-1")
 	names := func() (out []string) {
 		var list backup.ArchiveList
-		c.decode(&list, append([]string{"etcd", "backups", "s3://archives/lab", "-o", "json"}, how...)...)
+		c.decode(&list, append([]string{"backup", "list", "s3://archives/lab", "-o", "json"}, how...)...)
 		for _, a := range list.Archives {
 			out = append(out, a.Name)
 		}
 		return out
 	}
 	before := names()
-	restore := append([]string{"restore", "-f", copied, archive, "--identity", identity, "--gone", "cp-1", "--yes"}, how...)
-	c.says(c.run(restore...), 3, "nothing but the archive itself says", "--ca-hash")
+	restore := append([]string{"backup", "restore", "-f", copied, archive, "--identity", identity, "--gone", "cp-1", "--yes"}, how...)
+	c.says(c.run(restore...), 3, "nothing but the backup itself says", "--ca-hash")
 	c.must(append(restore, "--ca-hash", hash)...)
 
 	var own []string
-	within(t, 3*time.Minute, "the copy to delete an archive of its own", func() bool {
+	within(t, 3*time.Minute, "the copy to delete a backup of its own", func() bool {
 		for _, name := range names() {
 			if !slices.Contains(before, name) && !slices.Contains(own, name) {
 				own = append(own, name)
@@ -61,14 +61,14 @@ func (c *cluster) rehearses(file, archive, identity string, how []string) {
 	}
 
 	var list backup.ArchiveList
-	c.decode(&list, "etcd", "backups", "-f", copied, "-o", "json")
+	c.decode(&list, "backup", "list", "-f", copied, "-o", "json")
 	if len(list.Others) == 0 || list.Others[0].Archives == 0 {
-		t.Fatalf("nobody is told of archives that stay: %+v", list)
+		t.Fatalf("nobody is told of backups that stay: %+v", list)
 	}
 	for _, o := range list.Others {
-		c.must("etcd", "backups", "-f", copied, "--replaces", o.Writer)
+		c.must("backup", "create", "-f", copied, "--accept", "prune-backups="+o.Writer)
 	}
-	within(t, 3*time.Minute, "the archives of what was replaced to go", func() bool {
+	within(t, 3*time.Minute, "the backups of what was replaced to go", func() bool {
 		return !slices.ContainsFunc(names(), func(name string) bool { return slices.Contains(before, name) })
 	})
 }

@@ -28,21 +28,21 @@ func TestSchedule(t *testing.T) {
 	c.want(0, "plan", "-f", file)
 
 	archives := func() (list backup.ArchiveList) {
-		c.decode(&list, "etcd", "backups", "-f", file, "-o", "json")
+		c.decode(&list, "backup", "list", "-f", file, "-o", "json")
 		if len(list.Unread) > 0 {
 			t.Errorf("%+v", list.Unread)
 		}
 		return list
 	}
 	var first string
-	within(t, 4*time.Minute, "an archive", func() bool {
+	within(t, 4*time.Minute, "a backup", func() bool {
 		list := archives()
 		if len(list.Archives) > 0 {
 			first = list.Archives[0].Path
 		}
 		return first != ""
 	})
-	within(t, 5*time.Minute, "the first archive to make room for others", func() bool {
+	within(t, 5*time.Minute, "the first backup to make room for others", func() bool {
 		list := archives()
 		for _, a := range list.Archives {
 			if a.Path == first {
@@ -53,7 +53,7 @@ func TestSchedule(t *testing.T) {
 	})
 	list := archives()
 	if n := len(list.Archives); n < 2 || n > 3 { // the last that was proven stays beside the newest two
-		t.Errorf("%d archives, want 2 or 3: %+v", n, list)
+		t.Errorf("%d backups, want 2 or 3: %+v", n, list)
 	}
 	for _, a := range list.Archives {
 		if !a.ChecksumOK || a.Error != "" || a.Node != "cp-1" || a.Manifest.Cluster.Name != c.name {
@@ -61,7 +61,7 @@ func TestSchedule(t *testing.T) {
 		}
 	}
 	if mode := strings.TrimSpace(c.exec("cp-1", "stat", "-c", "%a", directory)); mode != "700" {
-		t.Errorf("the archives' directory has mode %s, want 700", mode)
+		t.Errorf("the backups' directory has mode %s, want 700", mode)
 	}
 	if open := c.exec("cp-1", "find", directory, "/etc/slipway/backup.json", "-type", "f", "!", "-perm", "600", "-printf", "%m %p\n"); open != "" {
 		t.Errorf("files with another mode than 600:\n%s", open)
@@ -88,7 +88,7 @@ func TestSchedule(t *testing.T) {
 		t.Errorf("left: %s", left)
 	}
 	if kept := c.exec("cp-1", "sh", "-c", "ls "+directory+" | wc -l"); strings.TrimSpace(kept) == "0" {
-		t.Error("the archives went with the block")
+		t.Error("the backups went with the block")
 	}
 }
 
@@ -115,7 +115,7 @@ func (c *cluster) fetches(path, identity string) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	said := c.must("etcd", "verify", here, "--identity", identity, "--ca-hash", c.caHash("cp-1"), "--bundle", c.bundle())
+	said := c.must("backup", "verify", here, "--identity", identity, "--ca-hash", c.caHash("cp-1"), "--bundle", c.bundle())
 	if !strings.Contains(said, "Proven, in") {
 		c.t.Errorf("not proven:\n%s", said)
 	}

@@ -38,14 +38,14 @@ func TestBackup(t *testing.T) {
 		Deleted  []string
 		Manifest archive.Manifest
 	}
-	c.decode(&made, "etcd", "backup", "-f", file, "--recipient", recipient, "-o", "json", out)
+	c.decode(&made, "backup", "create", "-f", file, "--recipients", recipient, "-o", "json", out)
 	if info, err := os.Stat(made.Path); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%s: %v, %v", made.Path, info, err)
 	}
 
 	var report verify.Report
 	hash := c.caHash("cp-1")
-	c.decode(&report, "etcd", "verify", made.Path, "--identity", identity, "--ca-hash", hash, "--bundle", c.bundle(), "-o", "json")
+	c.decode(&report, "backup", "verify", made.Path, "--identity", identity, "--ca-hash", hash, "--bundle", c.bundle(), "-o", "json")
 	t.Logf("proven in %.1f s: %d keys, %d objects, Secrets %+v, %d bytes", report.Seconds, report.Keys, report.Objects, *report.Secrets, report.Bytes)
 	if !report.Complete || len(report.Unverified) > 0 || report.Secrets.Objects < 100 || report.Secrets.Sealed != report.Secrets.Objects {
 		t.Errorf("%+v", report)
@@ -57,16 +57,16 @@ func TestBackup(t *testing.T) {
 	if counts["configmaps"] < 100 || counts["nodes"] != 1 || counts["secrets"] != report.Secrets.Objects {
 		t.Errorf("%v", counts)
 	}
-	t.Log(c.must("etcd", "verify", made.Path, "--identity", identity, "--ca-hash", hash, "--bundle", c.bundle()))
+	t.Log(c.must("backup", "verify", made.Path, "--identity", identity, "--ca-hash", hash, "--bundle", c.bundle()))
 
 	c.refuses(made.Path, identity)
 	c.proofLeavesNothing()
 
 	// What is there is not replaced by mistake, and the oldest go where so many are wanted.
-	c.want(3, "etcd", "backup", "-f", file, "--recipient", recipient, made.Path)
+	c.want(3, "backup", "create", "-f", file, "--recipients", recipient, made.Path)
 	first := made.Path
 	time.Sleep(time.Second) // archives are named by the second
-	c.decode(&made, "etcd", "backup", "-f", file, "--recipient", recipient, "--keep", "1", "-o", "json", out)
+	c.decode(&made, "backup", "create", "-f", file, "--recipients", recipient, "--keep", "1", "-o", "json", out)
 	if len(made.Deleted) != 1 || made.Deleted[0] != first {
 		t.Errorf("deleted %q, want %s", made.Deleted, first)
 	}
@@ -74,11 +74,11 @@ func TestBackup(t *testing.T) {
 	// With its only control plane off there is no backup, and nothing in the folder that looks like one.
 	c.lab("kill", "cp-1")
 	time.Sleep(time.Second) // else the name is taken
-	c.want(4, "etcd", "backup", "-f", file, "--recipient", recipient, out)
+	c.want(4, "backup", "create", "-f", file, "--recipients", recipient, out)
 	if left, err := os.ReadDir(out); err != nil || len(left) != 1 {
 		t.Errorf("%v, %v", left, err)
 	}
-	c.decode(&report, "etcd", "verify", made.Path, "--identity", identity, "--ca-hash", hash, "--bundle", c.bundle(), "-o", "json")
+	c.decode(&report, "backup", "verify", made.Path, "--identity", identity, "--ca-hash", hash, "--bundle", c.bundle(), "-o", "json")
 	if !report.Complete {
 		t.Errorf("%+v", report.Unverified)
 	}
@@ -104,7 +104,7 @@ func (c *cluster) refuses(path, identity string) {
 	c.t.Helper()
 	wants := func(code int, want string, args ...string) {
 		c.t.Helper()
-		if said := c.want(code, append([]string{"etcd", "verify", "--bundle", c.bundle()}, args...)...); !strings.Contains(said, want) {
+		if said := c.want(code, append([]string{"backup", "verify", "--bundle", c.bundle()}, args...)...); !strings.Contains(said, want) {
 			c.t.Errorf("%q does not say %q:\n%s", args, want, said)
 		}
 	}

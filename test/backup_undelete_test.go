@@ -26,22 +26,22 @@ func TestUndeleteAfterUpgrade(t *testing.T) {
 	c.putFile("cp-1", "shop.yaml", c.webShop(1))
 	c.kubectl("apply", "--server-side", "-n", "shop", "-f", "/opt/shop.yaml")
 	c.inShop("create", "job", "long", "--image", c.imageRef("pause"))
-	c.must("etcd", "backup", "--recipient", strings.TrimSpace(string(recipient)), "old.slipway")
+	c.must("backup", "create", "--recipients", strings.TrimSpace(string(recipient)), "old.slipway")
 	c.kubectl("delete", "namespace", "shop")
 	apply(defaultVersion)
-	c.must("etcd", "backup", "--recipient", strings.TrimSpace(string(recipient)), "new.slipway")
+	c.must("backup", "create", "--recipients", strings.TrimSpace(string(recipient)), "new.slipway")
 
-	c.says(c.run("undelete", "-n", "shop", "--from", "new.slipway"), 3, "the archive has no namespace shop", "use an older one")
-	c.says(c.run("undelete", "-n", "shop", "--from", "old.slipway", "--yes"), 0, "runs again", "6 objects brought back")
+	c.says(c.run("backup", "undelete", "-n", "shop", "--from", "new.slipway"), 3, "the backup has no namespace shop", "use an older one")
+	c.says(c.run("backup", "undelete", "-n", "shop", "--from", "old.slipway", "--yes"), 0, "runs again", "6 objects brought back")
 	c.putFile("cp-1", "shop.yaml", c.webShop(2))
 	c.kubectl("apply", "--server-side", "-n", "shop", "-f", "/opt/shop.yaml") // its fields are still kubectl's
 	c.inShop("rollout", "status", "deployment/web", "--timeout=2m")
 
 	alone := func(version string, more ...string) result {
-		return c.run(append([]string{"etcd", "diff", "old.slipway", "new.slipway", "-f", "none.hcl", "--identity", key, "--bundle", bundlePath(c.root, version)}, more...)...)
+		return c.run(append([]string{"backup", "diff", "old.slipway", "new.slipway", "-f", "none.hcl", "--identity", key, "--bundle", bundlePath(c.root, version)}, more...)...)
 	}
 	c.says(alone(defaultVersion), 3, "nothing proves who made old.slipway")
-	c.says(alone(defaultVersion, "--ca-hash", "sha256:"+strings.Repeat("0", 64), "--trust-archive"), 3, "of another cluster, or forged")
-	c.says(alone(defaultVersion, "--trust-archive"), 2, "deleted Deployment shop/web")
-	c.says(alone(previousVersion, "--trust-archive"), 3, "is for Kubernetes "+previousVersion+", and the archive of "+defaultVersion)
+	c.says(alone(defaultVersion, "--ca-hash", "sha256:"+strings.Repeat("0", 64), "--accept=unproven-backup"), 3, "of another cluster, or forged")
+	c.says(alone(defaultVersion, "--accept=unproven-backup"), 2, "deleted Deployment shop/web")
+	c.says(alone(previousVersion, "--accept=unproven-backup"), 3, "is for Kubernetes "+previousVersion+", and the backup of "+defaultVersion)
 }

@@ -18,7 +18,7 @@ func TestBenchParts(t *testing.T) {
 	}{
 		{name: "the defaults"},
 		{name: "without NetworkPolicies", block: "network { policies = false }\n"},
-		{name: "without the cloud controller", block: "cloud { provider = \"none\" }\n"},
+		{name: "without the cloud controller", block: "cloud { enabled = false }\n"},
 	}
 	machine, err := thisMachine()
 	if err != nil {

@@ -54,7 +54,7 @@ func TestCertsByHand(t *testing.T) {
 	says("w-1", "certs list", "by kubelet", "10250 serves it", "exit 0")
 	lasts("cp-1", 30)
 	says("w-1", extend, "on cp-1 first", "exit 3")
-	says("cp-1", extend+" --lifetime 1000d", "these workers: w-1", "exit 0")
+	says("cp-1", extend+" --ca-lifetime 1000d", "these workers: w-1", "exit 0")
 	says("w-1", extend, "The CAs on w-1 are valid until", "exit 0")
 	says("w-1", extend, "No changes", "exit 0")
 	says("cp-1", extend, "No changes", "Every machine has them", "exit 0")
@@ -71,7 +71,7 @@ func TestCertsByHand(t *testing.T) {
 	time.Sleep(3 * time.Second)
 	says("cp-2", join+keyed, "is a control plane of the cluster", "exit 0")
 	lasts("cp-2", 1000)
-	says("cp-2", extend+" --lifetime 2000d", "one after the other: cp-1", "exit 0")
+	says("cp-2", extend+" --ca-lifetime 2000d", "one after the other: cp-1", "exit 0")
 	says("cp-1", extend, "these workers: w-1", "exit 0")
 	lasts("cp-1", 2000)
 	keyring := func(machine string) string {

@@ -12,7 +12,7 @@ func TestExpiredJoinedWorker(t *testing.T) {
 	c.must("apply")
 	const m = "w-2"
 	c.bring(m)
-	printed := c.parseJoin(c.must("join-command"))
+	printed := c.parseJoin(c.must("token", "create", "--print-join-command"))
 	c.put(printed.token, 0o600, m)
 	join := printed.withoutHash() + printed.hash
 	c.by(m, 0, "is a node of the cluster", join)

@@ -125,8 +125,8 @@ func TestRevocation(t *testing.T) {
 		revoked["w-1"] = worker
 		staysOut(planes...)
 	})
-	c.part("a restore from an older archive gives no access back", func(*testing.T) {
-		c.must("restore", archive, "-f", file, "--yes")
+	c.part("a restore from an older backup gives no access back", func(*testing.T) {
+		c.must("backup", "restore", archive, "-f", file, "--yes")
 		staysOut(planes...)
 		c.asAdmin("cp-2", "get", "nodes")
 	})

@@ -53,7 +53,7 @@ END`)
 	})
 	c.kubectlInShell(`patch secret lasting -p '{"data":{"token":null}}'`)
 	c.step("the old keys go", func(*testing.T) {
-		c.goesUnnoticed(watched, c.withToken(pod), func() { c.want(8, "certs", "rotate", "--finish", "--force", "--yes", "-f", file) })
+		c.goesUnnoticed(watched, c.withToken(pod), func() { c.want(8, "certs", "rotate", "--finish", "--accept=broken-workloads", "--yes", "-f", file) })
 	})
 	c.part("a colleague follows, and the worker catches up", func(*testing.T) {
 		c.lab("start", "w-2")

@@ -201,7 +201,7 @@ func newChartCluster(t *testing.T) *chartCluster {
 	c.helm("package", "charts/traefik")
 	c.put("secret.yaml", "password: "+shopPassword+"\n")
 	c.put("objects.yaml", chartManifests)
-	c.file = c.writeSingle(`network { plugin = "none" }` + "\n" + `address_pool "public" { addresses = ["NET.200-NET.200"] }` + "\n" +
+	c.file = c.writeSingle(`network { plugin = false }` + "\n" + `address_pool "public" { addresses = ["NET.200-NET.200"] }` + "\n" +
 		nodeBlock("cp-1", "control-plane", "11") + otherChartBlocks + shopBlock)
 	c.replaceIn(c.file, c.bundle(), bundle)
 	c.replaceIn(c.file, "{\n", "{\nmanifests = [\"objects.yaml\"]\n")

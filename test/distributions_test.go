@@ -59,7 +59,7 @@ func TestDistributions(t *testing.T) {
 	})
 	c.step("a machine joins by hand, and leaves", func(t *testing.T) {
 		c.bring("w-2")
-		printed := c.parseJoin(c.must("join-command", "-f", file))
+		printed := c.parseJoin(c.must("token", "create", "--print-join-command", "-f", file))
 		c.put(printed.token, 0o600, "w-2")
 		t.Log(c.by("w-2", 0, "is a node of the cluster", printed.withoutHash()+printed.hash))
 		if n := strings.Count(rules(), c.at("w-2")); n < 3 {

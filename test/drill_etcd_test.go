@@ -28,7 +28,7 @@ func TestDrillEtcd(t *testing.T) {
 		c.smallDisk(m)
 	}
 	file := c.write(highlyAvailable() + "pod_security { enforce = \"restricted\" }\n" +
-		"drill {\n  allow = [\"leader-loss\", \"node-loss\", \"disk-full\", \"quorum-loss\", \"etcd-restore\"]\n}\n")
+		"drill {\n  allow = [\"leader-loss\", \"partition\", \"disk-full\", \"quorum-loss\", \"restore\"]\n}\n")
 	c.must("apply", "-f", file)
 	c.becomesReady("cp-1", "cp-2", "cp-3", "w-1", "w-2")
 	pages := cmp.Or(os.Getenv("DRILL_REPORTS"), c.dir)
@@ -53,7 +53,7 @@ func TestDrillEtcd(t *testing.T) {
 			c.stillWhole(file)
 		})
 	}
-	drill("node-loss", nodeLost, "--for", "60s")
+	drill("partition", nodeLost, "--for", "60s")
 	drill("leader-loss", leaderLost, "--rate", cmp.Or(os.Getenv("DRILL_RATE"), "20")) // the default of 100 saturates a slow computer
 	drill("disk-full", diskFilled)
 	c.part("overload", func(*testing.T) {
@@ -61,7 +61,7 @@ func TestDrillEtcd(t *testing.T) {
 		c.stillWhole(file)
 	})
 	drill("quorum-loss", quorumLost)
-	drill("etcd-restore", etcdRestored, "--for", "15s")
+	drill("restore", etcdRestored, "--for", "15s")
 }
 
 // smallDisk gives the machine's etcd a disk of its own, a loop device of 640 MB. Machines have neither the devices nor a program that

@@ -23,15 +23,15 @@ func TestDrill(t *testing.T) {
 	c.must("apply", "-f", file)
 	c.becomesReady("cp-1", "cp-2", "cp-3", "w-1", "w-2")
 
-	if out := c.want(3, "drill", "upgrade", "-f", file, "--to", defaultVersion); !strings.Contains(out, "--agree drill") {
+	if out := c.want(3, "drill", "upgrade", "-f", file, "--kubernetes", defaultVersion); !strings.Contains(out, "--accept drill=drill") {
 		t.Errorf("a cluster that did not agree is refused without a remedy:\n%s", out)
 	}
-	calm := c.drill(0, "watch", "-f", file, "--agree", "drill", "--for", "15s")
+	calm := c.drill(0, "watch", "-f", file, "--accept", "drill=drill", "--for", "15s")
 	if calm.API.Requests < 280 || calm.API.Failed != 0 || calm.Writes.Acknowledged < 140 || calm.Watch.Seen != calm.Writes.Acknowledged {
 		t.Errorf("of a cluster at rest: %+v, %+v, %+v", calm.API, calm.Writes, calm.Watch)
 	}
 
-	r := c.drill(-1, "upgrade", "-f", file, "--to", defaultVersion, "--agree", "drill", "--rate", cmp.Or(os.Getenv("DRILL_RATE"), "20"),
+	r := c.drill(-1, "upgrade", "-f", file, "--kubernetes", defaultVersion, "--accept", "drill=drill", "--rate", cmp.Or(os.Getenv("DRILL_RATE"), "20"),
 		"--report", cmp.Or(os.Getenv("DRILL_REPORT"), filepath.Join(c.dir, "drill.html")), "--write")
 	if r.Failure != "" || r.From != previousVersion || r.To != defaultVersion {
 		t.Errorf("from %s to %s: %s", r.From, r.To, r.Failure)
@@ -85,5 +85,5 @@ func (c *cluster) drillLeftNothing(file string) {
 	}
 	c.to(defaultVersion, "")
 	c.want(0, "plan", "-f", file)
-	c.want(3, "drill", "upgrade", "-f", file, "--to", defaultVersion, "--agree", "drill")
+	c.want(3, "drill", "upgrade", "-f", file, "--kubernetes", defaultVersion, "--accept", "drill=drill")
 }

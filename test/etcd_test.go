@@ -37,7 +37,7 @@ func TestEtcdVerbs(t *testing.T) {
 	c.etcdKept(file)
 	c.etcdFragments()
 	var done []status.DefragResult
-	c.decode(&done, "etcd", "defrag", "-f", file, "--threshold", "0.3", "--least-mib", "5", "-o", "json")
+	c.decode(&done, "etcd", "defrag", "-f", file, "--threshold", "0.3", "-o", "json")
 	if len(done) != 3 {
 		t.Fatalf("%+v", done)
 	}
@@ -102,10 +102,10 @@ func (c *cluster) etcdRunsFull(file string) {
 	if out := c.want(1, "etcd", "alarm", "list", "-f", file); !strings.Contains(out, "NOSPACE") {
 		c.t.Errorf("alarms of a full etcd:\n%s", out)
 	}
-	if s := c.etcdStatus(1, file); !strings.Contains(fmt.Sprint(s.Problems), "slipway etcd alarm recover") {
+	if s := c.etcdStatus(1, file); !strings.Contains(fmt.Sprint(s.Problems), "slipway etcd defrag --compact") {
 		c.t.Errorf("%+v", s.Problems)
 	}
-	c.must("etcd", "alarm", "recover", "-f", file)
+	c.must("etcd", "defrag", "--compact", "-f", file)
 	c.must("etcd", "alarm", "list", "-f", file)
 	if s := c.etcdStatus(0, file); s.Health != status.Healthy || !s.Compared.Agree {
 		c.t.Errorf("%+v", s)
@@ -125,12 +125,12 @@ func (c *cluster) etcdDies(file string) {
 	}
 	c.lab("kill", "cp-3")
 	eventually(c.t, time.Minute, "cp-3 to be missed", func() error {
-		if r := c.run("etcd", "members", "-f", file); r.code != 1 {
+		if r := c.run("etcd", "status", "-f", file); r.code != 1 {
 			return fmt.Errorf("exit %d\n%s%s", r.code, r.stdout, r.stderr)
 		}
 		return nil
 	})
-	c.want(1, "etcd", "remove", "cp-2", "-f", file, "--yes", "--force") // it would leave one of two
+	c.want(1, "etcd", "remove", "cp-2", "-f", file, "--yes", "--accept=healthy-member") // it would leave one of two
 	c.want(1, "etcd", "defrag", "-f", file, "--all")
 	var gone status.MembershipChange
 	c.decode(&gone, "etcd", "remove", "cp-3", "-f", file, "--yes", "-o", "json")

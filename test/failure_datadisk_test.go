@@ -137,11 +137,11 @@ func (c *cluster) startsWithoutDisk(file string, written int) {
 	}
 
 	c.exec("cp-1", "sh", "-c", mountVolumes)
-	c.says(c.run("plan", "-f", file), 4, missing+": its etcd data is missing: is the disk mounted?", "--data-lost "+missing)
+	c.says(c.run("plan", "-f", file), 4, missing+": its etcd data is missing: is the disk mounted?", "--accept data-loss="+missing)
 	if out := c.run("status", "-f", file); !strings.Contains(out.stdout+out.stderr, "etcd data is missing") {
 		t.Errorf("status does not tell:\n%s%s", out.stdout, out.stderr)
 	}
-	c.must("apply", "-f", file, "--data-lost", missing)
+	c.must("apply", "-f", file, "--accept", "data-loss="+missing)
 	if n := c.voters(missing); n != 3 {
 		t.Errorf("there are %d voters, want 3", n)
 	}
@@ -191,8 +191,8 @@ func (c *cluster) losesDataWhileRunning(file string, written int) int {
 		c.exec("cp-2", "sh", "-c", "pkill -STOP -x etcd && rm /var/lib/etcd/member/wal/*.wal && pkill -KILL -x etcd")
 		c.awaitOutput("cp-2", "this member has run before", "cat /var/log/pods/kube-system_etcd-*/etcd/*")
 		written = c.keeps("cp-1", written, 5)
-		c.says(c.run("plan", "-f", file), 4, "cp-2: its etcd data is missing", "--data-lost cp-2")
-		c.says(c.run("apply", "-f", file, "--data-lost", "cp-2"), 0, "was moved to /var/lib/etcd/removed-")
+		c.says(c.run("plan", "-f", file), 4, "cp-2: its etcd data is missing", "--accept data-loss=cp-2")
+		c.says(c.run("apply", "-f", file, "--accept", "data-loss=cp-2"), 0, "was moved to /var/lib/etcd/removed-")
 		if n := c.voters("cp-2"); n != 3 {
 			t.Errorf("there are %d voters, want 3", n)
 		}

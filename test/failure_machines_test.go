@@ -41,13 +41,13 @@ func TestDeadMachines(t *testing.T) {
 	c.lab("kill", "w-2")
 	c.writeSingle(node("cp-1", "w-1"))
 	r := c.run("apply", "-f", file)
-	c.says(r, 0, "it is out of the cluster, but its machine does not answer", "--forget w-2")
+	c.says(r, 0, "it is out of the cluster, but its machine does not answer", "--gone w-2")
 	t.Logf("removing a dead worker took %s\n%s", r.took, r.stderr)
 	c.becomesReady("cp-1", "w-1")
 	eventually(t, time.Minute, "no pod on the dead machine", func() error { return c.podsElsewhere("w-2") })
 	c.says(c.run("plan", "-f", file), 0, "w-2: it is out of the cluster", "bring it back and apply again")
 	c.says(c.run("apply", "-f", file), 0, "its machine does not answer")
-	c.says(c.run("apply", "-f", file, "--forget", "w-1"), 3, "it is in the file")
+	c.says(c.run("apply", "-f", file, "--gone", "w-1"), 3, "it is in the file")
 
 	// It comes back, and cannot register again.
 	c.lab("start", "w-2")
@@ -83,14 +83,14 @@ func TestDeadMachines(t *testing.T) {
 
 	// The cluster goes while the worker is silent, and the worker follows when it answers.
 	c.writeSingle(node("cp-1", "w-1"))
-	c.lab("cut", "w-1")
-	c.says(c.run("destroy", "-f", file, "--yes", "--purge"), 4, "w-1", "--skip-unreachable")
-	c.says(c.run("destroy", "-f", file, "--yes", "--purge", "--skip-unreachable"), 4, "The cluster is gone", "left as they are", "w-1 (10.87.0.21)")
+	c.lab("disconnect", "w-1")
+	c.says(c.run("destroy", "-f", file, "--yes", "--purge"), 4, "w-1", "--accept skip-machines")
+	c.says(c.run("destroy", "-f", file, "--yes", "--purge", "--accept=skip-machines"), 8, "The cluster is gone", "left as they are", "w-1 (10.87.0.21)")
 	if now := c.inventory("cp-1"); now != pristine["cp-1"] {
 		t.Errorf("cp-1 is not as it was found:\n%s", diff(pristine["cp-1"], now))
 	}
 	c.says(c.run("apply", "-f", file), 3, "Left by destroy", `node "w-1"`)
-	c.lab("mend", "w-1")
+	c.lab("connect", "w-1")
 	c.must("destroy", "-f", file, "--yes", "--purge")
 	if now := c.inventory("w-1"); now != pristine["w-1"] {
 		t.Errorf("w-1 is not as it was found:\n%s", diff(pristine["w-1"], now))

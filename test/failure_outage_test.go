@@ -47,9 +47,9 @@ func TestOutageAndRemoval(t *testing.T) {
 		c.kubectl("create", "configmap", "-n", "kube-system", "mine")
 		c.kubectl("create", "configmap", "-n", "kube-system", "slipway-test") // Slipway reserves such names
 		change("old")
-		c.must("etcd", "backup", "--recipient", strings.TrimSpace(string(key)), "old.slipway")
+		c.must("backup", "create", "--recipients", strings.TrimSpace(string(key)), "old.slipway")
 		change("new")
-		r := c.run("undelete", "-n", "kube-system", "--overwrite", "--yes", "--from", "old.slipway")
+		r := c.run("backup", "undelete", "-n", "kube-system", "--overwrite", "--yes", "--from", "old.slipway")
 		t.Log(r.stdout, r.stderr)
 		c.says(r, 0, "-before-undelete.db", " 1 object brought back")
 		if old := c.kubectl("get", "cm", "-n", "kube-system", "-l", "v=old", "-o", "name"); strings.TrimSpace(old) != "configmap/mine" {

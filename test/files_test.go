@@ -123,9 +123,9 @@ component "kube-apiserver" {
 		c.must("status", "-f", file)
 		c.benchmarked("control-plane", "cp-3")
 	})
-	c.part("an archive can be read", func(*testing.T) {
+	c.part("a backup can be read", func(*testing.T) {
 		path, identity := c.archive(file)
-		c.must("etcd", "verify", path, "--identity", identity, "--ca-hash", c.caHash("cp-1"), "--bundle", c.bundle())
+		c.must("backup", "verify", path, "--identity", identity, "--ca-hash", c.caHash("cp-1"), "--bundle", c.bundle())
 	})
 	c.must("destroy", "-f", file, "--yes")
 	has("cp-2", owned+"; test ! -e /etc/kubernetes", before)
@@ -156,9 +156,9 @@ component "kube-apiserver" {
 		t.Fatal(err)
 	}
 	c.putFile("cp-1", "identity", string(text))
-	c.by("cp-1", 0, "", "etcd backup --recipient "+recipient+" /opt/a.slipway")
+	c.by("cp-1", 0, "", "backup create --recipients "+recipient+" /opt/a.slipway")
 	c.exec("cp-1", "rm", "-r", "/etc/kubernetes/pki/flag-files.json", "/etc/kubernetes/files/kube-apiserver/encryption-provider-config")
-	c.by("cp-1", 0, "", "restore /opt/a.slipway --bundle /opt/slipway.bundle --yes --identity /opt/identity")
+	c.by("cp-1", 0, "", "backup restore /opt/a.slipway --bundle /opt/slipway.bundle --yes --identity /opt/identity")
 	if got := c.exec("cp-1", "cat", "/etc/owner.conf"); got != "not-for-nodes\n" {
 		t.Errorf("after the restore, the host's file has %q", got)
 	}

@@ -16,7 +16,7 @@ func (c *cluster) archive(file string) (path, identity string) {
 	c.t.Helper()
 	identity, recipient := c.key("identity")
 	path = filepath.Join(c.dir, "res.slipway")
-	c.must("etcd", "backup", "-f", file, "--recipient", recipient, path)
+	c.must("backup", "create", "-f", file, "--recipients", recipient, path)
 	return path, identity
 }
 

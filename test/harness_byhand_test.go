@@ -88,10 +88,10 @@ func (c *cluster) by(machine string, code int, words, arguments string) string {
 	return out
 }
 
-// ticket is what slipway join-command prints, put into files of machines; join is the rest of the command.
+// ticket is what slipway token create --print-join-command prints, put into files of machines; join is the rest of the command.
 func (c *cluster) ticket(machines ...string) (join string) {
 	c.t.Helper()
-	printed := c.parseJoin(c.by("cp-1", 0, "--certificate-key", "join-command --control-plane"))
+	printed := c.parseJoin(c.by("cp-1", 0, "--certificate-key", "token create --print-join-command --control-plane"))
 	for _, m := range machines {
 		c.putFile(m, "token", printed.token)
 		c.putFile(m, "key", printed.key)

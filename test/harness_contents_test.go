@@ -227,7 +227,7 @@ func (c *cluster) restoredTo(archived, pods map[string]string, file string, node
 	if now := c.contents(); !maps.Equal(archived, now) {
 		t.Errorf("the data is not what was archived: %v\nnow  %d\nthen %d", same(archived, now), len(now), len(archived))
 	}
-	eventually(t, 2*time.Minute, "pods of the archive alone", func() error {
+	eventually(t, 2*time.Minute, "pods of the backup alone", func() error {
 		if now := c.running(); !maps.Equal(pods, now) {
 			return fmt.Errorf("now %v, then %v", now, pods)
 		}

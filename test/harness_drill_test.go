@@ -15,7 +15,7 @@ import (
 func (c *cluster) drill(code int, args ...string) *report.Report {
 	c.t.Helper()
 	path := filepath.Join(c.dir, "drill.json")
-	run := c.run(append([]string{"drill"}, append(args, "--json", path)...)...)
+	run := c.run(append([]string{"drill"}, append(args, "--report", path)...)...)
 	c.t.Logf("slipway drill %s: exit %d after %.0f s\n%s%s", strings.Join(args, " "), run.code, run.took.Seconds(), run.stdout, run.stderr)
 	if run.code != code && (code != -1 || run.code != 0 && run.code != 7) {
 		c.t.Fatalf("exit %d", run.code)

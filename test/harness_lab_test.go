@@ -113,7 +113,7 @@ func (c *cluster) labUp(nodes ...string) {
 	}
 	there := *c
 	there.dir = c.root // in the source tree lab up finds the base system that others have made, and keeps it
-	up := []string{"lab", "up", "--name", c.name, "--dir", c.labDir(), "--subnet", c.net + ".0/24", "--nodes", strings.Join(list, ",")}
+	up := []string{"lab", "up", "--name", c.name, "--dir", c.labDir(), "--subnet", c.net + ".0/24", "--machines", strings.Join(list, ",")}
 	there.must(append(up, flags...)...)
 }
 

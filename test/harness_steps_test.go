@@ -21,7 +21,8 @@ import (
 // test if the command has changed a machine outside a step that names the machine, or has succeeded without running all
 // steps in their order. It returns the steps that took five seconds or more, as "NAME 12 s".
 func (c *cluster) recordSteps(cmd *exec.Cmd) (check func() (slow []string)) {
-	if !slices.Contains([]string{"apply", "rollback", "restore", "destroy"}, cmd.Args[1]) || slices.Contains(cmd.Args, "--log") {
+	runsPlan := slices.Contains([]string{"apply", "rollback", "destroy"}, cmd.Args[1]) || cmd.Args[1] == "backup" && cmd.Args[2] == "restore"
+	if !runsPlan || slices.Contains(cmd.Args, "--log") {
 		return func() []string { return nil }
 	}
 	path := filepath.Join(c.t.TempDir(), "events.log")

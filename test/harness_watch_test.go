@@ -26,7 +26,7 @@ func (c *cluster) underWatch(file string, do func()) *report.Report {
 	dir := t.TempDir()
 	log, path := filepath.Join(dir, "events.log"), filepath.Join(dir, "report.json")
 	var said bytes.Buffer
-	cmd := exec.Command(c.binary, "drill", "watch", "-f", file, "--agree", c.name, "--for", "1h", "--log", log, "--json", path)
+	cmd := exec.Command(c.binary, "drill", "watch", "-f", file, "--accept", "drill="+c.name, "--for", "1h", "--log", log, "--report", path)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = c.dir, &said, &said
 	noError(t, cmd.Start())
 	func() {

@@ -85,7 +85,7 @@ func TestGuide(t *testing.T) {
 	for _, command := range c.page("your-own-machines.md", "test/install_release_test.go", "slipway ") {
 		command = strings.ReplaceAll(command, "10.0.0.", c.net+".")
 		typed := "cd /root/prod; export HOME=/root; " + command
-		if strings.HasPrefix(command, "slipway hosts scan") { // the guide has the reader compare fingerprints and type yes
+		if strings.HasPrefix(command, "slipway node scan") { // the guide has the reader compare fingerprints and type yes
 			typed += " --yes"
 		}
 		if command == "slipway plan" {
@@ -107,7 +107,7 @@ func (c *cluster) refusesUnsignedBundle() {
 	c.t.Helper()
 	c.copyFile(c.bundle(), c.inside(newcomer, "root/own.bundle"))
 	said := c.exec(newcomer, "sh", "-c", "slipway bundle verify /root/own.bundle 2>&1; test $? = 3")
-	flag := regexp.MustCompile(`--trust-bundle=\S+`).FindString(said)
+	flag := regexp.MustCompile(`--trusted-bundles=\S+`).FindString(said)
 	c.exec(newcomer, "sh", "-c", "slipway bundle verify /root/own.bundle "+flag)
 }
 

@@ -40,7 +40,7 @@ func TestDualStack(t *testing.T) {
 	})
 	c.part("a machine joins by hand, and leaves", func(*testing.T) {
 		c.bring("w-3")
-		printed := c.parseJoin(c.must("join-command", "-f", file))
+		printed := c.parseJoin(c.must("token", "create", "--print-join-command", "-f", file))
 		c.put(printed.token, 0o600, "w-3")
 		c.by("w-3", 0, "is a node of the cluster", printed.withoutHash()+printed.hash)
 		c.says(c.run("kubectl", "get", "node", "w-3", "-o", "yaml"), 0, "address: "+c.address6("23"))

@@ -57,16 +57,16 @@ func TestIPv6Only(t *testing.T) {
 	})
 	c.part("restore", func(t *testing.T) {
 		path, identity := c.archive(file)
-		c.must("etcd", "verify", path, "--identity", identity, "--ca-hash", c.caHash("cp-1"), "--bundle", c.bundle())
+		c.must("backup", "verify", path, "--identity", identity, "--ca-hash", c.caHash("cp-1"), "--bundle", c.bundle())
 		c.kubectl("create", "configmap", "too-late")
-		c.must("restore", "-f", file, path, "--identity", identity, "--yes")
+		c.must("backup", "restore", "-f", file, path, "--identity", identity, "--yes")
 		if got := c.kubectl("get", "configmaps"); strings.Contains(got, "too-late") {
 			t.Errorf("the restore has kept a later write:\n%s", got)
 		}
 		c.becomesHealthy(file)
 	})
 	c.part("a drill", func(t *testing.T) {
-		if r := c.drill(-1, "node-loss", "-f", file, "--agree", c.name, "--for", "15s"); r.Failure != "" {
+		if r := c.drill(-1, "partition", "-f", file, "--accept", "drill="+c.name, "--for", "15s"); r.Failure != "" {
 			t.Error(r.Failure)
 		}
 	})

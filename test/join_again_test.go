@@ -29,7 +29,7 @@ func (b *byHand) rejoins() {
 	b.by("cp-3", 0, "as it was found", "reset --yes --purge")
 	b.unchanged("cp-3", "a reset")
 	file := filepath.Join(b.dir, "cluster.hcl")
-	printed := b.parseJoin(b.must("join-command", "--control-plane", "-f", file))
+	printed := b.parseJoin(b.must("token", "create", "--print-join-command", "--control-plane", "-f", file))
 	b.putFile("cp-3", "token", printed.token)
 	b.putFile("cp-3", "key", printed.key)
 	join := printed.withoutHash() + printed.hash + keyed

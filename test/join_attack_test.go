@@ -29,7 +29,7 @@ import (
 // attacked lets somebody with a worker's token, and somebody with root on worker w-1, try to become the API server or another node.
 func (b *byHand) attacked() {
 	b.t.Helper()
-	token := b.parseJoin(b.by("cp-1", 0, "--ca-hash", "join-command")).token
+	token := b.parseJoin(b.by("cp-1", 0, "--ca-hash", "token create --print-join-command")).token
 	joiner := b.as(rest.Config{BearerToken: token})
 	for _, name := range []string{"cp-1", "w-2", "kubernetes.default.svc"} {
 		b.denied(joiner, certificatesv1.KubeAPIServerClientKubeletSignerName, certificatesv1.UsageClientAuth, &x509.CertificateRequest{Subject: kubelet(name)})
@@ -58,13 +58,13 @@ func (b *byHand) attacked() {
 // join is the command for a control plane.
 func (b *byHand) stealsName(join string) {
 	b.t.Helper()
-	token := b.parseJoin(b.by("cp-1", 0, "--ca-hash", "join-command")).token
+	token := b.parseJoin(b.by("cp-1", 0, "--ca-hash", "token create --print-join-command")).token
 	wanted := &x509.CertificateRequest{Subject: kubelet("cp-4")}
 	c := b.decided(b.as(rest.Config{BearerToken: token}), certificatesv1.KubeAPIServerClientKubeletSignerName, certificatesv1.UsageClientAuth, wanted)
 	if c.Type != certificatesv1.CertificateApproved {
 		b.t.Fatalf("a worker cp-4: %s: %s", c.Type, c.Message)
 	}
-	b.by("cp-2", 4, "--allow-reuse cp-4", join+" --node-name cp-4")
+	b.by("cp-2", 4, "--accept reuse=cp-4", join+" --node-name cp-4")
 }
 
 // refusesStolenName wants plan to refuse the name that stealsName took as a name of the API, unless the flag allows it.
@@ -82,7 +82,7 @@ func (b *byHand) refusesStolenName() {
 	if r := b.run("plan", "-f", file); r.code != 4 || !strings.Contains(r.stderr, "client certificate for cp-4") {
 		b.t.Errorf("plan ended with %d:\n%s", r.code, r.stderr)
 	}
-	b.want(2, "plan", "-f", file, "--allow-reuse", "cp-4")
+	b.want(2, "plan", "-f", file, "--accept", "reuse=cp-4")
 }
 
 func kubelet(name string) pkix.Name {

@@ -83,7 +83,7 @@ func (b *byHand) controlPlanesJoin() {
 // joinsAgain wants every control plane as good as the first, and nothing restarted by what is done again.
 func (b *byHand) joinsAgain() {
 	join := b.ticket(b.planes...)
-	b.by("cp-2", 0, "slipway join 10.92.0.100:6443", "join-command")
+	b.by("cp-2", 0, "slipway join 10.92.0.100:6443", "token create --print-join-command")
 	if out := b.asAdmin("cp-3", "-n", "kube-system", "get", "configmap", "slipway", "-o", "yaml"); strings.Count(out, `role    = "control-plane"`) != 3 {
 		b.t.Errorf("the declaration after a token was made:\n%s", out)
 	}

@@ -76,9 +76,9 @@ func (b *byHand) refusesWorkers() {
 
 func (b *byHand) workersJoin() {
 	for _, m := range b.workers {
-		b.by(m, 0, "is a node of the cluster", b.join+" --label zone=a --taint sold=out:PreferNoSchedule")
+		b.by(m, 0, "is a node of the cluster", b.join+" --labels zone=a --taints sold=out:PreferNoSchedule")
 	}
-	b.by("w-1", 0, "is a node of the cluster", b.join+" --label zone=a --taint sold=out:PreferNoSchedule") // again
+	b.by("w-1", 0, "is a node of the cluster", b.join+" --labels zone=a --taints sold=out:PreferNoSchedule") // again
 	eventually(b.t, 2*time.Minute, "the joined kubelets' serving certificates", func() error {
 		if out := b.kubectl("get", "csr"); strings.Contains(out, "Pending") || strings.Count(out, "Approved,Issued") < 4 {
 			return fmt.Errorf("requests:\n%s", out)

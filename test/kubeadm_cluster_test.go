@@ -71,7 +71,7 @@ func (c *cluster) apply(objects string) {
 func (c *cluster) upstreamFlannel(machines []string, endpoint string) {
 	c.t.Helper()
 	declared, err := config.ReadStored("lab.hcl", fmt.Appendf(nil,
-		"cluster \"lab\" {\n kubernetes = %q\n endpoint = %q\n}\nload_balancer \"external\" {}\nnetwork { policies = false }\ncloud { provider = \"none\" }\nnode \"cp-1\" {\n role = \"control-plane\"\n address = %q\n}\n", kubernetesVersion(), endpoint, c.at("cp-1")),
+		"cluster \"lab\" {\n kubernetes = %q\n endpoint = %q\n}\nload_balancer \"external\" {}\nnetwork { policies = false }\ncloud { enabled = false }\nnode \"cp-1\" {\n role = \"control-plane\"\n address = %q\n}\n", kubernetesVersion(), endpoint, c.at("cp-1")),
 		config.LoadOptions{Growing: true, StateDir: "/nowhere"})
 	if err != nil {
 		c.t.Fatal(err)
@@ -141,7 +141,7 @@ func (c *cluster) exportKubeadm(file string) {
 		c.t.Fatal(err)
 	}
 	ssh := []string{"--private-key", c.dir + "/lab/id_ed25519", "--known-hosts", c.dir + "/lab/known_hosts"}
-	c.must(append([]string{"export", "--kubeconfig", admin, "--out", file, "--overwrite"}, ssh...)...)
+	c.must(append([]string{"export", "--kubeconfig", admin, "--out", file, "--accept=replace-file"}, ssh...)...)
 	exported, err := os.ReadFile(file)
 	if err != nil {
 		c.t.Fatal(err)

@@ -165,8 +165,8 @@ test -z "$(pgrep -x 'containerd|kubelet')$(ls /data)"`)
 	})
 	c.part("restore", func(*testing.T) {
 		archive := filepath.Join(c.dir, "archive.slipway")
-		c.must("etcd", "backup", "-f", file, "--recipients-file", filepath.Join(c.labDir(), "id_ed25519.pub"), archive)
-		c.must("restore", "-f", file, archive, "--yes")
+		c.must("backup", "create", "-f", file, "--recipients-file", filepath.Join(c.labDir(), "id_ed25519.pub"), archive)
+		c.must("backup", "restore", "-f", file, archive, "--yes")
 		sh("cp-1", "ls /data/etcd/member/slipway-restore.json /data/etcd/removed-*/member/wal")
 	})
 	c.step("destroy", func(t *testing.T) {

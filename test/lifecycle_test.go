@@ -31,7 +31,7 @@ func (l *lifecycle) backupAndRestore(t *testing.T) {
 	written := l.writer.await()
 	path, identity := l.archive(l.file)
 	archived, pods := l.contents(), l.running()
-	l.must("etcd", "verify", "--bundle", l.nextBundle, "--identity", identity, "--ca-hash", l.caHash("w-1"), path)
+	l.must("backup", "verify", "--bundle", l.nextBundle, "--identity", identity, "--ca-hash", l.caHash("w-1"), path)
 	opened, err := archive.Open(path)
 	if err != nil {
 		t.Fatal(err)
@@ -39,15 +39,15 @@ func (l *lifecycle) backupAndRestore(t *testing.T) {
 	defer opened.Close()
 	taken := opened.Manifest().Etcd.Revision
 	if taken < written {
-		t.Errorf("the archive has revision %d, and %d was written before it", taken, written)
+		t.Errorf("the backup has revision %d, and %d was written before it", taken, written)
 	}
 
 	watched := l.informed()
 	l.spoil()
 	l.writer.await()
-	l.mustLog("restore", "-f", l.file, path, "--yes")
+	l.mustLog("backup", "restore", "-f", l.file, path, "--yes")
 	l.discarded = append(l.discarded, window{taken, taken + revisionBump})
 	l.restoredTo(archived, pods, l.file, lifecycleNodes...)
 	l.expired(taken)
-	eventually(t, time.Minute, "an informer from before to see the archive's objects", func() error { return same(archived, watched()) })
+	eventually(t, time.Minute, "an informer from before to see the backup's objects", func() error { return same(archived, watched()) })
 }

@@ -25,7 +25,7 @@ func TestMachineLoss(t *testing.T) {
 		}
 		return c.writeSingle(top)
 	}
-	file := declare("cloud { provider = \"none\" }\n", func(string) string { return "" })
+	file := declare("cloud { enabled = false }\n", func(string) string { return "" })
 	c.must("apply", "-f", file)
 	c.step("an existing cluster gets the controller", func(t *testing.T) {
 		c.kubectl("patch", "node", "w-2", "-p", `{"spec": {"providerID": "other://7"}}`)
@@ -46,26 +46,26 @@ func TestMachineLoss(t *testing.T) {
 	c.part("a worker cannot attract the controller", func(*testing.T) { c.flannelIsConfined() })
 	c.startLedgers()
 	c.step("two of four workers are cut off at once", func(*testing.T) {
-		c.lab("cut", "w-1", "w-2")
+		c.lab("disconnect", "w-1", "w-2")
 		nextFault := time.After(90 * time.Second) // an earlier one would count as part of this
 		c.statusSays(file, "not fenced: w-1 fell silent", "not fenced: w-2 fell silent")
 		c.says(c.run("node", "lost", "w-1", "-f", file, "--yes"), 4, "is not off")
-		c.says(c.run("power", "status", "-f", file), 0, "w-1 on", "w-2 on")
-		c.lab("mend", "w-1", "w-2")
+		c.says(c.run("node", "power", "status", "-f", file), 0, "w-1 on", "w-2 on")
+		c.lab("connect", "w-1", "w-2")
 		c.becomesHealthy(file)
 		<-nextFault
 	})
 	c.step("a machine that is cut off is fenced", func(*testing.T) {
 		w := c.nodeOf("ledger-0")
-		c.ledgerMoves(func() { c.lab("cut", w) })
-		c.says(c.run("power", "status", w, "-f", file), 0, w+" off")
-		c.says(c.run("status", "-f", file), 1, "slipway power on "+w)
-		c.must("power", "on", w, "-f", file)
+		c.ledgerMoves(func() { c.lab("disconnect", w) })
+		c.says(c.run("node", "power", "status", w, "-f", file), 0, w+" off")
+		c.says(c.run("status", "-f", file), 1, "slipway node power on "+w)
+		c.must("node", "power", "on", w, "-f", file)
 		c.becomesHealthy(file)
 	})
 	c.step("a machine loses power in the drill", func(t *testing.T) {
 		var report report.Report
-		r := c.run("drill", "machine-loss", "-f", file, "--agree", c.name, "-o", "json")
+		r := c.run("drill", "power-loss", "-f", file, "--accept", "drill="+c.name, "-o", "json")
 		if r.decode(t, &report); report.Failure != "" || report.Recovery.Moved == 0 || report.Recovery.Whole == 0 || len(report.Writes.Lost) > 0 {
 			t.Errorf("%+v\n%s", report.Goals, r.stderr)
 		}

@@ -70,10 +70,10 @@ func TestMaintain(t *testing.T) {
 		c.says(c.run("status", "-f", file), 1, "slipway maintain has failed there")
 		const dies = `echo run >>/root/runs; [ $(hostname) = w-3 ] || kill -9 $PPID`
 		for range 2 {
-			c.says(maintain(dies), 3, "not known how the command has ended", "--repeat w-2")
+			c.says(maintain(dies), 3, "not known how the command has ended", "--accept repeat=w-2")
 		}
 		before := boot("w-3")
-		c.says(maintain(dies, "--assume-done", "w-2"), 0)
+		c.says(maintain(dies, "--accept", "assume-done=w-2"), 0)
 		if runs := read("w-2", "/root/runs") + read("w-3", "/root/runs"); runs != "run\nrun\n" ||
 			boot("w-3") != before {
 			t.Errorf("the two machines have noted %q; w-3 was in the boot %s, and is in %s", runs, before, boot("w-3"))
@@ -90,7 +90,7 @@ func TestMaintain(t *testing.T) {
 	c.step("out and in", func(t *testing.T) {
 		c.must("node", "out", "cp-1", "-f", file, "--yes")
 		c.says(c.run("node", "out", "cp-2", "-f", file, "--yes"), 4, "only one control plane", "node in cp-1")
-		c.says(c.run("drill", "leader-loss", "-f", file, "--agree", "maintain"), 4, "node in cp-1")
+		c.says(c.run("drill", "leader-loss", "-f", file, "--accept", "drill=maintain"), 4, "node in cp-1")
 		c.lab("kill", "cp-1")
 		eventually(t, 2*time.Minute, "a healthy status", func() error { return c.succeeds("status", "-f", file) })
 		c.says(c.run("status", "-f", file), 0, "out for maintenance", "node in cp-1")

@@ -72,7 +72,7 @@ func TestNewAddresses(t *testing.T) {
 		for _, remedy := range remedies {
 			c.onHost("sh", "-c", remedy)
 		}
-		c.must("hosts", "scan", "--yes")
+		c.must("node", "scan", "--yes")
 		c.says(c.run("apply"), 0, "w-1: these claims have lost their data", "default/data")
 		for _, name := range []string{"cp-3", "w-1"} {
 			boot := strings.TrimSpace(c.exec(name, "cat", "/proc/sys/kernel/random/boot_id"))

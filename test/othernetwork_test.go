@@ -21,7 +21,7 @@ func TestOtherNetwork(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.must("bundle", "add-image", bundle, image)
-	file := c.writeSingle(`network { plugin = "none" }` + "\n" + nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21"))
+	file := c.writeSingle(`network { plugin = false }` + "\n" + nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21"))
 	c.replaceIn(file, c.bundle(), bundle)
 	manifests := func(name string) string { return fmt.Sprintf("%q, ", c.routerManifest(name)) }
 	c.replaceIn(file, "{\n", "{\nmanifests = ["+manifests("echo")+"]\n")
@@ -34,7 +34,7 @@ func TestOtherNetwork(t *testing.T) {
 	})
 	c.step("a restore ends without one", func(*testing.T) {
 		c.must("etcd", "snapshot", "-f", file, snapshot)
-		c.says(c.run("restore", "-f", file, snapshot, "--trust-archive", "--yes"), 0, noNetwork)
+		c.says(c.run("backup", "restore", "-f", file, snapshot, "--accept=unproven-backup", "--yes"), 0, noNetwork)
 	})
 	c.step("the network comes, behind a rollout", func(*testing.T) {
 		c.replaceIn(file, "manifests = [", "manifests = ["+manifests("kube-router"))
@@ -74,7 +74,7 @@ func TestOtherNetwork(t *testing.T) {
 		c.replaceIn(file, "max_pods = 90", "max_pods = 80")
 		c.must("apply", "-f", file)
 		c.must("etcd", "snapshot", "-f", file, snapshot+"2")
-		c.must("restore", "-f", file, snapshot+"2", "--trust-archive", "--yes")
+		c.must("backup", "restore", "-f", file, snapshot+"2", "--accept=unproven-backup", "--yes")
 		c.routed()
 	})
 }
@@ -85,9 +85,9 @@ func TestOtherNetworkByHand(t *testing.T) {
 	c := newCluster(t, "othernet", "10.61.0", "cp-1=11", "w-1=21")
 	c.bring("cp-1", "w-1")
 	c.replaceIn(c.inside("cp-1", "opt/node.hcl"), "kubelet {", `network {
-  plugin = "none"
-  proxy  = "none"
-  pods   = "none"
+  plugin = false
+  proxy  = false
+  pods   = false
 }
 etcd { allow_slow_disk = true }
 kubelet {`)

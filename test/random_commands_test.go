@@ -3,6 +3,7 @@
 package test
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -90,7 +91,7 @@ func (c *campaign) run(cmd campaignCommand) (code int, output string) {
 	case !killed && !random.IsDocumented(cmd.args, code):
 		c.t.Fatalf("the command has ended with %s, which the manual does not allow:\n%s", process.ProcessState, output)
 	}
-	if code == 0 && slices.Contains(cmd.args, backup) && cmd.args[1] == "backup" {
+	if code == 0 && slices.Contains(cmd.args, backup) && cmd.args[1] == "create" {
 		c.archives = append(c.archives, campaignArchive{backup, begun})
 	}
 	if token := regexp.MustCompile(`\b([a-z0-9]{6})\.[a-z0-9]{16}\b`).FindStringSubmatch(output); token != nil {
@@ -117,7 +118,7 @@ func (c *campaign) expand(cmd campaignCommand, backup string) []string {
 			args[i] = value
 		}
 	}
-	if slices.Contains(args, "recover") && !slices.Contains(args, "alarm") && !slices.Contains(args, "--abandon") {
+	if slices.Contains(args, "recover") && !slices.Contains(args, "--abandon") {
 		for _, name := range cmd.File.Nodes() {
 			if strings.HasPrefix(name, "cp-") && c.isOff(name) {
 				args = append(args, "--gone", name)
@@ -165,29 +166,29 @@ func (c *campaign) trackWindow(cmd campaignCommand, begun time.Duration) {
 		c.unfinished = nil
 		c.clients.closeWindows()
 	}
-	isOwn := cmd.Actor != random.Rehearsal && cmd.Mistake == "" && c.readUnfinished(cmd.Actor) == cmd.args[0]
+	isOwn := cmd.Actor != random.Rehearsal && cmd.Mistake == "" && strings.HasPrefix(strings.Join(cmd.args, " "), cmp.Or(c.readUnfinished(cmd.Actor), "none"))
 	if !isOwn || c.unfinished != nil && c.unfinished.args[0] == cmd.args[0] {
 		return
 	}
 	// The survivor of a recovery may have been behind since a little before the first fault.
 	since := min(c.firstFault, begun) - 5*time.Second
-	if cmd.args[0] == "restore" {
-		since = c.archives[slices.IndexFunc(c.archives, func(a campaignArchive) bool { return a.path == cmd.args[1] })].begun
+	if cmd.args[0] == "backup" {
+		since = c.archives[slices.IndexFunc(c.archives, func(a campaignArchive) bool { return a.path == cmd.args[2] })].begun
 	}
 	c.unfinished = &campaignCommand{random.Step{Actor: cmd.Actor, File: cmd.File}, cmd.args}
 	c.clients.openWindow(since, begun)
 }
 
-// readUnfinished returns the first word of the command that is unfinished in the actor's state directory, or "".
+// readUnfinished returns the command that is unfinished in the actor's state directory, or "".
 // A restore replaces an unfinished recovery.
 func (c *campaign) readUnfinished(actor random.Actor) string {
 	dir, err := statedir.OpenReadOnly(c.stateDir(actor))
 	c.check(err)
 	switch unfinished := dir.State().Unfinished; {
 	case unfinished.Restore != nil:
-		return "restore"
+		return "backup restore"
 	case unfinished.Recovery != nil:
-		return "etcd"
+		return "etcd recover"
 	}
 	return ""
 }

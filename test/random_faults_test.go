@@ -25,7 +25,7 @@ func (c *campaign) inject(s random.Step) {
 	}
 	switch s.Action {
 	case random.CutCable:
-		c.lab.lab("cut", s.Machines...)
+		c.lab.lab("disconnect", s.Machines...)
 	case random.FillDisk:
 		// Both programs fail when the disk is full. Reserved blocks take no space on the host.
 		c.lab.exec(s.Machines[0], "sh", "-c", `fallocate -l 1T $0; head -c 64M /dev/zero >$0.rest; test "$(stat -f -c %a $0)" -lt 256`,
@@ -80,7 +80,7 @@ func (c *campaign) heal(s random.Step) {
 		case c.isOff(name):
 			c.lab.lab("start", name)
 		case c.faults[name] == random.CutCable:
-			c.lab.lab("mend", name)
+			c.lab.lab("connect", name)
 		case c.faults[name] == random.FillDisk:
 			// Without a restart, the kubelet reports disk pressure for five more minutes.
 			c.lab.exec(name, "sh", "-c", "rm $0 $0.rest && { systemctl try-restart kubelet || ! systemctl cat kubelet; }", campaignFiller)
@@ -93,7 +93,7 @@ func (c *campaign) heal(s random.Step) {
 		c.clients.awaitAnswer(90 * time.Second) // machines that have just started need time for an election
 	}
 	if c.stopped { // it may fail for want of an apply; bringBack then does the rest
-		c.run(campaignCommand{s, []string{"start", "--wait", "20s"}})
+		c.run(campaignCommand{s, []string{"start", "--grace-period", "20s"}})
 		c.stopped = false
 	}
 	c.healed = c.followRemedies(campaignCommand{s, []string{"apply", "--yes"}})

@@ -116,7 +116,7 @@ func (c *campaign) setUp() {
 	c.mustRun(as(random.Alice, "kubeconfig", "--user", "load", "--out", c.path("kubeconfig")))
 	c.clients = newCampaignClients(c.t, c.path("kubeconfig"), c.lab.net, c.now)
 	c.identity, c.recipient = c.lab.key("identity")
-	c.mustRun(as(random.Alice, "etcd", "backup", "BACKUP", "--recipient", "RECIPIENT"))
+	c.mustRun(as(random.Alice, "backup", "create", "BACKUP", "--recipients", "RECIPIENT"))
 	c.writeImage()
 
 	// A copy is only restored while the original is out of reach. The clusters share a network afterwards.
@@ -127,7 +127,7 @@ func (c *campaign) setUp() {
 		}
 	}
 	route("add")
-	c.mustRun(as(random.Rehearsal, "restore", "ARCHIVE", "--yes", "--identity", "IDENTITY", "--ca-hash", c.lab.caHash("cp-1"),
+	c.mustRun(as(random.Rehearsal, "backup", "restore", "ARCHIVE", "--yes", "--identity", "IDENTITY", "--ca-hash", c.lab.caHash("cp-1"),
 		"--gone", "cp-1,cp-2,cp-3"))
 	route("del")
 

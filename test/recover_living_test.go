@@ -43,7 +43,7 @@ func TestLivingMembersStay(t *testing.T) {
 		c.lab("kill", "cp-3")
 		w.await()
 		c.by("cp-2", 5, "slipway etcd remove cp-3", "reset --yes")
-		c.by("cp-2", 5, "slipway etcd remove cp-3", "reset --yes --force")
+		c.by("cp-2", 5, "slipway etcd remove cp-3", "reset --yes --accept stale-node")
 		c.kubectl("get", "node", "cp-2")
 		c.must("etcd", "remove", "cp-3", "-f", file, "--yes")
 		c.by("cp-2", 0, "as it was found", "reset --yes")

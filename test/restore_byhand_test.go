@@ -18,11 +18,11 @@ func TestRestoreByHand(t *testing.T) {
 	c.bring("cp-1", "cp-2", "cp-3", "w-1")
 	c.beganByHand(planes)
 	_, recipient := c.key("identity")
-	c.by("cp-1", 0, "", "etcd backup --recipient "+recipient+" /opt/a.slipway")
+	c.by("cp-1", 0, "", "backup create --recipients "+recipient+" /opt/a.slipway")
 	pods := c.kubectl("get", "pods", "-l", "app=web", "--field-selector", "spec.nodeName=w-1", "-o", "jsonpath={.items[*].status.containerStatuses[*].containerID}")
 	c.spoilByHand("cp-1")
 
-	const restore = "restore /opt/a.slipway --bundle /opt/slipway.bundle --yes"
+	const restore = "backup restore /opt/a.slipway --bundle /opt/slipway.bundle --yes"
 	c.by("cp-1", 4, "two clusters must not run side by side", restore+" --gone cp-2,cp-3")
 	c.by("w-1", 3, "this machine is a worker", restore)
 	c.lab("kill", "cp-2", "cp-3")
@@ -32,7 +32,7 @@ func TestRestoreByHand(t *testing.T) {
 	c.killedAfter("cp-1", killMoments(t, 1, 5*time.Second, 45*time.Second)[0], restore+" --gone cp-2,cp-3")
 	out := c.said("cp-1", "status")
 	t.Logf("status after the kill:\n%s", out)
-	if strings.Contains(out, "is unfinished") && !strings.Contains(out, "slipway restore /opt/a.slipway --gone cp-2,cp-3 finishes it") {
+	if strings.Contains(out, "is unfinished") && !strings.Contains(out, "slipway backup restore /opt/a.slipway --gone cp-2,cp-3 finishes it") {
 		t.Errorf("status does not say how it goes on:\n%s", out)
 	}
 	c.by("cp-1", 0, "This machine is the only control plane", restore+" --gone cp-2,cp-3")
@@ -67,7 +67,7 @@ func (c *cluster) restoresAnew(pods string) {
 		}
 	}
 	c.exec("cp-4", "chmod", "600", "/opt/identity")
-	restore := "restore /opt/a.slipway --bundle /opt/slipway.bundle --yes --replaces-original --gone cp-1,cp-2,cp-3 --ca-hash " + c.caHash("w-1")
+	restore := "backup restore /opt/a.slipway --bundle /opt/slipway.bundle --yes --accept replace-original --gone cp-1,cp-2,cp-3 --ca-hash " + c.caHash("w-1")
 	c.by("cp-4", 3, "with --here", restore)
 	c.by("cp-4", 3, "--identity", restore+" --here")
 	c.by("cp-4", 4, "--gone cp-1", strings.Replace(restore, "--gone cp-1,cp-2,cp-3", "--here --identity /opt/identity", 1))

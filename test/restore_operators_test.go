@@ -20,11 +20,11 @@ import (
 )
 
 // twoOperators has a second operator, with a copy of file and state directory, come in the way of a restore that was killed after etcd was
-// stopped. Only --break-lock gets past it, and the first operator learns of that. A new restore, which the second
+// stopped. Only --accept break-lock gets past it, and the first operator learns of that. A new restore, which the second
 // operator finishes, saves what the cluster has stored meanwhile.
 func (c *cluster) twoOperators(t *testing.T, file, archive string, archived map[string]string) {
 	other := c.secondOperator(file)
-	c.killedAt(`cluster +stop-etcd +done`, "restore", "-f", file, archive, "--yes")
+	c.killedAt(`cluster +stop-etcd +done`, "backup", "restore", "-f", file, archive, "--yes")
 	for _, verb := range []string{"plan", "status"} {
 		r := c.run(verb, "-f", other)
 		if text := r.stdout + r.stderr; !strings.Contains(text, "a restore of "+archive) {
@@ -32,14 +32,14 @@ func (c *cluster) twoOperators(t *testing.T, file, archive string, archived map[
 		}
 	}
 	r := c.run("apply", "-f", other)
-	c.says(r, 3, "is unfinished", "slipway restore -f "+other)
+	c.says(r, 3, "is unfinished", "slipway backup restore ", "-f "+other)
 	t.Logf("the second operator's apply was refused after %.1f s:\n%s", r.took.Seconds(), r.stderr)
 
-	r = c.run("apply", "-f", other, "--break-lock", "--yes")
+	r = c.run("apply", "-f", other, "--accept=break-lock", "--yes")
 	if r.code != 0 {
-		t.Fatalf("apply --break-lock: exit %d\n%s", r.code, r.stderr)
+		t.Fatalf("apply --accept break-lock: exit %d\n%s", r.code, r.stderr)
 	}
-	t.Logf("with --break-lock it took %.1f s", r.took.Seconds())
+	t.Logf("with --accept break-lock it took %.1f s", r.took.Seconds())
 	const acknowledged = 50
 	client := c.freshly()
 	for i := range acknowledged {
@@ -49,9 +49,9 @@ func (c *cluster) twoOperators(t *testing.T, file, archive string, archived map[
 		}
 	}
 
-	c.says(c.run("restore", "-f", file, archive, "--yes"), 3, "another operator has finished or given up")
-	c.killedAt(`cluster +data +done`, "restore", "-f", file, archive, "--yes")
-	r = c.run("restore", "-f", other, archive, "--yes")
+	c.says(c.run("backup", "restore", "-f", file, archive, "--yes"), 3, "another operator has finished or given up")
+	c.killedAt(`cluster +data +done`, "backup", "restore", "-f", file, archive, "--yes")
+	r = c.run("backup", "restore", "-f", other, archive, "--yes")
 	c.says(r, 0)
 	t.Logf("the second operator has finished the restore in %.1f s", r.took.Seconds())
 	c.must("apply", "-f", file)

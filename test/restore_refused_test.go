@@ -74,7 +74,7 @@ func (c *cluster) restoreRefuses(file, a, key, body string) {
 	if err := os.WriteFile(damaged, bad, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c.says(c.run("restore", "-f", file, damaged, "--yes"), 3, "it is damaged")
+	c.says(c.run("backup", "restore", "-f", file, damaged, "--yes"), 3, "it is damaged")
 	stranger, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)
@@ -83,19 +83,19 @@ func (c *cluster) restoreRefuses(file, a, key, body string) {
 	if err := os.WriteFile(wrong, []byte(stranger.String()+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c.says(c.run("restore", "-f", file, a, "--identity", wrong, "--yes"), 3, "its keys are sealed to")
+	c.says(c.run("backup", "restore", "-f", file, a, "--identity", wrong, "--yes"), 3, "its keys are sealed to")
 	v := kubernetesVersion()
-	c.says(c.run("restore", "-f", file, c.ofVersions(a, key, "1.30.9", "3.5.21"), "--yes"), 3, "is of Kubernetes 1.30.9, and the file says "+v)
-	c.says(c.run("restore", "-f", file, c.ofVersions(a, key, v, "3.9.0"), "--yes"), 3, "is of etcd 3.9.0, whose form")
-	c.says(c.run("restore", "-f", file, a, "--gone", "cp-3", "--yes"), 3, "it is in the file")
-	c.says(c.run("restore", "-f", file, a), 3, "nothing was changed")
+	c.says(c.run("backup", "restore", "-f", file, c.ofVersions(a, key, "1.30.9", "3.5.21"), "--yes"), 3, "is of Kubernetes 1.30.9, and the file says "+v)
+	c.says(c.run("backup", "restore", "-f", file, c.ofVersions(a, key, v, "3.9.0"), "--yes"), 3, "is of etcd 3.9.0, whose form")
+	c.says(c.run("backup", "restore", "-f", file, a, "--gone", "cp-3", "--yes"), 3, "it is in the file")
+	c.says(c.run("backup", "restore", "-f", file, a), 3, "nothing was changed")
 	newer := filepath.Join(t.TempDir(), schedule.ArchiveName("res", time.Now().AddDate(0, 0, 1), "")) // as whoever puts an old one in its place calls it
 	if err := os.WriteFile(newer, whole, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c.says(c.run("restore", "-f", file, newer, "--yes"), 3, "is called as one of another time", "--trust-archive")
-	plan := c.run("restore", "-f", file, newer)
-	c.says(plan, 3, "writes since the archive was taken are LOST", "is called as one of another time", "data on", "cp-1, cp-2, cp-3")
+	c.says(c.run("backup", "restore", "-f", file, newer, "--yes"), 3, "is called as one of another time", "--accept unproven-backup")
+	plan := c.run("backup", "restore", "-f", file, newer)
+	c.says(plan, 3, "writes since the backup was taken are LOST", "is called as one of another time", "data on", "cp-1, cp-2, cp-3")
 	t.Logf("the plan:\n%s", plan.stdout)
 
 	text, err := os.ReadFile(file)
@@ -109,17 +109,17 @@ func (c *cluster) restoreRefuses(file, a, key, body string) {
 		}
 		return path
 	}
-	c.says(c.run("restore", "-f", other(`cluster "res"`, `cluster "resx"`), a, "--yes"), 3, `is of the cluster "res", and the file of "resx"`)
-	c.lab("cut", "w-1")
-	c.says(c.run("restore", "-f", file, a, "--yes"), 4, "w-1")
-	c.lab("mend", "w-1")
+	c.says(c.run("backup", "restore", "-f", other(`cluster "res"`, `cluster "resx"`), a, "--yes"), 3, `is of the cluster "res", and the file of "resx"`)
+	c.lab("disconnect", "w-1")
+	c.says(c.run("backup", "restore", "-f", file, a, "--yes"), 4, "w-1")
+	c.lab("connect", "w-1")
 
 	// A control plane that is taken out of the file and only cannot be reached goes on with the cluster.
 	c.write(strings.NewReplacer(nodeBlock("cp-2", "control-plane", "12"), "", nodeBlock("cp-3", "control-plane", "13"), "").Replace(body))
-	c.lab("cut", "cp-3")
-	c.says(c.run("restore", "-f", file, a, "--yes"), 4, "cp-3", "does not answer", "--gone cp-3")
-	c.lab("mend", "cp-3")
-	c.says(c.run("restore", "-f", file, a, "--gone", "cp-3", "--yes"), 4, "cp-3", "it answers", "although --gone names it")
+	c.lab("disconnect", "cp-3")
+	c.says(c.run("backup", "restore", "-f", file, a, "--yes"), 4, "cp-3", "does not answer", "--gone cp-3")
+	c.lab("connect", "cp-3")
+	c.says(c.run("backup", "restore", "-f", file, a, "--gone", "cp-3", "--yes"), 4, "cp-3", "it answers", "although --gone names it")
 	c.write(body)
 	if now := c.exec("cp-1", "sh", "-c", "ls -di /proc/$(pgrep -x etcd) && stat -c %Y /var/lib/etcd/member"); now != began {
 		t.Errorf("a refused restore touched etcd: %q, now %q", began, now)

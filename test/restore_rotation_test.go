@@ -20,18 +20,18 @@ func TestRestoreAfterRotation(t *testing.T) {
 	c.kubectlInShell("delete secret kept")
 	// With one control plane, no other candidate can take the Lease during the restart.
 	c.says(c.run("certs", "rotate", "--yes", "-f", file), 0, "Lease kube-controller-manager released")
-	c.must("certs", "rotate", "--finish", "--force", "--yes", "-f", file)
+	c.must("certs", "rotate", "--finish", "--accept=broken-workloads", "--yes", "-f", file)
 	rotated := c.caHash("cp-1")
 
-	c.part("the archive needs a consent of its own", func(*testing.T) {
-		c.says(c.run("restore", "-f", outdated, archive, "--identity", identity, "--trust-archive", "--yes"), 3, "--trust-retired-key")
-		c.says(c.run("etcd", "show", "-f", file, archive, "--trust-archive"), 3, "--trust-retired-key")
+	c.part("the backup needs a consent of its own", func(*testing.T) {
+		c.says(c.run("backup", "restore", "-f", outdated, archive, "--identity", identity, "--accept=unproven-backup", "--yes"), 3, "--accept retired-key")
+		c.says(c.run("backup", "show", "-f", file, archive, "--accept=unproven-backup"), 3, "--accept retired-key")
 	})
 	c.part("its Secrets can be read", func(*testing.T) {
-		c.says(c.run("etcd", "show", "-f", file, archive, "-n", "default", "secret/kept", "--trust-retired-key"), 0, "kept")
+		c.says(c.run("backup", "show", "-f", file, archive, "-n", "default", "secret/kept", "--accept=retired-key"), 0, "kept")
 	})
 	c.step("it is restored", func(t *testing.T) {
-		r := c.run("restore", "-f", outdated, archive, "--identity", identity, "--trust-retired-key", "--yes")
+		r := c.run("backup", "restore", "-f", outdated, archive, "--identity", identity, "--accept=retired-key", "--yes")
 		t.Logf("%s%s", r.stdout, r.stderr)
 		c.says(r, 0, "Retired keys stay retired")
 	})

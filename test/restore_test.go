@@ -25,7 +25,7 @@ func TestRestore(t *testing.T) {
 	c.must("apply", "-f", file)
 	c.becomesReady("cp-1", "cp-2", "cp-3", "w-1")
 	c.inhabit()
-	c.must("join-command", "-f", file) // from then on the cluster keeps its declaration itself
+	c.must("token", "create", "--print-join-command", "-f", file) // from then on the cluster keeps its declaration itself
 	a, key := c.archive(file)
 	archived, pods := c.contents(), c.running()
 	watched := c.informed()
@@ -50,15 +50,15 @@ func (c *cluster) restoresKilled(t *testing.T, file, a string, archived, pods ma
 		if i > 0 {
 			c.spoil()
 		}
-		doing := c.killed(killPoint{delay: after}, "restore", "-f", file, a, "--yes")
+		doing := c.killed(killPoint{delay: after}, "backup", "restore", "-f", file, a, "--yes")
 		half := c.run("apply", "-f", file)
 		if half.code == 3 {
-			c.says(half, 3, "is unfinished", "slipway restore -f")
+			c.says(half, 3, "is unfinished", "slipway backup restore -f")
 			if s := c.run("status", "-f", file); !strings.Contains(s.stdout+s.stderr, "is unfinished") {
 				t.Errorf("status does not say so:\n%s%s", s.stdout, s.stderr)
 			}
 		}
-		r := c.run("restore", "-f", file, a, "--yes")
+		r := c.run("backup", "restore", "-f", file, a, "--yes")
 		if r.code != 0 {
 			t.Fatalf("restore after a kill at %s (%s): exit %d\n%s", after.Round(time.Millisecond), doing, r.code, r.stderr)
 		}
@@ -76,12 +76,12 @@ func (c *cluster) restoresElsewhere(t *testing.T, a, key string, archived, pods 
 		t.Fatal(err)
 	}
 	file := c.write(body("14", "15", "16"))
-	c.says(c.run("restore", "-f", file, a, "--yes"), 3, "the state directory is empty", "--identity")
-	c.says(c.run("restore", "-f", file, a, "--identity", key, "--yes"), 3, "nothing but the archive itself says", "--ca-hash")
-	c.says(c.run("restore", "-f", file, a, "--identity", key, "--ca-hash", hash, "--replaces-original", "--yes"), 4, "cp-1", "does not answer", "--gone cp-1")
-	restore := []string{"restore", "-f", file, a, "--identity", key, "--ca-hash", hash, "--gone", "cp-1,cp-2,cp-3", "--yes"}
-	c.says(c.run(restore...), 4, "w-1", "belongs to the original of this copy", "--replaces-original")
-	r := c.run(append(restore, "--replaces-original")...)
+	c.says(c.run("backup", "restore", "-f", file, a, "--yes"), 3, "the state directory is empty", "--identity")
+	c.says(c.run("backup", "restore", "-f", file, a, "--identity", key, "--yes"), 3, "nothing but the backup itself says", "--ca-hash")
+	c.says(c.run("backup", "restore", "-f", file, a, "--identity", key, "--ca-hash", hash, "--accept=replace-original", "--yes"), 4, "cp-1", "does not answer", "--gone cp-1")
+	restore := []string{"backup", "restore", "-f", file, a, "--identity", key, "--ca-hash", hash, "--gone", "cp-1,cp-2,cp-3", "--yes"}
+	c.says(c.run(restore...), 4, "w-1", "belongs to the original of this copy", "--accept replace-original")
+	r := c.run(append(restore, "--accept=replace-original")...)
 	if r.code != 0 {
 		t.Fatalf("restore: exit %d\n%s", r.code, r.stderr)
 	}

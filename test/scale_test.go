@@ -34,7 +34,7 @@ func TestMembership(t *testing.T) {
 		}
 		c.exec("cp-3", "systemctl", "start", "slipway-backup.service") // which waits for its end
 		var list backup.ArchiveList
-		c.decode(&list, "etcd", "backups", "-f", file, "-o", "json")
+		c.decode(&list, "backup", "list", "-f", file, "-o", "json")
 		if len(list.Archives) != 1 || list.Archives[0].Node != "cp-3" || !list.Archives[0].ChecksumOK {
 			t.Errorf("what a control plane that joined has backed up: %+v", list)
 		}
@@ -46,7 +46,7 @@ func TestMembership(t *testing.T) {
 		go func() { // as soon as it is a learner
 			for t.Context().Err() == nil {
 				if r := c.runOn("cp-1", "sh", "-c", ownMember+"etcdctl member list"); strings.Contains(r.stdout, c.at("cp-4")+":2380") {
-					c.run("lab", "cut", "--name", c.name, "--dir", c.labDir(), "cp-4")
+					c.run("lab", "disconnect", "--name", c.name, "--dir", c.labDir(), "cp-4")
 					return
 				}
 				time.Sleep(200 * time.Millisecond)
@@ -58,7 +58,7 @@ func TestMembership(t *testing.T) {
 		}
 		c.becomesReady("cp-1", "cp-2", "cp-3", "w-1")
 		c.unlost(before)
-		c.lab("mend", "cp-4")
+		c.lab("connect", "cp-4")
 	})
 	c.step("three grow to five, with an apply that is killed", func(t *testing.T) {
 		for _, after := range killMoments(t, killCount(t, 1), 3*time.Second, 43*time.Second) {

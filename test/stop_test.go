@@ -66,7 +66,7 @@ func TestStopAndStart(t *testing.T) {
 	c.says(c.run("stop"), 3, "needs --yes")
 	stop := c.run("stop", "--yes")
 	c.says(stop, 0, "The backup is", "slipway start")
-	power := c.run("power", "status")
+	power := c.run("node", "power", "status")
 	for _, name := range machines {
 		c.says(power, 0, name+" off")
 	}

@@ -63,7 +63,7 @@ func TestPatchRelease(t *testing.T) {
 // goals: nothing is lost, no outage is long, and no request fails twice.
 func (c *cluster) upgradeUnderLoad(version string) *report.Report {
 	c.t.Helper()
-	r := c.drill(0, "upgrade", "-f", filepath.Join(c.dir, "cluster.hcl"), "--to", version, "--bundle", bundlePath(c.root, version), "--agree", c.name)
+	r := c.drill(0, "upgrade", "-f", filepath.Join(c.dir, "cluster.hcl"), "--kubernetes", version, "--bundle", bundlePath(c.root, version), "--accept", "drill="+c.name)
 	c.runs(version)
 	c.want(0, "plan", "-f", c.to(version, ""))
 	return r

@@ -60,9 +60,9 @@ func TestEarlierRelease(t *testing.T) {
 			t.Errorf("the ID was %q and is %q", before.ID, after.ID)
 		}
 	})
-	c.step("the earlier archive is restored", func(*testing.T) {
+	c.step("the earlier backup is restored", func(*testing.T) {
 		c.spoil()
-		c.must("restore", "-f", file, archive, "--yes")
+		c.must("backup", "restore", "-f", file, archive, "--yes")
 		unchanged()
 	})
 	c.root = root

@@ -98,7 +98,7 @@ func (c *cluster) runs(version string) {
 func (c *cluster) unknownFlag(file string) {
 	t := c.t
 	c.to(secondVersion, "component \"kube-apiserver\" { flags = { no-such-flag = \"1\", feature-gates = \"NoSuchGate=true\" } }\n")
-	for _, args := range [][]string{{"plan", "-f", file}, {"apply", "-f", file}, {"drill", "upgrade", "-f", file, "--to", secondVersion, "--agree", "upgrade"}} {
+	for _, args := range [][]string{{"plan", "-f", file}, {"apply", "-f", file}, {"drill", "upgrade", "-f", file, "--kubernetes", secondVersion, "--accept", "drill=upgrade"}} {
 		out := c.want(3, args...)
 		for _, want := range []string{"kube-apiserver of Kubernetes " + secondVersion + " has no flag --no-such-flag", "has no feature gate NoSuchGate", "cluster.hcl line"} {
 			if !strings.Contains(strings.Join(strings.Fields(out), " "), want) {

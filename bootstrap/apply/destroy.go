@@ -31,15 +31,15 @@ type DestroyOptions struct {
 
 // skippedError returns the error about the machines that [Destroy] left as they are.
 func skippedError(names []string) error {
-	return exit.New(exit.Machine, "left as they are, since they do not answer: "+strings.Join(names, ", "),
+	return exit.New(exit.Skipped, "left as they are, since they do not answer: "+strings.Join(names, ", "),
 		"they still have their certificates, and what ran there starts again with them: "+
 			"destroy again when they answer, or keep them off the network and install them anew")
 }
 
-// withSkipRemedy adds --skip-unreachable as the remedy of err, which is about a machine that does not answer.
+// withSkipRemedy adds --accept skip-machines as the remedy of err, which is about a machine that does not answer.
 func withSkipRemedy(err error) error {
 	return exit.Wrap(err).WithRemedy("nothing was changed anywhere; bring the machine back, " +
-		"or add --skip-unreachable to leave it as it is and take the cluster off the others")
+		"or add `--accept skip-machines` to leave it as it is and take the cluster off the others")
 }
 
 // Destroy returns the operation that removes the cluster from every machine, also from those that are no longer declared.
@@ -137,7 +137,7 @@ func allMachines(f *fleet.Fleet) (all []*fleet.Machine) {
 		if i < 0 && fleet.IsOriginalID(f, l.Cluster) {
 			f.Sink.Emit(event.Event{Kind: event.Warning, Node: l.Name, Message: fmt.Sprintf(
 				"its machine at %s may belong to the original of this restored cluster, and is left as it is; "+
-					"slipway reset on it cleans it", l.Address)})
+					"`slipway reset` on it cleans it", l.Address)})
 		} else if i < 0 {
 			m := f.NewMachine(l.Node)
 			m.FormerClusterID = l.Cluster

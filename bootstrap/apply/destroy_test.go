@@ -45,7 +45,7 @@ func TestReachMost(t *testing.T) {
 	answering(t, r, "cp-1")
 	all := allMachines(r)
 	_, err := connectAll(t.Context(), r, all, false)
-	if err == nil || !strings.Contains(err.Error(), "w-1 (127.0.0.1:1)") || !strings.Contains(exit.Remedy(err), "--skip-unreachable") || !errors.As(err, new(*host.UnreachableError)) {
+	if err == nil || !strings.Contains(err.Error(), "w-1 (127.0.0.1:1)") || !strings.Contains(exit.Remedy(err), "--accept skip-machines") || !errors.As(err, new(*host.UnreachableError)) {
 		t.Errorf("without skipping: %v", err)
 	}
 	skipped, err := connectAll(t.Context(), r, all, true)
@@ -102,7 +102,7 @@ func TestSkippedAreRemembered(t *testing.T) {
 	}
 	err := saveSkipped(r.fleet, skipped)
 	var told *exit.Error
-	if !errors.As(err, &told) || exit.Code(err) != exit.Machine || err.Error() != "left as they are, since they do not answer: cp-1 (10.0.0.11), w-9 (10.0.0.29)" || !strings.Contains(told.Remedy(), "destroy again") {
+	if !errors.As(err, &told) || exit.Code(err) != exit.Skipped || err.Error() != "left as they are, since they do not answer: cp-1 (10.0.0.11), w-9 (10.0.0.29)" || !strings.Contains(told.Remedy(), "destroy again") {
 		t.Errorf("%v", err)
 	}
 	if _, err := os.Stat(filepath.Join(aside, "pki", "ca.crt")); err != nil {
@@ -123,7 +123,7 @@ func TestSkippedAreRemembered(t *testing.T) {
 		t.Errorf("%+v", r.fleet.Machines[0])
 	}
 	got := fleettest.Objections(t, r.guardFile())
-	if len(got) != 1 || !strings.HasPrefix(got[0], "Left by destroy: cp-1 (10.0.0.11) did not answer") || !strings.Contains(got[0], "run slipway destroy -f cluster.hcl") {
+	if len(got) != 1 || !strings.HasPrefix(got[0], "Left by destroy: cp-1 (10.0.0.11) did not answer") || !strings.Contains(got[0], "run `slipway destroy`") {
 		t.Errorf("%q", got)
 	}
 }

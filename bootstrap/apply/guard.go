@@ -71,7 +71,7 @@ func guardEmpty(f *fleet.Fleet, takingOver bool) error {
 	return fleet.UnfitError(fleet.JoinWithAnd(fleet.Names(f.ControlPlanes())),
 		"nothing of this cluster is left on any control plane, and it ran on "+served.Format(time.DateOnly)+
 			": an empty one would take its place",
-		"slipway restore brings it back from an archive. For a new and empty cluster run slipway destroy first: "+
+		"`slipway backup restore` brings it back from a backup. For a new and empty cluster run `slipway destroy` first: "+
 			"it keeps the old keys aside")
 }
 
@@ -87,8 +87,8 @@ func guardInterruptedRecovery(ctx context.Context, f *fleet.Fleet, down bool) er
 		return fleet.UnfitError(m.Node.Name,
 			"a recovery of etcd was cut off there, and other control planes serve: "+
 				"its data may tell them that they were removed",
-			fmt.Sprintf("let that operator call it off (slipway etcd recover --abandon). If that is not possible, "+
-				"take node %q out of the file, apply with --break-lock, and put it back", m.Node.Name))
+			fmt.Sprintf("let that operator call it off (`slipway etcd recover --abandon`). If that is not possible, "+
+				"take node %q out of the file, apply with `--accept break-lock`, and put it back", m.Node.Name))
 	}
 	return nil
 }
@@ -117,14 +117,14 @@ func guardData(f *fleet.Fleet, lost []string, down bool) error {
 	}
 	for _, name := range lost {
 		if !slices.Contains(missing, name) && !slices.Contains(other, name) {
-			return fleet.UnfitError(name, "its etcd data is not missing", "leave --data-lost "+name+" out")
+			return fleet.UnfitError(name, "its etcd data is not missing", "leave `--accept data-loss="+name+"` out")
 		}
 	}
 	confirmed := func(name string) bool { return slices.Contains(lost, name) }
 	if strange := slices.DeleteFunc(slices.Clone(other), confirmed); len(strange) > 0 {
 		return fleet.UnfitError(strange[0], "the etcd data on it belongs to another member, or to a restore that was not finished",
 			"finish the restore, or mount the right disk at "+layout.Etcd+". If its own data is lost for good, "+
-				"--data-lost "+strange[0]+" replaces the member, and moves aside what is there")
+				"`--accept data-loss="+strange[0]+"` replaces the member, and moves aside what is there")
 	}
 	missing = append(missing, other...)
 	unconfirmed := slices.DeleteFunc(slices.Clone(missing), confirmed)
@@ -133,16 +133,16 @@ func guardData(f *fleet.Fleet, lost []string, down bool) error {
 		return nil
 	case len(here) == 0:
 		return fleet.UnfitError(fleet.JoinWithAnd(missing), "the etcd data is missing, and no other control plane has any",
-			quorum.MountHint+"If it is lost for good, slipway restore makes the cluster again from an archive")
+			quorum.MountHint+"If it is lost for good, `slipway backup restore` makes the cluster again from a backup")
 	case len(missing) >= len(here) && down:
 		return fleet.UnfitError(fleet.JoinWithAnd(missing),
 			fmt.Sprintf("the etcd data is missing, and %s alone cannot decide anything", fleet.JoinWithAnd(here)),
 			quorum.MountHint+fmt.Sprintf("If the disks are lost for good, "+
-				"slipway etcd recover -f %s --data-lost %s makes a cluster of what is left", f.Cluster.File,
+				"`slipway etcd recover --accept data-loss=%s` makes a cluster of what is left",
 				strings.Join(missing, ",")))
 	case len(unconfirmed) > 0:
 		return fleet.UnfitError(unconfirmed[0], "its etcd data is missing: is the disk mounted?",
-			quorum.MountHint+fmt.Sprintf("If the disk is lost for good, --data-lost %s replaces the member", unconfirmed[0]))
+			quorum.MountHint+fmt.Sprintf("If the disk is lost for good, `--accept data-loss=%s` replaces the member", unconfirmed[0]))
 	}
 	return nil
 }

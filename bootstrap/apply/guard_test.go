@@ -89,7 +89,7 @@ func TestGuardApplied(t *testing.T) {
 	r.fleet.Cluster.Network.DNS, r.fleet.Cluster.Network.Services, r.fleet.Cluster.Kubernetes = "k8s.example.com", netip.MustParsePrefix("10.97.0.0/16"), versiontest.Previous()
 	const tail = " Write what was applied; slipway destroy begins anew."
 	want := []string{
-		`Changed version: The cluster runs ` + kubeversion.Default() + `, and an apply goes up only. Write kubernetes = "` + kubeversion.Default() + `"; slipway rollback takes the last change of version back where what is stored by now allows it.`,
+		`Changed version: The cluster runs ` + kubeversion.Default() + `, and an apply goes up only. ` + "Write `kubernetes = \"" + kubeversion.Default() + "\"`; `slipway rollback` takes the last change of version back where what is stored by now allows it.",
 		`Changed range: network.services cannot be changed in a running cluster yet: it was applied as "10.96.0.0/16", and the file says "10.97.0.0/16".` + tail,
 		`Changed domain: network.dns cannot be changed in a running cluster yet: it was applied as "cluster.local", and the file says "k8s.example.com".` + tail,
 	}
@@ -235,18 +235,18 @@ func TestGuardData(t *testing.T) {
 		"all have theirs":              {data: [3]node.EtcdDataState{here, here, here}},
 		"an install that was cut off":  {data: [3]node.EtcdDataState{none, none, none}},
 		"moved aside by Slipway":       {data: [3]node.EtcdDataState{here, here, node.EtcdDataAside}},
-		"one is missing":               {data: [3]node.EtcdDataState{here, gone, here}, what: "cp-2: its etcd data is missing: is the disk mounted?", remedy: "--data-lost cp-2"},
+		"one is missing":               {data: [3]node.EtcdDataState{here, gone, here}, what: "cp-2: its etcd data is missing: is the disk mounted?", remedy: "--accept data-loss=cp-2"},
 		"one is lost":                  {data: [3]node.EtcdDataState{here, gone, here}, lost: []string{"cp-2"}},
 		"it is only not bound":         {data: [3]node.EtcdDataState{gone, gone, gone}, unbound: true, lost: []string{"cp-1"}, what: "cp-1: its etcd data is in its data directory", remedy: "enable --now kubelet"},
-		"one has another's":            {data: [3]node.EtcdDataState{here, other, here}, what: "cp-2: the etcd data on it belongs to another", remedy: "--data-lost cp-2"},
+		"one has another's":            {data: [3]node.EtcdDataState{here, other, here}, what: "cp-2: the etcd data on it belongs to another", remedy: "--accept data-loss=cp-2"},
 		"whose own is lost":            {data: [3]node.EtcdDataState{here, other, here}, lost: []string{"cp-2"}},
 		"all have another's":           {data: [3]node.EtcdDataState{other, other, other}, what: "belongs to another member, or to a restore", remedy: "finish the restore"},
-		"another is lost":              {data: [3]node.EtcdDataState{here, gone, here}, lost: []string{"cp-1"}, what: "cp-1: its etcd data is not missing", remedy: "leave --data-lost cp-1 out"},
-		"a majority is missing":        {data: [3]node.EtcdDataState{gone, gone, here}, what: "cp-1 and cp-2: the etcd data is missing, and cp-3 alone", remedy: "slipway etcd recover -f cluster.hcl --data-lost cp-1,cp-2"},
+		"another is lost":              {data: [3]node.EtcdDataState{here, gone, here}, lost: []string{"cp-1"}, what: "cp-1: its etcd data is not missing", remedy: "leave `--accept data-loss=cp-1` out"},
+		"a majority is missing":        {data: [3]node.EtcdDataState{gone, gone, here}, what: "cp-1 and cp-2: the etcd data is missing, and cp-3 alone", remedy: "slipway etcd recover --accept data-loss=cp-1,cp-2"},
 		"a majority is lost":           {data: [3]node.EtcdDataState{gone, gone, here}, lost: []string{"cp-1", "cp-2"}, what: "cp-1 and cp-2: the etcd data is missing", remedy: "slipway etcd recover"},
-		"missing after a recovery":     {data: [3]node.EtcdDataState{gone, gone, here}, serves: true, lost: []string{"cp-1"}, what: "cp-2: its etcd data is missing", remedy: "--data-lost cp-2"},
+		"missing after a recovery":     {data: [3]node.EtcdDataState{gone, gone, here}, serves: true, lost: []string{"cp-1"}, what: "cp-2: its etcd data is missing", remedy: "--accept data-loss=cp-2"},
 		"lost after a recovery":        {data: [3]node.EtcdDataState{gone, gone, here}, serves: true, lost: []string{"cp-1", "cp-2"}},
-		"all are missing":              {data: [3]node.EtcdDataState{gone, gone, gone}, lost: []string{"cp-1", "cp-2", "cp-3"}, what: "no other control plane has any", remedy: "slipway restore"},
+		"all are missing":              {data: [3]node.EtcdDataState{gone, gone, gone}, lost: []string{"cp-1", "cp-2", "cp-3"}, what: "no other control plane has any", remedy: "slipway backup restore"},
 		"one is missing, others began": {data: [3]node.EtcdDataState{gone, none, none}, what: "no other control plane has any", remedy: "mount the disk"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -133,7 +133,7 @@ func (*RevertError) ExitCode() int { return exit.Input }
 // Remedy returns what the user should do next.
 func (e *RevertError) Remedy() string {
 	return fmt.Sprintf("update the cluster file and its manifests, for example with git pull. "+
-		"If you mean to undo that work, add --overrule %d", e.Plan.Serial)
+		"If you mean to undo that work, add `--accept revert=%d`", e.Plan.Serial)
 }
 
 // guardReverts returns a [*RevertError] if p undoes the work of other operators, unless Overrule names p's serial

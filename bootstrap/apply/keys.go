@@ -66,7 +66,7 @@ func (a *Apply) changeKeys(ctx context.Context) error {
 	}
 	if !a.history.log.HasState() {
 		return exit.New(exit.Input, "the cluster has no record of an apply, so nothing was changed",
-			"run slipway apply -f "+f.Cluster.File+" first")
+			"run `slipway apply` first")
 	}
 	a.caExpired = time.Now().After(f.Certs.CAsEnd())
 	if err := fleet.ConnectErrors(f); err != nil && !a.caExpired {
@@ -111,7 +111,7 @@ func (a *Apply) guardOnlyKeys(p *plan.Plan) error {
 	}
 	return exit.New(exit.Input, "the cluster differs from the file in more than its keys, so nothing was changed: "+
 		strings.Join(sanitize.Lines(other, 10), ", "),
-		"run slipway apply -f "+a.fleet.Cluster.File+" first, or use the file and the bundle that were last applied")
+		"run `slipway apply` first, or use the file and the bundle that were last applied")
 }
 
 // encryptionStep returns the step that lets the API servers write with a new key, once all of them can read with it.
@@ -150,7 +150,7 @@ func (a *Apply) switchEncryptionKey(ctx context.Context) error {
 	return errors.New("an API server still cannot read with the new key, so none writes with it: apply again")
 }
 
-// A thief with rights in the API can make every request and every gate fail. A rotation with --force needs only the
+// A thief with rights in the API can make every request and every gate fail. A rotation with --accept broken-workloads needs only the
 // machines.
 
 // observeNodes reads the Nodes. A forced rotation drains no worker only because its Node shows another version.
@@ -179,7 +179,7 @@ func (a *Apply) compareObjects(ctx context.Context, p *plan.Plan) error {
 		return err
 	}
 	a.leavesObjects, a.network, a.policyRisks, p.Objects = true, nil, nil, nil
-	p.Warnings = append(p.Warnings, "the cluster's objects are left as they are. Afterwards, run slipway apply")
+	p.Warnings = append(p.Warnings, "the cluster's objects are left as they are. Afterwards, run `slipway apply`")
 	return nil
 }
 

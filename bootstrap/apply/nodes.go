@@ -178,7 +178,7 @@ func (a *Apply) guardMoves() error {
 	}
 	return fleet.UnfitError(fleet.JoinWithAnd(fleet.Names(a.moves.Machines())),
 		"a new address cannot be combined with "+other,
-		"first run slipway apply with nothing else changed in the file; then make the other change")
+		"first run `slipway apply` with nothing else changed in the file; then make the other change")
 }
 
 // moveSteps returns the steps that start etcd and the control planes at their new addresses. rest is changed without the
@@ -222,6 +222,6 @@ func (a *Apply) commitAddresses() error {
 // in CI.
 func (a *Apply) keepHostKeys(ctx context.Context) {
 	if err := fleet.KeepHostKeys(ctx, a.fleet, a.moves.Machines()); err != nil {
-		fleet.Warn(a.fleet.Sink, "run slipway hosts scan, since known_hosts lacks the new addresses: "+err.Error())
+		fleet.Warn(a.fleet.Sink, "run `slipway node scan`, since known_hosts lacks the new addresses: "+err.Error())
 	}
 }

@@ -69,8 +69,8 @@ func (a *Apply) recallNodes(ctx context.Context, client *kube.Client, known []co
 			undeclared = append(undeclared, config.Objection{At: f.Cluster.Places.Cluster, Summary: "Undeclared node",
 				Detail: fmt.Sprintf("%s (%s) is a node of the cluster, and no record says who added it. "+
 					"Put it into the file and apply; you can take it out afterwards. "+
-					"If its machine is gone for good: slipway kubectl -f %[3]s delete node %[1]s",
-					l.Name, sanitize.Line(l.Address), f.Cluster.File)})
+					"If its machine is gone for good: `slipway kubectl delete node %[1]s`",
+					l.Name, sanitize.Line(l.Address))})
 		}
 	}
 	if err := f.Cluster.Refuse(undeclared...); err != nil {
@@ -144,7 +144,7 @@ func appliedFromManifests(files map[string][]byte) (statedir.Applied, error) {
 		DNS:      strings.TrimPrefix(issuer, "https://kubernetes.default.svc."),
 	}
 	if fleet.FlagValue(controllers, "--allocate-node-cidrs") != "true" {
-		was.Pods = cmp.Or(was.Pods, config.None)
+		was.Pods = cmp.Or(was.Pods, config.Off)
 	}
 	if text, marked := files[layout.Network]; marked {
 		var mark components.NetworkMark

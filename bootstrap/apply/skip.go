@@ -147,7 +147,7 @@ func (a *Apply) Incomplete() error {
 	if why := fleet.SkipErrors(a.fleet); why != nil && !fleet.SkipsOnlyAway(a.fleet) {
 		again := "it again"
 		if a.options.Rollback {
-			again = "slipway apply"
+			again = "`slipway apply`"
 		}
 		skipped := exit.New(exit.Failed, "skipped: "+fleet.JoinWithAnd(fleet.SkipDisconnected(a.fleet)),
 			"all other machines were handled. Run "+again+" when these answer, or take them out of the file")
@@ -198,7 +198,7 @@ func (a *Apply) guardAway(ctx context.Context, p *plan.Plan) error {
 		if risk := a.findRiskWithout(m); risk != "" {
 			return fleet.UnfitError(name, "it is out for maintenance, and "+risk+" meanwhile",
 				"nothing was changed. First run "+r.EndCommand(f, name)+". If it needs this apply: "+
-					f.CommandLine("node in "+name+" --force"))
+					"`slipway node in "+name+" --accept unhealthy-node`")
 		}
 	}
 	return nil

@@ -26,14 +26,14 @@ func (a *Apply) findVersionChange(was string) ([]config.Objection, error) {
 	switch {
 	case j.Unfinished() && j.Back:
 		at.Detail = fmt.Sprintf("The change from %s to %s is being taken back, and that is unfinished: "+
-			"slipway rollback finishes it.", j.From, j.To)
+			"`slipway rollback` finishes it.", j.From, j.To)
 	case j.Unfinished() && now == j.From:
 		at.Detail = fmt.Sprintf("A change from %s to %s is unfinished, and the file says %s. "+
-			"Write kubernetes = %q and apply, which finishes it, or take it back with slipway rollback.", j.From, j.To,
+			"Write `kubernetes = %q` and apply, which finishes it, or take it back with `slipway rollback`.", j.From, j.To,
 			now, j.To)
 	case j.Unfinished() && now != j.To:
 		at.Detail = fmt.Sprintf("A change from %s to %s is unfinished, and the file says %s. "+
-			"Write kubernetes = %q and apply, which finishes it.", j.From, j.To, now, j.To)
+			"Write `kubernetes = %q` and apply, which finishes it.", j.From, j.To, now, j.To)
 	case j.Unfinished():
 		a.change = &j
 	case was == "" || was == now:
@@ -62,7 +62,7 @@ func (a *Apply) guardVersion() error {
 		at.Summary, at.Detail = "Changed version", preflight.UpgradeObstacle(a.change.From, a.change.To)
 	case a.takingOver && a.change != nil && !takeover.NotBegun(a.fleet) && !kubeversion.SameMinor(a.change.From, a.change.To):
 		at.Summary = "Changed version"
-		at.Detail = fmt.Sprintf("The takeover is unfinished. Write kubernetes = %q and apply, which finishes it. "+
+		at.Detail = fmt.Sprintf("The takeover is unfinished. Write `kubernetes = %q` and apply, which finishes it. "+
 			"Upgrade afterwards.", a.change.From)
 	case a.takingOver:
 		a.change = nil // the takeover replaces every program anyway, and takeover.Guard checks the version
@@ -70,7 +70,7 @@ func (a *Apply) guardVersion() error {
 	case minor.EndOfLife && a.fleet.IsNewCluster():
 		at.Summary = "End of life"
 		at.Detail = fmt.Sprintf("Kubernetes %s gets no more security fixes, "+
-			"so Slipway creates no new cluster of it. Write kubernetes = %q.", minor.Name(), known.Default())
+			"so Slipway creates no new cluster of it. Write `kubernetes = %q`.", minor.Name(), known.Default())
 	default:
 		return nil
 	}
@@ -82,8 +82,8 @@ var ErrNothingToRollBack = errors.New("nothing to take back")
 
 func nothingToRollBack(why string) error {
 	return exit.Errorf(exit.Input, "%w: %s", ErrNothingToRollBack, why).WithRemedy(
-		"slipway rollback undoes a change of the Kubernetes version; " +
-			"other settings go back with the file as it was, and slipway apply")
+		"`slipway rollback` undoes a change of the Kubernetes version; " +
+			"other settings go back with the file as it was, and `slipway apply`")
 }
 
 // startRollback sets up this run to undo the change j, from j.To to j.From. was is the version that was applied last.

@@ -18,6 +18,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/pki"
 	"github.com/slipway/slipway/pki/access"
 )
@@ -141,7 +142,7 @@ func holdLease(w *World) (stop func()) {
 	}
 }
 
-// A thief's Lease stops neither a revocation nor a rotation, and no other command that has --break-lock.
+// A thief's Lease stops neither a revocation nor a rotation, and no other command that has --accept break-lock.
 func TestThiefHoldsTheLease(t *testing.T) {
 	t.Parallel()
 	own := declare("cp-1")
@@ -156,7 +157,7 @@ func TestThiefHoldsTheLease(t *testing.T) {
 		}
 		succeed(t, w, withOutage(own.rotateKeys(t, w)))
 		succeed(t, w, withOutage(own.finishRotation(t, w)))
-		if err := w.Run(changed.apply(t, w), Fault{}).Err; !errors.Is(err, lock.ErrHeld) || !strings.Contains(exit.Remedy(err), "--break-lock") {
+		if err := w.Run(changed.apply(t, w), Fault{}).Err; !errors.Is(err, lock.ErrHeld) || !strings.Contains(exit.Remedy(err), "--accept break-lock") {
 			t.Errorf("the apply ends with %v: %s", err, exit.Remedy(err))
 		}
 		succeed(t, w, withOutage(withBreakLock(changed.apply(t, w))))
@@ -217,7 +218,7 @@ func TestTwoRotationsAndAThief(t *testing.T) {
 	})
 }
 
-// With --force, the CA is replaced although the API refuses every write and Slipway's records in it are damaged.
+// With --accept broken-workloads, the CA is replaced although the API refuses every write and Slipway's records in it are damaged.
 func TestThiefBlocksTheAPI(t *testing.T) {
 	t.Parallel()
 	own := declare("cp-1 w-1")
@@ -239,8 +240,8 @@ func TestThiefBlocksTheAPI(t *testing.T) {
 		run := func(phase func(context.Context, *fleet.Fleet) error) error {
 			return w.Run(withOutage(own.command(t, w, "certs rotate", phase)), Fault{}).Err
 		}
-		if err := run(agreed(rotate.Rotate(rotate.Options{}))); !strings.Contains(exit.Remedy(err), "--force") {
-			t.Errorf("without --force: %v: %s", err, exit.Remedy(err))
+		if err := run(agreed(rotate.Rotate(rotate.Options{}))); !strings.Contains(exit.Remedy(err), "--accept broken-workloads") {
+			t.Errorf("without --accept broken-workloads: %v: %s", err, exit.Remedy(err))
 		}
 		must(t, run(agreed(rotate.Rotate(rotate.Options{Force: true}))))
 		must(t, run(agreed(rotate.Finish(rotate.Options{Force: true}))))
@@ -277,8 +278,8 @@ func TestThiefRefusesSecrets(t *testing.T) {
     KUBECTL delete --ignore-not-found validatingadmissionpolicies/guard
     sleep 3
     KUBECTL patch validatingwebhookconfigurations/deny --type=merge -p '{"metadata":{"finalizers":null}}'
-    KUBECTL delete --ignore-not-found validatingwebhookconfigurations/deny`, "KUBECTL", "slipway kubectl -f "+c.Cluster.File)
-		if !strings.HasSuffix(exit.Remedy(err), want) {
+    KUBECTL delete --ignore-not-found validatingwebhookconfigurations/deny`, "KUBECTL", "slipway kubectl")
+		if !strings.HasSuffix(remedy.Call(nil).Text(exit.Remedy(err)), want) {
 			t.Fatalf("the rotation ends with %v, and the remedy %s", err, exit.Remedy(err))
 		}
 		w.edit("cp-1", func(*machine) {
@@ -326,7 +327,7 @@ func TestThiefKeepsRefusingSecrets(t *testing.T) {
 				return errors.Join(err, loadErr)
 			})), Fault{}).Err
 		}
-		if err := run(agreed(rotate.Rotate(rotate.Options{Force: true}))); !strings.Contains(exit.Remedy(err), "--finish --force") {
+		if err := run(agreed(rotate.Rotate(rotate.Options{Force: true}))); !strings.Contains(exit.Remedy(err), "--finish --accept broken-workloads") {
 			t.Fatalf("the rotation ends with %v, and the remedy %s", err, exit.Remedy(err))
 		}
 		if err := run(agreed(rotate.Finish(rotate.Options{Force: true}))); err == nil || !rotation.OnlyEncryption() {

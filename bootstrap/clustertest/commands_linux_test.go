@@ -291,12 +291,12 @@ func onNode(name, command, bundle string, do func(context.Context, *fleet.Fleet)
 	}}
 }
 
-// joinOn runs join-command on cp-1, and returns the command that it has printed.
+// joinOn runs token create on cp-1, and returns the command that it has printed.
 func joinOn(t *testing.T, w *World, name, version string) Command {
 	t.Helper()
 	controlPlane := strings.HasPrefix(name, "cp-")
 	var ticket join.Ticket
-	invite := onNode("cp-1", "join-command", "", func(ctx context.Context, f *fleet.Fleet) error {
+	invite := onNode("cp-1", "token create", "", func(ctx context.Context, f *fleet.Fleet) error {
 		wanted := join.TicketOptions{Lifetime: join.DefaultTokenLifetime, ControlPlane: controlPlane}
 		p, err := join.CreateToken(wanted).Run(ctx, f, operation.Consent{})
 		if err == nil {

@@ -96,24 +96,24 @@ func TestMaintainDecisions(t *testing.T) {
 		// An unknown outcome is repeated only on request.
 		crash := maintain.Options{Command: "crash"}
 		for range 2 {
-			err := refuse(t, w, command(crash, "w-1", "w-2"), "--repeat w-1")
+			err := refuse(t, w, command(crash, "w-1", "w-2"), "--accept repeat=w-1")
 			if _, is := errors.AsType[*maintain.UnknownError](err); !is {
 				t.Fatalf("%v is no UnknownError", err)
 			}
 			wantMaintained(t, w, "w-1", 5, 3)
 		}
-		refuse(t, w, command(maintain.Options{Command: "crash "}, "w-1"), "--repeat w-1")
+		refuse(t, w, command(maintain.Options{Command: "crash "}, "w-1"), "--accept repeat=w-1")
 		crash.Repeat = []string{"w-1"}
-		refuse(t, w, command(crash, "w-1", "w-2"), "--repeat w-1")
+		refuse(t, w, command(crash, "w-1", "w-2"), "--accept repeat=w-1")
 		crash.Repeat, crash.AssumeDone = nil, []string{"w-1"}
-		refuse(t, w, command(crash, "w-1", "w-2"), "--repeat w-2")
+		refuse(t, w, command(crash, "w-1", "w-2"), "--accept repeat=w-2")
 		wantMaintained(t, w, "w-1", 6, 4)
 		wantMaintained(t, w, "w-2", 3, 3)
 
 		// Old progress does not count.
 		succeed(t, w, f.nodeIn(t, w, "w-2"))
 		time.Sleep(7 * 24 * time.Hour)
-		refuse(t, w, command(maintain.Options{Command: "crash"}, "w-1", "w-2"), "--repeat w-1")
+		refuse(t, w, command(maintain.Options{Command: "crash"}, "w-1", "w-2"), "--accept repeat=w-1")
 		succeed(t, w, f.nodeIn(t, w, "w-1"))
 		w.CheckDeclared(version, strings.Fields(f.nodes)...)
 

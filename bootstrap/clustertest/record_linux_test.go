@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -34,9 +35,13 @@ func TestSecondOperatorFinishesFirstApply(t *testing.T) {
 		if p := w.Run(first.apply(t, w), Fault{Step: "cp-3 converge #1", Mode: KillAfter}); !p.Struck {
 			t.Fatalf("the apply was not killed: %v", p.Err)
 		}
-		_, flags, _ := strings.Cut(exit.Remedy(w.Run(second.apply(t, w), Fault{}).Err), "add --allow-reuse ")
+		_, actions := remedy.Call(nil).Parse(exit.Remedy(w.Run(second.apply(t, w), Fault{}).Err))
+		var reused []string
+		for _, flag := range actions.Flags {
+			reused = append(reused, strings.TrimPrefix(flag, "--accept reuse="))
+		}
 		succeed(t, w, second.command(t, w, "apply", func(ctx context.Context, f *fleet.Fleet) error {
-			return planAndRun(ctx, f, apply.Options{AllowReuse: strings.Split(flags, " --allow-reuse ")})
+			return planAndRun(ctx, f, apply.Options{AllowReuse: reused})
 		}))
 		w.Write("old")
 		second.check(t, w)
@@ -81,7 +86,7 @@ func TestLostRecord(t *testing.T) {
 	})
 }
 
-// Without the record, an old file deletes the user's objects only with --overrule. An outage does not end that rule.
+// Without the record, an old file deletes the user's objects only with --accept revert. An outage does not end that rule.
 func TestLostRecordKeepsObjects(t *testing.T) {
 	t.Parallel()
 	Test(t, func(t *testing.T, w *World) {
@@ -99,7 +104,7 @@ func TestLostRecordKeepsObjects(t *testing.T) {
 			return planAndRun(ctx, f, apply.Options{Manifests: true, Overrule: "0"})
 		}))
 		if w.Has("shop") {
-			t.Error("the object is still there after --overrule")
+			t.Error("the object is still there after --accept revert")
 		}
 	})
 }

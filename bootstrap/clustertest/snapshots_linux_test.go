@@ -74,7 +74,7 @@ func TestRestoreDrillRemovesNoNode(t *testing.T) {
 		f := declare("cp-1 w-1 w-2")
 		f.create(t, w)
 		p := w.Run(declare("cp-1 w-1").command(t, w, "drill", func(ctx context.Context, f *fleet.Fleet) error {
-			_, err := drill.EtcdRestore(ctx, f, drill.Options{Events: new(event.Relay)})
+			_, err := drill.Restore(drill.Options{Events: new(event.Relay)}).Run(ctx, f, operation.Consent{})
 			return err
 		}), Fault{})
 		if p.Err == nil || !strings.Contains(p.Err.Error(), "not what its file says") {

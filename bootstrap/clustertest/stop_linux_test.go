@@ -76,7 +76,7 @@ func TestStopDecisions(t *testing.T) {
 		}
 
 		// A failed backup ends the run, unless it is forced. Then it is still an error.
-		refuse(t, w, f.stop(t, w, false, errors.New("the disk is full")), "stop --force")
+		refuse(t, w, f.stop(t, w, false, errors.New("the disk is full")), "stop --accept unclean-stop")
 		wantCordoned("")
 		refuse(t, w, f.stop(t, w, true, errors.New("the disk is full")), "the disk is full")
 

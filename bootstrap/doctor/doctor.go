@@ -66,11 +66,11 @@ func Status(ctx context.Context, f *fleet.Fleet) (*report.Status, error) {
 
 // collect examines the machines and the API, in parallel.
 func (x *Examination) collect(ctx context.Context, f *fleet.Fleet) {
-	x.Name, x.Repair, x.Remedies = f.Cluster.Name, f.CommandLine("apply"), f.CertificateRemedies()
+	x.Name, x.Repair, x.Remedies = f.Cluster.Name, "`slipway apply`", f.CertificateRemedies()
 	x.hosts = map[string]host.Host{}
 	if f.LocalNode != "" {
-		x.Repair = "slipway join or slipway init on the machine, as it was made"
-		x.skip("other machines", errors.New("run slipway doctor there"))
+		x.Repair = "`slipway join` or `slipway init` on the machine, as it was made"
+		x.skip("other machines", errors.New("run `slipway doctor` there"))
 	}
 	reading := status.Begin(ctx, f)
 	var all sync.WaitGroup

@@ -22,8 +22,8 @@ func ExamineLocalNode(ctx context.Context, explained diagnose.Object) (*Examinat
 	v := vitals.Collect(ctx, machine.Machine{}, "")
 	x := &Examination{hosts: map[string]host.Host{v.Name: host.NewLocal()}}
 	x.Name, x.Machines = v.Name, []diagnose.Machine{{Name: v.Name, Vitals: v}}
-	x.Repair = "slipway apply, or slipway join if the machine has joined by hand"
-	x.Remedies = certificates.Remedies{File: "FILE", ByHand: fleet.FileExists(declaration.File)}
+	x.Repair = "`slipway apply`, or `slipway join` if the machine has joined by hand"
+	x.Remedies = certificates.Remedies{ByHand: fleet.FileExists(declaration.File)}
 	if !fleet.FileExists(layout.Home + "/inventory.json") {
 		x.Remedies.Kubeadm = true
 		x.Repair = "kubeadm certs renew all; that renews neither the kubelet's certificate nor a CA"

@@ -17,11 +17,13 @@ import (
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/maintenance"
 	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/drill/report"
+	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -32,56 +34,75 @@ type Options struct {
 	Baseline time.Duration // how long traffic runs undisturbed before and after the scenario
 
 	Node     string        // the machine to break, if the drill offers a choice; "" lets the drill choose
-	Duration time.Duration // how long the fault lasts; for EtcdRestore, how long clients write after the snapshot
+	Duration time.Duration // how long the fault or the watch lasts; for Restore, how long clients write after the snapshot
 
 	// Events must be the [fleet.Options.Observer] of the drill's fleet. The report gets its stages from it.
 	Events *event.Relay
 }
 
-// Upgrade upgrades the cluster to the declared Kubernetes version while test traffic runs, and reports what clients
-// saw. It changes nothing and returns an error if there is nothing to upgrade, or if the plan has other risks.
-func Upgrade(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
+// Plan is the plan of a drill. Its value is the report, which a drill that ends early may have, too.
+type Plan = operation.Result[*report.Report]
+
+// Upgrade returns the drill that upgrades the cluster to the declared Kubernetes version under load. Its plan fails
+// if there is nothing to upgrade, or if the plan has other risks.
+func Upgrade(o Options) operation.Operation[*Plan] {
+	return operation.Returning(operation.Load, o.planUpgrade)
+}
+
+func (o Options) planUpgrade(ctx context.Context, f *fleet.Fleet, p *Plan) error {
 	if _, err := record.Sync(ctx, f); err != nil {
-		return nil, err
+		return err
 	}
 	if err := guardTarget(f); err != nil {
-		return nil, err
+		return err
 	}
 	upgrade, err := apply.Operation(apply.Options{}).Prepare(ctx, f)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	p := upgrade.Changes
-	if p.From == "" {
-		return nil, nothingToUpgrade(f.Cluster.Kubernetes)
+	changes := upgrade.Changes
+	if changes.From == "" {
+		return nothingToUpgrade(f.Cluster.Kubernetes)
 	}
-	if risks := apply.RisksBeyondRestarts(p); len(risks) > 0 {
-		return nil, fmt.Errorf("the drill would do more than upgrade, so nothing was changed: %s. Apply these changes first",
+	if risks := apply.RisksBeyondRestarts(changes); len(risks) > 0 {
+		return fmt.Errorf("the drill would do more than upgrade, so nothing was changed: %s. Apply these changes first",
 			strings.Join(risks, "; "))
 	}
-	about := report.Report{Drill: "upgrade", From: p.From, To: p.Kubernetes}
-	return underLoad(ctx, f, o, about, scenario{run: func(ctx context.Context, _ *drilling) error {
+	about := report.Report{Drill: "upgrade", From: changes.From, To: changes.Kubernetes}
+	p.Steps = drillStep(f, o, about, p, scenario{run: func(ctx context.Context, _ *drilling) error {
 		return upgrade.Run(ctx, operation.Consent{Yes: true})
 	}})
+	return nil
 }
 
-// Watch sends test traffic for the given duration and reports what clients saw. It breaks nothing.
-func Watch(ctx context.Context, f *fleet.Fleet, o Options, long time.Duration) (*report.Report, error) {
-	if err := connect(ctx, f); err != nil {
-		return nil, err
-	}
-	for _, m := range f.ControlPlanes() {
-		m.KeepConnected() // the operator may reboot it meanwhile
-	}
-	return underLoad(ctx, f, o, report.Report{Drill: "watch"}, scenario{
-		run: func(ctx context.Context, _ *drilling) error { return passTime(ctx, f, "watch", long) },
+// Watch returns the drill that only sends test traffic, for o.Duration.
+func Watch(o Options) operation.Operation[*Plan] {
+	return operation.Returning(operation.Load, func(ctx context.Context, f *fleet.Fleet, p *Plan) error {
+		if err := connect(ctx, f); err != nil {
+			return err
+		}
+		for _, m := range f.ControlPlanes() {
+			m.KeepConnected() // the operator may reboot it meanwhile
+		}
+		p.Steps = drillStep(f, o, report.Report{Drill: "watch"}, p, scenario{
+			run: func(ctx context.Context, _ *drilling) error { return passTime(ctx, f, "watch", o.Duration) },
+		})
+		return nil
+	})
+}
+
+// drillStep returns the step that runs s under load, and makes its report the value of p.
+func drillStep(f *fleet.Fleet, o Options, about report.Report, p *Plan, s scenario) []plan.Step {
+	return step.New("drill", about.Drill+", under load", func(ctx context.Context) (err error) {
+		p.Value, err = underLoad(ctx, f, o, about, s)
+		return err
 	})
 }
 
 // connect connects to the machines. It refuses a cluster that was never made, and machines of another one.
 func connect(ctx context.Context, f *fleet.Fleet) error {
 	if err := fleet.ReachControlPlanes(ctx, f); errors.Is(err, statedir.ErrEmpty) {
-		return fmt.Errorf("there is no cluster to drill: slipway apply -f %s makes one", f.Cluster.File)
+		return errors.New("there is no cluster to drill: `slipway apply` makes one")
 	} else if err != nil {
 		return err
 	}
@@ -95,7 +116,7 @@ func connect(ctx context.Context, f *fleet.Fleet) error {
 	return fleet.GuardOwners(f.Machines)
 }
 
-// guardTarget refuses a version that the cluster cannot be upgraded to. The error names the flag --to, since the
+// guardTarget refuses a version that the cluster cannot be upgraded to. The error names the flag --kubernetes, since the
 // version comes from there.
 func guardTarget(f *fleet.Fleet) error {
 	was := f.Dir.State().Applied
@@ -103,16 +124,16 @@ func guardTarget(f *fleet.Fleet) error {
 	to := f.Cluster.Kubernetes
 	switch {
 	case last.Unfinished() && last.Back:
-		return fleet.FlagErrorf("to", "the change from %s to %s is being taken back, and that is unfinished: "+
-			"slipway rollback finishes it",
+		return fleet.FlagErrorf("kubernetes", "the change from %s to %s is being taken back, and that is unfinished: "+
+			"`slipway rollback` finishes it",
 			last.From, last.To)
 	case last.Unfinished() && last.To != to:
-		return fleet.FlagErrorf("to", "a change from %s to %s is unfinished: --to %s finishes it", last.From, last.To,
+		return fleet.FlagErrorf("kubernetes", "a change from %s to %s is unfinished: --kubernetes %s finishes it", last.From, last.To,
 			last.To)
 	case !last.Unfinished() && was.Kubernetes == to:
 		return nothingToUpgrade(to)
 	case !last.Unfinished() && was.Kubernetes != "" && preflight.UpgradeObstacle(was.Kubernetes, to) != "":
-		return fleet.FlagErrorf("to", "the cluster runs %s, and goes up one minor version at a time and never "+
+		return fleet.FlagErrorf("kubernetes", "the cluster runs %s, and goes up one minor version at a time and never "+
 			"back: from there it cannot go to %s",
 			was.Kubernetes, to)
 	}
@@ -120,8 +141,8 @@ func guardTarget(f *fleet.Fleet) error {
 }
 
 func nothingToUpgrade(to string) error {
-	return fleet.FlagErrorf("to", "the cluster runs %s already, so there is nothing to upgrade; "+
-		"slipway drill watch shows what clients see while you do something else",
+	return fleet.FlagErrorf("kubernetes", "the cluster runs %s already, so there is nothing to upgrade; "+
+		"`slipway drill watch` shows what clients see while you do something else",
 		to)
 }
 
@@ -157,7 +178,7 @@ func guardHealthy(ctx context.Context, f *fleet.Fleet) error {
 		ctx, cancel := context.WithTimeout(ctx, time.Minute) // one that an earlier drill cut off needs a moment
 		defer cancel()
 		if err := wait.Wait(ctx, sink, m.ReadyConditions()...); err != nil {
-			return fleet.UnfitError(m.Node.Name, err.Error(), "a drill breaks only what is whole: slipway status tells what is wrong")
+			return fleet.UnfitError(m.Node.Name, err.Error(), "a drill breaks only what is whole: `slipway status` tells what is wrong")
 		}
 		return nil
 	})
@@ -172,7 +193,7 @@ func guardInService(ctx context.Context, f *fleet.Fleet) error {
 	for _, n := range f.Cluster.ControlPlanes() {
 		if a, away := r.Away[n.Name]; away {
 			return fleet.UnfitError(n.Name, "it is "+a.String(),
-				"bring it back first: "+f.CommandLine("node in "+n.Name))
+				"bring it back first: `slipway node in "+n.Name+"`")
 		}
 	}
 	return nil
@@ -189,7 +210,7 @@ func guardAsDeclared(ctx context.Context, d *drilling) error {
 	}
 	if !p.Changes.Empty() {
 		return errors.New("the cluster is not what its file says, and a drill changes nothing but what it breaks: " +
-			"slipway plan shows how they differ, slipway apply makes them agree")
+			"`slipway plan` shows how they differ, `slipway apply` makes them agree")
 	}
 	return nil
 }

@@ -37,11 +37,11 @@ func TestDrillTarget(t *testing.T) {
 		"two minors at once": {"1.28.4", statedir.VersionChange{}, "one minor version at a time"},
 		"half way there":     {"1.29.4", statedir.VersionChange{From: "1.29.4", To: "1.30.3", Begun: began}, ""},
 		"half way to another": {
-			"1.28.4", statedir.VersionChange{From: "1.28.4", To: "1.29.4", Begun: began}, "--to 1.29.4 finishes it",
+			"1.28.4", statedir.VersionChange{From: "1.28.4", To: "1.29.4", Begun: began}, "--kubernetes 1.29.4 finishes it",
 		},
 		"half way back": {
 			"1.30.3", statedir.VersionChange{From: "1.29.4", To: "1.30.3", Begun: began, Back: true},
-			"slipway rollback finishes it",
+			"`slipway rollback` finishes it",
 		},
 		"after a finished one": {
 			"1.29.4",
@@ -64,7 +64,7 @@ func TestDrillTarget(t *testing.T) {
 			switch {
 			case test.want == "" && err != nil:
 				t.Error(err)
-			case test.want != "" && (exit.Code(err) != exit.Input || !strings.HasPrefix(err.Error(), "--to: ") ||
+			case test.want != "" && (exit.Code(err) != exit.Input || !strings.HasPrefix(err.Error(), "--kubernetes: ") ||
 				!strings.Contains(err.Error(), test.want)):
 				t.Errorf("%v, want %q", err, test.want)
 			}

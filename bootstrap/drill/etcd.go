@@ -23,59 +23,55 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// drillEtcd runs a drill that breaks etcd. It needs at least so many control planes.
-func drillEtcd(ctx context.Context, f *fleet.Fleet, about report.Report, least int, o Options, s scenario) (*report.Report, error) {
-	if n := len(f.Cluster.ControlPlanes()); n < least {
-		return nil, f.Cluster.Refuse(config.Objection{At: f.Cluster.Places.Cluster, Summary: "Too few control planes",
-			Detail: fmt.Sprintf("The drill %s takes %d control planes, and the file declares %d: with fewer, "+
-				"etcd does not survive it.", about.Drill, least, n)})
-	}
-	if o.Node != "" && !slices.ContainsFunc(f.Cluster.ControlPlanes(), func(n config.Node) bool { return n.Name == o.Node }) {
-		return nil, fleet.FlagErrorf("node", "%q is none of the control planes: %s", o.Node,
-			fleet.JoinNodeNames(f.Cluster.ControlPlanes()))
-	}
-	return breakCluster(ctx, f, about, o, s)
+// drillEtcd returns a drill that breaks etcd. It needs at least so many control planes.
+func drillEtcd(about report.Report, least int, o Options, s scenario) operation.Operation[*Plan] {
+	return operation.Returning(operation.Drill, func(ctx context.Context, f *fleet.Fleet, p *Plan) error {
+		planes := f.Cluster.ControlPlanes()
+		if len(planes) < least {
+			return f.Cluster.Refuse(config.Objection{At: f.Cluster.Places.Cluster, Summary: "Too few control planes",
+				Detail: fmt.Sprintf("The drill %s takes %d control planes, and the file declares %d: with fewer, "+
+					"etcd does not survive it.", about.Drill, least, len(planes))})
+		}
+		if o.Node != "" && !slices.ContainsFunc(planes, func(n config.Node) bool { return n.Name == o.Node }) {
+			return fleet.FlagErrorf("node", "%q is none of the control planes: %s", o.Node, fleet.JoinNodeNames(planes))
+		}
+		return planFault(ctx, f, about, o, p, s)
+	})
 }
 
-// breakCluster runs a drill that breaks something. All control planes must be healthy. Before and after the drill it
+// planFault plans a drill that breaks something. All control planes must be healthy. Before and after the drill it
 // ends all faults that drills have caused on them, also if this drill fails or is interrupted.
-func breakCluster(ctx context.Context, f *fleet.Fleet, about report.Report, o Options, s scenario) (rep *report.Report, err error) {
-	_, err = operation.New(operation.Drill, func(ctx context.Context, f *fleet.Fleet, p *operation.Plan) error {
-		if err := connect(ctx, f); err != nil {
-			return quorum.ExplainUnreached(ctx, f, err)
-		}
-		p.Steps = slices.Concat(
-			// The fault of an interrupted drill may keep the API from serving the lock.
-			step.Unlocked(step.New("prepare", "the faults of earlier drills end, and the cluster must be healthy", func(ctx context.Context) error {
-				if err := endFaults(ctx, f); err != nil {
-					return err
-				}
-				if err := guardHealthy(ctx, f); err != nil {
-					return err
-				}
-				return guardInService(ctx, f)
-			})),
-			step.New("drill", about.Drill+", under load", func(ctx context.Context) (err error) {
-				rep, err = underLoad(ctx, f, o, about, s)
+func planFault(ctx context.Context, f *fleet.Fleet, about report.Report, o Options, p *Plan, s scenario) error {
+	if err := connect(ctx, f); err != nil {
+		return quorum.ExplainUnreached(ctx, f, err)
+	}
+	p.Steps = slices.Concat(
+		// The fault of an interrupted drill may keep the API from serving the lock.
+		step.Unlocked(step.New("prepare", "the faults of earlier drills end, and the cluster must be healthy", func(ctx context.Context) error {
+			if err := endFaults(ctx, f); err != nil {
 				return err
-			}),
-		)
-		began := false
-		p.Begin = func(context.Context) error {
-			began = true
-			return nil
-		}
-		p.Close = func(ctx context.Context, failed error) error {
-			if !began {
-				return failed
 			}
-			late, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTimeout)
-			defer cancel()
-			return errors.Join(failed, endFaults(late, f))
-		}
+			if err := guardHealthy(ctx, f); err != nil {
+				return err
+			}
+			return guardInService(ctx, f)
+		})),
+		drillStep(f, o, about, p, s),
+	)
+	began := false
+	p.Begin = func(context.Context) error {
+		began = true
 		return nil
-	}).Run(ctx, f, operation.Consent{})
-	return rep, err
+	}
+	p.Close = func(ctx context.Context, failed error) error {
+		if !began {
+			return failed
+		}
+		late, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTimeout)
+		defer cancel()
+		return errors.Join(failed, endFaults(late, f))
+	}
+	return nil
 }
 
 // endFaults undoes what drills do to control planes. It does nothing on healthy ones.
@@ -127,9 +123,9 @@ func (d *drilling) waitHealthy(ctx context.Context, machines []*fleet.Machine) e
 	return err
 }
 
-// LeaderLoss kills the etcd leader's process, as a crash would, and waits until the kubelet has restarted it.
-func LeaderLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
-	return drillEtcd(ctx, f, report.Report{Drill: "leader-loss"}, 3, o, scenario{run: func(ctx context.Context, d *drilling) error {
+// LeaderLoss returns the drill that kills the etcd leader's process, as a crash would, and waits until the kubelet has restarted it.
+func LeaderLoss(o Options) operation.Operation[*Plan] {
+	return drillEtcd(report.Report{Drill: "leader-loss"}, 3, o, scenario{run: func(ctx context.Context, d *drilling) error {
 		// Looked up only now: the leader may have changed since the load began.
 		m, err := etcdLeader(ctx, d.fleet)
 		if err != nil {
@@ -150,10 +146,10 @@ func LeaderLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report,
 // survivorLag is how far the surviving member may be behind the lost ones: newer writes are lost with them.
 const survivorLag = time.Second
 
-// QuorumLoss removes etcd from a majority of the control planes: their manifests and data are moved aside, so that the
+// QuorumLoss returns the drill that removes etcd from a majority of the control planes: their manifests and data are moved aside, so that the
 // cluster cannot get them back. Then it recovers etcd from a surviving member, and the others join again.
-func QuorumLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
-	return drillEtcd(ctx, f, report.Report{Drill: "quorum-loss"}, 3, o, scenario{choose: chooseMajority, run: loseQuorum})
+func QuorumLoss(o Options) operation.Operation[*Plan] {
+	return drillEtcd(report.Report{Drill: "quorum-loss"}, 3, o, scenario{choose: chooseMajority, run: loseQuorum})
 }
 
 // chooseMajority chooses the leader and as many others as make a majority. It refuses if the cluster differs from its
@@ -234,10 +230,10 @@ const (
 	fullWithin = 3 * time.Minute
 )
 
-// DiskFull fills the disk of one etcd follower and waits until its etcd has stopped. After o.Duration it frees the space,
+// DiskFull returns the drill that fills the disk of one etcd follower and waits until its etcd has stopped. After o.Duration it frees the space,
 // and the member must recover by itself.
-func DiskFull(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
-	return drillEtcd(ctx, f, report.Report{Drill: "disk-full"}, 3, o, scenario{weight: writeWeight, choose: chooseDisk, run: fillDisk})
+func DiskFull(o Options) operation.Operation[*Plan] {
+	return drillEtcd(report.Report{Drill: "disk-full"}, 3, o, scenario{weight: writeWeight, choose: chooseDisk, run: fillDisk})
 }
 
 // chooseDisk chooses a follower: losing the leader is another drill.
@@ -314,10 +310,10 @@ func (d *drilling) waitUntilFull(ctx context.Context) error {
 	})
 }
 
-// EtcdRestore takes a snapshot under load, lets clients write for o.Duration, and restores it. The snapshot stays in the
-// state directory: if the drill is killed while it restores, slipway restore finishes with it.
-func EtcdRestore(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
-	return drillEtcd(ctx, f, report.Report{Drill: "etcd-restore"}, 1, o, scenario{choose: guardAsDeclared, run: restoreSnapshot})
+// Restore returns the drill that takes a snapshot under load, lets clients write for o.Duration, and restores it. The snapshot stays in the
+// state directory: if the drill is killed while it restores, slipway backup restore finishes with it.
+func Restore(o Options) operation.Operation[*Plan] {
+	return drillEtcd(report.Report{Drill: "restore"}, 1, o, scenario{choose: guardAsDeclared, run: restoreSnapshot})
 }
 
 func restoreSnapshot(ctx context.Context, d *drilling) error {

@@ -75,7 +75,7 @@ func TestEtcdDrillRefuses(t *testing.T) {
 			if err := c.set(f, &o); err != nil {
 				t.Fatal(err)
 			}
-			report, err := drillEtcd(t.Context(), f, report.Report{Drill: "node-loss"}, 3, o, scenario{})
+			report, err := drillEtcd(report.Report{Drill: "partition"}, 3, o, scenario{}).Prepare(t.Context(), f)
 			if report != nil || err == nil || !strings.Contains(strings.Join(strings.Fields(err.Error()), " "), c.want) {
 				t.Errorf("%+v, %v", report, err)
 			}

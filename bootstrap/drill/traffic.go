@@ -54,7 +54,7 @@ func canaryImage(ctx context.Context, client *kube.Client, c *config.Cluster) (s
 			}
 		}
 	}
-	return "", errors.New("no control plane reports the image of CoreDNS, which the drill's pods run: slipway apply installs it")
+	return "", errors.New("no control plane reports the image of CoreDNS, which the drill's pods run: `slipway apply` installs it")
 }
 
 // updateCanary is called for every event. As soon as all nodes have the new bundle's images, it gives the canary the

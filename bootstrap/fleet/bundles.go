@@ -52,7 +52,7 @@ func (f *Fleet) SelectBundles() (selected []*bundle.Bundle, err error) {
 		if parts := selected[0].Manifest().DifferingParts(b.Manifest()); len(parts) > 0 {
 			return nil, exit.Errorf(exit.Input, "the bundles %s and %s were not built from the same sources: they differ in %s",
 				selected[0].Path(), b.Path(), strings.Join(parts, ", ")).
-				WithRemedy("replace both files, with those of one release or with those from: make bundle ARCH=all KUBERNETES=" + f.Cluster.Kubernetes)
+				WithRemedy("replace both files, with those of one release or with those from: `make bundle ARCH=all KUBERNETES=" + f.Cluster.Kubernetes + "`")
 		}
 	}
 	if len(selected) > 0 && f.Bundle != selected[0] {
@@ -72,7 +72,7 @@ func addedImageWarnings(machines []*Machine, bundles []*bundle.Bundle) (warnings
 		own, nodes := b.Manifest().AddedImages(), names[b.Manifest().Arch]
 		missing := slices.DeleteFunc(slices.Clone(all), func(ref string) bool { return slices.Contains(own, ref) })
 		if len(missing) > 0 && len(nodes) > 0 {
-			warnings = append(warnings, fmt.Sprintf("%s: bundle %s lacks %s (add that with slipway bundle add-image, or keep "+
+			warnings = append(warnings, fmt.Sprintf("%s: bundle %s lacks %s (add that with `slipway bundle add-image`, or keep "+
 				"its pods away with a nodeSelector for kubernetes.io/arch)", strings.Join(nodes, ", "), b.Path(), JoinWithAnd(missing)))
 		}
 	}

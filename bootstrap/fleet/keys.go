@@ -89,7 +89,7 @@ var ErrTakeOver = errors.New("a cluster that Slipway did not make runs there")
 func TakeOverError(nodes []string) error {
 	return exit.Errorf(exit.Machine, "%s: %w", strings.Join(nodes, ", "), ErrTakeOver).WithRemedy(
 		"if it was made by kubeadm and is to be taken over with all that is in it, say so with --take-over, and let " +
-			"slipway plan show what that changes; or else remove it first (kubeadm reset), or use other machines")
+			"`slipway plan` show what that changes; or else remove it first (kubeadm reset), or use other machines")
 }
 
 // EnsureKeys makes sure that the cluster has keys, and that the state directory has them. If the directory is empty, it
@@ -211,7 +211,7 @@ func RequireAccessList(f *Fleet) error {
 		return nil
 	}
 	return UnfitError("", "no control plane that answers has an access list",
-		"run slipway apply, which writes the list again. For a cluster that was made by hand, slipway export writes the file")
+		"run `slipway apply`, which writes the list again. For a cluster that was made by hand, `slipway export` writes the file")
 }
 
 // PublishAccessList merges f.Certs.Access into the lists of the connected control planes. One is enough, because they

@@ -183,7 +183,7 @@ func (f *Fleet) UseKubeletCredentials(ctx context.Context, m *Machine) error {
 	}
 	// An apply enters the certificate into the inventory.
 	if bytes.Contains(files[node.InventoryFile], []byte(components.KubeletClientCurrent)) {
-		return exit.New(exit.Input, "slipway apply looks after this machine, which joined by itself before",
+		return exit.New(exit.Input, "`slipway apply` looks after this machine, which joined by itself before",
 			`write kubernetes = "…" into the cluster's file and apply it`)
 	}
 	if f.Certs, err = pki.FromCACertificate(files[caPath]); err != nil {
@@ -218,7 +218,7 @@ func PrepareOutputPath(f *Fleet, path, folder, name string, force bool) (string,
 	}
 	switch _, err := os.Stat(path); {
 	case err == nil && !force:
-		return "", exit.Errorf(exit.Input, "%s is there already: name another, or replace it with --force", path)
+		return "", exit.Errorf(exit.Input, "%s is there already: name another, or replace it with `--accept replace-file`", path)
 	case err != nil && !errors.Is(err, os.ErrNotExist):
 		return "", err
 	}

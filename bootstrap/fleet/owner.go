@@ -103,15 +103,15 @@ func ownerRemedy(owner, request node.Owner, stateDir string) string {
 		stateDir)
 	switch {
 	case owner.ClusterName != "" && request.ClusterName != "" && owner.ClusterName != request.ClusterName:
-		return check + "To free the machine, remove it with the file of its own cluster, or run slipway reset on it"
+		return check + "To free the machine, remove it with the file of its own cluster, or run `slipway reset` on it"
 	case owner.Node != request.Node && (owner.Cluster == request.Cluster || request.Cluster == ""):
 		return check + "To rename a node, take its block out of the file, apply, and put it back with the new name"
 	case node.IsCopyID(request.Cluster) && node.OriginalID(owner.Cluster) == node.OriginalID(request.Cluster):
 		return check + "The machine belongs to the original of this copy. If the copy takes its place for good, " +
-			"add --replaces-original to apply or restore. " + aside
+			"add `--accept replace-original` to apply or restore. " + aside
 	}
-	return check + "If all control planes were reinstalled, slipway restore brings the cluster back. " +
-		"To free the machine, run slipway reset on it. " + aside
+	return check + "If all control planes were reinstalled, `slipway backup restore` brings the cluster back. " +
+		"To free the machine, run `slipway reset` on it. " + aside
 }
 
 // IsCopy reports whether the cluster is a restored copy whose original may still run. It needs the facts of the control

@@ -174,7 +174,7 @@ func askBMC(ctx context.Context, n config.Node) Presence {
 		return Presence{Liveness: Off, Seen: "is off, as its BMC reports"}
 	}
 	return Presence{Alive, "is not off, as its BMC reports",
-		"switch the machine off, and run this again. While the node is in the cluster file: slipway power off " + n.Name}
+		"switch the machine off, and run this again. While the node is in the cluster file: `slipway node power off " + n.Name + "`"}
 }
 
 // dialFunc opens a connection, as [net.Dialer.DialContext] does.
@@ -227,7 +227,7 @@ func probePort(ctx context.Context, m *Machine, at netip.AddrPort) Presence {
 	listens := fmt.Sprintf("takes connections at %s, port %d", at.Addr(), at.Port())
 	remedy := repairLogin
 	if m.fleet.LocalNode != "" {
-		remedy = "repair that machine, switch it off, or run slipway reset on it; then run this again"
+		remedy = "repair that machine, switch it off, or run `slipway reset` on it; then run this again"
 	}
 	switch {
 	case hasForeignCertificate(ctx, m.fleet, dial, at):

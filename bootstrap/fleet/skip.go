@@ -140,9 +140,9 @@ func Overrule(ctx context.Context, f *Fleet, err error) error {
 	case err == nil || ctx.Err() != nil || !f.LocksOut:
 		return err
 	case f.Force:
-		Warn(f.Sink, "--force goes on despite this: "+err.Error())
+		Warn(f.Sink, "`--accept broken-workloads` goes on despite this: "+err.Error())
 		return nil
 	}
-	const remedy = "if a thief may have caused this, run the rotation with --force"
+	const remedy = "if a thief may have caused this, run the rotation with `--accept broken-workloads`"
 	return exit.Wrap(err).WithRemedy(strings.TrimPrefix(exit.Remedy(err)+"; "+remedy, "; "))
 }

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/slipway/slipway/internal/base/askpass"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/secret"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/client/sshconfig"
 	"github.com/slipway/slipway/internal/config"
@@ -21,9 +21,9 @@ import (
 func sshOptions(n config.Node) (host.Options, error) {
 	o := sshRoute(n)
 	if path := n.SSH.SudoPasswordFile; path != "" {
-		password, err := os.ReadFile(path)
+		password, err := secret.Read(path)
 		if err != nil {
-			return o, fmt.Errorf("read the sudo password: %w", err)
+			return o, fmt.Errorf("read the sudo password: %s: %w", path, err)
 		}
 		o.SudoPassword = password
 	}

@@ -176,7 +176,7 @@ func add(config, added *api.Config, context string) error {
 // takenError returns the error about an existing entry that has the name which a new entry needs.
 func takenError(kind, name string) error {
 	return exit.Errorf(exit.Input, "another %s of the name %q", kind, name).WithRemedy(fmt.Sprintf(
-		"if it is of a cluster that is gone, delete it: kubectl config delete-%s %s; else use another file: --out FILE",
+		"if it is of a cluster that is gone, delete it: `kubectl config delete-%s %s`; else use another file: --out FILE",
 		kind, name))
 }
 

@@ -38,8 +38,8 @@ func (e *UnknownError) Error() string {
 func unknownError(m *fleet.Machine, job string) error {
 	name := m.Node.Name
 	return exit.Wrap(&UnknownError{Node: name, Output: node.JobsDir + "/" + job + "/output"}).WithCode(exit.Input).
-		WithRemedy("run this again with --repeat " + name + " to repeat the command there, or with --assume-done " +
-			name + " to go on without that")
+		WithRemedy("run this again with `--accept repeat=" + name + "` to repeat the command there, or with `--accept assume-done=" +
+			name + "` to go on without that")
 }
 
 // newJobID returns an ID that sorts by time.
@@ -101,7 +101,7 @@ func (t *task) runCommand(ctx context.Context, m *fleet.Machine, sink event.Sink
 	switch {
 	case s.JobBoot == "":
 		return exit.New(exit.Machine, "the command has not begun, as on a full disk",
-			"journalctl -u "+node.JobUnitPrefix+w.Job+" on the machine shows why. Then run this again")
+			"`journalctl -u "+node.JobUnitPrefix+w.Job+"` on the machine shows why. Then run this again")
 	case s.ExitCode == nil:
 		return unknownError(m, w.Job)
 	case *s.ExitCode == 0:
@@ -111,8 +111,8 @@ func (t *task) runCommand(ctx context.Context, m *fleet.Machine, sink event.Sink
 	failed := exit.New(exit.Failed, fmt.Sprintf("the command has ended with exit code %d%s", *s.ExitCode,
 		quoteEnd(s.Output)),
 		fmt.Sprintf("its output is in %s. The machine stays out. Run this again to repeat the command there, or add "+
-			"--assume-done %s if you have finished it by hand. To give up: %s", path, name,
-			f.CommandLine("node in "+name)))
+			"`--accept assume-done=%s` if you have finished it by hand. To give up: %s", path, name,
+			"`slipway node in "+name+"`"))
 	return errors.Join(failed, t.updateAbsence(ctx, m, func(a *maintenance.Absence) { a.Work.Failed = true }))
 }
 

@@ -128,7 +128,7 @@ func dropUnconnected(f *fleet.Fleet) { f.Drop(func(m *fleet.Machine) bool { retu
 func requireMember(f *fleet.Fleet, m *fleet.Machine) error {
 	if m.Host != nil && m.Facts.Cluster == "" {
 		return fleet.UnfitError(m.Node.Name, "it is not part of the cluster",
-			"install it first: "+f.CommandLine("apply"))
+			"install it first: `slipway apply`")
 	}
 	return m.ConnectErr
 }
@@ -158,5 +158,5 @@ func explainSilence(f *fleet.Fleet, m *fleet.Machine, err error) error {
 		return err
 	}
 	return exit.Wrap(err).WithCode(exit.Machine).WithRemedy("look at the machine's console, and run this again " +
-		"when it is up; --timeout allows it more time. To go on without it: " + f.CommandLine("node out "+m.Node.Name))
+		"when it is up; --timeout allows it more time. To go on without it: `slipway node out " + m.Node.Name + "`")
 }

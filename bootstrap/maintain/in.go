@@ -110,8 +110,8 @@ func (p *progress) waitHealthy(ctx context.Context, m *fleet.Machine, rebooted b
 		return err
 	}
 	return exit.Wrap(err).WithRemedy(fmt.Sprintf("it stays out. %s looks for the cause, and %s repairs what "+
-		"Slipway has installed. Then run this again. To take it as it is: %s", f.CommandLine("doctor"),
-		f.CommandLine("apply"), f.CommandLine("node in "+m.Node.Name+" --force")))
+		"Slipway has installed. Then run this again. To take it as it is: %s", "`slipway doctor`",
+		"`slipway apply`", "`slipway node in "+m.Node.Name+" --accept unhealthy-node`"))
 }
 
 func (p *progress) waitGate(ctx context.Context, m *fleet.Machine, boot string, rebooted bool, sink event.Sink) error {

@@ -82,7 +82,7 @@ func (o Options) plan(ctx context.Context, f *fleet.Fleet) (*Maintenance, error)
 		return t.isInterrupted(m) || !slices.Contains(run.Done, m.Node.Name)
 	})
 	if len(done) > 0 {
-		out.Notes = append(out.Notes, fmt.Sprintf("This resumes a run of %s, which has done %s. --again begins anew.",
+		out.Notes = append(out.Notes, fmt.Sprintf("This resumes a run of %s, which has done %s. `--accept start-over` begins anew.",
 			run.Updated.UTC().Format("2006-01-02 15:04 MST"), summarize(done)))
 	}
 	if err := t.guardInterrupted(chosen); err != nil {
@@ -133,10 +133,10 @@ func (o Options) validate(f *fleet.Fleet) error {
 	for _, name := range slices.Concat(o.Repeat, o.AssumeDone) {
 		if !f.Declares(name) {
 			return exit.New(exit.Input, fmt.Sprintf("%s has no node %q", f.Cluster.File, name),
-				"--repeat and --assume-done take one of "+fleet.JoinNodeNames(f.Cluster.Nodes))
+				"`--accept repeat` and `--accept assume-done` take one of "+fleet.JoinNodeNames(f.Cluster.Nodes))
 		}
 		if slices.Contains(o.Repeat, name) && slices.Contains(o.AssumeDone, name) {
-			return exit.New(exit.Input, "both --repeat and --assume-done name "+name, "leave one of them out")
+			return exit.New(exit.Input, "both `--accept repeat` and `--accept assume-done` name "+name, "leave one of them out")
 		}
 	}
 	return nil

@@ -84,7 +84,7 @@ func (o StartOptions) plan(_ context.Context, f *fleet.Fleet, p *operation.Plan)
 		if s.late == nil {
 			return nil
 		}
-		return exit.Wrap(s.late).WithCode(exit.Machine).WithRemedy("the workloads start without " +
+		return exit.Wrap(s.late).WithCode(exit.Skipped).WithRemedy("the workloads start without " +
 			fleet.JoinWithAnd(s.missing) + ". Look at the console there, and then run " +
 			maintenance.StartCommand(f, o.Except) + " again")
 	})
@@ -130,7 +130,7 @@ func (s *startup) startAPI(ctx context.Context) error {
 	})
 	if err != nil && exit.Remedy(err) == "" {
 		return exit.Wrap(err).WithCode(exit.Machine).WithRemedy("switch on more than half of the control planes, and " +
-			"run this again. If they are on, " + f.CommandLine("doctor") + " looks for the cause")
+			"run this again. If they are on, `slipway doctor` looks for the cause")
 	}
 	return err
 }

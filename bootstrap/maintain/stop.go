@@ -172,7 +172,7 @@ func (s *shutdown) planCluster(ctx context.Context, client *kube.Client, out *St
 		return !away
 	})
 	if resumes {
-		out.Notes = append(out.Notes, "An earlier slipway stop has begun, so no new backup is taken.")
+		out.Notes = append(out.Notes, "An earlier `slipway stop` has begun, so no new backup is taken.")
 	}
 	return slices.Concat(
 		step.If(!resumes, s.lockedStep("backup", "etcd's data, to the state directory",
@@ -213,7 +213,7 @@ func (s *shutdown) tolerate(ctx context.Context, err error) error {
 		return nil
 	}
 	return exit.Wrap(err).WithRemedy(fmt.Sprintf("to go on all the same: %s. To bring the cluster back: %s",
-		s.fleet.CommandLine("stop --force"), s.undo))
+		"`slipway stop --accept unclean-stop`", s.undo))
 }
 
 // cordon measures the workloads, marks all machines and Nodes that have no mark as stopped, and cordons them.

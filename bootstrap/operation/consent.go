@@ -39,22 +39,18 @@ type ConsentError struct {
 }
 
 func (e *ConsentError) Error() string {
-	text := "nothing was changed: " + strings.Join(plan.Texts(e.Risks), "; ")
-	if e.Remedy() != "" {
-		return text
-	}
-	return text + ". Without a terminal, this needs --yes"
+	return "nothing was changed: " + strings.Join(plan.Texts(e.Risks), "; ")
 }
 
 // ExitCode returns [exit.Input].
 func (*ConsentError) ExitCode() int { return exit.Input }
 
-// Remedy returns that of the first risk which --yes does not cover, or "".
+// Remedy returns that of the first risk which --yes does not cover, or else names --yes.
 func (e *ConsentError) Remedy() string {
 	for _, r := range e.Risks {
 		if r.Remedy != "" {
 			return r.Remedy
 		}
 	}
-	return ""
+	return "without a terminal, this needs `--yes`"
 }

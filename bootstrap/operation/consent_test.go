@@ -13,7 +13,7 @@ func TestConsentIsBoundToWhatWasShown(t *testing.T) {
 	drain := func(nodes ...string) []plan.Step { return step.New("drain", "", nil, nodes...) }
 	leave := func(nodes ...string) []plan.Risk { return plan.RemoveNodes.Lists("These leave", nodes) }
 	shown := &Plan{Subject: "prod", Steps: slices.Concat(drain("w-1"), drain("w-2")), Risks: leave("w-1", "w-2")}
-	explicit := []plan.Risk{{Name: plan.MisnamedArchive, Remedy: "--trust-archive"}}
+	explicit := []plan.Risk{{Name: plan.MisnamedArchive, Remedy: "--accept unproven-backup"}}
 	for name, c := range map[string]struct {
 		consent Consent
 		steps   []plan.Step

@@ -21,7 +21,7 @@ type Kind string
 const (
 	Apply           Kind = node.ApplyCommand
 	Rollback        Kind = "rollback"
-	ReplaceOriginal Kind = "apply --replaces-original"
+	ReplaceOriginal Kind = "apply --accept replace-original"
 	Destroy         Kind = "destroy"
 	Rotate          Kind = "certs rotate"
 	Extend          Kind = "certs extend"
@@ -32,23 +32,24 @@ const (
 	Recover         Kind = node.RecoverCommand
 	AbandonRecovery Kind = "etcd recover --abandon"
 	Defragment      Kind = "etcd defrag"
-	RecoverSpace    Kind = "etcd alarm recover"
+	RecoverSpace    Kind = "etcd defrag --compact"
 	Disarm          Kind = "etcd alarm disarm"
-	Promote         Kind = "etcd promote"
 	RemoveMember    Kind = "etcd remove"
-	AdoptArchives   Kind = "etcd backups --replaces"
-	Undelete        Kind = "undelete"
+	AdoptArchives   Kind = "backup create --accept prune-backups"
+	Backup          Kind = "backup create"
+	Undelete        Kind = "backup undelete"
 	Maintain        Kind = "maintain"
 	NodeOut         Kind = "node out"
 	NodeIn          Kind = "node in"
 	NodeLost        Kind = "node lost"
 	Stop            Kind = "stop"
 	Start           Kind = "start"
-	Power           Kind = "power"
+	Power           Kind = "node power"
 	Images          Kind = "image"
 	CreateToken     Kind = "token create"
 	DeleteToken     Kind = "token delete"
 	Drill           Kind = "drill"
+	Load            Kind = "drill watch" // the load of a drill that breaks nothing
 
 	// These run on a node, without a cluster file.
 	Init         Kind = "init"
@@ -84,7 +85,7 @@ const (
 	replace                    // the other is given up, with the operator's consent
 )
 
-// rule is a row of the table. It does not matter which operator has left an operation unfinished. With --break-lock, an
+// rule is a row of the table. It does not matter which operator has left an operation unfinished. With --accept break-lock, an
 // apply or a recovery replaces a restore or a recovery that it would refuse.
 type rule struct {
 	lock                                           lockPolicy
@@ -117,9 +118,9 @@ func rules() map[Kind]rule {
 		// A restore or a recovery cannot finish while etcd is full.
 		RecoverSpace:  {asOperator, allow, allow, allow, allow, allow, refuse},
 		Disarm:        {unlocked, allow, allow, allow, allow, allow, allow},
-		Promote:       {asOperator, refuse, refuse, allow, allow, allow, refuse},
 		RemoveMember:  {asEither, refuse, refuse, allow, allow, allow, refuse},
 		AdoptArchives: {asOperator, refuse, refuse, allow, allow, allow, refuse},
+		Backup:        {unlocked, allow, allow, allow, allow, allow, allow},
 		Undelete:      {asOperator, refuse, refuse, allow, allow, allow, refuse},
 
 		Maintain: {asOperator, refuse, refuse, allow, allow, allow, refuse},
@@ -130,6 +131,7 @@ func rules() map[Kind]rule {
 		NodeLost: {unlocked, allow, allow, allow, allow, allow, allow},
 		Power:    {unlocked, allow, allow, allow, allow, allow, allow},
 		Images:   {unlocked, allow, allow, allow, allow, allow, allow},
+		Load:     {unlocked, allow, allow, allow, allow, allow, allow},
 		Drill:    {asOperator, refuse, refuse, refuse, allow, refuse, refuse},
 
 		// A machine that joined during a restore or a recovery would learn of control planes that are gone.

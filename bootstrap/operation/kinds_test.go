@@ -94,8 +94,8 @@ func TestEveryCell(t *testing.T) {
 // TestWhatDependsOnTheDataWaitsForIt holds the cells on which the commands once disagreed.
 func TestWhatDependsOnTheDataWaitsForIt(t *testing.T) {
 	for unfinished, kinds := range map[string][]Kind{
-		"restore":  {Apply, Renew, Defragment, Undelete, Promote, RemoveMember, Upgrade, Recover, CreateToken},
-		"recovery": {Apply, Defragment, Undelete, Promote, RemoveMember, Upgrade, CreateToken},
+		"restore":  {Apply, Renew, Defragment, Undelete, RemoveMember, Upgrade, Recover, CreateToken},
+		"recovery": {Apply, Defragment, Undelete, RemoveMember, Upgrade, CreateToken},
 	} {
 		f := leaveUnfinished(t, unfinished)
 		for _, kind := range kinds {

@@ -118,7 +118,7 @@ func (o Operation[P]) Prepare(ctx context.Context, f *fleet.Fleet) (P, error) {
 	p := planned.Common()
 	p.kind, p.fleet, p.Subject = o.Kind, f, cmp.Or(p.Subject, f.Cluster.Name)
 	p.Risks = append(p.Risks, replaced...)
-	if _, refused := admit(f, rules()[o.Kind].dataColumns(false)); refused != nil { // --break-lock has admitted it
+	if _, refused := admit(f, rules()[o.Kind].dataColumns(false)); refused != nil { // --accept break-lock has admitted it
 		p.Steps = append(p.Steps, plan.Step{Name: "give-up", Does: "the unfinished restore or recovery is forgotten",
 			Run: func(context.Context) error { return f.Dir.Update((*statedir.State).EndReplacement) }})
 	}

@@ -28,13 +28,9 @@ func GuardRestore(f *fleet.Fleet, s *statedir.State) error {
 
 // restoreCommand returns the command that finishes r. Another operator may have recorded r, so its values are quoted.
 func restoreCommand(f *fleet.Fleet, r *statedir.Restore) string {
-	args := []string{"slipway", "restore"}
-	if f.LocalNode == "" {
-		args = append(args, "-f", f.Cluster.File)
-	}
-	args = append(args, sanitize.ShellWord(r.File))
+	args := []string{"backup", "restore", sanitize.ShellWord(r.File)}
 	if r.RetiredKey {
-		args = append(args, "--trust-retired-key")
+		args = append(args, "--accept", "retired-key")
 	}
 	if f.LocalNode != "" && r.Kubernetes != f.Cluster.Kubernetes {
 		args = append(args, "--kubernetes", sanitize.ShellWord(r.Kubernetes))
@@ -46,7 +42,7 @@ func restoreCommand(f *fleet.Fleet, r *statedir.Restore) string {
 		}
 		args = append(args, "--gone", strings.Join(names, ","))
 	}
-	return strings.Join(args, " ")
+	return "`slipway " + strings.Join(args, " ") + "`"
 }
 
 // ErrRecovery matches the errors that [RecoveryError] returns.
@@ -66,7 +62,7 @@ func GuardRecovery(f *fleet.Fleet, s *statedir.State) error {
 	}
 	return RecoveryError(exit.Quorum,
 		"the recovery of etcd from "+sanitize.Line(r.Survivor)+" is unfinished, begun "+r.Begun.Format(time.DateTime),
-		"finish it: "+f.CommandLine("etcd recover"))
+		"finish it: `slipway etcd recover`")
 }
 
 func guardVersion(f *fleet.Fleet, s *statedir.State) error {
@@ -74,12 +70,12 @@ func guardVersion(f *fleet.Fleet, s *statedir.State) error {
 	if !c.Unfinished() {
 		return nil
 	}
-	from, to, command := c.From, c.To, f.CommandLine("apply")
+	from, to, command := c.From, c.To, "`slipway apply`"
 	switch {
 	case c.Back:
-		from, to, command = c.To, c.From, f.CommandLine("rollback")
+		from, to, command = c.To, c.From, "`slipway rollback`"
 	case f.LocalNode != "":
-		command = "slipway upgrade plan shows how"
+		command = "`slipway upgrade plan` shows how"
 	}
 	return exit.New(exit.Input, fmt.Sprintf("a change from %s to %s is unfinished", from, to), "finish it first: "+command)
 }
@@ -88,7 +84,7 @@ func guardTakeover(f *fleet.Fleet, s *statedir.State) error {
 	if !s.Unfinished.Takeover {
 		return nil
 	}
-	return exit.New(exit.Input, "the takeover from kubeadm is unfinished", "finish it first: "+f.CommandLine("apply --take-over"))
+	return exit.New(exit.Input, "the takeover from kubeadm is unfinished", "finish it first: `slipway apply --take-over`")
 }
 
 // guardRotation reads the phase from the keys.
@@ -106,7 +102,7 @@ func guardRotation(f *fleet.Fleet, _ *statedir.State) error {
 // RotationError returns the error that the rotation r is unfinished, with the commands that end it.
 func RotationError(f *fleet.Fleet, r pki.Rotation) error {
 	return exit.New(exit.Input, "the rotation of "+JoinKeys(r.Keys)+" is unfinished",
-		"end it first: "+f.CommandLine("certs rotate")+" && "+f.CommandLine("certs rotate --finish"))
+		"end it first: `slipway certs rotate`, and then `slipway certs rotate --finish`")
 }
 
 // JoinKeys returns the names of keys as a phrase.

@@ -87,10 +87,12 @@ func unfit(n config.Node, err error) error {
 // Set returns the operation that switches n's machine to each of states in turn: on, off, or off and then on.
 func Set(n config.Node, states ...bmc.Power) operation.Operation[*operation.Plan] {
 	return operation.New(operation.Power, func(_ context.Context, f *fleet.Fleet, p *operation.Plan) error {
-		if states[0] == bmc.Off && n.Role != config.Worker {
-			p.Subject = n.Name
-			p.Risks = plan.CutPower.Says(fmt.Sprintf("The power of %s is cut, which is a %s node. "+
-				"The API stops unless enough others run; slipway status shows that", n.Name, n.Role), n.Name)
+		if states[0] == bmc.Off {
+			text := "The power of " + n.Name + " is cut, and data that is not on its disk is lost"
+			if n.Role != config.Worker {
+				text += fmt.Sprintf(". It is a %s node: the API stops unless enough others run; `slipway status` shows that", n.Role)
+			}
+			p.Subject, p.Risks = n.Name, plan.CutPower.Says(text, n.Name)
 		}
 		p.Steps = step.Stage(f, "power", "its BMC switches it", func(ctx context.Context, sink event.Sink) error {
 			if len(states) > 1 {
@@ -200,7 +202,7 @@ func DeclareLost(name string) operation.Operation[*operation.Result[LostNode]] {
 		}
 		m := f.NewMachine(n)
 		if err := fleet.ProveDead(ctx, client, m); apierrors.IsNotFound(err) {
-			return fmt.Errorf("%w; slipway status lists the nodes", err)
+			return fmt.Errorf("%w; `slipway status` lists the nodes", err)
 		} else if err != nil {
 			return fleet.NodeError(name, err)
 		}

@@ -162,8 +162,8 @@ func turnUnits(b config.Backup) []turnUnit {
 	out := []turnUnit{{unit: layout.BackupUnit, schedule: b.Schedule, what: "backup", without: "it makes no backups"}}
 	if b.Verify != "" {
 		out = append(out, turnUnit{
-			unit: layout.VerifyUnit, schedule: b.Verify, what: "proof of an archive",
-			without: "it proves no archives", proofs: true,
+			unit: layout.VerifyUnit, schedule: b.Verify, what: "proof of a backup",
+			without: "it proves no backups", proofs: true,
 		})
 	}
 	return out
@@ -214,8 +214,8 @@ func (s *backupsSeen) problems() (out []check.Problem) {
 	if b.Made != nil {
 		for _, kept := range b.Made.Kept {
 			out = append(out, check.Problem{
-				Node: b.Made.Node, What: "the last backup left more archives than are to be kept", Evidence: []string{kept},
-				Remedy: "archives gather meanwhile: see to it that there is room for them",
+				Node: b.Made.Node, What: "the last backup left more backups than are to be kept", Evidence: []string{kept},
+				Remedy: "backups gather meanwhile: see to it that there is room for them",
 			})
 		}
 	}
@@ -226,11 +226,11 @@ func (s *backupsSeen) failed(u turnUnit, t *status.BackupRun) check.Problem {
 	p := check.Problem{
 		Node: t.Node, What: fmt.Sprintf("the last %s failed, at %s", u.what, t.Began.Local().Format(time.DateTime)),
 		Evidence: []string{t.Error},
-		Remedy: "once the cause is fixed, the next run catches up; systemctl start " + u.unit +
-			".service on a control plane takes it at once",
+		Remedy: "once the cause is fixed, the next run catches up; `systemctl start " + u.unit +
+			".service` on a control plane takes it at once",
 	}
 	if u.proofs && s.history.FailedVerification.BadArchive {
-		p.Remedy += "; until one is proven no older archive is deleted"
+		p.Remedy += "; until one is proven no older backup is deleted"
 	}
 	return p
 }
@@ -243,13 +243,13 @@ func (s *backupsSeen) stopped(u turnUnit, told string) (out []check.Problem) {
 		if n.states[u.unit+".timer"] != "active" {
 			out = append(out, check.Problem{
 				Node: n.node, What: fmt.Sprintf("its timer %s.timer does not run", u.unit), Evidence: []string{u.without},
-				Remedy: "slipway apply puts it there and starts it",
+				Remedy: "`slipway apply` puts it there and starts it",
 			})
 		}
 		if n.states[u.unit+".service"] == "failed" && n.node != told {
 			out = append(out, check.Problem{
 				Node: n.node, What: fmt.Sprintf("its service %s.service failed when it ran last", u.unit),
-				Remedy: "journalctl -u " + u.unit + " on it says why; systemctl start " + u.unit + ".service tries again",
+				Remedy: "`journalctl -u " + u.unit + "` on it says why; `systemctl start " + u.unit + ".service` tries again",
 			})
 		}
 	}
@@ -261,7 +261,7 @@ func wrongClock(u turnUnit, t *status.BackupRun) check.Problem {
 		Node: t.Node, What: fmt.Sprintf("the last %s is dated in the future, %s", u.what, t.Began.Local().Format(time.DateTime)),
 		Evidence: []string{"its clock is or was wrong, or that of this machine"},
 		Remedy: "timedatectl on each shows its clock; the next turn is taken whatever that date says, " +
-			"and no retention deletes archives that are dated in the future",
+			"and no retention deletes backups that are dated in the future",
 	}
 }
 
@@ -291,8 +291,8 @@ func (s *backupsSeen) overdue(u turnUnit, good, failed *status.BackupRun) *check
 	}
 	return &check.Problem{
 		What: fmt.Sprintf("%s, and it was time for one at %s", last, next.Local().Format(time.DateTime)),
-		Remedy: fmt.Sprintf("systemctl start %[1]s.service on a control plane makes one at once; "+
-			"journalctl -u %[1]s on each says what became of its turn", u.unit),
+		Remedy: fmt.Sprintf("`systemctl start %[1]s.service` on a control plane makes one at once; "+
+			"`journalctl -u %[1]s` on each says what became of its turn", u.unit),
 	}
 }
 

@@ -21,7 +21,7 @@ func TestStatusOfBackups(t *testing.T) {
 		return f
 	}
 	kept := ago(10)
-	kept.NotPruned = []string{"s3://archives/: no archive is deleted: because"}
+	kept.NotPruned = []string{"s3://archives/: no backup is deleted: because"}
 	well := map[string]string{
 		"slipway-backup.timer": "active", "slipway-verify.timer": "active", "slipway-backup.service": "inactive",
 		"slipway-verify.service": "inactive",
@@ -56,7 +56,7 @@ func TestStatusOfBackups(t *testing.T) {
 		},
 		"proofs have stopped": {
 			history: schedule.History{Backup: ago(10), Verification: ago(60)}, units: well, since: 1000,
-			want: []string{"the last proof of an archive is of"},
+			want: []string{"the last proof of a backup is of"},
 		},
 		"a turn may take a while": {history: schedule.History{Backup: ago(25), Verification: ago(20)}, units: well},
 		"a timer is off": {
@@ -97,7 +97,7 @@ func TestStatusOfBackups(t *testing.T) {
 		},
 		"a proof failed": {
 			history: schedule.History{Backup: ago(10), Verification: ago(20), FailedVerification: failed(9, true)},
-			units:   well, want: []string{"the last proof of an archive failed"},
+			units:   well, want: []string{"the last proof of a backup failed"},
 		},
 		"a clock was ahead": {
 			history: schedule.History{Backup: ago(-500), Verification: ago(20)}, units: well,
@@ -107,9 +107,9 @@ func TestStatusOfBackups(t *testing.T) {
 			history: schedule.History{Backup: ago(-500), Verification: ago(20), FailedBackup: failed(9, false)},
 			units:   well, want: []string{"the last backup failed", "the last backup is dated in the future"},
 		},
-		"older archives were kept": {
+		"older backups were kept": {
 			history: schedule.History{Backup: kept, Verification: ago(20)}, units: well,
-			want: []string{"left more archives than are to be kept: s3://archives/"},
+			want: []string{"left more backups than are to be kept: s3://archives/"},
 		},
 		"it failed before one went well": {
 			history: schedule.History{Backup: ago(10), Verification: ago(20), FailedBackup: failed(11, false)},

@@ -55,14 +55,14 @@ func testAPIServers(
 		run: func(ctx context.Context, s apiServer) error { return s.client.CheckWritable(ctx) }, score: &writes,
 		problem: check.Problem{
 			Topic: check.TopicWrites, What: "the API accepts no writes",
-			Remedy: "slipway etcd status shows whether etcd is full",
+			Remedy: "`slipway etcd status` shows whether etcd is full",
 		},
 	}, {
 		run: func(ctx context.Context, s apiServer) error { return s.client.CheckPodAdmission(ctx) }, score: &writes,
 		problem: check.Problem{
 			Topic: check.TopicAdmission, What: "a new pod is not admitted",
 			Remedy: "start the webhook's pods, or delete it: " +
-				"kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations",
+				"`kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations`",
 		},
 	}, {
 		run: func(ctx context.Context, s apiServer) error {
@@ -124,7 +124,7 @@ func kubeletTest(name string, score *status.Score) apiTest {
 		run: func(ctx context.Context, s apiServer) error { return s.client.CheckKubelet(ctx, name) }, score: score,
 		problem: check.Problem{
 			Topic: check.TopicKubelet, Node: name, What: "kubectl logs and exec fail",
-			Remedy: "check port 10250 of the machine, and kubectl get csr",
+			Remedy: "check port 10250 of the machine, and `kubectl get csr`",
 		},
 	}
 }
@@ -146,7 +146,7 @@ func extensionTests(
 		tests = append(tests, apiTest{run: webhookCheck(f, w), score: score, problem: check.Problem{
 			Topic: check.TopicWebhook, Webhook: w.Name,
 			What:   sanitize.Line("the admission webhook " + w.Name + " fails, and blocks writes"),
-			Remedy: sanitize.Line("repair its server; if that is gone for good: kubectl delete " + w.Object),
+			Remedy: "repair its server; if that is gone for good: `kubectl delete " + sanitize.Line(w.Object) + "`",
 		}})
 	}
 	listing, cancel := context.WithTimeout(ctx, definitionsTimeout)
@@ -188,7 +188,7 @@ const (
 	// aggregatorDelay is how long the API servers may take to notice that an APIService works again.
 	aggregatorDelay = time.Minute
 
-	askDoctor = "if that lasts, slipway doctor names the cause"
+	askDoctor = "if that lasts, `slipway doctor` names the cause"
 )
 
 // failingWorkloads warns of workloads that are not ready. They do not degrade the cluster, because any tenant

@@ -42,9 +42,9 @@ type mode interface {
 // overSSH is the [mode] of a cluster that has a cluster file. The command can connect to every machine.
 type overSSH struct{ fleet *fleet.Fleet }
 
-func (overSSH) repairRemedy(does string) string { return "slipway apply " + does }
+func (overSSH) repairRemedy(does string) string { return "`slipway apply` " + does }
 
-func (o overSSH) joinRemedy() string { return o.fleet.CommandLine("apply") }
+func (o overSSH) joinRemedy() string { return "`slipway apply`" }
 
 func (overSSH) mtuRemedy(mtu int) string {
 	return fmt.Sprintf("write mtu = %d in the network block and apply", mtu)
@@ -95,12 +95,12 @@ func (o overSSH) unfinished(ctx context.Context) (*statedir.State, []check.Probl
 		Topic: check.TopicOperation,
 		What: fmt.Sprintf("a change from Kubernetes %s to %s, begun %s, is unfinished",
 			j.From, j.To, j.Begun.Format(time.DateTime)),
-		Remedy: fmt.Sprintf("slipway apply with kubernetes = %q finishes it, slipway rollback takes it back", j.To),
+		Remedy: fmt.Sprintf("`slipway apply` with `kubernetes = %q` finishes it, `slipway rollback` takes it back", j.To),
 	}
 	if j.Back {
 		p.What = fmt.Sprintf("a change from Kubernetes %s to %s is being taken back, and that is unfinished",
 			j.From, j.To)
-		p.Remedy = "slipway rollback finishes that"
+		p.Remedy = "`slipway rollback` finishes that"
 	}
 	return log.State(), []check.Problem{p}, nil
 }
@@ -114,10 +114,12 @@ type byHand struct {
 }
 
 func (byHand) repairRemedy(does string) string {
-	return "slipway join on the machine, as it was made (init, while it is the only control plane), " + does
+	return "`slipway join` on the machine, as it was made (init, while it is the only control plane), " + does
 }
 
-func (byHand) joinRemedy() string { return "slipway join on it; slipway join-command prints the rest" }
+func (byHand) joinRemedy() string {
+	return "`slipway join` on it; `slipway token create --print-join-command` prints the rest"
+}
 
 func (h byHand) mtuRemedy(mtu int) string {
 	return fmt.Sprintf("set MTU %d on this machine's interface: pods follow by themselves",
@@ -145,7 +147,7 @@ func (h byHand) quorumProblems(_ context.Context, members []status.EtcdMember) [
 		Topic: check.TopicQuorum, What: "etcd has no quorum, as seen from this machine",
 		Evidence: []string{fleet.JoinWithAnd(away) + " do not vote"},
 		Remedy: "bring them back, or this machine to them: nothing else is needed. If they are gone for good, " +
-			"slipway etcd recover --gone " + strings.Join(away, ",") + " makes a cluster of what this machine has",
+			"`slipway etcd recover --gone " + strings.Join(away, ",") + "` makes a cluster of what this machine has",
 	}}
 }
 
@@ -156,6 +158,6 @@ func (h byHand) unfinished(context.Context) (*statedir.State, []check.Problem, e
 	if h.upgrade == nil {
 		return h.fleet.Dir.State(), nil, nil
 	}
-	const remedy = "slipway upgrade plan shows what is left of it"
+	const remedy = "`slipway upgrade plan` shows what is left of it"
 	return h.fleet.Dir.State(), []check.Problem{fromMessage(check.TopicOperation, h.upgrade.String(), remedy)}, nil
 }

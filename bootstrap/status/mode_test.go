@@ -15,9 +15,9 @@ func TestQuorumLostHere(t *testing.T) {
 		want    string
 	}{
 		"two of three are away": {
-			[]status.EtcdMember{leaderless, away("cp-2"), away("cp-3")}, "etcd recover --gone cp-2,cp-3 makes",
+			[]status.EtcdMember{leaderless, away("cp-2"), away("cp-3")}, "etcd recover --gone cp-2,cp-3` makes",
 		},
-		"one of two is away":          {[]status.EtcdMember{leaderless, away("cp-2")}, "etcd recover --gone cp-2 makes"},
+		"one of two is away":          {[]status.EtcdMember{leaderless, away("cp-2")}, "etcd recover --gone cp-2` makes"},
 		"an election":                 {[]status.EtcdMember{leaderless, away("cp-2"), {Node: "cp-3", ID: "3", Healthy: true}}, ""},
 		"one is away":                 {[]status.EtcdMember{votes, away("cp-2"), {Node: "cp-3", ID: "3", Healthy: true}}, ""},
 		"its own does not answer":     {[]status.EtcdMember{away("cp-1"), away("cp-2"), away("cp-3")}, ""},

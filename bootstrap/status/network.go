@@ -35,9 +35,9 @@ func statusNoNetwork(ctx context.Context, f *fleet.Fleet, s *status.Status) bool
 
 func notReadyRemedy(f *fleet.Fleet, n kube.NodeInfo) string {
 	if !f.Cluster.Network.HasFlannel() && kube.IsNetworkNotReady(n.NotReady) {
-		return "your own pod network has not configured it: kubectl get pods -A -o wide"
+		return "your own pod network has not configured it: `kubectl get pods -A -o wide`"
 	}
-	return "journalctl -u kubelet on the machine"
+	return "`journalctl -u kubelet` on the machine"
 }
 
 // statusSubnetLeases reports the nodes to whose pods flannel sends nothing.
@@ -126,7 +126,7 @@ func statusPolicies(f *fleet.Fleet, mode mode, o *kube.Overview, s *status.Statu
 			Topic: check.TopicPolicies, Nodes: down,
 			What:     "the enforcer of NetworkPolicies is not ready on " + strings.Join(sanitize.Abbreviate(down, 10), ", "),
 			Evidence: []string{"the rules there do not follow changes, and new pods may wait"},
-			Remedy: "kubectl -n kube-system logs -l k8s-app=" + components.PolicyDaemonSet + " --prefix shows why; " +
+			Remedy: "`kubectl -n kube-system logs -l k8s-app=" + components.PolicyDaemonSet + " --prefix` shows why; " +
 				mode.repairRemedy("installs it if it is missing"),
 		})
 	}
@@ -142,8 +142,8 @@ func statusAddresses(ctx context.Context, f *fleet.Fleet, client *kube.Client, s
 		if err := client.CheckAvailable(ctx, o); err != nil {
 			s.Problems = append(s.Problems, check.Problem{
 				Topic: check.TopicPods, Webhook: kube.FailedWebhook(err),
-				What:   "addresses of Services: " + kube.ID(o) + ": " + err.Error(),
-				Remedy: "kubectl -n " + components.MetalLBNamespace + " describe pod",
+				What:   "LoadBalancer addresses: " + kube.ID(o) + ": " + err.Error(),
+				Remedy: "`kubectl -n " + components.MetalLBNamespace + " describe pod`",
 			})
 		}
 	}
@@ -161,10 +161,10 @@ func statusRouters(f *fleet.Fleet, s *status.Status) {
 		}
 		if len(silent) > 0 {
 			s.Problems = append(s.Problems, check.Problem{
-				What: "addresses of Services: no BGP session between the router " + p.Router.String() + " and " +
+				What: "LoadBalancer addresses: no BGP session between the router " + p.Router.String() + " and " +
 					strings.Join(sanitize.Abbreviate(silent, 10), ", "),
-				Remedy: "look at the router's list of neighbours; what the nodes say: kubectl -n " +
-					components.MetalLBNamespace + " logs -l k8s-app=metallb-speaker --prefix",
+				Remedy: "look at the router's list of neighbours; what the nodes say: `kubectl -n " +
+					components.MetalLBNamespace + " logs -l k8s-app=metallb-speaker --prefix`",
 			})
 		}
 	}

@@ -45,7 +45,7 @@ func statusNodes(
 	if err != nil {
 		s.Problems = append(s.Problems, check.Problem{
 			Topic: check.TopicAPI, What: err.Error(),
-			Remedy: "journalctl -u kubelet and /var/log/pods on a control plane show why; " +
+			Remedy: "`journalctl -u kubelet` and /var/log/pods on a control plane show why; " +
 				mode.repairRemedy("repairs what differs"),
 		})
 		return nil
@@ -99,7 +99,7 @@ func statusNodes(
 	absent := slices.Collect(maps.Keys(away))
 	if err := o.CheckSystemReady(absent); err != nil {
 		s.Problems = append(s.Problems, check.Problem{
-			Topic: check.TopicPods, What: err.Error(), Remedy: "kubectl -n kube-system describe pod",
+			Topic: check.TopicPods, What: err.Error(), Remedy: "`kubectl -n kube-system describe pod`",
 		})
 	}
 	statusPolicies(f, mode, o, s)
@@ -120,7 +120,7 @@ func podObstacles(f *fleet.Fleet, o *kube.Overview) (problems []check.Problem) {
 		if m := f.Observed(n.Name); m != nil && n.NotReady == "" && m.Facts.PodObstacle != "" {
 			problems = append(problems, check.Problem{
 				Topic: check.TopicPodStart, Node: n.Name, What: "new pods cannot start",
-				Evidence: []string{sanitize.Line(m.Facts.PodObstacle)}, Remedy: "slipway doctor names the cause",
+				Evidence: []string{sanitize.Line(m.Facts.PodObstacle)}, Remedy: "`slipway doctor` names the cause",
 			})
 		}
 	}
@@ -155,11 +155,11 @@ func checkNodeSummary(ctx context.Context, client *kube.Client, o *kube.Overview
 	return []check.Problem{{
 		Topic: check.TopicNodeSummary, What: "the admission policies for volumes and externalIPs may not know the current Nodes",
 		Evidence: []string{sanitize.Line(err.Error())}, Warning: true,
-		Remedy: "if that lasts, look for a refused write: kubectl logs -n kube-system -l k8s-app=kubelet-approver",
+		Remedy: "if that lasts, look for a refused write: `kubectl logs -n kube-system -l k8s-app=kubelet-approver`",
 	}}
 }
 
-const cloudLogs = "kubectl -n kube-system logs -l k8s-app=" + components.CloudController
+const cloudLogs = "`kubectl -n kube-system logs -l k8s-app=" + components.CloudController + "`"
 
 // statusMachineLoss reports what keeps pods from leaving a dead machine, now or when one dies.
 func statusMachineLoss(
@@ -200,7 +200,7 @@ func uninitialized(f *fleet.Fleet, n *corev1.Node) check.Problem {
 	}
 	return check.Problem{What: "takes no pods, since no cloud controller has initialised it", Remedy: map[config.Cloud]string{
 		config.OwnCloud: cloudLogs, config.ExternalCloud: "look at your cloud-controller-manager",
-		config.NoCloud: "kubectl taint node " + n.Name + " " + components.UninitializedTaint + "-",
+		config.NoCloud: "`kubectl taint node " + n.Name + " " + components.UninitializedTaint + "-`",
 	}[f.Cluster.Cloud]}
 }
 
@@ -231,18 +231,18 @@ func outOfService(f *fleet.Fleet, n *corev1.Node) check.Problem {
 	case lost.Is(n) && power.Reason == string(bmc.Off):
 		return check.Problem{
 			What:   "is out of service, since its machine is off",
-			Remedy: "slipway power on " + n.Name,
+			Remedy: "`slipway node power on " + n.Name + "`",
 		}
 	case lost.Is(n) && f.Cluster.Cloud != config.OwnCloud:
 		return check.Problem{
 			What: "is out of service",
-			Remedy: fmt.Sprintf("when the machine has started again: kubectl taint node %s %s- %s-", n.Name,
+			Remedy: fmt.Sprintf("when the machine has started again: `kubectl taint node %s %s- %s-`", n.Name,
 				corev1.TaintNodeOutOfService, lost.Taint),
 		}
 	case lost.Rebooted(n):
 		return check.Problem{
 			What:   "is out of service until it is Ready and its old pods are gone",
-			Remedy: "kubectl get pods -A --field-selector spec.nodeName=" + n.Name,
+			Remedy: "`kubectl get pods -A --field-selector spec.nodeName=" + n.Name + "`",
 		}
 	case lost.Is(n):
 		return check.Problem{
@@ -254,12 +254,12 @@ func outOfService(f *fleet.Fleet, n *corev1.Node) check.Problem {
 	case power.Status == corev1.ConditionFalse:
 		return check.Problem{
 			What: "pods of StatefulSets cannot leave it", Evidence: []string{power.Message},
-			Remedy: "repair the machine or its network, or: slipway power off " + n.Name,
+			Remedy: "repair the machine or its network, or: `slipway node power off " + n.Name + "`",
 		}
 	}
 	return check.Problem{
 		What:   "pods of StatefulSets cannot leave it, since its machine may still run them",
-		Remedy: "if you know that the machine is off: slipway node lost " + n.Name,
+		Remedy: "if you know that the machine is off: `slipway node lost " + n.Name + "`",
 	}
 }
 

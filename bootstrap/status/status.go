@@ -38,7 +38,7 @@ func LoadKeys(ctx context.Context, f *fleet.Fleet) (absent *status.Status, _ err
 		s := newStatus(f)
 		s.Problems = append(s.Problems, check.Problem{
 			What:   "there is no state directory for this cluster, and no control plane that answers has its keys",
-			Remedy: "slipway apply -f " + f.Cluster.File,
+			Remedy: "`slipway apply`",
 		})
 		return s, nil
 	}
@@ -226,10 +226,10 @@ func (all absences) report(f *fleet.Fleet, s *status.Status) {
 			p.Warning, p.Remedy = false, "it takes no pods until "+in
 		case a.Manual:
 		case strings.HasPrefix(s.Operation, "slipway maintain "):
-			p.Remedy = "slipway maintain brings it back"
+			p.Remedy = "`slipway maintain` brings it back"
 		default:
-			p.Warning, p.Evidence = false, []string{"slipway maintain has failed there, or was interrupted"}
-			p.Remedy = "run the same slipway maintain again. To give that up: " + in
+			p.Warning, p.Evidence = false, []string{"`slipway maintain` has failed there, or was interrupted"}
+			p.Remedy = "run the same `slipway maintain` again. To give that up: " + in
 		}
 		s.Problems = append(s.Problems, p)
 	}

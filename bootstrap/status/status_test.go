@@ -44,7 +44,7 @@ func TestStatusCertificates(t *testing.T) {
 			t.Errorf("listed %s", got)
 		}
 		got := diagnose.Status(&diagnose.Evidence{Status: s}).Health
-		if got != want || s.Problems[len(s.Problems)-1].Remedy != "slipway certs extend -f cluster.hcl" {
+		if got != want || s.Problems[len(s.Problems)-1].Remedy != "`slipway certs extend`" {
 			t.Errorf("%s left: %s, want %s; %+v", left, got, want, s.Problems)
 		}
 	}
@@ -110,7 +110,7 @@ func TestStatusOfNothing(t *testing.T) {
 	}
 	defer r.Close()
 	s, err := LoadKeys(t.Context(), r)
-	if err != nil || s.Health != status.Absent || len(s.Problems) != 1 || s.Problems[0].Remedy != "slipway apply -f cluster.hcl" {
+	if err != nil || s.Health != status.Absent || len(s.Problems) != 1 || s.Problems[0].Remedy != "`slipway apply`" {
 		t.Errorf("%+v, %v", s, err)
 	}
 	if _, err := os.Stat(c.StateDir); err == nil {

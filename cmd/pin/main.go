@@ -117,7 +117,7 @@ func replaceVersions(text string, old, now kubeversion.List) string {
 
 // updateExamples applies replaceVersions to the files that users copy from. A line that links to a result is a measurement, and stays.
 func updateExamples(old, now kubeversion.List) error {
-	for _, pattern := range []string{"README.md", "Vagrantfile", "examples/*.hcl", "docs/*.md", "docs/manual/*.md"} {
+	for _, pattern := range []string{"README.md", "Vagrantfile", "examples/*.hcl", "examples/*/*.hcl", "docs/*.md", "docs/manual/*.md"} {
 		files, err := filepath.Glob(pattern)
 		if err != nil {
 			return err

@@ -42,9 +42,9 @@ func newRelease() *cobra.Command {
 		Use:   "release --key FILE",
 		Short: "Make the folder from which users install Slipway",
 		Long: `Release compiles slipway for each platform and builds a bundle for each version of Kubernetes and each
-architecture. It stops at a known flaw that is not accepted. It adds packages, licences, a list of parts
+architecture. It stops at a known CVE that is not accepted. It adds packages, licences, a list of parts
 and release notes, and signs everything. Run it in the source tree. The same commit, Go release, key
-and database of flaws give the same bytes.`,
+and database of CVEs give the same bytes.`,
 		Example: `  ssh-keygen -t ed25519 -f ~/.ssh/slipway-release
   go run ./cmd/release --key ~/.ssh/slipway-release`,
 		Args:          cobra.NoArgs,
@@ -55,9 +55,9 @@ and database of flaws give the same bytes.`,
 	f := cmd.Flags()
 	f.StringVar(&m.keyFile, "key", "", "OpenSSH private key that signs the release; for one in the ssh-agent, its .pub file")
 	f.BoolVar(&m.unsigned, "unsigned", false, "sign nothing: for comparing a published release with its source. --key is then its public key")
-	f.BoolVar(&m.trial, "trial", false, "make a release for a test, marked as one: the source tree may have changes, and Go may have known flaws")
+	f.BoolVar(&m.trial, "trial", false, "make a release for a test, marked as one: the source tree may have changes, and Go may have known CVEs")
 	f.StringVar(&m.onlyBundle, "only-bundle", "", "version of Kubernetes whose bundle is released alone, without programs and packages")
-	f.StringVar(&m.database, "vulndb", vulncheck.DatabaseURL, "database of flaws: a URL, or "+vulncheck.DatabaseModule+"[@VERSION]; "+noDatabase+" with --trial or --unsigned")
+	f.StringVar(&m.database, "vulndb", vulncheck.DatabaseURL, "database of CVEs: a URL, or "+vulncheck.DatabaseModule+"[@VERSION]; "+noDatabase+" with --trial or --unsigned")
 	f.BoolVar(&m.allowOld, "allow-old-vulndb", false, "also use a database that has not changed for two weeks")
 	f.StringVar(&m.govulncheck, "govulncheck", filepath.Join("build", "tools", "govulncheck"), "the program govulncheck")
 	f.StringVar(&m.out, "out", filepath.Join("build", "release"), "folder for the release's own folder")
@@ -81,7 +81,7 @@ type options struct {
 	kubernetes    []string
 	onlyBundle    string // version of Kubernetes whose bundle is released alone, or ""
 	nfpm          string
-	flawPolicy
+	cvePolicy
 }
 
 // maker makes one release.
@@ -95,7 +95,7 @@ type maker struct {
 	parts    parts
 	licenses licenses
 	checker  *vulncheck.Checker // nil if the check is skipped
-	flaws    *vulncheck.Report  // its result
+	cves     *vulncheck.Report  // its result
 }
 
 // make does every step, and then gives the release's folder its name.
@@ -134,7 +134,7 @@ func (m *maker) steps() []step {
 	steps := []step{
 		{"compile slipway", m.compile}, // also for a bundle alone: it tells the version of the source
 		{"build the bundles", m.bundles},
-		{"look for flaws", m.checkFlaws},
+		{"look for CVEs", m.checkCVEs},
 		{"write the notes", m.writeNotes},
 		{"collect licences", m.writeLicenses},
 		{"list the parts", m.writeParts},
@@ -207,11 +207,11 @@ func (m *maker) prepare(ctx context.Context) (err error) {
 
 const notesFile = "RELEASE-NOTES.md"
 
-// writeNotes says what the release is, and which known flaws it has.
+// writeNotes says what the release is, and which known CVEs it has.
 func (m *maker) writeNotes(context.Context) error {
 	var out strings.Builder
 	if m.trial {
-		out.WriteString("# TRIAL: do not publish, and do not use in production\n\nThis release was made for a test. It may have known flaws, and changes that no commit has.\n\n")
+		out.WriteString("# TRIAL: do not publish, and do not use in production\n\nThis release was made for a test. It may have known CVEs, and changes that no commit has.\n\n")
 	}
 	versions := strings.Join(m.kubernetes, ", ")
 	if m.onlyBundle == "" {
@@ -222,12 +222,12 @@ func (m *maker) writeNotes(context.Context) error {
 	if m.build.Commit != "" {
 		fmt.Fprintf(&out, "The source is commit %s.\n", m.build.Commit)
 	}
-	out.WriteString("\n## Known flaws\n\n")
-	if m.flaws == nil {
-		out.WriteString("This release was not checked for known flaws.\n")
+	out.WriteString("\n## Known CVEs\n\n")
+	if m.cves == nil {
+		out.WriteString("This release was not checked for known CVEs.\n")
 	} else {
 		out.WriteString("govulncheck has checked all Go programs. It does not check Debian's packages or the C libraries in runc.\n\n")
-		out.WriteString(m.flaws.Markdown())
+		out.WriteString(m.cves.Markdown())
 	}
 	return os.WriteFile(filepath.Join(m.dir, notesFile), []byte(out.String()), 0o644)
 }

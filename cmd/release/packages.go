@@ -124,7 +124,7 @@ func (m *maker) packages(ctx context.Context) error {
 // helpTexts has the program write its man pages and what shells complete.
 func (m *maker) helpTexts(ctx context.Context) error {
 	program := m.agent(runtime.GOARCH)
-	if out, err := exec.CommandContext(ctx, program, "man", "--out", filepath.Join(m.scratch, "man")).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(ctx, program, "help", "--out", filepath.Join(m.scratch, "man")).CombinedOutput(); err != nil {
 		return fmt.Errorf("man pages: %w\n%s", err, out)
 	}
 	for _, shell := range []string{"bash", "zsh", "fish"} {

@@ -26,13 +26,13 @@ import (
 )
 
 func newPlan() *cobra.Command {
-	var flags clusterFlags
+	flags := clusterFlags{installsSecrets: true}
 	var out string
 	var full, takeOver bool
 	var dataLost, allowReuse []string
 	cmd := &cobra.Command{
 		Use:   "plan",
-		Short: "Show what apply would change, per node and file",
+		Short: "Show what apply would change; --out FILE saves the plan for apply FILE",
 		Long: `Plan checks every machine and shows what apply would change there. Exit code 0 means no changes, 2
 means changes are pending. Secrets are shown as hashes. Plan changes nothing on a machine, except
 that it leaves the slipway executable in /var/lib/slipway/bin. If somebody else has applied since
@@ -46,42 +46,43 @@ this state directory last did, plan says who and when, and what the file would u
 			if err != nil {
 				return err
 			}
-			planned, err := dryRun(r, apply.Operation(apply.Options{
-				TakeOver: takeOver, DataLost: dataLost, AllowReuse: allowReuse, Manifests: true, DryRun: true, SkipUnreachable: true,
-			}))
-			if err != nil {
-				return err
-			}
-			p := planned.Changes
-			leaves, err := planned.SealLeaves()
-			if err != nil {
-				return err
-			}
-			if out != "" {
-				if err := writePlan(out, storedPlan{flags.file, flags.vars, flags.varFiles, takeOver, dataLost, allowReuse, leaves, p}); err != nil {
+			options := apply.Options{TakeOver: takeOver, DataLost: dataLost, AllowReuse: allowReuse, Manifests: true, SkipUnreachable: true}
+			return showPlan(r, options, full, func(p *apply.Plan) error {
+				if out == "" {
+					return nil
+				}
+				leaves, err := p.SealLeaves()
+				if err != nil {
 					return err
 				}
-			}
-			if err := cmp.Or(r.out.Plan(p, full), planned.Incomplete()); err != nil || p.Empty() {
-				return err
-			}
-			return quietExit(exit.Changes)
+				return writePlan(out, storedPlan{flags.paths(), flags.vars, flags.varFiles, takeOver, dataLost, allowReuse, leaves, p.Changes})
+			})
 		},
 	}
 	flags.add(cmd)
 	cmd.Flags().StringVar(&out, "out", "", "also save the plan to a file, for apply FILE")
 	takeOverFlag(cmd, &takeOver)
 	flags.addKeysInMemory(cmd)
-	allowReuseFlag(cmd, &allowReuse)
-	dataLostFlag(cmd, &dataLost)
-	flags.completeNames(cmd, "data-lost", controlPlanes)
+	reuse.collects(cmd, &allowReuse)
+	dataLoss.collects(cmd, &dataLost)
 	cmd.Flags().BoolVar(&full, "full", false, "show every change, also on fresh machines")
 	return cmd
 }
 
-// breakLockFlag is what it takes to change a cluster that another operator has left half way.
-func breakLockFlag(cmd *cobra.Command, into *bool) {
-	cmd.Flags().BoolVar(into, "break-lock", false, "give up an unfinished restore, recovery or destroy instead of finishing it")
+// showPlan prints the plan of an apply or a rollback, and returns its exit code. save gets the plan first, unless it is nil.
+func showPlan(r runner, options apply.Options, full bool, save func(*apply.Plan) error) error {
+	options.DryRun = true
+	p, err := prepareOnly(r, apply.Operation(options))
+	if err == nil && save != nil {
+		err = save(p)
+	}
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(r.out.Plan(p.Changes, full), p.Incomplete()); err != nil || p.Changes.Empty() {
+		return err
+	}
+	return quietExit(exit.Changes)
 }
 
 // takeOverFlag is what it takes to make a cluster Slipway's that others made: nobody does so by a mistyped address.
@@ -89,20 +90,9 @@ func takeOverFlag(cmd *cobra.Command, into *bool) {
 	cmd.Flags().BoolVar(into, "take-over", false, "take over a cluster made by kubeadm, with all its data")
 }
 
-// dataLostFlag is how an operator confirms that a disk is lost: it may only be unmounted.
-func dataLostFlag(cmd *cobra.Command, into *[]string) {
-	cmd.Flags().StringArrayVar(into, "data-lost", nil, "name of a control plane whose etcd data is lost for good: replace its etcd member")
-}
-
-// allowReuseFlag is how an operator confirms that nobody else has the key of a worker's certificate.
-func allowReuseFlag(cmd *cobra.Command, into *[]string) {
-	cmd.Flags().StringArrayVar(into, "allow-reuse", nil,
-		"name or address that a new node may get although a worker's certificate for it may still be valid")
-}
-
 // storedPlan is a plan with what is needed to make it again and compare.
 type storedPlan struct {
-	File       string            `json:"file"`
+	Files      []string          `json:"files"`
 	Vars       map[string]string `json:"vars,omitempty"`
 	VarFiles   []string          `json:"varFiles,omitempty"`
 	TakeOver   bool              `json:"takeOver,omitempty"`
@@ -124,7 +114,7 @@ func readPlan(path string) (storedPlan, error) {
 	var s storedPlan
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return s, exit.Wrap(usageError(err, "apply takes a plan that slipway plan --out has saved; the cluster's file is given with -f")).WithCode(exit.Input)
+		return s, exit.Wrap(usageError(err, "apply takes a plan that `slipway plan --out` has saved; the cluster's file is given with -f")).WithCode(exit.Input)
 	}
 	var outer struct{ Plan json.RawMessage }
 	if json.Unmarshal(text, &outer) == nil {
@@ -133,19 +123,19 @@ func readPlan(path string) (storedPlan, error) {
 		}
 	}
 	if err := json.Unmarshal(text, &s); err != nil || s.Plan == nil {
-		return s, exit.Errorf(exit.Input, "%s is not a plan that slipway plan --out wrote", path)
+		return s, exit.Errorf(exit.Input, "%s is not a plan that `slipway plan --out` wrote", path)
 	}
 	return s, nil
 }
 
 func newApply() *cobra.Command {
-	var flags clusterFlags
+	flags := clusterFlags{installsSecrets: true}
 	var forget, dataLost, allowReuse []string
 	var overrule string
 	var takeOver, full bool
 	cmd := &cobra.Command{
 		Use:   "apply [PLAN]",
-		Short: "Make the machines match the cluster file",
+		Short: "Create, change, grow, shrink or upgrade the cluster, so that it matches the file",
 		Long: `Apply sends each machine what it lacks, changes it, and waits until every node is Ready and every
 pod of kube-system runs. A second apply changes nothing. You can interrupt it at any moment; run it
 again to finish.
@@ -155,7 +145,7 @@ of the version or of the network needs all machines.
 
 To remove a node, delete it from the file. Apply drains it, deletes its Node and cleans its machine.
 If the machine is dead, its pods are recreated elsewhere. The first apply that reaches the machine
-again cleans it; --forget gives it up.
+again cleans it; --gone gives it up.
 
 At the end it applies the manifests that the cluster file names, waits for the workloads in them,
 and deletes objects that are no longer there. If one fails, the cluster itself is up to date all the
@@ -175,7 +165,7 @@ of the questions above.
 
 The cluster records every apply. If somebody else has applied since this state directory last did,
 and the file would undo that work, apply asks for the serial number of the record. Without a
-terminal this needs --overrule or a saved PLAN; --yes is not enough.
+terminal this needs --accept revert or a saved PLAN; --yes is not enough.
 
 With a PLAN, saved by slipway plan --out, apply makes exactly those changes. It refuses if the file
 or a machine has changed since, or if somebody has applied since.`,
@@ -189,14 +179,14 @@ or a machine has changed since, or if somebody has applied since.`,
 			}
 			if len(args) == 1 {
 				if flags.replacesOriginal {
-					return exit.New(exit.Input, "a saved plan does not show what --replaces-original changes",
-						"name the cluster file instead: slipway apply --replaces-original -f FILE")
+					return exit.New(exit.Input, "a saved plan does not show what `--accept replace-original` changes",
+						"name the cluster file instead: `slipway apply --accept replace-original -f FILE`")
 				}
 				s, err := readPlan(args[0])
 				if err != nil {
 					return err
 				}
-				flags.file, flags.vars, flags.varFiles, options.Saved = s.File, s.Vars, s.VarFiles, s.Plan
+				flags.files, flags.vars, flags.varFiles, options.Saved = s.Files, s.Vars, s.VarFiles, s.Plan
 				options.TakeOver, options.DataLost = takeOver || s.TakeOver, append(dataLost, s.DataLost...)
 				options.AllowReuse = append(allowReuse, s.AllowReuse...)
 				options.Overrule, options.Leaves = strconv.FormatInt(s.Plan.Serial, 10), s.Leaves
@@ -212,10 +202,13 @@ or a machine has changed since, or if somebody has applied since.`,
 					return err
 				}
 			}
+			if r.dryRun {
+				return showPlan(r, options, full, nil)
+			}
 			r.showsTimes = true
 			p, err := applyOverruling(r, options, full)
-			if _, is := errors.AsType[*operation.ConsentError](err); is {
-				return exit.Wrap(err).WithRemedy("to agree to exactly this plan, save it with slipway plan --out FILE, and run slipway apply FILE")
+			if missing, is := errors.AsType[*operation.ConsentError](err); is {
+				return exit.Wrap(err).WithRemedy(missing.Remedy() + ". To agree to exactly this plan, save it with `slipway plan --out FILE`, and run `slipway apply FILE`")
 			}
 			if err != nil {
 				return err
@@ -226,24 +219,21 @@ or a machine has changed since, or if somebody has applied since.`,
 			if p.Changes.Empty() {
 				r.out.Note("No changes: the cluster is as declared.")
 			} else {
-				r.out.Note("The cluster is up. To use it: slipway kubectl -f %s get nodes", flags.file)
+				r.out.Note("The cluster is up. To use it: `slipway kubectl get nodes`")
 			}
 			return nil
 		},
 	}
-	flags.add(cmd)
+	flags.addChange(cmd)
 	takeOverFlag(cmd, &takeOver)
-	allowReuseFlag(cmd, &allowReuse)
-	dataLostFlag(cmd, &dataLost)
-	flags.completeNames(cmd, "data-lost", controlPlanes)
-	breakLockFlag(cmd, &flags.breakLock)
-	replacesFlag(cmd, &flags.replacesOriginal)
-	overruleFlag(cmd, &overrule)
+	reuse.collects(cmd, &allowReuse)
+	dataLoss.collects(cmd, &dataLost)
+	breakLock.sets(cmd, &flags.breakLock)
+	replaceOriginal.sets(cmd, &flags.replacesOriginal)
+	revert.stores(cmd, &overrule)
 	flags.addKeysInMemory(cmd)
 	cmd.Flags().BoolVar(&full, "full", false, "show every change of the plan before asking")
-	yesFlag(cmd, &flags.yes)
-	cmd.Flags().StringArrayVar(&forget, "forget", nil, "name of a removed node whose machine does not answer: stop trying to clean it")
-	flags.completeNames(cmd, "forget", formerNodes)
+	flags.goneFlag(cmd, &forget, "removed `nodes` that are dead for good: stop trying to clean their machines", formerNodes)
 	return cmd
 }
 
@@ -259,15 +249,6 @@ func applyOverruling(r runner, options apply.Options, full bool) (*apply.Plan, e
 			return nil, err
 		}
 	}
-}
-
-func replacesFlag(cmd *cobra.Command, replaces *bool) {
-	cmd.Flags().BoolVar(replaces, "replaces-original", false, "this restored cluster has taken the original's place for good: change and clean the original's machines, announce the addresses of Services, and use BMCs")
-}
-
-// overruleFlag is the consent to undo other operators' work. It names a serial number, so it is good for one apply only.
-func overruleFlag(cmd *cobra.Command, into *string) {
-	cmd.Flags().StringVar(into, "overrule", "", "go on although the file undoes what others have applied; the value is the `serial` number that plan shows")
 }
 
 // askOverrule shows p, and asks for consent to its Reverts. It returns the value for apply.Options.Overrule.
@@ -288,7 +269,7 @@ func askOverrule(cmd *cobra.Command, o *ui.Output, p *plan.Plan, full bool) (str
 }
 
 func newRollback() *cobra.Command {
-	var flags clusterFlags
+	flags := clusterFlags{installsSecrets: true}
 	var full bool
 	var bundle, overrule string
 	cmd := &cobra.Command{
@@ -321,20 +302,23 @@ finish the upgrade: slipway upgrade plan shows what is left.`,
 					return err
 				}
 			}
+			options := apply.Options{Rollback: true, Overrule: overrule, SkipUnreachable: true}
+			if r.dryRun {
+				return showPlan(r, options, full, nil)
+			}
 			r.showsTimes, r.alwaysAsks = true, true
-			p, err := applyOverruling(r, apply.Options{Rollback: true, Overrule: overrule, SkipUnreachable: true}, full)
+			p, err := applyOverruling(r, options, full)
 			if err != nil {
 				return err
 			}
-			r.out.Note("The cluster is back from Kubernetes %s to %s. Write kubernetes = %[2]q into %s, or the next apply upgrades again.",
-				p.Changes.From, p.Changes.Kubernetes, flags.file)
+			r.out.Note("The cluster is back from Kubernetes %s to %s. Write `kubernetes = %[2]q` into %s, or the next apply upgrades again.",
+				p.Changes.From, p.Changes.Kubernetes, r.cluster.File)
 			return p.Incomplete()
 		},
 	}
-	flags.add(cmd)
-	breakLockFlag(cmd, &flags.breakLock)
-	yesFlag(cmd, &flags.yes)
-	overruleFlag(cmd, &overrule)
+	flags.addChange(cmd)
+	breakLock.sets(cmd, &flags.breakLock)
+	revert.stores(cmd, &overrule)
 	flags.addKeysInMemory(cmd)
 	cmd.Flags().BoolVar(&full, "full", false, "show every change of the plan")
 	cmd.Flags().StringVar(&bundle, "bundle", "", "bundle of the old version (default: found beside the bundle that the file names, the file or the program)")
@@ -356,10 +340,10 @@ machines.
 
 Destroy first asks every machine which cluster and node it is. If one is not what the file says,
 nothing is changed, also with --yes. To clean a machine of another cluster, or of one that nobody
-knows any more, run slipway reset on it, or name that cluster with --owner.
+knows any more, run slipway reset on it, or give --accept other-cluster=ID.
 
-All machines must answer, or nothing is changed. --skip-unreachable skips those that do not, names
-them, and ends with exit code 4. Run destroy again when they answer. Until then, keep them off the
+All machines must answer, or nothing is changed. --accept skip-machines skips those that do not, names
+them, and ends with exit code 8. Run destroy again when they answer. Until then, keep them off the
 network: they still have their certificates, and start their old programs again.`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -375,12 +359,11 @@ network: they still have their certificates, and start their old programs again.
 			return err
 		},
 	}
-	flags.add(cmd)
-	breakLockFlag(cmd, &flags.breakLock)
-	yesFlag(cmd, &flags.yes)
+	flags.addChange(cmd)
+	breakLock.sets(cmd, &flags.breakLock)
 	flags.addKeysInMemory(cmd)
 	cmd.Flags().BoolVar(&how.Purge, "purge", false, "delete etcd's data and snapshots on the machines instead of moving them aside")
-	cmd.Flags().BoolVar(&how.SkipUnreachable, "skip-unreachable", false, "skip machines that do not answer, and clean the others")
-	cmd.Flags().StringVar(&how.Owner, "owner", "", "also clean declared machines that belong to the cluster with this ID or name")
+	skipMachines.sets(cmd, &how.SkipUnreachable)
+	otherCluster.stores(cmd, &how.Owner)
 	return cmd
 }

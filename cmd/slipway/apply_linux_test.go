@@ -51,7 +51,7 @@ func TestRemovalNeedsItsOwnConsent(t *testing.T) {
 		}
 		shown := asks("no flag", apply.Options{}, operation.Consent{})
 		asks("--take-over", apply.Options{TakeOver: true}, operation.Consent{})
-		asks("--overrule", apply.Options{Overrule: fmt.Sprint(shown.Serial)}, operation.Consent{})
+		asks("--accept revert", apply.Options{Overrule: fmt.Sprint(shown.Serial)}, operation.Consent{})
 		asks("the consent to another risk", apply.Options{}, operation.Consent{Shown: &operation.Plan{
 			Subject: "prod", Steps: shown.Steps, Risks: plan.RestartPrograms.Says("", "w-2")}})
 		silent := *shown

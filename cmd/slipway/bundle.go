@@ -26,7 +26,7 @@ import (
 func newBundle() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bundle",
-		Short: "Build, inspect, verify and sign bundles",
+		Short: "Work on the offline bundle",
 		Long: `A bundle is one file with everything that the machines of a cluster run, binaries and OCI images,
 for one Kubernetes version and one architecture. The machines download nothing. Build compiles it
 from this project's source tree; the same inputs give the same bytes.`,
@@ -104,8 +104,8 @@ func buildBundle(cmd *cobra.Command, o bundle.Options, like string, trusted []st
 		return err
 	}
 	if (release.Origin{Digest: report.Digest}).Check(nil) != nil {
-		out.Note("This slipway is a release, and uses your bundle only if you name it. Give --trust-bundle=%[1]s, or write trusted_bundles = [%[1]q] "+
-			"into the cluster block. Or sign it with your own key: slipway bundle sign --help", report.Digest)
+		out.Note("This slipway is a release, and uses your bundle only if you name it. Give --trusted-bundles=%[1]s, or write trusted_bundles = [%[1]q] "+
+			"into the cluster block. Or sign it with your own key: `slipway bundle sign --help`", report.Digest)
 	}
 	return nil
 }
@@ -146,9 +146,9 @@ func newBundleVerify() *cobra.Command {
 		Use:   "verify FILE",
 		Short: "Check a whole bundle for damage, and that it is trusted",
 		Long: `Verify reads the whole bundle, and ends with exit code 1 if it is damaged. It ends with 3 if this
-slipway would refuse the bundle: the release key has not signed it, and --trust-bundle names neither
+slipway would refuse the bundle: the release key has not signed it, and --trusted-bundles names neither
 its digest nor its key. A slipway that you built yourself has no release key. It accepts every
-bundle unless you give --trust-bundle.`,
+bundle unless you give --trusted-bundles.`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			out, err := output(cmd)
@@ -305,11 +305,11 @@ func newBundleSign() *cobra.Command {
 		Use:   "sign FILE",
 		Short: "Sign a bundle that you have built, with your own SSH key",
 		Long: `Sign writes the bundle again with your signature, which replaces an earlier one. Its digest stays
-the same. Name the key's fingerprint once, in trusted_bundles or with --trust-bundle, and Slipway
+the same. Name the key's fingerprint once, in trusted_bundles or with --trusted-bundles, and Slipway
 accepts every bundle that you sign. The signature does not cover images of bundle add-image.
 
 A public key, or a private key with a passphrase, signs through the ssh-agent.`,
-		Example: "  slipway bundle sign slipway-VERSION-amd64.bundle --key ~/.ssh/bundles",
+		Example: "  slipway bundle sign slipway-VERSION-amd64.bundle --private-key ~/.ssh/bundles",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			out, err := output(cmd)
@@ -318,7 +318,7 @@ A public key, or a private key with a passphrase, signs through the ssh-agent.`,
 			}
 			signer, err := release.ReadSigner(key, false)
 			if err != nil {
-				return exit.Errorf(exit.Input, "--key: %w", err)
+				return exit.Errorf(exit.Input, "--private-key: %w", err)
 			}
 			b, err := bundle.Open(args[0])
 			if err != nil {
@@ -331,12 +331,12 @@ A public key, or a private key with a passphrase, signs through the ssh-agent.`,
 			signed := newBundleOrigin(b)
 			signed.Signer = signer.Fingerprint()
 			return out.Value(signed, func(w io.Writer) error {
-				_, err := fmt.Fprintf(w, "%s is signed: %s\nTo accept all bundles of this key: --trust-bundle=%s\n", signed.Path, signed.Digest, signed.Signer)
+				_, err := fmt.Fprintf(w, "%s is signed: %s\nTo accept all bundles of this key: --trusted-bundles=%s\n", signed.Path, signed.Digest, signed.Signer)
 				return err
 			})
 		},
 	}
-	cmd.Flags().StringVar(&key, "key", "", "OpenSSH key file")
-	_ = cmd.MarkFlagRequired("key") // fails only for a flag that does not exist
+	cmd.Flags().StringVar(&key, "private-key", "", "OpenSSH key file")
+	_ = cmd.MarkFlagRequired("private-key") // fails only for a flag that does not exist
 	return cmd
 }

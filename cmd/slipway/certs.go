@@ -36,7 +36,7 @@ import (
 func newCerts() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "certs",
-		Short: "List and renew certificates, replace keys, and revoke access",
+		Short: "Manage certificates, keys and access",
 		Long: `These commands work on the cluster's certificates and keys. Use -f to name the cluster file. On a
 machine that was created or joined by hand, no file is needed.
 
@@ -62,7 +62,7 @@ The machines renew their certificates by themselves.`,
 
 func newCertsList() *cobra.Command {
 	var flags clusterFlags
-	var all bool
+	var full bool
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "Show every certificate, who renews it, and the people who have access",
@@ -88,7 +88,7 @@ On a machine that was created or joined by hand, no file is needed. It then list
 				if err != nil {
 					return err
 				}
-				return o.Certificates(found, all)
+				return o.Certificates(found, full)
 			}
 			c, here, err := flags.localNode(cmd)
 			if err != nil {
@@ -106,7 +106,7 @@ On a machine that was created or joined by hand, no file is needed. It then list
 		},
 	}
 	flags.add(cmd)
-	cmd.Flags().BoolVar(&all, "all", false, "give each worker its own rows, however many there are")
+	cmd.Flags().BoolVar(&full, "full", false, "give each worker its own rows, however many there are")
 	return cmd
 }
 
@@ -146,6 +146,9 @@ stay valid until they end. If a key was stolen, use slipway certs rotate.`,
 				return err
 			}
 			r.nodes, r.query = slices.Concat(r.cluster.ControlPlanes(), r.cluster.Workers()), true
+			if names, err = flags.chooseNodes(cmd, r.cluster, names); err != nil {
+				return err
+			}
 			p, err := operate(r, renew.Renew(names), nil)
 			if err != nil && (p == nil || len(p.Value) == 0) {
 				return err
@@ -161,7 +164,8 @@ stay valid until they end. If a key was stolen, use slipway certs rotate.`,
 			}))
 		},
 	}
-	flags.add(cmd)
+	flags.addChange(cmd)
+	flags.addSelector(cmd)
 	return cmd
 }
 
@@ -174,12 +178,9 @@ func refuseJoinedWorker(cmd *cobra.Command) error {
 		return nil
 	}
 	return exit.New(exit.Input, "this machine is a worker, whose kubelet renews its certificates by itself",
-		"if they have expired, run kubectl delete node "+here+" and slipway join-command on a control plane, and then "+
+		"if they have expired, run `kubectl delete node "+here+"` and `slipway token create --print-join-command` on a control plane, and then "+
 			"the printed command here")
 }
-
-// takeLockUsage describes --break-lock for the commands that lock a thief out.
-const takeLockUsage = "take the cluster's lock from any holder, which stops a colleague's running command"
 
 // revokeFlags are the flags of slipway certs revoke.
 type revokeFlags struct {
@@ -216,15 +217,13 @@ somebody who has the state directory or SSH. Those need slipway certs rotate.`,
 		ValidArgsFunction: cobra.FixedCompletions([]string{"admin"}, cobra.ShellCompDirectiveNoFileComp),
 		RunE:              flags.run,
 	}
-	flags.addFile(cmd)
+	flags.addChange(cmd)
 	f := cmd.Flags()
-	timeoutFlag(f, &flags.timeout)
 	f.BoolVar(&flags.all, "all", false, "revoke the administrator, and every person that slipway certs list shows")
 	f.BoolVar(&flags.undo, "undo", false, "accept the certificates of a node's name again, old ones included")
 	f.BoolVar(&flags.noRestart, "no-restart", false, "do not restart the API servers; open streams stay")
 	f.BoolVar(&flags.restartOnly, "restart-only", false, "revoke nothing, and only restart the API servers")
-	f.BoolVar(&flags.breakLock, "break-lock", false, takeLockUsage)
-	yesFlag(cmd, &flags.yes)
+	breakLock.sets(cmd, &flags.breakLock)
 	cmd.MarkFlagsMutuallyExclusive("all", "undo", "restart-only")
 	cmd.MarkFlagsMutuallyExclusive("no-restart", "restart-only")
 	return cmd
@@ -245,7 +244,7 @@ func (flags *revokeFlags) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	return errors.Join(err, r.out.Value(p.Value, func(w io.Writer) error {
-		_, err := fmt.Fprintln(w, strings.Join(describeRevocation(p.Value, request, r.options.LocalNode != ""), "\n"))
+		_, err := fmt.Fprintln(w, r.out.Call.Text(strings.Join(describeRevocation(p.Value, request, r.options.LocalNode != ""), "\n")))
 		return err
 	}))
 }
@@ -265,7 +264,7 @@ func describeRevocation(r revoke.Outcome, request revoke.Request, byHand bool) (
 		add(r.Pending != nil, "Not confirmed on %s. A control plane enforces it as soon as its etcd member is back.", list(r.Pending))
 		add(request.Users != nil && r.Grants == 0, "No kubeconfig of %s is listed, so check the spelling. "+
 			"Certificates of the cluster's own CA with that name are denied.", list(request.Users))
-		add(r.Admin != "", "The administrator is now %s. slipway kubeconfig prints the new kubeconfig.", r.Admin)
+		add(r.Admin != "", "The administrator is now %s. `slipway kubeconfig` prints the new kubeconfig.", r.Admin)
 		add(request.Nodes != nil && !request.Undo, "Remove %s from the cluster, and change the Secrets that its pods used.", list(request.Nodes))
 	}
 	add(r.Restarted != nil, "The API servers on %s were restarted, which has ended their open streams.", list(r.Restarted))
@@ -273,16 +272,16 @@ func describeRevocation(r revoke.Outcome, request revoke.Request, byHand bool) (
 	if byHand {
 		where = " on each of these machines, one after the other"
 	}
-	add(r.NotRestarted != nil, "Open streams stay on %s. To end them%s: slipway certs revoke --restart-only", list(r.NotRestarted), where)
+	add(r.NotRestarted != nil, "Open streams stay on %s. To end them%s: `slipway certs revoke --restart-only`", list(r.NotRestarted), where)
 	add(r.Result != nil && r.Revoked != nil, "This does not undo what the holder has created, such as role bindings, tokens or pods.\n"+
-		"A certificate in the group system:masters cannot be revoked. That needs slipway certs rotate.")
+		"A certificate in the group system:masters cannot be revoked. That needs `slipway certs rotate`.")
 	return lines
 }
 
 func newCertsRotate() *cobra.Command {
-	var flags clusterFlags
+	flags := clusterFlags{installsSecrets: true}
 	var options rotate.Options
-	var finish, onlyPlan bool
+	var finish bool
 	var names []string
 	for _, key := range pki.Keys() {
 		names = append(names, string(key))
@@ -331,30 +330,27 @@ New keys travel only over SSH. For a cluster made by hand, slipway export writes
 			}
 			if here != "" {
 				return exit.New(exit.Input, "new keys must not pass through the cluster, where a thief of the old ones could read them",
-					"rotate over SSH: slipway export > cluster.hcl, check its ssh block, slipway apply -f cluster.hcl, "+
-						"and slipway certs rotate -f cluster.hcl")
+					"rotate over SSH: `slipway export > cluster.hcl`, check its ssh block, `slipway apply -f cluster.hcl`, "+
+						"and `slipway certs rotate -f cluster.hcl`")
 			}
 			r := flags.runner(cmd, o, c, "")
 			r.alwaysAsks = true
 			if finish {
-				return finishRotation(r, options, onlyPlan)
+				return finishRotation(r, options)
 			}
-			return rotateKeys(r, options, onlyPlan)
+			return rotateKeys(r, options)
 		},
 	}
-	flags.add(cmd)
+	flags.addChange(cmd)
 	flags.addKeysInMemory(cmd)
-	cmd.Flags().BoolVar(&flags.breakLock, "break-lock", false, takeLockUsage)
-	yesFlag(cmd, &flags.yes)
-	cmd.Flags().BoolVar(&onlyPlan, "dry-run", false, "only show the plan, or with --finish what depends on the old keys")
+	breakLock.sets(cmd, &flags.breakLock)
 	cmd.Flags().BoolVar(&finish, "finish", false, "run the last phase: stop accepting the old keys")
 	cmd.Flags().BoolVar(&options.Wait, "wait", false, "with --finish: wait until nothing needs the old keys, at most for --timeout")
-	cmd.Flags().BoolVar(&options.Force, "force", false,
-		"go on although health gates or requests to the API fail; with --finish, also although something needs the old keys")
+	brokenWorkloads.sets(cmd, &options.Force)
 	return cmd
 }
 
-func rotateKeys(r runner, options rotate.Options, onlyPlan bool) error {
+func rotateKeys(r runner, options rotate.Options) error {
 	show := func(p *rotate.Plan) error {
 		var rows [][]string
 		for _, phase := range p.Phases {
@@ -366,27 +362,24 @@ func rotateKeys(r runner, options rotate.Options, onlyPlan bool) error {
 		}
 		return err
 	}
-	if onlyPlan {
-		p, err := dryRun(r, rotate.Rotate(options))
-		if err != nil {
-			return err
-		}
-		return show(p)
-	}
 	if _, err := operate(r, rotate.Rotate(options), show); err != nil {
 		return err
 	}
 	if _, err := showDependents(r, options.Force); err != nil {
 		return err
 	}
-	r.out.Note("The new keys are in use, and the old ones are still valid. To drop them: slipway certs rotate --finish -f %s", r.cluster.File)
+	r.out.Note("The new keys are in use, and the old ones are still valid. To drop them: `slipway certs rotate --finish`")
 	return nil
 }
 
-func finishRotation(r runner, options rotate.Options, onlyPlan bool) error {
-	if onlyPlan {
-		found, err := showDependents(r, false)
-		return cmp.Or(err, found.Err())
+func finishRotation(r runner, options rotate.Options) error {
+	if r.dryRun {
+		found, err := showDependents(r, options.Force)
+		if err != nil || !options.Force && found.Err() != nil {
+			return cmp.Or(err, found.Err())
+		}
+		_, err = operate(r, rotate.Finish(options), nil)
+		return err
 	}
 	_, err := operate(r, rotate.Finish(options), func(*operation.Plan) error {
 		_, err := showDependents(r, options.Force)
@@ -395,7 +388,7 @@ func finishRotation(r runner, options rotate.Options, onlyPlan bool) error {
 	if err != nil {
 		return err
 	}
-	r.out.Note("The old keys are no longer accepted. Make a new archive, and store its CA hash: slipway etcd backup -f %s", r.cluster.File)
+	r.out.Note("The old keys are no longer accepted. Make a new backup, and store its CA hash: `slipway backup create`")
 	return nil
 }
 
@@ -418,12 +411,15 @@ func showDependents(k runner, force bool) (found rotate.Dependents, err error) {
 		return nil, nil
 	}
 	var rows [][]string
+	shown := rotate.Dependents{}
 	for _, d := range found {
+		d.Remedy = k.out.Call.Text(d.Remedy)
+		shown = append(shown, d)
 		effect := map[bool]string{true: "stops working", false: "keeps working"}[d.Breaks]
 		rows = append(rows, []string{effect, sanitize.Line(d.What + " " + d.Why), sanitize.Line(d.Remedy)})
 	}
 	if len(rows) > 0 || k.out.Events() != nil {
-		err = k.out.Table(append(rotate.Dependents{}, found...), []string{"WITHOUT THE OLD KEYS", "WHAT", "REMEDY"}, rows)
+		err = k.out.Table(shown, []string{"WITHOUT THE OLD KEYS", "WHAT", "REMEDY"}, rows)
 	} else {
 		k.out.Note("Nothing in the cluster uses the old keys.")
 	}
@@ -432,15 +428,14 @@ func showDependents(k runner, force bool) (found rotate.Dependents, err error) {
 }
 
 func newCertsExtend() *cobra.Command {
-	var flags clusterFlags
-	var onlyPlan bool
+	flags := clusterFlags{installsSecrets: true}
 	var byHand extendHereFlags
 	var signedFile string
 	cmd := &cobra.Command{
 		Use:   "extend",
 		Short: "Sign the CAs again with the same keys, so that they last longer",
 		Long: `Extend makes the three CAs valid for the ca_lifetime of the cluster file, from now on. Their keys stay,
-so every certificate, kubeconfig and archive stays valid. It also repairs a cluster whose CAs have
+so every certificate, kubeconfig and backup stays valid. It also repairs a cluster whose CAs have
 expired. It never shortens a CA. Only its issuer can extend an intermediate CA: give that new
 certificate with --signed.
 
@@ -468,47 +463,36 @@ only that machine, does not ask, and names the machines that are left.`,
 			switch {
 			case err != nil:
 				return err
-			case c != nil && onlyPlan:
-				return exit.New(exit.Input, "--dry-run needs a cluster file", "slipway certs list shows when the CAs end")
 			case c != nil:
 				return extendHere(cmd, o, &flags, c, here, byHand, signed)
 			case byHand != extendHereFlags{}:
-				return exit.New(exit.Input, "--lifetime and --bundle are for clusters that were made by hand",
+				return exit.New(exit.Input, "--ca-lifetime and --bundle are for clusters that were made by hand",
 					"write ca_lifetime into the pki block of the cluster file, or bundle into its cluster block")
 			}
 			if c, err = flags.load(); err != nil {
 				return err
 			}
-			return extendOverSSH(flags.runner(cmd, o, c, ""), signed, onlyPlan)
+			return extendOverSSH(flags.runner(cmd, o, c, ""), signed)
 		},
 	}
-	flags.add(cmd)
+	flags.addChange(cmd)
 	flags.addKeysInMemory(cmd)
-	breakLockFlag(cmd, &flags.breakLock)
-	yesFlag(cmd, &flags.yes)
+	breakLock.sets(cmd, &flags.breakLock)
 	byHand.add(cmd)
 	cmd.Flags().StringVar(&signedFile, "signed", "", "PEM file with new certificates of intermediate CAs, which their issuer has signed")
-	cmd.Flags().BoolVar(&onlyPlan, "dry-run", false, "only show the plan")
 	return cmd
 }
 
-func extendOverSSH(r runner, signed []byte, onlyPlan bool) (err error) {
+func extendOverSSH(r runner, signed []byte) error {
 	show := func(e *rotate.Extension) error { return r.out.Table(e, []string{"STEP", "DOES"}, stepRows(e.Steps)) }
 	r.alwaysAsks = true
-	var e *rotate.Extension
-	if onlyPlan {
-		e, err = dryRun(r, rotate.Extend(signed))
-	} else {
-		e, err = operate(r, rotate.Extend(signed), show)
-	}
+	e, err := operate(r, rotate.Extend(signed), show)
 	if err != nil {
 		return err
 	}
 	switch until := e.Until.UTC().Format(time.RFC3339); {
 	case len(e.Steps) == 0:
 		r.out.Note("No changes: the CAs are valid until %s. For more, raise ca_lifetime.", until)
-	case onlyPlan:
-		return show(e)
 	default:
 		r.out.Note("The CAs are valid until %s. Replace kubeconfigs, and restart pods that use the API, before the former certificates end.", until)
 	}
@@ -534,7 +518,7 @@ type extendHereFlags struct {
 }
 
 func (f *extendHereFlags) add(cmd *cobra.Command) {
-	durationVar(cmd.Flags(), &f.lifetime, "lifetime", 0, "without a cluster file: how long the CAs last from now (default: ca_lifetime)")
+	durationVar(cmd.Flags(), &f.lifetime, "ca-lifetime", 0, "without a cluster file: how long the CAs last from now (default: ca_lifetime)")
 	cmd.Flags().StringVar(&f.bundle, "bundle", "",
 		"without a cluster file: bundle of the version that runs (default: found beside the program, in . or in ./build)")
 }
@@ -546,7 +530,7 @@ func extendHere(
 	lifetime, bundle := own.lifetime, own.bundle
 	klog.SetLogger(klog.Logger{}) // client-go's elections write to stderr otherwise
 	if lifetime != 0 && (lifetime < 10*time.Minute || lifetime > 100*365*24*time.Hour) {
-		return wrongFlags(fmt.Errorf("--lifetime is %s: expected between 10m and 36500d", lifetime))
+		return wrongFlags(fmt.Errorf("--ca-lifetime is %s: expected between 10m and 36500d", lifetime))
 	}
 	c.TrustedBundles = flags.trusted.plus(c.TrustedBundles)
 	if bundle != "" {
@@ -561,7 +545,7 @@ func extendHere(
 		return err
 	}
 	return o.Text(func(w io.Writer) error {
-		_, err := io.WriteString(w, describeExtension(here, p.Value))
+		_, err := io.WriteString(w, o.Call.Text(describeExtension(here, p.Value)))
 		return err
 	})
 }
@@ -574,17 +558,17 @@ func describeExtension(here config.Node, e upgrade.Extended) string {
 	}
 	switch {
 	case e.NoAPI:
-		return text + "No API server is ready yet. Run slipway certs extend on the other control planes, and then here again.\n"
+		return text + "No API server is ready yet. Run `slipway certs extend` on the other control planes, and then here again.\n"
 	case here.Role != config.ControlPlane:
 		return text
 	case len(e.ControlPlanes)+len(e.Workers) == 0:
 		text += "Every machine has them.\n"
 	}
 	if len(e.ControlPlanes) > 0 {
-		text += "Run slipway certs extend on these control planes, one after the other: " + fleet.JoinWithAnd(e.ControlPlanes) + "\n"
+		text += "Run `slipway certs extend` on these control planes, one after the other: " + fleet.JoinWithAnd(e.ControlPlanes) + "\n"
 	}
 	if len(e.Workers) > 0 {
-		text += "Run slipway certs extend on these workers: " + certificates.NameSome(e.Workers) + "\n"
+		text += "Run `slipway certs extend` on these workers: " + certificates.NameSome(e.Workers) + "\n"
 	}
 	if e.Signed {
 		text += "Before the former end of the CAs, hand out new kubeconfigs, and restart pods that use the API.\n"

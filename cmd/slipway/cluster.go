@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
@@ -23,18 +24,21 @@ import (
 	"github.com/slipway/slipway/internal/ui/live"
 )
 
+const defaultFile = "cluster.hcl"
+
 // clusterFlags are those of every verb that reads the cluster's file.
 type clusterFlags struct {
-	file             string
+	files            []string    // none for [defaultFile]
 	named            func() bool // somebody chose the very file, and not one of that name in any folder
-	vars             map[string]string
+	vars             varsFlag
 	varFiles         []string
 	trusted          trustFlag
 	timeout          time.Duration
-	yes              bool
+	selector         string
 	keysInMemory     bool
 	breakLock        bool
 	replacesOriginal bool
+	installsSecrets  bool // all secrets of the file are read and checked before the command begins
 	noSSHFiles       bool // SSH keys and known_hosts need not be there
 }
 
@@ -46,13 +50,72 @@ func (f *clusterFlags) add(cmd *cobra.Command) {
 // addFile adds those that say what the cluster is.
 func (f *clusterFlags) addFile(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVarP(&f.file, "file", "f", "cluster.hcl", "the cluster file")
-	f.named = func() bool { return given(flags.Lookup("file")) || filepath.IsAbs(f.file) }
-	flags.StringToStringVar(&f.vars, "var", nil, "set a variable of the cluster file: name=value")
+	flags.VarP(fileFlag{f}, "file", "f", "the cluster file; can be repeated for a cluster in several files (default "+defaultFile+")")
+	f.named = func() bool { return given(flags.Lookup("file")) || filepath.IsAbs(f.paths()[0]) }
+	flags.Var(&f.vars, "var", "set a variable of the cluster file; can be repeated")
 	flags.StringArrayVar(&f.varFiles, "var-file", nil, "read variables from a file")
 	f.trusted.add(cmd)
 	_ = cmd.MarkFlagFilename("file", "hcl") // fails only for a flag that does not exist
 	cmd.Args = pointToFile(cmd.Args)
+}
+
+// addChange is [clusterFlags.add] for a command that changes the cluster.
+func (f *clusterFlags) addChange(cmd *cobra.Command) {
+	f.add(cmd)
+	changeFlags(cmd)
+}
+
+// addSelector adds the flag that chooses nodes by their labels: see [clusterFlags.chooseNodes].
+func (f *clusterFlags) addSelector(cmd *cobra.Command) {
+	cmd.Flags().StringVarP(&f.selector, "selector", "l", "", "choose nodes by their labels in the cluster file, as in kubectl: rack=a,gpu!=true")
+}
+
+// chooseNodes returns names, or the names of the nodes of c that the selector matches. It returns none only if the
+// operator has given neither.
+func (f *clusterFlags) chooseNodes(cmd *cobra.Command, c *config.Cluster, names []string) ([]string, error) {
+	if !cmd.Flags().Changed("selector") {
+		return names, nil
+	}
+	if len(names) > 0 {
+		return nil, fleet.FlagErrorf("selector", "give names of nodes or a selector, not both")
+	}
+	selector, err := labels.Parse(f.selector)
+	if err != nil {
+		return nil, fleet.FlagErrorf("selector", "%w", err)
+	}
+	if selector.Empty() { // as with a shell variable that is not set
+		return nil, fleet.FlagErrorf("selector", "it is empty: expected labels, such as rack=a")
+	}
+	for _, n := range c.Nodes {
+		if n.Role != config.LoadBalancer && selector.Matches(n.AllLabels()) {
+			names = append(names, n.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil, fleet.FlagErrorf("selector", "no node of %s matches %s", c.File, selector)
+	}
+	return names, nil
+}
+
+// forEachNode calls do for the chosen nodes, of which there must be some, and stops at the first error. A dry run shows all.
+func (f *clusterFlags) forEachNode(r runner, names []string, do func(name string) error) error {
+	names, err := f.chooseNodes(r.cmd, r.cluster, names)
+	if err != nil {
+		return err
+	}
+	if len(names) == 0 {
+		return exit.Errorf(exit.Input, "NODE is missing: %s takes names of nodes, or -l with their labels", r.cmd.CommandPath())
+	}
+	var pending error
+	for _, name := range names {
+		switch err := do(name); {
+		case errors.Is(err, quietExit(exit.Changes)):
+			pending = err
+		case err != nil && !errors.Is(err, quietExit(exit.Done)):
+			return err
+		}
+	}
+	return pending
 }
 
 // addKeysInMemory adds the flag of commands that would save the cluster's keys. They must use [clusterFlags.runner].
@@ -77,11 +140,24 @@ func pointToFile(takes cobra.PositionalArgs) cobra.PositionalArgs {
 	}
 }
 
-func (f *clusterFlags) load() (*config.Cluster, error) {
+// paths returns the cluster's files, at least one.
+func (f *clusterFlags) paths() []string {
+	if len(f.files) == 0 {
+		return []string{defaultFile}
+	}
+	return f.files
+}
+
+func (f *clusterFlags) load() (*config.Cluster, error) { return f.loadWith(config.LoadOptions{}) }
+
+// loadWith reads the cluster's files with options, and those that the flags give.
+func (f *clusterFlags) loadWith(options config.LoadOptions) (*config.Cluster, error) {
 	if err := f.safe(); err != nil {
 		return nil, exit.Wrap(err).WithCode(exit.Input)
 	}
-	c, err := config.Read(f.file, config.LoadOptions{Vars: f.vars, VarFiles: f.varFiles, NoSSH: f.noSSHFiles})
+	options.Vars, options.VarFiles, options.More = f.vars, f.varFiles, f.paths()[1:]
+	options.NoSSH, options.SkipSecrets = f.noSSHFiles, !f.installsSecrets
+	c, err := config.Read(f.paths()[0], options)
 	if err != nil {
 		return nil, exit.Wrap(err).WithCode(exit.Input)
 	}
@@ -95,23 +171,14 @@ func (f *clusterFlags) safe() error {
 	if os.Geteuid() != 0 || f.named() {
 		return nil
 	}
-	err := safefile.Check(f.file)
+	err := safefile.Check(f.paths()[0])
 	if errors.Is(err, safefile.ErrUnsafe) {
-		return fmt.Errorf("%w: to use it all the same, name it: -f %s", err, f.file)
+		return fmt.Errorf("%w: to use it all the same, name it: -f %s", err, f.paths()[0])
 	}
 	return nil // what else is wrong with it is told with the file
 }
 
-// follow runs a verb's work on the cluster of the file under a live display, with its exit code by what went wrong.
-func follow(out *ui.Output, flags *clusterFlags, title string, query bool, options fleet.Options, work func(*fleet.Fleet) error) (live.Feed, error) {
-	c, err := flags.load()
-	if err != nil {
-		return nil, err
-	}
-	return followOn(out, c, flags.timeout, title, query, options, work)
-}
-
-// followOn is follow for a cluster that was read already. The display is closed before anything else is written.
+// followOn runs work on the cluster c under a live display. The display is closed before anything else is written.
 func followOn(out *ui.Output, c *config.Cluster, timeout time.Duration, title string, query bool, options fleet.Options, work func(*fleet.Fleet) error) (live.Feed, error) {
 	return followNodes(out, c, c.Nodes, timeout, title, query, options, work)
 }

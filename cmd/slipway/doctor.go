@@ -28,12 +28,16 @@ type doctorFlags struct {
 
 func newDoctor() *cobra.Command {
 	var f doctorFlags
+	var namespace string
 	cmd := &cobra.Command{
-		Use:   "doctor",
+		Use:   "doctor [KIND NAME]",
 		Short: "Say what is wrong with a cluster, with evidence and a remedy",
 		Long: `Doctor examines all machines and the cluster's API. It shows each root cause once, with its evidence,
 its effects, and a remedy. It repairs nothing. It works without an API server, without quorum, and
 with machines that do not answer.
+
+With a pod, node, service or pvc, it lists the steps that must succeed for that object, up to the
+first that fails, and then the root cause of that.
 
 On a node it needs no file and no SSH: run it there as root. With --kubeconfig it examines any
 cluster through its API alone. Both also work for clusters that kubeadm made.
@@ -43,44 +47,54 @@ is ready.`,
 		Example: `  slipway doctor
   slipway doctor pod web-0 -n shop       why does this pod not run?
   slipway doctor service web -n shop     why does this Service not answer?
-  slipway doctor --bundle help.tar.gz    pack findings and logs for somebody else`,
-		Args: asUsed,
-		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd, diagnose.Object{}) },
-	}
-	f.add(cmd)
-	cmd.Flags().StringVar(&f.pack, "bundle", "", "also write a support bundle, without secrets, to this new tar.gz file")
-	cmd.AddCommand(
-		newDoctorOf("pod", "Say why a pod does not run", "po", "pods"),
-		newDoctorOf("node", "Say why a node does not work", "no", "nodes"),
-		newDoctorOf("service", "Say why a Service does not answer", "svc", "services"),
-		newDoctorOf("pvc", "Say why a claim has no volume", "persistentvolumeclaim"),
-	)
-	return cmd
-}
-
-func newDoctorOf(kind, short string, aliases ...string) *cobra.Command {
-	var f doctorFlags
-	object := diagnose.Object{Kind: kind}
-	cmd := &cobra.Command{
-		Use: kind + " NAME", Short: short, Aliases: aliases, Args: asUsed,
-		Long: short + ". Doctor lists the steps that must succeed, up to the\nfirst that fails, and then the root cause of that.",
+  slipway doctor --out help.tar.gz       pack findings and logs for somebody else`,
+		Args: cobra.ArbitraryArgs,
+		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+			if len(args) > 0 {
+				return nil, cobra.ShellCompDirectiveNoFileComp
+			}
+			return []string{"pod", "node", "service", "pvc"}, cobra.ShellCompDirectiveNoFileComp
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			object.Name = args[0]
-			if namespace, name, both := strings.Cut(args[0], "/"); both { // as findings name it
-				object.Namespace, object.Name = namespace, name
+			object, err := parseObject(args, namespace)
+			if err != nil {
+				return wrongFlags(err)
 			}
 			return f.run(cmd, object)
 		},
 	}
-	if f.add(cmd); kind != "node" {
-		cmd.Flags().StringVarP(&object.Namespace, "namespace", "n", "default", "its namespace")
-	}
+	f.addFile(cmd)
+	cmd.Flags().StringVar(&f.kubeconfig, "kubeconfig", "", "examine the cluster of this kubeconfig, without its machines")
+	cmd.Flags().StringVar(&f.pack, "out", "", "also write a support bundle, without secrets, to this new tar.gz file")
+	cmd.Flags().StringVarP(&namespace, "namespace", "n", "default", "the namespace of the object")
 	return cmd
 }
 
-func (f *doctorFlags) add(cmd *cobra.Command) {
-	f.addFile(cmd)
-	cmd.Flags().StringVar(&f.kubeconfig, "kubeconfig", "", "examine the cluster of this kubeconfig, without its machines")
+// parseObject reads doctor's arguments: none, KIND NAME or KIND/NAME as in kubectl. NAME may be NAMESPACE/NAME, as in findings.
+func parseObject(args []string, namespace string) (diagnose.Object, error) {
+	if len(args) == 0 {
+		return diagnose.Object{}, nil
+	}
+	kinds := map[string]string{
+		"pod": "pod", "pods": "pod", "po": "pod",
+		"node": "node", "nodes": "node", "no": "node",
+		"service": "service", "services": "service", "svc": "service",
+		"pvc": "pvc", "persistentvolumeclaim": "pvc",
+	}
+	kind, name, _ := strings.Cut(strings.Join(args, "/"), "/")
+	if kinds[kind] != "" && name == "" {
+		return diagnose.Object{}, fmt.Errorf("NAME is missing: `slipway doctor %s NAME`", kind)
+	}
+	if kinds[kind] == "" || len(args) > 2 {
+		return diagnose.Object{}, fmt.Errorf("unexpected argument %q: expected pod, node, service or pvc, and its name", strings.Join(args, " "))
+	}
+	if kinds[kind] == "node" {
+		namespace = ""
+	}
+	if before, after, both := strings.Cut(name, "/"); both {
+		namespace, name = before, after
+	}
+	return diagnose.Object{Kind: kinds[kind], Namespace: namespace, Name: name}, nil
 }
 
 func (f *doctorFlags) run(cmd *cobra.Command, object diagnose.Object) error {
@@ -89,8 +103,8 @@ func (f *doctorFlags) run(cmd *cobra.Command, object diagnose.Object) error {
 	if err != nil {
 		return err
 	}
-	if fleet.FileExists(f.pack) { // other verbs read the file that --bundle names
-		return wrongFlags(fmt.Errorf("--bundle: %s exists already: name a new file for the support bundle", f.pack))
+	if fleet.FileExists(f.pack) {
+		return wrongFlags(fmt.Errorf("--out: %s exists already: name a new file for the support bundle", f.pack))
 	}
 	answer := func(x *doctor.Examination, err error) error {
 		if err != nil {
@@ -109,14 +123,14 @@ func (f *doctorFlags) run(cmd *cobra.Command, object diagnose.Object) error {
 	case !f.onlyThisMachine(cmd):
 		return onCluster(cmd, &f.clusterFlags, func(r *fleet.Fleet) error { return answer(doctor.ExamineCluster(cmd.Context(), r, object)) })
 	case os.Geteuid() != 0:
-		return wrongFlags(errors.New("only root can examine this machine: sudo slipway doctor"))
+		return wrongFlags(errors.New("only root can examine this machine: `sudo slipway doctor`"))
 	}
 	return answer(doctor.ExamineLocalNode(cmd.Context(), object))
 }
 
 // onlyThisMachine reports whether this is a node that has no cluster file to go by.
 func (f *doctorFlags) onlyThisMachine(cmd *cobra.Command) bool {
-	if cmd.Flags().Changed("file") || fleet.FileExists(f.file) || !fleet.FileExists(layout.Kubelet) {
+	if cmd.Flags().Changed("file") || fleet.FileExists(f.paths()[0]) || !fleet.FileExists(layout.Kubelet) {
 		return false
 	}
 	_, _, err := f.which(cmd)

@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,7 +15,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/slipway/slipway/bootstrap/drill"
-	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -31,7 +30,7 @@ import (
 func newDrill() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drill",
-		Short: "Test a cluster under load, and report what clients notice",
+		Short: "Test a cluster under load",
 		Long: `A drill puts a small, steady load on a cluster, upgrades or breaks it, and reports every request
 that failed or was slow, with the stage and the node that was being changed.
 
@@ -42,10 +41,10 @@ every earlier ConfigMap, Secret and Deployment must be unchanged.
 
 All but upgrade and watch break the cluster and repair it. Use those only on test clusters.
 
-You must allow drills: write drill { allow = ["upgrade"] } into the cluster file, or give --agree
-with the cluster's name.`,
+You must allow drills: write drill { allow = ["upgrade"] } into the cluster file, or give
+--accept drill=CLUSTER.`,
 	}
-	cmd.AddCommand(newDrillUpgrade(), newDrillWatch(), newDrillMachineLoss())
+	cmd.AddCommand(newDrillUpgrade(), newDrillWatch(), newDrillPowerLoss())
 	for _, d := range etcdDrills() {
 		cmd.AddCommand(newDrillEtcd(d))
 	}
@@ -55,22 +54,22 @@ with the cluster's name.`,
 // drillFlags are those of every drill.
 type drillFlags struct {
 	clusterFlags
-	how        drill.Options
-	agree      string
-	page, json string
-	rate       float64 // that the drill has unless another is asked for; 0: 20
+	how      drill.Options
+	agree    string
+	reports  []string
+	readOnly bool    // other commands may use the state directory meanwhile
+	rate     float64 // that the drill has unless another is asked for; 0: 20
 }
 
 func (f *drillFlags) add(cmd *cobra.Command) {
-	f.clusterFlags.add(cmd)
+	f.addChange(cmd)
+	f.installsSecrets = !f.readOnly
 	flags := cmd.Flags()
 	flags.Float64Var(&f.how.Rate, "rate", cmp.Or(f.rate, 20), "API requests per second, half of them writes, 1 to 500")
 	flags.Float64Var(&f.how.PollRate, "services-rate", 2, "polls of the Service per second and node, 0.1 to 50")
-	flags.StringVar(&f.agree, "agree", "", "the cluster's name: allow this drill once")
-	flags.StringVar(&f.page, "report", "", "also write the report to a file, as an HTML page with a timeline")
-	flags.StringVar(&f.json, "json", "", "also write the report to a file, as JSON")
-	_ = cmd.MarkFlagFilename("report", "html") // fails only for a flag that does not exist
-	_ = cmd.MarkFlagFilename("json", "json")
+	drillOnce.stores(cmd, &f.agree)
+	flags.StringArrayVar(&f.reports, "report", nil, "also write the report to a file: JSON if its name ends in .json, or else an HTML page; can be repeated")
+	_ = cmd.MarkFlagFilename("report", "html", "json") // fails only for a flag that does not exist
 }
 
 // check refuses before anything is done what would be found out at the end.
@@ -83,12 +82,9 @@ func (f *drillFlags) check() error {
 		wrong = append(wrong, fmt.Sprintf("--services-rate %g is not between 0.1 and 50", f.how.PollRate))
 	}
 	if f.how.Baseline < 0 || f.how.Baseline > time.Hour {
-		wrong = append(wrong, fmt.Sprintf("--calm %s is not between 0s and 1h", f.how.Baseline))
+		wrong = append(wrong, fmt.Sprintf("--baseline %s is not between 0s and 1h", f.how.Baseline))
 	}
-	for _, path := range []string{f.page, f.json} {
-		if path == "" {
-			continue
-		}
+	for _, path := range f.reports {
 		t, err := durable.Create(path, 0o600)
 		if err != nil {
 			wrong = append(wrong, fmt.Sprintf("the report cannot be written to %s: %v", path, err))
@@ -102,31 +98,31 @@ func (f *drillFlags) check() error {
 	return nil
 }
 
-// run has c drilled and shows the report, also that of a drill that ended early.
-func (f *drillFlags) run(cmd *cobra.Command, c *config.Cluster, name string, open fleet.Options, do func(*fleet.Fleet) (*report.Report, error)) (*report.Report, error) {
+// run runs the drill on c and shows the report, also that of a drill that ended early.
+func (f *drillFlags) run(cmd *cobra.Command, c *config.Cluster, makeDrill func(drill.Options) operation.Operation[*drill.Plan]) (*report.Report, error) {
 	o, err := output(cmd)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.CheckDrillAllowed(name, f.agree); err != nil {
+	r := f.runner(cmd, o, c, "")
+	if err := c.CheckDrillAllowed(cmd.Name(), f.agree); err != nil && !r.dryRun {
 		return nil, exit.Wrap(err).WithCode(exit.Input)
 	}
 	klog.SetLogger(klog.Logger{}) // client-go writes to stderr otherwise, about connections whose end is what is looked for
 	f.how.Events = new(event.Relay)
-	open.Observer = f.how.Events
-	var report *report.Report
-	_, err = followOn(o, c, f.timeout, "drill "+name, true, open, func(r *fleet.Fleet) (err error) {
-		report, err = do(r)
-		return err
-	})
-	if report == nil {
+	r.query, r.options.Observer, r.options.ReadOnly = true, f.how.Events, f.readOnly
+	p, err := operate(r, makeDrill(f.how), nil)
+	if p == nil || p.Value == nil {
 		return nil, err
 	}
-	err = errors.Join(err, o.Drill(report), f.write(report))
-	for _, path := range []string{f.page, f.json} {
-		if path != "" {
-			o.Note("The report is in %s.", path)
+	report := p.Value
+	err = errors.Join(err, o.Drill(report))
+	for _, path := range f.reports {
+		if failed := writeReport(path, report); failed != nil {
+			err = errors.Join(err, failed)
+			continue
 		}
+		o.Note("The report is in %s.", path)
 	}
 	if err == nil && !report.Met {
 		var missed []string
@@ -138,24 +134,16 @@ func (f *drillFlags) run(cmd *cobra.Command, c *config.Cluster, name string, ope
 	return report, err
 }
 
-// write puts the report into the files that were asked for.
-func (f *drillFlags) write(r *report.Report) error {
-	var failed []error
-	if f.page != "" {
-		failed = append(failed, writeFile(f.page, r.WriteHTML))
-	}
-	if f.json != "" {
-		failed = append(failed, writeFile(f.json, func(w io.Writer) error {
+// writeReport writes r to a file, atomically: as JSON if the name ends in .json, or else as HTML.
+func writeReport(path string, r *report.Report) error {
+	write := r.WriteHTML
+	if filepath.Ext(path) == ".json" {
+		write = func(w io.Writer) error {
 			enc := json.NewEncoder(w)
 			enc.SetIndent("", " ")
 			return enc.Encode(r)
-		}))
+		}
 	}
-	return errors.Join(failed...)
-}
-
-// writeFile puts a file in place that is whole or not there.
-func writeFile(path string, write func(io.Writer) error) error {
 	var text bytes.Buffer
 	if err := write(&text); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
@@ -168,7 +156,7 @@ func newDrillUpgrade() *cobra.Command {
 	var to, from string
 	var write bool
 	cmd := &cobra.Command{
-		Use:   "upgrade --to VERSION",
+		Use:   "upgrade --kubernetes VERSION",
 		Short: "Upgrade the cluster under load, and report what clients noticed",
 		Long: `Drill upgrade upgrades Kubernetes as apply does, while load runs through the cluster's endpoint and
 through kube-proxy of every node. This is a real upgrade: afterwards the cluster runs the new
@@ -181,8 +169,8 @@ retry, no acknowledged write lost, no event missed by a watch, no object lost or
 
 If it is interrupted, it stops the load, removes its objects, and writes the report. The next apply
 or drill continues the upgrade.`,
-		Example: `  slipway drill upgrade -f cluster.hcl --to VERSION --report upgrade.html
-  slipway drill upgrade -f cluster.hcl --to VERSION --agree prod --write`,
+		Example: `  slipway drill upgrade -f cluster.hcl --kubernetes VERSION --report upgrade.html
+  slipway drill upgrade -f cluster.hcl --kubernetes VERSION --accept drill=prod --write`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := flags.check(); err != nil {
@@ -192,7 +180,7 @@ or drill continues the upgrade.`,
 			if err != nil {
 				return err
 			}
-			report, err := flags.run(cmd, c, "upgrade", fleet.Options{}, func(r *fleet.Fleet) (*report.Report, error) { return drill.Upgrade(cmd.Context(), r, flags.how) })
+			report, err := flags.run(cmd, c, drill.Upgrade)
 			if report == nil || report.Failure != "" || file.Kubernetes == to {
 				return err
 			}
@@ -201,13 +189,13 @@ or drill continues the upgrade.`,
 		},
 	}
 	flags.add(cmd)
-	durationVar(cmd.Flags(), &flags.how.Baseline, "calm", 5*time.Second, "how long to measure before and after the change")
-	cmd.Flags().StringVar(&to, "to", "", "the version of Kubernetes to upgrade to")
+	durationVar(cmd.Flags(), &flags.how.Baseline, "baseline", 5*time.Second, "how long to measure before and after the change")
+	cmd.Flags().StringVar(&to, "kubernetes", "", "the version of Kubernetes to upgrade to")
 	cmd.Flags().StringVar(&from, "bundle", "", "the bundle of that version (default: beside the one that the file names)")
 	cmd.Flags().BoolVar(&write, "write", false, "write the new version into the cluster file after the upgrade")
-	_ = cmd.MarkFlagRequired("to") // these fail only for a flag that does not exist
+	_ = cmd.MarkFlagRequired("kubernetes") // these fail only for a flag that does not exist
 	_ = cmd.MarkFlagFilename("bundle", "bundle")
-	_ = cmd.RegisterFlagCompletionFunc("to", cobra.FixedCompletions(kubeversion.Known().Maintained().Newest(), cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("kubernetes", cobra.FixedCompletions(kubeversion.Known().Maintained().Newest(), cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
@@ -221,22 +209,22 @@ func tellVersion(o *ui.Output, c, file *config.Cluster, write bool) error {
 		if err := c.WriteVersion(c.Kubernetes); err != nil {
 			return fmt.Errorf("the cluster runs %s now, and its file could not be changed: %w", c.Kubernetes, err)
 		}
-		o.Note("%s line %d says kubernetes = %q now.%s", c.File, line, c.Kubernetes, bundle)
+		o.Note("%s line %d says `kubernetes = %q` now.%s", c.File, line, c.Kubernetes, bundle)
 		return nil
 	}
-	o.Note("The cluster runs %s now, and %s line %d still says %s: write kubernetes = %q there before the next plan or apply.%s", c.Kubernetes, c.File, line, file.Kubernetes, c.Kubernetes, bundle)
+	o.Note("The cluster runs %s now, and %s line %d still says %s: write `kubernetes = %q` there before the next plan or apply.%s", c.Kubernetes, c.File, line, file.Kubernetes, c.Kubernetes, bundle)
 	return nil
 }
 
 // loadAt reads the file with another version in the place of the one that it declares, and as it is.
 func (f *drillFlags) loadAt(to, from string) (c, file *config.Cluster, err error) {
 	if err := kubeversion.Known().Check(to); err != nil {
-		return nil, nil, exit.Errorf(exit.Input, "--to: %w", err)
+		return nil, nil, exit.Errorf(exit.Input, "--kubernetes: %w", err)
 	}
 	if file, err = f.load(); err != nil {
 		return nil, nil, err
 	}
-	options := config.LoadOptions{Vars: f.vars, VarFiles: f.varFiles, Kubernetes: to, Bundle: from}
+	options := config.LoadOptions{Kubernetes: to, Bundle: from}
 	if from != "" {
 		if options.Bundle, err = filepath.Abs(from); err != nil {
 			return nil, nil, err
@@ -246,16 +234,12 @@ func (f *drillFlags) loadAt(to, from string) (c, file *config.Cluster, err error
 			return nil, nil, exit.Errorf(exit.Input, "%w; or name it: --bundle FILE", err)
 		}
 	}
-	if c, err = config.Read(f.file, options); err != nil {
-		return nil, nil, exit.Wrap(err).WithCode(exit.Input)
-	}
-	c.TrustedBundles = file.TrustedBundles
-	return c, file, nil
+	c, err = f.loadWith(options)
+	return c, file, err
 }
 
 func newDrillWatch() *cobra.Command {
-	var flags drillFlags
-	var long time.Duration
+	flags := drillFlags{readOnly: true}
 	cmd := &cobra.Command{
 		Use:   "watch",
 		Short: "Put load on the cluster while you change something yourself",
@@ -269,19 +253,19 @@ Exit code 0 if every goal is met, 7 if one was missed.`,
 			if err := flags.check(); err != nil {
 				return err
 			}
-			if long < time.Second || long > 24*time.Hour {
+			if long := flags.how.Duration; long < time.Second || long > 24*time.Hour {
 				return exit.Errorf(exit.Input, "--for %s is not between 1s and 24h", long)
 			}
 			c, err := flags.load()
 			if err != nil {
 				return err
 			}
-			_, err = flags.run(cmd, c, "watch", fleet.Options{ReadOnly: true}, func(r *fleet.Fleet) (*report.Report, error) { return drill.Watch(cmd.Context(), r, flags.how, long) })
+			_, err = flags.run(cmd, c, drill.Watch)
 			return err
 		},
 	}
 	flags.add(cmd)
-	durationVar(cmd.Flags(), &long, "for", time.Minute, "how long to run")
+	durationVar(cmd.Flags(), &flags.how.Duration, "for", time.Minute, "how long to run")
 	return cmd
 }
 
@@ -293,7 +277,7 @@ type etcdDrill struct {
 	during  time.Duration // default of --for; 0 where nothing lasts
 	forWhat string
 	node    string // what --node chooses; "" where nothing can be chosen
-	do      func(context.Context, *fleet.Fleet, drill.Options) (*report.Report, error)
+	do      func(drill.Options) operation.Operation[*drill.Plan]
 }
 
 const etcdDrillEnd = `
@@ -314,16 +298,16 @@ member votes again by itself.`,
 			example: "  slipway drill leader-loss -f cluster.hcl --report leader.html",
 		},
 		{
-			name: "node-loss", short: "Cut a control plane off the network, under load", rate: 20, do: drill.NodeLoss,
-			during: drill.DefaultNodeLossDuration, forWhat: "how long the node is cut off, 5s to 1h", node: "the control plane to cut off (default: the one with the endpoint's address)",
-			long: `Drill node-loss cuts one control plane off the network, as if its cable was pulled: an nftables
+			name: "partition", short: "Cut a control plane off the network, under load", rate: 20, do: drill.Partition,
+			during: drill.DefaultPartitionDuration, forWhat: "how long the node is cut off, 5s to 1h", node: "the control plane to cut off (default: the one with the endpoint's address)",
+			long: `Drill partition cuts one control plane off the network, as if its cable was pulled: an nftables
 table drops all its traffic, except the SSH connections of this machine. By default it is the one
 with the endpoint's address, which then has to move. The kernel removes the rules by itself half a
 minute after the time is up, even if the drill was killed.
 
 Goals: no outage over 10 s, no acknowledged write lost, no event missed by a watch, and the node is
 Ready again by itself.`,
-			example: "  slipway drill node-loss -f cluster.hcl --for 30s\n  slipway drill node-loss -f cluster.hcl --node cp-2",
+			example: "  slipway drill partition -f cluster.hcl --for 30s\n  slipway drill partition -f cluster.hcl --node cp-2",
 		},
 		{
 			name: "disk-full", short: "Fill the disk of one etcd member, under load", rate: 20, do: drill.DiskFull,
@@ -353,19 +337,19 @@ slipway etcd recover, then slipway apply.`,
 			example: "  slipway drill quorum-loss -f cluster.hcl --report quorum.html",
 		},
 		{
-			name: "etcd-restore", short: "Restore a snapshot under load", rate: 20, do: drill.EtcdRestore,
+			name: "restore", short: "Restore a snapshot under load", rate: 20, do: drill.Restore,
 			during: 10 * time.Second, forWhat: "how long to continue writing after the snapshot, 5s to 1h",
-			long: `Drill etcd-restore takes a snapshot of etcd, continues to write for a while, and restores the
-snapshot, as slipway restore does. Everything that anybody wrote to the cluster after the snapshot
+			long: `Drill restore takes a snapshot of etcd, continues to write for a while, and restores the
+snapshot, as slipway backup restore does. Everything that anybody wrote to the cluster after the snapshot
 is lost. The report shows how many of the drill's own writes that are.
 
 Goals: no write that was acknowledged before the snapshot is lost, revisions never go back, old
 watches expire and list again, and all control planes vote again.
 
 If it is interrupted during the restore, it finishes first. If it is killed there, the cluster is
-down: run slipway restore with the snapshot in the folder snapshots of the state directory. Status
+down: run slipway backup restore with the snapshot in the folder snapshots of the state directory. Status
 shows the command.`,
-			example: "  slipway drill etcd-restore -f cluster.hcl --for 30s --report restore.html",
+			example: "  slipway drill restore -f cluster.hcl --for 30s --report restore.html",
 		},
 	}
 }
@@ -385,12 +369,12 @@ func newDrillEtcd(d etcdDrill) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			_, err = flags.run(cmd, c, d.name, fleet.Options{}, func(r *fleet.Fleet) (*report.Report, error) { return d.do(cmd.Context(), r, flags.how) })
+			_, err = flags.run(cmd, c, d.do)
 			return err
 		},
 	}
 	flags.add(cmd)
-	durationVar(cmd.Flags(), &flags.how.Baseline, "calm", 5*time.Second, "how long to measure before and after the change")
+	durationVar(cmd.Flags(), &flags.how.Baseline, "baseline", 5*time.Second, "how long to measure before and after the change")
 	if d.during > 0 {
 		durationVar(cmd.Flags(), &flags.how.Duration, "for", d.during, d.forWhat)
 	}
@@ -401,20 +385,20 @@ func newDrillEtcd(d etcdDrill) *cobra.Command {
 	return cmd
 }
 
-func newDrillMachineLoss() *cobra.Command {
+func newDrillPowerLoss() *cobra.Command {
 	var flags drillFlags
 	cmd := &cobra.Command{
-		Use:   "machine-loss",
+		Use:   "power-loss",
 		Short: "Cut a worker's power, under load",
-		Long: `Drill machine-loss starts a StatefulSet's pod on a worker, and cuts that machine's power through its
+		Long: `Drill power-loss starts a StatefulSet's pod on a worker, and cuts that machine's power through its
 BMC. It waits until the pod runs elsewhere, and switches the machine on again. All other pods of the
 worker are killed and moved, too.
 
 Goals: the pod runs elsewhere within 60 s, no outage of the API over 3 s, no acknowledged write
 lost, and the node comes back into service by itself. Exit code 7 if one is missed.
 
-If it is interrupted, it switches the machine on first. If it is killed, run slipway power on.`,
-		Example: "  slipway drill machine-loss -f cluster.hcl --node w-2 --report machine.html",
+If it is interrupted, it switches the machine on first. If it is killed, run slipway node power on.`,
+		Example: "  slipway drill power-loss -f cluster.hcl --node w-2 --report machine.html",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := flags.check(); err != nil {
@@ -424,12 +408,12 @@ If it is interrupted, it switches the machine on first. If it is killed, run sli
 			if err != nil {
 				return err
 			}
-			_, err = flags.run(cmd, c, cmd.Name(), fleet.Options{}, func(f *fleet.Fleet) (*report.Report, error) { return drill.MachineLoss(cmd.Context(), f, flags.how) })
+			_, err = flags.run(cmd, c, drill.PowerLoss)
 			return err
 		},
 	}
 	flags.add(cmd)
-	durationVar(cmd.Flags(), &flags.how.Baseline, "calm", 5*time.Second, "how long to measure before and after the change")
+	durationVar(cmd.Flags(), &flags.how.Baseline, "baseline", 5*time.Second, "how long to measure before and after the change")
 	cmd.Flags().StringVar(&flags.how.Node, "node", "", "the worker to switch off (default: the last one with a BMC)")
 	flags.completeNames(cmd, "node", func(c *config.Cluster) []string { return nodeNames(c.Workers()) })
 	return cmd

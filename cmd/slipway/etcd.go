@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/etcd/recovery"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -23,39 +25,19 @@ import (
 func newEtcd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "etcd",
-		Short: "Inspect and maintain etcd: status, backups, space, members",
+		Short: "Inspect and repair etcd",
 		Long: `These commands work on the members of the cluster's etcd, one on each control plane. Use -f to name
 the cluster file. On a control plane that was created or joined by hand, no file is needed.
 
-Status, members and snapshot work without a quorum. Commands that would cost the quorum are refused,
-with the reason.`,
-		Example: `  slipway etcd status -f cluster.hcl            health, disk speed, and whether all members hold the same data
-  slipway etcd snapshot -f cluster.hcl          save a verified snapshot
-  slipway etcd backup --recipient age1…         save an archive: a snapshot and the encrypted keys
-  slipway etcd backups -f cluster.hcl           list the archives
-  slipway etcd verify ARCHIVE                   test an archive by restoring it on this machine
-  slipway etcd restore ARCHIVE -f cluster.hcl   restore the cluster from an archive; same as slipway restore
-  slipway etcd defrag -f cluster.hcl            free unused space, one member at a time
-  slipway etcd remove cp-3 -f cluster.hcl       remove a member that is gone for good
-  slipway etcd recover -f cluster.hcl           rebuild etcd from a survivor after the quorum is lost for good
-  slipway etcd alarm recover -f cluster.hcl     make a full etcd accept writes again`,
+Status and snapshot work without a quorum. Commands that would cost the quorum are refused, with the
+reason. For backups, see slipway backup.`,
+		Example: `  slipway etcd status                     members, health, disk speed, and whether all hold the same data
+  slipway etcd defrag                     free unused space, one member at a time
+  slipway etcd defrag --compact           make a full etcd accept writes again
+  slipway etcd remove cp-3                remove a member that is gone for good
+  slipway etcd recover --gone cp-2,cp-3   rebuild etcd from a survivor after the quorum is lost`,
 	}
-	cmd.AddCommand(
-		newEtcdStatus(),
-		newEtcdMembers(),
-		newEtcdSnapshot(),
-		newEtcdBackup(),
-		newEtcdBackups(),
-		newEtcdVerify(),
-		newEtcdShow(),
-		newEtcdDiff(),
-		newRestore(),
-		newEtcdDefrag(),
-		newEtcdPromote(),
-		newEtcdRemove(),
-		newEtcdRecover(),
-		group(newEtcdAlarm()),
-	)
+	cmd.AddCommand(newEtcdStatus(), newEtcdSnapshot(), newEtcdDefrag(), group(newEtcdAlarm()), newEtcdRemove(), newEtcdRecover())
 	return cmd
 }
 
@@ -102,7 +84,7 @@ func newEtcdStatus() *cobra.Command {
 	var noData bool
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show leader, log, space, disk speed and version of each member, and compare their data",
+		Short: "List the members with ID, role, space and disk speed, and compare their data",
 		Long: `Status asks every etcd member, also those that are not in the cluster file, and changes nothing. It
 also works without quorum. Then it shows how many members answer, and what to do.
 
@@ -121,7 +103,10 @@ Exit code 0 if all is well, 1 if there is a problem, 5 without quorum.`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			how.Data = !noData
-			return etcdLook(cmd, &flags, "status", how, (*ui.Output).Etcd)
+			look := func(f *fleet.Fleet) (*status.Etcd, error) { return admin.Status(cmd.Context(), f, how) }
+			return viewEtcd(cmd, &flags, "status", look, func(o *ui.Output, s *status.Etcd) error {
+				return cmp.Or(o.Etcd(s), healthCode(s.Health))
+			})
 		},
 	}
 	flags.add(cmd)
@@ -129,52 +114,41 @@ Exit code 0 if all is well, 1 if there is a problem, 5 without quorum.`,
 	return cmd
 }
 
-func newEtcdMembers() *cobra.Command {
+func newEtcdSnapshot() *cobra.Command {
 	var flags clusterFlags
+	var how snapshots.Options
 	cmd := &cobra.Command{
-		Use:   "members",
-		Short: "List the members with their IDs and addresses",
-		Long: `Members lists the members of etcd. It also works without quorum: it shows what the member with the
-latest data knows. Declared control planes that are not members have no ID. Members that are not in
-the cluster file are "not declared".
+		Use:   "snapshot [PATH]",
+		Short: "Save a snapshot of etcd alone, as etcdctl does; slipway backup create also saves the keys",
+		Long: `Snapshot copies etcd's data from a healthy follower, or from the leader if there is none. It writes
+to PATH, or to snapshots/ in the state directory. The file has mode 0600, because it holds every
+Secret (encrypted, if the cluster encrypts them). It is written completely or not at all.
 
-Exit code 0 if all is well, 1 if there is a problem, 5 without quorum.`,
-		Example: "  slipway etcd members -f cluster.hcl",
-		Args:    asUsed,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return etcdLook(cmd, &flags, "members", admin.StatusOptions{}, (*ui.Output).EtcdMembers)
+Snapshot verifies the file with etcd's checksum, and compares the hash of its data with that of the
+member. This briefly needs as much disk space again as the file.
+
+Without quorum, it copies the files of the member with the latest data, even if its etcd does not
+run, and says so. This briefly needs three times the size of the data on that machine.`,
+		Example: `  slipway etcd snapshot -f cluster.hcl
+  slipway etcd snapshot -f cluster.hcl /backup/etcd-$(date +%F).db`,
+		Args: asUsed,
+		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+			if len(args) > 0 {
+				return nil, cobra.ShellCompDirectiveNoFileComp
+			}
+			return nil, cobra.ShellCompDirectiveDefault
 		},
-	}
-	flags.add(cmd)
-	return cmd
-}
-
-// etcdLook looks at etcd, shows what it saw, and ends with the exit code that this stands for.
-func etcdLook(cmd *cobra.Command, flags *clusterFlags, title string, how admin.StatusOptions, show func(*ui.Output, *status.Etcd) error) error {
-	look := func(r *fleet.Fleet) (*status.Etcd, error) { return admin.Status(cmd.Context(), r, how) }
-	return viewEtcd(cmd, flags, title, look, func(o *ui.Output, s *status.Etcd) error {
-		if err := show(o, s); err != nil {
-			return err
-		}
-		return healthCode(s.Health)
-	})
-}
-
-func newEtcdPromote() *cobra.Command {
-	var flags clusterFlags
-	cmd := &cobra.Command{
-		Use:   "promote NAME|ID",
-		Short: "Give a learner its vote when it has caught up",
-		Long: `Promote finishes a join that was interrupted and left a learner: a member without a vote. It waits
-until the learner has caught up.`,
-		Example:           "  slipway etcd promote cp-3 -f cluster.hcl",
-		Args:              asUsed,
-		ValidArgsFunction: controlPlaneNames(&flags),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return changeEtcd(cmd, &flags, admin.Promote(args[0]), tellMembership("votes"))
+			if len(args) > 0 {
+				how.Path = args[0]
+			}
+			return viewEtcd(cmd, &flags, "snapshot",
+				func(r *fleet.Fleet) (*status.Snapshot, error) { return snapshots.Save(cmd.Context(), r, how) },
+				(*ui.Output).EtcdSnapshot)
 		},
 	}
 	flags.add(cmd)
+	replaceFile.sets(cmd, &how.Force)
 	return cmd
 }
 
@@ -188,10 +162,10 @@ func newEtcdRemove() *cobra.Command {
 again only as a new member.
 
 Remove always refuses if the remaining healthy voters would not be a majority. A healthy member of a
-declared control plane needs --force. To remove a machine that works, run slipway reset on it
+declared control plane needs --accept healthy-member. To remove a machine that works, run slipway reset on it
 instead.
 
-First it saves a verified snapshot in the state directory. --no-snapshot skips this.
+First it saves a verified snapshot in the state directory. --accept no-snapshot skips this.
 
 In a cluster made by hand, run it on another control plane. It also deletes the dead machine's Node
 and its entry among the control planes, so that other machines can join and leave again.`,
@@ -201,34 +175,29 @@ and its entry among the control planes, so that other machines can join and leav
 		ValidArgsFunction: controlPlaneNames(&flags),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			how.Member = args[0]
-			return changeEtcd(cmd, &flags, admin.Remove(how), tellMembership("removed"))
+			return changeEtcd(cmd, &flags, admin.Remove(how), func(o *ui.Output, done status.MembershipChange, failed error) error {
+				if failed != nil {
+					return failed
+				}
+				return o.EtcdMembership(&done, "removed")
+			})
 		},
 	}
-	flags.add(cmd)
-	yesFlag(cmd, &flags.yes)
-	addNoSnapshot(cmd, &how.NoSnapshot)
-	cmd.Flags().BoolVar(&how.Force, "force", false, "also remove a healthy member of a declared control plane")
+	flags.addChange(cmd)
+	noSnapshot.sets(cmd, &how.NoSnapshot)
+	healthyMember.sets(cmd, &how.Force)
 	return cmd
-}
-
-func tellMembership(verb string) func(*ui.Output, status.MembershipChange, error) error {
-	return func(o *ui.Output, done status.MembershipChange, failed error) error {
-		if failed != nil {
-			return failed
-		}
-		return o.EtcdMembership(&done, verb)
-	}
 }
 
 func newEtcdAlarm() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "alarm",
-		Short: "List and clear alarms, recover from a full database",
+		Short: "List and clear alarms",
 		Long: `A member raises the alarm NOSPACE when its database has reached the quota: etcd then accepts no more
 writes. It raises CORRUPT when its data differs from that of the others. An alarm stays until it is
-cleared.`,
+cleared. slipway etcd defrag --compact makes room, and clears NOSPACE.`,
 	}
-	cmd.AddCommand(newEtcdAlarmList(), newEtcdAlarmRecover(), newEtcdAlarmDisarm())
+	cmd.AddCommand(newEtcdAlarmList(), newEtcdAlarmDisarm())
 	return cmd
 }
 
@@ -259,7 +228,7 @@ func newEtcdAlarmDisarm() *cobra.Command {
 		Use:   "disarm",
 		Short: "Clear all alarms after you fixed the cause",
 		Long: `Disarm clears all alarms and lists them. If the cause is not fixed, etcd raises the alarm again.
-CORRUPT is cleared only if every voter was compared and holds the same data, or with --force: a
+CORRUPT is cleared only if every voter was compared and holds the same data, or with --accept corrupt-data: a
 voter that is down may be the one that differs.`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -271,41 +240,15 @@ voter that is down may be the one that differs.`,
 			})
 		},
 	}
-	flags.add(cmd)
-	cmd.Flags().BoolVar(&force, "force", false, "clear CORRUPT even if members differ or cannot be compared")
-	return cmd
-}
-
-func newEtcdAlarmRecover() *cobra.Command {
-	var flags clusterFlags
-	var noSnapshot bool
-	cmd := &cobra.Command{
-		Use:   "recover",
-		Short: "Make a full etcd accept writes again",
-		Long: `Recover does what etcd's manual describes for NOSPACE. It compacts old versions of objects,
-defragments the members one by one, clears the alarms, and tests a write. No object is lost. Watches
-that were far behind start again, as after every compaction.
-
-First it saves a verified snapshot in the state directory, which still has the old versions.
---no-snapshot skips this.
-
-If the database is full of current data, it says so and keeps the alarm. Then raise the quota or
-delete objects.`,
-		Example: "  slipway etcd alarm recover -f cluster.hcl",
-		Args:    asUsed,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return changeEtcd(cmd, &flags, admin.RecoverSpace(noSnapshot), tellFreed)
-		},
-	}
-	flags.add(cmd)
-	addNoSnapshot(cmd, &noSnapshot)
+	flags.addChange(cmd)
+	corruptData.sets(cmd, &force)
 	return cmd
 }
 
 func newEtcdDefrag() *cobra.Command {
 	var flags clusterFlags
 	var how admin.DefragmentOptions
-	var least int64
+	var compact bool
 	cmd := &cobra.Command{
 		Use:   "defrag",
 		Short: "Free unused space in the members' databases, one member at a time",
@@ -314,32 +257,38 @@ while it does that, and the API server beside it waits. So defrag changes one me
 waits until it is healthy and has caught up. The leader is last, after it has handed over the
 leadership. Defrag refuses if a voter is not healthy.
 
-First it saves a verified snapshot in the state directory. --no-snapshot skips this.
+First it saves a verified snapshot in the state directory. --accept no-snapshot skips this.
 
-Members with little unused space are skipped. The unused space must be at least --threshold of the
-database and at least --least-mib.`,
+Members with little unused space are skipped: less than 100 MiB, or less than the default threshold.
+If you give --threshold, only that share counts.
+
+--compact does what etcd's manual describes for the alarm NOSPACE. It deletes the old versions of
+objects, defragments all members, clears the alarms, and tests a write. No object is lost. If the
+database is full of current data, the alarm stays: then raise the quota, or delete objects.`,
 		Example: `  slipway etcd defrag -f cluster.hcl
   slipway etcd defrag -f cluster.hcl --threshold 0.5
-  slipway etcd defrag -f cluster.hcl --all`,
+  slipway etcd defrag -f cluster.hcl --compact`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if how.Threshold < 0 || how.Threshold > 1 {
 				return exit.Errorf(exit.Input, "--threshold %g is not between 0 and 1", how.Threshold)
 			}
-			if least < 0 {
-				return exit.Errorf(exit.Input, "--least-mib %d is less than nothing", least)
+			if compact {
+				return changeEtcd(cmd, &flags, admin.RecoverSpace(how.NoSnapshot), tellFreed)
 			}
-			how.MinFreeBytes = least << 20
+			if !cmd.Flags().Changed("threshold") {
+				how.MinFreeBytes = admin.DefragmentMinFreeMiB << 20
+			}
 			return changeEtcd(cmd, &flags, admin.Defragment(how), tellFreed)
 		},
 	}
-	flags.add(cmd)
+	flags.addChange(cmd)
 	cmd.Flags().Float64Var(&how.Threshold, "threshold", admin.DefragmentThreshold, "skip databases with a smaller unused share, 0 to 1")
-	cmd.Flags().Int64Var(&least, "least-mib", admin.DefragmentMinFreeMiB, "skip databases with less unused space, in MiB")
+	cmd.Flags().BoolVar(&compact, "compact", false, "first delete old versions of objects, and at the end clear the alarm NOSPACE")
 	cmd.Flags().BoolVar(&how.All, "all", false, "defragment every member")
-	addNoSnapshot(cmd, &how.NoSnapshot)
+	noSnapshot.sets(cmd, &how.NoSnapshot)
 	cmd.MarkFlagsMutuallyExclusive("all", "threshold")
-	cmd.MarkFlagsMutuallyExclusive("all", "least-mib")
+	cmd.MarkFlagsMutuallyExclusive("compact", "threshold")
 	return cmd
 }
 
@@ -352,11 +301,6 @@ func tellFreed(o *ui.Output, freed admin.Freed, failed error) error {
 		o.Note("What etcd held before is in %s.", freed.Snapshot)
 	}
 	return errors.Join(failed, o.EtcdDefragmented(freed.Members))
-}
-
-// addNoSnapshot adds the flag that does without the snapshot that is taken first.
-func addNoSnapshot(cmd *cobra.Command, to *bool) {
-	cmd.Flags().BoolVar(to, "no-snapshot", false, "do not take a snapshot first")
 }
 
 func newEtcdRecover() *cobra.Command {
@@ -375,10 +319,10 @@ its machine is off. Silence does not prove that, so name each machine that does 
 --gone, unless its BMC reports that it is off. No flag overrides a sign of life: a refused SSH
 login, an open port of etcd or the API server, a BMC that reports power, or a ready endpoint.
 
---data-lost gives up the data of a machine that answers. If data is missing because a disk is not
-mounted, mount the disk; use --data-lost only if the disk is lost.
+--accept data-loss=NODE gives up the data of a machine that answers. If data is missing because a disk is not
+mounted, mount the disk; give it up only if the disk is lost.
 
-Recover uses the surviving member with the latest data, or the one that you name with --from. It
+Recover uses the surviving member with the latest data, or the one that you name with --survivor. It
 shows the age of that data and what it will do, and asks. Then it saves a snapshot of that data,
 stops etcd and the API server on the control planes that answer, moves their etcd data aside, and
 makes the survivor the only member. Nothing is deleted. Writes that had not reached the survivor are
@@ -407,12 +351,15 @@ On a control plane of a cluster made by hand, no file is needed, and that machin
 			if err != nil {
 				return err
 			}
+			if abandon && len(how.DataLost) > 0 {
+				return exit.New(exit.Input, "--abandon gives up no data", "leave `--accept data-loss` out")
+			}
 			if abandon {
 				r.options.BreakLock = false
 				if _, err := operate(r, recovery.Abandon(), nil); err != nil {
 					return err
 				}
-				r.out.Note("The recovery is called off. slipway status shows what is left to repair.")
+				r.out.Note("The recovery is called off. `slipway status` shows what is left to repair.")
 				return nil
 			}
 			r.showsTimes, r.showsAlways = true, !r.out.Quiet
@@ -430,33 +377,29 @@ On a control plane of a cluster made by hand, no file is needed, and that machin
 			return nil
 		},
 	}
-	flags.add(cmd)
-	breakLockFlag(cmd, &flags.breakLock)
-	yesFlag(cmd, &flags.yes)
+	flags.addChange(cmd)
+	breakLock.sets(cmd, &flags.breakLock)
 	cmd.Flags().BoolVar(&abandon, "abandon", false, "cancel an interrupted recovery because the lost machines have come back")
-	cmd.Flags().StringSliceVar(&how.Gone, "gone", nil, "control planes that are off for good: name,…")
-	cmd.Flags().StringSliceVar(&how.DataLost, "data-lost", nil, "control planes that answer, and whose etcd data is lost for good: name,…")
-	cmd.Flags().StringVar(&how.From, "from", "", "the control plane to recover from (default: the one with the latest data)")
-	flags.completeNames(cmd, "gone", controlPlanes)
-	flags.completeNames(cmd, "data-lost", controlPlanes)
-	flags.completeNames(cmd, "from", controlPlanes)
-	cmd.MarkFlagsMutuallyExclusive("abandon", "from")
+	flags.goneFlag(cmd, &how.Gone, "control planes that are dead for good, as `names` with commas", controlPlanes)
+	dataLoss.collects(cmd, &how.DataLost)
+	cmd.Flags().StringVar(&how.From, "survivor", "", "the control plane to recover from (default: the one with the latest data)")
+	flags.completeNames(cmd, "survivor", controlPlanes)
+	cmd.MarkFlagsMutuallyExclusive("abandon", "survivor")
 	cmd.MarkFlagsMutuallyExclusive("abandon", "gone")
-	cmd.MarkFlagsMutuallyExclusive("abandon", "data-lost")
 	return cmd
 }
 
 // growBack says how the others, or new ones, become control planes again.
 func growBack(p *statedir.Recovery, c *config.Cluster, here string) string {
 	if here == "" {
-		return "slipway apply -f " + c.File + " grows it back."
+		return "`slipway apply` grows it back."
 	}
 	var b strings.Builder
 	b.WriteString("The others are no members any more; let the cluster forget their nodes, too:\n")
 	for _, o := range p.Others {
-		fmt.Fprintf(&b, "  slipway etcd remove %s\n", o.Name)
+		fmt.Fprintf(&b, "  `slipway etcd remove %s`\n", o.Name)
 	}
-	b.WriteString("A machine that is to be a control plane is clean, or made so by slipway reset, and joins with what slipway join-command --control-plane prints here.")
+	b.WriteString("A machine that is to be a control plane is clean, or made so by `slipway reset`, and joins with what `slipway token create --print-join-command --control-plane` prints here.")
 	return b.String()
 }
 

@@ -74,7 +74,7 @@ all and writes no file. Nothing changes in the cluster before slipway apply --ta
 					return err
 				}
 				for _, w := range warnings {
-					fmt.Fprintln(cmd.ErrOrStderr(), "Warning:", w)
+					fmt.Fprintln(cmd.ErrOrStderr(), "Warning:", callOf(cmd).Text(w))
 				}
 				return write(text)
 			}
@@ -99,7 +99,7 @@ all and writes no file. Nothing changes in the cluster before slipway apply --ta
 	cmd.Flags().StringVar(&knownHosts, "known-hosts", "", "known_hosts file for the file's ssh block")
 	cmd.Flags().StringVar(&kubeconfig, "kubeconfig", "", "the administrator's kubeconfig of a cluster that kubeadm made")
 	cmd.Flags().StringVar(&out, "out", "-", "the file to write; - for standard output")
-	cmd.Flags().BoolVar(&overwrite, "overwrite", false, "replace the file if it exists")
+	replaceFile.sets(cmd, &overwrite)
 	return cmd
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"encoding"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/slipway/slipway/internal/base/remedy"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/bundle/release"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
@@ -68,11 +71,11 @@ func (f familyFlag) Set(value string) error {
 func (familyFlag) String() string { return "" }
 func (familyFlag) Type() string   { return "list" }
 
-// trustFlag holds the values of --trust-bundle: digests of bundles and fingerprints of keys.
+// trustFlag holds the values of --trusted-bundles: digests of bundles and fingerprints of keys.
 type trustFlag []string
 
 func (f *trustFlag) add(cmd *cobra.Command) {
-	cmd.Flags().Var(f, "trust-bundle", "also accept the bundle with this digest (sha256:…), or bundles signed with this key (SHA256:…); can be repeated")
+	cmd.Flags().Var(f, "trusted-bundles", "also accept the bundle with this digest (sha256:…), or bundles signed with this key (SHA256:…); can be repeated")
 }
 
 func (f *trustFlag) Set(name string) error {
@@ -89,4 +92,78 @@ func (*trustFlag) Type() string     { return "digest" }
 // plus returns the flag's values and others, sorted and each once.
 func (f *trustFlag) plus(others []string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(*f, others))))
+}
+
+// fileFlag is the value of --file.
+type fileFlag struct{ of *clusterFlags }
+
+func (f fileFlag) Set(path string) error {
+	if path == "" {
+		return errors.New("expected the path of a cluster file")
+	}
+	if !slices.Contains(f.of.files, path) {
+		f.of.files = append(f.of.files, path)
+	}
+	return nil
+}
+
+func (f fileFlag) String() string { return strings.Join(f.of.files, ",") }
+func (fileFlag) Type() string     { return "file" }
+
+// varsFlag holds the values of --var. A value may have commas and quotes, as a list or a map has.
+type varsFlag map[string]string
+
+func (f *varsFlag) Set(text string) error {
+	name, value, found := strings.Cut(text, "=")
+	if !found {
+		return errors.New("expected name=value")
+	}
+	if *f == nil {
+		*f = varsFlag{}
+	}
+	(*f)[name] = value
+	return nil
+}
+
+func (*varsFlag) String() string { return "" }
+func (*varsFlag) Type() string   { return "name=value" }
+
+// callOf returns the flags by which the operator has named the cluster of cmd, for the commands in remedies. It returns nil
+// if cmd reads no cluster file.
+func callOf(cmd *cobra.Command) remedy.Call {
+	f := clusterFlagsOf(cmd)
+	if f == nil {
+		return nil
+	}
+	return func(args []string) (words []string) {
+		target, _, err := cmd.Root().Find(args)
+		if err != nil || clusterFlagsOf(target) == nil || slices.Contains(args, "-f") {
+			return nil
+		}
+		add := func(flag string, values ...string) {
+			for _, value := range values {
+				words = append(words, flag, sanitize.ShellWord(value))
+			}
+		}
+		add("-f", f.files...)
+		add("--var-file", f.varFiles...)
+		for _, name := range slices.Sorted(maps.Keys(f.vars)) {
+			add("--var", name+"="+f.vars[name])
+		}
+		add("--trusted-bundles", f.trusted...)
+		if f.keysInMemory && target.Flags().Lookup("keys-in-memory") != nil {
+			words = append(words, "--keys-in-memory")
+		}
+		return words
+	}
+}
+
+// clusterFlagsOf returns the flags that name the cluster of cmd, or nil if it has none.
+func clusterFlagsOf(cmd *cobra.Command) *clusterFlags {
+	if flag := cmd.Flags().Lookup("file"); flag != nil {
+		if value, is := flag.Value.(fileFlag); is {
+			return value.of
+		}
+	}
+	return nil
 }

@@ -27,31 +27,31 @@ import (
 // changing lists every command that changes a cluster or a machine, with arguments that agree to everything.
 // NAME stands for the cluster's name in the file, and ARCHIVE for an archive of that cluster.
 var changing = []string{
-	"apply --yes", "apply --yes --break-lock --take-over --overrule 0", "rollback --yes", "destroy --yes --purge --break-lock", "destroy",
-	"restore ARCHIVE --yes --break-lock --trust-archive", "etcd restore ARCHIVE --yes --trust-archive", "undelete --yes --overwrite --from ARCHIVE",
+	"apply --yes", "apply --yes --accept break-lock --take-over --accept revert=0", "rollback --yes", "destroy --yes --purge --accept break-lock", "destroy",
+	"backup restore ARCHIVE --yes --accept break-lock,unproven-backup", "backup restore ARCHIVE --yes --accept unproven-backup", "backup undelete --yes --overwrite --from ARCHIVE",
 	"certs revoke alice", "certs revoke --restart-only", "kubeconfig --user alice",
-	"join-command", "token create", "token delete abcdef",
-	"etcd alarm disarm", "etcd alarm recover", "etcd defrag", "etcd promote cp-1", "etcd remove cp-1 --yes --force", "etcd recover --yes --break-lock", "etcd recover --abandon --yes",
-	"certs renew", "certs extend --yes", "certs rotate --yes", "certs rotate --finish --force --yes",
-	"etcd backup", "etcd backups --replaces 1",
-	"image load ARCHIVE", "image remove busybox", "node lost w-1 --yes", "power off w-1 --yes", "power cycle w-1 --yes",
-	"maintain --run true --reboot always --yes", "node out w-1 --yes", "node in w-1 --force",
-	"stop --yes --force", "start",
-	"drill disk-full --agree NAME", "drill etcd-restore --agree NAME", "drill leader-loss --agree NAME", "drill machine-loss --agree NAME",
-	"drill node-loss --agree NAME", "drill quorum-loss --agree NAME",
-	"drill upgrade --to " + kubeversion.Default() + " --agree NAME", "drill watch --agree NAME",
+	"token create", "token delete abcdef",
+	"etcd alarm disarm", "etcd defrag --compact", "etcd defrag", "etcd remove cp-1 --yes --accept healthy-member", "etcd recover --yes --accept break-lock", "etcd recover --abandon --yes",
+	"certs renew", "certs extend --yes", "certs rotate --yes", "certs rotate --finish --accept broken-workloads --yes",
+	"backup create", "backup create --accept prune-backups=1",
+	"image load ARCHIVE", "image remove busybox", "node lost w-1 --yes", "node power off w-1 --yes", "node power cycle w-1 --yes",
+	"maintain --run true --reboot always --yes", "node out w-1 --yes", "node in w-1 --accept unhealthy-node",
+	"stop --yes --accept unclean-stop", "start",
+	"drill disk-full --accept drill=NAME", "drill restore --accept drill=NAME", "drill leader-loss --accept drill=NAME", "drill power-loss --accept drill=NAME",
+	"drill partition --accept drill=NAME", "drill quorum-loss --accept drill=NAME",
+	"drill upgrade --kubernetes " + kubeversion.Default() + " --accept drill=NAME", "drill watch --accept drill=NAME",
 }
 
 // exempt lists the other commands, and groups of commands.
 var exempt = []string{
 	// They change no cluster.
-	"plan", "status", "doctor", "export", "hosts scan", "token list", "image list", "power status", "upgrade plan",
-	"certs list", "etcd alarm list", "etcd diff", "etcd members", "etcd show", "etcd snapshot", "etcd status", "etcd verify",
-	"new", "validate", "fmt", "version", "man", "bundle", "lab",
+	"plan", "status", "doctor", "export", "node scan", "token list", "image list", "upgrade plan",
+	"certs list", "etcd alarm list", "backup diff", "backup list", "backup show", "etcd snapshot", "etcd status", "backup verify",
+	"new", "validate", "fmt", "version", "help", "bundle", "lab",
 	// They run on the machine that they change, and take its identity from there.
 	"init", "join", "reset", "upgrade",
-	// A machine that is off cannot be asked, and kubectl and helm talk to the endpoint of the file.
-	"power on", "kubectl", "helm",
+	// They talk to the endpoint of the file.
+	"kubectl", "helm",
 }
 
 func TestEveryCommandIsClassified(t *testing.T) {
@@ -63,6 +63,9 @@ func TestEveryCommandIsClassified(t *testing.T) {
 		}
 		if !cmd.HasSubCommands() && !slices.ContainsFunc(changing, func(line string) bool { return strings.HasPrefix(line+" ", path+" ") }) {
 			t.Errorf("slipway %s: add it to changing, or to exempt if it changes no cluster", path)
+		}
+		if !cmd.HasAvailableSubCommands() && cmd.Flags().Lookup("dry-run") == nil {
+			t.Errorf("slipway %s changes something, and has no --dry-run", path)
 		}
 		for _, sub := range cmd.Commands() {
 			walk(sub)

@@ -13,14 +13,15 @@ import (
 func newImage() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "image",
-		Short: "Load, list and remove images on the nodes",
+		Short: "Manage container images on the nodes",
 	}
 	cmd.AddCommand(newImageLoad(), newImageList(), newImageRemove())
 	return cmd
 }
 
-// nodesFlag adds the flag that chooses nodes.
-func nodesFlag(cmd *cobra.Command, nodes *[]string) {
+// addNodes adds the flags that choose nodes, for a command whose arguments are something else.
+func (f *clusterFlags) addNodes(cmd *cobra.Command, nodes *[]string) {
+	f.addSelector(cmd)
 	cmd.Flags().StringSliceVar(nodes, "node", nil, "only on this node; can be repeated (default all that run pods)")
 }
 
@@ -41,11 +42,11 @@ The files are as docker save, podman save, skopeo and ctr images export write th
   slipway image load app.tar -f cluster.hcl --node w-1 --node w-2`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return changeImages(cmd, &flags, "loaded", images.Load(args, nodes))
+			return changeImages(cmd, &flags, "loaded", images.Load, args, nodes)
 		},
 	}
-	flags.add(cmd)
-	nodesFlag(cmd, &nodes)
+	flags.addChange(cmd)
+	flags.addNodes(cmd, &nodes)
 	return cmd
 }
 
@@ -60,23 +61,28 @@ keep running. Images of the cluster's bundle stay. It lists what it will delete,
 		Example: "  slipway image remove registry.example.com/team/app:1.4 -f cluster.hcl",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return changeImages(cmd, &flags, "removed", images.Remove(args, nodes))
+			return changeImages(cmd, &flags, "removed", images.Remove, args, nodes)
 		},
 	}
-	flags.add(cmd)
-	nodesFlag(cmd, &nodes)
-	yesFlag(cmd, &flags.yes)
+	flags.addChange(cmd)
+	flags.addNodes(cmd, &nodes)
 	return cmd
 }
 
-// changeImages runs op, and prints its images with the word done.
-func changeImages(cmd *cobra.Command, flags *clusterFlags, done string, op operation.Operation[*images.Plan]) error {
+// changeImages runs the operation that change returns, and prints its images with the word done.
+func changeImages(
+	cmd *cobra.Command, flags *clusterFlags, done string,
+	change func(args, nodes []string) operation.Operation[*images.Plan], args, nodes []string,
+) error {
 	r, err := flags.runnerOfFile(cmd)
 	if err != nil {
 		return err
 	}
 	r.options.ReadOnly = true
-	p, err := operate(r, op, nil)
+	if nodes, err = flags.chooseNodes(cmd, r.cluster, nodes); err != nil {
+		return err
+	}
+	p, err := operate(r, change(args, nodes), nil)
 	if err != nil {
 		return err
 	}
@@ -98,12 +104,16 @@ disk fills: it is from the cluster's bundle, or it was loaded.`,
 		Example: "  slipway image list -f cluster.hcl --node w-1",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			o, err := output(cmd)
+			r, err := flags.runnerOfFile(cmd)
 			if err != nil {
 				return err
 			}
+			if nodes, err = flags.chooseNodes(cmd, r.cluster, nodes); err != nil {
+				return err
+			}
+			r.query, r.options.ReadOnly = true, true
 			var held []images.Image
-			if _, err = follow(o, &flags, "image list", true, fleet.Options{ReadOnly: true}, func(f *fleet.Fleet) (err error) {
+			if _, err = r.follow(func(f *fleet.Fleet) (err error) {
 				held, err = images.List(cmd.Context(), f, nodes)
 				return err
 			}); err != nil {
@@ -120,10 +130,10 @@ disk fills: it is from the cluster's bundle, or it was loaded.`,
 				}
 				rows = append(rows, []string{i.Ref, kept, strings.Join(i.Nodes, ", ")})
 			}
-			return o.Table(held, []string{"IMAGE", "KEPT", "NODES"}, rows)
+			return r.out.Table(held, []string{"IMAGE", "KEPT", "NODES"}, rows)
 		},
 	}
 	flags.add(cmd)
-	nodesFlag(cmd, &nodes)
+	flags.addNodes(cmd, &nodes)
 	return cmd
 }

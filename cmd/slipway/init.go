@@ -39,7 +39,7 @@ itself. By default the node has the host's name and the address of the default r
 newest Kubernetes version for which there is a bundle beside the program.
 
 At the end it prints the commands with which other machines join. They are valid for a day, those
-for control planes for two hours. For new ones, run slipway join-command.
+for control planes for two hours. For new ones, run slipway token create --print-join-command.
 
 If you want more than one control plane, give an endpoint from the start: a free address that no
 machine has (--endpoint 10.0.0.100:6443). The control planes share it.
@@ -81,12 +81,12 @@ run slipway reset.`,
 			}
 			r := newRunner(cmd, o, c, c.Nodes[0].Name, timeout)
 			r.yes, r.showsTimes = true, true
-			p, err := operate(r, apply.Operation(apply.Options{Init: true}), nil)
+			p, err := operate(r, apply.Operation(apply.Options{Init: true, DryRun: r.dryRun}), nil)
 			if err != nil {
 				return errors.Join(err, join.UndoInit(fleet.Local{}))
 			}
 			if p.Changes.Empty() {
-				o.Note("No changes: this machine is as it was begun. slipway join-command prints how others join.")
+				o.Note("No changes: this machine is as it was begun. `slipway token create --print-join-command` prints how others join.")
 			} else {
 				o.Note("The control plane is up. To use it here: export KUBECONFIG=" + layout.AdminConf)
 			}
@@ -110,12 +110,13 @@ run slipway reset.`,
 	flags.Var(familyFlag{&b.Pods, &b.SecondaryPods}, "pods", fmt.Sprintf("pod range, or two for dual-stack (default %s)", network.Pods))
 	flags.Var(familyFlag{&b.Services, &b.SecondaryServices}, "services", fmt.Sprintf("service range, or two for dual-stack (default %s)", network.Services))
 	flags.StringVar(&b.Proxy, "proxy", "", "kube-proxy's mode: nftables, iptables or ipvs (default nftables)")
-	flags.StringSliceVar(&b.ExtraSANs, "extra-san", nil, "additional name or address for the API server's certificate")
+	flags.StringSliceVar(&b.ExtraSANs, "extra-sans", nil, "additional name or address for the API server's certificate")
 	flags.StringVar(&b.DataDirectory, "data-directory", "", "directory for this node's data of containerd, the kubelet and etcd (default /var/lib)")
 	flags.BoolVar(&b.Single, "single", false, "also run workloads on this node: a cluster of one machine")
 	flags.BoolVar(&alone, "skip-join-commands", false, "do not create a token or print join commands")
 	timeoutFlag(flags, &timeout)
-	for _, described := range []string{"name", "kubernetes", "node-name", "address", "endpoint", "load-balancer", "pods", "services", "proxy", "extra-san", "data-directory", "single"} {
+	changeFlags(cmd)
+	for _, described := range []string{"name", "kubernetes", "node-name", "address", "endpoint", "load-balancer", "pods", "services", "proxy", "extra-sans", "data-directory", "single"} {
 		cmd.MarkFlagsMutuallyExclusive("file", described)
 	}
 	return cmd
@@ -150,10 +151,10 @@ func inviteOnce(ctx context.Context, w io.Writer, c *config.Cluster, timeout tim
 	}
 	defer r.Close()
 	several := c.LoadBalancer.Kind != config.Direct
-	wanted := join.TicketOptions{Description: "printed by slipway init", Lifetime: join.DefaultTokenLifetime, ControlPlane: several}
+	wanted := join.TicketOptions{Description: "printed by slipway init", Lifetime: join.DefaultTokenLifetime, ControlPlane: several} // not a message
 	p, err := join.CreateToken(wanted).Run(ctx, r, operation.Consent{})
 	if err != nil {
-		return fmt.Errorf("the control plane is up, but no token could be made: %w; slipway join-command tries it again", err)
+		return fmt.Errorf("the control plane is up, but no token could be made: %w; `slipway token create --print-join-command` tries it again", err)
 	}
 	t := p.Value
 	_, err = fmt.Fprintf(w, "\nAnother worker joins, within a day, with this, run as root beside the bundle:\n\n%s\n", t.ForWorker().Command())
@@ -191,8 +192,8 @@ func absolute(path string) (string, error) {
 }
 
 // errFolderInit is init typed as in Terraform, where it prepares a folder. Here it would turn the operator's own machine into a control plane.
-var errFolderInit = exit.Wrap(usageError(errors.New("slipway init creates a cluster on this very machine, and not the one that cluster.hcl describes"),
-	"slipway apply creates that one, over SSH, and needs no init. To create a cluster on this machine, run init in another folder, or name the file that declares this machine: slipway init -f FILE")).WithCode(exit.Input)
+var errFolderInit = exit.Wrap(usageError(errors.New("`slipway init` creates a cluster on this very machine, and not the one that cluster.hcl describes"),
+	"`slipway apply` creates that one, over SSH, and needs no init. To create a cluster on this machine, run init in another folder, or name the file that declares this machine: `slipway init -f FILE`")).WithCode(exit.Input)
 
 // initArguments refuses a cluster file as an argument.
 func initArguments(cmd *cobra.Command, args []string) error {
@@ -205,7 +206,7 @@ func initArguments(cmd *cobra.Command, args []string) error {
 // guardInit refuses an init without any flag beside a cluster file, unless it goes on with one that was begun.
 func guardInit(cmd *cobra.Command) error {
 	flags := false
-	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) { flags = flags || given(f) })
+	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) { flags = flags || given(f) && f.Name != "yes" })
 	if flags {
 		return nil
 	}

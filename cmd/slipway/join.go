@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/local/join"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/secret"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -28,10 +28,10 @@ func newJoin() *cobra.Command {
 		Use:   "join ENDPOINT",
 		Short: "Join this machine to a cluster as a worker or control plane, without SSH",
 		Long: `Join makes this machine a worker of the cluster whose API answers at ENDPOINT. Run it as root on the
-machine itself. To get the complete command, run slipway join-command on a control plane.
+machine itself. To get the complete command, run slipway token create --print-join-command on a control plane.
 
 With --control-plane the machine becomes a control plane. The cluster must have an endpoint. The
-certificate key is printed by slipway join-command --control-plane, and is valid for two hours. If
+certificate key is printed by slipway token create --print-join-command --control-plane, and is valid for two hours. If
 several machines join at once, they wait for one another. All control planes must run the same
 slipway version.
 
@@ -81,20 +81,21 @@ reset.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&j.Token, "token", "", "the token; other users can see it in the process list")
-	flags.StringVar(&tokenFile, "token-file", "", "file with the token; - for standard input")
+	flags.StringVar(&tokenFile, "token-file", "", "file, pipe or env:NAME with the token; - for standard input")
 	flags.BoolVar(&j.ControlPlane, "control-plane", false, "join as a control plane")
 	flags.StringVar(&j.CertificateKey, "certificate-key", "", "the certificate key; other users can see it in the process list")
-	flags.StringVar(&keyFile, "certificate-key-file", "", "file with the certificate key; - for standard input")
+	flags.StringVar(&keyFile, "certificate-key-file", "", "file, pipe or env:NAME with the certificate key; - for standard input")
 	flags.StringSliceVar(&j.CAHashes, "ca-hash", nil, "hash of the cluster's certificate authority, sha256:…")
 	flags.StringVar(&j.Bundle, "bundle", "", "bundle file (default: found beside the program, in . or in ./build)")
 	(*trustFlag)(&j.TrustedBundles).add(cmd)
 	flags.StringVar(&j.Node, "node-name", "", "the node's name (default: the host's)")
 	flags.Var(familyFlag{&j.Address, &j.SecondaryAddress}, "address", "this machine's address in the cluster, or two for dual-stack (default: the one that leads to ENDPOINT)")
-	flags.StringToStringVar(&j.Labels, "label", nil, "label of the node: key=value")
-	flags.StringSliceVar(&taints, "taint", nil, "taint of the node: key=value:Effect (default: none; for a control plane the usual one)")
+	flags.StringToStringVar(&j.Labels, "labels", nil, "labels of the node: key=value,…")
+	flags.StringSliceVar(&taints, "taints", nil, "taints of the node: key=value:Effect,… (default: none; for a control plane the usual one)")
 	flags.StringVar(&j.DataDirectory, "data-directory", "", "directory for this node's data of containerd, the kubelet and etcd (default: the cluster's)")
-	allowReuseFlag(cmd, &j.AllowReuse)
+	reuse.collects(cmd, &j.AllowReuse)
 	timeoutFlag(flags, &timeout)
+	changeFlags(cmd)
 	cmd.MarkFlagsMutuallyExclusive("token", "token-file")
 	cmd.MarkFlagsOneRequired("token", "token-file")
 	cmd.MarkFlagsMutuallyExclusive("certificate-key", "certificate-key-file")
@@ -107,7 +108,7 @@ func readSecrets(j *join.Options, tokenFile, keyFile string, stdin io.Reader) (e
 	keyed := j.CertificateKey != "" || keyFile != ""
 	switch {
 	case j.ControlPlane && !keyed:
-		return errors.New("--control-plane needs --certificate-key or --certificate-key-file: on a control plane, slipway join-command --control-plane prints the whole command")
+		return errors.New("--control-plane needs --certificate-key or --certificate-key-file: on a control plane, `slipway token create --print-join-command --control-plane` prints the whole command")
 	case keyed && !j.ControlPlane:
 		return errors.New("a certificate key is for control planes: add --control-plane, or leave it out")
 	case tokenFile == "-" && keyFile == "-":
@@ -118,7 +119,7 @@ func readSecrets(j *join.Options, tokenFile, keyFile string, stdin io.Reader) (e
 		secrets := strings.Fields(text)
 		if len(secrets) != 2 {
 			return errors.New("standard input must have two lines, the token and then the certificate key: " +
-				"paste all lines that slipway join-command --control-plane prints")
+				"paste all lines that `slipway token create --print-join-command --control-plane` prints")
 		}
 		j.Token, j.CertificateKey = secrets[0], secrets[1]
 		return nil
@@ -139,7 +140,7 @@ func parseTaints(texts []string) (taints []config.Taint, err error) {
 	for _, text := range texts {
 		t, err := config.ParseTaint(text)
 		if err != nil {
-			return nil, fmt.Errorf("--taint: %w", err)
+			return nil, fmt.Errorf("--taints: %w", err)
 		}
 		taints = append(taints, t)
 	}
@@ -155,26 +156,21 @@ func whole(text string) (string, error) {
 	return net.JoinHostPort(name, strconv.Itoa(int(address.Port()))), nil
 }
 
-// readToken reads a token from a file, which nobody else may read, or from stdin.
+// readToken reads a token from stdin, or as [secret.Read] does.
 func readToken(path string, stdin io.Reader) (string, error) {
 	if path == "-" {
 		text, err := io.ReadAll(io.LimitReader(stdin, 1024))
 		return strings.TrimSpace(string(text)), err
 	}
-	info, err := os.Stat(path)
+	text, err := secret.Read(path)
 	if err != nil {
-		return "", err
+		return "", fmt.Errorf("%s: %w", path, err)
 	}
-	if info.Mode().Perm()&0o077 != 0 {
-		return "", fmt.Errorf("%s can be read by others than its owner: chmod 0600 %s, and make a new token if it was there for long", path, path)
-	}
-	text, err := os.ReadFile(path)
-	return strings.TrimSpace(string(text)), err
+	return strings.TrimSpace(string(text)), nil
 }
 
 func newReset() *cobra.Command {
 	var how join.ResetOptions
-	var yes bool
 	cmd := &cobra.Command{
 		Use:   "reset",
 		Short: "Remove this machine from its cluster and leave it as it was",
@@ -183,8 +179,8 @@ and its Node are deleted, and everything that Slipway installed is removed. Pods
 stop, so drain the node first: kubectl drain NAME --ignore-daemonsets.
 
 etcd's data cannot be recreated, so it is moved to /var/lib/slipway-removed; --purge deletes it. If
-the cluster does not answer, nothing changes, unless you give --force. If etcd would lose its quorum
-without this machine, reset refuses, also with --force. Kernel modules stay loaded until the next
+the cluster does not answer, nothing changes, unless you give --accept stale-node. If etcd would lose its quorum
+without this machine, reset always refuses. Kernel modules stay loaded until the next
 boot.
 
 Resetting the last control plane destroys the cluster.`,
@@ -198,7 +194,6 @@ Resetting the last control plane destroys the cluster.`,
 				return err
 			}
 			r := newRunner(cmd, o, new(config.Cluster), "", 0)
-			r.yes = yes
 			if _, err := operate(r, join.Reset(how), nil); err != nil {
 				return err
 			}
@@ -207,9 +202,9 @@ Resetting the last control plane destroys the cluster.`,
 		},
 	}
 	flags := cmd.Flags()
-	yesFlag(cmd, &yes)
 	flags.BoolVar(&how.Purge, "purge", false, "delete etcd's data and this machine's snapshots instead of moving them aside")
-	flags.BoolVar(&how.Force, "force", false, "clean the machine even if the cluster does not answer")
-	breakLockFlag(cmd, &how.BreakLock)
+	changeFlags(cmd)
+	staleNode.sets(cmd, &how.Force)
+	breakLock.sets(cmd, &how.BreakLock)
 	return cmd
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/certs/revoke"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/kubeconfig"
-	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config/hclfile"
@@ -33,7 +32,7 @@ func newKubeconfig() *cobra.Command {
 	flags := kubeconfigFlags{clusterFlags: clusterFlags{noSSHFiles: true}}
 	cmd := &cobra.Command{
 		Use:   "kubeconfig",
-		Short: "Print a kubeconfig: the administrator's, or a new one for one person",
+		Short: "Print the administrator's kubeconfig, or with --user a new one for a person",
 		Long: `Kubeconfig prints the administrator's kubeconfig from the state directory. If the cluster refuses
 that one after a revocation or a rotation, it gets a new one by SSH. On a control plane that was
 created or joined by hand, no file is needed.
@@ -48,7 +47,7 @@ with the name of the cluster. For a person the context is USER@CLUSTER. Everythi
 stays. The context becomes the current one only if there is none yet.`,
 		Example: `  slipway kubeconfig -f cluster.hcl --out ~/.kube/prod
   slipway kubeconfig -f cluster.hcl --merge
-  slipway kubeconfig -f cluster.hcl --user alice --group developers --expires 7d --out alice.conf`,
+  slipway kubeconfig -f cluster.hcl --user alice --group developers --ttl 7d --out alice.conf`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o, err := output(cmd)
@@ -77,14 +76,14 @@ stays. The context becomes the current one only if there is none yet.`,
 			})
 		},
 	}
-	flags.add(cmd)
+	flags.addChange(cmd)
 	f := cmd.Flags()
 	f.StringVar(&flags.person.Name, "user", "", "create access for the person of this name")
 	f.StringArrayVar(&flags.person.Groups, "group", nil, "a group of the person; repeat it for more")
-	durationVar(f, &flags.lifetime, "expires", pki.DefaultUserLifetime, fmt.Sprintf("how long the person has access, %s to %s", hclfile.FormatDuration(pki.MinUserLifetime), hclfile.FormatDuration(pki.MaxUserLifetime)))
+	durationVar(f, &flags.lifetime, "ttl", pki.DefaultUserLifetime, fmt.Sprintf("how long the person has access, %s to %s", hclfile.FormatDuration(pki.MinUserLifetime), hclfile.FormatDuration(pki.MaxUserLifetime)))
 	f.StringVar(&flags.out, "out", "", "write to this file instead, with mode 0600")
 	f.BoolVar(&flags.merge, "merge", false, "add the cluster to your kubeconfig, or to the file of --out")
-	for name, values := range map[string][]string{"user": nil, "group": nil, "expires": {"8h", "7d", "30d"}} {
+	for name, values := range map[string][]string{"user": nil, "group": nil, "ttl": {"8h", "7d", "30d"}} {
 		_ = cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)) // fails only for a flag that does not exist
 	}
 	return cmd
@@ -94,12 +93,14 @@ stays. The context becomes the current one only if there is none yet.`,
 func (f *kubeconfigFlags) check(cmd *cobra.Command) error {
 	given := cmd.Flags().Changed
 	switch {
-	case !given("user") && (given("group") || given("expires")):
-		return errors.New("--group and --expires are for a person's access: name the person with --user")
+	case !given("user") && (given("group") || given("ttl")):
+		return errors.New("--group and --ttl are for a person's access: name the person with --user")
+	case !given("user") && isSet(cmd, "dry-run"):
+		return errors.New("--dry-run is for a person's access, with --user: without that, kubeconfig changes nothing in the cluster")
 	case !given("user"):
 		return nil
 	case f.lifetime < pki.MinUserLifetime || f.lifetime > pki.MaxUserLifetime:
-		return fmt.Errorf("--expires %s is not between %s and %s", hclfile.FormatDuration(f.lifetime), hclfile.FormatDuration(pki.MinUserLifetime), hclfile.FormatDuration(pki.MaxUserLifetime))
+		return fmt.Errorf("--ttl %s is not between %s and %s", hclfile.FormatDuration(f.lifetime), hclfile.FormatDuration(pki.MinUserLifetime), hclfile.FormatDuration(pki.MaxUserLifetime))
 	}
 	return f.person.Validate()
 }
@@ -142,7 +143,7 @@ func (f *kubeconfigFlags) grant(cmd *cobra.Command, o *ui.Output, r *fleet.Fleet
 	if err != nil {
 		return err
 	}
-	if _, err := revoke.Grant(grant).Run(cmd.Context(), r, operation.Consent{}); err != nil {
+	if _, err := operateOn(cmd, o, r, revoke.Grant(grant)); err != nil {
 		return err
 	}
 	text, err := kubeconfig.ForUser(r, p.Name, pair)
@@ -158,6 +159,6 @@ func (f *kubeconfigFlags) grant(cmd *cobra.Command, o *ui.Output, r *fleet.Fleet
 	}
 	o.Note("%s can log in until %s. The rights come from role bindings to the user or the groups.", who,
 		grant.Expires.Local().Format("2006-01-02 15:04 MST"))
-	o.Note("slipway certs revoke ends the access earlier. For many people, use OIDC.")
+	o.Note("`slipway certs revoke` ends the access earlier. For many people, use OIDC.")
 	return nil
 }

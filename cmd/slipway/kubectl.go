@@ -187,5 +187,5 @@ func guardHelmCommand(args []string) error {
 		return err
 	}
 	return exit.New(exit.Input, "helm "+found.Name()+" acts on Secrets that a tenant may have written, so Slipway does not run it as the administrator",
-		"edit the chart block, and run slipway apply. For a release that is not in the file, use your own helm, with rights only in its namespace")
+		"edit the chart block, and run `slipway apply`. For a release that is not in the file, use your own helm, with rights only in its namespace")
 }

@@ -37,8 +37,8 @@ admin. The folder holds bmc-password and bmc.crt. Each machine is the system of 
 	cmd.AddCommand(newLabUp(), newLabDown(), newLabList(), newLabExec(), newLabCheck(), newLabBMC(),
 		labAct("kill", "Cut a machine's power: the processes are gone, the disk stays", (*lab.Lab).Kill),
 		newLabStart(),
-		labAct("cut", "Pull a machine's network cable", (*lab.Lab).Disconnect),
-		labAct("mend", "Plug a machine's network cable in again", (*lab.Lab).Reconnect))
+		labAct("disconnect", "Pull a machine's network cable", (*lab.Lab).Disconnect),
+		labAct("connect", "Plug a machine's network cable in again", (*lab.Lab).Reconnect))
 	return cmd
 }
 
@@ -70,9 +70,9 @@ func newLabUp() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "up",
 		Short: "Create the lab, start machines that are off, and add new ones",
-		Example: `  slipway lab up --control-planes 3 --workers 2
-  slipway lab up --control-planes 1 --workers 2 --kinds cp-1=like-ubuntu,w-1=like-rocky,w-2=minimal
-  slipway lab up --name two --subnet 10.78.0.0/24 --nodes a=10.78.0.5,b=10.78.0.6`,
+		Example: `  slipway lab up --control-plane-count 3 --worker-count 2
+  slipway lab up --control-plane-count 1 --worker-count 2 --kinds cp-1=like-ubuntu,w-1=like-rocky,w-2=minimal
+  slipway lab up --name two --subnet 10.78.0.0/24 --machines a=10.78.0.5,b=10.78.0.6`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var err error
@@ -96,11 +96,11 @@ func newLabUp() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringToStringVar(&nodes, "nodes", nil, "machines to create, as name=address,…")
+	f.StringToStringVar(&nodes, "machines", nil, "machines to create, as name=address,…")
 	f.StringToStringVar(&kinds, "kinds", nil,
 		"kinds of machines, as name=kind,…: "+strings.Join(lab.KindNames(), ", ")+" (default "+lab.DefaultKind+")")
-	f.IntVar(&controlPlanes, "control-planes", 0, "number of control planes: cp-1, cp-2, … at .11, .12, … of the subnet")
-	f.IntVar(&workers, "workers", 0, "number of workers: w-1, w-2, … at .21, .22, … of the subnet")
+	f.IntVar(&controlPlanes, "control-plane-count", 0, "number of control planes: cp-1, cp-2, … at .11, .12, … of the subnet")
+	f.IntVar(&workers, "worker-count", 0, "number of workers: w-1, w-2, … at .21, .22, … of the subnet")
 	f.StringVar(&subnet, "subnet", "10.77.0.0/24", "the lab's network, outside the cluster's pod and service ranges")
 	f.Float64Var(&cpus, "cpus", 0, "processors that each machine may use, such as 0.5 (default no limit)")
 	f.BoolVar(&loopDisks, "loop-disks", false, "keep each machine's disk in a file, so that lab kill loses what was not synced")
@@ -242,7 +242,7 @@ func labMachines(subnet netip.Prefix, nodes map[string]string, controlPlanes, wo
 	for name, address := range nodes {
 		a, err := netip.ParseAddr(address)
 		if err != nil {
-			faults = append(faults, fmt.Errorf("--nodes %s: %w", name, err))
+			faults = append(faults, fmt.Errorf("--machines %s: %w", name, err))
 		}
 		machines = append(machines, lab.Machine{Name: name, Address: a})
 	}
@@ -250,8 +250,8 @@ func labMachines(subnet netip.Prefix, nodes map[string]string, controlPlanes, wo
 	for _, row := range []struct {
 		flag, prefix string
 		count, first int
-	}{{"--control-planes", "cp-", controlPlanes, 11}, {"--workers", "w-", workers, 21}} {
-		if row.count < 0 || row.count > 10 && row.flag == "--control-planes" || row.count > 200 {
+	}{{"--control-plane-count", "cp-", controlPlanes, 11}, {"--worker-count", "w-", workers, 21}} {
+		if row.count < 0 || row.count > 10 && row.flag == "--control-plane-count" || row.count > 200 {
 			faults = append(faults, fmt.Errorf("%s %d: the lab has room for 10 control planes and 200 workers", row.flag, row.count))
 			continue
 		}
@@ -265,7 +265,7 @@ func labMachines(subnet netip.Prefix, nodes map[string]string, controlPlanes, wo
 		}
 	}
 	if len(machines) == 0 && len(faults) == 0 {
-		faults = append(faults, errors.New("no machines: say --control-planes 3 --workers 2, or --nodes name=address,…"))
+		faults = append(faults, errors.New("no machines: say --control-plane-count 3 --worker-count 2, or --machines name=address,…"))
 	}
 	return machines, errors.Join(faults...)
 }
@@ -275,7 +275,7 @@ func setLabKinds(machines []lab.Machine, kinds map[string]string) error {
 	for name, kind := range kinds {
 		i := slices.IndexFunc(machines, func(m lab.Machine) bool { return m.Name == name })
 		if i < 0 {
-			return fmt.Errorf("--kinds %s=%s: --nodes, --control-planes and --workers give no machine %s", name, kind, name)
+			return fmt.Errorf("--kinds %s=%s: --machines, --control-plane-count and --worker-count give no machine %s", name, kind, name)
 		}
 		if !slices.Contains(lab.KindNames(), kind) {
 			return fmt.Errorf("--kinds %s=%s: want one of %s", name, kind, strings.Join(lab.KindNames(), ", "))

@@ -25,9 +25,9 @@ func TestLabMachines(t *testing.T) {
 		want                   string
 	}{
 		{nil, 0, 0, "no machines"},
-		{map[string]string{"a": "10.78.0"}, 0, 0, "--nodes a"},
-		{nil, 11, 0, "--control-planes 11"},
-		{nil, 1, -1, "--workers -1"},
+		{map[string]string{"a": "10.78.0"}, 0, 0, "--machines a"},
+		{nil, 11, 0, "--control-plane-count 11"},
+		{nil, 1, -1, "--worker-count -1"},
 	} {
 		if _, err := labMachines(subnet, c.nodes, c.controlPlanes, c.workers); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: %v", c, err)

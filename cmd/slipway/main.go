@@ -2,12 +2,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"strings"
 	"syscall"
 
@@ -37,17 +39,19 @@ func run() int {
 		begun = true
 		return nil
 	}
-	err := root.ExecuteContext(ctx)
+	cmd, err := root.ExecuteContextC(ctx)
 	if err != nil && !begun {
 		err = explained(root, os.Args[1:], err)
 	}
 	code, err := verdict(begun, err)
 	if err != nil {
-		reportError(root, begun, err)
+		reportError(cmd, begun, err)
 	}
 	logOf(root).end(code, err)
 	return code
 }
+
+func init() { cobra.EnableCommandSorting = false } // the help lists commands in the order of their use
 
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
@@ -57,19 +61,28 @@ func newRoot() *cobra.Command {
 keeps them in the state that you declared. You describe the cluster in one HCL file. Plan shows the
 changes, and apply makes them. The machines need no internet.
 
+The same words work in all commands:
+  -f FILE          the cluster file, by default cluster.hcl; repeat it for a cluster in several files
+  --var NAME=VALUE a variable of the cluster file; --var-file FILE reads several
+  NODE… or -l      nodes, by name or by label as in kubectl: -l rack=a
+  --dry-run        show what a command would change, and change nothing
+  --yes            do not ask
+  --gone NODE      this machine is dead for good
+  --accept RISK    agree to what --yes does not cover; a refusal prints the exact flag
+
 Exit codes:
   0  success
   1  failure
-  2  changes are pending (plan, fmt --check)
-  3  the file or a flag is wrong
+  2  changes are pending (plan, --dry-run, fmt --check)
+  3  the file or a flag is wrong, or consent is missing
   4  a machine is unreachable or unfit
   5  etcd has lost its quorum
   6  a node failed after a change and was rolled back
   7  a drill missed a goal
-  8  machines that do not answer were skipped (plan, apply, certs)
+  8  done, but machines that do not answer were skipped
 
 Environment:
-  SLIPWAY_FILE            used if --file is not given
+  SLIPWAY_FILE            used if --file is not given; a colon separates several files
   SLIPWAY_OUTPUT          the same for --output
   SLIPWAY_TIMEOUT         the same for --timeout
   SLIPWAY_LOG             the same for --log
@@ -87,39 +100,35 @@ Environment:
 	// one line per verb, in the order of help
 	addGroup(root, "A cluster that a file describes, over SSH:",
 		newNew(),
-		group(newHosts()),
+		newValidate(),
+		newFmt(),
 		newPlan(),
 		newApply(),
 		newRollback(),
-		newMaintain(),
-		newStop(),
-		newStart(),
 		newDestroy(),
-		group(newPower()),
-		newValidate(),
-		newFmt(),
+		newExport(),
 	)
-	addGroup(root, "A cluster made by hand, on its machines:",
+	addGroup(root, "A cluster made by hand, on its machines, as with kubeadm:",
 		newInit(),
 		newJoin(),
-		newJoinCommand(),
+		newReset(),
 		group(newToken()),
 		group(newUpgrade()),
-		newReset(),
 	)
-	addGroup(root, "Any cluster:",
+	addGroup(root, "Use and operate a cluster:",
 		newStatus(),
 		newDoctor(),
 		newKubeconfig(),
 		newKubectl(),
 		newHelm(),
-		group(newCerts()),
-		group(newEtcd()),
-		group(newImage()),
+		newMaintain(),
+		newStop(),
+		newStart(),
 		group(newNode()),
-		newUndelete(),
-		newRestore(),
-		newExport(),
+		group(newBackup()),
+		group(newEtcd()),
+		group(newCerts()),
+		group(newImage()),
 	)
 	addGroup(root, "Tests and tools:",
 		group(newDrill()),
@@ -127,7 +136,7 @@ Environment:
 		group(newBundle()),
 		newVersion(kubeversion.Known().Names()),
 	)
-	root.AddCommand(newMan())
+	addManPages(root)
 	return root
 }
 
@@ -141,7 +150,16 @@ func addGroup(root *cobra.Command, title string, verbs ...*cobra.Command) {
 }
 
 // group makes cmd one that only gathers verbs: alone it shows its help, with anything but one of them it fails.
+// Its line in the help names them.
 func group(cmd *cobra.Command) *cobra.Command {
+	var verbs []string
+	for _, verb := range cmd.Commands() {
+		if !verb.Hidden {
+			verbs = append(verbs, verb.Name())
+		}
+	}
+	cmd.Long = cmp.Or(cmd.Long, cmd.Short+".")
+	cmd.Short += ": " + strings.Join(verbs, ", ")
 	cmd.Args = cobra.NoArgs
 	cmd.DisableFlagsInUseLine = true
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
@@ -185,7 +203,7 @@ func output(cmd *cobra.Command) (*ui.Output, error) {
 	if o.Quiet, err = cmd.Flags().GetBool("quiet"); err != nil {
 		return nil, err
 	}
-	o.Log = logOf(cmd).sink
+	o.Log, o.Call = logOf(cmd).sink, callOf(cmd)
 	return o, nil
 }
 
@@ -215,22 +233,24 @@ func readEnvironment(cmd *cobra.Command) error {
 		if flag == nil || flag.Changed || value == "" || name == "file" && cmd.Name() == "init" { // whose file declares one machine
 			continue
 		}
-		err := flag.Value.Set(value)
-		if name == "output" {
-			_, err = ui.ParseFormat(value)
-		}
-		if err != nil {
-			return fmt.Errorf("%s is %q: %w", variable(name), value, err)
-		}
-		flag.Changed = true
-		if err := cmd.Flags().SetAnnotation(name, fromEnvironment, []string{variable(name)}); err != nil {
-			return err
-		}
-		if cmd.ValidateFlagGroups() == nil {
+		if flag.Changed = true; cmd.ValidateFlagGroups() != nil {
+			flag.Changed = false // a flag that excludes it was given, and wins
 			continue
 		}
-		flag.Changed = false // a flag that excludes it was given, and wins
-		if err := flag.Value.Set(flag.DefValue); err != nil {
+		values := []string{value}
+		if name == "file" {
+			values = filepath.SplitList(value)
+		}
+		for _, one := range values {
+			err := flag.Value.Set(one)
+			if name == "output" {
+				_, err = ui.ParseFormat(one)
+			}
+			if err != nil {
+				return fmt.Errorf("%s is %q: %w", variable(name), value, err)
+			}
+		}
+		if err := cmd.Flags().SetAnnotation(name, fromEnvironment, []string{variable(name)}); err != nil {
 			return err
 		}
 	}
@@ -244,7 +264,7 @@ func (q quietExit) Error() string { return fmt.Sprintf("exit %d", int(q)) }
 
 // verdict returns the exit code for err, and the error to print, if any. begun is false if the arguments were refused.
 func verdict(begun bool, err error) (int, error) {
-	if quiet, ok := errors.AsType[quietExit](err); ok {
+	if quiet, ok := errors.AsType[quietExit](err); ok && len(ui.Failures(err)) == 1 {
 		return int(quiet), nil
 	}
 	code := exit.Code(err)
@@ -256,8 +276,8 @@ func verdict(begun bool, err error) (int, error) {
 
 // reportError shows on stderr why the command failed, in the format that -o asks for; a format that is
 // itself the mistake is told of in text.
-func reportError(root *cobra.Command, begun bool, err error) {
-	name, flagErr := root.PersistentFlags().GetString("output")
+func reportError(cmd *cobra.Command, begun bool, err error) {
+	name, flagErr := cmd.Root().PersistentFlags().GetString("output")
 	if !begun {
 		name, flagErr = askedFormat(os.Args[1:]), nil
 	}
@@ -265,7 +285,9 @@ func reportError(root *cobra.Command, begun bool, err error) {
 	if flagErr != nil || unknown != nil {
 		format = ui.Text
 	}
-	ui.New(os.Stdout, os.Stderr, format).Error(err)
+	o := ui.New(os.Stdout, os.Stderr, format)
+	o.Call = callOf(cmd)
+	o.Error(err)
 }
 
 // askedFormat looks for -o among arguments that could not be read to their end, and in the environment.
@@ -274,8 +296,8 @@ func askedFormat(args []string) string {
 	flags.ParseErrorsAllowlist.UnknownFlags = true
 	flags.SetOutput(io.Discard)
 	name := flags.StringP("output", "o", "", "")
-	_ = flags.Parse(args)                                                  // what is wrong with them is being reported
-	if *name == "" && (flags.Arg(0) != "node" || flags.Arg(1) == "lost") { // the machine's side takes nothing from there
+	_ = flags.Parse(args)                                              // what is wrong with them is being reported
+	if cmd, _, _ := newRoot().Find(args); *name == "" && !cmd.Hidden { // the machine's side takes nothing from there
 		return os.Getenv(variable("output"))
 	}
 	return *name

@@ -19,7 +19,7 @@ func newMaintain() *cobra.Command {
 	var options maintain.Options
 	cmd := &cobra.Command{
 		Use:   "maintain [NODE…]",
-		Short: "Patch and reboot machines without an outage",
+		Short: "Patch and reboot machines without an outage: --run COMMAND, --reboot always",
 		Long: `Maintain takes the named machines, or all, through these steps: drain, run your command, reboot,
 wait until the node is healthy, uncordon, and wait for your workloads. Control planes go one at a
 time, and only while etcd keeps its quorum. Workers follow in the batches of the upgrade block.
@@ -43,7 +43,10 @@ repeats it. --yes does not answer that question.`,
 				return err
 			}
 			r.query, r.showsAlways = true, true
-			for options.Nodes = names; ; {
+			if options.Nodes, err = flags.chooseNodes(cmd, r.cluster, names); err != nil {
+				return err
+			}
+			for {
 				err := runMaintain(r, &options)
 				unknown, is := errors.AsType[*maintain.UnknownError](err)
 				if !is || !canAsk(cmd, r.out) || !askOutcome(cmd, unknown, &options) {
@@ -52,20 +55,15 @@ repeats it. --yes does not answer that question.`,
 			}
 		},
 	}
-	flags.add(cmd)
-	yesFlag(cmd, &flags.yes)
+	flags.addChange(cmd)
+	flags.addSelector(cmd)
 	set := cmd.Flags()
 	set.StringVar(&options.Command, "run", "", "shell command to run on each machine")
 	set.StringVar((*string)(&options.Reboot), "reboot", string(maintain.IfRequired),
 		"when to reboot: if-required, always or never")
-	set.BoolVar(&options.Again, "again", false, "also do the machines that an unfinished run of this command has done")
-	set.StringSliceVar(&options.Repeat, "repeat", nil,
-		"node that runs the command again although its outcome is unknown")
-	set.StringSliceVar(&options.AssumeDone, "assume-done", nil,
-		"node on which the command counts as done although it has failed, or its outcome is unknown")
-	for _, name := range []string{"repeat", "assume-done"} {
-		flags.completeNames(cmd, name, func(c *config.Cluster) []string { return nodeNames(c.Nodes) })
-	}
+	startOver.sets(cmd, &options.Again)
+	repeatCommand.collects(cmd, &options.Repeat)
+	assumeDone.collects(cmd, &options.AssumeDone)
 	flags.completeNames(cmd, "reboot", func(*config.Cluster) []string {
 		return []string{string(maintain.IfRequired), string(maintain.Always), string(maintain.Never)}
 	})

@@ -15,6 +15,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/safefile"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/config/scaffold"
 )
 
@@ -32,7 +33,7 @@ The endpoint is a free address in the machines' network. The control planes shar
 reach the API as long as one of them works. If your network does not let an address move, as in many
 clouds, leave it empty (--endpoint ""): then each node finds the API servers by itself.
 
-Nothing is connected to. The next step is slipway hosts scan.`,
+Nothing is connected to. The next step is slipway node scan.`,
 		Example: `  slipway new
   slipway new --name prod --control-planes 10.0.0.11 --workers 10.0.0.21,10.0.0.22 --ssh-user debian
   slipway new --name prod --control-planes 10.0.0.11,10.0.0.12,10.0.0.13 --endpoint 10.0.0.100 --out prod.hcl`,
@@ -59,11 +60,11 @@ Nothing is connected to. The next step is slipway hosts scan.`,
 			if err := safefile.Write(out, answers.File()); err != nil {
 				return err
 			}
-			named := ""
+			next := "`slipway node scan`"
 			if out != "cluster.hcl" || os.Getenv(variable("file")) != "" {
-				named = " -f " + out
+				next = "`slipway node scan -f " + sanitize.ShellWord(out) + "`"
 			}
-			o.Note("%s describes the cluster %s. Next, collect the machines' host keys: slipway hosts scan%s", out, answers.Name, named)
+			o.Note("%s describes the cluster %s. Next, collect the machines' host keys: %s", out, answers.Name, next)
 			return nil
 		},
 	}
@@ -71,7 +72,7 @@ Nothing is connected to. The next step is slipway hosts scan.`,
 		cmd.Flags().String(q.flag, "", q.help)
 	}
 	cmd.Flags().StringVar(&out, "out", "cluster.hcl", "the file to write; - for standard output")
-	cmd.Flags().BoolVar(&overwrite, "overwrite", false, "replace the file if it exists")
+	replaceFile.sets(cmd, &overwrite)
 	_ = cmd.MarkFlagFilename("out", "hcl") // these fail only for a flag that does not exist
 	_ = cmd.MarkFlagFilename("private-key")
 	return cmd
@@ -84,7 +85,7 @@ func vacant(path string, overwrite bool) error {
 	}
 	_, err := os.Lstat(path)
 	if err == nil && !overwrite {
-		return exit.Errorf(exit.Input, "%s exists already, and was not changed: name another file with --out, or replace it with --overwrite", path)
+		return exit.Errorf(exit.Input, "%s exists already, and was not changed: name another file with --out, or replace it with `--accept replace-file`", path)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		_, err = os.Stat(filepath.Dir(path))

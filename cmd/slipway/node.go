@@ -16,8 +16,12 @@ import (
 )
 
 func newNode() *cobra.Command {
-	cmd := &cobra.Command{Use: "node", Short: "Take a machine out of service and bring it back, or declare it dead"}
-	cmd.AddCommand(newNodeOut(), newNodeIn(), newNodeLost())
+	cmd := &cobra.Command{Use: "node", Short: "Work on single machines", Example: `  slipway node scan               collect the SSH host keys of new machines
+  slipway node out w-1            drain a machine, for work on it
+  slipway node in w-1             bring it back
+  slipway node lost w-1           move the pods of a machine that is off
+  slipway node power cycle w-1    cut its power through its BMC, and switch it on again`}
+	cmd.AddCommand(newNodeScan(), newNodeOut(), newNodeIn(), newNodeLost(), newNodePower())
 	for _, verb := range agentVerbs() {
 		verb.Hidden = true
 		run := verb.RunE
@@ -33,7 +37,7 @@ func newNode() *cobra.Command {
 func newNodeLost() *cobra.Command {
 	var flags clusterFlags
 	cmd := &cobra.Command{
-		Use:   "lost NAME",
+		Use:   "lost [NODE…]",
 		Short: "Move the pods of a machine that is off",
 		Long: `Kubernetes cannot know whether the pods of a silent node still run, so those of StatefulSets wait.
 Lost tells it that the machine is off. The node is taken out of service, and its pods are deleted
@@ -49,31 +53,32 @@ their data. With a bmc block, the cluster finds this out by itself.`,
 				return err
 			}
 			r.query, r.options.ReadOnly = true, true
-			name := args[0]
-			p, err := operate(r, power.DeclareLost(name), nil)
-			if err != nil {
-				return err
-			}
-			if r.cluster.Cloud != config.OwnCloud {
-				r.out.Note("When the machine has started again: kubectl taint node %s %s- %s-", name, corev1.TaintNodeOutOfService, lost.Taint)
-			}
-			return r.out.Value(p.Value, func(w io.Writer) error {
-				_, err := fmt.Fprintf(w, "%s is out of service. Deleted %s. slipway status names those that cannot move.\n",
-					name, look.Plural(len(p.Value.Deleted), "pod"))
-				return err
+			return flags.forEachNode(r, args, func(name string) error {
+				p, err := operate(r, power.DeclareLost(name), nil)
+				if err != nil {
+					return err
+				}
+				if r.cluster.Cloud != config.OwnCloud {
+					r.out.Note("When the machine has started again: `kubectl taint node %s %s- %s-`", name, corev1.TaintNodeOutOfService, lost.Taint)
+				}
+				return r.out.Value(p.Value, func(w io.Writer) error {
+					_, err := fmt.Fprintf(w, "%s is out of service. Deleted %s. %s names those that cannot move.\n",
+						name, look.Plural(len(p.Value.Deleted), "pod"), r.out.Call.Text("`slipway status`"))
+					return err
+				})
 			})
 		},
 	}
-	flags.add(cmd)
-	yesFlag(cmd, &flags.yes)
+	flags.addChange(cmd)
+	flags.addSelector(cmd)
 	return cmd
 }
 
 func newNodeOut() *cobra.Command {
 	var flags clusterFlags
 	cmd := &cobra.Command{
-		Use:   "out NAME",
-		Short: "Take a machine out of service, for work on it",
+		Use:   "out [NODE…]",
+		Short: "Drain machines and take them out of service, for work on them",
 		Long: `Out drains the node, and moves the endpoint's address and etcd's leadership to other machines. Then
 you may switch the machine off. Until slipway node in, the node stays cordoned and is not fenced,
 status reports it as out for maintenance, and apply goes on without it.
@@ -88,15 +93,18 @@ the API or a workload will have an outage.`,
 				return err
 			}
 			r.query, r.showsAlways = true, true
-			if _, err := operate(r, maintain.Out(args[0]), func(p *maintain.Plan) error { return showMaintenance(r.out, p) }); err != nil {
-				return err
-			}
-			r.out.Note("%s is out, and may be switched off. To bring it back: slipway node in %[1]s -f %s", args[0], flags.file)
-			return nil
+			show := func(p *maintain.Plan) error { return showMaintenance(r.out, p) }
+			return flags.forEachNode(r, args, func(name string) error {
+				if _, err := operate(r, maintain.Out(name), show); err != nil {
+					return err
+				}
+				r.out.Note("%s is out, and may be switched off. To bring it back: `slipway node in %[1]s`", name)
+				return nil
+			})
 		},
 	}
-	flags.add(cmd)
-	yesFlag(cmd, &flags.yes)
+	flags.addChange(cmd)
+	flags.addSelector(cmd)
 	return cmd
 }
 
@@ -104,8 +112,8 @@ func newNodeIn() *cobra.Command {
 	var flags clusterFlags
 	var force bool
 	cmd := &cobra.Command{
-		Use:   "in NAME",
-		Short: "Bring a machine back into service",
+		Use:   "in [NODE…]",
+		Short: "Bring machines back into service",
 		Long: `In waits until the machine is up and its node is as healthy as before. Then it uncordons the node,
 and waits for the workloads that left it. A node that you had cordoned yourself stays cordoned.
 
@@ -119,19 +127,22 @@ machine was installed anew, run slipway apply first.`,
 				return err
 			}
 			r.query = true
-			p, err := operate(r, maintain.In(args[0], force), nil)
-			if err != nil {
-				return err
-			}
-			if len(p.Steps) == 0 {
-				r.out.Note("%s is not out for maintenance.", args[0])
-			} else {
-				r.out.Note("%s is back.", args[0])
-			}
-			return nil
+			return flags.forEachNode(r, args, func(name string) error {
+				p, err := operate(r, maintain.In(name, force), nil)
+				if err != nil {
+					return err
+				}
+				if len(p.Steps) == 0 {
+					r.out.Note("%s is not out for maintenance.", name)
+				} else {
+					r.out.Note("%s is back.", name)
+				}
+				return nil
+			})
 		},
 	}
-	flags.add(cmd)
-	cmd.Flags().BoolVar(&force, "force", false, "do not wait until the machine is up and healthy")
+	flags.addChange(cmd)
+	flags.addSelector(cmd)
+	unhealthyNode.sets(cmd, &force)
 	return cmd
 }

@@ -25,14 +25,14 @@ import (
 
 // newNodeBackup is what the timer slipway-backup starts on every control plane.
 func newNodeBackup() *cobra.Command {
-	return turnVerb("backup", "Make an archive, if the schedule says so and it is this machine's turn", func(ctx context.Context) (*schedule.Run, error) {
+	return turnVerb("backup", "Make a backup, if the schedule says so and it is this machine's turn", func(ctx context.Context) (*schedule.Run, error) {
 		return backup.CreateScheduled(ctx, thisVersion(nil).Version)
 	})
 }
 
 // newNodeVerify is what the timer slipway-verify starts on every control plane.
 func newNodeVerify() *cobra.Command {
-	return turnVerb("verify", "Prove the newest archive, if the schedule says so and it is this machine's turn", func(ctx context.Context) (*schedule.Run, error) {
+	return turnVerb("verify", "Prove the newest backup, if the schedule says so and it is this machine's turn", func(ctx context.Context) (*schedule.Run, error) {
 		return backup.VerifyScheduled(ctx, proveHere)
 	})
 }
@@ -45,7 +45,7 @@ func proveHere(ctx context.Context, path string, keys map[string][]byte, quota i
 		return schedule.Verification{}, err
 	}
 	if !report.Restored {
-		return schedule.Verification{Unverified: report.Unverified}, fmt.Errorf("%w: %s: the next archive will be of the version that runs here; slipway etcd verify proves this one with its own bundle",
+		return schedule.Verification{Unverified: report.Unverified}, fmt.Errorf("%w: %s: the next backup will be of the version that runs here; `slipway backup verify` proves this one with its own bundle",
 			schedule.ErrNotVerified, strings.Join(report.Unverified, "; "))
 	}
 	return schedule.Verification{Verified: report.Summary(), Unverified: report.Unverified}, nil
@@ -72,14 +72,14 @@ func turnVerb(use, short string, work func(context.Context) (*schedule.Run, erro
 }
 
 func newNodeArchives() *cobra.Command {
-	return nodeQuestion("archives", "List the archives in a folder of this machine", "a folder", func(ctx context.Context, _ machine.Machine, folder string) ([]schedule.ArchiveInfo, error) {
+	return nodeQuestion("archives", "List the backups in a folder of this machine", "a folder", func(ctx context.Context, _ machine.Machine, folder string) ([]schedule.ArchiveInfo, error) {
 		return schedule.ListArchives(ctx, store.Dir(folder), true)
 	})
 }
 
 func newNodeReadArchive() *cobra.Command {
 	return &cobra.Command{
-		Use: "read-archive", Short: "Print the objects of the archive on standard input", Args: asUsed,
+		Use: "read-archive", Short: "Print the objects of the backup on standard input", Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			found, err := verify.ReadObjectsFrom(cmd.Context(), cmd.InOrStdin())
 			if err != nil {

@@ -71,7 +71,7 @@ func newNodeRenewDue() *cobra.Command {
 		Use: "renew-due", Short: "Renew the certificates of this control plane that are due", Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if lifetime <= 0 {
-				return exit.New(exit.Input, "--lifetime is missing: run systemctl start slipway-renew", "")
+				return exit.New(exit.Input, "--lifetime is missing: run `systemctl start slipway-renew`", "")
 			}
 			renewed, err := renew.ControlPlane(cmd.Context(), machine.Machine{}, renew.Options{Lifetime: lifetime, Now: time.Now()})
 			if len(renewed) > 0 {

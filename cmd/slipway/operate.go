@@ -32,6 +32,7 @@ type runner struct {
 	title   string
 	options fleet.Options
 	yes     bool
+	dryRun  bool
 
 	query       bool // the display disappears at the end
 	showsTimes  bool // a success ends with the durations of the stages
@@ -42,14 +43,13 @@ type runner struct {
 // runner returns a runner for the command cmd on the cluster c. here is the node that it runs on, or "".
 func (f *clusterFlags) runner(cmd *cobra.Command, o *ui.Output, c *config.Cluster, here string) runner {
 	r := newRunner(cmd, o, c, here, f.timeout)
-	r.yes = f.yes
 	r.options.KeysInMemory, r.options.BreakLock, r.options.ReplacesOriginal = f.keysInMemory, f.breakLock, f.replacesOriginal
 	return r
 }
 
 func newRunner(cmd *cobra.Command, o *ui.Output, c *config.Cluster, here string, timeout time.Duration) runner {
 	return runner{cmd: cmd, out: o, cluster: c, nodes: c.Nodes, title: strings.TrimPrefix(cmd.CommandPath(), "slipway "),
-		options: fleet.Options{LocalNode: here, Timeout: timeout}}
+		options: fleet.Options{LocalNode: here, Timeout: timeout}, yes: isSet(cmd, "yes"), dryRun: isSet(cmd, "dry-run")}
 }
 
 // runnerOfFile returns a runner for the cluster file.
@@ -82,8 +82,8 @@ func (r runner) follow(work func(*fleet.Fleet) error) (live.Feed, error) {
 	return followNodes(r.out, r.cluster, r.nodes, r.options.Timeout, r.title, r.query, r.options, work)
 }
 
-// dryRun returns the plan of op, which cannot run any more.
-func dryRun[P operation.Planned](r runner, op operation.Operation[P]) (p P, err error) {
+// prepareOnly returns the plan of op, which cannot run any more.
+func prepareOnly[P operation.Planned](r runner, op operation.Operation[P]) (p P, err error) {
 	r.query = true
 	_, err = r.follow(func(f *fleet.Fleet) (err error) {
 		p, err = op.Prepare(r.cmd.Context(), f)
@@ -92,9 +92,58 @@ func dryRun[P operation.Planned](r runner, op operation.Operation[P]) (p P, err 
 	return p, err
 }
 
+// preview prints p as the answer of a dry run, and returns the [quietExit] that ends the command. show is as for [operate].
+func preview[P operation.Planned](o *ui.Output, p P, show func(P) error) error {
+	common := p.Common()
+	if show != nil && o.Events() == nil {
+		if err := show(p); err != nil {
+			return err
+		}
+	}
+	err := o.Value(common, func(io.Writer) error {
+		if show != nil || len(common.Steps) == 0 {
+			return nil
+		}
+		return o.Steps(common.Steps)
+	})
+	if err != nil {
+		return err
+	}
+	for _, text := range common.Warnings {
+		o.Warn("%s", text)
+	}
+	showRisks(o, common.Risks)
+	if len(common.Steps) == 0 {
+		o.Note("Nothing to do.")
+		return quietExit(exit.Done)
+	}
+	o.Note("This was a dry run: nothing was changed.")
+	return quietExit(exit.Changes)
+}
+
+// operateOn is [operate] on a fleet that is open, and without a display. op must have no risks.
+func operateOn[P operation.Planned](cmd *cobra.Command, o *ui.Output, f *fleet.Fleet, op operation.Operation[P]) (P, error) {
+	p, err := op.Prepare(cmd.Context(), f)
+	switch {
+	case err != nil:
+		return p, err
+	case isSet(cmd, "dry-run"):
+		return p, preview(o, p, nil)
+	}
+	return p, p.Common().Run(cmd.Context(), operation.Consent{})
+}
+
 // operate runs op with the operator's consent, and returns its last plan, which is nil if planning has failed. show prints
-// a plan before the question. If it is nil, the steps are printed.
+// a plan before the question. If it is nil, the steps are printed. A dry run returns no plan, and the error of [preview].
 func operate[P operation.Planned](r runner, op operation.Operation[P], show func(P) error) (P, error) {
+	if r.dryRun {
+		var none P
+		p, err := prepareOnly(r, op)
+		if err != nil {
+			return none, err
+		}
+		return none, preview(r.out, p, show)
+	}
 	if show == nil {
 		show = func(p P) error { return r.out.Steps(p.Common().Steps) }
 	}
@@ -167,7 +216,7 @@ func confirm(cmd *cobra.Command, o *ui.Output, missing *operation.ConsentError) 
 	name := missing.Plan.Subject
 	question := ""
 	for _, r := range missing.Risks {
-		question += look.Clean(r.Text) + ".\n"
+		question += look.Clean(o.Call.Text(r.Text)) + ".\n"
 	}
 	answer, err := ask(cmd, bufio.NewReader(cmd.InOrStdin()), fmt.Sprintf("\n%sType %s to go on: ", question, name))
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -183,11 +232,6 @@ func showRisks(o *ui.Output, risks []plan.Risk) {
 	for _, r := range risks {
 		o.Warn("%s.", r.Text)
 	}
-}
-
-// yesFlag adds the flag that answers the question of confirm beforehand.
-func yesFlag(cmd *cobra.Command, into *bool) {
-	cmd.Flags().BoolVarP(into, "yes", "y", false, "do not ask for confirmation")
 }
 
 // canAsk reports whether a person reads the output and can answer.

@@ -2,6 +2,8 @@ package main
 
 import (
 	"errors"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -9,84 +11,76 @@ import (
 	"github.com/slipway/slipway/bootstrap/power"
 	"github.com/slipway/slipway/distro/kube/bmc"
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/ui"
 )
 
-func newPower() *cobra.Command {
+// powerActions returns the states that each action of node power switches a machine to.
+func powerActions() map[string][]bmc.Power {
+	return map[string][]bmc.Power{"status": nil, "on": {bmc.On}, "off": {bmc.Off}, "cycle": {bmc.Off, bmc.On}}
+}
+
+func newNodePower() *cobra.Command {
+	var flags clusterFlags
 	cmd := &cobra.Command{
-		Use:   "power",
+		Use:   "power status|on|off|cycle [NODE…]",
 		Short: "Switch machines on and off through their BMCs",
-		Long: `These commands talk to a machine's management controller (BMC) by Redfish, straight from this
-computer. The node needs a bmc block in the cluster file. They work without a cluster.`,
-	}
-	cmd.AddCommand(
-		newPowerStatus(),
-		newPowerSwitch("on", []bmc.Power{bmc.On}, "Switch a machine on", `On switches the machine on, and waits until its BMC reports that. It does not wait for the boot.`),
-		newPowerSwitch("off", []bmc.Power{bmc.Off}, "Cut a machine's power", `Off cuts the power at once, as if the plug was pulled. Data that is not on the disk is lost. The
-machine's pods move to other nodes. It asks first, unless the node is a worker.`),
-		newPowerSwitch("cycle", []bmc.Power{bmc.Off, bmc.On}, "Cut a machine's power, and switch it on again", `Cycle is off, then on. It asks first, unless the node is a worker. A worker with fence = true stays
-off until its pods have moved, so that it is not fenced while it starts.`),
-	)
-	return cmd
-}
+		Long: `Power talks to a machine's management controller (BMC) by Redfish, straight from this computer. The
+node needs a bmc block in the cluster file. It works without a cluster.
 
-func newPowerStatus() *cobra.Command {
-	flags := clusterFlags{noSSHFiles: true}
-	cmd := &cobra.Command{
-		Use: "status [NODE…]", Short: "Show which machines are on", Example: "  slipway power status -f cluster.hcl",
-		Args: asUsed, ValidArgsFunction: declaredNames(&flags),
-		RunE: func(cmd *cobra.Command, names []string) error {
-			o, _, nodes, err := withBMCs(cmd, &flags, names)
-			if err != nil {
-				return err
+  status  shows which machines are on; without NODE, all that have a BMC
+  on      switches a machine on, and does not wait for the boot
+  off     asks, and cuts the power at once: data that is not on the disk is lost
+  cycle   is off, then on. A worker with fence = true stays off until its pods have moved`,
+		Example: `  slipway node power status
+  slipway node power cycle w-1`,
+		Args: asUsed,
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+			if len(args) == 0 {
+				return slices.Sorted(maps.Keys(powerActions())), cobra.ShellCompDirectiveNoFileComp
 			}
-			states, err := power.ReadStates(cmd.Context(), nodes...)
-			return errors.Join(showPower(o, states...), err)
+			return declaredNames(&flags)(cmd, args, typed)
 		},
-	}
-	flags.addFile(cmd)
-	return cmd
-}
-
-func newPowerSwitch(verb string, states []bmc.Power, short, long string) *cobra.Command {
-	flags := clusterFlags{noSSHFiles: verb != "cycle"}
-	cmd := &cobra.Command{
-		Use: verb + " NODE", Short: short, Long: long, Example: "  slipway power " + verb + " w-1 -f cluster.hcl",
-		Args: asUsed, ValidArgsFunction: declaredNames(&flags),
-		RunE: func(cmd *cobra.Command, names []string) error {
-			o, c, nodes, err := withBMCs(cmd, &flags, names)
+		RunE: func(cmd *cobra.Command, args []string) error {
+			states, known := powerActions()[args[0]]
+			if !known {
+				return exit.Errorf(exit.Input, "the first argument is %q: expected status, on, off or cycle", args[0])
+			}
+			flags.noSSHFiles = args[0] != "cycle"
+			r, err := flags.runnerOfFile(cmd)
 			if err != nil {
 				return err
 			}
-			n := nodes[0]
-			r := flags.runner(cmd, o, c, "")
+			names, err := flags.chooseNodes(cmd, r.cluster, args[1:])
+			if err != nil {
+				return err
+			}
+			nodes, err := power.NodesWithBMC(r.cluster, names...)
+			if err != nil {
+				return exit.Wrap(err).WithCode(exit.Input)
+			}
+			if states == nil {
+				found, err := power.ReadStates(cmd.Context(), nodes...)
+				return errors.Join(showPower(r.out, found...), err)
+			}
 			r.query, r.options.ReadOnly = true, true
-			if _, err := operate(r, power.Set(n, states...), nil); err != nil {
+			var switched []power.State
+			err = flags.forEachNode(r, args[1:], func(name string) error {
+				n := nodes[slices.Index(nodeNames(nodes), name)]
+				if _, err := operate(r, power.Set(n, states...), nil); err != nil {
+					return err
+				}
+				switched = append(switched, power.State{Node: name, BMC: n.BMC.Address, Power: states[len(states)-1]})
+				return nil
+			})
+			if len(switched) == 0 {
 				return err
 			}
-			return showPower(o, power.State{Node: n.Name, BMC: n.BMC.Address, Power: states[len(states)-1]})
+			return errors.Join(showPower(r.out, switched...), err)
 		},
 	}
-	flags.add(cmd)
-	if verb != "on" {
-		yesFlag(cmd, &flags.yes)
-	}
+	flags.addChange(cmd)
+	flags.addSelector(cmd)
 	return cmd
-}
-
-// withBMCs reads the cluster file, and finds the named nodes in it.
-func withBMCs(cmd *cobra.Command, flags *clusterFlags, names []string) (o *ui.Output, c *config.Cluster, nodes []config.Node, err error) {
-	if o, err = output(cmd); err != nil {
-		return nil, nil, nil, err
-	}
-	if c, err = flags.load(); err != nil {
-		return nil, nil, nil, err
-	}
-	if nodes, err = power.NodesWithBMC(c, names...); err != nil {
-		return nil, nil, nil, exit.Wrap(err).WithCode(exit.Input)
-	}
-	return o, c, nodes, nil
 }
 
 func showPower(o *ui.Output, states ...power.State) error {

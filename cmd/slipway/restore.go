@@ -22,60 +22,58 @@ import (
 )
 
 func newRestore() *cobra.Command {
-	var flags clusterFlags
+	flags := clusterFlags{installsSecrets: true}
 	var from restore.Options
 	var objects objectFlags
 	var here hereFlags
 	cmd := &cobra.Command{
-		Use:   "restore ARCHIVE",
-		Short: "Restore a cluster from an archive, on the same machines or new ones",
-		Long: `Restore brings the cluster back to the state in an archive. Use it if data is damaged or lost, or if
+		Use:   "restore BACKUP",
+		Short: "Restore a cluster from a backup, on the same machines or new ones",
+		Long: `Restore brings the cluster back to the state in a backup. Use it if data is damaged or lost, or if
 the control planes are gone. In the second case, declare new machines in the cluster file.
-Everything that was written after the archive was taken is lost.
+Everything that was written after the backup was taken is lost.
 
-Restore first checks the archive and all machines, shows what it will do, and asks. Then it stops
+Restore first checks the backup and all machines, shows what it will do, and asks. Then it stops
 all API servers and all etcd members, restores the same snapshot on every control plane, and starts
 the cluster. The old data stays in /var/lib/etcd/removed-TIME. Pods on workers keep running if they
-are in the archive; others are stopped. Clients need no restart.
+are in the backup; others are stopped. Clients need no restart.
 
-You can interrupt it at any moment. Run it again with the same archive to finish; until then,
+You can interrupt it at any moment. Run it again with the same backup to finish; until then,
 nothing else can be applied.
 
-ARCHIVE is a file or s3://BUCKET/KEY. A snapshot of etcd, such as those that upgrades save, also
+BACKUP is a file or s3://BUCKET/KEY. A snapshot of etcd, such as those that upgrades save, also
 works if the keys of the cluster are available. The keys come from the state directory, from control
-planes that still have them, or from the archive, opened with --identity.
+planes that still have them, or from the backup, opened with --identity.
 
 If the file declares no control plane of the cluster, restore makes a copy with an identity of its
 own, as for a rehearsal. A copy changes no machine of the original. After a disaster, or to move the
-cluster, add --replaces-original.
+cluster, add --accept replace-original.
 
 Two clusters must never run side by side. Restore stops and cleans old control planes that are no
 longer in the file, if they answer. If one does not answer, it may be dead or only unreachable:
 confirm with --gone NAME that it is dead for good.
 
-The archive must be signed by the cluster's certificate authority, because a forged one could
+The backup must be signed by the cluster's certificate authority, because a forged one could
 contain anything. If neither the state directory nor a machine has that authority, give its hash
-with --ca-hash. Use --trust-archive only if you know where the archive comes from. You need it for
+with --ca-hash. Use --accept unproven-backup only if you know where the backup comes from. You need it for
 
-  - archives whose authority is not known, and whose hash you do not have;
+  - backups whose authority is not known, and whose hash you do not have;
   - snapshots outside the folder "snapshots" in the state directory;
-  - with --yes: archives that were taken at another time than their name says.
+  - with --yes: backups that were taken at another time than their name says.
 
-A restore uses the newest keys that it finds, and never brings retired keys back. An archive from
-before a rotation of the CA needs --trust-retired-key, because a thief of that key could forge one.
+A restore uses the newest keys that it finds, and never brings retired keys back. A backup from
+before a rotation of the CA needs --accept retired-key, because a thief of that key could forge one.
 
 On a control plane of a cluster made by hand, no file and no SSH are needed. This machine becomes
 the only control plane. If no control plane is left, use --here and --identity on a machine that is
 in no cluster. The other control planes must be off or reset, and confirmed with --gone; afterwards
-they join again. Workers reconnect if the endpoint stays the same.
-
-slipway restore and slipway etcd restore are the same command.`,
-		Example: `  slipway restore -f cluster.hcl prod-20261129T120000Z.slipway
-  slipway restore -f cluster.hcl ARCHIVE --identity key.txt --ca-hash sha256:1234… --gone cp-1,cp-2,cp-3 --replaces-original
+they join again. Workers reconnect if the endpoint stays the same.`,
+		Example: `  slipway backup restore -f cluster.hcl prod-20261129T120000Z.slipway
+  slipway backup restore -f cluster.hcl BACKUP --identity key.txt --ca-hash sha256:1234… --gone cp-1,cp-2,cp-3 --accept replace-original
 
   # in a cluster made by hand: on a control plane, or on a new machine
-  slipway restore ARCHIVE --gone cp-2,cp-3
-  slipway restore --here ARCHIVE --identity key.txt --ca-hash sha256:1234… --gone cp-1,cp-2,cp-3`,
+  slipway backup restore BACKUP --gone cp-2,cp-3
+  slipway backup restore --here BACKUP --identity key.txt --ca-hash sha256:1234… --gone cp-1,cp-2,cp-3`,
 		ValidArgsFunction: flags.archives,
 		Args:              asUsed,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -83,7 +81,7 @@ slipway restore and slipway etcd restore are the same command.`,
 			if err != nil {
 				return err
 			}
-			file, done, err := objects.fetched(cmd.Context(), args[0], "")
+			file, done, err := objects.fetched(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
@@ -115,34 +113,33 @@ slipway restore and slipway etcd restore are the same command.`,
 				o.Note("%s", text)
 			}
 			if node.IsCopyID(p.ID) {
-				o.Note("This is a copy with the ID %s. It changes no machine of the original, announces no addresses of Services, and uses no BMC. Once it has taken the original's place for good: slipway apply --replaces-original", p.ID)
+				o.Note("This is a copy with the ID %s. It changes no machine of the original, announces no LoadBalancer addresses, and uses no BMC. Once it has taken the original's place for good: `slipway apply --accept replace-original`", p.ID)
 				if here.on {
-					o.Note("That command needs a cluster file, which slipway export writes.")
+					o.Note("That command needs a cluster file, which `slipway export` writes.")
 				}
 			} else if p.Copy && !flags.replacesOriginal && (len(c.AddressPools) > 0 || c.HasBMCs()) {
-				o.Note("The addresses of its Services are not announced and no BMC is used, since this may be a copy. Once it has taken the old cluster's place for good: slipway apply --replaces-original")
+				o.Note("The its LoadBalancer addresses are not announced and no BMC is used, since this may be a copy. Once it has taken the old cluster's place for good: `slipway apply --accept replace-original`")
 			}
 			if c.Backup != nil {
-				o.Note("Archives from before the restore stay, since this may be a copy. Once it has taken the old cluster's place for good, slipway etcd backups --replaces lets new ones take their room.")
+				o.Note("Backups from before the restore stay, since this may be a copy. Once it has taken the old cluster's place for good, `slipway backup list` says how new ones take their room.")
 			}
 			return nil
 		},
 	}
-	flags.add(cmd)
-	breakLockFlag(cmd, &flags.breakLock)
-	replacesFlag(cmd, &flags.replacesOriginal)
-	overruleFlag(cmd, &from.Overrule)
+	flags.addChange(cmd)
+	breakLock.sets(cmd, &flags.breakLock)
+	replaceOriginal.sets(cmd, &flags.replacesOriginal)
+	revert.stores(cmd, &from.Overrule)
 	flags.addKeysInMemory(cmd)
 	objects.add(cmd)
 	here.add(cmd)
-	cmd.Flags().StringArrayVar(&from.Identities, "identity", nil, "file with the age identity or SSH private key that opens the archive")
-	cmd.Flags().StringVar(&from.CAHash, "ca-hash", "", "hash of the certificate authority that must have signed the archive, sha256:…")
-	cmd.Flags().BoolVar(&from.Trust, "trust-archive", false, "restore an archive although nothing proves that it is your cluster's")
-	cmd.Flags().BoolVar(&from.TrustRetired, "trust-retired-key", false, "restore an archive although a retired key has signed it")
-	cmd.Flags().StringSliceVar(&from.Gone, "gone", nil, "old control planes that are dead for good: name,…")
-	flags.completeNames(cmd, "gone", func(c *config.Cluster) []string { return append(controlPlanes(c), formerNodes(c)...) })
-	cmd.Flags().BoolVar(&from.Anew, "anew", false, "start again with this archive although the restore of another one is unfinished")
-	yesFlag(cmd, &flags.yes)
+	cmd.Flags().StringArrayVar(&from.Identities, "identity", nil, "file, pipe or env:NAME with the age identity or SSH private key that opens the backup")
+	cmd.Flags().StringVar(&from.CAHash, "ca-hash", "", "hash of the certificate authority that must have signed the backup, sha256:…")
+	unprovenBackup.sets(cmd, &from.Trust)
+	retiredKey.sets(cmd, &from.TrustRetired)
+	startOver.sets(cmd, &from.Anew)
+	flags.goneFlag(cmd, &from.Gone, "old control planes that are dead for good, as `names` with commas",
+		func(c *config.Cluster) []string { return append(controlPlanes(c), formerNodes(c)...) })
 	_ = cmd.MarkFlagFilename("identity") // fails only for a flag that does not exist
 	return cmd
 }
@@ -153,7 +150,7 @@ func restoreRows(p *restore.Plan, now time.Time) [][]string {
 	if !p.Signed {
 		signed = "NO: nothing proves who made it"
 	} else if p.RetiredKey {
-		signed = "by a RETIRED key: a thief of that key can forge an archive"
+		signed = "by a RETIRED key: a thief of that key can forge a backup"
 	}
 	rows := [][]string{
 		{"archive", filepath.Base(p.File)},
@@ -191,13 +188,13 @@ func restoreLoss(p *restore.Plan) string {
 	case p.Resumes:
 		return "a restore of it is unfinished, and goes on"
 	case p.Live == nil:
-		return "no etcd answers: what was written since the archive was taken is not known, and LOST"
+		return "no etcd answers: what was written since the backup was taken is not known, and LOST"
 	case p.Live.Revision < p.Revision:
-		return fmt.Sprintf("%d keys at revision %d, which the archive is ahead of: they are LOST", p.Live.Keys, p.Live.Revision)
+		return fmt.Sprintf("%d keys at revision %d, which the backup is ahead of: they are LOST", p.Live.Keys, p.Live.Revision)
 	case p.RestoredSince():
-		return fmt.Sprintf("%d keys at revision %d, of a cluster that was restored since the archive was taken: all that was written since is LOST", p.Live.Keys, p.Live.Revision)
+		return fmt.Sprintf("%d keys at revision %d, of a cluster that was restored since the backup was taken: all that was written since is LOST", p.Live.Keys, p.Live.Revision)
 	}
-	return fmt.Sprintf("%d keys at revision %d: %d writes since the archive was taken are LOST", p.Live.Keys, p.Live.Revision, p.Live.Revision-p.Revision)
+	return fmt.Sprintf("%d keys at revision %d: %d writes since the backup was taken are LOST", p.Live.Keys, p.Live.Revision, p.Live.Revision-p.Revision)
 }
 
 // hereFlags are those of a restore on this very machine.
@@ -229,8 +226,8 @@ func (h *hereFlags) target(cmd *cobra.Command, file *clusterFlags, from *restore
 			}
 		}
 		c, err := file.load()
-		if _, missing := os.Stat(file.file); err != nil && !cmd.Flags().Changed("file") && errors.Is(missing, fs.ErrNotExist) {
-			return nil, "", exit.New(exit.Input, file.file+" is not here: name the cluster's file with -f, or restore on this very machine, as the only control plane, with --here", "")
+		if _, missing := os.Stat(defaultFile); err != nil && !cmd.Flags().Changed("file") && errors.Is(missing, fs.ErrNotExist) {
+			return nil, "", exit.New(exit.Input, defaultFile+" is not here: name the cluster's file with -f, or restore on this very machine, as the only control plane, with --here", "")
 		}
 		return c, "", err
 	}
@@ -261,7 +258,7 @@ func (h *hereFlags) note(o *ui.Output, p *restore.Plan) {
 		return
 	}
 	if len(p.Gone) > 0 {
-		o.Note("This machine is the only control plane. The others are clean, or made so by slipway reset, and join with what slipway join-command --control-plane prints here.")
+		o.Note("This machine is the only control plane. The others are clean, or made so by `slipway reset`, and join with what `slipway token create --print-join-command --control-plane` prints here.")
 	}
-	o.Note("Workers that find the endpoint follow by themselves: kubectl get nodes shows them. One that does not joins anew: slipway reset --force on it, kubectl delete node here, and join.")
+	o.Note("Workers that find the endpoint follow by themselves: `kubectl get nodes` shows them. One that does not joins anew: `slipway reset --accept stale-node` on it, `kubectl delete node NAME` here, and join.")
 }

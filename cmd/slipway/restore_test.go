@@ -13,10 +13,10 @@ func TestRestoreLoss(t *testing.T) {
 		plan restore.Plan
 		want string
 	}{
-		"some writes":          {restore.Plan{Revision: 1000, Live: live(1025)}, "7 keys at revision 1025: 25 writes since the archive was taken are LOST"},
+		"some writes":          {restore.Plan{Revision: 1000, Live: live(1025)}, "7 keys at revision 1025: 25 writes since the backup was taken are LOST"},
 		"nobody answers":       {restore.Plan{Revision: 1000}, "is not known, and LOST"},
-		"an archive ahead":     {restore.Plan{Revision: 1000, Live: live(10)}, "which the archive is ahead of"},
-		"restored in between":  {restore.Plan{Revision: 1000, Live: live(1_000_005_000)}, "of a cluster that was restored since the archive was taken: all that was written since is LOST"},
+		"a backup ahead":       {restore.Plan{Revision: 1000, Live: live(10)}, "which the backup is ahead of"},
+		"restored in between":  {restore.Plan{Revision: 1000, Live: live(1_000_005_000)}, "of a cluster that was restored since the backup was taken: all that was written since is LOST"},
 		"restored, goes on":    {restore.Plan{Revision: 1000, Live: live(1025), Resumes: true}, "goes on"},
 		"restored from a late": {restore.Plan{Revision: 1_000_005_000, Live: live(1_000_005_010)}, "10 writes since"},
 	} {

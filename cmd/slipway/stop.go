@@ -30,7 +30,7 @@ interruption, run it again to finish, or run slipway start to bring the cluster 
 		Example: `  slipway stop -f cluster.hcl
 
   # from a UPS: no questions, at most a minute for each wait, and past any failure
-  slipway stop -f /srv/prod/cluster.hcl --yes --force --timeout 1m`,
+  slipway stop -f /srv/prod/cluster.hcl --yes --accept unclean-stop --timeout 1m`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r, err := flags.runnerOfFile(cmd)
@@ -58,10 +58,9 @@ interruption, run it again to finish, or run slipway start to bring the cluster 
 			return nil
 		},
 	}
-	flags.add(cmd)
-	yesFlag(cmd, &flags.yes)
-	breakLockFlag(cmd, &flags.breakLock)
-	cmd.Flags().BoolVar(&force, "force", false, "go on if the backup fails, pods do not end, or a machine stays on")
+	flags.addChange(cmd)
+	breakLock.sets(cmd, &flags.breakLock)
+	uncleanStop.sets(cmd, &force)
 	return cmd
 }
 
@@ -92,8 +91,8 @@ func newStart() *cobra.Command {
 switch machines without a bmc block on yourself. When all nodes are Ready, it uncordons them at once,
 and waits until your workloads are available as before.
 
-If some machines are late, the workloads start without them once enough workers are back and --wait
-has passed. Start then fails, and names those machines. Run it again when they are up.
+If some machines are late, the workloads start without them once enough workers are back and
+--grace-period has passed. Start then names those machines, and ends with exit code 8. Run it again when they are up.
 
 Workers that were down or out for maintenance before slipway stop are left alone. Start also works
 after a power cut that nobody had planned.`,
@@ -116,13 +115,13 @@ after a power cut that nobody had planned.`,
 			return err
 		},
 	}
-	flags.add(cmd)
+	flags.addChange(cmd)
 	set := cmd.Flags()
 	set.StringSliceVar(&options.Except, "except", nil, "node that is neither switched on nor waited for")
 	set.IntVar(&options.MinWorkers, "min-workers", 0,
 		"workers that must be back before the workloads start (default more than half)")
 	options.Wait = 2 * time.Minute
-	set.Var((*waiting)(&options.Wait), "wait", "how long the other machines may take once enough workers are back")
+	set.Var((*waiting)(&options.Wait), "grace-period", "how long the other machines may take once enough workers are back")
 	flags.completeNames(cmd, "except", func(c *config.Cluster) []string { return nodeNames(c.Nodes) })
 	return cmd
 }

@@ -3,19 +3,19 @@ package main
 import (
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/local/join"
-	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
 func newToken() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "token",
-		Short: "Create, list and delete join tokens",
+		Short: "Let machines join",
 		Long: `A token lets machines join the cluster until it expires. The join command also contains the hash of
 the cluster's certificate authority, with which a machine verifies the cluster. No machine can join
 before you create the first token.
@@ -69,98 +69,66 @@ func newTokenDelete() *cobra.Command {
 		Short: "Delete tokens, so that nobody can join with them",
 		Args:  asUsed,
 		RunE: func(cmd *cobra.Command, ids []string) error {
-			return onCluster(cmd, &flags, func(r *fleet.Fleet) error {
-				_, err := join.DeleteTokens(ids).Run(cmd.Context(), r, operation.Consent{})
+			o, err := output(cmd)
+			if err != nil {
+				return err
+			}
+			return onCluster(cmd, &flags, func(f *fleet.Fleet) error {
+				_, err := operateOn(cmd, o, f, join.DeleteTokens(ids))
 				return err
 			})
 		},
 	}
-	flags.add(cmd)
+	flags.addChange(cmd)
 	return cmd
-}
-
-// ticketFlags are those of the verbs that make what machines join with.
-type ticketFlags struct {
-	clusterFlags
-	wanted join.TicketOptions
-}
-
-func (f *ticketFlags) add(cmd *cobra.Command) {
-	f.clusterFlags.add(cmd)
-	cmd.Flags().StringVar(&f.wanted.Description, "description", "", "what the token is for")
-	durationVar(cmd.Flags(), &f.wanted.Lifetime, "ttl", join.DefaultTokenLifetime, "how long the token is valid; 0 for ever")
-	cmd.Flags().BoolVar(&f.wanted.ControlPlane, "control-plane", false, "also let control planes join, for two hours, and print the certificate key")
-}
-
-// print makes the ticket and prints it, as a document or in the words that text finds.
-func (f *ticketFlags) print(cmd *cobra.Command, text func(join.Ticket) string) error {
-	o, err := output(cmd)
-	if err != nil {
-		return err
-	}
-	if f.wanted.Lifetime != 0 && f.wanted.Lifetime < join.MinTokenLifetime {
-		return exit.Errorf(exit.Input, "--ttl is %s: expected %s at the least, or 0 for ever", f.wanted.Lifetime, join.MinTokenLifetime)
-	}
-	return onCluster(cmd, &f.clusterFlags, func(r *fleet.Fleet) error {
-		p, err := join.CreateToken(f.wanted).Run(cmd.Context(), r, operation.Consent{})
-		if err != nil {
-			return err
-		}
-		return o.Value(p.Value, func(w io.Writer) error {
-			_, err := fmt.Fprintln(w, text(p.Value))
-			return err
-		})
-	})
 }
 
 func newTokenCreate() *cobra.Command {
-	var flags ticketFlags
+	var flags clusterFlags
+	var wanted join.TicketOptions
 	var command bool
 	cmd := &cobra.Command{
 		Use:   "create",
-		Short: "Create a token and print it",
+		Short: "Create a token and print it; --print-join-command prints the command for the new machine",
+		Long: `Create makes a token with which machines join the cluster. With --print-join-command it prints the
+complete command. Run that on the new machine, as root. Keep it secret while the token is valid.
+
+With --control-plane it also stores the keys that a control plane needs, encrypted, in a Secret of
+kube-system that is deleted after two hours. The certificate key that opens it is printed once and
+stored nowhere. A new certificate key invalidates earlier ones.`,
 		Example: `  slipway token create --print-join-command
+  slipway token create --print-join-command --control-plane
   slipway token create -f cluster.hcl --ttl 2h --description "rack 7"`,
-		Long: `Create makes a token with which machines join the cluster. With --control-plane it also stores the
-keys that a control plane needs, encrypted, in a Secret of kube-system that is deleted after two
-hours. The certificate key that opens it is printed once and stored nowhere. A new certificate key
-invalidates earlier ones.`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return flags.print(cmd, func(t join.Ticket) string {
-				switch {
-				case command:
-					return t.Command()
-				case t.CertificateKey != "":
-					return t.Token + "\n" + t.CertificateKey
+			o, err := output(cmd)
+			if err != nil {
+				return err
+			}
+			if wanted.Lifetime != 0 && wanted.Lifetime < join.MinTokenLifetime {
+				return exit.Errorf(exit.Input, "--ttl is %s: expected %s at the least, or 0 for ever", wanted.Lifetime, join.MinTokenLifetime)
+			}
+			return onCluster(cmd, &flags, func(f *fleet.Fleet) error {
+				p, err := operateOn(cmd, o, f, join.CreateToken(wanted))
+				if err != nil {
+					return err
 				}
-				return t.Token
+				text := strings.TrimSpace(p.Value.Token + "\n" + p.Value.CertificateKey)
+				if command {
+					text = p.Value.Command()
+				}
+				return o.Value(p.Value, func(w io.Writer) error {
+					_, err := fmt.Fprintln(w, text)
+					return err
+				})
 			})
 		},
 	}
-	flags.add(cmd)
-	cmd.Flags().BoolVar(&command, "print-join-command", false, "print the complete join command, as slipway join-command does")
-	return cmd
-}
-
-func newJoinCommand() *cobra.Command {
-	var flags ticketFlags
-	cmd := &cobra.Command{
-		Use:   "join-command",
-		Short: "Create a token and print the command with which a machine joins",
-		Long: `Join-command creates a token and prints the complete command for the new machine. Run that command
-there as root. The machine joins as a worker or, with --control-plane, as a control plane. On a
-control plane join-command needs no file; elsewhere, name the cluster file with -f.
-
-Keep the printed command secret while the token is valid. With a certificate key, it gives access to
-the keys of the cluster's certificate authority for two hours. To see the valid tokens, run slipway
-token list. To revoke one, run slipway token delete.`,
-		Example: `  slipway join-command
-  slipway join-command --control-plane
-  slipway join-command -f cluster.hcl --ttl 2h --description "rack 7"`,
-		Args: asUsed,
-		RunE: func(cmd *cobra.Command, _ []string) error { return flags.print(cmd, join.Ticket.Command) },
-	}
-	flags.add(cmd)
+	flags.addChange(cmd)
+	set := cmd.Flags()
+	set.StringVar(&wanted.Description, "description", "", "what the token is for")
+	durationVar(set, &wanted.Lifetime, "ttl", join.DefaultTokenLifetime, "how long the token is valid; 0 for ever")
+	set.BoolVar(&wanted.ControlPlane, "control-plane", false, "also let control planes join, for two hours, and print the certificate key")
+	set.BoolVar(&command, "print-join-command", false, "print the complete join command")
 	return cmd
 }

@@ -24,8 +24,9 @@ import (
 
 type undeleteFlags struct {
 	archiveFlags
-	from                string
-	overwrite, onlyPlan bool
+	from      string
+	overwrite bool
+	dryRun    bool
 
 	past     *backup.ArchivedObjects // once it was read
 	snapshot string                  // path of the one that was taken first
@@ -46,21 +47,21 @@ the whole cluster, and also offers what was deleted on purpose.
 With --overwrite it takes the cluster's lock and a snapshot of etcd first. Slipway's own objects are
 never written: slipway apply repairs them.
 
-Exit code 0 if all is back, 1 if something was refused, 2 if --plan shows something to do.`,
-		Example: `  slipway undelete -n shop
-  slipway undelete -n shop deployment/web secret/db --from prod-20261129T020000Z.slipway
-  slipway undelete -n shop configmap/settings --overwrite`,
+Exit code 0 if all is back, 1 if something was refused, 2 if --dry-run shows something to do.`,
+		Example: `  slipway backup undelete -n shop
+  slipway backup undelete -n shop deployment/web secret/db --from prod-20261129T020000Z.slipway
+  slipway backup undelete -n shop configmap/settings --overwrite`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f.exclusive = f.overwrite && !f.onlyPlan
+			f.dryRun = isSet(cmd, "dry-run")
+			f.exclusive = f.overwrite && !f.dryRun
 			return f.with(cmd, true, func(o *ui.Output) error { return f.run(cmd, o, args) })
 		},
 	}
 	f.add(cmd)
-	yesFlag(cmd, &f.yes)
-	cmd.Flags().StringVar(&f.from, "from", "", "the archive: a file, s3://BUCKET/KEY, or a name from slipway etcd backups")
+	cmd.Flags().StringVar(&f.from, "from", "", "the backup: a file, s3://BUCKET/KEY, or a name from slipway backup list")
 	cmd.Flags().BoolVar(&f.overwrite, "overwrite", false, "also take back changes of objects that still exist")
-	cmd.Flags().BoolVar(&f.onlyPlan, "plan", false, "only show what would be done")
+	changeFlags(cmd)
 	return cmd
 }
 
@@ -70,15 +71,15 @@ func (f *undeleteFlags) run(cmd *cobra.Command, o *ui.Output, names []string) er
 		return f.plan(ctx, o, names, p)
 	})
 	show := func(p *undeletePlan) error { return o.Undelete(&p.Value) }
-	p, err := withConsent(cmd, o, f.yes, show, func(c operation.Consent) (*undeletePlan, error) {
+	p, err := withConsent(cmd, o, isSet(cmd, "yes"), show, func(c operation.Consent) (*undeletePlan, error) {
 		p, err := op.Prepare(ctx, r)
-		if err != nil || f.onlyPlan || len(p.Steps) == 0 {
+		if err != nil || f.dryRun || len(p.Steps) == 0 {
 			return p, err
 		}
 		if err := c.Check(&p.Plan); err != nil {
 			return p, err
 		}
-		if f.yes && o.Events() == nil { // a program gets one document
+		if isSet(cmd, "yes") && o.Events() == nil { // a program gets one document
 			if err := show(p); err != nil {
 				return p, err
 			}
@@ -100,7 +101,7 @@ func (f *undeleteFlags) run(cmd *cobra.Command, o *ui.Output, names []string) er
 		return err
 	case !p.Value.Complete():
 		return quietExit(exit.Failed)
-	case len(p.Steps) > 0 && f.onlyPlan:
+	case len(p.Steps) > 0 && f.dryRun:
 		return quietExit(exit.Changes)
 	}
 	return nil
@@ -143,7 +144,7 @@ func (f *undeleteFlags) plan(ctx context.Context, o *ui.Output, names []string, 
 	if len(writes) == 0 {
 		return nil
 	}
-	p.Risks = plan.RecreateObjects.Says("The archive's state of "+look.Plural(len(writes), "object")+" is brought back", writes...)
+	p.Risks = plan.RecreateObjects.Says("The backup's state of "+look.Plural(len(writes), "object")+" is brought back", writes...)
 	p.Steps = step.New("undelete", "the objects are written", func(ctx context.Context) error {
 		if err := objects.Apply(ctx, client, r.Sink); err != nil { // the next backup may hold the half-finished state
 			return fmt.Errorf("%w: to finish, run it again with --from %s", err, f.past.Archive)
@@ -151,7 +152,7 @@ func (f *undeleteFlags) plan(ctx context.Context, o *ui.Output, names []string, 
 		p.Value.Objects, p.Value.Applied = objects.Steps(), true
 		return nil
 	})
-	if f.onlyPlan {
+	if f.dryRun {
 		return nil
 	}
 	if err := f.past.Spare(ctx, r); err != nil { // before the question, which may stay open for long

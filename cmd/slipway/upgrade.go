@@ -22,7 +22,7 @@ import (
 func newUpgrade() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "upgrade",
-		Short: "Upgrade a cluster made by hand, machine by machine",
+		Short: "Upgrade machine by machine",
 		Long: `Upgrade is for clusters that were made with slipway init and join. Copy the new slipway and the
 bundle of the new version to every machine. Then run, in this order:
 
@@ -79,7 +79,7 @@ func (f *byHand) place(verb string) (c *config.Cluster, here config.Node, err er
 func (f *byHand) controlPlane(verb string) (c *config.Cluster, here config.Node, err error) {
 	c, here, err = f.place(verb)
 	if err == nil && here.Role != config.ControlPlane {
-		err = exit.Errorf(exit.Input, "this machine is a worker: run slipway %s on %s; on a worker it is slipway upgrade node, after the control planes", verb, c.ControlPlanes()[0].Name)
+		err = exit.Errorf(exit.Input, "this machine is a worker: run slipway %s on %s; on a worker it is `slipway upgrade node`, after the control planes", verb, c.ControlPlanes()[0].Name)
 	}
 	return c, here, err
 }
@@ -103,6 +103,7 @@ Until the upgrade is finished, no machine can join. If it is interrupted, run it
 		},
 	}
 	flags.add(cmd)
+	changeFlags(cmd)
 	return cmd
 }
 
@@ -128,6 +129,7 @@ again.`,
 		},
 	}
 	flags.add(cmd)
+	changeFlags(cmd)
 	return cmd
 }
 
@@ -145,6 +147,7 @@ then, those pods run in their old version, which is safe.`,
 		},
 	}
 	flags.add(cmd)
+	changeFlags(cmd)
 	return cmd
 }
 
@@ -174,7 +177,7 @@ func (f *byHand) run(
 		o.Note("%s", line)
 	}
 	if !u.Finished && len(f.trusted) > 0 {
-		o.Note("On the other machines, add: --trust-bundle=%s", strings.Join(f.trusted, " --trust-bundle="))
+		o.Note("On the other machines, add: --trusted-bundles=%s", strings.Join(f.trusted, " --trusted-bundles="))
 	}
 	return nil
 }
@@ -182,7 +185,7 @@ func (f *byHand) run(
 func nextSteps(here string, u upgrade.Progress) (lines []string) {
 	switch {
 	case u.Finished && !u.Changed:
-		return []string{"No changes: the cluster is at Kubernetes " + u.Version + ", and no change of version is under way. slipway upgrade plan, on a control plane, shows what is possible."}
+		return []string{"No changes: the cluster is at Kubernetes " + u.Version + ", and no change of version is under way. `slipway upgrade plan`, on a control plane, shows what is possible."}
 	case u.Finished:
 		return []string{"The cluster is at Kubernetes " + u.Version + ", on every machine."}
 	case u.Changed:
@@ -191,16 +194,16 @@ func nextSteps(here string, u upgrade.Progress) (lines []string) {
 		lines = append(lines, "No changes: "+here+" is at Kubernetes "+u.Version+" already.")
 	}
 	if u.Cordoned {
-		lines = append(lines, "It was cordoned before, and still is. On a control plane: kubectl uncordon "+here)
+		lines = append(lines, "It was cordoned before, and still is. On a control plane: `kubectl uncordon "+here+"`")
 	}
 	if len(u.ControlPlanes) > 0 {
-		lines = append(lines, "Next, on "+strings.Join(u.ControlPlanes, ", ")+", one after the other: slipway upgrade node")
+		lines = append(lines, "Next, on "+strings.Join(u.ControlPlanes, ", ")+", one after the other: `slipway upgrade node`")
 	}
 	if len(u.Workers) > 0 {
-		lines = append(lines, "Then, on "+strings.Join(u.Workers, ", ")+": slipway upgrade node")
+		lines = append(lines, "Then, on "+strings.Join(u.Workers, ", ")+": `slipway upgrade node`")
 	}
 	if len(u.ControlPlanes) == 0 || len(u.Workers) > 0 { // without workers, the last control plane does it
-		lines = append(lines, "Last, on any control plane, when all machines are there: slipway upgrade finish")
+		lines = append(lines, "Last, on any control plane, when all machines are there: `slipway upgrade finish`")
 	}
 	return lines
 }
@@ -276,14 +279,14 @@ func showPossible(o *ui.Output, u upgrade.Versions) error {
 	}
 	var rows [][]string
 	for _, v := range u.Versions {
-		how, found := "slipway upgrade plan "+v.Version, v.Bundle
+		how, found := "`slipway upgrade plan "+v.Version+"`", v.Bundle
 		if v.After != "" {
 			how = "after " + v.After
 		}
 		if found == "" {
 			found = "not found here: name it with --bundle"
 		}
-		rows = append(rows, []string{v.Version, found, how})
+		rows = append(rows, []string{v.Version, found, o.Call.Text(how)})
 	}
 	if err := o.Text(func(w io.Writer) error {
 		_, err := io.WriteString(w, "The cluster runs Kubernetes "+u.From+".\n\n")

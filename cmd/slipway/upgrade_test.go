@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/slipway/slipway/bootstrap/local/upgrade"
+	"github.com/slipway/slipway/internal/base/remedy"
 )
 
 // TestNextSteps: at the end of each step stands what is to be done next, and where.
@@ -27,7 +28,7 @@ func TestNextSteps(t *testing.T) {
 			[]string{"No changes: the cluster is at Kubernetes 1.30.3, and no change of version is under way. slipway upgrade plan, on a control plane, shows what is possible."}},
 	} {
 		test.u.Version = "1.30.3"
-		if got := strings.Join(nextSteps("cp-1", test.u), "\n"); got != strings.Join(test.want, "\n") {
+		if got := remedy.Call(nil).Text(strings.Join(nextSteps("cp-1", test.u), "\n")); got != strings.Join(test.want, "\n") {
 			t.Errorf("%s:\n%s", name, got)
 		}
 	}

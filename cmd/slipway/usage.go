@@ -59,7 +59,7 @@ func oneDash(cmd *cobra.Command, arg string) error {
 // misread finds a long flag after a single dash that was read as a short one with its value: -out=FILE as -o "ut=FILE".
 func misread(cmd *cobra.Command) (err error) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
-		if f.Shorthand == "" || f.Value.Type() != "string" {
+		if f.Shorthand == "" || f.NoOptDefVal != "" {
 			return
 		}
 		name, _, _ := strings.Cut(f.Shorthand+f.Value.String(), "=")
@@ -122,38 +122,42 @@ type habit struct {
 }
 
 func habits() []habit {
-	const byFile = "write the new version into the cluster file and run slipway apply. For a cluster made by hand: slipway upgrade plan"
+	const byFile = "write the new version into the cluster file and run `slipway apply`. For a cluster made by hand: `slipway upgrade plan`"
 	return []habit{
-		{"slipway", "up create deploy install provision", "slipway apply -f cluster.hcl creates the cluster that the file describes, and makes every later change"},
-		{"slipway", "get describe list ls ps nodes info cluster-info", "slipway kubectl runs kubectl on the cluster, such as slipway kubectl get nodes. slipway status shows what is wrong with it"},
-		{"slipway", "delete down remove rm teardown uninstall", "slipway destroy -f cluster.hcl removes the whole cluster. To remove a node, delete its block from the cluster file and run slipway apply"},
-		{"slipway", "add scale", "write a block for each new node into the cluster file and run slipway apply"},
-		{"slipway", "diff preview show", "slipway plan -f cluster.hcl shows what apply would change"},
-		{"slipway", "check lint", "slipway validate -f cluster.hcl checks the file, and slipway plan the machines"},
-		{"slipway", "format", "slipway fmt aligns cluster files"},
-		{"slipway", "config", "slipway kubeconfig prints the administrator's kubeconfig"},
-		{"slipway", "backup snapshot", "slipway etcd backup saves an archive from which slipway restore restores the cluster"},
-		{"slipway", "import adopt", "slipway export writes the cluster file of a running cluster, with which slipway apply can manage it"},
-		{"slipway", "drain cordon uncordon logs exec", "slipway kubectl does this"},
+		{"slipway", "up create deploy install provision", "`slipway apply -f cluster.hcl` creates the cluster that the file describes, and makes every later change"},
+		{"slipway", "get describe list ls ps nodes info cluster-info", "`slipway kubectl` runs kubectl on the cluster, such as `slipway kubectl get nodes`. `slipway status` shows what is wrong with it"},
+		{"slipway", "delete down remove rm teardown uninstall", "`slipway destroy -f cluster.hcl` removes the whole cluster. To remove a node, delete its block from the cluster file and run `slipway apply`"},
+		{"slipway", "add scale", "write a block for each new node into the cluster file and run `slipway apply`"},
+		{"slipway", "diff preview show", "`slipway plan -f cluster.hcl` shows what apply would change"},
+		{"slipway", "check lint", "`slipway validate -f cluster.hcl` checks the file, and `slipway plan` the machines"},
+		{"slipway", "format", "`slipway fmt` aligns cluster files"},
+		{"slipway", "config", "`slipway kubeconfig` prints the administrator's kubeconfig"},
+		{"slipway", "snapshot", "`slipway backup create` saves a backup"},
+		{"slipway", "restore", "`slipway backup restore BACKUP` restores the cluster"},
+		{"slipway", "import adopt", "`slipway export` writes the cluster file of a running cluster, with which `slipway apply` can manage it"},
+		{"slipway", "drain cordon uncordon logs exec", "`slipway kubectl` does this"},
 		{"slipway upgrade", "", byFile},
 		{"slipway upgrade", "-f --file", byFile},
-		{"slipway join", "", "slipway join-command, on a control plane, prints the whole command"},
-		{"slipway etcd", "endpoint", "slipway etcd status shows the health of every member"},
-		{"slipway etcd", "ls list", "slipway etcd members lists the members"},
-		{"slipway token", "new generate", "slipway token create"},
-		{"slipway token", "rm remove revoke", "slipway token delete"},
-		{"slipway lab", "create", "slipway lab up"},
-		{"slipway lab", "stop", "slipway lab kill"},
-		{"slipway lab", "ssh", "slipway lab exec, or ssh -F build/lab/ssh_config"},
-		{"slipway lab", "delete destroy rm", "slipway lab down"},
+		{"slipway join", "", "`slipway token create --print-join-command`, on a control plane, prints the whole command"},
+		{"slipway etcd", "endpoint member ls list", "`slipway etcd status` lists the members, with their health"},
+		{"slipway certs", "check-expiration", "`slipway certs list` shows when each certificate ends"},
+		{"slipway node", "drain cordon", "`slipway node out` drains a machine"},
+		{"slipway node", "uncordon", "`slipway node in` brings a machine back"},
+		{"slipway node", "add remove delete", "write or delete the node's block in the cluster file, and run `slipway apply`"},
+		{"slipway token", "new generate", "`slipway token create`"},
+		{"slipway token", "rm remove revoke", "`slipway token delete`"},
+		{"slipway lab", "create", "`slipway lab up`"},
+		{"slipway lab", "stop", "`slipway lab kill`"},
+		{"slipway lab", "ssh", "`slipway lab exec`, or ssh -F build/lab/ssh_config"},
+		{"slipway lab", "delete destroy rm", "`slipway lab down`"},
 		{"", "--auto-approve --assume-yes", "--yes goes on without asking"},
-		{"", "--dry-run", "slipway plan shows what apply would change, and changes nothing"},
+		{"", "--force", "--yes goes on without asking. If a command refuses something else, it prints the flag that overrides this"},
 		{"", "--verbose --debug -v", "--log FILE writes down every event, and every command that ran on a machine"},
 		{"", "--json", "type -o json"},
 		{"", "--config --filename", "the cluster's file is given with -f"},
 		{"", "--target", "plan and apply always concern the whole cluster"},
 		{"", "--wait", "slipway waits until everything is ready, --timeout says how long"},
-		{"", "--kubernetes-version --version", "the version stands in the cluster file: kubernetes = \"…\""},
+		{"", "--kubernetes-version --version", "the version stands in the cluster file: `kubernetes = \"…\"`"},
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeversion/versiontest"
 )
 
-var update = flag.Bool("update", false, "write testdata/mistakes/answers.txt anew")
+var update = flag.Bool("update", false, "write the golden files again")
 
 // TestMistakes types what newcomers type wrong, and compares the answers with testdata/mistakes/answers.txt, which explains itself.
 func TestMistakes(t *testing.T) {

@@ -49,7 +49,7 @@ a file is wrong.`,
 			if err := charts.Validate(c); err != nil {
 				return err
 			}
-			found := validated{flags.file, c.Name, c.Kubernetes, map[config.Role]int{}, len(objects)}
+			found := validated{c.File, c.Name, c.Kubernetes, map[config.Role]int{}, len(objects)}
 			for _, n := range c.Nodes {
 				found.Nodes[n.Role]++
 			}
@@ -81,7 +81,7 @@ func (v validated) print(w io.Writer) error {
 
 func newFmt() *cobra.Command {
 	var check bool
-	var usual string
+	var usual []string
 	cmd := &cobra.Command{
 		Use:   "fmt [FILE…]",
 		Short: "Align and indent cluster files",
@@ -96,7 +96,7 @@ nothing, and exit code 2 means that a file is not formatted.`,
 				return err
 			}
 			if len(files) == 0 {
-				files = []string{usual}
+				files = usual
 			}
 			found, err := formatFiles(files, !check)
 			if err != nil && len(found.Files) == 0 {
@@ -111,7 +111,7 @@ nothing, and exit code 2 means that a file is not formatted.`,
 			return nil
 		},
 	}
-	cmd.Flags().StringVarP(&usual, "file", "f", "cluster.hcl", "the cluster file")
+	cmd.Flags().StringArrayVarP(&usual, "file", "f", []string{defaultFile}, "the cluster file; can be repeated")
 	cmd.Flags().BoolVar(&check, "check", false, "change nothing; exit code 2 if a file is not formatted")
 	return cmd
 }

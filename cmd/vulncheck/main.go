@@ -1,4 +1,4 @@
-// Command vulncheck looks for known flaws in Go programs and bundles. Run it through make vulncheck.
+// Command vulncheck looks for known CVEs in Go programs and bundles. Run it through make vulncheck.
 package main
 
 import (
@@ -17,7 +17,7 @@ import (
 
 func main() {
 	govulncheck := flag.String("govulncheck", filepath.Join("build", "tools", "govulncheck"), "the program govulncheck")
-	database := flag.String("vulndb", vulncheck.DatabaseURL, "database of flaws: a URL, or "+vulncheck.DatabaseModule+"[@VERSION]")
+	database := flag.String("vulndb", vulncheck.DatabaseURL, "database of CVEs: a URL, or "+vulncheck.DatabaseModule+"[@VERSION]")
 	bundle := flag.String("bundle", "", "bundle whose programs are checked, besides the executables in the arguments")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -55,7 +55,7 @@ func check(ctx context.Context, govulncheck, database, bundle string, executable
 	}
 	fmt.Println(report.Markdown())
 	if checker.Database.IsOld(time.Now()) {
-		fmt.Fprintf(os.Stderr, "Warning: the database is old (%s). It lacks all flaws that were published later.\n", checker.Database)
+		fmt.Fprintf(os.Stderr, "Warning: the database is old (%s). It lacks all CVEs that were published later.\n", checker.Database)
 	}
 	return report.Err()
 }

@@ -98,7 +98,7 @@ func FindBeside(path, architecture string) (string, error) {
 
 // howToGet returns the remedy for a missing bundle.
 func howToGet(kubernetes, architecture string) string {
-	return fmt.Sprintf("copy it there from a release, or build it in Slipway's source tree: slipway bundle build --kubernetes %s --arch %s",
+	return fmt.Sprintf("copy it there from a release, or build it in Slipway's source tree: `slipway bundle build --kubernetes %s --arch %s`",
 		kubernetes, architecture)
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/slipway/slipway/internal/bundle/release"
 )
 
-func TestBuildWarnsOfAFlawedGo(t *testing.T) {
+func TestBuildWarnsOfACVEedGo(t *testing.T) {
 	var warned atomic.Bool
 	sink := event.SinkFunc(func(e event.Event) {
 		if e.Kind == event.Warning && strings.Contains(e.Message, "pinned release of Go") {
@@ -22,7 +22,7 @@ func TestBuildWarnsOfAFlawedGo(t *testing.T) {
 		t.Fatal(err)
 	}
 	compiler := open(t, out).Manifest().Go
-	if flawed := release.CheckGo(compiler) != nil; warned.Load() != flawed {
-		t.Errorf("%s is flawed: %t; build warned: %t", compiler, flawed, warned.Load())
+	if vulnerable := release.CheckGo(compiler) != nil; warned.Load() != vulnerable {
+		t.Errorf("%s is vulnerable: %t; build warned: %t", compiler, vulnerable, warned.Load())
 	}
 }

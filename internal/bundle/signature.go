@@ -75,7 +75,7 @@ func CheckTrust(b *Bundle, trusted []string, sink event.Sink) error {
 			}
 		}
 		sink.Emit(event.Event{Kind: event.Warning, Message: fmt.Sprintf(
-			"the signature of bundle %s does not cover its added images: %s. If you added them, name the bundle's digest in trusted_bundles or with --trust-bundle: %s",
+			"the signature of bundle %s does not cover its added images: %s. If you added them, name the bundle's digest in trusted_bundles or with --trusted-bundles: %s",
 			b.path, strings.Join(added, ", "), b.manifest.Digest)})
 	}
 	return nil

@@ -9,6 +9,8 @@ import (
 	"encoding/json"
 	"strings"
 	"time"
+
+	"github.com/slipway/slipway/internal/base/remedy"
 )
 
 // GracePeriod is how long Kubernetes may take to do something, such as starting a pod, before that is a problem.
@@ -17,11 +19,12 @@ const GracePeriod = 30 * time.Second
 // Problem is one thing that is wrong with a machine or a cluster, with what the user should do about it.
 // Its texts are for people. Code decides by Topic and the fields after it.
 type Problem struct {
-	Node     string   // the node that has the problem; "" if it is not about one node
-	What     string   // what is wrong, in one line
-	Evidence []string // observations that show it, such as the text of an error
-	Remedy   string   // what the user should do next
-	Warning  bool     // nothing is known to fail because of the problem
+	Node     string         // the node that has the problem; "" if it is not about one node
+	What     string         // what is wrong, in one line
+	Evidence []string       // observations that show it, such as the text of an error
+	Remedy   string         // what the user should do next
+	Actions  remedy.Actions // those of Remedy; set when the problem is printed
+	Warning  bool           // nothing is known to fail because of the problem
 
 	Topic     Topic    // what is affected; "" if no topic fits
 	Nodes     []string // the nodes on which the problem shows, if there are several
@@ -37,18 +40,19 @@ func (p Problem) Message() string {
 	return p.What + ": " + strings.Join(p.Evidence, "; ")
 }
 
-// MarshalJSON returns the form that "-o json" prints: the keys node, what, remedy and warning. The value of what is
+// MarshalJSON returns the form that "-o json" prints: the keys node, what, remedy, those of [remedy.Actions], and warning. The value of what is
 // [Problem.Message].
 func (p Problem) MarshalJSON() ([]byte, error) {
 	var out bytes.Buffer
 	encoder := json.NewEncoder(&out)
 	encoder.SetEscapeHTML(false) // the caller's encoder decides that
 	err := encoder.Encode(struct {
-		Node    string `json:"node,omitempty"`
-		What    string `json:"what"`
-		Remedy  string `json:"remedy,omitempty"`
-		Warning bool   `json:"warning,omitempty"`
-	}{p.Node, p.Message(), p.Remedy, p.Warning})
+		Node   string `json:"node,omitempty"`
+		What   string `json:"what"`
+		Remedy string `json:"remedy,omitempty"`
+		remedy.Actions
+		Warning bool `json:"warning,omitempty"`
+	}{p.Node, p.Message(), p.Remedy, p.Actions, p.Warning})
 	return out.Bytes(), err
 }
 

@@ -6,7 +6,7 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// isDisabled reports whether the block of a default add-on has enabled = false.
+// isDisabled reports whether a block has enabled = false.
 func isDisabled(s hclfile.Section) bool {
 	enabled, ok := s.Bool("enabled")
 	return ok && !enabled

@@ -68,7 +68,7 @@ func (d *draft) readAddressPools(top hclfile.Section) {
 				continue
 			}
 			if i := slices.IndexFunc(others, func(o taken) bool { return o.overlaps(r) }); i >= 0 {
-				d.Errorf(it.At, "Addresses taken", "%s overlaps %s (line %d). Choose addresses that nothing else has.", it.Value, others[i].what, others[i].at.Start.Line)
+				d.Errorf(it.At, "Addresses taken", "%s overlaps %s (%s). Choose addresses that nothing else has.", it.Value, others[i].what, d.Line(others[i].at))
 				continue
 			}
 			p.Ranges = append(p.Ranges, r)
@@ -79,7 +79,7 @@ func (d *draft) readAddressPools(top hclfile.Section) {
 	}
 	for router, declared := range routers {
 		if i := slices.IndexFunc(others, func(o taken) bool { return !o.forward && o.overlaps(AddressRange{router, router}) }); i >= 0 {
-			d.Errorf(declared.at, "Not a router", "%s overlaps %s (line %d). Expected the address of a router.", router, others[i].what, others[i].at.Start.Line)
+			d.Errorf(declared.at, "Not a router", "%s overlaps %s (%s). Expected the address of a router.", router, others[i].what, d.Line(others[i].at))
 		}
 	}
 }
@@ -219,10 +219,10 @@ func (d *draft) readPeers(pool hclfile.Section, ranges []AddressRange, seen map[
 			before, known := seen[router]
 			switch {
 			case known && before.pool == pool.Block.Label:
-				d.Errorf(it.At, "Router named twice", "The pool has the router %s already (line %d).", router, before.at.Start.Line)
+				d.Errorf(it.At, "Router named twice", "The pool has the router %s already (%s).", router, d.Line(before.at))
 				continue
 			case known && !reflect.DeepEqual(before.Peer, p):
-				d.Errorf(it.At, "Other settings for the same router", "A node has one session with %s, for all pools. Write the same settings here as for line %d.", router, before.at.Start.Line)
+				d.Errorf(it.At, "Other settings for the same router", "A node has one session with %s, for all pools. Write the same settings here as for %s.", router, d.Line(before.at))
 				continue
 			case !known:
 				seen[router] = declaredPeer{p, pool.Block.Label, it.At}
@@ -237,7 +237,7 @@ func (d *draft) readPeers(pool hclfile.Section, ranges []AddressRange, seen map[
 func (d *draft) readSession(s hclfile.Section) Peer {
 	// Routers refuse 0 and the last one, 4294967295.
 	p := Peer{HoldTime: defaultHoldTime, Nodes: selector(s)}
-	if s.Has("nodes") && !d.partial && !d.opts.NoSSH && !slices.ContainsFunc(d.Nodes, p.Selects) {
+	if s.Has("nodes") && d.knowsAllNodes() && !slices.ContainsFunc(d.Nodes, p.Selects) {
 		d.Errorf(s.At("nodes"), "No node for the routers", "No control plane or worker in this file has these labels, so nobody would announce the addresses there. Add them to a node's labels.")
 	}
 	p.ASN, _ = s.Int("asn", 1, 1<<32-2, "The cluster's autonomous system number")
@@ -245,9 +245,9 @@ func (d *draft) readSession(s hclfile.Section) Peer {
 	if hold, ok := s.Duration("hold_time", 3*time.Second, time.Hour); ok {
 		p.HoldTime = hold
 	}
-	p.PasswordFile, _ = s.File("password_file", "password file", bgpPassword)
+	p.PasswordFile, _ = s.Secret("password_file", "password file", d.opts.ifNeeded(bgpPassword))
 	p.MD5 = s.Choice("authentication", "", "md5") != ""
-	if p.MD5 && (!s.Has("password_file") || s.IsNull("password_file")) && !d.opts.NoSSH { // the cluster has it
+	if p.MD5 && (!s.Has("password_file") || s.IsNull("password_file")) && !d.opts.OnNode { // the cluster has it
 		d.Errorf(s.At("authentication"), "Authentication without a password", "Write the password that the routers expect into a file of mode 0600, and name that in password_file.")
 	}
 	p.MD5 = p.MD5 || p.PasswordFile != ""

@@ -13,6 +13,7 @@ import (
 	"filippo.io/age"
 	"filippo.io/age/agessh"
 
+	"github.com/slipway/slipway/internal/base/secret"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
@@ -35,17 +36,17 @@ const (
 const maxRetain = 10000
 
 func (d *draft) readBackup(s hclfile.Section) *Backup {
-	if s.Block == nil {
+	if s.Block == nil || isDisabled(s) {
 		return nil
 	}
 	b := &Backup{Retain: defaultRetain, Directory: defaultDirectory}
 	b.Schedule, b.Verify = schedule(s, "schedule"), schedule(s, "verify")
-	if n, ok := s.Int("retain", 1, maxRetain, "The number of archives that are kept"); ok {
+	if n, ok := s.Int("retain", 1, maxRetain, "The number of backups that are kept"); ok {
 		b.Retain = n
 	}
 	items, ok := s.List("recipients")
 	if ok && len(items) == 0 {
-		d.Errorf(s.At("recipients"), "No recipient", "An archive holds the cluster's keys, sealed to its recipients. Name at least one: age1…, made by age-keygen, or a line of an SSH public key.")
+		d.Errorf(s.At("recipients"), "No recipient", "A backup holds the cluster's keys, sealed to its recipients. Name at least one: age1…, made by age-keygen, or a line of an SSH public key.")
 	}
 	for _, it := range items {
 		if problem := checkRecipient(it.Value); problem != "" {
@@ -289,11 +290,11 @@ func (d *draft) readS3(s hclfile.Section) *S3 {
 		out.Region = text
 	}
 	out.Insecure, _ = s.Bool("insecure")
-	out.Credentials, _ = s.File("credentials", "credentials file", s3Credentials)
-	if !s.Has("credentials") && !d.opts.NoSSH { // a machine has its own
+	out.Credentials, _ = s.Secret("credentials", "credentials file", d.opts.ifNeeded(s3Credentials))
+	if !s.Has("credentials") && !d.opts.OnNode { // a machine has its own
 		d.Errorf(s.Head(), `Missing attribute "credentials"`, "An s3 block must set credentials: the path of a file, mode 0600, in the form of AWS's shared credentials.")
 	}
-	out.CA, _ = s.File("ca", "certificate", certificateFile)
+	out.CA, _ = s.File("ca", "certificate", d.opts.ifNeeded(certificateFile))
 	return out
 }
 
@@ -313,7 +314,7 @@ func checkS3Endpoint(text string) error {
 
 // s3Credentials refuses what is no file of AWS's shared credentials. It never quotes it.
 func s3Credentials(path string) error {
-	text, err := hclfile.ReadSecretFile(path)
+	text, err := secret.Read(path)
 	if err != nil {
 		return err
 	}

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"k8s.io/client-go/util/cert"
-
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
@@ -38,16 +36,13 @@ func (d *draft) readBMC(s hclfile.Section, role Role) *BMC {
 	if b.User, ok = s.Text("user"); ok && (b.User == "" || strings.Contains(b.User, ":") || !hclfile.Printable(b.User)) {
 		d.Errorf(s.At("user"), "Bad user", "Expected the name of an account in the BMC, without a colon.")
 	}
-	b.PasswordFile, _ = s.File("password_file", "password file", checkPassword)
-	b.CA, _ = s.File("ca", "certificate", func(path string) error {
-		_, err := cert.CertsFromFile(path)
-		return err
-	})
+	b.PasswordFile, _ = s.Secret("password_file", "password file", d.opts.ifNeeded(checkPassword))
+	b.CA, _ = s.File("ca", "certificate", d.opts.ifNeeded(certificateFile))
 	if b.CA != "" && b.Fingerprint != "" {
 		d.Errorf(s.At("fingerprint"), "Both ca and fingerprint", "The BMC's certificate is verified by one of them. Remove the other.")
 	}
 	if b.System, ok = s.Text("system"); ok && (strings.Trim(b.System, ".") == "" || url.PathEscape(b.System) != b.System) {
-		d.Errorf(s.At("system"), "Bad system", "Expected the last part of the system's path, such as System.Embedded.1. Without this attribute, slipway power status lists the systems.")
+		d.Errorf(s.At("system"), "Bad system", "%q is no system: expected the last part of the system's path, such as System.Embedded.1. Without this attribute, `slipway node power status` lists the systems.", b.System)
 	}
 	switch b.Fence, _ = s.Bool("fence"); {
 	case b.Fence && (role == ControlPlane || role == LoadBalancer):
@@ -70,7 +65,8 @@ func bmcAddress(s hclfile.Section) string {
 	text, ok := s.Text("address")
 	address := strings.TrimSuffix(strings.TrimSuffix(strings.TrimPrefix(strings.ToLower(text), "https://"), "/"), ":443")
 	if ok && !validHostPort(address) {
-		s.Errorf(s.At("address"), "Bad BMC address", "Expected a host, with a port unless it is 443, such as 10.0.1.21 or [fd00::21]:8443. Slipway always uses HTTPS.")
+		s.Errorf(s.At("address"), "Bad BMC address", "%q is no address: expected a host, with a port unless it is 443, such as 10.0.1.21 or "+
+			"[fd00::21]:8443. Slipway always uses HTTPS.", text[strings.LastIndex(text, "@")+1:]) // without a login
 		return ""
 	}
 	return address
@@ -84,7 +80,7 @@ func fingerprint(s hclfile.Section) string {
 	}
 	digits := strings.ReplaceAll(strings.TrimPrefix(strings.ToLower(text), "sha256:"), ":", "")
 	if sum, err := hex.DecodeString(digits); err != nil || len(sum) != sha256.Size {
-		s.Errorf(s.At("fingerprint"), "Bad fingerprint", "Expected sha256: and 64 hexadecimal digits. Without this attribute, slipway power status shows the BMC's fingerprint.")
+		s.Errorf(s.At("fingerprint"), "Bad fingerprint", "%q is no fingerprint: expected sha256: and 64 hexadecimal digits. Without this attribute, `slipway node power status` shows the BMC's fingerprint.", text)
 		return ""
 	}
 	return "sha256:" + digits

@@ -1,6 +1,8 @@
 package config
 
 import (
+	"cmp"
+
 	"k8s.io/apimachinery/pkg/api/validate/content"
 
 	"github.com/slipway/slipway/internal/config/hclfile"
@@ -13,11 +15,22 @@ type Cloud string
 const (
 	OwnCloud      Cloud = "slipway"  // Slipway runs its own cloud-controller-manager; the default
 	ExternalCloud Cloud = "external" // the user runs a cloud-controller-manager
-	NoCloud       Cloud = "none"     // the cluster has no cloud-controller-manager
+	NoCloud       Cloud = "none"     // enabled = false: the cluster has none
 )
 
 func (d *draft) readCloud(s hclfile.Section) {
-	d.Cloud = Cloud(s.Choice("provider", string(OwnCloud), string(OwnCloud), string(ExternalCloud), string(NoCloud)))
+	d.Cloud = Cloud(s.Choice("provider", string(OwnCloud), string(OwnCloud), string(ExternalCloud)))
+	if isDisabled(s) {
+		d.Cloud = NoCloud
+	}
+}
+
+func (w writer) cloud(c Cloud) {
+	if b := w.block("cloud"); c == NoCloud {
+		b.disabled(true)
+	} else {
+		b.text("provider", string(cmp.Or(c, OwnCloud)))
+	}
 }
 
 // CloudLabel maps an attribute of the node block, such as zone, to the well-known node label that it sets.

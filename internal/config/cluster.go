@@ -60,7 +60,7 @@ type Cluster struct {
 	Manifests     []ManifestPath // in the file's order
 	Charts        []Chart        // in the file's order
 	Nodes         []Node         // in the file's order
-	File          string         // path the cluster was read from
+	File          string         // path of the file that has the cluster block
 	Places        Places         // source positions, for error messages
 	digest        string
 	sources       map[string]*hcl.File // for the snippets in error messages
@@ -117,7 +117,7 @@ func (d *draft) readCluster(top hclfile.Section) {
 		d.unsure = true
 		return
 	}
-	d.clusterAt = s.Block.DefRange
+	d.clusterAt, d.File = s.Block.DefRange, s.Block.DefRange.Filename
 	d.Places.Cluster, d.Places.Kubernetes = d.clusterAt, s.At("kubernetes")
 	d.Name = s.Block.Label
 	if wrong := validation.IsDNS1123Label(d.Name); len(wrong) > 0 && !s.Block.Unlabelled() {
@@ -127,7 +127,7 @@ func (d *draft) readCluster(top hclfile.Section) {
 	d.readVersion(s)
 	d.readEndpoint(s)
 	d.DataDirectory = d.readDataDirectory(s)
-	d.StateDir = filepath.Join(d.Dir(), ".slipway", d.Name)
+	d.StateDir = filepath.Join(s.Dir(), ".slipway", d.Name)
 	if path, ok := s.File("state", "state folder", nil); ok {
 		d.StateDir = path
 	}
@@ -188,7 +188,7 @@ func readTrustedBundles(s hclfile.Section) (names []string) {
 	entries, _ := s.List("trusted_bundles")
 	for _, e := range entries {
 		if err := release.CheckTrustName(e.Value); err != nil {
-			s.Errorf(e.At, "Bad entry in trusted_bundles", "%s. slipway bundle inspect shows both.", err)
+			s.Errorf(e.At, "Bad entry in trusted_bundles", "%s. `slipway bundle inspect` shows both.", err)
 			continue
 		}
 		names = append(names, e.Value)

@@ -78,7 +78,7 @@ const Installed = "(installed)"
 // FlagFile is an entry of a component's files attribute: the operator's file for one flag.
 type FlagFile struct {
 	Path string // on the operator's machine; "" for [Installed]
-	// File is empty for [Installed], and if [LoadOptions.NoSSH] is set and there is no such file. It is secret.
+	// File is empty for [Installed], and with [LoadOptions.SkipSecrets] if there is no such file. It is secret.
 	File flagfile.File `json:"-"`
 	At   hcl.Range     `json:"-"`
 }
@@ -117,11 +117,11 @@ func (d *draft) readFlagFiles(s hclfile.Section, program string) {
 		f := FlagFile{At: p.At}
 		if p.Value != Installed {
 			var err error
-			if f.Path, err = d.Path(p.Value); err != nil {
+			if f.Path, err = s.Path(p.Value); err != nil {
 				d.Errorf(p.At, "Bad path", "Expected the path of a file, but %s.", err)
 				continue
 			}
-			if _, missing := os.Stat(f.Path); missing == nil || !d.opts.NoSSH {
+			if _, missing := os.Stat(f.Path); missing == nil || d.opts.readsSecrets() {
 				f.File, err = flagfile.Read(program, flag, f.Path)
 			}
 			if err != nil {

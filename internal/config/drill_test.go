@@ -20,9 +20,9 @@ func TestDrillsAreAgreedTo(t *testing.T) {
 	}{
 		"the file allows it":     {willing.CheckDrillAllowed("upgrade", ""), ""},
 		"another drill":          {willing.CheckDrillAllowed("watch", ""), `drill { allow = ["watch"] }`},
-		"nobody said so":         {silent.CheckDrillAllowed("upgrade", ""), "--agree prod"},
+		"nobody said so":         {silent.CheckDrillAllowed("upgrade", ""), "--accept drill=prod"},
 		"the cluster is named":   {silent.CheckDrillAllowed("upgrade", "prod"), ""},
-		"another one is named":   {silent.CheckDrillAllowed("upgrade", "test"), `--agree names "test", and the file's cluster is "prod"`},
+		"another one is named":   {silent.CheckDrillAllowed("upgrade", "test"), `names "test", and the file's cluster is "prod"`},
 		"the place is told, too": {silent.CheckDrillAllowed("upgrade", ""), "cluster.hcl line 2"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -180,8 +180,8 @@ func (d *draft) checkEndpointIsNoNode() {
 		if kind == VIP {
 			why = "a virtual address moves between nodes and cannot be one node's own"
 		}
-		d.Errorf(d.endpointAt, "The endpoint is a node", "The endpoint is that of node %q (line %d), but %s. Use an address that no machine has.",
-			n.Name, d.nodes[i].address.Start.Line, why)
+		d.Errorf(d.endpointAt, "The endpoint is a node", "The endpoint is that of node %q (%s), but %s. Use an address that no machine has.",
+			n.Name, d.Line(d.nodes[i].address), why)
 		return
 	}
 }

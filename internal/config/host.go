@@ -128,7 +128,7 @@ func (d *draft) readHostFiles(s hclfile.Section) map[string]HostFile {
 		at.End = at.Start // the snippet then has only the first line
 		if problem := d.hostPathRefusal(path); problem != "" {
 			d.Errorf(at, "Protected path", "%s", problem)
-		} else if f, problem := d.readHostFile(entries[path]); problem != "" {
+		} else if f, problem := readHostFile(s, entries[path]); problem != "" {
 			d.Errorf(at, "Bad file", "%s: %s.", path, problem)
 		} else {
 			files[path] = f
@@ -139,7 +139,7 @@ func (d *draft) readHostFiles(s hclfile.Section) map[string]HostFile {
 
 // readHostFile reads one entry of the files attribute: { source or content, mode }. A text is short for content if it has
 // a line break, and otherwise for source.
-func (d *draft) readHostFile(entry any) (f HostFile, problem string) {
+func readHostFile(s hclfile.Section, entry any) (f HostFile, problem string) {
 	const form = `expected { source = "PATH" } or { content = "TEXT" }, with an optional mode = "0600"`
 	fields, _ := entry.(map[string]any)
 	if text, ok := entry.(string); ok && strings.Contains(text, "\n") {
@@ -174,7 +174,7 @@ func (d *draft) readHostFile(entry any) (f HostFile, problem string) {
 	if !hasSource {
 		return f, ""
 	}
-	name, err := d.Path(source)
+	name, err := s.Path(source)
 	if err == nil {
 		f.Content, err = hclfile.ReadFile(name)
 	}

@@ -23,9 +23,15 @@ type LoadOptions struct {
 	VarFiles []string
 	// Minors are the minor versions of Kubernetes that the file may ask for; nil for all that this program knows.
 	Minors kubeversion.List
-	// NoSSH skips the checks of SSH keys, known_hosts and password files. Commands that run on a node, such as init and
-	// join, set it because the operator's files are not there.
+	// More are the paths of further files of the same cluster.
+	More []string
+	// SkipSecrets reads none of the secrets that the file gives to machines, nor the logins of BMCs. Only a command that
+	// installs them needs them all.
+	SkipSecrets bool
+	// NoSSH is like SkipSecrets, and also skips the checks of SSH keys, known_hosts and sudo passwords.
 	NoSSH bool
+	// OnNode is like NoSSH, for a file on a machine of the cluster. It may lack other nodes and the paths of secrets.
+	OnNode bool
 	// Text is parsed in place of the file's content, unless it is nil.
 	Text []byte
 	// Growing accepts an even number of control planes, as a cluster has while they join one by one.
@@ -66,7 +72,20 @@ func Read(path string, opts LoadOptions) (*Cluster, error) {
 }
 
 func (o LoadOptions) reader(path string) *hclfile.Reader {
-	return hclfile.New(path, fileType(), hclfile.Options{Vars: o.Vars, VarFiles: o.VarFiles, SkipFileChecks: o.NoSSH, Text: o.Text})
+	return hclfile.New(path, Schema(), hclfile.Options{
+		Vars: o.Vars, VarFiles: o.VarFiles, More: o.More, SkipFileChecks: o.NoSSH || o.OnNode, Text: o.Text,
+	})
+}
+
+// readsSecrets reports whether the secrets for machines are read and checked with the file.
+func (o LoadOptions) readsSecrets() bool { return !o.SkipSecrets && !o.NoSSH && !o.OnNode }
+
+// ifNeeded returns check, or nil if the secrets for machines are not read with the file.
+func (o LoadOptions) ifNeeded(check func(source string) error) func(string) error {
+	if !o.readsSecrets() {
+		return nil
+	}
+	return check
 }
 
 // draft is a [Cluster] that is being read, with the source positions that checks across blocks need.
@@ -108,7 +127,7 @@ func assemble(r *hclfile.Reader, path string, opts LoadOptions) *Cluster {
 	d.Audit = readAudit(top.Sub("audit"))
 	d.Volumes = readVolumes(top.Sub("volumes"))
 	d.readCloud(top.Sub("cloud"))
-	d.Metrics = top.Sub("metrics").Block != nil
+	d.Metrics = top.Sub("metrics").Block != nil && !isDisabled(top.Sub("metrics"))
 	d.readRegistries(top)
 	d.Proxy = readProxy(top.Sub("proxy"))
 	d.Upgrade = readUpgrade(top.Sub("upgrade"))
@@ -143,12 +162,12 @@ const maxStored = 1 << 20
 
 // ReadStored parses and validates a declaration that [Write] made and that others may have changed, for example one
 // from an archive or the API. It accepts only literal values of the settings that Write emits, and reads no file and no
-// environment. It ignores opts.Vars, opts.VarFiles and opts.NoSSH. Errors call the text name, and never quote it.
+// environment. It ignores opts.Vars, opts.VarFiles and opts.More. Errors call the text name, and never quote it.
 func ReadStored(name string, text []byte, opts LoadOptions) (*Cluster, error) {
 	if len(text) > maxStored {
 		return nil, unusableError(name, []string{fmt.Sprintf("it is larger than %d KiB", maxStored>>10)}, false)
 	}
-	r := hclfile.NewData(name, text, fileType())
+	r := hclfile.NewData(name, text, Schema())
 	c := assemble(r, name, opts.ofData())
 	if diags := r.Diagnostics(); diags.HasErrors() {
 		return nil, storedError(name, r, diags)
@@ -161,7 +180,7 @@ func ReadStored(name string, text []byte, opts LoadOptions) (*Cluster, error) {
 // only what [Write] emits, TrustedBundles, Files and Hosts. Errors use name as the file name and quote values, so untrusted values
 // must have passed [ReadStored].
 func Complete(name string, c *Cluster, opts LoadOptions) (*Cluster, error) {
-	r := hclfile.NewData(name, Write(c), fileType())
+	r := hclfile.NewData(name, Write(c), Schema())
 	out := assemble(r, name, opts.ofData())
 	if err := r.Err(); err != nil {
 		return nil, err
@@ -172,7 +191,7 @@ func Complete(name string, c *Cluster, opts LoadOptions) (*Cluster, error) {
 
 // ofData returns the options for a stored declaration: no variables, and no checks of files.
 func (o LoadOptions) ofData() LoadOptions {
-	o.Vars, o.VarFiles, o.NoSSH, o.stored = nil, nil, true, true
+	o.Vars, o.VarFiles, o.More, o.OnNode, o.stored = nil, nil, nil, true, true
 	return o
 }
 
@@ -186,7 +205,7 @@ func unusableError(name string, problems []string, version bool) error {
 	}
 	if version {
 		return exit.New(exit.Input, text,
-			"use a slipway that makes clusters of that version; slipway restore makes it one of another: --kubernetes VERSION")
+			"use a slipway that makes clusters of that version; `slipway backup restore` makes it one of another: --kubernetes VERSION")
 	}
 	return exit.New(exit.Input, text, "use the slipway that wrote it, or one of the same time; if that cannot read it "+
 		"either, somebody has changed it: find out who before you rely on what lies beside it")

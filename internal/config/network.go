@@ -19,7 +19,7 @@ import (
 // Network is the network block: the pod network, the Service range, kube-proxy and the cluster domain.
 type Network struct {
 	Plugin    string       // flannel | none
-	Pods      netip.Prefix // the zero Prefix with pods = "none"
+	Pods      netip.Prefix // the zero Prefix with pods = false
 	Services  netip.Prefix
 	Proxy     string // nftables | iptables | ipvs | none
 	Backend   string // vxlan | host-gw
@@ -60,7 +60,7 @@ func (d *draft) readNetwork(s hclfile.Section) {
 	}
 	d.Places.Pods, d.Places.Services = d.podsAt, d.servicesAt
 	noPodRange := d.readRanges(s, &n)
-	n.Proxy = s.Choice("proxy", n.Proxy, "nftables", "iptables", "ipvs", None)
+	n.Proxy = s.Choice("proxy", n.Proxy, "nftables", "iptables", "ipvs", Off)
 	n.Backend = s.Choice("backend", n.Backend, "vxlan", "host-gw")
 	n.MTU, _ = s.Int("mtu", n.LeastMTU(), 65535, "The MTU of pods")
 	n.Masquerade = readMasquerade(s, n)
@@ -155,10 +155,10 @@ func (w writer) network(n Network) {
 		b.plugin(n)
 		b.perFamily("pods", CommaList(n.PodRanges()))
 		b.perFamily("services", CommaList(n.ServiceRanges()))
-		b.text("proxy", n.Proxy)
+		b.textOrOff("proxy", n.Proxy)
 		b.text("backend", n.Backend)
 		b.number("mtu", n.MTU)
-		b.text("masquerade", n.Masquerade)
+		b.textOrOff("masquerade", n.Masquerade)
 		b.text("dns", n.DNS)
 		b.text("node_ports", n.NodePorts)
 		if n.HasFlannel() {
@@ -173,19 +173,19 @@ func (w writer) network(n Network) {
 // Values of the network block's attributes.
 const (
 	Flannel = "flannel" // plugin: Slipway runs flannel as the pod network
-	None    = "none"    // plugin, proxy or pods: the user's own pod network provides it
+	Off     = "false"   // plugin, proxy or pods: the user's own pod network provides it
 )
 
 // flannelOnly are the attributes that mean nothing to another pod network.
 var flannelOnly = [...]string{"backend", "policies", "mtu", "masquerade"}
 
 // HasFlannel reports whether Slipway runs the pod network. If not, the user brings one.
-func (n Network) HasFlannel() bool { return n.Plugin != None }
+func (n Network) HasFlannel() bool { return n.Plugin != Off }
 
 // HasProxy reports whether Slipway runs kube-proxy.
-func (n Network) HasProxy() bool { return n.Proxy != None }
+func (n Network) HasProxy() bool { return n.Proxy != Off }
 
-// PodRange returns the pod ranges as a [CommaList], or "" if the cluster has none (pods = "none").
+// PodRange returns the pod ranges as a [CommaList], or "" if the cluster has none (pods = false).
 func (n Network) PodRange() string { return CommaList(n.PodRanges()) }
 
 // readPlugin comes after the block's other attributes, and refuses those that do not suit the plugin.
@@ -194,18 +194,18 @@ func (d *draft) readPlugin(s hclfile.Section, n Network, noPodRange bool) Networ
 	if s.Block == nil {
 		d.Places.Plugin, d.Places.Proxy = d.clusterAt, d.clusterAt
 	}
-	if n.Plugin = s.Choice("plugin", Flannel, Flannel, None); n.HasFlannel() {
+	if n.Plugin = s.Choice("plugin", Flannel, Flannel, Off); n.HasFlannel() {
 		if !n.HasProxy() {
-			d.Errorf(s.At("proxy"), "Services need a proxy", "flannel does not replace kube-proxy, so no Service would answer. Remove proxy, or write plugin = \"none\" and bring a network that does.")
+			d.Errorf(s.At("proxy"), "Services need a proxy", "flannel does not replace kube-proxy, so no Service would answer. Remove proxy, or write plugin = false and bring a network that does.")
 		}
 		if noPodRange {
-			d.Errorf(s.At("pods"), "Pods need a range", "flannel takes the pods' addresses from this range. Name one, or write plugin = \"none\" and bring a network that has its own.")
+			d.Errorf(s.At("pods"), "Pods need a range", "flannel takes the pods' addresses from this range. Name one, or write plugin = false and bring a network that has its own.")
 		}
 		return n
 	}
 	for _, name := range flannelOnly {
 		if s.Has(name) {
-			d.Errorf(s.At(name), "Setting of flannel", "%s has no effect with plugin = \"none\". Remove it here, and set it in your own pod network.", name)
+			d.Errorf(s.At(name), "Setting of flannel", "%s has no effect with plugin = false. Remove it here, and set it in your own pod network.", name)
 		}
 	}
 	n.Backend, n.MTU, n.Masquerade, n.IgnorePolicies = "", 0, "", false // flannel's defaults
@@ -213,16 +213,16 @@ func (d *draft) readPlugin(s hclfile.Section, n Network, noPodRange bool) Networ
 }
 
 func (w writer) plugin(n Network) {
-	w.text("plugin", n.Plugin)
+	w.textOrOff("plugin", n.Plugin)
 	if !n.HasFlannel() && !n.Pods.IsValid() {
-		w.text("pods", None)
+		w.textOrOff("pods", Off)
 	}
 }
 
-// readRanges reads pods and services into n, which has the defaults of the primary family. It reports whether pods is "none".
+// readRanges reads pods and services into n, which has the defaults of the primary family. It reports whether pods is false.
 func (d *draft) readRanges(s hclfile.Section, n *Network) (noPodRange bool) {
 	pods, secondaryPods, hasPods := readPerFamily(s, "pods", func(it hclfile.Item) netip.Prefix {
-		if noPodRange = it.Value == None && it.At == s.At("pods"); noPodRange {
+		if noPodRange = it.Value == Off && it.At == s.At("pods"); noPodRange {
 			return netip.Prefix{}
 		}
 		return parsePrefix(s, it, n.Pods)
@@ -291,15 +291,15 @@ func (d *draft) checkRange(p netip.Prefix, name string, at hcl.Range) {
 	}
 	const remedy = "Kubernetes would take traffic to it for its own and drop it. Choose a range that holds no machine."
 	if a := d.Endpoint.Addr(); a.IsValid() && d.LoadBalancer.Kind != Direct && p.Contains(a) {
-		d.Errorf(at, "Range holds the endpoint", "%s %s holds the endpoint's address %s (line %d). %s", name, p, a, d.endpointAt.Start.Line, remedy)
+		d.Errorf(at, "Range holds the endpoint", "%s %s holds the endpoint's address %s (%s). %s", name, p, a, d.Line(d.endpointAt), remedy)
 	}
 	for i, n := range d.Nodes {
 		if j := slices.IndexFunc(n.Addresses(), p.Contains); j >= 0 {
-			d.Errorf(at, "Range holds a node", "%s %s holds the address %s of node %q (line %d). %s", name, p, n.Addresses()[j], n.Name, d.nodes[i].address.Start.Line, remedy)
+			d.Errorf(at, "Range holds a node", "%s %s holds the address %s of node %q (%s). %s", name, p, n.Addresses()[j], n.Name, d.Line(d.nodes[i].address), remedy)
 			return // one is enough: they tend to be all alike
 		}
 		if a, err := netip.ParseAddr(n.SSHAddress); err == nil && p.Contains(a) {
-			d.Errorf(at, "Range holds a node", "%s %s holds the ssh_address %s of node %q (line %d). %s", name, p, a, n.Name, d.nodes[i].head.Start.Line, remedy)
+			d.Errorf(at, "Range holds a node", "%s %s holds the ssh_address %s of node %q (%s). %s", name, p, a, n.Name, d.Line(d.nodes[i].head), remedy)
 			return
 		}
 	}
@@ -369,7 +369,7 @@ func (n Node) AddressFor(other netip.Addr) netip.Addr {
 	return n.SecondaryAddress
 }
 
-// PodRanges returns the pod range of each IP family, the primary one first. There is none with pods = "none".
+// PodRanges returns the pod range of each IP family, the primary one first. There is none with pods = false.
 func (n Network) PodRanges() []netip.Prefix { return valid(n.Pods, n.SecondaryPods) }
 
 // ServiceRanges returns the Service range of each IP family, the primary one first.
@@ -495,5 +495,14 @@ func (d *draft) checkFamilies() {
 	}
 	if d.LoadBalancer.Kind == VIP {
 		check(d.Endpoint.Addr(), netip.Addr{}, "The endpoint", false, d.endpointAt)
+	}
+}
+
+// textOrOff is [writer.text] for an attribute that false turns off.
+func (w writer) textOrOff(name, value string) {
+	if value == Off {
+		w.body.SetAttributeValue(name, cty.False)
+	} else {
+		w.text(name, value)
 	}
 }

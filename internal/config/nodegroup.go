@@ -48,7 +48,7 @@ func (d *draft) readGroups(top hclfile.Section, name string, read func(NodeGroup
 }
 
 // knowsAllNodes reports whether d.Nodes is complete. A machine that joins by hand knows only itself.
-func (d *draft) knowsAllNodes() bool { return !d.partial && !d.opts.NoSSH }
+func (d *draft) knowsAllNodes() bool { return !d.partial && !d.opts.OnNode }
 
 // group adds a block of a [groupedType], with its nodes attribute, unless fill leaves it empty.
 func (w writer) group(name string, g NodeGroup, fill func(b writer)) {

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"github.com/zclconf/go-cty/cty"
 	"k8s.io/apimachinery/pkg/api/validate/content"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/slipway/slipway/internal/base/layout"
@@ -59,7 +60,16 @@ type instance struct {
 func (d *draft) readNodes() {
 	for _, b := range d.file.All("node") {
 		for _, in := range d.instances(b) {
-			d.readNode(b, in)
+			d.About(func() string {
+				before := len(d.Nodes)
+				if d.readNode(b, in); in.each == nil {
+					return ""
+				}
+				if len(d.Nodes) > before && d.Nodes[before].Name != "" {
+					return "node " + d.Nodes[before].Name
+				}
+				return "node " + in.name
+			})
 		}
 	}
 }
@@ -223,7 +233,7 @@ func (d *draft) checkNodes() {
 		own := n.Addresses()
 		if j := slices.IndexFunc(own, func(a netip.Addr) bool { _, twice := addresses[a]; return twice }); j >= 0 {
 			first := addresses[own[j]]
-			d.Errorf(d.nodes[i].address, "Second node of the same address", "%s is the address of node %q (line %d) already. Every node is a machine of its own.", own[j], d.Nodes[first].Name, d.nodes[first].address.Start.Line)
+			d.Errorf(d.nodes[i].address, "Second node of the same address", "%s is the address of node %q (%s) already. Every node is a machine of its own.", own[j], d.Nodes[first].Name, d.Line(d.nodes[first].address))
 			continue
 		}
 		addresses[n.Address], addresses[n.SecondaryAddress] = i, i
@@ -236,8 +246,8 @@ func (d *draft) checkNodes() {
 		}
 		target := fmt.Sprintf("%s:%d via %v", host, cmp.Or(n.SSH.Port, 22), n.SSH.Bastions)
 		if first, twice := targets[target]; twice {
-			d.Errorf(d.nodes[i].head, "Two nodes, one SSH server", "Node %q would be reached at %s port %d, which leads to node %q (line %d). Give each its own ssh_address or port.",
-				n.Name, host, cmp.Or(n.SSH.Port, 22), d.Nodes[first].Name, d.nodes[first].head.Start.Line)
+			d.Errorf(d.nodes[i].head, "Two nodes, one SSH server", "Node %q would be reached at %s port %d, which leads to node %q (%s). Give each its own ssh_address or port.",
+				n.Name, host, cmp.Or(n.SSH.Port, 22), d.Nodes[first].Name, d.Line(d.nodes[first].head))
 			continue
 		}
 		targets[target] = i
@@ -249,7 +259,7 @@ func (d *draft) sameName(i, first int) {
 		d.Errorf(d.nodes[i].name, "Second node of the same name", "for_each would declare node %q more than once. Let name depend on each.key, or leave it out.", d.Nodes[i].Name)
 		return
 	}
-	d.Errorf(d.nodes[i].name, "Second node of the same name", "Node %q is declared on line %d already. Rename one of the two.", d.Nodes[i].Name, d.nodes[first].head.Start.Line)
+	d.Errorf(d.nodes[i].name, "Second node of the same name", "Node %q is declared on %s already. Rename one of the two.", d.Nodes[i].Name, d.Line(d.nodes[first].head))
 }
 
 // checkCounts checks the number of control planes, and that the nodes suit the kind of load balancer.
@@ -330,23 +340,19 @@ func readLabels(s hclfile.Section, name, why string, reserved ...string) map[str
 	return out
 }
 
-// isOneOf reports whether n runs pods and has all of the labels. n has those of its block, [HostnameLabel], and the role
-// of a control plane.
-func (n Node) isOneOf(labels map[string]string) bool {
-	if n.Role == LoadBalancer {
-		return false
-	}
-	own := map[string]string{HostnameLabel: n.Name}
+// AllLabels returns the labels of n's block, [HostnameLabel], and the role of a control plane.
+func (n Node) AllLabels() labels.Set {
+	all := labels.Set{HostnameLabel: n.Name}
 	if n.Role == ControlPlane {
-		own[layout.ControlPlaneRole] = ""
+		all[layout.ControlPlaneRole] = ""
 	}
-	maps.Copy(own, n.Labels)
-	for key, value := range labels {
-		if has, ok := own[key]; !ok || has != value {
-			return false
-		}
-	}
-	return true
+	maps.Copy(all, n.Labels)
+	return all
+}
+
+// isOneOf reports whether n runs pods and has all of the wanted labels.
+func (n Node) isOneOf(wanted map[string]string) bool {
+	return n.Role != LoadBalancer && labels.SelectorFromValidatedSet(wanted).Matches(n.AllLabels())
 }
 
 // brief leaves out the examples and the pattern that Kubernetes adds to its rules.

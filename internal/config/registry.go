@@ -135,9 +135,9 @@ func (d *draft) readLogin(s hclfile.Section, r *Registry) {
 		d.Errorf(s.At("user"), "Bad user", "Expected the name that the registry knows, without a colon. Leave it out if there is none.")
 	}
 	r.User = user
-	r.PasswordFile, _ = s.File("password_file", "password file", checkPassword)
+	r.PasswordFile, _ = s.Secret("password_file", "password file", d.opts.ifNeeded(checkPassword))
 	switch {
-	case named && !s.Has("password_file") && !d.opts.NoSSH: // a machine has it
+	case named && !s.Has("password_file") && !d.opts.OnNode: // a machine has it
 		d.Errorf(s.At("user"), "User without a password", "Write the password, or an access token, into a file of mode 0600, and name that in password_file.")
 	case s.Has("password_file") && !s.Has("user"):
 		d.Errorf(s.At("password_file"), "Password without a user", "Whose password is it? Set user.")

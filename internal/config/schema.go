@@ -25,8 +25,8 @@ func multiline(a hclfile.Attribute) hclfile.Attribute {
 	return a
 }
 
-// fileType returns the schema of the cluster file. Each call builds a new one.
-func fileType() *hclfile.BlockType {
+// Schema returns the schema of the cluster file. Each call builds a new one.
+func Schema() *hclfile.BlockType {
 	return &hclfile.BlockType{Name: "the file", Blocks: append([]*hclfile.BlockType{
 		{Name: "cluster", Label: "the cluster's name", Once: true, Attrs: []hclfile.Attribute{
 			required("kubernetes", cty.String),
@@ -119,6 +119,7 @@ func fileType() *hclfile.BlockType {
 			optional("directory", cty.String),
 		}},
 		{Name: "cloud", Once: true, Attrs: []hclfile.Attribute{
+			optional("enabled", cty.Bool),
 			optional("provider", cty.String),
 		}},
 		{Name: "address_pool", Label: `its name, such as "public"`, Attrs: []hclfile.Attribute{
@@ -132,7 +133,7 @@ func fileType() *hclfile.BlockType {
 			optional("authentication", cty.String),
 			operatorOnly("password_file", cty.String),
 		}}}},
-		{Name: "metrics", Once: true},
+		{Name: "metrics", Once: true, Attrs: []hclfile.Attribute{operatorOnly("enabled", cty.Bool)}},
 		{Name: "metrics_server", Once: true, Attrs: []hclfile.Attribute{optional("enabled", cty.Bool)}},
 		{Name: "registry", Label: `its host as in images' names, such as "docker.io"`, Attrs: []hclfile.Attribute{
 			optional("mirrors", cty.List(cty.String)),
@@ -161,6 +162,7 @@ func fileType() *hclfile.BlockType {
 			optional("allow", cty.List(cty.String)),
 		}},
 		{Name: "backup", Once: true, Attrs: []hclfile.Attribute{
+			operatorOnly("enabled", cty.Bool),
 			required("schedule", cty.String),
 			required("recipients", cty.List(cty.String)),
 			optional("retain", cty.Number),

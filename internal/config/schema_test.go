@@ -25,7 +25,7 @@ func walk(t *hclfile.BlockType, parents []string, visit func(t *hclfile.BlockTyp
 // an attribute that is accepted and then ignored would be a lie.
 func TestEveryAttributeIsRead(t *testing.T) {
 	operator(t)
-	walk(fileType(), nil, func(b *hclfile.BlockType, path []string) {
+	walk(Schema(), nil, func(b *hclfile.BlockType, path []string) {
 		for _, a := range b.Attrs {
 			where := strings.Join(path, ".") + "." + a.Name
 			// Types of variables are keywords, and their values refer to nothing.
@@ -48,7 +48,7 @@ func TestEveryAttributeIsRead(t *testing.T) {
 // TestValuesOfOtherTypes sets each attribute to values of every type. An attribute takes them or refuses them with their line.
 func TestValuesOfOtherTypes(t *testing.T) {
 	operator(t)
-	walk(fileType(), nil, func(b *hclfile.BlockType, path []string) {
+	walk(Schema(), nil, func(b *hclfile.BlockType, path []string) {
 		for _, a := range b.Attrs {
 			for _, value := range []string{"5", "-0.5", "true", `"text"`, `""`, `["a", 1]`, "[]", "[null]", `{ a = "b" }`, "{}", "null", `"${null}"`} {
 				_, err := Read(source(t, nest(path, "vip", a.Name+" = "+value)), LoadOptions{})
@@ -63,7 +63,7 @@ func TestValuesOfOtherTypes(t *testing.T) {
 // nest writes the blocks of path inside each other, with a setting in the innermost.
 func nest(path []string, label, setting string) string {
 	inner := setting + "\n"
-	t := fileType()
+	t := Schema()
 	var heads []string
 	for _, name := range path {
 		t = t.Block(name)
@@ -89,7 +89,7 @@ func TestReference(t *testing.T) {
 		sections[strings.ReplaceAll(string(head), "`", "")] = body
 	}
 	row := regexp.MustCompile("(?m)^\\| `([a-z_]+)` \\|")
-	walk(fileType(), nil, func(b *hclfile.BlockType, path []string) {
+	walk(Schema(), nil, func(b *hclfile.BlockType, path []string) {
 		name := strings.Join(path, " › ")
 		want := b.AttributeNames()
 		switch name {
@@ -131,7 +131,7 @@ func TestReferenceExamples(t *testing.T) {
 		if !strings.Contains(text, "control-plane") {
 			text += "node \"a\" {\n role = \"control-plane\"\n address = \"10.0.0.99\"\n}\n"
 		}
-		if _, err := Read(source(t, text), LoadOptions{NoSSH: true}); err != nil {
+		if _, err := Read(source(t, text), LoadOptions{OnNode: true}); err != nil {
 			t.Errorf("%s\n%v", text, err)
 		}
 		loaded++

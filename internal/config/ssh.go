@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"net/netip"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,6 +13,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/slipway/slipway/internal/base/secret"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
@@ -68,13 +68,13 @@ func (d *draft) readSSH(s hclfile.Section, base SSH) SSH {
 	if port, ok := s.Int("port", 1, 65535, "A port"); ok {
 		out.Port = port
 	}
-	if path, ok := s.File("private_key", "private key", CheckPrivateKey); ok {
+	if path, ok := s.Secret("private_key", "private key", CheckPrivateKey); ok {
 		out.PrivateKey = path
 	}
 	if path, ok := s.File("known_hosts", "known_hosts file", knownHosts); ok {
 		out.KnownHosts = path
 	}
-	if path, ok := s.File("sudo_password_file", "sudo password file", passwordFile); ok {
+	if path, ok := s.Secret("sudo_password_file", "sudo password file", passwordFile); ok {
 		out.SudoPasswordFile = path
 	}
 	if timeout, ok := s.Duration("timeout", time.Second, 10*time.Minute); ok {
@@ -108,7 +108,7 @@ func (d *draft) readBastion(s hclfile.Section, of SSH) Bastion {
 	if port, ok := s.Int("port", 1, 65535, "A port"); ok {
 		b.Port = port
 	}
-	if path, ok := s.File("private_key", "private key", CheckPrivateKey); ok {
+	if path, ok := s.Secret("private_key", "private key", CheckPrivateKey); ok {
 		b.PrivateKey = path
 	}
 	return b
@@ -137,9 +137,9 @@ func validHost(host string) bool {
 // CheckPrivateKey returns an error unless path is an SSH private key that only its owner can access. It accepts a key
 // with a passphrase, because the SSH agent may hold that key.
 func CheckPrivateKey(path string) error {
-	pem, err := hclfile.ReadSecretFile(path)
-	if _, missing := os.Stat(path); errors.Is(missing, fs.ErrNotExist) {
-		return fmt.Errorf("%w. If you have no key yet, ssh-keygen -t ed25519 makes one", err)
+	pem, err := secret.Read(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w. A relative path begins at the cluster file's folder. If you have no key yet, ssh-keygen -t ed25519 makes one", err)
 	}
 	if err != nil {
 		return err
@@ -158,7 +158,7 @@ func CheckPrivateKey(path string) error {
 }
 
 func passwordFile(path string) error {
-	content, err := hclfile.ReadSecretFile(path)
+	content, err := secret.Read(path)
 	if err == nil && len(bytes.TrimSpace(content)) == 0 {
 		err = errors.New("the file is empty. Expected the sudo password on its first line")
 	}
@@ -171,7 +171,7 @@ func passwordFile(path string) error {
 func knownHosts(path string) error {
 	if _, err := hclfile.ReadFile(path); err != nil {
 		return fmt.Errorf("%s. Every machine's host key is checked against this file. To collect the keys, run "+
-			"slipway hosts scan", hclfile.Reason(err))
+			"`slipway node scan`", hclfile.Reason(err))
 	}
 	return nil
 }

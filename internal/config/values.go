@@ -7,6 +7,7 @@ import (
 
 	"k8s.io/client-go/util/cert"
 
+	"github.com/slipway/slipway/internal/base/secret"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
@@ -33,10 +34,10 @@ func authorities(s hclfile.Section, name string) string {
 	return ""
 }
 
-// ReadPassword returns the password in the file at path, without the line end. It fails if other users can access the
-// file, or if the file is not exactly one non-empty line.
-func ReadPassword(path string) (string, error) {
-	content, err := hclfile.ReadSecretFile(path)
+// ReadPassword returns the password that source names, without the line end: see [secret.Read]. It fails if that
+// is not exactly one non-empty line.
+func ReadPassword(source string) (string, error) {
+	content, err := secret.Read(source)
 	if err != nil {
 		return "", err
 	}

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -49,7 +48,7 @@ func render(c *Cluster, withPaths bool) []byte {
 	w.overlays("containerd", c.Containerd)
 	w.hosts(c)
 	w.volumes(c.Volumes)
-	w.block("cloud").text("provider", string(cmp.Or(c.Cloud, OwnCloud)))
+	w.cloud(c.Cloud)
 	for _, p := range c.AddressPools {
 		w.addressPool(p)
 	}

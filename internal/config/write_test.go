@@ -312,7 +312,7 @@ func TestNothingOfTheClusterIsLeftOut(t *testing.T) {
 		}
 		all += string(written)
 	}
-	walk(fileType().StoredSchema(), nil, func(b *hclfile.BlockType, path []string) {
+	walk(Schema().StoredSchema(), nil, func(b *hclfile.BlockType, path []string) {
 		for _, name := range b.AttributeNames() {
 			if !regexp.MustCompile(`(?m)^\s*` + name + `\s*=`).MatchString(all) {
 				t.Errorf("%s.%s was not written", strings.Join(path, "."), name)

@@ -100,7 +100,7 @@ func Unaccepted(findings []Finding, accepted []string) error {
 		return nil
 	}
 	return exit.New(exit.Input, "the takeover would end these settings of the cluster:\n- "+strings.Join(lost, "\n- "),
-		"slipway export --kubeconfig FILE writes all settings that can be kept. To go on without these, "+
+		"`slipway export --kubeconfig FILE` writes all settings that can be kept. To go on without these, "+
 			"put this line into the cluster block: "+AcceptLine(findings))
 }
 

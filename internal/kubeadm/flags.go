@@ -317,7 +317,7 @@ func (r *reading) login(p program) {
 	if will := r.file().OIDC; providers != nil && !slices.ContainsFunc(will, func(o config.OIDC) bool {
 		return logins([]config.OIDC{o}) == logins(providers) && (o.CA != "" || p.login.last("ca-file") == "")
 	}) {
-		r.lose("", p.name+".oidc", "write the oidc block as slipway export does, with the provider's CA if it has its own",
+		r.lose("", p.name+".oidc", "write the oidc block as `slipway export` does, with the provider's CA if it has its own",
 			"people log in by %s, and would have other names and rights, or none", providers[0].Issuer)
 	}
 }

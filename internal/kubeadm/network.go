@@ -27,7 +27,7 @@ func others() map[string]string {
 func (r *reading) podNetwork() {
 	backend, other := r.flannelBackend()
 	if other != "" {
-		r.cluster.Network.Plugin = config.None
+		r.cluster.Network.Plugin = config.Off
 		r.tell("the pod network is %s: it stays as it is, and is yours to look after", other)
 		return
 	}
@@ -155,11 +155,11 @@ func (f *Observed) proxyDaemonSet() *appsv1.DaemonSet {
 
 // readProxy sets the mode of kube-proxy.
 func (r *reading) readProxy() {
-	r.cluster.Network.Proxy = config.None
+	r.cluster.Network.Proxy = config.Off
 	switch d := r.proxyDaemonSet(); {
 	case d == nil: // its ConfigMap is often left behind
 	case d.Status.ObservedGeneration > 0 && d.Status.DesiredNumberScheduled == 0: // as Calico's manual turns it off
-		r.tell("kube-proxy runs on no node, and stays off: slipway status reports its DaemonSet until you delete it")
+		r.tell("kube-proxy runs on no node, and stays off: `slipway status` reports its DaemonSet until you delete it")
 	case len(r.proxy) == 0:
 		r.refuse("bring it back with kubeadm init phase addon kube-proxy",
 			"kube-proxy runs without its ConfigMap kube-system/kube-proxy")

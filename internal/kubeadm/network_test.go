@@ -20,12 +20,12 @@ func TestOtherNetworksStay(t *testing.T) {
 		edit        []string
 	}{
 		"Calico":             {"iptables", pods, []string{flannel, "name: calico-node"}},
-		"Cilium":             {"none", "", []string{flannel, "name: cilium", "name: kube-proxy}", "name: other}", "podSubnet: " + pods, "", "--cluster-cidr=" + pods, "--profiling=false", "--allocate-node-cidrs=true", "--profiling=false"}},
-		"runs on no node":    {"none", pods, []string{flannel, "name: calico-node", "Scheduled: 4", "Scheduled: 0"}},
+		"Cilium":             {config.Off, "", []string{flannel, "name: cilium", "name: kube-proxy}", "name: other}", "podSubnet: " + pods, "", "--cluster-cidr=" + pods, "--profiling=false", "--allocate-node-cidrs=true", "--profiling=false"}},
+		"runs on no node":    {config.Off, pods, []string{flannel, "name: calico-node", "Scheduled: 4", "Scheduled: 0"}},
 		"does not know":      {"iptables", pods, []string{flannel, "name: home-made"}},
 		"wireguard":          {"iptables", pods, []string{`"vxlan"`, `"wireguard"`}},
 		"VNI 7":              {"iptables", pods, []string{`"vxlan"`, `"vxlan", "VNI": 7`}},
-		"without kube-proxy": {"none", pods, []string{"name: kube-proxy}", "name: other}"}},
+		"without kube-proxy": {config.Off, pods, []string{"name: kube-proxy}", "name: other}"}},
 	} {
 		export := found(t, test.edit...).Convert("")
 		c, findings := export.Cluster, export.Findings
@@ -44,7 +44,7 @@ func TestOtherNetworksStay(t *testing.T) {
 
 func TestTheUsersFlannelIsNoLeftover(t *testing.T) {
 	client := &kube.Client{Typed: fake.NewClientset(FlannelDaemonSet(found(t).daemons))}
-	for plugin, want := range map[string]int{config.Flannel: 1, config.None: 0} {
+	for plugin, want := range map[string]int{config.Flannel: 1, config.Off: 0} {
 		if gone, err := FindLeftovers(t.Context(), client, config.Network{Plugin: plugin}); err != nil || len(gone) != want {
 			t.Errorf("%s: %v, %v", plugin, gone, err)
 		}
@@ -66,9 +66,9 @@ func TestIPv6(t *testing.T) {
 		dualNodes, only = append(dualNodes, old, old+"}, {type: InternalIP, "+six), append(only, old, six)
 	}
 	for want, edit := range map[string][]string{
-		"[10.0.0.11 fd00::11] [10.244.0.0/16 fd00:1::/48 10.96.0.0/12 fd00:2::/112] none": slices.Concat(dualRanges, dualNodes),
-		"[fd00::11] [fd00:1::/48 fd00:2::/112] none":                                      only,
-		"[10.0.0.11] [10.244.0.0/16 10.96.0.0/12] " + config.Flannel:                      dualNodes,
+		"[10.0.0.11 fd00::11] [10.244.0.0/16 fd00:1::/48 10.96.0.0/12 fd00:2::/112] false": slices.Concat(dualRanges, dualNodes),
+		"[fd00::11] [fd00:1::/48 fd00:2::/112] false":                                      only,
+		"[10.0.0.11] [10.244.0.0/16 10.96.0.0/12] " + config.Flannel:                       dualNodes,
 	} {
 		export := found(t, edit...).Convert(".")
 		if err := Refused(export.Findings); err != nil || len(losses(export.Findings)) > 0 {

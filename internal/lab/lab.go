@@ -156,7 +156,7 @@ func Open(dir string) (*Lab, error) {
 	}
 	raw, err := os.ReadFile(filepath.Join(dir, stateFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s: %w; slipway lab up makes one", dir, ErrNoLab)
+		return nil, fmt.Errorf("%s: %w; `slipway lab up` makes one", dir, ErrNoLab)
 	}
 	if err != nil {
 		return nil, err

@@ -108,7 +108,7 @@ func (l *Lab) add(machines []Machine) error {
 		case err != nil:
 			l.state.include(m)
 		case have.Kind != m.Kind:
-			return fmt.Errorf("machine %s exists as %s, not as %s: remove it first with slipway lab down %[1]s",
+			return fmt.Errorf("machine %s exists as %s, not as %s: remove it first with `slipway lab down %[1]s`",
 				m.Name, have.kind().name, m.Kind)
 		case have.LoopDisk != m.LoopDisk:
 			return fmt.Errorf("machine %s exists with --loop-disks=%t: use the same, or take the lab down first",
@@ -151,7 +151,7 @@ func awaitAll(ctx context.Context, machines []instance, sink event.Sink) error {
 }
 
 func (l *Lab) makeLocked(ctx context.Context) error {
-	if _, err := ensureKey(l.PrivateKeyPath(), "slipway lab "+l.state.Name); err != nil {
+	if _, err := ensureKey(l.PrivateKeyPath(), "slipway lab "+l.state.Name); err != nil { // not a message
 		return err
 	}
 	if _, err := ensurePassword(l.SudoPasswordPath()); err != nil {

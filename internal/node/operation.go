@@ -29,7 +29,7 @@ type Operation struct {
 const ApplyCommand = "apply"
 
 // RestoreCommand is the [Operation.Command] of restore.
-const RestoreCommand = "restore"
+const RestoreCommand = "backup restore"
 
 // RecoverCommand is the [Operation.Command] of etcd recover.
 const RecoverCommand = "etcd recover"

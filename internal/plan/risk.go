@@ -26,7 +26,7 @@ const (
 	ChangeChart       RiskName = "change-chart"       // a Helm release loses objects or data
 	ChangeNetwork     RiskName = "change-network"     // the pod network or kube-proxy changes
 	ChangePolicies    RiskName = "change-policies"    // policies gain or lose their effect
-	CutPower          RiskName = "cut-power"          // a machine that the API needs is switched off
+	CutPower          RiskName = "cut-power"          // a machine is switched off at once
 	DeleteImages      RiskName = "delete-images"      // the user's images leave the nodes
 	DeleteObjects     RiskName = "delete-objects"     // objects are deleted, with all that they own
 	DeletePods        RiskName = "delete-pods"        // pods end that no controller creates again

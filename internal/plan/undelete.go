@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Undelete lists the objects that slipway undelete restores from an archive. The command prints it with -o json.
+// Undelete lists the objects that slipway backup undelete restores from an archive. The command prints it with -o json.
 type Undelete struct {
 	Archive string     `json:"archive"`
 	Taken   time.Time  `json:"taken"`

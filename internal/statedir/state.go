@@ -55,7 +55,7 @@ const UnknownPlugin = "unknown"
 func AppliedFrom(c *config.Cluster) Applied {
 	n := c.Network
 	return Applied{
-		Kubernetes: c.Kubernetes, Pods: cmp.Or(n.PodRange(), config.None), Services: config.CommaList(n.ServiceRanges()), DNS: n.DNS,
+		Kubernetes: c.Kubernetes, Pods: cmp.Or(n.PodRange(), config.Off), Services: config.CommaList(n.ServiceRanges()), DNS: n.DNS,
 		Plugin: n.Plugin, NoProxy: !n.HasProxy(),
 	}
 }

@@ -94,7 +94,7 @@ func (s *State) SetVersionChange(c VersionChange) {
 	}
 }
 
-// Restore is one slipway restore: its source, its members and its progress. It is recorded before anything is stopped.
+// Restore is one slipway backup restore: its source, its members and its progress. It is recorded before anything is stopped.
 type Restore struct {
 	ID         string       `json:"id"`     // identifies the restore, and marks the data that it writes
 	SHA256     string       `json:"sha256"` // of the snapshot

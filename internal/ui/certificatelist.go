@@ -22,7 +22,9 @@ const mostWorkersListed = 10
 
 // Certificates prints the report of "slipway certs list". Unless all is set, the text has one row for the like
 // certificates of many workers. JSON is always complete.
-func (o *Output) Certificates(list *status.CertificateList, all bool) error {
+func (o *Output) Certificates(found *status.CertificateList, all bool) error {
+	list := new(*found)
+	list.Problems, list.Unchecked = o.problems(list.Problems), o.texts(list.Unchecked)
 	return o.Value(list, func(w io.Writer) error {
 		s := certificateText{statusText{o.out}, list.Time}
 		parts := []string{s.authorities(list), s.leaves(list.Certificates, all), s.people(list.People)}

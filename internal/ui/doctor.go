@@ -3,6 +3,7 @@ package ui
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/charmbracelet/x/ansi"
@@ -20,12 +21,24 @@ const stillSettling = "Still settling: these may pass by themselves"
 
 // Diagnosis prints the findings of slipway doctor, with their evidence and remedies, or d as JSON.
 func (o *Output) Diagnosis(d *status.Diagnosis) error {
+	d = o.diagnosis(d)
 	return o.Value(d, func(w io.Writer) error {
 		s := statusText{o.out}
 		fmt.Fprintf(w, "%s  %s  %s\n", s.Bold.Render(look.Clean(d.Subject)), health(s.Look, d.Health, string(d.Health)), s.Dim.Render(look.Plural(len(d.Findings), "finding")))
 		_, err := io.WriteString(w, s.steps(d.Path)+s.findings(d))
 		return err
 	})
+}
+
+// diagnosis returns d as it is printed.
+func (o *Output) diagnosis(d *status.Diagnosis) *status.Diagnosis {
+	out := *d
+	out.Findings, out.Unchecked = slices.Clone(d.Findings), o.texts(d.Unchecked)
+	for i := range out.Findings {
+		f := &out.Findings[i]
+		f.Remedy, f.Actions = o.Call.Parse(f.Remedy)
+	}
+	return &out
 }
 
 func (s statusText) steps(path []status.Step) (text string) {

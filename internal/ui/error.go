@@ -12,6 +12,8 @@ import (
 	"github.com/charmbracelet/x/ansi"
 
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/remedy"
+	"github.com/slipway/slipway/internal/config/hclfile"
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
@@ -36,27 +38,39 @@ type (
 // An error that formats itself, as those about the user's file do, is left to it, and so is one
 // with a JSON form of its own.
 func (o *Output) Error(err error) {
+	failures := Failures(err)
+	if inFile, is := errors.AsType[*hclfile.Error](err); is && len(failures) == 1 {
+		err = inFile.MapDetails(o.Call.Text)
+	}
+	actions := make([]remedy.Actions, len(failures))
+	for i, f := range failures {
+		failures[i].Error = o.Call.Text(f.Error)
+		failures[i].Remedy, actions[i] = o.Call.Parse(f.Remedy)
+	}
 	// Failing to write is ignored: stderr is gone, and with it the only place to say so.
 	if o.format == JSON {
 		enc := json.NewEncoder(o.err.W)
 		enc.SetEscapeHTML(false)
 		var own json.Marshaler
-		if errors.As(err, &own) && len(Failures(err)) == 1 {
+		if errors.As(err, &own) && len(failures) == 1 {
 			_ = enc.Encode(own)
 			return
 		}
-		for _, f := range Failures(err) {
-			_ = enc.Encode(f)
+		for i, f := range failures {
+			_ = enc.Encode(struct {
+				Failure
+				remedy.Actions
+			}{f, actions[i]})
 		}
 		return
 	}
 	var d diagnosed
-	if errors.As(err, &d) && len(Failures(err)) == 1 {
+	if errors.As(err, &d) && len(failures) == 1 {
 		width, _ := o.err.Size()
 		_ = d.Format(look.NewSafeWriter(o.err.W), width, o.err.Color)
 		return
 	}
-	_, _ = io.WriteString(look.NewSafeWriter(o.err.W), failureText(o.err, Failures(err)))
+	_, _ = io.WriteString(look.NewSafeWriter(o.err.W), failureText(o.err, failures))
 }
 
 // Failures lists the errors joined in err, without repetitions, sorted by node and text.

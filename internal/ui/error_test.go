@@ -86,7 +86,7 @@ func TestQuotedTextCommandsNoTerminal(t *testing.T) {
 }
 
 func TestRemedyIsNotWrapped(t *testing.T) {
-	command := "slipway apply --trust-bundle=sha256:" + strings.Repeat("a", 64)
+	command := "slipway apply --trusted-bundles=sha256:" + strings.Repeat("a", 64)
 	o, _, _ := output(Text)
 	o.err.Terminal = os.Stdin // any file counts as a terminal of 80 columns
 	got := failureBody(o.err, Failure{Error: strings.Repeat("word ", 100), Remedy: "run " + command}, "")

@@ -3,6 +3,7 @@ package ui
 import (
 	"fmt"
 	"io"
+	"net/url"
 	"strings"
 	"time"
 
@@ -19,24 +20,13 @@ const (
 	fullEnough = 0.8
 )
 
-// Etcd prints the Raft state, storage and problems of etcd's members as tables, or e as JSON.
-func (o *Output) Etcd(e *status.Etcd) error {
+// Etcd prints the Raft state, storage and problems of etcd's members as tables, or as JSON.
+func (o *Output) Etcd(report *status.Etcd) error {
+	e := new(*report)
+	e.Problems = o.problems(e.Problems)
 	return o.Value(e, func(w io.Writer) error {
 		s := etcdText{o.out.Look}
 		parts := []string{s.head(e), s.raftTable(e), s.storageTable(e)}
-		if len(e.Problems) > 0 {
-			parts = append(parts, problemList(o.out, e.Problems))
-		}
-		_, err := io.WriteString(w, strings.Join(parts, "\n"))
-		return err
-	})
-}
-
-// EtcdMembers prints a table of etcd's members with their roles and URLs, and any problems, or all of e as JSON.
-func (o *Output) EtcdMembers(e *status.Etcd) error {
-	return o.Value(e, func(w io.Writer) error {
-		s := etcdText{o.out.Look}
-		parts := []string{s.head(e), s.memberTable(e)}
 		if len(e.Problems) > 0 {
 			parts = append(parts, problemList(o.out, e.Problems))
 		}
@@ -104,11 +94,20 @@ func (s etcdText) mark(good bool) string {
 	return s.Bad.Render(s.Fail)
 }
 
+// peerHost returns the host of m's peer URL, or "".
+func peerHost(m status.EtcdMember) string {
+	u, err := url.Parse(m.Peer)
+	if err != nil {
+		return ""
+	}
+	return look.Clean(u.Hostname())
+}
+
 // raftTable is what members make of one another.
 func (s etcdText) raftTable(e *status.Etcd) string {
 	var rows [][]string
 	for _, m := range e.Members {
-		row := []string{s.Bold.Render(look.Clean(m.Name)), s.or(m.ID), s.role(m), s.mark(m.Healthy)}
+		row := []string{s.Bold.Render(look.Clean(m.Name)), s.or(m.ID), s.or(peerHost(m)), s.role(m), s.mark(m.Healthy)}
 		if !m.Answers {
 			rows = append(rows, s.unknown(row, 7))
 			continue
@@ -119,7 +118,7 @@ func (s etcdText) raftTable(e *status.Etcd) string {
 		}
 		rows = append(rows, append(row, s.or(look.Clean(m.Version)), s.or(look.Clean(m.Storage)), fmt.Sprint(m.Term), fmt.Sprint(m.Index), lag, fmt.Sprint(m.Revision), s.or(m.Hash)))
 	}
-	return s.Table([]string{"member", "id", "role", "healthy", "version", "storage", "term", "index", "log", "revision", "hash"}, rows)
+	return s.Table([]string{"member", "id", "address", "role", "healthy", "version", "storage", "term", "index", "log", "revision", "hash"}, rows)
 }
 
 // storageTable is what members have on their disks.
@@ -145,18 +144,6 @@ func (s etcdText) storageTable(e *status.Etcd) string {
 		rows = append(rows, append(row, look.Bytes(m.DBBytes), look.Bytes(m.InUse), free, quota, s.latency(m.Fsync), s.latency(m.Commit), s.alarms(m)))
 	}
 	return s.Table([]string{"member", "database", "in use", "free", "quota", "fsync p99", "commit p99", "alarms"}, rows)
-}
-
-func (s etcdText) memberTable(e *status.Etcd) string {
-	var rows [][]string
-	for _, m := range e.Members {
-		node := s.Warn.Render("not declared")
-		if m.Node != "" {
-			node = look.Clean(m.Node)
-		}
-		rows = append(rows, []string{s.Bold.Render(look.Clean(m.Name)), s.or(m.ID), s.role(m), s.mark(m.Healthy), node, look.Clean(m.Peer), s.or(look.Clean(m.Client))})
-	}
-	return s.Table([]string{"member", "id", "role", "healthy", "node", "peer", "client"}, rows)
 }
 
 // unknown is row with so many cells of which nothing is known.
@@ -234,9 +221,11 @@ func (o *Output) EtcdDefragmented(done []status.DefragResult) error {
 	return nil
 }
 
-// EtcdMembership prints the result of a change of etcd's members, with the healthy voters before and after, or m as
+// EtcdMembership prints the result of a change of etcd's members, with the healthy voters before and after, or as
 // JSON. what says what happened to the member, such as "removed".
-func (o *Output) EtcdMembership(m *status.MembershipChange, what string) error {
+func (o *Output) EtcdMembership(change *status.MembershipChange, what string) error {
+	m := new(*change)
+	m.Notes = o.texts(m.Notes)
 	return o.Value(m, func(w io.Writer) error {
 		id := ""
 		if m.ID != "" {

@@ -37,7 +37,7 @@ func sickEtcd() *status.Etcd {
 		status.EtcdMember{Name: "cp-4", Node: "cp-4", Peer: "https://10.0.0.14:2380"})
 	e.Problems = []check.Problem{
 		{Node: "cp-2", What: "dial tcp 10.0.0.12:2379: i/o timeout", Remedy: "if it is gone for good, slipway etcd remove cp-2"},
-		{Node: "cp-3", What: "alarm NOSPACE", Remedy: "slipway etcd alarm recover makes room and takes it back"},
+		{Node: "cp-3", What: "alarm NOSPACE", Remedy: "slipway etcd defrag --compact makes room and takes it back"},
 	}
 	return e
 }
@@ -51,13 +51,12 @@ func lostEtcd() *status.Etcd {
 // TestEtcd: what a reader must see of each state, whatever the layout.
 func TestEtcd(t *testing.T) {
 	for name, test := range map[string]struct {
-		e       *status.Etcd
-		status  []string
-		members []string
+		e      *status.Etcd
+		status []string
 	}{
-		"well": {wellEtcd(), []string{"healthy", "3 of 3 vote, 2 must", "1 may fail", "data equal on 3 members at revision 5012", "in sync", "62 %", "3.9 ms", "3.6.16"}, []string{"8e9e05c52164694d", "https://10.0.0.11:2380"}},
-		"sick": {sickEtcd(), []string{"degraded", "data differs", "12 behind", "61.0 ms", "NOSPACE", "99.0 % of", "00c0ffee", "slipway etcd remove cp-2"}, []string{"not declared", "learner", "none"}},
-		"lost": {lostEtcd(), []string{"no quorum", "1 of 3 answer, 2 must", "as cp-1 knows it", "data not compared: there are no two"}, []string{"no quorum"}},
+		"well": {wellEtcd(), []string{"healthy", "3 of 3 vote, 2 must", "1 may fail", "data equal on 3 members at revision 5012", "in sync", "62 %", "3.9 ms", "3.6.16", "8e9e05c52164694d", "10.0.0.11"}},
+		"sick": {sickEtcd(), []string{"degraded", "data differs", "12 behind", "61.0 ms", "NOSPACE", "99.0 % of", "00c0ffee", "slipway etcd remove cp-2", "learner", "none"}},
+		"lost": {lostEtcd(), []string{"no quorum", "1 of 3 answer, 2 must", "as cp-1 knows it", "data not compared: there are no two"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			has := func(text string, words []string) {
@@ -73,12 +72,6 @@ func TestEtcd(t *testing.T) {
 			}
 			has(stdout.String(), test.status)
 			golden(t, "etcd-"+name+".txt", stdout.String())
-			o, stdout, _ = output(Text)
-			if err := o.EtcdMembers(test.e); err != nil {
-				t.Fatal(err)
-			}
-			has(stdout.String(), test.members)
-			golden(t, "etcd-members-"+name+".txt", stdout.String())
 		})
 	}
 	o, stdout, _ := output(JSON)

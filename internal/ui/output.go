@@ -11,11 +11,14 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"sigs.k8s.io/yaml"
 
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/remedy"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/ui/live"
 	"github.com/slipway/slipway/internal/ui/look"
 )
@@ -42,8 +45,9 @@ func ParseFormat(s string) (Format, error) {
 // Output prints the results, progress and errors of one command in the chosen [Format]. Its methods must not be called
 // while a feed from [Output.StartProgress] is open.
 type Output struct {
-	Quiet    bool       // print only results, warnings and errors
-	Log      event.Sink // receives every event of a feed, even if it is not shown; may be nil
+	Quiet    bool        // print only results, warnings and errors
+	Log      event.Sink  // receives every event of a feed, even if it is not shown; may be nil
+	Call     remedy.Call // completes the commands in all messages
 	format   Format
 	out, err look.Stream
 }
@@ -76,7 +80,7 @@ func (o *Output) Text(text func(io.Writer) error) error {
 // Note prints a formatted line to stderr. It prints nothing for JSON output, or if Quiet is set.
 func (o *Output) Note(format string, args ...any) {
 	if o.format == Text && !o.Quiet {
-		fmt.Fprintf(look.NewSafeWriter(o.err.W), format+"\n", args...)
+		fmt.Fprintln(look.NewSafeWriter(o.err.W), o.Call.Text(fmt.Sprintf(format, args...)))
 	}
 }
 
@@ -84,7 +88,7 @@ func (o *Output) Note(format string, args ...any) {
 // output.
 func (o *Output) Warn(format string, args ...any) {
 	if o.format == Text {
-		fmt.Fprintf(look.NewSafeWriter(o.err.W), "Warning: "+format+"\n", args...)
+		fmt.Fprintln(look.NewSafeWriter(o.err.W), "Warning:", o.Call.Text(fmt.Sprintf(format, args...)))
 	}
 }
 
@@ -106,9 +110,9 @@ func (o *Output) StartProgress(c live.Options) live.Feed {
 		if c.Query {
 			w = o.err.W
 		}
-		return logged{live.NewJSON(w, c), o.Log}
+		return logged{live.NewJSON(w, c), o.Log, o.Call}
 	}
-	return logged{live.New(o.err, c), o.Log}
+	return logged{live.New(o.err, c), o.Log, o.Call}
 }
 
 // Events returns a sink that writes events to stdout as lines of JSON. It returns nil if the format is text.
@@ -125,6 +129,26 @@ func (o *Output) Times(times []live.StageTime, elapsed time.Duration) {
 		return
 	}
 	fmt.Fprint(o.err.W, "\n"+live.TimeTable(o.err, times, elapsed))
+}
+
+// texts returns messages as they are printed.
+func (o *Output) texts(messages []string) []string {
+	out := slices.Clone(messages)
+	for i, message := range out {
+		out[i] = o.Call.Text(message)
+	}
+	return out
+}
+
+// problems returns problems as they are printed.
+func (o *Output) problems(problems []check.Problem) []check.Problem {
+	out := slices.Clone(problems)
+	for i := range out {
+		p := &out[i]
+		p.What, p.Evidence = o.Call.Text(p.What), o.texts(p.Evidence)
+		p.Remedy, p.Actions = o.Call.Parse(p.Remedy)
+	}
+	return out
 }
 
 // document writes v on stdout, indented.
@@ -152,12 +176,16 @@ func (d yamlDocuments) Write(document []byte) (int, error) {
 // logged is a feed that also sends every event to a log. Events of kind Ran go only to the log.
 type logged struct {
 	live.Feed
-	log event.Sink // nil for none
+	log  event.Sink // nil for none
+	call remedy.Call
 }
 
 func (l logged) Emit(e event.Event) {
 	if e.Time.IsZero() {
 		e.Time = time.Now()
+	}
+	if e.Kind != event.Ran {
+		e.Message = l.call.Text(e.Message)
 	}
 	if l.log != nil {
 		l.log.Emit(e)

@@ -13,9 +13,14 @@ import (
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
-// Plan prints p as text or as JSON. Unless full is set, the text summarizes many creations of one kind, and truncates
+// Plan prints a plan as text or as JSON. Unless full is set, the text summarizes many creations of one kind, and truncates
 // long diffs. It always lists each update and deletion.
-func (o *Output) Plan(p *plan.Plan, full bool) error {
+func (o *Output) Plan(planned *plan.Plan, full bool) error {
+	p := new(*planned)
+	p.Steps, p.Warnings, p.Risks = o.steps(p.Steps), o.texts(p.Warnings), slices.Clone(p.Risks)
+	for i, r := range p.Risks {
+		p.Risks[i].Text = o.Call.Text(r.Text)
+	}
 	if o.format == JSON {
 		return o.document(p)
 	}
@@ -50,6 +55,15 @@ func planText(s look.Stream, p *plan.Plan, full bool) string {
 	return w.String()
 }
 
+// steps returns steps as they are printed.
+func (o *Output) steps(steps []plan.Step) []plan.Step {
+	out := slices.Clone(steps)
+	for i, s := range out {
+		out[i].Does = o.Call.Text(s.Does)
+	}
+	return out
+}
+
 // Steps prints the table of steps that [Output.Plan] shows, for a command that is about to ask for confirmation. It
 // writes to stderr, like the question. It prints nothing if the format is JSON.
 func (o *Output) Steps(steps []plan.Step) error {
@@ -57,7 +71,7 @@ func (o *Output) Steps(steps []plan.Step) error {
 		return nil
 	}
 	w := &planWriter{Look: o.err.Look}
-	w.steps(&plan.Plan{Steps: steps})
+	w.steps(&plan.Plan{Steps: o.steps(steps)})
 	_, err := io.WriteString(look.NewSafeWriter(o.err.W), w.String()+"\n")
 	return err
 }

@@ -18,11 +18,19 @@ import (
 
 // Status prints the cluster's status as tables of nodes, components, etcd members and problems, or as JSON.
 func (o *Output) Status(s *status.Status) error {
+	s = o.status(s)
 	if o.format == JSON {
 		return o.document(s)
 	}
 	_, err := io.WriteString(look.NewSafeWriter(o.out.W), statusText{o.out}.dashboard(s))
 	return err
+}
+
+// status returns s as it is printed.
+func (o *Output) status(s *status.Status) *status.Status {
+	out := *s
+	out.Problems, out.Operation = o.problems(s.Problems), o.Call.Text(s.Operation)
+	return &out
 }
 
 // statusText is what is known of a cluster as text.
@@ -415,6 +423,7 @@ func (s statusText) function(f *status.FunctionalTests) string {
 func (o *Output) Watch() func(*status.Status, *status.Diagnosis) error {
 	board, s := live.NewBoard(o.out), statusText{o.out}
 	return func(st *status.Status, d *status.Diagnosis) error {
+		st, d = o.status(st), o.diagnosis(d)
 		if o.format == JSON {
 			return json.NewEncoder(o.out.W).Encode(map[string]any{"status": st, "diagnosis": d})
 		}

@@ -21,7 +21,7 @@ func (o *Output) Undelete(u *plan.Undelete) error {
 			switch {
 			case r.Refused != "":
 				refused++
-				w.printf("  %s %s: %s\n", w.Bad.Render(w.Pad("refused", 9)), look.OneLine(r.ID), r.Refused)
+				w.printf("  %s %s: %s\n", w.Bad.Render(w.Pad("refused", 9)), look.OneLine(r.ID), o.Call.Text(r.Refused))
 				continue
 			case r.Writes():
 				written++
@@ -43,7 +43,7 @@ func (o *Output) Undelete(u *plan.Undelete) error {
 			w.printf("%s\n", w.Bad.Render("The data of "+look.Plural(empty, "claim")+" is gone. Restore it with the application's own tools."))
 		}
 		for _, kind := range u.Unread {
-			w.printf("%s %s\n", w.Bad.Render("Not read from the archive:"), kind)
+			w.printf("%s %s\n", w.Bad.Render("Not read from the backup:"), kind)
 		}
 	})
 }

@@ -1,4 +1,4 @@
-# Serves Services in clusters with proxy = "none". kube-router's own proxy needs IPVS, which the kernel of a lab may lack. So this is the
+# Serves Services in clusters with proxy = false. kube-router's own proxy needs IPVS, which the kernel of a lab may lack. So this is the
 # machine's kube-proxy program, in a DaemonSet of the user's. Tests fill in API_HOST and KUBE_PROGRAM.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

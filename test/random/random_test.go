@@ -133,7 +133,7 @@ func TestIsDocumented(t *testing.T) {
 		code int
 		want bool
 	}{
-		{"apply --yes", 3, true}, {"plan", 2, true}, {"etcd diff a", 2, true},
+		{"apply --yes", 3, true}, {"plan", 2, true}, {"backup diff a", 2, true},
 		{"apply", 2, false}, {"etcd defrag", 2, false}, {"status", 8, false}, {"plan", 9, false}, {"plan", -1, false},
 	} {
 		if got := IsDocumented(strings.Fields(c.line), c.code); got != c.want {
@@ -143,15 +143,15 @@ func TestIsDocumented(t *testing.T) {
 }
 
 func TestRemediesGiveUpOnlyLostData(t *testing.T) {
-	const one = "Error: cp-1: its etcd data is missing\n  → If the disk is lost for good, --data-lost\n cp-1 replaces the member"
-	const two = "Error: no quorum\n  → slipway etcd recover -f cluster.hcl --data-lost cp-1,cp-2 makes a cluster of what is left"
-	if r, found := FindRemedy(one, []string{"cp-1"}); !found || !slices.Equal(r.Flags, []string{"--data-lost", "cp-1"}) {
+	const one = "Error: cp-1: its etcd data is missing\n  → If the disk is lost for good, --accept\n data-loss=cp-1 replaces the member"
+	const two = "Error: no quorum\n  → slipway etcd recover --accept data-loss=cp-1,cp-2 -f cluster.hcl makes a cluster of what is left"
+	if r, found := FindRemedy(one, []string{"cp-1"}); !found || !slices.Equal(r.Flags, []string{"--accept", "data-loss=cp-1"}) {
 		t.Errorf("got %v, %t", r, found)
 	}
-	if r, found := FindRemedy(two, []string{"cp-2", "cp-1"}); !found || !slices.Contains(r.First, "cp-1,cp-2") {
+	if r, found := FindRemedy(two, []string{"cp-2", "cp-1"}); !found || !slices.Contains(r.First, "data-loss=cp-1,cp-2") {
 		t.Errorf("got %v, %t", r, found)
 	}
-	for _, output := range []string{one, two, "! add --overrule 3\nError: still waiting"} {
+	for _, output := range []string{one, two, "! add --accept revert=3\nError: still waiting"} {
 		if r, found := FindRemedy(output, []string{"cp-2"}); found {
 			t.Errorf("%s: got %v", output, r)
 		}

@@ -25,21 +25,22 @@ func FindRemedy(output string, lost []string) (Remedy, bool) {
 	areLost := func(names string) bool {
 		return !slices.ContainsFunc(strings.Split(names, ","), func(name string) bool { return !slices.Contains(lost, name) })
 	}
+	const loss = `(--gone|--accept) ((?:data-loss=)?([\w,-]+))` // the flag, its value, and the names in it
 	switch {
-	case says(`add --overrule (\d+)`):
-		return Remedy{Flags: []string{"--overrule", match[1]}}, true
-	case says(`(--data-lost) (\S+) replaces`), says(`say so with (--gone|--data-lost) (\S+)`):
-		return Remedy{Flags: match[1:]}, areLost(match[2])
-	case says(`slipway etcd recover -f \S+ (--gone|--data-lost) (\S+) makes`):
-		return Remedy{First: []string{"etcd", "recover", "--yes", match[1], match[2]}}, areLost(match[2])
-	case says(`slipway etcd recover -f \S+ makes`):
+	case says(`add (--accept) (revert=\d+)`):
+		return Remedy{Flags: match[1:]}, true
+	case says(`slipway etcd recover ` + loss + `(?: -f \S+)? makes`):
+		return Remedy{First: []string{"etcd", "recover", "--yes", match[1], match[2]}}, areLost(match[3])
+	case says(loss + ` replaces`), says(`say so with ` + loss):
+		return Remedy{Flags: match[1:3]}, areLost(match[3])
+	case says(`slipway etcd recover(?: -f \S+)? makes`):
 		return Remedy{First: []string{"etcd", "recover", "--yes"}}, len(lost) > 0
-	case says(`--abandon calls the recovery off`):
+	case says(`--abandon(?: -f \S+)? calls the recovery off`):
 		return Remedy{Flags: []string{"--abandon"}}, true
-	case says(`slipway rollback finishes it`):
+	case says(`slipway rollback(?: -f \S+)? finishes it`):
 		return Remedy{First: []string{"rollback", "--yes"}}, true
 	case says(`First run slipway node in (\S+)`):
-		return Remedy{First: []string{"node", "in", match[1], "--force"}}, true
+		return Remedy{First: []string{"node", "in", match[1], "--accept=unhealthy-node"}}, true
 	case says(`Write kubernetes = "([^"]+)"`):
 		return Remedy{Kubernetes: match[1]}, true
 	}

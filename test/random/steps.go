@@ -59,13 +59,13 @@ var kinds = []kind{
 	{line: "doctor service kube-dns -n kube-system", weight: 1},
 	{line: "certs list", weight: 1},
 	{line: "export", weight: 1},
-	{line: "hosts scan --yes", weight: 1},
+	{line: "node scan --yes", weight: 1},
 	{line: "kubeconfig --user carol", weight: 1, changes: true},
 	{line: "kubectl delete pvc CLAIM --wait=false --request-timeout=10s", weight: 2, actors: team},
 	{line: "token list", weight: 1},
 	{line: "token create", weight: 3, changes: true},
 	{line: "token delete TOKEN", weight: 2, changes: true},
-	{line: "join-command", weight: 2, changes: true},
+	{line: "token create --print-join-command", weight: 2, changes: true},
 	{line: "image list", weight: 1},
 	{line: "image load IMAGE", weight: 3, changes: true},
 	{line: "image remove example.com/random:1 --yes", weight: 2, changes: true},
@@ -73,34 +73,32 @@ var kinds = []kind{
 	{line: "node out NODE --yes", weight: 2, changes: true, takes: 15 * time.Second, effect: (*model).takeOut},
 	{line: "node in NODE", weight: 1, changes: true, takes: 15 * time.Second},
 	{line: "stop --yes", weight: 2, actors: team, changes: true, takes: 30 * time.Second, effect: (*model).takeOut},
-	{line: "start --wait 20s", weight: 2, actors: team, changes: true, takes: 15 * time.Second},
+	{line: "start --grace-period 20s", weight: 2, actors: team, changes: true, takes: 15 * time.Second},
 	{line: "maintain --run true --yes", weight: 2, changes: true, takes: 90 * time.Second, effect: (*model).takeOut},
 	{line: "maintain NODE --reboot always --yes", weight: 2, changes: true, takes: time.Minute, effect: (*model).takeOut},
 
 	{line: "etcd status", weight: 2},
-	{line: "etcd members", weight: 1},
 	{line: "etcd snapshot", weight: 2},
-	{line: "etcd backups", weight: 1},
+	{line: "backup list", weight: 1},
 	{line: "etcd alarm list", weight: 1},
 	{line: "etcd alarm disarm", weight: 1, changes: true},
-	{line: "etcd alarm recover", weight: 2, changes: true},
+	{line: "etcd defrag --compact", weight: 2, changes: true},
 	{line: "certs renew", weight: 2, changes: true, takes: 20 * time.Second},
 	{line: "etcd defrag --all", weight: 3, changes: true, takes: 4 * time.Second},
 	{line: "certs revoke mallory", weight: 1, changes: true, takes: 30 * time.Second},
-	{line: "etcd promote PLANE", weight: 1, changes: true},
-	{line: "etcd remove PLANE --force --yes", weight: 2, changes: true, when: (*model).hasAllData, effect: (*model).loseData},
-	{line: "etcd backup BACKUP --recipient RECIPIENT", weight: 5, actors: team, changes: true, takes: 2 * time.Second},
-	{line: "etcd verify ARCHIVE --identity IDENTITY --bundle BUNDLE", weight: 1},
-	{line: "etcd show ARCHIVE -n default", weight: 1},
-	{line: "etcd diff ARCHIVE -n default", weight: 1},
-	{line: "undelete --from ARCHIVE -n default --yes", weight: 2, changes: true, takes: 10 * time.Second},
-	{line: "restore ARCHIVE --yes", weight: 4, actors: operators, changes: true, takes: time.Minute},
+	{line: "etcd remove PLANE --accept healthy-member --yes", weight: 2, changes: true, when: (*model).hasAllData, effect: (*model).loseData},
+	{line: "backup create BACKUP --recipients RECIPIENT", weight: 5, actors: team, changes: true, takes: 2 * time.Second},
+	{line: "backup verify ARCHIVE --identity IDENTITY --bundle BUNDLE", weight: 1},
+	{line: "backup show ARCHIVE -n default", weight: 1},
+	{line: "backup diff ARCHIVE -n default", weight: 1},
+	{line: "backup undelete --from ARCHIVE -n default --yes", weight: 2, changes: true, takes: 10 * time.Second},
+	{line: "backup restore ARCHIVE --yes", weight: 4, actors: operators, changes: true, takes: time.Minute},
 	{line: "etcd recover --yes", weight: 1, actors: operators, changes: true, when: (*model).mayRecover, effect: (*model).loseData},
 	{line: "etcd recover --yes", weight: 80, actors: operators, takes: time.Minute, when: (*model).needsRecovery, effect: (*model).recover},
 
-	{line: "drill leader-loss --agree random --rate 5 --calm 2s", weight: 1, actors: team, changes: true},
-	{line: "drill node-loss --agree random --rate 5 --calm 2s --for 10s", weight: 1, actors: team, changes: true},
-	{line: "drill watch --agree random --rate 5 --for 5s", weight: 1, actors: team, changes: true},
+	{line: "drill leader-loss --accept drill=random --rate 5 --baseline 2s", weight: 1, actors: team, changes: true},
+	{line: "drill partition --accept drill=random --rate 5 --baseline 2s --for 10s", weight: 1, actors: team, changes: true},
+	{line: "drill watch --accept drill=random --rate 5 --for 5s", weight: 1, actors: team, changes: true},
 
 	{line: "certs extend --yes", weight: 1, changes: true},
 	{line: "certs rotate --yes", weight: 2, changes: true, takes: 3 * time.Minute},
@@ -131,12 +129,11 @@ var kinds = []kind{
 
 // Excluded names the commands, and groups of commands, that are no steps, and says why.
 var Excluded = map[string]string{
-	"new": offline, "validate": offline, "fmt": offline, "version": offline, "bundle": offline, "lab": offline,
+	"help": offline, "new": offline, "validate": offline, "fmt": offline, "version": offline, "bundle": offline, "lab": offline,
 	"init": byHand, "join": byHand, "reset": byHand, "upgrade": byHand,
-	"power": needsBMC, "drill machine-loss": needsBMC,
-	"drill etcd-restore": repeats, "drill quorum-loss": repeats, "drill upgrade": repeats, "drill disk-full": repeats,
-	"etcd restore": "it is another name of restore",
-	"helm":         "the campaign has no charts",
+	"node power": needsBMC, "drill power-loss": needsBMC,
+	"drill restore": repeats, "drill quorum-loss": repeats, "drill upgrade": repeats, "drill disk-full": repeats,
+	"helm": "the campaign has no charts",
 }
 
 const (
@@ -166,10 +163,10 @@ func split(line string) (commands [][]string) {
 // IsDocumented reports whether docs/manual/errors.md allows the command to end with the exit code.
 func IsDocumented(args []string, code int) bool {
 	only := map[int][]string{
-		2: {"plan", "undelete", "etcd diff", "etcd verify"},
+		2: {"plan", "backup undelete", "backup diff", "backup verify"},
 		6: {"apply", "rollback", "certs"},
 		7: {"drill"},
-		8: {"plan", "apply", "certs"},
+		8: {"plan", "apply", "certs", "destroy", "start"},
 	}
 	line := strings.Join(args, " ") + " "
 	return slices.Contains([]int{0, 1, 3, 4, 5}, code) ||

@@ -61,7 +61,7 @@ func Read(ctx context.Context, f *fleet.Fleet) (*status.CertificateList, error) 
 		list.People = listPeople(f.Certs.Access)
 	}
 	if f.LocalNode != "" {
-		list.Unchecked = append(list.Unchecked, "other machines: run slipway certs list there")
+		list.Unchecked = append(list.Unchecked, "other machines: run `slipway certs list` there")
 	}
 	return list, nil
 }
@@ -77,7 +77,7 @@ func build(f *fleet.Fleet, machines []*fleet.Machine) *status.CertificateList {
 		if m.ConnectErr != nil {
 			problems.Add(name, []certificates.Finding{{Problem: check.Problem{Topic: check.TopicMachine,
 				What: "the certificates could not be read", Evidence: []string{sanitize.Line(m.ConnectErr.Error())},
-				Remedy: f.CommandLine("doctor")}}})
+				Remedy: "`slipway doctor`"}}})
 			continue
 		}
 		if m.Node.Role != config.ControlPlane {

@@ -51,7 +51,7 @@ func Renew(names []string) operation.Operation[*operation.Result[[]Result]] {
 			p.Steps = append(p.Steps, step.New("renew", "its certificates are renewed", func(ctx context.Context) error {
 				m, err := reach(ctx, f, n)
 				if fleet.IsUnreachable(err) {
-					unreachable = errors.Join(unreachable, err)
+					unreachable = errors.Join(unreachable, exit.Wrap(err).WithCode(exit.Skipped))
 					return nil
 				}
 				if err != nil {
@@ -105,7 +105,7 @@ func reach(ctx context.Context, f *fleet.Fleet, n config.Node) (*fleet.Machine, 
 // renewMachine renews the certificates of m. For a worker it then waits until the restarted kubelet uses the API.
 func renewMachine(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) ([]string, error) {
 	if m.Facts.Cluster == "" {
-		return nil, fleet.UnfitError(m.Node.Name, "it is not part of the cluster yet", "run slipway apply")
+		return nil, fleet.UnfitError(m.Node.Name, "it is not part of the cluster yet", "run `slipway apply`")
 	}
 	if m.Node.Role == config.ControlPlane {
 		renewed, err := m.Agent.RenewCertificates(ctx, node.RenewRequest{Lifetime: f.Cluster.PKI.Lifetime})

@@ -256,7 +256,7 @@ func Parse(c *config.Cluster, args []string, all, undo bool) (Request, error) {
 			r.Admin = true
 		case slices.Contains([]string{"system:masters", pki.SuperAdmin, "kubernetes-super-admin"}, arg):
 			return r, exit.New(exit.Input, arg+" cannot be revoked: Kubernetes lets the group system:masters pass every check",
-				"replace the CA: slipway certs rotate, and then slipway certs rotate --finish")
+				"replace the CA: `slipway certs rotate`, and then `slipway certs rotate --finish`")
 		case isNode && len(validation.IsDNS1123Subdomain(node)) > 0:
 			return r, exit.Errorf(exit.Input, "%q is not the name of a node: expected one such as node/w-1", node)
 		case isNode:
@@ -272,7 +272,7 @@ func Parse(c *config.Cluster, args []string, all, undo bool) (Request, error) {
 	}
 	if undo && (r.Admin || len(r.Users) > 0) {
 		return r, exit.New(exit.Input, "--undo is only for nodes: other revocations are final",
-			"create a new kubeconfig with slipway kubeconfig")
+			"create a new kubeconfig with `slipway kubeconfig`")
 	}
 	return r, nil
 }
@@ -295,7 +295,7 @@ func (r Request) apply(list access.List, c *config.Cluster, now time.Time) (acce
 			list, result.Admitted = list.AdmitNode(name, now), append(result.Admitted, access.NodePrefix+name)
 		case slices.ContainsFunc(c.ControlPlanes(), func(n config.Node) bool { return n.Name == name }):
 			return list, nil, exit.New(exit.Input, name+" is a control plane: it has the CA's key, and can issue any certificate",
-				"remove the machine from the cluster, and replace the keys: slipway certs rotate")
+				"remove the machine from the cluster, and replace the keys: `slipway certs rotate`")
 		default:
 			users = append(users, access.NodePrefix+name)
 		}
@@ -342,7 +342,7 @@ func restart(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.S
 	d.Overrule = func(err error) error {
 		if !f.BreakLock {
 			return exit.Wrap(err).WithRemedy("to restart the only API server that is ready: " +
-				f.CommandLine("certs revoke --restart-only --break-lock"))
+				"`slipway certs revoke --restart-only --accept break-lock`")
 		}
 		fleet.Warn(sink, err.Error()) // in a cluster made by hand, a thief can declare control planes that do not exist
 		return nil
@@ -423,7 +423,7 @@ func waitEnforced(ctx context.Context, f *fleet.Fleet, reviews []review) (enforc
 			}})
 		done[slices.Index(planes, m)] = err == nil
 		if err != nil {
-			return fmt.Errorf("%w. See journalctl -u %s there. If that service is missing, run slipway apply, "+
+			return fmt.Errorf("%w. See `journalctl -u %s` there. If that service is missing, run `slipway apply`, "+
 				"or upgrade Kubernetes on a cluster that was made by hand", err, layout.AccessService)
 		}
 		return nil
@@ -436,7 +436,7 @@ func waitEnforced(ctx context.Context, f *fleet.Fleet, reviews []review) (enforc
 		}
 	}
 	if err == nil && len(enforcing) == 0 {
-		err = errors.New("the access list is stored, but no API server is ready to show that it holds: see slipway status")
+		err = errors.New("the access list is stored, but no API server is ready to show that it holds: see `slipway status`")
 	}
 	return enforcing, pending, err
 }

@@ -43,7 +43,9 @@ type Dependent struct {
 }
 
 // String returns one sentence with the remedy.
-func (d Dependent) String() string { return sanitize.Line(d.What + " " + d.Why + ": " + d.Remedy) }
+func (d Dependent) String() string {
+	return sanitize.Line(d.What+" "+d.Why) + ": " + sanitize.Remedy(d.Remedy)
+}
 
 // Dependents lists what still uses old keys. Those that would break come first.
 type Dependents []Dependent
@@ -60,7 +62,7 @@ func (all Dependents) Err() error {
 		return nil
 	}
 	return exit.Errorf(exit.Failed, "%w:\n  %s", ErrDependents, strings.Join(sanitize.Lines(lines, 10), "\n  ")).
-		WithRemedy("repair these, and run the command again. With --force, they stop working")
+		WithRemedy("repair these, and run the command again. With `--accept broken-workloads`, they stop working")
 }
 
 // FindDependents returns the unfinished rotation, and what in the cluster still uses its old keys. It cannot
@@ -116,7 +118,7 @@ func findNodes(ctx context.Context, f *fleet.Fleet) (Dependents, error) {
 	for _, n := range f.Cluster.Nodes {
 		if !slices.ContainsFunc(f.Machines, func(m *fleet.Machine) bool { return m.Node.Name == n.Name && m.Host != nil && !m.Skipped() }) {
 			found = append(found, Dependent{"node " + n.Name, "does not answer, and may have only the old keys",
-				"once it is back, run slipway apply -f " + f.Cluster.File, true})
+				"once it is back, run `slipway apply`", true})
 		}
 	}
 	return found, err
@@ -128,7 +130,7 @@ func findUnmanagedNodes(ctx context.Context, f *fleet.Fleet) (found Dependents, 
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		if !f.Declares(name) {
 			found = append(found, Dependent{"node " + name, "is not in the cluster file, and does not get the new keys",
-				"add it to the file, as slipway export shows it, and apply", true})
+				"add it to the file, as `slipway export` shows it, and apply", true})
 		}
 	}
 	return found, err
@@ -143,7 +145,7 @@ func findPods(ctx context.Context, f *fleet.Fleet, client *kube.Client) (found D
 		}
 		for _, pod := range slices.Sorted(slices.Values(slices.Concat(slices.Collect(maps.Values(stale))...))) {
 			namespace, name, _ := strings.Cut(pod, "/")
-			found = append(found, Dependent{"pod " + pod, "has a token of the old key", "kubectl -n " + namespace + " delete pod " + name, true})
+			found = append(found, Dependent{"pod " + pod, "has a token of the old key", "`kubectl -n " + namespace + " delete pod " + name + "`", true})
 		}
 	}
 	if f.Certs.OldPublicKey(pki.KeyKubernetesCA) == nil {
@@ -159,7 +161,7 @@ func findPods(ctx context.Context, f *fleet.Fleet, client *kube.Client) (found D
 	for _, namespace := range slices.Sorted(maps.Keys(counts)) {
 		found = append(found, Dependent{
 			"namespace " + namespace, fmt.Sprintf("has pods (%d) that may trust the old CA until they restart", counts[namespace]),
-			"after the last phase, kubectl -n " + namespace + " rollout restart deployment,statefulset,daemonset", false,
+			"after the last phase, `kubectl -n " + namespace + " rollout restart deployment,statefulset,daemonset`", false,
 		})
 	}
 	return found, err

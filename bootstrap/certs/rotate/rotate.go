@@ -176,7 +176,7 @@ func describeEnded(grants []access.Grant) []string {
 	}
 	slices.Sort(users)
 	return []string{"the kubeconfigs of " + strings.Join(sanitize.Lines(slices.Compact(users), 20), ", ") +
-		" stop working when the rotation begins. Afterwards, create new ones with slipway kubeconfig --user"}
+		" stop working when the rotation begins. Afterwards, create new ones with `slipway kubeconfig --user`"}
 }
 
 // endGrants ends the access of people before a control plane has new keys. A thief's grant could read those.
@@ -227,7 +227,7 @@ func reencrypt(ctx context.Context, f *fleet.Fleet) error {
 	}
 	remedy := cmp.Or(exit.Remedy(err), "run the command again")
 	if !f.Certs.Rotation().OnlyEncryption() {
-		remedy = "if a thief causes this, drop all other old keys first: slipway certs rotate --finish --force -f " + f.Cluster.File +
+		remedy = "if a thief causes this, drop all other old keys first: `slipway certs rotate --finish --accept broken-workloads`" +
 			"\nOtherwise " + remedy
 	}
 	return exit.Wrap(fmt.Errorf("%w: %w", errNotEncrypted, err)).WithRemedy(remedy)
@@ -266,7 +266,7 @@ func (p phase) run(ctx context.Context) error { return p.Run(ctx, operation.Cons
 // skippedError returns an error with the code [exit.Skipped] if the phase has skipped machines.
 func (p phase) skippedError() error {
 	if err := p.Incomplete(); err != nil {
-		return exit.Wrap(err).WithRemedy("all other machines have the keys. Run slipway apply when these answer")
+		return exit.Wrap(err).WithRemedy("all other machines have the keys. Run `slipway apply` when these answer")
 	}
 	return nil
 }
@@ -355,12 +355,12 @@ func retire(ctx context.Context, f *fleet.Fleet, issuing *pki.Set, notEncrypted 
 		fleet.Warn(f.Sink, err.Error()+": "+exit.Remedy(err))
 	}
 	return exit.New(exit.Failed, "the machines that answer have dropped all other old keys, but "+notEncrypted.Error(),
-		"slipway certs rotate --finish -f "+f.Cluster.File+" drops that one, or names what refuses Secrets")
+		"`slipway certs rotate --finish` drops that one, or names what refuses Secrets")
 }
 
 // guardFinish returns an error unless the last phase of a rotation is the next, or may have been interrupted.
 func guardFinish(keys *pki.Set, c *config.Cluster) error {
-	remedy := "run slipway certs rotate -f " + c.File + " first"
+	remedy := "run `slipway certs rotate` first"
 	switch phase := keys.Rotation().Phase; {
 	case phase == pki.Trusting:
 		return exit.New(exit.Input, "the new keys are not in use yet, so nothing was changed", remedy)

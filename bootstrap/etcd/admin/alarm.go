@@ -29,12 +29,12 @@ const (
 func alarmRemedy(kind string) string {
 	switch kind {
 	case nospace:
-		return "slipway etcd alarm recover makes room and takes it back"
+		return "`slipway etcd defrag --compact` makes room and takes it back"
 	case corrupt:
-		return "slipway etcd status compares the members' data; " +
-			"one that differs has to be replaced before slipway etcd alarm disarm"
+		return "`slipway etcd status` compares the members' data; " +
+			"one that differs has to be replaced before `slipway etcd alarm disarm`"
 	}
-	return "slipway etcd alarm disarm takes it back once its cause is mended"
+	return "`slipway etcd alarm disarm` takes it back once its cause is mended"
 }
 
 // readAlarms asks a healthy member for the alarms of all. Without quorum it collects what each member remembers.
@@ -83,7 +83,7 @@ func nameOf(q *quorum.Members, id uint64) string {
 }
 
 // corruptRemedy is the remedy for a CORRUPT alarm that cannot be disarmed yet, or that forbids defragmentation.
-const corruptRemedy = "replace the member that differs from the majority first; --force takes the alarm back all the same"
+const corruptRemedy = "replace the member that differs from the majority first; `--accept corrupt-data` takes the alarm back all the same"
 
 // Disarm returns the operation that clears all etcd alarms. Its value is those that were active. Unless force is set,
 // it refuses if there is a CORRUPT alarm and the members' data differs or cannot be compared.
@@ -126,7 +126,7 @@ func guardDisarmCorrupt(ctx context.Context, q *quorum.Members) error {
 			fmt.Sprintf("alarm CORRUPT: the others agree at revision %d, and the data of %s was not compared, "+
 				"since it does not answer", s.Compared.Revision, fleet.JoinWithAnd(left)),
 			"bring "+fleet.JoinWithAnd(left)+
-				" back, or replace it if it is gone for good; --force takes the alarm back all the same")
+				" back, or replace it if it is gone for good; `--accept corrupt-data` takes the alarm back all the same")
 	}
 	return nil
 }
@@ -220,7 +220,7 @@ func compact(ctx context.Context, q *quorum.Members, sink event.Sink) error {
 // fullError returns the error about a member whose database fills its quota even after defragmentation.
 func fullError(name, what string) error {
 	return exit.New(exit.Failed, name+": "+what,
-		"raise the quota (etcd { quota_gib = … } in the cluster's file, then slipway apply), "+
+		"raise the quota (`etcd { quota_gib = … }` in the cluster's file, then `slipway apply`), "+
 			"or delete objects through the API once alarms are disarmed: deleting takes no room").WithNode(name)
 }
 

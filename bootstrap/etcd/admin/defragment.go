@@ -43,7 +43,7 @@ func (d DefragmentOptions) selects(size, used int64) bool {
 // unhealthyError returns the error about a member that must be healthy and is not.
 func unhealthyError(name string, err error) error {
 	return exit.Errorf(exit.Failed, "%s: etcd's member is not healthy: %w", name, err).WithNode(name).WithRemedy(
-		"a member does not answer while it is defragmented, so the others must be well: slipway etcd status shows more")
+		"a member does not answer while it is defragmented, so the others must be well: `slipway etcd status` shows more")
 }
 
 // Freed is the result of [Defragment] and [RecoverSpace].
@@ -209,4 +209,4 @@ func addSnapshot(p *operation.Plan, f *fleet.Fleet, q *quorum.Members, before st
 }
 
 // noSnapshotHint ends the remedy where a user may skip the snapshot.
-const noSnapshotHint = "; --no-snapshot goes on without"
+const noSnapshotHint = "; `--accept no-snapshot` goes on without"

@@ -16,58 +16,14 @@ import (
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// MembershipPlan is the plan of [Promote] and [Remove].
+// MembershipPlan is the plan of [Remove].
 type MembershipPlan = operation.Result[status.MembershipChange]
-
-// Promote returns the operation that waits until the learner with that name or ID has caught up, and makes it a voting
-// member. It needs a quorum.
-func Promote(nameOrID string) operation.Operation[*MembershipPlan] {
-	return operation.Returning(operation.Promote, func(ctx context.Context, f *fleet.Fleet, p *MembershipPlan) error {
-		q, err := quorum.Open(ctx, f)
-		if err != nil {
-			return err
-		}
-		return planPromotion(f, q, nameOrID, p)
-	})
-}
-
-func planPromotion(f *fleet.Fleet, q *quorum.Members, nameOrID string, p *MembershipPlan) error {
-	e, err := q.Find(nameOrID)
-	if err != nil {
-		return err
-	}
-	if !e.Learner {
-		return exit.Errorf(exit.Input, "%s: it votes already", e.NodeName())
-	}
-	if err := q.RequireQuorum("promote " + e.NodeName()); err != nil {
-		return err
-	}
-	if !e.Healthy() {
-		return unhealthyError(e.NodeName(), e.Err)
-	}
-	before := q.Majority()
-	p.Value = status.MembershipChange{Member: e.NodeName(), ID: fmt.Sprintf("%x", e.ID), Before: before,
-		After: status.NewMajority(before.Voters+1, before.Voting+1)}
-	p.Steps = step.Stage(f, "vote", "its member gets a vote when it has caught up", func(ctx context.Context, sink event.Sink) error {
-		if err := record.Amend(ctx, f, nil, "etcd promote", record.Amendment{}); err != nil {
-			fleet.Warn(f.Sink, err.Error()) // the record is no reason to leave a learner without its vote
-		}
-		within, cancel := f.WithTimeout(ctx)
-		defer cancel()
-		voters := q.HealthyVoters()
-		leader := voters[len(voters)-1] // it knows how far the learner is
-		return wait.Wait(within, sink, wait.Condition{Name: "the learner has caught up and votes", Node: e.NodeName(),
-			Test: func(ctx context.Context) error { return leader.Conn.Promote(ctx, e.ID) }})
-	}, e.NodeName())
-	return nil
-}
 
 // RemoveOptions configures [Remove].
 type RemoveOptions struct {
@@ -155,9 +111,9 @@ func guardRemove(mode removeMode, q *quorum.Members, e *quorum.Member, force boo
 	switch needed := q.CheckSpare(e, quorum.Removal); {
 	case q.Without(e, quorum.Removal).Voters == 0:
 		return exit.New(exit.Failed, "remove "+e.NodeName()+": it is the only member",
-			"slipway reset on the machine, or slipway destroy, takes a whole cluster off")
+			"`slipway reset` on the machine, or `slipway destroy`, takes a whole cluster off")
 	case needed != nil:
-		return exit.Wrap(needed).WithRemedy("bring another member back first, or remove one that is dead: slipway etcd members shows them")
+		return exit.Wrap(needed).WithRemedy("bring another member back first, or remove one that is dead: `slipway etcd status` shows them")
 	case e.Healthy() && e.Machine != nil && !force:
 		return exit.New(exit.Failed, "remove "+e.NodeName()+": it is healthy, and a declared control plane: "+
 			"its machine would be left with an API server that has no etcd",
@@ -203,7 +159,7 @@ func (overSSH) find(q *quorum.Members, nameOrID string) (*quorum.Member, error) 
 	return q.Find(nameOrID)
 }
 
-func (overSSH) healthyRemedy() string { return "--force removes it all the same" }
+func (overSSH) healthyRemedy() string { return "`--accept healthy-member` removes it all the same" }
 
 func (s overSSH) addRemoval(q *quorum.Members, e *quorum.Member, p *MembershipPlan) {
 	p.Steps = append(p.Steps, step.New("remove", "its member leaves etcd", func(ctx context.Context) error {
@@ -211,7 +167,7 @@ func (s overSSH) addRemoval(q *quorum.Members, e *quorum.Member, p *MembershipPl
 			return err
 		}
 		p.Value.Notes = append(p.Value.Notes, fmt.Sprintf("%s still declares %s a control plane. To give it a new member: %s",
-			s.fleet.Cluster.File, e.NodeName(), s.fleet.CommandLine("apply")))
+			s.fleet.Cluster.File, e.NodeName(), "`slipway apply`"))
 		return nil
 	}, e.NodeName())...)
 }
@@ -235,7 +191,7 @@ func (h byHand) find(q *quorum.Members, nameOrID string) (*quorum.Member, error)
 }
 
 func (byHand) healthyRemedy() string {
-	return "slipway reset on that machine takes it out of the cluster in order; --force removes it all the same"
+	return "`slipway reset` on that machine takes it out of the cluster in order; `--accept healthy-member` removes it all the same"
 }
 
 // addRemoval changes the declaration last, so that an interrupted removal can be resumed.
@@ -252,7 +208,7 @@ func (h byHand) addRemoval(q *quorum.Members, e *quorum.Member, p *MembershipPla
 		if !e.Healthy() {
 			return removeDeadNode(ctx, h.fleet, e, peers[0], &p.Value)
 		}
-		p.Value.Notes = append(p.Value.Notes, "Run slipway reset on "+e.NodeName()+
+		p.Value.Notes = append(p.Value.Notes, "Run `slipway reset` on "+e.NodeName()+
 			": its etcd does not start any more, and its Node and its place among the control planes go with that.")
 		return nil
 	}, e.NodeName())...)
@@ -274,7 +230,7 @@ func removeDeadNode(ctx context.Context, f *fleet.Fleet, e *quorum.Member, left 
 	err := f.RunStage("node", func(sink event.Sink) error { return fleet.RemoveDeadNode(ctx, f, left, m, sink) })
 	if errors.As(err, new(*fleet.AliveError)) {
 		out.Notes = append(out.Notes,
-			fmt.Sprintf("The kubelet of %s is at work, so its Node stays: run slipway reset there, "+
+			fmt.Sprintf("The kubelet of %s is at work, so its Node stays: run `slipway reset` there, "+
 				"which takes it out of the cluster, too.", m.Node.Name))
 		return nil
 	}
@@ -284,7 +240,7 @@ func removeDeadNode(ctx context.Context, f *fleet.Fleet, e *quorum.Member, left 
 	out.Notes = append(out.Notes,
 		"Should "+m.Node.Name+
 			" ever start again it must not reach the others: it still has its kubelet, "+
-			"and what could hold the cluster's address. Keep it off the network until slipway reset --force has run "+
+			"and what could hold the cluster's address. Keep it off the network until `slipway reset --accept stale-node` has run "+
 			"on it, or install it anew.")
 	return f.RunStage("declaration", func(event.Sink) error { return declaration.RemoveNode(ctx, f, left, m.Node.Name) })
 }

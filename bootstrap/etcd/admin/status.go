@@ -159,7 +159,7 @@ func findProblems(f *fleet.Fleet, q *quorum.Members, s *status.Etcd) {
 		case facts.Layout.EtcdUnbound:
 			add(name, layout.BindEtcdRemedy, "%s", layout.EtcdUnbound)
 		case facts.EtcdData == node.EtcdDataMissing:
-			add(name, "slipway plan says what to do if it is lost", "its etcd data is missing: is the disk mounted that belongs at %s?", layout.Etcd)
+			add(name, "`slipway plan` says what to do if it is lost", "its etcd data is missing: is the disk mounted that belongs at %s?", layout.Etcd)
 		case e.ID == 0 && q.From != nil:
 			add(name, "it becomes one when it joins; a control plane that was removed on purpose must leave the file, too",
 				"declared as a control plane, and no member of etcd: %v", e.Err)
@@ -168,11 +168,11 @@ func findProblems(f *fleet.Fleet, q *quorum.Members, s *status.Etcd) {
 		case e.Err != nil:
 			add(name, unhealthyRemedy(f, q, e), "%v", e.Err)
 		case e.Learner:
-			add(name, "slipway etcd promote "+name+" gives it its vote once it has caught up",
+			add(name, learnerRemedy(f),
 				"a learner, which has no vote: a join that has not finished")
 		}
 		if e.ID != 0 && e.Machine == nil {
-			add(name, "if nobody knows it, slipway etcd remove "+commandLineName(e),
+			add(name, "if nobody knows it, `slipway etcd remove "+commandLineName(e)+"`",
 				"a member at %s, where no control plane is declared", e.Peer)
 		}
 		if !e.Answers() {
@@ -201,7 +201,7 @@ func findProblems(f *fleet.Fleet, q *quorum.Members, s *status.Etcd) {
 			parts = append(parts, v+" on "+strings.Join(names, ", "))
 		}
 		slices.Sort(parts)
-		add("", "slipway apply brings all to the bundle's", "members are of different versions: %s",
+		add("", "`slipway apply` brings all to the bundle's", "members are of different versions: %s",
 			strings.Join(parts, "; "))
 	}
 	if c := s.Compared; c != nil && !c.Agree && c.Why == "" {
@@ -224,11 +224,11 @@ func commandLineName(e *quorum.Member) string {
 func unhealthyRemedy(f *fleet.Fleet, q *quorum.Members, e *quorum.Member) string {
 	look := "/var/log/pods/kube-system_etcd-* on the machine shows why"
 	if f.LocalNode == "" && e.Machine != nil {
-		look += "; slipway apply starts it again"
+		look += "; `slipway apply` starts it again"
 	}
 	switch {
 	case q.HasQuorum():
-		return look + "; if it is gone for good, slipway etcd remove " + commandLineName(e)
+		return look + "; if it is gone for good, `slipway etcd remove " + commandLineName(e) + "`"
 	case e.Answers():
 		return ""
 	}
@@ -333,4 +333,12 @@ func recordHashes(s *status.Etcd, asked []int, hashes []etcd.Hash) {
 	if s.Compared.Agree {
 		s.Compared.Hash = hashes[0].String()
 	}
+}
+
+// learnerRemedy says how an interrupted join is finished.
+func learnerRemedy(f *fleet.Fleet) string {
+	if f.LocalNode != "" {
+		return "run `slipway join` on that machine again"
+	}
+	return "finish the join: `slipway apply`"
 }

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/backup/store"
@@ -48,13 +50,33 @@ type Result struct {
 	Manifest  archive.Manifest `json:"manifest"`
 }
 
+// Operation returns [Create] as an operation.
+func Operation(how Options) operation.Operation[*operation.Result[*Result]] {
+	return operation.Returning(operation.Backup, func(ctx context.Context, f *fleet.Fleet, p *operation.Result[*Result]) error {
+		does := "etcd's data and the encrypted keys are saved"
+		if how.Keep > 0 {
+			does += fmt.Sprintf(", and all but the newest %d backups there are deleted", how.Keep)
+		}
+		p.Steps = step.New("backup", does, func(ctx context.Context) (err error) {
+			p.Value, err = create(ctx, f, how)
+			return err
+		})
+		return fleet.RequireCluster(ctx, f)
+	})
+}
+
 // Create writes a backup archive of the cluster, and then deletes older archives according to [Options.Keep]. It tries
 // the etcd followers before the leader, and uses the first control plane that succeeds.
-func Create(ctx context.Context, f *fleet.Fleet, how Options) (_ *Result, err error) {
-	began := time.Now()
+func Create(ctx context.Context, f *fleet.Fleet, how Options) (*Result, error) {
 	if err := fleet.RequireCluster(ctx, f); err != nil {
 		return nil, err
 	}
+	return create(ctx, f, how)
+}
+
+// create is [Create] for a fleet that is connected.
+func create(ctx context.Context, f *fleet.Fleet, how Options) (_ *Result, err error) {
+	began := time.Now()
 	name := schedule.ArchiveName(f.Cluster.Name, began, "")
 	path, done, err := backupPath(f, how, name)
 	if err != nil {
@@ -89,7 +111,7 @@ func Create(ctx context.Context, f *fleet.Fleet, how Options) (_ *Result, err er
 	}
 	if how.Keep > 0 {
 		if made.Deleted, made.NotPruned, err = retain(ctx, f, in, filepath.Base(made.Path), m, how.Keep); err != nil {
-			return nil, fmt.Errorf("%s is made, and older archives are not deleted: %w", made.Path, err)
+			return nil, fmt.Errorf("%s is made, and older backups are not deleted: %w", made.Path, err)
 		}
 	}
 	made.Seconds = time.Since(began).Seconds()
@@ -216,7 +238,7 @@ func turnFilesHere() turnFiles {
 func (f turnFiles) inTurn(ctx context.Context, kind schedule.Kind, work func(*schedule.Runner) (*schedule.Run, error)) (_ *schedule.Run, err error) {
 	s, err := schedule.ReadSettings(f.settings)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: this machine makes no archives by schedule; the backup block of the cluster's file says when it is to", err)
+		return nil, fmt.Errorf("%w: this machine makes no backups by schedule; the backup block of the cluster's file says when it is to", err)
 	}
 	var m *schedule.Runner
 	if err == nil {

@@ -51,6 +51,6 @@ func TestWhatEndsBeforeTheTurnIsKept(t *testing.T) {
 	}
 	gone := turnFiles{settings: filepath.Join(t.TempDir(), "backup.json"), history: filepath.Join(t.TempDir(), "last.json")}
 	if turn, err := gone.inTurn(t.Context(), schedule.KindBackup, never); turn != nil || err == nil {
-		t.Errorf("a machine that makes no archives: %+v, %v", turn, err)
+		t.Errorf("a machine that makes no backups: %+v, %v", turn, err)
 	}
 }

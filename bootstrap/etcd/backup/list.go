@@ -26,7 +26,7 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// ArchiveList lists the archives that were found, newest first, as "slipway etcd backups -o json" prints it.
+// ArchiveList lists the archives that were found, newest first, as "slipway backup list -o json" prints it.
 type ArchiveList struct {
 	Archives []Archive               `json:"archives"`
 	Others   []OtherWriter           `json:"others,omitempty"` // other clusters with the same CA whose archives retention never deletes
@@ -152,7 +152,7 @@ func newest(ctx context.Context, f *fleet.Fleet, archives []Archive) (name strin
 		}
 	}
 	if len(archives) == 0 {
-		return "", nil, exit.New(exit.Input, "no backup of this cluster was found", "name an archive with --from")
+		return "", nil, exit.New(exit.Input, "no backup of this cluster was found", "name a backup with --from")
 	}
 	retired := func(a Archive) bool { return a.Retired }
 	if current := slices.DeleteFunc(slices.Clone(archives), retired); len(current) > 0 {
@@ -183,7 +183,7 @@ func Fetch(ctx context.Context, f *fleet.Fleet, name string, dir *scratch.Dir) (
 		return "", nil, err
 	}
 	for _, u := range list.Unread {
-		fleet.Warn(f.Sink, "archives in "+u.Place+" could not be listed: "+u.Error)
+		fleet.Warn(f.Sink, "backups in "+u.Place+" could not be listed: "+u.Error)
 	}
 	sound := slices.DeleteFunc(list.Archives, func(a Archive) bool { return a.Error != "" || a.Foreign || a.Manifest == nil })
 	if name == "" {
@@ -201,7 +201,7 @@ func Fetch(ctx context.Context, f *fleet.Fleet, name string, dir *scratch.Dir) (
 		}
 	}
 	return "", nil, cmp.Or[error](errors.Join(failures...), exit.New(exit.Input, "there is no file and no sound backup called "+name,
-		"slipway etcd backups lists the backups"))
+		"`slipway backup list` lists the backups"))
 }
 
 func fetch(ctx context.Context, f *fleet.Fleet, a Archive, dir *scratch.Dir) (string, error) {
@@ -219,7 +219,7 @@ func fetch(ctx context.Context, f *fleet.Fleet, a Archive, dir *scratch.Dir) (st
 		return a.Path, nil
 	}
 	objects, err := bucket(f)
-	if err = errors.Join(err, scratch.CheckFreeSpace(dir.Path(""), "the archive", a.Bytes, scratch.FreeBytes)); err != nil {
+	if err = errors.Join(err, scratch.CheckFreeSpace(dir.Path(""), "the backup", a.Bytes, scratch.FreeBytes)); err != nil {
 		return "", err
 	}
 	return dir.Path(name), store.Fetch(ctx, objects, a.Name, dir.Path(name), a.Bytes)
@@ -251,20 +251,18 @@ func (l *ArchiveList) others(ctx context.Context, f *fleet.Fleet) error {
 
 // AdoptArchives returns the operation that records in etcd that this cluster has permanently replaced writer, which must
 // be among the list's other writers. The writer's archives then count as this cluster's own, so retention may delete
-// them. The value is the result of [List], without writer.
-func AdoptArchives(writer string, whole bool) operation.Operation[*operation.Result[*ArchiveList]] {
-	return operation.Returning(operation.AdoptArchives, func(ctx context.Context, f *fleet.Fleet, p *operation.Result[*ArchiveList]) error {
-		l, err := List(ctx, f, whole)
+// them.
+func AdoptArchives(writer string) operation.Operation[*operation.Plan] {
+	return operation.New(operation.AdoptArchives, func(ctx context.Context, f *fleet.Fleet, p *operation.Plan) error {
+		l, err := List(ctx, f, false)
 		if err != nil {
 			return err
 		}
-		i := slices.IndexFunc(l.Others, func(o OtherWriter) bool { return o.Writer == writer })
-		if i < 0 {
-			return fleet.FlagErrorf("replaces", "no archive that was found is of another etcd with the ID %s, and of this cluster: slipway etcd backups tells of those that are",
+		if !slices.ContainsFunc(l.Others, func(o OtherWriter) bool { return o.Writer == writer }) {
+			return fleet.FlagErrorf("accept prune-backups", "no backup of this cluster was written by another etcd with the ID %s: `slipway backup list` names the IDs",
 				writer)
 		}
-		p.Value, l.Others = l, slices.Delete(l.Others, i, i+1)
-		p.Steps = step.New("adopt", "its archives count as this cluster's own", func(ctx context.Context) error {
+		p.Steps = step.New("adopt", "its backups count as this cluster's own", func(ctx context.Context) error {
 			return owned(ctx, f, func(owner schedule.Owner, member *etcd.Client) error { return owner.Adopt(ctx, member, writer) })
 		})
 		return nil
@@ -278,7 +276,7 @@ func owned(ctx context.Context, f *fleet.Fleet, work func(schedule.Owner, *etcd.
 			return err
 		}
 	}
-	reasons := []error{errors.New("no member says which archives are the cluster's own")}
+	reasons := []error{errors.New("no member says which backups are the cluster's own")}
 	for _, m := range f.Machines {
 		if m.Host == nil { // the failed connection was already reported
 			continue

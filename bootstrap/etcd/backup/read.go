@@ -123,19 +123,19 @@ func (r Reader) trusted(m archive.Manifest, name string, certs *pki.Set) error {
 	switch {
 	case r.CAHash != "" && m.SignedBy() != r.CAHash:
 		return exit.New(exit.Input, name+" is of another cluster, or forged: this cluster's authority has not signed it",
-			"use another archive")
+			"use another backup")
 	case r.Listed != nil && (r.Listed.Snapshot != m.Snapshot || r.Listed.Etcd.Cluster != m.Etcd.Cluster):
-		return exit.New(exit.Input, name+" is not the archive that its store has listed",
+		return exit.New(exit.Input, name+" is not the backup that its store has listed",
 			"find out who can write there")
 	case status == pki.CARetired && !r.TrustRetired:
 		return archive.RetiredKeyError(name)
 	case r.Trust:
 	case r.CAHash == "":
 		return exit.New(exit.Input, "nothing proves who made "+name,
-			"give the cluster file or --ca-hash; if you know where this one comes from: --trust-archive")
+			"give the cluster file or --ca-hash; if you know where this one comes from: `--accept unproven-backup`")
 	case dated && m.Taken.Sub(called).Abs() > schedule.RunTimeout:
 		return exit.New(exit.Input, name+" was taken at another time than its name says: "+m.Taken.Local().Format(time.DateTime),
-			"if it is the one that you want: --trust-archive")
+			"if it is the one that you want: `--accept unproven-backup`")
 	}
 	return nil
 }
@@ -155,7 +155,7 @@ func ConnectControlPlanes(ctx context.Context, f *fleet.Fleet) error {
 		return unreached
 	}
 	if err != nil {
-		return exit.New(exit.Input, "there is no cluster on these machines", "slipway restore makes one from an archive")
+		return exit.New(exit.Input, "there is no cluster on these machines", "`slipway backup restore` makes one from a backup")
 	}
 	return nil
 }

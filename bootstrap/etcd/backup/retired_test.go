@@ -33,10 +33,10 @@ func TestArchiveOfRetiredKey(t *testing.T) {
 			t.Errorf("%s: foreign %t, retired %t", a.Name, a.Foreign, a.Retired)
 		}
 		if err := (Reader{Trust: true}).trusted(*a.Manifest, a.Name, f.Certs); (err != nil) != a.Retired {
-			t.Errorf("%s with --trust-archive: %v", a.Name, err)
+			t.Errorf("%s with --accept unproven-backup: %v", a.Name, err)
 		}
 		if err := (Reader{TrustRetired: true}).trusted(*a.Manifest, a.Name, f.Certs); err != nil {
-			t.Errorf("%s with --trust-retired-key: %v", a.Name, err)
+			t.Errorf("%s with --accept retired-key: %v", a.Name, err)
 		}
 	}
 	if name, _, err := newest(t.Context(), f, list.Archives); name != "new.slipway" {

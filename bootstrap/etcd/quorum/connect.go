@@ -37,7 +37,7 @@ func Open(ctx context.Context, f *fleet.Fleet) (*Members, error) {
 	if err := fleet.ReachControlPlanes(ctx, f); errors.Is(err, statedir.ErrEmpty) {
 		return nil, exit.New(exit.Failed, f.Cluster.StateDir+
 			": there is no state directory of this cluster, and no control plane that answers has its keys",
-			fmt.Sprintf("check the addresses in %s, and that the machines answer; slipway apply makes a new cluster",
+			fmt.Sprintf("check the addresses in %s, and that the machines answer; `slipway apply` makes a new cluster",
 				f.Cluster.File))
 	} else if err != nil {
 		return nil, err

@@ -22,7 +22,6 @@ import (
 
 // LostError reports that etcd has lost its quorum permanently: too few voters can start again.
 type LostError struct {
-	File  string   // path of the cluster file, for the remedy
 	Left  []string // names of the voters that can start
 	Gone  []string // the lost voters, each as its name and the reason
 	Total int      // number of voters
@@ -40,9 +39,9 @@ func (*LostError) ExitCode() int { return exit.Quorum }
 
 // Remedy returns what the user should do next.
 func (e *LostError) Remedy() string {
-	command := "slipway etcd recover -f " + e.File
+	command := "`slipway etcd recover`"
 	if len(e.Unproven) > 0 {
-		command += " --gone " + strings.Join(e.Unproven, ",")
+		command = "`slipway etcd recover --gone " + strings.Join(e.Unproven, ",") + "`"
 	}
 	return "if a machine that is away can come back with its disk, bring it back: nothing else is needed. " +
 		"If they are gone for good, " + command + " makes a cluster of what is left"
@@ -92,7 +91,7 @@ func Check(
 	if err != nil {
 		return err
 	}
-	lost := &LostError{File: f.Cluster.File, Total: len(voters)}
+	lost := &LostError{Total: len(voters)}
 	for _, m := range voters {
 		name, why := m.Node.Name, ""
 		if m.Host != nil {

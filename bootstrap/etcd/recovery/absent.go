@@ -89,7 +89,7 @@ func guardNames(ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine, fl
 		}
 		if _, _, err := quorum.AskMember(ctx, f, m); err == nil {
 			return operation.RecoveryError(exit.Failed, flag+" names "+m.Node.Name+", whose etcd member runs",
-				"leave it out. If its data is no good all the same, name it with --data-lost, and stop it there first: "+
+				"leave it out. If its data is no good all the same, name it with `--accept data-loss`, and stop it there first: "+
 					"mv /etc/kubernetes/manifests/etcd.yaml /root/")
 		}
 	}
@@ -156,7 +156,7 @@ func servingRemedy(f *fleet.Fleet, code int) string {
 		remedy += ", and the SSH login to each; check that " + f.Cluster.File + " is up to date"
 	}
 	if code == exit.Quorum {
-		remedy += ". Then cancel the recovery: " + f.CommandLine("etcd recover") + " --abandon"
+		remedy += ". Then cancel the recovery: `slipway etcd recover --abandon`"
 	}
 	return remedy
 }
@@ -179,8 +179,8 @@ func guardNamed(ctx context.Context, absent []*fleet.Machine, named []string, co
 	return operation.RecoveryError(code,
 		fmt.Sprintf("whether %s are dead or only cut off cannot be told from here: %s",
 			fleet.JoinWithAnd(unnamed), strings.Join(evidence, "; ")),
-		"if they run elsewhere, they are the cluster. Make sure that they are off for good, and say so with --gone "+
-			strings.Join(slices.Compact(slices.Sorted(slices.Values(slices.Concat(named, unnamed)))), ","))
+		"if they run elsewhere, they are the cluster. Make sure that they are off for good, and say so with `--gone "+
+			strings.Join(slices.Compact(slices.Sorted(slices.Values(slices.Concat(named, unnamed)))), ",")+"`")
 }
 
 // refusalCode returns the exit code of a refusal: [exit.Quorum] if a recovery is unfinished.

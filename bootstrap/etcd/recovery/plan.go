@@ -45,7 +45,7 @@ func decide(ctx context.Context, f *fleet.Fleet, opts Options) (*statedir.Recove
 	if err := guardNames(ctx, f, absent, "--gone", opts.Gone); err != nil {
 		return nil, err
 	}
-	if err := guardNames(ctx, f, absent, "--data-lost", opts.DataLost); err != nil {
+	if err := guardNames(ctx, f, absent, "--accept data-loss", opts.DataLost); err != nil {
 		return nil, err
 	}
 	if kept != nil {
@@ -99,14 +99,14 @@ func explainNoRecovery(ctx context.Context, f *fleet.Fleet, absent []*fleet.Mach
 	}
 	if !answers {
 		return operation.RecoveryError(exit.Failed, "no etcd member answers on any control plane that does",
-			"start one: systemctl start containerd kubelet on a machine that has /var/lib/etcd/member; "+
-				"slipway restore makes a cluster of a backup where no data is left")
+			"start one: `systemctl start containerd kubelet` on a machine that has /var/lib/etcd/member; "+
+				"`slipway backup restore` makes a cluster of a backup where no data is left")
 	}
 	return operation.RecoveryError(exit.Failed,
 		"etcd has no leader, but a majority of its members have data that they can start from, on machines that answer",
 		"they come to a quorum by themselves once they run and reach each other: "+
-			"see to ports 2379 and 2380 between them, and slipway apply starts what does not run. "+
-			"A member whose data is lost all the same is named with --data-lost")
+			"see to ports 2379 and 2380 between them, and `slipway apply` starts what does not run. "+
+			"A member whose data is lost all the same is named with `--accept data-loss`")
 }
 
 // guardLeader returns an error if any member knows a leader. answers reports whether any member answers.
@@ -115,7 +115,7 @@ func guardLeader(ctx context.Context, f *fleet.Fleet) (answers bool, err error) 
 		_, leader, err := quorum.AskMember(ctx, f, m)
 		if err == nil && leader {
 			return true, operation.RecoveryError(exit.Failed, "etcd has its quorum: there is nothing to recover",
-				"slipway status shows what is wrong; slipway apply mends it, and replaces control planes that are gone")
+				"`slipway status` shows what is wrong; `slipway apply` mends it, and replaces control planes that are gone")
 		}
 		answers = answers || err == nil
 	}
@@ -163,7 +163,7 @@ func guardMounted(f *fleet.Fleet, dataLost []string, unfinished bool) error {
 		if m.Facts.Cluster == "" && slices.Contains(m.Facts.Layout.ForeignData, source) {
 			return operation.RecoveryError(refusalCode(unfinished),
 				m.Node.Name+" was installed again, and "+source+" still has data, which may have the latest writes",
-				"a recovery cannot use that data, and leaves it there. To go on without it, say so with --data-lost "+m.Node.Name)
+				"a recovery cannot use that data, and leaves it there. To go on without it, say so with `--accept data-loss="+m.Node.Name+"`")
 		}
 		if m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.EtcdData == node.EtcdDataMissing {
 			missing = append(missing, m.Node.Name)
@@ -174,7 +174,7 @@ func guardMounted(f *fleet.Fleet, dataLost []string, unfinished bool) error {
 	}
 	return operation.RecoveryError(refusalCode(unfinished),
 		"the etcd data of "+fleet.JoinWithAnd(missing)+" is missing: is the disk mounted?",
-		quorum.MountHint+"If it is lost for good, say so with --data-lost "+strings.Join(missing, ","))
+		quorum.MountHint+"If it is lost for good, say so with `--accept data-loss="+strings.Join(missing, ",")+"`")
 }
 
 // checkAllData examines the etcd data on all control planes of the cluster that answer, except the named one.
@@ -204,7 +204,7 @@ func chooseSurvivor(f *fleet.Fleet, left []string, from string) (*statedir.Recov
 		case s.Untried != "":
 			return nil, operation.RecoveryError(exit.Failed,
 				"whether "+m.Node.Name+" has the latest data cannot be told: "+s.Untried,
-				"see to that, or name the survivor with --from; what the others have is moved aside, not deleted")
+				"see to that, or name the survivor with --survivor; what the others have is moved aside, not deleted")
 		case s.HasData && s.Broken == "":
 			members = append(members, m)
 		}
@@ -212,7 +212,7 @@ func chooseSurvivor(f *fleet.Fleet, left []string, from string) (*statedir.Recov
 	if len(members) == 0 {
 		return nil, operation.RecoveryError(exit.Failed, "no member on "+cmp.Or(from, "any control plane")+" can start",
 			"name one of "+fleet.JoinWithAnd(left)+
-				", or leave --from out; slipway restore makes a cluster of a backup where no data is left")
+				", or leave --survivor out; `slipway backup restore` makes a cluster of a backup where no data is left")
 	}
 	best := snapshots.WithLatestData(members)
 	out := &statedir.Recovery{Survivor: best.Node.Name, Revision: best.DataCheck.Revision,
@@ -295,6 +295,6 @@ func guardSurvivorKeys(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) er
 		return nil
 	}
 	return operation.RecoveryError(exit.Failed, m.Node.Name+" has missed a rotation of keys, and would bring the former keys back",
-		fmt.Sprintf("restore its data with the new keys: slipway etcd snapshot -f %s, then slipway restore -f %[1]s "+
-			"with the file that it names. A backup may be newer than that data", f.Cluster.File))
+		"restore its data with the new keys: `slipway etcd snapshot`, then `slipway backup restore` "+
+			"with the file that it names. A backup may be newer than that data")
 }

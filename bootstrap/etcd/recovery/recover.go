@@ -69,7 +69,7 @@ func beginJournal(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *stat
 	if p.Etcd, p.APIServer = files[fleet.EtcdManifest], files[fleet.APIServerManifest]; len(p.Etcd) == 0 ||
 		len(p.APIServer) == 0 {
 		return fleet.UnfitError(m.Node.Name, "it lacks "+fleet.EtcdManifest+" or "+fleet.APIServerManifest,
-			"it was no whole control plane; --from names another")
+			"it was no whole control plane; --survivor names another")
 	}
 	return record.Decide(ctx, f, func(s *statedir.State) { s.BeginRecovery(p) })
 }
@@ -198,7 +198,7 @@ func connectByHand(ctx context.Context, f *fleet.Fleet, kept *statedir.Recovery)
 		others, err := listMemberNodes(ctx, f, kept)
 		if err == nil && len(others) == 0 {
 			err = operation.RecoveryError(exit.Failed, "this machine's member of etcd does not answer",
-				"start it: systemctl start containerd kubelet")
+				"start it: `systemctl start containerd kubelet`")
 		}
 		f.DeclareFormer(slices.DeleteFunc(others, func(n config.Node) bool { return n.Address == self.Node.Address }))
 		return err

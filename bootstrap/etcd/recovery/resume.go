@@ -63,7 +63,7 @@ func guardResume(ctx context.Context, f *fleet.Fleet, p *statedir.Recovery, from
 	if from != "" && from != p.Survivor {
 		return operation.RecoveryError(exit.Quorum,
 			"the recovery was begun from "+p.Survivor+", and must be finished from there",
-			"leave --from out")
+			"leave --survivor out")
 	}
 	m := controlPlaneNamed(f, p.Survivor)
 	if m == nil || m.Host == nil {
@@ -97,7 +97,7 @@ func guardMajorityBack(ctx context.Context, f *fleet.Fleet, p *statedir.Recovery
 	}
 	return operation.RecoveryError(exit.Quorum, what,
 		fmt.Sprintf("%s --abandon calls the recovery off; to go on nevertheless, switch off for good %s",
-			f.CommandLine("etcd recover"), names))
+			"`slipway etcd recover`", names))
 }
 
 // findUsableOthers returns the other control planes of the cluster that answer and have data from which etcd can start.
@@ -166,7 +166,7 @@ func guardAbandon(ctx context.Context, f *fleet.Fleet, p *statedir.Recovery) err
 	if err == nil && !hasQuorumWith(p, back) {
 		err = operation.RecoveryError(exit.Quorum,
 			p.Survivor+" is a cluster of its own already, and the others are no majority that has its data",
-			"finish the recovery: "+f.CommandLine("etcd recover"))
+			"finish the recovery: `slipway etcd recover`")
 	}
 	return err
 }

@@ -115,7 +115,7 @@ func TestGuardMounted(t *testing.T) {
 		t.Error(err)
 	}
 	r.Machines[0].Facts.EtcdData, r.Machines[1].Facts.EtcdData = node.EtcdDataMissing, node.EtcdDataMissing
-	if err := guardMounted(r, nil, false); !errors.Is(err, operation.ErrRecovery) || !strings.Contains(err.Error(), "cp-1 and cp-2 is missing") || !strings.Contains(exit.Remedy(err), "--data-lost cp-1,cp-2") {
+	if err := guardMounted(r, nil, false); !errors.Is(err, operation.ErrRecovery) || !strings.Contains(err.Error(), "cp-1 and cp-2 is missing") || !strings.Contains(exit.Remedy(err), "--accept data-loss=cp-1,cp-2") {
 		t.Errorf("%v", err)
 	}
 	if err := guardMounted(r, []string{"cp-1", "cp-2"}, false); err != nil {

@@ -64,7 +64,7 @@ const archiveMagic = "manifest.json\x00"
 func openSource(path string, identities []string, largest int64) (*source, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, exit.New(exit.Input, err.Error(), "name an archive, or a snapshot of etcd")
+		return nil, exit.New(exit.Input, err.Error(), "name a backup, or a snapshot of etcd")
 	}
 	begin := make([]byte, len(archiveMagic))
 	_, err = io.ReadFull(f, begin)
@@ -143,7 +143,7 @@ func tooLargeError(path string, size, largest int64) error {
 	return exit.New(exit.Input,
 		fmt.Sprintf("the snapshot in %s has %d MiB, and with the quota of the cluster's etcd it can have %d MiB at most",
 			path, size>>20, largest>>20),
-		"if it is this cluster's, raise the quota in the cluster's file (etcd { quota_gib = … }), and restore with that file")
+		"if it is this cluster's, raise the quota in the cluster's file (`etcd { quota_gib = … }`), and restore with that file")
 }
 
 // openSnapshot implements [openSource] for a plain etcd snapshot. It closes f if it fails.
@@ -214,7 +214,7 @@ func (r *Restore) guardSigned() error {
 	if options.CAHash != "" && cas[options.CAHash] == pki.CAUnknown {
 		return exit.New(exit.Input, fmt.Sprintf("the authority of %s is another than --ca-hash says", s.path),
 			"do not restore it, unless the hash is mistyped: it is of another cluster, or somebody made it up. "+
-				"If the CA was rotated, give the hash that it had when the archive was taken")
+				"If the CA was rotated, give the hash that it had when the backup was taken")
 	}
 	signer := cas[s.signedBy]
 	r.signed = signer != pki.CAUnknown && (r.keysKnown || options.CAHash != "")
@@ -232,18 +232,18 @@ func (r *Restore) guardSigned() error {
 		return exit.New(exit.Input,
 			fmt.Sprintf("nothing proves who made %s: a snapshot bears no signature. "+
 				"An attacker who can write to its folder or bucket could have forged it", s.path),
-			"restore an archive; or say that you know where this snapshot comes from, such as your own etcdctl: --trust-archive")
+			"restore a backup; or say that you know where this snapshot comes from, such as your own etcdctl: `--accept unproven-backup`")
 	default:
 		return exit.New(exit.Input,
-			fmt.Sprintf("%s is signed by an authority of which nothing but the archive itself says that it is your cluster's", s.path),
-			"give the hash of your cluster's authority: --ca-hash sha256:… as slipway etcd backup and slipway "+
-				"join-command print it, and the manual says how to get it from any kubeconfig; "+
-				"or say that you know where the archive comes from: --trust-archive")
+			fmt.Sprintf("%s is signed by an authority of which nothing but the backup itself says that it is your cluster's", s.path),
+			"give the hash of your cluster's authority: --ca-hash sha256:… as `slipway backup create` "+
+				"prints it, and the manual says how to get it from any kubeconfig; "+
+				"or say that you know where the backup comes from: `--accept unproven-backup`")
 	}
 	if called, ok := schedule.ParseArchiveTime(filepath.Base(s.path)); ok &&
 		s.taken.Sub(called).Abs() > schedule.RunTimeout {
 		r.misnamed = fmt.Sprintf("%s was taken at %s, and is called as one of another time: "+
-			"somebody may have put an old archive in the place of a newer",
+			"somebody may have put an old backup in the place of a newer",
 			s.path, s.taken.Local().Format(time.DateTime))
 	}
 	return nil

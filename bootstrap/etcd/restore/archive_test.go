@@ -61,7 +61,7 @@ func TestRestoreBelieves(t *testing.T) {
 		"so does a machine, all else being lost":       {steps{held, sealed}, ""},
 		"so does a machine, beside an identity":        {steps{held}, ""},
 		"nobody has the keys":                          {steps{sealed}, "no machine holds the cluster's keys"},
-		"the archive alone knows it":                   {nil, "nothing but the archive itself says"},
+		"the backup alone knows it":                    {nil, "nothing but the backup itself says"},
 		"and people its hash":                          {steps{hash}, ""},
 		"and people another hash":                      {steps{wrong}, "another than --ca-hash says"},
 		"another hash, though it is known":             {steps{stored, wrong}, "another than --ca-hash says"},
@@ -70,7 +70,7 @@ func TestRestoreBelieves(t *testing.T) {
 		"not signed, and the hash is known":            {steps{hash, unsigned}, "bears no signature"},
 		"not signed, and people know where it is from": {steps{stored, unsigned, trust}, ""},
 		"not signed, and Slipway has kept it":          {steps{stored, unsigned, kept}, ""},
-		"not signed, from the folder of archives":      {steps{stored, unsigned, copied}, "bears no signature"},
+		"not signed, from the folder of backups":       {steps{stored, unsigned, copied}, "bears no signature"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r, err := opened(t, nil)
@@ -139,6 +139,6 @@ func TestRestoreOfAnotherTime(t *testing.T) {
 	}
 	r.options.Trust = true
 	if err := yes.Check(&operation.Plan{Risks: r.risks()}); err != nil {
-		t.Errorf("with --trust-archive: %v", err)
+		t.Errorf("with --accept unproven-backup: %v", err)
 	}
 }

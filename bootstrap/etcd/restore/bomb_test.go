@@ -48,6 +48,6 @@ func TestLargestSnapshot(t *testing.T) {
 	}
 	r.LocalNode = "cp-1" // which is in no cluster yet
 	if got := maxSnapshotSize(r); got != etcd.MaxSnapshotSize(config.MaxEtcdQuota) {
-		t.Errorf("%d bytes by what the archive declares", got)
+		t.Errorf("%d bytes by what the backup declares", got)
 	}
 }

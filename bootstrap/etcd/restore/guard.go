@@ -38,7 +38,7 @@ func (r *Restore) guardInputs() error {
 	}
 	if r.fleet.Dir.State().Unfinished.Takeover {
 		return exit.New(exit.Input, "the cluster is being taken over from kubeadm, which is unfinished",
-			"finish it first: slipway apply --take-over")
+			"finish it first: `slipway apply --take-over`")
 	}
 	return r.guardClusterFile()
 }
@@ -91,7 +91,7 @@ func guardVersions(f *fleet.Fleet, s *source) error {
 		}
 		return exit.New(exit.Input,
 			fmt.Sprintf("%s is of Kubernetes %s, and the file says %s", s.path, s.kubernetes, f.Cluster.Kubernetes),
-			fmt.Sprintf("write kubernetes = %q into the file, restore, and upgrade afterwards", s.kubernetes))
+			fmt.Sprintf("write `kubernetes = %q` into the file, restore, and upgrade afterwards", s.kubernetes))
 	}
 	return guardEtcdVersion(f, s)
 }

@@ -75,7 +75,7 @@ func (r *Restore) recoverCerts(ctx context.Context) (certs *pki.Set, known bool,
 	case found == nil && s.name == "":
 		return nil, false, exit.New(exit.Input,
 			r.fleet.Dir.Path()+" holds no keys, no machine does, and neither does a bare snapshot",
-			"restore an archive, or bring the state directory back")
+			"restore a backup, or bring the state directory back")
 	case found == nil:
 		return nil, false, exit.New(exit.Input,
 			"the state directory is empty, no machine holds the cluster's keys, and those in "+s.path+" are sealed",
@@ -110,7 +110,7 @@ func (r *Restore) guardEncryptionKeys(ctx context.Context) error {
 		return err
 	}
 	return exit.New(exit.Input,
-		s.path+" is of a cluster with a file for "+flagfile.Encryption+": no machine has its keys, and those in the archive are sealed",
+		s.path+" is of a cluster with a file for "+flagfile.Encryption+": no machine has its keys, and those in the backup are sealed",
 		"open them with --identity FILE")
 }
 
@@ -137,8 +137,8 @@ func (r *Restore) followMachines(ctx context.Context, machines []*fleet.Machine)
 		followed, err := certs.Follow(found)
 		if err != nil {
 			return false, fleet.UnfitError(m.Node.Name, fmt.Sprintf("%s does not fit the other keys: %v", pki.KeyringPath, err),
-				"the archive is forged, or one of them belongs to a copy that has changed its keys. "+
-					"Restore another archive, or run slipway reset on the machine")
+				"the backup is forged, or one of them belongs to a copy that has changed its keys. "+
+					"Restore another backup, or run `slipway reset` on the machine")
 		}
 		changed, r.keysKnown = changed || followed, true
 	}
@@ -183,11 +183,11 @@ func (r *Restore) followArchive() error {
 		return exit.New(exit.Input,
 			fmt.Sprintf("%s and %s hold different keys of one cluster: "+
 				"Secrets and tokens of the one could not be read with the other", s.path, r.fleet.Dir.Path()),
-			"move the state directory aside, to have it rebuilt from the archive")
+			"move the state directory aside, to have it rebuilt from the backup")
 	}
 	if _, err := certs.Follow(archived); err != nil {
 		return exit.New(exit.Input, fmt.Sprintf("%s does not fit the cluster's keys: %v", s.path, err),
-			"restore another archive. This one is forged, or belongs to a copy that has changed its keys")
+			"restore another backup. This one is forged, or belongs to a copy that has changed its keys")
 	}
 	return nil
 }
@@ -234,10 +234,10 @@ func (r *Restore) describeKeys() (notes []string) {
 	}) {
 		notes = append(notes, "No control plane is left to confirm that these keys are the newest. If keys were rotated "+
 			"later, the cluster has the retired ones again: old credentials work, and newer ones do not. "+
-			"Run slipway certs rotate in that case.")
+			"Run `slipway certs rotate` in that case.")
 	}
 	if f.Certs.Rotation().Phase != pki.NotRotating {
-		notes = append(notes, "A rotation of keys is unfinished. After the restore, slipway certs rotate continues it.")
+		notes = append(notes, "A rotation of keys is unfinished. After the restore, `slipway certs rotate` continues it.")
 	}
 	return notes
 }

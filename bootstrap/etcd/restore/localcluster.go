@@ -41,8 +41,8 @@ func (h LocalOptions) Cluster() (c *config.Cluster, here string, others []config
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, "", nil, err
 	case h.Local.Has(node.InventoryFile):
-		return nil, "", nil, exit.New(exit.Input, "slipway apply made this machine, from a cluster's file elsewhere",
-			"where that file is: slipway restore -f FILE ARCHIVE; or slipway reset here, "+
+		return nil, "", nil, exit.New(exit.Input, "`slipway apply` made this machine, from a cluster's file elsewhere",
+			"where that file is: `slipway backup restore -f FILE BACKUP`; or `slipway reset` here, "+
 				"which takes the machine out of its cluster, and then restore on it")
 	}
 	return h.fromArchive()
@@ -54,7 +54,7 @@ func (h LocalOptions) fromMachine(c *config.Cluster, here string) (*config.Clust
 	switch {
 	case self.Role != config.ControlPlane:
 		return nil, "", nil, exit.New(exit.Input, "this machine is a worker of its cluster",
-			"restore on a control plane, or on a machine that is in no cluster: slipway reset makes this one such")
+			"restore on a control plane, or on a machine that is in no cluster: `slipway reset` makes this one such")
 	case h.Node != "" && h.Node != here:
 		return nil, "", nil, fleet.FlagErrorf("node-name", "this machine is %s in its cluster", here)
 	case h.Address.IsValid() && !slices.Contains(self.Addresses(), h.Address),
@@ -91,7 +91,7 @@ func (h LocalOptions) guardSameCluster(own *config.Cluster) error {
 	return exit.New(exit.Input,
 		fmt.Sprintf("%s and the declaration in %s differ in more than nodes and version: "+
 			"the cluster was looked after from elsewhere", declaration.File, h.Archive),
-		"restore with the file that says what the cluster is: slipway restore -f FILE ARCHIVE")
+		"restore with the file that says what the cluster is: `slipway backup restore -f FILE BACKUP`")
 }
 
 // sharedSettings returns the settings of c that all its machines share, as HCL for comparison.
@@ -108,13 +108,13 @@ func sharedSettings(c *config.Cluster) string {
 // fromArchive implements [LocalOptions.Cluster] for a machine that is in no cluster. It reads the cluster from the archive.
 func (h LocalOptions) fromArchive() (*config.Cluster, string, []config.Node, error) {
 	if _, err := os.Stat(h.Archive); err != nil {
-		return nil, "", nil, exit.New(exit.Input, err.Error(), "name an archive")
+		return nil, "", nil, exit.New(exit.Input, err.Error(), "name a backup")
 	}
 	a, err := archive.Open(h.Archive)
 	if err != nil && h.isBareSnapshot() {
 		return nil, "", nil, exit.New(exit.Input,
 			h.Archive+" is a bare snapshot of etcd, with neither the keys nor the declaration of its cluster",
-			"restore an archive here, or the snapshot on a control plane that has its keys still")
+			"restore a backup here, or the snapshot on a control plane that has its keys still")
 	}
 	if err != nil {
 		return nil, "", nil, err
@@ -133,7 +133,7 @@ func (h LocalOptions) fromArchive() (*config.Cluster, string, []config.Node, err
 		return nil, "", nil, exit.New(exit.Input,
 			fmt.Sprintf("in %s machines of their own hold the endpoint (%s), which have to be told of this one",
 				h.Archive, balancers[0].Name),
-			"restore with the cluster's file, over SSH: slipway restore -f FILE ARCHIVE")
+			"restore with the cluster's file, over SSH: `slipway backup restore -f FILE BACKUP`")
 	}
 	self, err := h.localNode(c, from)
 	if err != nil {

@@ -108,9 +108,9 @@ func TestRestoreHereRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, _, _, err := LocalOptions{Local: local}.Cluster()
-	fleettest.WantErrorContains(t, err, "slipway apply made this machine")
+	fleettest.WantErrorContains(t, err, "`slipway apply` made this machine")
 	_, _, _, err = LocalOptions{Archive: filepath.Join(home, "inventory.json")}.Cluster()
-	fleettest.WantErrorContains(t, err, "no archive")
+	fleettest.WantErrorContains(t, err, "no backup")
 
 	_, _, _, err = LocalOptions{Archive: filepath.Join(home, "none")}.Cluster()
 	fleettest.WantErrorContains(t, err, "none: no such file or directory")
@@ -209,7 +209,7 @@ func TestJudgeHere(t *testing.T) {
 	fleettest.WantErrorContains(t, (byHand{}).judgeFormer(t.Context(), newRestore(r, Options{}), m, true), "it takes connections at 127.0.0.94, port 6443")
 	j := &statedir.Restore{File: "/a;b.slipway", Kubernetes: "1.29.4", Former: []statedir.FormerNode{{Name: "cp-2"}, {Name: "cp-3"}}}
 	s := &statedir.State{Unfinished: statedir.Unfinished{Restore: j}}
-	if got := exit.Remedy(operation.GuardRestore(r, s)); got != "slipway restore '/a;b.slipway' --kubernetes 1.29.4 --gone cp-2,cp-3 finishes it" {
+	if got := exit.Remedy(operation.GuardRestore(r, s)); got != "`slipway backup restore '/a;b.slipway' --kubernetes 1.29.4 --gone cp-2,cp-3` finishes it" {
 		t.Error(got)
 	}
 }

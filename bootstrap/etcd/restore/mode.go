@@ -57,7 +57,7 @@ func (overSSH) guardReverts(r *Restore) error {
 		return nil
 	}
 	return exit.New(exit.Input, "nothing was changed: "+strings.Join(reverts, ". "),
-		"update the cluster file, for example with git pull. If you mean to undo that work, add --overrule "+serial)
+		"update the cluster file, for example with git pull. If you mean to undo that work, add `--accept revert="+serial+"`")
 }
 
 // guardServing refuses a running cluster whose version is being changed.
@@ -77,7 +77,7 @@ func guardVersionChange(f *fleet.Fleet) error {
 	}
 	return exit.New(exit.Input,
 		fmt.Sprintf("a change from Kubernetes %s to %s is unfinished: no one version describes the cluster", j.From, j.To),
-		fmt.Sprintf("slipway apply with kubernetes = %q finishes it, slipway rollback takes it back; then restore", j.To))
+		fmt.Sprintf("`slipway apply` with `kubernetes = %q` finishes it, `slipway rollback` takes it back; then restore", j.To))
 }
 
 // pastNodes adds the archive's etcd members, unless a control plane has shown that the state directory is up to date.
@@ -99,7 +99,7 @@ func (overSSH) judgeFormer(ctx context.Context, r *Restore, m *fleet.Machine, co
 			return fleet.UnfitError(m.Node.Name,
 				fmt.Sprintf("it answers at %s, and belongs to the original. "+
 					"The file declares no control plane of that cluster, so this restore would make a copy", m.Node.Address),
-				"to move the cluster to the new machines, add --replaces-original: the old ones are then stopped and cleaned. "+
+				"to move the cluster to the new machines, add `--accept replace-original`: the old ones are then stopped and cleaned. "+
 					"To rehearse, use a network from which the original cannot be reached, and name its control planes with --gone")
 		}
 		if m.Facts.Cluster != r.fleet.Certs.ClusterID() {
@@ -124,7 +124,7 @@ func (overSSH) judgeFormer(ctx context.Context, r *Restore, m *fleet.Machine, co
 			fmt.Sprintf("it was a control plane at %s, is not declared there any more, and does not answer: %v",
 				m.Node.Address, m.ConnectErr),
 			"if it only cannot be reached, the cluster that it is part of may go on there: bring it back, "+
-				"and it is stopped; if it is dead for good, say so: --gone "+m.Node.Name)
+				"and it is stopped; if it is dead for good, say so: `--gone "+m.Node.Name+"`")
 	}
 	return nil
 }
@@ -160,8 +160,8 @@ func (byHand) guardServing(ctx context.Context, _ *fleet.Fleet, client *kube.Cli
 		return err
 	}
 	if since, applied := kept.Annotations[declaration.FileAnnotation]; applied {
-		return exit.New(exit.Input, "slipway apply looks after this cluster from a file, since "+since,
-			"restore with that file: slipway restore -f FILE ARCHIVE")
+		return exit.New(exit.Input, "`slipway apply` looks after this cluster from a file, since "+since,
+			"restore with that file: `slipway backup restore -f FILE BACKUP`")
 	}
 	return nil
 }
@@ -178,13 +178,13 @@ func (byHand) judgeFormer(ctx context.Context, r *Restore, m *fleet.Machine, con
 	if seen.Runs() {
 		return fleet.UnfitError(m.Node.Name, "it "+seen.Seen,
 			"it may be the cluster: where it serves, nothing need be restored, "+
-				"and two clusters must not run side by side. Else switch it off, or slipway reset on it")
+				"and two clusters must not run side by side. Else switch it off, or `slipway reset` on it")
 	}
 	if !confirmed {
 		return fleet.UnfitError(m.Node.Name,
 			fmt.Sprintf("it was a control plane at %s, and whether it is dead or only out of reach cannot be told from here: it %s",
 				m.Node.Address, seen.Seen),
-			"see to it that it stays off, or was taken off by slipway reset, and say so: --gone "+m.Node.Name)
+			"see to it that it stays off, or was taken off by `slipway reset`, and say so: `--gone "+m.Node.Name+"`")
 	}
 	return nil
 }

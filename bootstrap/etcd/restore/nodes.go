@@ -108,7 +108,7 @@ func (r *Restore) guardGone(candidates []config.Node) error {
 			if here, err := r.wasLocalMachine(name); err != nil {
 				return err
 			} else if here {
-				return exit.New(exit.Input, "--gone "+name+": it was this machine, by its name or its address",
+				return exit.New(exit.Input, "`--gone "+name+"`: it was this machine, by its name or its address",
 					"leave it out of --gone: what it was ends with the restore")
 			}
 		}
@@ -116,7 +116,7 @@ func (r *Restore) guardGone(candidates []config.Node) error {
 		if r.fleet.Declares(name) {
 			why = "it is in the file, at the address that it had: take its block out, or give it its new address"
 		}
-		return exit.New(exit.Input, "--gone "+name+": "+why,
+		return exit.New(exit.Input, "`--gone "+name+"`: "+why,
 			"name control planes that there were and that are not declared any more")
 	}
 	return nil

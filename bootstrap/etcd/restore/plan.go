@@ -250,13 +250,13 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 }
 
 // risks binds the consent to the content of the file, which somebody may exchange while the question is open. Only a
-// person, or --trust-archive, agrees to an archive that was taken at another time than its name says.
+// person, or --accept unproven-backup, agrees to an archive that was taken at another time than its name says.
 func (r *Restore) risks() []plan.Risk {
 	risks := plan.RestoreData.Says(fmt.Sprintf("The data of the cluster %q is replaced by that of %s",
 		r.fleet.Cluster.Name, r.source.path), r.source.fileSum)
 	if r.misnamed != "" && !r.options.Trust {
 		risks = append(risks, plan.Risk{Name: plan.MisnamedArchive, Text: r.misnamed,
-			Remedy: "look at the plan on a terminal; or say that it is the one that you want: --trust-archive"})
+			Remedy: "look at the plan on a terminal; or say that it is the one that you want: `--accept unproven-backup`"})
 	}
 	return risks
 }
@@ -286,7 +286,7 @@ func (r *Restore) chooseIdentity() error {
 	switch {
 	case r.fleet.ReplacesOriginal && r.inPlace && node.IsCopyID(id):
 		return exit.New(exit.Input, "the machines are a restored copy already, and a restore does not change that",
-			"restore without --replaces-original, and then run slipway apply --replaces-original")
+			"restore without `--accept replace-original`, and then run `slipway apply --accept replace-original`")
 	case r.fleet.ReplacesOriginal:
 		id = node.OriginalID(id)
 	case begun.ID == id:

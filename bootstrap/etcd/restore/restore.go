@@ -145,7 +145,7 @@ func (r *Restore) finish(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	return log.Add(ctx, "restore", r.history.inputs)
+	return log.Add(ctx, node.RestoreCommand, r.history.inputs)
 }
 
 // preloadSteps returns the steps that copy programs and images to the machines while the cluster still runs. They

@@ -73,7 +73,7 @@ func TestRestoreKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	if r.fleet.Certs.ClusterID() != id || string(r.fleet.Certs.EncryptionKey) != key || len(r.fleet.Certs.NodeLeaves("w-1")) == 0 {
-		t.Error("the keys in the archive were not taken")
+		t.Error("the keys in the backup were not taken")
 	}
 	set, secrets := r.fleet.Certs, r.source.secrets
 	r.source.secrets = nil
@@ -140,7 +140,7 @@ func TestFormer(t *testing.T) {
 		t.Error(err)
 	}
 	r.options.Gone = []string{"cp-7"}
-	fleettest.WantErrorContains(t, r.guardGone(found), "--gone cp-7: no control plane of that name")
+	fleettest.WantErrorContains(t, r.guardGone(found), "`--gone cp-7`: no control plane of that name")
 	r.options.Gone = []string{"lb-1"}
 	fleettest.WantErrorContains(t, r.guardGone(found), "it is in the file")
 }

@@ -32,7 +32,7 @@ func (r *Restore) resume(known *statedir.Restore) error {
 		return exit.New(exit.Input,
 			fmt.Sprintf("another operator has finished or given up the restore that began %s, so nothing was changed",
 				known.Begun.Local().Format(time.DateTime)),
-			f.CommandLine("status")+" shows the cluster. To replace its data once more, run this command again")
+			"`slipway status` shows the cluster. To replace its data once more, run this command again")
 	}
 	r.journal = statedir.Restore{ID: time.Now().UTC().Format("20060102T150405Z"), SHA256: s.sum, File: s.path, Taken: s.taken,
 		Kubernetes: f.Cluster.Kubernetes, Members: members, RetiredKey: retiredKey, Base: state.Epoch, Former: state.Local.Former}
@@ -57,7 +57,7 @@ func (r *Restore) guardSameInputs(members string) error {
 	}
 	unfinished := operation.GuardRestore(r.fleet, r.fleet.Dir.State())
 	return exit.New(exit.Input, unfinished.Error()+", "+other,
-		exit.Remedy(unfinished)+", with what was declared as it was; to begin anew with what is given now, add --anew")
+		exit.Remedy(unfinished)+", with what was declared as it was; to begin anew with what is given now, add `--accept start-over`")
 }
 
 // setRevisions chooses the revision that the restored cluster begins with. It must be higher than any that a client has
@@ -94,7 +94,7 @@ func guardRestoredData(ctx context.Context, f *fleet.Fleet, j *statedir.Restore)
 	}
 	return exit.New(exit.Input, operation.GuardRestore(f, f.Dir.State()).Error()+
 		", and no control plane has its data any more: the cluster was restored or recovered otherwise since",
-		"to replace what it holds now, add --anew")
+		"to replace what it holds now, add `--accept start-over`")
 }
 
 // initialCluster returns the control planes of c as the value of etcd's --initial-cluster flag.

@@ -146,7 +146,7 @@ func manualSnapshotName(at time.Time) string { return at.UTC().Format("20060102T
 const (
 	BeforeMembers  = "members" // apply adds or removes members
 	BeforeRemove   = "remove"  // slipway etcd remove
-	BeforeSpace    = "space"   // slipway etcd alarm recover
+	BeforeSpace    = "space"   // slipway etcd defrag --compact
 	BeforeDefrag   = "defrag"
 	BeforeRestore  = "restore"  // a restore replaces the data of a running cluster
 	BeforeRecover  = "recover"  // slipway etcd recover
@@ -170,7 +170,7 @@ func (e *Error) Unwrap() error { return e.Err }
 
 // Remedy returns what the user should do next.
 func (e *Error) Remedy() string {
-	return "slipway etcd snapshot shows what it fails for; in " + e.Dir + " it needs twice the room of the database" + e.Skip
+	return "`slipway etcd snapshot` shows what it fails for; in " + e.Dir + " it needs twice the room of the database" + e.Skip
 }
 
 // TakeBefore saves a snapshot of etcd in the state directory before a risky change, and returns its path. before

@@ -104,7 +104,7 @@ func withControlPlane(c *config.Cluster, n config.Node) (*config.Cluster, error)
 	case c.LoadBalancer.Kind == config.Direct:
 		return nil, fleet.UnfitError(n.Name,
 			"the cluster has no endpoint that outlives its one control plane, so it cannot have a second",
-			"begin it anew with slipway init --endpoint HOST:PORT; workers can join as it is")
+			"begin it anew with `slipway init --endpoint HOST:PORT`; workers can join as it is")
 	case c.LoadBalancer.Kind == config.VIP && c.LoadBalancers()[0].Role == config.LoadBalancer:
 		return nil, fleet.UnfitError(n.Name,
 			"the cluster's endpoint is held by load-balancer nodes, which a joining machine cannot tell of a new control plane",
@@ -138,7 +138,7 @@ func guardNotWorker(l fleet.Local, n config.Node) error {
 	}
 	for _, other := range own.Nodes {
 		if other.Name == here && other.Role == config.Worker {
-			return fleet.UnfitError(n.Name, "this machine has joined as a worker", "slipway reset, then join as a control plane")
+			return fleet.UnfitError(n.Name, "this machine has joined as a worker", "`slipway reset`, then join as a control plane")
 		}
 	}
 	return nil
@@ -161,7 +161,7 @@ func saveState(f *fleet.Fleet, n config.Node) error {
 	if ok, err := f.AdoptStateDir(f.Local.Path(declaration.StateDir)); err != nil {
 		return err
 	} else if !ok {
-		return fleet.UnfitError(n.Name, declaration.StateDir+" holds another cluster", "slipway reset first")
+		return fleet.UnfitError(n.Name, declaration.StateDir+" holds another cluster", "`slipway reset` first")
 	}
 	if err := EnsureNodeCerts(f, n); err != nil {
 		return err
@@ -325,12 +325,12 @@ func guardMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (members
 		return nil, err
 	case known && member.Client != "" && !data: // it would vote without knowing what it has acknowledged
 		return nil, fleet.UnfitError(m.Node.Name, "its etcd member has run before, and the data is missing", quorum.MountHint+
-			"If it is lost for good, run slipway etcd remove "+m.Node.Name+" on another control plane. "+
-			"Then run slipway reset --force here, and join again")
+			"If it is lost for good, run `slipway etcd remove "+m.Node.Name+"` on another control plane. "+
+			"Then run `slipway reset --accept stale-node` here, and join again")
 	case !known && data:
 		return nil, fleet.UnfitError(m.Node.Name,
 			layout.EtcdMember+" is of a member that was removed from etcd, and cannot be used again",
-			"slipway reset, then join again")
+			"`slipway reset`, then join again")
 	case data:
 		return membership.LoadEntries(ctx, f)
 	}

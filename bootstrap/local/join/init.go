@@ -74,11 +74,11 @@ func PrepareInit(l fleet.Local, o InitOptions) (*config.Cluster, error) {
 		return nil, guardNotGrown(before, c)
 	case installed && !hasState:
 		return nil, exit.New(exit.Input, "this machine is in a cluster already, which was not begun on it",
-			"take it out of that cluster first, with slipway reset, or use another machine")
+			"take it out of that cluster first, with `slipway reset`, or use another machine")
 	case installed && !same:
 		return nil, exit.New(exit.Input, "a cluster was begun on this machine with other settings, which "+file+" holds",
 			"run init with those settings (init -f "+file+") to finish or repair it, "+
-				"slipway upgrade for another version of Kubernetes, or slipway reset to take it off first")
+				"`slipway upgrade` for another version of Kubernetes, or `slipway reset` to take it off first")
 	case !same:
 		// Nothing was installed yet: only this machine has the keys, and nothing uses them.
 		if err := rmtree.RemoveAll(dir); err != nil {
@@ -126,19 +126,19 @@ func guardNotGrown(saved []byte, c *config.Cluster) error {
 		return nil
 	}
 	return exit.New(exit.Input, "the cluster that was begun on this machine has other control planes by now: "+strings.Join(others, ", "),
-		"init has nothing more to do here; slipway join --control-plane makes more of them, slipway reset takes this machine out")
+		"init has nothing more to do here; `slipway join --control-plane` makes more of them, `slipway reset` takes this machine out")
 }
 
 // load returns the cluster from the file, or else from the flags. It refuses a file that needs slipway apply.
 func (o InitOptions) load(l fleet.Local) (*config.Cluster, error) {
 	if o.File != "" {
-		c, err := config.Read(o.File, config.LoadOptions{NoSSH: true})
+		c, err := config.Read(o.File, config.LoadOptions{OnNode: true})
 		if err != nil {
 			return nil, err
 		}
 		if len(c.Nodes) != 1 || c.Nodes[0].Role != config.ControlPlane {
 			return nil, c.Refuse(config.Objection{At: c.Places.Cluster, Summary: "Not one control plane",
-				Detail: fmt.Sprintf("init begins a cluster with this machine alone, so the file must declare one node, a control plane, and it declares %d. The others join; or have slipway apply make them all over SSH.", len(c.Nodes))})
+				Detail: fmt.Sprintf("init begins a cluster with this machine alone, so the file must declare one node, a control plane, and it declares %d. The others join; or have `slipway apply` make them all over SSH.", len(c.Nodes))})
 		}
 		refused, err := preflight.RefusedFlags(c)
 		if err != nil {
@@ -147,16 +147,16 @@ func (o InitOptions) load(l fleet.Local) (*config.Cluster, error) {
 		if len(c.Manifests) > 0 {
 			refused = append(refused,
 				config.Objection{At: c.Manifests[0].At, Summary: "Manifests of a cluster made by hand",
-					Detail: "Only slipway apply keeps a cluster's manifests, from the operator's machine. Remove manifests here, and use kubectl apply when the cluster is up."})
+					Detail: "Only `slipway apply` keeps a cluster's manifests, from the operator's machine. Remove manifests here, and use kubectl apply when the cluster is up."})
 		}
 		if at := c.Places.RouterPassword; !at.Empty() {
 			refused = append(refused, config.Objection{At: at, Summary: "Password in a cluster made by hand",
-				Detail: "Only slipway apply gives a cluster the password of its routers, from the operator's machine. Remove password_file here, and from the routers' settings the password."})
+				Detail: "Only `slipway apply` gives a cluster the password of its routers, from the operator's machine. Remove password_file here, and from the routers' settings the password."})
 		}
 		for _, n := range c.Nodes {
 			if n.BMC != nil {
 				refused = append(refused, config.Objection{At: n.Range, Summary: "BMC in a cluster made by hand",
-					Detail: "Only slipway apply gives a cluster the passwords of its BMCs, from the operator's machine. Remove the bmc block here."})
+					Detail: "Only `slipway apply` gives a cluster the passwords of its BMCs, from the operator's machine. Remove the bmc block here."})
 			}
 		}
 		return c, c.Refuse(refused...)

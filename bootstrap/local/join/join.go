@@ -119,7 +119,7 @@ func (o Options) plan(ctx context.Context, f *fleet.Fleet, p *operation.Plan) er
 	f.Cluster, f.Certs, f.TrustedBundles = c, certs, o.TrustedBundles
 	m := f.DeclareLocal(n)
 	if !c.Network.HasFlannel() {
-		p.Warnings = append(p.Warnings, `network.plugin is "none": the node is Ready only once your pod network runs on it`)
+		p.Warnings = append(p.Warnings, `network.plugin is false: the node is Ready only once your pod network runs on it`)
 	}
 	if o.ControlPlane {
 		m.Skew = -found.Skew
@@ -194,7 +194,7 @@ func (o Options) localNode(l fleet.Local) (n config.Node, err error) {
 	for key := range n.Labels {
 		if !components.KubeletMaySetLabel(key) {
 			return n, fleet.FlagErrorf("label",
-				"a node may not give itself the label %s; once it has joined, on a control plane: kubectl label node %s %s=%s",
+				"a node may not give itself the label %s; once it has joined, on a control plane: `kubectl label node %s %s=%s`",
 				key, n.Name, key, n.Labels[key])
 		}
 	}
@@ -209,7 +209,7 @@ func guardName(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kub
 		return nil // another attempt of this machine
 	case m.Facts.Cluster == f.Certs.ClusterID():
 		return fleet.UnfitError(m.Node.Name, "this machine is in the cluster already, as node "+m.Facts.Node,
-			"join with --node-name "+m.Facts.Node+" to finish or repair it, or take it out first: slipway reset")
+			"join with --node-name "+m.Facts.Node+" to finish or repair it, or take it out first: `slipway reset`")
 	case m.Facts.Cluster != "":
 		return nil // preflight says what is wrong
 	}
@@ -235,8 +235,8 @@ func guardNotRevoked(ctx context.Context, m *fleet.Machine) error {
 		return nil
 	}
 	return fleet.UnfitError(m.Node.Name, "the cluster denies this name, because a node that had it was removed or revoked",
-		"run slipway reset, and join by another --node-name. Or, if nobody has kept that node's key, have an "+
-			"administrator run slipway certs revoke --undo node/"+m.Node.Name+", and join again")
+		"run `slipway reset`, and join by another --node-name. Or, if nobody has kept that node's key, have an "+
+			"administrator run `slipway certs revoke --undo node/"+m.Node.Name+"`, and join again")
 }
 
 func addressTaken(n, other config.Node) error {
@@ -246,7 +246,7 @@ func addressTaken(n, other config.Node) error {
 
 func nameTaken(name string) error {
 	return fleet.UnfitError(name, "the cluster has a node of this name already",
-		"join by another --node-name; or, if that machine is gone for good, kubectl delete node "+name)
+		"join by another --node-name; or, if that machine is gone for good, `kubectl delete node "+name+"`")
 }
 
 // inspect gathers the facts of m, runs the preflight checks, and computes m.State and m.Changes.

@@ -114,7 +114,7 @@ func TestGuardClock(t *testing.T) {
 
 func TestJoinCommandPassesTrustOn(t *testing.T) {
 	ticket := Ticket{TrustedBundles: []string{"sha256:a", "SHA256:b"}}
-	if got := ticket.ForWorker().Command(); !strings.Contains(got, " --trust-bundle=sha256:a --trust-bundle=SHA256:b <<EOF") {
+	if got := ticket.ForWorker().Command(); !strings.Contains(got, " --trusted-bundles=sha256:a --trusted-bundles=SHA256:b <<EOF") {
 		t.Error(got)
 	}
 }
@@ -165,7 +165,7 @@ func TestTheDeclarationReadsNoFiles(t *testing.T) {
 				_, _, err := BalancerState([]byte(before), "cp-1", BalancerFacts{})
 				return err
 			},
-			"slipway restore, at once": func(*fleet.Fleet) error {
+			"slipway backup restore, at once": func(*fleet.Fleet) error {
 				_, err := declaration.ReadStoredAsVersion("x.slipway", []byte(before), kubeversion.Default())
 				return err
 			},

@@ -85,7 +85,7 @@ func updateBalancer(
 	}
 	output, err := RunOnce(ctx, api, f.Binaries, once, "its balancer is told of the control planes", sink)
 	if errors.Is(err, kube.ErrRunning) {
-		return fmt.Errorf("%w; a control plane that does not answer must come back, or leave by slipway reset, or, if it is gone for good, be taken out by slipway etcd remove, before others join or leave", err)
+		return fmt.Errorf("%w; a control plane that does not answer must come back, or leave by `slipway reset`, or, if it is gone for good, be taken out by `slipway etcd remove`, before others join or leave", err)
 	}
 	if err != nil {
 		return err

@@ -126,7 +126,7 @@ func (r *reset) tolerate(ctx context.Context, err error) error {
 		return err
 	case !r.Force:
 		return exit.Errorf(exit.Machine, "the cluster could not be told: %w", err).WithRemedy(
-			"nothing was changed on this machine; try again when the cluster answers, or add --force to take the machine " +
+			"nothing was changed on this machine; try again when the cluster answers, or add `--accept stale-node` to take the machine " +
 				"apart all the same: then its etcd member and its Node may stay in the cluster until somebody removes them")
 	}
 	r.alone = true
@@ -403,7 +403,7 @@ func deleteOwnNode(ctx context.Context, m *fleet.Machine, sink event.Sink) error
 			}
 			err = client.DeleteNode(ctx, m.Node.Name)
 			if apierrors.IsForbidden(err) { // the cluster is not open for joining, or the Node has taints or protected labels
-				fleet.Warn(sink, "the Node stays in the cluster, because only an administrator may delete it: kubectl delete node "+m.Node.Name)
+				fleet.Warn(sink, "the Node stays in the cluster, because only an administrator may delete it: `kubectl delete node "+m.Node.Name+"`")
 				return nil
 			}
 			return err
@@ -420,7 +420,7 @@ func waitToLeave(ctx context.Context, sink event.Sink, done wait.Condition) erro
 	return wait.Wait(ctx, sink, done)
 }
 
-// errQuorumNeeded matches the refusal to reset a control plane without which etcd has no quorum. --force does not
+// errQuorumNeeded matches the refusal to reset a control plane without which etcd has no quorum. --accept stale-node does not
 // override it.
 var errQuorumNeeded = errors.New("etcd needs this member for its quorum")
 
@@ -442,9 +442,9 @@ func guardQuorum(ctx context.Context, f *fleet.Fleet, self config.Node, members 
 		return ctx.Err()
 	}
 	down := needed.Down
-	remove := "slipway etcd remove " + down[0]
+	remove := "`slipway etcd remove " + down[0] + "`"
 	if !f.Local.Has(declaration.File) {
-		remove += " -f FILE, where the cluster file is"
+		remove = "`slipway etcd remove " + down[0] + " -f FILE`, where the cluster file is"
 	}
 	return exit.New(exit.Quorum,
 		needed.Error(),
@@ -473,8 +473,8 @@ func guardLostQuorum(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) erro
 	}
 	return exit.New(exit.Quorum,
 		fmt.Sprintf("etcd has no quorum, and needs the member on %s beside %s to get one", m.Node.Name, fleet.JoinWithAnd(running)),
-		"nothing was changed. Start it with systemctl start containerd kubelet, and let it reach the others at port 2380. "+
-			"If its data is lost, switch this machine off, and run slipway etcd recover first",
+		"nothing was changed. Start it with `systemctl start containerd kubelet`, and let it reach the others at port 2380. "+
+			"If its data is lost, switch this machine off, and run `slipway etcd recover` first",
 	).WithKind(errQuorumNeeded)
 }
 

@@ -44,7 +44,7 @@ func TestResetKeepsTheQuorum(t *testing.T) {
 		t.Fatalf("got %v, want a refusal that names cp-3", err)
 	}
 	if err := forceLeaveEtcd(t.Context(), f, m.Node, event.Discard); !errors.Is(err, errQuorumNeeded) {
-		t.Fatalf("with --force: got %v, want the same refusal", err)
+		t.Fatalf("with --accept stale-node: got %v, want the same refusal", err)
 	}
 
 	if _, err := l.RawClient().MemberRemove(t.Context(), uint64(dead)); err != nil {

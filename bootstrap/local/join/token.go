@@ -157,9 +157,9 @@ func (t Ticket) Command() string {
 		secrets += "\n" + t.CertificateKey
 	}
 	for _, name := range t.TrustedBundles {
-		flags += " --trust-bundle=" + name
+		flags += " --trusted-bundles=" + name
 	}
-	return fmt.Sprintf("slipway join %s --ca-hash %s %s <<EOF\n%s\nEOF", t.Endpoint, t.CAHash, flags, secrets)
+	return fmt.Sprintf("slipway join %s --ca-hash %s %s <<EOF\n%s\nEOF", t.Endpoint, t.CAHash, flags, secrets) // not a message
 }
 
 // ForWorker returns a copy of t for joining a worker: it lacks the certificate key.

@@ -186,7 +186,7 @@ func requestClientCertificate(
 	defer cancel()
 	text, err := csr.WaitForCertificate(ctx, client, name, uid)
 	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("the cluster did not decide about the kubelet's certificate, request %s: %w; on a control plane, kubectl -n kube-system logs -l k8s-app=kubelet-approver tells why", name, err)
+		return fmt.Errorf("the cluster did not decide about the kubelet's certificate, request %s: %w; on a control plane, `kubectl -n kube-system logs -l k8s-app=kubelet-approver` tells why", name, err)
 	}
 	if err != nil {
 		return fmt.Errorf("the kubelet's certificate, request %s: %w", name, err)

@@ -60,10 +60,10 @@ func (u *Upgrade) declare(ctx context.Context, client *kube.Client) error {
 			return nil
 		case other != nil:
 			return exit.New(exit.Input, other.String()+", since this run began",
-				"slipway upgrade plan shows what is left of it")
+				"`slipway upgrade plan` shows what is left of it")
 		case c.Kubernetes != j.From:
 			return exit.New(exit.Input, fmt.Sprintf("the cluster is of %s by now, not %s", c.Kubernetes, j.From),
-				"slipway upgrade plan shows what is possible")
+				"`slipway upgrade plan` shows what is possible")
 		}
 		text, err := json.Marshal(declaration.Upgrade{From: j.From, To: j.To, By: u.fleet.LocalNode, Begun: j.Begun,
 			Snapshot: j.Snapshot})

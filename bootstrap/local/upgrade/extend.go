@@ -100,7 +100,7 @@ func (u *Upgrade) planExtension(ctx context.Context, lifetime time.Duration, sig
 		return saveKeys(ctx)
 	}
 	result.Changed = len(f.Machines[0].Changes) > 0
-	change := u.selfStep("slipway certs extend", u.changeControlPlane)
+	change := u.selfStep("`slipway certs extend`", u.changeControlPlane)
 	if down != nil {
 		p.Peers = func(context.Context) ([]*kube.Client, error) { return nil, nil }
 		change = step.New("control-planes", "here, without a gate: "+install.DescribeRestarts(f.Machines[0].Changes),
@@ -149,7 +149,7 @@ func (u *Upgrade) guardExtension(ctx context.Context) error {
 	}
 	if time.Now().Before(u.fleet.Certs.CAsEnd()) {
 		return exit.New(exit.Input, "the upgrade of this machine to Kubernetes "+j.To+" is unfinished",
-			"finish it first: slipway upgrade plan shows how")
+			"finish it first: `slipway upgrade plan` shows how")
 	}
 	u.fleet.Cluster.Kubernetes = j.To // the upgrade cannot go on with an expired CA
 	return nil
@@ -168,7 +168,7 @@ func (u *Upgrade) guardOwnVersion(ctx context.Context) error {
 	server, err := fleet.ParseStaticPodContainer(files, fleet.APIServerManifest)
 	if version := u.fleet.Cluster.Kubernetes; err == nil && !strings.HasSuffix(server.Image, ":v"+version) {
 		return exit.New(exit.Input, fmt.Sprintf("this machine runs %q, but %s says Kubernetes %s", server.Image,
-			u.fleet.Cluster.File, version), "where the cluster's file is: slipway certs extend -f FILE")
+			u.fleet.Cluster.File, version), "where the cluster's file is: `slipway certs extend -f FILE`")
 	}
 	return nil // a missing or damaged manifest is written again
 }
@@ -192,7 +192,7 @@ func (u *Upgrade) connectAtOwnVersion(ctx context.Context) (*kube.Client, error)
 	if err := setMachines(f); err != nil {
 		return nil, err
 	}
-	return nil, exit.Errorf(exit.Quorum, "%w", down).WithRemedy("slipway doctor shows why")
+	return nil, exit.Errorf(exit.Quorum, "%w", down).WithRemedy("`slipway doctor` shows why")
 }
 
 // startExtended changes a control plane that does not serve. If its API server does not come back, that is a warning.
@@ -231,8 +231,8 @@ func (u *Upgrade) planWorkerExtension(ctx context.Context, p *operation.Result[E
 	}
 	if time.Now().After(f.Certs.CAsEnd()) {
 		return exit.New(exit.Input, "this worker's CA has expired, and its kubelet's certificate with it",
-			"on the control planes: slipway certs extend; then kubectl delete node "+m.Node.Name+
-				" and slipway join-command on one, and the printed command here")
+			"on the control planes: `slipway certs extend`; then `kubectl delete node "+m.Node.Name+
+				"` and `slipway token create --print-join-command` on one, and the printed command here")
 	}
 	published, err := u.readExtension(ctx, f.KubeletAPI)
 	if err != nil {
@@ -243,11 +243,11 @@ func (u *Upgrade) planWorkerExtension(ctx context.Context, p *operation.Result[E
 	}
 	if published.Serial == 0 {
 		return exit.New(exit.Input, "no control plane has extended the CAs yet",
-			"run slipway certs extend on "+f.Cluster.ControlPlanes()[0].Name+" first")
+			"run `slipway certs extend` on "+f.Cluster.ControlPlanes()[0].Name+" first")
 	}
 	if err := f.KubeletAPI.CheckNodeVersion(ctx, m.Node.Name, version); err != nil && u.declared != nil {
 		return exit.Errorf(exit.Input, "an upgrade is unfinished, and this machine may be part of it: %w", err).
-			WithRemedy("slipway upgrade node, which also brings the extended CA")
+			WithRemedy("`slipway upgrade node`, which also brings the extended CA")
 	}
 	if err := u.declareWorker(m, version); err != nil {
 		return err

@@ -42,7 +42,7 @@ func planFinish(ctx context.Context, f *fleet.Fleet, p *Plan) error {
 		return err
 	}
 	if !apiReady {
-		return errors.New("no API server is ready: slipway upgrade apply or node, run again on this machine, goes on with it first")
+		return errors.New("no API server is ready: `slipway upgrade apply` or node, run again on this machine, goes on with it first")
 	}
 	if err := u.chooseTarget(""); err != nil {
 		return err
@@ -64,7 +64,7 @@ func planFinish(ctx context.Context, f *fleet.Fleet, p *Plan) error {
 	if left := append(slices.Clone(progress.ControlPlanes), progress.Workers...); len(left) > 0 {
 		return exit.New(exit.Input,
 			fmt.Sprintf("%s: not at Kubernetes %s yet", fleet.JoinWithAnd(left), progress.Version),
-			"slipway upgrade node there, control planes first; a machine that is gone for good: kubectl delete node NAME")
+			"`slipway upgrade node` there, control planes first; a machine that is gone for good: `kubectl delete node NAME`")
 	}
 	progress.Finished, progress.Changed = true, true
 	p.Peers = u.peers
@@ -260,7 +260,7 @@ func (u *Upgrade) guardSameVersion(ctx context.Context, client *kube.Client, ref
 	}
 	for _, name := range append(progress.ControlPlanes, progress.Workers...) {
 		refuse(name, fmt.Sprintf("it does not run Kubernetes %s, which the cluster is of", u.change.From),
-			"slipway upgrade node on it, with the bundle of that version; or take it out: slipway reset")
+			"`slipway upgrade node` on it, with the bundle of that version; or take it out: `slipway reset`")
 	}
 	return nil
 }

@@ -89,15 +89,15 @@ func (u *Upgrade) addSteps(ctx context.Context, in *components.Input, p *plan.Pl
 	}
 	for _, name := range left.ControlPlanes {
 		if name != u.fleet.LocalNode {
-			add("control-planes", "there: slipway upgrade node", name)
+			add("control-planes", "there: `slipway upgrade node`", name)
 		}
 	}
 	for _, name := range left.Workers {
-		add("workers", "there: slipway upgrade node, which drains it, changes it and lets pods come back", name)
+		add("workers", "there: `slipway upgrade node`, which drains it, changes it and lets pods come back", name)
 	}
 	text := fmt.Sprintf("%d of the cluster's objects", len(changes))
 	if len(left.Workers) > 0 || len(left.ControlPlanes) == 0 {
-		text = "on any control plane: slipway upgrade finish: " + text
+		text = "on any control plane: `slipway upgrade finish`: " + text
 	}
 	add("addons", text)
 	plan.SummarizePrograms(p)
@@ -171,7 +171,7 @@ func guardFlags(f *fleet.Fleet) error {
 		return err
 	}
 	for i := range refused {
-		refused[i].Detail += " slipway export writes the cluster's file, in which flags can be changed, and slipway apply takes it from there."
+		refused[i].Detail += " `slipway export` writes the cluster's file, in which flags can be changed, and `slipway apply` takes it from there."
 	}
 	return f.Cluster.Refuse(refused...)
 }
@@ -181,7 +181,7 @@ func guardVersionSkew(from, to string) error {
 	known := kubeversion.Known()
 	if err := known.Check(to); err != nil {
 		return exit.New(exit.Input, strings.TrimSuffix(err.Error(), "."),
-			"slipway upgrade plan shows what is possible from here")
+			"`slipway upgrade plan` shows what is possible from here")
 	}
 	if preflight.UpgradeObstacle(from, to) == "" {
 		return nil
@@ -189,11 +189,11 @@ func guardVersionSkew(from, to string) error {
 	if kubeversion.Older(to, from) {
 		return exit.New(exit.Input,
 			fmt.Sprintf("the cluster runs %s, and does not go back to %s: what is stored may be in a form that the older does not know", from, to),
-			"slipway upgrade plan shows what is possible from here")
+			"`slipway upgrade plan` shows what is possible from here")
 	}
 	remedy := "this slipway does not know the version between: use an older one first"
 	if next, ok := known.Next(from); ok {
-		remedy = "slipway upgrade apply " + next.Newest + " first, on all machines, and then go on"
+		remedy = "`slipway upgrade apply " + next.Newest + "` first, on all machines, and then go on"
 	}
 	return exit.New(exit.Input, fmt.Sprintf("a cluster goes up one minor version at a time: it runs %s, and %s is too far",
 		from, to),
@@ -207,7 +207,7 @@ func (u *Upgrade) chooseTarget(to string) error {
 	from := u.fleet.Cluster.Kubernetes
 	switch c := u.declared; {
 	case c != nil && to != "" && to != c.To:
-		return exit.New(exit.Input, c.String(), "finish it first: slipway upgrade plan shows what is left of it")
+		return exit.New(exit.Input, c.String(), "finish it first: `slipway upgrade plan` shows what is left of it")
 	case c != nil:
 		u.change = &statedir.VersionChange{From: c.From, To: c.To, Begun: c.Begun, Snapshot: c.Snapshot}
 		if j.From == c.From && j.To == c.To && j.Begun.Equal(c.Begun) {
@@ -217,7 +217,7 @@ func (u *Upgrade) chooseTarget(to string) error {
 		u.change = &j
 	case j.Unfinished() && !u.openForJoining && from != j.From:
 		return exit.New(exit.Input, fmt.Sprintf("a change from %s to %s is unfinished", j.From, j.To),
-			"finish it first: slipway upgrade apply "+j.To)
+			"finish it first: `slipway upgrade apply "+j.To+"`")
 	case to == "" || to == from:
 		return nil
 	default:

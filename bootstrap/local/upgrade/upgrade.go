@@ -82,7 +82,7 @@ func (u *Upgrade) refresh(ctx context.Context) (apiReady bool, err error) {
 func setMachines(f *fleet.Fleet) error {
 	if f.DeclareLocalControlPlanes() == nil {
 		return fleet.UnfitError(f.LocalNode, "the cluster's declaration does not know this machine among its control planes",
-			"slipway reset, then join it again")
+			"`slipway reset`, then join it again")
 	}
 	return nil
 }
@@ -119,7 +119,7 @@ func (u *Upgrade) planApply(ctx context.Context, to string, p *Plan) error {
 		return err
 	}
 	if c := u.declared; c != nil && c.To == to && c.By != u.fleet.LocalNode {
-		return exit.New(exit.Input, c.String(), "on this machine, go on with: slipway upgrade node")
+		return exit.New(exit.Input, c.String(), "on this machine, go on with: `slipway upgrade node`")
 	}
 	if err := u.chooseTarget(to); err != nil {
 		return err
@@ -261,7 +261,7 @@ func compareSelf(ctx context.Context, f *fleet.Fleet) (in *components.Input, war
 	if m.Facts.Cluster != f.Certs.ClusterID() {
 		return nil, nil, fleet.UnfitError(m.Node.Name,
 			"this machine is no longer what it was made: its inventory does not know the cluster",
-			"slipway reset, then join it again")
+			"`slipway reset`, then join it again")
 	}
 	if warnings, err = fleet.Preflight(f, self); err != nil {
 		return nil, nil, err
@@ -306,7 +306,7 @@ func (u *Upgrade) applySteps(apiReady bool, progress *Progress) []plan.Step {
 	return slices.Concat(
 		step.Unlocked(u.rollout().SnapshotStep(false)),
 		payloadSteps(u.fleet),
-		u.selfStep("slipway upgrade apply "+u.change.To, func(ctx context.Context) error {
+		u.selfStep("`slipway upgrade apply "+u.change.To+"`", func(ctx context.Context) error {
 			if apiReady {
 				if err := u.declareStage(ctx); err != nil {
 					return err
@@ -331,7 +331,7 @@ func (u *Upgrade) nodeSteps(progress *Progress) []plan.Step {
 		}
 		return u.changeControlPlane(ctx)
 	}
-	return slices.Concat(payloadSteps(u.fleet), u.selfStep("slipway upgrade node", change), u.recordStep(progress))
+	return slices.Concat(payloadSteps(u.fleet), u.selfStep("`slipway upgrade node`", change), u.recordStep(progress))
 }
 
 // payloadSteps returns the steps that send the new version's programs and images to this machine. They restart nothing.
@@ -347,7 +347,7 @@ func (u *Upgrade) selfStep(command string, change func(context.Context) error) [
 
 // recordStep returns the step that saves the new version and sets progress.
 func (u *Upgrade) recordStep(progress *Progress) []plan.Step {
-	return step.New("record", "the new version is saved; the last machine also does what slipway upgrade finish does",
+	return step.New("record", "the new version is saved; the last machine also does what `slipway upgrade finish` does",
 		func(ctx context.Context) (err error) {
 			*progress, err = u.recordChanged(ctx)
 			return err
@@ -458,5 +458,5 @@ func (u *Upgrade) guardControlPlanes(ctx context.Context) error {
 		reasons = append(reasons, fleet.NodeError(name, behind[name]))
 	}
 	return exit.New(exit.Input, fmt.Sprintf("workers come after the control planes, and not all of those are at Kubernetes %s: %v", u.change.To, errors.Join(reasons...)),
-		"slipway upgrade node on "+fleet.JoinWithAnd(slices.Sorted(maps.Keys(behind)))+" first")
+		"`slipway upgrade node` on "+fleet.JoinWithAnd(slices.Sorted(maps.Keys(behind)))+" first")
 }

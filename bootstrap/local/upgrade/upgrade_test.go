@@ -24,7 +24,7 @@ func TestGuardVersionSkew(t *testing.T) {
 	for _, test := range []struct{ from, to, what, remedy string }{
 		{older, previous, "", ""},
 		{previous, newest, "", ""},
-		{older, newest, newest + " is too far", "slipway upgrade apply " + previous + " first"},
+		{older, newest, newest + " is too far", "`slipway upgrade apply " + previous + "` first"},
 		{newest, previous, "does not go back to " + previous, "slipway upgrade plan"},
 		{previous, versiontest.LaterPatch(), "", ""},
 		{newest, versiontest.LaterPatch(), "", ""},
@@ -129,7 +129,7 @@ func TestChooseTargetRefusesFlags(t *testing.T) {
 	r.fleet.Cluster.Kubernetes = versiontest.Previous()
 	r.fleet.Cluster.Flags = map[string]map[string]string{"kube-scheduler": {"no-such-flag": "1"}}
 	refused := new(hclfile.Error)
-	if err := r.chooseTarget(kubeversion.Default()); !errors.As(err, &refused) || exit.Code(err) != exit.Input || !strings.Contains(strings.Join(strings.Fields(err.Error()), " "), "of Kubernetes "+kubeversion.Default()+" has no flag --no-such-flag. slipway export writes") {
+	if err := r.chooseTarget(kubeversion.Default()); !errors.As(err, &refused) || exit.Code(err) != exit.Input || !strings.Contains(strings.Join(strings.Fields(err.Error()), " "), "of Kubernetes "+kubeversion.Default()+" has no flag --no-such-flag. `slipway export` writes") {
 		t.Errorf("%v", err)
 	}
 	r = handRun(t, "cp-1")

@@ -73,7 +73,7 @@ func TestApplyMarksTheCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = GuardNotManagedByFile(kept)
-	if !errors.As(err, &refused) || exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "slipway apply looks after this cluster") || !strings.Contains(refused.Remedy(), "slipway plan -f FILE") {
+	if !errors.As(err, &refused) || exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "`slipway apply` looks after this cluster") || !strings.Contains(refused.Remedy(), "slipway plan -f FILE") {
 		t.Errorf("%v", err)
 	}
 	if c, err := Read(t.Context(), client.Typed, ""); err != nil || c.Kubernetes != kubeversion.Default() || len(c.ControlPlanes()) != 2 {
@@ -131,7 +131,7 @@ func TestOwnNode(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(home, "inventory.json"), []byte("{}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := LoadLocalNode(local); err == nil || !strings.Contains(err.Error(), "slipway apply made this machine") {
+	if _, _, err := LoadLocalNode(local); err == nil || !strings.Contains(err.Error(), "`slipway apply` made this machine") {
 		t.Errorf("%v", err)
 	}
 }

@@ -56,7 +56,7 @@ func GuardJoin(ctx context.Context, client kubernetes.Interface, c *config.Clust
 	}
 	slices.Sort(behind)
 	return fleet.UnfitError(self, fmt.Sprintf("the cluster is on its way to Kubernetes %s, and of its control planes %s are not there yet", c.Kubernetes, fleet.JoinWithAnd(behind)),
-		"slipway upgrade node on those first; then join, with the bundle of "+c.Kubernetes)
+		"`slipway upgrade node` on those first; then join, with the bundle of "+c.Kubernetes)
 }
 
 // ControlPlaneTaint is the NoSchedule taint that keeps workloads off control planes. kubeadm sets the same one.

@@ -67,7 +67,7 @@ func LoadLocal(l fleet.Local) (c *config.Cluster, local string, err error) {
 			return c, n.Name, nil
 		}
 	}
-	return nil, "", fmt.Errorf("%s names no node with an address of this machine: slipway init makes the cluster anew where nothing came of it, and slipway reset takes it off", File)
+	return nil, "", fmt.Errorf("%s names no node with an address of this machine: `slipway init` makes the cluster anew where nothing came of it, and `slipway reset` takes it off", File)
 }
 
 // LoadLocalCluster is like [LoadLocal], but does not look for this machine's node, so it also works after the address has
@@ -91,11 +91,11 @@ func LoadLocalNode(l fleet.Local) (c *config.Cluster, local config.Node, err err
 	c, name, err := LoadLocal(l)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && l.Has(node.InventoryFile):
-		return nil, local, exit.New(exit.Input, "slipway apply made this machine, from a cluster's file elsewhere",
-			`where that file is: write kubernetes = "…" into it, and slipway apply -f FILE`)
+		return nil, local, exit.New(exit.Input, "`slipway apply` made this machine, from a cluster's file elsewhere",
+			"where that file is: write `kubernetes = \"…\"` into it, and `slipway apply -f FILE`")
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, local, exit.New(exit.Input, "this machine is in no cluster that was made by hand",
-			"run this on a machine that slipway init or join made; with a cluster's file, slipway apply -f FILE upgrades")
+			"run this on a machine that `slipway init` or join made; with a cluster's file, `slipway apply -f FILE` upgrades")
 	case err != nil:
 		return nil, local, err
 	}

@@ -27,7 +27,7 @@ node "cp-1" {
 }
 
 func TestStoredDeclarationCannotExtendTrust(t *testing.T) {
-	_, err := ReadStored("an archive", declarationWith(`trusted_bundles = ["sha256:`+strings.Repeat("a", 64)+`"]`), "")
+	_, err := ReadStored("a backup", declarationWith(`trusted_bundles = ["sha256:`+strings.Repeat("a", 64)+`"]`), "")
 	if err == nil || !strings.Contains(err.Error(), "line 3") {
 		t.Errorf("error %v, expected one about line 3", err)
 	}

@@ -57,8 +57,8 @@ func ReadUpgrade(cm *corev1.ConfigMap) (*Upgrade, error) {
 // not be upgraded by hand.
 func GuardNotManagedByFile(cm *corev1.ConfigMap) error {
 	if since, applied := cm.Annotations[FileAnnotation]; applied {
-		return exit.New(exit.Input, "slipway apply looks after this cluster from a file, since "+since,
-			`write kubernetes = "…" into that file and apply it: slipway plan -f FILE shows what it does`)
+		return exit.New(exit.Input, "`slipway apply` looks after this cluster from a file, since "+since,
+			"write `kubernetes = \"…\"` into that file and apply it: `slipway plan -f FILE` shows what it does")
 	}
 	return nil
 }
@@ -77,7 +77,7 @@ func GuardUpgrade(ctx context.Context, client *kube.Client) error {
 		return err
 	}
 	return exit.New(exit.Input, c.String()+": no one version describes the cluster",
-		"finish it first: slipway upgrade plan, on a control plane, shows what is left of it")
+		"finish it first: `slipway upgrade plan`, on a control plane, shows what is left of it")
 }
 
 // GuardLocalRollback returns an error if slipway init or join made this machine, because slipway rollback cannot revert
@@ -87,7 +87,7 @@ func GuardLocalRollback() error {
 	if err != nil {
 		return nil //nolint:nilerr // on other machines, a cluster file says which cluster is meant
 	}
-	remedy := "it goes forward: slipway upgrade plan, on a control plane, shows what is left; a machine that does not come through is put back by itself"
+	remedy := "it goes forward: `slipway upgrade plan`, on a control plane, shows what is left; a machine that does not come through is put back by itself"
 	if dir, err := statedir.OpenReadOnly(StateDir); err == nil && local.Role == config.ControlPlane {
 		if j := dir.State().VersionChange(); j.Snapshot != "" {
 			remedy += fmt.Sprintf("; what etcd held before %s is in %s", j.To, j.Snapshot)

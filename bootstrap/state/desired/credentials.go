@@ -15,6 +15,7 @@ import (
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/distro/kube/bmc"
 	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/base/secret"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -29,8 +30,8 @@ func ReadObjectStore(c *config.Cluster) (o components.ObjectStore, err error) {
 	if b.S3.Credentials == "" {
 		return readInstalledObjectStore()
 	}
-	if o.Credentials, err = os.ReadFile(b.S3.Credentials); err != nil {
-		return o, fmt.Errorf("read the object store's credentials: %w", err)
+	if o.Credentials, err = secret.Read(b.S3.Credentials); err != nil {
+		return o, fmt.Errorf("read the object store's credentials: %s: %w", b.S3.Credentials, err)
 	}
 	if b.S3.CA != "" {
 		if o.CA, err = os.ReadFile(b.S3.CA); err != nil {
@@ -116,9 +117,9 @@ func ReadCredentials(f *fleet.Fleet) (map[string][]byte, error) {
 		if path == "" {
 			continue
 		}
-		text, err := os.ReadFile(path)
+		text, err := secret.Read(path)
 		if err != nil {
-			return nil, fmt.Errorf("read %s: %w", name, err)
+			return nil, fmt.Errorf("read %s: %s: %w", name, path, err)
 		}
 		all[name] = bytes.TrimSpace(text)
 	}

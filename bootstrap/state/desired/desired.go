@@ -207,8 +207,8 @@ func readFlagFiles(ctx context.Context, f *fleet.Fleet, in *components.Input) er
 				return exit.New(exit.Input,
 					fmt.Sprintf("--%s of %s has a file, and no control plane that was asked has its content", flag,
 						program),
-					"name the file's path in the cluster file. A restore reads it from the archive with --identity FILE. "+
-						"A joining control plane gets it with a new command from slipway token create --control-plane")
+					"name the file's path in the cluster file. A restore reads it from the backup with --identity FILE. "+
+						"A joining control plane gets it with a new command from `slipway token create --control-plane`")
 			}
 			in.FlagFiles.Add(program, flag, file)
 		}

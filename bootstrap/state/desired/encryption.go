@@ -43,7 +43,7 @@ func chooseEncryption(ctx context.Context, f *fleet.Fleet, in *components.Input,
 		if !bytes.Equal(file.Content, current.Files[layout.APIServer][flagfile.Encryption].Content) {
 			return exit.New(exit.Input,
 				"the file for "+flagfile.Encryption+" has changed, and all control planes must change together",
-				"use slipway apply; slipway export writes the cluster file for it")
+				"use `slipway apply`; `slipway export` writes the cluster file for it")
 		}
 		in.FlagFiles.Encryption = current.Encryption
 		return nil
@@ -184,7 +184,7 @@ func guardDroppedKMS(ctx context.Context, f *fleet.Fleet, dropped map[string]boo
 		return exit.New(exit.Input, fmt.Sprintf("the file for %s drops the KMS provider %q, but %s",
 			flagfile.Encryption, name, problem),
 			"list it after the provider that replaces it, and apply. Then rewrite each encrypted resource, such as with "+
-				"kubectl get secrets -A -o json | kubectl replace -f -, and remove the provider")
+				"`kubectl get secrets -A -o json | kubectl replace -f -`, and remove the provider")
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func Settings(f *fleet.Fleet, was statedir.Applied) (out []config.Objection) {
 	} {
 		if v.was != "" && v.was != v.now {
 			v.place.Detail = fmt.Sprintf("%s cannot be changed in a running cluster yet: it was applied as %s, "+
-				"and the file says %s. Write what was applied; slipway destroy begins anew.", v.what, config.QuoteList(v.was), config.QuoteList(v.now))
+				"and the file says %s. Write what was applied; `slipway destroy` begins anew.", v.what, config.QuoteList(v.was), config.QuoteList(v.now))
 			out = append(out, v.place)
 		}
 	}
@@ -71,7 +71,7 @@ func objectToPlugin(c *config.Cluster, was statedir.Applied) (out []config.Objec
 	case was.NoProxy && c.Network.HasProxy():
 		out = append(out, config.Objection{At: c.Places.Proxy, Summary: "Changed proxy",
 			Detail: `kube-proxy cannot be added to a running cluster: its rules would compete ` +
-				`with those of your pod network. Write proxy = "none", ` + anew})
+				`with those of your pod network. Write proxy = false, ` + anew})
 	case !was.NoProxy && !c.Network.HasProxy():
 		out = append(out, config.Objection{At: c.Places.Proxy, Summary: "Changed proxy",
 			Detail: "kube-proxy cannot be removed from a running cluster: its rules would stay on the nodes, and " +
@@ -99,9 +99,9 @@ func Skipped(f *fleet.Fleet) (out []config.Objection, err error) {
 				(l.Name == n.Name || l.Address == n.Address) {
 				out = append(out, NodeObjection(n, "Left by destroy",
 					"%s (%s) did not answer when the cluster before was destroyed, and may still be part of it. "+
-						"When it answers, run slipway destroy -f %s; if a new cluster was made since, take the block "+
+						"When it answers, run `slipway destroy`; if a new cluster was made since, take the block "+
 						"out of the file, apply, and put it back.",
-					l.Name, l.Address, f.Cluster.File))
+					l.Name, l.Address))
 			}
 		}
 	}
@@ -151,8 +151,8 @@ func Nodes(f *fleet.Fleet, before []config.Node) (out []config.Objection) {
 					"back with its new role.", n.Name, old.Role, old.Role))
 		case known && old.Address != n.Address && f.LocalNode != "":
 			out = append(out, NodeObjection(n, "Changed address",
-				"%s was applied as %s, and only slipway apply changes an address. Use that address, or write a cluster "+
-					"file with slipway export and apply it.", n.Name, old.Address))
+				"%s was applied as %s, and only `slipway apply` changes an address. Use that address, or write a cluster "+
+					"file with `slipway export` and apply it.", n.Name, old.Address))
 		case known && leaves && n.Role == config.ControlPlane && other.Role == config.ControlPlane:
 			out = append(out, NodeObjection(n, "Address in use",
 				"etcd knows %s as the address of %s, which leaves the cluster. "+

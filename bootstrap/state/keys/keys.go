@@ -79,7 +79,7 @@ func AdmitNodes(f *fleet.Fleet, allowed []string) error {
 		if !d.Removed && !slices.Contains(allowed, name) {
 			return fleet.UnfitError(name, "its certificates were revoked on "+day,
 				"take the node out of the cluster file, or give it another name. If you are sure that nobody else has "+
-					"its key: slipway certs revoke --undo node/"+name)
+					"its key: `slipway certs revoke --undo node/"+name+"`")
 		}
 		fleet.Warn(f.Sink, fmt.Sprintf("the name %s was denied on %s, and is allowed again. A key of "+
 			"the former %[1]s works again until its certificate expires. After a break-in, choose another name", name, day))

@@ -207,7 +207,7 @@ func allowFlags(names []string) string {
 		if strings.Contains(name, "*") {
 			name = "'" + name + "'"
 		}
-		flags = append(flags, "--allow-reuse "+name)
+		flags = append(flags, "`--accept reuse="+name+"`")
 	}
 	return strings.Join(flags, " ")
 }

@@ -120,7 +120,7 @@ func acquireLease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop 
 		if !f.BreakLock {
 			held.release()
 			return heldLease{}, heldError(what+"; nothing was changed",
-				"slipway status shows what is wrong with the API. If nobody else is at work, use "+breakLockUse)
+				"`slipway status` shows what is wrong with the API. If nobody else is at work, use "+breakLockUse)
 		}
 		fleet.Warn(f.Sink, what)
 	}

@@ -138,7 +138,7 @@ func Operator(f *fleet.Fleet) string {
 var ErrHeld = errors.New("another operation holds the lock")
 
 // breakLockUse ends the remedies that name the flag.
-const breakLockUse = "--break-lock with apply, rollback, restore, etcd recover, destroy, reset, certs revoke or certs rotate"
+const breakLockUse = "`--accept break-lock` with apply, rollback, backup restore, etcd recover, destroy, reset, certs revoke or certs rotate"
 
 func heldError(what, remedy string) error {
 	return exit.New(exit.Failed, what, remedy).WithKind(ErrHeld)
@@ -167,9 +167,9 @@ func leaseRefusal(options fleet.Options, t kube.LockInfo) error {
 		return err
 	case !t.Authentic:
 		return exit.Wrap(err).WithRemedy("the holder does not show that it has the cluster's keys. If it is no colleague, " +
-			"run slipway certs revoke admin, and use " + breakLockUse)
+			"run `slipway certs revoke admin`, and use " + breakLockUse)
 	case options.LocksOut:
-		return exit.Wrap(err).WithRemedy(exit.Remedy(err) + ". If the holder is a thief, add --break-lock")
+		return exit.Wrap(err).WithRemedy(exit.Remedy(err) + ". If the holder is a thief, add `--accept break-lock`")
 	}
 	return err
 }
@@ -182,7 +182,7 @@ func UnfinishedError(o node.Operation) error {
 	case apply, destroy:
 		remedy = "wait until it has ended; then any operator can finish it with slipway " + o.Command
 	case node.RestoreCommand, node.RecoverCommand:
-		remedy = "wait until it has ended. If it was interrupted, slipway apply names the command that finishes it, " +
+		remedy = "wait until it has ended. If it was interrupted, `slipway apply` names the command that finishes it, " +
 			"or removes the lock if nothing is left to do"
 	}
 	return heldError(sanitize.Line(o.String())+": it is running, or was interrupted and is unfinished", remedy)

@@ -21,7 +21,7 @@ func TestOthersOperation(t *testing.T) {
 	if !strings.Contains(self, r.Dir.Path()) {
 		t.Errorf("the operator %q lacks the state directory", self)
 	}
-	left := &node.Operation{Command: "restore", Operator: self, Begun: time.Date(2026, 12, 17, 12, 0, 0, 0, time.UTC), Step: "stop-etcd", Claimed: true}
+	left := &node.Operation{Command: node.RestoreCommand, Operator: self, Begun: time.Date(2026, 12, 17, 12, 0, 0, 0, time.UTC), Step: "stop-etcd", Claimed: true}
 	r.Machines[0].Facts.Operation = left
 	if err := GuardFacts(r, false); err != nil {
 		t.Errorf("its own: %v", err)
@@ -29,12 +29,12 @@ func TestOthersOperation(t *testing.T) {
 
 	left.Operator = "ann@ops:/srv/a (1)\x1b[2J"
 	if err := GuardFacts(r, false); !errors.Is(err, ErrHeld) || !strings.Contains(exit.Remedy(err), "slipway apply") ||
-		!strings.Contains(err.Error(), "slipway restore by ann@ops:/srv/a (1) [2J, begun 2026-12-17 12:00:00 UTC, at the step stop-etcd") {
+		!strings.Contains(err.Error(), "slipway backup restore by ann@ops:/srv/a (1) [2J, begun 2026-12-17 12:00:00 UTC, at the step stop-etcd") {
 		t.Errorf("%v", err)
 	}
 	told := &fleettest.Log{}
 	r.Sink = told
-	if err := GuardFacts(r, true); err != nil || len(told.Events) != 1 || !strings.Contains(told.Events[0].Message, "slipway restore by ann") {
+	if err := GuardFacts(r, true); err != nil || len(told.Events) != 1 || !strings.Contains(told.Events[0].Message, "slipway backup restore by ann") {
 		t.Errorf("%v, %+v", err, told.Events)
 	}
 	r.BreakLock = true

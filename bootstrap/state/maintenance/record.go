@@ -66,7 +66,7 @@ func (r Record) EndCommand(f *fleet.Fleet, name string) string {
 	if r.Away[name].Stopped {
 		return StartCommand(f, r.StayOff(f.Cluster))
 	}
-	return f.CommandLine("node in " + name)
+	return "`slipway node in " + name + "`"
 }
 
 // StayOff returns the control planes and load balancers that are out for maintenance. slipway start would switch them
@@ -85,7 +85,7 @@ func StartCommand(f *fleet.Fleet, except []string, flags ...string) string {
 	if len(except) > 0 {
 		flags = append(flags, "--except", strings.Join(except, ","))
 	}
-	return f.CommandLine(strings.Join(append([]string{"start"}, flags...), " "))
+	return "`slipway " + strings.Join(append([]string{"start"}, flags...), " ") + "`"
 }
 
 // Work is what slipway maintain has begun on a machine. It is written before the machine is asked.
@@ -124,8 +124,8 @@ func Read(ctx context.Context, client *kube.Client) (Record, error) {
 	}
 	if err := r.decode(stored.Data[dataKey]); err != nil {
 		return Record{}, exit.Errorf(exit.Failed, "the ConfigMap kube-system/%s is damaged: %w", configMap, err).
-			WithRemedy("uncordon the nodes that are back, and run: kubectl -n kube-system delete configmap " +
-				configMap)
+			WithRemedy("uncordon the nodes that are back, and run: `kubectl -n kube-system delete configmap " +
+				configMap + "`")
 	}
 	return r, nil
 }

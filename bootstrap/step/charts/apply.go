@@ -174,7 +174,7 @@ func (c *Charts) applyRelease(ctx context.Context, client *kube.Client, sink eve
 	ch := r.change
 	if ch.action == upgrade && ch.refused != "" { // it was rendered without lookups, so its deletions are unknown
 		return exit.New(exit.Failed, "release "+r.id()+" was not changed, because its dry run failed: "+ch.refused,
-			"correct the chart or its values, and run slipway apply again")
+			"correct the chart or its values, and run `slipway apply` again")
 	}
 	subject := fmt.Sprintf("%s %s", ch.action, r.id())
 	sink.Emit(event.Event{Kind: event.Started, Subject: subject})
@@ -197,7 +197,7 @@ func (c *Charts) recheck(ctx context.Context, client *kube.Client, r *release) e
 	}
 	if risk := c.unagreed(r.change.consents(r)); risk != "" {
 		return exit.New(exit.Failed, "release "+r.id()+" was not changed, because the plan did not show this: "+risk,
-			"run slipway apply again")
+			"run `slipway apply` again")
 	}
 	return nil
 }
@@ -312,8 +312,8 @@ func (c *Charts) handleFailure(ctx context.Context, client *kube.Client, sink ev
 	} else if ch.action == upgrade {
 		message += ". It was not rolled back, because Slipway has made no revision that is deployed"
 	}
-	return exit.New(exit.Failed, message, fmt.Sprintf("correct the chart or its values, and run slipway apply again. "+
-		"To see the revisions: slipway helm -f %s history %s -n %s", c.fleet.Cluster.File, r.Name, r.Namespace))
+	return exit.New(exit.Failed, message, fmt.Sprintf("correct the chart or its values, and run `slipway apply` again. "+
+		"To see the revisions: `slipway helm history %s -n %s`", r.Name, r.Namespace))
 }
 
 // rollBack returns r to its last good revision after a failed upgrade, and says in a sentence what it has done.

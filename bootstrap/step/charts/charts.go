@@ -144,7 +144,7 @@ func (c *Charts) readInventory(ctx context.Context, client *kube.Client) error {
 	for _, id := range slices.Backward(c.inventory) {
 		namespace, name, _ := strings.Cut(id, "/")
 		if len(validation.IsDNS1123Label(namespace))+len(validation.IsDNS1123Subdomain(name)) > 0 {
-			return fmt.Errorf("the list of releases is damaged; correct it: kubectl edit configmap -n %s %s",
+			return fmt.Errorf("the list of releases is damaged; correct it: `kubectl edit configmap -n %s %s`",
 				metav1.NamespaceSystem, inventoryName)
 		}
 		if !slices.ContainsFunc(c.declared, func(r *release) bool { return r.id() == id }) {

@@ -343,9 +343,9 @@ func (ch *change) compareCRDs(ctx context.Context, client *kube.Client, r *relea
 		ref += "@" + r.Digest
 	}
 	ch.warn("the CRDs in its crds folder differ from the cluster's, and Helm neither upgrades nor rolls back those: %s. "+
-		"To apply them: slipway helm -f %s show crds '%s' | "+
-		"slipway kubectl -f %[2]s apply --server-side --force-conflicts -f -",
-		strings.Join(sanitize.Lines(differing, shownContents), ", "), r.At.Filename, ref)
+		"To apply them: `slipway helm show crds '%s' | "+
+		"slipway kubectl apply --server-side --force-conflicts -f -`",
+		strings.Join(sanitize.Lines(differing, shownContents), ", "), ref)
 	return nil
 }
 

@@ -195,7 +195,7 @@ func waitFor(ctx context.Context, f *fleet.Fleet, test func(context.Context) err
 			return err
 		}
 		return exit.Errorf(exit.Failed, "the changes are made, but the cluster's network does not work: %s", last).
-			WithRemedy(f.CommandLine("doctor") + " looks for the cause. Then run the same command again")
+			WithRemedy("`slipway doctor` looks for the cause. Then run the same command again")
 	})
 }
 
@@ -350,12 +350,12 @@ func judgeProbes(probes []*probe) (function *status.FunctionalTests, problems []
 			Topic: check.TopicServices, Nodes: services.nodes,
 			What: "Services do not answer on " + fleet.JoinWithAnd(services.nodes), Evidence: []string{services.why},
 			Remedy: "look at the firewall there (nft list ruleset), " +
-				"and at kubectl -n kube-system logs -l k8s-app=kube-proxy --prefix",
+				"and at `kubectl -n kube-system logs -l k8s-app=kube-proxy --prefix`",
 		})
 	}
 	if len(names.nodes) > 0 {
-		remedy := "kubectl -n kube-system get pods,endpointslices -l k8s-app=kube-dns; " +
-			"slipway plan shows whether CoreDNS was changed"
+		remedy := "`kubectl -n kube-system get pods,endpointslices -l k8s-app=kube-dns`; " +
+			"`slipway plan` shows whether CoreDNS was changed"
 		if len(broken)+len(services.nodes) > 0 {
 			remedy = "repair the network first: DNS needs it"
 		}

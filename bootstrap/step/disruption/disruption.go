@@ -185,7 +185,7 @@ func ExplainIndispensable(f *fleet.Fleet, err error) error {
 	if err == nil {
 		return nil
 	}
-	return exit.Wrap(err).WithCode(exit.Machine).WithRemedy("repair the others first: " + f.CommandLine("status") + " shows what is wrong")
+	return exit.Wrap(err).WithCode(exit.Machine).WithRemedy("repair the others first: `slipway status` shows what is wrong")
 }
 
 // CheckDispensable returns nil if other machines can do the work of the parts that stop.
@@ -263,8 +263,8 @@ func (d *Disruption) drain(ctx context.Context, sink event.Sink) error {
 		return err
 	}
 	if err := d.evict(ctx, client, sink); err != nil {
-		return exit.Wrap(err).WithRemedy("kubectl get pdb -A shows budgets that allow no disruption; " +
-			"upgrade { drain_timeout } in the cluster file allows more time. Then run this again")
+		return exit.Wrap(err).WithRemedy("`kubectl get pdb -A` shows budgets that allow no disruption; " +
+			"drain_timeout in the upgrade block allows more time. Then run this again")
 	}
 	return nil
 }
@@ -412,16 +412,16 @@ func (e *NodeError) Unwrap() []error { return []error{e.err, e.RevertErr} }
 func (e *NodeError) Remedy() string {
 	switch {
 	case e.local && e.RevertErr != nil:
-		return "journalctl -u kubelet and /var/log/pods show what it does; " +
+		return "`journalctl -u kubelet` and /var/log/pods show what it does; " +
 			"fix the cause and run the same command again to continue"
 	case e.local:
 		return "the cluster is served as before; fix the cause and run the same command again to continue"
 	case e.RevertErr != nil:
-		return "slipway status shows what the cluster does without it; " +
+		return "`slipway status` shows what the cluster does without it; " +
 			"fix the cause in the file or on the machine and apply again"
 	}
 	return "the cluster is served as before; fix the cause and apply again to continue with this node, " +
-		"or go back: the file as it was, or for another version slipway rollback"
+		"or go back: the file as it was, or for another version `slipway rollback`"
 }
 
 // commitOrRevert converges m to its complete state if err is nil, and otherwise reverts m. After an interruption it

@@ -48,13 +48,13 @@ func ObserveObjects(ctx context.Context, f *fleet.Fleet, in *components.Input, p
 	}
 	if fleet.IsCopy(f) && len(f.Cluster.AddressPools) > 0 {
 		p.Warnings = append(p.Warnings,
-			"the addresses of Services are not announced: the cluster was restored, and the original may still run. "+
-				"If it has taken the original's place for good: slipway apply --replaces-original")
+			"the LoadBalancer addresses are not announced: the cluster was restored, and the original may still run. "+
+				"If it has taken the original's place for good: `slipway apply --accept replace-original`")
 	}
 	if fleet.IsCopy(f) && f.Cluster.HasBMCs() {
 		p.Warnings = append(p.Warnings,
 			"the cluster uses no BMC: it was restored, and the original may still run. "+
-				"If it has taken the original's place for good: slipway apply --replaces-original")
+				"If it has taken the original's place for good: `slipway apply --accept replace-original`")
 	}
 	AddObjectChanges(p, slices.Concat(changed, retired, nodes))
 	return nil

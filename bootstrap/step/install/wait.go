@@ -210,16 +210,16 @@ func isCrashLooping(found node.WaitResult, changes []node.Change) bool {
 
 // ErrNoNetwork matches the error about a running cluster in which the user has not installed a pod network yet.
 var ErrNoNetwork = errors.New(
-	`the cluster is up, but no node can become Ready: network.plugin is "none", and no pod network is installed`)
+	`the cluster is up, but no node can become Ready: network.plugin is false, and no pod network is installed`)
 
 // noNetworkError returns [ErrNoNetwork] with the remedy for slipway init (byHand) or for slipway apply.
 func noNetworkError(byHand bool) error {
 	if byHand {
 		return exit.Wrap(ErrNoNetwork).WithRemedy(
-			"install one with kubectl or Helm (KUBECONFIG=" + layout.AdminConf + "), then run the same slipway init again")
+			"install one with kubectl or Helm (KUBECONFIG=" + layout.AdminConf + "), then run the same `slipway init` again")
 	}
 	return exit.Wrap(ErrNoNetwork).WithRemedy("add one to manifests in the cluster file or as a chart, " +
-		"or install it with kubectl or Helm (slipway kubeconfig gives access); then run slipway apply")
+		"or install it with kubectl or Helm (`slipway kubeconfig` gives access); then run `slipway apply`")
 }
 
 // RequireNetwork returns [ErrNoNetwork] if the user must install the pod network and has not done so. Call
@@ -277,9 +277,9 @@ func (e *unreadyError) Unwrap() error { return e.error }
 
 // Remedy tells the user to check their own pod network.
 func (e *unreadyError) Remedy() string {
-	const look = "check that the pods of your own pod network run on every node: kubectl get pods -A -o wide"
+	const look = "check that the pods of your own pod network run on every node: `kubectl get pods -A -o wide`"
 	if e.network.HasProxy() {
 		return look
 	}
-	return look + `. With proxy = "none" it must also serve Services, and reach the API by the cluster's endpoint`
+	return look + `. With proxy = false it must also serve Services, and reach the API by the cluster's endpoint`
 }

@@ -216,7 +216,7 @@ func (e *Error) Unwrap() error { return e.error }
 
 // Remedy returns what the user should do next.
 func (*Error) Remedy() string {
-	return "the cluster itself is as declared. Correct the manifest, and run slipway apply again"
+	return "the cluster itself is as declared. Correct the manifest, and run `slipway apply` again"
 }
 
 // errUnserved is the error about a kind that the API does not know, or not yet.

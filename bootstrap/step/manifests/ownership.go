@@ -82,7 +82,7 @@ func parseKey(key string) (kind schema.GroupKind, namespace, name string) {
 
 // handOverRemedy tells how another tool can keep o.
 func handOverRemedy(o *unstructured.Unstructured) string {
-	return fmt.Sprintf("To hand it over instead: kubectl label namespace %s %s=%s", o.GetNamespace(), handOverLabel,
+	return fmt.Sprintf("To hand it over instead: `kubectl label namespace %s %s=%s`", o.GetNamespace(), handOverLabel,
 		handOverAllowed)
 }
 
@@ -232,7 +232,7 @@ func (m *Manifests) readInventory(
 	if m.owned.stored = kept.Data[objectsKey]; m.owned.stored != "" {
 		if err := json.Unmarshal([]byte(m.owned.stored), &m.owned.uids); err != nil {
 			return nil, false, fmt.Errorf("%s is damaged: %w; remove its list of objects: "+
-				"kubectl patch configmap -n %s %s -p '{\"data\":{%q:null}}'",
+				"`kubectl patch configmap -n %s %s -p '{\"data\":{%q:null}}'`",
 				inventoryTitle, err, metav1.NamespaceSystem, inventoryName, objectsKey)
 		}
 	}

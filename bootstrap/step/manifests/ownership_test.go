@@ -196,7 +196,7 @@ func TestTakingAnObjectBackIsARisk(t *testing.T) {
 		api.change(shop, c.edit)
 		got := strings.Join(api.compared(t, c.declared...).Disputes.Risks(), "\n")
 		asks := strings.HasPrefix(got, "ConfigMap web/shop is "+c.want+", although argocd-controller") &&
-			strings.HasSuffix(got, "kubectl label namespace web slipway.dev/hand-over=allowed")
+			strings.HasSuffix(got, "`kubectl label namespace web slipway.dev/hand-over=allowed`")
 		if c.want != "" && !asks || c.want == "" && got != "" {
 			t.Errorf("%s: the risk is %q", name, got)
 		}

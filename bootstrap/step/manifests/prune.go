@@ -109,11 +109,11 @@ func (own *ownership) listMembers(
 
 // deleteCommand returns the kubectl command that deletes o.
 func deleteCommand(o *unstructured.Unstructured) string {
-	command := "kubectl delete " + strings.ToLower(o.GroupVersionKind().GroupKind().String()) + " " + o.GetName()
+	command := "`kubectl delete " + strings.ToLower(o.GroupVersionKind().GroupKind().String()) + " " + o.GetName()
 	if o.GetNamespace() != "" {
 		command += " -n " + o.GetNamespace()
 	}
-	return command
+	return command + "`"
 }
 
 // deletionWarnings says what others have done to keep o, which is deleted all the same.

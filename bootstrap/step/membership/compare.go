@@ -87,7 +87,7 @@ func (c *Changes) guardUnknownVoters() error {
 			fmt.Sprintf("it votes in etcd at %s, but neither the cluster file nor the cluster's record knows it",
 				sanitize.Line(member.Peer)),
 			fmt.Sprintf("update the cluster file, or declare it as a control plane. If it is gone for good: "+
-				"slipway etcd remove %x -f %s", member.ID, c.fleet.Cluster.File)))
+				"`slipway etcd remove %x`", member.ID)))
 	}
 	return errors.Join(unknown...)
 }

@@ -271,8 +271,8 @@ func (c *Changes) warnings(steps []memberChange) (out []string) {
 func (c *Changes) guardRemoval(m *fleet.Machine) error {
 	q := c.view()
 	if err := q.CheckSpare(q.On(m.Node), quorum.Removal); err != nil {
-		return fleet.UnfitError(m.Node.Name, err.Error(), "wait until slipway status shows the others healthy, or repair them, and "+
-			"apply again; if they are gone for good, too, "+c.fleet.CommandLine("etcd recover"))
+		return fleet.UnfitError(m.Node.Name, err.Error(), "wait until `slipway status` shows the others healthy, or repair them, and "+
+			"apply again; if they are gone for good, too, `slipway etcd recover`")
 	}
 	return nil
 }

@@ -54,7 +54,7 @@ func (c *Changes) compareStopped(ctx context.Context, why error) (err error) {
 	if len(c.joining) == len(f.ControlPlanes()) {
 		return fleet.UnfitError(fleet.JoinWithAnd(c.Joining()), "the cluster has served, but etcd has no data there",
 			"if another control plane has data, bring it back. "+
-				"Otherwise slipway restore makes the cluster again from an archive")
+				"Otherwise `slipway backup restore` makes the cluster again from a backup")
 	}
 	if moves || c.rebuild != nil || len(c.joining) > 0 {
 		c.Deferred = why
@@ -135,7 +135,7 @@ type rebuild struct {
 }
 
 // survivorLost is the remedy if the survivor's data is lost during a rebuild.
-const survivorLost = "If its data is lost for good, run slipway restore with the snapshot " +
+const survivorLost = "If its data is lost for good, run `slipway backup restore` with the snapshot " +
 	"that the unfinished apply has saved in its state directory"
 
 // findRebuild returns the rebuild that is unfinished or needed. It returns nil if etcd finds a quorum when its members
@@ -204,8 +204,8 @@ func (r *rebuild) checkData(ctx context.Context) ([]*fleet.Machine, error) {
 		return nil, fleet.UnfitError("",
 			fmt.Sprintf("control planes have new addresses, and only %d of etcd's %d voters have usable data: "+
 				"acknowledged writes could be lost", len(members), r.voters),
-			"bring the others back with their disks, and apply again. If they are lost for good, slipway restore makes "+
-				"the cluster again from an archive; or give a member its former address, and run slipway etcd recover")
+			"bring the others back with their disks, and apply again. If they are lost for good, `slipway backup restore` makes "+
+				"the cluster again from a backup; or give a member its former address, and run `slipway etcd recover`")
 	}
 	return members, nil
 }
@@ -263,7 +263,7 @@ func (r *rebuild) confirmSurvivor(ctx context.Context) error {
 	}
 	own, latest := r.survivor.DataCheck, snapshots.WithLatestData(members)
 	if !slices.Contains(members, r.survivor) || latest.DataCheck.Last != own.Last {
-		remedy := "run slipway apply again, which chooses again"
+		remedy := "run `slipway apply` again, which chooses again"
 		if r.noted.ID != "" {
 			remedy = "mount the disk with the etcd data of " + r.noted.Survivor + ", and apply again. " + survivorLost
 		}

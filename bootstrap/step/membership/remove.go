@@ -160,11 +160,11 @@ func reusedWarning(m *fleet.Machine) string {
 func uncleanWarning(f *fleet.Fleet, m *fleet.Machine) string {
 	if errors.Is(m.ConnectErr, errOfOriginal) {
 		return fmt.Sprintf("%v, and is left as it is. If the original is gone for good: "+
-			"slipway apply -f %s --replaces-original", errOfOriginal, f.Cluster.File)
+			"`slipway apply --accept replace-original`", errOfOriginal)
 	}
 	return fmt.Sprintf("it is out of the cluster, but its machine does not answer and could not be cleaned: "+
-		"bring it back and apply again, or give it up with slipway apply -f %s --forget %s (%v)",
-		f.Cluster.File, m.Node.Name, m.ConnectErr)
+		"bring it back and apply again, or give it up with `slipway apply --gone %s` (%v)",
+		m.Node.Name, m.ConnectErr)
 }
 
 // registered returns the names of the nodes in the API. There are none if no API server answers.
@@ -297,7 +297,7 @@ func (r *Removal) remove(ctx context.Context, client *kube.Client, m *fleet.Mach
 	case m.ConnectErr != nil:
 		sink.Emit(event.Event{Kind: event.Warning, Message: uncleanWarning(r.fleet, m)})
 	default:
-		return fmt.Errorf("%w (it is out of the cluster; --forget %s gives the machine up)", err, m.Node.Name)
+		return fmt.Errorf("%w (it is out of the cluster; `--gone %s` gives the machine up)", err, m.Node.Name)
 	}
 	return nil
 }

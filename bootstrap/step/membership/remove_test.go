@@ -67,7 +67,7 @@ func TestLeftMachines(t *testing.T) {
 		t.Errorf("%+v", p.Nodes)
 	}
 	if len(p.Warnings) != 1 || !strings.HasPrefix(p.Warnings[0], "w-6: it is out of the cluster") ||
-		!strings.Contains(p.Warnings[0], "bring it back and apply again") || !strings.Contains(p.Warnings[0], "slipway apply -f cluster.hcl --forget w-6") {
+		!strings.Contains(p.Warnings[0], "bring it back and apply again") || !strings.Contains(p.Warnings[0], "slipway apply --gone w-6") {
 		t.Errorf("%q", p.Warnings)
 	}
 	if err := r.SaveApplied(statedir.AppliedFrom(r.fleet.Cluster)); err != nil {

@@ -57,7 +57,7 @@ func PublishStep(f *fleet.Fleet, in *components.Input) []plan.Step {
 	}, fleet.Names(lacking)...))
 }
 
-// withdrawOfferedKeys deletes the keys that slipway join-command has offered to new control planes. One that joined with
+// withdrawOfferedKeys deletes the keys that slipway token create --print-join-command has offered to new control planes. One that joined with
 // them would have those of a former phase. It does nothing if no rotation has ever begun, or if no API server answers.
 func withdrawOfferedKeys(ctx context.Context, f *fleet.Fleet) error {
 	if f.Certs.Rotation().Phase == pki.NotRotating && len(f.Certs.Retired()) == 0 {
@@ -162,7 +162,7 @@ func Reencrypt(ctx context.Context, f *fleet.Fleet) error {
 			return err
 		}
 		if err := client.RewriteSecrets(ctx); err != nil {
-			return exit.Wrap(err).WithRemedy(admissionRemedy(ctx, client, f.CommandLine("kubectl")))
+			return exit.Wrap(err).WithRemedy(admissionRemedy(ctx, client))
 		}
 		if _, own := f.Cluster.Files[layout.APIServer][flagfile.Encryption]; own {
 			// The operator's keys may have the same names as ours. The API servers keep reading with all of ours.
@@ -183,12 +183,12 @@ func Reencrypt(ctx context.Context, f *fleet.Fleet) error {
 }
 
 // admissionRemedy returns the remedy if Secrets cannot be written: commands that remove the policies and webhooks which
-// see such writes. kubectl is the command that runs kubectl. It changes nothing.
+// see such writes. It changes nothing.
 //
 // No webhook is asked about its own removal, and nothing is asked about that of a policy. But a policy can protect a
 // webhook, so policies go first. A finalizer keeps either in effect, so finalizers go before that.
 // https://github.com/kubernetes/apiserver/blob/v0.37.3/pkg/admission/plugin/policy/generic/plugin.go (admissionResources)
-func admissionRemedy(ctx context.Context, client *kube.Client, kubectl string) string {
+func admissionRemedy(ctx context.Context, client *kube.Client) string {
 	const general = "repair or remove the webhook or policy that refuses it, and run the command again"
 	webhookResources := []string{"mutatingwebhookconfigurations", "validatingwebhookconfigurations"}
 	policyResources := []string{"mutatingadmissionpolicies", "validatingadmissionpolicies"}
@@ -214,11 +214,11 @@ func admissionRemedy(ctx context.Context, client *kube.Client, kubectl string) s
 		}
 		names := strings.Join(objects, " ")
 		commands = append(commands,
-			kubectl+" patch "+names+` --type=merge -p '{"metadata":{"finalizers":null}}'`,
-			kubectl+" delete --ignore-not-found "+names)
+			"`slipway kubectl patch "+names+" --type=merge -p '{\"metadata\":{\"finalizers\":null}}'`",
+			"`slipway kubectl delete --ignore-not-found "+names+"`")
 	}
 	if len(commands) == 0 {
-		return "no webhook or policy sees writes of Secrets. slipway status shows what is wrong with the API; then run the command again"
+		return "no webhook or policy sees writes of Secrets. `slipway status` shows what is wrong with the API; then run the command again"
 	}
 	return general + ". This removes all that can refuse it, so leave out those that you trust:\n    " + strings.Join(commands, "\n    ")
 }

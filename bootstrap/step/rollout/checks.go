@@ -80,9 +80,9 @@ func RunChecks(ctx context.Context, f *fleet.Fleet, guards ...Check) error {
 // CheckMembers is a [Check] that refuses control planes whose etcd members do not vote. The others must keep the quorum
 // while each restarts.
 func (r *Rollout) CheckMembers(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
-	remedy := "slipway status shows more. Repair the member before you upgrade"
+	remedy := "`slipway status` shows more. Repair the member before you upgrade"
 	if r.Change != nil && r.Fleet.LocalNode == "" {
-		remedy += fmt.Sprintf(". Write kubernetes = %q if an apply is to repair it", r.Change.From)
+		remedy += fmt.Sprintf(". Write `kubernetes = %q` if an apply is to repair it", r.Change.From)
 	}
 	for _, m := range r.Fleet.ControlPlanes() {
 		if err := m.CheckEtcdHealthy(ctx); err != nil {
@@ -101,7 +101,7 @@ func (r *Rollout) checkNodesReady(ctx context.Context, client *kube.Client, refu
 			continue
 		}
 		refuse(name, "is not Ready: "+why,
-			"journalctl -u kubelet on the machine; or take it out of the file and apply with the version that runs")
+			"`journalctl -u kubelet` on the machine; or take it out of the file and apply with the version that runs")
 	}
 	return err
 }
@@ -119,7 +119,7 @@ func (r *Rollout) CheckVersionSkew(ctx context.Context, client *kube.Client, ref
 	}
 	catchUp := "bring it to a newer version first"
 	if r.Fleet.LocalNode == "" {
-		catchUp = fmt.Sprintf("bring the machine back or take it out of the file, and first apply with kubernetes = %q",
+		catchUp = fmt.Sprintf("bring the machine back or take it out of the file, and first apply with `kubernetes = %q`",
 			r.Change.From)
 	}
 	for _, name := range slices.Sorted(maps.Keys(kubelets)) {
@@ -172,7 +172,7 @@ func refuseBarePods(ctx context.Context, client *kube.Client, nodes map[string]b
 	bare, err := client.BarePods(ctx, nodes)
 	for _, p := range bare {
 		refuse("", "pod "+p+" has no controller, so that draining would delete it for good",
-			"let a Deployment or a Job make it, delete it, or allow it by upgrade { delete_bare_pods = true }")
+			"let a Deployment or a Job make it, delete it, or allow it by `upgrade { delete_bare_pods = true }`")
 	}
 	return err
 }
@@ -224,7 +224,7 @@ func (r *Rollout) CheckCertificates(_ context.Context, _ *kube.Client, refuse fu
 	for _, e := range r.Fleet.Certs.Expiries() {
 		if e.CA && time.Until(e.NotAfter) < minCertificateLifetime {
 			refuse("", fmt.Sprintf("the %s CA ends at %s", e.Name, e.NotAfter.Format(time.DateTime)),
-				"run slipway certs extend with the version that runs")
+				"run `slipway certs extend` with the version that runs")
 		}
 	}
 	return nil
@@ -294,8 +294,8 @@ func (r *Rollout) checkStoredVersions(ctx context.Context, _ *kube.Client, refus
 		if scheme.Scheme.IsGroupRegistered(kind.Group) && releases[target].Removed(kind.GroupVersion().String(), kind.Kind) {
 			refuse("", fmt.Sprintf("etcd holds %d objects as %s %s, which Kubernetes %s does not know any more",
 				stored[kind], kind.GroupVersion(), kind.Kind, r.Change.To),
-				"write them anew with the version that runs, such as with kubectl get --all-namespaces -o json | "+
-					"kubectl replace -f -")
+				"write them anew with the version that runs, such as with `kubectl get --all-namespaces -o json | "+
+					"kubectl replace -f -`")
 		}
 	}
 	return nil

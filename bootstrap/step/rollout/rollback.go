@@ -111,7 +111,7 @@ func checkEtcdServes(ctx context.Context, r *Rollout) error {
 	}
 	return fleet.UnfitError("", fmt.Sprintf("etcd does not serve, so nothing tells whether Kubernetes %s can read what "+
 		"is stored: %v", r.Change.From, errors.Join(silent...)),
-		"bring the cluster back with the version that it has, as slipway status says, and then roll back")
+		"bring the cluster back with the version that it has, as `slipway status` says, and then roll back")
 }
 
 // BeginRollback saves in the state directory that a rollback has begun. It does nothing for other rollouts.

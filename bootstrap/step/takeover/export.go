@@ -89,7 +89,7 @@ func readCluster(ctx context.Context, kubeconfig string) (*kubeadm.Observed, err
 		return nil, err
 	case len(ours) > 0:
 		return nil, errors.New("this cluster is Slipway's already: use the file that it was applied with, " +
-			"or slipway export without --kubeconfig on one of its control planes")
+			"or `slipway export` without --kubeconfig on one of its control planes")
 	case found == nil:
 		return nil, fmt.Errorf("this cluster was made neither by Slipway nor by kubeadm: "+
 			"it has no ConfigMap kube-system/%s", kubeadm.ConfigName)
@@ -176,7 +176,7 @@ func saveFiles(base, dir string, files map[string][]byte, overwrite bool) error 
 		}
 		file := filepath.Join(base, name)
 		if old, err := os.ReadFile(file); err == nil && !overwrite && !bytes.Equal(old, files[name]) {
-			return exit.New(exit.Input, file+" exists already, with another content", "move it away, or add --overwrite")
+			return exit.New(exit.Input, file+" exists already, with another content", "move it away, or replace it with `--accept replace-file`")
 		}
 		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 			return err
@@ -192,11 +192,11 @@ func saveFiles(base, dir string, files map[string][]byte, overwrite bool) error 
 func preamble(export kubeadm.Export, warnings []string) []byte {
 	var out bytes.Buffer
 	c := export.Cluster
-	fmt.Fprintf(&out, "# The cluster %q that kubeadm made, of Kubernetes %s, written by slipway export.\n", c.Name,
+	fmt.Fprintf(&out, "# The cluster %q that kubeadm made, of Kubernetes %s, written by slipway export.\n", c.Name, // not a message
 		c.Kubernetes)
 	fmt.Fprintf(&out, "# It can be taken over with a bundle of that version, or of a later patch release of %s.\n",
 		kubeversion.MinorOf(c.Kubernetes))
-	out.WriteString("# Complete the ssh block, then let slipway plan -f FILE --take-over show what would change on " +
+	out.WriteString("# Complete the ssh block, then let slipway plan -f FILE --take-over show what would change on " + // not a message
 		"which machine.\n")
 	var notes, losses []string
 	for _, f := range export.Findings {

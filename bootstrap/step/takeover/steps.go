@@ -173,7 +173,7 @@ func waitTakenOver(ctx context.Context, f *fleet.Fleet, sink event.Sink) error {
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	if err := wait.Wait(ctx, sink, conditions...); err != nil {
-		return exit.Wrap(err).WithRemedy("repair that node or its settings first: " + f.CommandLine("doctor") + " shows why. Then apply again")
+		return exit.Wrap(err).WithRemedy("repair that node or its settings first: `slipway doctor` shows why. Then apply again")
 	}
 	return nil
 }

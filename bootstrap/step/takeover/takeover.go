@@ -54,7 +54,7 @@ func Find(ctx context.Context, f *fleet.Fleet, asked bool) (takingOver bool, err
 		if m.Node.Role == config.ControlPlane && !m.FromKubeadm && m.Facts.Cluster != f.Certs.ClusterID() {
 			out = append(out, guard.NodeObjection(m.Node, "No control plane of the cluster",
 				"%s (%s) is not a control plane of the cluster that is to be taken over. "+
-					"Leave the control planes as slipway export wrote them.", m.Node.Name, m.Node.Address))
+					"Leave the control planes as `slipway export` wrote them.", m.Node.Name, m.Node.Address))
 		}
 	}
 	return true, f.Cluster.Refuse(out...)
@@ -92,7 +92,7 @@ func Guard(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 	}
 	if live.Kubernetes != f.Cluster.Kubernetes {
 		p.Warnings = append(p.Warnings,
-			fmt.Sprintf("Kubernetes goes from %s to %s with the takeover; slipway rollback cannot undo that",
+			fmt.Sprintf("Kubernetes goes from %s to %s with the takeover; `slipway rollback` cannot undo that",
 				live.Kubernetes, f.Cluster.Kubernetes))
 	}
 	for _, m := range f.ControlPlanes() {
@@ -136,7 +136,7 @@ func guardLive(f *fleet.Fleet, live *config.Cluster) (out []config.Objection) {
 		case i < 0:
 			out = append(out, config.Objection{At: at.Cluster, Summary: "Undeclared node",
 				Detail: fmt.Sprintf("%s (%s) is a node of the cluster, and the file does not declare it. Put it in, "+
-					"as slipway export writes it, or take it out of the cluster first.", n.Name, n.Address)})
+					"as `slipway export` writes it, or take it out of the cluster first.", n.Name, n.Address)})
 		case !slices.Equal(f.Cluster.Nodes[i].Addresses(), n.Addresses()) || f.Cluster.Nodes[i].Role != n.Role:
 			out = append(out, guard.NodeObjection(f.Cluster.Nodes[i], "Another node",
 				"In the cluster %s is a %s at %s. Write that.", n.Name, n.Role, config.CommaList(n.Addresses())))
@@ -266,8 +266,8 @@ func guardEtcd(ctx context.Context, m *fleet.Machine, bundled string) error {
 		fmt.Sprintf("its etcd keeps data in the format of %s, which the bundle's etcd %s cannot read",
 			kubeversion.MinorOf(status.Storage), bundled),
 		fmt.Sprintf("let etcd convert its data while it runs, once for the cluster: "+
-			"kubectl -n kube-system exec etcd-%s -- etcdctl --endpoints '%[4]s' "+
+			"`kubectl -n kube-system exec etcd-%s -- etcdctl --endpoints '%[4]s' "+
 			"--cacert %[2]s/etcd/ca.crt --cert %[2]s/etcd/healthcheck-client.crt --key "+
-			"%[2]s/etcd/healthcheck-client.key downgrade enable %[3]s",
+			"%[2]s/etcd/healthcheck-client.key downgrade enable %[3]s`",
 			m.Node.Name, layout.PKI, kubeversion.MinorOf(bundled), fleet.EtcdClientURL(m.Node.Address)))
 }

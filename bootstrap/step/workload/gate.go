@@ -377,7 +377,7 @@ const recordKey = "batch.json"
 
 // acceptCommand returns the command that deletes the record. The workloads then count as broken before.
 func acceptCommand(f *fleet.Fleet) string {
-	return f.CommandLine("kubectl") + " -n kube-system delete configmap " + layout.GateConfigMap
+	return "`slipway kubectl -n kube-system delete configmap " + layout.GateConfigMap + "`"
 }
 
 // record describes a batch that has not passed its gate. It is kept in the cluster from before the drain, so that no

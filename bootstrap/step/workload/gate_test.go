@@ -103,7 +103,7 @@ func TestInterruptedBatch(t *testing.T) {
 
 		_, err := NewGate(t.Context(), k.Fleet, "w-2")
 		fleettest.WantErrorContains(t, err, "since w-1 went down", "2 of 3")
-		if remedy := exit.Remedy(err); !strings.HasSuffix(remedy, "kubectl -f prod.hcl -n kube-system delete configmap slipway-gate") {
+		if remedy := exit.Remedy(err); !strings.HasSuffix(remedy, "`slipway kubectl -n kube-system delete configmap slipway-gate`") {
 			t.Error(remedy)
 		}
 		// w-1 itself may go on, and its gate knows of the third replica.

@@ -83,7 +83,7 @@ type DamagedError struct {
 }
 
 func (e *DamagedError) Error() string {
-	return fmt.Sprintf("archive %s: %s", e.Path, e.Reason)
+	return fmt.Sprintf("backup %s: %s", e.Path, e.Reason)
 }
 
 // ExitCode is for exit.Code.
@@ -91,7 +91,7 @@ func (*DamagedError) ExitCode() int { return exit.Input }
 
 // Remedy says what to do.
 func (e *DamagedError) Remedy() string {
-	return "take another archive: nothing of a damaged one can be relied upon"
+	return "take another backup: nothing of a damaged one can be relied upon"
 }
 
 // ErrTooLarge matches the error about an archive whose snapshot is larger than the reader allows.
@@ -99,7 +99,7 @@ var ErrTooLarge = errors.New("the snapshot is too large")
 
 // tooLargeError returns an [ErrTooLarge]. size and limit are in bytes.
 func tooLargeError(path string, size, limit int64) error {
-	return exit.Errorf(exit.Failed, "archive %s: its snapshot unpacks to %d MiB, and etcd's quota allows for %d MiB at most",
+	return exit.Errorf(exit.Failed, "backup %s: its snapshot unpacks to %d MiB, and etcd's quota allows for %d MiB at most",
 		path, size>>20, limit>>20).WithKind(ErrTooLarge)
 }
 
@@ -108,7 +108,7 @@ var errFormat = errors.New("unknown format")
 
 func formatError(format int) error {
 	return exit.Errorf(exit.Input, "it is in format %d, and this slipway reads only format %d", format, FormatVersion).
-		WithRemedy("use the slipway that wrote it, or take another archive").WithKind(errFormat)
+		WithRemedy("use the slipway that wrote it, or take another backup").WithKind(errFormat)
 }
 
 // wrongKeyError returns the error about an archive that none of the given identities opens.
@@ -117,7 +117,7 @@ func wrongKeyError(path string, recipients []string, identities int) error {
 	if identities != 1 {
 		tried = fmt.Sprintf("none of the %d identities that were given is among them", identities)
 	}
-	return exit.Errorf(exit.Input, "archive %s: its keys are sealed to %s: %s",
+	return exit.Errorf(exit.Input, "backup %s: its keys are sealed to %s: %s",
 		path, strings.Join(sanitize.Lines(recipients, mostRecipients), ", "), tried).
 		WithRemedy("give the identity of one of these recipients with --identity")
 }
@@ -125,6 +125,6 @@ func wrongKeyError(path string, recipients []string, identities int) error {
 // RetiredKeyError returns the refusal of the named archive, which a retired key has signed.
 func RetiredKeyError(name string) error {
 	return exit.New(exit.Input,
-		name+" is signed by a key that the cluster has retired. A thief of that key can forge an archive with any date",
-		"use an archive from after the rotation. If nobody else could write to where this one lay, add --trust-retired-key")
+		name+" is signed by a key that the cluster has retired. A thief of that key can forge a backup with any date",
+		"use a backup from after the rotation. If nobody else could write to where this one lay, add `--accept retired-key`")
 }

@@ -164,7 +164,7 @@ func TestManifestIsWrittenAsEver(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(string(want), string(got)); diff != "" {
-		t.Errorf("archives that exist would not be read any more: count up Format (-want +got):\n%s", diff)
+		t.Errorf("backups that exist would not be read any more: count up Format (-want +got):\n%s", diff)
 	}
 }
 

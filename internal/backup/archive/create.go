@@ -30,7 +30,7 @@ type Contents struct {
 func Create(path string, c Contents) (Manifest, error) {
 	m, err := create(path, c)
 	if err != nil {
-		return Manifest{}, fmt.Errorf("write archive %s: %w", path, err)
+		return Manifest{}, fmt.Errorf("write backup %s: %w", path, err)
 	}
 	return m, nil
 }

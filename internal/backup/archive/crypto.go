@@ -14,12 +14,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 
 	"filippo.io/age"
 	"filippo.io/age/agessh"
 	"golang.org/x/crypto/ssh"
+
+	"github.com/slipway/slipway/internal/base/secret"
 )
 
 // sealed is the plaintext of secrets.age.
@@ -140,9 +141,9 @@ func ParseRecipients(text string) ([]Recipient, error) {
 // ReadIdentities reads a file of age identities, as age-keygen writes it, or an SSH private key without a passphrase.
 // Errors never quote the file's contents.
 func ReadIdentities(path string) ([]Identity, error) {
-	text, err := os.ReadFile(path)
+	text, err := secret.ReadAnyMode(path)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("identity %s: %w", path, err)
 	}
 	if bytes.Contains(text, []byte("PRIVATE KEY-----")) {
 		key, err := agessh.ParseIdentity(text)

@@ -215,7 +215,7 @@ func TestForged(t *testing.T) {
 			err = got.WriteSnapshot(&bytes.Buffer{}, 1<<20)
 		}
 		if damaged := new(DamagedError); !errors.As(err, &damaged) {
-			t.Errorf("%s of another archive: %v", name, err)
+			t.Errorf("%s of another backup: %v", name, err)
 		}
 	}
 	if _, err := forged(t, a, func(body []byte) []byte {

@@ -45,7 +45,7 @@ func Open(path string) (*Archive, error) {
 	}
 	info, err := f.Stat()
 	if err == nil && !info.Mode().IsRegular() {
-		err = fmt.Errorf("archive %s is no regular file", path)
+		err = fmt.Errorf("backup %s is no regular file", path)
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
@@ -118,7 +118,7 @@ func (a *Archive) head(files *tar.Reader) (m Manifest, err error) {
 	}
 	if m, err = decodeManifest(text); err != nil {
 		if errors.Is(err, errFormat) {
-			return m, fmt.Errorf("archive %s: %w", a.path, err)
+			return m, fmt.Errorf("backup %s: %w", a.path, err)
 		}
 		return m, a.damaged("%v", err)
 	}
@@ -138,7 +138,7 @@ func (a *Archive) head(files *tar.Reader) (m Manifest, err error) {
 // checkSum compares the file's last bytes with what they must be.
 func (a *Archive) checkSum() error {
 	if a.size < TrailerSize || a.size%block != 0 {
-		return a.damaged("it is cut off, or no archive: %d bytes are no whole blocks", a.size)
+		return a.damaged("it is cut off, or no backup: %d bytes are no whole blocks", a.size)
 	}
 	sum, err := sumOf(a.file, a.size-TrailerSize)
 	if err != nil {
@@ -153,7 +153,7 @@ func (a *Archive) checkSum() error {
 		a.sum = hex.EncodeToString(sum)
 		return nil
 	case !bytes.HasPrefix(have, header(sumEntry, int64(hex.EncodedLen(sha256.Size)+1))):
-		return a.damaged("it is cut off, or no archive: it does not end with its sum")
+		return a.damaged("it is cut off, or no backup: it does not end with its sum")
 	}
 	return a.damaged("it is damaged: its bytes have the sum %x, and at its end stands another", sum)
 }
@@ -222,7 +222,7 @@ func (a *Archive) WriteSnapshot(w io.Writer, most int64) error {
 	out := &failing{w: w}
 	n, err := io.Copy(io.MultiWriter(out, h), io.LimitReader(unpacked, a.manifest.Snapshot.Size+1))
 	if out.err != nil {
-		return fmt.Errorf("write the snapshot of archive %s: %w", a.path, out.err)
+		return fmt.Errorf("write the snapshot of backup %s: %w", a.path, out.err)
 	}
 	if err != nil {
 		return a.damaged("%s: %v", snapshotEntry, err)
@@ -266,7 +266,7 @@ func (a *Archive) ExtractSnapshot(path string, most int64) (err error) {
 func ReadManifest(path string, size int64, read func(offset, length int64) ([]byte, error)) (m Manifest, sum string, err error) {
 	a := &Archive{path: path, size: size}
 	if size < TrailerSize+2*block || size%block != 0 {
-		return m, "", a.damaged("it is cut off, or no archive: %d bytes are no whole blocks", size)
+		return m, "", a.damaged("it is cut off, or no backup: %d bytes are no whole blocks", size)
 	}
 	end, err := read(size-TrailerSize, TrailerSize)
 	if err != nil {
@@ -277,7 +277,7 @@ func ReadManifest(path string, size int64, read func(offset, length int64) ([]by
 		_, err = hex.Decode(hash, end[block:block+2*sha256.Size])
 	}
 	if err != nil || !bytes.Equal(end, trailer(hash)) {
-		return m, "", a.damaged("it is cut off, or no archive: it does not end with its sum")
+		return m, "", a.damaged("it is cut off, or no backup: it does not end with its sum")
 	}
 	head, err := read(0, block)
 	if err != nil {

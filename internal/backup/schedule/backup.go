@@ -97,7 +97,7 @@ func (from Source) rebuildKeys() (*pki.Set, error) {
 		return nil, fmt.Errorf("the keys on %s are of another cluster than %s (%s)",
 			from.Node, from.Cluster.Name, from.Cluster.ID)
 	case from.Certs.Supersedes(set):
-		return nil, fmt.Errorf("%s has missed a rotation of keys: slipway apply gives it the new ones", from.Node)
+		return nil, fmt.Errorf("%s has missed a rotation of keys: `slipway apply` gives it the new ones", from.Node)
 	}
 	return set, nil
 }
@@ -165,12 +165,12 @@ func (m *Runner) takeAndStore(ctx context.Context, t *Run, h History) (err error
 func (m *Runner) retain(ctx context.Context, s store.Store, t *Run, h History) {
 	owner, err := m.owner(ctx)
 	if err != nil {
-		t.NotPruned = append(t.NotPruned, fmt.Sprintf("%s: no archive is deleted, since it is not known which are this cluster's own: %v", s.Path(""), err))
+		t.NotPruned = append(t.NotPruned, fmt.Sprintf("%s: no backup is deleted, since it is not known which are this cluster's own: %v", s.Path(""), err))
 		return
 	}
 	operation, err := os.ReadFile(m.Operation)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		t.NotPruned = append(t.NotPruned, fmt.Sprintf("%s: no archive is deleted: %v", s.Path(""), err))
+		t.NotPruned = append(t.NotPruned, fmt.Sprintf("%s: no backup is deleted: %v", s.Path(""), err))
 		return
 	}
 	policy := h.Retention(owner, t.Archive, m.Settings.Retain, m.Settings.Verify != "").During(operation)
@@ -180,7 +180,7 @@ func (m *Runner) retain(ctx context.Context, s store.Store, t *Run, h History) {
 		t.NotPruned = append(t.NotPruned, withheld)
 	}
 	if err != nil {
-		t.NotPruned = append(t.NotPruned, fmt.Sprintf("%s: not all archives that were to go are deleted: %v", s.Path(""), err))
+		t.NotPruned = append(t.NotPruned, fmt.Sprintf("%s: not all backups that were to go are deleted: %v", s.Path(""), err))
 	}
 }
 
@@ -212,7 +212,7 @@ func (m *Runner) name(ctx context.Context, t *Run, h History) error {
 // keep writes the archive at path to s. For a directory, it checks the free space first.
 func (m *Runner) keep(ctx context.Context, s store.Store, t *Run, path string) error {
 	if store.IsLocal(s) {
-		if err := m.room(s.Path(""), "the archive", t.Bytes); err != nil {
+		if err := m.room(s.Path(""), "the backup", t.Bytes); err != nil {
 			return err
 		}
 	}

@@ -31,7 +31,7 @@ func having(t *testing.T, mb int64) *Runner {
 func TestRoom(t *testing.T) {
 	for mb, want := range map[int64]bool{0: false, 511: false, 611: false, 612: true, 100000: true} {
 		m := having(t, mb)
-		err := m.room(m.Settings.Directory, "the archive", 100<<20)
+		err := m.room(m.Settings.Directory, "the backup", 100<<20)
 		if (err == nil) != want {
 			t.Errorf("%d MB free: %v", mb, err)
 		}
@@ -41,7 +41,7 @@ func TestRoom(t *testing.T) {
 	}
 	m := having(t, 0)
 	m.Free = func(string) (int64, error) { return 0, errors.New("input/output error") }
-	if err := m.room(m.Settings.Directory, "the archive", 1); err == nil {
+	if err := m.room(m.Settings.Directory, "the backup", 1); err == nil {
 		t.Error("where it is not known it is taken for enough")
 	}
 	if free, err := scratch.FreeBytes(t.TempDir()); err != nil || free <= 0 {
@@ -60,7 +60,7 @@ func TestNoRoomIsFoundOutBefore(t *testing.T) {
 	}
 	path := filepath.Join(t.TempDir(), "b.slipway")
 	put(t, path, "ours", 2)
-	if err := m.keep(t.Context(), store.Dir(m.Settings.Directory), turn, path); err == nil || !strings.Contains(err.Error(), "no room for the archive") {
+	if err := m.keep(t.Context(), store.Dir(m.Settings.Directory), turn, path); err == nil || !strings.Contains(err.Error(), "no room for the backup") {
 		t.Error(err)
 	}
 	elsewhere := troubled{Store: store.Dir(t.TempDir())}

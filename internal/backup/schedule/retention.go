@@ -64,7 +64,7 @@ func (how Retention) During(operation []byte) Retention {
 // forge any number of them. They are deleted once the current CA has signed [Retention.Keep] archives.
 func Prune(ctx context.Context, s store.Store, how Retention) (deleted []string, withheld string, err error) {
 	if how.Keep < 1 {
-		return nil, "", errors.New("at least one archive must be kept")
+		return nil, "", errors.New("at least one backup must be kept")
 	}
 	all, err := ListArchives(ctx, s, false)
 	if err != nil {
@@ -75,7 +75,7 @@ func Prune(ctx context.Context, s store.Store, how Retention) (deleted []string,
 		return nil, "", nil
 	}
 	if how.SkipReason != "" {
-		return nil, fmt.Sprintf("%s: no archive is deleted: %s", s.Path(""), how.SkipReason), nil
+		return nil, fmt.Sprintf("%s: no backup is deleted: %s", s.Path(""), how.SkipReason), nil
 	}
 	if err := verifyChecksum(ctx, s, own[0]); err != nil {
 		return nil, "", fmt.Errorf("nothing is deleted: %w", err)

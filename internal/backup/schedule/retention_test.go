@@ -74,7 +74,7 @@ func TestOnlyOwnGoodOnesCountAndGo(t *testing.T) {
 		t.Fatal(err)
 	}
 	whole[len(whole)/2] ^= 1
-	for name, content := range map[string][]byte{"newest-and-damaged.slipway": whole, "notes.slipway": []byte("not an archive")} {
+	for name, content := range map[string][]byte{"newest-and-damaged.slipway": whole, "notes.slipway": []byte("not a backup")} {
 		if err := os.WriteFile(at(name), content, 0o600); err != nil {
 			t.Fatal(err)
 		}

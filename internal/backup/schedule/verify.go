@@ -101,12 +101,12 @@ func newestOf(all []ArchiveInfo, owner Owner, h History) (ArchiveInfo, error) {
 	}
 	own := slices.DeleteFunc(slices.Clone(all), func(a ArchiveInfo) bool { return !owner.Owns(a.Manifest) })
 	if len(own) == 0 {
-		return ArchiveInfo{}, fmt.Errorf("there is no archive of this cluster to prove%s", unread)
+		return ArchiveInfo{}, fmt.Errorf("there is no backup of this cluster to prove%s", unread)
 	}
 	status := func(a ArchiveInfo) pki.CAStatus { return owner.CAs[a.Manifest.SignedBy()] }
 	best := slices.MaxFunc(own, func(a, b ArchiveInfo) int { return cmp.Compare(status(a), status(b)) })
 	if status(best) == pki.CARetired {
-		return ArchiveInfo{}, errors.New("a retired key has signed all archives: the next backup makes one that can be proven")
+		return ArchiveInfo{}, errors.New("a retired key has signed all backups: the next backup makes one that can be proven")
 	}
 	for _, a := range own {
 		if h.named(a.Name) && status(a) == status(best) && a.Manifest.Sums == best.Manifest.Sums {

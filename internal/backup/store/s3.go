@@ -14,8 +14,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/go-ini/ini"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/slipway/slipway/internal/base/secret"
 )
 
 // Bucket is the location of archives in an object store, with the connection settings. It holds no secrets.
@@ -53,15 +56,16 @@ type s3 struct {
 	client *minio.Client
 }
 
-// S3 returns a [Store] for the bucket. path names a file in the format of AWS's shared credentials. S3 does not contact
-// the server.
-func S3(b Bucket, path string) (Store, error) {
-	if _, err := os.Stat(path); err != nil {
-		return nil, fmt.Errorf("credentials of %s: %w", s3{Bucket: b}.Path(""), err)
+// S3 returns a [Store] for the bucket. source names a secret in the format of AWS's shared credentials: see [secret.Read].
+// S3 does not contact the server.
+func S3(b Bucket, source string) (Store, error) {
+	text, err := secret.Read(source)
+	var keys *credentials.Credentials
+	if err == nil {
+		keys, err = parseCredentials(text)
 	}
-	keys := credentials.NewFileAWSCredentials(path, "default")
-	if v, err := keys.GetWithContext(nil); err != nil || v.AccessKeyID == "" || v.SecretAccessKey == "" { // the error may quote the file
-		return nil, fmt.Errorf("credentials of %s: %s is not in the form of AWS's shared credentials: expected [default], aws_access_key_id = … and aws_secret_access_key = …", s3{Bucket: b}.Path(""), path)
+	if err != nil {
+		return nil, fmt.Errorf("credentials of %s: %s: %w", s3{Bucket: b}.Path(""), source, err)
 	}
 	transport, err := minio.DefaultTransport(!b.Insecure)
 	if err != nil {
@@ -80,6 +84,21 @@ func S3(b Bucket, path string) (Store, error) {
 		return nil, fmt.Errorf("object store %s: %w", b.Endpoint, err)
 	}
 	return s3{b, client}, nil
+}
+
+// parseCredentials reads the default profile of AWS's shared credentials. Its error quotes nothing.
+func parseCredentials(text []byte) (*credentials.Credentials, error) {
+	wrong := errors.New("it is not in the form of AWS's shared credentials: expected [default], aws_access_key_id = … and aws_secret_access_key = …")
+	file, err := ini.Load(text)
+	if err != nil {
+		return nil, wrong
+	}
+	value := func(key string) string { return file.Section("default").Key(key).String() }
+	id, key := value("aws_access_key_id"), value("aws_secret_access_key")
+	if id == "" || key == "" {
+		return nil, wrong
+	}
+	return credentials.NewStaticV4(id, key, value("aws_session_token")), nil
 }
 
 func (s s3) Path(name string) string { return "s3://" + s.Name + "/" + s.key(name) }
@@ -132,7 +151,7 @@ func (s s3) List(ctx context.Context) ([]Entry, error) {
 			return nil, s.wrapError("", o.Err)
 		}
 		if seen++; seen > maxObjects {
-			return nil, fmt.Errorf("object store %s: %s holds more than %d objects: give archives a prefix of their own", s.Endpoint, s.Path(""), maxObjects)
+			return nil, fmt.Errorf("object store %s: %s holds more than %d objects: give backups a prefix of their own", s.Endpoint, s.Path(""), maxObjects)
 		}
 		if name := strings.TrimPrefix(o.Key, prefix); validName(name) {
 			out = append(out, Entry{name, o.Size, o.LastModified})

@@ -108,7 +108,7 @@ func validName(name string) bool {
 
 func checkName(name string) error {
 	if !validName(name) {
-		return fmt.Errorf("%q is no name for an archive: expected letters, digits and _ . : -", name)
+		return fmt.Errorf("%q is no name for a backup: expected letters, digits and _ . : -", name)
 	}
 	return nil
 }

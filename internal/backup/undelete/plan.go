@@ -62,7 +62,7 @@ func NewPlan(past, live *Set, sel Selection, options Options) (*Plan, error) {
 	for _, o := range sel.withDependents(past, chosen) {
 		switch own := p.slipwaysOwn(o); {
 		case own && len(sel.Names) > 0 && sel.has(o) && o.kind() != namespaceKind:
-			refused := plan.Recovery{ID: o.ID(), Action: plan.Keep, Refused: "it belongs to Slipway: slipway apply repairs it"}
+			refused := plan.Recovery{ID: o.ID(), Action: plan.Keep, Refused: "it belongs to Slipway: `slipway apply` repairs it"}
 			p.steps = append(p.steps, &step{Recovery: refused, was: o})
 		case !own && !excluded(past, o):
 			p.add(o, options.Overwrite)
@@ -125,7 +125,7 @@ func (p *Plan) add(o *Object, overwrite bool) *step {
 		s.Action = plan.Create
 		p.prepare(s)
 	case s.is.GetDeletionTimestamp() != nil:
-		s.Action, s.Refused = plan.Create, "it is still being deleted: wait until it is gone; slipway doctor says what holds it"
+		s.Action, s.Refused = plan.Create, "it is still being deleted: wait until it is gone; `slipway doctor` says what holds it"
 	case s.is.GetAnnotations()[unfinished] == string(o.GetUID()):
 		s.Action = plan.Finish
 	case o.kind() == namespaceKind && len(p.newRoleBindings(s)) > 0:

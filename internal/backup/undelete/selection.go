@@ -19,8 +19,8 @@ type Selection struct {
 
 // notFoundError returns the error about something that was named and is not in the archive.
 func notFoundError(what string) error {
-	return exit.New(exit.Input, "the archive has no "+what, "check the name and -n; "+
-		"if the backup was taken after the deletion, use an older one: slipway etcd backups lists them")
+	return exit.New(exit.Input, "the backup has no "+what, "check the name and -n; "+
+		"if the backup was taken after the deletion, use an older one: `slipway backup list` lists them")
 }
 
 // Filter returns the objects in s that sel selects. It returns an error if the namespace or a name matches nothing.

@@ -28,7 +28,7 @@ import (
 )
 
 // ErrNoPrograms means that this machine has no etcd and API server that can read the archive.
-var ErrNoPrograms = errors.New("there are no programs to read the archive with")
+var ErrNoPrograms = errors.New("there are no programs to read the backup with")
 
 // Query selects what [ReadObjects] returns, and supplies the key for Secrets.
 type Query struct {
@@ -153,11 +153,11 @@ func (r *run) account(stored etcd.RegistryKeys) error {
 	read := r.report.Objects
 	if r.report.Secrets == nil {
 		read += sealed
-		r.recordUnverified("that its %d Secrets can be read: they are encrypted, and the key is among the archive's keys", sealed)
+		r.recordUnverified("that its %d Secrets can be read: they are encrypted, and the key is among the backup's keys", sealed)
 	} else {
 		r.report.Secrets.Sealed = stored.Encrypted
 		if n := r.report.Secrets.Objects; n != sealed {
-			return fmt.Errorf("archive %s: %d Secrets are stored, and %d were read", r.Path, sealed, n)
+			return fmt.Errorf("backup %s: %d Secrets are stored, and %d were read", r.Path, sealed, n)
 		}
 	}
 	if over := len(stored.Keys) - own - read; over != 0 {
@@ -188,7 +188,7 @@ func (r *run) read(ctx context.Context, a *api, s served) (n int, err error) {
 		}
 		reasons = append(reasons, err)
 	}
-	err = fmt.Errorf("archive %s: %s cannot be read: %w", r.Path, s, errors.Join(reasons...))
+	err = fmt.Errorf("backup %s: %s cannot be read: %w", r.Path, s, errors.Join(reasons...))
 	if !s.custom || ctx.Err() != nil {
 		return 0, err
 	}
@@ -222,7 +222,7 @@ func (r *run) readSecrets(ctx context.Context, a *api) (int, error) {
 		if r.report.UsedLocalKeys {
 			whose = "this machine's key"
 		}
-		return 0, fmt.Errorf("archive %s: its Secrets cannot be decrypted with %s: %w", r.Path, whose, err)
+		return 0, fmt.Errorf("backup %s: its Secrets cannot be decrypted with %s: %w", r.Path, whose, err)
 	}
 	r.report.Secrets = &found
 	r.recordStep("decrypt every Secret",

@@ -31,7 +31,7 @@ func extract(b *bundle.Bundle, name, path string) error {
 		return err
 	}
 	if err := safefile.Check(path); err != nil {
-		return fmt.Errorf("unpack programs, which are run then: name another folder with --scratch: %w", err)
+		return fmt.Errorf("unpack programs, which are run then: name another folder in the variable TMPDIR: %w", err)
 	}
 	return nil
 }
@@ -183,7 +183,7 @@ func (r *run) etcdutl(ctx context.Context) error {
 		"--name=proof", "--data-dir="+r.dir.Path("data"), "--initial-cluster=proof="+peerURL, "--initial-advertise-peer-urls="+peerURL,
 	).CombinedOutput()
 	if err != nil {
-		return fmt.Errorf("archive %s: etcdutl snapshot restore: %w: %s", r.Path, err, lastLine(said))
+		return fmt.Errorf("backup %s: etcdutl snapshot restore: %w: %s", r.Path, err, lastLine(said))
 	}
 	if err := os.Remove(r.dir.Path("snapshot.db")); err != nil { // it takes as much room again
 		return err
@@ -200,7 +200,7 @@ func (r *run) compare(ctx context.Context, client *etcd.Client, began time.Time)
 		return err
 	}
 	if own.Sum != was.HashKV || own.Compacted != was.CompactRevision {
-		return fmt.Errorf("archive %s: the restored data is not what %s held at revision %d: its hash is %d compacted at %d, expected %d compacted at %d",
+		return fmt.Errorf("backup %s: the restored data is not what %s held at revision %d: its hash is %d compacted at %d, expected %d compacted at %d",
 			r.Path, r.report.Manifest.Node, was.Revision, own.Sum, own.Compacted, was.HashKV, was.CompactRevision)
 	}
 	status, err := client.Status(ctx)

@@ -77,7 +77,7 @@ func (r *run) prove(ctx context.Context) (_ *Report, err error) {
 	}
 	defer func() { err = errors.Join(err, r.archive.Close()) }()
 	if r.sum != "" && r.sum != r.archive.Sum() {
-		return nil, fmt.Errorf("archive %s was replaced while it was read: find out who can write there", r.Path)
+		return nil, fmt.Errorf("backup %s was replaced while it was read: find out who can write there", r.Path)
 	}
 	r.report.Manifest, r.report.Bytes = r.archive.Manifest(), r.archive.Size()
 	r.report.Age = began.Sub(r.report.Manifest.Taken).Truncate(time.Second).Seconds()
@@ -118,7 +118,7 @@ func (r *run) recordUnverified(format string, args ...any) {
 // readSpec reads the declaration as a restore would.
 func (r *run) readSpec(context.Context) error {
 	began := time.Now()
-	c, err := config.ReadStored("the declaration in archive "+r.Path, r.archive.ClusterFile(),
+	c, err := config.ReadStored("the declaration in backup "+r.Path, r.archive.ClusterFile(),
 		config.LoadOptions{Growing: true, StateDir: r.dir.Path("state")})
 	if err != nil {
 		return err
@@ -209,7 +209,7 @@ func (r *run) link(ctx context.Context) (why, err error) {
 	}
 	want := r.report.Manifest.Versions.Kubernetes
 	if r.version = strings.TrimSpace(strings.TrimPrefix(string(said), "Kubernetes v")); !r.fits(r.version) {
-		return fmt.Errorf("the programs in %s are of Kubernetes %s, and the archive of %s", r.Programs, r.version, want), nil
+		return fmt.Errorf("the programs in %s are of Kubernetes %s, and the backup of %s", r.Programs, r.version, want), nil
 	}
 	return nil, nil
 }
@@ -226,7 +226,7 @@ func (r *run) programs() (*bundle.Bundle, error) {
 	}
 	switch m := b.Manifest(); {
 	case !r.fits(m.Kubernetes):
-		err = fmt.Errorf("bundle %s is for Kubernetes %s, and the archive of %s", b.Path(), m.Kubernetes, version)
+		err = fmt.Errorf("bundle %s is for Kubernetes %s, and the backup of %s", b.Path(), m.Kubernetes, version)
 	case m.Arch != runtime.GOARCH:
 		err = fmt.Errorf("bundle %s is for %s machines, and this is one of %s", b.Path(), m.Arch, runtime.GOARCH)
 	default:
@@ -310,12 +310,12 @@ func (r *run) openKeys(context.Context) error {
 	m := r.report.Manifest
 	set, err := pki.Rebuild(map[string]map[string][]byte{m.Node: files})
 	if err != nil {
-		return fmt.Errorf("archive %s: %s: %w", r.Path, whose, err)
+		return fmt.Errorf("backup %s: %s: %w", r.Path, whose, err)
 	}
 	// An archive's own keys name its signer as their CA. A machine's keys may be newer.
 	r.signer = set.CAStatuses()[m.SignedBy()]
 	if m.SignedBy() != set.CAHash() && (!r.report.UsedLocalKeys || r.signer == pki.CAUnknown) {
-		return fmt.Errorf("archive %s: %s are of another cluster than the authority that signed it, or somebody made it up", r.Path, whose)
+		return fmt.Errorf("backup %s: %s are of another cluster than the authority that signed it, or somebody made it up", r.Path, whose)
 	}
 	if r.report.UsedLocalKeys && r.CAHash == "" {
 		r.CAHash = m.SignedBy()
@@ -341,10 +341,10 @@ func (r *run) checkSigner(context.Context) error {
 	case r.CAHash == "":
 		r.recordUnverified("who made it: it is signed, and no hash of your cluster's authority was given to compare the signer with")
 	case r.CAHash != by:
-		return fmt.Errorf("archive %s: it is signed by another authority than the one that was given: it is of another cluster, or somebody made it up. "+
-			"If the CA was rotated, give the hash that it had when the archive was taken", r.Path)
+		return fmt.Errorf("backup %s: it is signed by another authority than the one that was given: it is of another cluster, or somebody made it up. "+
+			"If the CA was rotated, give the hash that it had when the backup was taken", r.Path)
 	case r.signer == pki.CARetired:
-		r.recordUnverified("who made it: a retired key has signed it, and a thief of that key could forge an archive")
+		r.recordUnverified("who made it: a retired key has signed it, and a thief of that key could forge a backup")
 	default:
 		r.recordStep("check the signature", "the cluster's authority has signed all of it", began)
 	}

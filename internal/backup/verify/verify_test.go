@@ -218,7 +218,7 @@ func TestProgramsOfAnotherVersionProveNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if report.Restored || report.Complete || report.Summary() != "" || len(report.Unverified) != 2 || !strings.Contains(report.Unverified[1], "are of Kubernetes "+versiontest.Previous()+", and the archive of "+kubeversion.Default()) {
+	if report.Restored || report.Complete || report.Summary() != "" || len(report.Unverified) != 2 || !strings.Contains(report.Unverified[1], "are of Kubernetes "+versiontest.Previous()+", and the backup of "+kubeversion.Default()) {
 		t.Errorf("%+v", report)
 	}
 }

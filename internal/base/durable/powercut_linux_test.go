@@ -70,7 +70,7 @@ func TestChangesSurviveAPowerCut(t *testing.T) {
 
 		{"the state is moved aside", inState(func(d *statedir.Dir) error { return d.MoveAside(m.Path("/home/former")) })},
 		{"a user's file is written", func() error { return safefile.WriteSecret(m.Path("/home/kubeconfig"), text, 0o600) }},
-		{"an archive is stored", func() error { return store.Dir(m.Path("/backups/one")).Put(ctx, "a.age", m.Path("/etc/owned")) }},
+		{"a backup is stored", func() error { return store.Dir(m.Path("/backups/one")).Put(ctx, "a.age", m.Path("/etc/owned")) }},
 	} {
 		t.Run(step.name, func(t *testing.T) {
 			before := listFiles(t, disk)

@@ -188,8 +188,8 @@ func OnPanic() {
 	}
 }
 
-const bugReport = `Slipway has crashed. This is a bug. It is safe to run the same command again.
-Please report it at https://github.com/slipway/slipway/issues with the text above and the output of slipway version.`
+const bugReport = "Slipway has crashed. This is a bug. It is safe to run the same command again.\n" + // not a message with a remedy
+	"Please report it at https://github.com/slipway/slipway/issues with the text above and the output of slipway version."
 
 // AbortOnFatalErrors makes the crashes that [OnPanic] cannot catch end by SIGABRT instead of exit code 2. These are
 // fatal errors of the runtime, and panics in the goroutines of libraries. It turns core dumps off, because they

@@ -91,7 +91,7 @@ func DataMark(source string) string { return source + ".slipway" }
 const EtcdUnbound = "its etcd data is in its data directory, but is not mounted at " + Etcd
 
 // BindEtcdRemedy is the remedy for [EtcdUnbound]. The kubelet's unit mounts it.
-const BindEtcdRemedy = "the data is not lost. Run on the machine: systemctl unmask kubelet; systemctl enable --now kubelet"
+const BindEtcdRemedy = "the data is not lost. Run on the machine: `systemctl unmask kubelet; systemctl enable --now kubelet`"
 
 // Agents is the directory of the slipway binaries on a machine. Each is named after its digest.
 const Agents = Home + "/bin"

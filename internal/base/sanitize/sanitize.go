@@ -16,8 +16,11 @@ import (
 const MaxLength = 1000
 
 // Line returns text as one line of printable characters, truncated to [MaxLength]. It joins lines with "; " and replaces
-// control characters with spaces. It is idempotent.
-func Line(text string) string {
+// control characters with spaces. Backquotes become apostrophes, because they mark the commands in a remedy. It is idempotent.
+func Line(text string) string { return Remedy(strings.ReplaceAll(text, "`", "'")) }
+
+// Remedy is like [Line], but keeps backquotes. It is for Slipway's own sentences.
+func Remedy(text string) string {
 	text = strings.ToValidUTF8(text[:min(len(text), 4*(MaxLength+1))], "") // a character takes at most four bytes
 	var lines []string
 	for line := range strings.Lines(text) {
@@ -82,8 +85,11 @@ func message(line string) string {
 
 // ShellWord returns text as one word for a POSIX shell, for a command that the user may paste.
 func ShellWord(text string) string {
-	if regexp.MustCompile(`^[\w/][\w/.:@+-]*$`).MatchString(text) {
+	if regexp.MustCompile(`^[\w/.][\w/.:@+=,-]*$`).MatchString(text) {
 		return text
 	}
-	return "'" + strings.ReplaceAll(Line(text), "'", `'\''`) + "'"
+	if len(text) > MaxLength || strings.ContainsFunc(text, func(r rune) bool { return r == '`' || !unicode.IsPrint(r) }) {
+		text = Line(text)
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

@@ -60,12 +60,12 @@ func TestKubernetes(t *testing.T) {
 	})
 	for _, version := range []string{"v1.1.0", "v1.2.0", "v1.3.0"} {
 		publish(t, proxy, "example.org/tested", version, "")
-		publish(t, proxy, "example.org/flawed", version, "")
+		publish(t, proxy, "example.org/vulnerable", version, "")
 	}
 	publish(t, proxy, "k8s.io/api", "v0.30.9", "")
 	publish(t, proxy, "example.org/network", "v1.0.0", "", "example.org/tested v1.3.0")
 	publish(t, proxy, KubernetesModule, "v1.30.9", "godebug default=go1.24\nreplace k8s.io/api => ./staging/src/k8s.io/api\n",
-		"k8s.io/api v0.0.0", "example.org/tested v1.2.0", "example.org/flawed v1.1.0")
+		"k8s.io/api v0.0.0", "example.org/tested v1.2.0", "example.org/vulnerable v1.1.0")
 	write(t, filepath.Join(dir, "go.mod"), "module example.org/kube\n")
 	write(t, filepath.Join(dir, "main.go"), "package main\nimport _ \"k8s.io/kubernetes\"\nimport _ \"example.org/network\"\nfunc main() {}\n")
 	// The older patch release excluded the very version that the newer one requires.
@@ -73,10 +73,10 @@ func TestKubernetes(t *testing.T) {
 		"require example.org/tested v1.1.0 // indirect\nexclude example.org/tested v1.2.0\n")
 	like, m := Module{dir, "old.mod"}, Module{dir, filepath.Join(t.TempDir(), "new.mod")}
 
-	if err := m.PinKubernetes(t.Context(), "1.30.9", like, Minimums{"example.org/flawed": {"v1.2.0"}}); err != nil {
+	if err := m.PinKubernetes(t.Context(), "1.30.9", like, Minimums{"example.org/vulnerable": {"v1.2.0"}}); err != nil {
 		t.Fatal(err)
 	}
-	want := Versions{KubernetesModule: "v1.30.9", "k8s.io/api": "v0.30.9", "example.org/network": "v1.0.0", "example.org/tested": "v1.2.0", "example.org/flawed": "v1.2.0"}
+	want := Versions{KubernetesModule: "v1.30.9", "k8s.io/api": "v0.30.9", "example.org/network": "v1.0.0", "example.org/tested": "v1.2.0", "example.org/vulnerable": "v1.2.0"}
 	if got, err := m.Required(); err != nil || !maps.Equal(got, want) {
 		t.Errorf("requires %v, want %v: %v", got, want, err)
 	}

@@ -165,7 +165,7 @@ func UntrustedError(o Origin) error {
 		why = "it is signed with the unknown key " + o.Signer
 	}
 	remedy := fmt.Sprintf("use a released bundle, or compare the digest with the one that its builder saw; if they are equal, add this flag:\n"+
-		"  --trust-bundle=%[1]s\nor this line to the cluster block of the cluster file:\n  trusted_bundles = [%[1]q]", o.Digest)
-	return exit.Errorf(exit.Input, "bundle %s is %w: %s, and neither --trust-bundle nor trusted_bundles names its digest, %s",
+		"  --trusted-bundles=%[1]s\nor this line to the cluster block of the cluster file:\n  trusted_bundles = [%[1]q]", o.Digest)
+	return exit.Errorf(exit.Input, "bundle %s is %w: %s, and neither --trusted-bundles nor trusted_bundles names its digest, %s",
 		o.Path, ErrUntrusted, why, o.Digest).WithRemedy(remedy)
 }

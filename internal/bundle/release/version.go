@@ -49,7 +49,7 @@ func BuildFromInfo(info *debug.BuildInfo) Build {
 func CheckGo(compiler string) error {
 	compiler, _, _ = strings.Cut(compiler, " ") // experiments follow
 	if !version.IsValid(compiler) {
-		return fmt.Errorf("%q is no release of Go, so its flaws are not known. Build again with make, which fetches the pinned release of Go", compiler)
+		return fmt.Errorf("%q is no release of Go, so its CVEs are not known. Build again with make, which fetches the pinned release of Go", compiler)
 	}
 	fixed := "go1.26.9"
 	if version.Compare(compiler, "go1.27") >= 0 {
@@ -58,6 +58,6 @@ func CheckGo(compiler string) error {
 	if version.Compare(compiler, fixed) >= 0 {
 		return nil
 	}
-	return fmt.Errorf("%s has a flaw that lets any client crash an HTTP/2 server, such as a kubelet (CVE-2026-97032, fixed in %s). "+
+	return fmt.Errorf("%s has a CVE that lets any client crash an HTTP/2 server, such as a kubelet (CVE-2026-97032, fixed in %s). "+
 		"Build again with make, which fetches the pinned release of Go", compiler, fixed)
 }

@@ -29,11 +29,11 @@ type Finding struct {
 	Fixed    string   // the version that fixes it; "" if the database knows none
 	Programs []string // their names
 	Function string   // one affected function that is linked; it can be a type if the database names no functions
-	// Accepted is why a release may have the flaw, or nil.
+	// Accepted is why a release may have the CVE, or nil.
 	Accepted *Acceptance
 }
 
-// NeedsNewerGo reports whether the flaw is in the standard library, and a newer Go fixes it.
+// NeedsNewerGo reports whether the CVE is in the standard library, and a newer Go fixes it.
 func (f Finding) NeedsNewerGo() bool { return f.Module == stdlib && f.Fixed != "" }
 
 // Checker checks programs against a vulnerability database and a list of accepted vulnerabilities.
@@ -43,7 +43,7 @@ type Checker struct {
 	accepted    []Acceptance
 }
 
-// NewChecker reads the accepted flaws and opens the database. govulncheck is the path of that program. database is a URL
+// NewChecker reads the accepted CVEs and opens the database. govulncheck is the path of that program. database is a URL
 // such as [DatabaseURL], or [DatabaseModule] with an optional @VERSION, which Go downloads unless it is in the module cache.
 // It is an error if the database cannot be read or has no date, or if an acceptance is incomplete or forbidden.
 func NewChecker(ctx context.Context, govulncheck, database, acceptedFile string) (*Checker, error) {
@@ -126,14 +126,14 @@ type message struct {
 	} `json:"finding"`
 }
 
-// entry is the database's description of a flaw.
+// entry is the database's description of a CVE.
 type entry struct {
 	ID, Summary string
 	Aliases     []string
 	Affected    []struct{ Package struct{ Name string } }
 }
 
-// run runs govulncheck. With JSON output, its exit code is 0 even if it finds flaws.
+// run runs govulncheck. With JSON output, its exit code is 0 even if it finds CVEs.
 func run(ctx context.Context, govulncheck string, args ...string) ([]message, error) {
 	cmd := exec.CommandContext(ctx, govulncheck, append([]string{"-format=json"}, args...)...)
 	var stderr strings.Builder
@@ -156,7 +156,7 @@ func run(ctx context.Context, govulncheck string, args ...string) ([]message, er
 	return messages, nil
 }
 
-// scan returns the flaws whose functions are linked into p.
+// scan returns the CVEs whose functions are linked into p.
 func (c *Checker) scan(ctx context.Context, p Program) (found []Finding, err error) {
 	input, err := os.CreateTemp("", "vulncheck-*.json")
 	if err != nil {
@@ -193,7 +193,7 @@ func isAboutStdlib(m message) bool {
 	return false
 }
 
-// findings reads govulncheck's messages. It reports each flaw first by module, then by package, then by function.
+// findings reads govulncheck's messages. It reports each CVE first by module, then by package, then by function.
 // Only the first kind is sure to name the right module: for the others, it takes any module whose path fits.
 func findings(program string, messages []message) ([]Finding, error) {
 	entries := map[string]entry{}

@@ -33,10 +33,10 @@ func TestCheck(t *testing.T) {
 		open, unused []string
 		says         string
 	}{
-		"not linked or fixed": {flaws: []flaw{unlinked, fixed}, says: "found no known flaw"},
+		"not linked or fixed": {flaws: []flaw{unlinked, fixed}, says: "found no known CVE"},
 		"linked":              {flaws: []flaw{called, inlined, unlinked}, open: []string{called.id, inlined.id}, says: "fixed in v0.999.0. In tiny"},
 		"accepted":            {flaws: []flaw{called}, accepted: acceptance(called.id, library, "tiny"), says: "Accepted on 2026-03-05: Nobody calls it."},
-		"another flaw": {flaws: []flaw{called, unlinked}, accepted: acceptance(unlinked.id, library, "tiny"),
+		"another CVE": {flaws: []flaw{called, unlinked}, accepted: acceptance(unlinked.id, library, "tiny"),
 			open: []string{called.id}, unused: []string{unlinked.id}, says: "match nothing"},
 		"another module":   {flaws: []flaw{called}, accepted: acceptance(called.id, "example.org/m", "tiny"), open: []string{called.id}, unused: []string{called.id}},
 		"another program":  {flaws: []flaw{called}, accepted: acceptance(called.id, library, "kube"), open: []string{called.id}, unused: []string{called.id}},

@@ -56,10 +56,10 @@ func main() { println(semver.IsValid(os.Args[0]), semver.Compare(os.Args[0], "v1
 	return filepath.Join(dir, "tiny")
 }
 
-// flaw is an entry of a tiny database.
+// CVE is an entry of a tiny database.
 type flaw struct{ id, module, introduced, fixed, pkg, function string }
 
-// writeDatabase returns the URL of a database with these flaws.
+// writeDatabase returns the URL of a database with these CVEs.
 func writeDatabase(t *testing.T, flaws ...flaw) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -68,7 +68,7 @@ func writeDatabase(t *testing.T, flaws ...flaw) string {
 		if f.fixed != "" {
 			events += fmt.Sprintf(`, {"fixed": %q}`, f.fixed)
 		}
-		write(t, filepath.Join(dir, f.id+".json"), fmt.Sprintf(`{"id": %q, "modified": "2026-03-04T05:06:07Z", "summary": "A flaw", "affected": [{
+		write(t, filepath.Join(dir, f.id+".json"), fmt.Sprintf(`{"id": %q, "modified": "2026-03-04T05:06:07Z", "summary": "A CVE", "affected": [{
 			"package": {"name": %q, "ecosystem": "Go"}, "ranges": [{"type": "SEMVER", "events": [%s]}],
 			"ecosystem_specific": {"imports": [{"path": %q, "symbols": [%q]}]}}]}`, f.id, f.module, events, f.pkg, f.function))
 	}

@@ -80,7 +80,7 @@ func parseProgram(name string, executable []byte) (Program, error) {
 func describe(name string, info *debug.BuildInfo) (Program, error) {
 	release := goRelease.FindStringSubmatch(info.GoVersion)
 	if release == nil {
-		return Program{}, fmt.Errorf("it was compiled with %q: expected a release of Go, or its flaws cannot be looked up", info.GoVersion)
+		return Program{}, fmt.Errorf("it was compiled with %q: expected a release of Go, or its CVEs cannot be looked up", info.GoVersion)
 	}
 	if info.Main.Path == "" && len(info.Deps) == 0 {
 		return Program{}, fmt.Errorf("%s lists no modules: compile it as a package of a module", name)
@@ -118,7 +118,7 @@ type symbol struct {
 }
 
 // linkedFunctions lists the functions in an executable. govulncheck cannot do that for a stripped one, and then reports
-// every flaw of every module. But the runtime keeps a table of names for stack traces. The linker writes every linked
+// every CVE of every module. But the runtime keeps a table of names for stack traces. The linker writes every linked
 // function into it, and every function that was inlined into one.
 func linkedFunctions(executable []byte) ([]symbol, error) {
 	table, err := pclntab(executable)

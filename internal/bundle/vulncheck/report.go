@@ -78,7 +78,7 @@ func (r Report) Markdown() string {
 		}
 	}
 	if len(r.Findings) == 0 {
-		out.WriteString("\ngovulncheck found no known flaw.\n")
+		out.WriteString("\ngovulncheck found no known CVE.\n")
 	}
 	return out.String()
 }
@@ -97,7 +97,7 @@ func (f Finding) describe() string {
 }
 
 // AcceptedFile is the path of the list of accepted vulnerabilities, relative to the root of the source tree.
-const AcceptedFile = "distro/accepted-flaws.yaml"
+const AcceptedFile = "distro/accepted-cves.yaml"
 
 // http2Crash is CVE-2026-97032. Anybody who reaches a kubelet's port can use it, so it is never accepted.
 const http2Crash = "GO-2026-6617"
@@ -111,7 +111,7 @@ type Acceptance struct {
 	Reason   string   `json:"reason"`
 }
 
-var flawID = regexp.MustCompile(`^GO-\d{4}-\d{4,}$`)
+var vulnerabilityID = regexp.MustCompile(`^GO-\d{4}-\d{4,}$`)
 
 func readAcceptances(path string) ([]Acceptance, error) {
 	text, err := os.ReadFile(path)
@@ -132,14 +132,14 @@ func readAcceptances(path string) ([]Acceptance, error) {
 
 func (a Acceptance) validate() error {
 	switch {
-	case !flawID.MatchString(a.ID):
+	case !vulnerabilityID.MatchString(a.ID):
 		return errors.New("id: expected the ID that vulncheck shows, such as GO-2026-1234")
 	case a.ID == http2Crash:
 		return errors.New("no release may accept CVE-2026-97032: use a newer Go and golang.org/x/net")
 	case a.Module == "" || len(a.Programs) == 0:
 		return errors.New("expected the module and the programs that vulncheck shows")
 	case strings.TrimSpace(a.Reason) == "":
-		return errors.New("expected a reason: say why the flaw does no harm")
+		return errors.New("expected a reason: say why the CVE does no harm")
 	}
 	if _, err := time.Parse(time.DateOnly, a.Date); err != nil {
 		return fmt.Errorf("date %q: expected the day of the decision, such as 2026-01-31", a.Date)
@@ -147,7 +147,7 @@ func (a Acceptance) validate() error {
 	return nil
 }
 
-// covers reports whether a accepts f in that program. Nothing accepts a flaw that a newer Go fixes.
+// covers reports whether a accepts f in that program. Nothing accepts a CVE that a newer Go fixes.
 func (a Acceptance) covers(f Finding, program string) bool {
 	return a.ID == f.ID && a.Module == f.Module && slices.Contains(a.Programs, program) && !f.NeedsNewerGo()
 }

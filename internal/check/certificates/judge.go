@@ -37,7 +37,7 @@ func Judge(r node.CertificateReport, now time.Time, fix Remedies) (found []Findi
 	found = slices.Concat(found, j.renewal(), j.rotation(), j.ports())
 	for i := range found {
 		p := &found[i].Problem
-		p.What, p.Remedy, p.Evidence = sanitize.Line(p.What), sanitize.Line(p.Remedy), sanitize.Lines(p.Evidence, 2)
+		p.What, p.Remedy, p.Evidence = sanitize.Line(p.What), sanitize.Remedy(p.Remedy), sanitize.Lines(p.Evidence, 2)
 		p.Topic = check.TopicCertificates
 	}
 	return found
@@ -119,7 +119,7 @@ func (j judge) renewal() []Finding {
 		return nil
 	}
 	f := warning("the last renewal of certificates failed",
-		"journalctl -u slipway-renew on the machine shows more; to try again: "+j.fix.command("certs renew"),
+		"`journalctl -u slipway-renew` on the machine shows more; to try again: `slipway certs renew`",
 		format(j.Renewal.Time)+": "+j.Renewal.Error)
 	for _, c := range j.Files {
 		if c.CA && c.Name != "" && j.now.After(c.NotAfter) { // that is the cause, and it is reported
@@ -142,7 +142,7 @@ func (j judge) rotation() []Finding {
 	if pki.Phase(k.Phase) == pki.Issuing {
 		state, command = "the old keys are still accepted", "certs rotate --finish"
 	}
-	return []Finding{warning("the rotation of "+strings.Join(known, ", ")+" is unfinished", j.fix.command(command),
+	return []Finding{warning("the rotation of "+strings.Join(known, ", ")+" is unfinished", "`slipway "+command+"`",
 		state+", since "+format(k.Since))}
 }
 
@@ -181,61 +181,52 @@ func overdueTime(c node.Certificate) time.Time {
 
 func lifetime(c node.Certificate) time.Duration { return c.NotAfter.Sub(c.NotBefore) }
 
-// Remedies chooses the commands that fit the way in which a cluster is managed. The zero value is for a cluster file
-// with the default name.
+// Remedies chooses the commands that fit the way in which a cluster is managed. The zero value is for a cluster file.
 type Remedies struct {
-	File    string // the cluster file
-	ByHand  bool   // slipway init and join made the cluster, and it has no file
-	Kubeadm bool   // kubeadm manages the machine
-}
-
-func (r Remedies) command(args string) string {
-	if r.ByHand || r.File == "" {
-		return "slipway " + args
-	}
-	return "slipway " + args + " -f " + r.File
+	ByHand  bool // slipway init and join made the cluster, and it has no file
+	Kubeadm bool // kubeadm manages the machine
 }
 
 // renew returns the remedy for a leaf certificate that is overdue or has expired.
 func (r Remedies) renew(c node.Certificate, expired bool) string {
 	switch kubelet := c.RenewedBy == node.RenewedByKubelet; {
 	case kubelet && !expired:
-		return "journalctl -u kubelet on the machine, and kubectl get csr, show why; " + r.renewNow()
+		return "`journalctl -u kubelet` on the machine, and `kubectl get csr`, show why; " + r.renewNow()
 	case r.Kubeadm:
 		return "kubeadm certs renew all, and restart the static pods; that does not renew the kubelet's certificates"
 	case r.ByHand && kubelet:
-		return "kubectl delete node NAME and slipway join-command on a control plane, then the printed command on the machine"
+		return "`kubectl delete node NAME` and `slipway token create --print-join-command` on a control plane, then the printed command on the machine"
 	case c.RenewedBy == node.RenewedByOperator: // this installs the renewal, too
 		return r.repair()
 	case r.ByHand:
-		return "on the machine: slipway certs renew"
+		return "on the machine: `slipway certs renew`"
 	case expired:
-		return r.command("apply")
+		return "`slipway apply`"
 	}
-	return r.command("certs renew") + "; systemctl status slipway-renew.timer on the machine shows whether the timer runs"
+	return "`slipway certs renew`; `systemctl status slipway-renew.timer` on the machine shows whether the timer runs"
 }
 
 func (r Remedies) renewNow() string {
 	if r.Kubeadm || r.ByHand {
 		return "the kubelet keeps trying"
 	}
-	return "to renew it now: " + r.command("certs renew")
+	return "to renew it now: `slipway certs renew`"
 }
 
 // extend returns the remedy for a CA that ends soon or has ended.
 func (r Remedies) extend(ca node.Certificate, rotating bool) string {
 	switch {
 	case r.Kubeadm:
-		return "kubeadm cannot extend a CA; after slipway apply --take-over, slipway certs extend can"
+		return "kubeadm cannot extend a CA; after `slipway apply --take-over`, `slipway certs extend` can"
 	case rotating:
-		return "finish the rotation first; if this CA is not part of it, then: " + r.command("certs extend")
+		return "finish the rotation first; if this CA is not part of it, then: `slipway certs extend`"
 	case ca.Subject != ca.Issuer && slices.Contains(pki.Keys(), pki.Key(ca.Name)): // the machine chooses the name
-		return "have its issuer sign it again, and run " + r.command("certs extend --signed FILE") +
-			"; or replace it: " + r.command("certs rotate "+ca.Name)
+		return "have its issuer sign it again, and run `slipway certs extend --signed FILE`" +
+			"; or replace it: `slipway certs rotate " + ca.Name + "`"
 	case r.ByHand:
-		return "on every machine, control planes first: slipway certs extend"
+		return "on every machine, control planes first: `slipway certs extend`"
 	}
-	return r.command("certs extend")
+	return "`slipway certs extend`"
 }
 
 // repair returns the remedy for a damaged file.
@@ -244,15 +235,15 @@ func (r Remedies) repair() string {
 	case r.Kubeadm:
 		return "restore the file from a backup"
 	case r.ByHand:
-		return "slipway join on the machine, as it was made (init, while it is the only control plane)"
+		return "`slipway join` on the machine, as it was made (init, while it is the only control plane)"
 	}
-	return r.command("apply")
+	return "`slipway apply`"
 }
 
 // reloadRemedy returns the remedy for a port that serves another certificate than its file has.
 func reloadRemedy(port uint16) string {
 	if port == layout.KubeletPort {
-		return "if that lasts for more than a minute, on the machine: systemctl restart kubelet"
+		return "if that lasts for more than a minute, on the machine: `systemctl restart kubelet`"
 	}
 	return fmt.Sprintf("if that lasts for more than a minute, restart the program that this names on the machine: "+
 		"ss -ltnp sport = :%d", port)

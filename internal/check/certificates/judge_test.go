@@ -47,29 +47,29 @@ func TestJudge(t *testing.T) {
 		"due":                {report: one(leaf(timer, year, 100*day))},
 		"short and due":      {report: one(leaf(timer, 25*time.Minute, 7*time.Minute))},
 		"a late kubelet":     {report: one(leaf(kubelet, year, 36*day))},
-		"overdue":            {one(leaf(timer, year, 70*day)), false, "overdue", "slipway certs renew -f c.hcl"},
-		"without a timer":    {one(leaf(node.RenewedByOperator, year, 70*day)), false, "overdue", "slipway apply -f c.hcl"},
+		"overdue":            {one(leaf(timer, year, 70*day)), false, "overdue", "slipway certs renew`"},
+		"without a timer":    {one(leaf(node.RenewedByOperator, year, 70*day)), false, "overdue", "slipway apply`"},
 		"an overdue kubelet": {one(leaf(kubelet, year, 20*day)), false, "overdue", "kubectl get csr"},
-		"expired":            {one(leaf(timer, year, -day)), false, "has expired", "slipway apply -f c.hcl"},
-		"expired by hand":    {one(leaf(kubelet, year, -day)), true, "has expired", "slipway join"},
+		"expired":            {one(leaf(timer, year, -day)), false, "has expired", "slipway apply`"},
+		"expired by hand":    {one(leaf(kubelet, year, -day)), true, "has expired", "--print-join-command"},
 		"from the future":    {one(leaf(timer, year, year+day)), false, "not valid yet", "timedatectl"},
 		"somebody else's":    {one(node.Certificate{NotAfter: now.Add(-day)}), false, "!does not manage", "delete"},
-		"failed and due":     {failed(leaf(timer, year, 100*day)), false, "failed", "slipway certs renew -f c.hcl"},
+		"failed and due":     {failed(leaf(timer, year, 100*day)), false, "failed", "slipway certs renew`"},
 		"failed and renewed": {failed(leaf(timer, year, 300*day)), false, "!failed", "slipway certs renew"},
 		"failed for the CA":  {failed(ca(year, -day)), false, "a CA has expired", "certs extend"},
 		"a CA with time":     {report: one(ca(10*year, 366*day))},
 		"a new short CA":     {report: one(ca(30*time.Minute, 24*time.Minute))},
-		"a CA's last year":   {one(ca(10*year, 364*day)), false, "!CA expires on 2030-12-31", "slipway certs extend -f c.hcl"},
+		"a CA's last year":   {one(ca(10*year, 364*day)), false, "!CA expires on 2030-12-31", "slipway certs extend`"},
 		"a CA's last month":  {one(ca(10*year, 29*day)), true, "CA expires", "every machine"},
 		"a short CA":         {one(ca(30*time.Minute, 10*time.Minute)), false, "!CA expires", "certs extend"},
 		"cut short by its CA": {node.CertificateReport{Files: files{caPath: ca(year, -day), "/a": leaf(timer, year, -day)}},
 			false, "a CA has expired", "certs extend"},
-		"trusting":           {rotating("trust"), false, "!unfinished", "slipway certs rotate etcd-ca -f c.hcl"},
-		"issuing":            {rotating("issue"), false, "!unfinished", "slipway certs rotate --finish -f c.hcl"},
+		"trusting":           {rotating("trust"), false, "!unfinished", "slipway certs rotate etcd-ca`"},
+		"issuing":            {rotating("issue"), false, "!unfinished", "slipway certs rotate --finish`"},
 		"serves an older":    {serves(leaf(timer, year, day)), false, "!port 10250", "restart kubelet"},
 		"serves one expired": {serves(leaf(timer, year, -day)), false, "port 10250", "restart kubelet"},
 	} {
-		found := Judge(test.report, now, Remedies{File: "c.hcl", ByHand: test.byHand})
+		found := Judge(test.report, now, Remedies{ByHand: test.byHand})
 		what, warns := strings.CutPrefix(test.what, "!")
 		if what == "" && len(found) == 0 {
 			continue

@@ -26,7 +26,7 @@ func checkControllers(e *Evidence) (out []*finding) {
 			return
 		}
 		f := failure(workload.of(id(o)), "%s %s cannot create pods", title, id(o)).seen(why).maybeFrom(configOf(o)...).
-			fix("change its pods, or what refuses them: kubectl -n %s describe %s %s", o.GetNamespace(), strings.ToLower(title), o.GetName())
+			fix("change its pods, or what refuses them: `kubectl -n %s describe %s %s`", o.GetNamespace(), strings.ToLower(title), o.GetName())
 		if strings.Contains(why, "failed calling webhook") {
 			f.maybeFrom(webhook.of(anyOne))
 		}
@@ -69,11 +69,11 @@ func checkProgress(d *appsv1.Deployment) []*finding {
 	case d.DeletionTimestamp != nil, len(d.ManagedFields) == 0: // only the managed fields say when it was changed
 	case d.Spec.Paused && d.Status.UpdatedReplicas < wanted:
 		return []*finding{advice(symptom.of(""), "the rollout of Deployment %s is paused", id(d)).seen(replicas).
-			fix("kubectl -n %s rollout resume deployment %s", d.Namespace, d.Name)}
+			fix("`kubectl -n %s rollout resume deployment %s`", d.Namespace, d.Name)}
 	case d.Status.ObservedGeneration < d.Generation, d.Status.Replicas < wanted && d.Spec.Strategy.RollingUpdate != nil:
 		return []*finding{failure(symptom.of(""), "no controller acts on Deployment %s", id(d)).seen(replicas).since(lastWrite(d)).
 			maybeFrom(workload.of(id(d)), controllers.of(""), controllerRoles, controllerManager.of(anyOne)).
-			fix("kubectl -n kube-system logs -l component=kube-controller-manager --prefix")}
+			fix("`kubectl -n kube-system logs -l component=kube-controller-manager --prefix`")}
 	}
 	return nil
 }
@@ -113,7 +113,7 @@ func checkJobs(e *Evidence) (out []*finding) {
 				continue
 			}
 			out = append(out, advice(symptom.of(""), "Job %s has failed", id(&j)).seen(c.Reason+": "+c.Message).
-				fix("kubectl -n %s logs job/%s", j.Namespace, j.Name))
+				fix("`kubectl -n %s logs job/%s`", j.Namespace, j.Name))
 		}
 	}
 	return out[:min(len(out), mostPerKind)]
@@ -129,7 +129,7 @@ func checkAutoscalers(e *Evidence) (out []*finding) {
 				f := failure(symptom.of(""), "HorizontalPodAutoscaler %s cannot scale", id(&a)).
 					seen(c.Reason+": "+c.Message).since(c.LastTransitionTime.Time).
 					maybeFrom(apiService.of(anyOne), cfg.of("metrics"), workload.of(a.Namespace+"/"+a.Spec.ScaleTargetRef.Name)).
-					fix("correct its target or its metrics: kubectl -n %s edit hpa %s", a.Namespace, a.Name)
+					fix("correct its target or its metrics: `kubectl -n %s edit hpa %s`", a.Namespace, a.Name)
 				f.Warning = e.age(c.LastTransitionTime.Time) < 5*time.Minute
 				out = append(out, f)
 			}
@@ -145,7 +145,7 @@ func checkNamespaces(e *Evidence) (out []*finding) {
 		}
 		f := failure(symptom.of(""), "namespace %s stays Terminating", n.Name).since(n.DeletionTimestamp.Time).maybeFrom(controllers.of("")).
 			seen("it was deleted "+e.ago(n.DeletionTimestamp.Time), labelled("its finalizers", strings.Join(n.Finalizers, ", "))).
-			fix("start the controller that removes the finalizers; kubectl describe namespace %s shows what is left", n.Name)
+			fix("start the controller that removes the finalizers; `kubectl describe namespace %s` shows what is left", n.Name)
 		for _, c := range n.Status.Conditions {
 			if c.Status != corev1.ConditionTrue {
 				continue

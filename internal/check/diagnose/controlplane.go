@@ -20,7 +20,7 @@ const slowFsync = 100 * time.Millisecond
 func checkControlPlane(e *Evidence) (out []*finding) {
 	if e.NoAPI != "" {
 		out = append(out, failure(api.of(""), "no API server is ready").seen(e.NoAPI).maybeFrom(ofControlPlanes(e, apiServer)...).
-			fix("run slipway doctor on a control plane, or with the cluster file"))
+			fix("run `slipway doctor` on a control plane, or with the cluster file"))
 	}
 	if e.Unlisted != "" {
 		out = append(out, failure(symptom.of(""), "the cluster's objects cannot be listed").seen(e.Unlisted).maybeFrom(ofControlPlanes(e, apiServer)...).
@@ -38,12 +38,12 @@ func checkControlPlane(e *Evidence) (out []*finding) {
 			}
 			out = append(out, failure(leader.does.of(""), "no %s is at work", leader.name).since(renewed).
 				seen(fmt.Sprintf("its Lease is held by %q, and was renewed %s", holder, e.ago(renewed))).
-				maybeFrom(ofControlPlanes(e, programKind(leader.name))...).fix("kubectl -n kube-system logs -l component=%s --prefix", leader.name))
+				maybeFrom(ofControlPlanes(e, programKind(leader.name))...).fix("`kubectl -n kube-system logs -l component=%s --prefix`", leader.name))
 		}
 	}
 	for _, m := range e.Machines {
 		if m.Fsync > slowFsync && !m.SlowDiskAllowed {
-			f := advice(remark.of(""), "etcd's disk is slow").fix("give etcd an SSD of its own; slipway etcd status compares the members").
+			f := advice(remark.of(""), "etcd's disk is slow").fix("give etcd an SSD of its own; `slipway etcd status` compares the members").
 				seen(fmt.Sprintf("1 of 100 writes since its start took more than %s; 10ms is good", m.Fsync.Round(time.Millisecond)))
 			f.Node, out = m.Name, append(out, f)
 		}
@@ -56,16 +56,16 @@ func brokenEtcd(e *Evidence, f *finding, p node.ProgramStatus) *finding {
 	switch {
 	case strings.Contains(p.Detail, "NOSPACE"):
 		f.What = "etcd is full and accepts no writes"
-		f.fix("slipway etcd alarm recover")
+		f.fix("`slipway etcd defrag --compact`")
 	case strings.Contains(p.Detail, "CORRUPT"):
 		f.What = "etcd's members hold different data"
-		f.fix("slipway etcd status shows which one differs")
+		f.fix("`slipway etcd status` shows which one differs")
 	case strings.Contains(p.Detail, "NO LEADER"):
 		f.part.kind, f.What = etcdVote, "etcd has no leader: this member does not reach a majority"
-		f.maybeFrom(ofControlPlanes(e, etcdProcess)...).fix("check port 2380 between the control planes; slipway etcd status says more")
+		f.maybeFrom(ofControlPlanes(e, etcdProcess)...).fix("check port 2380 between the control planes; `slipway etcd status` says more")
 	case p.PID != 0 && p.Stall == "":
 		f.fix("restart it. If it hangs again while the other members are healthy, replace it with "+
-			"slipway etcd remove %s and slipway apply. To restart it, on the machine: kill -KILL %d", word(f.Node), p.PID)
+			"`slipway etcd remove %s` and `slipway apply`. To restart it, on the machine: kill -KILL %d", word(f.Node), p.PID)
 	}
 	return f
 }
@@ -79,7 +79,7 @@ func checkAPIServices(e *Evidence) (out []*finding) {
 		at := a.Spec.Service
 		f := failure(apiService.of(a.Metadata.Name), "APIService %s is unavailable", a.Metadata.Name).seen(c.Reason+": "+c.Message).
 			since(c.LastTransitionTime.Time).maybeFrom(service.of(at.Namespace+"/"+at.Name), paths.of(anyOne)).
-			fix("slipway doctor service %s -n %s; if it is gone for good: kubectl delete apiservice %s", word(at.Name), word(at.Namespace), a.Metadata.Name)
+			fix("`slipway doctor service %s -n %s`; if it is gone for good: `kubectl delete apiservice %s`", word(at.Name), word(at.Namespace), a.Metadata.Name)
 		if s := find(e.Services.Items, at.Namespace, at.Name); s != nil {
 			f.maybeFrom(configOf(s)...)
 			for _, p := range newServiceCase(e, s).all {
@@ -110,7 +110,7 @@ func checkWebhooks(e *Evidence) (out []*finding) {
 
 func checkWebhook(e *Evidence, object, name string, at *admissionv1.ServiceReference, policy *admissionv1.FailurePolicyType) []*finding {
 	f := failure(webhook.of(name), "the admission webhook %s fails", name).seen("it belongs to "+object).
-		fix("repair its server; if that is gone for good: kubectl delete %s", object)
+		fix("repair its server; if that is gone for good: `kubectl delete %s`", object)
 	if ptr.Deref(policy, admissionv1.Fail) == admissionv1.Ignore {
 		f.Warning = true
 	}
@@ -129,7 +129,7 @@ func checkWebhook(e *Evidence, object, name string, at *admissionv1.ServiceRefer
 	}
 	if took := e.Usage.Webhooks[name]; took >= slowWebhook {
 		f.Warning, f.What = true, "the admission webhook "+name+" is slow"
-		f.fix("give its server more processor time, or narrow its rules: kubectl edit %s", object)
+		f.fix("give its server more processor time, or narrow its rules: `kubectl edit %s`", object)
 		return []*finding{f.seen(fmt.Sprintf("a call takes %s on average", took.Round(100*time.Millisecond)))}
 	}
 	return nil

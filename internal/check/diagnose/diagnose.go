@@ -153,7 +153,7 @@ func report(e *Evidence, all []*finding) *status.Diagnosis {
 }
 
 func merge(shown []status.Finding, f *finding, consequences []*finding) []status.Finding {
-	what, remedy := sanitize.Line(f.What), sanitize.Line(f.Remedy)
+	what, remedy := sanitize.Line(f.What), sanitize.Remedy(f.Remedy)
 	i := slices.IndexFunc(shown, func(s status.Finding) bool { return s.What == what && s.Remedy == remedy })
 	if i < 0 {
 		evidence := f.Evidence
@@ -222,7 +222,7 @@ func Explain(e *Evidence, o Object) (*status.Diagnosis, error) {
 		return d, nil
 	} else if steps == nil {
 		return nil, exit.New(exit.Input, "there is no "+o.String(),
-			"kubectl get "+o.Kind+" -A lists them; -n names the namespace")
+			"`kubectl get "+o.Kind+" -A` lists them; -n names the namespace")
 	}
 	path, chain := follow(steps)
 	if len(chain) > 0 {

@@ -32,7 +32,7 @@ func checkDrift(e *Evidence, m *Machine) (out []*finding) {
 		switch {
 		case c.ID.IsFileWithPrefix(layout.EtcdMark):
 			f.Warning, f.What = false, "etcd's data is missing from "+layout.Etcd
-			f.fix("mount the disk that holds it; slipway plan says what to do if it is lost")
+			f.fix("mount the disk that holds it; `slipway plan` says what to do if it is lost")
 		case c.ID.Kind() == node.KindMount:
 			f.Warning = false
 			f.fix("if the disk of the data directory is missing, mount it; or else: %s", e.Repair)
@@ -49,13 +49,13 @@ func checkDrift(e *Evidence, m *Machine) (out []*finding) {
 // checkObjectDrift does the same for Slipway's objects in the API.
 func checkObjectDrift(e *Evidence) (out []*finding) {
 	for _, c := range e.Drift {
-		f := warning(cfg.of(addonOf(c.ID)), "%s differs from the cluster file", c.ID).fix("slipway plan shows all differences; put it back: %s", e.Repair)
+		f := warning(cfg.of(addonOf(c.ID)), "%s differs from the cluster file", c.ID).fix("`slipway plan` shows all differences; put it back: %s", e.Repair)
 		switch {
 		case c.Refusal != "":
 			f.seen(c.Refusal).fix("undo the change with kubectl edit")
 			if holdsNoData.MatchString(c.ID) && immutableField.MatchString(c.Refusal) {
 				f.fix("the field cannot change, so create the object again; it is missing until the apply ends: %s && %s",
-					deleteCommand(e, c.ID), e.Repair)
+					deleteCommand(c.ID), e.Repair)
 			}
 		case c.Create:
 			f.What = c.ID + " is missing"
@@ -73,18 +73,15 @@ var (
 	immutableField = regexp.MustCompile(`immutable|may not change|cannot change`)
 )
 
-// deleteCommand returns the command that deletes an object, given its ID: "Service kube-system/kube-dns". It names
-// the cluster file, because the operator's own kubectl may lead to another cluster.
-func deleteCommand(e *Evidence, id string) string {
-	command := "slipway kubectl"
-	if e.Remedies.File != "" {
-		command += " -f " + e.Remedies.File
-	}
+// deleteCommand returns the command that deletes an object, given its ID: "Service kube-system/kube-dns". It uses
+// Slipway's kubectl, because the operator's own may lead to another cluster.
+func deleteCommand(id string) string {
 	kind, name, _ := strings.Cut(id, " ")
+	kind = word(strings.ToLower(kind))
 	if namespace, rest, ok := strings.Cut(name, "/"); ok {
-		command, name = command+" -n "+word(namespace), rest
+		return fmt.Sprintf("`slipway kubectl -n %s delete %s %s`", word(namespace), kind, word(rest))
 	}
-	return command + " delete " + word(strings.ToLower(kind)) + " " + word(name)
+	return fmt.Sprintf("`slipway kubectl delete %s %s`", kind, word(name))
 }
 
 // addonOf tells by its name which of Slipway's add-ons an object belongs to. For others it is the name itself.
@@ -188,7 +185,7 @@ func addedFields(e *Evidence, title string, o metav1.Object) []*finding {
 		return nil
 	}
 	return []*finding{suspect(cfg.of(addonOf(o.GetName())), "%s %s was edited", title, id(o)).seen(lines[:min(len(lines), 4)]...).
-		fix("undo that edit: kubectl -n %s edit %s %s", o.GetNamespace(), strings.ToLower(title), o.GetName())}
+		fix("undo that edit: `kubectl -n %s edit %s %s`", o.GetNamespace(), strings.ToLower(title), o.GetName())}
 }
 
 // hasField reports whether the unstructured value v has a field at path. A list item may omit a key that has a

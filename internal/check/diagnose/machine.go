@@ -27,7 +27,7 @@ func checkMachine(e *Evidence, m *Machine) []*finding {
 	all := checkGauges(m)
 	if isBare(m) {
 		all = append(all, failure(hardware.of(m.Name), "Kubernetes is not installed on the machine").
-			seen("it has neither containerd nor a kubelet").fix("slipway apply; in a cluster made by hand: slipway join-command"))
+			seen("it has neither containerd nor a kubelet").fix("`slipway apply`; in a cluster made by hand: `slipway token create --print-join-command`"))
 	} else {
 		all = slices.Concat(all, checkCertificates(e, m), checkDrift(e, m), checkPrograms(e, m), checkNetwork(e, m))
 	}
@@ -36,10 +36,10 @@ func checkMachine(e *Evidence, m *Machine) []*finding {
 			seen("it says "+m.Time.UTC().Format(time.DateTime)+" UTC").fix("timedatectl set-ntp true, on the one that is wrong"))
 	}
 	if len(m.Hung) > 0 {
-		all = append(all, failure(hardware.of(m.Name), "checks hang on the machine").seen(m.Hung...).fix("look for a dead disk or mount there: journalctl -k"))
+		all = append(all, failure(hardware.of(m.Name), "checks hang on the machine").seen(m.Hung...).fix("look for a dead disk or mount there: `journalctl -k`"))
 	}
 	if len(m.Kernel) > 0 {
-		all = append(all, warning(remark.of(""), "its kernel has reported errors in the last hour").seen(m.Kernel...).fix("journalctl -k on the machine"))
+		all = append(all, warning(remark.of(""), "its kernel has reported errors in the last hour").seen(m.Kernel...).fix("`journalctl -k` on the machine"))
 	}
 	for _, f := range all {
 		f.Node = m.Name
@@ -54,12 +54,12 @@ func unreached(e *Evidence, m *Machine) *finding {
 		return f.fix("check sshd, the firewall and the disk on its console")
 	}
 	if e.NoAPI != "" && m.Role == config.ControlPlane {
-		return f.fix("check its power and its network; if it is gone for good, slipway etcd status says how to go on")
+		return f.fix("check its power and its network; if it is gone for good, `slipway etcd status` says how to go on")
 	}
 	if n := find(e.Nodes.Items, "", m.Name); n == nil || kube.NotReadyReason(n) == "" {
 		return f.fix("check its power, its network and its sshd")
 	}
-	return f.fix("check its power and its network; if it is off and stays off: slipway node lost %s", m.Name)
+	return f.fix("check its power and its network; if it is off and stays off: `slipway node lost %s`", m.Name)
 }
 
 // isBare reports whether none of the services of a node is installed on m.
@@ -75,7 +75,7 @@ func checkGauges(m *Machine) (out []*finding) {
 		}
 		if g.ReadOnly {
 			out = append(out, failure(hardware.of(m.Name), "the file system of %s is read-only", g.Path).seen(m.Kernel...).
-				fix("journalctl -k shows whether the disk fails; if it is sound: mount -o remount,rw %s", g.Path))
+				fix("`journalctl -k` shows whether the disk fails; if it is sound: `mount -o remount,rw %s`", word(g.Path)))
 		}
 		p, low := gauge.Judge(g)
 		if !low {
@@ -104,7 +104,7 @@ var deniedScheduler = regexp.MustCompile(`User \\*"system:kube-scheduler\\*" can
 
 // restoreRoles is the remedy for a missing permission of one of Kubernetes' own programs.
 const restoreRoles = "an API server restores Kubernetes' own roles and bindings when it starts; restart one, " +
-	"which interrupts the API if it is the only one: crictl stop --timeout 30 $(crictl ps -q --namespace '^kube-system$' --name '^kube-apiserver$')"
+	"which interrupts the API if it is the only one: `crictl stop --timeout 30 $(crictl ps -q --namespace '^kube-system$' --name '^kube-apiserver$')`"
 
 // damagedCheckpoint matches the kubelet's error about a file in which it keeps the CPUs or the memory of its pods.
 var damagedCheckpoint = regexp.MustCompile(`could not restore state from checkpoint.*/((?:cpu|memory)_manager_state)`)
@@ -113,9 +113,9 @@ var damagedCheckpoint = regexp.MustCompile(`could not restore state from checkpo
 func serviceRemedy(p node.ProgramStatus) string {
 	if match := damagedCheckpoint.FindStringSubmatch(p.LastError); match != nil {
 		return fmt.Sprintf("pods that have CPUs or memory of their own must be restarted afterwards; on the machine: "+
-			"mv %s/%s %[1]s/%[2]s.damaged && systemctl restart kubelet", layout.Kubelet, match[1])
+			"`mv %s/%s %[1]s/%[2]s.damaged && systemctl restart kubelet`", layout.Kubelet, match[1])
 	}
-	return fmt.Sprintf("journalctl -u %s -n 50 shows its log; on the machine: systemctl restart %[1]s", word(p.Name))
+	return fmt.Sprintf("`journalctl -u %s -n 50` shows its log; on the machine: `systemctl restart %[1]s`", word(p.Name))
 }
 
 // manifestPath matches a file in the directory of static pods whose name is safe between single quotes.
@@ -168,7 +168,7 @@ func broken(m *Machine, p node.ProgramStatus, remedy string) *finding {
 	case node.WaitsForDisk:
 		f.What += ": it waits for a disk"
 		return f.seen(m.Kernel...).fix("on the machine: stop the heavy writers that systemd-cgtop --order=io shows; " +
-			"if there are none, journalctl -k shows a failing disk or mount")
+			"if there are none, `journalctl -k` shows a failing disk or mount")
 	case node.WaitsForCPU:
 		f.What += ": it gets almost no CPU time"
 		return f.fix("on the machine: stop or limit the programs that systemd-cgtop --order=cpu shows first; "+

@@ -52,7 +52,7 @@ func checkNetwork(e *Evidence, m *Machine) (out []*finding) {
 	add(n.Proxy != "", failure(proxy.of(m.Name), "kube-proxy is not healthy").seen(n.Proxy, noRules).fix("%s", restartOn("kube-proxy", m.Name)))
 	add(n.NoProxyRules && n.Proxy == "", suspect(proxy.of(m.Name), "kube-proxy's rules are gone").seen(noRules).
 		fix("a firewall may have flushed the ruleset; restore the rules: %s", restartOn("kube-proxy", m.Name)))
-	const useResolver = "name a working nameserver there, then: kubectl -n kube-system rollout restart deployment coredns"
+	const useResolver = "name a working nameserver there, then: `kubectl -n kube-system rollout restart deployment coredns`"
 	add(!m.ResolverUnused && n.Resolver.Unfit != "", warning(resolver.of(m.Name), "pods cannot use its resolver").seen(n.Resolver.Unfit).fix(useResolver))
 	add(!m.ResolverUnused && n.Resolver.Silent != "", warning(remark.of(""), "names outside the cluster do not resolve").seen(n.Resolver.Silent).fix(useResolver))
 	for _, l := range n.Links {
@@ -75,7 +75,7 @@ func cniRemedy(e *Evidence, trouble string) string {
 		return fmt.Sprintf("if that network is in use, restart its pod on this node; if not, on the machine: mv %s %[1]s.unused", match[1])
 	}
 	if noexecCNIPlugin.MatchString(trouble) {
-		return fmt.Sprintf("remove noexec from /etc/fstab; on the machine: mount -o remount,bind,exec $(findmnt -no TARGET -T %s)", layout.CNIPlugins)
+		return fmt.Sprintf("remove noexec from /etc/fstab; on the machine: `mount -o remount,bind,exec $(findmnt -no TARGET -T %s)`", layout.CNIPlugins)
 	}
 	return "the pod network's pod writes the CNI configuration when it starts; restore the plugins: " + e.Repair
 }
@@ -134,7 +134,7 @@ func tooNarrow(e *Evidence, m *Machine) bool {
 }
 
 func restartOn(app, nodeName string) string {
-	return "kubectl -n kube-system delete pod -l k8s-app=" + app + " --field-selector spec.nodeName=" + nodeName
+	return "`kubectl -n kube-system delete pod -l k8s-app=" + app + " --field-selector spec.nodeName=" + nodeName + "`"
 }
 
 // checkRoutes finds the first node to whose pods a machine has no way. It knows only flannel's routes.
@@ -228,7 +228,7 @@ func checkDaemons(e *Evidence) (out []*finding) {
 			nodes := strings.Join(sanitize.Abbreviate(without, 10), ", ")
 			out = append(out, failure(systemWorkload(name), "DaemonSet %s has no pod on %s", id(set), nodes).
 				seen(labelled("its nodeSelector", labels.Set(set.Spec.Template.Spec.NodeSelector).String())).
-				fix("check its nodeSelector, affinity and tolerations: kubectl -n kube-system edit daemonset %s", name))
+				fix("check its nodeSelector, affinity and tolerations: `kubectl -n kube-system edit daemonset %s`", name))
 		}
 	}
 	return out

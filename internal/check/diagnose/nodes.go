@@ -28,7 +28,7 @@ func checkNodes(e *Evidence) (out []*finding) {
 			}
 			if strings.HasSuffix(string(c.Type), "Pressure") && c.Status == corev1.ConditionTrue {
 				out = append(out, failure(pressure.of(n.Name), "the kubelet evicts pods because of %s", c.Type).seen(c.Message).
-					maybeFrom(kubelet.of(n.Name)).fix("kubectl describe node %s shows what it lacks", n.Name))
+					maybeFrom(kubelet.of(n.Name)).fix("`kubectl describe node %s` shows what it lacks", n.Name))
 			}
 		}
 		if why := e.Kubelets[n.Name]; why != "" {
@@ -42,11 +42,11 @@ func checkNodes(e *Evidence) (out []*finding) {
 func unusableKubelet(e *Evidence, name, why string) *finding {
 	return failure(kubeletPort.of(name), "the API server cannot use the kubelet: kubectl logs and exec fail").
 		seen(why, pendingRequest(e, name)).maybeFrom(cfg.of("kubelet-client"), cfg.of("approver"), systemWorkload("kubelet-approver")).
-		fix("check port 10250 of the machine, and kubectl get csr")
+		fix("check port 10250 of the machine, and `kubectl get csr`")
 }
 
 func notReady(e *Evidence, n *corev1.Node) *finding {
-	f := failure(readiness.of(n.Name), "the node is not Ready").fix("journalctl -u kubelet -n 50 on the machine")
+	f := failure(readiness.of(n.Name), "the node is not Ready").fix("`journalctl -u kubelet -n 50` on the machine")
 	if why := kube.NotReadyReason(n); kube.IsNetworkNotReady(why) {
 		return f.seen(why).maybeFrom(cni.of(n.Name))
 	} else if beat := heartbeat(e, n.Name); why != "" {
@@ -79,9 +79,9 @@ func pendingRequest(e *Evidence, name string) string {
 // uncordonRemedy returns how n takes pods again. A node that Slipway has cordoned may lack a part of its change.
 func uncordonRemedy(n *corev1.Node) string {
 	if kube.IsCordonedBySlipway(n) {
-		return "finish the command that has cordoned it; after an upgrade without this node: slipway apply"
+		return "finish the command that has cordoned it; after an upgrade without this node: `slipway apply`"
 	}
-	return "kubectl uncordon " + n.Name
+	return "`kubectl uncordon " + n.Name + "`"
 }
 
 // isUsualTaint reports whether a controller manages t, or t follows from the role of n.
@@ -100,7 +100,7 @@ func closedToPods(e *Evidence, n *corev1.Node) (out []*finding) {
 	for _, t := range n.Spec.Taints {
 		if !isUsualTaint(n, t) && t.Effect != corev1.TaintEffectPreferNoSchedule {
 			out = append(out, suspect(cordon.of(n.Name), "the taint %s keeps pods away", t.ToString()).
-				fix("give the pods a toleration, or: kubectl taint node %s %s-", n.Name, t.Key))
+				fix("give the pods a toleration, or: `kubectl taint node %s %s-`", n.Name, t.Key))
 		}
 	}
 	return out

@@ -47,7 +47,7 @@ func podSteps(e *Evidence, pod *corev1.Pod) []step {
 
 func (p podCase) fails(format string, args ...any) *finding {
 	return failure(workloadOf(p.Pod), "pod %s %s", id(p), fmt.Sprintf(format, args...)).
-		maybeFrom(configOf(p)...).fix("kubectl -n %s describe pod %s", p.Namespace, p.Name)
+		maybeFrom(configOf(p)...).fix("`kubectl -n %s describe pod %s`", p.Namespace, p.Name)
 }
 
 func (p podCase) end() *finding {
@@ -84,7 +84,7 @@ func (p podCase) images() *finding {
 	for _, c := range containers(p.Pod) {
 		if w := c.State.Waiting; w != nil && strings.Contains(w.Reason, "Image") {
 			return p.fails("cannot pull the image %s", c.Image).seen(w.Reason + ": " + w.Message).maybeFrom(containerRuntime.of(p.Spec.NodeName)).
-				fix("check the image's name and the registry's login; without a registry: slipway image load FILE")
+				fix("check the image's name and the registry's login; without a registry: `slipway image load FILE`")
 		}
 	}
 	return nil
@@ -111,7 +111,7 @@ func (p podCase) crash() *finding {
 			continue
 		}
 		f := p.fails("crashes").seen(lastExit(c), startHint(p.Pod, c), p.e.lastWarning(p, "FailedPostStartHook"), p.log(c)).
-			fix("kubectl -n %s logs %s -c %s --previous", p.Namespace, p.Name, word(c.Name))
+			fix("`kubectl -n %s logs %s -c %s --previous`", p.Namespace, p.Name, word(c.Name))
 		switch probe := p.e.lastWarning(p, "Unhealthy"); {
 		case last.Reason == "OOMKilled":
 			f.What = "pod " + id(p) + " runs out of memory"
@@ -275,7 +275,7 @@ func (p podCase) placement() *finding {
 			asks := container.Resources.Requests
 			f.seen(fmt.Sprintf("container %s requests cpu %s and memory %s", container.Name, asks.Cpu(), asks.Memory()))
 		}
-		f.fix("lower its requests, or add a node; kubectl describe nodes shows what is free")
+		f.fix("lower its requests, or add a node; `kubectl describe nodes` shows what is free")
 	default:
 		f.seen(labelled("its nodeSelector", labels.Set(p.Spec.NodeSelector).String()))
 		for i := range p.e.Nodes.Items {

@@ -59,7 +59,7 @@ func serviceSteps(e *Evidence, svc *corev1.Service) []step {
 
 func (s serviceCase) fails(format string, args ...any) *finding {
 	return failure(service.of(id(s)), "Service %s %s", id(s), fmt.Sprintf(format, args...)).since(s.CreationTimestamp.Time).
-		fix("kubectl -n %s edit service %s", s.Namespace, s.Name)
+		fix("`kubectl -n %s edit service %s`", s.Namespace, s.Name)
 }
 
 // selects only warns unless a workload should have pods: a Service may wait for the day when it is needed.
@@ -73,9 +73,9 @@ func (s serviceCase) selects() *finding {
 		if d.Namespace == s.Namespace && selector.Matches(labels.Set(d.Spec.Template.Labels)) {
 			if ptr.Deref(d.Spec.Replicas, 1) == 0 {
 				f.Warning, f.harmless, f.What = true, true, fmt.Sprintf("Deployment %s is scaled to 0 replicas, so Service %s has no pods", id(&d), s.Name)
-				f.fix("kubectl -n %s scale deployment %s --replicas=2", d.Namespace, d.Name)
+				f.fix("`kubectl -n %s scale deployment %s --replicas=2`", d.Namespace, d.Name)
 			} else {
-				f.seen("it matches Deployment "+d.Name+", which has no pods").fix("kubectl -n %s describe deployment %s", d.Namespace, d.Name)
+				f.seen("it matches Deployment "+d.Name+", which has no pods").fix("`kubectl -n %s describe deployment %s`", d.Namespace, d.Name)
 			}
 			return f.maybeFrom(workload.of(id(&d)), controllers.of(""))
 		}
@@ -93,7 +93,7 @@ func (s serviceCase) oneReady() *finding {
 		return nil
 	}
 	first := s.all[0]
-	f := s.fails("has no ready pod").seen(fmt.Sprintf("0 of %d pods are ready", len(s.all))).fix("slipway doctor pod %s -n %s", first.Name, s.Namespace)
+	f := s.fails("has no ready pod").seen(fmt.Sprintf("0 of %d pods are ready", len(s.all))).fix("`slipway doctor pod %s -n %s`", first.Name, s.Namespace)
 	if _, found := follow(podSteps(s.e, first)); len(found) > 0 {
 		f.due = found[0].due
 	}
@@ -161,7 +161,7 @@ func (s serviceCase) endpoints() *finding {
 	if hasEndpoints(s.e, s.Namespace, s.Name) {
 		return nil
 	}
-	f := s.fails("has no endpoints").seen("no EndpointSlice has a ready address for it").fix("kubectl -n %s get endpointslices", s.Namespace)
+	f := s.fails("has no endpoints").seen("no EndpointSlice has a ready address for it").fix("`kubectl -n %s get endpointslices`", s.Namespace)
 	if len(s.ready) == 0 || s.Spec.PublishNotReadyAddresses {
 		f.Warning, f.harmless = true, true
 		return f
@@ -280,7 +280,7 @@ func (s serviceCase) allowed() *finding {
 	}
 	return warning(service.of(id(s)), "NetworkPolicy %s lets nobody reach Service %s", id(policies[0]), s.Name).
 		seen("it selects pod "+p.Name+", and no ingress rule allows a port of the Service").
-		fix("add an ingress rule: kubectl -n %s edit networkpolicy %s", s.Namespace, policies[0].Name)
+		fix("add an ingress rule: `kubectl -n %s edit networkpolicy %s`", s.Namespace, policies[0].Name)
 }
 
 // checkGuardedDNS suspects every policy that limits who reaches the cluster's DNS.
@@ -288,7 +288,7 @@ func checkGuardedDNS(e *Evidence) (out []*finding) {
 	for _, p := range e.selected(metav1.NamespaceSystem, map[string]string{"k8s-app": "kube-dns"}) {
 		for _, policy := range policiesOf(e, p, networkingv1.PolicyTypeIngress) {
 			out = append(out, suspect(networkPolicy.of("dns"), "NetworkPolicy %s limits who reaches the cluster's DNS", id(policy)).seen("it selects pod "+p.Name).
-				fix("allow UDP and TCP port 53 from all pods: kubectl -n kube-system edit networkpolicy %s", policy.Name))
+				fix("allow UDP and TCP port 53 from all pods: `kubectl -n kube-system edit networkpolicy %s`", policy.Name))
 		}
 	}
 	return out
@@ -307,7 +307,7 @@ func checkEgress(e *Evidence) (out []*finding) {
 		}
 		out = append(out, warning(networkPolicy.of(id(policies[0])), "NetworkPolicy %s keeps pods from DNS", id(policies[0])).
 			seen("it selects pod "+p.Name+", and no egress rule allows UDP port 53 of the cluster's DNS").
-			fix("if they need names, add an egress rule: kubectl -n %s edit networkpolicy %s", p.Namespace, policies[0].Name))
+			fix("if they need names, add an egress rule: `kubectl -n %s edit networkpolicy %s`", p.Namespace, policies[0].Name))
 	}
 	return out
 }

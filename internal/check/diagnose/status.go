@@ -198,7 +198,7 @@ func checkUpgrade(e *Evidence) (out []*finding) {
 	for _, b := range e.Budgets.Items {
 		if why := kube.StuckBudgetReason(b); why != "" {
 			out = append(out, advice(symptom.of(""), "PodDisruptionBudget %s blocks every drain", id(&b)).seen(why).
-				fix("run more replicas, or: kubectl -n %s edit pdb %s", b.Namespace, b.Name))
+				fix("run more replicas, or: `kubectl -n %s edit pdb %s`", b.Namespace, b.Name))
 		}
 	}
 	if len(e.Usage.RemovedAPIs) > 0 {

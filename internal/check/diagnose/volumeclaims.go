@@ -31,7 +31,7 @@ func claimSteps(e *Evidence, pvc *corev1.PersistentVolumeClaim) []step {
 
 func (c claimCase) fails(format string, args ...any) *finding {
 	return failure(claim.of(id(c)), "claim %s %s", id(c), fmt.Sprintf(format, args...)).since(c.CreationTimestamp.Time).
-		fix("kubectl -n %s describe pvc %s", c.Namespace, c.Name)
+		fix("`kubectl -n %s describe pvc %s`", c.Namespace, c.Name)
 }
 
 func (c claimCase) hasClass() *finding {

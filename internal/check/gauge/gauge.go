@@ -40,8 +40,8 @@ func Judge(g node.Gauge) (p check.Problem, low bool) {
 		node.Memory:    "find what takes it, on the machine: ps -eo rss,comm --sort=-rss | head",
 		node.PIDs:      "find what takes them, on the machine: ps -eo nlwp,comm --sort=-nlwp | head",
 		node.Conntrack: fmt.Sprint("sysctl -w net.netfilter.nf_conntrack_max=", 2*g.Total),
-		node.EtcdQuota: "slipway etcd defrag frees space, and etcd { quota_gib = … } in the cluster file allows more; " +
-			"if it is full already: slipway etcd alarm recover",
+		node.EtcdQuota: "`slipway etcd defrag` frees space, and `etcd { quota_gib = … }` in the cluster file allows more; " +
+			"if it is full already: `slipway etcd defrag --compact`",
 	}[g.Kind]
 	return p, true
 }

@@ -57,7 +57,7 @@ func (j *judge) slowDisk() {
 	}
 	what := fmt.Sprintf("its disk is slow for etcd: 99 of 100 small writes to /var/lib/etcd are synced within %s, and that should be 10ms", took.Round(time.Millisecond))
 	if took > tooSlowSync && !j.cluster.Etcd.AllowSlowDisk {
-		j.fail(remedy+", try again when the machine has less to do, or write etcd { allow_slow_disk = true }", "%s", what)
+		j.fail(remedy+", try again when the machine has less to do, or write `etcd { allow_slow_disk = true }`", "%s", what)
 		return
 	}
 	j.warn(remedy, "%s", what)
@@ -183,11 +183,11 @@ func (j *judge) fileSystems() {
 		case reported[point]:
 		case fs.ReadOnly:
 			reported[point] = true
-			j.failNew("mount -o remount,rw "+point+", and remove ro from its line in /etc/fstab",
+			j.failNew("`mount -o remount,rw "+point+"`, and remove ro from its line in /etc/fstab",
 				"%s is mounted read-only, and the cluster writes to %s", point, source)
 		case fs.NoExec && runs && source == dir && !slices.Contains(l.NoExec, dir):
 			reported[point] = true
-			j.failNew("mount -o remount,exec "+point+", and remove noexec from its line in /etc/fstab",
+			j.failNew("`mount -o remount,exec "+point+"`, and remove noexec from its line in /etc/fstab",
 				"%s is mounted noexec, and programs run from %s", point, dir)
 		}
 		if !j.ours && !j.machine.FromKubeadm {

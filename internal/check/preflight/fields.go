@@ -214,7 +214,7 @@ func valueProblem(c *config.Cluster, program string, o config.Overlay, path []st
 	}
 	switch {
 	case !c.Network.HasProxy():
-		return `the cluster has no kube-proxy. Remove the block, or proxy = "none" from the network block`
+		return `the cluster has no kube-proxy. Remove the block, or proxy = false from the network block`
 	case kubeflags.FieldName(path) == "ipvs.strictARP" && value == false && c.Network.Proxy == "ipvs" && len(c.AddressPools) > 0:
 		return "all nodes would answer for the addresses of the address pools. Remove it"
 	}

@@ -56,7 +56,7 @@ func (j *judge) routes() {
 		return
 	}
 	if f.Layout.NoServiceRoute && f.Layout.OwnServiceRoute {
-		j.warn("on the machine: systemctl restart "+layout.RouteService, "its route to the Services, %s, is gone", config.CommaList(network.ServiceRanges()))
+		j.warn("on the machine: `systemctl restart "+layout.RouteService+"`", "its route to the Services, %s, is gone", config.CommaList(network.ServiceRanges()))
 	}
 	for _, r := range f.Routes {
 		name, ranges := "services", network.ServiceRanges()

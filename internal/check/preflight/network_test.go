@@ -83,7 +83,7 @@ func TestFirewall(t *testing.T) {
 		"a member is only warned": {facts: forward, want: "policy drop", warning: true,
 			change: func(_ *config.Cluster, m *Machine) { m.Facts.Cluster = ours }},
 		"flannel accepts for itself": {facts: forward, change: func(c *config.Cluster, _ *Machine) { c.Network.Proxy = "iptables" }},
-		"another pod network":        {facts: forward, change: func(c *config.Cluster, _ *Machine) { c.Network.Plugin = config.None }},
+		"another pod network":        {facts: forward, change: func(c *config.Cluster, _ *Machine) { c.Network.Plugin = config.Off }},
 		"unmanaged and closed":       {facts: closed, want: "\n    ufw allow 6443/tcp"},
 		"unmanaged, perhaps open":    {facts: unmanaged, want: "\n    ufw allow 6443/tcp", warning: true},
 		"a reload would close SSH":   {facts: node.FirewallFacts{Unsaved: []string{"2222/tcp in zone public"}}, want: "2222/tcp"},

@@ -131,11 +131,11 @@ func UpgradeObstacle(from, to string) string {
 	case kubeversion.MinorsBetween(from, to) > 1:
 		remedy := "This Slipway does not know the version between: use an older one first."
 		if next, known := kubeversion.Known().Next(from); known {
-			remedy = fmt.Sprintf("Write kubernetes = %q first, apply, and then go on.", next.Newest)
+			remedy = fmt.Sprintf("Write `kubernetes = %q` first, apply, and then go on.", next.Newest)
 		}
 		return fmt.Sprintf("A cluster goes up one minor version at a time: it runs %s, and the file says %s. %s", from, to, remedy)
 	case kubeversion.Older(to, from):
-		return fmt.Sprintf("The cluster runs %s, and an apply goes up only. Write kubernetes = %q; slipway rollback takes the last change of version back where what is stored by now allows it.", from, from)
+		return fmt.Sprintf("The cluster runs %s, and an apply goes up only. Write `kubernetes = %q`; `slipway rollback` takes the last change of version back where what is stored by now allows it.", from, from)
 	}
 	return ""
 }

@@ -101,7 +101,7 @@ func TestHop(t *testing.T) {
 		{"1.28.4", "1.28.4", ""},
 		{"1.28.4", "1.29.4", ""},
 		{"1.28.9", "1.28.10", ""},
-		{versiontest.Older(), kubeversion.Default(), `Write kubernetes = "` + versiontest.Previous() + `" first`},
+		{versiontest.Older(), kubeversion.Default(), "Write `kubernetes = \"" + versiontest.Previous() + "\"` first"},
 		{"1.20.1", "1.30.3", "does not know the version between"},
 		{"1.30.3", "1.29.4", "slipway rollback"},
 		{"1.30.10", "1.30.9", "an apply goes up only"},

@@ -145,7 +145,7 @@ func (j *judge) kernelRemedy(feature string) string {
 // https://docs.k3s.io/installation/requirements
 func (j *judge) cloudSetup() {
 	if j.machine.Facts.CloudSetup {
-		j.warn("systemctl disable --now nm-cloud-setup.service nm-cloud-setup.timer && reboot",
+		j.warn("`systemctl disable --now nm-cloud-setup.service nm-cloud-setup.timer && reboot`",
 			"nm-cloud-setup is enabled: its routing rules can lead traffic for pods out of the machine")
 	}
 }

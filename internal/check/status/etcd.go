@@ -7,7 +7,7 @@ import (
 	"github.com/slipway/slipway/internal/check"
 )
 
-// Etcd is the report of "slipway etcd status" and "slipway etcd members": the state of all members at one moment. A
+// Etcd is the report of "slipway etcd status": the state of all members at one moment. A
 // value that could not be read is zero, and Problems says why.
 type Etcd struct {
 	Cluster   string          `json:"cluster"`
@@ -89,7 +89,7 @@ type DefragResult struct {
 	Skipped string  `json:"skipped,omitempty"` // why the member was left alone; "" if it was defragmented
 }
 
-// MembershipChange is the result of "slipway etcd remove" or "slipway etcd promote": the member, and the quorum
+// MembershipChange is the result of "slipway etcd remove": the member, and the quorum
 // before and after.
 type MembershipChange struct {
 	Member string   `json:"member"`

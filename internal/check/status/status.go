@@ -5,6 +5,7 @@ package status
 import (
 	"time"
 
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/check"
 )
 
@@ -197,12 +198,13 @@ type Diagnosis struct {
 // Finding is one root cause in a [Diagnosis]. It merges the equal problems of several nodes, and lists the problems
 // that follow from them as Consequences.
 type Finding struct {
-	Warning      bool     `json:"warning,omitempty"` // nothing is known to fail because of it
-	Nodes        []string `json:"nodes,omitempty"`
-	What         string   `json:"what"`
-	Evidence     []string `json:"evidence,omitempty"`
-	Remedy       string   `json:"remedy,omitempty"`
-	Consequences []string `json:"consequences,omitempty"`
+	Warning        bool     `json:"warning,omitempty"` // nothing is known to fail because of it
+	Nodes          []string `json:"nodes,omitempty"`
+	What           string   `json:"what"`
+	Evidence       []string `json:"evidence,omitempty"`
+	Remedy         string   `json:"remedy,omitempty"`
+	remedy.Actions          // those of Remedy; set when the finding is printed
+	Consequences   []string `json:"consequences,omitempty"`
 }
 
 // Step is one condition that must hold for a pod, node, Service or claim to work, with the result of its check.

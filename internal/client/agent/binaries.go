@@ -80,7 +80,7 @@ func BinariesOf(exe string) Binaries {
 		b, err := binaryBeside(exe, architecture)
 		if err != nil {
 			return b, exit.Errorf(exit.Machine, "this slipway has no program for %s machines: %w", architecture, err).
-				WithRemedy("use a slipway from a release, or run in the source tree: make build ARCH=all")
+				WithRemedy("use a slipway from a release, or run in the source tree: `make build ARCH=all`")
 		}
 		return b, nil
 	})

@@ -146,8 +146,8 @@ func (c *Client) AddLearner(ctx context.Context, peer string) (self Member, all 
 	}
 	if other != nil {
 		return Member{}, nil, exit.New(exit.Failed, "the member at "+other.Peer+" began to join etcd and did not finish",
-			"on that machine, run the join again or slipway reset; "+
-				"if it is gone for good, on a control plane: slipway etcd members, then slipway etcd remove ID")
+			"on that machine, run the join again or `slipway reset`; "+
+				"if it is gone for good, on a control plane: `slipway etcd status`, then `slipway etcd remove ID`")
 	}
 	var added *clientv3.MemberAddResponse
 	err = reconfigure(ctx, func(ctx context.Context) (err error) {

@@ -182,7 +182,7 @@ func (c *Client) compareHash(path string, own Hash) error {
 	}
 	if found != own {
 		return fmt.Errorf("etcd %s: the snapshot's data is not what the member holds: it has the hash %08x at revision %d compacted at %d, and the member's is %08x at revision %d compacted at %d: "+
-			"its disk or memory may be failing; slipway etcd status says whether the members agree", c.endpoint, found.Sum, found.Revision, found.Compacted, own.Sum, own.Revision, own.Compacted)
+			"its disk or memory may be failing; `slipway etcd status` says whether the members agree", c.endpoint, found.Sum, found.Revision, found.Compacted, own.Sum, own.Revision, own.Compacted)
 	}
 	return nil
 }

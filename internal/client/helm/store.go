@@ -83,7 +83,7 @@ func (s Store) Read(ctx context.Context) (history History, err error) {
 	for _, secret := range list.Items {
 		r := new(Revision)
 		if decodeRelease(&secret, r) != nil { // its error could quote the Secret
-			return nil, fmt.Errorf("a revision is damaged; remove it: kubectl delete secret -n %s %s", secret.Namespace, secret.Name)
+			return nil, fmt.Errorf("a revision is damaged; remove it: `kubectl delete secret -n %s %s`", secret.Namespace, secret.Name)
 		}
 		r.secret = s.helmSecret(r.Number, secret.Labels, secret.Data)
 		r.Labels = r.secret.Labels

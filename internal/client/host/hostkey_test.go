@@ -70,7 +70,7 @@ func TestUnknownHostKey(t *testing.T) {
 			if bad.Known != "" || bad.Line != 0 || bad.File != o.KnownHosts || bad.Address != addr(server) {
 				t.Errorf("error holds %+v", bad)
 			}
-			if !strings.Contains(bad.Error(), "slipway hosts scan") {
+			if !strings.Contains(bad.Error(), "slipway node scan") {
 				t.Errorf("error %q has no remedy", bad)
 			}
 		})

@@ -23,6 +23,7 @@ import (
 	"github.com/slipway/slipway/internal/base/askpass"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/base/secret"
 )
 
 // authenticator chooses the attempts to log in to one server. It keeps its place when the server hangs up, so that the
@@ -300,8 +301,8 @@ type keyFile struct {
 func readKeyFile(path string) *keyFile {
 	k := &keyFile{path: path}
 	var err error
-	if k.pem, err = os.ReadFile(path); err != nil {
-		k.err = fmt.Errorf("read private key: %w", err)
+	if k.pem, err = secret.ReadAnyMode(path); err != nil {
+		k.err = fmt.Errorf("read private key: %s: %w", path, err)
 	} else if k.signer, err = ssh.ParsePrivateKey(k.pem); err == nil {
 		k.public = k.signer.PublicKey()
 	} else if locked, ok := errors.AsType[*ssh.PassphraseMissingError](err); ok {
@@ -321,7 +322,7 @@ func readKeyFile(path string) *keyFile {
 
 // readPublicKey returns the public key or certificate in the file at path, or nil if there is none.
 func readPublicKey(path string) ssh.PublicKey {
-	text, err := os.ReadFile(path)
+	text, err := secret.ReadAnyMode(path)
 	if err != nil {
 		return nil
 	}

@@ -141,7 +141,7 @@ func (c *Client) createOwnerToken(ctx context.Context, what string, expires time
 	return owner, nil
 }
 
-const newCertificateKey = "on a control plane, slipway join-command --control-plane prints a command that is good for two hours"
+const newCertificateKey = "on a control plane, `slipway token create --print-join-command --control-plane` prints a command that is good for two hours"
 
 // WrongKey is a certificate key that does not open what was handed over.
 func WrongKey(why string) error { return exit.New(exit.Input, why, newCertificateKey) }

@@ -115,12 +115,12 @@ func (c *Client) Tokens(ctx context.Context) ([]Token, error) {
 func (c *Client) DeleteToken(ctx context.Context, token string) error {
 	id, _, _ := strings.Cut(token, ".")
 	if !bootstraputil.IsValidBootstrapTokenID(id) {
-		return fmt.Errorf("a token's id is six lower-case letters and digits, and this is none: see slipway token list")
+		return fmt.Errorf("a token's id is six lower-case letters and digits, and this is none: see `slipway token list`")
 	}
 	err := c.Typed.CoreV1().Secrets(metav1.NamespaceSystem).Delete(ctx, bootstraputil.BootstrapTokenSecretName(id),
 		metav1.DeleteOptions{})
 	if apierrors.IsNotFound(err) {
-		return fmt.Errorf("there is no token %s: see slipway token list", id)
+		return fmt.Errorf("there is no token %s: see `slipway token list`", id)
 	}
 	return err
 }
@@ -135,7 +135,7 @@ type Discovery struct {
 // ErrNoAnswer matches the error of [Discover] if no API server answers at the endpoint.
 var ErrNoAnswer = errors.New("the endpoint does not answer")
 
-const newToken = "on a control plane, slipway join-command prints a command that is good for a day"
+const newToken = "on a control plane, `slipway token create --print-join-command` prints a command that is good for a day"
 
 // Discover reads the cluster-info ConfigMap from the API server at endpoint, and verifies it as kubeadm join does. It
 // must be signed with the bootstrap token, and its CA must match one of hashes (see [PublicKeyHash]). Errors that the
@@ -183,7 +183,7 @@ func (c *Client) clusterInfo(ctx context.Context) (*corev1.ConfigMap, error) {
 	}
 	if lost := new(url.Error); errors.As(err, &lost) {
 		return nil, exit.New(exit.Machine, c.server+" does not answer as a cluster: "+lost.Err.Error(),
-			"compare the endpoint with what slipway join-command prints on a control plane; see that a control plane runs and no firewall is in between").WithKind(ErrNoAnswer)
+			"compare the endpoint with what `slipway token create --print-join-command` prints on a control plane; see that a control plane runs and no firewall is in between").WithKind(ErrNoAnswer)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("ask %s which cluster it is: %w", c.server, err)
@@ -227,7 +227,7 @@ func (d *Discovery) pin(endpoint string, hashes []string) error {
 		return err
 	}
 	return exit.New(exit.Input, fmt.Sprintf("the authority of %s has the hash %s, expected %s", endpoint, got, strings.Join(hashes, " or ")),
-		"the hash was mistyped, or another answers in the cluster's place; compare with slipway join-command on a control plane")
+		"the hash was mistyped, or another answers in the cluster's place; compare with `slipway token create --print-join-command` on a control plane")
 }
 
 // PublicKeyHash returns the hash that pins a CA certificate: "sha256:" and the hex digest of its SubjectPublicKeyInfo.

@@ -12,6 +12,8 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/zclconf/go-cty/cty"
+
+	"github.com/slipway/slipway/internal/base/sanitize"
 )
 
 // Headline is the short summary of a diagnostic. Errors about untrusted text show only the headline, so it must never
@@ -39,8 +41,16 @@ func (r *Reader) ErrorAbout(rng hcl.Range, summary Headline, name, detail string
 	r.Report(rng, fmt.Sprintf("%s %q", summary, name), summary, detail, args...)
 }
 
-// Diagnostics returns the recorded diagnostics in source order, without duplicates. Duplicates arise because a block with
-// for_each is evaluated once for each instance.
+// About calls read, which reads one instance of a block with for_each. Its diagnostics get the name that it returns.
+func (r *Reader) About(read func() (name string)) {
+	before := len(r.diags)
+	name := read()
+	for _, d := range r.diags[before:] {
+		r.subjects[d] = name
+	}
+}
+
+// Diagnostics returns the recorded diagnostics in source order. Equal ones of several instances become one.
 func (r *Reader) Diagnostics() hcl.Diagnostics {
 	diags := slices.Clone(r.diags)
 	slices.SortStableFunc(diags, func(a, b *hcl.Diagnostic) int {
@@ -53,9 +63,22 @@ func (r *Reader) Diagnostics() hcl.Diagnostics {
 			cmp.Compare(a.Detail, b.Detail),
 		)
 	})
-	return slices.CompactFunc(diags, func(a, b *hcl.Diagnostic) bool {
-		return Subject(a) == Subject(b) && a.Summary == b.Summary && a.Detail == b.Detail
-	})
+	var merged hcl.Diagnostics
+	for len(diags) > 0 {
+		first := *diags[0]
+		var names []string
+		for len(diags) > 0 && Subject(diags[0]) == Subject(&first) && diags[0].Summary == first.Summary && diags[0].Detail == first.Detail {
+			if name := r.subjects[diags[0]]; name != "" && !slices.Contains(names, name) {
+				names = append(names, name)
+			}
+			diags = diags[1:]
+		}
+		if len(names) > 0 {
+			first.Summary += " (" + strings.Join(sanitize.Abbreviate(names, 3), ", ") + ")"
+		}
+		merged = append(merged, &first)
+	}
+	return merged
 }
 
 // Subject returns the source range that d is about, or the zero Range if it has none.
@@ -122,7 +145,7 @@ func syntaxErrors(src []byte, path string, diags hcl.Diagnostics) hcl.Diagnostic
 	if language := otherLanguage(src); language != "" {
 		return hcl.Diagnostics{{
 			Severity: hcl.DiagError, Summary: "Not HCL",
-			Detail:  fmt.Sprintf("This looks like %s, and a cluster file is HCL. Write blocks such as cluster \"prod\" { … }, with settings such as kubernetes = \"…\". slipway new writes a first file.", language),
+			Detail:  fmt.Sprintf("This looks like %s, and a cluster file is HCL. Write blocks such as cluster \"prod\" { … }, with settings such as `kubernetes = \"…\"`. `slipway new` writes a first file.", language),
 			Subject: &hcl.Range{Filename: path, Start: hcl.InitialPos, End: hcl.InitialPos},
 		}}
 	}
@@ -196,7 +219,9 @@ func Closest(given string, known []string) string {
 func AnyOf(names []string) string {
 	quoted := make([]string, len(names))
 	for i, n := range names {
-		quoted[i] = fmt.Sprintf("%q", n)
+		if quoted[i] = n; n != "true" && n != "false" {
+			quoted[i] = fmt.Sprintf("%q", n)
+		}
 	}
 	if len(quoted) < 2 {
 		return strings.Join(quoted, "")

@@ -37,6 +37,17 @@ func (e *Error) Error() string {
 	return strings.TrimRight(b.String(), "\n")
 }
 
+// MapDetails returns a copy of e in which each diagnostic has the detail that change returns for it.
+func (e *Error) MapDetails(change func(string) string) *Error {
+	out := &Error{files: e.files}
+	for _, d := range e.Diags {
+		changed := *d
+		changed.Detail = change(d.Detail)
+		out.Diags = append(out.Diags, &changed)
+	}
+	return out
+}
+
 // ExitCode is for exit.Code.
 func (*Error) ExitCode() int { return exit.Input }
 

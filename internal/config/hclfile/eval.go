@@ -14,20 +14,21 @@ import (
 // scope is what an expression may refer to.
 type scope struct {
 	ctx    *hcl.EvalContext
-	each   bool // each.key and each.value exist
-	static bool // nothing may be referred to: defaults and values of variables
+	dir    string // absolute; relative paths begin here
+	each   bool   // each.key and each.value exist
+	static bool   // nothing may be referred to: defaults and values of variables
 }
 
 // scope gives the names known so far, and each where key is given.
-func (r *Reader) scope(each map[string]cty.Value) scope {
+func (r *Reader) scope(each map[string]cty.Value, dir string) scope {
 	if r.data != nil {
-		return scope{ctx: &hcl.EvalContext{}, static: true}
+		return scope{ctx: &hcl.EvalContext{}, dir: dir, static: true}
 	}
 	vars := map[string]cty.Value{"var": object(r.vars), "local": object(r.locals)}
 	if each != nil {
 		vars["each"] = cty.ObjectVal(each)
 	}
-	return scope{ctx: &hcl.EvalContext{Variables: vars, Functions: functions(r)}, each: each != nil}
+	return scope{ctx: &hcl.EvalContext{Variables: vars, Functions: functions(r, dir)}, dir: dir, each: each != nil}
 }
 
 func object(m map[string]cty.Value) cty.Value {
@@ -111,7 +112,7 @@ func (r *Reader) declared(t hcl.Traversal, kind, name string, known map[string]c
 	if _, ok := known[name]; ok {
 		return true
 	}
-	r.ErrorAbout(t.SourceRange(), Headline("Unknown "+kind), name, "No %s of that name is declared in this file.%s %s",
+	r.ErrorAbout(t.SourceRange(), Headline("Unknown "+kind), name, "No %s of that name is declared.%s %s",
 		kind, Suggest(name, slices.Sorted(maps.Keys(known))), remedy)
 	return false
 }
@@ -140,7 +141,7 @@ func (r *Reader) readLocals(file *Block) {
 		for _, a := range inOrder(b.attrs) {
 			if before := attrs[a.Name]; before != nil {
 				r.ErrorAbout(a.NameRange, "Second local", a.Name,
-					"It is set on line %d already. Rename or remove one of the two.", before.NameRange.Start.Line)
+					"It is set on %s already. Rename or remove one of the two.", r.Line(before.NameRange))
 				continue
 			}
 			attrs[a.Name] = a
@@ -189,7 +190,7 @@ func (r *localsReader) read(name string) {
 		return
 	}
 	r.done[name] = true
-	if v, ok := r.eval(a.Expr, r.scope(nil)); ok {
+	if v, ok := r.eval(a.Expr, r.scope(nil, r.dirOf(a.SrcRange))); ok {
 		r.locals[name] = v
 	}
 }

@@ -4,37 +4,47 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math/big"
 	"net/netip"
 	"os"
+	"path/filepath"
+	"strings"
 
+	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/ext/tryfunc"
+	"github.com/hashicorp/hcl/v2/hclsyntax"
+	ctyyaml "github.com/zclconf/go-cty-yaml"
 	"github.com/zclconf/go-cty/cty"
 	"github.com/zclconf/go-cty/cty/function"
 	"github.com/zclconf/go-cty/cty/function/stdlib"
 	"github.com/zclconf/go-cty/cty/gocty"
 )
 
-// functions lists what expressions may call: HCL's usual ones, by the names that Terraform gave them.
-// None of them reads the clock or the network, or anything random.
-func functions(r *Reader) map[string]function.Function {
-	return map[string]function.Function{
+// functions returns what expressions may call. Each gives the same values as in Terraform. None reads the clock or the
+// network, and none is random. Relative paths begin at dir.
+func functions(r *Reader, dir string) map[string]function.Function {
+	all := map[string]function.Function{
 		"abs": stdlib.AbsoluteFunc, "ceil": stdlib.CeilFunc, "floor": stdlib.FloorFunc,
 		"max": stdlib.MaxFunc, "min": stdlib.MinFunc, "parseint": stdlib.ParseIntFunc, "signum": stdlib.SignumFunc,
+		"log": stdlib.LogFunc, "pow": stdlib.PowFunc, "sum": elementsFunc(sum),
 
 		"chomp": stdlib.ChompFunc, "format": stdlib.FormatFunc, "formatlist": stdlib.FormatListFunc,
 		"join": stdlib.JoinFunc, "lower": stdlib.LowerFunc, "regex": stdlib.RegexFunc, "regexall": stdlib.RegexAllFunc,
-		"replace": stdlib.ReplaceFunc, "split": stdlib.SplitFunc, "strlen": stdlib.StrlenFunc, "substr": stdlib.SubstrFunc,
+		"replace": replaceFunc(), "split": stdlib.SplitFunc, "indent": stdlib.IndentFunc, "substr": stdlib.SubstrFunc,
 		"strrev": stdlib.ReverseFunc, "title": stdlib.TitleFunc, "trim": stdlib.TrimFunc, "trimprefix": stdlib.TrimPrefixFunc,
 		"trimspace": stdlib.TrimSpaceFunc, "trimsuffix": stdlib.TrimSuffixFunc, "upper": stdlib.UpperFunc,
+		"startswith": searchFunc(strings.HasPrefix), "endswith": searchFunc(strings.HasSuffix), "strcontains": searchFunc(strings.Contains),
+		"base64encode": textFunc(infallible(encodeBase64)), "base64decode": textFunc(decodeBase64), "sha256": textFunc(infallible(hashSHA256)),
 
-		"chunklist": stdlib.ChunklistFunc, "coalesce": stdlib.CoalesceFunc, "coalescelist": stdlib.CoalesceListFunc,
+		"chunklist": stdlib.ChunklistFunc, "coalesce": coalesceFunc(), "coalescelist": stdlib.CoalesceListFunc,
 		"compact": stdlib.CompactFunc, "concat": stdlib.ConcatFunc, "contains": stdlib.ContainsFunc,
 		"distinct": stdlib.DistinctFunc, "element": stdlib.ElementFunc, "flatten": stdlib.FlattenFunc,
-		"index": stdlib.IndexFunc, "keys": stdlib.KeysFunc, "length": stdlib.LengthFunc, "lookup": stdlib.LookupFunc,
+		"index": indexFunc(), "keys": stdlib.KeysFunc, "length": lengthFunc(), "lookup": lookupFunc(),
 		"merge": stdlib.MergeFunc, "range": stdlib.RangeFunc, "reverse": stdlib.ReverseListFunc,
 		"setintersection": stdlib.SetIntersectionFunc, "setsubtract": stdlib.SetSubtractFunc, "setunion": stdlib.SetUnionFunc,
 		"slice": stdlib.SliceFunc, "sort": stdlib.SortFunc, "values": stdlib.ValuesFunc, "zipmap": stdlib.ZipmapFunc,
+		"alltrue": elementsFunc(allTrue), "anytrue": elementsFunc(anyTrue), "one": elementsFunc(one), "setproduct": stdlib.SetProductFunc,
 
 		"tobool": stdlib.MakeToFunc(cty.Bool), "tolist": stdlib.MakeToFunc(cty.List(cty.DynamicPseudoType)),
 		"tomap": stdlib.MakeToFunc(cty.Map(cty.DynamicPseudoType)), "tonumber": stdlib.MakeToFunc(cty.Number),
@@ -42,12 +52,15 @@ func functions(r *Reader) map[string]function.Function {
 		"can": tryfunc.CanFunc, "try": tryfunc.TryFunc,
 
 		"csvdecode": stdlib.CSVDecodeFunc, "jsondecode": stdlib.JSONDecodeFunc, "jsonencode": stdlib.JSONEncodeFunc,
-		"yamldecode": yamlDecodeFunc(),
+		"yamldecode": ctyyaml.YAMLDecodeFunc, "yamlencode": ctyyaml.YAMLEncodeFunc,
 
 		"cidrhost": cidrHostFunc(), "cidrnetmask": cidrNetmaskFunc(),
 		"cidrsubnet": cidrSubnetFunc(), "cidrsubnets": cidrSubnetsFunc(),
-		"file": fileFunc(r), "fileexists": fileExistsFunc(r), "pathexpand": pathExpandFunc(r),
+		"file": fileFunc(r, dir), "fileexists": fileExistsFunc(r, dir), "pathexpand": textFunc(expandHome),
+		"basename": textFunc(infallible(filepath.Base)), "dirname": textFunc(infallible(filepath.Dir)),
 	}
+	all["templatefile"] = templateFileFunc(maps.Clone(all)) // a template cannot call it
+	return all
 }
 
 // oneString is the parameter list of a function of one text.
@@ -56,14 +69,14 @@ func oneString(name string) []function.Parameter {
 }
 
 // pathFunc is a function of one path, which is given to do as it was written and in full.
-func pathFunc(r *Reader, description string, returns cty.Type, do func(written, path string) (cty.Value, error)) function.Function {
+func pathFunc(r *Reader, dir, description string, returns cty.Type, do func(written, path string) (cty.Value, error)) function.Function {
 	return function.New(&function.Spec{
 		Description: description,
 		Params:      oneString("path"),
 		Type:        function.StaticReturnType(returns),
 		Impl: func(args []cty.Value, _ cty.Type) (cty.Value, error) {
 			written := args[0].AsString()
-			path, err := r.Path(written)
+			path, err := r.resolve(dir, written)
 			if err != nil {
 				return cty.NilVal, function.NewArgError(0, err)
 			}
@@ -72,8 +85,8 @@ func pathFunc(r *Reader, description string, returns cty.Type, do func(written, 
 	})
 }
 
-func fileFunc(r *Reader) function.Function {
-	return pathFunc(r, "The content of a file.", cty.String, func(written, path string) (cty.Value, error) {
+func fileFunc(r *Reader, dir string) function.Function {
+	return pathFunc(r, dir, "The content of a file.", cty.String, func(written, path string) (cty.Value, error) {
 		content, err := ReadFile(path)
 		if err != nil {
 			return cty.NilVal, function.NewArgErrorf(0, "%s: %s", written, Reason(err))
@@ -83,13 +96,16 @@ func fileFunc(r *Reader) function.Function {
 	})
 }
 
-func fileExistsFunc(r *Reader) function.Function {
-	return pathFunc(r, "Whether there is a regular file of that name.", cty.Bool, func(written, path string) (cty.Value, error) {
+func fileExistsFunc(r *Reader, dir string) function.Function {
+	return pathFunc(r, dir, "Whether there is a regular file of that name.", cty.Bool, func(written, path string) (cty.Value, error) {
 		info, err := os.Stat(path)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return cty.NilVal, function.NewArgErrorf(0, "%s: %s", written, Reason(err))
 		}
-		exists := err == nil && info.Mode().IsRegular()
+		exists := err == nil
+		if exists && !info.Mode().IsRegular() {
+			return cty.NilVal, function.NewArgErrorf(0, "%s is not a regular file", written)
+		}
 		r.inputs.add("exists", written, []byte{b2i(exists)})
 		return cty.BoolVal(exists), nil
 	})
@@ -102,9 +118,30 @@ func b2i(b bool) byte {
 	return 0
 }
 
-func pathExpandFunc(r *Reader) function.Function {
-	const what = "An absolute path: ~ is the home folder, and anything else is relative to the file."
-	return pathFunc(r, what, cty.String, func(_, path string) (cty.Value, error) { return cty.StringVal(path), nil })
+// templateFileFunc is templatefile(path, variables). The template may call the given functions.
+func templateFileFunc(functions map[string]function.Function) function.Function {
+	return dynamicFunc(append(oneString("path"), anyValue("variables")), nil, func(args []cty.Value) (cty.Value, error) {
+		if !isMap(args[1].Type()) {
+			return cty.NilVal, function.NewArgErrorf(1, "expected a map")
+		}
+		content, err := functions["file"].Call(args[:1])
+		if err != nil {
+			return cty.NilVal, err
+		}
+		name, text := args[0].AsString(), []byte(content.AsString())
+		if tokens, _ := hclsyntax.LexTemplate(text, name, hcl.InitialPos); tooDeep(tokens) != nil { // its errors come again when parsing
+			return cty.NilVal, function.NewArgErrorf(0, "%s is nested too deeply", name)
+		}
+		template, diags := hclsyntax.ParseTemplate(text, name, hcl.InitialPos)
+		if diags.HasErrors() {
+			return cty.NilVal, diags
+		}
+		result, diags := template.Value(&hcl.EvalContext{Variables: args[1].AsValueMap(), Functions: functions})
+		if diags.HasErrors() {
+			return cty.NilVal, diags
+		}
+		return result, nil
+	})
 }
 
 // cidrHostFunc is cidrhost(prefix, n): the n-th address of a range; a negative n counts from its end.

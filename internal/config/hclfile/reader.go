@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -28,36 +29,35 @@ type Options struct {
 	VarFiles []string
 	// SkipFileChecks makes [Section.File] accept paths without checking the files.
 	SkipFileChecks bool
-	// Text is parsed in place of the file's content, unless it is nil.
+	// More are the paths of further files, whose blocks follow those of the first.
+	More []string
+	// Text is parsed in place of the first file's content, unless it is nil.
 	Text []byte
 }
 
-// Reader parses and evaluates one HCL file, and collects its diagnostics. It is for a single use.
+// Reader parses and evaluates HCL files as if they were one, and collects its diagnostics. It is for a single use.
 type Reader struct {
-	path   string
-	dir    string // absolute, of the file: what paths in it are relative to
-	schema *BlockType
-	opts   Options
-	data   []byte          // a text that others may have written: it is not evaluated, and no file is read; nil for the operator's own file
-	body   *hclsyntax.Body // of the main file; nil until it is parsed
-	files  sources
-	diags  hcl.Diagnostics
-	inputs inputs
-	vars   map[string]cty.Value // unknown where an error has been reported
-	locals map[string]cty.Value
-	seen   map[string]string // files that were checked: path and kind → what is wrong with it
+	path     string
+	schema   *BlockType
+	opts     Options
+	data     []byte          // a text that others may have written: it is not evaluated, and no file is read; nil for the operator's own file
+	body     *hclsyntax.Body // of all files; nil until they are parsed
+	files    sources
+	diags    hcl.Diagnostics
+	inputs   inputs
+	vars     map[string]cty.Value // unknown where an error has been reported
+	locals   map[string]cty.Value
+	subjects map[*hcl.Diagnostic]string // see [Reader.About]
+	seen     map[string]string          // files that were checked: path and kind → what is wrong with it
 }
 
 // New returns a Reader for the operator's own file at path. The Reader evaluates expressions, which can read files and
 // the environment.
 func New(path string, schema *BlockType, opts Options) *Reader {
-	r := &Reader{path: path, schema: schema, opts: opts, files: sources{map[string]*hcl.File{}, map[string]int{}}, seen: map[string]string{}}
-	abs, err := filepath.Abs(path)
-	if err != nil { // the working directory is gone
-		abs = path
+	return &Reader{
+		path: path, schema: schema, opts: opts, files: sources{map[string]*hcl.File{}, map[string]int{}},
+		subjects: map[*hcl.Diagnostic]string{}, seen: map[string]string{},
 	}
-	r.dir = filepath.Dir(abs)
-	return r
 }
 
 // IsData reports whether r reads untrusted text, that is, whether [NewData] made it.
@@ -92,8 +92,23 @@ func (r *Reader) Read() *Block {
 	return file
 }
 
-// Dir returns the absolute path of the directory that holds the file.
-func (r *Reader) Dir() string { return r.dir }
+// dirOf returns the absolute path of the directory of the file that has rng. For a value from the command line, it is the
+// working directory.
+func (r *Reader) dirOf(rng hcl.Range) string {
+	dir := filepath.Dir(rng.Filename)
+	if abs, err := filepath.Abs(dir); err == nil { // else the working directory is gone
+		return abs
+	}
+	return dir
+}
+
+// Line returns the place of rng for a message: "line 3", or "line 3 of site.hcl" if there are several files.
+func (r *Reader) Line(rng hcl.Range) string {
+	if len(r.opts.More) == 0 {
+		return fmt.Sprintf("line %d", rng.Start.Line)
+	}
+	return fmt.Sprintf("line %d of %s", rng.Start.Line, rng.Filename)
+}
 
 // Digest returns a "sha256:…" hash of all inputs so far: the file, variables, variable files, and the results of file()
 // and fileexists().
@@ -102,37 +117,54 @@ func (r *Reader) Digest() string { return r.inputs.digest() }
 // Sources returns the source files that diagnostics can point at, by file name.
 func (r *Reader) Sources() map[string]*hcl.File { return r.files.byName }
 
-// parse reads the main file. A file with a syntax error is not looked at further: what the parser
-// made of the rest would only raise more errors of its own making.
+// parse returns the blocks of all files as one body. It returns nil if a file has a syntax error, because what the parser
+// made of the rest would only raise more errors.
 func (r *Reader) parse() *hclsyntax.Body {
-	src := r.data
-	if src == nil {
-		src = r.opts.Text
+	text := r.data
+	if text == nil {
+		text = r.opts.Text
 	}
+	bodies := []*hclsyntax.Body{r.parseFile(r.path, text)}
+	for _, path := range r.opts.More {
+		bodies = append(bodies, r.parseFile(path, nil))
+	}
+	if slices.Contains(bodies, nil) {
+		return nil
+	}
+	r.body = &hclsyntax.Body{Attributes: hclsyntax.Attributes{}}
+	for _, body := range bodies {
+		maps.Copy(r.body.Attributes, body.Attributes)
+		r.body.Blocks = append(r.body.Blocks, body.Blocks...)
+	}
+	return r.body
+}
+
+// parseFile parses src, or the file at path if src is nil. It returns nil after an error.
+func (r *Reader) parseFile(path string, src []byte) *hclsyntax.Body {
 	if src != nil {
-		r.inputs.add("file", r.path, src)
+		r.inputs.add("file", path, src)
 	} else {
 		var ok bool
-		if src, ok = r.readSource(r.path, "Cluster file"); !ok {
+		if src, ok = r.readSource(path, "Cluster file"); !ok {
 			return nil
 		}
 	}
-	r.files.add(r.path, &hcl.File{Bytes: src})
-	if r.nested(src, r.path) {
+	r.files.add(path, &hcl.File{Bytes: src})
+	if r.nested(src, path) {
 		return nil
 	}
-	f, diags := hclsyntax.ParseConfig(src, r.path, hcl.InitialPos)
-	r.files.add(r.path, &hcl.File{Bytes: src, Nav: nav(f)})
+	f, diags := hclsyntax.ParseConfig(src, path, hcl.InitialPos)
+	r.files.add(path, &hcl.File{Bytes: src, Nav: nav(f)})
 	if diags.HasErrors() {
 		if r.data == nil {
-			diags = syntaxErrors(src, r.path, diags)
+			diags = syntaxErrors(src, path, diags)
 		}
 		r.diags = append(r.diags, diags...)
 		return nil
 	}
 	body := f.Body.(*hclsyntax.Body)
-	r.body = body
 	if n := hugeNumber(body); n != nil {
+		r.body = body // for [Reader.SettingAt]
 		r.Errorf(n.SrcRange, "Number out of range", "Nothing in a cluster is counted in numbers as large or as small as this.")
 		return nil
 	}
@@ -152,7 +184,7 @@ func (r *Reader) readSource(path string, what Headline) ([]byte, bool) {
 	if err != nil {
 		r.files.add(path, &hcl.File{Bytes: []byte{}})
 		remedy := "Expected a file with lines such as name = \"value\"."
-		if path == r.path {
+		if path == r.path || slices.Contains(r.opts.More, path) {
 			remedy = readRemedy(path, err)
 		}
 		r.diags = append(r.diags, &hcl.Diagnostic{ // at no place in it
@@ -174,7 +206,7 @@ func readRemedy(path string, err error) string {
 	case missing == nil:
 		return "Name the file in it: -f " + inside
 	case errors.Is(err, fs.ErrNotExist):
-		return "Name the file with -f, or go to the folder that holds it. slipway new writes a first file."
+		return "Name the file with -f, or go to the folder that holds it. `slipway new` writes a first file."
 	case errors.Is(err, fs.ErrPermission):
 		return "Make it readable for your user."
 	}
@@ -246,39 +278,23 @@ func Reason(err error) string {
 	return err.Error()
 }
 
-// ReadSecretFile is like [ReadFile], but fails if the file's mode gives its group or others any access.
-func ReadSecretFile(path string) ([]byte, error) {
-	content, err := ReadFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("%s. Expected a file that your user can read; a relative path is taken from the cluster file's folder", Reason(err))
-	}
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, err
-	}
-	if mode := info.Mode().Perm(); mode&0o077 != 0 {
-		return nil, fmt.Errorf("its mode is %04o, so others than you may read it. Set it right: chmod 600 %s", mode, path)
-	}
-	return content, nil
-}
-
 // maxNesting limits the depth of brackets and templates. The parser recurses for each level, and its time doubles with
 // each level of templates, so a small file could otherwise exhaust the stack or hang.
 const maxNesting = 64
 
 // nested reports whether src is nested too deeply to be parsed, and says so.
 func (r *Reader) nested(src []byte, name string) bool {
-	at, deep := tooDeep(src, name)
-	if deep {
-		r.Errorf(at, "Nested too deeply", "Expected no more than %d brackets and templates inside each other, and no expression of a thousand words. Put parts of it into locals.", maxNesting)
+	tokens, _ := hclsyntax.LexConfig(src, name, hcl.InitialPos) // its errors come again when parsing
+	at := tooDeep(tokens)
+	if at != nil {
+		r.Errorf(*at, "Nested too deeply", "Expected no more than %d brackets and templates inside each other, and no expression of a thousand words. Put parts of it into locals.", maxNesting)
 	}
-	return deep
+	return at != nil
 }
 
-// tooDeep finds the token at which src nests too deeply, if any: by brackets and templates, or by one
+// tooDeep finds the token at which a text nests too deeply, if any: by brackets and templates, or by one
 // expression of a thousand tokens, since operators make deep trees as well (!!!x, a ? b : c ? d : e, 1+1+1).
-func tooDeep(src []byte, name string) (hcl.Range, bool) {
-	tokens, _ := hclsyntax.LexConfig(src, name, hcl.InitialPos) // its errors come again when parsing
+func tooDeep(tokens hclsyntax.Tokens) *hcl.Range {
 	var open []hclsyntax.TokenType
 	chain := 0
 	for _, tok := range tokens {
@@ -303,8 +319,8 @@ func tooDeep(src []byte, name string) (hcl.Range, bool) {
 			chain++
 		}
 		if len(open) > maxNesting || chain > 16*maxNesting {
-			return tok.Range, true
+			return &tok.Range
 		}
 	}
-	return hcl.Range{}, false
+	return nil
 }

@@ -143,8 +143,8 @@ func (r *Reader) shape(body *hclsyntax.Body, t *BlockType, b *Block) *Block {
 		}
 		if before, again := first[name]; again && (ct.Once || ct.OncePerLabel) {
 			r.Errorf(child.DefRange(), Headline(fmt.Sprintf("Second %s block", ct.Name)),
-				"There may be one %s block in %s, and there is one on line %d already. Merge the two.",
-				name, t.Name, before.Start.Line)
+				"There may be one %s block in %s, and there is one on %s already. Merge the two.",
+				name, t.Name, r.Line(before))
 			continue
 		}
 		first[name] = child.DefRange()
@@ -178,8 +178,8 @@ func (r *Reader) unknownAttribute(a *hclsyntax.Attribute, t *BlockType) {
 	if secretName(a.Name) {
 		r.Errorf(a.NameRange, "Secret in the file",
 			"%q looks like a secret, and secrets do not belong in a file that is kept in version control. "+
-				"Write it to a file of its own with mode 0600 and name that file: a sudo password goes into "+
-				"ssh { sudo_password_file = \"…\" }.", a.Name)
+				"Name a file of mode 0600, or a variable of the environment, such as "+
+				"ssh { sudo_password_file = \"env:SUDO_PASSWORD\" }.", a.Name)
 		return
 	}
 	if ct := t.Block(a.Name); ct != nil {

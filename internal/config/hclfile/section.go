@@ -14,12 +14,11 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/zclconf/go-cty/cty"
 	"github.com/zclconf/go-cty/cty/convert"
-	"github.com/zclconf/go-cty/cty/function"
-	"github.com/zclconf/go-cty/cty/function/stdlib"
 	"github.com/zclconf/go-cty/cty/gocty"
 	ctyjson "github.com/zclconf/go-cty/cty/json"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
-	"sigs.k8s.io/yaml"
+
+	"github.com/slipway/slipway/internal/base/secret"
 )
 
 // Section reads the attributes of one [Block]. Its methods return ok = false for an attribute that is absent, null or
@@ -33,7 +32,7 @@ type Section struct {
 // Section returns the Section that reads block b. each holds the values of each.key and each.value, and is nil outside
 // of for_each.
 func (r *Reader) Section(b *Block, each map[string]cty.Value) Section {
-	return Section{r, b, r.scope(each)}
+	return Section{r, b, r.scope(each, r.dirOf(b.DefRange))}
 }
 
 // Sub returns the Section of the child block called name. If there is no such block, the result's Block is nil and all
@@ -46,7 +45,15 @@ func (s Section) Sub(name string) Section {
 }
 
 // Of returns the Section of the child block b, with the same variables in scope as s.
-func (s Section) Of(b *Block) Section { return Section{s.Reader, b, s.scope} }
+func (s Section) Of(b *Block) Section {
+	if b != nil && s.dirOf(b.DefRange) != s.scope.dir { // a block at the top of another file
+		return s.Section(b, nil)
+	}
+	return Section{s.Reader, b, s.scope}
+}
+
+// Dir returns the absolute path of the directory of the file that has the block.
+func (s Section) Dir() string { return s.scope.dir }
 
 // Has reports whether the block sets the attribute name, even to null.
 func (s Section) Has(name string) bool { return s.Block != nil && s.Block.attrs[name] != nil }
@@ -321,27 +328,11 @@ func (s Section) positions(expr hclsyntax.Expression, at hcl.Range) Positions {
 			continue
 		}
 		if first, again := p.entries[key.AsString()]; again { // HCL would keep the last one silently
-			s.Errorf(item.KeyExpr.Range(), "Key given twice", "%q is set on line %d already. Merge the two.", key.AsString(), first.at.Start.Line)
+			s.Errorf(item.KeyExpr.Range(), "Key given twice", "%q is set on %s already. Merge the two.", key.AsString(), s.Line(first.at))
 		}
 		p.entries[key.AsString()] = s.positions(item.ValueExpr, hcl.RangeBetween(item.KeyExpr.Range(), item.ValueExpr.Range()))
 	}
 	return p
-}
-
-// yamlDecodeFunc returns the function yamldecode, which parses one YAML document as Kubernetes does.
-func yamlDecodeFunc() function.Function {
-	return function.New(&function.Spec{
-		Description: "The value of a YAML document.",
-		Params:      oneString("yaml"),
-		Type:        function.StaticReturnType(cty.DynamicPseudoType),
-		Impl: func(args []cty.Value, _ cty.Type) (cty.Value, error) {
-			text, err := yaml.YAMLToJSONStrict([]byte(args[0].AsString()))
-			if err != nil {
-				return cty.NilVal, function.NewArgError(0, err)
-			}
-			return stdlib.JSONDecode(cty.StringVal(string(text)))
-		},
-	})
 }
 
 const day = 24 * time.Hour
@@ -395,9 +386,12 @@ func FormatDuration(v time.Duration) string {
 	return v.String()
 }
 
-// Path resolves a path from the file to an absolute path. "~" is the home directory, and a relative path starts at the
-// file's directory. Path always fails for a reader from [NewData].
-func (r *Reader) Path(p string) (string, error) {
+// Path returns the absolute path for a path in the block. "~" is the home directory, and a relative path starts at
+// [Section.Dir]. Path always fails for a reader from [NewData].
+func (s Section) Path(p string) (string, error) { return s.resolve(s.Dir(), p) }
+
+// resolve is [Section.Path] for the file in dir.
+func (r *Reader) resolve(dir, p string) (string, error) {
 	switch {
 	case r.data != nil:
 		return "", errors.New("what others may have written names no files")
@@ -405,24 +399,50 @@ func (r *Reader) Path(p string) (string, error) {
 		return "", errors.New("the path is empty")
 	case strings.ContainsFunc(p, func(r rune) bool { return r < ' ' || r == 0x7f }):
 		return "", errors.New("the path holds a control character")
-	case p == "~" || strings.HasPrefix(p, "~/"):
-		home, err := os.UserHomeDir()
-		if err != nil {
-			return "", fmt.Errorf("~ has no meaning here: %w", err)
-		}
-		return filepath.Join(home, p[1:]), nil
-	case strings.HasPrefix(p, "~"):
-		return "", fmt.Errorf("other users' home folders (%s) are not looked up; write the path in full", p)
-	case filepath.IsAbs(p):
+	}
+	p, err := expandHome(p)
+	if err != nil {
+		return "", err
+	}
+	if filepath.IsAbs(p) {
 		return filepath.Clean(p), nil
 	}
-	return filepath.Join(r.dir, p), nil
+	return filepath.Join(dir, p), nil
+}
+
+// expandHome replaces a leading "~" by the home directory.
+func expandHome(p string) (string, error) {
+	if !strings.HasPrefix(p, "~") {
+		return p, nil
+	}
+	if p != "~" && !strings.HasPrefix(p, "~/") {
+		return "", fmt.Errorf("other users' home folders (%s) are not looked up; write the path in full", p)
+	}
+	home, err := os.UserHomeDir()
+	if err != nil {
+		return "", fmt.Errorf("~ has no meaning here: %w", err)
+	}
+	return filepath.Join(home, p[1:]), nil
+}
+
+// Secret is like [Section.File] for the source of a secret: see [secret.Read]. It returns "env:NAME" as it stands.
+func (s Section) Secret(name, kind string, check func(source string) error) (string, bool) {
+	return s.source(name, kind, check, func(written string) (string, error) {
+		if secret.IsEnv(written) && !s.IsData() {
+			return written, nil
+		}
+		return s.Path(written)
+	})
 }
 
 // File reads the attribute name as a file path, and returns the absolute path. kind names the file in errors, such as
 // "private key". check validates the file, once for each attribute name and path. It is skipped if it is nil or
 // [Options.SkipFileChecks] is set.
 func (s Section) File(name, kind string, check func(path string) error) (string, bool) {
+	return s.source(name, kind, check, s.Path)
+}
+
+func (s Section) source(name, kind string, check func(string) error, resolve func(string) (string, error)) (string, bool) {
 	written, ok := s.Text(name)
 	if !ok {
 		return "", false
@@ -432,7 +452,7 @@ func (s Section) File(name, kind string, check func(path string) error) (string,
 			"%s takes the path of a file, and this is a private key itself. Keep the key in a file of its own with mode 0600 and name that.", name)
 		return "", false
 	}
-	path, err := s.Path(written)
+	path, err := resolve(written)
 	if err != nil {
 		s.Errorf(s.At(name), Headline(fmt.Sprintf("Bad path in %q", name)), "Expected the path of a %s, but %s.", kind, err)
 		return "", false

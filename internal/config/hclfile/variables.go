@@ -89,7 +89,7 @@ func (r variablesReader) declare(b *Block) *variable {
 	}
 	if other, twice := r.byName[b.Label]; twice {
 		r.ErrorAbout(b.LabelRange, "Second variable", b.Label,
-			"It is declared on line %d already. Rename or remove one of the two.", other.defRange.Start.Line)
+			"It is declared on %s already. Rename or remove one of the two.", r.Line(other.defRange))
 		return nil
 	}
 	v := &variable{name: b.Label, defRange: b.DefRange, typ: cty.DynamicPseudoType}
@@ -110,7 +110,7 @@ func (r variablesReader) declare(b *Block) *variable {
 
 // assign evaluates a default or a value from a file: fixed values, with functions but no references.
 func (r variablesReader) assign(v *variable, expr hcl.Expression) {
-	val, ok := r.eval(expr, scope{ctx: &hcl.EvalContext{Functions: functions(r.Reader)}, static: true})
+	val, ok := r.eval(expr, scope{ctx: &hcl.EvalContext{Functions: functions(r.Reader, r.dirOf(expr.Range()))}, static: true})
 	if !ok {
 		val = cty.DynamicVal
 	}

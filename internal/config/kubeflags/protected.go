@@ -45,7 +45,7 @@ func table() []closed {
 		// Authentication.
 		{server, "oidc-*", "Slipway writes the API servers' authentication configuration, and they do not start with both", "Use an oidc block."},
 		{server, "anonymous-auth", "strangers may see the API servers' health and nothing else", "An oidc block lets people log in."},
-		{server, "enable-bootstrap-token-auth", "machines join by such tokens, and there are none until slipway token create makes one", ""},
+		{server, "enable-bootstrap-token-auth", "machines join by such tokens, and there are none until `slipway token create` makes one", ""},
 		{server, "service-account-lookup", "without it, the token of a deleted service account or pod would still be good", ""},
 		{serving, "requestheader-*", "other API servers that are asked through this one believe these headers, and this one lets through any but its own", ""},
 
@@ -66,12 +66,12 @@ func table() []closed {
 
 		// What is recorded, and what is kept.
 		{server, "audit-policy-file", files, "Use an audit block, which takes a policy and a webhook."},
-		{server, "etcd-prefix etcd-servers-overrides", "objects would lie where nothing finds them, and where no archive holds them", ""},
+		{server, "etcd-prefix etcd-servers-overrides", "objects would lie where nothing finds them, and where no backup holds them", ""},
 		{store, "unsafe-no-fsync", "what was acknowledged would be lost with the machine's power", ""},
 		{store, "strict-reconfig-check", "a change of members could end the quorum", ""},
-		{store, "force-new-cluster force", "the member would forget all others", "slipway etcd recover does this where it has to be."},
+		{store, "force-new-cluster force", "the member would forget all others", "`slipway etcd recover` does this where it has to be."},
 		{store, "experimental-initial-corrupt-check experimental-compact-hash-check-enabled", "Slipway has the feature gates of these checks on", ""},
-		{store, "quota-backend-bytes", wired, "Use etcd { quota_gib = … }."},
+		{store, "quota-backend-bytes", wired, "Use `etcd { quota_gib = … }`."},
 
 		// Addresses, names and ranges.
 		{server, "service-node-port-range", wired, "Use network { node_ports = … }."},

@@ -158,7 +158,7 @@ func restored() *Report {
 	}
 	c.to(40)
 	return rec.Report(Report{
-		Drill: "etcd-restore", Cluster: "ha", Endpoint: "10.0.0.100:6443", Via: "this machine", Rate: 4, PollRate: 2,
+		Drill: "restore", Cluster: "ha", Endpoint: "10.0.0.100:6443", Via: "this machine", Rate: 4, PollRate: 2,
 		Writes:  WriteCheck{Acknowledged: 57, Unknown: 23},
 		Loss:    &DataLoss{Writes: 9, First: 9.75, Before: 5120, After: 1000005301},
 		Watch:   WatchCheck{Seen: 48, Breaks: 1, Relists: 1, Delay: 0.02},

@@ -77,7 +77,7 @@ func count(n int) string {
 // kept describes which acknowledged writes must survive.
 func (r *Report) kept() string {
 	switch r.Drill {
-	case "etcd-restore":
+	case "restore":
 		return "those from before the snapshot are there, and read as written"
 	case "quorum-loss":
 		return "all but those of the last second are there, and read as written"

@@ -41,19 +41,19 @@ func TestRecoveryGoals(t *testing.T) {
 		spoil  func(*Report)
 		missed string
 	}{
-		"a restore":                 {"etcd-restore", func(*Report) {}, ""},
+		"a restore":                 {"restore", func(*Report) {}, ""},
 		"a lost quorum":             {"quorum-loss", func(*Report) {}, ""},
 		"too long for a leader":     {"leader-loss", func(*Report) {}, "writes again, API: outages"},
-		"too long for a node":       {"node-loss", func(*Report) {}, "writes again, API: outages"},
+		"too long for a node":       {"partition", func(*Report) {}, "writes again, API: outages"},
 		"a leader":                  {"leader-loss", func(r *Report) { r.Recovery.Writes, r.API.Outage = 2.9, 2.9 }, ""},
 		"nothing was broken":        {"leader-loss", func(r *Report) { r.Recovery, r.API.Outage = nil, 0 }, "recovery"},
-		"no write ever again":       {"etcd-restore", func(r *Report) { r.Recovery.Unending = true }, "writes again"},
+		"no write ever again":       {"restore", func(r *Report) { r.Recovery.Unending = true }, "writes again"},
 		"never whole":               {"quorum-loss", func(r *Report) { r.Recovery.Whole = 0 }, "whole again"},
-		"a revision from before":    {"etcd-restore", func(r *Report) { r.Writes.Backwards = []string{"x"} }, "revisions"},
-		"a watch that saw no break": {"etcd-restore", func(r *Report) { r.Watch.Relists = 0 }, "watch from before"},
+		"a revision from before":    {"restore", func(r *Report) { r.Writes.Backwards = []string{"x"} }, "revisions"},
+		"a watch that saw no break": {"restore", func(r *Report) { r.Watch.Relists = 0 }, "watch from before"},
 		"that may be":               {"disk-full", func(r *Report) { r.Watch.Relists, r.Recovery.Writes, r.API.Outage = 0, 0, 0 }, ""},
-		"a lost write":              {"etcd-restore", func(r *Report) { r.Writes.Lost = []string{"x"} }, "acknowledged writes"},
-		"a Service that went away":  {"etcd-restore", func(r *Report) { r.Service.Outage = 2 }, "Service: outages"},
+		"a lost write":              {"restore", func(r *Report) { r.Writes.Lost = []string{"x"} }, "acknowledged writes"},
+		"a Service that went away":  {"restore", func(r *Report) { r.Service.Outage = 2 }, "Service: outages"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := well(c.drill)
@@ -117,7 +117,7 @@ func TestCutNodesAreNotMeasured(t *testing.T) {
 			rec.Add(Sample{Kind: Poll, Node: n, At: at, Seconds: 1, Error: "no"})
 		}
 	}
-	r := rec.Report(Report{Drill: "node-loss"})
+	r := rec.Report(Report{Drill: "partition"})
 	for _, s := range r.Samples {
 		if want := s.Node == "cp-1" && s.At > 10 && s.At < 25; s.Unmeasured != want {
 			t.Errorf("%s at %g: unmeasured %t", s.Node, s.At, s.Unmeasured)

@@ -229,11 +229,11 @@ func thresholdsFor(drill string) thresholds {
 	switch drill {
 	case "leader-loss", "disk-full":
 		return thresholds{outage: 3, breaks: true}
-	case "machine-loss":
+	case "power-loss":
 		return thresholds{outage: 3, breaks: true, moves: 60}
-	case "node-loss":
+	case "partition":
 		return thresholds{outage: 10, breaks: true}
-	case "quorum-loss", "etcd-restore":
+	case "quorum-loss", "restore":
 		return thresholds{breaks: true, anew: true}
 	}
 	return thresholds{outage: longestOutage, each: true}

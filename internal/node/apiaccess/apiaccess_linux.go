@@ -101,7 +101,7 @@ func Store(m machine.Machine, text []byte) error {
 		}
 		more, err := access.Decode(text, keys)
 		if err != nil {
-			return fmt.Errorf("%w. If a rotation was interrupted, run slipway certs rotate again", err)
+			return fmt.Errorf("%w. If a rotation was interrupted, run `slipway certs rotate` again", err)
 		}
 		list, _ := readList(m, keys) // more comes from the other copies, which are all that is left then
 		return write(m, access.ListPath, 0o600, list.Merge(more, time.Now()).Encode(keys))
@@ -415,7 +415,7 @@ func deny(w http.ResponseWriter, r *http.Request) {
 	review.Status = authorizationv1.SubjectAccessReviewStatus{Denied: true, Reason: access.Reason}
 	if name, isNode := strings.CutPrefix(review.Spec.User, access.NodePrefix); isNode {
 		review.Status.Reason += ", with all others of this node's name. An administrator can allow the name again: " +
-			"slipway certs revoke --undo node/" + name
+			"`slipway certs revoke --undo node/" + name + "`"
 	}
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(review) // without an answer, the API server denies by itself

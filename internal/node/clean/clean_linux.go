@@ -65,7 +65,7 @@ func Clean(ctx context.Context, m machine.Machine, c node.CleanRequest) error {
 	}
 	if !c.Purge {
 		if err := moveCopiesAside(m); err != nil {
-			return fmt.Errorf("move snapshots and archives aside: %w", err)
+			return fmt.Errorf("move snapshots and backups aside: %w", err)
 		}
 	}
 	if err := removeHome(m); err != nil {

@@ -271,7 +271,7 @@ const (
 
 // tmpfilesConfig is the content of [tmpfilesPath]. "r!" removes a path on boot only. The file also removes itself.
 // https://www.freedesktop.org/software/systemd/man/252/tmpfiles.d.html
-const tmpfilesConfig = `# slipway drill disk-full fills etcd's disk with this file. A timer removes it; a machine that restarts has lost that timer.
+const tmpfilesConfig = `# Slipway's drill disk-full fills etcd's disk with this file. A timer removes it; a machine that restarts has lost that timer.
 r! ` + node.BallastFile + `
 r! ` + tmpfilesPath + `
 `

@@ -233,7 +233,7 @@ func checkOperation(m machine.Machine) error {
 	case err != nil:
 		return err
 	case was == nil && o.Claimed, was != nil && was.Operator != o.Operator && o.Claimed:
-		return errors.New("another operator has taken the cluster over since: nothing more was changed here. See how it stands with slipway status, and begin anew")
+		return errors.New("another operator has taken the cluster over since: nothing more was changed here. See how it stands with `slipway status`, and begin anew")
 	case was == nil:
 		return nil
 	case was.Operator != o.Operator:

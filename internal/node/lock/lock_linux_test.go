@@ -146,7 +146,7 @@ func TestLockHasOneHolder(t *testing.T) {
 func TestClaim(t *testing.T) {
 	m, ctx := nodetest.New(t), t.Context()
 	begun := time.Date(2026, 12, 17, 12, 0, 0, 0, time.UTC)
-	a := node.Operation{Command: "restore", Operator: "ann@ops:/srv/a (1)", Begun: begun, Cluster: "c"}
+	a := node.Operation{Command: node.RestoreCommand, Operator: "ann@ops:/srv/a (1)", Begun: begun, Cluster: "c"}
 	b := node.Operation{Command: "apply", Operator: "bob@ci:/srv/b (2)", Begun: begun.Add(time.Hour), Cluster: "c"}
 	// changes reports what a change of the machine as part of o comes to.
 	changes := func(o node.Operation) error {
@@ -184,8 +184,8 @@ func TestClaim(t *testing.T) {
 	if err := changes(at); err != nil {
 		t.Error(err)
 	}
-	refused(b, "slipway restore by ann@ops:/srv/a (1), begun 2026-12-17 12:00:00 UTC, at the step stop-etcd")
-	refused(node.Operation{}, "slipway restore by ann@ops") // by hand
+	refused(b, "slipway backup restore by ann@ops:/srv/a (1), begun 2026-12-17 12:00:00 UTC, at the step stop-etcd")
+	refused(node.Operation{}, "slipway backup restore by ann@ops") // by hand
 	if out, err := Claim(ctx, m, node.ClaimRequest{Operation: b}); err != nil || out.Granted || out.Other == nil || out.Other.Operator != a.Operator {
 		t.Errorf("claimed beside another: %v, %v", out, err)
 	}

@@ -218,7 +218,7 @@ func RestartAPIServer(ctx context.Context, m machine.Machine, _ struct{}) error 
 	}
 	defer release()
 	if !kubeletWorks(ctx, m) {
-		return errors.New("the kubelet does not run, and could not start the API server again: systemctl start kubelet")
+		return errors.New("the kubelet does not run, and could not start the API server again: `systemctl start kubelet`")
 	}
 	return EndAPIServer(ctx, m)
 }

@@ -179,7 +179,7 @@ func prepareSource(m machine.Machine, inv *inventory.Inventory, b node.Mount, ma
 	case err != nil:
 		return err
 	case unsafe != nil:
-		return fmt.Errorf("%s must be a directory that only root can write to: slipway plan shows the remedy", unsafe.Path)
+		return fmt.Errorf("%s must be a directory that only root can write to: `slipway plan` shows the remedy", unsafe.Path)
 	case made && !IsMarkedSource(m, inv, b.Source):
 		return fmt.Errorf("%s or %s is missing, or belongs to another node: mount this node's disk", b.Source, layout.DataMark(b.Source))
 	case made:

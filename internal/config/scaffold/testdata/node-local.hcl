@@ -28,7 +28,7 @@ firewall {
   restrict = true
 }
 
-# slipway hosts scan writes the machines' host keys into known_hosts, beside this file.
+# slipway node scan writes the machines' host keys into known_hosts, beside this file.
 # If sudo asks for a password, write it into a file with mode 0600, and add sudo_password_file = "PATH".
 ssh {
   user        = "debian"

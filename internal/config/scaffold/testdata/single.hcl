@@ -18,7 +18,7 @@ firewall {
   restrict = true
 }
 
-# slipway hosts scan writes the machines' host keys into known_hosts, beside this file.
+# slipway node scan writes the machines' host keys into known_hosts, beside this file.
 # The ssh-agent has the key. To use a file, add private_key = "PATH".
 ssh {
   user        = "root"

@@ -17,17 +17,18 @@ import (
 // TestFetched: an object is copied to where only this user can look, for as long as it is needed.
 func TestFetched(t *testing.T) {
 	server, temp := storetest.Serve(t), t.TempDir()
+	t.Setenv("TMPDIR", temp)
 	server.Prefix = "clusters/prod"
 	s, err := store.S3(server.Bucket, server.Credentials)
 	if err != nil {
 		t.Fatal(err)
 	}
 	from := filepath.Join(temp, "a.slipway")
-	if err := errors.Join(os.WriteFile(from, []byte("an archive"), 0o600), s.Put(t.Context(), "a.slipway", from)); err != nil {
+	if err := errors.Join(os.WriteFile(from, []byte("a backup"), 0o600), s.Put(t.Context(), "a.slipway", from)); err != nil {
 		t.Fatal(err)
 	}
 	flags := objectFlags{endpoint: server.Endpoint, region: server.Region, credentials: server.Credentials, insecure: true}
-	path, done, err := flags.fetched(t.Context(), s.Path("a.slipway"), temp)
+	path, done, err := flags.fetched(t.Context(), s.Path("a.slipway"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +39,7 @@ func TestFetched(t *testing.T) {
 	if folder, err := os.Stat(filepath.Dir(path)); err != nil || folder.Mode().Perm() != 0o700 {
 		t.Errorf("%v, %v", folder, err)
 	}
-	if content, err := os.ReadFile(path); err != nil || !bytes.Equal(content, []byte("an archive")) {
+	if content, err := os.ReadFile(path); err != nil || !bytes.Equal(content, []byte("a backup")) {
 		t.Errorf("%q, %v", content, err)
 	}
 	if err := done(); err != nil {
@@ -49,7 +50,7 @@ func TestFetched(t *testing.T) {
 	}
 
 	// What is not there is the caller's mistake, and leaves nothing behind.
-	_, _, err = flags.fetched(t.Context(), s.Path("b.slipway"), temp)
+	_, _, err = flags.fetched(t.Context(), s.Path("b.slipway"))
 	if exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "s3://archives/clusters/prod/b.slipway") {
 		t.Error(err)
 	}
@@ -57,7 +58,7 @@ func TestFetched(t *testing.T) {
 		t.Errorf("%v, %v", left, err)
 	}
 	// A file is taken as it is.
-	if path, done, err := flags.fetched(t.Context(), from, temp); err != nil || path != from || done() != nil {
+	if path, done, err := flags.fetched(t.Context(), from); err != nil || path != from || done() != nil {
 		t.Errorf("%s, %v", path, err)
 	}
 	if _, err := os.Stat(from); err != nil {

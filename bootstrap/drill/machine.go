@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/power"
 	"github.com/slipway/slipway/distro/kube/bmc"
 	"github.com/slipway/slipway/distro/kube/lost"
@@ -28,12 +29,12 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// DefaultNodeLossDuration is the default for how long [NodeLoss] keeps the node off the network.
-const DefaultNodeLossDuration = time.Minute
+// DefaultPartitionDuration is the default for how long [Partition] keeps the node off the network.
+const DefaultPartitionDuration = time.Minute
 
-// NodeLoss cuts a control plane off the network for o.Duration. Only the SSH connection that does this is kept.
-func NodeLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
-	return drillEtcd(ctx, f, report.Report{Drill: "node-loss"}, 3, o, scenario{choose: chooseNode, run: cutOff, away: true})
+// Partition returns the drill that cuts a control plane off the network for o.Duration. Only the SSH connection that does this is kept.
+func Partition(o Options) operation.Operation[*Plan] {
+	return drillEtcd(report.Report{Drill: "partition"}, 3, o, scenario{choose: chooseNode, run: cutOff, away: true})
 }
 
 // chooseNode chooses the control plane whose loss hurts most: the one with the endpoint's address, else the one with
@@ -135,21 +136,25 @@ func cutOff(ctx context.Context, d *drilling) error {
 	return d.mendVictims(ctx, "plug in", err)
 }
 
-// MachineLoss switches a worker off through its BMC, waits until a StatefulSet's pod has moved to another node, and
+// PowerLoss returns the drill that switches a worker off through its BMC, waits until a StatefulSet's pod has moved to another node, and
 // switches the worker on again. It needs Slipway's cloud controller.
-func MachineLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
+func PowerLoss(o Options) operation.Operation[*Plan] {
+	return operation.Returning(operation.Drill, o.planPowerLoss)
+}
+
+func (o Options) planPowerLoss(ctx context.Context, f *fleet.Fleet, p *Plan) error {
 	able := slices.DeleteFunc(f.Cluster.Workers(), func(n config.Node) bool { return n.BMC == nil })
 	if len(able) == 0 || f.Cluster.Cloud != config.OwnCloud {
-		return nil, f.Cluster.Refuse(config.Objection{At: f.Cluster.Places.Cluster, Summary: "No machine to lose",
-			Detail: "The drill machine-loss needs Slipway's cloud controller, and a worker with a bmc block."})
+		return f.Cluster.Refuse(config.Objection{At: f.Cluster.Places.Cluster, Summary: "No machine to lose",
+			Detail: "The drill power-loss needs Slipway's cloud controller, and a worker with a bmc block."})
 	}
 	if o.Node == "" {
 		o.Node = able[len(able)-1].Name
 	}
 	if !slices.ContainsFunc(able, func(n config.Node) bool { return n.Name == o.Node }) {
-		return nil, fleet.FlagErrorf("node", "%q is none of the workers with a BMC: %s", o.Node, fleet.JoinNodeNames(able))
+		return fleet.FlagErrorf("node", "%q is none of the workers with a BMC: %s", o.Node, fleet.JoinNodeNames(able))
 	}
-	return breakCluster(ctx, f, report.Report{Drill: "machine-loss"}, o, scenario{choose: chooseWorker, run: cutPower, away: true})
+	return planFault(ctx, f, report.Report{Drill: "power-loss"}, o, p, scenario{choose: chooseWorker, run: cutPower, away: true})
 }
 
 // chooseWorker refuses unless both this machine and the cloud controller can use the worker's BMC. That of a restored
@@ -176,7 +181,7 @@ func chooseWorker(ctx context.Context, d *drilling) error {
 	if kube.NodeCondition(n, bmc.Condition).Reason != string(bmc.On) || !inService(n) || n.Spec.Unschedulable ||
 		fleet.IsCopy(d.fleet) {
 		return fleet.UnfitError(d.Node, "the node takes no pods, or the cloud controller cannot use its BMC",
-			"a drill breaks only what is whole: slipway status tells what is wrong")
+			"a drill breaks only what is whole: `slipway status` tells what is wrong")
 	}
 	_, err = power.ReadStates(ctx, d.victims[0].Node)
 	return err

@@ -15,16 +15,16 @@ import (
 // noDatabase as the database skips the check.
 const noDatabase = "none"
 
-// flawPolicy says which known flaws stop a release.
-type flawPolicy struct {
+// cvePolicy says which known CVEs stop a release.
+type cvePolicy struct {
 	trial       bool // the release is not for users
 	govulncheck string
 	database    string
 	allowOld    bool // the database may be old
 }
 
-// checkGo refuses a compiler with the flaw that no release for users may have, whatever the database says.
-func (p flawPolicy) checkGo(compiler string) error {
+// checkGo refuses a compiler with the CVE that no release for users may have, whatever the database says.
+func (p cvePolicy) checkGo(compiler string) error {
 	if p.trial {
 		return nil
 	}
@@ -32,15 +32,15 @@ func (p flawPolicy) checkGo(compiler string) error {
 }
 
 // checkDatabase refuses an old database, unless it was allowed.
-func (p flawPolicy) checkDatabase(db vulncheck.Database, now time.Time) error {
+func (p cvePolicy) checkDatabase(db vulncheck.Database, now time.Time) error {
 	if db.IsOld(now) && !p.trial && !p.allowOld {
-		return fmt.Errorf("the database of flaws is old: %s. Use a current one, or add --allow-old-vulndb; the release notes name its date", db)
+		return fmt.Errorf("the database of CVEs is old: %s. Use a current one, or add --allow-old-vulndb; the release notes name its date", db)
 	}
 	return nil
 }
 
 // checkReport refuses findings that are not accepted. A trial may have those that a newer Go fixes.
-func (p flawPolicy) checkReport(r vulncheck.Report) error {
+func (p cvePolicy) checkReport(r vulncheck.Report) error {
 	judged := r
 	if p.trial {
 		judged = r.WithoutGoFindings()
@@ -74,8 +74,8 @@ func (o options) openChecker(ctx context.Context) (*vulncheck.Checker, error) {
 	return checker, o.checkDatabase(checker.Database, time.Now())
 }
 
-// checkFlaws checks the very programs and bundles that the release has.
-func (m *maker) checkFlaws(ctx context.Context) error {
+// checkCVEs checks the very programs and bundles that the release has.
+func (m *maker) checkCVEs(ctx context.Context) error {
 	if m.checker == nil {
 		return nil
 	}
@@ -100,6 +100,6 @@ func (m *maker) checkFlaws(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.flaws = &report
+	m.cves = &report
 	return m.checkReport(report)
 }

@@ -24,28 +24,28 @@ func TestWhatStopsARelease(t *testing.T) {
 		"a newer Go fixes":  {with(vulncheck.Finding{Module: "stdlib", Fixed: "v1.26.10"}), false, true},
 		"not in a database": {vulncheck.Report{Go: []string{"go1.26.8"}}, false, true},
 	} {
-		if err := (flawPolicy{}).checkReport(c.report); (err == nil) != c.forUsers {
+		if err := (cvePolicy{}).checkReport(c.report); (err == nil) != c.forUsers {
 			t.Errorf("%s, for users: error %v", name, err)
 		}
-		if err := (flawPolicy{trial: true}).checkReport(c.report); (err == nil) != c.trial {
+		if err := (cvePolicy{trial: true}).checkReport(c.report); (err == nil) != c.trial {
 			t.Errorf("%s, in a trial: error %v", name, err)
 		}
 	}
-	if _, err := (options{flawPolicy: flawPolicy{database: noDatabase}}).openChecker(t.Context()); err == nil {
+	if _, err := (options{cvePolicy: cvePolicy{database: noDatabase}}).openChecker(t.Context()); err == nil {
 		t.Error("a release for users skips the check")
 	}
 }
 
 func TestOldDatabase(t *testing.T) {
 	db := vulncheck.Database{Date: time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)}
-	if err := (flawPolicy{}).checkDatabase(db, db.Date.AddDate(0, 0, 13)); err != nil {
+	if err := (cvePolicy{}).checkDatabase(db, db.Date.AddDate(0, 0, 13)); err != nil {
 		t.Error(err)
 	}
 	later := db.Date.AddDate(0, 0, 15)
-	if err := (flawPolicy{}).checkDatabase(db, later); err == nil || !strings.Contains(err.Error(), "2026-03-01") {
+	if err := (cvePolicy{}).checkDatabase(db, later); err == nil || !strings.Contains(err.Error(), "2026-03-01") {
 		t.Errorf("error %v", err)
 	}
-	if err := (flawPolicy{allowOld: true}).checkDatabase(db, later); err != nil {
+	if err := (cvePolicy{allowOld: true}).checkDatabase(db, later); err != nil {
 		t.Error(err)
 	}
 }
@@ -62,11 +62,11 @@ func TestNotes(t *testing.T) {
 		}
 		return string(text)
 	}
-	m.flaws = &vulncheck.Report{Findings: []vulncheck.Finding{{ID: "GO-2000-0001", Accepted: &vulncheck.Acceptance{Date: "2026-03-05", Reason: "Nobody calls it."}}}}
+	m.cves = &vulncheck.Report{Findings: []vulncheck.Finding{{ID: "GO-2000-0001", Accepted: &vulncheck.Acceptance{Date: "2026-03-05", Reason: "Nobody calls it."}}}}
 	if text := notes(); strings.Contains(text, "TRIAL") || !strings.Contains(text, "GO-2000-0001") || !strings.Contains(text, "2026-03-05: Nobody calls it.") {
 		t.Errorf("for users:\n%s", text)
 	}
-	m.trial, m.flaws = true, nil
+	m.trial, m.cves = true, nil
 	if text := notes(); !strings.HasPrefix(text, "# TRIAL") || !strings.Contains(text, "not checked") || m.name() != "v1.2.0-trial" {
 		t.Errorf("%s:\n%s", m.name(), text)
 	}
@@ -78,7 +78,7 @@ func TestABundleAlone(t *testing.T) {
 	for _, s := range m.steps() {
 		names = append(names, s.name)
 	}
-	if m.name() != "v1.2.0-kubernetes-1.2.3" || !slices.Contains(names, "look for flaws") || slices.Contains(names, "make packages") {
+	if m.name() != "v1.2.0-kubernetes-1.2.3" || !slices.Contains(names, "look for CVEs") || slices.Contains(names, "make packages") {
 		t.Errorf("%s has the steps %q", m.name(), names)
 	}
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/etcd/backup"
-	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/schedule"
@@ -25,102 +24,77 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/bundle/release"
-	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/ui"
 	"github.com/slipway/slipway/internal/ui/live"
 )
 
-func newEtcdSnapshot() *cobra.Command {
-	var flags clusterFlags
-	var how snapshots.Options
+func newBackup() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "snapshot [PATH]",
-		Short: "Save a verified snapshot of etcd",
-		Long: `Snapshot copies etcd's data from a healthy follower, or from the leader if there is none. It writes
-to PATH, or to snapshots/ in the state directory. The file has mode 0600, because it holds every
-Secret (encrypted, if the cluster encrypts them). It is written completely or not at all.
-
-Snapshot verifies the file with etcd's checksum, and compares the hash of its data with that of the
-member. This briefly needs as much disk space again as the file.
-
-Without quorum, it copies the files of the member with the latest data, even if its etcd does not
-run, and says so. This briefly needs three times the size of the data on that machine.`,
-		Example: `  slipway etcd snapshot -f cluster.hcl
-  slipway etcd snapshot -f cluster.hcl /backup/etcd-$(date +%F).db`,
-		Args: asUsed,
-		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-			if len(args) > 0 {
-				return nil, cobra.ShellCompDirectiveNoFileComp
-			}
-			return nil, cobra.ShellCompDirectiveDefault
-		},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				how.Path = args[0]
-			}
-			return viewEtcd(cmd, &flags, "snapshot",
-				func(r *fleet.Fleet) (*status.Snapshot, error) { return snapshots.Save(cmd.Context(), r, how) },
-				(*ui.Output).EtcdSnapshot)
-		},
+		Use:   "backup",
+		Short: "Back up the cluster, and bring it back",
+		Long: `A backup is one file with a snapshot of etcd and the cluster's encrypted keys. It does not have the
+data in volumes. For scheduled backups, add a backup block to the cluster file.`,
+		Example: `  slipway backup create --recipients age1…    save a backup
+  slipway backup list                         list them
+  slipway backup verify BACKUP                test one by restoring it on this computer
+  slipway backup restore BACKUP               restore the whole cluster
+  slipway backup undelete -n shop             bring back one namespace`,
 	}
-	flags.add(cmd)
-	cmd.Flags().BoolVar(&how.Force, "force", false, "replace PATH if it exists")
+	cmd.AddCommand(newBackupCreate(), newBackupList(), newBackupVerify(), newBackupShow(), newBackupDiff(), newRestore(), newUndelete())
 	return cmd
 }
 
-func newEtcdBackup() *cobra.Command {
+func newBackupCreate() *cobra.Command {
 	var flags clusterFlags
 	var objects objectFlags
 	var recipients, recipientFiles []string
-	var force bool
+	var formerEtcd string
+	var overwrite bool
 	var keep int
 	cmd := &cobra.Command{
-		Use:   "backup [PATH]",
-		Short: "Save an archive from which the cluster can be restored",
-		Long: `Backup writes one file with everything that you need to restore the cluster: a snapshot of etcd, the
+		Use:   "create [PATH]",
+		Short: "Save a backup, from which the cluster can be restored",
+		Long: `Create writes one file with everything that you need to restore the cluster: a snapshot of etcd, the
 cluster's declaration, and its certificate authorities and keys. A snapshot alone is not enough,
 because Secrets in it are encrypted with a key that is only on the control planes and in your state
 directory. The file has mode 0600, and is written completely or not at all.
 
 The keys are encrypted to the recipients that you name, or to those in the cluster file's backup
 block. Recipients are age keys (age1…, made by age-keygen) or public SSH keys of type ed25519 or
-RSA. The private key of a recipient is called the identity. Whoever has the archive and an identity
+RSA. The private key of a recipient is called the identity. Whoever has the backup and an identity
 controls the cluster, so keep them apart. Keep more than one identity: if all are lost, you can
-restore the archive only while a control plane or the state directory is left.
+restore the backup only while a control plane or the state directory is left.
 
 The snapshot itself is compressed and not encrypted. Only Secrets in it are encrypted; whoever gets
 the file can read ConfigMaps and everything else.
 
-The archive is signed with the key of the cluster's certificate authority. Backup prints the hash of
-this authority. Keep it with the identity, not with the archives: if the state directory is lost,
-only slipway restore --ca-hash can tell your archives from forged ones.
+The backup is signed with the key of the cluster's certificate authority. Create prints the hash of
+this authority. Keep it with the identity, not with the backups: if the state directory is lost,
+only slipway backup restore --ca-hash can tell your backups from forged ones.
 
-PATH is a file, a folder, or s3://BUCKET/PREFIX for an object store. Without PATH, the archive goes
-to the folder "backups" in the state directory. Backup works over SSH, reads from a follower if
-there is one, and changes nothing on the machines. To test the archive, run slipway etcd verify. For
+PATH is a file, a folder, or s3://BUCKET/PREFIX for an object store. Without PATH, the backup goes
+to the folder "backups" in the state directory. Create works over SSH, reads from a follower if
+there is one, and changes nothing on the machines. To test the backup, run slipway backup verify. For
 scheduled backups, add a backup block to the cluster file.
 
---keep deletes the oldest archives in that folder or below that prefix afterwards. It counts and
-deletes only complete archives that this cluster has written. It never touches damaged archives,
-those of other clusters or from before a restore (slipway etcd backups --help), and other files.`,
-		Example: `  slipway etcd backup -f cluster.hcl --recipient age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p
-  slipway etcd backup -f cluster.hcl --recipients-file ~/.ssh/id_ed25519.pub /mnt/backups/
-  slipway etcd backup -f cluster.hcl --recipients-file recipients s3://archives/prod --s3-endpoint s3.example.com --s3-credentials s3-credentials
+--keep deletes the oldest backups in that folder or below that prefix afterwards. It counts and
+deletes only complete backups that this cluster has written. It never touches damaged backups,
+those of other clusters or from before a restore (slipway backup list --help), and other files.`,
+		Example: `  slipway backup create -f cluster.hcl --recipients age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p
+  slipway backup create -f cluster.hcl --recipients-file ~/.ssh/id_ed25519.pub /mnt/backups/
+  slipway backup create -f cluster.hcl --recipients-file recipients s3://archives/prod --s3-endpoint s3.example.com --s3-credentials s3-credentials
 
   # if the backup block of the cluster file names the recipients
-  slipway etcd backup -f cluster.hcl`,
+  slipway backup create -f cluster.hcl`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := output(cmd)
-			if err != nil {
-				return err
-			}
 			if keep < 0 || keep == 0 && cmd.Flags().Changed("keep") {
-				return exit.Errorf(exit.Input, "--keep is %d: at least one archive must be kept", keep)
+				return exit.Errorf(exit.Input, "--keep is %d: at least one backup must be kept", keep)
 			}
-			how := backup.Options{Force: force, Keep: keep, Slipway: thisVersion(nil).Version}
+			how := backup.Options{Force: overwrite, Keep: keep, Slipway: thisVersion(nil).Version}
+			var err error
 			if how.Recipients, err = readRecipients(recipients, recipientFiles); err != nil {
 				return exit.Wrap(err).WithCode(exit.Input)
 			}
@@ -132,31 +106,32 @@ those of other clusters or from before a restore (slipway etcd backups --help), 
 				if !ok {
 					how.Path = args[0]
 				}
-				if ok && force {
-					return exit.New(exit.Input, "--force replaces files: in an object store every archive gets a name of its own", "")
-				}
 			}
-			c, here, err := flags.which(cmd)
+			r, err := flags.runnerOfEither(cmd)
 			if err != nil {
 				return err
 			}
 			if len(how.Recipients) == 0 {
-				if how.Recipients, err = declaredRecipients(c); err != nil {
+				if how.Recipients, err = declaredRecipients(r.cluster); err != nil {
 					return exit.Wrap(err).WithCode(exit.Input)
 				}
 			}
-			var made *backup.Result
-			_, err = followOn(o, c, flags.timeout, "backup", true, viewHere(here), func(r *fleet.Fleet) (err error) {
-				made, err = backup.Create(cmd.Context(), r, how)
-				return err
-			})
+			r.query = true
+			if formerEtcd != "" {
+				if _, err := operate(r, backup.AdoptArchives(formerEtcd), nil); err != nil {
+					return err
+				}
+			}
+			r.options.ReadOnly = true
+			p, err := operate(r, backup.Operation(how), nil)
 			if err != nil {
 				return err
 			}
-			return o.Value(made, func(w io.Writer) error {
+			made := p.Value
+			return r.out.Value(made, func(w io.Writer) error {
 				_, err := fmt.Fprintf(w, "%s\n%d bytes, cluster %s as of %s, revision %d, from %s\n", made.Path, made.Bytes,
 					made.Manifest.Cluster.Name, made.Manifest.Taken.Local().Format("2006-01-02 15:04:05 MST"), made.Manifest.Etcd.Revision, made.Manifest.Node)
-				fmt.Fprintf(w, "signed by the cluster's authority, %s: keep this hash beside your identity, away from archives; it proves who made them. It changes when the CA is rotated\n", made.Manifest.SignedBy())
+				fmt.Fprintf(w, "signed by the cluster's authority, %s: keep this hash beside your identity, away from backups; it proves who made them. It changes when the CA is rotated\n", made.Manifest.SignedBy())
 				for _, path := range made.Deleted {
 					fmt.Fprintf(w, "deleted %s\n", path)
 				}
@@ -167,19 +142,20 @@ those of other clusters or from before a restore (slipway etcd backups --help), 
 			})
 		},
 	}
-	flags.add(cmd)
+	flags.addChange(cmd)
 	objects.add(cmd)
-	cmd.Flags().StringArrayVar(&recipients, "recipient", nil, "encrypt the keys to this age or SSH public key; can be given more than once")
+	cmd.Flags().StringArrayVar(&recipients, "recipients", nil, "encrypt the keys to this age or SSH public key; can be repeated")
 	cmd.Flags().StringArrayVar(&recipientFiles, "recipients-file", nil, "file of recipients, one per line")
-	cmd.Flags().BoolVar(&force, "force", false, "replace PATH if it exists")
-	cmd.Flags().IntVar(&keep, "keep", 0, "keep this many archives of this cluster in the same folder, and delete older ones")
+	replaceFile.sets(cmd, &overwrite)
+	pruneBackups.stores(cmd, &formerEtcd)
+	cmd.Flags().IntVar(&keep, "keep", 0, "keep this many backups of this cluster in the same folder, and delete older ones")
 	return cmd
 }
 
 // declaredRecipients are those of the file's backup block, which are wanted where no flag names any.
 func declaredRecipients(c *config.Cluster) (out []archive.Recipient, err error) {
 	if c.Backup == nil {
-		return nil, errors.New("name at least one recipient, with --recipient age1…, --recipients-file, or in the backup block of the cluster's file: the archive holds the cluster's keys, which are sealed to them. To make one: age-keygen -o key.txt")
+		return nil, errors.New("name at least one recipient, with --recipients age1…, --recipients-file, or in the backup block of the cluster's file: the backup holds the cluster's keys, which are sealed to them. To make one: age-keygen -o key.txt")
 	}
 	for _, text := range c.Backup.Recipients {
 		r, err := archive.ParseRecipient(text)
@@ -197,7 +173,7 @@ func readRecipients(texts, files []string) ([]archive.Recipient, error) {
 	for _, text := range texts {
 		r, err := archive.ParseRecipient(text)
 		if err != nil {
-			return nil, fmt.Errorf("--recipient: %w", err)
+			return nil, fmt.Errorf("--recipients: %w", err)
 		}
 		out = append(out, r)
 	}
@@ -215,33 +191,31 @@ func readRecipients(texts, files []string) ([]archive.Recipient, error) {
 	return out, nil
 }
 
-func newEtcdBackups() *cobra.Command {
+func newBackupList() *cobra.Command {
 	var flags clusterFlags
 	var objects objectFlags
 	var whole bool
-	var replaces string
 	cmd := &cobra.Command{
-		Use:   "backups [PLACE]",
-		Short: "List archives: time, revision, and whether they are intact",
-		Long: `Backups lists archives, newest first, and changes nothing. PLACE is a folder or s3://BUCKET/PREFIX.
-Without it, backups lists the places in the cluster file: the directory on every control plane and
+		Use:   "list [PLACE]",
+		Short: "List backups: time, revision, and whether they are intact",
+		Long: `List shows the backups, newest first, and changes nothing. PLACE is a folder or s3://BUCKET/PREFIX.
+Without it, it reads the places in the cluster file: the directory on every control plane and
 the object store of the backup block, and the folder "backups" in the state directory.
 
-Archives in folders are read completely and checked for damage. For archives in an object store,
-only the beginning and the end are read, and the list says "not cut off". --whole reads them
-completely. To test whether an archive can be restored, run slipway etcd verify.
+Backups in folders are read completely and checked for damage. For backups in an object store,
+only the beginning and the end are read, and the list says "not cut off". --read-data reads them
+completely. To test whether a backup can be restored, run slipway backup verify.
 
-After a restore, the archives of the original cluster stay. The original may still be running,
-because a restored cluster can be a test copy. So scheduled backups count and delete only archives
+After a restore, the backups of the original cluster stay. The original may still be running,
+because a restored cluster can be a test copy. So scheduled backups count and delete only backups
 that this cluster has written. The others are reported at the end, with the ID of their etcd. If
-this cluster has replaced the original for good, give --replaces ID: then those archives are
-deleted, too, when newer ones are made.
+this cluster has replaced the original for good, run slipway backup create --accept prune-backups=ID:
+then those backups are deleted, too, when newer ones are made.
 
-The exit code is 0 even if some archives are damaged.`,
-		Example: `  slipway etcd backups -f cluster.hcl
-  slipway etcd backups -f cluster.hcl --replaces cdf818194e3a8c32
-  slipway etcd backups /mnt/backups -o json
-  slipway etcd backups s3://archives/clusters/prod --s3-endpoint s3.example.com --s3-credentials s3-credentials`,
+The exit code is 0 even if some backups are damaged.`,
+		Example: `  slipway backup list -f cluster.hcl
+  slipway backup list /mnt/backups -o json
+  slipway backup list s3://archives/clusters/prod --s3-endpoint s3.example.com --s3-credentials s3-credentials`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o, err := output(cmd)
@@ -249,9 +223,6 @@ The exit code is 0 even if some archives are damaged.`,
 				return err
 			}
 			list := &backup.ArchiveList{Archives: []backup.Archive{}}
-			if len(args) > 0 && replaces != "" {
-				return exit.New(exit.Input, "--replaces is said to a cluster: leave the place out", "")
-			}
 			if len(args) > 0 {
 				s, ok, err := objects.bucket(args[0])
 				if err != nil {
@@ -271,14 +242,6 @@ The exit code is 0 even if some archives are damaged.`,
 			if err != nil {
 				return err
 			}
-			if replaces != "" {
-				return changeEtcd(cmd, &flags, backup.AdoptArchives(replaces, whole), func(o *ui.Output, list *backup.ArchiveList, failed error) error {
-					if failed != nil {
-						return failed
-					}
-					return writeArchives(o, list)
-				})
-			}
 			_, err = followOn(o, c, flags.timeout, "backups", true, viewHere(here), func(r *fleet.Fleet) (err error) {
 				list, err = backup.List(cmd.Context(), r, whole)
 				return err
@@ -291,8 +254,7 @@ The exit code is 0 even if some archives are damaged.`,
 	}
 	flags.add(cmd)
 	objects.add(cmd)
-	cmd.Flags().StringVar(&replaces, "replaces", "", "etcd ID of a cluster that this one has replaced for good: backups may delete its archives")
-	cmd.Flags().BoolVar(&whole, "whole", false, "also read archives in object stores completely")
+	cmd.Flags().BoolVar(&whole, "read-data", false, "also read backups in object stores completely")
 	return cmd
 }
 
@@ -314,13 +276,13 @@ func writeArchives(o *ui.Output, list *backup.ArchiveList) error {
 			rows = append(rows, row)
 		}
 		if len(rows) == 0 {
-			fmt.Fprintln(w, "There is no archive.")
+			fmt.Fprintln(w, "There is no backup.")
 		} else if err := o.Table(nil, []string{"Taken", "Cluster", "Kubernetes", "Revision", "Bytes", "Sound", "Archive"}, rows); err != nil {
 			return err
 		}
 		for _, other := range list.Others {
-			fmt.Fprintf(w, "%d of them were written by a cluster whose etcd has the ID %s: the one that this cluster was restored from, or a copy. Backups do not delete them. "+
-				"If this cluster has taken its place for good: --replaces %s\n", other.Archives, other.Writer, other.Writer)
+			fmt.Fprint(w, o.Call.Text(fmt.Sprintf("%d of them were written by a cluster whose etcd has the ID %s: the one that this cluster was restored from, or a copy. Backups do not delete them. "+
+				"If this cluster has taken its place for good: `slipway backup create --accept prune-backups=%s`\n", other.Archives, other.Writer, other.Writer)))
 		}
 		for _, p := range list.Unread {
 			fmt.Fprintf(w, "Not looked at: %s: %s\n", strings.TrimPrefix(p.Node+":"+p.Place, ":"), p.Error)
@@ -349,37 +311,37 @@ func soundness(a backup.Archive) string {
 // mostQuotaGiB is more than any etcd has.
 const mostQuotaGiB = 1 << 10
 
-func newEtcdVerify() *cobra.Command {
+func newBackupVerify() *cobra.Command {
 	var identities []string
-	var bundlePath, scratch, caHash string
+	var bundlePath, caHash string
 	var quota int64
 	var trusted trustFlag
 	var objects objectFlags
 	cmd := &cobra.Command{
-		Use:   "verify ARCHIVE",
-		Short: "Test an archive by restoring it and reading every object",
-		Long: `Verify restores an archive into a scratch folder, runs the real etcd and kube-apiserver of its
+		Use:   "verify BACKUP",
+		Short: "Test a backup by restoring it and reading every object",
+		Long: `Verify restores a backup into a scratch folder, runs the real etcd and kube-apiserver of its
 version on it, and reads every object of every resource. With --identity it also decrypts every
-Secret. It compares the data with the hash that etcd had when the archive was made, and the number
+Secret. It compares the data with the hash that etcd had when the backup was made, and the number
 of objects with the number of keys in etcd. It does not touch a cluster.
 
---ca-hash proves that the archive is yours: the certificate authority of your cluster has signed it.
-Without it, the archive may be intact but forged. Keep the hash away from the archives. To print it,
-run slipway etcd backup or slipway join-command. The hash changes when the CA is rotated: an older
-archive needs the older hash.
+--ca-hash proves that the backup is yours: the certificate authority of your cluster has signed it.
+Without it, the backup may be intact but forged. Keep the hash away from the backups. To print it,
+run slipway backup create or slipway token create --print-join-command. The hash changes when the CA is rotated: an older
+backup needs the older hash.
 
-Verify needs a Linux machine, a bundle of the archive's Kubernetes version, and disk space: three
+Verify needs a Linux machine, a bundle of the backup's Kubernetes version, and space in TMPDIR: three
 times the snapshot and 250 MB, with another 512 MiB to spare. It needs no root and no network. Only
-you can reach the scratch etcd and API server. An archive at s3://BUCKET/KEY is downloaded first.
+you can reach the scratch etcd and API server. A backup at s3://BUCKET/KEY is downloaded first.
 All scratch files are deleted at the end, also after Ctrl-C; if verify was killed, the next run
 deletes them.
 
-Exit code 0: everything was verified. 1: the archive is bad, or the test failed. 2: everything that
+Exit code 0: everything was verified. 1: the backup is bad, or the test failed. 2: everything that
 was tested is good, but some things could not be tested, such as the keys without --identity or the
 signature without --ca-hash. They are listed.`,
-		Example: `  slipway etcd verify prod-20261129T020000Z.slipway --identity ~/.config/slipway/backup.key --ca-hash sha256:1234…
-  slipway etcd verify prod-20261129T020000Z.slipway --identity ~/.ssh/id_ed25519 -o json
-  slipway etcd verify s3://archives/prod/prod-20261129T020000Z.slipway --s3-endpoint s3.example.com --s3-credentials s3-credentials`,
+		Example: `  slipway backup verify prod-20261129T020000Z.slipway --identity ~/.config/slipway/backup.key --ca-hash sha256:1234…
+  slipway backup verify prod-20261129T020000Z.slipway --identity ~/.ssh/id_ed25519 -o json
+  slipway backup verify s3://archives/prod/prod-20261129T020000Z.slipway --s3-endpoint s3.example.com --s3-credentials s3-credentials`,
 		Args: asUsed,
 		ValidArgsFunction: func(_ *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 			var usual clusterFlags // verify itself needs no cluster
@@ -395,11 +357,11 @@ signature without --ca-hash. They are listed.`,
 			if quota < 1 || quota > mostQuotaGiB {
 				return exit.Errorf(exit.Input, "--quota-gib is %d, expected 1 to %d", quota, mostQuotaGiB)
 			}
-			how := verify.Options{Temp: scratch, Quota: quota << 30, CAHash: caHash}
+			how := verify.Options{Quota: quota << 30, CAHash: caHash}
 			if how.Identities, err = readIdentities(identities); err != nil {
 				return err
 			}
-			file, done, err := objects.fetched(cmd.Context(), args[0], scratch)
+			file, done, err := objects.fetched(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
@@ -413,7 +375,7 @@ signature without --ca-hash. They are listed.`,
 			report, err := verify.Archive(cmd.Context(), how)
 			feed.Close()
 			if errors.Is(err, archive.ErrTooLarge) {
-				err = fmt.Errorf("%w: if its cluster has a larger quota, and you know who made the archive, give it with --quota-gib", err)
+				err = fmt.Errorf("%w: if its cluster has a larger quota, and you know who made the backup, give it with --quota-gib", err)
 			}
 			if errors.Is(err, release.ErrUntrusted) {
 				return err
@@ -433,11 +395,10 @@ signature without --ca-hash. They are listed.`,
 	}
 	objects.add(cmd)
 	trusted.add(cmd)
-	cmd.Flags().StringArrayVar(&identities, "identity", nil, "file with the age identity or SSH private key that opens the archive")
-	cmd.Flags().StringVar(&caHash, "ca-hash", "", "hash of the certificate authority that must have signed the archive, sha256:…")
-	cmd.Flags().StringVar(&bundlePath, "bundle", "", "the bundle of the archive's version (default: in the working directory, in build or beside the program)")
-	cmd.Flags().Int64Var(&quota, "quota-gib", config.MaxEtcdQuota>>30, "quota of the cluster's etcd in GiB, if a flag raised it above the maximum of quota_gib; larger archives are refused")
-	cmd.Flags().StringVar(&scratch, "scratch", "", "folder to unpack in (default: the system's temporary folder)")
+	cmd.Flags().StringArrayVar(&identities, "identity", nil, "file, pipe or env:NAME with the age identity or SSH private key that opens the backup")
+	cmd.Flags().StringVar(&caHash, "ca-hash", "", "hash of the certificate authority that must have signed the backup, sha256:…")
+	cmd.Flags().StringVar(&bundlePath, "bundle", "", "the bundle of the backup's version (default: in the working directory, in build or beside the program)")
+	cmd.Flags().Int64Var(&quota, "quota-gib", config.MaxEtcdQuota>>30, "quota of the cluster's etcd in GiB, if a flag raised it above the maximum of quota_gib; larger backups are refused")
 	_ = cmd.MarkFlagFilename("identity") // fails only for a flag that does not exist
 	return cmd
 }

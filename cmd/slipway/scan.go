@@ -8,23 +8,14 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/ui"
 )
 
-func newHosts() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "hosts",
-		Short: "Collect the machines' SSH host keys",
-	}
-	cmd.AddCommand(newHostsScan())
-	return cmd
-}
-
-func newHostsScan() *cobra.Command {
+func newNodeScan() *cobra.Command {
 	flags := clusterFlags{noSSHFiles: true} // there may be no known_hosts yet
-	var yes bool
 	cmd := &cobra.Command{
 		Use:   "scan",
 		Short: "Show the machines' SSH host keys, and add them to known_hosts",
@@ -42,7 +33,7 @@ and ends with exit code 4. Lines with @cert-authority and @revoked count.
 
 Scan does not log in to the machines. It logs in to bastions, but only after you have agreed to their
 keys: then it asks once for each bastion on the way, and once for the machines.`,
-		Example: "  slipway hosts scan -f cluster.hcl",
+		Example: "  slipway node scan -f cluster.hcl",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o, err := output(cmd)
@@ -66,17 +57,17 @@ keys: then it asks once for each bastion on the way, and once for the machines.`
 					o.Note("All keys are known.")
 					return nil
 				}
-				if err := rememberHostKeys(cmd, o, unknown, yes); err != nil {
+				if err := rememberHostKeys(cmd, o, unknown); err != nil {
 					return err
 				}
 				behind = slices.ContainsFunc(unknown, func(k host.HostKey) bool { return k.Bastion })
 			}
-			o.Note("Next, see what would change: slipway plan -f %s", flags.file)
+			o.Note("Next, see what would change: `slipway plan`")
 			return nil
 		},
 	}
 	flags.addFile(cmd)
-	yesFlag(cmd, &yes)
+	changeFlags(cmd)
 	return cmd
 }
 
@@ -95,7 +86,7 @@ func hostKeyRows(keys []host.HostKey) (rows [][]string) {
 }
 
 // rememberHostKeys says how to compare keys, and adds them to known_hosts if the operator agrees.
-func rememberHostKeys(cmd *cobra.Command, o *ui.Output, keys []host.HostKey, yes bool) error {
+func rememberHostKeys(cmd *cobra.Command, o *ui.Output, keys []host.HostKey) error {
 	var commands, files []string
 	for _, k := range keys {
 		kind, _, _ := strings.Cut(strings.TrimPrefix(k.Type, "ssh-"), "-") // ed25519, ecdsa, rsa
@@ -107,7 +98,10 @@ func rememberHostKeys(cmd *cobra.Command, o *ui.Output, keys []host.HostKey, yes
 	in := strings.Join(slices.Compact(files), " and ")
 	o.Note("\nCompare each new fingerprint with the one that the machine itself shows, on its console or in its provisioning log:\n%s\n",
 		strings.Join(slices.Compact(commands), "\n"))
-	if !yes {
+	if isSet(cmd, "dry-run") {
+		return quietExit(exit.Changes)
+	}
+	if !isSet(cmd, "yes") {
 		missing := &operation.ConsentError{Plan: &operation.Plan{Subject: "yes"}, Risks: plan.TrustHostKeys.Says("The new keys are added to " + in)}
 		if err := confirm(cmd, o, missing); err != nil {
 			return err

@@ -30,17 +30,17 @@ import (
 
 const archiveHelp = `
 
-ARCHIVE is a file, s3://BUCKET/KEY, or a name from slipway etcd backups. The values of Secrets are
+BACKUP is a file, s3://BUCKET/KEY, or a name that backup list shows. The values of Secrets are
 shown as hashes, which can be compared only within one run. Nothing is changed.`
 
-func newEtcdShow() *cobra.Command {
+func newBackupShow() *cobra.Command {
 	var f archiveFlags
 	cmd := &cobra.Command{
-		Use:   "show ARCHIVE [KIND/NAME…]",
-		Short: "List or print the objects in an archive",
-		Long:  "Show lists the objects in an archive. With -o yaml or -o json it prints them." + archiveHelp,
-		Example: `  slipway etcd show prod-20261129T020000Z.slipway -n shop
-  slipway etcd show prod-20261129T020000Z.slipway -n shop deployment/web -o yaml`,
+		Use:   "show BACKUP [KIND/NAME…]",
+		Short: "List or print the objects in a backup",
+		Long:  "Show lists the objects in a backup. With -o yaml or -o json it prints them." + archiveHelp,
+		Example: `  slipway backup show prod-20261129T020000Z.slipway -n shop
+  slipway backup show prod-20261129T020000Z.slipway -n shop deployment/web -o yaml`,
 		Args: asUsed, ValidArgsFunction: f.archives,
 	}
 	secrets := f.addViewing(cmd)
@@ -71,14 +71,14 @@ func newEtcdShow() *cobra.Command {
 	return cmd
 }
 
-func newEtcdDiff() *cobra.Command {
+func newBackupDiff() *cobra.Command {
 	var f archiveFlags
 	cmd := &cobra.Command{
-		Use:   "diff ARCHIVE [ARCHIVE]",
-		Short: "Show what has changed since an archive, or between two",
+		Use:   "diff BACKUP [BACKUP]",
+		Short: "Show what has changed since a backup, or between two",
 		Long: `Diff shows which objects were created, changed and deleted. It leaves out status, and what
 controllers make, such as the pods of Deployments. Exit code 2 if there are differences.` + archiveHelp,
-		Example: "  slipway etcd diff prod-20261129T020000Z.slipway -n shop",
+		Example: "  slipway backup diff prod-20261129T020000Z.slipway -n shop",
 		Args:    asUsed, ValidArgsFunction: f.archives,
 	}
 	secrets := f.addViewing(cmd)
@@ -141,15 +141,15 @@ func (f *archiveFlags) add(cmd *cobra.Command) {
 	f.objects.add(cmd)
 	flags := cmd.Flags()
 	flags.StringVarP(&f.reader.Namespace, "namespace", "n", "", "only this namespace")
-	flags.StringVar(&f.bundle, "bundle", "", "the bundle whose programs read the archive (default: the cluster's)")
-	flags.BoolVar(&f.reader.Trust, "trust-archive", false, "use an archive although nothing proves who made it")
-	flags.BoolVar(&f.reader.TrustRetired, "trust-retired-key", false, "use an archive although a retired key has signed it")
+	flags.StringVar(&f.bundle, "bundle", "", "the bundle whose programs read the backup (default: the cluster's)")
+	unprovenBackup.sets(cmd, &f.reader.Trust)
+	retiredKey.sets(cmd, &f.reader.TrustRetired)
 }
 
 // addKeys adds the flags with which an archive is read without its cluster.
 func (f *archiveFlags) addKeys(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVar(&f.identities, "identity", nil, "file with the key that opens the archive; then no cluster file is needed")
-	cmd.Flags().StringVar(&f.reader.CAHash, "ca-hash", "", "hash of the certificate authority that must have signed the archive, sha256:…")
+	cmd.Flags().StringArrayVar(&f.identities, "identity", nil, "file, pipe or env:NAME with the key that opens the backup; then no cluster file is needed")
+	cmd.Flags().StringVar(&f.reader.CAHash, "ca-hash", "", "hash of the certificate authority that must have signed the backup, sha256:…")
 }
 
 // with calls work with the cluster, if it is needed: for itself, or for its keys.
@@ -173,9 +173,9 @@ func (f *archiveFlags) with(cmd *cobra.Command, needsCluster bool, work func(*ui
 
 // read takes a file, s3://BUCKET/KEY, the name of one of the cluster's backups, or "" for the best of those.
 func (f *archiveFlags) read(ctx context.Context, o *ui.Output, place string) (_ *backup.ArchivedObjects, err error) {
-	feed, r := o.StartProgress(live.Options{Title: "read the archive", Query: true}), f.reader
+	feed, r := o.StartProgress(live.Options{Title: "read the backup", Query: true}), f.reader
 	defer feed.Close()
-	file, done, err := f.objects.fetched(ctx, place, "")
+	file, done, err := f.objects.fetched(ctx, place)
 	if err != nil {
 		return nil, err
 	}
@@ -245,7 +245,7 @@ type objectFlags struct {
 func (f *objectFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.endpoint, "s3-endpoint", "s3.amazonaws.com", "host of the object store, with its port if it is not the default")
-	flags.StringVar(&f.credentials, "s3-credentials", "", "file with the object store's credentials, mode 0600, in the format of AWS's shared credentials")
+	flags.StringVar(&f.credentials, "s3-credentials", "", "file, pipe or env:NAME with the object store's credentials, in the format of AWS's shared credentials")
 	flags.StringVar(&f.region, "s3-region", "us-east-1", "region of the object store")
 	flags.StringVar(&f.ca, "s3-ca", "", "file with the object store's certificate authority, PEM (default: the system's)")
 	flags.BoolVar(&f.insecure, "s3-insecure", false, "use plain HTTP for the object store")
@@ -260,13 +260,6 @@ func (f *objectFlags) bucket(place string) (s store.Store, ok bool, err error) {
 	}
 	if f.credentials == "" {
 		return nil, true, wrongFlags(fmt.Errorf("%s: name the file with the object store's credentials: --s3-credentials FILE", place))
-	}
-	info, err := os.Stat(f.credentials)
-	if err != nil {
-		return nil, true, wrongFlags(fmt.Errorf("--s3-credentials: %w", err))
-	}
-	if mode := info.Mode().Perm(); mode&0o077 != 0 {
-		return nil, true, wrongFlags(fmt.Errorf("--s3-credentials: the mode of %s is %04o, so others than you may read it: chmod 600 %s", f.credentials, mode, f.credentials))
 	}
 	b.Endpoint, b.Region, b.Insecure = f.endpoint, f.region, f.insecure
 	if f.ca != "" {
@@ -286,7 +279,7 @@ func wrongFlags(err error) error {
 }
 
 // fetched is the file at a path, or a copy of the object at s3://BUCKET/KEY in a folder that only this user can look into; done deletes the copy.
-func (f *objectFlags) fetched(ctx context.Context, place, temp string) (file string, done func() error, err error) {
+func (f *objectFlags) fetched(ctx context.Context, place string) (file string, done func() error, err error) {
 	nothing := func() error { return nil }
 	b, ok, err := store.ParseBucket(place)
 	if err != nil || !ok {
@@ -294,7 +287,7 @@ func (f *objectFlags) fetched(ctx context.Context, place, temp string) (file str
 	}
 	name := path.Base(b.Prefix)
 	if b.Prefix == "" {
-		return "", nothing, wrongFlags(fmt.Errorf("%s names a bucket and no archive in it: expected s3://BUCKET/KEY; slipway etcd backups %s lists them", place, place))
+		return "", nothing, wrongFlags(fmt.Errorf("%s names a bucket and no backup in it: expected s3://BUCKET/KEY; `slipway backup list %s` lists them", place, place))
 	}
 	folder := ""
 	if dir := path.Dir(b.Prefix); dir != "." {
@@ -304,9 +297,7 @@ func (f *objectFlags) fetched(ctx context.Context, place, temp string) (file str
 	if err != nil {
 		return "", nothing, err
 	}
-	if temp == "" {
-		temp = os.TempDir()
-	}
+	temp := os.TempDir()
 	dir, err := scratch.New(temp, "slipway-fetch-")
 	if err != nil {
 		return "", nothing, err

@@ -13,24 +13,21 @@ import (
 	"github.com/slipway/slipway/internal/base/safefile"
 )
 
-// newMan writes the man pages. It is hidden, since those who package Slipway need it, and nobody else.
-func newMan() *cobra.Command {
-	var out string
-	cmd := &cobra.Command{
-		Use:    "man --out DIR",
-		Short:  "Write the man pages, one for each command",
-		Hidden: true,
-		Args:   asUsed,
-		RunE: func(*cobra.Command, []string) error {
-			if err := os.MkdirAll(out, 0o755); err != nil {
-				return err
-			}
-			return writeManPages(newRoot(), out)
-		},
+// addManPages lets the command help write the man pages.
+func addManPages(root *cobra.Command) {
+	root.InitDefaultHelpCmd()
+	help := root.Commands()[len(root.Commands())-1]
+	out := help.Flags().String("out", "", "write the help of all commands as man pages into this folder")
+	help.RunE = func(cmd *cobra.Command, args []string) error {
+		if *out == "" {
+			help.Run(cmd, args)
+			return nil
+		}
+		if err := os.MkdirAll(*out, 0o755); err != nil {
+			return err
+		}
+		return writeManPages(newRoot(), *out)
 	}
-	cmd.Flags().StringVar(&out, "out", "", "folder for the pages, made if it is not there")
-	_ = cmd.MarkFlagRequired("out") // fails only for a flag that does not exist
-	return cmd
 }
 
 // writeManPages writes the page of cmd and those of the commands below it. The same program writes the same pages.

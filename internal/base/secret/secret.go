@@ -1,0 +1,109 @@
+// Package secret reads the operator's passwords, keys and tokens.
+//
+// The source of a secret is the path of a file, the path of a pipe, or "env:NAME" for a variable of the environment.
+package secret
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
+)
+
+const (
+	envPrefix = "env:"
+	maxSize   = 256 << 10
+	// pipeTimeout leaves the pipe's writer time to ask for a passphrase. Without a writer, a named pipe blocks for ever.
+	pipeTimeout = time.Minute
+)
+
+// pipes has a func() ([]byte, error) for each path of a pipe. A pipe can be read only once in the whole process.
+var pipes sync.Map
+
+// IsEnv reports whether source names a variable of the environment.
+func IsEnv(source string) bool { return strings.HasPrefix(source, envPrefix) }
+
+// Read returns the secret that source names. It refuses a file or a pipe whose mode gives its group or others any access,
+// and a secret of more than 256 KiB. A pipe is read once, and later calls return the same result.
+//
+// Errors contain neither the secret nor source. Read is safe for concurrent use.
+func Read(source string) ([]byte, error) {
+	if name, is := strings.CutPrefix(source, envPrefix); is {
+		value := os.Getenv(name)
+		if value == "" {
+			return nil, errors.New("that variable of the environment is not set, or is empty")
+		}
+		return []byte(value), nil
+	}
+	info, err := os.Stat(source)
+	if failed, is := errors.AsType[*fs.PathError](err); is {
+		return nil, failed.Err
+	}
+	if err != nil {
+		return nil, err
+	}
+	isPipe := info.Mode()&(fs.ModeNamedPipe|fs.ModeSocket) != 0
+	// A pipe of the shell has no name that others could open, whatever its mode.
+	isUnnamed := isPipe && (source == "/dev/stdin" || strings.HasPrefix(source, "/dev/fd/"))
+	switch mode := info.Mode().Perm(); {
+	case !isPipe && !info.Mode().IsRegular():
+		return nil, errors.New("it is neither a file nor a pipe")
+	case mode&0o077 != 0 && !isUnnamed:
+		return nil, fmt.Errorf("its mode is %04o, so others than you may read it. Set it right: `chmod 600 %s`", mode, sanitize.ShellWord(source))
+	case isPipe:
+		read, _ := pipes.LoadOrStore(source, sync.OnceValues(func() ([]byte, error) { return readPipe(source) }))
+		return read.(func() ([]byte, error))()
+	}
+	return readAll(source)
+}
+
+// ReadAnyMode is like [Read], but takes a regular file with any mode. The file may be a public key, or lie on a USB stick
+// whose file system has no modes.
+func ReadAnyMode(source string) ([]byte, error) {
+	if info, err := os.Stat(source); err == nil && info.Mode().IsRegular() && !IsEnv(source) {
+		return readAll(source)
+	}
+	return Read(source)
+}
+
+func readPipe(path string) ([]byte, error) {
+	type result struct {
+		content []byte
+		err     error
+	}
+	done := make(chan result, 1)
+	go func() {
+		defer exit.OnPanic()
+		content, err := readAll(path)
+		done <- result{content, err}
+	}()
+	select {
+	case r := <-done:
+		return r.content, r.err
+	case <-time.After(pipeTimeout):
+		return nil, errors.New("nobody has written to this pipe and closed it within a minute")
+	}
+}
+
+func readAll(path string) ([]byte, error) {
+	file, err := os.Open(path)
+	if failed, is := errors.AsType[*fs.PathError](err); is {
+		return nil, failed.Err
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	content, err := io.ReadAll(io.LimitReader(file, maxSize+1))
+	if err == nil && len(content) > maxSize {
+		return nil, errors.New("it is larger than 256 KiB")
+	}
+	return content, err
+}
