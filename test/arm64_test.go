@@ -91,7 +91,7 @@ func TestARM64Archive(t *testing.T) {
 	c.must("backup", "create", "--recipients", recipient, "amd64.slipway")
 	c.bootARM()
 	c.copyToARM(identity, filepath.Join(c.dir, "amd64.slipway"))
-	t.Log(c.onARM("./slipway-linux-arm64 etcd verify amd64.slipway --identity identity --ca-hash " + c.caHash("cp-1")))
+	t.Log(c.onARM("./slipway-linux-arm64 backup verify amd64.slipway --identity identity --ca-hash " + c.caHash("cp-1")))
 }
 
 // TestARM64ByHand joins an arm64 worker without SSH. A control plane that joins later must update its load balancer.

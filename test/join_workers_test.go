@@ -62,7 +62,7 @@ func (b *byHand) refusesWorkers() {
 	}
 	good := strings.TrimSpace(string(token))
 	b.put(good, 0o644, "w-1")
-	b.by("w-1", 3, "can be read by others", b.join)
+	b.by("w-1", 3, "others than you may read it", b.join)
 	b.put(good, 0o600, "w-1")
 	b.by("w-1", 3, "has the hash "+b.hash+", expected sha256:00", strings.TrimSuffix(b.join, b.hash)+"sha256:00")
 	b.by("w-1", 4, "a node of this name already", b.join+" --node-name cp-1")

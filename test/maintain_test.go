@@ -67,7 +67,7 @@ func TestMaintain(t *testing.T) {
 			return c.run(append([]string{"maintain", "w-2", "w-3", "-f", file, "--yes", "--run", command}, more...)...)
 		}
 		c.says(maintain("echo no such package; exit 100"), 1, "w-2", "exit code 100: no such package", "node in w-2")
-		c.says(c.run("status", "-f", file), 1, "slipway maintain has failed there")
+		c.says(c.run("status", "-f", file), 1, "maintain has failed there")
 		const dies = `echo run >>/root/runs; [ $(hostname) = w-3 ] || kill -9 $PPID`
 		for range 2 {
 			c.says(maintain(dies), 3, "not known how the command has ended", "--accept repeat=w-2")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -46,13 +47,13 @@ func TestOtherNetwork(t *testing.T) {
 		c.want(0, "plan", "-f", file)
 	})
 	c.step("flannel is refused, also without the state directory", func(t *testing.T) {
-		c.replaceIn(file, `"none"`, `"flannel"`)
+		c.replaceIn(file, "plugin = false", `plugin = "flannel"`)
 		c.says(c.run("apply", "-f", file), 3, "network.plugin cannot be changed")
 		if err := os.Rename(filepath.Join(c.dir, ".slipway"), filepath.Join(c.dir, "lost")); err != nil {
 			t.Fatal(err)
 		}
 		c.says(c.run("apply", "-f", file), 3, "network.plugin cannot be changed")
-		c.replaceIn(file, `"flannel"`, `"none"`)
+		c.replaceIn(file, `"flannel"`, "false")
 	})
 	c.step("destroy", func(t *testing.T) {
 		c.says(c.run("destroy", "-f", file, "--yes", "--purge"), 0, "reboot the machines")
@@ -130,11 +131,15 @@ func TestOtherNetworkIsTakenOver(t *testing.T) {
 	file := filepath.Join(c.dir, "cluster.hcl")
 	c.exportKubeadm(file)
 	c.replaceIn(file, "network {", "etcd { allow_slow_disk = true }\nnetwork {")
-	c.replaceIn(file, `"none"`, `"flannel"`)
-	c.replaceIn(file, `"none"`, `"nftables"`)
+	exported, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.replaceIn(file, regexp.MustCompile(`plugin += false`).FindString(string(exported)), `plugin = "flannel"`)
+	c.replaceIn(file, regexp.MustCompile(`proxy += false`).FindString(string(exported)), `proxy = "nftables"`)
 	c.says(c.run("plan", "-f", file, "--take-over"), 3, "Changed pod network", "Changed proxy")
-	c.replaceIn(file, `"flannel"`, `"none"`)
-	c.replaceIn(file, `"nftables"`, `"none"`)
+	c.replaceIn(file, `"flannel"`, "false")
+	c.replaceIn(file, `"nftables"`, "false")
 	c.replaceIn(file, "  bundle =", "  accept_losses = [\"kube-scheduler.pod.env.GOGC\"]\n  bundle =") // customizeKubeadm sets it
 	c.convertEtcd(file)
 

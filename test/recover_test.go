@@ -79,7 +79,7 @@ func (c *cluster) recoversKilled(file string, whole time.Duration) {
 		if c.halfRecovered() {
 			c.says(half, 5, "is unfinished", "slipway etcd recover -f")
 		} else { // it had not begun yet
-			c.says(half, 5, "has lost its quorum", "slipway etcd recover -f")
+			c.says(half, 5, "has lost its quorum", "slipway etcd recover ")
 		}
 	}
 	r := c.run("etcd", "recover", "-f", file, "--yes", goneBoth)

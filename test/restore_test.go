@@ -53,7 +53,7 @@ func (c *cluster) restoresKilled(t *testing.T, file, a string, archived, pods ma
 		doing := c.killed(killPoint{delay: after}, "backup", "restore", "-f", file, a, "--yes")
 		half := c.run("apply", "-f", file)
 		if half.code == 3 {
-			c.says(half, 3, "is unfinished", "slipway backup restore -f")
+			c.says(half, 3, "is unfinished", "slipway backup restore ")
 			if s := c.run("status", "-f", file); !strings.Contains(s.stdout+s.stderr, "is unfinished") {
 				t.Errorf("status does not say so:\n%s%s", s.stdout, s.stderr)
 			}

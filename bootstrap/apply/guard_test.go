@@ -87,7 +87,7 @@ func TestGuardApplied(t *testing.T) {
 		t.Errorf("the same again: %v", err)
 	}
 	r.fleet.Cluster.Network.DNS, r.fleet.Cluster.Network.Services, r.fleet.Cluster.Kubernetes = "k8s.example.com", netip.MustParsePrefix("10.97.0.0/16"), versiontest.Previous()
-	const tail = " Write what was applied; slipway destroy begins anew."
+	const tail = " Write what was applied; `slipway destroy` begins anew."
 	want := []string{
 		`Changed version: The cluster runs ` + kubeversion.Default() + `, and an apply goes up only. ` + "Write `kubernetes = \"" + kubeversion.Default() + "\"`; `slipway rollback` takes the last change of version back where what is stored by now allows it.",
 		`Changed range: network.services cannot be changed in a running cluster yet: it was applied as "10.96.0.0/16", and the file says "10.97.0.0/16".` + tail,

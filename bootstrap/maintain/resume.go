@@ -30,7 +30,7 @@ func (t *task) guardInterrupted(chosen []*fleet.Machine) error {
 	f := t.fleet
 	for _, m := range f.Machines {
 		if name := m.Node.Name; t.isInterrupted(m) && !slices.Contains(chosen, m) {
-			return fleet.UnfitError(name, "an earlier `slipway maintain` has not finished it",
+			return fleet.UnfitError(name, "an earlier run of maintain has not finished it",
 				fmt.Sprintf("name it too, or bring it back: %s. To go on without it: %s",
 					"`slipway node in "+name+"`", "`slipway node out "+name+"`"))
 		}

@@ -172,7 +172,7 @@ func (s *shutdown) planCluster(ctx context.Context, client *kube.Client, out *St
 		return !away
 	})
 	if resumes {
-		out.Notes = append(out.Notes, "An earlier `slipway stop` has begun, so no new backup is taken.")
+		out.Notes = append(out.Notes, "An earlier stop has begun, so no new backup is taken.")
 	}
 	return slices.Concat(
 		step.If(!resumes, s.lockedStep("backup", "etcd's data, to the state directory",

@@ -228,7 +228,7 @@ func (all absences) report(f *fleet.Fleet, s *status.Status) {
 		case strings.HasPrefix(s.Operation, "slipway maintain "):
 			p.Remedy = "`slipway maintain` brings it back"
 		default:
-			p.Warning, p.Evidence = false, []string{"`slipway maintain` has failed there, or was interrupted"}
+			p.Warning, p.Evidence = false, []string{"maintain has failed there, or was interrupted"}
 			p.Remedy = "run the same `slipway maintain` again. To give that up: " + in
 		}
 		s.Problems = append(s.Problems, p)

@@ -25,11 +25,14 @@ import (
 	"github.com/slipway/slipway/internal/ui"
 )
 
+// removedAndGone describes --gone for plan and apply.
+const removedAndGone = "removed `nodes` that are dead for good: stop trying to clean their machines"
+
 func newPlan() *cobra.Command {
 	flags := clusterFlags{installsSecrets: true}
 	var out string
 	var full, takeOver bool
-	var dataLost, allowReuse []string
+	var forget, dataLost, allowReuse []string
 	cmd := &cobra.Command{
 		Use:   "plan",
 		Short: "Show what apply would change; --out FILE saves the plan for apply FILE",
@@ -46,7 +49,9 @@ this state directory last did, plan says who and when, and what the file would u
 			if err != nil {
 				return err
 			}
-			options := apply.Options{TakeOver: takeOver, DataLost: dataLost, AllowReuse: allowReuse, Manifests: true, SkipUnreachable: true}
+			options := apply.Options{
+				Forget: forget, TakeOver: takeOver, DataLost: dataLost, AllowReuse: allowReuse, Manifests: true, SkipUnreachable: true,
+			}
 			return showPlan(r, options, full, func(p *apply.Plan) error {
 				if out == "" {
 					return nil
@@ -55,7 +60,7 @@ this state directory last did, plan says who and when, and what the file would u
 				if err != nil {
 					return err
 				}
-				return writePlan(out, storedPlan{flags.paths(), flags.vars, flags.varFiles, takeOver, dataLost, allowReuse, leaves, p.Changes})
+				return writePlan(out, storedPlan{flags.paths(), flags.vars, flags.varFiles, takeOver, forget, dataLost, allowReuse, leaves, p.Changes})
 			})
 		},
 	}
@@ -65,6 +70,7 @@ this state directory last did, plan says who and when, and what the file would u
 	flags.addKeysInMemory(cmd)
 	reuse.collects(cmd, &allowReuse)
 	dataLoss.collects(cmd, &dataLost)
+	flags.goneFlag(cmd, &forget, removedAndGone, formerNodes)
 	cmd.Flags().BoolVar(&full, "full", false, "show every change, also on fresh machines")
 	return cmd
 }
@@ -96,6 +102,7 @@ type storedPlan struct {
 	Vars       map[string]string `json:"vars,omitempty"`
 	VarFiles   []string          `json:"varFiles,omitempty"`
 	TakeOver   bool              `json:"takeOver,omitempty"`
+	Gone       []string          `json:"gone,omitempty"`
 	DataLost   []string          `json:"dataLost,omitempty"`
 	AllowReuse []string          `json:"allowReuse,omitempty"`
 	Leaves     []byte            `json:"certificates,omitempty"` // encrypted with the cluster's keys
@@ -114,7 +121,7 @@ func readPlan(path string) (storedPlan, error) {
 	var s storedPlan
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return s, exit.Wrap(usageError(err, "apply takes a plan that `slipway plan --out` has saved; the cluster's file is given with -f")).WithCode(exit.Input)
+		return s, exit.Wrap(usageError(err, "apply takes a plan that `slipway plan --out FILE` has saved, and covers all nodes; the cluster's file is given with -f")).WithCode(exit.Input)
 	}
 	var outer struct{ Plan json.RawMessage }
 	if json.Unmarshal(text, &outer) == nil {
@@ -123,7 +130,7 @@ func readPlan(path string) (storedPlan, error) {
 		}
 	}
 	if err := json.Unmarshal(text, &s); err != nil || s.Plan == nil {
-		return s, exit.Errorf(exit.Input, "%s is not a plan that `slipway plan --out` wrote", path)
+		return s, exit.Errorf(exit.Input, "%s is not a plan that `slipway plan --out FILE` wrote", path)
 	}
 	return s, nil
 }
@@ -188,22 +195,23 @@ or a machine has changed since, or if somebody has applied since.`,
 				}
 				flags.files, flags.vars, flags.varFiles, options.Saved = s.Files, s.Vars, s.VarFiles, s.Plan
 				options.TakeOver, options.DataLost = takeOver || s.TakeOver, append(dataLost, s.DataLost...)
-				options.AllowReuse = append(allowReuse, s.AllowReuse...)
+				options.Forget, options.AllowReuse = append(forget, s.Gone...), append(allowReuse, s.AllowReuse...)
 				options.Overrule, options.Leaves = strconv.FormatInt(s.Plan.Serial, 10), s.Leaves
 			}
 			r, err := flags.runnerOfFile(cmd)
 			if err != nil {
 				return err
 			}
+			var shown previews
 			if flags.replacesOriginal {
 				quiet := r
 				quiet.query = true
-				if _, err := operate(quiet, apply.ReplaceOriginal(), nil); err != nil {
+				if _, err := operate(quiet, apply.ReplaceOriginal(), nil); shown.next(err) != nil {
 					return err
 				}
 			}
 			if r.dryRun {
-				return showPlan(r, options, full, nil)
+				return shown.end(showPlan(r, options, full, nil))
 			}
 			r.showsTimes = true
 			p, err := applyOverruling(r, options, full)
@@ -233,7 +241,7 @@ or a machine has changed since, or if somebody has applied since.`,
 	revert.stores(cmd, &overrule)
 	flags.addKeysInMemory(cmd)
 	cmd.Flags().BoolVar(&full, "full", false, "show every change of the plan before asking")
-	flags.goneFlag(cmd, &forget, "removed `nodes` that are dead for good: stop trying to clean their machines", formerNodes)
+	flags.goneFlag(cmd, &forget, removedAndGone, formerNodes)
 	return cmd
 }
 

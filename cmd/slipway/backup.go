@@ -117,8 +117,9 @@ those of other clusters or from before a restore (slipway backup list --help), a
 				}
 			}
 			r.query = true
+			var shown previews
 			if formerEtcd != "" {
-				if _, err := operate(r, backup.AdoptArchives(formerEtcd), nil); err != nil {
+				if _, err := operate(r, backup.AdoptArchives(formerEtcd), nil); shown.next(err) != nil {
 					return err
 				}
 			}

@@ -29,7 +29,7 @@ const defaultFile = "cluster.hcl"
 // clusterFlags are those of every verb that reads the cluster's file.
 type clusterFlags struct {
 	files            []string    // none for [defaultFile]
-	named            func() bool // somebody chose the very file, and not one of that name in any folder
+	named            func() bool // the files stand on the command line
 	vars             varsFlag
 	varFiles         []string
 	trusted          trustFlag
@@ -51,7 +51,7 @@ func (f *clusterFlags) add(cmd *cobra.Command) {
 func (f *clusterFlags) addFile(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.VarP(fileFlag{f}, "file", "f", "the cluster file; can be repeated for a cluster in several files (default "+defaultFile+")")
-	f.named = func() bool { return given(flags.Lookup("file")) || filepath.IsAbs(f.paths()[0]) }
+	f.named = func() bool { return given(flags.Lookup("file")) }
 	flags.Var(&f.vars, "var", "set a variable of the cluster file; can be repeated")
 	flags.StringArrayVar(&f.varFiles, "var-file", nil, "read variables from a file")
 	f.trusted.add(cmd)
@@ -73,8 +73,11 @@ func (f *clusterFlags) addSelector(cmd *cobra.Command) {
 // chooseNodes returns names, or the names of the nodes of c that the selector matches. It returns none only if the
 // operator has given neither.
 func (f *clusterFlags) chooseNodes(cmd *cobra.Command, c *config.Cluster, names []string) ([]string, error) {
+	if len(names) == 0 && cmd.Flags().Changed("node") { // as with a shell variable that is not set
+		return nil, fleet.FlagErrorf("node", "it is empty: expected the name of a node")
+	}
 	if !cmd.Flags().Changed("selector") {
-		return names, nil
+		return slices.Compact(slices.Sorted(slices.Values(names))), nil
 	}
 	if len(names) > 0 {
 		return nil, fleet.FlagErrorf("selector", "give names of nodes or a selector, not both")
@@ -106,16 +109,13 @@ func (f *clusterFlags) forEachNode(r runner, names []string, do func(name string
 	if len(names) == 0 {
 		return exit.Errorf(exit.Input, "NODE is missing: %s takes names of nodes, or -l with their labels", r.cmd.CommandPath())
 	}
-	var pending error
+	var shown previews
 	for _, name := range names {
-		switch err := do(name); {
-		case errors.Is(err, quietExit(exit.Changes)):
-			pending = err
-		case err != nil && !errors.Is(err, quietExit(exit.Done)):
+		if err := shown.next(do(name)); err != nil {
 			return err
 		}
 	}
-	return pending
+	return shown.end(nil)
 }
 
 // addKeysInMemory adds the flag of commands that would save the cluster's keys. They must use [clusterFlags.runner].
@@ -171,11 +171,12 @@ func (f *clusterFlags) safe() error {
 	if os.Geteuid() != 0 || f.named() {
 		return nil
 	}
-	err := safefile.Check(f.paths()[0])
-	if errors.Is(err, safefile.ErrUnsafe) {
-		return fmt.Errorf("%w: to use it all the same, name it: -f %s", err, f.paths()[0])
+	for _, path := range f.paths() { // the reader reports what else is wrong with a file
+		if err := safefile.Check(path); !filepath.IsAbs(path) && errors.Is(err, safefile.ErrUnsafe) {
+			return fmt.Errorf("%w: to use it all the same, name it: -f %s", err, path)
+		}
 	}
-	return nil // what else is wrong with it is told with the file
+	return nil
 }
 
 // followOn runs work on the cluster c under a live display. The display is closed before anything else is written.

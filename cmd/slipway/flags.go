@@ -148,7 +148,11 @@ func callOf(cmd *cobra.Command) remedy.Call {
 		add("-f", f.files...)
 		add("--var-file", f.varFiles...)
 		for _, name := range slices.Sorted(maps.Keys(f.vars)) {
-			add("--var", name+"="+f.vars[name])
+			value := f.vars[name]
+			if !sanitize.IsVerbatim(name + "=" + value) {
+				value = "VALUE"
+			}
+			add("--var", name+"="+value)
 		}
 		add("--trusted-bundles", f.trusted...)
 		if f.keysInMemory && target.Flags().Lookup("keys-in-memory") != nil {

@@ -22,6 +22,7 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/scratch"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/ui"
 )
@@ -72,6 +73,9 @@ run slipway reset.`,
 			if b.Bundle, err = absolute(b.Bundle); err != nil {
 				return err
 			}
+			if isSet(cmd, "dry-run") {
+				return previewInit(cmd, o, b, timeout)
+			}
 			c, err := join.PrepareInit(fleet.Local{}, b)
 			if err != nil {
 				return err
@@ -81,7 +85,7 @@ run slipway reset.`,
 			}
 			r := newRunner(cmd, o, c, c.Nodes[0].Name, timeout)
 			r.yes, r.showsTimes = true, true
-			p, err := operate(r, apply.Operation(apply.Options{Init: true, DryRun: r.dryRun}), nil)
+			p, err := operate(r, apply.Operation(apply.Options{Init: true}), nil)
 			if err != nil {
 				return errors.Join(err, join.UndoInit(fleet.Local{}))
 			}
@@ -120,6 +124,21 @@ run slipway reset.`,
 		cmd.MarkFlagsMutuallyExclusive("file", described)
 	}
 	return cmd
+}
+
+// previewInit is init --dry-run.
+func previewInit(cmd *cobra.Command, o *ui.Output, options join.InitOptions, timeout time.Duration) (err error) {
+	dir, err := scratch.New(os.TempDir(), "slipway-init-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, dir.Remove()) }()
+	options.Scratch = dir.Path("state")
+	c, err := join.PrepareInit(fleet.Local{}, options)
+	if err != nil {
+		return err
+	}
+	return showPlan(newRunner(cmd, o, c, c.Nodes[0].Name, timeout), apply.Options{Init: true}, false, nil)
 }
 
 // warnOfAddresses tells of the addresses that were not taken, since nothing tells which network is the nodes'.

@@ -36,7 +36,7 @@ clouds, leave it empty (--endpoint ""): then each node finds the API servers by 
 Nothing is connected to. The next step is slipway node scan.`,
 		Example: `  slipway new
   slipway new --name prod --control-planes 10.0.0.11 --workers 10.0.0.21,10.0.0.22 --ssh-user debian
-  slipway new --name prod --control-planes 10.0.0.11,10.0.0.12,10.0.0.13 --endpoint 10.0.0.100 --out prod.hcl`,
+  slipway new --name prod --control-planes 10.0.0.11,10.0.0.12,10.0.0.13 --endpoint 10.0.0.100 -f prod.hcl`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o, err := output(cmd)
@@ -61,7 +61,7 @@ Nothing is connected to. The next step is slipway node scan.`,
 				return err
 			}
 			next := "`slipway node scan`"
-			if out != "cluster.hcl" || os.Getenv(variable("file")) != "" {
+			if given(cmd.Flags().Lookup("file")) {
 				next = "`slipway node scan -f " + sanitize.ShellWord(out) + "`"
 			}
 			o.Note("%s describes the cluster %s. Next, collect the machines' host keys: %s", out, answers.Name, next)
@@ -71,9 +71,9 @@ Nothing is connected to. The next step is slipway node scan.`,
 	for _, q := range questions() {
 		cmd.Flags().String(q.flag, "", q.help)
 	}
-	cmd.Flags().StringVar(&out, "out", "cluster.hcl", "the file to write; - for standard output")
+	cmd.Flags().StringVarP(&out, "file", "f", "cluster.hcl", "the file to write; - for standard output")
 	replaceFile.sets(cmd, &overwrite)
-	_ = cmd.MarkFlagFilename("out", "hcl") // these fail only for a flag that does not exist
+	_ = cmd.MarkFlagFilename("file", "hcl") // these fail only for a flag that does not exist
 	_ = cmd.MarkFlagFilename("private-key")
 	return cmd
 }
@@ -85,13 +85,13 @@ func vacant(path string, overwrite bool) error {
 	}
 	_, err := os.Lstat(path)
 	if err == nil && !overwrite {
-		return exit.Errorf(exit.Input, "%s exists already, and was not changed: name another file with --out, or replace it with `--accept replace-file`", path)
+		return exit.Errorf(exit.Input, "%s exists already, and was not changed: name another file, or replace it with `--accept replace-file`", path)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		_, err = os.Stat(filepath.Dir(path))
 	}
 	if err != nil {
-		return exit.Errorf(exit.Input, "--out %s: %w", path, err)
+		return exit.Errorf(exit.Input, "%s: %w", path, err)
 	}
 	return nil
 }

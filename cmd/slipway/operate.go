@@ -95,18 +95,10 @@ func prepareOnly[P operation.Planned](r runner, op operation.Operation[P]) (p P,
 // preview prints p as the answer of a dry run, and returns the [quietExit] that ends the command. show is as for [operate].
 func preview[P operation.Planned](o *ui.Output, p P, show func(P) error) error {
 	common := p.Common()
-	if show != nil && o.Events() == nil {
-		if err := show(p); err != nil {
-			return err
-		}
+	if show == nil || o.Events() != nil {
+		show = func(P) error { return o.DryRun(common.Steps, common.Risks, common.Warnings) }
 	}
-	err := o.Value(common, func(io.Writer) error {
-		if show != nil || len(common.Steps) == 0 {
-			return nil
-		}
-		return o.Steps(common.Steps)
-	})
-	if err != nil {
+	if err := show(p); err != nil {
 		return err
 	}
 	for _, text := range common.Warnings {
@@ -119,6 +111,26 @@ func preview[P operation.Planned](o *ui.Output, p P, show func(P) error) error {
 	}
 	o.Note("This was a dry run: nothing was changed.")
 	return quietExit(exit.Changes)
+}
+
+// previews collects the results of a command that runs several operations, so that a dry run shows them all.
+type previews struct{ pending bool }
+
+// next returns nil if err is the end of a [preview], and otherwise err.
+func (p *previews) next(err error) error {
+	isPending := errors.Is(err, quietExit(exit.Changes))
+	if p.pending = p.pending || isPending; isPending || errors.Is(err, quietExit(exit.Done)) {
+		return nil
+	}
+	return err
+}
+
+// end returns the command's result, given that of its last operation.
+func (p *previews) end(err error) error {
+	if p.next(err) == nil && p.pending {
+		return quietExit(exit.Changes)
+	}
+	return err
 }
 
 // operateOn is [operate] on a fleet that is open, and without a display. op must have no risks.

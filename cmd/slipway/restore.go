@@ -118,7 +118,7 @@ they join again. Workers reconnect if the endpoint stays the same.`,
 					o.Note("That command needs a cluster file, which `slipway export` writes.")
 				}
 			} else if p.Copy && !flags.replacesOriginal && (len(c.AddressPools) > 0 || c.HasBMCs()) {
-				o.Note("The its LoadBalancer addresses are not announced and no BMC is used, since this may be a copy. Once it has taken the old cluster's place for good: `slipway apply --accept replace-original`")
+				o.Note("Its LoadBalancer addresses are not announced and no BMC is used, since this may be a copy. Once it has taken the old cluster's place for good: `slipway apply --accept replace-original`")
 			}
 			if c.Backup != nil {
 				o.Note("Backups from before the restore stay, since this may be a copy. Once it has taken the old cluster's place for good, `slipway backup list` says how new ones take their room.")

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -147,6 +148,9 @@ func TestRemedies(t *testing.T) {
 				checked++
 				if err := refused(args, true); err != nil {
 					t.Errorf("%s: %s: %v", place, line, err)
+				}
+				if _, is := errors.AsType[*pflag.ValueRequiredError](refused(args, false)); is {
+					t.Errorf("%s: %s: the last flag would take the operator's -f as its value", place, line)
 				}
 			}
 		}

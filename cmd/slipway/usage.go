@@ -150,6 +150,7 @@ func habits() []habit {
 		{"slipway lab", "stop", "`slipway lab kill`"},
 		{"slipway lab", "ssh", "`slipway lab exec`, or ssh -F build/lab/ssh_config"},
 		{"slipway lab", "delete destroy rm", "`slipway lab down`"},
+		{"slipway kubeconfig", "--role --clusterrole", "a kubeconfig gives no rights. Bind a role afterwards: `slipway kubectl create clusterrolebinding NAME --clusterrole view --user NAME`"},
 		{"", "--auto-approve --assume-yes", "--yes goes on without asking"},
 		{"", "--force", "--yes goes on without asking. If a command refuses something else, it prints the flag that overrides this"},
 		{"", "--verbose --debug -v", "--log FILE writes down every event, and every command that ran on a machine"},

@@ -39,6 +39,11 @@ func (d *draft) readBackup(s hclfile.Section) *Backup {
 	if s.Block == nil || isDisabled(s) {
 		return nil
 	}
+	for _, name := range []string{"schedule", "recipients"} {
+		if !s.Has(name) || s.IsNull(name) {
+			d.Errorf(s.At(name), hclfile.Headline(fmt.Sprintf("Missing attribute %q", name)), "A backup block must set %s.", name)
+		}
+	}
 	b := &Backup{Retain: defaultRetain, Directory: defaultDirectory}
 	b.Schedule, b.Verify = schedule(s, "schedule"), schedule(s, "verify")
 	if n, ok := s.Int("retain", 1, maxRetain, "The number of backups that are kept"); ok {

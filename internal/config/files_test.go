@@ -67,7 +67,9 @@ node "cp-1" {
 }
 
 func TestValidateSeesWhatPlanSees(t *testing.T) {
+	load(t, source(t, withTwoNodes("backup { enabled = false }")), LoadOptions{NoSSH: true})
 	for block, want := range map[string]string{
+		`backup { enabled = true }`:                  `Missing attribute "schedule"`,
 		`kubelet "gpu" { nodes = { gpu = "true" } }`: "No node has these labels",
 		`registry "docker.io" { user = "ann" }`:      "User without a password",
 	} {
@@ -104,4 +106,13 @@ func TestSecretsAreReadOnlyIfNeeded(t *testing.T) {
 	if got, err := ReadPassword(load(t, path, LoadOptions{}).Registries[0].PasswordFile); got != "hunter2" {
 		t.Errorf("got %q, %v", got, err)
 	}
+}
+
+// A node that vanished without an error would be removed by the next apply.
+func TestAnExpressionWithoutAValueIsAnError(t *testing.T) {
+	refused(t, source(t, withTwoNodes(`node "gpu" {
+  for_each = { for name, row in { a = {} } : name => row if contains(["gpu"], lookup(row, "pool", null)) }
+  role     = "worker"
+  address  = "10.0.0.51"
+}`)), LoadOptions{NoSSH: true}, "No value")
 }

@@ -280,7 +280,7 @@ func (d *draft) checkCounts() {
 	case n == 0:
 		d.Errorf(at(), "No control plane", "A cluster needs 1, 3, 5 or 7 nodes with role = \"control-plane\", and there is none.")
 	case n%2 == 0 && !d.opts.Growing:
-		d.Errorf(at(), "Even number of control planes", "There are %d control planes. etcd decides by majority, and %d survive no more failures than %d. Declare %d or %d.", n, n, n-1, n-1, n+1)
+		d.Errorf(at(), "Even number of control planes", "There are %d control planes. etcd decides by majority, and %d survive no more failures than %d. Declare %d or %d. To replace one, add the new node in the same edit.", n, n, n-1, n-1, n+1)
 	case n > 7:
 		d.Errorf(at(), "Too many control planes", "There are %d control planes, and every write waits for a majority of them. Declare 3, 5 or 7; more machines are of more use as workers.", n)
 	case n > 1 && d.LoadBalancer.Kind == Direct && !d.unsure:

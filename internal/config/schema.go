@@ -163,8 +163,8 @@ func Schema() *hclfile.BlockType {
 		}},
 		{Name: "backup", Once: true, Attrs: []hclfile.Attribute{
 			operatorOnly("enabled", cty.Bool),
-			required("schedule", cty.String),
-			required("recipients", cty.List(cty.String)),
+			optional("schedule", cty.String),
+			optional("recipients", cty.List(cty.String)),
 			optional("retain", cty.Number),
 			optional("directory", cty.String),
 			optional("verify", cty.String),

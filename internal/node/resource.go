@@ -271,5 +271,5 @@ func (m Mount) BindScript() string {
 	// --make-shared fails unless Path is a mount point. mountpoint(1) also counts a mount that another hides.
 	return fmt.Sprintf("if ! { [ %[1]s -ef %[2]s ] && mount --make-shared %[2]s 2>/dev/null; }; then "+
 		"mount --bind %[1]s %[2]s; mount --make-private %[2]s; mount --make-shared %[2]s; fi; "+
-		"`mount -o remount,bind,exec %[2]s`", m.Source, m.Path)
+		"mount -o remount,bind,exec %[2]s", m.Source, m.Path)
 }

@@ -40,7 +40,7 @@ type (
 func (o *Output) Error(err error) {
 	failures := Failures(err)
 	if inFile, is := errors.AsType[*hclfile.Error](err); is && len(failures) == 1 {
-		err = inFile.MapDetails(o.Call.Text)
+		err = inFile.Completed(o.Call)
 	}
 	actions := make([]remedy.Actions, len(failures))
 	for i, f := range failures {

@@ -17,10 +17,7 @@ import (
 // long diffs. It always lists each update and deletion.
 func (o *Output) Plan(planned *plan.Plan, full bool) error {
 	p := new(*planned)
-	p.Steps, p.Warnings, p.Risks = o.steps(p.Steps), o.texts(p.Warnings), slices.Clone(p.Risks)
-	for i, r := range p.Risks {
-		p.Risks[i].Text = o.Call.Text(r.Text)
-	}
+	p.Steps, p.Warnings, p.Risks = o.steps(p.Steps), o.texts(p.Warnings), o.risks(p.Risks)
 	if o.format == JSON {
 		return o.document(p)
 	}
@@ -53,6 +50,30 @@ func planText(s look.Stream, p *plan.Plan, full bool) string {
 		w.printf("%s\n", s.Dim.Render("Add --full to see every change and whole diffs."))
 	}
 	return w.String()
+}
+
+// DryRun prints the table of steps to stdout. JSON also has the risks and the warnings.
+func (o *Output) DryRun(steps []plan.Step, risks []plan.Risk, warnings []string) error {
+	shown := struct {
+		Steps    []plan.Step `json:"steps"`
+		Risks    []plan.Risk `json:"risks,omitempty"`
+		Warnings []string    `json:"warnings,omitempty"`
+	}{append([]plan.Step{}, o.steps(steps)...), o.risks(risks), o.texts(warnings)}
+	return o.Value(shown, func(out io.Writer) error {
+		w := &planWriter{Look: o.out.Look}
+		w.steps(&plan.Plan{Steps: shown.Steps})
+		_, err := io.WriteString(out, w.String())
+		return err
+	})
+}
+
+// risks returns risks as they are printed.
+func (o *Output) risks(risks []plan.Risk) []plan.Risk {
+	out := slices.Clone(risks)
+	for i, r := range out {
+		out[i].Text, out[i].Remedy = o.Call.Text(r.Text), o.Call.Text(r.Remedy)
+	}
+	return out
 }
 
 // steps returns steps as they are printed.

@@ -176,7 +176,7 @@ func describeEnded(grants []access.Grant) []string {
 	}
 	slices.Sort(users)
 	return []string{"the kubeconfigs of " + strings.Join(sanitize.Lines(slices.Compact(users), 20), ", ") +
-		" stop working when the rotation begins. Afterwards, create new ones with `slipway kubeconfig --user`"}
+		" stop working when the rotation begins. Afterwards, create new ones with `slipway kubeconfig --user NAME`"}
 }
 
 // endGrants ends the access of people before a control plane has new keys. A thief's grant could read those.

@@ -96,8 +96,7 @@ func guardMajorityBack(ctx context.Context, f *fleet.Fleet, p *statedir.Recovery
 			names, p.Voters, p.Survivor)
 	}
 	return operation.RecoveryError(exit.Quorum, what,
-		fmt.Sprintf("%s --abandon calls the recovery off; to go on nevertheless, switch off for good %s",
-			"`slipway etcd recover`", names))
+		"`slipway etcd recover --abandon` calls the recovery off; to go on nevertheless, switch off for good "+names)
 }
 
 // findUsableOthers returns the other control planes of the cluster that answer and have data from which etcd can start.

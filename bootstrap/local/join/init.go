@@ -29,6 +29,8 @@ import (
 
 // InitOptions are the settings of slipway init. The zero value takes all settings from this machine and its bundle.
 type InitOptions struct {
+	// Scratch is set for a dry run. [PrepareInit] then saves nothing, and a new cluster has this state directory.
+	Scratch           string
 	File              string // cluster file; if set, only Bundle and TrustedBundles also count
 	Bundle            string // path of the bundle; "" to look beside the program
 	Name              string // cluster name; "" for "kubernetes"
@@ -79,6 +81,12 @@ func PrepareInit(l fleet.Local, o InitOptions) (*config.Cluster, error) {
 		return nil, exit.New(exit.Input, "a cluster was begun on this machine with other settings, which "+file+" holds",
 			"run init with those settings (init -f "+file+") to finish or repair it, "+
 				"`slipway upgrade` for another version of Kubernetes, or `slipway reset` to take it off first")
+	case o.Scratch != "":
+		stateDir := o.Scratch
+		if same && hasState {
+			stateDir = l.Path(declaration.StateDir)
+		}
+		return config.Complete(file, c, config.LoadOptions{Growing: true, StateDir: stateDir, Bundle: o.Bundle})
 	case !same:
 		// Nothing was installed yet: only this machine has the keys, and nothing uses them.
 		if err := rmtree.RemoveAll(dir); err != nil {

@@ -193,7 +193,7 @@ func (o Options) localNode(l fleet.Local) (n config.Node, err error) {
 	}
 	for key := range n.Labels {
 		if !components.KubeletMaySetLabel(key) {
-			return n, fleet.FlagErrorf("label",
+			return n, fleet.FlagErrorf("labels",
 				"a node may not give itself the label %s; once it has joined, on a control plane: `kubectl label node %s %s=%s`",
 				key, n.Name, key, n.Labels[key])
 		}

@@ -198,11 +198,11 @@ func (r *Removal) checkForget(nodes []config.Node, left []statedir.RemovedNode) 
 		known := slices.ContainsFunc(nodes, func(n config.Node) bool { return n.Name == name }) ||
 			slices.ContainsFunc(left, func(n statedir.RemovedNode) bool { return n.Name == name })
 		if r.fleet.Declares(name) {
-			return exit.Errorf(exit.Input, "forget %s: it is in the file: take its block out first", name)
+			return exit.Errorf(exit.Input, "--gone %s: it is in the file: take its block out first", name)
 		}
 		if !known {
 			return exit.Errorf(exit.Input,
-				"forget %s: no machine of that name was applied, or it is forgotten or cleaned already", name)
+				"--gone %s: no machine of that name was applied, or it is forgotten or cleaned already", name)
 		}
 	}
 	return nil

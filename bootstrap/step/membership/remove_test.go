@@ -89,7 +89,7 @@ func TestForget(t *testing.T) {
 	}
 	for name, why := range map[string]string{"w-1": "take its block out first", "w-9": "no machine of that name"} {
 		r.Forget = []string{"w-6", name}
-		if err := r.FindGone(t.Context(), &plan.Plan{}); exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "forget "+name+": ") || !strings.Contains(err.Error(), why) {
+		if err := r.FindGone(t.Context(), &plan.Plan{}); exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "--gone "+name+": ") || !strings.Contains(err.Error(), why) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

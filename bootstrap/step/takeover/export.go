@@ -22,6 +22,7 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/base/secret"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -141,7 +142,7 @@ func sshTargets(o ExportOptions, found *kubeadm.Observed) (*config.Cluster, erro
 	resolve := func(file string) string {
 		if home, err := os.UserHomeDir(); err == nil && strings.HasPrefix(file, "~/") {
 			return filepath.Join(home, file[2:])
-		} else if file == "" || filepath.IsAbs(file) {
+		} else if file == "" || filepath.IsAbs(file) || secret.IsEnv(file) {
 			return file
 		}
 		return filepath.Join(filepath.Dir(o.Out), file)

@@ -88,8 +88,13 @@ func ShellWord(text string) string {
 	if regexp.MustCompile(`^[\w/.][\w/.:@+=,-]*$`).MatchString(text) {
 		return text
 	}
-	if len(text) > MaxLength || strings.ContainsFunc(text, func(r rune) bool { return r == '`' || !unicode.IsPrint(r) }) {
+	if !IsVerbatim(text) {
 		text = Line(text)
 	}
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}
+
+// IsVerbatim reports whether the result of [ShellWord] stands for text exactly. Other text passes [Line] first.
+func IsVerbatim(text string) bool {
+	return len(text) <= MaxLength && !strings.ContainsFunc(text, func(r rune) bool { return r == '`' || !unicode.IsPrint(r) })
 }

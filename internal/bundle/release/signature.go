@@ -15,6 +15,7 @@ import (
 	"golang.org/x/crypto/ssh/agent"
 
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/secret"
 )
 
 // Signer signs release files with an SSH key.
@@ -26,9 +27,9 @@ type Signer struct {
 // ReadSigner returns a [Signer] for the OpenSSH key at path. A public key, or a private key with a passphrase, signs
 // through the ssh-agent. If unsigned is set, the agent is not contacted, and such a signer can only identify its key.
 func ReadSigner(path string, unsigned bool) (*Signer, error) {
-	text, err := os.ReadFile(path)
+	text, err := secret.ReadAnyMode(path)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("key %s: %w", path, err)
 	}
 	public, _, _, _, err := ssh.ParseAuthorizedKey(text)
 	if err != nil {

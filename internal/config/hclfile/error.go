@@ -10,13 +10,15 @@ import (
 	"github.com/hashicorp/hcl/v2"
 
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/remedy"
 )
 
 // Error is everything that is wrong with a cluster file, with the sources to show it in.
 // Snippets are redacted where the file holds a secret.
 type Error struct {
-	Diags hcl.Diagnostics // never empty; in the order of the file
-	files map[string]*hcl.File
+	Diags   hcl.Diagnostics // never empty; in the order of the file
+	files   map[string]*hcl.File
+	actions map[*hcl.Diagnostic]remedy.Actions // set by [Error.Completed]
 }
 
 // NewError shows diags in those files.
@@ -37,13 +39,13 @@ func (e *Error) Error() string {
 	return strings.TrimRight(b.String(), "\n")
 }
 
-// MapDetails returns a copy of e in which each diagnostic has the detail that change returns for it.
-func (e *Error) MapDetails(change func(string) string) *Error {
-	out := &Error{files: e.files}
+// Completed returns a copy of e as it is printed for the operator's call.
+func (e *Error) Completed(call remedy.Call) *Error {
+	out := &Error{files: e.files, actions: map[*hcl.Diagnostic]remedy.Actions{}}
 	for _, d := range e.Diags {
-		changed := *d
-		changed.Detail = change(d.Detail)
-		out.Diags = append(out.Diags, &changed)
+		shown := new(*d)
+		shown.Detail, out.actions[shown] = call.Parse(d.Detail)
+		out.Diags = append(out.Diags, shown)
 	}
 	return out
 }
@@ -74,6 +76,7 @@ type jsonDiagnostic struct {
 	Detail   string     `json:"detail,omitempty"`
 	Range    *jsonRange `json:"range,omitempty"`
 	Snippet  string     `json:"snippet,omitempty"` // the line that range starts on
+	remedy.Actions
 }
 
 type jsonRange struct {
@@ -94,7 +97,7 @@ func (e *Error) MarshalJSON() ([]byte, error) {
 		Diagnostics []jsonDiagnostic `json:"diagnostics"`
 	}{}
 	for _, d := range e.Diags {
-		jd := jsonDiagnostic{Severity: "error", Summary: d.Summary, Detail: d.Detail}
+		jd := jsonDiagnostic{Severity: "error", Summary: d.Summary, Detail: d.Detail, Actions: e.actions[d]}
 		if d.Severity == hcl.DiagWarning {
 			jd.Severity = "warning"
 		}

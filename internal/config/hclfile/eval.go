@@ -57,6 +57,9 @@ func (r *Reader) eval(expr hcl.Expression, s scope) (v cty.Value, ok bool) {
 		r.diags = append(r.diags, diags...)
 		return cty.DynamicVal, false
 	}
+	if !v.IsWhollyKnown() && !r.restsOnFailed(expr, s) { // as for contains(list, null)
+		r.Errorf(expr.Range(), "No value", "This expression has no value, probably because a function in it was given null. Give that a value, such as \"\".")
+	}
 	return v, v.IsWhollyKnown()
 }
 

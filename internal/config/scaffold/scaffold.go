@@ -13,6 +13,7 @@ import (
 	"strings"
 	"text/template"
 
+	"github.com/slipway/slipway/internal/base/secret"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/hclfile"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -85,6 +86,9 @@ func (a Answers) Check(path string) error {
 // KeyPath validates the SSH private key at path, and returns the path to write into a cluster file: absolute, or
 // starting with "~/" if the key is below the home directory.
 func KeyPath(path string) (string, error) {
+	if secret.IsEnv(path) {
+		return path, config.CheckPrivateKey(path)
+	}
 	home, err := os.UserHomeDir()
 	if err != nil {
 		home = "" // then ~ has no meaning

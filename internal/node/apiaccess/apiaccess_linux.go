@@ -414,8 +414,8 @@ func deny(w http.ResponseWriter, r *http.Request) {
 	}
 	review.Status = authorizationv1.SubjectAccessReviewStatus{Denied: true, Reason: access.Reason}
 	if name, isNode := strings.CutPrefix(review.Spec.User, access.NodePrefix); isNode {
-		review.Status.Reason += ", with all others of this node's name. An administrator can allow the name again: " +
-			"`slipway certs revoke --undo node/" + name + "`"
+		review.Status.Reason += ", with all others of this node's name. An administrator can allow the name again: " + // not a message of slipway: the API server sends it
+			"slipway certs revoke --undo node/" + name
 	}
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(review) // without an answer, the API server denies by itself
