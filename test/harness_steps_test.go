@@ -22,7 +22,7 @@ import (
 // steps in their order. It returns the steps that took five seconds or more, as "NAME 12 s".
 func (c *cluster) recordSteps(cmd *exec.Cmd) (check func() (slow []string)) {
 	runsPlan := slices.Contains([]string{"apply", "rollback", "destroy"}, cmd.Args[1]) || cmd.Args[1] == "backup" && cmd.Args[2] == "restore"
-	if !runsPlan || slices.Contains(cmd.Args, "--log") {
+	if !runsPlan || slices.Contains(cmd.Args, "--log") || slices.Contains(cmd.Args, "--dry-run") {
 		return func() []string { return nil }
 	}
 	path := filepath.Join(c.t.TempDir(), "events.log")

@@ -48,7 +48,7 @@ func LoadKeys(ctx context.Context, f *fleet.Fleet) (absent *status.Status, _ err
 func newStatus(f *fleet.Fleet) *status.Status {
 	return &status.Status{
 		Cluster: f.Cluster.Name, Kubernetes: f.Cluster.Kubernetes, Time: time.Now(), Health: status.Absent,
-		Endpoint: f.Cluster.Endpoint.String(),
+		Endpoint: f.Cluster.EndpointText(),
 	}
 }
 

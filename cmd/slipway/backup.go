@@ -174,7 +174,7 @@ func readRecipients(texts, files []string) ([]archive.Recipient, error) {
 	for _, text := range texts {
 		r, err := archive.ParseRecipient(text)
 		if err != nil {
-			return nil, fmt.Errorf("--recipients: %w", err)
+			return nil, exit.Errorf(exit.Input, "--recipients: %w", err).WithRemedy("a file of keys is given with --recipients-file")
 		}
 		out = append(out, r)
 	}

@@ -66,7 +66,7 @@ Plan and apply always cover the whole cluster, and install from a bundle beside 
 A word means the same in every command that has it:
   -f FILE           the cluster file, by default cluster.hcl; repeat it for a cluster in several files
   --var NAME=VALUE  a variable of the cluster file; --var-file FILE reads several
-  NODE… or -l       nodes for maintain, node and certs renew, by name or by label: -l rack=a
+  NODE… or -l       where a command takes nodes: by name, or by label as in -l rack=a
   --dry-run         show what a command would change, and change nothing
   --yes             do not ask
   --gone NODE       this machine is dead for good
@@ -93,13 +93,13 @@ Environment:
   SLIPWAY_SSH_CONFIG      a file to read instead of ~/.ssh/config, or "none"
   NO_COLOR                any value turns colours off`,
 		Example: `  slipway new --name prod --control-planes A,B,C --workers D,E --endpoint ADDRESS
-  slipway node scan                          accept the machines' SSH host keys
+  slipway node scan                          accept the SSH host keys of all new machines
   slipway apply                              after each edit: a node added or deleted, a new version
   slipway apply --gone cp-2                  after you have replaced a dead node in the file
   slipway node out w-1                       drain it; node in brings it back
   slipway node power cycle w-1               through its BMC
-  slipway maintain w-1 --reboot always
-  slipway backup create --recipients KEY     etcd and the keys, encrypted to an age or SSH key
+  slipway maintain w-1 --reboot always       one machine at a time, unless the file allows more
+  slipway backup create PATH --recipients-file KEY.pub
   slipway backup restore BACKUP
   slipway backup undelete -n shop            one namespace, from the newest backup
   slipway kubeconfig --user ann --ttl 30d    then bind a role with kubectl
