@@ -16,15 +16,15 @@ linters:
         leaves:
           files: ["**/internal/base/event/*.go", "**/templates/*.go", "**/internal/base/blob/*.go", "**/internal/check/*.go", "!$test"]
           list-mode: lax
-          allow: [github.com/slipway/slipway/internal/base/durable, github.com/slipway/slipway/internal/check$]
+          allow: [github.com/slipway/slipway/internal/base/durable, github.com/slipway/slipway/internal/base/remedy, github.com/slipway/slipway/internal/check$]
           deny:
-            - {pkg: github.com/slipway/slipway, desc: these packages import nothing of ours but internal/base/durable and internal/check}
+            - {pkg: github.com/slipway/slipway, desc: these packages import nothing of ours but internal/base/durable, remedy and internal/check}
         status:
           files: ["**/internal/check/status/*.go", "!$test"]
           list-mode: lax
-          allow: [github.com/slipway/slipway/internal/check$, github.com/slipway/slipway/internal/node$]
+          allow: [github.com/slipway/slipway/internal/base/remedy, github.com/slipway/slipway/internal/check$, github.com/slipway/slipway/internal/node$]
           deny:
-            - {pkg: github.com/slipway/slipway, desc: a status holds only problems and what machines report}
+            - {pkg: github.com/slipway/slipway, desc: a status holds only problems, remedies and what machines report}
         hcl:
           files: ["**/*.go", "!**/internal/config/hclfile/*.go", "!**/internal/config/*.go", "!$test"]
           deny:

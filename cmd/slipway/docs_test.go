@@ -180,7 +180,13 @@ func TestManualCommands(t *testing.T) {
 			}
 		}
 	}
-	for _, p := range manual(t) {
+	for _, cmd := range commands(newRoot()) {
+		for example := range strings.Lines(cmd.Example) {
+			typed, _, _ := strings.Cut(strings.TrimSpace(example), "  ") // a description follows
+			check(cmd.CommandPath()+" --help", 0, typed, false)
+		}
+	}
+	for _, p := range manual(t, "../../CONTRIBUTING.md", "../../SECURITY.md", "../../test/README.md", "../../distro/README.md") {
 		for _, block := range p.code {
 			for _, l := range typed(block) {
 				check(p.path, l.number, l.text, false)
