@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -109,6 +111,18 @@ type storedPlan struct {
 	Plan       *plan.Plan        `json:"plan"`
 }
 
+// checkFlags refuses files and variables on the command line that are not those of the plan, which would win.
+func (s storedPlan) checkFlags(cmd *cobra.Command, flags *clusterFlags) error {
+	for name, same := range map[string]bool{
+		"file": slices.Equal(flags.files, s.Files), "var": maps.Equal(flags.vars, s.Vars), "var-file": slices.Equal(flags.varFiles, s.VarFiles),
+	} {
+		if !same && given(cmd.Flags().Lookup(name)) {
+			return exit.New(exit.Input, "the plan was saved with other values of --"+name, "leave the flag out, or plan again")
+		}
+	}
+	return nil
+}
+
 func writePlan(path string, s storedPlan) error {
 	text, err := json.MarshalIndent(s, "", "  ")
 	if err != nil {
@@ -191,6 +205,9 @@ or a machine has changed since, or if somebody has applied since.`,
 				}
 				s, err := readPlan(args[0])
 				if err != nil {
+					return err
+				}
+				if err := s.checkFlags(cmd, &flags); err != nil {
 					return err
 				}
 				flags.files, flags.vars, flags.varFiles, options.Saved = s.Files, s.Vars, s.VarFiles, s.Plan

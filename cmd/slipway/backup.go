@@ -200,7 +200,7 @@ func newBackupList() *cobra.Command {
 		Use:   "list [PLACE]",
 		Short: "List backups: time, revision, and whether they are intact",
 		Long: `List shows the backups, newest first, and changes nothing. PLACE is a folder or s3://BUCKET/PREFIX.
-Without it, it reads the places in the cluster file: the directory on every control plane and
+Without PLACE, list reads the places in the cluster file: the directory on every control plane and
 the object store of the backup block, and the folder "backups" in the state directory.
 
 Backups in folders are read completely and checked for damage. For backups in an object store,
@@ -278,7 +278,7 @@ func writeArchives(o *ui.Output, list *backup.ArchiveList) error {
 		}
 		if len(rows) == 0 {
 			fmt.Fprintln(w, "There is no backup.")
-		} else if err := o.Table(nil, []string{"Taken", "Cluster", "Kubernetes", "Revision", "Bytes", "Sound", "Archive"}, rows); err != nil {
+		} else if err := o.Table(nil, []string{"Taken", "Cluster", "Kubernetes", "Revision", "Bytes", "Sound", "Backup"}, rows); err != nil {
 			return err
 		}
 		for _, other := range list.Others {
@@ -327,8 +327,8 @@ Secret. It compares the data with the hash that etcd had when the backup was mad
 of objects with the number of keys in etcd. It does not touch a cluster.
 
 --ca-hash proves that the backup is yours: the certificate authority of your cluster has signed it.
-Without it, the backup may be intact but forged. Keep the hash away from the backups. To print it,
-run slipway backup create or slipway token create --print-join-command. The hash changes when the CA is rotated: an older
+Without it, the backup may be intact but forged. Keep the hash away from the backups. slipway backup
+create prints it. The hash changes when the CA is rotated: an older
 backup needs the older hash.
 
 Verify needs a Linux machine, a bundle of the backup's Kubernetes version, and space in TMPDIR: three

@@ -162,8 +162,8 @@ func newEtcdRemove() *cobra.Command {
 again only as a new member.
 
 Remove always refuses if the remaining healthy voters would not be a majority. A healthy member of a
-declared control plane needs --accept healthy-member. To remove a machine that works, run slipway reset on it
-instead.
+declared control plane needs --accept healthy-member. To remove a machine that works, run slipway
+reset on it instead.
 
 First it saves a verified snapshot in the state directory. --accept no-snapshot skips this.
 
@@ -228,8 +228,8 @@ func newEtcdAlarmDisarm() *cobra.Command {
 		Use:   "disarm",
 		Short: "Clear all alarms after you fixed the cause",
 		Long: `Disarm clears all alarms and lists them. If the cause is not fixed, etcd raises the alarm again.
-CORRUPT is cleared only if every voter was compared and holds the same data, or with --accept corrupt-data: a
-voter that is down may be the one that differs.`,
+CORRUPT is cleared only if every voter was compared and holds the same data, or with --accept
+corrupt-data: a voter that is down may be the one that differs.`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return changeEtcd(cmd, &flags, admin.Disarm(force), func(o *ui.Output, were []status.Alarm, failed error) error {
@@ -319,8 +319,8 @@ its machine is off. Silence does not prove that, so name each machine that does 
 --gone, unless its BMC reports that it is off. No flag overrides a sign of life: a refused SSH
 login, an open port of etcd or the API server, a BMC that reports power, or a ready endpoint.
 
---accept data-loss=NODE gives up the data of a machine that answers. If data is missing because a disk is not
-mounted, mount the disk; give it up only if the disk is lost.
+--accept data-loss=NODE gives up the data of a machine that answers. If data is missing because a
+disk is not mounted, mount the disk; give it up only if the disk is lost.
 
 Recover uses the surviving member with the latest data, or the one that you name with --survivor. It
 shows the age of that data and what it will do, and asks. Then it saves a snapshot of that data,

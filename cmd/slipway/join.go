@@ -28,12 +28,13 @@ func newJoin() *cobra.Command {
 		Use:   "join ENDPOINT",
 		Short: "Join this machine to a cluster as a worker or control plane, without SSH",
 		Long: `Join makes this machine a worker of the cluster whose API answers at ENDPOINT. Run it as root on the
-machine itself. To get the complete command, run slipway token create --print-join-command on a control plane.
+machine itself. To get the complete command, run slipway token create --print-join-command on a
+control plane.
 
 With --control-plane the machine becomes a control plane. The cluster must have an endpoint. The
-certificate key is printed by slipway token create --print-join-command --control-plane, and is valid for two hours. If
-several machines join at once, they wait for one another. All control planes must run the same
-slipway version.
+certificate key is printed by slipway token create --print-join-command --control-plane, and is
+valid for two hours. If several machines join at once, they wait for one another. All control planes
+must run the same slipway version.
 
 The cluster trusts this machine by the token, and this machine trusts the cluster by the hash.
 Neither is stored. Every user of the machine can see arguments in the process list, so the printed
@@ -179,9 +180,9 @@ and its Node are deleted, and everything that Slipway installed is removed. Pods
 stop, so drain the node first: kubectl drain NAME --ignore-daemonsets.
 
 etcd's data cannot be recreated, so it is moved to /var/lib/slipway-removed; --purge deletes it. If
-the cluster does not answer, nothing changes, unless you give --accept stale-node. If etcd would lose its quorum
-without this machine, reset always refuses. Kernel modules stay loaded until the next
-boot.
+the cluster does not answer, nothing changes, unless you give --accept stale-node. If etcd would
+lose its quorum without this machine, reset always refuses. Kernel modules stay loaded until the
+next boot.
 
 Resetting the last control plane destroys the cluster.`,
 		Args: asUsed,

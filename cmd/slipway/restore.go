@@ -53,9 +53,10 @@ Two clusters must never run side by side. Restore stops and cleans old control p
 longer in the file, if they answer. If one does not answer, it may be dead or only unreachable:
 confirm with --gone NAME that it is dead for good.
 
-The backup must be signed by the cluster's certificate authority, because a forged one could
-contain anything. If neither the state directory nor a machine has that authority, give its hash
-with --ca-hash. Use --accept unproven-backup only if you know where the backup comes from. You need it for
+The backup must be signed by the cluster's certificate authority, because a forged one could contain
+anything. If neither the state directory nor a machine has that authority, give its hash with
+--ca-hash. Use --accept unproven-backup only if you know where the backup comes from. You need it
+for
 
   - backups whose authority is not known, and whose hash you do not have;
   - snapshots outside the folder "snapshots" in the state directory;
@@ -153,7 +154,7 @@ func restoreRows(p *restore.Plan, now time.Time) [][]string {
 		signed = "by a RETIRED key: a thief of that key can forge a backup"
 	}
 	rows := [][]string{
-		{"archive", filepath.Base(p.File)},
+		{"backup", filepath.Base(p.File)},
 		{"taken", fmt.Sprintf("%s, %s ago", p.Taken.Local().Format(time.DateTime), now.Sub(p.Taken).Round(time.Second))},
 		{"signed", signed},
 		{"Kubernetes", cmp.Or(p.Version, "not known")},

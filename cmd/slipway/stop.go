@@ -92,7 +92,8 @@ switch machines without a bmc block on yourself. When all nodes are Ready, it un
 and waits until your workloads are available as before.
 
 If some machines are late, the workloads start without them once enough workers are back and
---grace-period has passed. Start then names those machines, and ends with exit code 8. Run it again when they are up.
+--grace-period has passed. Start then names those machines, and ends with exit code 8. Run it again
+when they are up.
 
 Workers that were down or out for maintenance before slipway stop are left alone. Start also works
 after a power cut that nobody had planned.`,

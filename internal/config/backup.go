@@ -61,7 +61,7 @@ func (d *draft) readBackup(s hclfile.Section) *Backup {
 		b.Recipients = append(b.Recipients, strings.TrimSpace(it.Value))
 	}
 	if dir, ok := s.Text("directory"); ok {
-		if problem := checkDirectory(dir, "archives", defaultDirectory); problem != "" {
+		if problem := checkDirectory(dir, "backups", defaultDirectory); problem != "" {
 			d.Errorf(s.At("directory"), "Bad directory", "%s.", problem)
 		}
 		b.Directory = path.Clean(dir)

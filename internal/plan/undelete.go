@@ -7,7 +7,7 @@ import (
 
 // Undelete lists the objects that slipway backup undelete restores from an archive. The command prints it with -o json.
 type Undelete struct {
-	Archive string     `json:"archive"`
+	Archive string     `json:"backup"`
 	Taken   time.Time  `json:"taken"`
 	Applied bool       `json:"applied"`
 	Objects []Recovery `json:"objects"`

@@ -28,7 +28,7 @@ import (
 
 // ArchiveList lists the archives that were found, newest first, as "slipway backup list -o json" prints it.
 type ArchiveList struct {
-	Archives []Archive               `json:"archives"`
+	Archives []Archive               `json:"backups"`
 	Others   []OtherWriter           `json:"others,omitempty"` // other clusters with the same CA whose archives retention never deletes
 	Unread   []UnreadLocation        `json:"unread,omitempty"` // locations that could not be listed
 	signers  map[string]pki.CAStatus // the cluster's present and former CAs; nil if they are not known
@@ -229,7 +229,7 @@ func fetch(ctx context.Context, f *fleet.Fleet, a Archive, dir *scratch.Dir) (st
 // restored from, or a restored copy.
 type OtherWriter struct {
 	Writer   string `json:"writer"` // etcd cluster ID, in hex
-	Archives int    `json:"archives"`
+	Archives int    `json:"backups"`
 }
 
 // others counts the archives that this cluster's backups never delete, because another cluster wrote them.

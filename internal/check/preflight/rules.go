@@ -134,7 +134,7 @@ func (j *judge) occupied() {
 		return
 	}
 	if f.Cluster != "" {
-		j.fail("`slipway reset` on that machine, or `slipway destroy` with the file and the state directory of its cluster, or use another machine", "belongs to another Slipway cluster (id %s, node %s)", f.Cluster, f.Node)
+		j.fail("`slipway reset` on that machine, or `slipway destroy -f FILE` with the file and the state directory of its cluster, or use another machine", "belongs to another Slipway cluster (id %s, node %s)", f.Cluster, f.Node)
 		return
 	}
 	j.software()

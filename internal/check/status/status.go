@@ -112,10 +112,10 @@ type Backups struct {
 type BackupRun struct {
 	Node     string    `json:"node"`
 	Began    time.Time `json:"began"`
-	Ahead    bool      `json:"ahead,omitempty"`   // Began is in the future, so a clock is or was wrong
-	Seconds  float64   `json:"seconds"`           // duration
-	Archive  string    `json:"archive,omitempty"` // the archive's name
-	Places   []string  `json:"places,omitempty"`  // where the archive is stored
+	Ahead    bool      `json:"ahead,omitempty"`  // Began is in the future, so a clock is or was wrong
+	Seconds  float64   `json:"seconds"`          // duration
+	Archive  string    `json:"backup,omitempty"` // the archive's name
+	Places   []string  `json:"places,omitempty"` // where the archive is stored
 	Bytes    int64     `json:"bytes,omitempty"`
 	Revision int64     `json:"revision,omitempty"` // etcd's revision in the archive
 	Kept     []string  `json:"kept,omitempty"`     // where old archives could not be deleted, and why
