@@ -17,8 +17,10 @@ func TestDryRuns(t *testing.T) {
 	c := newCluster(t, "dryrun", "10.59.10", "cp-1=11", "w-1=21", "w-2=22")
 	bmc := strings.Replace(c.bmcBlock("w-1"), "lab/bmc-password", "env:BMC_PASSWORD", 1)
 	file := c.writeSingle(nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21", `labels = { rack = "a" }`, bmc))
+	const scheduler = `variable "verbosity" {}
+component "kube-scheduler" { flags = { v = var.verbosity } }`
 	more := filepath.Join(c.dir, "more.hcl")
-	if err := os.WriteFile(more, []byte("variable \"pods\" {}\nkubelet { max_pods = var.pods }\n"), 0o600); err != nil {
+	if err := os.WriteFile(more, []byte(scheduler), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	password, err := os.ReadFile(filepath.Join(c.labDir(), "bmc-password"))
@@ -27,7 +29,7 @@ func TestDryRuns(t *testing.T) {
 	}
 	t.Setenv("BMC_PASSWORD", string(password))
 	t.Setenv("SLIPWAY_FILE", file+":"+more)
-	t.Setenv("SLIPWAY_VAR_pods", "100")
+	t.Setenv("SLIPWAY_VAR_verbosity", "1")
 	c.must("apply")
 	identity, recipient := c.key("identity")
 	c.kubectl("create", "configmap", "lost")
@@ -49,7 +51,7 @@ func TestDryRuns(t *testing.T) {
 	}
 	before := state()
 	id, _, _ := strings.Cut(printed.token, ".")
-	for line := range strings.Lines(`apply --var pods=90
+	for line := range strings.Lines(`apply --var verbosity=2
 		destroy --purge
 		maintain -l rack=a --reboot always
 		stop
