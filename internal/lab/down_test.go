@@ -50,9 +50,9 @@ func TestRemedyOfABrokenMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, l := range map[string]*Lab{
-		"slipway lab down b` removes":                {dir: filepath.Join(here, "build/lab"), state: state{Name: "default"}},
-		"slipway lab down --name two b` removes":     {dir: filepath.Join(here, "build/lab-two"), state: state{Name: "two"}},
-		"slipway lab down --dir /srv/lab b` removes": {dir: "/srv/lab", state: state{Name: "two"}},
+		"`slipway lab down b` removes":                {dir: filepath.Join(here, "build/lab"), state: state{Name: "default"}},
+		"`slipway lab down --name two b` removes":     {dir: filepath.Join(here, "build/lab-two"), state: state{Name: "two"}},
+		"`slipway lab down --dir /srv/lab b` removes": {dir: "/srv/lab", state: state{Name: "two"}},
 	} {
 		l.state.Machines = []Machine{{Name: "b", Address: netip.MustParseAddr("10.77.0.2")}}
 		if got := exit.Remedy(bootError(errors.New("no boot"), l.instance(0))); !strings.HasPrefix(got, want) {

@@ -75,7 +75,7 @@ func TestGuardLiving(t *testing.T) {
 			switch {
 			case c.refuse == "" && err != nil:
 				t.Error(err)
-			case c.refuse != "" && (!errors.Is(err, operation.ErrRecovery) || exit.Code(err) != exit.Quorum || !strings.Contains(err.Error(), c.refuse) || !strings.Contains(exit.Remedy(err), "--abandon calls")):
+			case c.refuse != "" && (!errors.Is(err, operation.ErrRecovery) || exit.Code(err) != exit.Quorum || !strings.Contains(err.Error(), c.refuse) || !strings.Contains(exit.Remedy(err), "--abandon` calls")):
 				t.Errorf("%v", err)
 			}
 		})
