@@ -126,14 +126,18 @@ func (c *cluster) verdict(command string) string {
 }
 
 // repairCommand matches a command that changes something, and needs no editor.
-var repairCommand = regexp.MustCompile(`^(slipway (apply|etcd alarm)|(slipway )?kubectl .*\b(delete|uncordon|taint)\b|` +
+var repairCommand = regexp.MustCompile(`^(slipway (apply|etcd alarm|etcd defrag)|(slipway )?kubectl .*\b(delete|uncordon|taint)\b|` +
 	`(crictl|for|ip|kill|mv|sysctl|systemctl) |mount -|\w+=)`)
 
 // runRemedy runs the command at the end of a finding's remedy, and reports whether there is one that repairs. slipway runs
 // here, kubectl on cp-1, and any other program on the finding's machine.
 func (c *cluster) runRemedy(f status.Finding) bool {
-	parts := strings.Split(f.Remedy, ": ")
-	command := parts[len(parts)-1]
+	var command string
+	for first := range slices.Backward(f.Commands) {
+		if chain := strings.Join(f.Commands[first:], " && "); strings.HasSuffix(f.Remedy, chain) {
+			command = chain
+		}
+	}
 	if !repairCommand.MatchString(command) {
 		return false
 	}

@@ -66,7 +66,6 @@ component "kube-scheduler" { flags = { v = var.verbosity } }`
 		certs renew
 		certs revoke admin
 		certs rotate
-		certs extend
 		kubeconfig --user ann
 		token create --control-plane
 		token delete ` + id + `
@@ -74,6 +73,7 @@ component "kube-scheduler" { flags = { v = var.verbosity } }`
 		drill power-loss`) {
 		c.part(strings.TrimSpace(line), func(*testing.T) { c.want(2, append(strings.Fields(line), "--dry-run", "--yes")...) })
 	}
+	c.says(c.run("certs", "extend", "--dry-run"), 0, "Nothing to do") // the CAs are new
 	c.part("by hand", func(*testing.T) {
 		c.by("w-2", 2, "", "init --single --bundle slipway.bundle --dry-run")
 		c.by("w-2", 2, "nothing was changed", printed.withoutHash()+printed.hash+" --dry-run")

@@ -99,7 +99,7 @@ func IsForeign(err error) bool { return errors.Is(err, node.ErrForeign) }
 // ownerRemedy returns what the user should do about a machine of owner that a command took for request.
 func ownerRemedy(owner, request node.Owner, stateDir string) string {
 	const check = "nothing was changed. Check the node's address in the cluster file. "
-	aside := fmt.Sprintf("If the machines are right and the state directory is not, move it away: mv %s %[1]s.old",
+	aside := fmt.Sprintf("If the machines are right and the state directory is not, move it away: `mv %s %[1]s.old`",
 		stateDir)
 	switch {
 	case owner.ClusterName != "" && request.ClusterName != "" && owner.ClusterName != request.ClusterName:

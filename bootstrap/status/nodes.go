@@ -279,7 +279,7 @@ func strayEndpoints(c *config.Cluster, machines []*fleet.Machine) (problems []ch
 		problems = append(problems, check.Problem{
 			Topic: check.TopicEndpoint, Node: m.Node.Name,
 			What:   fmt.Sprintf("has the endpoint's address %s, but is not a load balancer", c.Endpoint.Addr()),
-			Remedy: fmt.Sprintf("on the machine: ip address flush to %s", c.Endpoint.Addr()),
+			Remedy: fmt.Sprintf("on the machine: `ip address flush to %s`", c.Endpoint.Addr()),
 		})
 	}
 	return problems

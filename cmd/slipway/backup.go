@@ -156,7 +156,7 @@ those of other clusters or from before a restore (slipway backup list --help), a
 // declaredRecipients are those of the file's backup block, which are wanted where no flag names any.
 func declaredRecipients(c *config.Cluster) (out []archive.Recipient, err error) {
 	if c.Backup == nil {
-		return nil, errors.New("name at least one recipient, with --recipients age1…, --recipients-file, or in the backup block of the cluster's file: the backup holds the cluster's keys, which are sealed to them. To make one: age-keygen -o key.txt")
+		return nil, errors.New("name at least one recipient, with --recipients age1…, --recipients-file, or in the backup block of the cluster's file: the backup holds the cluster's keys, which are sealed to them. To make one: `age-keygen -o key.txt`")
 	}
 	for _, text := range c.Backup.Recipients {
 		r, err := archive.ParseRecipient(text)

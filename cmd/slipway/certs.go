@@ -484,7 +484,12 @@ only that machine, does not ask, and names the machines that are left.`,
 }
 
 func extendOverSSH(r runner, signed []byte) error {
-	show := func(e *rotate.Extension) error { return r.out.Table(e, []string{"STEP", "DOES"}, stepRows(e.Steps)) }
+	show := func(e *rotate.Extension) error {
+		if len(e.Steps) == 0 {
+			return r.out.Table(e, nil, nil)
+		}
+		return r.out.Table(e, []string{"STEP", "DOES"}, stepRows(e.Steps))
+	}
 	r.alwaysAsks = true
 	e, err := operate(r, rotate.Extend(signed), show)
 	if err != nil {

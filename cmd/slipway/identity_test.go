@@ -74,10 +74,12 @@ func TestEveryCommandIsClassified(t *testing.T) {
 	walk(newRoot())
 }
 
-// readOnlyMachine is the forced command of an SSH server. It serves the files below a folder, and logs every other request.
+// readOnlyMachine is the forced command of an SSH server. It serves the files below a folder, says that it has no
+// agent, and logs every other request. A command asks for the agent while it reads the machine's owner.
 const readOnlyMachine = `root=%q
 case "$SSH_ORIGINAL_COMMAND" in
 *slipway-fetch*) eval "$(printf %%s "$SSH_ORIGINAL_COMMAND" | sed "s#/etc/kubernetes#$root&#g; s#/var/lib/slipway#$root&#g")" ;;
+*"exec test -x /var/lib/slipway/bin/slipway-"????????????????\') exit 1 ;;
 *) echo "$SSH_ORIGINAL_COMMAND" >>"$root/refused"; exit 1 ;;
 esac
 `

@@ -209,7 +209,7 @@ func requireTools(tools ...tool) error {
 	var faults []error
 	for _, t := range tools {
 		if _, err := lookTool(t.name); err != nil {
-			faults = append(faults, fmt.Errorf("%s is not installed: apt-get install %s", t.name, t.apt))
+			faults = append(faults, fmt.Errorf("%s is not installed: `apt-get install %s`", t.name, t.apt))
 		}
 	}
 	return errors.Join(faults...)

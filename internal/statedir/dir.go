@@ -184,7 +184,7 @@ func checkModes(dir string) error {
 		return fmt.Errorf("state directory %s is not a directory: name another by \"state\" in the cluster block, or move the file away", dir)
 	}
 	if err := safefile.CheckOwner(dir, info); err != nil {
-		return fmt.Errorf("the state directory holds the cluster's keys, which its owner can read and exchange: %w: if it is this cluster's, run chown -R %d %s", err, os.Geteuid(), dir)
+		return fmt.Errorf("the state directory holds the cluster's keys, which its owner can read and exchange: %w: if it is this cluster's, run `chown -R %d %s`", err, os.Geteuid(), dir)
 	}
 	var loose []string
 	err = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
@@ -218,6 +218,6 @@ func checkModes(dir string) error {
 		more = fmt.Sprintf(" and %d more", len(loose)-shown)
 		loose = loose[:shown]
 	}
-	return fmt.Errorf("the state directory holds the cluster's keys, but others can read %s%s: run chmod -R go-rwx %s",
+	return fmt.Errorf("the state directory holds the cluster's keys, but others can read %s%s: run `chmod -R go-rwx %s`",
 		strings.Join(loose, ", "), more, dir)
 }

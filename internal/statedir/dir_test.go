@@ -101,7 +101,7 @@ func TestModes(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := Open(path)
-	wantError(t, err, path+" (0750)", "run chmod -R go-rwx "+path)
+	wantError(t, err, path+" (0750)", "run `chmod -R go-rwx "+path)
 	if err := os.Chmod(path, 0o700); err != nil {
 		t.Fatal(err)
 	}

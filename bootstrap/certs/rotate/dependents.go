@@ -228,7 +228,8 @@ func (old oldKeys) findInObjects(ctx context.Context, client *kube.Client) (foun
 	if err := client.EachSecret(ctx, func(s *corev1.Secret) error {
 		remedy := replace
 		if s.Type == corev1.SecretTypeServiceAccountToken {
-			remedy = fmt.Sprintf(`kubectl -n %s patch secret %s -p '{"data":{"token":null}}', and hand out the new token`, s.Namespace, s.Name)
+			remedy = fmt.Sprintf("`kubectl -n %s patch secret %s -p '%s'`, and hand out the new token",
+				s.Namespace, s.Name, `{"data":{"token":null}}`)
 		}
 		add("Secret "+s.Namespace+"/"+s.Name, remedy, slices.Collect(maps.Values(s.Data))...)
 		return nil

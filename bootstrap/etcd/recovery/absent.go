@@ -90,7 +90,7 @@ func guardNames(ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine, fl
 		if _, _, err := quorum.AskMember(ctx, f, m); err == nil {
 			return operation.RecoveryError(exit.Failed, flag+" names "+m.Node.Name+", whose etcd member runs",
 				"leave it out. If its data is no good all the same, name it with `--accept data-loss`, and stop it there first: "+
-					"mv /etc/kubernetes/manifests/etcd.yaml /root/")
+					"`mv /etc/kubernetes/manifests/etcd.yaml /root/`")
 		}
 	}
 	return nil

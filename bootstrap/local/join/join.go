@@ -298,5 +298,5 @@ func guardClock(skew time.Duration) error {
 		direction = "ahead of"
 	}
 	return fleet.UnfitError(name, fmt.Sprintf("its clock is %s %s the cluster's: certificates would not be valid yet, or no longer", skew.Abs().Round(time.Second), direction),
-		"set up time synchronisation (apt-get install chrony), here or on the control planes, and join again")
+		"set up time synchronisation (`apt-get install chrony`), here or on the control planes, and join again")
 }

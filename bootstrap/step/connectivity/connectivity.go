@@ -341,7 +341,7 @@ func judgeProbes(probes []*probe) (function *status.FunctionalTests, problems []
 		problem := brokenPaths(slices.Compact(broken))
 		if !slices.ContainsFunc(silentAddresses, netip.Addr.Is4) {
 			problem.What += " over IPv6"
-			problem.Remedy = "look at firewalls (nft list ruleset) and ip -6 route; IPv6 needs ICMPv6, and VXLAN needs UDP port 8472"
+			problem.Remedy = "look at firewalls (`nft list ruleset`) and `ip -6 route`; IPv6 needs ICMPv6, and VXLAN needs UDP port 8472"
 		}
 		problems = append(problems, problem)
 	}
@@ -349,7 +349,7 @@ func judgeProbes(probes []*probe) (function *status.FunctionalTests, problems []
 		problems = append(problems, check.Problem{
 			Topic: check.TopicServices, Nodes: services.nodes,
 			What: "Services do not answer on " + fleet.JoinWithAnd(services.nodes), Evidence: []string{services.why},
-			Remedy: "look at the firewall there (nft list ruleset), " +
+			Remedy: "look at the firewall there (`nft list ruleset`), " +
 				"and at `kubectl -n kube-system logs -l k8s-app=kube-proxy --prefix`",
 		})
 	}
@@ -377,7 +377,7 @@ func refusesPings(probes []*probe, peer vantage) bool {
 
 // brokenPaths names the node that is at one end of all of them, if there is exactly one.
 func brokenPaths(paths [][2]string) check.Problem {
-	const remedy = "look at firewalls (nft list ruleset), ip route, and sysctl net.ipv4.ip_forward; VXLAN needs UDP port 8472"
+	const remedy = "look at firewalls (`nft list ruleset`), `ip route`, and `sysctl net.ipv4.ip_forward`; VXLAN needs UDP port 8472"
 	common, shown := slices.Clone(paths[0][:]), []string{}
 	for _, p := range paths {
 		common = slices.DeleteFunc(common, func(name string) bool { return name != p[0] && name != p[1] })

@@ -277,7 +277,7 @@ const distrust = "if that happens again, the machine may be compromised: remove 
 
 // reregisterRemedy is for a wrong range. The podCIDR of a Node cannot be changed.
 func reregisterRemedy(node string) string {
-	return "kubectl delete node " + node + "; then reboot the machine, which registers again and gets a free range; " + distrust
+	return "`kubectl delete node " + node + "`; then reboot the machine, which registers again and gets a free range; " + distrust
 }
 
 func outsideRemedy(node string) string {
@@ -286,8 +286,8 @@ func outsideRemedy(node string) string {
 
 // reannounceRemedy is for wrong annotations. flannel writes them when it starts.
 func reannounceRemedy(node string) string {
-	return "kubectl -n kube-system delete pod -l k8s-app=flannel --field-selector spec.nodeName=" + node + "; " + distrust
+	return "`kubectl -n kube-system delete pod -l k8s-app=flannel --field-selector spec.nodeName=" + node + "`; " + distrust
 }
 
 const sharedMACRemedy = "one of the two machines has copied the other's MAC and may be compromised; " +
-	"restart flannel, which announces MACs that cannot be taken: kubectl -n kube-system rollout restart daemonset flannel"
+	"restart flannel, which announces MACs that cannot be taken: `kubectl -n kube-system rollout restart daemonset flannel`"

@@ -98,7 +98,8 @@ func (p *Plan) rebind(claim *step, volume *Object) {
 		claim.Refused = fmt.Sprintf("its volume %s now belongs to the claim %s/%s", name, by.namespace, by.name)
 		return
 	case volume.GetDeletionTimestamp() != nil || !retained(volume) && volume.text("spec", "claimRef", "uid") != "":
-		claim.Refused = fmt.Sprintf(`its volume is being deleted. To keep what is left: kubectl patch pv %s -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'`, name)
+		claim.Refused = fmt.Sprintf("its volume is being deleted. To keep what is left: `kubectl patch pv %s -p '%s'`",
+			name, `{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`)
 		return
 	}
 	claim.want.table("spec")["volumeName"] = name

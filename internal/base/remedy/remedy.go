@@ -28,9 +28,13 @@ type Actions struct {
 // operator's call. A nil Call adds none.
 type Call func(args []string) (flags []string)
 
+// programs are the words with which a command in a remedy can begin.
+const programs = "age-keygen|apt-get|cd|chmod|chown|crictl|dnf|du|find|firewall-cmd|for|hostnamectl|install|ip|journalctl|kill|" +
+	"kubeadm|kubectl|make|mount|mv|nft|ps|rm|slipway|ss|ssh-keygen|sudo|sysctl|systemctl|systemd-cgtop|timedatectl"
+
 var (
 	quoted  = regexp.MustCompile("`[^`]+`")
-	command = regexp.MustCompile(`^(slipway|sudo|kubectl|systemctl|journalctl|crictl|mount|mv|chmod|make) `)
+	command = regexp.MustCompile(`^(` + programs + `) |^\w+=\$\(`) // or with an assignment
 	edit    = regexp.MustCompile(`^[a-z_]+ [={]`)
 )
 

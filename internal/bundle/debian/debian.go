@@ -199,7 +199,7 @@ func (d Unpacker) mmdebstrap(ctx context.Context, args ...string) ([]byte, error
 	cmd.WaitDelay = 30 * time.Second
 	out, err := cmd.CombinedOutput()
 	if errors.Is(err, exec.ErrNotFound) {
-		return nil, errors.New("mmdebstrap, which unpacks Debian's packages into images, is not installed: apt-get install mmdebstrap")
+		return nil, errors.New("mmdebstrap, which unpacks Debian's packages into images, is not installed: `apt-get install mmdebstrap`")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("mmdebstrap: %w\n%s", err, out[max(0, len(out)-2000):])

@@ -246,7 +246,7 @@ func reloadRemedy(port uint16) string {
 		return "if that lasts for more than a minute, on the machine: `systemctl restart kubelet`"
 	}
 	return fmt.Sprintf("if that lasts for more than a minute, restart the program that this names on the machine: "+
-		"ss -ltnp sport = :%d", port)
+		"`ss -ltnp sport = :%d`", port)
 }
 
 // The limits of a merged problem, and of what one machine may add.

@@ -65,7 +65,7 @@ func brokenEtcd(e *Evidence, f *finding, p node.ProgramStatus) *finding {
 		f.maybeFrom(ofControlPlanes(e, etcdProcess)...).fix("check port 2380 between the control planes; `slipway etcd status` says more")
 	case p.PID != 0 && p.Stall == "":
 		f.fix("restart it. If it hangs again while the other members are healthy, replace it with "+
-			"`slipway etcd remove %s` and `slipway apply`. To restart it, on the machine: kill -KILL %d", word(f.Node), p.PID)
+			"`slipway etcd remove %s` and `slipway apply`. To restart it, on the machine: `kill -KILL %d`", word(f.Node), p.PID)
 	}
 	return f
 }

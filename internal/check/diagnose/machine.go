@@ -33,7 +33,7 @@ func checkMachine(e *Evidence, m *Machine) []*finding {
 	}
 	if m.Skew.Abs() > mostSkew {
 		all = append(all, advice(symptom.of(""), "its clock is %s off that of this computer", m.Skew.Abs().Round(time.Second)).
-			seen("it says "+m.Time.UTC().Format(time.DateTime)+" UTC").fix("timedatectl set-ntp true, on the one that is wrong"))
+			seen("it says "+m.Time.UTC().Format(time.DateTime)+" UTC").fix("`timedatectl set-ntp true`, on the one that is wrong"))
 	}
 	if len(m.Hung) > 0 {
 		all = append(all, failure(hardware.of(m.Name), "checks hang on the machine").seen(m.Hung...).fix("look for a dead disk or mount there: `journalctl -k`"))
@@ -126,7 +126,7 @@ func copyRemedy(path string) string {
 	if !manifestPath.MatchString(path) {
 		return "move the copy out of " + layout.Manifests + " on the machine"
 	}
-	return "on the machine: mv --backup=numbered '" + path + "' /root/"
+	return "on the machine: `mv --backup=numbered '" + path + "' /root/`"
 }
 
 func checkPrograms(e *Evidence, m *Machine) (out []*finding) {
@@ -164,14 +164,14 @@ func broken(m *Machine, p node.ProgramStatus, remedy string) *finding {
 	switch p.Stall {
 	case node.Suspended:
 		f.What += ": a signal has suspended it"
-		return f.fix("on the machine: kill -CONT %d", p.PID)
+		return f.fix("on the machine: `kill -CONT %d`", p.PID)
 	case node.WaitsForDisk:
 		f.What += ": it waits for a disk"
-		return f.seen(m.Kernel...).fix("on the machine: stop the heavy writers that systemd-cgtop --order=io shows; " +
+		return f.seen(m.Kernel...).fix("on the machine: stop the heavy writers that `systemd-cgtop --order=io` shows; " +
 			"if there are none, `journalctl -k` shows a failing disk or mount")
 	case node.WaitsForCPU:
 		f.What += ": it gets almost no CPU time"
-		return f.fix("on the machine: stop or limit the programs that systemd-cgtop --order=cpu shows first; "+
+		return f.fix("on the machine: stop or limit the programs that `systemd-cgtop --order=cpu` shows first; "+
 			"if the machine is idle, remove the CPU limit of %s", word(p.Name))
 	}
 	return f.seen(labelled("log", p.LastError)).fix("%s", remedy)

@@ -33,7 +33,7 @@ func checkNetwork(e *Evidence, m *Machine) (out []*finding) {
 		seen(interfaces(m), fmt.Sprintf("%s has MTU %d", widest.Name, widest.MTU)).
 		fix("give all machines on one link the same MTU, or lower mtu in the network block and apply"))
 	add(len(n.Firewall) > 0, suspect(firewall.of(m.Name), "its firewall drops packets, probably those of the cluster").seen(n.Firewall...).
-		fix("nft list ruleset on the machine; nodes need TCP 6443, 10250 and 2379-2380, UDP 8472, VRRP, and forwarding"))
+		fix("`nft list ruleset` on the machine; nodes need TCP 6443, 10250 and 2379-2380, UDP 8472, VRRP, and forwarding"))
 	if m.Role == config.LoadBalancer {
 		return out
 	}
@@ -44,7 +44,7 @@ func checkNetwork(e *Evidence, m *Machine) (out []*finding) {
 		seen("its HTTPS_PROXY is "+n.APIProxy+", and its NO_PROXY lacks the API").
 		fix("remove the variable from the kubelet's drop-ins; if systemd sets it for all services: %s", e.Repair))
 	add(n.CNI != "", failure(cni.of(m.Name), "new pods get no network").seen(n.CNI).fix("%s", cniRemedy(e, n.CNI)))
-	add(n.NoForwarding, failure(podNetwork.of(m.Name), "IP forwarding is off").seen("net.ipv4.ip_forward = 0").fix("on the machine: sysctl -w net.ipv4.ip_forward=1"))
+	add(n.NoForwarding, failure(podNetwork.of(m.Name), "IP forwarding is off").seen("net.ipv4.ip_forward = 0").fix("on the machine: `sysctl -w net.ipv4.ip_forward=1`"))
 	noRules := ""
 	if n.NoProxyRules {
 		noRules = "nftables has no table or chain of kube-proxy"
@@ -58,7 +58,7 @@ func checkNetwork(e *Evidence, m *Machine) (out []*finding) {
 	for _, l := range n.Links {
 		add(l.Down && (layout.IsFlannelTunnel(l.Name) || l.Name == "cni0"), failure(podNetwork.of(m.Name), "the interface %s is down", l.Name).
 			seen("all traffic of pods passes it").
-			fix("run ip link set %s up on the machine, and then: %s", word(l.Name), restartOn("flannel", m.Name)))
+			fix("run `ip link set %s up` on the machine, and then: %s", word(l.Name), restartOn("flannel", m.Name)))
 	}
 	return slices.Concat(out, checkRoutes(e, m), checkPolicyRoutes(e, m))
 }
@@ -72,7 +72,7 @@ var (
 // cniRemedy returns the remedy for trouble with a machine's CNI files.
 func cniRemedy(e *Evidence, trouble string) string {
 	if match := unusableCNIConfig.FindStringSubmatch(trouble); match != nil && !strings.Contains(match[1], "slipway") {
-		return fmt.Sprintf("if that network is in use, restart its pod on this node; if not, on the machine: mv %s %[1]s.unused", match[1])
+		return fmt.Sprintf("if that network is in use, restart its pod on this node; if not, on the machine: `mv %s %[1]s.unused`", match[1])
 	}
 	if noexecCNIPlugin.MatchString(trouble) {
 		return fmt.Sprintf("remove noexec from /etc/fstab; on the machine: `mount -o remount,bind,exec $(findmnt -no TARGET -T %s)`", layout.CNIPlugins)
@@ -186,13 +186,14 @@ func foreignRoutes(m *Machine, first *corev1.Node, peers []*corev1.Node) *findin
 			f.seen(fmt.Sprintf("route %s leads to %s", r.To, cmp.Or(r.Link, "a blackhole")))
 		}
 	}
-	return f.fix("if nothing else needs them, on the machine: for range in %s; do ip route del $range; done", strings.Join(shown, " "))
+	return f.fix("if nothing else needs them, on the machine: `for range in %s; do ip route del $range; done`", strings.Join(shown, " "))
 }
 
 // checkSubnetLeases reports the nodes whose leases flannel ignores. No other finding may hide one as its effect.
 func checkSubnetLeases(e *Evidence) (out []*finding) {
 	for _, r := range e.IgnoredLeases {
-		f := failure(symptom.of(""), "flannel ignores the lease of %s", r.Node).seen(r.Reason).fix("%s", r.Remedy)
+		f := failure(symptom.of(""), "flannel ignores the lease of %s", r.Node).seen(r.Reason)
+		f.Remedy = strings.ReplaceAll(r.Remedy, r.Node, word(r.Node))
 		f.Node = r.Node
 		out = append(out, f)
 	}
@@ -270,7 +271,7 @@ func checkPodAddresses(e *Evidence) (out []*finding) {
 			f.What = "pods use all addresses of the node's range"
 			f.fix("move pods to other nodes, and lower the kubelet's max_pods to %d", size)
 		case e.Status != nil && e.Status.Network != nil: // it is Slipway's pod network
-			f.fix("on the machine: %s", releaseAddresses)
+			f.fix("on the machine: `%s`", releaseAddresses)
 		default:
 			f.fix("delete the leases of the pods that are gone; most pod networks keep them in /var/lib/cni/networks")
 		}

@@ -142,7 +142,7 @@ func addressConflict(m *Machine, owners map[string]string) []*finding {
 				hasOwn = true
 			default:
 				conflict = failure(hardware.of(m.Name), "address conflict: it also has %s, the address of %s", a.Addr(), owner).
-					seen(fmt.Sprintf("its interface %s has %s", l.Name, a)).fix("on the machine: ip address del %s dev %s", a, word(l.Name))
+					seen(fmt.Sprintf("its interface %s has %s", l.Name, a)).fix("on the machine: `ip address del %s dev %s`", a, word(l.Name))
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -35,11 +36,11 @@ func Judge(g node.Gauge) (p check.Problem, low bool) {
 		p.Evidence = []string{fmt.Sprintf("%.0f %% full: %d of %d MiB", 100*share, g.Used>>20, g.Total>>20)}
 	}
 	p.Remedy = map[node.GaugeKind]string{
-		node.DiskSpace: "find what takes it, on the machine: du -xh " + g.Path + " | sort -h | tail",
-		node.Inodes:    "find the many files, on the machine: du -x --inodes " + g.Path + " | sort -n | tail",
-		node.Memory:    "find what takes it, on the machine: ps -eo rss,comm --sort=-rss | head",
-		node.PIDs:      "find what takes them, on the machine: ps -eo nlwp,comm --sort=-nlwp | head",
-		node.Conntrack: fmt.Sprint("sysctl -w net.netfilter.nf_conntrack_max=", 2*g.Total),
+		node.DiskSpace: "find what takes it, on the machine: `du -xh " + sanitize.ShellWord(g.Path) + " | sort -h | tail`",
+		node.Inodes:    "find the many files, on the machine: `du -x --inodes " + sanitize.ShellWord(g.Path) + " | sort -n | tail`",
+		node.Memory:    "find what takes it, on the machine: `ps -eo rss,comm --sort=-rss | head`",
+		node.PIDs:      "find what takes them, on the machine: `ps -eo nlwp,comm --sort=-nlwp | head`",
+		node.Conntrack: fmt.Sprintf("`sysctl -w net.netfilter.nf_conntrack_max=%d`", 2*g.Total),
 		node.EtcdQuota: "`slipway etcd defrag` frees space, and `etcd { quota_gib = … }` in the cluster file allows more; " +
 			"if it is full already: `slipway etcd defrag --compact`",
 	}[g.Kind]

@@ -78,7 +78,7 @@ func MissingVolumesDisk(node, dir, mountPoint string) check.Problem {
 		What: fmt.Sprintf("the disk with its volumes is not mounted at %s, so no volume is made in %s",
 			sanitize.Line(mountPoint), dir),
 		Remedy: fmt.Sprintf("mount it. If it is lost for good, mount another or none, and run on the machine: "+
-			"install -D /dev/null '%s'", strings.ReplaceAll(dir+"/"+layout.VolumesMark, "'", `'\''`)),
+			"`install -D /dev/null '%s'`", strings.ReplaceAll(dir+"/"+layout.VolumesMark, "'", `'\''`)),
 	}
 }
 
@@ -235,7 +235,7 @@ func (j *judge) dataDirectory() {
 			"the disk at its data directory %s is not its own. Its mark says: %s", installed, sanitize.Line(l.ForeignMark))
 	case l.MissingDisk != "" && l.Installed:
 		j.fail(fmt.Sprintf("mount the disk; the node then starts by itself. If the disk is lost, mount another and run: "+
-			"cd %s && mkdir -m 755 containerd kubelet etcd && echo %s | tee %s %s %s", sanitize.ShellWord(installed), sanitize.ShellWord(l.OwnMark),
+			"`cd %s && mkdir -m 755 containerd kubelet etcd && echo %s | tee %s %s %s`", sanitize.ShellWord(installed), sanitize.ShellWord(l.OwnMark),
 			layout.DataMark("containerd"), layout.DataMark("kubelet"), layout.DataMark("etcd")),
 			"the disk of its data directory %s is not mounted", installed)
 	case l.EtcdUnbound:
@@ -249,7 +249,7 @@ func (j *judge) dataDirectory() {
 		return j.machine.Node.Role == config.ControlPlane || dir != layout.DataSource(cmp.Or(l.DataDirectory, declared), layout.Etcd)
 	}
 	move := func(dir string) string {
-		return "name another data_directory, or move it: mv --backup=numbered -T " + sanitize.ShellWord(dir) + " " + sanitize.ShellWord(dir+".old")
+		return "name another data_directory, or move it: `mv --backup=numbered -T " + sanitize.ShellWord(dir) + " " + sanitize.ShellWord(dir+".old") + "`"
 	}
 	for _, u := range l.UnsafePaths {
 		switch {
@@ -257,7 +257,7 @@ func (j *judge) dataDirectory() {
 		case u.NoDirectory:
 			j.fail(move(u.Path), "%s is a link or a file, and must be a directory", sanitize.Line(u.Path))
 		default:
-			j.fail(fmt.Sprintf("name another data_directory, or run: chown -h root %[1]s && chmod go-w %[1]s", sanitize.ShellWord(u.Path)),
+			j.fail(fmt.Sprintf("name another data_directory, or run: `chown -h root %[1]s && chmod go-w %[1]s`", sanitize.ShellWord(u.Path)),
 				"another user than root can write to %s, and could become root through the data directory", sanitize.Line(u.Path))
 		}
 	}

@@ -56,7 +56,7 @@ func TestLayoutsAndOtherSoftware(t *testing.T) {
 		"a data directory in a takeover": {steps{kubeadm, data}, "refused: its data is in /var/lib"},
 		"the disk is not mounted":        {steps{data, func(m *Machine) { m.Facts.Layout.MissingDisk = "/data" }}, "refused: .*: mount /data$"},
 		"an open data directory": {steps{data, func(m *Machine) { m.Facts.Layout.UnsafePaths = []node.UnsafePath{{Path: "/data"}} }},
-			"refused: another user .*chmod go-w /data$"},
+			"refused: another user .*chmod go-w /data`$"},
 		"the disk of another node": {steps{installed, func(m *Machine) { m.Facts.Layout.ForeignMark = "w-9 of staging" }}, "refused: .*is not its own.*w-9 of staging"},
 		"etcd's data is not bound": {steps{installed, func(m *Machine) { m.Facts.Layout.EtcdUnbound = true }}, "refused: .*enable --now kubelet"},
 		"full logs":                {steps{func(m *Machine) { m.Facts.DiskFree[layout.PodLogs] = 0 }}, "refused: 0 MiB free"},

@@ -32,7 +32,7 @@ func (j *judge) paths() {
 	if network.HasFlannel() && network.Backend == "vxlan" {
 		for _, name := range f.RivalTunnels {
 			name = sanitize.Line(name)
-			j.failNew("if no other network needs it: ip link delete dev "+sanitize.ShellWord(name),
+			j.failNew("if no other network needs it: `ip link delete dev "+sanitize.ShellWord(name)+"`",
 				"interface %s holds UDP port %d, which the pod network needs", name, layout.VXLANPort)
 		}
 	}
@@ -66,7 +66,7 @@ func (j *judge) routes() {
 		// flannel adopts the interfaces that an earlier cluster has left.
 		if i := slices.IndexFunc(ranges, r.Captures); i >= 0 && r.Link != "cni0" && !layout.IsFlannelTunnel(r.Link) {
 			j.fail(fmt.Sprintf("give a new cluster another range: %s = … in the network block; or, if nothing needs the route: "+
-				"ip route del %s", name, r.To),
+				"`ip route del %s`", name, r.To),
 				"its route to %s (%s) is inside the range of %s, %s", r.To, cmp.Or(r.Link, "a blackhole"), name, ranges[i])
 		}
 	}
@@ -129,7 +129,7 @@ func (j *judge) firewall() {
 			"its firewall lacks the rules that Slipway would add")
 	}
 	if len(facts.Unsaved) > 0 {
-		j.fail("save it with firewall-cmd --runtime-to-permanent, or drop it with firewall-cmd --reload",
+		j.fail("save it with `firewall-cmd --runtime-to-permanent`, or drop it with `firewall-cmd --reload`",
 			"firewalld must be reloaded once, which would close what is not saved: %s",
 			sanitize.Line(strings.Join(facts.Unsaved, ", ")))
 	}
@@ -156,12 +156,13 @@ func filtersBySource(c *config.Cluster, machines []Machine) bool {
 		slices.ContainsFunc(machines, func(m Machine) bool { return len(m.Facts.Firewall.Tools) > 0 })
 }
 
-// script returns commands as indented lines, each after a line break.
+// script returns commands as indented lines, each after a line break. They come from a machine, so they are not
+// marked as actions, and cannot mark any.
 func script(commands []string) string {
 	var out strings.Builder
 	for _, command := range commands {
 		out.WriteString("\n    " + strings.Map(func(r rune) rune {
-			if !unicode.IsPrint(r) {
+			if !unicode.IsPrint(r) || r == '`' {
 				return -1
 			}
 			return r

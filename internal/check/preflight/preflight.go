@@ -102,8 +102,8 @@ func twins(machines []Machine) []check.Problem {
 	seen := map[string]string{}
 	for _, m := range machines {
 		for _, id := range []struct{ what, value, remedy string }{
-			{"machine-id", m.Facts.MachineID, "rm /etc/machine-id && systemd-machine-id-setup, then reboot"},
-			{"hostname", m.Facts.Hostname, "give each machine its own: hostnamectl hostname NAME"},
+			{"machine-id", m.Facts.MachineID, "`rm /etc/machine-id && systemd-machine-id-setup`, then reboot"},
+			{"hostname", m.Facts.Hostname, "give each machine its own: `hostnamectl hostname NAME`"},
 		} {
 			if first, twice := seen[id.what+id.value]; twice {
 				out = append(out, check.Problem{

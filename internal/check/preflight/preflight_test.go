@@ -85,9 +85,9 @@ func TestTwins(t *testing.T) {
 	machines[1].Facts.MachineID, machines[2].Facts.MachineID = machines[0].Facts.MachineID, machines[0].Facts.MachineID
 	machines[2].Facts.Hostname = machines[1].Facts.Hostname
 	want := []check.Problem{
-		{Node: "lb-1", What: "same hostname as w-1: w-1", Remedy: "give each machine its own: hostnamectl hostname NAME"},
-		{Node: "lb-1", What: "same machine-id as cp-1: id of cp-1", Remedy: "rm /etc/machine-id && systemd-machine-id-setup, then reboot"},
-		{Node: "w-1", What: "same machine-id as cp-1: id of cp-1", Remedy: "rm /etc/machine-id && systemd-machine-id-setup, then reboot"},
+		{Node: "lb-1", What: "same hostname as w-1: w-1", Remedy: "give each machine its own: `hostnamectl hostname NAME`"},
+		{Node: "lb-1", What: "same machine-id as cp-1: id of cp-1", Remedy: "`rm /etc/machine-id && systemd-machine-id-setup`, then reboot"},
+		{Node: "w-1", What: "same machine-id as cp-1: id of cp-1", Remedy: "`rm /etc/machine-id && systemd-machine-id-setup`, then reboot"},
 	}
 	for range 10 { // a map is walked inside
 		if diff := cmp.Diff(want, Check(c, ours, machines)); diff != "" {

@@ -23,7 +23,7 @@ func packagesOf(name string) string {
 	if !known {
 		return ""
 	}
-	return fmt.Sprintf("apt-get install %s, or dnf install %s", packages[0], packages[1])
+	return fmt.Sprintf("`apt-get install %s`, or `dnf install %s`", packages[0], packages[1])
 }
 
 // software refuses other container software and the files of other clusters, on a machine that is in no cluster.
@@ -32,7 +32,7 @@ func (j *judge) software() {
 	var names, commands []string
 	for _, s := range f.Software {
 		if !j.machine.FromKubeadm || s.Name != node.Docker && s.Name != node.Containerd {
-			names, commands = append(names, s.Name+" ("+s.Unit+")"), append(commands, s.Remove)
+			names, commands = append(names, s.Name+" ("+s.Unit+")"), append(commands, sanitize.Line(s.Remove))
 		}
 	}
 	if len(names) > 0 {
@@ -43,17 +43,17 @@ func (j *judge) software() {
 		return
 	}
 	for _, file := range f.Leftovers {
-		move := "mv --backup=numbered " + sanitize.ShellWord(file) + " /root/"
+		move := "`mv --backup=numbered " + sanitize.ShellWord(file) + " /root/`"
 		switch {
 		case strings.HasPrefix(file, "/run/") && len(f.Software) == 0:
-			j.fail("stop the program that listens there: ss -xlp src "+sanitize.ShellWord(file)+" names it", "another containerd runs: %s", file)
+			j.fail("stop the program that listens there: `ss -xlp src "+sanitize.ShellWord(file)+"` names it", "another containerd runs: %s", file)
 		case strings.HasPrefix(file, "/run/"):
 		case path.Dir(file) == layout.PodNetworks && strings.Contains(file, "podman"):
 			j.fail("Podman can stay, and works without the file: "+move, "pods would join Podman's network: %s", file)
 		case path.Dir(file) == layout.PodNetworks:
 			j.fail(move, "pods would join another network: %s", file)
 		default:
-			j.fail("if that cluster is not needed any more: kubeadm reset, or without kubeadm: "+move,
+			j.fail("if that cluster is not needed any more: `kubeadm reset`, or without kubeadm: "+move,
 				"left by another cluster: %s", file)
 		}
 	}
@@ -70,7 +70,7 @@ func (j *judge) staticPods() {
 		own := node.StaticPodID(file.Pod).Name()
 		second := slices.Contains(files, node.StaticPodFile{Path: own, Pod: file.Pod})
 		controlPlane := slices.Contains([]string{"etcd", layout.APIServer, layout.ControllerManager, layout.Scheduler}, file.Pod)
-		move := "on the machine: mv --backup=numbered " + sanitize.ShellWord(file.Path) + " /root/"
+		move := "on the machine: `mv --backup=numbered " + sanitize.ShellWord(file.Path) + " /root/`"
 		switch {
 		case file.Pod == "" || file.Path == own:
 		case controlPlane && j.machine.Node.Role == config.ControlPlane, second && (file.Pod == "haproxy" || file.Pod == "keepalived"):
@@ -91,9 +91,9 @@ func (j *judge) isLike(ids ...string) bool {
 func (j *judge) installCommand(debian, redHat string) string {
 	switch {
 	case j.isLike("debian", "ubuntu"):
-		return "apt-get install " + debian
+		return "`apt-get install " + debian + "`"
 	case j.isLike("rhel", "fedora"):
-		return "dnf install " + redHat
+		return "`dnf install " + redHat + "`"
 	}
 	return "install what Debian calls " + debian + ", and Red Hat " + redHat
 }
@@ -111,7 +111,7 @@ func (j *judge) securityModules() {
 		case j.isLike("debian", "ubuntu"):
 			remedy = "install selinux-policy-default of Debian 13 or later, and keep its modules container and docker enabled"
 		case j.isLike("rhel", "fedora"):
-			remedy = "dnf install container-selinux"
+			remedy = "`dnf install container-selinux`"
 		}
 		if s.Enforcing {
 			j.fail(remedy, "SELinux is enforcing, and its policy has no rules for containers")
@@ -122,7 +122,7 @@ func (j *judge) securityModules() {
 	if s.NoAppArmorParser {
 		remedy := j.installCommand("apparmor", "apparmor-parser")
 		if j.ours {
-			remedy += " && systemctl restart containerd"
+			remedy += ", then `systemctl restart containerd`"
 		}
 		j.warn(remedy, "AppArmor is on, but apparmor_parser is missing: "+
 			"containers get no profile, and pods that ask for one do not start")
@@ -134,9 +134,9 @@ func (j *judge) kernelRemedy(feature string) string {
 	switch {
 	case strings.HasPrefix(feature, "cgroup ") || strings.HasPrefix(feature, "CONFIG_"): // not a module
 	case j.isLike("ubuntu"):
-		return "apt-get install linux-modules-extra-$(uname -r)"
+		return "`apt-get install linux-modules-extra-$(uname -r)`"
 	case j.isLike("rhel", "fedora"):
-		return "dnf install kernel-modules-$(uname -r) kernel-modules-extra-$(uname -r)"
+		return "`dnf install kernel-modules-$(uname -r) kernel-modules-extra-$(uname -r)`"
 	}
 	return "install the distribution's standard kernel and its modules package"
 }

@@ -119,7 +119,7 @@ func (a *Agent) install(ctx context.Context, to, shell, source string, stdin io.
 		return exit.Errorf(exit.Machine, "%s: programs cannot run in %s, as if it were mounted noexec. Each of %s is "+
 			"noexec too, or read-only, or below a directory that others than root can change",
 			a.Host, layout.Agents, strings.Join(layout.AgentFallbacks(), ", ")).
-			WithRemedy(fmt.Sprintf(`on the machine, run: sudo mount -o remount,exec "$(sudo findmnt -no TARGET -T %s)", `+
+			WithRemedy(fmt.Sprintf("on the machine, run: `sudo mount -o remount,exec \"$(sudo findmnt -no TARGET -T %s)\"`, "+
 				"and remove noexec from that line of /etc/fstab", layout.Agents))
 	} else if err != nil {
 		return fmt.Errorf("send the slipway binary: %w", err)

@@ -51,7 +51,7 @@ func (e *HostKeyError) Error() string {
 	case e.Known != "":
 		return fmt.Sprintf("%s: host key has changed: known %s (%s:%d), presented %s %s: "+
 			"someone may be in between, or the machine was installed anew; "+
-			"if it was, remove line %d of %s (ssh-keygen -f %s -R %s), then run `slipway node scan`",
+			"if it was, remove line %d of %s (`ssh-keygen -f %s -R %s`), then run `slipway node scan`",
 			e.Host, e.Known, e.File, e.Line, e.Type, e.Presented, e.Line, e.File, quote(e.File), quote(e.Address))
 	default:
 		return fmt.Sprintf("%s: host key is unknown: known none (no entry for %s in %s), presented %s %s: "+
