@@ -145,9 +145,9 @@ func (c *cluster) killUndelete() {
 }
 
 func (c *cluster) readsArchive(t *testing.T) {
-	var list struct{ Archives []struct{ Name string } }
+	var list struct{ Backups []struct{ Name string } }
 	c.decode(&list, "backup", "list", "-o", "json")
-	name := list.Archives[0].Name
+	name := list.Backups[0].Name
 	c.inShop("patch", "secret", "db", "-p", `{"stringData":{"password":"other"}}`)
 	c.says(c.run("backup", "diff", name), 2, "created Service default/later", "changed ConfigMap shop/c0", "+ a: new", "- password: (hash ")
 	c.says(c.run("backup", "undelete", "-n", "shop", "cm/c0", "--overwrite", "--yes", "--from", name), 0, "- a: new", " 1 object brought back", "-before-undelete.db")
