@@ -92,8 +92,8 @@ func TestChangedHostKey(t *testing.T) {
 			t.Errorf("error %q does not tell %q", bad, want)
 		}
 	}
-	_, remedy, _ := strings.Cut(bad.Error(), "(ssh-keygen")
-	remedy, _, _ = strings.Cut(remedy, ")")
+	_, remedy, _ := strings.Cut(bad.Error(), "`ssh-keygen")
+	remedy, _, _ = strings.Cut(remedy, "`")
 	shell(t, "ssh-keygen"+remedy)
 	if now := refused(t, server, o); now.Known != "" {
 		t.Errorf("after the remedy the old key is still known: %v", now)
