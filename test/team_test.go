@@ -85,7 +85,7 @@ func TestTeam(t *testing.T) {
 		for _, m := range []string{"cp-1", "cp-2", "cp-3"} {
 			c.exec(m, "sh", "-c", "systemctl stop kubelet; pkill -KILL -f ^kube-apiserver")
 		}
-		c.killedAt(`cluster +machines +started`, "apply", "-f", alice)
+		c.killedAt(`cp-. +control-planes +started`, "apply", "-f", alice)
 		ci := c.checkout("ci", false)
 		c.must("apply", "-f", ci, "--keys-in-memory")
 		c.becomesHealthy(ci)
