@@ -33,7 +33,7 @@ func IsEnv(source string) bool { return strings.HasPrefix(source, envPrefix) }
 // Read returns the secret that source names. It refuses a file or a pipe whose mode gives its group or others any access,
 // and a secret of more than 256 KiB. A pipe is read once, and later calls return the same result.
 //
-// Errors contain neither the secret nor source. Read is safe for concurrent use.
+// Errors never contain the secret, and the caller must name source in them. Read is safe for concurrent use.
 func Read(source string) ([]byte, error) {
 	if name, is := strings.CutPrefix(source, envPrefix); is {
 		value := os.Getenv(name)
@@ -43,11 +43,8 @@ func Read(source string) ([]byte, error) {
 		return []byte(value), nil
 	}
 	info, err := os.Stat(source)
-	if failed, is := errors.AsType[*fs.PathError](err); is {
-		return nil, failed.Err
-	}
 	if err != nil {
-		return nil, err
+		return nil, withoutPath(err)
 	}
 	isPipe := info.Mode()&(fs.ModeNamedPipe|fs.ModeSocket) != 0
 	// A pipe of the shell has no name that others could open, whatever its mode.
@@ -94,11 +91,8 @@ func readPipe(path string) ([]byte, error) {
 
 func readAll(path string) ([]byte, error) {
 	file, err := os.Open(path)
-	if failed, is := errors.AsType[*fs.PathError](err); is {
-		return nil, failed.Err
-	}
 	if err != nil {
-		return nil, err
+		return nil, withoutPath(err)
 	}
 	defer file.Close()
 	content, err := io.ReadAll(io.LimitReader(file, maxSize+1))
@@ -106,4 +100,12 @@ func readAll(path string) ([]byte, error) {
 		return nil, errors.New("it is larger than 256 KiB")
 	}
 	return content, err
+}
+
+// withoutPath returns the cause of an [fs.PathError], and any other error as it is.
+func withoutPath(err error) error {
+	if failed, is := errors.AsType[*fs.PathError](err); is {
+		return failed.Err
+	}
+	return err
 }
