@@ -63,7 +63,7 @@ directory. The file has mode 0600, and is written completely or not at all.
 
 The keys are encrypted to the recipients that you name, or to those in the cluster file's backup
 block. Recipients are age keys (age1…, made by age-keygen) or public SSH keys of type ed25519 or
-RSA. The private key of a recipient is called the identity. Whoever has the backup and an identity
+RSA. The private key of a recipient is called the identity. Anyone with the backup and an identity
 controls the cluster, so keep them apart. Keep more than one identity: if all are lost, you can
 restore the backup only while a control plane or the state directory is left.
 

@@ -34,7 +34,7 @@ func alarmRemedy(kind string) string {
 		return "`slipway etcd status` compares the members' data; " +
 			"one that differs has to be replaced before `slipway etcd alarm disarm`"
 	}
-	return "`slipway etcd alarm disarm` takes it back once its cause is mended"
+	return "`slipway etcd alarm disarm` clears it once its cause is fixed"
 }
 
 // readAlarms asks a healthy member for the alarms of all. Without quorum it collects what each member remembers.

@@ -115,7 +115,7 @@ func guardLeader(ctx context.Context, f *fleet.Fleet) (answers bool, err error) 
 		_, leader, err := quorum.AskMember(ctx, f, m)
 		if err == nil && leader {
 			return true, operation.RecoveryError(exit.Failed, "etcd has its quorum: there is nothing to recover",
-				"`slipway status` shows what is wrong; `slipway apply` mends it, and replaces control planes that are gone")
+				"`slipway status` shows what is wrong; `slipway apply` repairs it, and replaces control planes that are gone")
 		}
 		answers = answers || err == nil
 	}
