@@ -73,7 +73,7 @@ func (c *campaign) clusterFile(cmd campaignCommand) string {
 		body = node(campaignCopy, campaignCopy)
 	default:
 		endpoint, body = `endpoint = "NET.100:6443"`, "load_balancer \"vip\" {}\n"
-		for _, name := range cmd.File.Nodes() {
+		for _, name := range cmd.declared() {
 			switch {
 			case name == "cp-1" && cmd.Mistake == random.BystanderAddress:
 				body += node(name, campaignBystander)

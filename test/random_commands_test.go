@@ -24,7 +24,15 @@ const campaignHang = 10 * time.Minute
 // campaignCommand is one run of slipway, with the actor, the file and the accident of a step.
 type campaignCommand struct {
 	random.Step
-	args []string
+	args  []string
+	nodes []string // those of the file, if an operator has edited it on the way back
+}
+
+func (cmd campaignCommand) declared() []string {
+	if cmd.nodes != nil {
+		return cmd.nodes
+	}
+	return cmd.File.Nodes()
 }
 
 func (cmd campaignCommand) version() string {
@@ -37,7 +45,7 @@ func (cmd campaignCommand) version() string {
 // runCommands runs the commands of a step. Each may fail, and one that is aimed at the wrong cluster must.
 func (c *campaign) runCommands(s random.Step) {
 	for _, args := range s.Commands {
-		code, output := c.run(campaignCommand{s, args})
+		code, output := c.run(campaignCommand{Step: s, args: args})
 		if args[0] == "stop" && (s.Mistake == "" || s.Mistake == random.OriginalWorker) {
 			c.restorePower()
 		}
@@ -66,7 +74,7 @@ func (c *campaign) run(cmd campaignCommand) (code int, output string) {
 	cmd.args = c.expand(cmd, backup)
 	process := exec.CommandContext(c.t.Context(), c.lab.binary, cmd.args...)
 	process.Dir, process.Env = c.prepareFolder(cmd), append(os.Environ(), "SLIPWAY_TIMEOUT=3m")
-	if len(c.faults) > 0 || cmd.Machines != nil {
+	if cmd.nodes == nil && (len(c.faults) > 0 || cmd.Machines != nil) {
 		process.Env = append(process.Env, "SLIPWAY_TIMEOUT=30s") // many waits are in vain now
 	}
 	if cmd.Actor == random.CI {
@@ -118,7 +126,7 @@ func (c *campaign) expand(cmd campaignCommand, backup string) []string {
 			args[i] = value
 		}
 	}
-	if slices.Contains(args, "recover") && !slices.Contains(args, "--abandon") {
+	if slices.Contains(args, "recover") && !slices.Contains(args, "--abandon") && cmd.nodes == nil {
 		for _, name := range cmd.File.Nodes() {
 			if strings.HasPrefix(name, "cp-") && c.isOff(name) {
 				args = append(args, "--gone", name)
@@ -175,7 +183,7 @@ func (c *campaign) trackWindow(cmd campaignCommand, begun time.Duration) {
 	if cmd.args[0] == "backup" {
 		since = c.archives[slices.IndexFunc(c.archives, func(a campaignArchive) bool { return a.path == cmd.args[2] })].begun
 	}
-	c.unfinished = &campaignCommand{random.Step{Actor: cmd.Actor, File: cmd.File}, cmd.args}
+	c.unfinished = &campaignCommand{Step: random.Step{Actor: cmd.Actor, File: cmd.File}, args: cmd.args}
 	c.clients.openWindow(since, begun)
 }
 

@@ -4,11 +4,13 @@ package test
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/slipway/slipway/internal/base/remedy/remedytest"
 	"github.com/slipway/slipway/test/random"
 )
 
@@ -30,10 +32,15 @@ func (c *campaign) inject(s random.Step) {
 		// Both programs fail when the disk is full. Reserved blocks take no space on the host.
 		c.lab.exec(s.Machines[0], "sh", "-c", `fallocate -l 1T $0; head -c 64M /dev/zero >$0.rest; test "$(stat -f -c %a $0)" -lt 256`,
 			campaignFiller)
-	case random.LoseDisk, random.LoseMachines:
+	case random.LoseMachine, random.LoseQuorum:
 		for _, name := range s.Machines {
-			c.eraseData(name)
+			c.lab.remove(name)
+			if name == "w-1" {
+				c.claims = nil
+			}
 		}
+	case random.LoseDisk:
+		c.eraseData(s.Machines[0])
 		fallthrough
 	case random.CutPower, random.CyclePower:
 		c.lab.lab("kill", s.Machines...)
@@ -55,7 +62,11 @@ func (c *campaign) eraseData(machine string) {
 }
 
 func (c *campaign) isOff(machine string) bool {
-	return c.faults[machine] == random.CutPower || c.faults[machine] == random.LoseMachines
+	return c.faults[machine] == random.CutPower || c.isLost(machine)
+}
+
+func (c *campaign) isLost(machine string) bool {
+	return c.faults[machine] == random.LoseMachine || c.faults[machine] == random.LoseQuorum
 }
 
 // restorePower switches on the machines that slipway stop has shut down. The cluster stays stopped until slipway start.
@@ -72,11 +83,14 @@ func (c *campaign) restorePower() {
 	}
 }
 
-// heal ends all faults. Then the operators finish what is unfinished, and one applies the team's file. A command may only
-// fail if its error has a remedy, which they follow.
+// heal ends all faults, but lost machines stay so. Then the operators finish what is unfinished, and one applies the
+// team's file. They follow the remedy of each command that fails. At last, new machines replace the lost ones.
 func (c *campaign) heal(s random.Step) {
+	var lost []string
 	for _, name := range slices.Sorted(maps.Keys(c.faults)) {
 		switch {
+		case c.isLost(name):
+			lost = append(lost, name)
 		case c.isOff(name):
 			c.lab.lab("start", name)
 		case c.faults[name] == random.CutCable:
@@ -86,52 +100,73 @@ func (c *campaign) heal(s random.Step) {
 			c.lab.exec(name, "sh", "-c", "rm $0 $0.rest && { systemctl try-restart kubelet || ! systemctl cat kubelet; }", campaignFiller)
 		}
 	}
-	clear(c.faults)
+	maps.DeleteFunc(c.faults, func(name string, _ random.Action) bool { return !c.isLost(name) })
+	c.clients.awaitAnswer(90 * time.Second) // machines that have just started need time for an election
 	if c.unfinished != nil {
-		c.followRemedies(*c.unfinished)
-	} else if len(c.lostData) < 2 {
-		c.clients.awaitAnswer(90 * time.Second) // machines that have just started need time for an election
+		c.followRemedies(c.unfinished.Step, lost, c.unfinished.args...)
 	}
 	if c.stopped { // it may fail for want of an apply; bringBack then does the rest
-		c.run(campaignCommand{s, []string{"start", "--grace-period", "20s"}})
+		c.run(campaignCommand{Step: s, args: []string{"start", "--grace-period", "20s"}})
 		c.stopped = false
 	}
-	c.healed = c.followRemedies(campaignCommand{s, []string{"apply", "--yes"}})
-	c.bringBack(s)
+	c.healed = c.followRemedies(s, lost, "apply")
+	if clear(c.faults); lost != nil {
+		c.lab.labUp(labMachines(lost)...)
+		c.healed = c.followRemedies(c.healed, nil, "apply")
+	}
+	c.bringBack()
 	c.firstFault, c.lostData = random.Open, nil
 	c.makeVolumes()
 }
 
 // bringBack ends the maintenance of all machines that are out. The others are left as they are.
-func (c *campaign) bringBack(s random.Step) {
-	s.File = c.healed.File
-	for _, name := range s.File.Nodes() {
-		c.mustRun(campaignCommand{s, []string{"node", "in", name}})
+func (c *campaign) bringBack() {
+	for _, name := range c.healed.File.Nodes() {
+		c.mustRun(campaignCommand{Step: c.healed, args: []string{"node", "in", name}})
 	}
 }
 
-// followRemedies runs cmd until it succeeds, and returns it as it was run last.
-func (c *campaign) followRemedies(cmd campaignCommand) campaignCommand {
-	var tried []random.Remedy
-	for {
-		code, output := c.run(cmd)
-		if code == 0 {
-			return cmd
-		}
-		remedy, found := random.FindRemedy(output, c.lostData)
-		if tried = append(tried, remedy); !found || len(tried) > 4 {
-			c.t.Fatalf("all faults have ended, but slipway %s fails without a remedy that helps (tried: %v):\n%s",
-				strings.Join(cmd.args, " "), tried[:len(tried)-1], output)
-		}
-		cmd.args = slices.Concat(cmd.args, remedy.Flags)
-		if remedy.Kubernetes != "" {
-			cmd.File.Upgraded = remedy.Kubernetes == defaultVersion
-		}
-		if remedy.First != nil {
-			if slices.Equal(remedy.First[:2], cmd.args[:2]) {
-				c.t.Fatalf("the remedy is the command that has failed:\n%s", output)
-			}
-			c.followRemedies(campaignCommand{cmd.Step, remedy.First})
-		}
+// followRemedies runs a command with the actor and the file of s, and follows remedies until an apply has succeeded. It
+// returns s with the version that the file has then.
+func (c *campaign) followRemedies(s random.Step, lost []string, args ...string) random.Step {
+	o := &remedytest.Operator{
+		File:    remedytest.File{Kubernetes: campaignCommand{Step: s}.version(), Nodes: s.File.Nodes()},
+		Cluster: &healing{campaign: c, step: s}, Dead: lost, LostDisks: c.lostData,
+		Placeholders: strings.NewReplacer("BACKUP", "ARCHIVE", "FILE", "IDENTITY"),
 	}
+	if err := o.Reach("apply", args, o.Run(args...)); err != nil {
+		c.t.Fatalf("%v:\n%s", err, strings.Join(o.Story, "\n"))
+	}
+	s.File.Upgraded = o.Kubernetes == defaultVersion
+	return s
 }
+
+// healing is the [remedytest.Cluster] of one operator of the campaign.
+type healing struct {
+	*campaign
+	step      random.Step
+	succeeded int // commands, apart from doctor
+}
+
+// Run implements [remedytest.Cluster].
+func (h *healing) Run(f remedytest.File, args []string) []remedytest.Problem {
+	cmd := campaignCommand{Step: h.step, args: unattended(args), nodes: f.Nodes}
+	cmd.File.Upgraded = f.Kubernetes == defaultVersion
+	if args[0] == "doctor" {
+		return awaitFindings(h.t, func() string {
+			_, output := h.run(cmd)
+			return output
+		})
+	}
+	if code, output := h.run(cmd); code != 0 {
+		return parseFailures(output)
+	}
+	h.succeeded++
+	return nil
+}
+
+// Repair implements [remedytest.Cluster]. All faults of living machines have ended.
+func (*healing) Repair(string) bool { return false }
+
+// Fingerprint implements [remedytest.Cluster].
+func (h *healing) Fingerprint() string { return fmt.Sprint(h.succeeded) }

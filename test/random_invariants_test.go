@@ -37,7 +37,7 @@ func (c *campaign) checkInvariants() {
 
 // checkEnd checks the cluster after the last healing. Then it destroys the cluster, which must not touch the others.
 func (c *campaign) checkEnd() {
-	as := func(args ...string) campaignCommand { return campaignCommand{c.healed.Step, args} }
+	as := func(args ...string) campaignCommand { return campaignCommand{Step: c.healed, args: args} }
 	eventually(c.t, 2*time.Minute, "a healthy status", func() error {
 		if code, output := c.run(as("status")); code != 0 {
 			return errors.New(output)

@@ -60,7 +60,7 @@ type campaign struct {
 	lostData   []string                 // machines whose etcd data was destroyed since then
 	unfinished *campaignCommand         // a restore or a recovery
 	stopped    bool                     // slipway stop has run since then
-	healed     campaignCommand          // the apply that ended the last healing
+	healed     random.Step              // of the apply that ended the last healing
 
 	claims       []string // whose volumes must have their file
 	claimsMade   int

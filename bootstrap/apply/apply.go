@@ -79,6 +79,7 @@ type Apply struct {
 	history         history
 	unpublishedKeys bool // the keys have changed, and no control plane has them yet
 	caExpired       bool // a CA had expired before the keys were changed
+	pausesEtcd      bool // a member restarts that the quorum needs
 	leavesObjects   bool // a forced rotation does not apply the cluster's objects
 }
 
@@ -187,7 +188,12 @@ func (a *Apply) saveApplied() error {
 }
 
 func (a *Apply) rollout() *rollout.Rollout {
-	return &rollout.Rollout{Fleet: a.fleet, Change: a.change, Joining: a.members.Joining(), Nodes: a.nodes}
+	r := &rollout.Rollout{Fleet: a.fleet, Change: a.change, Joining: a.members.Joining(), Nodes: a.nodes, ChangesKeys: a.options.Keys != nil}
+	leaving, _ := a.fleet.UndeclaredNodes()
+	for _, n := range leaving {
+		r.Leaving = append(r.Leaving, n.Name)
+	}
+	return r
 }
 
 // mode holds all that differs between an apply of a cluster file ([overSSH]) and slipway init ([byHand]).

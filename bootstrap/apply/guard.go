@@ -59,19 +59,22 @@ func refuseInvalid(f *fleet.Fleet, was statedir.Applied, objections []config.Obj
 }
 
 // guardEmpty refuses to create an empty cluster in place of one that has run. The new cluster would have the same
-// identity, and its retention would delete the archives of the old one.
+// identity, and its retention would delete the archives of the old one. It also checks the file of a new cluster.
 func guardEmpty(f *fleet.Fleet, takingOver bool) error {
 	if takingOver || !f.IsNewCluster() {
 		return nil
 	}
 	served := f.Dir.State().Served
 	if served.IsZero() {
-		return nil
+		return f.Cluster.CheckNew()
+	}
+	if fleet.FindFormer(f); len(f.Former) > 0 {
+		return nil // the comparison of etcd's members looks at those
 	}
 	return fleet.UnfitError(fleet.JoinWithAnd(fleet.Names(f.ControlPlanes())),
 		"nothing of this cluster is left on any control plane, and it ran on "+served.Format(time.DateOnly)+
 			": an empty one would take its place",
-		"`slipway backup restore` brings it back from a backup. For a new and empty cluster run `slipway destroy` first: "+
+		"`slipway backup restore BACKUP --accept replace-original` brings it back from a backup. For a new and empty cluster run `slipway destroy` first: "+
 			"it keeps the old keys aside")
 }
 
@@ -133,7 +136,7 @@ func guardData(f *fleet.Fleet, lost []string, down bool) error {
 		return nil
 	case len(here) == 0:
 		return fleet.UnfitError(fleet.JoinWithAnd(missing), "the etcd data is missing, and no other control plane has any",
-			quorum.MountHint+"If it is lost for good, `slipway backup restore` makes the cluster again from a backup")
+			quorum.MountHint+"If it is lost for good, `slipway backup restore BACKUP` makes the cluster again from a backup")
 	case len(missing) >= len(here) && down:
 		return fleet.UnfitError(fleet.JoinWithAnd(missing),
 			fmt.Sprintf("the etcd data is missing, and %s alone cannot decide anything", fleet.JoinWithAnd(here)),

@@ -161,6 +161,14 @@ func (a *Apply) beginRecord(ctx context.Context) error {
 	return a.reuse.Recheck(ctx, a.fleet)
 }
 
+// announceLate does the part of [Apply.beginRecord] that needs an API server, after an outage.
+func (a *Apply) announceLate(ctx context.Context) error {
+	if err := fleet.Overrule(ctx, a.fleet, declaration.AnnounceNodes(ctx, a.fleet)); err != nil {
+		return err
+	}
+	return a.reuse.CheckLate(ctx, a.fleet)
+}
+
 // rollbackCommand is the name under which a rollback is recorded.
 const rollbackCommand = "rollback"
 

@@ -70,8 +70,7 @@ func (a *Apply) changeKeys(ctx context.Context) error {
 	}
 	a.caExpired = time.Now().After(f.Certs.CAsEnd())
 	if err := fleet.ConnectErrors(f); err != nil && !a.caExpired {
-		return errors.Join(err, exit.New(exit.Machine, "keys change only while every control plane answers",
-			"bring it back, or take it out of the file and apply; nothing was changed"))
+		return exit.Errorf(exit.Machine, "keys change only while every control plane answers: %w", err)
 	}
 	if keys.Change == nil {
 		return nil

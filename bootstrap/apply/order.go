@@ -41,7 +41,8 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 		}
 	}
 	registered, deleteOldImages := a.nodeNames(ctx), install.SpareOldImages(f)
-	machines, err := a.machineSteps(ctx, interim, registered)
+	removeDead, removeLiving := a.removal.Steps(a.guardRemoval)
+	machines, err := a.machineSteps(ctx, interim, registered, removeDead)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +57,7 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 		step.If(registered != nil, rejoinStep(f, registered)), // before a kubelet can register with its old pods
 		machines,
 		step.If(registered == nil, rejoinStep(f, nil)),
-		a.removal.Steps(a.guardRemoval),
+		removeLiving,
 		forget,
 		step.If(!f.Cluster.Network.HasFlannel(),
 			a.overrulable(step.New("pod-network", "your manifests or charts bring the pod network", a.installUserNetwork))),
@@ -75,14 +76,16 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 
 // machineSteps returns the steps that give the machines their state, and apply the cluster's objects. Only a cluster
 // that has never served is installed all at once. registered has the names of the Nodes, or is nil if those are
-// unknown.
-func (a *Apply) machineSteps(ctx context.Context, in *components.Input, registered map[string]bool) ([]plan.Step, error) {
+// unknown. removeDead comes as soon as the API serves: repair comes before rollout.
+func (a *Apply) machineSteps(
+	ctx context.Context, in *components.Input, registered map[string]bool, removeDead []plan.Step,
+) ([]plan.Step, error) {
 	f, roll, changed := a.fleet, a.rollout(), fleet.WithChanges(a.fleet.Machines)
 	if a.takingOver {
-		return takeover.MachineSteps(ctx, f, in, changed), nil
+		return slices.Concat(removeDead, takeover.MachineSteps(ctx, f, in, changed)), nil
 	}
 	if !fleet.HasServed(f) {
-		return install.Steps(f, in, changed), nil
+		return slices.Concat(install.Steps(f, in, changed), removeDead), nil
 	}
 	firewall := install.FirewallStep(f, changed)
 	move, changed := a.moveSteps(ctx, changed)
@@ -90,6 +93,8 @@ func (a *Apply) machineSteps(ctx context.Context, in *components.Input, register
 	if err != nil {
 		return nil, err
 	}
+	serving := slices.DeleteFunc(slices.Clone(changed), func(m *fleet.Machine) bool { return a.members.Joins(m) || slices.Contains(idle, m) })
+	a.pausesEtcd = len(f.Cluster.ControlPlanes()) < 3 && slices.ContainsFunc(serving, roll.RestartsEtcd)
 	planes := roll.ControlPlaneSteps(changed, idle, func(m *fleet.Machine) string {
 		return install.DescribeRestarts(m.Changes)
 	})
@@ -114,20 +119,25 @@ func (a *Apply) machineSteps(ctx context.Context, in *components.Input, register
 		)
 		planes, changed = nil, slices.DeleteFunc(changed, func(m *fleet.Machine) bool { return !later(m) })
 	}
+	// In a change of version, a new control plane has only the images of the objects that are still to come.
+	join, joinsLate := a.members.JoinSteps(in), a.change != nil
 	return slices.Concat(
 		firewall,
 		move,
 		outage,
+		removeDead,
 		reinstalledStep(f, a.reinstalled(registered)),
 		step.If(a.moves.OnlyWorkers(), a.moves.NodeSteps(a.commitAddresses)),
 		install.SendStep(f, changed),
 		install.ImagesStep(f, changed),
 		step.If(roll.IsRollback(), workers), // no kubelet may be newer than an API server
+		step.If(a.down == nil && slices.ContainsFunc(serving, roll.RestartsEtcd), a.members.VoteSteps(in)),
 		planes,
 		step.If(a.down == nil, a.moves.ReleaseStep()),
-		a.members.JoinSteps(in),
+		step.If(!joinsLate, join),
 		a.network.Step(f, in),
 		step.If(!a.leavesObjects, a.overrulable(roll.ObjectsStep(in))),
+		step.If(joinsLate, join),
 		step.If(!a.moves.OnlyWorkers(), a.moves.NodeSteps(a.commitAddresses)),
 		step.If(a.change != nil, step.New("addons", "the pods of kube-system are waited for",
 			func(ctx context.Context) error { return install.WaitSystem(ctx, f, in) })),

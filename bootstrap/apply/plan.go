@@ -112,6 +112,12 @@ func (a *Apply) compare(ctx context.Context) (_ *plan.Plan, err error) {
 		return nil, err
 	}
 	p.Warnings = append(p.Warnings, outages...)
+	if a.pausesEtcd {
+		p.Warnings = append(p.Warnings, "with fewer than three control planes, the API stops whenever a member of etcd restarts")
+	}
+	if text := a.describeEven(); text != "" {
+		p.Warnings = append(p.Warnings, text)
+	}
 	return p, nil
 }
 
@@ -170,7 +176,7 @@ func (a *Apply) observe(ctx context.Context) (err error) {
 	if err := keys.AdmitNodes(f, a.options.AllowReuse); err != nil {
 		return err
 	}
-	a.reuse, err = keys.GuardReuse(ctx, f, a.options.AllowReuse)
+	a.reuse, err = keys.GuardReuse(ctx, f, a.options.AllowReuse, a.members.Joining())
 	return err
 }
 
@@ -277,7 +283,9 @@ func (a *Apply) endOutage(ctx context.Context) (err error) {
 	if err := a.rollout().WaitControlPlanes(ctx); err != nil {
 		return err
 	}
-	a.reuse.WarnLate(ctx, a.fleet)
+	if err := a.announceLate(ctx); err != nil {
+		return err
+	}
 	p := new(plan.Plan)
 	a.removal.PlanGone(p)
 	if err := a.compareAPI(ctx, p); err != nil {
@@ -426,6 +434,10 @@ func (a *Apply) risks(p *plan.Plan) []plan.Risk {
 		risks = append(risks, plan.RebuildEtcd.Says("Most members of etcd have new addresses. etcd continues from the latest data, which "+
 			m.Node.Name+" has. The other members move their data aside, and join again", m.Node.Name)...)
 	}
+	before := config.Cluster{Nodes: a.fleet.Dir.State().AppliedNodes()}
+	if text := a.describeEven(); text != "" && len(before.ControlPlanes()) != len(a.fleet.Cluster.ControlPlanes()) {
+		risks = append(risks, plan.EvenControlPlanes.Each("From now on, "+text)...)
+	}
 	if a.history.olderBundle != "" {
 		risks = append(risks, plan.OlderBundle.Each(a.history.olderBundle)...)
 	}
@@ -437,6 +449,15 @@ func (a *Apply) risks(p *plan.Plan) []plan.Risk {
 			"or belongs to them", a.manifests.Deletions()),
 		plan.RerunJobs.Lists("These Jobs are deleted with their pods, and run again", a.manifests.ReplacedJobs()),
 	)
+}
+
+// describeEven returns a warning if the file declares an even number of control planes, and otherwise "".
+func (a *Apply) describeEven() string {
+	n := len(a.fleet.Cluster.ControlPlanes())
+	if n%2 == 1 || a.options.Init {
+		return ""
+	}
+	return fmt.Sprintf("the cluster is degraded: its %d control planes survive the loss of %d, as %d would. Add one when you can", n, n/2-1, n-1)
 }
 
 // apiRisks returns the risks that compareAPI has found.

@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/maintenance"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
@@ -69,8 +70,8 @@ func (a *Apply) guardSkipped(ctx context.Context, p *plan.Plan) error {
 			continue
 		}
 		if why := a.whyNeeded(p, n); why != "" {
-			return errors.Join(fleet.SkipErrors(a.fleet), fleet.UnfitError(n.Name, "it cannot be skipped: "+why,
-				"bring it back, or take it out of the file; nothing was changed"))
+			return errors.Join(fleet.SkipErrors(a.fleet), fleet.UnfitError(n.Name, "it cannot be skipped, so nothing was changed: "+why,
+				remedy.Loss(n.Name)))
 		}
 	}
 	if a.down != nil {
@@ -97,7 +98,7 @@ func (a *Apply) guardRemoval(ctx context.Context) error {
 		for _, n := range a.fleet.Cluster.Workers() {
 			if slices.Contains(skipped, n.Name) && !registered[n.Name] {
 				return fleet.UnfitError(n.Name, "it is new and does not answer, so no node is removed",
-					"bring it up, or take it out of the file; then apply again")
+					remedy.Loss(n.Name))
 			}
 		}
 	}
@@ -118,39 +119,33 @@ func (a *Apply) whyNeeded(p *plan.Plan, n config.Node) string {
 		return "a change of the version needs every control plane and load balancer"
 	case updatesDaemonSet(p, ""):
 		return "a DaemonSet on the control planes would change"
-	case a.members.Members == nil && !a.repairsExpiredCluster():
+	case a.members.Members == nil && !a.startsMajority():
 		return "etcd has no quorum without it"
-	case a.members.ChangesMembers() || len(a.fleet.Former) > 0 ||
+	case a.members.ChangesMembers() || a.members.Deferred != nil || len(a.fleet.Former) > 0 ||
 		n.Role == config.ControlPlane && a.members.Members != nil && (!known || member.Learner):
 		return "control planes would join or leave"
 	}
 	for _, m := range a.fleet.WithRole(config.ControlPlane, config.LoadBalancer) {
 		// A machine with an expired certificate fails anyway, and cannot wait for n.
-		if install.NeedsRollout(m.Changes) && !m.HasExpiredCertificate() && !a.repairsExpiredCluster() {
+		if install.NeedsRollout(m.Changes) && !m.HasExpiredCertificate() && !a.startsMajority() {
 			return m.Node.Name + " would restart meanwhile"
 		}
 	}
 	return ""
 }
 
-// repairsExpiredCluster reports whether no API server answers, and the control planes that were reached are a majority
-// with an expired certificate among them. etcd cannot be asked then, but has a quorum once they are repaired.
-func (a *Apply) repairsExpiredCluster() bool {
-	reached := a.fleet.ControlPlanes()
-	return a.down != nil && status.NewMajority(len(a.fleet.Cluster.ControlPlanes()), len(reached)).HasQuorum() &&
-		slices.ContainsFunc(reached, (*fleet.Machine).HasExpiredCertificate)
+// startsMajority reports whether no API server answers, and the control planes that were reached are a majority. etcd
+// cannot be asked then, but has a quorum once they are repaired.
+func (a *Apply) startsMajority() bool {
+	declared, reached := a.fleet.Cluster.ControlPlanes(), a.fleet.ControlPlanes()
+	return a.down != nil && status.NewMajority(len(declared), len(reached)).HasQuorum()
 }
 
 // Incomplete returns an error with the code [exit.Skipped] that names the machines which did not answer, or nil if there
 // are none, or if all of them are out for maintenance.
 func (a *Apply) Incomplete() error {
 	if why := fleet.SkipErrors(a.fleet); why != nil && !fleet.SkipsOnlyAway(a.fleet) {
-		again := "it again"
-		if a.options.Rollback {
-			again = "`slipway apply`"
-		}
-		skipped := exit.New(exit.Failed, "skipped: "+fleet.JoinWithAnd(fleet.SkipDisconnected(a.fleet)),
-			"all other machines were handled. Run "+again+" when these answer, or take them out of the file")
+		skipped := exit.New(exit.Failed, "skipped: "+fleet.JoinWithAnd(fleet.SkipDisconnected(a.fleet)), fleet.SkippedRemedy)
 		return exit.Wrap(errors.Join(why, skipped)).WithCode(exit.Skipped)
 	}
 	return nil
@@ -195,7 +190,7 @@ func (a *Apply) guardAway(ctx context.Context, p *plan.Plan) error {
 			continue
 		}
 		p.Warnings = append(p.Warnings, name+" is "+absence.String()+", and stays so until "+r.EndCommand(f, name))
-		if risk := a.findRiskWithout(m); risk != "" {
+		if risk := a.findRiskWithout(m); risk != "" && !absence.Stopped {
 			return fleet.UnfitError(name, "it is out for maintenance, and "+risk+" meanwhile",
 				"nothing was changed. First run "+r.EndCommand(f, name)+". If it needs this apply: "+
 					"`slipway node in "+name+" --accept unhealthy-node`")

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -19,7 +20,6 @@ import (
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/distro/addons/rmtree"
 	"github.com/slipway/slipway/internal/base/layout"
-	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/inventory"
@@ -147,17 +147,21 @@ func (s *session) runAgent(ctx context.Context, args []string, in []byte) ([]byt
 	case "etcd-origin":
 		answer = node.EtcdOrigin{ID: m.data.origin, HasData: m.data != etcdData{}, Running: m.has("etcd")}
 	case "etcd-check":
-		revision := m.data.revision()
-		answer = node.EtcdCheck{HasData: m.data.member != 0, Revision: revision, Last: etcd.LogPosition{Term: 1, Index: uint64(revision)}}
+		answer = s.w.checkData(m.data)
 	case "etcd-snapshot":
+		if m.data.damaged {
+			return nil, errDamaged
+		}
 		return s.w.snapshot(m.data.store)
+	case "vitals":
+		answer = s.w.vitals(m)
 	default:
 		if !slices.Contains([]string{"claim", "release", "record", "merge-access", "restart-apiserver"}, verb) { // on all control planes
 			s.checkPlanned(m.name, verb)
 		}
 		// The lock could not be released after the control planes have powered off.
 		unlocked := verb == "claim" || verb == "release" || verb == "merge-access" && strings.HasSuffix(s.command.Name, "revoke") ||
-			m.isControlPlane() && bytes.Contains(in, []byte(`"powerOff":true`))
+			(m.isControlPlane() || s.w.live() == nil) && bytes.Contains(in, []byte(`"powerOff":true`))
 		err = s.step(Step{Name: m.name + " " + verb, Lock: unlocked}, func() (err error) {
 			answer, err = s.change(ctx, verb, env, in)
 			return err
@@ -213,7 +217,11 @@ func (s *session) change(ctx context.Context, verb string, env map[string]string
 	case "merge-access":
 		return nil, m.mergeAccess(in)
 	}
-	release, err := lock.Acquire(ctx, here)
+	acquire := lock.Acquire
+	if bytes.Contains(in, []byte(`"powerOff":true`)) {
+		acquire = lock.AcquireForShutdown
+	}
+	release, err := acquire(ctx, here)
 	if err != nil {
 		return nil, err
 	}
@@ -281,6 +289,37 @@ func (m *machine) observe(ask node.FactsRequest) (seen node.Observation, err err
 		seen.InSyncDigest, err = m.last.Digest()
 	}
 	return seen, err
+}
+
+// vitals models the part of vitals.Collect that is about programs and drift.
+func (w *World) vitals(m *machine) node.Vitals {
+	v := node.Vitals{Time: time.Now(), Name: m.name}
+	if m.last != nil && !m.partial {
+		v.Drift = slices.DeleteFunc(m.diff(*m.last), func(c node.Change) bool { return c.ID.Kind() != node.KindFile || c.Action == node.Delete })
+	}
+	if len(m.resources) == 0 {
+		v.Services = []node.ProgramStatus{{Name: "kubelet", Trouble: node.NotInstalled}}
+		return v
+	}
+	v.Services = []node.ProgramStatus{{Name: "kubelet"}}
+	if !m.works("kubelet") {
+		v.Services[0].Trouble = "does not run"
+	}
+	for _, name := range slices.Sorted(maps.Keys(m.programs)) {
+		p := node.ProgramStatus{Name: name}
+		switch {
+		case name == "kubelet":
+			continue
+		case !m.works(name), name == "etcd" && w.memberOn(m) == nil:
+			p.Trouble = "does not run"
+		case name == "etcd" && (m.cutOff || w.clusters[m.data.token].leader == 0):
+			p.Trouble, p.Detail, p.PID = "is not healthy", "RAFT NO LEADER", 1
+		case name == layout.APIServer && !w.servesAPI(m):
+			p.Trouble = "is not healthy"
+		}
+		v.StaticPods = append(v.StaticPods, p)
+	}
+	return v
 }
 
 var clientCertificate = regexp.MustCompile(`client-certificate-data: (.*)`)

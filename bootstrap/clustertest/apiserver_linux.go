@@ -104,6 +104,9 @@ func (s apiServer) serve(r *http.Request, body object) (any, error) {
 		configMaps := object{"name": "configmaps", "kind": "ConfigMap", "namespaced": true}
 		return object{"groupVersion": "v1", "resources": []object{eviction, configMaps}}, nil
 	}
+	if s.command.Examines && (r.Method != http.MethodGet || strings.Count(r.URL.Path, "/") < 4 && !strings.HasPrefix(r.URL.Path, "/api/v1/")) {
+		return nil, apierrors.NewBadRequest("the simulation has no functional tests")
+	}
 	parts, namespace := strings.Split(r.URL.Path, "/")[3:], ""
 	if strings.HasPrefix(r.URL.Path, "/apis/") {
 		parts = parts[1:]
@@ -187,13 +190,11 @@ func (s apiServer) write(c *cluster, verb, key string, o object) (stored object,
 
 func holder(lease object) string { return text(lease, "spec", "holderIdentity") }
 
-// withDefaults fills in what clients rely on. Workloads are ready at once.
+// withDefaults fills in what clients rely on. Deployments are ready at once.
 func withDefaults(resource string, o object) object {
 	switch resource {
 	case "services":
 		return merge(object{"spec": object{"clusterIP": serviceIP}}, o)
-	case "daemonsets":
-		return merge(o, object{"status": object{"desiredNumberScheduled": 1, "updatedNumberScheduled": 1, "numberReady": 1}})
 	case "deployments":
 		o = merge(object{"spec": object{"replicas": 1}}, o)
 		replicas := field(o, "spec", "replicas")

@@ -5,11 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
+
+	"filippo.io/age"
 
 	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/certs/rotate"
@@ -17,7 +20,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/recovery"
 	"github.com/slipway/slipway/bootstrap/etcd/restore"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/local/join"
 	"github.com/slipway/slipway/bootstrap/local/upgrade"
 	"github.com/slipway/slipway/bootstrap/maintain"
@@ -177,8 +179,14 @@ func (f file) nodeIn(t *testing.T, w *World, name string) Command {
 
 func archivePath(w *World) string { return filepath.Join(w.Dir, "prod.slipway") }
 
+// identityPath returns the file with the key that opens the last backup.
+func identityPath(w *World) string { return filepath.Join(w.Dir, "identity.txt") }
+
 func (f file) backup(t *testing.T, w *World) Command {
-	recipient, err := archive.ParseRecipient(fleettest.Recipient)
+	identity, err := age.GenerateX25519Identity()
+	must(t, err)
+	must(t, os.WriteFile(identityPath(w), []byte(identity.String()), 0o600))
+	recipient, err := archive.ParseRecipient(identity.Recipient().String())
 	must(t, err)
 	return f.command(t, w, "backup", func(ctx context.Context, f *fleet.Fleet) error {
 		_, err := backup.Create(ctx, f, backup.Options{Path: archivePath(w), Recipients: []archive.Recipient{recipient}})

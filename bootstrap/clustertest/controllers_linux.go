@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"cmp"
+	"maps"
 	"strings"
 	"time"
 
@@ -44,7 +45,70 @@ func (w *World) runControllers(c *cluster) {
 		}
 	}
 	w.signClusterInfo(c)
+	w.runDaemonSets(c)
 	w.runDatabase(c)
+}
+
+const proxyKey = "daemonsets/kube-system/kube-proxy"
+
+// runDaemonSets does the work of the controller of DaemonSets. Only kube-proxy has pods. The others are ready at once.
+func (w *World) runDaemonSets(c *cluster) {
+	for key, set := range c.store.objects {
+		if !strings.HasPrefix(key, "daemonsets/") {
+			continue
+		}
+		desired, updated, ready := 1, 1, 1
+		if key == proxyKey {
+			desired, updated, ready = w.runProxies(c, set)
+		}
+		status := object{"desiredNumberScheduled": desired, "updatedNumberScheduled": updated, "numberReady": ready}
+		if old, _ := set["status"].(object); !maps.Equal(old, status) {
+			c.put(key, merge(set, object{"status": status}))
+		}
+	}
+}
+
+// runProxies gives each Node a pod of kube-proxy, and counts them. A pod is Ready if its Node is, and the machine has
+// its image. A kubelet that is silent does not replace its pod.
+func (w *World) runProxies(c *cluster, set object) (desired, updated, ready int) {
+	image := text(field(set, "spec", "template", "spec", "containers").([]any)[0].(object), "image")
+	for _, m := range w.machines {
+		key := "pods/kube-system/kube-proxy-" + m.name
+		n, pod := c.store.objects[nodeKey(m)], c.store.objects[key]
+		if n == nil {
+			if pod != nil { // as the garbage collector of pods does
+				c.put(key, nil)
+			}
+			continue
+		}
+		summary := text(n, "status", "phase")
+		runs := image
+		if pod != nil && strings.HasPrefix(summary, "Unknown") {
+			runs = text(pod, "metadata", "annotations", "image")
+		}
+		podIs := "False"
+		if strings.HasPrefix(summary, "True") && m.hasImage(runs) {
+			podIs = "True"
+			ready++
+		}
+		if desired++; runs == image {
+			updated++
+		}
+		if text(pod, "status", "message") == runs+podIs+image {
+			continue
+		}
+		metadata := object{
+			"generateName": "kube-proxy-", "annotations": object{"image": runs},
+			"ownerReferences": []object{{"apiVersion": "apps/v1", "kind": "DaemonSet", "name": "kube-proxy", "controller": true}},
+		}
+		if runs != image {
+			metadata["deletionTimestamp"] = time.Now().UTC().Format(time.RFC3339)
+		}
+		c.put(key, object{"metadata": metadata, "spec": object{"nodeName": m.name}, "status": object{
+			"message": runs + podIs + image, "phase": "Running", "conditions": []object{{"type": "Ready", "status": podIs}},
+		}})
+	}
+	return desired, updated, ready
 }
 
 func podKey(m *machine) string { return "pods/default/app-" + m.name }

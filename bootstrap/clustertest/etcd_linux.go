@@ -156,6 +156,27 @@ type etcdData struct {
 	token  string // of its cluster
 	member uint64 // 0 until etcd has started from it
 	store  *store
+
+	damaged bool // etcd cannot start from it
+}
+
+var errDamaged = errors.New("etcd ends and says: the database is damaged")
+
+// checkData models etcddata.Check.
+func (w *World) checkData(d etcdData) node.EtcdCheck {
+	if d.member == 0 {
+		return node.EtcdCheck{}
+	}
+	if d.damaged {
+		return node.EtcdCheck{HasData: true, Broken: errDamaged.Error()}
+	}
+	found := node.EtcdCheck{HasData: true, Revision: d.revision(), Last: etcd.LogPosition{Term: 1, Index: uint64(d.revision())}}
+	for _, e := range w.clusters[d.token].list() {
+		found.Members = append(found.Members, etcd.Member{
+			ID: e.ID, Name: e.Name, Learner: e.IsLearner, Peer: e.PeerURLs[0], Client: strings.Join(e.ClientURLs, ""),
+		})
+	}
+	return found
 }
 
 func (d etcdData) revision() int64 {
@@ -229,6 +250,8 @@ func (w *World) recoverData(m *machine, r node.EtcdRecoverRequest) error {
 		return nil
 	case m.has("etcd"):
 		return errEtcdRuns
+	case m.data.damaged:
+		return errDamaged
 	case r.Revision <= m.data.revision():
 		return fmt.Errorf("raise the revision to %d: it is at %d", r.Revision, m.data.revision())
 	}
@@ -325,7 +348,7 @@ func (s etcdServer) change(c *cluster, method string, in, out any) error {
 		target = *e
 	}
 	switch in := in.(type) {
-	case *pb.RangeRequest, *pb.MemberListRequest:
+	case *pb.RangeRequest, *pb.MemberListRequest, *pb.AlarmRequest:
 		return nil
 	case *pb.MoveLeaderRequest:
 		if target = *c.find(withID(in.TargetID)); !s.w.runs(c, target) {

@@ -70,7 +70,7 @@ func (w *World) checkStep(p *Process, s Step) (after func()) {
 	for _, m := range w.machines {
 		healthy[m.name] = w.healthy(m)
 		left := !m.has("kubelet") || m.isControlPlane() && w.clusters[w.serving].find(m.isPeer) == nil
-		if m.disturbed = m.disturbed && !healthy[m.name] && !left; m.disturbed && !w.isLeaving(p, m) {
+		if m.disturbed = m.disturbed && !healthy[m.name] && !left; m.disturbed && !w.isLeaving(p, m) && !w.isOnlyVoter(m) {
 			down = append(down, m.name)
 		}
 	}
@@ -92,7 +92,7 @@ func (w *World) checkStep(p *Process, s Step) (after func()) {
 			if p.command.Outage {
 				continue
 			}
-			if healthy[m.name] && !w.healthy(m) && len(down) > 0 {
+			if healthy[m.name] && !w.healthy(m) && len(down) > 0 && !p.announcesOutage() {
 				w.violate("%s takes %s down before %s is back", s.Name, m.name, down[0])
 			}
 			m.disturbed = m.disturbed || !w.healthy(m) && (healthy[m.name] || !was.has("kubelet") && m.has("kubelet"))
@@ -102,10 +102,15 @@ func (w *World) checkStep(p *Process, s Step) (after func()) {
 		if cordoned := w.cordoned(); len(cordoned) > 1 && !stops {
 			w.violate("%s are cordoned at the same time", strings.Join(cordoned, " and "))
 		}
-		if live != nil && w.live() == nil && !p.command.Outage && len(live.members) > 1 {
+		if live != nil && w.live() == nil && !p.command.Outage && len(live.members) > 1 && !p.announcesOutage() {
 			w.violate("%s costs etcd its quorum", s.Name)
 		}
 	}
+}
+
+// announcesOutage reports whether the plan of p has said that etcd pauses.
+func (p *Process) announcesOutage() bool {
+	return slices.ContainsFunc(p.Warnings, func(text string) bool { return strings.Contains(text, "the API stops whenever") })
 }
 
 // concernsOthers reports whether a step on a node needs the lock: it changes etcd's members or the declaration, or takes
@@ -129,6 +134,11 @@ func (w *World) isLeaving(p *Process, m *machine) bool {
 		declared = m != p.here
 	}
 	return !declared && !m.has("kube-apiserver") && w.votes(m)
+}
+
+// isOnlyVoter reports whether m is a new control plane whose member votes, and whose other programs have yet to start.
+func (w *World) isOnlyVoter(m *machine) bool {
+	return m.last == nil && !m.has(layout.APIServer) && w.votes(m)
 }
 
 // cordoned returns the workers that are on, and take no pods.
@@ -157,8 +167,8 @@ const thief = "thief"
 // holdsLock reports whether p has the Lease, or may do without and the control planes keep its operation. They must keep no other.
 func (w *World) holdsLock(p *Process) bool {
 	var leaseHolder string
-	if w.live() != nil {
-		leaseHolder = holder(w.live().store.objects[lockKey])
+	if w.live() != nil || w.leaser == p { // a process cannot notice at once that etcd has lost its quorum
+		leaseHolder = holder(w.clusters[w.serving].store.objects[lockKey])
 	}
 	held := p.is(leaseHolder)
 	members := 0
@@ -194,7 +204,7 @@ func (w *World) checkVersions(s Step, was, m *machine) {
 	}
 	for _, server := range w.machines {
 		api := server.programs["kube-apiserver"].version
-		if kubelet != "" && api != "" && (server == m || !m.isControlPlane()) && kubeversion.Older(api, kubelet) {
+		if kubelet != "" && api != "" && !server.off && (server == m || !m.isControlPlane()) && kubeversion.Older(api, kubelet) {
 			w.violate("the kubelet of %s is newer than the API server of %s", m.name, server.name)
 		}
 	}
@@ -211,12 +221,18 @@ func (w *World) checkOwner(p *Process, m *machine, owner node.Owner) {
 // ForeignID is the ID of a cluster that no command may change.
 const ForeignID = "0123456789abcdef"
 
+// lateWrite names a write that may come after the snapshot of the running operation.
+const lateWrite = "late"
+
 // requireSnapshot fails the test unless a state directory has a snapshot with all that the user has written.
 func (w *World) requireSnapshot(when string) {
 	paths, err := filepath.Glob(filepath.Join(w.Dir, "*", "snapshots", "*.db"))
 	onMachines, machinesErr := filepath.Glob(filepath.Join(w.Dir, "machines", "*", layout.LocalState, "snapshots", "*.db"))
 	w.assert(errors.Join(err, machinesErr))
-	written := func(s *store) int { return len(list(s, "configmaps", "default", "")["items"].([]object)) }
+	written := func(s *store) int {
+		isLate := func(o object) bool { return text(o, "metadata", "name") == lateWrite }
+		return len(slices.DeleteFunc(list(s, "configmaps", "default", "")["items"].([]object), isLate))
+	}
 	for _, path := range append(paths, onMachines...) {
 		content, err := os.ReadFile(path)
 		w.assert(err)

@@ -78,8 +78,10 @@ func (m *machine) has(name string) bool {
 func (m *machine) works(name string) bool {
 	p := m.programs[name]
 	return m.has(name) && m.has("kubelet") && !p.stuck && time.Since(p.started) >= startTime && m.broken != name+" "+p.version &&
-		(p.address == "" || p.address == m.address)
+		(p.address == "" || p.address == m.address) && (name != "etcd" || !m.data.damaged)
 }
+
+func (m *machine) hasImage(ref string) bool { return m.resources[node.KindImage.ID(ref)].Image != nil }
 
 // proxies reports whether Services answer through m.
 func (m *machine) proxies() bool {

@@ -125,7 +125,7 @@ func (w *World) checkOut(m *machine, does string) {
 
 // checkStopped reports a violation if m powers off before its workload has ended, or before a worker.
 func (w *World) checkStopped(m *machine) {
-	if w.clusters[w.serving].store.objects[podKey(m)] != nil {
+	if c := w.live(); c != nil && c.store.objects[podKey(m)] != nil {
 		w.violate("%s powers off, and still has a pod", m.name)
 	}
 	for _, o := range w.machines {

@@ -46,7 +46,7 @@ func (c connector) Host(ctx context.Context, n config.Node) (host.Host, error) {
 		case s.m.access&SSHDropped != 0:
 			return errOff
 		case s.m.access&LoginRefused != 0:
-			return exit.New(exit.Machine, "no key was accepted", "add the key")
+			return exit.New(exit.Machine, "no key was accepted", "repair its SSH login")
 		}
 		return nil
 	})

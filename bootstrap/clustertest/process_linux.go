@@ -20,6 +20,8 @@ type Step struct {
 	Name string
 	// Lock is set if the step takes or releases the cluster's lock.
 	Lock bool
+	// PlanStep counts the steps of the plan that have begun before it.
+	PlanStep int
 }
 
 // Mode is how a step goes wrong.
@@ -37,7 +39,9 @@ const (
 type Fault struct {
 	Step      string
 	Mode      Mode
-	Meanwhile func() // for Pause
+	Meanwhile func() // for Pause, and for PlanStep
+	// PlanStep is an alternative to Step and Mode: Meanwhile is called when that step of the plan begins. The first is 1.
+	PlanStep int
 }
 
 // Command is what cmd/slipway does with an open fleet.
@@ -50,6 +54,8 @@ type Command struct {
 	Load     func(fleet.Local) (*config.Cluster, error)
 	Outage   bool // it may stop the whole cluster
 	Unlocked bool // it needs no lock
+	Examines bool // it is doctor, whose tests of the API the simulation refuses
+	Options  fleet.Options
 	Do       func(context.Context, *fleet.Fleet) error
 }
 
@@ -105,7 +111,8 @@ func (w *World) Run(c Command, fault Fault) *Process {
 }
 
 func (p *Process) run(ctx context.Context) (err error) {
-	o := fleet.Options{Connector: connector{p}, Timeout: 20 * time.Second}
+	o := p.command.Options
+	o.Connector, o.Timeout = connector{p}, 20*time.Second
 	if p.here != nil {
 		o.Local, p.command.Cluster = p.here.local(), new(config.Cluster)
 	}
@@ -135,13 +142,19 @@ func (p *Process) files() string {
 // noteEvent is the sink of the process's events.
 func (p *Process) noteEvent(e event.Event) {
 	p.w.mu.Lock()
-	defer p.w.mu.Unlock()
+	strikes := false
 	switch e.Kind {
 	case event.Step:
 		p.PlanSteps = append(p.PlanSteps, e)
+		strikes = len(p.PlanSteps) == p.fault.PlanStep
+		p.Struck = p.Struck || strikes
 	case event.Warning:
 		p.Warnings = append(p.Warnings, e.Message)
 	default:
+	}
+	p.w.mu.Unlock()
+	if strikes {
+		p.fault.Meanwhile()
 	}
 }
 
@@ -184,7 +197,7 @@ func (p *Process) request(ctx context.Context, serve func() error) error {
 func (p *Process) step(s Step, effect func() error) error {
 	w := p.w
 	p.seen[s.Name]++
-	s.Name = fmt.Sprintf("%s #%d", s.Name, p.seen[s.Name])
+	s.Name, s.PlanStep = fmt.Sprintf("%s #%d", s.Name, p.seen[s.Name]), len(p.PlanSteps)
 	var mode Mode
 	if s.Name == p.fault.Step {
 		mode, p.Struck = p.fault.Mode, true

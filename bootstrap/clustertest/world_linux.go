@@ -24,7 +24,7 @@ import (
 	"github.com/slipway/slipway/internal/node/inventory"
 )
 
-// World is the machines cp-1 to cp-4, w-1 and w-2, all that runs on them, and the operators' files. cp-2 and w-2 are arm64.
+// World is the machines cp-1 to cp-6, w-1 and w-2, all that runs on them, and the operators' files. cp-2 and w-2 are arm64.
 // Use it inside a synctest bubble. Its methods may be called while a command runs.
 type World struct {
 	// Dir has the bundles, the operators' state directories, and a folder for each machine.
@@ -76,7 +76,7 @@ func newWorld(t *testing.T) *World {
 	}
 	t.Cleanup(func() { must(t, rmtree.RemoveAll(dir)) })
 	w := &World{Dir: dir, snapshots: map[string]*store{}, state: state{clusters: map[string]*cluster{}}}
-	for _, name := range []string{"cp-1", "cp-2", "cp-3", "cp-4", "w-1", "w-2"} {
+	for _, name := range []string{"cp-1", "cp-2", "cp-3", "cp-4", "cp-5", "cp-6", "w-1", "w-2"} {
 		m := &machine{name: name, address: Address(name).String(), disk: emptyDisk()}
 		m.Root = filepath.Join(dir, "machines", name)
 		w.machines = append(w.machines, m)
@@ -128,6 +128,11 @@ func (w *World) named(name string) *machine {
 // PowerOff switches a machine off. It keeps its disk.
 func (w *World) PowerOff(name string) { w.edit(name, func(m *machine) { m.off = true }) }
 
+// Kill switches a machine off for good, also in the middle of a reboot.
+func (w *World) Kill(name string) {
+	w.edit(name, func(m *machine) { m.off, m.rebootAt, m.staysOff = true, time.Time{}, false })
+}
+
 // PowerOn switches a machine on again.
 func (w *World) PowerOn(name string) {
 	w.edit(name, func(m *machine) {
@@ -140,6 +145,11 @@ func (w *World) PowerOn(name string) {
 
 // CutOff separates a machine's etcd member from the others, or joins it again. It still answers its clients.
 func (w *World) CutOff(name string, cut bool) { w.edit(name, func(m *machine) { m.cutOff = cut }) }
+
+// DamageData damages the database of a machine's etcd member, which crashes from then on.
+func (w *World) DamageData(name string) {
+	w.edit(name, func(m *machine) { m.data.damaged = m.data.member != 0 })
+}
 
 // Access is a set of ways in which a running machine keeps Slipway out.
 type Access int

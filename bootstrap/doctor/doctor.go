@@ -28,6 +28,7 @@ import (
 	report "github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/node"
 )
 
 // timeout limits the wait for a machine or for the API.
@@ -47,7 +48,7 @@ type Examination struct {
 // reached is recorded in the evidence. The only error is that of ctx.
 func ExamineCluster(ctx context.Context, f *fleet.Fleet, explained diagnose.Object) (*Examination, error) {
 	x := new(Examination)
-	x.skip("DNS, Services, paths between pods and backups", f.LoadCerts())
+	x.skip("DNS, Services, paths between pods and backups", status.FindKeys(ctx, f))
 	x.collect(ctx, f)
 	return x.followUp(ctx, explained)
 }
@@ -67,7 +68,7 @@ func Status(ctx context.Context, f *fleet.Fleet) (*report.Status, error) {
 // collect examines the machines and the API, in parallel.
 func (x *Examination) collect(ctx context.Context, f *fleet.Fleet) {
 	x.Name, x.Repair, x.Remedies = f.Cluster.Name, "`slipway apply`", f.CertificateRemedies()
-	x.hosts = map[string]host.Host{}
+	x.hosts, x.HasFile = map[string]host.Host{}, f.LocalNode == ""
 	if f.LocalNode != "" {
 		x.Repair = "`slipway join` or `slipway init` on the machine, as it was made"
 		x.skip("other machines", errors.New("run `slipway doctor` there"))
@@ -145,10 +146,21 @@ func (x *Examination) examineMachines(ctx context.Context, f *fleet.Fleet) {
 			var err error
 			if seen.Vitals, err = m.Agent.Vitals(ctx, f.Cluster.VolumesDir(m.Node)); err != nil {
 				seen.Unreached = err.Error()
+			} else if isEtcdDown(seen.Vitals) {
+				found, err := m.Agent.CheckEtcd(ctx)
+				x.skip(seen.Name+": etcd's data", err)
+				seen.DamagedData = found.Broken
 			}
 		})
 	}
 	all.Wait()
+}
+
+// isEtcdDown reports whether the machine has a member of etcd that fails, and has no process.
+func isEtcdDown(v node.Vitals) bool {
+	return slices.ContainsFunc(v.StaticPods, func(p node.ProgramStatus) bool {
+		return p.Name == "etcd" && p.Trouble != "" && p.PID == 0
+	})
 }
 
 // compareObjects finds what others have changed of Slipway's objects, by a dry run.
@@ -268,7 +280,7 @@ func borrowAdmin(ctx context.Context, f *fleet.Fleet) (*kube.Client, error) {
 		for _, user := range config.AuthInfos {
 			a.Cert, a.Key = user.ClientCertificateData, user.ClientKeyData
 		}
-		return kube.Connect(a)
+		return f.ConnectAPI(a)
 	})
 }
 

@@ -154,7 +154,7 @@ func (f *Fleet) DirectAPI(ctx context.Context, nodes []config.Node) (*kube.Clien
 // PinAPI makes [Fleet.AnyAPI] search only once, and reuse the client or the error. Read-only commands use it, because in a
 // broken cluster each search waits for its timeout.
 func PinAPI(ctx context.Context, f *Fleet) {
-	f.pinned = sync.OnceValues(f.apiSearch(ctx))
+	f.pinned = wait.Once(f.apiSearch(ctx))
 }
 
 // WithAPI returns a function that calls do with a client of any ready API server, which may differ between calls.

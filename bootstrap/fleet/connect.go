@@ -13,6 +13,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/host"
@@ -28,8 +29,8 @@ func (f *Fleet) Connect(ctx context.Context) error {
 	return f.RunStage("connect", func(event.Sink) error {
 		f.Machines = append(f.Machines, f.observation.earlyMachines()...)
 		f.Declare(f.Cluster.Nodes)
-		unreached := f.connectAll(ctx)
-		return cmp.Or(FollowKeys(f), unreached)
+		_ = f.connectAll(ctx) // each machine keeps its error
+		return cmp.Or(FollowKeys(f), ConnectErrors(f))
 	})
 }
 
@@ -104,9 +105,15 @@ func ReachControlPlanes(ctx context.Context, f *Fleet, lost ...string) error {
 	return GuardOwners(f.Machines) // now that the ID is known
 }
 
-// ConnectErrors returns the joined connection errors of f.Machines, or nil if no connection has failed.
+// ConnectErrors returns the joined connection errors of f.Machines, or nil if no connection has failed. The error of a
+// silent machine says how to replace it, if the cluster has served.
 func ConnectErrors(f *Fleet) error {
-	return ForEach(f.Machines, func(m *Machine) error { return m.ConnectErr })
+	return ForEach(f.Machines, func(m *Machine) error {
+		if IsUnreachable(m.ConnectErr) && f.Dir.State().HasServed() {
+			return exit.Wrap(m.ConnectErr).WithRemedy(remedy.Loss(m.Node.Name))
+		}
+		return m.ConnectErr
+	})
 }
 
 // Reach connects to m and checks its owner. If the machine belongs to another cluster or is another node, the error is
@@ -216,8 +223,10 @@ func ReachAndGatherFacts(ctx context.Context, f *Fleet, machines []*Machine) err
 func RequireCluster(ctx context.Context, f *Fleet) error {
 	err := ReachControlPlanes(ctx, f)
 	if errors.Is(err, statedir.ErrEmpty) {
-		return fmt.Errorf("read the cluster's certificates: %w, and no control plane that answers has them; "+
-			"apply the cluster first", err)
+		if unreached := ConnectErrors(f); unreached != nil { // those may have the keys
+			return unreached
+		}
+		return fmt.Errorf("read the cluster's certificates: %w, and no control plane has them; apply the cluster first", err)
 	}
 	return err
 }

@@ -130,6 +130,9 @@ func waitUntilDead(ctx context.Context, f *Fleet, client *kube.Client, m *Machin
 		return err
 	}
 	err := wait.Wait(within, sink, wait.Condition{Name: "its kubelet is silent", Node: m.Node.Name, Test: declare})
+	if alive, is := errors.AsType[*AliveError](err); is && running == nil {
+		return exit.Wrap(alive).WithRemedy(repairLogin)
+	}
 	return cmp.Or(running, err)
 }
 

@@ -1,16 +1,17 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
 )
@@ -111,6 +112,10 @@ func SkipErrors(f *Fleet) error {
 	return errors.Join(all...)
 }
 
+// SkippedRemedy is the remedy of a command that has ended without some machines.
+const SkippedRemedy = "all other machines were handled. `slipway doctor` says how to go on with these. " +
+	"When they answer, `slipway apply` handles them"
+
 var errAway = errors.New("it is out for maintenance")
 
 // SkipAway is like [Machine.Skip] for a machine that is out for maintenance. That is no failure: see [SkipsOnlyAway].
@@ -143,6 +148,6 @@ func Overrule(ctx context.Context, f *Fleet, err error) error {
 		Warn(f.Sink, "`--accept broken-workloads` goes on despite this: "+err.Error())
 		return nil
 	}
-	const remedy = "if a thief may have caused this, run the rotation with `--accept broken-workloads`"
-	return exit.Wrap(err).WithRemedy(strings.TrimPrefix(exit.Remedy(err)+"; "+remedy, "; "))
+	return exit.Wrap(err).WithRemedy(cmp.Or(exit.Remedy(err), remedy.AskDoctor) +
+		"; if a thief may have caused this, run the rotation with `--accept broken-workloads`")
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/maintenance"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -157,6 +158,6 @@ func explainSilence(f *fleet.Fleet, m *fleet.Machine, err error) error {
 	if err == nil || exit.Remedy(err) != "" {
 		return err
 	}
-	return exit.Wrap(err).WithCode(exit.Machine).WithRemedy("look at the machine's console, and run this again " +
-		"when it is up; --timeout allows it more time. To go on without it: `slipway node out " + m.Node.Name + "`")
+	return exit.Wrap(err).WithCode(exit.Machine).WithRemedy(remedy.Loss(m.Node.Name) +
+		". --timeout allows it more time. To go on without it for now: `slipway node out " + m.Node.Name + "`")
 }

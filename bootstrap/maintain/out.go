@@ -146,7 +146,7 @@ func newAbsence(
 
 // notReadyError refuses to maintain a machine that could not pass its gate afterwards.
 func notReadyError(f *fleet.Fleet, m *fleet.Machine, why error) error {
-	return exit.Wrap(why).WithCode(exit.Machine).WithRemedy(fmt.Sprintf("repair it, or take it out first: %s. "+
+	return exit.Wrap(why).WithCode(exit.Machine).WithRemedy(fmt.Sprintf("repair it: `slipway doctor` says how. Or take it out first: %s. "+
 		"Then `slipway maintain` leaves it alone, unless you name it", "`slipway node out "+m.Node.Name+"`"))
 }
 

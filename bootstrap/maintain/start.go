@@ -85,7 +85,7 @@ func (o StartOptions) plan(_ context.Context, f *fleet.Fleet, p *operation.Plan)
 			return nil
 		}
 		return exit.Wrap(s.late).WithCode(exit.Skipped).WithRemedy("the workloads start without " +
-			fleet.JoinWithAnd(s.missing) + ". Look at the console there, and then run " +
+			fleet.JoinWithAnd(s.missing) + ". `slipway doctor` says what is wrong there. When that is repaired, run " +
 			maintenance.StartCommand(f, o.Except) + " again")
 	})
 	return nil

@@ -35,8 +35,8 @@ import (
 type StopOptions struct {
 	// Backup saves the cluster's data. It may replace the fleet's machines by its control planes.
 	Backup func(context.Context, *fleet.Fleet) error
-	// Force goes on after a step has failed, and reports the failures at the end. The lock of another command still
-	// stops the run.
+	// Force goes on after a step has failed, and reports the failures at the end. Without the cluster's lock, it only
+	// shuts the machines down.
 	Force bool
 }
 
@@ -206,14 +206,17 @@ func (s *shutdown) lockFailed(err error) error {
 // tolerate returns nil in place of an error that Force passes over. Otherwise it adds the ways to go on.
 func (s *shutdown) tolerate(ctx context.Context, err error) error {
 	switch {
-	case err == nil || ctx.Err() != nil || errors.Is(err, lock.ErrHeld):
+	case err == nil || ctx.Err() != nil:
 		return err
 	case s.Force:
 		s.failures = append(s.failures, err)
 		return nil
 	}
-	return exit.Wrap(err).WithRemedy(fmt.Sprintf("to go on all the same: %s. To bring the cluster back: %s",
-		"`slipway stop --accept unclean-stop`", s.undo))
+	remedy := "to go on all the same: `slipway stop --accept unclean-stop`. "
+	if errors.Is(err, lock.ErrHeld) {
+		return exit.Wrap(err).WithRemedy(remedy + "Otherwise " + exit.Remedy(err))
+	}
+	return exit.Wrap(err).WithRemedy(remedy + "To bring the cluster back: " + s.undo)
 }
 
 // cordon measures the workloads, marks all machines and Nodes that have no mark as stopped, and cordons them.

@@ -126,8 +126,9 @@ func rules() map[Kind]rule {
 		Maintain: {asOperator, refuse, refuse, allow, allow, allow, refuse},
 		NodeOut:  {asOperator, refuse, refuse, allow, allow, allow, refuse},
 		NodeIn:   {asOperator, refuse, refuse, allow, allow, allow, refuse},
-		Stop:     {asOperator, refuse, refuse, allow, allow, allow, refuse},
-		Start:    {asOperator, refuse, refuse, allow, allow, allow, refuse},
+		// A power cut waits for no operation.
+		Stop:     {asOperator, allow, allow, allow, allow, allow, refuse},
+		Start:    {asOperator, allow, allow, allow, allow, allow, refuse},
 		NodeLost: {unlocked, allow, allow, allow, allow, allow, allow},
 		Power:    {unlocked, allow, allow, allow, allow, allow, allow},
 		Images:   {unlocked, allow, allow, allow, allow, allow, allow},

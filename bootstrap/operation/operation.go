@@ -17,6 +17,8 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
@@ -109,7 +111,7 @@ func (o Operation[P]) Prepare(ctx context.Context, f *fleet.Fleet) (P, error) {
 	}
 	planned, err := o.Plan(ctx, f)
 	if err != nil {
-		return none, err
+		return none, withRemedy(ctx, err)
 	}
 	replaced, err := admit(f, rules()[o.Kind].columns(f.BreakLock))
 	if err != nil {
@@ -161,9 +163,19 @@ func (p *Plan) Run(ctx context.Context, c Consent) error {
 		fleet.Warn(p.fleet.Sink, "the next plan lacks estimates: "+failed.Error())
 	}
 	if p.Close != nil {
-		return p.Close(ctx, err)
+		err = p.Close(ctx, err)
 	}
-	return err
+	return withRemedy(ctx, err)
+}
+
+// withRemedy sends the operator to doctor if a machine or the cluster has failed, and err has no remedy. Any step can
+// meet a machine that has just died, and only a look at the whole cluster shows the way on.
+func withRemedy(ctx context.Context, err error) error {
+	code := exit.Code(err)
+	if code != exit.Failed && code != exit.Machine || exit.Remedy(err) != "" || ctx.Err() != nil || errors.Is(err, record.ErrChanged) {
+		return err
+	}
+	return exit.Wrap(err).WithRemedy(remedy.AskDoctor)
 }
 
 // runLocked takes the lock, checks the plan again, and runs steps.
@@ -236,7 +248,7 @@ func (p *Plan) begin(ctx context.Context) error {
 		}
 	}
 	lacksLease := f.Operation() != nil && !f.Operation().Leased.Load()
-	if rules()[p.kind].lock == asApply && lacksLease && !f.IsNewCluster() {
+	if rules()[p.kind].dependsOnDecisions() && lacksLease && !f.IsNewCluster() {
 		if err := lock.LockMachines(ctx, f); err != nil {
 			return err
 		}

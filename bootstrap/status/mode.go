@@ -55,7 +55,7 @@ func (overSSH) undeclaredNode(n kube.NodeInfo) status.Node {
 }
 
 func (o overSSH) quorumProblems(ctx context.Context, _ []status.EtcdMember) []check.Problem {
-	if lost := new(quorum.LostError); errors.As(quorum.Check(ctx, o.fleet, quorum.ExplainMissingData), &lost) {
+	if lost := new(quorum.LostError); errors.As(quorum.Check(ctx, o.fleet), &lost) {
 		return []check.Problem{fromMessage(check.TopicQuorum, lost.Error(), lost.Remedy())}
 	}
 	return nil

@@ -18,6 +18,8 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/maintenance"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/remedy"
+	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -26,14 +28,20 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// LoadKeys sets f.Certs from the state directory, or else from the control planes. If nobody has the keys, it returns the
-// report about a cluster that does not exist.
-func LoadKeys(ctx context.Context, f *fleet.Fleet) (absent *status.Status, _ error) {
+// FindKeys sets f.Certs from the state directory, or else from the control planes. The errors are those of
+// [fleet.ReachControlPlanes].
+func FindKeys(ctx context.Context, f *fleet.Fleet) error {
 	err := f.LoadCerts()
 	if errors.Is(err, statedir.ErrEmpty) {
 		err = fleet.ReachControlPlanes(ctx, f)
 		f.Declare(nil) // Begin connects again, and checks the owners with the keys
 	}
+	return err
+}
+
+// LoadKeys calls [FindKeys]. If nobody has the keys, it returns the report about a cluster that does not exist.
+func LoadKeys(ctx context.Context, f *fleet.Fleet) (absent *status.Status, _ error) {
+	err := FindKeys(ctx, f)
 	if errors.Is(err, statedir.ErrEmpty) || errors.Is(err, fleet.ErrTakeOver) {
 		s := newStatus(f)
 		s.Problems = append(s.Problems, check.Problem{
@@ -80,7 +88,7 @@ func Begin(ctx context.Context, f *fleet.Fleet) *Reading {
 		r.found.Problems = append(r.found.Problems, check.Problem{Topic: check.TopicMachine, What: err.Error(), Remedy: exit.Remedy(err)})
 	}
 	fleet.PinAPI(ctx, f)
-	r.Overview = sync.OnceValues(func() (*kube.Overview, error) {
+	r.Overview = wait.Once(func() (*kube.Overview, error) {
 		ctx, cancel := context.WithTimeout(ctx, cmp.Or(f.Timeout, apiTimeout))
 		defer cancel()
 		client, err := f.AnyAPI(ctx)
@@ -144,13 +152,13 @@ func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 	})
 	for _, m := range f.Machines {
 		if m.ConnectErr != nil {
-			remedy := "look at the machine: is it on, is sshd up?"
+			advice := remedy.Loss(m.Node.Name)
 			if fleet.IsForeign(m.ConnectErr) {
-				remedy = "check the node's address in the cluster file"
+				advice = "check the node's address in the cluster file"
 			}
 			s.Problems = append(s.Problems, check.Problem{
 				Topic: check.TopicMachine, Node: m.Node.Name, What: fleet.NodeError(m.Node.Name, m.ConnectErr).Error(),
-				Remedy: remedy,
+				Remedy: advice,
 			})
 		}
 	}
@@ -204,17 +212,15 @@ func (all absences) leaveOut(o *kube.Overview) *kube.Overview {
 	return &present
 }
 
-// report replaces the problems of each machine that is away by one that says so. That is only a warning, unless the
-// machine is stopped, or slipway maintain has left it out and does not run any more. Call it when s has all other
-// problems and its operation.
+// report adds a problem for each machine that is away. If that is intended, it is a warning, and replaces the machine's
+// other problems. Those stay if slipway maintain has left the machine out, or if slipway start has gone on without it.
+// Call report when s has all other problems and its operation.
 func (all absences) report(f *fleet.Fleet, s *status.Status) {
+	hasStarted := slices.ContainsFunc(s.Nodes, func(n status.Node) bool { return n.Joined && !n.Away })
 	for _, n := range s.Nodes {
 		if !n.Away {
 			continue
 		}
-		s.Problems = slices.DeleteFunc(s.Problems, func(p check.Problem) bool {
-			return p.Node == n.Name && p.Topic != check.TopicCertificates
-		})
 		a := all[n.Name]
 		in := maintenance.Record{Away: all}.EndCommand(f, n.Name)
 		p := check.Problem{
@@ -224,12 +230,20 @@ func (all absences) report(f *fleet.Fleet, s *status.Status) {
 		switch {
 		case a.Stopped:
 			p.Warning, p.Remedy = false, "it takes no pods until "+in
+			if hasStarted {
+				p.Topic = check.TopicOperation
+			}
 		case a.Manual:
 		case strings.HasPrefix(s.Operation, "slipway maintain "):
 			p.Remedy = "`slipway maintain` brings it back"
 		default:
-			p.Warning, p.Evidence = false, []string{"maintain has failed there, or was interrupted"}
+			p.Topic, p.Warning, p.Evidence = check.TopicOperation, false, []string{"maintain has failed there, or was interrupted"}
 			p.Remedy = "run the same `slipway maintain` again. To give that up: " + in
+		}
+		if p.Topic == check.TopicAway {
+			s.Problems = slices.DeleteFunc(s.Problems, func(o check.Problem) bool {
+				return o.Node == n.Name && o.Topic != check.TopicCertificates
+			})
 		}
 		s.Problems = append(s.Problems, p)
 	}

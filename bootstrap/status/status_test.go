@@ -147,8 +147,11 @@ func TestAway(t *testing.T) {
 			Problems: []check.Problem{{Node: "w-1"}, {Node: "w-2"}, {Node: "w-1"}},
 		}
 		absences{"w-1": {Manual: c.manual}}.report(&fleet.Fleet{Cluster: new(config.Cluster)}, s)
-		if p := s.Problems; len(p) != 2 || p[0].Node != "w-2" || p[1].Topic != check.TopicAway ||
-			p[1].Warning != c.warning {
+		count, topic := 4, check.TopicOperation // the machine's own problems stay
+		if c.warning {
+			count, topic = 2, check.TopicAway
+		}
+		if p := s.Problems; len(p) != count || p[count-1].Topic != topic || p[count-1].Warning != c.warning {
 			t.Errorf("%s: %+v", name, p)
 		}
 	}

@@ -124,7 +124,7 @@ they join again. Workers reconnect if the endpoint stays the same.`,
 			if c.Backup != nil {
 				o.Note("Backups from before the restore stay, since this may be a copy. Once it has taken the old cluster's place for good, `slipway backup list` says how new ones take their room.")
 			}
-			return nil
+			return p.Incomplete()
 		},
 	}
 	flags.addChange(cmd)

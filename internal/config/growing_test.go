@@ -8,8 +8,7 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
-// TestGrowing: between two joins a cluster has an even number of control planes; a file never.
-func TestGrowing(t *testing.T) {
+func TestOnlyANewClusterNeedsAnOddNumber(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "cluster.hcl")
 	text := `cluster "c" {
   kubernetes = "` + kubeversion.Default() + `"
@@ -28,11 +27,12 @@ node "cp-2" {
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Read(path, LoadOptions{NoSSH: true}); err == nil {
-		t.Error("two control planes were taken")
+	c, err := Read(path, LoadOptions{NoSSH: true})
+	if err != nil {
+		t.Fatal(err)
 	}
-	if c, err := Read(path, LoadOptions{NoSSH: true, Growing: true}); err != nil || len(c.ControlPlanes()) != 2 {
-		t.Errorf("growing: %v", err)
+	if c.CheckNew() == nil {
+		t.Error("a new cluster may have two control planes")
 	}
 }
 

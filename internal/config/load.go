@@ -34,7 +34,7 @@ type LoadOptions struct {
 	OnNode bool
 	// Text is parsed in place of the file's content, unless it is nil.
 	Text []byte
-	// Growing accepts an even number of control planes, as a cluster has while they join one by one.
+	// Growing is set for the declaration that a cluster stores, which has no SSH ports.
 	Growing bool
 	// StateDir and Bundle are absolute paths that override the file's, unless they are "".
 	StateDir, Bundle string

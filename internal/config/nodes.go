@@ -279,8 +279,6 @@ func (d *draft) checkCounts() {
 	switch n := len(cps); {
 	case n == 0:
 		d.Errorf(at(), "No control plane", "A cluster needs 1, 3, 5 or 7 nodes with role = \"control-plane\", and there is none.")
-	case n%2 == 0 && !d.opts.Growing:
-		d.Errorf(at(), "Even number of control planes", "There are %d control planes. etcd decides by majority, and %d survive no more failures than %d. Declare %d or %d. To replace one, add the new node in the same edit.", n, n, n-1, n-1, n+1)
 	case n > 7:
 		d.Errorf(at(), "Too many control planes", "There are %d control planes, and every write waits for a majority of them. Declare 3, 5 or 7; more machines are of more use as workers.", n)
 	case n > 1 && d.LoadBalancer.Kind == Direct && !d.unsure:
@@ -294,6 +292,19 @@ func (d *draft) checkCounts() {
 			d.Errorf(d.nodes[i].head, "A load-balancer node without a virtual address", "Nodes with role = \"load-balancer\" hold the endpoint of load_balancer \"vip\" {}, which this file does not declare. Declare it, or remove the node.")
 		}
 	}
+}
+
+// CheckNew returns an error unless a new cluster can be made of c, which needs an odd number of control planes. A
+// cluster that runs has an even number after it has lost one, or while they join by hand.
+func (c *Cluster) CheckNew() error {
+	planes := c.ControlPlanes()
+	n := len(planes)
+	if n%2 == 1 {
+		return nil
+	}
+	return c.Refuse(Objection{At: planes[n-1].Range, Summary: "Even number of control planes", Detail: fmt.Sprintf(
+		"There are %d control planes. etcd decides by majority, and %[1]d survive no more failures than %d. "+
+			"Declare %[2]d or %d for a new cluster.", n, n-1, n+1)})
 }
 
 // HostnameLabel is the label by which a nodes attribute selects one node. Its value is the node's name.

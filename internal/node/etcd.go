@@ -52,6 +52,7 @@ type EtcdCheck struct {
 	Last     etcd.LogPosition `json:"last"`              // the last entry of the raft log
 	Revision int64            `json:"revision"`          // 0 if it cannot be read; may be set for broken data
 	Written  time.Time        `json:"written,omitzero"`  // approximate time of the last write; zero if unknown
+	Members  []etcd.Member    `json:"members,omitempty"` // that the database lists; none for broken data
 }
 
 // EtcdRecoverRequest asks a machine to make its etcd member the only one of the cluster, after quorum was lost.

@@ -22,40 +22,41 @@ type RiskName string
 
 // The kinds of risk.
 const (
-	AbandonRecovery   RiskName = "abandon-recovery"   // an unfinished recovery of etcd is cancelled
-	ChangeChart       RiskName = "change-chart"       // a Helm release loses objects or data
-	ChangeNetwork     RiskName = "change-network"     // the pod network or kube-proxy changes
-	ChangePolicies    RiskName = "change-policies"    // policies gain or lose their effect
-	CutPower          RiskName = "cut-power"          // a machine is switched off at once
-	DeleteImages      RiskName = "delete-images"      // the user's images leave the nodes
-	DeleteObjects     RiskName = "delete-objects"     // objects are deleted, with all that they own
-	DeletePods        RiskName = "delete-pods"        // pods end that no controller creates again
-	DestroyCluster    RiskName = "destroy-cluster"    // the cluster is taken off its machines
-	DropKeys          RiskName = "drop-keys"          // old keys are no longer accepted
-	ExtendCAs         RiskName = "extend-cas"         // the CAs last longer
-	LeaveRunning      RiskName = "leave-running"      // a machine is not shut down with the others
-	Maintain          RiskName = "maintain"           // machines run a command, or reboot
-	MisnamedArchive   RiskName = "misnamed-archive"   // an archive was taken at another time than its name says
-	NoBackup          RiskName = "no-backup"          // the usual backup cannot be taken
-	OlderBundle       RiskName = "older-bundle"       // programs are replaced by older builds
-	Outage            RiskName = "outage"             // the API or a workload stops for a while
-	OverwriteObjects  RiskName = "overwrite-objects"  // objects that others manage, or have changed, are overwritten
-	PresumeDead       RiskName = "presume-dead"       // a silent machine counts as switched off
-	RebuildEtcd       RiskName = "rebuild-etcd"       // etcd continues from the data of one member
-	RecreateObjects   RiskName = "recreate-objects"   // objects come back from an archive
-	RemoveMember      RiskName = "remove-member"      // a member leaves etcd
-	RemoveNodes       RiskName = "remove-nodes"       // nodes leave the cluster, and their machines are cleaned
-	ReplaceKeys       RiskName = "replace-keys"       // new keys are made
-	ReplaceOriginal   RiskName = "replace-original"   // a restored copy takes the place of its original
-	ReplaceUnfinished RiskName = "replace-unfinished" // an unfinished operation is given up
-	RerunJobs         RiskName = "rerun-jobs"         // Jobs are deleted, and run again
-	RestartPrograms   RiskName = "restart-programs"   // control planes restart with another version or other flags
-	RestoreData       RiskName = "restore-data"       // etcd's data is replaced by that of an archive
-	RevokeAdmin       RiskName = "revoke-admin"       // the administrator's kubeconfigs stop working
-	RollBack          RiskName = "roll-back"          // the cluster returns to its former version
-	StopCluster       RiskName = "stop-cluster"       // all workloads end, and the machines shut down
-	StrandClaims      RiskName = "strand-claims"      // claims lose the only node that has their volumes
-	TrustHostKeys     RiskName = "trust-host-keys"    // SSH host keys are accepted from now on
+	AbandonRecovery   RiskName = "abandon-recovery"    // an unfinished recovery of etcd is cancelled
+	ChangeChart       RiskName = "change-chart"        // a Helm release loses objects or data
+	ChangeNetwork     RiskName = "change-network"      // the pod network or kube-proxy changes
+	ChangePolicies    RiskName = "change-policies"     // policies gain or lose their effect
+	CutPower          RiskName = "cut-power"           // a machine is switched off at once
+	DeleteImages      RiskName = "delete-images"       // the user's images leave the nodes
+	DeleteObjects     RiskName = "delete-objects"      // objects are deleted, with all that they own
+	DeletePods        RiskName = "delete-pods"         // pods end that no controller creates again
+	DestroyCluster    RiskName = "destroy-cluster"     // the cluster is taken off its machines
+	DropKeys          RiskName = "drop-keys"           // old keys are no longer accepted
+	EvenControlPlanes RiskName = "even-control-planes" // etcd gets an even number of voters
+	ExtendCAs         RiskName = "extend-cas"          // the CAs last longer
+	LeaveRunning      RiskName = "leave-running"       // a machine is not shut down with the others
+	Maintain          RiskName = "maintain"            // machines run a command, or reboot
+	MisnamedArchive   RiskName = "misnamed-archive"    // an archive was taken at another time than its name says
+	NoBackup          RiskName = "no-backup"           // the usual backup cannot be taken
+	OlderBundle       RiskName = "older-bundle"        // programs are replaced by older builds
+	Outage            RiskName = "outage"              // the API or a workload stops for a while
+	OverwriteObjects  RiskName = "overwrite-objects"   // objects that others manage, or have changed, are overwritten
+	PresumeDead       RiskName = "presume-dead"        // a silent machine counts as switched off
+	RebuildEtcd       RiskName = "rebuild-etcd"        // etcd continues from the data of one member
+	RecreateObjects   RiskName = "recreate-objects"    // objects come back from an archive
+	RemoveMember      RiskName = "remove-member"       // a member leaves etcd
+	RemoveNodes       RiskName = "remove-nodes"        // nodes leave the cluster, and their machines are cleaned
+	ReplaceKeys       RiskName = "replace-keys"        // new keys are made
+	ReplaceOriginal   RiskName = "replace-original"    // a restored copy takes the place of its original
+	ReplaceUnfinished RiskName = "replace-unfinished"  // an unfinished operation is given up
+	RerunJobs         RiskName = "rerun-jobs"          // Jobs are deleted, and run again
+	RestartPrograms   RiskName = "restart-programs"    // control planes restart with another version or other flags
+	RestoreData       RiskName = "restore-data"        // etcd's data is replaced by that of an archive
+	RevokeAdmin       RiskName = "revoke-admin"        // the administrator's kubeconfigs stop working
+	RollBack          RiskName = "roll-back"           // the cluster returns to its former version
+	StopCluster       RiskName = "stop-cluster"        // all workloads end, and the machines shut down
+	StrandClaims      RiskName = "strand-claims"       // claims lose the only node that has their volumes
+	TrustHostKeys     RiskName = "trust-host-keys"     // SSH host keys are accepted from now on
 )
 
 // Says returns a list with one risk of this kind. Lists of risks are combined with [slices.Concat].

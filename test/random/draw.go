@@ -130,17 +130,18 @@ type damage struct {
 	quorumLost bool
 }
 
-func (m *model) head() File          { return m.pushed[len(m.pushed)-1] }
-func (m *model) isWhole() bool       { return !m.broken }
-func (m *model) mayFail() bool       { return len(m.faulty) < 2 }
-func (m *model) hasAllData() bool    { return !m.dataLost }
-func (m *model) needsRecovery() bool { return m.quorumLost }
-func (m *model) mayUpgrade() bool    { return !m.head().Upgraded }
-func (m *model) mayRollBack() bool   { return m.head().Upgraded }
-func (m *model) takeOut()            { m.broken = true } // a machine may stay out until Heal
-func (m *model) loseData()           { m.broken, m.dataLost = true, true }
-func (m *model) loseQuorum()         { m.dataLost, m.quorumLost = true, true }
-func (m *model) recover()            { m.quorumLost = false }
+func (m *model) head() File           { return m.pushed[len(m.pushed)-1] }
+func (m *model) isWhole() bool        { return !m.broken }
+func (m *model) mayFail() bool        { return len(m.faulty) < 2 }
+func (m *model) hasAllData() bool     { return !m.dataLost }
+func (m *model) mayLoseMachine() bool { return m.mayFail() && m.hasAllData() }
+func (m *model) needsRecovery() bool  { return m.quorumLost }
+func (m *model) mayUpgrade() bool     { return !m.head().Upgraded }
+func (m *model) mayRollBack() bool    { return m.head().Upgraded }
+func (m *model) takeOut()             { m.broken = true } // a machine may stay out until Heal
+func (m *model) loseData()            { m.broken, m.dataLost = true, true }
+func (m *model) loseQuorum()          { m.dataLost, m.quorumLost = true, true }
+func (m *model) recover()             { m.quorumLost = false }
 
 // mayRecover is false if two members could come back with their data after a recovery. The manual forbids that.
 func (m *model) mayRecover() bool { return m.away < 2 }
@@ -187,7 +188,9 @@ func (m *model) drawStep(k kind) Step {
 		return s
 	case k.takes > 0 && m.oneIn(3):
 		s.Action, s.After = KillCommand, time.Duration(1+m.random.Int64N(k.takes.Milliseconds()))*time.Millisecond
-		if m.mayFail() && m.oneIn(3) {
+		if m.mayLoseMachine() && k.effect == nil && m.oneIn(4) {
+			s.Action = LoseMachine
+		} else if m.mayFail() && m.oneIn(3) {
 			s.Action = choose(m, []Action{CutPower, CutCable})
 		}
 	}
@@ -233,7 +236,9 @@ func (m *model) drawMachines(action Action) (hit []string) {
 	case CyclePower:
 		m.broken = true
 		return sound
-	case LoseMachines:
+	case LoseMachine:
+		m.dataLost, hit = true, []string{choose(m, sound)}
+	case LoseQuorum:
 		survivor := m.random.IntN(3)
 		hit = slices.Delete(m.head().ControlPlanes(), survivor, survivor+1)
 	case CutPower, CutCable:

@@ -52,7 +52,7 @@ func TestStepsLeaveTheClusterAChance(t *testing.T) {
 		if s.Action == Heal {
 			faulty, losses, away = nil, 0, 0
 		}
-		if s.Action == LoseDisk || s.Action == LoseMachines || strings.HasPrefix(line, "etcd remove") && s.Actor != Rehearsal {
+		if s.Action == LoseDisk || s.Action == LoseMachine || s.Action == LoseQuorum || strings.HasPrefix(line, "etcd remove") && s.Actor != Rehearsal {
 			losses++
 		}
 		again := slices.ContainsFunc(s.Machines, func(name string) bool { return slices.Contains(faulty, name) })
@@ -138,22 +138,6 @@ func TestIsDocumented(t *testing.T) {
 	} {
 		if got := IsDocumented(strings.Fields(c.line), c.code); got != c.want {
 			t.Errorf("%s, exit %d: %t", c.line, c.code, got)
-		}
-	}
-}
-
-func TestRemediesGiveUpOnlyLostData(t *testing.T) {
-	const one = "Error: cp-1: its etcd data is missing\n  → If the disk is lost for good, --accept\n data-loss=cp-1 replaces the member"
-	const two = "Error: no quorum\n  → slipway etcd recover --accept data-loss=cp-1,cp-2 -f cluster.hcl makes a cluster of what is left"
-	if r, found := FindRemedy(one, []string{"cp-1"}); !found || !slices.Equal(r.Flags, []string{"--accept", "data-loss=cp-1"}) {
-		t.Errorf("got %v, %t", r, found)
-	}
-	if r, found := FindRemedy(two, []string{"cp-2", "cp-1"}); !found || !slices.Contains(r.First, "data-loss=cp-1,cp-2") {
-		t.Errorf("got %v, %t", r, found)
-	}
-	for _, output := range []string{one, two, "! add --accept revert=3\nError: still waiting"} {
-		if r, found := FindRemedy(output, []string{"cp-2"}); found {
-			t.Errorf("%s: got %v", output, r)
 		}
 	}
 }

@@ -11,17 +11,19 @@ import (
 // Action is a step that is no command of slipway, or an accident during a command.
 type Action string
 
-// The actions. A fault lasts until the next Heal.
+// The actions. A fault lasts until the next Heal. A machine that is lost never comes back: the cluster is healed
+// without it, and then gets a new one of the same name.
 const (
-	Pull         Action = "pull the file"
-	Heal         Action = "heal"
-	KillCommand  Action = "kill the command"
-	CutPower     Action = "cut the power of"
-	CyclePower   Action = "cycle the power of"
-	CutCable     Action = "cut the cable of"
-	FillDisk     Action = "fill the disk of"
-	LoseDisk     Action = "lose the data disk of"
-	LoseMachines Action = "lose for good"
+	Pull        Action = "pull the file"
+	Heal        Action = "heal"
+	KillCommand Action = "kill the command"
+	CutPower    Action = "cut the power of"
+	CyclePower  Action = "cycle the power of"
+	CutCable    Action = "cut the cable of"
+	FillDisk    Action = "fill the disk of"
+	LoseDisk    Action = "lose the data disk of"
+	LoseMachine Action = "lose for good"
+	LoseQuorum  Action = "lose two for good:"
 )
 
 // kind is a row of the table of steps. It has a line or an action.
@@ -122,9 +124,10 @@ var kinds = []kind{
 	{action: CutPower, weight: 3, when: (*model).mayFail},
 	{action: CutCable, weight: 3, when: (*model).mayFail},
 	{action: FillDisk, weight: 2, when: (*model).mayFail},
-	{action: LoseDisk, weight: 2, when: func(m *model) bool { return m.mayFail() && m.hasAllData() }, effect: (*model).loseData},
+	{action: LoseDisk, weight: 2, when: (*model).mayLoseMachine, effect: (*model).loseData},
 	{action: CyclePower, weight: 1, when: (*model).isWhole},
-	{action: LoseMachines, weight: 2, when: (*model).isWhole, effect: (*model).loseQuorum},
+	{action: LoseMachine, weight: 3, when: (*model).mayLoseMachine},
+	{action: LoseQuorum, weight: 2, when: (*model).isWhole, effect: (*model).loseQuorum},
 }
 
 // Excluded names the commands, and groups of commands, that are no steps, and says why.
@@ -166,7 +169,7 @@ func IsDocumented(args []string, code int) bool {
 		2: {"plan", "backup undelete", "backup diff", "backup verify"},
 		6: {"apply", "rollback", "certs"},
 		7: {"drill"},
-		8: {"plan", "apply", "certs", "destroy", "start"},
+		8: {"plan", "apply", "rollback", "certs", "destroy", "start", "backup restore"},
 	}
 	line := strings.Join(args, " ") + " "
 	return slices.Contains([]int{0, 1, 3, 4, 5}, code) ||

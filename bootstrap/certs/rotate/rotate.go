@@ -266,7 +266,7 @@ func (p phase) run(ctx context.Context) error { return p.Run(ctx, operation.Cons
 // skippedError returns an error with the code [exit.Skipped] if the phase has skipped machines.
 func (p phase) skippedError() error {
 	if err := p.Incomplete(); err != nil {
-		return exit.Wrap(err).WithRemedy("all other machines have the keys. Run `slipway apply` when these answer")
+		return exit.Wrap(err).WithRemedy(fleet.SkippedRemedy)
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
@@ -21,6 +22,7 @@ import (
 	"github.com/slipway/slipway/internal/check/gauge"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -171,7 +173,9 @@ func findProblems(f *fleet.Fleet, q *quorum.Members, s *status.Etcd) {
 			add(name, learnerRemedy(f),
 				"a learner, which has no vote: a join that has not finished")
 		}
-		if e.ID != 0 && e.Machine == nil {
+		if hasLeftFile(f, e) {
+			add(name, removesFormer, "a member at %s, where no control plane is declared", e.Peer)
+		} else if e.ID != 0 && e.Machine == nil {
 			add(name, "if nobody knows it, `slipway etcd remove "+commandLineName(e)+"`",
 				"a member at %s, where no control plane is declared", e.Peer)
 		}
@@ -219,9 +223,21 @@ func commandLineName(e *quorum.Member) string {
 	return fmt.Sprintf("%x", e.ID)
 }
 
+// removesFormer is the remedy for a member for which [hasLeftFile] holds.
+const removesFormer = "it has left the cluster file: `slipway apply` removes it"
+
+// hasLeftFile reports whether e is the member of a control plane that was applied, and is no longer declared.
+func hasLeftFile(f *fleet.Fleet, e *quorum.Member) bool {
+	former, _ := f.UndeclaredNodes()
+	return f.LocalNode == "" && slices.ContainsFunc(former, func(n config.Node) bool { return components.PeerURL(n) == e.Peer })
+}
+
 // unhealthyRemedy returns what the user should do about an unhealthy member. It suggests a removal only if etcd has a
 // quorum.
 func unhealthyRemedy(f *fleet.Fleet, q *quorum.Members, e *quorum.Member) string {
+	if hasLeftFile(f, e) {
+		return removesFormer
+	}
 	look := "/var/log/pods/kube-system_etcd-* on the machine shows why"
 	if f.LocalNode == "" && e.Machine != nil {
 		look += "; `slipway apply` starts it again"

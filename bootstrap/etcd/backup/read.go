@@ -155,7 +155,7 @@ func ConnectControlPlanes(ctx context.Context, f *fleet.Fleet) error {
 		return unreached
 	}
 	if err != nil {
-		return exit.New(exit.Input, "there is no cluster on these machines", "`slipway backup restore` makes one from a backup")
+		return exit.New(exit.Input, "there is no cluster on these machines", "`slipway backup restore BACKUP` makes one from a backup")
 	}
 	return nil
 }

@@ -13,11 +13,13 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // LostError reports that etcd has lost its quorum permanently: too few voters can start again.
@@ -43,6 +45,9 @@ func (e *LostError) Remedy() string {
 	if len(e.Unproven) > 0 {
 		command = "`slipway etcd recover --gone " + strings.Join(e.Unproven, ",") + "`"
 	}
+	if len(e.Left) == 0 {
+		command = remedy.Restore
+	}
 	return "if a machine that is away can come back with its disk, bring it back: nothing else is needed. " +
 		"If they are gone for good, " + command + " makes a cluster of what is left"
 }
@@ -54,13 +59,10 @@ const electionTimeout = 10 * time.Second
 // data that they can start from. A voter that is only stopped does not count as lost. Guard retries until the fleet is
 // ten seconds old, because an election may be in progress. givenUp names the members that the user has declared lost.
 func Guard(ctx context.Context, f *fleet.Fleet, givenUp ...string) error {
-	unusable := func(ctx context.Context, m *fleet.Machine) (string, error) {
-		return ExplainUnusable(ctx, f, m, givenUp)
-	}
 	within, cancel := context.WithDeadline(ctx, f.Began.Add(electionTimeout))
 	defer cancel()
 	for {
-		err := Check(ctx, f, unusable)
+		err := CheckThoroughly(ctx, f, givenUp...)
 		if lost := new(LostError); !errors.As(err, &lost) {
 			return err
 		}
@@ -72,16 +74,70 @@ func Guard(ctx context.Context, f *fleet.Fleet, givenUp ...string) error {
 	}
 }
 
-// Check checks the quorum once, and returns a [*LostError] if etcd has no leader and no majority of its voters can
-// start. It returns nil if no member answers. It calls unusable for each reachable voter; unusable returns why that
-// member cannot start, or "". A voter that cannot be reached counts as lost unless [fleet.Machine.Probe] finds it alive.
-func Check(
-	ctx context.Context, f *fleet.Fleet, unusable func(context.Context, *fleet.Machine) (why string, err error),
-) error {
-	machines := f.AllControlPlanes()
-	members, err := findLeaderlessMembers(ctx, f, machines)
-	if members == nil || err != nil {
+// Check checks the quorum once, and returns a [*LostError] if etcd has no leader and no majority of its voters has data.
+// It returns nil if no member answers. A voter that cannot be reached counts as lost unless [fleet.Machine.Probe] finds
+// it alive.
+func Check(ctx context.Context, f *fleet.Fleet) error {
+	members, _ := findLeaderlessMembers(ctx, f)
+	return judgeVoters(ctx, f, members, ExplainMissingData)
+}
+
+// CheckThoroughly is like [Check], and also examines the data of the members that do not run: see [ExplainUnusable].
+// If none runs, the list of members comes from that data. It may take minutes.
+func CheckThoroughly(ctx context.Context, f *fleet.Fleet, givenUp ...string) error {
+	members, answers := findLeaderlessMembers(ctx, f)
+	if !answers && !isMoving(f) {
+		var err error
+		if members, err = storedMembers(ctx, f); err != nil {
+			return err
+		}
+	}
+	return judgeVoters(ctx, f, members, func(ctx context.Context, m *fleet.Machine) (string, error) {
+		return ExplainUnusable(ctx, f, m, givenUp)
+	})
+}
+
+// isMoving reports whether control planes get new addresses. An apply then rebuilds etcd by its own rules.
+func isMoving(f *fleet.Fleet) bool {
+	moved := fleet.MovedNodes(f)
+	return f.Dir.State().Unfinished.Rebuild != statedir.Rebuild{} ||
+		slices.ContainsFunc(f.Cluster.ControlPlanes(), func(n config.Node) bool { return moved[n.Name].Name != "" })
+}
+
+// storedMembers returns the members that the latest data on the connected control planes lists. There are none if no
+// data is usable, or if the cluster never had a quorum.
+func storedMembers(ctx context.Context, f *fleet.Fleet) ([]etcd.Member, error) {
+	withData := slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool {
+		return m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID()
+	})
+	err := fleet.ForEach(withData, func(m *fleet.Machine) error {
+		_, err := CheckData(ctx, m)
 		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	var latest node.EtcdCheck
+	for _, m := range withData {
+		if hasServed(m.DataCheck.Members) && m.DataCheck.Revision > latest.Revision {
+			latest = *m.DataCheck
+		}
+	}
+	return latest.Members, nil
+}
+
+// hasServed reports whether members have ever had a quorum. Only then can one publish its client URL.
+func hasServed(members []etcd.Member) bool {
+	return slices.ContainsFunc(members, func(m etcd.Member) bool { return m.Client != "" })
+}
+
+// judgeVoters returns a [*LostError] unless members is empty, or a majority of their voters can start. It calls unusable
+// for each voter that is connected. That returns why the member cannot start, or "".
+func judgeVoters(
+	ctx context.Context, f *fleet.Fleet, members []etcd.Member, unusable func(context.Context, *fleet.Machine) (string, error),
+) error {
+	if len(members) == 0 {
+		return nil
 	}
 	voters, err := votersMachines(f, members)
 	if err != nil {
@@ -180,25 +236,24 @@ func ProbeUnreached(ctx context.Context, machines []*fleet.Machine) error {
 }
 
 // findLeaderlessMembers returns the members of a cluster that has no leader now, as one of them knows it. There are
-// none if a leader exists, if no member answers, or if the cluster never had a quorum: then no member has published its
-// client URL yet.
-func findLeaderlessMembers(
-	ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine,
-) (members []etcd.Member, err error) {
-	for _, m := range machines {
+// none if a leader exists, if no member answers, or if the cluster never had a quorum.
+func findLeaderlessMembers(ctx context.Context, f *fleet.Fleet) (members []etcd.Member, answers bool) {
+	for _, m := range f.AllControlPlanes() {
 		if m.Host == nil {
 			continue
 		}
 		known, leader, err := AskMember(ctx, f, m)
 		switch {
 		case err != nil: // no member runs on m
+			continue
 		case leader:
-			return nil, nil
-		case slices.ContainsFunc(known, func(o etcd.Member) bool { return o.Client != "" }):
+			return nil, true
+		case hasServed(known):
 			members = known
 		}
+		answers = true
 	}
-	return members, nil
+	return members, answers
 }
 
 // AskMember asks m's member for the members that it knows, and whether it knows a leader. A member that started without
@@ -268,6 +323,21 @@ func ExplainUnusable(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, give
 		return "", err
 	}
 	return "has data that etcd cannot start from (" + s.Broken + ")", nil
+}
+
+// FindDamage returns why etcd cannot start from the data on m. It returns "" if it can, if it runs, or if there is no data.
+func FindDamage(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (string, error) {
+	if m.Facts.EtcdData != node.EtcdDataPresent {
+		return "", nil
+	}
+	if _, _, err := AskMember(ctx, f, m); err == nil {
+		return "", nil
+	}
+	found, err := CheckData(ctx, m)
+	if err != nil {
+		return "", fleet.NodeError(m.Node.Name, err)
+	}
+	return found.Broken, nil
 }
 
 // CheckData examines the etcd data on m, without changing it. The result is kept in m.DataCheck, so a second call costs

@@ -146,7 +146,7 @@ func (q *Members) LostRemedy() string {
 	}
 	return "bring back " + who +
 		": etcd goes on by itself then, and nothing is lost. Only if that cannot be: " +
-		"`slipway etcd snapshot` keeps what a member that is left holds"
+		"`slipway etcd recover` continues from the data that is left"
 }
 
 // UnreachableVoters names the voters that do not answer, and counts those that do.

@@ -37,7 +37,7 @@ func findAbsent(ctx context.Context, f *fleet.Fleet, kept *statedir.Recovery) ([
 }
 
 // listMemberNodes returns the other nodes of the unfinished recovery, or else those of all members that the connected
-// control planes know. There are none if no member answers.
+// control planes know. A member that does not run is asked through its data.
 func listMemberNodes(ctx context.Context, f *fleet.Fleet, kept *statedir.Recovery) (out []config.Node, err error) {
 	for _, o := range kept.Others {
 		address, err := netip.ParseAddr(o.Address)
@@ -52,7 +52,11 @@ func listMemberNodes(ctx context.Context, f *fleet.Fleet, kept *statedir.Recover
 	for _, m := range reachedMembers(f) {
 		members, _, err := quorum.AskMember(ctx, f, m)
 		if err != nil { // no member runs on m
-			continue
+			found, err := quorum.CheckData(ctx, m)
+			if err != nil {
+				return nil, fleet.NodeError(m.Node.Name, err)
+			}
+			members = found.Members
 		}
 		nodes, err := quorum.MemberNodes(members)
 		if err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
@@ -97,10 +98,9 @@ func explainNoRecovery(ctx context.Context, f *fleet.Fleet, absent []*fleet.Mach
 	if err := guardNoLife(ctx, f, absent, (*fleet.Machine).Probe, exit.Failed); err != nil {
 		return err
 	}
-	if !answers {
-		return operation.RecoveryError(exit.Failed, "no etcd member answers on any control plane that does",
-			"start one: `systemctl start containerd kubelet` on a machine that has /var/lib/etcd/member; "+
-				"`slipway backup restore` makes a cluster of a backup where no data is left")
+	if !answers && !slices.ContainsFunc(reachedMembers(f), hasUsableData) {
+		return operation.RecoveryError(exit.Failed, "no control plane that answers has data from which etcd can start",
+			"if another one has, bring it back. Otherwise "+remedy.Restore+" makes the cluster again from a backup")
 	}
 	return operation.RecoveryError(exit.Failed,
 		"etcd has no leader, but a majority of its members have data that they can start from, on machines that answer",
@@ -109,13 +109,18 @@ func explainNoRecovery(ctx context.Context, f *fleet.Fleet, absent []*fleet.Mach
 			"A member whose data is lost all the same is named with `--accept data-loss`")
 }
 
+// hasUsableData reports whether m has data that is not known to be damaged.
+func hasUsableData(m *fleet.Machine) bool {
+	return m.Facts.EtcdData == node.EtcdDataPresent && (m.DataCheck == nil || m.DataCheck.Broken == "")
+}
+
 // guardLeader returns an error if any member knows a leader. answers reports whether any member answers.
 func guardLeader(ctx context.Context, f *fleet.Fleet) (answers bool, err error) {
 	for _, m := range reachedMembers(f) {
 		_, leader, err := quorum.AskMember(ctx, f, m)
 		if err == nil && leader {
 			return true, operation.RecoveryError(exit.Failed, "etcd has its quorum: there is nothing to recover",
-				"`slipway status` shows what is wrong; `slipway apply` repairs it, and replaces control planes that are gone")
+				"`slipway doctor` says what is wrong, and how to replace control planes that are gone")
 		}
 		answers = answers || err == nil
 	}
@@ -212,14 +217,14 @@ func chooseSurvivor(f *fleet.Fleet, left []string, from string) (*statedir.Recov
 	if len(members) == 0 {
 		return nil, operation.RecoveryError(exit.Failed, "no member on "+cmp.Or(from, "any control plane")+" can start",
 			"name one of "+fleet.JoinWithAnd(left)+
-				", or leave --survivor out; `slipway backup restore` makes a cluster of a backup where no data is left")
+				", or leave --survivor out; `slipway backup restore BACKUP` makes a cluster of a backup where no data is left")
 	}
 	best := snapshots.WithLatestData(members)
 	out := &statedir.Recovery{Survivor: best.Node.Name, Revision: best.DataCheck.Revision,
 		Written: best.DataCheck.Written, Begun: time.Now().UTC().Truncate(time.Second)}
 	if !f.Declares(out.Survivor) {
 		return nil, operation.RecoveryError(exit.Failed, out.Survivor+" has the data, and is not in the file",
-			"put it back into the file until another has joined")
+			remedy.Declare(out.Survivor)+", until another has joined")
 	}
 	out.Reached = highestRevision(f, 0)
 	return out, nil

@@ -3,6 +3,7 @@ package recovery
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -19,6 +20,7 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
@@ -62,7 +64,7 @@ func guardLost(ctx context.Context, f *fleet.Fleet, p *statedir.Recovery) error 
 
 // beginJournal records the recovery together with the survivor's manifests, before they are removed.
 func beginJournal(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *statedir.Recovery) error {
-	files, err := fleet.ReadFiles(ctx, m, []string{fleet.EtcdManifest, fleet.APIServerManifest})
+	files, err := readManifests(ctx, m)
 	if err != nil {
 		return fleet.NodeError(m.Node.Name, err)
 	}
@@ -72,6 +74,26 @@ func beginJournal(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *stat
 			"it was no whole control plane; --survivor names another")
 	}
 	return record.Decide(ctx, f, func(s *statedir.State) { s.BeginRecovery(p) })
+}
+
+// readManifests returns the manifests of etcd and of the API server on m, by path. One that is missing comes from the
+// state that the machine last had as a whole.
+func readManifests(ctx context.Context, m *fleet.Machine) (map[string][]byte, error) {
+	paths := []string{fleet.EtcdManifest, fleet.APIServerManifest}
+	files, err := fleet.ReadFiles(ctx, m, append(paths, node.LastStateFile))
+	if err != nil {
+		return nil, err
+	}
+	var last node.State
+	if json.Unmarshal(files[node.LastStateFile], &last) != nil {
+		return files, nil // the caller reports what is missing
+	}
+	for _, r := range last.Resources {
+		if r.File != nil && slices.Contains(paths, r.File.Path) && len(files[r.File.Path]) == 0 {
+			files[r.File.Path] = r.File.Content
+		}
+	}
+	return files, nil
 }
 
 // forceSingleMember changes the survivor's data so that it is the only member. Revisions continue far above any that a
@@ -197,8 +219,8 @@ func connectByHand(ctx context.Context, f *fleet.Fleet, kept *statedir.Recovery)
 		}
 		others, err := listMemberNodes(ctx, f, kept)
 		if err == nil && len(others) == 0 {
-			err = operation.RecoveryError(exit.Failed, "this machine's member of etcd does not answer",
-				"start it: `systemctl start containerd kubelet`")
+			err = operation.RecoveryError(exit.Failed, "this machine has no data from which etcd can start",
+				"recover on another control plane. If none has data, "+remedy.Restore+" makes the cluster again from a backup")
 		}
 		f.DeclareFormer(slices.DeleteFunc(others, func(n config.Node) bool { return n.Address == self.Node.Address }))
 		return err

@@ -16,6 +16,8 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/remedy"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/node"
@@ -68,7 +70,13 @@ func guardResume(ctx context.Context, f *fleet.Fleet, p *statedir.Recovery, from
 	m := controlPlaneNamed(f, p.Survivor)
 	if m == nil || m.Host == nil {
 		return operation.RecoveryError(exit.Quorum, "the recovery was begun from "+p.Survivor+", which does not answer",
-			"bring it back: what its etcd had before lies aside there")
+			"bring it back. If it is gone for good, "+restoreRemedy(p))
+	}
+	if damage, err := quorum.FindDamage(ctx, f, m); err != nil {
+		return err
+	} else if damage != "" {
+		return operation.RecoveryError(exit.Quorum, "the recovery was begun from "+p.Survivor+", whose data is damaged: "+damage,
+			restoreRemedy(p))
 	}
 	if !p.Forced {
 		return nil
@@ -79,6 +87,14 @@ func guardResume(ctx context.Context, f *fleet.Fleet, p *statedir.Recovery, from
 	}
 	p.Forced = !has.HasData || has.ID == p.ID()
 	return nil
+}
+
+// restoreRemedy says how to go on if the data of the survivor is lost during the recovery p.
+func restoreRemedy(p *statedir.Recovery) string {
+	if !fleet.FileExists(p.Snapshot) { // another operator has it
+		return remedy.Restore + " makes the cluster again from a backup"
+	}
+	return "`slipway backup restore " + sanitize.ShellWord(p.Snapshot) + "` makes the cluster again from the snapshot of its data"
 }
 
 // guardMajorityBack refuses to continue if enough of the others have come back with their data. A majority holds every

@@ -137,6 +137,7 @@ func TestGuardLost(t *testing.T) {
 	r := threePlanes(t)
 	makeHolder(r.Machines[0], nil)
 	makeHolder(r.Machines[1], nil)
+	r.Machines[0].DataCheck, r.Machines[1].DataCheck = new(node.EtcdCheck), new(node.EtcdCheck)
 	reachable, silent := fleettest.StartSSHServer(t)
 	cp3 := r.Machines[2]
 	cp3.Node.SSHAddress, cp3.Node.SSH = "127.0.0.1", silent

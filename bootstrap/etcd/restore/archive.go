@@ -236,7 +236,7 @@ func (r *Restore) guardSigned() error {
 	default:
 		return exit.New(exit.Input,
 			fmt.Sprintf("%s is signed by an authority of which nothing but the backup itself says that it is your cluster's", s.path),
-			"give the hash of your cluster's authority: --ca-hash sha256:… as `slipway backup create` "+
+			"give the hash of your cluster's authority: `--ca-hash HASH`, as `slipway backup create` "+
 				"prints it, and the manual says how to get it from any kubeconfig; "+
 				"or say that you know where the backup comes from: `--accept unproven-backup`")
 	}

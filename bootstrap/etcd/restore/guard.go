@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -119,8 +120,9 @@ func guardEtcdVersion(f *fleet.Fleet, s *source) error {
 }
 
 // guardCluster refuses data of another cluster than the one that the keys belong to. Preflight checks the machines.
-func guardCluster(s *source, certs *pki.Set) error {
-	remedy := "restore it with the file and the state directory of its own cluster"
+func guardCluster(s *source, certs *pki.Set, stateDir string) error {
+	remedy := fmt.Sprintf("restore it with the file and the state directory of its own cluster. "+
+		"If that directory is lost, move this one away: `mv %s %[1]s.old`", sanitize.ShellWord(stateDir))
 	if s.id != "" && s.id != node.OriginalID(certs.ClusterID()) {
 		return exit.New(exit.Input,
 			fmt.Sprintf("%s is of another cluster of that name: its id is %s, that of the keys here %s", s.path, s.id,

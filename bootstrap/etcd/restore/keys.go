@@ -44,7 +44,7 @@ func (r *Restore) findCerts(ctx context.Context) error {
 	if err := r.followArchive(); err != nil {
 		return err
 	}
-	if err := guardCluster(r.source, r.fleet.Certs); err != nil {
+	if err := guardCluster(r.source, r.fleet.Certs, r.fleet.Dir.Path()); err != nil {
 		return err
 	}
 	if err := r.guardSigned(); err != nil {
@@ -79,7 +79,7 @@ func (r *Restore) recoverCerts(ctx context.Context) (certs *pki.Set, known bool,
 	case found == nil:
 		return nil, false, exit.New(exit.Input,
 			"the state directory is empty, no machine holds the cluster's keys, and those in "+s.path+" are sealed",
-			"open them with --identity FILE")
+			"open them with `--identity FILE`")
 	default:
 		certs = found
 	}
@@ -111,7 +111,7 @@ func (r *Restore) guardEncryptionKeys(ctx context.Context) error {
 	}
 	return exit.New(exit.Input,
 		s.path+" is of a cluster with a file for "+flagfile.Encryption+": no machine has its keys, and those in the backup are sealed",
-		"open them with --identity FILE")
+		"open them with `--identity FILE`")
 }
 
 // followMachines gives r.fleet.Certs the newest keyring of those machines that answer and belong to the cluster or to a
@@ -218,7 +218,7 @@ func (r *Restore) guardSealedKeys() error {
 func (r *Restore) sealedNewerKeysError() error {
 	return exit.New(exit.Input,
 		r.source.path+" says that it has newer keys than the state directory and the control planes, and they are sealed",
-		"open them with --identity FILE, or use a state directory that has seen the last rotation")
+		"open them with `--identity FILE`, or use a state directory that has seen the last rotation")
 }
 
 // describeKeys returns [Plan.KeyNotes].

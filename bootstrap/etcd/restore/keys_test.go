@@ -133,8 +133,8 @@ func TestRestoreAcrossRotations(t *testing.T) {
 func TestSnapshotOfRetiredCA(t *testing.T) {
 	first := fleettest.New(t).Certs
 	s := &source{origin: origin{ca: string(first.TrustBundle(pki.KubernetesCA))}}
-	if err := guardCluster(s, fleettest.Rotated(t, first, 3, pki.KeyKubernetesCA)); err != nil {
+	if err := guardCluster(s, fleettest.Rotated(t, first, 3, pki.KeyKubernetesCA), "state"); err != nil {
 		t.Error(err)
 	}
-	fleettest.WantErrorContains(t, guardCluster(s, fleettest.New(t).Certs), "of another cluster")
+	fleettest.WantErrorContains(t, guardCluster(s, fleettest.New(t).Certs, "state"), "of another cluster")
 }

@@ -60,25 +60,8 @@ func (overSSH) guardReverts(r *Restore) error {
 		"update the cluster file, for example with git pull. If you mean to undo that work, add `--accept revert="+serial+"`")
 }
 
-// guardServing refuses a running cluster whose version is being changed.
-func (overSSH) guardServing(ctx context.Context, f *fleet.Fleet, client *kube.Client) error {
-	if err := guardVersionChange(f); err != nil {
-		return err
-	}
-	return declaration.GuardUpgrade(ctx, client)
-}
-
-// guardVersionChange refuses an unfinished change of version. Only a cluster that serves can finish one or roll it
-// back.
-func guardVersionChange(f *fleet.Fleet) error {
-	j := f.Dir.State().VersionChange()
-	if !j.Unfinished() {
-		return nil
-	}
-	return exit.New(exit.Input,
-		fmt.Sprintf("a change from Kubernetes %s to %s is unfinished: no one version describes the cluster", j.From, j.To),
-		fmt.Sprintf("`slipway apply` with `kubernetes = %q` finishes it, `slipway rollback` takes it back; then restore", j.To))
-}
+// guardServing refuses nothing: the restore ends a change of version.
+func (overSSH) guardServing(context.Context, *fleet.Fleet, *kube.Client) error { return nil }
 
 // pastNodes adds the archive's etcd members, unless a control plane has shown that the state directory is up to date.
 func (overSSH) pastNodes(r *Restore, applied []config.Node) ([]config.Node, error) {

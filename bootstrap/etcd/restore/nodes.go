@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/keys"
+	"github.com/slipway/slipway/bootstrap/state/maintenance"
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -212,6 +213,36 @@ func (r *Restore) reconcileNodes(ctx context.Context) error {
 		return err
 	}
 	return refreshControlPlanes(ctx, r.fleet, client, registered)
+}
+
+// releaseNodes ends the absences in the restored data that slipway stop, slipway maintain or a rollout have begun. Those
+// of slipway node out stay.
+func (r *Restore) releaseNodes(ctx context.Context) error {
+	client, err := r.fleet.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	record, err := maintenance.Read(ctx, client)
+	if err != nil { // no other command can repair it until the restore has ended
+		fleet.Warn(r.fleet.Sink, err.Error()+": "+exit.Remedy(err))
+		return ctx.Err()
+	}
+	before := len(record.Away)
+	for name, a := range record.Away {
+		if a.Manual && !a.Stopped {
+			continue
+		}
+		if err := client.SetUnschedulable(ctx, name, a.WasCordoned); err != nil {
+			return err
+		}
+		delete(record.Away, name)
+	}
+	if len(record.Away) < before {
+		if err := record.Write(ctx, client); err != nil {
+			return err
+		}
+	}
+	return client.UncordonExcept(ctx, fleet.SkipDisconnected(r.fleet)...)
 }
 
 // warnOfReuse warns if a worker's certificate may be valid for a name or an address of the restored control planes. It

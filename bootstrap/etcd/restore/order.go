@@ -17,6 +17,7 @@ func (r *Restore) steps() []plan.Step {
 	if !needsData {
 		planes = nil // only former machines are stopped: those that have come back could form the old cluster again
 	}
+	removeDead, removeLiving := r.removal.Steps(func(context.Context) error { return nil })
 	return slices.Concat(
 		step.If(needsData, preloadSteps(f)),
 		step.If(needsData,
@@ -32,7 +33,9 @@ func (r *Restore) steps() []plan.Step {
 			func(ctx context.Context) error { return rekey.DropRetiredCAs(ctx, f) })),
 		step.New("nodes", "Nodes without a machine are deleted, and machines without a Node register", r.reconcileNodes,
 			fleet.Names(f.Machines)...),
-		r.removal.Steps(func(context.Context) error { return nil }),
+		step.New("release", "nodes take pods again, if the data is from a stop or from an unfinished change", r.releaseNodes),
+		removeDead,
+		removeLiving,
 		step.New("ready", "all components are waited for until they use the restored data", r.waitReady),
 		r.reencryptSteps(),
 		r.formerCAsStep(),

@@ -23,6 +23,7 @@ import (
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
@@ -68,6 +69,8 @@ type Plan struct {
 
 	RetiredKey bool     `json:"retiredKey,omitempty"` // the CA that has signed the archive is retired
 	KeyNotes   []string `json:"keyNotes,omitempty"`   // what the operator must know about the keys of the restored cluster
+
+	fleet *fleet.Fleet
 }
 
 // LiveData is the current revision and number of keys of the running cluster's etcd.
@@ -135,7 +138,7 @@ func (r *Restore) plan(ctx context.Context) (*Plan, error) {
 	if err := guardVersions(r.fleet, r.source); err != nil {
 		return nil, err
 	}
-	if err := r.fleet.Connect(ctx); err != nil {
+	if err := r.connect(ctx); err != nil {
 		return nil, err
 	}
 	if err := fleet.GuardOwners(r.fleet.ControlPlanes()); err != nil { // by name, since the ID is not known yet
@@ -151,6 +154,38 @@ func (r *Restore) plan(ctx context.Context) (*Plan, error) {
 		return nil, err
 	}
 	return r.examine(ctx)
+}
+
+// connect connects to the machines. It needs all control planes, and skips the others that cannot be reached.
+func (r *Restore) connect(ctx context.Context) error {
+	f := r.fleet
+	f.SkipSilentWorkers()
+	unreached := f.Connect(ctx)
+	if unreached == nil || fleet.ConnectErrors(f) == nil || ctx.Err() != nil {
+		return unreached
+	}
+	err := fleet.ForEach(f.Machines, func(m *fleet.Machine) error {
+		switch name := m.Node.Name; {
+		case m.ConnectErr == nil:
+		case m.Node.Role != config.ControlPlane:
+			m.Skip(m.ConnectErr)
+		case fleet.IsUnreachable(m.ConnectErr):
+			return exit.Wrap(m.ConnectErr).WithRemedy(remedy.LossThen("add `--gone "+name+"`", name))
+		default:
+			return m.ConnectErr
+		}
+		return nil
+	})
+	f.Drop((*fleet.Machine).Skipped)
+	return cmp.Or(err, fleet.FollowKeys(f))
+}
+
+// Incomplete returns an error with the code [exit.Skipped] if the restore has left machines out, and otherwise nil.
+func (p *Plan) Incomplete() error {
+	if why := fleet.SkipErrors(p.fleet); why != nil {
+		return exit.Wrap(why).WithCode(exit.Skipped).WithRemedy(fleet.SkippedRemedy)
+	}
+	return nil
 }
 
 // maxSnapshotSize is the largest database that the cluster's etcd could have written, in bytes. On a machine that is in
@@ -172,6 +207,7 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 	}); err != nil {
 		return nil, err
 	}
+	r.fleet.Drop((*fleet.Machine).Skipped)
 	if err := guard.Machines(r.fleet); err != nil {
 		return nil, err
 	}
@@ -220,7 +256,7 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 		Base: j.Base, Live: live, Resumes: !j.Begun.IsZero(), HasData: j.HasData, Copy: j.Copy,
 		Plan: operation.Plan{Warnings: warnings, Risks: r.risks(), Recheck: r.history.log.GuardUnchanged, Begin: r.begin,
 			Close: snapshots.PruneAfter(r.fleet, snapshots.BeforeRestore)},
-		RetiredKey: j.RetiredKey, KeyNotes: r.describeKeys(),
+		RetiredKey: j.RetiredKey, KeyNotes: r.describeKeys(), fleet: r.fleet,
 	}
 	if r.misnamed != "" {
 		p.Warnings = append(p.Warnings, r.misnamed)

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/components"
@@ -57,7 +58,7 @@ func (r *Restore) guardSameInputs(members string) error {
 	}
 	unfinished := operation.GuardRestore(r.fleet, r.fleet.Dir.State())
 	return exit.New(exit.Input, unfinished.Error()+", "+other,
-		exit.Remedy(unfinished)+", with what was declared as it was; to begin anew with what is given now, add `--accept start-over`")
+		"to begin anew with what is given now, add `--accept start-over`. With the cluster file as it was, "+exit.Remedy(unfinished))
 }
 
 // setRevisions chooses the revision that the restored cluster begins with. It must be higher than any that a client has
@@ -75,21 +76,27 @@ func setRevisions(j *statedir.Restore, snapshot int64, live *LiveData, now time.
 	j.Bump = j.Base - snapshot
 }
 
-// guardRestoredData refuses to go on with a restore if no control plane has its data any more: the cluster was restored
-// from something else since.
+// guardRestoredData refuses to go on with a restore whose data is damaged on a control plane, or which no control plane
+// has any more.
 func guardRestoredData(ctx context.Context, f *fleet.Fleet, j *statedir.Restore) error {
-	if !j.HasData {
+	if j.Begun.IsZero() {
 		return nil
 	}
 	var left atomic.Bool
 	err := fleet.ForEach(f.ControlPlanes(), func(m *fleet.Machine) error {
 		has, err := m.Agent.EtcdOrigin(ctx)
-		if has.ID == j.ID {
-			left.Store(true)
+		if err != nil || has.ID != j.ID {
+			return err
+		}
+		left.Store(true)
+		damage, err := quorum.FindDamage(ctx, f, m)
+		if damage != "" {
+			return fleet.UnfitError(m.Node.Name, "the data that the unfinished restore has given it is damaged: "+damage,
+				"to restore all members once more, add `--accept start-over`")
 		}
 		return err
 	})
-	if err != nil || left.Load() {
+	if err != nil || left.Load() || !j.HasData {
 		return err
 	}
 	return exit.New(exit.Input, operation.GuardRestore(f, f.Dir.State()).Error()+

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -129,16 +128,12 @@ func NodeObjection(n config.Node, summary, detail string, args ...any) config.Ob
 }
 
 // Nodes compares the declared nodes with the applied ones in before. It returns an objection for each changed
-// role or name, for each new address that cannot be applied, and one if all control planes are replaced. Certificates,
-// etcd's membership and API objects depend on those values.
+// role or name, and for each new address that cannot be applied. Certificates, etcd's
+// membership and API objects depend on those values.
 func Nodes(f *fleet.Fleet, before []config.Node) (out []config.Objection) {
 	was, at := map[string]config.Node{}, map[string]config.Node{}
-	kept, running := false, false
 	for _, n := range before {
 		was[n.Name], at[n.Address.String()] = n, n
-		running = running || n.Role == config.ControlPlane
-		kept = kept || n.Role == config.ControlPlane &&
-			slices.ContainsFunc(f.Cluster.ControlPlanes(), func(o config.Node) bool { return o.Name == n.Name })
 	}
 	for _, n := range f.Cluster.Nodes {
 		old, known := was[n.Name]
@@ -164,11 +159,6 @@ func Nodes(f *fleet.Fleet, before []config.Node) (out []config.Objection) {
 					"take the block out of the file, apply, and put it back with its new name.", n.Address, other.Name,
 				other.Name))
 		}
-	}
-	if running && !kept {
-		out = append(out, config.Objection{At: f.Cluster.Places.Cluster, Summary: "All control planes replaced",
-			Detail: "None of the control planes that were applied is in the file any more, and the cluster's " +
-				"data is on them. Keep one, apply, and take it out when the others have joined."})
 	}
 	return out
 }

@@ -28,7 +28,8 @@ type ReuseGuard struct {
 	newWorkers    []string             // names to check against the certificates that tokens have asked for
 	controlPlanes []string             // those that the cluster has already
 	workers       []issued.Certificate // of applied workers, which are recorded only when they leave
-	deferred      bool                 // the record could not be read, because the control planes have moved
+	deferred      bool                 // the record could not be read, because no API server answers
+	moved         bool                 // control planes start with some of the names before that
 }
 
 // NewReuseGuard returns a guard for the names and addresses that the API servers of c get, except for those in allowed.
@@ -43,8 +44,9 @@ func NewReuseGuard(c *config.Cluster, controlPlanes []config.Node, names, allowe
 
 // GuardReuse returns an error if a worker may hold a certificate for a name or an address that this apply adds to the
 // API servers' certificates. Those in allowed are not checked. It needs the machines' facts. The returned guard serves
-// for a second check, once the approver knows the names.
-func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed []string) (ReuseGuard, error) {
+// for a second check, once the approver knows the names. joining names the control planes that start only when an API
+// server answers.
+func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed, joining []string) (ReuseGuard, error) {
 	if !fleet.HasServed(f) {
 		return ReuseGuard{}, nil
 	}
@@ -84,12 +86,16 @@ func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed []string) (ReuseGua
 	if err == nil {
 		return g, g.Check(ctx, client.Typed)
 	}
-	if g.deferred = moved; moved { // the API can start only with the new addresses
+	if g.deferred, g.moved = true, moved; moved { // the API can start only with the new addresses
 		return g, g.refuse(nil)
 	}
 	// An apply must be able to repair a cluster that is down, also if its machines have lost their certificates.
 	if names = without(g.names, NodeNames(planes...)); len(names) == 0 || len(deployed) == 0 {
 		return ReuseGuard{}, nil
+	}
+	later := slices.DeleteFunc(f.Cluster.ControlPlanes(), func(n config.Node) bool { return !slices.Contains(joining, n.Name) })
+	if names = without(names, NodeNames(later...)); len(names) == 0 {
+		return g, g.refuse(nil)
 	}
 	return ReuseGuard{}, fleet.UnfitError("",
 		fmt.Sprintf("cannot check whether a worker has a certificate for %s: %v", strings.Join(names, ", "), err),
@@ -100,7 +106,7 @@ func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed []string) (ReuseGua
 func (g ReuseGuard) isEmpty() bool { return len(g.names)+len(g.newWorkers) == 0 }
 
 // Recheck runs [ReuseGuard.Check] again through any API server of f, without warnings. It does nothing if only
-// [ReuseGuard.WarnLate] can check.
+// [ReuseGuard.CheckLate] can check.
 func (g ReuseGuard) Recheck(ctx context.Context, f *fleet.Fleet) error {
 	if g.isEmpty() || g.deferred {
 		return nil
@@ -112,16 +118,19 @@ func (g ReuseGuard) Recheck(ctx context.Context, f *fleet.Fleet) error {
 	return g.Check(ctx, client.Typed)
 }
 
-// WarnLate makes the check that had to wait until the API runs at new addresses. It is too late to refuse them, so a
-// finding is a warning.
-func (g ReuseGuard) WarnLate(ctx context.Context, f *fleet.Fleet) {
+// CheckLate makes the check that had to wait for an API server. If the control planes run at new addresses, it is too late
+// to refuse those, and a finding is a warning.
+func (g ReuseGuard) CheckLate(ctx context.Context, f *fleet.Fleet) error {
 	if !g.deferred {
-		return
+		return nil
 	}
 	g.deferred = false
-	if err := g.Recheck(ctx, f); err != nil {
+	err := g.Recheck(ctx, f)
+	if err != nil && g.moved {
 		fleet.Warn(f.Sink, err.Error()+". If somebody else may have that key, choose another address")
+		return nil
 	}
+	return err
 }
 
 // Check returns a [fleet.ErrUnfit] that lists the workers' certificates for the guarded names, or nil if there are

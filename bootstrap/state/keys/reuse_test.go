@@ -100,13 +100,13 @@ func TestGuardReuse(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := applied(t, stolen()...)
 			c.change(f)
-			_, err := GuardReuse(t.Context(), f, []string{"another"})
+			_, err := GuardReuse(t.Context(), f, []string{"another"}, nil)
 			if c.taken != "" {
 				fleettest.WantErrorContains(t, err, c.says)
 				if !errors.Is(err, fleet.ErrUnfit) || !strings.Contains(strings.ReplaceAll(exit.Remedy(err), "'", ""), "--accept reuse="+c.taken) {
 					t.Fatalf("%#v does not name the flag for %s", err, c.taken)
 				}
-				_, err = GuardReuse(t.Context(), f, []string{c.taken, "10.0.0.21"})
+				_, err = GuardReuse(t.Context(), f, []string{c.taken, "10.0.0.21"}, nil)
 			}
 			if err != nil {
 				t.Error(err)
@@ -118,7 +118,7 @@ func TestGuardReuse(t *testing.T) {
 func TestRecheckFindsLaterCertificates(t *testing.T) {
 	f := applied(t)
 	addControlPlane(f, "cp-4", "10.0.0.14")
-	g, err := GuardReuse(t.Context(), f, nil)
+	g, err := GuardReuse(t.Context(), f, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -130,12 +130,12 @@ func TestGuardReuseWithoutAPI(t *testing.T) {
 	f := applied(t)
 	f.KubeletAPI = nil
 	addControlPlane(f, "cp-2", "10.0.0.12")
-	_, err := GuardReuse(t.Context(), f, nil)
+	_, err := GuardReuse(t.Context(), f, nil, nil)
 	fleettest.WantErrorContains(t, err, "cannot check", "10.0.0.12, cp-2")
 	if err := f.Dir.Update(func(s *statedir.State) { s.SetNodes(f.Cluster.Nodes) }); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := GuardReuse(t.Context(), f, nil); err != nil {
+	if _, err := GuardReuse(t.Context(), f, nil, nil); err != nil {
 		t.Errorf("an applied control plane cannot be repaired: %v", err)
 	}
 }

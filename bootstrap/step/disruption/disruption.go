@@ -185,7 +185,7 @@ func ExplainIndispensable(f *fleet.Fleet, err error) error {
 	if err == nil {
 		return nil
 	}
-	return exit.Wrap(err).WithCode(exit.Machine).WithRemedy("repair the others first: `slipway status` shows what is wrong")
+	return exit.Wrap(err).WithCode(exit.Machine).WithRemedy("repair the others first: `slipway doctor` says how")
 }
 
 // CheckDispensable returns nil if other machines can do the work of the parts that stop.
@@ -417,10 +417,9 @@ func (e *NodeError) Remedy() string {
 	case e.local:
 		return "the cluster is served as before; fix the cause and run the same command again to continue"
 	case e.RevertErr != nil:
-		return "`slipway status` shows what the cluster does without it; " +
-			"fix the cause in the file or on the machine and apply again"
+		return "`slipway doctor` says what is wrong there, and how to go on"
 	}
-	return "the cluster is served as before; fix the cause and apply again to continue with this node, " +
+	return "the cluster is served as before. `slipway doctor` looks for the cause; then run the same command again, " +
 		"or go back: the file as it was, or for another version `slipway rollback`"
 }
 

@@ -39,9 +39,10 @@ func Steps(f *fleet.Fleet, in *components.Input, machines []*fleet.Machine) []pl
 }
 
 // ObjectsStep returns the step that waits for the control planes of a cluster that serves, and applies its objects.
-func ObjectsStep(f *fleet.Fleet, in *components.Input) []plan.Step {
+// It does not wait for those that are named in later.
+func ObjectsStep(f *fleet.Fleet, in *components.Input, later ...string) []plan.Step {
 	return step.New("objects", "the cluster's objects are applied", func(ctx context.Context) error {
-		return startCluster(ctx, f, in, closed(), make(chan struct{}))
+		return startCluster(ctx, f, in, closed(), make(chan struct{}), later...)
 	})
 }
 
@@ -149,13 +150,13 @@ func startWorkers(ctx context.Context, f *fleet.Fleet, workers []*fleet.Machine)
 // startCluster waits for all control planes, and applies the cluster's objects as soon as one API server is ready. Both
 // timeouts start when converged is closed. It closes serves when the API has the objects.
 func startCluster(
-	ctx context.Context, f *fleet.Fleet, in *components.Input, converged <-chan struct{}, serves chan<- struct{},
+	ctx context.Context, f *fleet.Fleet, in *components.Input, converged <-chan struct{}, serves chan<- struct{}, later ...string,
 ) error {
 	var up, objects error
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		defer exit.OnPanic()
-		up = waitAllControlPlanes(ctx, f, converged)
+		up = waitAllControlPlanes(ctx, f, converged, later)
 	})
 	wg.Go(func() {
 		defer exit.OnPanic()

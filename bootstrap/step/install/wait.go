@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -66,11 +67,13 @@ func CheckReady(ctx context.Context, f *fleet.Fleet, in *components.Input) error
 	return wait.All(ctx, checks...)
 }
 
-// waitAllControlPlanes waits for every etcd member and every API server.
-func waitAllControlPlanes(ctx context.Context, f *fleet.Fleet, converged <-chan struct{}) error {
+// waitAllControlPlanes waits for every etcd member and every API server, except on the named nodes.
+func waitAllControlPlanes(ctx context.Context, f *fleet.Fleet, converged <-chan struct{}, except []string) error {
 	var all []wait.Condition
 	for _, m := range f.ControlPlanes() {
-		all = append(all, m.ReadyConditions()...)
+		if !slices.Contains(except, m.Node.Name) {
+			all = append(all, m.ReadyConditions()...)
+		}
 	}
 	return waitStageAfter(ctx, f, "control-plane", converged, all...)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
@@ -31,10 +32,7 @@ func (c *Changes) compare(ctx context.Context) error {
 		return err
 	}
 	if c.fleet.IsNewCluster() && len(c.fleet.Former) > 0 {
-		return fleet.UnfitError(c.fleet.Former[0].Node.Name,
-			"it is out of the file, and no control plane that is in it was ever part of this cluster: "+
-				"all of its data would be left behind",
-			"put it back into the file, apply, and take it out when the others have joined")
+		return c.allReplacedError()
 	}
 	if c.fleet.IsNewCluster() {
 		return nil
@@ -67,6 +65,17 @@ func (c *Changes) compare(ctx context.Context) error {
 	}
 	c.planEntries()
 	return nil
+}
+
+// allReplacedError returns the error about a file that declares none of the cluster's control planes.
+func (c *Changes) allReplacedError() error {
+	running := c.StillRunning()
+	if len(running) == 0 {
+		return noDataError(c.fleet)
+	}
+	return fleet.UnfitError(running[0].Name,
+		"it is out of the file, and no control plane in the file is part of this cluster: all of its data would be left behind",
+		remedy.Declare(running[0].Name)+", and run `slipway apply`. Take it out when the others have joined")
 }
 
 // guardUnknownVoters refuses a voter that neither the file nor the record knows. The load balancers would not know its
@@ -146,12 +155,22 @@ func (c *Changes) findJoining(ctx context.Context) error {
 	c.joining, c.staleData = map[string]string{}, map[string]bool{}
 	for _, m := range c.fleet.ControlPlanes() {
 		member, known := c.memberOf(m.Node)
-		if known && (c.Healthy[member.Peer] || member.Client == "" && !member.Learner) {
+		if known && c.Healthy[member.Peer] {
+			if err := c.findHalfJoined(ctx, m); err != nil {
+				return err
+			}
 			continue
 		}
 		data, err := fleet.HasEtcdData(ctx, m)
 		if err != nil {
 			return fleet.NodeError(m.Node.Name, err)
+		}
+		if known && member.Client == "" && !member.Learner && !data {
+			continue
+		}
+		damage, err := quorum.FindDamage(ctx, c.fleet, m)
+		if err != nil {
+			return err
 		}
 		// A member that has lost only its log leaves a database, which the new member must not start with.
 		if m.Facts.EtcdData == node.EtcdDataMissing || known && member.Client != "" && !data {
@@ -161,6 +180,9 @@ func (c *Changes) findJoining(ctx context.Context) error {
 		case known && m.Facts.EtcdData == node.EtcdDataForeign: // the operator has said that its own is lost
 			c.lostData, c.staleData[m.Node.Name] = append(c.lostData, member), true
 			c.joining[m.Node.Name] = "anew, since its member has lost its data; what is there is moved aside"
+		case known && damage != "":
+			c.lostData, c.staleData[m.Node.Name] = append(c.lostData, member), true
+			c.joining[m.Node.Name] = "anew, since its data is damaged (" + damage + "); that data is moved aside"
 		case !known && data:
 			c.staleData[m.Node.Name] = true
 			c.joining[m.Node.Name] = "anew, since its member was removed; the data that it had is moved aside"
@@ -179,6 +201,22 @@ func (c *Changes) findJoining(ctx context.Context) error {
 	return nil
 }
 
+// findHalfJoined adds m to the control planes that join if an interrupted run has started only its member: see
+// [Changes.VoteSteps].
+func (c *Changes) findHalfJoined(ctx context.Context, m *fleet.Machine) error {
+	for _, path := range []string{fleet.APIServerManifest, node.LastStateFile} {
+		files, err := fleet.ReadFiles(ctx, m, []string{path})
+		if err != nil || len(files) > 0 {
+			return fleet.NodeError(m.Node.Name, err)
+		}
+	}
+	c.joining[m.Node.Name] = asVoter
+	return nil
+}
+
+// asVoter is how a control plane joins whose member votes already.
+const asVoter = "with the member that it has"
+
 // PlanMembers adds the changes of etcd's members to p, step by step, and a warning if fault tolerance goes down.
 func (c *Changes) PlanMembers(p *plan.Plan) {
 	if c.Members == nil || !c.needed() {
@@ -189,7 +227,7 @@ func (c *Changes) PlanMembers(p *plan.Plan) {
 		if s.tolerates < 0 {
 			p.Warnings = append(p.Warnings,
 				s.machine.Node.Name+": it cannot leave as things are, "+
-					"since the other voters that answer are no majority; what is wrong with them is mended first")
+					"since the other voters that answer are no majority; they are repaired first")
 		}
 		p.Members = append(p.Members,
 			plan.Member{Node: s.machine.Node.Name, Does: s.does, Voters: s.voters, Tolerates: s.tolerates})
@@ -197,7 +235,8 @@ func (c *Changes) PlanMembers(p *plan.Plan) {
 	p.Warnings = append(p.Warnings, c.warnings(steps)...)
 }
 
-// guardNewcomers refuses new control planes while no member votes, for the reason why. They would start without a
+// guardNewcomers refuses new control planes in an unfinished first apply while no member votes, for the reason why.
+// They would start without a
 // snapshot and without being members. A machine is not new if it was applied before, or if the others name it as an
 // initial member.
 func guardNewcomers(ctx context.Context, f *fleet.Fleet, why error) error {

@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -21,33 +22,59 @@ import (
 // starts, and the member gets its vote when it has caught up. An interruption before the vote does not change the
 // quorum of the others.
 func (c *Changes) joinMember(ctx context.Context, in *components.Input, m *fleet.Machine, sink event.Sink) error {
-	if c.staleData[m.Node.Name] {
-		if err := quorum.MoveDataAside(ctx, c.fleet, m, sink); err != nil {
-			return err
-		}
-	}
-	connect := func(ctx context.Context) (*etcd.Client, []etcd.Member, error) { return votingClient(ctx, c.fleet) }
-	id, err := AddLearner(ctx, c.fleet, in, m, connect, sink)
-	if err != nil {
+	if err := c.addVoter(ctx, in, m, func(s node.State) node.State { return s }, sink); err != nil {
 		return err
-	}
-	if votes, err := StartAndPromote(ctx, c.fleet, m, id, connect, sink); err != nil {
-		return stuckMemberError(m.Node.Name, votes, err)
 	}
 	waiting, cancel := c.fleet.WithTimeout(ctx)
 	defer cancel()
 	return wait.Wait(waiting, sink, append(m.ReadyConditions(), install.JoinedCondition(c.fleet, m.Node.Name, m.CheckNodeReady))...)
 }
 
+// addVoter makes m's member a voter. It converges m to the part of its state that part returns. It is idempotent.
+func (c *Changes) addVoter(
+	ctx context.Context, in *components.Input, m *fleet.Machine, part func(node.State) node.State, sink event.Sink,
+) error {
+	if c.staleData[m.Node.Name] {
+		if err := quorum.MoveDataAside(ctx, c.fleet, m, sink); err != nil {
+			return err
+		}
+		delete(c.staleData, m.Node.Name)
+	}
+	connect := func(ctx context.Context) (*etcd.Client, []etcd.Member, error) { return votingClient(ctx, c.fleet) }
+	spared := m.State.Spared
+	id, err := AddLearner(ctx, c.fleet, in, m, connect, sink)
+	if err != nil {
+		return err
+	}
+	m.State.Spared = spared
+	votes, err := startAndVote(ctx,
+		func(ctx context.Context) error { return startMember(ctx, m, part(m.State), sink) },
+		func(ctx context.Context) error { return promote(ctx, c.fleet, m, id, connect, sink) })
+	if err != nil {
+		return stuckMemberError(m.Node.Name, votes, err)
+	}
+	return nil
+}
+
+// withOnlyEtcd returns s as a partial state without the static pods other than etcd.
+func withOnlyEtcd(s node.State) node.State {
+	s = install.Partial(s)
+	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r node.Resource) bool {
+		pod := r.ID().StaticPod()
+		return pod != "" && pod != "etcd"
+	})
+	return s
+}
+
 // stuckMemberError returns the error about a control plane that joined etcd, but did not become ready.
 func stuckMemberError(name string, votes bool, err error) error {
 	if votes {
 		return exit.Errorf(exit.Failed, "%s has its vote in etcd and counts for the quorum, but it did not become ready: %w",
-			name, err).WithNode(name).WithRemedy("repair the machine and apply again, which continues with it. " +
+			name, err).WithNode(name).WithRemedy("`slipway doctor` says what is wrong. Then apply again, which continues with it. " +
 			"Do not switch it off: etcd counts on it. To remove it instead, take it out of the file and apply")
 	}
 	return exit.Errorf(exit.Failed, "%s has no vote in etcd yet, and does not count for the quorum: %w",
-		name, err).WithNode(name).WithRemedy("repair the machine and apply again, which continues with it; " +
+		name, err).WithNode(name).WithRemedy("`slipway doctor` says what is wrong. Then apply again, which continues with it; " +
 		"or take it out of the file and apply, which removes it from etcd")
 }
 
@@ -90,7 +117,7 @@ func StartAndPromote(
 	ctx context.Context, f *fleet.Fleet, m *fleet.Machine, id uint64, connect Connect, sink event.Sink,
 ) (votes bool, err error) {
 	return startAndVote(ctx,
-		func(ctx context.Context) error { return startMember(ctx, m, sink) },
+		func(ctx context.Context) error { return startMember(ctx, m, m.State, sink) },
 		func(ctx context.Context) error { return promote(ctx, f, m, id, connect, sink) })
 }
 
@@ -111,8 +138,8 @@ func startAndVote(ctx context.Context, start, vote func(context.Context) error) 
 	return votes, err
 }
 
-func startMember(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-	if err := m.Agent.Converge(ctx, m.State, sink); err != nil || m.Facts.EtcdData != node.EtcdDataMissing {
+func startMember(ctx context.Context, m *fleet.Machine, s node.State, sink event.Sink) error {
+	if err := m.Agent.Converge(ctx, s, sink); err != nil || m.Facts.EtcdData != node.EtcdDataMissing {
 		return err
 	}
 	// The kubelet has been waiting for the lost data. Without a restart it would retry only after minutes.

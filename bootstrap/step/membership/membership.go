@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/workload"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/check/status"
@@ -100,6 +101,19 @@ func (c *Changes) JoinSteps(in *components.Input) []plan.Step {
 	})
 }
 
+// VoteSteps returns the steps that start only the members of the control planes that join, and give them their votes.
+// The load balancers need not know of that. [Changes.JoinSteps] must follow, and start the rest.
+func (c *Changes) VoteSteps(in *components.Input) (steps []plan.Step) {
+	for _, m := range c.joinOrder(c.fleet.ControlPlanes()) {
+		steps = append(steps, step.If(c.joining[m.Node.Name] != asVoter,
+			step.OnMachines(c.fleet, "vote", "only its member starts, so that etcd can spare another", []*fleet.Machine{m},
+				func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+					return c.addVoter(ctx, in, m, withOnlyEtcd, sink)
+				}))...)
+	}
+	return steps
+}
+
 func (c *Changes) steps(
 	kind changeKind, name string, do func(context.Context, *fleet.Machine, event.Sink) error,
 ) (steps []plan.Step) {
@@ -111,27 +125,35 @@ func (c *Changes) steps(
 	return steps
 }
 
-// Steps returns the steps that take the nodes in r.Gone out of the cluster and clean their machines. Control planes
-// leave last and one at a time. A machine that does not answer stays recorded, and a later apply cleans it.
-// Each step first calls guard, which may refuse.
-func (r *Removal) Steps(guard func(context.Context) error) (steps []plan.Step) {
+// Steps returns the steps that take the nodes in r.Gone out of the cluster and clean their machines. Those in dead are
+// for the nodes that do not answer. They come before any wait, because pods on a dead machine never become ready. A later
+// apply cleans such a machine, if it comes back.
+//
+// In living, control planes leave last and one at a time. Each of these steps first calls guard, which may refuse.
+func (r *Removal) Steps(guard func(context.Context) error) (dead, living []plan.Step) {
 	add := func(does string, machines ...*fleet.Machine) {
-		steps = append(steps, step.New("remove", does, func(ctx context.Context) error {
+		living = append(living, step.New("remove", does, func(ctx context.Context) error {
 			if err := guard(ctx); err != nil {
 				return err
 			}
 			return r.removeAll(ctx, machines)
 		}, fleet.Names(machines)...)...)
 	}
-	others, planes := removalOrder(slices.DeleteFunc(slices.Clone(r.Gone), func(m *fleet.Machine) bool {
-		return m.FormerClusterID != "" && m.Host == nil // it has left, and cannot be cleaned now
-	}))
+	silent, others, planes := removalOrder(r.Gone)
+	if len(silent) > 0 {
+		dead = step.New("remove", "it does not answer, so its Node and its pods are deleted", func(ctx context.Context) error {
+			if err := workload.Excuse(ctx, r.fleet, fleet.Names(silent)...); err != nil {
+				return err
+			}
+			return r.removeAll(ctx, silent)
+		}, fleet.Names(silent)...)
+	}
 	if len(others) > 0 {
 		add("drained, deleted from the cluster, cleaned", others...)
 	}
 	changes := r.members.order(r.fleet.ControlPlanes())
 	for _, m := range planes {
-		does := "deleted from the cluster, and cleaned if it answers"
+		does := "deleted from the cluster, and cleaned"
 		if i := slices.IndexFunc(changes, func(c memberChange) bool {
 			return c.kind == kindLeave && c.machine == m
 		}); i >= 0 {
@@ -139,7 +161,7 @@ func (r *Removal) Steps(guard func(context.Context) error) (steps []plan.Step) {
 		}
 		add(does, m)
 	}
-	return steps
+	return dead, living
 }
 
 // memberChange is one change of etcd's members, and the state after it.
@@ -198,6 +220,10 @@ func (c *Changes) order(declared []*fleet.Machine) (out []memberChange) {
 		add(kindRemove, m, "its member, which has lost its data, is removed")
 	}
 	for _, m := range c.joinOrder(declared) {
+		if c.joining[m.Node.Name] == asVoter {
+			add(kindJoin, m, "its other programs start")
+			continue
+		}
 		voters, healthy = voters+1, healthy+1
 		add(kindJoin, m, "enters "+c.joining[m.Node.Name]+", votes when it has caught up")
 	}
@@ -271,8 +297,7 @@ func (c *Changes) warnings(steps []memberChange) (out []string) {
 func (c *Changes) guardRemoval(m *fleet.Machine) error {
 	q := c.view()
 	if err := q.CheckSpare(q.On(m.Node), quorum.Removal); err != nil {
-		return fleet.UnfitError(m.Node.Name, err.Error(), "wait until `slipway status` shows the others healthy, or repair them, and "+
-			"apply again; if they are gone for good, too, `slipway etcd recover`")
+		return fleet.UnfitError(m.Node.Name, err.Error(), "repair the others first: `slipway doctor` says how")
 	}
 	return nil
 }

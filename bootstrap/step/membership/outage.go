@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
@@ -14,6 +15,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
@@ -28,38 +30,47 @@ func (c *Changes) compareStopped(ctx context.Context, why error) (err error) {
 	f := c.fleet
 	moved := fleet.MovedNodes(f)
 	moves := slices.ContainsFunc(f.ControlPlanes(), func(m *fleet.Machine) bool { return hasMoved(moved, m) })
-	if len(f.Former) > 0 && (!moves || len(c.StillRunning()) > 0) {
-		return fleet.UnfitError(f.Former[0].Node.Name,
-			"it is out of the file, and of the control planes that are in it none is at work: "+why.Error(),
-			"put it back into the file and apply, which mends what can be mended")
-	}
-	if !moves {
-		if err := guardNewcomers(ctx, f, why); err != nil {
-			return err
-		}
+	if running := c.StillRunning(); len(running) > 0 {
+		return fleet.UnfitError(running[0].Name, "it is out of the file, and no control plane in the file serves: "+why.Error(),
+			remedy.Declare(running[0].Name)+", and run `slipway apply`. Take it out when the cluster works")
 	}
 	if c.rebuild, err = findRebuild(ctx, f, moved); err != nil {
 		return err
 	}
 	served := f.Dir.State().HasServed() || c.rebuild != nil || moves && fleet.HasServed(f)
 	if !served { // the first apply is unfinished
-		return nil
+		return guardNewcomers(ctx, f, why)
 	}
 	c.joining, c.staleData = map[string]string{}, map[string]bool{}
 	for _, m := range f.ControlPlanes() {
-		if m != c.Survivor() && (c.rebuild != nil || isEmpty(m)) {
+		damage, err := quorum.FindDamage(ctx, f, m)
+		if err != nil {
+			return err
+		}
+		if m != c.Survivor() && (c.rebuild != nil || isEmpty(m) || damage != "") {
 			c.joining[m.Node.Name], c.staleData[m.Node.Name] = "as a new member", m.Facts.Cluster != ""
 		}
 	}
 	if len(c.joining) == len(f.ControlPlanes()) {
-		return fleet.UnfitError(fleet.JoinWithAnd(c.Joining()), "the cluster has served, but etcd has no data there",
-			"if another control plane has data, bring it back. "+
-				"Otherwise `slipway backup restore` makes the cluster again from a backup")
+		return noDataError(f)
 	}
-	if moves || c.rebuild != nil || len(c.joining) > 0 {
+	if moves || c.rebuild != nil || len(c.joining)+len(f.Former) > 0 {
 		c.Deferred = why
 	}
 	return nil
+}
+
+// noDataError returns the error that no control plane which answers has usable data of a cluster that has served.
+func noDataError(f *fleet.Fleet) error {
+	var flags string
+	if len(f.Former) > 0 {
+		flags += " --gone " + strings.Join(fleet.Names(f.Former), ",")
+	}
+	if f.IsNewCluster() {
+		flags += " --accept replace-original"
+	}
+	return fleet.UnfitError(fleet.JoinWithAnd(fleet.Names(f.ControlPlanes())), "the cluster has served, but etcd has no usable data there",
+		"if another control plane has data, bring it back. Otherwise `slipway backup restore BACKUP"+flags+"` makes the cluster again from a backup")
 }
 
 func hasMoved(moved map[string]config.Node, m *fleet.Machine) bool {
@@ -114,7 +125,7 @@ func waitForQuorum(ctx context.Context, f *fleet.Fleet) error {
 			if err == nil {
 				return client.Close()
 			}
-			found := quorum.Check(ctx, f, quorum.ExplainMissingData)
+			found := quorum.CheckThoroughly(ctx, f)
 			if errors.As(found, new(*quorum.LostError)) {
 				lost = found
 				cancel()
@@ -135,7 +146,7 @@ type rebuild struct {
 }
 
 // survivorLost is the remedy if the survivor's data is lost during a rebuild.
-const survivorLost = "If its data is lost for good, run `slipway backup restore` with the snapshot " +
+const survivorLost = "If its data is lost for good, run `slipway backup restore SNAPSHOT` with the snapshot " +
 	"that the unfinished apply has saved in its state directory"
 
 // findRebuild returns the rebuild that is unfinished or needed. It returns nil if etcd finds a quorum when its members
@@ -204,7 +215,7 @@ func (r *rebuild) checkData(ctx context.Context) ([]*fleet.Machine, error) {
 		return nil, fleet.UnfitError("",
 			fmt.Sprintf("control planes have new addresses, and only %d of etcd's %d voters have usable data: "+
 				"acknowledged writes could be lost", len(members), r.voters),
-			"bring the others back with their disks, and apply again. If they are lost for good, `slipway backup restore` makes "+
+			"bring the others back with their disks, and apply again. If they are lost for good, `slipway backup restore BACKUP` makes "+
 				"the cluster again from a backup; or give a member its former address, and run `slipway etcd recover`")
 	}
 	return members, nil

@@ -15,6 +15,7 @@ import (
 	"github.com/slipway/slipway/distro/kube/issued"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -192,17 +193,22 @@ const forgottenWarning = "forgotten as it is: should it ever start again, " +
 
 func (r *Removal) forgets(name string) bool { return slices.Contains(r.Forget, name) }
 
-// checkForget refuses names that are declared or unknown: a name is easily mistyped.
+// checkForget refuses names that are declared. An unknown name is only a warning, because an interrupted run of the same
+// command may have forgotten that machine.
 func (r *Removal) checkForget(nodes []config.Node, left []statedir.RemovedNode) error {
 	for _, name := range r.Forget {
 		known := slices.ContainsFunc(nodes, func(n config.Node) bool { return n.Name == name }) ||
 			slices.ContainsFunc(left, func(n statedir.RemovedNode) bool { return n.Name == name })
-		if r.fleet.Declares(name) {
-			return exit.Errorf(exit.Input, "--gone %s: it is in the file: take its block out first", name)
-		}
-		if !known {
-			return exit.Errorf(exit.Input,
-				"--gone %s: no machine of that name was applied, or it is forgotten or cleaned already", name)
+		switch {
+		case r.fleet.Declares(name):
+			return exit.New(exit.Input, "--gone "+name+": it is in the file",
+				fmt.Sprintf("`delete node %q` from the cluster file first", name))
+		case known:
+		case r.fleet.IsNewCluster():
+			return exit.New(exit.Input, "--gone "+name+": nothing is known of an earlier cluster, and this would make an empty one",
+				remedy.Restore+" brings a cluster back. For a new one, leave the flag out")
+		default:
+			fleet.Warn(r.fleet.Sink, "--gone "+name+": no machine of that name was applied, or it is forgotten or cleaned already")
 		}
 	}
 	return nil
@@ -337,21 +343,21 @@ func (r *Removal) removeRevoked(ctx context.Context, client *kube.Client, m *fle
 	return wait.Wait(ctx, sink, fleet.PodsDeletedCondition(client, m.Node.Name))
 }
 
-// removalOrder separates the control planes from the other nodes that leave. Control planes leave last and one at a
-// time, those that do not answer first.
-func removalOrder(gone []*fleet.Machine) (others, planes []*fleet.Machine) {
-	var dead, alive []*fleet.Machine
+// removalOrder sorts the nodes that leave: those that do not answer, the control planes that do, and the others. It
+// drops machines that have left before, and cannot be cleaned now.
+func removalOrder(gone []*fleet.Machine) (silent, others, planes []*fleet.Machine) {
 	for _, m := range gone {
 		switch {
+		case m.Host == nil && m.FormerClusterID != "":
+		case m.Host == nil:
+			silent = append(silent, m)
 		case m.Node.Role != config.ControlPlane || m.FormerClusterID != "":
 			others = append(others, m)
-		case m.Host == nil:
-			dead = append(dead, m)
 		default:
-			alive = append(alive, m)
+			planes = append(planes, m)
 		}
 	}
-	return others, append(dead, alive...)
+	return silent, others, planes
 }
 
 // removeMember removes m's member from etcd. It refuses if the others would have no quorum, or if m runs and cannot

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -87,7 +88,7 @@ func TestForget(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	for name, why := range map[string]string{"w-1": "take its block out first", "w-9": "no machine of that name"} {
+	for name, why := range map[string]string{"w-1": "it is in the file", "w-9": "this would make an empty one"} {
 		r.Forget = []string{"w-6", name}
 		if err := r.FindGone(t.Context(), &plan.Plan{}); exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "--gone "+name+": ") || !strings.Contains(err.Error(), why) {
 			t.Errorf("%s: %v", name, err)
@@ -160,9 +161,10 @@ func TestRemovalOrder(t *testing.T) {
 	worker := &fleet.Machine{Node: fleettest.NewNode("w-1", config.Worker, "10.0.0.21")}
 	alive, dead, left := fleettest.NewControlPlane(1), fleettest.NewControlPlane(2), fleettest.NewControlPlane(3)
 	dead.Host, left.FormerClusterID = nil, "a cluster"
-	others, planes := removalOrder([]*fleet.Machine{alive, worker, left, dead})
-	if len(others) != 2 || others[0] != worker || others[1] != left || len(planes) != 2 || planes[0] != dead || planes[1] != alive {
-		t.Errorf("%v, %v", others, planes)
+	worker.Host = alive.Host
+	silent, others, planes := removalOrder([]*fleet.Machine{alive, worker, left, dead})
+	if got := fmt.Sprint(fleet.Names(silent), fleet.Names(others), fleet.Names(planes)); got != "[cp-2] [w-1 cp-3] [cp-1]" {
+		t.Error(got)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config/kubeflags"
@@ -41,9 +42,18 @@ func (r *Rollout) Preflight(ctx context.Context, down error) error {
 	case r.Change == nil || !r.Change.Begun.IsZero():
 		return nil
 	case down != nil: // even if it is back by now: this run would restart the control planes before the snapshot
-		return fmt.Errorf("a change of version needs a cluster that serves: %w", down)
+		return exit.Errorf(exit.Failed, "a change of version needs a cluster that serves: %w", down).WithRemedy(r.repairFirst())
 	}
 	return RunChecks(ctx, r.Fleet, r.Checks()...)
+}
+
+// repairFirst returns the remedy for a cluster that is not fit for a change of version.
+func (r *Rollout) repairFirst() string {
+	const repair = "repair the cluster before you upgrade: `slipway doctor` says how"
+	if r.Change == nil || r.Fleet.LocalNode != "" {
+		return repair
+	}
+	return fmt.Sprintf("write `kubernetes = %q` into the cluster file for now, and %s", r.Change.From, repair)
 }
 
 // Checks returns the checks that must pass before a change of version begins.
@@ -80,13 +90,9 @@ func RunChecks(ctx context.Context, f *fleet.Fleet, guards ...Check) error {
 // CheckMembers is a [Check] that refuses control planes whose etcd members do not vote. The others must keep the quorum
 // while each restarts.
 func (r *Rollout) CheckMembers(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
-	remedy := "`slipway status` shows more. Repair the member before you upgrade"
-	if r.Change != nil && r.Fleet.LocalNode == "" {
-		remedy += fmt.Sprintf(". Write `kubernetes = %q` if an apply is to repair it", r.Change.From)
-	}
-	for _, m := range r.Fleet.ControlPlanes() {
+	for _, m := range r.members() {
 		if err := m.CheckEtcdHealthy(ctx); err != nil {
-			refuse(m.Node.Name, "its etcd member is not well: "+err.Error(), remedy)
+			refuse(m.Node.Name, "its etcd member is not well: "+err.Error(), r.repairFirst())
 		}
 	}
 	return nil
@@ -94,14 +100,13 @@ func (r *Rollout) CheckMembers(ctx context.Context, _ *kube.Client, refuse func(
 
 func (r *Rollout) checkNodesReady(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
 	sick, err := client.NotReadyNodes(ctx)
-	skipped := fleet.SkipDisconnected(r.Fleet)
+	excused := slices.Concat(fleet.SkipDisconnected(r.Fleet), r.Joining, r.Leaving)
 	for _, n := range sick {
 		name, why, _ := strings.Cut(n, ": ")
-		if slices.Contains(skipped, name) {
+		if slices.Contains(excused, name) {
 			continue
 		}
-		refuse(name, "is not Ready: "+why,
-			"`journalctl -u kubelet` on the machine; or take it out of the file and apply with the version that runs")
+		refuse(name, "is not Ready: "+why, r.repairFirst())
 	}
 	return err
 }
@@ -200,7 +205,7 @@ func workersToDrain(ctx context.Context, f *fleet.Fleet, client *kube.Client) (m
 
 // checkRemovedAPIs is a [Check] that refuses if clients still use an API that the new version has removed.
 func (r *Rollout) checkRemovedAPIs(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
-	for _, m := range r.Fleet.ControlPlanes() {
+	for _, m := range r.members() {
 		client, err := m.API()
 		if err != nil {
 			return err
@@ -279,7 +284,7 @@ func (r *Rollout) checkStoredVersions(ctx context.Context, _ *kube.Client, refus
 	if target < 0 || kubeversion.MinorsBetween(r.Change.From, r.Change.To) != 1 {
 		return nil
 	}
-	client, err := r.Fleet.ControlPlanes()[0].Etcd()
+	client, err := r.members()[0].Etcd()
 	if err != nil {
 		return err
 	}

@@ -89,7 +89,7 @@ func (r *Rollout) startIdle(ctx context.Context, machines []*fleet.Machine) erro
 // WaitControlPlanes waits until all control planes are ready, apart from those that join.
 func (r *Rollout) WaitControlPlanes(ctx context.Context) error {
 	var ready []wait.Condition
-	for _, m := range slices.DeleteFunc(r.Fleet.ControlPlanes(), r.joins) {
+	for _, m := range r.members() {
 		ready = append(ready, m.ReadyConditions()...)
 	}
 	return install.WaitStage(ctx, r.Fleet, "control-plane", ready...)

@@ -34,11 +34,19 @@ type Rollout struct {
 	Fleet   *fleet.Fleet
 	Change  *statedir.VersionChange // nil if the Kubernetes version stays
 	Joining []string                // control planes that join etcd after the others were changed
+	Leaving []string                // nodes that are no longer declared
 	Nodes   Nodes
+
+	ChangesKeys bool // it is a phase of a rotation, or an extension of the CAs
 }
 
 // IsRollback reports whether the rollout undoes a change of version.
 func (r *Rollout) IsRollback() bool { return r.Change != nil && r.Change.Back }
+
+// members returns the control planes apart from those that join.
+func (r *Rollout) members() []*fleet.Machine {
+	return slices.DeleteFunc(r.Fleet.ControlPlanes(), r.joins)
+}
 
 func (r *Rollout) joins(m *fleet.Machine) bool { return slices.Contains(r.Joining, m.Node.Name) }
 
@@ -198,7 +206,7 @@ func (r *Rollout) Roll(ctx context.Context, m *fleet.Machine, sink event.Sink) e
 		return install.WaitControlPlane(ctx, m, timeout, sink)
 	}
 	d := &disruption.Disruption{Fleet: r.Fleet, Machine: m, Stops: r.stops(m), Drain: r.drainOf(m), Joining: r.Joining, Reverts: true}
-	if r.isHalfUpgraded(m) {
+	if r.isHalfChanged(m) {
 		d.Gate = install.NewStrictHealthGate(r.Fleet, m)
 	}
 	d.Do = func(ctx context.Context) error {
@@ -235,6 +243,9 @@ func (r *Rollout) stops(m *fleet.Machine) (parts disruption.Parts) {
 	return parts
 }
 
+// RestartsEtcd reports whether the changes of m interrupt its member of etcd.
+func (r *Rollout) RestartsEtcd(m *fleet.Machine) bool { return r.stops(m)&disruption.Etcd != 0 }
+
 // pausesEtcd reports whether the plan has skipped so many control planes that etcd can spare none of the others. It does
 // that only to replace certificates that have expired.
 func (r *Rollout) pausesEtcd() bool {
@@ -242,11 +253,12 @@ func (r *Rollout) pausesEtcd() bool {
 	return reached < declared && !status.NewMajority(declared, reached-1).HasQuorum()
 }
 
-// isHalfUpgraded reports whether an interrupted upgrade has restarted everything on the node m already. Its gate then excuses
-// nothing, because the new version may be the cause. A rollback and other changes may be the repair of a broken cluster.
-func (r *Rollout) isHalfUpgraded(m *fleet.Machine) bool {
-	upgrades := r.Change != nil && !r.IsRollback()
-	return upgrades && m.Node.Role != config.LoadBalancer && node.IsUnfinished(m.Changes) && !install.RestartsWorkloads(m.Changes)
+// isHalfChanged reports whether an interrupted change of the version or of the keys has restarted everything on the node m
+// already. Its gate then excuses nothing, because that change may be the cause. If the node was broken before, it is
+// reverted, and the next run measures it again.
+func (r *Rollout) isHalfChanged(m *fleet.Machine) bool {
+	isStrict := r.Change != nil || r.ChangesKeys
+	return isStrict && m.Node.Role != config.LoadBalancer && node.IsUnfinished(m.Changes) && !install.RestartsWorkloads(m.Changes)
 }
 
 // convergeInPhases converges m to partial states, and waits after each. In an upgrade the static pods change first,

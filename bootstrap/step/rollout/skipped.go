@@ -22,12 +22,12 @@ import (
 const silenceTime = 25 * time.Second
 
 // ObjectsStep returns [install.ObjectsStep]. In a change of version, the step first cordons the workers that are
-// skipped.
+// skipped, and does not wait for the control planes that join.
 func (r *Rollout) ObjectsStep(in *components.Input) []plan.Step {
-	steps := install.ObjectsStep(r.Fleet, in)
 	if r.Change == nil {
-		return steps
+		return install.ObjectsStep(r.Fleet, in)
 	}
+	steps := install.ObjectsStep(r.Fleet, in, r.Joining...)
 	if skipped := fleet.SkipDisconnected(r.Fleet); len(skipped) > 0 {
 		steps[0].Does += "; cordoned until an apply reaches them: " + fleet.JoinWithAnd(skipped)
 	}

@@ -174,6 +174,26 @@ func Finish(ctx context.Context, f *fleet.Fleet) error {
 	return nil
 }
 
+// Excuse must be called before dead nodes are deleted. No gate waits for the workloads that have pods on them any more.
+// If one of them is in the batch that has not passed its gate, that batch is forgotten: its pods may be tied to the node.
+func Excuse(ctx context.Context, f *fleet.Fleet, dead ...string) error {
+	c, earlier, err := observe(ctx, f, dead)
+	if earlier == nil {
+		return err
+	}
+	if slices.ContainsFunc(dead, func(name string) bool { return earlier.covers([]string{name}) }) {
+		return deleteRecord(ctx, c.client)
+	}
+	lost, _, _, err := c.measure(ctx)
+	if err != nil {
+		return err
+	}
+	earlier.Workloads = slices.DeleteFunc(earlier.Workloads, func(b baseline) bool {
+		return !b.is("DaemonSet") && slices.ContainsFunc(lost, func(l baseline) bool { return l.workload == b.workload })
+	})
+	return earlier.save(ctx, c.client)
+}
+
 // observe returns a census for nodes, and the cluster's record if there is one.
 func observe(ctx context.Context, f *fleet.Fleet, nodes []string) (census, *record, error) {
 	c, err := newCensus(ctx, f, nodes)

@@ -5,12 +5,14 @@
 //	bring it back first: `slipway node in w-1`
 //	if the disk is lost for good, add `--accept data-loss=cp-1`
 //	write `kubernetes = "1.37.3"` into the cluster file
+//	`delete node "cp-2"` from the cluster file
 //
 // The code that writes a message does not know how the operator has named the cluster. A [Call] adds that when the
 // message is printed. Untrusted text must pass sanitize.Line first, which removes backquotes.
 package remedy
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -21,7 +23,7 @@ import (
 type Actions struct {
 	Commands []string `json:"commands,omitempty"` // lines for a POSIX shell
 	Flags    []string `json:"flags,omitempty"`    // to add to the command that has failed
-	Edits    []string `json:"edits,omitempty"`    // HCL for the cluster file
+	Edits    []string `json:"edits,omitempty"`    // HCL for the cluster file, or delete node "NAME", or declare node "NAME"
 }
 
 // Call returns the flags, quoted for a shell, that make slipway with these arguments use the same cluster as the
@@ -35,7 +37,7 @@ const programs = "age-keygen|apt-get|cd|chmod|chown|crictl|dnf|du|find|firewall-
 var (
 	quoted  = regexp.MustCompile("`[^`]+`")
 	command = regexp.MustCompile(`^(` + programs + `) |^\w+=\$\(`) // or with an assignment
-	edit    = regexp.MustCompile(`^[a-z_]+ [={]`)
+	edit    = regexp.MustCompile(`^[a-z_]+ [={]|^(delete|declare) node "`)
 )
 
 // Parse returns message without its backquotes, and its actions. The commands of slipway are complete in both.
@@ -84,4 +86,39 @@ func (c Call) complete(pipeline string) string {
 		commands[i] = strings.Join(slices.Insert(words, at, c(words[1:at])...), " ")
 	}
 	return strings.Join(commands, pipe)
+}
+
+// AskDoctor is the remedy for a failure that may have any cause.
+const AskDoctor = "`slipway doctor` looks for the cause, and says how to go on"
+
+// Restore is the command for a cluster that has no intact copy of etcd's data left.
+const Restore = "`slipway backup restore BACKUP`"
+
+// mostNamed limits the nodes in one remedy. The next run of doctor names the others.
+const mostNamed = 10
+
+// Loss returns the remedy for declared nodes whose machines do not answer. There must be at least one.
+func Loss(nodes ...string) string {
+	nodes = nodes[:min(len(nodes), mostNamed)]
+	return LossThen("run `slipway apply --gone "+strings.Join(nodes, ",")+"`", nodes...)
+}
+
+// LossThen is like [Loss]. then says what follows the edit of the cluster file.
+func LossThen(then string, nodes ...string) string {
+	var edits []string
+	for _, name := range nodes {
+		edits = append(edits, fmt.Sprintf("`delete node %q`", name))
+	}
+	text := "bring it back: check its power, its network and its sshd. If it is gone for good, %s from the cluster file, " +
+		"add a spare machine if you have one, and %s"
+	if len(nodes) > 1 {
+		text = "bring them back: check their power, their network and their sshd. If they are gone for good, %s from the cluster file, " +
+			"add spare machines if you have some, and %s"
+	}
+	return fmt.Sprintf(text, strings.Join(edits, " and "), then)
+}
+
+// Declare returns the remedy for a node that has left the cluster file too early.
+func Declare(node string) string {
+	return fmt.Sprintf("`declare node %q` in the cluster file again", node)
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -91,4 +92,21 @@ func All(ctx context.Context, do ...func(context.Context) error) error {
 	}
 	all.Wait()
 	return cmp.Or(failures...)
+}
+
+// Once is like [sync.OnceValues]. Its callers wait on a channel, so that virtual time passes while do runs: see
+// [testing/synctest].
+func Once[T any](do func() (T, error)) func() (T, error) {
+	var started atomic.Bool
+	var value T
+	var err error
+	done := make(chan struct{})
+	return func() (T, error) {
+		if started.CompareAndSwap(false, true) {
+			value, err = do()
+			close(done)
+		}
+		<-done
+		return value, err
+	}
 }

@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -10,7 +11,9 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -51,6 +54,24 @@ func checkControlPlane(e *Evidence) (out []*finding) {
 	return out
 }
 
+// controlPlanes returns the machines that are known to be control planes.
+func controlPlanes(e *Evidence) []Machine {
+	return slices.DeleteFunc(slices.Clone(e.Machines), func(m Machine) bool { return m.Role != config.ControlPlane })
+}
+
+// damagedEtcd returns the finding about a member that cannot start from its data.
+func damagedEtcd(e *Evidence, m *Machine) *finding {
+	f := failure(etcdProcess.of(m.Name), "etcd's data is damaged").seen(m.DamagedData)
+	const restore = "no member has intact data: " + remedy.Restore + " makes the cluster again from a backup"
+	switch {
+	case !e.HasFile:
+		return f.fix("if another control plane works: `slipway reset` here, and join again. Otherwise %s", restore)
+	case !slices.ContainsFunc(controlPlanes(e), func(o Machine) bool { return o.DamagedData == "" }):
+		return f.fix(restore)
+	}
+	return f.fix("`slipway apply` moves the data aside, and lets the member join as a new one")
+}
+
 // brokenEtcd tells a member that fails from one that only suffers from the others.
 func brokenEtcd(e *Evidence, f *finding, p node.ProgramStatus) *finding {
 	switch {
@@ -62,7 +83,10 @@ func brokenEtcd(e *Evidence, f *finding, p node.ProgramStatus) *finding {
 		f.fix("`slipway etcd status` shows which one differs")
 	case strings.Contains(p.Detail, "NO LEADER"):
 		f.part.kind, f.What = etcdVote, "etcd has no leader: this member does not reach a majority"
-		f.maybeFrom(ofControlPlanes(e, etcdProcess)...).fix("check port 2380 between the control planes; `slipway etcd status` says more")
+		f.fix("check port 2380 between the control planes; `slipway etcd status` says more")
+		if e.NoAPI != "" { // otherwise the others have a quorum
+			f.maybeFrom(ofControlPlanes(e, etcdProcess)...)
+		}
 	case p.PID != 0 && p.Stall == "":
 		f.fix("restart it. If it hangs again while the other members are healthy, replace it with "+
 			"`slipway etcd remove %s` and `slipway apply`. To restart it, on the machine: `kill -KILL %d`", word(f.Node), p.PID)

@@ -275,7 +275,7 @@ func nodeSteps(e *Evidence, name string, all []*finding) (steps []step) {
 	}
 	if i := slices.IndexFunc(e.Machines, func(m Machine) bool { return m.Name == name }); i >= 0 {
 		if e.Machines[i].Unreached != "" {
-			add("the machine answers", hardware, symptom)
+			add("the machine answers", hardware, login)
 		}
 		add("the machine has disk space and memory", hardware)
 		add("containerd works", containerRuntime)

@@ -32,7 +32,7 @@ func checkDrift(e *Evidence, m *Machine) (out []*finding) {
 		switch {
 		case c.ID.IsFileWithPrefix(layout.EtcdMark):
 			f.Warning, f.What = false, "etcd's data is missing from "+layout.Etcd
-			f.fix("mount the disk that holds it; `slipway plan` says what to do if it is lost")
+			f.fix("mount the disk that holds it; `slipway apply` says what to do if it is lost")
 		case c.ID.Kind() == node.KindMount:
 			f.Warning = false
 			f.fix("if the disk of the data directory is missing, mount it; or else: %s", e.Repair)
@@ -40,6 +40,7 @@ func checkDrift(e *Evidence, m *Machine) (out []*finding) {
 			f.What = "etcd's data belongs to another user"
 		case c.Action == node.Create && c.ID.IsFileWithPrefix(layout.Manifests):
 			f.Warning = false
+			f.maybeFrom(operation.of("")) // a restore and a recovery stop pods in that way
 		}
 		out = append(out, f)
 	}

@@ -33,6 +33,7 @@ type Evidence struct {
 	Drift []kube.Change  // how Slipway's own objects differ from the cluster file
 	Specs map[string]any // the declared specs of the Services and workloads that Drift covers, by [kube.ID]
 	Answers
+	HasFile  bool   // a cluster file declares the machines
 	Repair   string // the command that remedies suggest for restoring the declared state
 	Remedies certificates.Remedies
 
@@ -54,6 +55,7 @@ type Machine struct {
 	SlowDiskAllowed bool
 	ResolverUnused  bool          // the cluster's DNS does not ask the machine's resolvers
 	Unreached       string        // the error, if the machine could not be examined
+	DamagedData     string        // why its etcd cannot start from its data; "" if it can, or if it runs
 	Skew            time.Duration // its clock minus that of this computer
 	node.Vitals
 }

@@ -166,9 +166,10 @@ const (
 	pressure
 	kubeletPort
 	cordon
+	login // over SSH; nothing needs it
 	// The cluster has these.
-	operation
 	quorum
+	operation
 	api
 	endpoint
 	controllers
@@ -187,7 +188,7 @@ const (
 
 func (k kind) of(name string) part { return part{k, name} }
 
-func (k kind) perNode() bool { return k < operation }
+func (k kind) perNode() bool { return k < quorum }
 
 func systemWorkload(name string) part { return workload.of(metav1.NamespaceSystem + "/" + name) }
 

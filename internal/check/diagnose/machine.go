@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/gauge"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -27,7 +28,8 @@ func checkMachine(e *Evidence, m *Machine) []*finding {
 	all := checkGauges(m)
 	if isBare(m) {
 		all = append(all, failure(hardware.of(m.Name), "Kubernetes is not installed on the machine").
-			seen("it has neither containerd nor a kubelet").fix("`slipway apply`; in a cluster made by hand: `slipway token create --print-join-command`"))
+			seen("it has neither containerd nor a kubelet").maybeFrom(quorum.of("")). // it cannot join without one
+			fix("`slipway apply`; in a cluster made by hand: `slipway token create --print-join-command`"))
 	} else {
 		all = slices.Concat(all, checkCertificates(e, m), checkDrift(e, m), checkPrograms(e, m), checkNetwork(e, m))
 	}
@@ -47,19 +49,36 @@ func checkMachine(e *Evidence, m *Machine) []*finding {
 	return all[:min(len(all), mostFindings)]
 }
 
+// unreached returns the finding about a machine that cannot be examined. All silent ones get the same remedy, so that
+// their findings become one.
 func unreached(e *Evidence, m *Machine) *finding {
 	f := failure(hardware.of(m.Name), "the machine does not answer").seen(m.Unreached)
-	if beat := heartbeat(e, m.Name); e.age(beat) < 12*time.Second { // a kubelet reports every 10 s
-		f.part, f.What = symptom.of(""), "the machine cannot be examined over SSH, although its kubelet runs"
+	if !isSilent(e, m) {
+		f.part, f.What = login.of(m.Name), "the machine cannot be examined over SSH, although its kubelet runs"
 		return f.fix("check sshd, the firewall and the disk on its console")
 	}
-	if e.NoAPI != "" && m.Role == config.ControlPlane {
-		return f.fix("check its power and its network; if it is gone for good, `slipway etcd status` says how to go on")
+	var silent []string
+	hasControlPlane := false
+	for _, o := range e.Machines {
+		if isSilent(e, &o) && (o.Name == m.Name || !isOutOnPurpose(e, o.Name)) {
+			silent = append(silent, o.Name)
+		} else {
+			hasControlPlane = hasControlPlane || o.Role == config.ControlPlane
+		}
 	}
-	if n := find(e.Nodes.Items, "", m.Name); n == nil || kube.NotReadyReason(n) == "" {
-		return f.fix("check its power, its network and its sshd")
+	if planes := controlPlanes(e); len(planes) == 1 && !hasControlPlane {
+		restore := "run `slipway backup restore BACKUP --gone " + planes[0].Name + " --accept replace-original`"
+		return f.fix("%s", remedy.LossThen(restore, silent...))
 	}
-	return f.fix("check its power and its network; if it is off and stays off: `slipway node lost %s`", m.Name)
+	if n := find(e.Nodes.Items, "", m.Name); len(silent) == 1 && n != nil && kube.NotReadyReason(n) != "" {
+		return f.fix("%s. To move only its pods while it is off: `slipway node lost %s`", remedy.Loss(m.Name), m.Name)
+	}
+	return f.fix("%s", remedy.Loss(silent...))
+}
+
+// isSilent reports whether neither m nor its kubelet answers. A kubelet reports every 10 seconds.
+func isSilent(e *Evidence, m *Machine) bool {
+	return m.Unreached != "" && e.age(heartbeat(e, m.Name)) >= 12*time.Second
 }
 
 // isBare reports whether none of the services of a node is installed on m.
@@ -140,6 +159,8 @@ func checkPrograms(e *Evidence, m *Machine) (out []*finding) {
 		switch {
 		case p.Trouble == node.TwoManifests:
 			out = append(out, broken(m, p, copyRemedy(p.Copy)))
+		case p.Name == "etcd" && m.DamagedData != "":
+			out = append(out, damagedEtcd(e, m))
 		case p.Trouble != "" && p.Name == "etcd":
 			out = append(out, brokenEtcd(e, broken(m, p, logs), p))
 		case p.Trouble != "":
@@ -195,9 +216,14 @@ func checkAway(e *Evidence) (out []*finding) {
 	return out
 }
 
-// isAway reports whether the named machine is out for maintenance.
+// isAway reports whether the named machine is out for maintenance, or a command has left it so.
 func isAway(e *Evidence, name string) bool {
-	return e.Status != nil && slices.ContainsFunc(e.Status.Problems, func(p check.Problem) bool {
-		return p.Topic == check.TopicAway && p.Node == name
-	})
+	return isOutOnPurpose(e, name) || hasProblem(e, check.TopicOperation, name)
+}
+
+// isOutOnPurpose reports whether the named machine is out for maintenance, or stopped with its cluster.
+func isOutOnPurpose(e *Evidence, name string) bool { return hasProblem(e, check.TopicAway, name) }
+
+func hasProblem(e *Evidence, topic check.Topic, name string) bool {
+	return e.Status != nil && slices.ContainsFunc(e.Status.Problems, func(p check.Problem) bool { return p.Topic == topic && p.Node == name })
 }

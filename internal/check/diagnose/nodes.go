@@ -47,6 +47,9 @@ func unusableKubelet(e *Evidence, name, why string) *finding {
 
 func notReady(e *Evidence, n *corev1.Node) *finding {
 	f := failure(readiness.of(n.Name), "the node is not Ready").fix("`journalctl -u kubelet -n 50` on the machine")
+	if e.HasFile && !slices.ContainsFunc(e.Machines, func(m Machine) bool { return m.Name == n.Name }) {
+		f.fix("it is not in the cluster file. If it was, `slipway apply` removes it. If it has joined by hand, run `slipway doctor` on it")
+	}
 	if why := kube.NotReadyReason(n); kube.IsNetworkNotReady(why) {
 		return f.seen(why).maybeFrom(cni.of(n.Name))
 	} else if beat := heartbeat(e, n.Name); why != "" {

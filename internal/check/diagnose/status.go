@@ -124,7 +124,7 @@ func place(e *Evidence, f *finding, p check.Problem) {
 	}
 	switch p.Topic {
 	case check.TopicOperation:
-		f.part = operation.of("")
+		f.part = operation.of(p.Node)
 	case check.TopicNode:
 		f.part = readiness.of(p.Node)
 	case check.TopicEtcdMember:

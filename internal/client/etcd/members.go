@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"runtime/debug"
 	"time"
 
+	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -90,28 +92,64 @@ func MembersFromPeer(ctx context.Context, a Access) ([]Member, error) {
 	if err != nil {
 		return nil, fmt.Errorf("etcd %s: list members: %w", a.Endpoint, err)
 	}
-	var list []struct {
-		ID         uint64   `json:"id"`
-		Name       string   `json:"name"`
-		PeerURLs   []string `json:"peerURLs"`
-		ClientURLs []string `json:"clientURLs"`
-		IsLearner  bool     `json:"isLearner"`
-	}
+	var list []storedMember
 	if err := json.Unmarshal(text, &list); err != nil {
 		return nil, fmt.Errorf("etcd %s: list members: %w", a.Endpoint, err)
 	}
 	var out []Member
 	for _, m := range list {
-		is := Member{ID: m.ID, Name: m.Name, Learner: m.IsLearner}
-		if len(m.PeerURLs) > 0 {
-			is.Peer = m.PeerURLs[0]
-		}
-		if len(m.ClientURLs) > 0 {
-			is.Client = m.ClientURLs[0]
-		}
-		out = append(out, is)
+		out = append(out, m.member())
 	}
 	return out, nil
+}
+
+// storedMember is a member in JSON, as etcd keeps it in its database and shows it to its peers.
+type storedMember struct {
+	ID         uint64   `json:"id"`
+	Name       string   `json:"name"`
+	PeerURLs   []string `json:"peerURLs"`
+	ClientURLs []string `json:"clientURLs"`
+	IsLearner  bool     `json:"isLearner"`
+}
+
+func (m storedMember) member() Member {
+	is := Member{ID: m.ID, Name: m.Name, Learner: m.IsLearner}
+	if len(m.PeerURLs) > 0 {
+		is.Peer = m.PeerURLs[0]
+	}
+	if len(m.ClientURLs) > 0 {
+		is.Client = m.ClientURLs[0]
+	}
+	return is
+}
+
+// ReadMembers returns the members in the database file at path. No member may use the file. A damaged file causes an
+// error, not a crash.
+func ReadMembers(path string) (members []Member, err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // the file is mapped, and damaged pages point anywhere
+	defer func() {
+		if why := recover(); why != nil {
+			err = fmt.Errorf("%s is damaged: %v", path, why)
+		}
+	}()
+	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true})
+	if err != nil {
+		return nil, err
+	}
+	defer db.Close()
+	err = db.View(func(tx *bbolt.Tx) error {
+		stored := tx.Bucket([]byte("members"))
+		if stored == nil {
+			return nil
+		}
+		return stored.ForEach(func(_, text []byte) error {
+			var m storedMember
+			err := json.Unmarshal(text, &m)
+			members = append(members, m.member())
+			return err
+		})
+	})
+	return members, err
 }
 
 // memberListLimit is far more than a list of members takes.

@@ -71,7 +71,10 @@ var lineNumber = regexp.MustCompile(` \(line \d+\)`)
 // Check validates the cluster file that the answers would generate at path, without writing it. It returns one joined
 // error for each problem, or nil.
 func (a Answers) Check(path string) error {
-	_, err := config.Read(path, config.LoadOptions{Text: a.File(), NoSSH: true})
+	c, err := config.Read(path, config.LoadOptions{Text: a.File(), NoSSH: true})
+	if err == nil {
+		err = c.CheckNew()
+	}
 	bad := new(hclfile.Error)
 	if !errors.As(err, &bad) {
 		return err

@@ -36,7 +36,7 @@ func Check(ctx context.Context, m machine.Machine) (s node.EtcdCheck, err error)
 	}
 	s.HasData = true
 	err = withTrial(ctx, m, 1, func(t *trial) error {
-		s.Last = t.last
+		s.Last, s.Members = t.last, t.members
 		is, err := t.client.Status(ctx)
 		if err != nil {
 			return err
@@ -104,11 +104,12 @@ const (
 // trial is a temporary etcd that runs on a copy of the machine's data, as the only member of its cluster. It has an
 // empty network namespace, so no other member or client can reach it.
 type trial struct {
-	dir    string
-	cmd    *exec.Cmd
-	ended  chan struct{}
-	client *etcd.Client
-	last   etcd.LogPosition
+	dir     string
+	cmd     *exec.Cmd
+	ended   chan struct{}
+	client  *etcd.Client
+	last    etcd.LogPosition
+	members []etcd.Member // before it became the only one
 }
 
 // brokenError is data that etcd does not start from.
@@ -127,6 +128,7 @@ func startTrial(ctx context.Context, m machine.Machine, dir, name string, room i
 	if t.last, err = etcd.CommitWAL(filepath.Join(t.member(), "wal")); err != nil {
 		return nil, &brokenError{err.Error()}
 	}
+	t.members, _ = etcd.ReadMembers(t.database()) // etcd decides whether the database is damaged
 	log, err := os.OpenFile(filepath.Join(dir, "log"), os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"syscall"
 	"testing"
@@ -272,7 +273,7 @@ func TestRevive(t *testing.T) {
 func TestSurveyOfDamage(t *testing.T) {
 	needtest.Root(t, "make a network namespace")
 	e := newMember(t, t.TempDir(), "a")
-	if s, err := Check(t.Context(), e.Machine); err != nil || s != (node.EtcdCheck{}) {
+	if s, err := Check(t.Context(), e.Machine); err != nil || !reflect.ValueOf(s).IsZero() {
 		t.Errorf("without data: %+v, %v", s, err)
 	}
 	e.start("a=unix://p-a:1", "new")

@@ -44,6 +44,11 @@ func AcquireDespiteOperation(ctx context.Context, m machine.Machine, timeout tim
 	return lockFile(ctx, m, timeout)
 }
 
+// AcquireForShutdown is like [Acquire], but no operation holds it back: a power cut waits for none.
+func AcquireForShutdown(ctx context.Context, m machine.Machine) (release func(), err error) {
+	return lockFile(ctx, m, waitTimeout)
+}
+
 func acquire(ctx context.Context, m machine.Machine, timeout time.Duration) (release func(), err error) {
 	if release, err = lockFile(ctx, m, timeout); err != nil {
 		return nil, err

@@ -184,7 +184,11 @@ func isShuttingDown(ctx context.Context) bool {
 // Reboot asks systemd to reboot or to power off, and returns. It does nothing if the boot in r has ended or is ending.
 // It refuses while a job runs. It locks the machine.
 func Reboot(ctx context.Context, m machine.Machine, r node.RebootRequest) error {
-	release, err := lock.Acquire(ctx, m)
+	acquire := lock.Acquire
+	if r.PowerOff {
+		acquire = lock.AcquireForShutdown
+	}
+	release, err := acquire(ctx, m)
 	if err != nil {
 		return err
 	}

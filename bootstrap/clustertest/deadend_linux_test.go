@@ -1,0 +1,418 @@
+package clustertest
+
+import (
+	"flag"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/remedy/remedytest"
+	"github.com/slipway/slipway/pki"
+)
+
+// The search for dead ends strikes each operation, at each step of its plan, with each disaster. An operator then
+// follows the remedies. See docs/decisions/0096-no-dead-end.md.
+
+var disasterSample = flag.Int("disasters", 1, "how many cases the search for dead ends tries for each operation; -1 for all")
+
+// undertaking is an operation, and the cluster in which it begins.
+type undertaking struct {
+	name    string
+	nodes   string          // of the cluster before
+	prepare func(*operator) // may be nil
+	line    string          // the arguments of slipway; "" for no operation
+	sample  int             // the whole search tries only every so many cases; 0 for all
+}
+
+func undertakings() []undertaking {
+	const one, three, five = "cp-1 w-1", "cp-1 cp-2 cp-3 w-1", "cp-1 cp-2 cp-3 cp-4 cp-5 w-1"
+	upgrade := func(o *operator) { _, o.Kubernetes = Versions() }
+	declare := func(nodes string) func(*operator) { return func(o *operator) { o.Nodes = strings.Fields(nodes) } }
+	loseQuorum := func(o *operator) {
+		o.kill("cp-2")
+		o.kill("cp-3")
+	}
+	return []undertaking{
+		{name: "nothing", nodes: three},
+		{name: "upgrade", nodes: three, prepare: upgrade, line: "apply"},
+		{name: "rollback", nodes: three, prepare: func(o *operator) { upgrade(o); o.succeed("apply") }, line: "rollback"},
+		{name: "setting", nodes: three, prepare: func(o *operator) { o.extra = "kubelet { max_pods = 50 }" }, line: "apply"},
+		{name: "growth", nodes: one, prepare: declare(three + " w-2"), line: "apply"},
+		{name: "replacement", nodes: three, prepare: declare("cp-1 cp-2 cp-4 w-1"), line: "apply"},
+		{name: "removal", nodes: three + " w-2", prepare: declare(three), line: "apply"},
+		{name: "rotation", nodes: three, line: "certs rotate"},
+		{name: "end of a rotation", nodes: three, prepare: func(o *operator) { o.succeed("certs rotate") }, line: "certs rotate --finish"},
+		{name: "extension", nodes: three, line: "certs extend"},
+		{name: "restore", nodes: three, line: "backup restore BACKUP"},
+		{name: "restore of a stopped cluster", nodes: three, prepare: backUpStopped, line: "backup restore BACKUP", sample: 10},
+		{name: "restore in an upgrade", nodes: three, prepare: beginUpgrade, line: "backup restore BACKUP", sample: 10},
+		{name: "recovery", nodes: three, prepare: loseQuorum, line: "etcd recover --gone cp-2,cp-3"},
+		{name: "maintenance", nodes: three, line: "maintain"},
+		{name: "stop", nodes: three, line: "stop"},
+		{name: "start", nodes: three, prepare: stopAndPowerOn, line: "start"},
+
+		{name: "nothing on one", nodes: one},
+		{name: "upgrade of one", nodes: one, prepare: upgrade, line: "apply", sample: 2},
+		{name: "restore of one", nodes: one, line: "backup restore BACKUP", sample: 2},
+		{name: "nothing on five", nodes: five},
+		{name: "upgrade of five", nodes: five, prepare: upgrade, line: "apply", sample: 8},
+	}
+}
+
+func stopAndPowerOn(o *operator) {
+	o.succeed("stop")
+	powerOn(o.t, o.w, o.file().nodes)
+	time.Sleep(time.Minute)
+}
+
+func backUpStopped(o *operator) {
+	stopAndPowerOn(o)
+	must(o.t, os.Remove(archivePath(o.w)))
+	succeed(o.t, o.w, o.file().backup(o.t, o.w))
+}
+
+// beginUpgrade leaves an upgrade unfinished, and the file as it was before.
+func beginUpgrade(o *operator) {
+	older, newer := Versions()
+	o.Kubernetes = newer
+	o.runWith([]string{"apply"}, Fault{Step: "cp-2 converge #2", Mode: KillAfter})
+	o.Kubernetes = older
+	time.Sleep(2 * time.Minute)
+}
+
+func (o *operator) arguments(line string) []string {
+	return strings.Fields(o.Placeholders.Replace(line))
+}
+
+func (o *operator) succeed(line string) {
+	p, _ := o.runWith(o.arguments(line), Fault{})
+	must(o.t, p.Err)
+}
+
+func (o *operator) kill(name string) {
+	o.w.Kill(name)
+	o.Dead = append(slices.Clone(o.Dead), name)
+}
+
+// disaster is something that happens to a machine, or to the state directory.
+type disaster struct {
+	kind string
+	node string
+}
+
+const (
+	dies       = "dies"
+	isDamaged  = "is damaged"
+	dropsSSH   = "drops SSH"
+	refusesSSH = "refuses SSH"
+	isCutOff   = "is cut off"
+	isLost     = "is lost"
+)
+
+func (d disaster) strike(o *operator) {
+	switch d.kind {
+	case dies:
+		o.kill(d.node)
+	case isDamaged:
+		o.w.DamageData(d.node)
+	case dropsSSH:
+		o.w.Restrict(d.node, SSHDropped)
+	case refusesSSH:
+		o.w.Restrict(d.node, LoginRefused)
+	case isCutOff:
+		o.w.CutOff(d.node, true)
+	case isLost: // its snapshots stay where the invariants look for them
+		must(o.t, os.Rename(filepath.Join(o.w.Dir, "state"), filepath.Join(o.w.Dir, "lost")))
+	}
+}
+
+// misfortune is one case of the search.
+type misfortune struct {
+	planStep  int    // at whose beginning the disasters strike; 0 for before the operation
+	stepName  string // of that step, with its number among those of that name: "workers #2"
+	killAfter string // a request of that step after which the command is killed, and only then they strike; may be ""
+	disasters []disaster
+	spare     bool
+	asksFirst bool // after a kill, the operator runs doctor, and not the same command
+}
+
+func (c misfortune) String() string {
+	parts := []string{c.stepName}
+	if c.killAfter != "" {
+		parts = append(parts, "killed")
+	}
+	for _, d := range c.disasters {
+		parts = append(parts, d.node+" "+d.kind)
+	}
+	if c.spare {
+		parts = append(parts, "spare")
+	}
+	if c.asksFirst {
+		parts = append(parts, "doctor")
+	}
+	return strings.Join(parts, ",")
+}
+
+func (c misfortune) has(kind string) bool {
+	return slices.ContainsFunc(c.disasters, func(d disaster) bool { return d.kind == kind })
+}
+
+// disastersAt lists what can happen at the step with that number. Each kind strikes the control plane that the step is
+// about, and death also the next one. One of the pairs is added, in turn.
+func disastersAt(step int, planes, about []string) (all [][]disaster) {
+	at := step % len(planes)
+	if len(about) == 1 && slices.Contains(planes, about[0]) {
+		at = slices.Index(planes, about[0])
+	}
+	this, next, state := planes[at], planes[(at+1)%len(planes)], disaster{isLost, "the state"}
+	ssh := []string{dropsSSH, refusesSSH}[step%2]
+	all = [][]disaster{{{dies, this}}, {{dies, "w-1"}}, {{isDamaged, this}}, {{ssh, this}}, {{ssh, "w-1"}}, {state}}
+	if len(planes) == 1 {
+		return all
+	}
+	pairs := [][]disaster{
+		{{dies, this}, {isDamaged, next}}, {{dies, this}, state}, {{dies, this}, {isCutOff, next}}, {{dies, this}, {dies, "w-1"}},
+		{{dies, this}, {ssh, next}}, {{isDamaged, this}, {isDamaged, next}}, {{isDamaged, this}, state}, {{dies, this}, {dies, next}, state},
+	}
+	all = append(all, []disaster{{dies, next}}, []disaster{{dies, this}, {dies, next}}, []disaster{{isCutOff, this}})
+	if step == 0 {
+		return append(all, pairs...)
+	}
+	return append(all, pairs[step%len(pairs)])
+}
+
+// misfortunes lists the cases for the run p, which had no fault. planes are the control planes that live.
+func misfortunes(p *Process, planes []string) (all []misfortune) {
+	add := func(c misfortune, about []string) {
+		for _, c.disasters = range disastersAt(c.planStep, planes, about) {
+			if c.has(isLost) && c.planStep > 0 && c.killAfter == "" { // the command has ended with its computer
+				continue
+			}
+			c.asksFirst = (c.killAfter != "" || c.planStep == 0) && len(all)%2 == 0
+			if c.spare = false; len(planes) > countDeaths(c.disasters) { // otherwise no machine could be a control plane
+				all = append(all, c)
+			}
+			if c.spare = true; c.has(dies) {
+				all = append(all, c)
+			}
+		}
+	}
+	add(misfortune{stepName: "before"}, nil)
+	seen := map[string]int{}
+	for i, e := range p.PlanSteps {
+		seen[e.Subject]++
+		c := misfortune{planStep: i + 1, stepName: fmt.Sprintf("%s #%d", e.Subject, seen[e.Subject])}
+		add(c, e.Nodes)
+		// A step that fans out makes its requests in any order. The first by name is the same in each run.
+		for _, s := range p.Steps {
+			if s.PlanStep == c.planStep && !s.Lock && (c.killAfter == "" || s.Name < c.killAfter) {
+				c.killAfter = s.Name
+			}
+		}
+		if c.killAfter != "" {
+			add(c, e.Nodes)
+		}
+	}
+	return all
+}
+
+func countDeaths(disasters []disaster) (controlPlanes int) {
+	for _, d := range disasters {
+		if d.kind == dies && strings.HasPrefix(d.node, "cp-") {
+			controlPlanes++
+		}
+	}
+	return controlPlanes
+}
+
+// sampled returns n of all, or all if n is negative. It picks the same ones each time.
+func sampled(all []misfortune, n int) []misfortune {
+	if n < 0 || n >= len(all) {
+		return all
+	}
+	hash := func(c misfortune) int {
+		h := fnv.New32a()
+		fmt.Fprint(h, c, len(all))
+		return int(h.Sum32())
+	}
+	return slices.SortedFunc(slices.Values(all), func(a, b misfortune) int { return hash(a) - hash(b) })[:n]
+}
+
+func TestNoDeadEnd(t *testing.T) {
+	t.Parallel()
+	var mu sync.Mutex
+	ways := map[string]int{} // how many cases have needed how many changing commands
+	t.Cleanup(func() {
+		for _, way := range slices.Sorted(maps.Keys(ways)) {
+			t.Logf("%s: %d cases", way, ways[way])
+		}
+	})
+	for _, u := range undertakings() {
+		t.Run(u.name, func(t *testing.T) {
+			t.Parallel()
+			u.search(t, func(c misfortune, changes int) {
+				mu.Lock()
+				defer mu.Unlock()
+				ways[fmt.Sprintf("%d commands have changed something", changes)]++
+			})
+		})
+	}
+}
+
+// search runs a subtest for each case, and reports how many commands have changed something on its way back.
+func (u undertaking) search(t *testing.T, report func(misfortune, int)) {
+	initResolver()
+	w := newWorld(t)
+	var reset func(*testing.T)
+	var prepared operator
+	var all []misfortune
+	w.bubble(t, func(t *testing.T) {
+		prepared = u.begin(t, w)
+		reset = w.checkpoint()
+		o, p := prepared, new(Process)
+		if u.line != "" {
+			p, _ = o.runWith(o.arguments(u.line), Fault{})
+			must(t, p.Err)
+		}
+		isOut := func(name string) bool { return !strings.HasPrefix(name, "cp-") || slices.Contains(o.Dead, name) }
+		all = misfortunes(p, slices.DeleteFunc(slices.Clone(prepared.Nodes), isOut))
+	})
+	all = sampled(all, len(all)/max(u.sample, 1))
+	t.Logf("%d cases", len(all))
+	all = sampled(all, *disasterSample)
+	for _, c := range all {
+		t.Run(c.String(), func(t *testing.T) {
+			w.bubble(t, func(t *testing.T) {
+				reset(t)
+				o := prepared
+				o.t, o.Cluster = t, &o
+				defer func() { t.Log("the way back:\n" + strings.Join(o.Story, "\n")) }()
+				report(c, u.survive(&o, c))
+			})
+		})
+	}
+}
+
+// begin makes a cluster with a backup and a later write, and returns its operator, who is about to begin u.
+func (u undertaking) begin(t *testing.T, w *World) operator {
+	o := operator{t: t, w: w}
+	o.Kubernetes, _ = Versions()
+	o.Nodes = strings.Fields(u.nodes)
+	o.file().create(t, w)
+	ca, err := pki.FromCACertificate(w.named("cp-1").file(layout.PKI + "/ca.crt"))
+	must(t, err)
+	o.Placeholders = strings.NewReplacer("BACKUP", archivePath(w), "FILE", identityPath(w), "HASH", ca.CAHash())
+	succeed(t, w, o.file().backup(t, w))
+	w.Write("new")
+	if u.prepare != nil {
+		u.prepare(&o)
+	}
+	return o
+}
+
+// survive runs one case. It returns how many commands have changed something until doctor was content.
+func (u undertaking) survive(o *operator, c misfortune) (changes int) {
+	if c.spare {
+		o.Spares = slices.DeleteFunc([]string{"cp-6", "w-2"}, func(name string) bool { return strings.Contains(u.nodes+o.file().nodes, name) })
+	}
+	var mustKeep []string
+	strike := func() {
+		for _, d := range c.disasters {
+			d.strike(o)
+		}
+		o.w.writeIfServing(lateWrite)
+		mustKeep = o.w.intactWrites(o.Dead)
+	}
+	args := o.arguments(u.line)
+	var problems []remedytest.Problem
+	switch {
+	case c.planStep == 0:
+		strike()
+	case c.killAfter != "":
+		_, problems = o.runWith(args, Fault{Step: c.killAfter, Mode: KillAfter})
+		o.Note(args, problems)
+		strike()
+	default:
+		_, problems = o.runWith(args, Fault{PlanStep: c.planStep, Meanwhile: strike})
+		o.Note(args, problems)
+	}
+	o.changes = 0
+	if c.planStep == 0 || c.killAfter != "" {
+		if c.asksFirst || u.line == "" {
+			args = []string{"doctor"}
+		}
+		problems = o.Operator.Run(args...)
+	}
+	if err := o.Reach("doctor", args, problems); err != nil {
+		o.t.Fatal("DEAD END:", err)
+	}
+	o.w.checkWorks(o.Dead)
+	changes = o.changes
+
+	// Nothing is stuck: an apply does what is left, and the cluster is as declared.
+	if err := o.Reach("apply", []string{"doctor"}, nil); err != nil {
+		o.t.Fatal("DEAD END:", err)
+	}
+	o.w.CheckDeclared(o.Kubernetes, o.Nodes...)
+	if strings.HasPrefix(u.line, "backup restore") {
+		mustKeep = nil
+	}
+	for _, name := range append(mustKeep, "old") {
+		if !o.w.Has(name) {
+			o.t.Errorf("DEAD END: the write %q is lost", name)
+		}
+	}
+	return changes
+}
+
+// writeIfServing is [World.Write] if etcd has a quorum.
+func (w *World) writeIfServing(name string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.settle(); w.live() != nil {
+		w.live().put(userData+name, object{})
+		w.replicate()
+	}
+}
+
+// intactWrites returns the user's writes that a living, undamaged member has.
+func (w *World) intactWrites(dead []string) (names []string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, m := range w.machines {
+		if m.data.member != 0 && !m.data.damaged && !slices.Contains(dead, m.name) {
+			for _, o := range list(m.data.store, "configmaps", "default", "")["items"].([]object) {
+				names = append(names, text(o, "metadata", "name"))
+			}
+		}
+	}
+	return names
+}
+
+// checkWorks fails the test unless all members of etcd run, and no dead machine has a Node.
+func (w *World) checkWorks(dead []string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.settle()
+	c := w.live()
+	if c == nil {
+		w.violate("doctor is content, and etcd has no quorum")
+		return
+	}
+	if e := c.find(func(e member) bool { return !e.learner && !w.runs(c, e) }); e != nil {
+		w.violate("doctor is content, and the member %s does not run", e.name)
+	}
+	for _, name := range dead {
+		if c.store.objects[nodeKey(w.named(name))] != nil {
+			w.violate("doctor is content, and the dead %s has a Node", name)
+		}
+	}
+}

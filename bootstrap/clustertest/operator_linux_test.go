@@ -1,0 +1,225 @@
+package clustertest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/spf13/pflag"
+	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/slipway/slipway/bootstrap/apply"
+	"github.com/slipway/slipway/bootstrap/certs/rotate"
+	"github.com/slipway/slipway/bootstrap/doctor"
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/recovery"
+	"github.com/slipway/slipway/bootstrap/etcd/restore"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/maintain"
+	"github.com/slipway/slipway/bootstrap/power"
+	"github.com/slipway/slipway/internal/base/remedy"
+	"github.com/slipway/slipway/internal/base/remedy/remedytest"
+	"github.com/slipway/slipway/internal/check"
+	"github.com/slipway/slipway/internal/check/diagnose"
+	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/config/hclfile"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/ui"
+	"github.com/slipway/slipway/pki"
+)
+
+// operator is a [remedytest.Operator] in a World. It is also that operator's [remedytest.Cluster].
+type operator struct {
+	remedytest.Operator
+	t       *testing.T
+	w       *World
+	extra   string // more blocks of the cluster file
+	changes int    // commands that have changed something
+}
+
+func (o *operator) file() file {
+	return file{version: o.Kubernetes, nodes: strings.Join(o.Nodes, " "), extra: o.extra}
+}
+
+// Run implements [remedytest.Cluster]. An invalid file ends the test.
+func (o *operator) Run(_ remedytest.File, args []string) []remedytest.Problem {
+	time.Sleep(2 * time.Minute) // a person is slow, so Kubernetes has noticed all
+	_, problems := o.runWith(args, Fault{})
+	return problems
+}
+
+// runWith runs a command line of slipway with a fault, and returns what it complains of.
+func (o *operator) runWith(args []string, fault Fault) (*Process, []remedytest.Problem) {
+	var problems []remedytest.Problem
+	p := o.w.Run(o.parse(args, &problems), fault)
+	snapshots, err := filepath.Glob(filepath.Join(o.w.Dir, "state", "snapshots", "*.db"))
+	must(o.t, err)
+	for _, path := range snapshots { // a restore compares their dates with the virtual time
+		must(o.t, os.Chtimes(path, time.Now(), time.Now()))
+	}
+	if slices.ContainsFunc(p.Steps, func(s Step) bool { return !s.Lock }) {
+		o.changes++
+	}
+	if p.Err != nil {
+		return p, problemsOf(p.Err)
+	}
+	if args[0] == "rollback" { // as its last line says
+		o.Kubernetes, _ = Versions()
+	}
+	return p, problems
+}
+
+func newProblem(text, advice string, nodes ...string) remedytest.Problem {
+	p := remedytest.Problem{Nodes: slices.DeleteFunc(nodes, func(name string) bool { return name == "" }), Text: text}
+	p.Remedy, p.Actions = remedy.Call(nil).Parse(advice)
+	return p
+}
+
+func problemsOf(err error) (problems []remedytest.Problem) {
+	if _, inFile := errors.AsType[*hclfile.Error](err); inFile { // its text has the remedy
+		return []remedytest.Problem{newProblem("the file is refused", err.Error())}
+	}
+	for _, f := range ui.Failures(err) {
+		problems = append(problems, newProblem(f.Error, f.Remedy, f.Node))
+	}
+	return problems
+}
+
+// parse returns the command that cmd/slipway runs for args and --yes. Doctor puts its failures into findings.
+func (o *operator) parse(args []string, findings *[]remedytest.Problem) Command {
+	flags := pflag.NewFlagSet("slipway", pflag.ContinueOnError)
+	gone, accepted := flags.StringSlice("gone", nil, ""), flags.StringArray("accept", nil, "")
+	finish, abandon := flags.Bool("finish", false, ""), flags.Bool("abandon", false, "")
+	except, minWorkers := flags.StringSlice("except", nil, ""), flags.Int("min-workers", -1, "")
+	identities, caHash := flags.StringArray("identity", nil, ""), flags.String("ca-hash", "", "")
+	must(o.t, flags.Parse(args))
+	risks := map[string][]string{}
+	for _, text := range *accepted {
+		name, values, _ := strings.Cut(text, "=")
+		risks[name] = append(risks[name], strings.Split(values, ",")...)
+	}
+	accepts := func(risk string) bool { return risks[risk] != nil }
+	overrule := strings.Join(risks["revert"], "")
+
+	name, last := strings.Join(flags.Args(), " "), flags.Arg(flags.NArg()-1)
+	var do func(context.Context, *fleet.Fleet) error
+	outage := false
+	switch {
+	case name == "etcd status":
+		do = func(ctx context.Context, f *fleet.Fleet) error {
+			s, err := admin.Status(ctx, f, admin.StatusOptions{})
+			for _, p := range ptr.Deref(s, status.Etcd{}).Problems {
+				*findings = append(*findings, newProblem(p.Message(), p.Remedy, p.Node))
+			}
+			return err
+		}
+	case name == "doctor", name == "status":
+		do = func(ctx context.Context, f *fleet.Fleet) (err error) {
+			*findings, err = examine(ctx, f)
+			return err
+		}
+	case name == "apply", name == "rollback":
+		do = func(ctx context.Context, f *fleet.Fleet) error {
+			return planAndRun(ctx, f, apply.Options{Rollback: name == "rollback", Manifests: name == "apply", SkipUnreachable: true,
+				Forget: *gone, DataLost: risks["data-loss"], Overrule: overrule})
+		}
+	case name == "etcd recover" && *abandon:
+		do, outage = agreed(recovery.Abandon()), true
+	case name == "etcd recover":
+		do, outage = agreed(recovery.Recover(recovery.Options{Gone: *gone, DataLost: risks["data-loss"]})), true
+	case name == "backup restore "+last:
+		do, outage = agreed(restore.Operation(restore.Options{Path: last, Gone: *gone, Overrule: overrule, Anew: accepts("start-over"),
+			Trust: accepts("unproven-backup"), TrustRetired: accepts("retired-key"), Identities: *identities, CAHash: *caHash})), true
+	case name == "certs rotate" && *finish:
+		do = agreed(rotate.Finish(rotate.Options{Force: accepts("broken-workloads")}))
+	case name == "certs rotate":
+		do = agreed(rotate.Rotate(rotate.Options{Force: accepts("broken-workloads")}))
+	case name == "certs extend":
+		do = agreed(rotate.Extend(nil))
+	case name == "maintain":
+		do = agreed(maintain.Maintain(maintain.Options{Command: "patch", Reboot: maintain.Always}))
+	case name == "node in "+last:
+		do = agreed(maintain.In(last, accepts("unhealthy-node")))
+	case name == "node lost "+last:
+		do = agreed(power.DeclareLost(last))
+	case name == "node out "+last:
+		do = agreed(maintain.Out(last))
+	case name == "stop":
+		do, outage = o.file().stop(o.t, o.w, accepts("unclean-stop"), nil).Do, true
+	case name == "start":
+		do, outage = agreed(maintain.Start(maintain.StartOptions{Except: *except, MinWorkers: *minWorkers, Wait: time.Minute})), true
+	default:
+		o.t.Fatalf("DEAD END: the operator cannot run slipway %s", name)
+	}
+	c := o.file().command(o.t, o.w, name, do)
+	c.Outage, c.Examines = outage, name == "doctor" || strings.HasSuffix(name, "status")
+	c.Unlocked = strings.HasPrefix(name, "node lost")
+	c.Options = fleet.Options{ReadOnly: c.Examines, BreakLock: accepts("break-lock"), ReplacesOriginal: accepts("replace-original")}
+	return c
+}
+
+// examine returns the failures that doctor finds in what the simulation has: machines, etcd, Nodes and operations.
+func examine(ctx context.Context, f *fleet.Fleet) (problems []remedytest.Problem, _ error) {
+	x, err := doctor.ExamineCluster(ctx, f, diagnose.Object{})
+	if err != nil {
+		return nil, err
+	}
+	simulated := []check.Topic{check.TopicMachine, check.TopicAway, check.TopicNode, check.TopicPods, check.TopicAPI,
+		check.TopicEtcdMember, check.TopicQuorum, check.TopicOperation}
+	x.DaemonSets.Items = slices.DeleteFunc(x.DaemonSets.Items, func(d appsv1.DaemonSet) bool { return d.Name != "kube-proxy" })
+	if x.Brief = true; x.Status != nil {
+		x.Status.Problems = slices.DeleteFunc(x.Status.Problems, func(p check.Problem) bool { return !slices.Contains(simulated, p.Topic) })
+	}
+	for _, found := range diagnose.Cluster(&x.Evidence).Findings {
+		if !found.Warning {
+			problems = append(problems, newProblem(found.What+": "+strings.Join(found.Evidence, "; "), found.Remedy, found.Nodes...))
+		}
+	}
+	return problems, nil
+}
+
+// Repair implements [remedytest.Cluster].
+func (o *operator) Repair(name string) (wasBroken bool) {
+	wasOff := o.w.IsOff(name)
+	if wasOff {
+		o.w.PowerOn(name)
+		time.Sleep(time.Minute)
+	}
+	o.w.edit(name, func(m *machine) {
+		wasBroken = wasOff || m.cutOff || m.access != 0
+		m.cutOff, m.access = false, 0
+	})
+	return wasBroken
+}
+
+// Fingerprint implements [remedytest.Cluster]. It leaves out times and revisions.
+func (o *operator) Fingerprint() string {
+	w := o.w
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.settle()
+	var b strings.Builder
+	fmt.Fprintln(&b, fleet.FileExists(filepath.Join(w.Dir, "state")))
+	for _, m := range w.machines {
+		fmt.Fprintln(&b, m.off, m.cutOff, m.access, m.partial, len(m.resources), len(m.aside), m.data.member, m.data.damaged, m.boots,
+			len(m.jobs), m.Exists(node.OperationFile), node.Hash(m.file(pki.KeyringPath)))
+		for _, name := range slices.Sorted(maps.Keys(m.programs)) {
+			fmt.Fprint(&b, name, m.programs[name].version, m.programs[name].settings)
+		}
+	}
+	if c := w.live(); c != nil {
+		fmt.Fprint(&b, c.members, c.store.objects["configmaps/kube-system/slipway-maintenance"])
+		for _, m := range w.machines {
+			fmt.Fprint(&b, field(c.store.objects[nodeKey(m)], "spec"))
+		}
+	}
+	return b.String()
+}
