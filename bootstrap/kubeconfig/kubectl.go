@@ -102,7 +102,7 @@ func writeAdminKubeconfig(f *fleet.Fleet) (string, error) {
 func command(program, kubeconfig string, args []string) *exec.Cmd {
 	cmd := exec.Command(program, args...)
 	path := strings.TrimPrefix(os.Getenv("PATH")+":"+filepath.Dir(program), ":") // an empty entry would be the working directory
-	cmd.Env = append(os.Environ(), "KUBECONFIG="+kubeconfig, "PATH="+path)
+	cmd.Env = slices.Concat(os.Environ(), noProxy(kubeconfig), []string{"KUBECONFIG=" + kubeconfig, "PATH=" + path})
 	return cmd
 }
 

@@ -158,7 +158,7 @@ func watchMembers(ctx context.Context, m machine.Machine, out chan<- members) er
 		return err
 	}
 	config.ContentType = runtime.ContentTypeProtobuf
-	client, err := corev1client.NewForConfig(config)
+	client, err := corev1client.NewForConfig(kube.Direct(config))
 	if err != nil {
 		return err
 	}

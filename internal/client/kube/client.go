@@ -86,9 +86,9 @@ func Connect(a Access) (*Client, error) {
 	})
 }
 
-// ConnectWithConfig returns a client for a client-go configuration. It makes no request.
+// ConnectWithConfig returns a client for a client-go configuration, which it makes [Direct]. It makes no request.
 func ConnectWithConfig(config *rest.Config) (*Client, error) {
-	config = rest.CopyConfig(config)
+	config = Direct(config)
 	config.UserAgent, config.WarningHandler = FieldManager, rest.NoWarnings{} // or else client-go writes them to stderr
 	shared, err := rest.HTTPClientFor(config)                                 // one connection serves both clients
 	if err != nil {

@@ -20,6 +20,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/drill/report"
 )
 
@@ -151,7 +152,7 @@ func newPersistentClient(a Access) (kubernetes.Interface, error) {
 		Host: a.Server, TLSClientConfig: rest.TLSClientConfig{CAData: a.CA, CertData: a.Cert, KeyData: a.Key},
 		Dial: a.Dial, QPS: 50, Burst: 100, UserAgent: "slipway-drill", WarningHandler: rest.NoWarnings{},
 	}
-	client, err := kubernetes.NewForConfig(config)
+	client, err := kubernetes.NewForConfig(kube.Direct(config))
 	if err != nil {
 		return nil, fmt.Errorf("client of %s: %w", a.Server, err)
 	}
