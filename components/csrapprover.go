@@ -62,6 +62,7 @@ func (in *Input) approver() ([]runtime.Object, error) {
 	configs := []rbacv1.PolicyRule{
 		ruleOn("configmaps", layout.DeclarationConfigMap, "get"),
 		ruleOn("configmaps", issued.AddressMap, "get", "update"),
+		ruleOn("configmaps", issued.ReservationMap, "get", "update"),
 		ruleOn("configmaps", issued.ConfigMap, "get", "update"),
 	}
 	return append(append(out, grant(metav1.NamespaceSystem, "slipway:kubelet-approver", configs, account(approverName))...), daemon), nil
@@ -69,7 +70,9 @@ func (in *Input) approver() ([]runtime.Object, error) {
 
 // ApproverRecords returns the names of the ConfigMaps in kube-system in which the approver records addresses and
 // certificates. It may not create them. They are not among [Input.Objects], because their content is not Slipway's.
-func ApproverRecords() []string { return []string{issued.AddressMap, issued.ConfigMap} }
+func ApproverRecords() []string {
+	return []string{issued.AddressMap, issued.ConfigMap, issued.ReservationMap}
+}
 
 // approverFacts is what the approver must know of the cluster. distro/kube/approver reads it.
 func approverFacts(c *config.Cluster) (string, error) {

@@ -226,7 +226,7 @@ const addressMap = issued.AddressMap
 func (a *approver) rememberAddress(
 	ctx context.Context, c *cluster, node string, address netip.Addr, judge func(approved map[string]string) error,
 ) error {
-	return a.editAddresses(ctx, func(approved map[string]string) error {
+	return a.editMap(ctx, addressMap, func(approved map[string]string) error {
 		first := approved[node]
 		switch known := strings.Fields(first); {
 		case slices.Contains(known, address.String()):
@@ -245,19 +245,19 @@ func (a *approver) rememberAddress(
 
 // forgetAddress lets a machine that joins anew have another address than the one that had its name before.
 func (a *approver) forgetAddress(ctx context.Context, node string) error {
-	return a.editAddresses(ctx, func(approved map[string]string) error {
+	return a.editMap(ctx, addressMap, func(approved map[string]string) error {
 		delete(approved, node)
 		return nil
 	})
 }
 
-// editAddresses changes what is remembered, again from the start if another approver does so at the same time.
-func (a *approver) editAddresses(ctx context.Context, change func(map[string]string) error) error {
+// editMap changes the data of a ConfigMap in kube-system, again from the start if another approver does so at the same time.
+func (a *approver) editMap(ctx context.Context, name string, change func(map[string]string) error) error {
 	list := a.client.CoreV1().ConfigMaps(metav1.NamespaceSystem)
 	return retry.RetryOnConflict(retry.DefaultBackoff, func() error {
-		kept, err := list.Get(ctx, addressMap, metav1.GetOptions{})
+		kept, err := list.Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
-			return fmt.Errorf("read the approved addresses: %w", err)
+			return fmt.Errorf("read ConfigMap %s: %w", name, err)
 		}
 		changed := kept.DeepCopy()
 		if changed.Data == nil {

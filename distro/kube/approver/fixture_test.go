@@ -56,7 +56,7 @@ func joining(t *testing.T, node string, change func(*spec, *x)) *certificatesv1.
 	return request(t, spec{
 		Username: "system:bootstrap:abcdef", Groups: []string{"system:bootstrappers", joinersGroup, "system:authenticated"},
 		SignerName: certificatesv1.KubeAPIServerClientKubeletSignerName,
-		Usages:     []certificatesv1.KeyUsage{certificatesv1.UsageDigitalSignature, certificatesv1.UsageClientAuth}, ExpirationSeconds: ptr.To(int32(firstLifetime)),
+		Usages:     []certificatesv1.KeyUsage{certificatesv1.UsageDigitalSignature, certificatesv1.UsageClientAuth}, ExpirationSeconds: ptr.To(firstLifetime),
 	}, &x{Subject: subject(node)}, change)
 }
 
@@ -88,6 +88,7 @@ func deciding(t *testing.T, nodes ...*corev1.Node) *approver {
 		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: clusterMap}, Data: map[string]string{clusterKey: string(facts)}},
 		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: addressMap}},
 		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: issued.ConfigMap}},
+		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: issued.ReservationMap}},
 	)
 	a := &approver{client: client, requests: cache.NewIndexer(cache.MetaNamespaceKeyFunc, nil)}
 	listed := cache.NewIndexer(cache.MetaNamespaceKeyFunc, nil)

@@ -21,6 +21,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/kubernetes/pkg/apis/certificates"
+
+	"github.com/slipway/slipway/distro/kube/issued"
 )
 
 const (
@@ -57,6 +59,9 @@ func (a *approver) judge(ctx context.Context, csr *certificatesv1.CertificateSig
 	default:
 		return nil, nil
 	}
+	if name, isNode := strings.CutPrefix(csr.Spec.Username, nodeUser); isNode && err == nil { // so it has a Node
+		err = a.releaseName(ctx, name)
+	}
 	if refused := new(refusal); errors.As(err, &refused) {
 		return &verdict{certificatesv1.CertificateDenied, refused.why}, nil
 	}
@@ -89,8 +94,8 @@ func usages(csr *certificatesv1.CertificateSigningRequest) (out []string) {
 	return out
 }
 
-// firstLifetime is how long the certificate lasts, in seconds, that a token gives. Only a node that is registered can renew it.
-const firstLifetime = 3600
+// firstLifetime is [issued.FirstLifetime] in seconds.
+const firstLifetime = int32(issued.FirstLifetime / time.Second)
 
 // judgeJoining decides about the first client certificate of a machine that joins with a bootstrap token. Upstream would
 // approve any name, and with it the identity of a node that exists, or of a control plane. A token is good for new workers only.
@@ -113,18 +118,16 @@ func (a *approver) judgeJoining(ctx context.Context, csr *certificatesv1.Certifi
 	if err := cluster.judgeName(name); err != nil {
 		return "", err
 	}
-	// Asked of the API server, not of the cache: the Node may have been registered a moment ago.
-	_, err = a.client.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
-	if err == nil {
-		return "", refuse("there is a Node %s already. Join under another name; or, if that machine is gone or has lost its certificate: kubectl delete node %s, then join again", name, name)
-	}
-	if !apierrors.IsNotFound(err) {
-		return "", fmt.Errorf("ask whether there is a Node %s: %w", name, err)
+	if err := a.judgeUnregistered(ctx, name); err != nil {
+		return "", err
 	}
 	if _, declared := cluster.Addresses[name]; declared { // its Node is not there yet, or was deleted
 		return "", refuse("%s is in the cluster's file: slipway apply makes it, without a token", name)
 	}
 	if err := a.recordRequest(ctx, cluster, csr, request); err != nil {
+		return "", err
+	}
+	if err := a.reserveName(ctx, csr, name); err != nil { // after the record, whose limit also bounds the reservations
 		return "", err
 	}
 	if err := a.forgetAddress(ctx, name); err != nil {
