@@ -3,6 +3,12 @@ package doctor
 import (
 	"context"
 	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
@@ -34,8 +40,32 @@ func ExamineLocalNode(ctx context.Context, explained diagnose.Object) (*Examinat
 	x.skip("other machines, DNS and paths between pods", errors.New("they need the cluster file"))
 	if client, err := kube.ConnectWithKubeconfig(layout.AdminConf); err != nil {
 		x.skip("the cluster's objects", err)
+		if fleet.FileExists(layout.KubeletConf) && v.Network.API == "" {
+			x.Machines[0].Unregistered, err = whyUnregistered(ctx, layout.KubeletConf, v.Name, fleet.Local{}.Prefixes())
+			x.skip("its Node", err)
+		}
 	} else {
 		x.readAPI(ctx, func(ctx context.Context) (*kube.Client, error) { return client, client.CheckReady(ctx) }, nil)
 	}
 	return x.followUp(ctx, explained)
+}
+
+// whyUnregistered asks the API for the named Node, with a kubelet's kubeconfig. It returns "" if that Node exists and is
+// of the machine with the addresses own.
+func whyUnregistered(ctx context.Context, kubeconfig, name string, own []netip.Prefix) (string, error) {
+	client, err := kube.ConnectWithKubeconfig(kubeconfig)
+	if err != nil {
+		return "", err
+	}
+	n, err := client.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return "the API has no Node " + name, nil
+	}
+	if err != nil {
+		return "", err
+	}
+	if at := kube.InternalAddresses(n); len(at) > 0 && !slices.ContainsFunc(own, func(p netip.Prefix) bool { return p.Addr() == at[0] }) {
+		return fmt.Sprintf("the Node %s has the address %s, which is not this machine's", name, at[0]), nil
+	}
+	return "", nil
 }

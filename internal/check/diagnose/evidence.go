@@ -56,6 +56,7 @@ type Machine struct {
 	ResolverUnused  bool          // the cluster's DNS does not ask the machine's resolvers
 	Unreached       string        // the error, if the machine could not be examined
 	DamagedData     string        // why its etcd cannot start from its data; "" if it can, or if it runs
+	Unregistered    string        // why the API has no Node of this machine; set only if the API's objects are not listed
 	Skew            time.Duration // its clock minus that of this computer
 	node.Vitals
 }

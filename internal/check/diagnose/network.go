@@ -40,6 +40,8 @@ func checkNetwork(e *Evidence, m *Machine) (out []*finding) {
 	add(n.API != "", failure(wayToAPI.of(m.Name), "the kubelet cannot use the API").seen(n.API).
 		maybeFrom(rejectedAPIServers(e, n.API)...).maybeFrom(ofControlPlanes(e, haproxy)...).
 		fix("check the server in %s, the load balancer, and the route to it", layout.KubeletConf))
+	add(m.Unregistered != "", failure(readiness.of(m.Name), "the machine is no node of the cluster").seen(m.Unregistered).
+		fix("%s", registerRemedy(e)))
 	add(n.APIProxy != "", suspect(wayToAPI.of(m.Name), "the kubelet sends its requests for the API to a proxy").
 		seen("its HTTPS_PROXY is "+n.APIProxy+", and its NO_PROXY lacks the API").
 		fix("remove the variable from the kubelet's drop-ins; if systemd sets it for all services: %s", e.Repair))

@@ -70,6 +70,17 @@ func notReady(e *Evidence, n *corev1.Node) *finding {
 	return f
 }
 
+// registerRemedy returns how a machine gets a Node again.
+func registerRemedy(e *Evidence) string {
+	switch {
+	case e.Remedies.Kubeadm:
+		return "a kubelet registers when it starts: `systemctl restart kubelet`"
+	case e.Remedies.ByHand:
+		return "join again, with the command that `slipway token create --print-join-command` prints on a control plane"
+	}
+	return "`slipway apply`"
+}
+
 func pendingRequest(e *Evidence, name string) string {
 	for _, r := range e.Requests.Items {
 		if r.Spec.Username == "system:node:"+name && len(r.Status.Conditions) == 0 {
