@@ -10,13 +10,16 @@ import (
 )
 
 // adopted takes the cluster over from the operator's machine, by the file that it exports, and finds all as it was.
-func (c *cluster) adopted(machines []string) {
+func (c *cluster) adopted(machines []string, edits ...func(file string) string) {
 	c.t.Helper()
 	uids := func() string {
-		return c.asAdmin("cp-2", "get", "deployments,services,configmaps,secrets", "-A", "-o", "jsonpath={range .items[*]}{.kind} {.metadata.name} {.metadata.uid}{\"\\n\"}{end}")
+		return c.asAdmin("cp-1", "get", "deployments,services,configmaps,secrets", "-A", "-o", "jsonpath={range .items[*]}{.kind} {.metadata.name} {.metadata.uid}{\"\\n\"}{end}")
 	}
 	before := uids()
 	text := c.exec("cp-1", "/opt/slipway", "export", "--private-key", c.dir+"/lab/id_ed25519", "--known-hosts", c.dir+"/lab/known_hosts")
+	for _, edit := range edits {
+		text = edit(text)
+	}
 	file := filepath.Join(c.dir, "cluster.hcl")
 	bundle := fmt.Sprintf("{\n  bundle = %q\n", c.bundle())
 	if err := os.WriteFile(file, []byte(strings.Replace(text, "{\n", bundle, 1)), 0o600); err != nil {

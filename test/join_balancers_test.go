@@ -40,8 +40,9 @@ func TestNodeLocalByHand(t *testing.T) {
 func TestExternalByHand(t *testing.T) {
 	c := newCluster(t, "cpext", "10.93.0", "cp-1=11", "cp-2=12", "lb-1=31")
 	c.bring("cp-1", "cp-2")
-	c.redraft(`load_balancer "vip" {}`, `load_balancer "external" {}`, "10.93.0.100:6443", "10.93.0.31:8443")
+	c.redraft(`load_balancer "vip" {}`, `load_balancer "external" {}`, "10.93.0.100:6443", "10.93.0.32:8443")
 	c.by("cp-1", 1, "your load balancer does not lead to the cluster", "init -f /opt/node.hcl --bundle /opt/slipway.bundle --timeout 20s")
+	c.redraft("10.93.0.32", "10.93.0.31") // it was mistyped
 	c.exec("lb-1", "systemd-run", "-q", "-u", "balancer", "systemd-socket-activate", "-l", "8443", "/lib/systemd/systemd-socket-proxyd", "10.93.0.11:6443")
 	c.by("cp-1", 0, "slipway join 10.93.0.31:8443", "init -f /opt/node.hcl --bundle /opt/slipway.bundle")
 	join := c.ticket("cp-2")

@@ -135,7 +135,7 @@ func (s apiServer) serve(r *http.Request, body object) (any, error) {
 		static := object{"annotations": object{"kubernetes.io/config.source": "file"}}
 		return object{"items": []object{{"metadata": static, "status": object{"phase": "Running"}}}}, nil
 	case r.Method == http.MethodPost && key == requestsKey:
-		issued, err := s.m.issue(body)
+		issued, err := s.issue(c, body)
 		if err != nil {
 			return nil, err
 		}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	bootstrapapi "k8s.io/cluster-bootstrap/token/api"
 	"k8s.io/cluster-bootstrap/token/jws"
@@ -23,6 +24,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/local/join"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/distro/kube/issued"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/node"
@@ -103,8 +105,9 @@ func (w *World) signClusterInfo(c *cluster) {
 	}
 }
 
-// issue returns a certificate signing request with the certificate that the CA on m has issued for it.
-func (m *machine) issue(request object) (object, error) {
+// issue returns a certificate signing request with the certificate that the CA has issued for it, or with its denial.
+func (s apiServer) issue(c *cluster, request object) (object, error) {
+	m := s.m
 	ca, err := tls.X509KeyPair(m.file(layout.PKI+"/ca.crt"), m.file(layout.PKI+"/ca.key"))
 	encoded, decodeErr := base64.StdEncoding.DecodeString(text(request, "spec", "request"))
 	block, _ := pem.Decode(encoded)
@@ -114,6 +117,9 @@ func (m *machine) issue(request object) (object, error) {
 	asked, err := x509.ParseCertificateRequest(block.Bytes)
 	if err != nil {
 		return nil, err
+	}
+	if err := s.reserve(c, strings.TrimPrefix(asked.Subject.CommonName, access.NodePrefix), request); err != nil {
+		return merge(request, object{"status": object{"conditions": []object{{"type": "Denied", "status": "True", "message": err.Error()}}}}), nil
 	}
 	lifetime := 365 * 24 * time.Hour
 	if seconds, ok := field(request, "spec", "expirationSeconds").(float64); ok {
@@ -127,6 +133,25 @@ func (m *machine) issue(request object) (object, error) {
 		"conditions":  []object{{"type": "Approved", "status": "True"}},
 		"certificate": pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}),
 	}}), err
+}
+
+// reserve does the approver's work on names: a token reserves one, and the first request of its node releases it.
+func (s apiServer) reserve(c *cluster, name string, request object) error {
+	const key = "configmaps/kube-system/" + issued.ReservationMap
+	reserved, _, _ := unstructured.NestedStringMap(merge(object{"data": object{}}, c.store.objects[key]), "data")
+	if s.user != joiner {
+		delete(reserved, name)
+	} else if c.store.objects["nodes//"+name] != nil {
+		return errors.New("there is a Node " + name + " already")
+	} else if err := issued.Reserve(reserved, name, text(request, "metadata", "annotations", issued.AddressAnnotation), time.Now()); err != nil {
+		return err
+	}
+	data := object{}
+	for name, entry := range reserved {
+		data[name] = entry
+	}
+	c.put(key, object{"data": data})
+	return nil
 }
 
 // mirrorPod returns the mirror pod with that name, or nil.

@@ -300,7 +300,7 @@ func onNode(name, command, bundle string, do func(context.Context, *fleet.Fleet)
 }
 
 // joinOn runs token create on cp-1, and returns the command that it has printed.
-func joinOn(t *testing.T, w *World, name, version string) Command {
+func joinOn(t *testing.T, w *World, name, version string, flags ...func(*join.Options)) Command {
 	t.Helper()
 	controlPlane := strings.HasPrefix(name, "cp-")
 	var ticket join.Ticket
@@ -316,6 +316,9 @@ func joinOn(t *testing.T, w *World, name, version string) Command {
 	succeed(t, w, invite)
 	o := join.Options{Endpoint: ticket.Endpoint, Token: ticket.Token, CAHashes: []string{ticket.CAHash},
 		ControlPlane: controlPlane, CertificateKey: ticket.CertificateKey, Node: name, Bundle: w.Bundle(version)}
+	for _, set := range flags {
+		set(&o)
+	}
 	return Command{Name: "join on " + name, On: name, Do: agreed(join.Join(o))}
 }
 

@@ -208,7 +208,7 @@ func Preflight(f *Fleet, observed []*Machine) (texts []string, err error) {
 	var machines []preflight.Machine
 	for _, m := range observed {
 		machines = append(machines, preflight.Machine{Node: m.Node, Facts: m.Facts, Skew: m.Skew,
-			PayloadBytes: PayloadBytes(f, m), FromKubeadm: m.FromKubeadm})
+			PayloadBytes: PayloadBytes(f, m), FromKubeadm: m.FromKubeadm, ByHand: f.runsOnNode()})
 	}
 	var unfit []error
 	var warnings []string

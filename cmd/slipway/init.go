@@ -42,8 +42,8 @@ newest Kubernetes version for which there is a bundle beside the program.
 At the end it prints the commands with which other machines join. They are valid for a day, those
 for control planes for two hours. For new ones, run slipway token create --print-join-command.
 
-If you want more than one control plane, give an endpoint from the start: a free address that no
-machine has (--endpoint 10.0.0.100:6443). The control planes share it.
+If more control planes are to join, give an endpoint from the start: a free address that no machine
+has (--endpoint 10.0.0.100:6443). They share it. Later, only export and apply can add one.
 
 The cluster enforces the Pod Security level baseline and refuses externalIPs in Services. A cluster
 file (-f) can change both.

@@ -63,6 +63,9 @@ reset.`,
 			if j.Taints, err = parseTaints(taints); err != nil {
 				return exit.Wrap(err).WithCode(exit.Input)
 			}
+			if j.Taints == nil && cmd.Flags().Changed("taints") { // --taints ""
+				j.Taints = []config.Taint{}
+			}
 			if j.Bundle, err = absolute(j.Bundle); err != nil {
 				return err
 			}
@@ -91,8 +94,8 @@ reset.`,
 	(*trustFlag)(&j.TrustedBundles).add(cmd)
 	flags.StringVar(&j.Node, "node-name", "", "the node's name (default: the host's)")
 	flags.Var(familyFlag{&j.Address, &j.SecondaryAddress}, "address", "this machine's address in the cluster, or two for dual-stack (default: the one that leads to ENDPOINT)")
-	flags.StringToStringVar(&j.Labels, "labels", nil, "labels of the node: key=value,…")
-	flags.StringSliceVar(&taints, "taints", nil, "taints of the node: key=value:Effect,… (default: none; for a control plane the usual one)")
+	flags.StringToStringVar(&j.Labels, "labels", nil, "labels of the node: key=value,… (default: those of its earlier join)")
+	flags.StringSliceVar(&taints, "taints", nil, "taints of the node: key=value:Effect,… (default: those of its earlier join, or for a control plane the usual one)")
 	flags.StringVar(&j.DataDirectory, "data-directory", "", "directory for this node's data of containerd, the kubelet and etcd (default: the cluster's)")
 	reuse.collects(cmd, &j.AllowReuse)
 	timeoutFlag(flags, &timeout)

@@ -325,7 +325,7 @@ func (d *draft) checkPodsSize(p netip.Prefix) {
 	case bits > 16:
 		d.Errorf(d.podsAt, "Range too large", "Each node gets a /%d out of the pods' range, and Kubernetes cuts at most 65536 of them. Use a /%d or smaller.", part, part-16)
 	case bits < 0 || 1<<bits < need:
-		d.Errorf(d.podsAt, "Range too small", "Each node gets a /%d out of the pods' range, and %s has room for %d; the file declares %d. Use a shorter prefix, such as a /%d.",
+		d.Errorf(d.podsAt, "Range too small", "Each node gets a /%d out of the pods' range, and %s has room for %d; the cluster has %d. Use a shorter prefix, such as a /%d.",
 			part, p, room(bits), need, part-8)
 	}
 }

@@ -34,7 +34,7 @@ import (
 )
 
 // planControlPlane checks m, and plans its join as a control plane. The order keeps the cluster healthy after an
-// interruption. The payload is sent before the lock is taken, because control planes join one at a time.
+// interruption. The machine changes only once it has the lock, because another may take its name until then.
 func (o Options) planControlPlane(
 	ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface, reuse keys.ReuseGuard, p *operation.Plan,
 ) error {
@@ -58,21 +58,21 @@ func (o Options) planControlPlane(
 	if err := keys.AdmitNodes(f, o.AllowReuse); err != nil {
 		return err
 	}
-	if err := inspect(ctx, f, m, client); err != nil {
+	if _, err := inspect(ctx, f, m, client); err != nil {
 		return err
 	}
 	api := peers[0]
 	p.Peers = func(context.Context) ([]*kube.Client, error) { return peers, nil }
 	p.Recheck = func(ctx context.Context) error { return o.followDeclaration(ctx, f, api, n) }
-	p.Begin = func(context.Context) error { return saveState(f, n) }
+	p.Begin = func(context.Context) error { return saveState(f, m) }
 	p.Steps = slices.Concat(
-		step.Unlocked(step.OnMachines(f, "payload", "programs and images are unpacked", f.Machines,
+		step.OnMachines(f, "payload", "programs and images are unpacked", f.Machines,
 			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 				if err := claim(ctx, m, sink); err != nil {
 					return err
 				}
 				return m.SendBlobs(ctx, sink)
-			})),
+			}),
 		step.New("declare", "the cluster reserves its name and address, and the others' firewalls admit it",
 			func(ctx context.Context) error { return declareControlPlane(ctx, api.Typed, n, o) }),
 		step.New("snapshot", "etcd's data is saved on this machine", func(ctx context.Context) error { return snapshotPeers(ctx, f, m) }),
@@ -97,18 +97,29 @@ func (o Options) reuseGuard(c *config.Cluster, n config.Node) keys.ReuseGuard {
 	return keys.NewReuseGuard(c, c.ControlPlanes(), keys.NodeNames(n), o.AllowReuse)
 }
 
+// guardEndpoint refuses a cluster whose endpoint cannot take a control plane that joins by hand. name is that of the
+// machine, or "".
+func guardEndpoint(c *config.Cluster, name string) error {
+	const export = "if the cluster has no file, write one on its control plane: `slipway export > cluster.hcl`. "
+	const apply = "a node block for each new control plane. Then run `slipway apply` where SSH reaches all machines. " +
+		"The cluster keeps its data"
+	switch {
+	case c.LoadBalancer.Kind == config.Direct:
+		return fleet.UnfitError(name, "the cluster has no endpoint that outlives its one control plane, so a second cannot join",
+			export+"In the file, change the endpoint to a free address: `endpoint = \"ADDRESS:6443\"`. Add load_balancer \"vip\" {} and "+apply)
+	case c.LoadBalancer.Kind == config.VIP && c.LoadBalancers()[0].Role == config.LoadBalancer:
+		return fleet.UnfitError(name,
+			"the cluster's endpoint is held by load-balancer nodes, which a joining machine cannot tell of a new control plane",
+			export+"In the file, add "+apply)
+	}
+	return nil
+}
+
 // withControlPlane returns a completed copy of c with n as another control plane. If c has n already, from an earlier
 // attempt, n replaces that entry. It refuses a name or an address in use, and an endpoint that cannot take n.
 func withControlPlane(c *config.Cluster, n config.Node) (*config.Cluster, error) {
-	switch {
-	case c.LoadBalancer.Kind == config.Direct:
-		return nil, fleet.UnfitError(n.Name,
-			"the cluster has no endpoint that outlives its one control plane, so it cannot have a second",
-			"begin it anew with `slipway init --endpoint HOST:PORT`; workers can join as it is")
-	case c.LoadBalancer.Kind == config.VIP && c.LoadBalancers()[0].Role == config.LoadBalancer:
-		return nil, fleet.UnfitError(n.Name,
-			"the cluster's endpoint is held by load-balancer nodes, which a joining machine cannot tell of a new control plane",
-			"declare the control planes in the cluster's file from the start")
+	if err := guardEndpoint(c, n.Name); err != nil {
+		return nil, err
 	}
 	grown := *c
 	grown.Nodes = slices.Clone(c.Nodes)
@@ -154,7 +165,11 @@ func EnsureNodeCerts(f *fleet.Fleet, n config.Node) error {
 
 // saveState saves the certificates and the declaration on this machine for later commands. It reuses the certificates
 // of an earlier attempt, because new ones would restart running components.
-func saveState(f *fleet.Fleet, n config.Node) error {
+func saveState(f *fleet.Fleet, m *fleet.Machine) error {
+	n := m.Node
+	if err := forgetAttempt(m, f.Local); err != nil {
+		return err
+	}
 	if err := durable.MkdirAll(f.Local.Path(declaration.Dir), 0o700); err != nil {
 		return err
 	}

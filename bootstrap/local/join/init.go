@@ -54,16 +54,19 @@ type InitOptions struct {
 
 // PrepareInit saves in [declaration.File] a cluster with this machine as its only node, and returns that cluster. It
 // installs nothing. Repeating the call with the same options is safe. Other options replace the saved cluster and its
-// keys if nothing is installed yet, and are refused otherwise.
+// keys if nothing is installed yet, and are refused otherwise. Only the endpoint can be corrected until an init has
+// succeeded.
 func PrepareInit(l fleet.Local, o InitOptions) (*config.Cluster, error) {
 	c, err := o.load(l)
 	if err != nil {
 		return nil, err
 	}
 	c.TrustedBundles = append(c.TrustedBundles, o.TrustedBundles...)
-	if c, err = declaration.CompleteAs(fleet.FlagsFileName, c, o.Bundle); err != nil {
-		return nil, err
+	completed, err := declaration.CompleteAs(fleet.FlagsFileName, c, o.Bundle)
+	if err != nil {
+		return nil, blameInitFlags(err, c)
 	}
+	c = completed
 	dir, file := l.Path(declaration.Dir), l.Path(declaration.File)
 	before, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -77,17 +80,15 @@ func PrepareInit(l fleet.Local, o InitOptions) (*config.Cluster, error) {
 	case installed && !hasState:
 		return nil, exit.New(exit.Input, "this machine is in a cluster already, which was not begun on it",
 			"take it out of that cluster first, with `slipway reset`, or use another machine")
-	case installed && !same:
-		return nil, exit.New(exit.Input, "a cluster was begun on this machine with other settings, which "+file+" holds",
-			"run init with those settings (init -f "+file+") to finish or repair it, "+
-				"`slipway upgrade` for another version of Kubernetes, or `slipway reset` to take it off first")
+	case installed && !same && !correctsEndpoint(l, before, c):
+		return nil, otherSettings(file, before, c)
 	case o.Scratch != "":
 		stateDir := o.Scratch
-		if same && hasState {
+		if (same || installed) && hasState {
 			stateDir = l.Path(declaration.StateDir)
 		}
 		return config.Complete(file, c, config.LoadOptions{Growing: true, StateDir: stateDir, Bundle: o.Bundle})
-	case !same:
+	case !same && !installed:
 		// Nothing was installed yet: only this machine has the keys, and nothing uses them.
 		if err := rmtree.RemoveAll(dir); err != nil {
 			return nil, err
@@ -111,6 +112,29 @@ func UndoInit(l fleet.Local) error {
 		return nil
 	}
 	return rmtree.RemoveAll(l.Path(declaration.Dir))
+}
+
+// correctsEndpoint reports whether c differs from the saved cluster file only in how the API is reached, and no init has
+// succeeded yet. A wrong endpoint shows only when all is installed.
+func correctsEndpoint(l fleet.Local, saved []byte, c *config.Cluster) bool {
+	was, err := declaration.ReadStored(declaration.File, saved, c.Bundle)
+	if err != nil {
+		return false
+	}
+	was.Endpoint, was.EndpointName, was.LoadBalancer, was.PKI.ExtraSANs = c.Endpoint, c.EndpointName, c.LoadBalancer, c.PKI.ExtraSANs
+	state, err := statedir.OpenReadOnly(l.Path(declaration.StateDir))
+	return err == nil && !state.State().HasServed() && bytes.Equal(config.Write(was), config.Write(c))
+}
+
+// otherSettings returns the error about c on a machine that was installed with saved, the text of the cluster file at path.
+func otherSettings(path string, saved []byte, c *config.Cluster) error {
+	how := ", which " + path + " holds"
+	if was, err := declaration.ReadStored(path, saved, c.Bundle); err == nil && len(changedFlags(was, c)) > 0 {
+		how = ": " + strings.Join(changedFlags(was, c), "; ")
+	}
+	return exit.New(exit.Input, "a cluster was begun on this machine with other settings"+how,
+		"if those were a mistake, destroy that cluster with `slipway reset`, and run init again. "+
+			"To finish or repair it: `slipway init -f "+path+"`. For another version of Kubernetes: `slipway upgrade plan`")
 }
 
 // guardNotGrown returns an error if the saved cluster file describes c plus control planes that joined later, and nil
@@ -188,6 +212,13 @@ func (o InitOptions) fromFlags(l fleet.Local) (c *config.Cluster, err error) {
 			return nil, fleet.FlagErrorf("endpoint", "%w", err)
 		}
 	}
+	switch kind := c.LoadBalancer.Kind; {
+	case o.Endpoint == "" && (kind == config.VIP || kind == config.External):
+		return nil, fleet.FlagErrorf("load-balancer", "%s needs the address at which the API is reached: add `--endpoint ADDRESS:6443`", kind)
+	case kind == config.VIP && c.EndpointName != "":
+		return nil, fleet.FlagErrorf("endpoint", "%s is a name, and the control planes can hold only an IP address. If it leads to your own "+
+			"load balancer, add `--load-balancer external`. Otherwise give a free address, and add `--extra-sans %[1]s`", c.EndpointName)
+	}
 	n := config.Node{Name: o.Node, Role: config.ControlPlane, Address: o.Address, SecondaryAddress: o.SecondaryAddress, Taints: []config.Taint{}}
 	if n.DataDirectory, err = cleanDataDirectory(o.DataDirectory); err != nil {
 		return nil, err
@@ -195,7 +226,7 @@ func (o InitOptions) fromFlags(l fleet.Local) (c *config.Cluster, err error) {
 	if !o.Single {
 		n.Taints = []config.Taint{declaration.ControlPlaneTaint}
 	}
-	if n, err = declaration.CompleteLocalNode(l, n, o.Endpoint); err != nil {
+	if n, err = completeNode(l, n, o.Endpoint); err != nil {
 		return nil, err
 	}
 	if n, err = declaration.FitIPFamilies(n, c.Network); err != nil {

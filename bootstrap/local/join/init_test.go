@@ -6,8 +6,10 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -18,6 +20,7 @@ import (
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/config/kubeversion/versiontest"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -101,7 +104,10 @@ func TestBeginningFiles(t *testing.T) {
 	}
 }
 
-// TestBeginningRefused: what is wrong is named by flag or as the file that the flags make, and nothing is kept.
+// ofAFile matches what only the author of a cluster file understands.
+var ofAFile = regexp.MustCompile(`line \d|block|[Tt]he file| = |[{}]`)
+
+// TestBeginningRefused: what is wrong is named by flag, or in the user's file, and nothing is kept.
 func TestBeginningRefused(t *testing.T) {
 	two := filepath.Join(t.TempDir(), "two.hcl")
 	text := "cluster \"own\" { kubernetes = \"" + kubeversion.Default() + "\" }\nnode \"a\" {\n  role = \"control-plane\"\n  address = \"10.0.0.1\"\n}\nnode \"b\" {\n  role = \"worker\"\n  address = \"10.0.0.2\"\n}\n"
@@ -116,20 +122,31 @@ func TestBeginningRefused(t *testing.T) {
 	}
 	for want, change := range map[string]func(*InitOptions){
 		"--endpoint: \"10.0.0.100:0\" is no endpoint": func(b *InitOptions) { b.Endpoint = "10.0.0.100:0" },
-		"on flags line":             func(b *InitOptions) { b.Node = "A_b" },
-		"The endpoint is a node":    func(b *InitOptions) { b.Endpoint = "10.0.0.11:6443" },
-		"Missing endpoint":          func(b *InitOptions) { b.LoadBalancer = config.VIP },
-		"Unknown proxy":             func(b *InitOptions) { b.Proxy = "ebpf" },
-		"Not one control plane":     func(b *InitOptions) { b.File = two },
-		"Password in a cluster":     func(b *InitOptions) { b.File = secret },
-		"nope.hcl: no such file":    func(b *InitOptions) { b.File = "nope.hcl" },
-		"nope.bundle: no such file": func(b *InitOptions) { b.Bundle = "nope.bundle" },
-		"Ranges overlap":            func(b *InitOptions) { b.Pods = netip.MustParsePrefix("10.96.0.0/15") },
+		"--node-name: Bad node name":                  func(b *InitOptions) { b.Node = "A_b" },
+		"--endpoint: The endpoint is a node":          func(b *InitOptions) { b.Endpoint = "10.0.0.11:6443" },
+		"--name: Bad cluster name":                    func(b *InitOptions) { b.Name = "A" },
+		"--kubernetes: ":                              func(b *InitOptions) { b.Kubernetes = "1.2.3" },
+		"--address: ":                                 func(b *InitOptions) { b.Address = netip.MustParseAddr("127.0.0.1") },
+		"--extra-sans: ":                              func(b *InitOptions) { b.ExtraSANs = []string{"A_b"} },
+		"--services: Range holds a node":              func(b *InitOptions) { b.Services = netip.MustParsePrefix("10.0.0.0/16") },
+		"--pods or --services: Range holds a node":    func(b *InitOptions) { b.Address = netip.MustParseAddr("10.244.0.11") },
+		"--pods: Range too small":                     func(b *InitOptions) { b.Pods = netip.MustParsePrefix("10.1.0.0/28") },
+		"--pods: Mixed":                               func(b *InitOptions) { b.Pods = netip.MustParsePrefix("fd00::/56") },
+		"--endpoint: Port taken":                      func(b *InitOptions) { b.Endpoint = "10.0.0.100:2379" },
+		"--load-balancer external":                    func(b *InitOptions) { b.Endpoint = "api.example.com" },
+		"--load-balancer: vip needs":                  func(b *InitOptions) { b.LoadBalancer = config.VIP },
+		"--proxy: Unknown proxy":                      func(b *InitOptions) { b.Proxy = "ebpf" },
+		"Not one control plane":                       func(b *InitOptions) { b.File = two },
+		"Password in a cluster":                       func(b *InitOptions) { b.File = secret },
+		"nope.hcl: no such file":                      func(b *InitOptions) { b.File = "nope.hcl" },
+		"nope.bundle: no such file":                   func(b *InitOptions) { b.Bundle = "nope.bundle" },
+		"--pods or --services: Ranges overlap":        func(b *InitOptions) { b.Pods = netip.MustParsePrefix("10.96.0.0/15") },
 	} {
 		b := beginning(t)
 		local, home := emptyMachine(t)
 		change(&b)
-		if _, err := PrepareInit(local, b); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := PrepareInit(local, b)
+		if err == nil || !strings.Contains(err.Error(), want) || b.File == "" && ofAFile.MatchString(err.Error()) {
 			t.Errorf("want %q, got: %v", want, err)
 		}
 		if left, err := os.ReadDir(home); err != nil || len(left) > 0 {
@@ -169,6 +186,27 @@ func TestWithdraw(t *testing.T) {
 	}
 }
 
+// An init that was killed before it had installed anything passes neither its name nor its address on.
+func TestInitAfterAMistake(t *testing.T) {
+	local, _ := emptyMachine(t)
+	local.Addresses = []netip.Prefix{netip.MustParsePrefix("10.0.2.15/24"), netip.MustParsePrefix("10.0.0.11/24")}
+	o := beginning(t)
+	o.Endpoint, o.Node, o.Address = "10.0.0.100", "mistyped", local.Addresses[0].Addr()
+	if _, err := PrepareInit(local, o); err != nil {
+		t.Fatal(err)
+	}
+	n, err := completeNode(local, config.Node{}, o.Endpoint)
+	if err != nil || n.Name == o.Node || n.Address != local.Addresses[1].Addr() {
+		t.Errorf("the second attempt is %s at %s: %v", n.Name, n.Address, err)
+	}
+	if err := os.WriteFile(local.Path(node.InventoryFile), []byte("{}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if n, err = completeNode(local, config.Node{}, o.Endpoint); err != nil || n.Name != o.Node || n.Address != o.Address {
+		t.Errorf("an installed machine becomes %s at %s: %v", n.Name, n.Address, err)
+	}
+}
+
 // TestBegunAlready: once a step was taken, other settings are refused; before that they take the place of the first.
 func TestBegunAlready(t *testing.T) {
 	local, home := emptyMachine(t)
@@ -200,19 +238,40 @@ func TestBegunAlready(t *testing.T) {
 	if err := errors.Join(os.Mkdir(state, 0o700), os.WriteFile(filepath.Join(home, "inventory.json"), []byte("{}"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
+	if text, err := begin(first); err != nil || strings.Contains(text, "10.0.0.100") {
+		t.Errorf("an init that has never finished keeps its endpoint: %v", err)
+	}
+	renamed := second
+	renamed.Node = "other"
+	if _, err := begin(renamed); err == nil || !strings.Contains(err.Error(), "--node-name was cp-1, and is other") {
+		t.Errorf("another name: %v", err)
+	}
+	if _, err := begin(second); err != nil {
+		t.Fatal(err)
+	}
+	dir, err := statedir.Open(state)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := dir.Update(func(s *statedir.State) { s.Served = time.Now() }); err != nil {
+		t.Fatal(err)
+	}
+	if err := dir.Close(); err != nil {
+		t.Fatal(err)
+	}
 	if _, err := begin(second); err != nil {
 		t.Errorf("the same again: %v", err)
 	}
 	var exists *exit.Error
 	now, err := begin(first)
-	if !errors.As(err, &exists) || exit.Code(err) != exit.Input || !strings.Contains(err.Error(), file) || !strings.Contains(exists.Remedy(), "init -f "+file) || !strings.Contains(exists.Remedy(), "slipway reset") {
+	if !errors.As(err, &exists) || exit.Code(err) != exit.Input || !strings.Contains(err.Error(), ": --endpoint was 10.0.0.100:6443, and is not given") || !strings.Contains(exists.Remedy(), "init -f "+file) || !strings.Contains(exists.Remedy(), "slipway reset") {
 		t.Errorf("%v", err)
 	}
 	if now != text {
 		t.Errorf("what was begun has changed:\n%s", now)
 	}
 
-	if err := os.Remove(state); err != nil { // as on a worker
+	if err := os.Rename(state, state+".aside"); err != nil { // as on a worker
 		t.Fatal(err)
 	}
 	if _, err := begin(second); !errors.As(err, &exists) || exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "was not begun on it") || !strings.Contains(exists.Remedy(), "slipway reset") {

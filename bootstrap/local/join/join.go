@@ -4,15 +4,14 @@
 package join
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/netip"
-	"strings"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -27,7 +26,6 @@ import (
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
-	"github.com/slipway/slipway/pki/access"
 )
 
 // Options are the settings of slipway join: which cluster this machine joins, and as which node.
@@ -39,10 +37,11 @@ type Options struct {
 	Node             string     // node name; "" for the host name
 	Address          netip.Addr // node address; the zero value detects it
 	SecondaryAddress netip.Addr // for dual-stack; the zero value detects it
-	Labels           map[string]string
-	Taints           []config.Taint
 
-	DataDirectory string // of this node; "" for the cluster's
+	// These keep their values from this machine's earlier join if they are nil or "".
+	Labels        map[string]string
+	Taints        []config.Taint
+	DataDirectory string // of this node; the default is the cluster's
 
 	TrustedBundles []string // digests of bundles and fingerprints of keys
 
@@ -114,7 +113,7 @@ func (o Options) plan(ctx context.Context, f *fleet.Fleet, p *operation.Plan) er
 		n = c.Nodes[len(c.Nodes)-1] // with its defaults
 	}
 	if err != nil {
-		return err
+		return blameJoinFlags(err)
 	}
 	f.Cluster, f.Certs, f.TrustedBundles = c, certs, o.TrustedBundles
 	m := f.DeclareLocal(n)
@@ -125,8 +124,7 @@ func (o Options) plan(ctx context.Context, f *fleet.Fleet, p *operation.Plan) er
 		m.Skew = -found.Skew
 		return o.planControlPlane(ctx, f, m, client, o.reuseGuard(before, n), p)
 	}
-	p.Steps, err = workerSteps(ctx, f, m, client, found.Server)
-	return err
+	return o.planWorker(ctx, f, m, client, found.Server, p)
 }
 
 // readDeclaration reads the declaration from the API for the named node. It refuses a join during an upgrade.
@@ -184,11 +182,8 @@ func (o Options) localNode(l fleet.Local) (n config.Node, err error) {
 	}
 	if o.ControlPlane {
 		n.Role = config.ControlPlane
-		if n.Taints == nil {
-			n.Taints = []config.Taint{declaration.ControlPlaneTaint}
-		}
 	}
-	if n, err = declaration.CompleteLocalNode(l, n, o.Endpoint); err != nil {
+	if n, err = completeNode(l, n, o.Endpoint); err != nil {
 		return n, err
 	}
 	for key := range n.Labels {
@@ -198,79 +193,57 @@ func (o Options) localNode(l fleet.Local) (n config.Node, err error) {
 				key, n.Name, key, n.Labels[key])
 		}
 	}
-	return n, err
-}
-
-// guardName refuses a node name that another machine has, because two kubelets would share one Node. It also refuses a
-// new name for a machine that is in the cluster already.
-func guardName(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface) error {
-	switch {
-	case m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.Node == m.Node.Name:
-		return nil // another attempt of this machine
-	case m.Facts.Cluster == f.Certs.ClusterID():
-		return fleet.UnfitError(m.Node.Name, "this machine is in the cluster already, as node "+m.Facts.Node,
-			"join with --node-name "+m.Facts.Node+" to finish or repair it, or take it out first: `slipway reset`")
-	case m.Facts.Cluster != "":
-		return nil // preflight says what is wrong
+	if was := installedNode(l); was.Name == n.Name && was.Role == n.Role {
+		if o.ControlPlane && was.Address != n.Address && was.Address != n.SecondaryAddress { // the cluster may have declared it
+			return n, addressChanged(n, was.Address)
+		}
+		n.DataDirectory = cmp.Or(n.DataDirectory, was.DataDirectory)
+		if n.Labels == nil {
+			n.Labels = was.Labels
+		}
+		if n.Taints == nil {
+			n.Taints = was.Taints
+		}
 	}
-	_, err := client.CoreV1().Nodes().Get(ctx, m.Node.Name, metav1.GetOptions{})
-	switch {
-	case apierrors.IsNotFound(err):
-		return nil
-	case err != nil:
-		return fmt.Errorf("ask whether a node %s exists: %w", m.Node.Name, err)
+	if o.ControlPlane && n.Taints == nil {
+		n.Taints = []config.Taint{declaration.ControlPlaneTaint}
 	}
-	return nameTaken(m.Node.Name)
+	return n, nil
 }
 
-// guardNotRevoked refuses the name of a worker that was removed or revoked, because its kubelet could not register. m
-// must have the kubelet's certificate. Other failures are left to the wait for the Node.
-func guardNotRevoked(ctx context.Context, m *fleet.Machine) error {
-	client, err := m.KubeletClient()
-	if err != nil {
-		return err
-	}
-	_, err = client.Typed.CoreV1().Nodes().Get(ctx, m.Node.Name, metav1.GetOptions{})
-	if !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), access.Reason) {
-		return nil
-	}
-	return fleet.UnfitError(m.Node.Name, "the cluster denies this name, because a node that had it was removed or revoked",
-		"run `slipway reset`, and join by another --node-name. Or, if nobody has kept that node's key, have an "+
-			"administrator run `slipway certs revoke --undo node/"+m.Node.Name+"`, and join again")
-}
-
-func addressTaken(n, other config.Node) error {
-	return fleet.UnfitError(n.Name, fmt.Sprintf("its address %s is that of node %s", n.Address, other.Name),
-		"if this is that machine, it is in the cluster already; if not, join with its own address among the nodes, by --address")
-}
-
-func nameTaken(name string) error {
-	return fleet.UnfitError(name, "the cluster has a node of this name already",
-		"join by another --node-name; or, if that machine is gone for good, `kubectl delete node "+name+"`")
-}
-
-// inspect gathers the facts of m, runs the preflight checks, and computes m.State and m.Changes.
-func inspect(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface) error {
+// inspect gathers the facts of m, runs the preflight checks, and computes m.State and m.Changes. It returns the Node of m,
+// or nil if it has none.
+func inspect(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface) (*corev1.Node, error) {
 	err := f.RunParallelStage("facts", f.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.GatherFacts(ctx) })
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := guardName(ctx, f, m, client); err != nil {
-		return err
+	live, err := guardName(ctx, f, m, client)
+	if err != nil {
+		return nil, err
 	}
 	warnings, err := fleet.Preflight(f, f.Machines)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, text := range warnings {
 		fleet.Warn(f.Sink, text)
 	}
 	in, err := desired.Read(ctx, f, nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	in.Joined = m.Node.Role == config.Worker
-	return desired.Compare(ctx, in, m)
+	return live, desired.Compare(ctx, in, m)
+}
+
+// forgetAttempt deletes the settings and keys of an init or a join that was killed before it had claimed the machine m.
+// Preflight must have passed: it shows that nothing uses them.
+func forgetAttempt(m *fleet.Machine, l fleet.Local) error {
+	if m.Facts.Cluster != "" || !l.Has(declaration.Dir) {
+		return nil
+	}
+	return UndoInit(l)
 }
 
 // claim records the cluster in the machine's inventory before anything else is written, so that reset can restore the

@@ -65,13 +65,14 @@ func TestJoiningRefused(t *testing.T) {
 	for want, change := range map[string]func(*Options){
 		"a node of this name already":                    func(j *Options) { j.Node = "cp-1" },
 		"its address 10.0.0.11 is that of node cp-1":     func(j *Options) { j.Address = netip.MustParseAddr("10.0.0.11") },
-		"Bad node name":                                  func(j *Options) { j.Node = "W_1" },
-		"Bad label":                                      func(j *Options) { j.Labels = map[string]string{"a b": "c"} },
+		"--node-name: Bad node name":                     func(j *Options) { j.Node = "W_1" },
+		"--address: Range holds a node":                  func(j *Options) { j.Address = netip.MustParseAddr("10.244.0.1") },
+		"--labels: Bad label":                            func(j *Options) { j.Labels = map[string]string{"a b": "c"} },
 		"kubectl label node w-1 kubernetes.io/role=edge": func(j *Options) { j.Labels = map[string]string{"kubernetes.io/role": "edge"} },
 	} {
 		j := joining()
 		change(&j)
-		if _, err := j.declaration(t.Context(), declared(t)); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := j.declaration(t.Context(), declared(t)); err == nil || !strings.Contains(err.Error(), want) || ofAFile.MatchString(err.Error()) {
 			t.Errorf("want %q, got: %v", want, err)
 		}
 	}
@@ -93,7 +94,7 @@ func TestPlaceInTheCluster(t *testing.T) {
 	} {
 		m := &fleet.Machine{Node: fleettest.NewNode(test.name, config.Worker, "10.0.0.21")}
 		m.Facts.Cluster, m.Facts.Node = test.cluster, test.node
-		err := guardName(t.Context(), r, m, declared(t))
+		_, err := guardName(t.Context(), r, m, declared(t))
 		if test.want == "" && err != nil || test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)) {
 			t.Errorf("%+v: %v", test, err)
 		}
@@ -193,5 +194,6 @@ func (o Options) declaration(ctx context.Context, client kubernetes.Interface) (
 	if err != nil {
 		return nil, err
 	}
-	return withWorker(c, n)
+	c, err = withWorker(c, n)
+	return c, blameJoinFlags(err)
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -150,7 +151,7 @@ func (r *reset) leave(ctx context.Context, sink event.Sink) error {
 	switch {
 	case r.alone:
 	case m.Node.Role != config.ControlPlane:
-		err = deleteOwnNode(ctx, m, sink)
+		err = deleteOwnNode(ctx, f.Local, m, sink)
 	case len(r.peers) > 0:
 		err = waitToLeave(ctx, sink, wait.Condition{Name: "node and etcd member have left", Node: m.Node.Name,
 			Test: func(ctx context.Context) error { return removeControlPlane(ctx, f, m, r.peers[0]) }})
@@ -356,7 +357,9 @@ func leaveUndeclared(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, why 
 		return nil, why
 	}
 	c, err := declaration.Read(ctx, peers[0].Typed, "")
-	if err != nil || slices.ContainsFunc(c.Nodes, func(n config.Node) bool { return n.Name == m.Node.Name }) {
+	if err != nil || slices.ContainsFunc(c.Nodes, func(n config.Node) bool {
+		return n.Name == m.Node.Name && !isElsewhere(f.Local, m.Node, n.Address)
+	}) {
 		return nil, why
 	}
 	return peers, nil
@@ -371,6 +374,15 @@ func removeControlPlane(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, a
 	}
 	if err := leaveEtcd(ctx, f, m.Node, members); err != nil {
 		return err
+	}
+	c, err := declaration.Read(ctx, api.Typed, "")
+	if err != nil && !apierrors.IsNotFound(err) {
+		return err
+	}
+	if err == nil && slices.ContainsFunc(c.Nodes, func(n config.Node) bool {
+		return n.Name == m.Node.Name && isElsewhere(f.Local, m.Node, n.Address)
+	}) {
+		return nil // its join was interrupted, and another machine has taken the name
 	}
 	if err := api.DeleteNode(ctx, m.Node.Name); err != nil {
 		return err
@@ -390,8 +402,9 @@ func listMembers(ctx context.Context, f *fleet.Fleet, self config.Node) ([]etcd.
 	return members, client.Close()
 }
 
-// deleteOwnNode deletes the Node of the worker m, with the rights of its kubelet.
-func deleteOwnNode(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+// deleteOwnNode deletes the Node of the worker m, with the rights of its kubelet. It keeps a Node of that name
+// that another machine has registered.
+func deleteOwnNode(ctx context.Context, l fleet.Local, m *fleet.Machine, sink event.Sink) error {
 	return waitToLeave(ctx, sink,
 		wait.Condition{Name: "the node is deleted", Node: m.Node.Name, Test: func(ctx context.Context) error {
 			client, err := m.KubeletClient()
@@ -401,7 +414,13 @@ func deleteOwnNode(ctx context.Context, m *fleet.Machine, sink event.Sink) error
 			if err != nil {
 				return err
 			}
-			err = client.DeleteNode(ctx, m.Node.Name)
+			live, err := client.Typed.CoreV1().Nodes().Get(ctx, m.Node.Name, metav1.GetOptions{})
+			if apierrors.IsNotFound(err) || err == nil && isElsewhere(l, m.Node, addressOf(live)) {
+				return nil
+			}
+			if err == nil {
+				err = client.DeleteNode(ctx, m.Node.Name)
+			}
 			if apierrors.IsForbidden(err) { // the cluster is not open for joining, or the Node has taints or protected labels
 				fleet.Warn(sink, "the Node stays in the cluster, because only an administrator may delete it: `kubectl delete node "+m.Node.Name+"`")
 				return nil

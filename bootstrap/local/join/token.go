@@ -61,6 +61,11 @@ func createTicket(ctx context.Context, f *fleet.Fleet, client *kube.Client, o Ti
 	if err != nil {
 		return Ticket{}, err
 	}
+	if o.ControlPlane {
+		if err := guardEndpoint(f.Cluster, ""); err != nil {
+			return Ticket{}, err
+		}
+	}
 	in := &components.Input{Cluster: f.Cluster, Certs: f.Certs}
 	objects, err := declaration.JoinObjects(in, s.Open && s.UpToDate)
 	if err != nil {

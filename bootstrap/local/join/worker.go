@@ -2,84 +2,71 @@ package join
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
 	"errors"
 	"fmt"
-	"path/filepath"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
-	certificatesv1 "k8s.io/api/certificates/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/util/cert"
-	"k8s.io/client-go/util/certificate"
-	"k8s.io/client-go/util/certificate/csr"
-	"k8s.io/client-go/util/keyutil"
-	"k8s.io/utils/ptr"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/connectivity"
 	"github.com/slipway/slipway/bootstrap/step/install"
-	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/distro/kube/issued"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
 )
 
-// workerSteps checks m, and returns the steps that make it a worker. They take no lock, which neither the token nor a
-// kubelet may write. client has the token, and server is the URL of the API.
-func workerSteps(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface, server string) ([]plan.Step, error) {
+// planWorker checks m, and plans its join as a worker. The steps take no lock, which neither the token nor a kubelet
+// may write. client has the token, and server is the URL of the API.
+func (o Options) planWorker(
+	ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface, server string, p *operation.Plan,
+) error {
 	if err := f.OpenBundle(); err != nil {
-		return nil, err
+		return err
 	}
-	if err := inspect(ctx, f, m, client); err != nil {
-		return nil, err
+	live, err := inspect(ctx, f, m, client)
+	if err != nil {
+		return err
 	}
-	name, expired := m.Node.Name, m.HasExpiredCertificate()
-	asKubelet := func(do func(context.Context, *kube.Client) error) func(context.Context) error {
-		return func(ctx context.Context) error {
-			kubelet, err := m.KubeletClient()
-			if err != nil {
-				return err
-			}
-			return do(ctx, kubelet)
-		}
+	if live != nil {
+		p.Warnings = append(p.Warnings, o.unsetOn(live)...)
 	}
-	return step.Unlocked(slices.Concat(
-		step.Stage(f, "certificate", "the token gets the kubelet its certificate", func(ctx context.Context, sink event.Sink) error {
-			if err := claim(ctx, m, sink); err != nil {
-				return err
-			}
-			if err := declaration.SaveLocal(f); err != nil { // reset needs it, however far this gets
-				return err
-			}
-			if err := ensureClientCertificate(ctx, f, client, name); err != nil {
-				return err
-			}
-			return guardNotRevoked(ctx, m)
-		}, name),
-		step.If(expired, step.New("pods", "pods that the cluster has given up are deleted",
-			asKubelet(func(ctx context.Context, kubelet *kube.Client) error { return kubelet.DeleteOrphanedPods(ctx, name) }))),
+	// A kubelet registers only when it starts.
+	restarts := live == nil && !install.StartsUnit(m.Changes, node.KubeletUnitID) || m.HasExpiredCertificate()
+	name := m.Node.Name
+	p.Steps = step.Unlocked(slices.Concat(
+		step.Stage(f, "certificate", "the token reserves its name, and gets the kubelet its certificate",
+			func(ctx context.Context, sink event.Sink) error {
+				return enrol(ctx, f, m, client, server, live != nil, sink)
+			}, name),
+		step.If(restarts, step.New("pods", "pods that the cluster has given up are deleted",
+			func(ctx context.Context) error {
+				kubelet, err := f.KubeletClientAt(server) // its own load balancer may not run yet
+				if err != nil {
+					return err
+				}
+				return kubelet.DeleteOrphanedPods(ctx, name)
+			})),
 		step.New("install", "programs and images are installed, and the kubelet starts", func(ctx context.Context) error {
 			if err := install.SendBlobs(ctx, f, f.Machines); err != nil {
 				return err
 			}
-			if err := install.Converge(ctx, f, f.Machines); err != nil || !expired {
+			if err := install.Converge(ctx, f, f.Machines); err != nil || !restarts {
 				return err
 			}
-			return fleet.RestartKubelets(ctx, f, f.Machines, "its certificate had expired")
+			return fleet.RestartKubelets(ctx, f, f.Machines, "it registers again")
 		}, name),
 		step.Stage(f, "ready", "its Node becomes Ready", func(ctx context.Context, sink event.Sink) error {
 			ready, cancel := f.WithTimeout(ctx)
@@ -90,11 +77,71 @@ func workerSteps(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client k
 			}
 			return renewClientCertificate(ctx, f, m)
 		}, name),
-		step.New("test", testsNetwork,
-			asKubelet(func(ctx context.Context, kubelet *kube.Client) error {
-				return connectivity.WaitJoined(ctx, f, kubelet, name)
-			})),
-	)), nil
+		step.New("test", testsNetwork, func(ctx context.Context) error {
+			kubelet, err := m.KubeletClient()
+			if err != nil {
+				return err
+			}
+			return connectivity.WaitJoined(ctx, f, kubelet, name)
+		}),
+	))
+	return nil
+}
+
+// enrol gets the kubelet of m a valid client certificate, and claims the machine. It asks first, so that a machine that
+// is refused stays as it was. registered says whether m has a Node.
+func enrol(
+	ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface, server string, registered bool, sink event.Sink,
+) error {
+	// A name is held by a Node, or by the reservation that comes with a first certificate. A renewed one holds nothing.
+	left := remainingLifetime(f, m.Node.Name)
+	asks := left < time.Minute || !registered && left >= renewedLifetime
+	var pair pki.KeyPair
+	var kubelet *kube.Client
+	var err error
+	if !asks {
+		kubelet, err = f.KubeletClientAt(server)
+	} else if pair, err = requestClientCertificate(ctx, f, client, m.Node, new(int32(issued.FirstLifetime/time.Second))); err == nil {
+		kubelet, err = f.ConnectAPI(kube.Access{Server: server, CA: f.Certs.TrustBundle(pki.KubernetesCA), Cert: pair.Cert, Key: pair.Key})
+	}
+	if err != nil {
+		return err
+	}
+	if err := guardNotRevoked(ctx, kubelet, m.Node.Name); err != nil {
+		return err
+	}
+	if err := forgetAttempt(m, f.Local); err != nil {
+		return err
+	}
+	if err := claim(ctx, m, sink); err != nil {
+		return err
+	}
+	if err := declaration.SaveLocal(f); err != nil || !asks { // reset needs it, however far this gets
+		return err
+	}
+	return storeClientCertificate(f, pair)
+}
+
+// unsetOn returns a warning for the labels of o that live lacks, and one for the taints. A kubelet sets them only when
+// it creates its Node.
+func (o Options) unsetOn(live *corev1.Node) (warnings []string) {
+	missing := map[string][]string{}
+	for _, key := range slices.Sorted(maps.Keys(o.Labels)) {
+		if value, has := live.Labels[key]; !has || value != o.Labels[key] {
+			missing["label"] = append(missing["label"], key+"="+o.Labels[key])
+		}
+	}
+	for _, t := range o.Taints {
+		want := corev1.Taint{Key: t.Key, Value: t.Value, Effect: corev1.TaintEffect(t.Effect)}
+		if !slices.ContainsFunc(live.Spec.Taints, func(has corev1.Taint) bool { return has.ToString() == want.ToString() }) {
+			missing["taint"] = append(missing["taint"], want.ToString())
+		}
+	}
+	for _, kind := range slices.Sorted(maps.Keys(missing)) {
+		warnings = append(warnings, fmt.Sprintf("--%[1]ss does not change a Node that exists; on a control plane: `kubectl %[1]s --overwrite node %[2]s %[3]s`",
+			kind, live.Name, strings.Join(missing[kind], " ")))
+	}
+	return warnings
 }
 
 // testsNetwork describes the last step of a join.
@@ -128,81 +175,4 @@ func withWorker(c *config.Cluster, n config.Node) (*config.Cluster, error) {
 	}
 	c.Nodes = append(c.Nodes, n)
 	return declaration.Complete(c)
-}
-
-// ensureClientCertificate requests the kubelet's first client certificate with the token, and writes it where the
-// kubelet renews it. The kubelet could request it, but would need the token on disk. The certificate lasts one hour,
-// the most that a token may ask for. A valid one from an earlier attempt is kept.
-func ensureClientCertificate(ctx context.Context, f *fleet.Fleet, client kubernetes.Interface, node string) error {
-	return requestClientCertificate(ctx, f, client, node, time.Minute, ptr.To(time.Hour))
-}
-
-// renewClientCertificate uses the first certificate to request one that lasts longer, because the machine may be off
-// for more than an hour.
-func renewClientCertificate(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
-	client, err := m.KubeletClient()
-	if err != nil {
-		return err
-	}
-	return requestClientCertificate(ctx, f, client.Typed, m.Node.Name, 2*time.Hour, nil)
-}
-
-// requestClientCertificate requests and stores the kubelet's client certificate, unless the current one is valid for
-// at least minValid. A nil lifetime asks for the signer's default.
-func requestClientCertificate(
-	ctx context.Context, f *fleet.Fleet, client kubernetes.Interface, node string, minValid time.Duration, lifetime *time.Duration,
-) error {
-	dir := filepath.Dir(f.Local.Path(components.KubeletClientCurrent))
-	if err := durable.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	store, err := certificate.NewFileStore("kubelet-client", dir, dir, "", "")
-	if err != nil {
-		return fmt.Errorf("keep the kubelet's certificate: %w", err)
-	}
-	user := "system:node:" + node
-	if pair, err := store.Current(); err == nil && validFor(f, pair, user, minValid) {
-		return nil
-	}
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return err
-	}
-	keyText, err := keyutil.MarshalPrivateKeyToPEM(key)
-	if err != nil {
-		return err
-	}
-	request, err := cert.MakeCSR(key, &pkix.Name{CommonName: user, Organization: []string{"system:nodes"}}, nil, nil)
-	if err != nil {
-		return err
-	}
-	usages := []certificatesv1.KeyUsage{certificatesv1.UsageDigitalSignature, certificatesv1.UsageClientAuth}
-	name, uid, err := csr.RequestCertificateWithContext(ctx, client, request, "",
-		certificatesv1.KubeAPIServerClientKubeletSignerName, lifetime, usages, key)
-	if err != nil {
-		return fmt.Errorf("ask for the kubelet's certificate: %w", err)
-	}
-	ctx, cancel := f.WithTimeout(ctx)
-	defer cancel()
-	text, err := csr.WaitForCertificate(ctx, client, name, uid)
-	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("the cluster did not decide about the kubelet's certificate, request %s: %w; on a control plane, `kubectl -n kube-system logs -l k8s-app=kubelet-approver` tells why", name, err)
-	}
-	if err != nil {
-		return fmt.Errorf("the kubelet's certificate, request %s: %w", name, err)
-	}
-	if _, err := store.Update(text, keyText); err != nil {
-		return err
-	}
-	return durable.SyncDir(dir) // the store syncs the certificate, but not the link to it
-}
-
-// validFor reports whether pair is a client certificate of this cluster for user, and is valid for at least minValid.
-func validFor(f *fleet.Fleet, pair *tls.Certificate, user string, minValid time.Duration) bool {
-	if pair.Leaf == nil || pair.Leaf.Subject.CommonName != user || time.Until(pair.Leaf.NotAfter) < minValid {
-		return false
-	}
-	_, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: f.CertPool(pki.KubernetesCA),
-		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
-	return err == nil
 }

@@ -143,9 +143,8 @@ func HostName() (string, error) {
 }
 
 // CompleteLocalNode returns this machine's node n with a missing name or address filled in. It prefers the values in the local
-// cluster file. Otherwise it uses the host name, and the source address of the route to endpoint, or of the default
-// route if endpoint is "". That address is wrong if the default route goes through a virtual machine's NAT.
-func CompleteLocalNode(l fleet.Local, n config.Node, endpoint string) (_ config.Node, err error) {
+// cluster file. Otherwise it is like [DetectLocalNode].
+func CompleteLocalNode(l fleet.Local, n config.Node, endpoint string) (config.Node, error) {
 	if n.Name != "" && n.Address.IsValid() {
 		return n, nil
 	}
@@ -157,6 +156,13 @@ func CompleteLocalNode(l fleet.Local, n config.Node, endpoint string) (_ config.
 		}
 		n.Name = local
 	}
+	return DetectLocalNode(l, n, endpoint)
+}
+
+// DetectLocalNode returns this machine's node n with the host name in place of a missing name. A missing address becomes
+// the source address of the route to endpoint, or of the default route if endpoint is "". That address is wrong if the
+// default route goes through a virtual machine's NAT.
+func DetectLocalNode(l fleet.Local, n config.Node, endpoint string) (_ config.Node, err error) {
 	if n.Name == "" {
 		if n.Name, err = HostName(); err != nil {
 			return n, err

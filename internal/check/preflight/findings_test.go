@@ -23,7 +23,7 @@ func TestFindings(t *testing.T) {
 		remedySync    = "give etcd a faster disk, such as an SSD of its own at /var/lib/etcd"
 		remedyPort    = "stop that program, or use another machine"
 		remedyForeign = "`slipway reset` on that machine, or `slipway destroy -f FILE` with the file and the state directory of its cluster, or use another machine"
-		remedyAddress = "correct the node's address (in the file, or by --address), or configure it on the machine; ssh_address is for reaching it by another"
+		remedyAddress = "correct the node's address in the file, or configure it on the machine; ssh_address is for reaching it by another"
 	)
 	fails := func(node, what, remedy string) []check.Problem {
 		return []check.Problem{{Node: node, What: what, Remedy: remedy}}

@@ -22,7 +22,7 @@ func (j *judge) paths() {
 		switch has, least, needs := f.MTU[link], network.LeastMTU()+network.Overhead(), network.MTU+network.Overhead(); {
 		case has == 0:
 		case network.HasIPv6() && has < least:
-			j.fail(`raise the interface's MTU, or write backend = "host-gw" in the network block`,
+			j.fail("raise the interface's MTU, or "+j.setNetwork("backend", "host-gw"),
 				"interface %s has MTU %d, but pods with IPv6 need %d", link, has, least)
 		case network.MTU > 0 && has < needs:
 			j.fail(fmt.Sprintf("write mtu = %d or less in the network block, or leave it out", has-network.Overhead()),
@@ -65,8 +65,11 @@ func (j *judge) routes() {
 		}
 		// flannel adopts the interfaces that an earlier cluster has left.
 		if i := slices.IndexFunc(ranges, r.Captures); i >= 0 && r.Link != "cni0" && !layout.IsFlannelTunnel(r.Link) {
-			j.fail(fmt.Sprintf("give a new cluster another range: %s = … in the network block; or, if nothing needs the route: "+
-				"`ip route del %s`", name, r.To),
+			setting := name + " = … in the network block"
+			if j.machine.ByHand {
+				setting = "--" + name + " of init"
+			}
+			j.fail(fmt.Sprintf("give a new cluster another range: %s; or, if nothing needs the route: `ip route del %s`", setting, r.To),
 				"its route to %s (%s) is inside the range of %s, %s", r.To, cmp.Or(r.Link, "a blackhole"), name, ranges[i])
 		}
 	}

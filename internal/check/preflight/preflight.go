@@ -22,6 +22,7 @@ type Machine struct {
 	Skew         time.Duration // its clock minus that of the operator's computer
 	PayloadBytes int64         // bytes of binaries and images that are still to be sent
 	FromKubeadm  bool          // it is a kubeadm node of this cluster, which is being taken over
+	ByHand       bool          // the command runs on it, so its user may have no cluster file
 }
 
 // Check returns the problems of all machines, including duplicate hostnames and machine IDs. A problem that is not a
@@ -89,6 +90,17 @@ type judge struct {
 
 func (j *judge) fail(remedy, what string, args ...any) {
 	j.findings = append(j.findings, check.Problem{Node: j.machine.Node.Name, What: fmt.Sprintf(what, args...), Remedy: remedy})
+}
+
+// setNetwork returns the words that tell the user to give a text or a boolean to a setting of the network block.
+func (j *judge) setNetwork(name string, value any) string {
+	switch {
+	case !j.machine.ByHand:
+		return fmt.Sprintf("write %s = %#v in the network block", name, value)
+	case name == "proxy":
+		return fmt.Sprintf("create the cluster with --proxy %s", value)
+	}
+	return fmt.Sprintf("create the cluster from a file (init -f) with %s = %#v in the network block", name, value)
 }
 
 func (j *judge) warn(remedy, what string, args ...any) {

@@ -103,8 +103,11 @@ func (j *judge) addresses() {
 	f, n := j.machine.Facts, j.machine.Node
 	for _, address := range n.Addresses() {
 		if _, present := f.Addresses[address.String()]; !present {
-			j.fail("correct the node's address (in the file, or by --address), or configure it on the machine; ssh_address is for reaching it by another",
-				"address %s is on none of its interfaces (it has %s)", address, strings.Join(slices.Sorted(maps.Keys(f.Addresses)), ", "))
+			remedy := "correct the node's address in the file, or configure it on the machine; ssh_address is for reaching it by another"
+			if j.machine.ByHand {
+				remedy = "give one of those with --address, or configure it on the machine"
+			}
+			j.fail(remedy, "address %s is on none of its interfaces (it has %s)", address, strings.Join(slices.Sorted(maps.Keys(f.Addresses)), ", "))
 		}
 	}
 	if vip := j.cluster.LoadBalancer; vip.Kind == config.VIP && vip.Interface != "" && f.MTU[vip.Interface] == 0 {
@@ -166,19 +169,19 @@ type choice struct {
 	remedy   string // what else would do
 }
 
-func choices() []choice {
+func (j *judge) choices() []choice {
 	return []choice{
 		{[]string{"vxlan"}, func(n config.Network) bool { return n.Backend == "vxlan" },
-			`, or write backend = "host-gw" in the network block, where all nodes share one link`},
+			", or " + j.setNetwork("backend", "host-gw") + ", where all nodes share one link"},
 		{[]string{"nft_chain_nat", "nft_masq", "nft_numgen"}, func(n config.Network) bool { return n.Proxy == "nftables" },
-			`, or write proxy = "iptables" in the network block`},
+			", or " + j.setNetwork("proxy", "iptables")},
 		// iptables is Debian's, which writes nftables' rules; ipvs mode translates addresses with it.
 		{[]string{"nft_compat", "xt_comment", "xt_conntrack", "xt_nat", "xt_statistic"}, func(n config.Network) bool { return n.HasProxy() && n.Proxy != "nftables" },
-			`, or write proxy = "nftables" in the network block`},
+			", or " + j.setNetwork("proxy", "nftables")},
 		{[]string{"ip_vs", "ip_vs_rr", "ip_vs_wrr", "ip_vs_sh", "dummy", "ip_set", "xt_set"}, func(n config.Network) bool { return n.Proxy == "ipvs" },
-			`, or write proxy = "nftables" in the network block`},
+			", or " + j.setNetwork("proxy", "nftables")},
 		{[]string{"nft_ct", "nft_fib_inet", "nft_reject_inet", "nf_conntrack_netlink", "CONFIG_NF_TABLES_BRIDGE"}, config.Network.EnforcesPolicies,
-			`, or write policies = false in the network block: NetworkPolicies then have no effect, and pods can forge addresses`},
+			", or " + j.setNetwork("policies", false) + ": NetworkPolicies then have no effect, and pods can forge addresses"},
 	}
 }
 
@@ -186,18 +189,18 @@ func (j *judge) kernel() {
 	network := j.cluster.Network
 	for _, feature := range j.machine.Facts.Missing {
 		remedy := j.kernelRemedy(feature)
-		i := slices.IndexFunc(choices(), func(c choice) bool { return slices.Contains(c.features, feature) })
+		i := slices.IndexFunc(j.choices(), func(c choice) bool { return slices.Contains(c.features, feature) })
 		switch {
 		case packagesOf(feature) != "":
 			j.fail(packagesOf(feature), "the program %s is missing", feature)
 		case i < 0:
 			j.fail(remedy, "%s is missing", feature)
-		case j.machine.Node.Role != config.LoadBalancer && choices()[i].chosen(network):
-			j.fail(remedy+choices()[i].remedy, "%s is missing", feature)
+		case j.machine.Node.Role != config.LoadBalancer && j.choices()[i].chosen(network):
+			j.fail(remedy+j.choices()[i].remedy, "%s is missing", feature)
 		}
 	}
 	if j.machine.Node.Role != config.LoadBalancer && network.Proxy == "nftables" && older(j.machine.Facts.Kernel, nftablesKernel) {
-		j.fail(`install a newer kernel, or write proxy = "iptables" in the network block`,
+		j.fail("install a newer kernel, or "+j.setNetwork("proxy", "iptables"),
 			"kernel %s, and kube-proxy's nftables mode needs %s", j.machine.Facts.Kernel, nftablesKernel)
 	}
 }

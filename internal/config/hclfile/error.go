@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/hashicorp/hcl/v2"
+	"github.com/hashicorp/hcl/v2/hclsyntax"
 
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/remedy"
@@ -48,6 +49,32 @@ func (e *Error) Completed(call remedy.Call) *Error {
 		out.Diags = append(out.Diags, shown)
 	}
 	return out
+}
+
+// Setting names what d points at: an attribute of a top-level block, as "network.pods", or else the block, as "node".
+// It returns "" if d points at neither.
+func (e *Error) Setting(d *hcl.Diagnostic) string {
+	at := Subject(d)
+	f := e.files[at.Filename]
+	if f == nil {
+		return ""
+	}
+	parsed, diags := hclsyntax.ParseConfig(f.Bytes, at.Filename, hcl.InitialPos)
+	if diags.HasErrors() {
+		return ""
+	}
+	for _, b := range parsed.Body.(*hclsyntax.Body).Blocks {
+		if !b.Range().ContainsPos(at.Start) {
+			continue
+		}
+		for name, a := range b.Body.Attributes {
+			if a.SrcRange.ContainsPos(at.Start) {
+				return b.Type + "." + name
+			}
+		}
+		return b.Type
+	}
+	return ""
 }
 
 // ExitCode is for exit.Code.

@@ -1,0 +1,148 @@
+package clustertest
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/local/join"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// This file has the tests of machines with one name, and of second attempts.
+
+// refusedWith runs c, and wants an error that has each of words in its text or its remedy.
+func refusedWith(t *testing.T, w *World, c Command, words ...string) {
+	t.Helper()
+	err := w.Run(c, Fault{}).Err
+	for _, want := range words {
+		if err == nil || !strings.Contains(err.Error()+exit.Remedy(err), want) {
+			t.Fatalf("%s: want %q, got %v (%s)", c.Name, want, err, exit.Remedy(err))
+		}
+	}
+}
+
+// strike runs c with a fault that must strike.
+func strike(t *testing.T, w *World, c Command, f Fault) *Process {
+	t.Helper()
+	p := w.Run(c, f)
+	if !p.Struck {
+		t.Fatalf("%s has no step %q: %v, %v", c.Name, f.Step, p.Steps, p.Err)
+	}
+	return p
+}
+
+func as(name string) func(*join.Options) { return func(o *join.Options) { o.Node = name } }
+
+func TestJoinWithOneName(t *testing.T) {
+	t.Parallel()
+	_, version := Versions()
+	const asks = "API create certificatesigningrequests/csr-0 #1"
+	Test(t, func(t *testing.T, w *World) {
+		createByHand(t, w, version, "cp-1")
+		first, twin := joinOn(t, w, "w-1", version), joinOn(t, w, "w-2", version, as("w-1"))
+		strike(t, w, first, Fault{Step: asks, Mode: KillAfter})
+		refusedWith(t, w, twin, "reserved for 10.0.0.21", "--node-name")
+		succeed(t, w, first)
+		succeed(t, w, joinOn(t, w, "w-2", version)) // without a reset
+
+		w.Drain("w-2")
+		w.edit("w-2", func(m *machine) { // its Node was deleted, and a third machine has joined under its name
+			w.live().put(nodeKey(m), merge(w.live().store.objects[nodeKey(m)], object{"status": object{
+				"addresses": []object{{"type": "InternalIP", "address": "10.0.0.29"}},
+			}}))
+			m.unnoticed, m.broken = true, "kubelet "+version
+		})
+		refusedWith(t, w, joinOn(t, w, "w-2", version), "the machine at 10.0.0.29 has taken this name", "slipway reset")
+		succeed(t, w, resetOn("w-2"))
+		w.edit("w-2", func(m *machine) {
+			if w.live().store.objects[nodeKey(m)] == nil {
+				t.Error("reset has deleted the Node of another machine")
+			}
+		})
+	})
+}
+
+// A join is killed before it has declared its name, and another machine takes it.
+func TestJoinControlPlanesWithOneName(t *testing.T) {
+	t.Parallel()
+	_, version := Versions()
+	Test(t, func(t *testing.T, w *World) {
+		createByHand(t, w, version, "cp-1")
+		strike(t, w, joinOn(t, w, "cp-2", version), Fault{Step: "cp-2 converge #1", Mode: KillAfter})
+		twin := config.Node{Name: "cp-2", Role: config.ControlPlane, Address: Address("cp-3")}
+		edit := func(change func(*config.Cluster)) {
+			c := onNode("cp-1", "edit", "", func(ctx context.Context, f *fleet.Fleet) error {
+				api, err := fleet.ReachAPI(ctx, f)
+				if err != nil {
+					return err
+				}
+				return declaration.Change(ctx, api.Typed, func(c *config.Cluster) error { change(c); return nil })
+			})
+			c.Unlocked = true
+			succeed(t, w, c)
+		}
+		edit(func(c *config.Cluster) { c.Nodes = append(c.Nodes, twin) })
+		refusedWith(t, w, joinOn(t, w, "cp-2", version), "a node of this name already")
+		succeed(t, w, resetOn("cp-2"))
+		edit(func(c *config.Cluster) {
+			if len(c.Nodes) != 2 {
+				t.Error("reset has removed another machine from the declaration")
+			}
+		})
+	})
+}
+
+func TestJoinWithoutNode(t *testing.T) {
+	_, version := Versions()
+	sweepByHand(t, func(t *testing.T, w *World) {
+		createByHand(t, w, version, "cp-1")
+		succeed(t, w, joinOn(t, w, "w-1", version, func(o *join.Options) {
+			o.Labels, o.Taints = map[string]string{"zone": "a"}, []config.Taint{{Key: "gpu", Effect: "NoSchedule"}}
+		}))
+		w.DeleteNode("w-1")
+	},
+		func(t *testing.T, w *World) Command { return joinOn(t, w, "w-1", version) },
+		func(t *testing.T, w *World) {
+			consistsOf(version, "cp-1 w-1")(t, w)
+			w.edit("w-1", func(m *machine) {
+				for path, want := range map[string]string{layout.Units + "/kubelet.service": "--node-labels=zone=a", layout.KubeletConfig: "key: gpu"} {
+					if !strings.Contains(string(m.file(path)), want) {
+						t.Errorf("%s lacks %q", path, want)
+					}
+				}
+			})
+		})
+}
+
+func TestJoinAfterAMistake(t *testing.T) {
+	t.Parallel()
+	older, version := Versions()
+	elsewhere := func(o *join.Options) { o.Address = netip.MustParseAddr("10.0.0.77") }
+	Test(t, func(t *testing.T, w *World) {
+		createByHand(t, w, version, "cp-1")
+		for _, name := range []string{"w-1", "cp-2"} {
+			var err error
+			w.edit(name, func(m *machine) { // an init that was killed before it had installed anything
+				_, err = join.PrepareInit(m.local(), join.InitOptions{Node: "wrong", Endpoint: Endpoint, Bundle: w.Bundle(version)})
+			})
+			must(t, err)
+			refusedWith(t, w, joinOn(t, w, name, version, elsewhere), "none of its interfaces", "--address")
+			refusedWith(t, w, joinOn(t, w, name, version, as("W_1")), "--node-name: ")
+			refusedWith(t, w, joinOn(t, w, name, older), "is for Kubernetes "+older)
+			succeed(t, w, joinOn(t, w, name, version))
+			refusedWith(t, w, joinOn(t, w, name, version, elsewhere), "has joined with the address", "slipway reset")
+		}
+		p := w.Run(joinOn(t, w, "w-1", version, func(o *join.Options) { o.Labels = map[string]string{"zone": "b"} }), Fault{})
+		if p.Err != nil || !slices.ContainsFunc(p.Warnings, func(s string) bool { return strings.Contains(s, "kubectl label --overwrite node w-1 zone=b") }) {
+			t.Errorf("a new label for a Node that exists: %v, %q", p.Err, p.Warnings)
+		}
+		consistsOf(version, "cp-1 cp-2 w-1")(t, w)
+	})
+}

@@ -1,0 +1,98 @@
+package join
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/hclfile"
+)
+
+// init and join turn their flags into a cluster file, which the user never sees. This file goes the way back.
+
+// initFlag is a flag of init that describes the cluster.
+type initFlag struct {
+	name    string
+	setting string // as [hclfile.Error.Setting] names it
+	value   string
+}
+
+// initFlags returns the flags with which init makes c.
+func initFlags(c *config.Cluster) []initFlag {
+	n, endpoint := c.Nodes[0], c.Endpoint.String()
+	switch {
+	case c.LoadBalancer.Kind != config.VIP && c.LoadBalancer.Kind != config.External:
+		endpoint = ""
+	case c.EndpointName != "":
+		endpoint = fmt.Sprintf("%s:%d", c.EndpointName, c.Endpoint.Port())
+	}
+	balancer := strings.ReplaceAll(string(c.LoadBalancer.Kind), "_", "-")
+	if c.LoadBalancer.Kind == config.Direct {
+		balancer = ""
+	}
+	return []initFlag{
+		{"name", "cluster", c.Name},
+		{"kubernetes", "cluster.kubernetes", c.Kubernetes},
+		{"endpoint", "cluster.endpoint", endpoint},
+		{"load-balancer", "load_balancer", balancer},
+		{"node-name", "node", n.Name},
+		{"address", "node.address", config.CommaList(n.Addresses())},
+		{"data-directory", "node.data_directory", n.DataDirectory},
+		{"single", "node.taints", strconv.FormatBool(len(n.Taints) == 0)},
+		{"pods", "network.pods", config.CommaList(c.Network.PodRanges())},
+		{"services", "network.services", config.CommaList(c.Network.ServiceRanges())},
+		{"proxy", "network.proxy", c.Network.Proxy},
+		{"extra-sans", "pki.extra_sans", strings.Join(c.PKI.ExtraSANs, ",")},
+	}
+}
+
+// changedFlags describes each flag of init that differs between two clusters: "--proxy was ipvs, and is nftables".
+func changedFlags(was, now *config.Cluster) (changes []string) {
+	wanted := initFlags(now)
+	for i, flag := range initFlags(was) {
+		if flag.value != wanted[i].value {
+			changes = append(changes,
+				fmt.Sprintf("--%s was %s, and is %s", flag.name, cmp.Or(flag.value, "not given"), cmp.Or(wanted[i].value, "not given")))
+		}
+	}
+	return changes
+}
+
+// blameInitFlags turns the errors about the cluster c, which the flags of init have made, into errors about those flags.
+func blameInitFlags(err error, c *config.Cluster) error {
+	flags := initFlags(c)
+	return blameFlags(err, func(setting string) string {
+		if i := slices.IndexFunc(flags, func(f initFlag) bool { return f.setting == setting }); i >= 0 {
+			return flags[i].name
+		}
+		return "pods or --services" // only their defaults can conflict with a flag
+	})
+}
+
+// blameJoinFlags is like [blameInitFlags] for a cluster that was valid before join has added its node.
+func blameJoinFlags(err error) error {
+	flags := map[string]string{"node": "node-name", "node.labels": "labels", "node.taints": "taints", "node.data_directory": "data-directory"}
+	return blameFlags(err, func(setting string) string { return cmp.Or(flags[setting], "address") })
+}
+
+// lineReference matches a pointer to another place in the cluster file.
+var lineReference = regexp.MustCompile(` \(line \d+\)`)
+
+// blameFlags returns an error about a flag for each diagnostic in err. Other errors are returned as they are.
+func blameFlags(err error, flagOf func(setting string) string) error {
+	invalid, ok := errors.AsType[*hclfile.Error](err)
+	if !ok {
+		return err
+	}
+	var all []error
+	for _, d := range invalid.Diags {
+		all = append(all, fleet.FlagErrorf(flagOf(invalid.Setting(d)), "%s. %s", d.Summary, lineReference.ReplaceAllString(d.Detail, "")))
+	}
+	return errors.Join(all...)
+}
