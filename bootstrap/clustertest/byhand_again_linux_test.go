@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/local/join"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -128,11 +129,9 @@ func TestJoinAfterAMistake(t *testing.T) {
 	Test(t, func(t *testing.T, w *World) {
 		createByHand(t, w, version, "cp-1")
 		for _, name := range []string{"w-1", "cp-2"} {
-			var err error
-			w.edit(name, func(m *machine) { // an init that was killed before it had installed anything
-				_, err = join.PrepareInit(m.local(), join.InitOptions{Node: "wrong", Endpoint: Endpoint, Bundle: w.Bundle(version)})
-			})
-			must(t, err)
+			killed := initOn(w, name, version) // before it has installed anything
+			killed.Do = func(_ context.Context, f *fleet.Fleet) error { return f.Dir.Save(fleettest.New(t).Certs) }
+			succeed(t, w, killed)
 			refusedWith(t, w, joinOn(t, w, name, version, elsewhere), "none of its interfaces", "--address")
 			refusedWith(t, w, joinOn(t, w, name, version, as("W_1")), "--node-name: ")
 			refusedWith(t, w, joinOn(t, w, name, older), "is for Kubernetes "+older)
