@@ -32,9 +32,9 @@ import (
 // its address, and etcd to flush.
 const TerminationGrace = 5 * time.Second
 
-// Stop moves the manifests of the static pods in h aside, and waits until their processes are gone. If the kubelet does
-// not stop them within h.Grace, containerd does, and as a last resort they are killed. It locks the machine, and is
-// idempotent.
+// Stop moves the manifests of the static pods in h aside, and waits until their processes and sandboxes are gone, and the
+// kubelet has forgotten them. If the kubelet does not stop them within h.Grace, containerd does, and as a last resort
+// they are killed. It locks the machine, and is idempotent.
 func Stop(ctx context.Context, m machine.Machine, h node.StopRequest) error {
 	if err := h.Validate(); err != nil {
 		return err
@@ -49,7 +49,14 @@ func Stop(ctx context.Context, m machine.Machine, h node.StopRequest) error {
 
 // StopLocked is like [Stop], for a caller that holds the machine's lock.
 func StopLocked(ctx context.Context, m machine.Machine, h node.StopRequest) error {
+	// A pod that crashes or cannot start has no process, and is still there. Nothing shows when the kubelet lets go of it.
+	allRun := true
 	for _, pod := range h.Pods {
+		running, err := StaticPodProcesses(m, []string{pod})
+		if err != nil {
+			return err
+		}
+		allRun = allRun && len(running) > 0
 		if err := moveManifest(m, pod, h.AsideDir); err != nil {
 			return err
 		}
@@ -64,17 +71,18 @@ func StopLocked(ctx context.Context, m machine.Machine, h node.StopRequest) erro
 		}
 		grace = 0
 	}
-	gone, err := waitGone(ctx, m, h.Pods, grace)
+	deadline := time.Now().Add(grace)
+	gone, err := waitGone(ctx, deadline, func() ([]int, error) { return StaticPodProcesses(m, h.Pods) })
+	if gone && allRun { // a process may have ended by a crash, but only the kubelet stops the sandbox
+		gone, err = waitGone(ctx, deadline, func() ([]*runtimeapi.PodSandbox, error) { return readySandboxes(ctx, m, h.Pods) })
+	}
 	if err != nil {
 		return err
 	}
-	if (h.RestartKubelet || !gone) && !h.StopKubelet {
+	if (h.RestartKubelet || !gone || !allRun) && !h.StopKubelet {
 		if err := restartKubelet(ctx, m); err != nil {
 			return err
 		}
-	}
-	if gone {
-		return nil
 	}
 	if err := stopSandboxes(ctx, m, h.Pods); err != nil {
 		return err
@@ -139,10 +147,10 @@ func RestartKubelet(ctx context.Context, _ machine.Machine) error {
 	return err
 }
 
-// waitGone waits until no process of the pods is left, and reports whether that was within the grace.
-func waitGone(ctx context.Context, m machine.Machine, pods []string, grace time.Duration) (bool, error) {
-	for deadline := time.Now().Add(grace); ; {
-		left, err := StaticPodProcesses(m, pods)
+// waitGone waits until list returns nothing, and reports whether that was before the deadline.
+func waitGone[T any](ctx context.Context, deadline time.Time, list func() ([]T, error)) (bool, error) {
+	for {
+		left, err := list()
 		if err != nil || len(left) == 0 {
 			return err == nil, err
 		}
@@ -157,31 +165,48 @@ func waitGone(ctx context.Context, m machine.Machine, pods []string, grace time.
 	}
 }
 
+// sandboxTimeout is how long containerd may take to list or to stop sandboxes.
+const sandboxTimeout = time.Minute
+
+// readySandboxes returns the sandboxes of the static pods that are not stopped. It returns none if containerd is down.
+func readySandboxes(ctx context.Context, m machine.Machine, pods []string) ([]*runtimeapi.PodSandbox, error) {
+	c, err := containerd.Dial(m)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(ctx, sandboxTimeout)
+	defer cancel()
+	list, err := c.CRI().ListPodSandbox(ctx, &runtimeapi.ListPodSandboxRequest{})
+	if status.Code(err) == codes.Unavailable {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("ask containerd for its pods: %w", err)
+	}
+	return slices.DeleteFunc(list.Items, func(s *runtimeapi.PodSandbox) bool {
+		pod := s.Labels["component"] // the name alone would also match a static pod of the user's, such as etcd-backup
+		ours := slices.Contains(pods, pod) && strings.HasPrefix(s.GetMetadata().GetName(), pod+"-")
+		return s.Annotations[configSource] != fromFile || !ours || s.State != runtimeapi.PodSandboxState_SANDBOX_READY
+	}), nil
+}
+
 // stopSandboxes stops the static pods through containerd, without the kubelet. It does nothing if containerd is down.
 func stopSandboxes(ctx context.Context, m machine.Machine, pods []string) error {
+	ready, err := readySandboxes(ctx, m, pods)
+	if err != nil {
+		return err
+	}
 	c, err := containerd.Dial(m)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, sandboxTimeout)
 	defer cancel()
-	cri := c.CRI()
-	list, err := cri.ListPodSandbox(ctx, &runtimeapi.ListPodSandboxRequest{})
-	if status.Code(err) == codes.Unavailable {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("ask containerd for its pods: %w", err)
-	}
-	for _, s := range list.Items {
-		name := s.GetMetadata().GetName()
-		ours := slices.ContainsFunc(pods, func(pod string) bool { return strings.HasPrefix(name, pod+"-") })
-		if s.Annotations[configSource] != fromFile || !ours || s.State != runtimeapi.PodSandboxState_SANDBOX_READY {
-			continue
-		}
-		if _, err := cri.StopPodSandbox(ctx, &runtimeapi.StopPodSandboxRequest{PodSandboxId: s.Id}); err != nil {
-			return fmt.Errorf("stop pod %s: %w", name, err)
+	for _, s := range ready {
+		if _, err := c.CRI().StopPodSandbox(ctx, &runtimeapi.StopPodSandboxRequest{PodSandboxId: s.Id}); err != nil {
+			return fmt.Errorf("stop pod %s: %w", s.GetMetadata().GetName(), err)
 		}
 	}
 	return nil
@@ -189,8 +214,9 @@ func stopSandboxes(ctx context.Context, m machine.Machine, pods []string) error 
 
 // killProcesses sends SIGTERM and then SIGKILL to the remaining processes of the pods.
 func killProcesses(ctx context.Context, m machine.Machine, pods []string) error {
+	processes := func() ([]int, error) { return StaticPodProcesses(m, pods) }
 	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
-		left, err := StaticPodProcesses(m, pods)
+		left, err := processes()
 		if err != nil {
 			return err
 		}
@@ -199,7 +225,7 @@ func killProcesses(ctx context.Context, m machine.Machine, pods []string) error 
 				return err
 			}
 		}
-		if gone, err := waitGone(ctx, m, pods, TerminationGrace); err != nil || gone {
+		if gone, err := waitGone(ctx, time.Now().Add(TerminationGrace), processes); err != nil || gone {
 			return err
 		}
 	}

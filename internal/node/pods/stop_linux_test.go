@@ -90,3 +90,15 @@ func TestRestoreEtcdManifest(t *testing.T) {
 		}
 	}
 }
+
+// TestStopRestartsTheKubeletForAPodThatCrashes: without an API server, the kubelet keeps a pod whose manifest is gone.
+func TestStopRestartsTheKubeletForAPodThatCrashes(t *testing.T) {
+	m, said := nodetest.New(t), nodetest.FakeSystemd(t)
+	nodetest.Write(t, m, layout.Manifests+"/etcd.yaml", "etcd")
+	if err := Stop(t.Context(), m, node.StopRequest{Pods: []string{"etcd"}, AsideDir: "a", Grace: time.Hour}); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(said(), "restart "+layout.KubeletService) {
+		t.Errorf("systemd was told only:\n%s", said())
+	}
+}
