@@ -1,11 +1,13 @@
 package main
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -34,12 +36,15 @@ func guardData(mark string) error {
 		return fmt.Errorf("its data is missing: is the disk mounted that belongs at %s? %w", filepath.Dir(member), err)
 	}
 	recorded, err := recordStart(mark)
-	if recorded || err != nil {
+	if err != nil {
 		return err
 	}
-	used, _ := isDatabaseUsed(member) // restored data, and that of kubeadm, is in use before the first record
+	if recorded {
+		return guardLog(member)
+	}
+	db, _ := readDatabase(member) // restored data, and that of kubeadm, is in use before the first record
 	switch _, err := os.Stat(mark + startedSuffix); {
-	case err == nil || used:
+	case err == nil || db.applied > 0:
 		return fmt.Errorf("this member has run before, and %s/wal has no log any more: put the log back, "+
 			"or run slipway plan to see how the member is replaced", member)
 	case !errors.Is(err, fs.ErrNotExist):
@@ -58,6 +63,39 @@ func guardData(mark string) error {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}()
+	return nil
+}
+
+// guardLog fails if the write-ahead log in the directory member has lost entries. etcd takes a log that was cut short or
+// zeroed for one whose last write was interrupted. It would then vote without the lost entries, give their indexes to new
+// writes, and skip those as applied.
+//
+// A follower may apply an entry before it has logged it, and gets that entry again from the leader. So a log that ends
+// before the database is refused only if it has no entry at all, or if there is no other member.
+func guardLog(member string) error {
+	dir := filepath.Join(member, "wal")
+	snapshots, err := wal.ValidSnapshotEntries(zap.NewNop(), dir)
+	if err != nil {
+		return nil //nolint:nilerr // etcd reports what is wrong with it
+	}
+	if len(snapshots) == 0 {
+		return fmt.Errorf("its log in %s is damaged: it has no beginning; slipway doctor says how to go on", dir)
+	}
+	from := snapshots[len(snapshots)-1]
+	log, err := wal.OpenForRead(zap.NewNop(), dir, from)
+	if err != nil {
+		return nil //nolint:nilerr // as above
+	}
+	defer log.Close()
+	_, _, entries, err := log.ReadAll()
+	if err != nil {
+		return nil //nolint:nilerr // as above
+	}
+	last := from.Index + uint64(len(entries))
+	if db, _ := readDatabase(member); db.applied > last && (last == 0 || db.members == 1) {
+		return fmt.Errorf("its log in %s is damaged: it ends with entry %d, and the database has entry %d; "+
+			"slipway doctor says how to go on", dir, last, db.applied)
+	}
 	return nil
 }
 
@@ -106,7 +144,7 @@ func discardUnusedLog(args []string) error {
 	if !isLogUnused(filepath.Join(member, "wal")) {
 		return nil
 	}
-	if used, known := isDatabaseUsed(member); used || !known { // the log may have lost its entries
+	if db, known := readDatabase(member); db.applied > 0 || !known { // the log may have lost its entries
 		return nil
 	}
 	fmt.Fprintln(os.Stderr, "the first start of this member was interrupted: it starts again")
@@ -140,21 +178,38 @@ func isLogUnused(dir string) bool {
 	return err == nil && raft.IsEmptyHardState(state)
 }
 
-// isDatabaseUsed reports whether an entry was ever applied to the database in the directory member.
-// known is false if the database is missing or damaged, or if a running etcd has locked it.
-func isDatabaseUsed(member string) (used, known bool) {
+// database is what the guards need to know of a member's database.
+type database struct {
+	applied uint64 // the index of the last entry that was applied; 0 if it was never used
+	members int
+}
+
+// readDatabase reads the database in the directory member. known is false if it is missing or damaged, or if a running
+// etcd has locked it.
+func readDatabase(member string) (d database, known bool) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // the file is mapped, and damaged pages point anywhere
+	defer func() {
+		if recover() != nil {
+			d, known = database{}, false
+		}
+	}()
 	db, err := bolt.Open(filepath.Join(member, "snap", "db"), 0o600, &bolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {
-		return false, false
+		return d, false
 	}
 	defer db.Close()
 	err = db.View(func(tx *bolt.Tx) error {
 		if meta := tx.Bucket(schema.Meta.Name()); meta != nil {
-			used = slices.ContainsFunc(meta.Get(schema.MetaConsistentIndexKeyName), func(b byte) bool { return b != 0 })
+			if index := meta.Get(schema.MetaConsistentIndexKeyName); len(index) == 8 {
+				d.applied = binary.BigEndian.Uint64(index)
+			}
+		}
+		if members := tx.Bucket(schema.Members.Name()); members != nil {
+			d.members = members.Stats().KeyN
 		}
 		return nil
 	})
-	return used, err == nil
+	return d, err == nil
 }
 
 func removeAndSync(path string) error {

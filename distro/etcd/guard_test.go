@@ -136,3 +136,47 @@ func TestOnlyAnUnusedLogIsDiscarded(t *testing.T) {
 		})
 	}
 }
+
+func TestALogThatHasLostEntriesIsRefused(t *testing.T) {
+	for name, test := range map[string]struct {
+		entries, members uint64
+		emptied, refused bool
+	}{
+		"whole":                      {entries: 5, members: 1},
+		"the only member lacks some": {entries: 4, members: 1, refused: true},
+		"a follower lacks some":      {entries: 4, members: 3},
+		"a follower lacks all":       {members: 3, refused: true},
+		"the file is empty":          {entries: 5, members: 3, emptied: true, refused: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			member := t.TempDir()
+			mark := filepath.Join(member, "slipway-0123456789abcdef")
+			write(t, mark)
+			writeDatabase(t, member, 5)
+			db := backend.NewDefaultBackend(zap.NewNop(), filepath.Join(member, "snap/db"))
+			db.BatchTx().LockOutsideApply()
+			db.BatchTx().UnsafeCreateBucket(schema.Members)
+			for id := range test.members {
+				db.BatchTx().UnsafePut(schema.Members, []byte{byte(id)}, []byte("{}"))
+			}
+			db.BatchTx().Unlock()
+			log, err := wal.Create(zap.NewNop(), filepath.Join(member, "wal"), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			var entries []raftpb.Entry
+			for i := range test.entries {
+				entries = append(entries, raftpb.Entry{Term: 1, Index: i + 1})
+			}
+			if err := errors.Join(db.Close(), log.Save(raftpb.HardState{Term: 1}, entries), log.Close()); err != nil {
+				t.Fatal(err)
+			}
+			if test.emptied {
+				write(t, filepath.Join(member, "wal/0000000000000000-0000000000000000.wal"))
+			}
+			if err := guardData(mark); (err != nil) != test.refused {
+				t.Errorf("got %v, want a refusal: %t", err, test.refused)
+			}
+		})
+	}
+}
