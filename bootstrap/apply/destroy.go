@@ -81,7 +81,7 @@ func Destroy(how DestroyOptions) operation.Operation[*operation.Result[string]] 
 // moveStateDirAside renames the state directory, with the time as a suffix. It is kept because it has the backups'
 // keys.
 func moveStateDirAside(f *fleet.Fleet, now time.Time) (string, error) {
-	aside := f.Dir.Path() + ".destroyed-" + now.UTC().Format("20060102T150405Z")
+	aside := f.Dir.Path() + statedir.DestroyedSuffix + now.UTC().Format("20060102T150405Z")
 	return aside, f.Dir.MoveAside(aside)
 }
 

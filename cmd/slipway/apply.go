@@ -379,7 +379,7 @@ network: they still have their certificates, and start their old programs again.
 			r.showsTimes = true
 			p, err := operate(r, apply.Destroy(how), nil)
 			if p != nil && p.Value != "" {
-				r.out.Note("The cluster is gone. Its state directory was moved to %s.", p.Value)
+				r.out.Note("The cluster is gone. Its state directory was moved to %s. A restore of its data finds the keys there.", p.Value)
 			}
 			return err
 		},

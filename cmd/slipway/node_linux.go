@@ -52,6 +52,7 @@ func agentVerbs() []*cobra.Command {
 			newNodeRestartKubelet(), newNodeEtcdMoveAside(), newNodeEtcdRestoreManifest(),
 			newNodeClaim(), newNodeRelease(), newNodeRecord(), newNodeReplaceOriginal(), newNodeForgetUntranslated(),
 			newNodeEtcdRestore(), newNodeEtcdCheck(), newNodeEtcdSnapshot(), newNodeEtcdRecover(), newNodeReadArchive(),
+			newNodeEtcdSalvage(),
 			newNodeStore(), newNodeFetch(), newNodeLoadImages(), newNodeRemoveImages(), newNodeDeleteImages(),
 			newNodeMergeAccess(), newNodeRestartAPIServer(),
 			newNodeKill(), newNodeSever(), newNodeFill(), newNodeMend(), newNodeRenew(),

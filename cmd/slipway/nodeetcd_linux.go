@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/internal/backup/verify"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/etcddata"
 	"github.com/slipway/slipway/internal/node/lock"
@@ -129,6 +130,12 @@ func newNodeEtcdSnapshot() *cobra.Command {
 			return etcddata.Snapshot(cmd.Context(), machine.Machine{}, cmd.OutOrStdout())
 		},
 	}
+}
+
+func newNodeEtcdSalvage() *cobra.Command {
+	return nodeVerb("etcd-salvage", "Write a snapshot of etcd data that was moved aside", "a path", func(cmd *cobra.Command, path string) error {
+		return etcd.Salvage(cmd.Context(), path, layout.Home, cmd.OutOrStdout())
+	})
 }
 
 func newNodeEtcdRecover() *cobra.Command {

@@ -45,6 +45,9 @@ BACKUP is a file or s3://BUCKET/KEY. A snapshot of etcd, such as those that upgr
 works if the keys of the cluster are available. The keys come from the state directory, from control
 planes that still have them, or from the backup, opened with --identity.
 
+BACKUP can also be etcd's data that Slipway has moved aside: NODE:/PATH on a machine, or a copy of
+that folder or of its file snap/db. After destroy or reset, the keys that were moved aside are used.
+
 If the file declares no control plane of the cluster, restore makes a copy with an identity of its
 own, as for a rehearsal. A copy changes no machine of the original. After a disaster, or to move the
 cluster, add --accept replace-original.
@@ -240,7 +243,7 @@ func (h *hereFlags) target(cmd *cobra.Command, file *clusterFlags, from *restore
 		return nil, "", err
 	}
 	h.Archive = from.Path
-	c, here, others, err := h.Cluster()
+	c, here, others, err := h.Cluster(cmd.Context())
 	if err != nil {
 		return nil, "", err
 	}

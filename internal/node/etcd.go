@@ -1,8 +1,11 @@
 package node
 
 import (
+	"fmt"
+	"strings"
 	"time"
 
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/etcd"
 )
 
@@ -47,7 +50,7 @@ type EtcdOrigin struct {
 // is.
 type EtcdCheck struct {
 	HasData  bool             `json:"data"`              // the machine has etcd data
-	Broken   string           `json:"broken,omitempty"`  // why etcd cannot start from the data; "" if it can
+	Broken   string           `json:"broken,omitempty"`  // why the member cannot safely go on with the data; "" if it can
 	Untried  string           `json:"untried,omitempty"` // why the check itself failed; "" if it ran
 	Last     etcd.LogPosition `json:"last"`              // the last entry of the raft log
 	Revision int64            `json:"revision"`          // 0 if it cannot be read; may be set for broken data
@@ -62,4 +65,13 @@ type EtcdRecoverRequest struct {
 	Revision int64  `json:"revision"` // the new revision, above any that a client can have seen
 	// Abandon only deletes the copies that unfinished recoveries have left. The other fields are not used.
 	Abandon bool `json:"abandon,omitempty"`
+}
+
+// DescribeEtcdAside returns the message that etcd's data was moved to path on the named node, with the way back. flags
+// are those that this restore needs beside the usual ones.
+func DescribeEtcdAside(name, path string, flags ...string) string {
+	flags = append([]string{"--accept unproven-backup"}, flags...)
+	return fmt.Sprintf("moved to %s: delete it when it is not wanted any more. "+
+		"To return the whole cluster to it: `slipway backup restore %s %s`",
+		path, sanitize.ShellWord(name+":"+path), strings.Join(flags, " "))
 }

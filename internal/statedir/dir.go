@@ -105,6 +105,9 @@ func (d *Dir) Close() error {
 	return release(lock, d.path)
 }
 
+// DestroyedSuffix follows the name of a state directory whose cluster was destroyed. The time follows it.
+const DestroyedSuffix = ".destroyed-"
+
 // MoveAside renames the state directory to the path to, and closes it. The old path is then free for a new cluster.
 func (d *Dir) MoveAside(to string) error {
 	if err := d.writable(); err != nil {

@@ -366,7 +366,7 @@ func MoveDataAside(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink e
 	}
 	to, err := m.Agent.MoveEtcdDataAside(ctx)
 	if err == nil && to != "" {
-		fleet.Warn(sink, "the data that its etcd member had was moved to "+to+": delete it when it is not wanted any more")
+		fleet.Warn(sink, "the data that its etcd member had was "+node.DescribeEtcdAside(m.Node.Name, to))
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -39,7 +40,7 @@ type source struct {
 type snapshot struct {
 	sum        string    // SHA-256 in hex: an interrupted restore goes on only with the same data
 	size       int64     // bytes
-	taken      time.Time // of a bare snapshot, when the file was written
+	taken      time.Time // of a bare snapshot, the last write in it, or else to its file
 	revision   int64
 	kubernetes string // version; "" if a bare snapshot does not tell
 	etcd       string // version of the storage format; "" before 3.6
@@ -69,7 +70,7 @@ func openSource(path string, identities []string, largest int64) (*source, error
 	begin := make([]byte, len(archiveMagic))
 	_, err = io.ReadFull(f, begin)
 	if err == nil && string(begin) != archiveMagic && isDatabase(f) {
-		return openSnapshot(f, largest)
+		return openSnapshot(f, path, largest)
 	}
 	if err := f.Close(); err != nil {
 		return nil, err
@@ -146,15 +147,16 @@ func tooLargeError(path string, size, largest int64) error {
 		"if it is this cluster's, raise the quota in the cluster's file (`etcd { quota_gib = … }`), and restore with that file")
 }
 
-// openSnapshot implements [openSource] for a plain etcd snapshot. It closes f if it fails.
-func openSnapshot(f *os.File, largest int64) (_ *source, err error) {
+// openSnapshot implements [openSource] for a plain etcd snapshot. name is what messages call it. It closes f
+// if it fails.
+func openSnapshot(f *os.File, name string, largest int64) (_ *source, err error) {
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, f.Close())
 		}
 	}()
 	damaged := func(err error) error {
-		return exit.New(exit.Input, fmt.Sprintf("snapshot %s: %v", f.Name(), err),
+		return exit.New(exit.Input, fmt.Sprintf("snapshot %s: %v", name, err),
 			"take another one: nothing of a damaged one can be relied upon")
 	}
 	size, err := etcd.CheckSnapshot(f)
@@ -162,7 +164,7 @@ func openSnapshot(f *os.File, largest int64) (_ *source, err error) {
 		return nil, damaged(err)
 	}
 	if size > largest {
-		return nil, tooLargeError(f.Name(), size, largest)
+		return nil, tooLargeError(name, size, largest)
 	}
 	found, err := etcd.InspectSnapshot(f.Name())
 	if err != nil {
@@ -178,11 +180,13 @@ func openSnapshot(f *os.File, largest int64) (_ *source, err error) {
 	}
 	sum := hex.EncodeToString(h.Sum(nil))
 	s := &source{
-		path: f.Name(), fileSum: sum,
-		snapshot: snapshot{sum: sum, size: size, taken: info.ModTime(), revision: found.Revision, etcd: found.Storage},
-		origin:   origin{ca: found.CA},
-		close:    f.Close,
-		write:    func(w io.Writer) error { _, err := io.Copy(w, io.NewSectionReader(f, 0, size)); return err },
+		path: name, fileSum: sum,
+		snapshot: snapshot{
+			sum: sum, size: size, taken: cmp.Or(found.Written, info.ModTime()), revision: found.Revision, etcd: found.Storage,
+		},
+		origin: origin{ca: found.CA},
+		close:  f.Close,
+		write:  func(w io.Writer) error { _, err := io.Copy(w, io.NewSectionReader(f, 0, size)); return err },
 	}
 	// In an unfinished upgrade take the newest: older versions cannot read everything that it has written.
 	for _, v := range found.Kubelets {

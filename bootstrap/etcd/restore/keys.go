@@ -25,7 +25,8 @@ import (
 )
 
 // findCerts finds the cluster's certificates and keys: in the state directory; if that is empty, in the archive if an
-// identity opens it; else on control planes that still have them. If one of these places has newer keys than that,
+// identity opens it; else on control planes that still have them, or in a state directory that was moved aside.
+// If one of these places has newer keys than that,
 // they count. It issues what new machines lack, and saves nothing yet.
 func (r *Restore) findCerts(ctx context.Context) error {
 	certs, err := r.fleet.ReadStoredCerts()
@@ -65,6 +66,12 @@ func (r *Restore) findCerts(ctx context.Context) error {
 func (r *Restore) recoverCerts(ctx context.Context) (certs *pki.Set, known bool, err error) {
 	s := r.source
 	found, err := fleet.FetchKeys(ctx, r.fleet, false)
+	if found == nil && err == nil {
+		var kept string
+		if kept, found, err = findKeptState(r.fleet.Local, r.fleet.Dir.Path(), s.ca); found != nil {
+			fleet.Warn(r.fleet.Sink, "the cluster's keys are taken from "+kept)
+		}
+	}
 	switch {
 	case s.secrets != nil: // damaged keys on the machines are replaced
 		if certs, err = pki.Rebuild(map[string]map[string][]byte{s.node: s.secrets}); err != nil {

@@ -2,12 +2,14 @@ package restore
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -15,6 +17,7 @@ import (
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -33,7 +36,7 @@ type LocalOptions struct {
 // Cluster returns the cluster with the local machine as its only node, and the name of that node. It reads the cluster
 // from the machine, or from the archive if the machine is in no cluster. others are the remaining control planes of
 // that cluster. It saves nothing.
-func (h LocalOptions) Cluster() (c *config.Cluster, here string, others []config.Node, err error) {
+func (h LocalOptions) Cluster(ctx context.Context) (c *config.Cluster, here string, others []config.Node, err error) {
 	c, here, err = declaration.LoadLocal(h.Local)
 	switch {
 	case err == nil:
@@ -45,7 +48,7 @@ func (h LocalOptions) Cluster() (c *config.Cluster, here string, others []config
 			"where that file is: `slipway backup restore -f FILE BACKUP`; or `slipway reset` here, "+
 				"which takes the machine out of its cluster, and then restore on it")
 	}
-	return h.fromArchive()
+	return h.fromArchive(ctx)
 }
 
 // fromMachine implements [LocalOptions.Cluster] for a machine that is the node called here in c.
@@ -106,22 +109,13 @@ func sharedSettings(c *config.Cluster) string {
 }
 
 // fromArchive implements [LocalOptions.Cluster] for a machine that is in no cluster. It reads the cluster from the archive.
-func (h LocalOptions) fromArchive() (*config.Cluster, string, []config.Node, error) {
-	if _, err := os.Stat(h.Archive); err != nil {
-		return nil, "", nil, exit.New(exit.Input, err.Error(), "name a backup")
-	}
-	a, err := archive.Open(h.Archive)
-	if err != nil && h.isBareSnapshot() {
-		return nil, "", nil, exit.New(exit.Input,
-			h.Archive+" is a bare snapshot of etcd, with neither the keys nor the declaration of its cluster",
-			"restore a backup here, or the snapshot on a control plane that has its keys still")
-	}
+func (h LocalOptions) fromArchive(ctx context.Context) (*config.Cluster, string, []config.Node, error) {
+	from, text, err := h.findDeclaration(ctx)
 	if err != nil {
 		return nil, "", nil, err
 	}
-	from, text := a.Manifest().Node, a.ClusterFile()
-	if err := a.Close(); err != nil {
-		return nil, "", nil, err
+	if name, _, ok := cutMachine(h.Archive); ok {
+		h.Node = cmp.Or(h.Node, name)
 	}
 	c, err := h.readDeclaration(text)
 	if err != nil {
@@ -145,6 +139,36 @@ func (h LocalOptions) fromArchive() (*config.Cluster, string, []config.Node, err
 	others := slices.DeleteFunc(c.ControlPlanes(), func(n config.Node) bool { return n.Address == self.Address })
 	c, err = h.withOnlyNode(c, self)
 	return c, self.Name, others, err
+}
+
+// findDeclaration returns the cluster file of the archive, and the node on which that was made. For a bare snapshot or a
+// member's data, it returns the file that reset has kept on this machine.
+func (h LocalOptions) findDeclaration(ctx context.Context) (from string, text []byte, err error) {
+	path := h.Archive
+	if name, onMachine, ok := cutMachine(path); ok {
+		from, path = name, h.Local.Path(onMachine)
+	}
+	if _, err := os.Stat(path); err != nil {
+		return "", nil, exit.New(exit.Input, err.Error(), "name a backup")
+	}
+	s, err := openLocal(ctx, path, nil, etcd.MaxSnapshotSize(config.MaxEtcdQuota))
+	if err != nil {
+		return "", nil, err
+	}
+	if err := s.close(); err != nil || s.declared != nil {
+		return s.node, s.declared, err
+	}
+	kept, keys, err := findKeptState(h.Local, h.Local.Path(layout.LocalState), s.ca)
+	if err != nil {
+		return "", nil, err
+	}
+	if keys == nil {
+		return "", nil, exit.New(exit.Input,
+			h.Archive+" is a bare snapshot of etcd, with neither the keys nor the declaration of its cluster",
+			"restore a backup here, or the snapshot on a control plane that has its keys still")
+	}
+	text, err = os.ReadFile(filepath.Join(filepath.Dir(kept), filepath.Base(declaration.File)))
+	return from, text, err
 }
 
 // localNode returns this machine as a node of c, with the labels and taints of the node of the same name. If there is
@@ -186,16 +210,6 @@ func (h LocalOptions) readDeclaration(text []byte) (*config.Cluster, error) {
 		return declaration.ReadStoredAsVersion(h.Archive, text, h.Kubernetes)
 	}
 	return declaration.ReadStored(h.Archive, text, h.Bundle)
-}
-
-// isBareSnapshot reports whether h.Archive is a plain etcd snapshot and not an archive.
-func (h LocalOptions) isBareSnapshot() bool {
-	f, err := os.Open(h.Archive)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	return isDatabase(f)
 }
 
 // withOnlyNode returns c with self as its only node.

@@ -34,7 +34,7 @@ import (
 func TestRestoreHere(t *testing.T) {
 	r := fleettest.New(t)
 	path, _ := fleettest.NewArchive(t, r, nil)
-	_, _, _, err := LocalOptions{Archive: path, Node: "cp-9", Address: netip.MustParseAddr("10.0.0.19")}.Cluster()
+	_, _, _, err := LocalOptions{Archive: path, Node: "cp-9", Address: netip.MustParseAddr("10.0.0.19")}.Cluster(t.Context())
 	fleettest.WantErrorContains(t, err, "hold the endpoint (lb-1)")
 	r.Cluster.Nodes = r.Cluster.Nodes[:2]
 	r.Cluster.Nodes[0].Taints = nil // as a file with workers may leave it
@@ -51,7 +51,7 @@ func TestRestoreHere(t *testing.T) {
 		"a new one at the place of another": {LocalOptions{Node: "cp-9", Address: was[0].Address}, len(was) - 1, false},
 	} {
 		c.here.Archive = path
-		got, here, others, err := c.here.Cluster()
+		got, here, others, err := c.here.Cluster(t.Context())
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
@@ -78,7 +78,7 @@ func TestRestoreHereWithoutBalancer(t *testing.T) {
 	path, _ := fleettest.NewArchive(t, r, func(c *archive.Contents) {
 		c.Spec = []byte("cluster \"prod\" {\n  kubernetes = \"" + kubeversion.Default() + "\"\n  endpoint = \"10.0.0.11:6443\"\n}\nnode \"cp-1\" {\n  role = \"control-plane\"\n  address = \"10.0.0.11\"\n}\n")
 	})
-	got, _, others, err := LocalOptions{Archive: path, Node: "cp-2", Address: netip.MustParseAddr("10.0.0.12")}.Cluster()
+	got, _, others, err := LocalOptions{Archive: path, Node: "cp-2", Address: netip.MustParseAddr("10.0.0.12")}.Cluster(t.Context())
 	if err != nil || got.Endpoint.String() != "10.0.0.12:6443" || len(others) != 1 {
 		t.Errorf("%+v, %+v, %v", got, others, err)
 	}
@@ -86,13 +86,13 @@ func TestRestoreHereWithoutBalancer(t *testing.T) {
 		c.Spec = []byte("cluster \"prod\" {\n  kubernetes = \"1.20.0\"\n  endpoint = \"api.example.com:6443\"\n}\nnode \"cp-1\" {\n  role = \"control-plane\"\n  address = \"10.0.0.11\"\n}\n")
 	})
 	named := LocalOptions{Archive: path, Node: "cp-2", Address: netip.MustParseAddr("10.0.0.12")}
-	_, _, _, err = named.Cluster()
+	_, _, _, err = named.Cluster(t.Context())
 	fleettest.WantErrorContains(t, err, `Unsupported Kubernetes version, expected a patch release of `+kubeversion.Known().String())
 	if told := new(exit.Error); !errors.As(err, &told) || !strings.Contains(told.Error(), " cannot be used: ") || !strings.Contains(told.Remedy(), "--kubernetes") {
 		t.Error(err)
 	}
 	named.Kubernetes = kubeversion.Default()
-	if got, _, _, err = named.Cluster(); err != nil || got.EndpointText() != "api.example.com:6443" || got.Kubernetes != kubeversion.Default() {
+	if got, _, _, err = named.Cluster(t.Context()); err != nil || got.EndpointText() != "api.example.com:6443" || got.Kubernetes != kubeversion.Default() {
 		t.Errorf("%+v, %v", got, err)
 	}
 }
@@ -107,20 +107,20 @@ func TestRestoreHereRefused(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(home, "inventory.json"), []byte("{}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	_, _, _, err := LocalOptions{Local: local}.Cluster()
+	_, _, _, err := LocalOptions{Local: local}.Cluster(t.Context())
 	fleettest.WantErrorContains(t, err, "`slipway apply` made this machine")
-	_, _, _, err = LocalOptions{Archive: filepath.Join(home, "inventory.json")}.Cluster()
+	_, _, _, err = LocalOptions{Archive: filepath.Join(home, "inventory.json")}.Cluster(t.Context())
 	fleettest.WantErrorContains(t, err, "no backup")
 
-	_, _, _, err = LocalOptions{Archive: filepath.Join(home, "none")}.Cluster()
+	_, _, _, err = LocalOptions{Archive: filepath.Join(home, "none")}.Cluster(t.Context())
 	fleettest.WantErrorContains(t, err, "none: no such file or directory")
 	page := make([]byte, 4096)
 	copy(page[16:], []byte{0xED, 0xDA, 0x0C, 0xED}) // as bbolt marks it
 	if err := os.WriteFile(filepath.Join(home, "s.db"), page, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	_, _, _, err = LocalOptions{Archive: filepath.Join(home, "s.db")}.Cluster()
-	fleettest.WantErrorContains(t, err, "is a bare snapshot of etcd")
+	_, _, _, err = LocalOptions{Archive: filepath.Join(home, "s.db")}.Cluster(t.Context())
+	fleettest.WantErrorContains(t, err, "s.db: it is damaged")
 
 	read, err := declaration.Complete(r.Cluster)
 	if err != nil {
@@ -159,7 +159,7 @@ func TestRestoreHereAgain(t *testing.T) {
 	r.Cluster.Nodes, r.Cluster.LoadBalancer.Interface = r.Cluster.Nodes[:2], "eth-of-another"
 	path, _ := fleettest.NewArchive(t, r, nil)
 	h := LocalOptions{Archive: path, Node: "cp-9", Address: netip.MustParseAddr("10.0.0.19")}
-	kept, here, _, err := h.Cluster()
+	kept, here, _, err := h.Cluster(t.Context())
 	if err != nil || kept.LoadBalancer.Interface != "" {
 		t.Fatalf("%+v, %v", kept, err)
 	}
@@ -224,7 +224,7 @@ func TestRestoreHereExchanged(t *testing.T) {
 	})
 	for archive, want := range map[string]string{path: "", other: "changed while it was read"} {
 		h := LocalOptions{Archive: path, Node: "cp-9", Address: netip.MustParseAddr("10.0.0.19")}
-		c, here, _, err := h.Cluster()
+		c, here, _, err := h.Cluster(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}

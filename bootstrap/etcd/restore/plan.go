@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -33,7 +32,7 @@ import (
 
 // Options names the archive to restore, and holds what the user has confirmed about it and about unreachable machines.
 type Options struct {
-	Path         string        // an archive, or a snapshot of etcd
+	Path         string        // an archive, a snapshot of etcd, or a member's data; NODE:/PATH for data on a machine
 	Name         string        // name for messages and the journal, such as an s3:// URL; "" for Path
 	Identities   []string      // age or SSH key files that decrypt the cluster's keys in the archive
 	CAHash       string        // expected hash of the cluster's CA, as "sha256:…"; may be empty
@@ -117,12 +116,8 @@ func newRestore(f *fleet.Fleet, options Options) *Restore {
 
 // plan checks the archive and the machines, and returns what the restore would do. It refuses a restore that would
 // fail. It changes nothing on the machines, except that it copies Slipway's agent there.
-func (r *Restore) plan(ctx context.Context) (*Plan, error) {
-	path, err := filepath.Abs(r.options.Path)
-	if err != nil {
-		return nil, err
-	}
-	if r.source, err = openSource(path, r.options.Identities, maxSnapshotSize(r.fleet)); err != nil {
+func (r *Restore) plan(ctx context.Context) (_ *Plan, err error) {
+	if r.source, err = r.open(ctx); err != nil {
 		return nil, err
 	}
 	r.fleet.OnClose(r.source.close)

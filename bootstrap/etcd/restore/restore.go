@@ -41,7 +41,9 @@ func (r *Restore) begin(context.Context) error {
 	if err := r.saveIdentity(); err != nil {
 		return err
 	}
-	snapshots.Keep(r.fleet, r.options.Path)
+	if _, _, onMachine := cutMachine(r.options.Path); !onMachine {
+		snapshots.Keep(r.fleet, r.options.Path)
+	}
 	return nil
 }
 
@@ -165,11 +167,11 @@ func preloadSteps(f *fleet.Fleet) []plan.Step {
 }
 
 // preloadState is the part of m's State that can be installed without disturbing anything. On a machine in use, these
-// are images and etcd's tools, which restore the data. On a new machine it is everything but the kubelet and its static
-// pods.
+// are images and etcd's tools, which restore the data. On a new machine, or one whose containerd is down, it is
+// everything but the kubelet and its static pods.
 func preloadState(m *fleet.Machine) node.State {
 	s := install.Partial(m.State)
-	fresh := slices.ContainsFunc(m.Changes, func(c node.Change) bool {
+	fresh := install.StartsUnit(m.Changes, node.ContainerdUnitID) || slices.ContainsFunc(m.Changes, func(c node.Change) bool {
 		return c.ID == node.KubeletUnitID && c.Action != node.Restart
 	})
 	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(res node.Resource) bool {

@@ -169,7 +169,7 @@ func (r *reset) clean(ctx context.Context, m *fleet.Machine, sink event.Sink) er
 	f := r.fleet
 	mayBeLast := len(r.peers) == 0 && m.Node.Role == config.ControlPlane && m.Facts.EtcdData != node.NoEtcdData
 	if mayBeLast && f.Certs != nil && !r.Purge {
-		if err := keepKeys(f.Certs, f.Local.Path(layout.Removed), sink); err != nil {
+		if err := keepKeys(f.Certs, f.Local, sink); err != nil {
 			return fmt.Errorf("keep the cluster's keys: %w", err)
 		}
 	}
@@ -197,11 +197,18 @@ func (r *reset) warnOfBalancers(err error) {
 	fleet.Warn(r.fleet.Sink, "balancers still count this machine among the control planes, which does no harm: "+err.Error())
 }
 
-// keepKeys saves certs as a new state directory below removed. The last control plane may have the only keys to the
-// Secrets in the data that is moved aside.
-func keepKeys(certs *pki.Set, removed string, sink event.Sink) error {
-	path := filepath.Join(removed, time.Now().UTC().Format("20060102T150405Z"), "state")
+// keepKeys saves certs as a new state directory in [layout.Removed], and the machine's cluster file beside it. The last
+// control plane may have the only keys to the Secrets in the data that is moved aside.
+func keepKeys(certs *pki.Set, local fleet.Local, sink event.Sink) error {
+	path := filepath.Join(local.Path(layout.Removed), time.Now().UTC().Format("20060102T150405Z"), "state")
 	if err := durable.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	text, err := os.ReadFile(local.Path(declaration.File))
+	if err == nil {
+		err = durable.WriteFile(filepath.Join(filepath.Dir(path), filepath.Base(declaration.File)), text, 0o600)
+	}
+	if err != nil && !errors.Is(err, os.ErrNotExist) { // a machine that apply has made has none
 		return err
 	}
 	dir, err := statedir.Open(path)

@@ -6,9 +6,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/templates"
@@ -80,11 +82,11 @@ func TestResetKeepsAStoppedMember(t *testing.T) {
 }
 
 func TestResetKeepsTheKeys(t *testing.T) {
-	certs, removed := fleettest.New(t).Certs, t.TempDir()
-	if err := keepKeys(certs, removed, event.Discard); err != nil {
+	certs, local := fleettest.New(t).Certs, fleet.Local{Root: t.TempDir()}
+	if err := keepKeys(certs, local, event.Discard); err != nil {
 		t.Fatal(err)
 	}
-	paths, err := filepath.Glob(filepath.Join(removed, "*", "state"))
+	paths, err := filepath.Glob(filepath.Join(local.Path(layout.Removed), "*", "state"))
 	if err != nil || len(paths) != 1 {
 		t.Fatalf("found %q and %v, want one state directory", paths, err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/slipway/slipway/internal/base/needtest"
 	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/lab/loopdisk"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/converge"
 	"github.com/slipway/slipway/internal/node/etcddata"
 	"github.com/slipway/slipway/internal/node/files"
@@ -65,7 +66,7 @@ func TestChangesSurviveAPowerCut(t *testing.T) {
 			return converge.Converge(ctx, m, part)
 		}},
 		{"the whole converges", func() error { return converge.Converge(ctx, m, nodetest.State()) }},
-		{"etcd's data is moved aside", func() error { return etcddata.MoveAside(m, false) }},
+		{"etcd's data is moved aside", func() error { return etcddata.MoveAside(m, node.Owner{}, false) }},
 		{"the state is written", inState(func(d *statedir.Dir) error { return d.Update(func(s *statedir.State) { s.Epoch++ }) })},
 
 		{"the state is moved aside", inState(func(d *statedir.Dir) error { return d.MoveAside(m.Path("/home/former")) })},

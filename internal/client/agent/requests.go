@@ -38,7 +38,8 @@ func (a *Agent) Observe(ctx context.Context, ask node.FactsRequest) (seen node.O
 	}
 	hopeful := &Agent{Host: a.Host, Owner: a.Owner, Operation: a.Operation, IdleTimeout: a.IdleTimeout, installedPath: path}
 	err = hopeful.request(ctx, ask, &seen, "observe")
-	if _, failed := asRunError(err); failed { // shells and sudo tell of a missing program in different ways
+	// Shells and sudo tell of a missing program in different ways. An empty one succeeds, and prints nothing.
+	if _, failed := asRunError(err); failed || errors.As(err, new(*json.SyntaxError)) {
 		err = a.request(ctx, ask, &seen, "observe")
 	}
 	return seen, err
@@ -362,6 +363,15 @@ func (a *Agent) CheckEtcd(ctx context.Context) (node.EtcdCheck, error) {
 // neither quorum nor a running member.
 func (a *Agent) SnapshotEtcd(ctx context.Context, to io.Writer) error {
 	return a.call(ctx, nil, to, "etcd-snapshot")
+}
+
+// SalvageEtcd streams a snapshot of the etcd data at path on the machine into to. See [etcd.Salvage].
+func (a *Agent) SalvageEtcd(ctx context.Context, path string, to io.Writer) error {
+	text, err := json.Marshal(path)
+	if err != nil {
+		return err
+	}
+	return a.call(ctx, bytes.NewReader(text), to, "etcd-salvage")
 }
 
 // RecoverEtcd rewrites the machine's etcd data so that its member is the only one of the cluster. etcd must be stopped.

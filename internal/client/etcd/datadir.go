@@ -1,18 +1,22 @@
 package etcd
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
-	"runtime/debug"
 
+	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/server/v3/storage/backend"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/slipway/slipway/internal/base/boltfile"
 )
 
 // BumpRevision raises the revision of the database file at path to the revision to, and schedules a compaction there.
@@ -49,14 +53,22 @@ func BumpRevision(path string, to int64) (err error) {
 // ReadRevision returns the last revision in the database file at path. No member may use the file. A damaged file
 // causes an error, not a crash.
 func ReadRevision(path string) (last int64, err error) {
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // the file is mapped, and damaged pages point anywhere
-	defer func() {
-		if why := recover(); why != nil {
-			err = fmt.Errorf("%s is damaged: %v", path, why)
-		}
-	}()
 	last, _, err = readRevisions(path)
 	return last, err
+}
+
+// AppliedIndex returns the index of the last entry of the raft log that was applied to the database at path, or 0. It
+// fails like [boltfile.View].
+func AppliedIndex(path string) (index uint64, err error) {
+	err = boltfile.View(path, func(tx *bbolt.Tx) error {
+		if meta := tx.Bucket(schema.Meta.Name()); meta != nil {
+			if b := meta.Get(schema.MetaConsistentIndexKeyName); len(b) == 8 {
+				index = binary.BigEndian.Uint64(b)
+			}
+		}
+		return nil
+	})
+	return index, err
 }
 
 // LogPosition is the term and index of an entry in a member's raft log. Of two members, the one with the later last entry has
@@ -87,15 +99,23 @@ func CommitWAL(dir string) (last LogPosition, err error) {
 	return last, nil
 }
 
-func commitLog(dir string) (last LogPosition, err error) {
+// lastSnapshot returns the place from which a member reads the log in dir.
+func lastSnapshot(dir string) (*walpb.Snapshot, error) {
 	snapshots, err := wal.ValidSnapshotEntries(zap.NewNop(), dir)
+	if err != nil {
+		return nil, err
+	}
+	if len(snapshots) == 0 {
+		return nil, errors.New("it has no beginning")
+	}
+	return snapshots[len(snapshots)-1], nil
+}
+
+func commitLog(dir string) (last LogPosition, err error) {
+	from, err := lastSnapshot(dir)
 	if err != nil {
 		return last, err
 	}
-	if len(snapshots) == 0 {
-		return last, errors.New("it has no beginning")
-	}
-	from := snapshots[len(snapshots)-1]
 	w, err := wal.Open(zap.NewNop(), dir, from)
 	if err != nil {
 		return last, err

@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -10,7 +11,6 @@ import (
 	"io"
 	"math"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -23,6 +23,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/slipway/slipway/internal/base/boltfile"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/layout"
 )
@@ -91,15 +92,17 @@ func (c *progressReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// BlockSize divides the size of every database, in bytes. A snapshot is longer by its checksum.
+const BlockSize = 512
+
 // CheckSnapshot verifies the SHA-256 checksum at the end of a snapshot file, and returns the size of the file in bytes.
 func CheckSnapshot(f *os.File) (size int64, err error) {
 	info, err := f.Stat()
 	if err != nil {
 		return 0, err
 	}
-	const least = 512
 	size = info.Size()
-	if size%least != sha256.Size {
+	if size%BlockSize != sha256.Size {
 		return 0, fmt.Errorf("%d bytes are no database with its sum", size)
 	}
 	h := sha256.New()
@@ -193,12 +196,7 @@ const neverCompacted = -1
 // readRevisions returns the last revision in a database file, and the revision of its finished or scheduled compaction.
 // https://github.com/etcd-io/etcd/blob/v3.6.0/server/storage/mvcc/kvstore.go
 func readRevisions(path string) (last, compacted int64, err error) {
-	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true})
-	if err != nil {
-		return 0, 0, err
-	}
-	defer db.Close()
-	err = db.View(func(tx *bbolt.Tx) error {
+	err = boltfile.View(path, func(tx *bbolt.Tx) error {
 		keys := tx.Bucket([]byte("key"))
 		if keys == nil {
 			return errors.New("it is no database of etcd's: it has no keys")
@@ -234,12 +232,14 @@ type SnapshotInfo struct {
 	Keys     int               // the number of keys that exist at that revision
 	Storage  string            // etcd's storage version, such as 3.6.0; "" before 3.6
 	CA       string            // the Kubernetes cluster's CA certificate as PEM; "" if there is none
+	Written  time.Time         // as [Client.LastWrite] estimates it
 	Kubelets map[string]string // kubelet version by control plane name, such as v1.30.3
 }
 
 const (
-	rootCA = registry + "configmaps/kube-system/kube-root-ca.crt"
-	nodes  = registry + "minions/" // what the API calls nodes
+	rootCA    = registry + "configmaps/kube-system/kube-root-ca.crt"
+	nodes     = registry + "minions/" // what the API calls nodes
+	leaseKeys = registry + "leases/"
 	// A revision is its main part, a mark and its sub part; one more byte says that the key was deleted there.
 	// https://github.com/etcd-io/etcd/blob/v3.6.0/server/storage/mvcc/revision.go
 	revisionSize = 8 + 1 + 8
@@ -247,32 +247,17 @@ const (
 
 // IsUsed reports whether a member has ever applied an entry to the database at path. It returns false if the database
 // is missing or damaged, or if a running etcd has locked it.
-func IsUsed(path string) (used bool) {
-	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
-	if err != nil {
-		return false
-	}
-	defer db.Close()
-	err = db.View(func(tx *bbolt.Tx) error {
-		if meta := tx.Bucket([]byte("meta")); meta != nil {
-			used = slices.ContainsFunc(meta.Get([]byte("consistent_index")), func(b byte) bool { return b != 0 })
-		}
-		return nil
-	})
-	return err == nil && used
+func IsUsed(path string) bool {
+	index, err := AppliedIndex(path)
+	return err == nil && index > 0
 }
 
 // InspectSnapshot reads the revision, the key count and the versions from the snapshot file at path. It does not verify the
 // checksum: [CheckSnapshot] does.
 func InspectSnapshot(path string) (SnapshotInfo, error) {
 	out := SnapshotInfo{Kubelets: map[string]string{}}
-	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true})
-	if err != nil {
-		return out, fmt.Errorf("snapshot %s: %w", path, err)
-	}
-	defer db.Close()
 	last := map[string][]byte{} // values of the keys that are looked at below, nil of all others
-	err = db.View(func(tx *bbolt.Tx) error {
+	err := boltfile.View(path, func(tx *bbolt.Tx) error {
 		if meta := tx.Bucket([]byte("meta")); meta != nil {
 			out.Storage = string(meta.Get([]byte("storageVersion")))
 		}
@@ -288,6 +273,9 @@ func InspectSnapshot(path string) (SnapshotInfo, error) {
 			var kv mvccpb.KeyValue
 			if err := proto.Unmarshal(value, &kv); err != nil {
 				return fmt.Errorf("a value in it cannot be read: %w", err)
+			}
+			if bytes.HasPrefix(kv.Key, []byte(leaseKeys)) {
+				out.Written = cmp.Or(renewTime(kv.Value), out.Written)
 			}
 			switch key := string(kv.Key); {
 			case len(revision) > revisionSize:
@@ -345,18 +333,26 @@ func (i *SnapshotInfo) learn(key string, value []byte) error {
 func (c *Client) LastWrite(ctx context.Context) (time.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	got, err := c.api.Get(ctx, registry+"leases/", clientv3.WithPrefix(), clientv3.WithSerializable(),
+	got, err := c.api.Get(ctx, leaseKeys, clientv3.WithPrefix(), clientv3.WithSerializable(),
 		clientv3.WithSort(clientv3.SortByModRevision, clientv3.SortDescend), clientv3.WithLimit(10))
 	if err != nil {
 		return time.Time{}, fmt.Errorf("etcd %s: read: %w", c.endpoint, err)
 	}
 	for _, kv := range got.Kvs {
-		text, ok := bytes.CutPrefix(kv.Value, protobufPrefix)
-		var u runtime.Unknown
-		var lease coordinationv1.Lease
-		if ok && u.Unmarshal(text) == nil && lease.Unmarshal(u.Raw) == nil && lease.Spec.RenewTime != nil {
-			return lease.Spec.RenewTime.UTC(), nil
+		if renewed := renewTime(kv.Value); !renewed.IsZero() {
+			return renewed, nil
 		}
 	}
 	return time.Time{}, nil
+}
+
+// renewTime returns when the stored Lease was renewed, or the zero time.
+func renewTime(value []byte) time.Time {
+	text, ok := bytes.CutPrefix(value, protobufPrefix)
+	var u runtime.Unknown
+	var lease coordinationv1.Lease
+	if !ok || u.Unmarshal(text) != nil || lease.Unmarshal(u.Raw) != nil || lease.Spec.RenewTime == nil {
+		return time.Time{}
+	}
+	return lease.Spec.RenewTime.UTC()
 }

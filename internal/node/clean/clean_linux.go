@@ -23,6 +23,7 @@ import (
 	"github.com/slipway/slipway/internal/node/kernel"
 	"github.com/slipway/slipway/internal/node/lock"
 	"github.com/slipway/slipway/internal/node/machine"
+	"github.com/slipway/slipway/internal/node/pods"
 	"github.com/slipway/slipway/internal/node/resource"
 )
 
@@ -92,7 +93,7 @@ func tearDown(ctx context.Context, m machine.Machine, inv *inventory.Inventory, 
 	}); err != nil {
 		return err
 	}
-	if err := step(p, "pods", func() error { return killPods(ctx, m) }); err != nil {
+	if err := step(p, "pods", func() error { return pods.KillAll(ctx, m) }); err != nil {
 		return err
 	}
 	if err := step(p, "mounts", func() error { return unmountAll(p) }); err != nil {
@@ -110,7 +111,7 @@ func tearDown(ctx context.Context, m machine.Machine, inv *inventory.Inventory, 
 	)
 	// The steps that follow delete files, so etcd's data must be safe first.
 	if unsafe := step(p, "etcd data", func() error {
-		if err := etcddata.MoveAside(m, c.Purge); err != nil {
+		if err := etcddata.MoveAside(m, inv.Owner(), c.Purge); err != nil {
 			return err
 		}
 		return etcddata.ChownAsideToRoot(m)

@@ -54,7 +54,7 @@ func TestCleanKeepsEtcdAndTheOwnersFilesOnTheDataDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := resource.NewPass(m, inv, node.State{})
-	err = errors.Join(mountDataDirectory(t.Context(), p), etcddata.MoveAside(m, false), removeBindMounts(t.Context(), p))
+	err = errors.Join(mountDataDirectory(t.Context(), p), etcddata.MoveAside(m, node.Owner{}, false), removeBindMounts(t.Context(), p))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +94,7 @@ func TestCleanKeepsForeignDirectoriesAndArchivesInTheDataDirectory(t *testing.T)
 		inv.Entries = append(inv.Entries, &inventory.Entry{ID: node.KindMount.ID(dir), Source: layout.DataSource("/data", dir), Made: true})
 	}
 	p := resource.NewPass(m, inv, node.State{})
-	if err := errors.Join(mountDataDirectory(t.Context(), p), etcddata.MoveAside(m, true), removeBindMounts(t.Context(), p)); err != nil {
+	if err := errors.Join(mountDataDirectory(t.Context(), p), etcddata.MoveAside(m, node.Owner{}, true), removeBindMounts(t.Context(), p)); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range stays {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/distro/addons/rmtree"
+	"github.com/slipway/slipway/internal/base/boltfile"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/scratch"
@@ -32,6 +33,11 @@ const trialPrefix = "copy-"
 // data is. The data itself is not changed. The error is only that of ctx: other failures are in the result.
 func Check(ctx context.Context, m machine.Machine) (s node.EtcdCheck, err error) {
 	if !HasLog(m) {
+		database := m.Path(layout.EtcdMember, "snap", "db")
+		if s.HasData = etcd.IsUsed(database); s.HasData {
+			s.Broken = "the log is missing from " + layout.EtcdWAL
+			s.Revision, _ = etcd.ReadRevision(database) // it may be damaged, too
+		}
 		return s, nil
 	}
 	s.HasData = true
@@ -128,7 +134,10 @@ func startTrial(ctx context.Context, m machine.Machine, dir, name string, room i
 	if t.last, err = etcd.CommitWAL(filepath.Join(t.member(), "wal")); err != nil {
 		return nil, &brokenError{err.Error()}
 	}
-	t.members, _ = etcd.ReadMembers(t.database()) // etcd decides whether the database is damaged
+	if err := t.checkDatabase(); err != nil {
+		return nil, err
+	}
+	t.members, _ = etcd.ReadMembers(t.database()) // etcd rebuilds a missing database from its log
 	log, err := os.OpenFile(filepath.Join(dir, "log"), os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {
 		return nil, err
@@ -158,6 +167,27 @@ func startTrial(ctx context.Context, m machine.Machine, dir, name string, room i
 		return nil, errors.Join(err, t.kill())
 	}
 	return t, nil
+}
+
+// checkDatabase finds the damage with which etcd would start: pages that it does not read at once, and a log that has
+// lost entries which the database has. etcd would give their indexes to new writes, and skip those as applied. etcd
+// itself tells whether it can rebuild a database that is missing or empty.
+func (t *trial) checkDatabase() error {
+	if info, err := os.Stat(t.database()); err != nil || info.Size() == 0 {
+		return machine.Ignore(fs.ErrNotExist, err)
+	}
+	err := boltfile.Check(t.database())
+	if damaged, ok := errors.AsType[*boltfile.DamagedError](err); ok {
+		return &brokenError{"the database " + layout.EtcdMember + "/snap/db is damaged: " + damaged.Why}
+	}
+	if err != nil {
+		return err
+	}
+	applied, err := etcd.AppliedIndex(t.database())
+	if applied > t.last.Index {
+		return &brokenError{fmt.Sprintf("the log is damaged: it ends with entry %d, and the database has entry %d", t.last.Index, applied)}
+	}
+	return err
 }
 
 func (t *trial) member() string { return filepath.Join(t.dir, "data", "member") }

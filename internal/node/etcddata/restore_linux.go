@@ -42,7 +42,7 @@ func Restore(ctx context.Context, m machine.Machine, s node.EtcdRestoreRequest, 
 		return fmt.Errorf("etcd-restore: %q is no name of a restore", s.ID)
 	}
 	beside := m.Path(layout.Etcd, "restore-"+s.ID)
-	return replace(ctx, m, s.ID, beside, "restored from the snapshot", func() error {
+	return replace(ctx, m, s.ID, s.Member, beside, "restored from the snapshot", func() error {
 		// Take the directory from etcd's user, who could otherwise change what root creates here. The next converge
 		// gives it back before etcd starts.
 		if err := os.MkdirAll(m.Path(layout.Etcd), 0o700); err != nil {
@@ -119,7 +119,7 @@ func Recover(ctx context.Context, m machine.Machine, v node.EtcdRecoverRequest) 
 		return fmt.Errorf("etcd-recover: %q is no name of a recovery", v.ID)
 	}
 	beside := m.Path(layout.Etcd, recoveryPrefix+v.ID)
-	return replace(ctx, m, v.ID, beside, fmt.Sprintf("is that of the only member, at revision %d", v.Revision), func() error {
+	return replace(ctx, m, v.ID, v.Member, beside, fmt.Sprintf("is that of the only member, at revision %d", v.Revision), func() error {
 		// The mark is written last: with it the copy is whole, and the data that it was made of may be moved aside
 		// already.
 		id, err := readOrigin(filepath.Join(beside, "data", "member"))
@@ -216,10 +216,10 @@ func readOrigin(member string) (id string, err error) {
 // operationID matches the ID of a restore or a recovery. It becomes part of a path.
 var operationID = regexp.MustCompile(`^[0-9A-Za-z-]+$`)
 
-// replace replaces the member's data for the operation id. build must create the new data, marked with id, at
+// replace replaces the named member's data for the operation id. build must create the new data, marked with id, at
 // data/member in the directory beside. The old data is moved aside. Data that has this id already is kept. done is the
 // message of the final event. etcd must be stopped. After an interruption, call it again.
-func replace(ctx context.Context, m machine.Machine, id, beside, done string, build func() error) error {
+func replace(ctx context.Context, m machine.Machine, id, name, beside, done string, build func() error) error {
 	release, err := lock.Acquire(ctx, m)
 	if err != nil {
 		return err
@@ -238,7 +238,7 @@ func replace(ctx context.Context, m machine.Machine, id, beside, done string, bu
 	if err := build(); err != nil {
 		return err
 	}
-	if err := swapIn(m, filepath.Join(beside, "data", "member"), was.HasData); err != nil {
+	if err := swapIn(m, name, filepath.Join(beside, "data", "member"), was.HasData); err != nil {
 		return err
 	}
 	m.Emit(event.Event{Kind: event.Changed, Subject: "etcd data", Message: done})
@@ -251,7 +251,7 @@ const AsidePrefix = "removed-"
 
 // MoveAside moves the member's data to [layout.Removed], or to a directory in [layout.Etcd] if that is on another disk.
 // If purge is set, it deletes the data instead. Missing data is not an error.
-func MoveAside(m machine.Machine, purge bool) error {
+func MoveAside(m machine.Machine, owner node.Owner, purge bool) error {
 	if purge {
 		return purgeMember(m)
 	}
@@ -275,10 +275,14 @@ func MoveAside(m machine.Machine, purge bool) error {
 			return err
 		}
 	}
-	m.Emit(event.Event{
-		Kind: event.Warning, Subject: "etcd data",
-		Message: "moved to " + to + ": delete it when the cluster is not wanted any more",
-	})
+	var flags []string
+	if !node.IsCopyID(owner.Cluster) { // on clean machines, a restore makes a copy unless it is told otherwise
+		flags = append(flags, "--accept replace-original")
+	}
+	if m.Exists(layout.LocalState) {
+		flags = append(flags, "--here")
+	}
+	m.Emit(event.Event{Kind: event.Warning, Subject: "etcd data", Message: node.DescribeEtcdAside(owner.Node, to, flags...)})
 	return nil
 }
 
@@ -325,7 +329,7 @@ func purgeMember(m machine.Machine) error {
 }
 
 // swapIn moves the member's data aside if it is there, and renames data into its place.
-func swapIn(m machine.Machine, data string, there bool) error {
+func swapIn(m machine.Machine, name, data string, there bool) error {
 	place := m.Path(layout.EtcdMember)
 	if there {
 		// Within the same disk, and by the name under which destroy, too, leaves data that cannot be made again.
@@ -339,7 +343,7 @@ func swapIn(m machine.Machine, data string, there bool) error {
 		if err := durable.Rename(place, filepath.Join(aside, "member")); err != nil {
 			return err
 		}
-		m.Emit(event.Event{Kind: event.Changed, Subject: "etcd data", Message: "what was there was moved to " + aside})
+		m.Emit(event.Event{Kind: event.Changed, Subject: "etcd data", Message: "what was there was " + node.DescribeEtcdAside(name, aside)})
 	}
 	return durable.Rename(data, place)
 }

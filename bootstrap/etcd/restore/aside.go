@@ -1,0 +1,165 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/scratch"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/statedir"
+	"github.com/slipway/slipway/pki"
+)
+
+// open opens what [Options.Path] names: an archive, a snapshot, or the data of a member, here or on a machine.
+func (r *Restore) open(ctx context.Context) (*source, error) {
+	largest := maxSnapshotSize(r.fleet)
+	if name, path, ok := cutMachine(r.options.Path); ok {
+		return openData(r.options.Path, largest, func(to io.Writer) error { return r.salvageOn(ctx, name, path, to) })
+	}
+	return openLocal(ctx, r.options.Path, r.options.Identities, largest)
+}
+
+// openLocal is like [openSource], but also opens the data of a member.
+func openLocal(ctx context.Context, path string, identities []string, largest int64) (*source, error) {
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return nil, err
+	}
+	if isMemberData(path) {
+		return openData(path, largest, func(to io.Writer) error { return salvageHere(ctx, path, to) })
+	}
+	return openSource(path, identities, largest)
+}
+
+// cutMachine splits NODE:/PATH. As for scp, a slash before the colon makes it the path of a local file.
+func cutMachine(place string) (name, path string, ok bool) {
+	name, path, ok = strings.Cut(place, ":/")
+	return name, "/" + path, ok && !strings.Contains(name, "/")
+}
+
+// isMemberData reports whether path is a directory, or a database without the checksum that makes it a snapshot.
+func isMemberData(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	return err == nil && (info.IsDir() || isDatabase(f) && info.Size()%etcd.BlockSize == 0)
+}
+
+func salvageHere(ctx context.Context, path string, to io.Writer) error {
+	if err := etcd.Salvage(ctx, path, os.TempDir(), to); err != nil {
+		return exit.New(exit.Input, err.Error(), "restore a backup, or the data of another member")
+	}
+	return nil
+}
+
+// salvageOn writes a snapshot of the data at path on the named machine.
+func (r *Restore) salvageOn(ctx context.Context, name, path string, to io.Writer) error {
+	nodes := r.fleet.Cluster.Nodes
+	i := slices.IndexFunc(nodes, func(n config.Node) bool { return n.Name == name })
+	if i < 0 {
+		return exit.New(exit.Input, fmt.Sprintf("the cluster has no node %q", name),
+			"copy "+path+" from that machine to this one, and restore the copy")
+	}
+	m := r.fleet.NewMachine(nodes[i])
+	err := m.ReachAnyOwner(ctx)
+	if err == nil {
+		err = m.CheckOwner()
+	}
+	if err == nil {
+		err = m.Agent.SalvageEtcd(ctx, path, to)
+	}
+	return fleet.NodeError(name, err)
+}
+
+// openData opens the snapshot that salvage makes of a member's data. name is what messages call it.
+func openData(name string, largest int64, salvage func(io.Writer) error) (_ *source, err error) {
+	dir, err := scratch.New(os.TempDir(), "slipway-restore-")
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, dir.Remove())
+		}
+	}()
+	f, err := os.Create(dir.Path("snapshot.db"))
+	if err != nil {
+		return nil, err
+	}
+	to := &boundedWriter{to: f, left: largest}
+	if err = salvage(to); to.left < 0 {
+		err = tooLargeError(name, largest-to.left, largest)
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	s, err := openSnapshot(f, name, largest)
+	if err != nil {
+		return nil, err
+	}
+	s.close = func() error { return errors.Join(f.Close(), dir.Remove()) }
+	return s, nil
+}
+
+// boundedWriter fails once it has got more than left bytes, because a machine can send any amount.
+type boundedWriter struct {
+	to   io.Writer
+	left int64
+}
+
+func (w *boundedWriter) Write(p []byte) (int, error) {
+	if w.left -= int64(len(p)); w.left < 0 {
+		return 0, io.ErrShortWrite
+	}
+	return w.to.Write(p)
+}
+
+// findKeptState returns the newest state directory that destroy or reset has moved aside, and whose keys have the
+// authority ca, in PEM. stateDir is the place of the cluster's own. It returns nil if there is none.
+func findKeptState(local fleet.Local, stateDir, ca string) (path string, keys *pki.Set, err error) {
+	trusted, err := pki.FromCACertificate([]byte(ca))
+	if err != nil {
+		return "", nil, nil //nolint:nilerr // no keys fit data without an authority
+	}
+	parent, prefix, inside := filepath.Dir(stateDir), filepath.Base(stateDir)+statedir.DestroyedSuffix, ""
+	if stateDir == local.Path(layout.LocalState) {
+		parent, prefix, inside = local.Path(layout.Removed), "", "state"
+	}
+	list, err := os.ReadDir(parent)
+	if errors.Is(err, os.ErrNotExist) {
+		return "", nil, nil
+	}
+	for _, e := range slices.Backward(list) { // the names end with the time
+		if !strings.HasPrefix(e.Name(), prefix) {
+			continue
+		}
+		path := filepath.Join(parent, e.Name(), inside)
+		// What cannot be read may be of any cluster, and must not keep this one from being restored.
+		if keys, err := loadKeys(path); err == nil && keys.CAStatuses()[trusted.CAHash()] != pki.CAUnknown {
+			return path, keys, nil
+		}
+	}
+	return "", nil, err
+}
+
+func loadKeys(stateDir string) (*pki.Set, error) {
+	dir, err := statedir.OpenReadOnly(stateDir)
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close()
+	return dir.Load()
+}
