@@ -47,7 +47,11 @@ func New(h host.Host, binaries Binaries) *Agent {
 	return &Agent{Host: h, binaries: binaries, Peer: Peer{Peers: NewPeers(), Sink: event.Discard}}
 }
 
-// call runs one `slipway node` command on the machine. It installs the binary first if that is missing.
+// errWasDamaged is the error of a command whose binary was damaged, and has been replaced since.
+var errWasDamaged = errors.New("the slipway binary on the machine was damaged, and has been replaced: run the command again")
+
+// call runs one `slipway node` command on the machine. It installs the binary first if that is missing. If the command
+// fails because the binary is damaged, call replaces it, and returns [errWasDamaged].
 func (a *Agent) call(ctx context.Context, stdin io.Reader, stdout io.Writer, verb ...string) error {
 	program, err := a.ensureBinary(ctx)
 	if err != nil {
@@ -71,7 +75,13 @@ func (a *Agent) call(ctx context.Context, stdin io.Reader, stdout io.Writer, ver
 	if len(request) > 0 {
 		args = slices.Insert(args, 0, "env")
 	}
-	return a.run(ctx, host.Command{Args: args, Stdin: stdin, Stdout: stdout, Root: true})
+	err = a.run(ctx, host.Command{Args: args, Stdin: stdin, Stdout: stdout, Root: true})
+	if replaced, unchecked := a.replaceIfDamaged(ctx, program, err); replaced {
+		return errWasDamaged
+	} else if unchecked != nil {
+		return errors.Join(err, unchecked)
+	}
+	return err
 }
 
 // request runs a command that reads one JSON document and prints one, and decodes the response into out.
@@ -81,7 +91,11 @@ func (a *Agent) request(ctx context.Context, in, out any, verb ...string) error 
 		return err
 	}
 	var answer host.LimitedBuffer
-	if err := a.call(ctx, bytes.NewReader(text), &answer, verb...); err != nil {
+	if err = a.call(ctx, bytes.NewReader(text), &answer, verb...); errors.Is(err, errWasDamaged) {
+		answer = host.LimitedBuffer{}
+		err = a.call(ctx, bytes.NewReader(text), &answer, verb...)
+	}
+	if err != nil {
 		return err
 	}
 	if err := json.Unmarshal(answer.Bytes(), out); err != nil {

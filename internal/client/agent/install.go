@@ -48,11 +48,37 @@ func (a *Agent) findInstalled(ctx context.Context) (path string, installed bool,
 	if path, err = a.binary.InstallPath(); err != nil {
 		return "", false, err
 	}
-	err = a.run(ctx, host.Command{Args: []string{"test", "-x", path}, Root: true})
+	// A shell runs an empty file as a script that succeeds.
+	err = a.run(ctx, host.Command{Args: []string{"test", "-x", path, "-a", "-s", path}, Root: true})
 	if _, missing := asRunError(err); missing {
 		return path, false, nil
 	}
 	return path, err == nil, err
+}
+
+// replaceIfDamaged installs the binary at path again if failure is a crash, and the file does not have its digest. It
+// reports whether it has. To read the whole file before each command would take too long.
+func (a *Agent) replaceIfDamaged(ctx context.Context, path string, failure error) (replaced bool, err error) {
+	const goCrash, cannotExecute = 2, 126 // from the latter on, statuses are the shell's
+	if run, ok := asRunError(failure); !ok || run.Status >= 0 && run.Status != goCrash && run.Status < cannotExecute {
+		return false, nil
+	}
+	a.installMu.Lock()
+	defer a.installMu.Unlock()
+	if a.binary.open == nil { // path is only the guess of Observe, which asks again
+		return false, nil
+	}
+	digest, err := a.binary.SHA256()
+	if err != nil {
+		return false, err
+	}
+	out := host.LimitedBuffer{Limit: 1 << 10}
+	err = a.run(ctx, host.Command{Args: []string{"sha256sum", path}, Stdout: &out, Root: true})
+	if _, unreadable := asRunError(err); !unreadable && (err != nil || strings.HasPrefix(string(out.Bytes()), digest)) {
+		return false, err
+	}
+	err = a.uploadProgram(ctx, path)
+	return err == nil, err
 }
 
 // askArchitecture returns the architecture of the machine's kernel. It refuses one that is not supported.

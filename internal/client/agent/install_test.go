@@ -87,3 +87,26 @@ func wantNoFiles(t *testing.T, a *Agent) {
 		t.Errorf("left on the machine: %s%v", &out, err)
 	}
 }
+
+func TestDamagedBinaryIsReplaced(t *testing.T) {
+	for name, damage := range map[string]string{
+		"empty":   `: >$0`,
+		"zeroed":  `head -c 64 /dev/zero >$0`,
+		"crashes": `printf '#!/bin/sh\nkill -SEGV $$' >$0`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a := mountedMachine(t, "mount -o remount,exec /var/lib")
+			path, err := a.BinaryPath(t.Context())
+			if err == nil {
+				err = a.Host.Run(t.Context(), host.Command{Args: []string{"sh", "-c", damage, path}, Root: true})
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			if facts, err := New(a.Host, a.binaries).GatherFacts(t.Context(), node.FactsRequest{}); err != nil || facts.Hostname != path {
+				t.Errorf("the next command ran from %q, expected %s; error %v", facts.Hostname, path, err)
+			}
+		})
+	}
+}
