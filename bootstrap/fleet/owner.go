@@ -48,10 +48,13 @@ func (m *Machine) ReadOwner(ctx context.Context) error {
 		return err
 	}
 	var o node.Owner
-	if text, found := files[node.InventoryFile]; found {
-		if err := json.Unmarshal(text, &o); err != nil {
-			return fmt.Errorf("%s is damaged: %w; restore it from a backup, or install the machine again",
-				node.InventoryFile, err)
+	if text, found := files[node.InventoryFile]; found && json.Unmarshal(text, &o) != nil {
+		copied, err := ReadFiles(within, m, []string{node.InventoryCopy})
+		if err != nil {
+			return err
+		}
+		if json.Unmarshal(copied[node.InventoryCopy], &o) != nil {
+			return node.ErrInventoryLost
 		}
 	}
 	m.Facts.Copy, m.keyring = files[layout.Copy] != nil, files[pki.KeyringPath]

@@ -261,8 +261,8 @@ func (m Mount) Script() string {
 	if m.Source == m.Path {
 		return m.BindScript()
 	}
-	return fmt.Sprintf("grep -qFf %[1]s %[2]s || { echo %[1]s is missing or belongs to another node >&2; exit 1; }; ",
-		layout.DataMark(m.Source), InventoryFile) + m.BindScript()
+	return fmt.Sprintf("grep -qsFf %[1]s %[2]s %[3]s || { echo %[1]s is missing or belongs to another node >&2; exit 1; }; ",
+		layout.DataMark(m.Source), InventoryFile, InventoryCopy) + m.BindScript()
 }
 
 // BindScript is like [Mount.Script], but does not check the mark. The mount gets a peer group of its own, so that the

@@ -84,6 +84,13 @@ func (s State) WithFile(f File) State {
 // the fields of an [Owner].
 const InventoryFile = layout.Home + "/inventory.json"
 
+// InventoryCopy is read in place of an [InventoryFile] that is damaged. Nothing else knows how the machine was before.
+const InventoryCopy = layout.Home + "/inventory-copy.json"
+
+// ErrInventoryLost is the error about a machine whose [InventoryFile] and [InventoryCopy] are both damaged.
+var ErrInventoryLost = errors.New(InventoryFile + " is damaged, and so is its copy: " +
+	"install the machine's operating system again, and run `slipway apply`")
+
 // RecordFile is the path of a control plane's copy of the record of what was applied to the cluster.
 const RecordFile = layout.Home + "/record.json"
 

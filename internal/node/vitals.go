@@ -17,6 +17,7 @@ type Vitals struct {
 	Kernel       []string          `json:"kernel,omitempty"` // alarming messages of the last hour
 	Certificates CertificateReport `json:"certificates"`
 	Drift        []Change          `json:"drift,omitempty"` // differences from the last applied state
+	Damaged      []Damage          `json:"damaged,omitempty"`
 	Network      NetworkVitals     `json:"network"`
 	Fsync        time.Duration     `json:"fsync,omitempty"`     // 99th percentile for the log of its etcd member
 	Hung         []string          `json:"hung,omitempty"`      // checks that timed out
@@ -131,3 +132,13 @@ type Route struct {
 func (r Route) Captures(to netip.Prefix) bool {
 	return r.To.Overlaps(to) && (r.To.Bits() > to.Bits() || r.To == to && r.Drops)
 }
+
+// Damage is a file that its program cannot use any more. A converge moves it aside, and has it made anew.
+type Damage struct {
+	Unit string `json:"unit,omitempty"` // the program's systemd unit; "" for Slipway itself
+	Path string `json:"path"`
+	Why  string `json:"why"`
+}
+
+// String names the file and the damage.
+func (d Damage) String() string { return d.Path + " is damaged (" + d.Why + ")" }

@@ -3,6 +3,7 @@ package desired
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -118,7 +119,7 @@ func readRunningRules(ctx context.Context, i installedFiles) (all []flagfile.Rul
 	if i.Encryption != nil {
 		texts = append(texts, i.Encryption)
 	}
-	if files[node.LastStateFile] != nil {
+	if json.Valid(files[node.LastStateFile]) { // the apply replaces a damaged one
 		last, err := node.DecodeLastState(files[node.LastStateFile])
 		if err != nil {
 			return nil, err

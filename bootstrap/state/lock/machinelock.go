@@ -2,6 +2,7 @@ package lock
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"slices"
 	"time"
@@ -30,7 +31,7 @@ func GuardMachineLock(ctx context.Context, f *fleet.Fleet) error {
 	found := make([]*node.Operation, len(planes))
 	err := fleet.ForEach(planes, func(m *fleet.Machine) error {
 		files, err := fleet.ReadFiles(ctx, m, []string{node.OperationFile})
-		if text := files[node.OperationFile]; err == nil && len(text) > 0 {
+		if text := files[node.OperationFile]; err == nil && json.Valid(text) { // a damaged file locks nobody out
 			o, err := node.ParseOperation(text)
 			if err != nil {
 				return err

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/slipway/slipway/internal/base/layout"
@@ -31,7 +32,7 @@ func checkMachine(e *Evidence, m *Machine) []*finding {
 			seen("it has neither containerd nor a kubelet").maybeFrom(quorum.of("")). // it cannot join without one
 			fix("`slipway apply`; in a cluster made by hand: `slipway token create --print-join-command`"))
 	} else {
-		all = slices.Concat(all, checkCertificates(e, m), checkDrift(e, m), checkPrograms(e, m), checkNetwork(e, m))
+		all = slices.Concat(all, checkDamage(e, m), checkCertificates(e, m), checkDrift(e, m), checkPrograms(e, m), checkNetwork(e, m))
 	}
 	if m.Skew.Abs() > mostSkew {
 		all = append(all, advice(symptom.of(""), "its clock is %s off that of this computer", m.Skew.Abs().Round(time.Second)).
@@ -128,7 +129,23 @@ const restoreRoles = "an API server restores Kubernetes' own roles and bindings 
 // damagedCheckpoint matches the kubelet's error about a file in which it keeps the CPUs or the memory of its pods.
 var damagedCheckpoint = regexp.MustCompile(`could not restore state from checkpoint.*/((?:cpu|memory)_manager_state)`)
 
-// serviceRemedy returns the remedy for a systemd service that does not work.
+// checkDamage reports the files that a machine's programs cannot use any more.
+func checkDamage(e *Evidence, m *Machine) (out []*finding) {
+	for _, d := range m.Damaged {
+		f := warning(programKind(strings.TrimSuffix(d.Unit, ".service")).of(m.Name), "%s is damaged", d.Path).seen(d.Why)
+		switch f.Warning = d.Unit == ""; d.Unit {
+		case layout.ContainerdService:
+			f.fix("have the store moved aside and built again; all containers of the machine restart: %s", e.Repair)
+		default:
+			f.fix("have it moved aside and made again: %s", e.Repair)
+		}
+		out = append(out, f)
+	}
+	return out
+}
+
+// serviceRemedy returns the remedy for a systemd service that does not work. A machine that kubeadm made reports no
+// damaged files, so the log is searched for one.
 func serviceRemedy(p node.ProgramStatus) string {
 	if match := damagedCheckpoint.FindStringSubmatch(p.LastError); match != nil {
 		return fmt.Sprintf("pods that have CPUs or memory of their own must be restarted afterwards; on the machine: "+

@@ -106,3 +106,17 @@ func (c Client) underLease(ctx context.Context, do func(context.Context) error) 
 	}
 	return errors.Join(do(leased), end())
 }
+
+// collectGarbage waits until containerd has deleted what nothing refers to. Its API does that only when a lease ends.
+func (c Client) collectGarbage(ctx context.Context) error {
+	const id = leaseID + "-collect"
+	leases := leasesapi.NewLeasesClient(c.conn)
+	_, err := leases.Create(ctx, &leasesapi.CreateRequest{ID: id})
+	if err == nil || status.Code(err) == codes.AlreadyExists {
+		_, err = leases.Delete(ctx, &leasesapi.DeleteRequest{ID: id, Sync: true})
+	}
+	if err != nil {
+		return fmt.Errorf("have containerd collect its garbage: %w", err)
+	}
+	return nil
+}

@@ -28,7 +28,7 @@ const contentDir = layout.Containerd + "/io.containerd.content.v1.content"
 
 // ContentPath returns the path of the blob with that digest in containerd's content store.
 func ContentPath(m machine.Machine, digest string) string {
-	return m.Path(contentDir, "blobs/sha256", strings.TrimPrefix(digest, "sha256:"))
+	return m.Path(Blobs, "sha256", strings.TrimPrefix(digest, "sha256:"))
 }
 
 // HasBlob reports whether containerd's content store has a file for the blob. containerd need not run.

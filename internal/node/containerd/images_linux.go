@@ -49,8 +49,8 @@ func (c Client) Images(ctx context.Context) (list map[string]Image, down bool, e
 }
 
 // Unpacked reports whether the image with that config digest is unpacked, and whether its files are known to be synced
-// to disk. [Verify] ensures the latter.
-func (c Client) Unpacked(ctx context.Context, config string) (unpacked, synced bool, err error) {
+// to disk and have kept their size. [Verify] ensures the latter.
+func (c Client) Unpacked(ctx context.Context, m machine.Machine, config string) (unpacked, synced bool, err error) {
 	ctx, cancel := c.call(ctx)
 	defer cancel()
 	answer, err := contentapi.NewContentClient(c.conn).Info(ctx, &contentapi.InfoRequest{Digest: config})
@@ -65,12 +65,17 @@ func (c Client) Unpacked(ctx context.Context, config string) (unpacked, synced b
 		if !ok {
 			continue
 		}
-		stat, err := snapshotsapi.NewSnapshotsClient(c.conn).Stat(ctx, &snapshotsapi.StatSnapshotRequest{
+		_, err := snapshotsapi.NewSnapshotsClient(c.conn).Stat(ctx, &snapshotsapi.StatSnapshotRequest{
 			Snapshotter: name, Key: chain,
 		})
-		if status.Code(err) != codes.NotFound {
-			return err == nil, name != snapshotter || stat.GetInfo().GetLabels()[syncedLabel] != "", err
+		if status.Code(err) == codes.NotFound {
+			continue
 		}
+		if err != nil || name != snapshotter {
+			return err == nil, true, err
+		}
+		layers, err := c.statChain(ctx, chain)
+		return true, !slices.ContainsFunc(layers, func(l *snapshotsapi.Info) bool { return !isVerified(m, l) }), err
 	}
 	return false, false, nil
 }
@@ -126,6 +131,27 @@ func ImageDigests(ctx context.Context, m machine.Machine) (map[string]string, er
 		out[ref] = i.Digest
 	}
 	return out, nil
+}
+
+// IsTruncated reports whether unpacked files of the image with that manifest digest have become shorter.
+func IsTruncated(ctx context.Context, m machine.Machine, manifest string) (bool, error) {
+	var found ocispec.Manifest
+	if err := decodeContent(m, manifest, &found); err != nil {
+		return false, err
+	}
+	c, err := Dial(m)
+	if err != nil {
+		return false, err
+	}
+	defer c.Close()
+	ctx, cancel := c.call(ctx)
+	defer cancel()
+	config, err := contentapi.NewContentClient(c.conn).Info(ctx, &contentapi.InfoRequest{Digest: found.Config.Digest.String()})
+	if err != nil {
+		return false, err
+	}
+	layers, err := c.statChain(ctx, config.Info.GetLabels()[snapshotLabel+snapshotter])
+	return slices.ContainsFunc(layers, func(l *snapshotsapi.Info) bool { return loss(m, l).bytes > 0 }), err
 }
 
 // upperLabel names the directory of a layer's own files. containerd.toml asks for it.

@@ -187,7 +187,20 @@ type layer struct {
 
 // unpack makes the layer's snapshot, unless there is one. A snapshot bears its name only once it is complete and
 // on the disk: containerd syncs its record of a snapshot, but not the files, unless it is asked to.
-func (c Client) unpack(ctx context.Context, m machine.Machine, l layer) (err error) {
+func (c Client) unpack(ctx context.Context, m machine.Machine, l layer) error {
+	err := c.tryUnpack(ctx, m, l)
+	if status.Code(err) != codes.AlreadyExists {
+		return err
+	}
+	// containerd has begun with an empty database, and its snapshotter still has the names from before. They are
+	// collected once any snapshot was removed, as that of the first try was.
+	if err := c.collectGarbage(ctx); err != nil {
+		return err
+	}
+	return c.tryUnpack(ctx, m, l)
+}
+
+func (c Client) tryUnpack(ctx context.Context, m machine.Machine, l layer) (err error) {
 	snapshots := snapshotsapi.NewSnapshotsClient(c.conn)
 	labels := map[string]string{targetLabel: l.chain.String(), diffLabel: l.diff.String()}
 	if l.parent != "" {
@@ -224,6 +237,9 @@ func (c Client) unpack(ctx context.Context, m machine.Machine, l layer) (err err
 		Snapshotter: snapshotter, Name: l.chain.String(), Key: key, Labels: labels,
 	})
 	if err != nil {
+		return err
+	}
+	if err := c.markVerified(ctx, m, l.chain.String()); err != nil {
 		return err
 	}
 	return c.label(ctx, l.blob.Digest.String(), map[string]string{uncompressedLabel: l.diff.String()})

@@ -15,7 +15,6 @@ import (
 	snapshotsapi "github.com/containerd/containerd/api/services/snapshots/v1"
 	"github.com/opencontainers/go-digest"
 	"golang.org/x/sys/unix"
-	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/durable"
@@ -29,7 +28,7 @@ import (
 const syncedLabel = "slipway.dev/synced"
 
 // Verify compares the unpacked files of an image with its layers in containerd's store, repairs those that differ, and
-// marks the snapshots as synced. It skips snapshots that have the mark.
+// marks the snapshots as synced. It skips snapshots that have the mark, unless their files have become shorter.
 func Verify(ctx context.Context, m machine.Machine, i *node.Image) error {
 	c, err := Dial(m)
 	if err != nil {
@@ -50,7 +49,7 @@ func Verify(ctx context.Context, m machine.Machine, i *node.Image) error {
 func (c Client) verify(ctx context.Context, m machine.Machine, l layer) error {
 	snapshots, chain := snapshotsapi.NewSnapshotsClient(c.conn), l.chain.String()
 	stat, err := snapshots.Stat(ctx, &snapshotsapi.StatSnapshotRequest{Snapshotter: snapshotter, Key: chain})
-	if err != nil || stat.Info.GetLabels()[syncedLabel] != "" {
+	if err != nil || isVerified(m, stat.Info) {
 		return err
 	}
 	dir, err := layerDir(stat.Info)
@@ -68,10 +67,7 @@ func (c Client) verify(ctx context.Context, m machine.Machine, l layer) error {
 	if err := durable.SyncFS(m.Path(dir)); err != nil {
 		return err
 	}
-	_, err = snapshots.Update(ctx, &snapshotsapi.UpdateSnapshotRequest{Snapshotter: snapshotter,
-		Info:       &snapshotsapi.Info{Name: chain, Labels: map[string]string{syncedLabel: "true"}},
-		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"labels." + syncedLabel}}})
-	return err
+	return c.markVerified(ctx, m, chain)
 }
 
 // repairLayer gives the regular files below dir the content that they have in the layer at blobPath, and returns how

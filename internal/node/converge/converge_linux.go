@@ -22,6 +22,7 @@ import (
 	"github.com/slipway/slipway/internal/node/lock"
 	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/node/resource"
+	"github.com/slipway/slipway/internal/node/stores"
 )
 
 // Converge changes the machine until it matches s. It deletes Slipway's resources that s no longer has, applies the
@@ -58,6 +59,13 @@ func converge(ctx context.Context, m machine.Machine, s node.State, before, afte
 		return err
 	}
 	if err := inv.Owner().Admit(s.Owner()); err != nil {
+		return err
+	}
+	damaged, err := stores.Find(ctx, m, stores.Own)
+	if err != nil {
+		return err
+	}
+	if err := stores.MoveAside(ctx, m, damaged); err != nil {
 		return err
 	}
 	changes, err := diff(ctx, m, inv, s)

@@ -13,11 +13,12 @@ import (
 	"github.com/slipway/slipway/internal/node/inventory"
 	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/node/resource"
+	"github.com/slipway/slipway/internal/node/stores"
 )
 
 // Diff returns the changes that [Converge] would make for s: the [node.UnfinishedID] change if there is one, then
-// deletions, newest first, then the resources of s in order. It changes nothing and takes no lock. It refuses a machine
-// of another cluster or node.
+// Slipway's damaged files, then deletions, newest first, then the resources of s in order. It changes nothing and takes
+// no lock. It refuses a machine of another cluster or node.
 func Diff(ctx context.Context, m machine.Machine, s node.State) ([]node.Change, error) {
 	s, err := keepHost(m, s)
 	if err != nil {
@@ -62,7 +63,14 @@ func diff(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s no
 	if err != nil {
 		return nil, err
 	}
-	return append(deletes, changes...), nil
+	damaged, err := stores.Find(ctx, m, stores.Own)
+	var repairs []node.Change
+	for _, d := range damaged {
+		repairs = append(repairs, node.Change{
+			ID: node.KindFile.ID(d.Path), Action: node.Update, Reason: "it is damaged (" + d.Why + "), and is moved aside",
+		})
+	}
+	return slices.Concat(repairs, deletes, changes), err
 }
 
 // orphanChanges shows what would be deleted.

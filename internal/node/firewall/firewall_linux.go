@@ -389,10 +389,11 @@ func lock(m machine.Machine) (unlock func(), err error) {
 
 func path(m machine.Machine, name string) string { return m.Path(dir, name+".json") }
 
-// read decodes a saved file into value. It leaves value as it is if there is no such file.
+// read decodes a saved file into value. It leaves value as it is if there is no such file, or if it is damaged: a
+// converge then moves it aside.
 func read(m machine.Machine, name string, value any) error {
 	text, err := os.ReadFile(path(m, name))
-	if err != nil {
+	if err != nil || !json.Valid(text) {
 		return machine.Ignore(fs.ErrNotExist, err)
 	}
 	if err := json.Unmarshal(text, value); err != nil {

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/slipway/slipway/distro/kube/netdump"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/format"
@@ -56,13 +58,18 @@ type Entry struct {
 
 func inventoryPath(m machine.Machine) string { return m.Path(node.InventoryFile) }
 
-// Read returns the machine's inventory, or an empty one if there is no file. It fails if the file is damaged or has
-// another version.
+// Read returns the machine's inventory, or an empty one if there is no file. It reads the copy if the file is
+// damaged. It fails if both are, or if the file has another version.
 func Read(m machine.Machine) (*Inventory, error) {
 	path := inventoryPath(m)
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return &Inventory{Version: inventoryVersion}, nil
+	}
+	if errors.Is(err, unix.EIO) || err == nil && !json.Valid(b) {
+		if b, err = os.ReadFile(m.Path(node.InventoryCopy)); err != nil || !json.Valid(b) {
+			return nil, node.ErrInventoryLost
+		}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read inventory: %w", err)
@@ -77,7 +84,7 @@ func Read(m machine.Machine) (*Inventory, error) {
 	return inv, nil
 }
 
-// Write atomically replaces the machine's inventory file, and syncs it.
+// Write atomically replaces the machine's inventory file and its copy, and syncs them.
 func Write(m machine.Machine, inv *Inventory) error {
 	inv.Version = inventoryVersion
 	b, err := json.MarshalIndent(inv, "", " ")
@@ -88,8 +95,10 @@ func Write(m machine.Machine, inv *Inventory) error {
 	if err := durable.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return fmt.Errorf("write inventory: %w", err)
 	}
-	if err := durable.WriteFile(path, b, 0o600); err != nil {
-		return fmt.Errorf("write inventory: %w", err)
+	for _, path := range []string{m.Path(node.InventoryCopy), path} {
+		if err := durable.WriteFile(path, b, 0o600); err != nil {
+			return fmt.Errorf("write inventory: %w", err)
+		}
 	}
 	return nil
 }

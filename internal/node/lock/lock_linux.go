@@ -206,10 +206,11 @@ func Release(ctx context.Context, m machine.Machine, o node.Operation) error {
 	return durable.Remove(m.Path(node.OperationFile))
 }
 
-// ReadOperation returns the operation that has claimed the machine, or nil if there is none.
+// ReadOperation returns the operation that has claimed the machine, or nil if there is none. A damaged file counts as
+// none: an operator who still works learns from the next request that the claim is gone.
 func ReadOperation(m machine.Machine) (*node.Operation, error) {
 	text, err := os.ReadFile(m.Path(node.OperationFile))
-	if err != nil {
+	if err != nil || !json.Valid(text) {
 		return nil, machine.Ignore(fs.ErrNotExist, err)
 	}
 	return node.ParseOperation(text)

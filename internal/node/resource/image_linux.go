@@ -58,6 +58,9 @@ func (p *Pass) ResetImages() {
 func (i image) diff(ctx context.Context, p *Pass) (*node.Change, error) {
 	want := i.Manifest.Digest
 	missing := &node.Change{Action: node.Create, After: want, Blobs: node.Resource{Image: i.Image}.Blobs()}
+	if damaged, err := p.findDamage(ctx, layout.ContainerdService); err != nil || len(damaged) > 0 {
+		return missing, err // the store is about to be moved aside
+	}
 	list, err := p.imageList(ctx)
 	if err != nil {
 		return nil, err
@@ -76,7 +79,7 @@ func (i image) diff(ctx context.Context, p *Pass) (*node.Change, error) {
 	if got.Digest != want {
 		return missing, nil
 	}
-	unpacked, synced, err := list.client.Unpacked(ctx, i.config())
+	unpacked, synced, err := list.client.Unpacked(ctx, p.Machine, i.config())
 	switch {
 	case err != nil:
 		return nil, err

@@ -82,6 +82,8 @@ type Pass struct {
 	labels    map[labeledPath]selinux.Label // nil: not asked yet, or no SELinux
 	images    *imageList                    // nil: not asked yet
 
+	damage map[string][]node.Damage // by unit; no entry: not looked for yet
+
 	onlyLabelDiffers map[node.ResourceID]bool
 
 	imageRepair sync.Mutex // binaries are applied at once, and several may be the same file of an image
@@ -91,6 +93,7 @@ type Pass struct {
 func NewPass(m machine.Machine, inv *inventory.Inventory, s node.State) *Pass {
 	p := &Pass{
 		Machine: m, Inventory: inv, resources: map[node.ResourceID]node.Resource{}, differs: map[node.ResourceID]bool{},
+		damage: map[string][]node.Damage{},
 		taking: s.TakeOver && (inv.Found == nil || inventory.TakenOver(m, s.Cluster)),
 	}
 	p.digestKey, p.onlyLabelDiffers, p.edited = s.DigestKey, map[node.ResourceID]bool{}, map[node.ResourceID]bool{}

@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/inventory"
 	"github.com/slipway/slipway/internal/node/machine"
+	"github.com/slipway/slipway/internal/node/stores"
 )
 
 type unit struct{ *node.Unit }
@@ -30,11 +31,20 @@ func (u unit) diff(ctx context.Context, p *Pass) (*node.Change, error) {
 	if err != nil {
 		return nil, err
 	}
+	damaged, err := p.findDamage(ctx, u.Name)
+	if err != nil {
+		return nil, err
+	}
 	c := &node.Change{Before: s.String(), After: "active, enabled"}
 	changed := u.changedInputs(p)
 	switch {
 	case s.Load == "not-found":
 		c.Action, c.Before = node.Create, ""
+	case len(damaged) > 0: // it is as good as stopped, even if it runs
+		c.Action, c.Reason = node.Start, damaged[0].String()+", and is moved aside"
+		if u.Name == layout.ContainerdService {
+			c.Reason += " with the whole store: all containers restart, and images that were loaded by hand are gone"
+		}
 	case s.Load == "masked":
 		c.Action, c.Reason = node.Start, "masked"
 	case s.Active == "failed" || s.Active == "inactive" || s.Sub == "auto-restart":
@@ -161,6 +171,9 @@ func (u unit) apply(ctx context.Context, p *Pass) error {
 			return err
 		}
 	}
+	if err := u.moveDamageAside(ctx, p); err != nil {
+		return err
+	}
 	if err := u.deleteStaleCheckpoints(ctx, p); err != nil {
 		return err
 	}
@@ -235,6 +248,31 @@ func (u unit) deleteStaleCheckpoints(ctx context.Context, p *Pass) error {
 	}
 	p.Inventory.Entry(u.id()).Checkpoints = u.Checkpoints
 	return inventory.Write(p.Machine, p.Inventory)
+}
+
+// findDamage returns the damaged files of a unit. It looks for them once.
+func (p *Pass) findDamage(ctx context.Context, unit string) (found []node.Damage, err error) {
+	found, known := p.damage[unit]
+	if !known {
+		if found, err = stores.Find(ctx, p.Machine, unit); err != nil {
+			return nil, err
+		}
+		p.damage[unit] = found
+	}
+	return found, nil
+}
+
+// moveDamageAside stops the unit if it has damaged files, and moves them aside. The caller must start the unit.
+func (u unit) moveDamageAside(ctx context.Context, p *Pass) error {
+	damaged := p.damage[u.Name]
+	if len(damaged) == 0 {
+		return nil
+	}
+	if _, err := machine.Output(ctx, nil, "systemctl", "stop", "--", u.Name); err != nil {
+		return err
+	}
+	delete(p.damage, u.Name)
+	return stores.MoveAside(ctx, p.Machine, damaged)
 }
 
 // unitStatus is what systemd says of one unit.

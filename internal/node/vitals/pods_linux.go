@@ -248,6 +248,28 @@ func askRuntime(ctx context.Context, m machine.Machine) error {
 	return err
 }
 
+// changedImages returns the [missingImages], and those of Slipway's images whose unpacked files have become shorter.
+func changedImages(ctx context.Context, m machine.Machine) ([]node.Change, error) {
+	changes, err := missingImages(ctx, m)
+	if err != nil || len(changes) > 0 {
+		return changes, err
+	}
+	inv, err := inventory.Read(m)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range inv.Entries {
+		if e.ID.Kind() != node.KindImage || e.SHA256 == "" {
+			continue
+		}
+		truncated, unchecked := containerd.IsTruncated(ctx, m, e.SHA256)
+		if err = errors.Join(err, unchecked); truncated {
+			changes = append(changes, node.Change{ID: e.ID, Action: node.Update, Reason: "its unpacked files were emptied or cut short"})
+		}
+	}
+	return changes, err
+}
+
 // missingImages returns the images that Slipway has imported and that containerd no longer has. No registry has them.
 func missingImages(ctx context.Context, m machine.Machine) (missing []node.Change, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)

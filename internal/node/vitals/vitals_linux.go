@@ -28,6 +28,7 @@ import (
 	"github.com/slipway/slipway/internal/node/facts"
 	"github.com/slipway/slipway/internal/node/inventory"
 	"github.com/slipway/slipway/internal/node/machine"
+	"github.com/slipway/slipway/internal/node/stores"
 )
 
 // A program counts as hung after requestTimeout. A check is abandoned after checkTimeout.
@@ -60,6 +61,7 @@ func Collect(ctx context.Context, m machine.Machine, volumes string) node.Vitals
 			return facts.ReportCertificates(ctx, m, node.CertificateRequest{}), nil
 		}),
 		start(ctx, m, "changed files", &v.Drift, converge.Drift),
+		start(ctx, m, "damaged files", &v.Damaged, stores.FindAll),
 		start(ctx, m, "etcd's size and speed", &member, etcdMetrics),
 		start(ctx, m, "CNI files", &n.CNI, cniTrouble),
 		start(ctx, m, "the way to the API", &n.API, apiTrouble),
@@ -73,7 +75,7 @@ func Collect(ctx context.Context, m machine.Machine, volumes string) node.Vitals
 		start(ctx, m, "firewall", &rules, readRuleset),
 		start(ctx, m, "iptables-legacy", &legacy, legacyDrops),
 		start(ctx, m, "network settings", &n.Settings, networkSettings),
-		start(ctx, m, "images", &images, missingImages),
+		start(ctx, m, "images", &images, changedImages),
 	} {
 		if err := finish(); errors.Is(err, errHung) {
 			v.Hung = append(v.Hung, err.Error())

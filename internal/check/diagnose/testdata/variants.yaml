@@ -159,6 +159,20 @@
         drift: [{id: file /a.crt, action: update, before: "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----"}]
   first: 'warning w-1: file /a.crt was changed'
 
+- name: containerd's database is damaged
+  patch:
+    Machines:
+      w-1:
+        services: {containerd: {trouble: fails to start}, kubelet: {trouble: fails to start}}
+        damaged: [{unit: containerd.service, path: /var/lib/containerd/io.containerd.metadata.v1.bolt/meta.db, why: invalid database}]
+  first: 'failure w-1: /var/lib/containerd/.*/meta.db is damaged'
+  effect: containerd fails to start
+
+- name: the inventory is damaged
+  patch:
+    Machines: {w-1: {damaged: [{path: /var/lib/slipway/inventory.json, why: the file is empty}]}}
+  first: 'warning w-1: /var/lib/slipway/inventory.json is damaged'
+
 - name: an add-on is gone
   patch:
     Drift: [{ID: DaemonSet kube-system/flannel, Create: true}]
