@@ -101,7 +101,7 @@ func TestDamagedEtcd(t *testing.T) {
 		})
 		back := c.wayBack(c.want(0, restore...))
 		wantSecrets("a")
-		c.says(c.run(back...), 1, "cp-1", "snap/db: it is damaged")
+		c.says(c.run(back...), 3, "cp-1", "snap/db: it is damaged")
 	})
 	c.step("what a restore has moved aside", func(*testing.T) {
 		write("b")

@@ -39,7 +39,7 @@ func agentVerbs() []*cobra.Command {
 		[]*cobra.Command{
 			newNodeFacts(), newNodeVitals(), newNodeDiff(), newNodeObserve(), newNodeAwait(), newNodePing(), newNodeProbe(),
 			newNodeEtcdOrigin(), newNodeDisk(), newNodeImages(), newNodeMissing(), newNodeServe(), newNodeArchives(),
-			newNodeTunnel(),
+			newNodeTunnel(), newNodeEtcdSalvage(),
 		},
 		// The machine's own timers and pods start these.
 		[]*cobra.Command{
@@ -52,7 +52,6 @@ func agentVerbs() []*cobra.Command {
 			newNodeRestartKubelet(), newNodeEtcdMoveAside(), newNodeEtcdRestoreManifest(),
 			newNodeClaim(), newNodeRelease(), newNodeRecord(), newNodeReplaceOriginal(), newNodeForgetUntranslated(),
 			newNodeEtcdRestore(), newNodeEtcdCheck(), newNodeEtcdSnapshot(), newNodeEtcdRecover(), newNodeReadArchive(),
-			newNodeEtcdSalvage(),
 			newNodeStore(), newNodeFetch(), newNodeLoadImages(), newNodeRemoveImages(), newNodeDeleteImages(),
 			newNodeMergeAccess(), newNodeRestartAPIServer(),
 			newNodeKill(), newNodeSever(), newNodeFill(), newNodeMend(), newNodeRenew(),

@@ -15,7 +15,7 @@ import (
 func TestMachineRefusesOtherOwners(t *testing.T) {
 	unguarded := []string{
 		"facts", "vitals", "diff", "observe", "await", "ping", "probe", "etcd-origin", "disk", "images", "missing", "serve", "archives",
-		"tunnel", "backup", "verify", "firewall", "route", "balancer", "delete-images-in-pod", "access", "renew-due",
+		"tunnel", "etcd-salvage", "backup", "verify", "firewall", "route", "balancer", "delete-images-in-pod", "access", "renew-due",
 	}
 	for _, cmd := range agentVerbs() {
 		if (cmd.PreRunE == nil) != slices.Contains(unguarded, cmd.Name()) {

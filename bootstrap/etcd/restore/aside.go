@@ -15,6 +15,7 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/scratch"
 	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
@@ -60,12 +61,17 @@ func isMemberData(path string) bool {
 
 func salvageHere(ctx context.Context, path string, to io.Writer) error {
 	if err := etcd.Salvage(ctx, path, os.TempDir(), to); err != nil {
-		return exit.New(exit.Input, err.Error(), "restore a backup, or the data of another member")
+		return unusableError(err)
 	}
 	return nil
 }
 
-// salvageOn writes a snapshot of the data at path on the named machine.
+func unusableError(err error) error {
+	return exit.New(exit.Input, err.Error(), "restore a backup, or the data of another member")
+}
+
+// salvageOn writes a snapshot of the data at path on the named machine. The cluster's ID is not known yet, so
+// the machine is recognised by its names, and the data later by its authority.
 func (r *Restore) salvageOn(ctx context.Context, name, path string, to io.Writer) error {
 	nodes := r.fleet.Cluster.Nodes
 	i := slices.IndexFunc(nodes, func(n config.Node) bool { return n.Name == name })
@@ -80,6 +86,9 @@ func (r *Restore) salvageOn(ctx context.Context, name, path string, to io.Writer
 	}
 	if err == nil {
 		err = m.Agent.SalvageEtcd(ctx, path, to)
+	}
+	if errors.As(err, new(*host.RunError)) {
+		return unusableError(err)
 	}
 	return fleet.NodeError(name, err)
 }
