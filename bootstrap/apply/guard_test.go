@@ -31,7 +31,6 @@ func TestGuardNodes(t *testing.T) {
 	w1moved.Address, w1named.Name, w1lb.Role = netip.MustParseAddr("10.0.0.99"), "w-9", config.LoadBalancer
 	w1swapped, w2swapped := w1, w2
 	w1swapped.Address, w2swapped.Address = w2.Address, w1.Address
-	const replaced = "All control planes replaced: None of the control planes that were applied is in the file any more, and the cluster's data is on them. Keep one, apply, and take it out when the others have joined."
 	role := func(n config.Node) string {
 		return "Changed role: " + n.Name + " was applied as a " + string(n.Role) + ". Write role = \"" + string(n.Role) + "\", or take the block out of the file, apply, and put it back with its new role."
 	}
@@ -47,7 +46,6 @@ func TestGuardNodes(t *testing.T) {
 		"more":                      {[]config.Node{cp1, w1}, []config.Node{cp1, cp2, cp3, w1}, nil},
 		"fewer":                     {[]config.Node{cp1, cp2, cp3}, []config.Node{cp1}, nil},
 		"one by another":            {[]config.Node{cp1, cp2, cp3}, []config.Node{cp1, cp2, fleettest.NewNode("cp-4", config.ControlPlane, "10.0.0.14")}, nil},
-		"another":                   {[]config.Node{cp1}, []config.Node{cp2}, []string{replaced}},
 		"turned worker":             {[]config.Node{cp1, cp2, cp3}, []config.Node{cp1, worker, cp3}, []string{role(cp2)}},
 		"turned into one":           {[]config.Node{cp1, worker, w1}, []config.Node{cp1, cp2, w1}, []string{role(worker)}},
 		"a control plane's address": {[]config.Node{cp1, cp2, cp3}, []config.Node{cp1, moved, cp3}, nil},

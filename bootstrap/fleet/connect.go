@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"slices"
 	"strconv"
@@ -223,10 +222,8 @@ func ReachAndGatherFacts(ctx context.Context, f *Fleet, machines []*Machine) err
 func RequireCluster(ctx context.Context, f *Fleet) error {
 	err := ReachControlPlanes(ctx, f)
 	if errors.Is(err, statedir.ErrEmpty) {
-		if unreached := ConnectErrors(f); unreached != nil { // those may have the keys
-			return unreached
-		}
-		return fmt.Errorf("read the cluster's certificates: %w, and no control plane has them; apply the cluster first", err)
+		return exit.Errorf(exit.Failed, "read the cluster's certificates: %w, and no control plane that answers has them", err).
+			WithRemedy("if the cluster exists, bring a control plane back, or `slipway doctor` says how to go on. Otherwise apply the cluster first")
 	}
 	return err
 }

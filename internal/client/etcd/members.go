@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"runtime/debug"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -15,6 +14,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/slipway/slipway/internal/base/boltfile"
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
@@ -123,21 +123,9 @@ func (m storedMember) member() Member {
 	return is
 }
 
-// ReadMembers returns the members in the database file at path. No member may use the file. A damaged file causes an
-// error, not a crash.
+// ReadMembers returns the members in the database file at path. The errors are those of [boltfile.View].
 func ReadMembers(path string) (members []Member, err error) {
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // the file is mapped, and damaged pages point anywhere
-	defer func() {
-		if why := recover(); why != nil {
-			err = fmt.Errorf("%s is damaged: %v", path, why)
-		}
-	}()
-	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true})
-	if err != nil {
-		return nil, err
-	}
-	defer db.Close()
-	err = db.View(func(tx *bbolt.Tx) error {
+	err = boltfile.View(path, func(tx *bbolt.Tx) error {
 		stored := tx.Bucket([]byte("members"))
 		if stored == nil {
 			return nil
