@@ -79,7 +79,7 @@ type Apply struct {
 	history         history
 	unpublishedKeys bool // the keys have changed, and no control plane has them yet
 	caExpired       bool // a CA had expired before the keys were changed
-	pausesEtcd      bool // a member restarts that the quorum needs
+	outageWarnings  []string
 	leavesObjects   bool // a forced rotation does not apply the cluster's objects
 }
 

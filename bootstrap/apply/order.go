@@ -94,7 +94,7 @@ func (a *Apply) machineSteps(
 		return nil, err
 	}
 	serving := slices.DeleteFunc(slices.Clone(changed), func(m *fleet.Machine) bool { return a.members.Joins(m) || slices.Contains(idle, m) })
-	a.pausesEtcd = len(f.Cluster.ControlPlanes()) < 3 && slices.ContainsFunc(serving, roll.RestartsEtcd)
+	a.outageWarnings = roll.OutageWarnings(serving)
 	planes := roll.ControlPlaneSteps(changed, idle, func(m *fleet.Machine) string {
 		return install.DescribeRestarts(m.Changes)
 	})

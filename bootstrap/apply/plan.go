@@ -112,9 +112,7 @@ func (a *Apply) compare(ctx context.Context) (_ *plan.Plan, err error) {
 		return nil, err
 	}
 	p.Warnings = append(p.Warnings, outages...)
-	if a.pausesEtcd {
-		p.Warnings = append(p.Warnings, "with fewer than three control planes, the API stops whenever a member of etcd restarts")
-	}
+	p.Warnings = append(p.Warnings, a.outageWarnings...)
 	if text := a.describeEven(); text != "" {
 		p.Warnings = append(p.Warnings, text)
 	}
@@ -457,7 +455,7 @@ func (a *Apply) describeEven() string {
 	if n%2 == 1 || a.options.Init {
 		return ""
 	}
-	return fmt.Sprintf("the cluster is degraded: its %d control planes survive the loss of %d, as %d would. Add one when you can", n, n/2-1, n-1)
+	return fmt.Sprintf("the cluster is degraded: its %d control planes survive no more failures than %d would. Add one when you can", n, n-1)
 }
 
 // apiRisks returns the risks that compareAPI has found.

@@ -44,7 +44,8 @@ func TestExternalIPWarnings(t *testing.T) {
 
 func TestRisks(t *testing.T) {
 	member := func(name string, role config.Role) config.Node { return config.Node{Name: name, Role: role} }
-	cluster := &config.Cluster{Nodes: []config.Node{member("cp-1", config.ControlPlane), member("cp-2", config.ControlPlane), member("w-1", config.Worker)}}
+	cluster := &config.Cluster{Nodes: []config.Node{member("cp-1", config.ControlPlane), member("cp-2", config.ControlPlane),
+		member("cp-5", config.ControlPlane), member("w-1", config.Worker)}}
 	cleaned := &fleet.Machine{Node: member("w-2", config.Worker)}
 	cleaned.FormerClusterID = "c1"
 	for name, c := range map[string]struct {

@@ -11,14 +11,17 @@ import (
 	"io"
 	"maps"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/distro/addons/rmtree"
+	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/node"
@@ -268,11 +271,26 @@ func (s *session) change(ctx context.Context, verb string, env map[string]string
 func (m *machine) clean(c node.CleanRequest) (any, error) {
 	if !c.Purge {
 		m.replaceData(etcdData{})
+		if err := m.keepSnapshots(); err != nil {
+			return nil, err
+		}
 	}
 	aside := m.aside
 	m.disk = emptyDisk()
 	m.aside = aside
 	return nil, errors.Join(rmtree.RemoveAll(m.Path(layout.Home)), rmtree.RemoveAll(m.Path(layout.Kubelet)))
+}
+
+// keepSnapshots moves the snapshots of the machine's state directory aside.
+func (m *machine) keepSnapshots() error {
+	if !m.Exists(layout.LocalState + "/snapshots") {
+		return nil
+	}
+	dir := filepath.Join(m.Path(layout.Removed), strconv.Itoa(len(m.aside)))
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	return durable.Rename(m.Path(layout.LocalState+"/snapshots"), filepath.Join(dir, "snapshots"))
 }
 
 func (m *machine) await(a node.WaitRequest) (found node.WaitResult, _ error) {

@@ -183,15 +183,19 @@ func archivePath(w *World) string { return filepath.Join(w.Dir, "prod.slipway") 
 func identityPath(w *World) string { return filepath.Join(w.Dir, "identity.txt") }
 
 func (f file) backup(t *testing.T, w *World) Command {
+	return f.command(t, w, "backup", backUpWithKeys(t, w))
+}
+
+func backUpWithKeys(t *testing.T, w *World) func(context.Context, *fleet.Fleet) error {
 	identity, err := age.GenerateX25519Identity()
 	must(t, err)
 	must(t, os.WriteFile(identityPath(w), []byte(identity.String()), 0o600))
 	recipient, err := archive.ParseRecipient(identity.Recipient().String())
 	must(t, err)
-	return f.command(t, w, "backup", func(ctx context.Context, f *fleet.Fleet) error {
+	return func(ctx context.Context, f *fleet.Fleet) error {
 		_, err := backup.Create(ctx, f, backup.Options{Path: archivePath(w), Recipients: []archive.Recipient{recipient}})
 		return err
-	})
+	}
 }
 
 func (f file) restore(t *testing.T, w *World) Command {
@@ -302,24 +306,29 @@ func onNode(name, command, bundle string, do func(context.Context, *fleet.Fleet)
 // joinOn runs token create on cp-1, and returns the command that it has printed.
 func joinOn(t *testing.T, w *World, name, version string, flags ...func(*join.Options)) Command {
 	t.Helper()
-	controlPlane := strings.HasPrefix(name, "cp-")
-	var ticket join.Ticket
-	invite := onNode("cp-1", "token create", "", func(ctx context.Context, f *fleet.Fleet) error {
-		wanted := join.TicketOptions{Lifetime: join.DefaultTokenLifetime, ControlPlane: controlPlane}
-		p, err := join.CreateToken(wanted).Run(ctx, f, operation.Consent{})
-		if err == nil {
-			ticket = p.Value
-		}
-		return err
-	})
-	invite.Unlocked = true
-	succeed(t, w, invite)
-	o := join.Options{Endpoint: ticket.Endpoint, Token: ticket.Token, CAHashes: []string{ticket.CAHash},
-		ControlPlane: controlPlane, CertificateKey: ticket.CertificateKey, Node: name, Bundle: w.Bundle(version)}
+	o, err := invite(w, "cp-1", name, version)
+	must(t, err)
 	for _, set := range flags {
 		set(&o)
 	}
 	return Command{Name: "join on " + name, On: name, Do: agreed(join.Join(o))}
+}
+
+// invite creates a token on the control plane at, and returns the options with which the named machine joins.
+func invite(w *World, at, name, version string) (join.Options, error) {
+	o := join.Options{ControlPlane: strings.HasPrefix(name, "cp-"), Node: name, Bundle: w.Bundle(version)}
+	create := onNode(at, "token create", "", func(ctx context.Context, f *fleet.Fleet) error {
+		wanted := join.TicketOptions{Lifetime: join.DefaultTokenLifetime, ControlPlane: o.ControlPlane}
+		p, err := join.CreateToken(wanted).Run(ctx, f, operation.Consent{})
+		if err == nil {
+			ticket := p.Value
+			o.Endpoint, o.Token, o.CAHashes, o.CertificateKey = ticket.Endpoint, ticket.Token, []string{ticket.CAHash}, ticket.CertificateKey
+		}
+		return err
+	})
+	create.Unlocked = true
+	err := w.Run(create, Fault{}).Err
+	return o, err
 }
 
 func resetOn(name string) Command {

@@ -28,6 +28,7 @@ type undertaking struct {
 	name    string
 	nodes   string          // of the cluster before
 	prepare func(*operator) // may be nil
+	on      string          // the machine on which it runs, in a cluster that was made by hand
 	line    string          // the arguments of slipway; "" for no operation
 	sample  int             // the whole search tries only every so many cases; 0 for all
 }
@@ -64,6 +65,16 @@ func undertakings() []undertaking {
 		{name: "restore of one", nodes: one, line: "backup restore BACKUP", sample: 2},
 		{name: "nothing on five", nodes: five},
 		{name: "upgrade of five", nodes: five, prepare: upgrade, line: "apply", sample: 8},
+
+		{name: "nothing by hand", nodes: three, on: "cp-1"},
+		{name: "join of a worker", nodes: three, on: "w-2", line: "join", sample: 2},
+		{name: "join of a control plane", nodes: "cp-1 cp-2 w-1", on: "cp-3", line: "join"},
+		{name: "reset", nodes: three, on: "cp-3", line: "reset"},
+		{name: "upgrade apply", nodes: three, prepare: upgraded(0), on: "cp-1", line: "upgrade apply NEW"},
+		{name: "upgrade node", nodes: three, prepare: upgraded(1), on: "cp-2", line: "upgrade node", sample: 2},
+		{name: "upgrade of a worker", nodes: three, prepare: upgraded(3), on: "w-1", line: "upgrade node", sample: 2},
+		{name: "upgrade finish", nodes: three, prepare: upgraded(4), on: "cp-1", line: "upgrade finish"},
+		{name: "recovery by hand", nodes: three, prepare: loseQuorum, on: "cp-1", line: "etcd recover --gone cp-2,cp-3"},
 	}
 }
 
@@ -284,6 +295,9 @@ func (u undertaking) search(t *testing.T, report func(misfortune, int)) {
 		}
 		isOut := func(name string) bool { return !strings.HasPrefix(name, "cp-") || slices.Contains(o.Dead, name) }
 		all = misfortunes(p, slices.DeleteFunc(slices.Clone(prepared.Nodes), isOut))
+		if u.on != "" { // there is no SSH and no operator's computer, and a spare joins like any machine
+			all = slices.DeleteFunc(all, func(c misfortune) bool { return c.has(dropsSSH) || c.has(refusesSSH) || c.has(isLost) || c.spare })
+		}
 	})
 	all = sampled(all, len(all)/max(u.sample, 1))
 	t.Logf("%d cases", len(all))
@@ -304,17 +318,24 @@ func (u undertaking) search(t *testing.T, report func(misfortune, int)) {
 // begin makes a cluster with a backup and a later write, and returns its operator, who is about to begin u.
 func (u undertaking) begin(t *testing.T, w *World) operator {
 	o := operator{t: t, w: w}
-	o.Kubernetes, _ = Versions()
-	o.Nodes = strings.Fields(u.nodes)
-	o.file().create(t, w)
+	older, newer := Versions()
+	o.Kubernetes, o.Nodes = older, strings.Fields(u.nodes)
+	backUp := o.file().backup
+	if u.on == "" {
+		o.file().create(t, w)
+	} else {
+		createByHand(t, w, o.Kubernetes, u.nodes)
+		backUp = func(t *testing.T, w *World) Command { return onNode("cp-1", "backup", "", backUpWithKeys(t, w)) }
+	}
 	ca, err := pki.FromCACertificate(w.named("cp-1").file(layout.PKI + "/ca.crt"))
 	must(t, err)
-	o.Placeholders = strings.NewReplacer("BACKUP", archivePath(w), "FILE", identityPath(w), "HASH", ca.CAHash())
-	succeed(t, w, o.file().backup(t, w))
+	o.Placeholders = strings.NewReplacer("BACKUP", archivePath(w), "FILE", identityPath(w), "HASH", ca.CAHash(), "NEW", newer)
+	succeed(t, w, backUp(t, w))
 	w.Write("new")
 	if u.prepare != nil {
 		u.prepare(&o)
 	}
+	o.At = u.on
 	return o
 }
 
@@ -345,8 +366,8 @@ func (u undertaking) survive(o *operator, c misfortune) (changes int) {
 		o.Note(args, problems)
 	}
 	o.changes = 0
-	if c.planStep == 0 || c.killAfter != "" {
-		if c.asksFirst || u.line == "" {
+	if hasDied := slices.Contains(o.Dead, o.At); c.planStep == 0 || c.killAfter != "" || hasDied {
+		if c.asksFirst || u.line == "" || hasDied {
 			args = []string{"doctor"}
 		}
 		problems = o.Operator.Run(args...)
@@ -357,11 +378,14 @@ func (u undertaking) survive(o *operator, c misfortune) (changes int) {
 	o.w.checkWorks(o.Dead)
 	changes = o.changes
 
-	// Nothing is stuck: an apply does what is left, and the cluster is as declared.
-	if err := o.Reach("apply", []string{"doctor"}, nil); err != nil {
-		o.t.Fatal("DEAD END:", err)
+	if u.on != "" {
+		o.grow()
+	} else { // nothing is stuck: an apply does what is left, and the cluster is as declared
+		if err := o.Reach("apply", []string{"doctor"}, nil); err != nil {
+			o.t.Fatal("DEAD END:", err)
+		}
+		o.w.CheckDeclared(o.Kubernetes, o.Nodes...)
 	}
-	o.w.CheckDeclared(o.Kubernetes, o.Nodes...)
 	if strings.HasPrefix(u.line, "backup restore") {
 		mustKeep = nil
 	}

@@ -386,7 +386,9 @@ func (s etcdServer) change(c *cluster, method string, in, out any) error {
 		name = s.w.at(target.peer).name
 	}
 	return s.step(Step{Name: "etcd " + method + " " + name}, func() error {
-		s.w.requireSnapshot("the members change")
+		if s.here == nil || !strings.HasPrefix(s.command.Name, "reset") { // a machine that leaves by itself keeps its data
+			s.w.requireSnapshot("the members change")
+		}
 		effect()
 		return nil
 	})

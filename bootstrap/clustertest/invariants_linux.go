@@ -175,7 +175,7 @@ func (w *World) holdsLock(p *Process) bool {
 	for _, m := range w.machines {
 		o, err := lock.ReadOperation(m.Machine)
 		w.assert(err)
-		if o != nil && !m.off {
+		if o != nil && !m.off && (p.here == nil || p.here == m) { // a command on a machine sees no other
 			if !p.is(o.Operator) {
 				return false
 			}
@@ -228,12 +228,13 @@ const lateWrite = "late"
 func (w *World) requireSnapshot(when string) {
 	paths, err := filepath.Glob(filepath.Join(w.Dir, "*", "snapshots", "*.db"))
 	onMachines, machinesErr := filepath.Glob(filepath.Join(w.Dir, "machines", "*", layout.LocalState, "snapshots", "*.db"))
-	w.assert(errors.Join(err, machinesErr))
+	aside, asideErr := filepath.Glob(filepath.Join(w.Dir, "machines", "*", layout.Removed, "*", "snapshots", "*.db"))
+	w.assert(errors.Join(err, machinesErr, asideErr))
 	written := func(s *store) int {
 		isLate := func(o object) bool { return text(o, "metadata", "name") == lateWrite }
 		return len(slices.DeleteFunc(list(s, "configmaps", "default", "")["items"].([]object), isLate))
 	}
-	for _, path := range append(paths, onMachines...) {
+	for _, path := range slices.Concat(paths, onMachines, aside) {
 		content, err := os.ReadFile(path)
 		w.assert(err)
 		if s := w.snapshots[node.Hash(content)]; s != nil && written(s) == written(w.clusters[w.serving].store) {

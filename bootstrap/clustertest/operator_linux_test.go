@@ -25,13 +25,16 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/maintain"
 	"github.com/slipway/slipway/bootstrap/power"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/remedy/remedytest"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/diagnose"
 	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/hclfile"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/internal/ui"
 	"github.com/slipway/slipway/pki"
 )
@@ -42,6 +45,7 @@ type operator struct {
 	t       *testing.T
 	w       *World
 	extra   string // more blocks of the cluster file
+	lastAt  string // the machine of the last command
 	changes int    // commands that have changed something
 }
 
@@ -59,10 +63,13 @@ func (o *operator) Run(_ remedytest.File, args []string) []remedytest.Problem {
 // runWith runs a command line of slipway with a fault, and returns what it complains of.
 func (o *operator) runWith(args []string, fault Fault) (*Process, []remedytest.Problem) {
 	var problems []remedytest.Problem
-	p := o.w.Run(o.parse(args, &problems), fault)
+	c := o.parse(args, &problems)
+	o.lastAt = o.At
+	p := o.w.Run(c, fault)
 	snapshots, err := filepath.Glob(filepath.Join(o.w.Dir, "state", "snapshots", "*.db"))
-	must(o.t, err)
-	for _, path := range snapshots { // a restore compares their dates with the virtual time
+	onMachines, machinesErr := filepath.Glob(filepath.Join(o.w.Dir, "machines", "*", layout.LocalState, "snapshots", "*.db"))
+	must(o.t, errors.Join(err, machinesErr))
+	for _, path := range append(snapshots, onMachines...) { // a restore compares their dates with the virtual time
 		must(o.t, os.Chtimes(path, time.Now(), time.Now()))
 	}
 	if slices.ContainsFunc(p.Steps, func(s Step) bool { return !s.Lock }) {
@@ -73,6 +80,9 @@ func (o *operator) runWith(args []string, fault Fault) (*Process, []remedytest.P
 	}
 	if args[0] == "rollback" { // as its last line says
 		o.Kubernetes, _ = Versions()
+	}
+	if o.At != "" {
+		o.noteMembers(args)
 	}
 	return p, problems
 }
@@ -100,6 +110,7 @@ func (o *operator) parse(args []string, findings *[]remedytest.Problem) Command 
 	finish, abandon := flags.Bool("finish", false, ""), flags.Bool("abandon", false, "")
 	except, minWorkers := flags.StringSlice("except", nil, ""), flags.Int("min-workers", -1, "")
 	identities, caHash := flags.StringArray("identity", nil, ""), flags.String("ca-hash", "", "")
+	version := flags.String("kubernetes", "", "")
 	must(o.t, flags.Parse(args))
 	risks := map[string][]string{}
 	for _, text := range *accepted {
@@ -110,6 +121,11 @@ func (o *operator) parse(args []string, findings *[]remedytest.Problem) Command 
 	overrule := strings.Join(risks["revert"], "")
 
 	name, last := strings.Join(flags.Args(), " "), flags.Arg(flags.NArg()-1)
+	if c, ok := o.parseByHand(name, accepts); ok {
+		return c
+	}
+	from := restore.Options{Path: last, Gone: *gone, Overrule: overrule, Anew: accepts("start-over"),
+		Trust: accepts("unproven-backup"), TrustRetired: accepts("retired-key"), Identities: *identities, CAHash: *caHash}
 	var do func(context.Context, *fleet.Fleet) error
 	outage := false
 	switch {
@@ -136,8 +152,9 @@ func (o *operator) parse(args []string, findings *[]remedytest.Problem) Command 
 	case name == "etcd recover":
 		do, outage = agreed(recovery.Recover(recovery.Options{Gone: *gone, DataLost: risks["data-loss"]})), true
 	case name == "backup restore "+last:
-		do, outage = agreed(restore.Operation(restore.Options{Path: last, Gone: *gone, Overrule: overrule, Anew: accepts("start-over"),
-			Trust: accepts("unproven-backup"), TrustRetired: accepts("retired-key"), Identities: *identities, CAHash: *caHash})), true
+		do, outage = func(ctx context.Context, f *fleet.Fleet) error { return agreed(restore.Operation(from))(ctx, f) }, true
+	case name == "etcd remove "+last:
+		do = agreed(admin.Remove(admin.RemoveOptions{Member: last}))
 	case name == "certs rotate" && *finish:
 		do = agreed(rotate.Finish(rotate.Options{Force: accepts("broken-workloads")}))
 	case name == "certs rotate":
@@ -159,10 +176,27 @@ func (o *operator) parse(args []string, findings *[]remedytest.Problem) Command 
 	default:
 		o.t.Fatalf("DEAD END: the operator cannot run slipway %s", name)
 	}
-	c := o.file().command(o.t, o.w, name, do)
+	var c Command
+	switch {
+	case o.At == "":
+		c = o.file().command(o.t, o.w, name, do)
+	case args[0] == "backup":
+		c = Command{Name: name, On: o.At, Do: do, Load: func(l fleet.Local) (c *config.Cluster, err error) {
+			here := restore.LocalOptions{Local: l, Archive: last, Node: o.At, Kubernetes: *version}
+			if c, _, from.Others, err = here.Cluster(o.t.Context()); err == nil {
+				c.Bundle = o.w.Bundle(c.Kubernetes)
+			}
+			return c, err
+		}}
+	default:
+		c = onNode(o.At, name, "", do)
+	}
 	c.Outage, c.Examines = outage, name == "doctor" || strings.HasSuffix(name, "status")
 	c.Unlocked = strings.HasPrefix(name, "node lost")
 	c.Options = fleet.Options{ReadOnly: c.Examines, BreakLock: accepts("break-lock"), ReplacesOriginal: accepts("replace-original")}
+	if name == "stop" { // it waits for a Lease that was left only for twice this time
+		c.Options.Timeout = time.Minute
+	}
 	return c
 }
 
@@ -207,7 +241,9 @@ func (o *operator) Fingerprint() string {
 	defer w.mu.Unlock()
 	w.settle()
 	var b strings.Builder
-	fmt.Fprintln(&b, fleet.FileExists(filepath.Join(w.Dir, "state")))
+	if dir, err := statedir.OpenReadOnly(filepath.Join(w.Dir, "state")); err == nil {
+		fmt.Fprintln(&b, fleet.FileExists(filepath.Join(w.Dir, "state")), dir.State().VersionChange().Unfinished())
+	}
 	for _, m := range w.machines {
 		fmt.Fprintln(&b, m.off, m.cutOff, m.access, m.partial, len(m.resources), len(m.aside), m.data.member, m.data.damaged, m.boots,
 			len(m.jobs), m.Exists(node.OperationFile), node.Hash(m.file(pki.KeyringPath)))
@@ -216,9 +252,9 @@ func (o *operator) Fingerprint() string {
 		}
 	}
 	if c := w.live(); c != nil {
-		fmt.Fprint(&b, c.members, c.store.objects["configmaps/kube-system/slipway-maintenance"])
+		fmt.Fprint(&b, c.members, c.store.objects["configmaps/kube-system/slipway-maintenance"], c.store.objects[declarationKey]["data"])
 		for _, m := range w.machines {
-			fmt.Fprint(&b, field(c.store.objects[nodeKey(m)], "spec"))
+			fmt.Fprint(&b, c.store.objects[nodeKey(m)] != nil, field(c.store.objects[nodeKey(m)], "spec"))
 		}
 	}
 	return b.String()

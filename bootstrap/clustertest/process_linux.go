@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -112,7 +113,7 @@ func (w *World) Run(c Command, fault Fault) *Process {
 
 func (p *Process) run(ctx context.Context) (err error) {
 	o := p.command.Options
-	o.Connector, o.Timeout = connector{p}, 20*time.Second
+	o.Connector, o.Timeout = connector{p}, cmp.Or(o.Timeout, 20*time.Second)
 	if p.here != nil {
 		o.Local, p.command.Cluster = p.here.local(), new(config.Cluster)
 	}
@@ -153,8 +154,14 @@ func (p *Process) noteEvent(e event.Event) {
 	default:
 	}
 	p.w.mu.Unlock()
-	if strikes {
-		p.fault.Meanwhile()
+	if !strikes {
+		return
+	}
+	p.fault.Meanwhile()
+	p.w.mu.Lock()
+	defer p.w.mu.Unlock()
+	if p.here != nil && p.here.off {
+		p.kill()
 	}
 }
 

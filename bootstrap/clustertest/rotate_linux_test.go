@@ -156,7 +156,7 @@ func TestExtendExpiredCAWithoutOneControlPlane(t *testing.T) {
 		fleettest.WantErrorContains(t, w.Run(extend, Fault{}).Err, "every control plane answers")
 		time.Sleep(11 * 365 * 24 * time.Hour)
 		err := w.Run(extend, Fault{}).Err
-		if exit.Code(err) != exit.Skipped || !strings.Contains(exit.Remedy(err), "all other machines have the keys") {
+		if exit.Code(err) != exit.Skipped || !strings.Contains(exit.Remedy(err), "all other machines were handled") {
 			t.Errorf("exit code %d, remedy %q: %v", exit.Code(err), exit.Remedy(err), err)
 		}
 		if slices.Equal(before, publicKeysOf(w, "cp-1", layout.PKI+"/ca.crt")) {

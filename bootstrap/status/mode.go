@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -35,8 +36,8 @@ type mode interface {
 	// endpointProblems returns a problem unless exactly one machine has the shared address.
 	endpointProblems(machines []status.ControlPlane) []check.Problem
 	// unfinished returns the cluster's state, also together with an error, and a problem if a change of version is
-	// unfinished.
-	unfinished(ctx context.Context) (*statedir.State, []check.Problem, error)
+	// unfinished. nodes are those of the report.
+	unfinished(ctx context.Context, nodes []status.Node) (*statedir.State, []check.Problem, error)
 }
 
 // overSSH is the [mode] of a cluster that has a cluster file. The command can connect to every machine.
@@ -82,7 +83,7 @@ func (o overSSH) endpointProblems(machines []status.ControlPlane) []check.Proble
 	}}
 }
 
-func (o overSSH) unfinished(ctx context.Context) (*statedir.State, []check.Problem, error) {
+func (o overSSH) unfinished(ctx context.Context, _ []status.Node) (*statedir.State, []check.Problem, error) {
 	log, err := record.Read(ctx, o.fleet)
 	if err != nil {
 		return o.fleet.Dir.State(), nil, err
@@ -134,6 +135,9 @@ func (byHand) undeclaredNode(n kube.NodeInfo) status.Node {
 // quorumProblems returns a problem if this machine's etcd runs but has no quorum, with the members that it cannot see.
 func (h byHand) quorumProblems(_ context.Context, members []status.EtcdMember) []check.Problem {
 	own := slices.ContainsFunc(members, func(m status.EtcdMember) bool { return m.Node == h.node && m.Answers && !m.Healthy })
+	if slices.ContainsFunc(members, func(m status.EtcdMember) bool { return m.ID != "" }) { // this machine's declaration may be old
+		members = slices.DeleteFunc(slices.Clone(members), func(m status.EtcdMember) bool { return m.ID == "" || m.Learner })
+	}
 	var away []string
 	for _, m := range members {
 		if m.Node != h.node && !m.Healthy {
@@ -146,7 +150,8 @@ func (h byHand) quorumProblems(_ context.Context, members []status.EtcdMember) [
 	return []check.Problem{{
 		Topic: check.TopicQuorum, What: "etcd has no quorum, as seen from this machine",
 		Evidence: []string{fleet.JoinWithAnd(away) + " do not vote"},
-		Remedy: "bring them back, or this machine to them: nothing else is needed. If they are gone for good, " +
+		Remedy: "bring them back, or this machine to them at port 2380: nothing else is needed. If they run, `slipway doctor` on " +
+			fleet.JoinWithAnd(away) + " says what is wrong. If they are gone for good, " +
 			"`slipway etcd recover --gone " + strings.Join(away, ",") + "` makes a cluster of what this machine has",
 	}}
 }
@@ -154,10 +159,22 @@ func (h byHand) quorumProblems(_ context.Context, members []status.EtcdMember) [
 // endpointProblems returns nil, because one machine cannot see the addresses of the others.
 func (byHand) endpointProblems([]status.ControlPlane) []check.Problem { return nil }
 
-func (h byHand) unfinished(context.Context) (*statedir.State, []check.Problem, error) {
+func (h byHand) unfinished(_ context.Context, nodes []status.Node) (*statedir.State, []check.Problem, error) {
 	if h.upgrade == nil {
 		return h.fleet.Dir.State(), nil, nil
 	}
-	const remedy = "`slipway upgrade plan` shows what is left of it"
-	return h.fleet.Dir.State(), []check.Problem{fromMessage(check.TopicOperation, h.upgrade.String(), remedy)}, nil
+	next := nextUpgrade(nodes, h.upgrade.To)
+	return h.fleet.Dir.State(), []check.Problem{fromMessage(check.TopicOperation, h.upgrade.String(), next)}, nil
+}
+
+// nextUpgrade returns the remedy that names the next command of an upgrade by hand to that version.
+func nextUpgrade(nodes []status.Node, version string) string {
+	for _, role := range []config.Role{config.ControlPlane, config.Worker} {
+		for _, n := range nodes {
+			if n.Role == string(role) && n.Joined && n.Version != version {
+				return "go on with `slipway upgrade node` on " + n.Name + ". " + remedy.GiveUpByHand(n.Name, role == config.ControlPlane)
+			}
+		}
+	}
+	return "`slipway upgrade finish` ends it"
 }

@@ -120,7 +120,7 @@ func (r *Reading) Status(ctx context.Context) *status.Status {
 	s.Etcd, s.ControlPlane, s.Backups = parts.Etcd, parts.ControlPlane, kept.Backups
 	s.Problems = slices.Concat(s.Problems, parts.Problems, kept.Problems, strayEndpoints(f.Cluster, f.Machines))
 	statusCertificates(f, s)
-	state, upgrade, err := mode.unfinished(ctx)
+	state, upgrade, err := mode.unfinished(ctx, s.Nodes)
 	s.Operation = lock.DescribeHolder(ctx, f)
 	s.Problems = slices.Concat(operationProblems(f, state), s.Problems, upgrade)
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/diagnose"
 	"github.com/slipway/slipway/internal/check/gauge"
@@ -143,8 +144,8 @@ func fillAlarms(ctx context.Context, q *quorum.Members, s *status.Etcd) error {
 
 // findProblems adds the problems that need a human, the gravest first.
 func findProblems(f *fleet.Fleet, q *quorum.Members, s *status.Etcd) {
-	add := func(name, remedy, what string, args ...any) {
-		s.Problems = append(s.Problems, check.Problem{Topic: check.TopicEtcdMember, Node: name, What: fmt.Sprintf(what, args...), Remedy: remedy})
+	add := func(name, advice, what string, args ...any) {
+		s.Problems = append(s.Problems, check.Problem{Topic: check.TopicEtcdMember, Node: name, What: fmt.Sprintf(what, args...), Remedy: advice})
 	}
 	if len(q.HealthyVoters()) == 0 { // one that reads through its leader proves a quorum, even if the others are out of reach
 		s.Problems = append(s.Problems, check.Problem{Topic: check.TopicQuorum,
@@ -163,15 +164,13 @@ func findProblems(f *fleet.Fleet, q *quorum.Members, s *status.Etcd) {
 		case facts.EtcdData == node.EtcdDataMissing:
 			add(name, "`slipway plan` says what to do if it is lost", "its etcd data is missing: is the disk mounted that belongs at %s?", layout.Etcd)
 		case e.ID == 0 && q.From != nil:
-			add(name, "it becomes one when it joins; a control plane that was removed on purpose must leave the file, too",
-				"declared as a control plane, and no member of etcd: %v", e.Err)
+			add(name, joinRemedy(f, name), "declared as a control plane, and no member of etcd: %v", e.Err)
 		case e.Err != nil && e.Machine != nil && e.Machine.ConnectErr != nil:
 			add(name, unhealthyRemedy(f, q, e), "%v", e.Machine.ConnectErr)
 		case e.Err != nil:
 			add(name, unhealthyRemedy(f, q, e), "%v", e.Err)
 		case e.Learner:
-			add(name, learnerRemedy(f),
-				"a learner, which has no vote: a join that has not finished")
+			add(name, joinRemedy(f, name), "a learner, which has no vote: a join that has not finished")
 		}
 		if hasLeftFile(f, e) {
 			add(name, removesFormer, "a member at %s, where no control plane is declared", e.Peer)
@@ -237,6 +236,9 @@ func hasLeftFile(f *fleet.Fleet, e *quorum.Member) bool {
 func unhealthyRemedy(f *fleet.Fleet, q *quorum.Members, e *quorum.Member) string {
 	if hasLeftFile(f, e) {
 		return removesFormer
+	}
+	if e.Machine != nil && e.Machine.IsRemote() && q.HasQuorum() {
+		return remedy.LossByHand(e.NodeName(), true)
 	}
 	look := "/var/log/pods/kube-system_etcd-* on the machine shows why"
 	if f.LocalNode == "" && e.Machine != nil {
@@ -351,10 +353,10 @@ func recordHashes(s *status.Etcd, asked []int, hashes []etcd.Hash) {
 	}
 }
 
-// learnerRemedy says how an interrupted join is finished.
-func learnerRemedy(f *fleet.Fleet) string {
+// joinRemedy says how the named control plane gets a member with a vote.
+func joinRemedy(f *fleet.Fleet, name string) string {
 	if f.LocalNode != "" {
-		return "run `slipway join` on that machine again"
+		return "if its join was interrupted, run `slipway join` on " + name + " again. " + remedy.GiveUpByHand(name, true)
 	}
-	return "finish the join: `slipway apply`"
+	return "finish the join: `slipway apply`. A control plane that was removed on purpose must leave the file, too"
 }

@@ -188,16 +188,21 @@ func connectOverSSH(ctx context.Context, f *fleet.Fleet, kept *statedir.Recovery
 		if err := fleet.ReachControlPlanes(ctx, f, slices.Concat(gone, kept.Silent())...); err != nil {
 			return err
 		}
-		log, err := record.Read(ctx, f) // it may know more control planes than the file
-		if err != nil {
-			return err
-		}
-		if err := log.UpdateCache(); err != nil {
+		if err := catchUp(ctx, f); err != nil { // the record may know more control planes than the file
 			return err
 		}
 		fleet.FindFormer(f)
 		return fleet.ReachAndGatherFacts(ctx, f, f.AllControlPlanes())
 	})
+}
+
+// catchUp brings the state directory up to date with the cluster's record.
+func catchUp(ctx context.Context, f *fleet.Fleet) error {
+	log, err := record.Read(ctx, f)
+	if err != nil {
+		return err
+	}
+	return log.UpdateCache()
 }
 
 // connectByHand connects to this machine, the last control plane of a cluster made by hand. It finds the others in kept
@@ -215,6 +220,9 @@ func connectByHand(ctx context.Context, f *fleet.Fleet, kept *statedir.Recovery)
 			return err
 		}
 		if err := fleet.GuardUnbound(self); err != nil {
+			return err
+		}
+		if err := catchUp(ctx, f); err != nil {
 			return err
 		}
 		others, err := listMemberNodes(ctx, f, kept)

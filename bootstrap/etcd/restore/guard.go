@@ -88,7 +88,7 @@ func guardVersions(f *fleet.Fleet, s *source) error {
 			return exit.New(exit.Input,
 				fmt.Sprintf("%s is of Kubernetes %s, and this machine's cluster of %s", s.path, s.kubernetes,
 					f.Cluster.Kubernetes),
-				"go back to that with --kubernetes "+s.kubernetes+", and the bundle of it; upgrade afterwards")
+				"go back to that with `--kubernetes "+s.kubernetes+"`, and the bundle of it; upgrade afterwards")
 		}
 		return exit.New(exit.Input,
 			fmt.Sprintf("%s is of Kubernetes %s, and the file says %s", s.path, s.kubernetes, f.Cluster.Kubernetes),

@@ -167,7 +167,7 @@ func (byHand) judgeFormer(ctx context.Context, r *Restore, m *fleet.Machine, con
 		return fleet.UnfitError(m.Node.Name,
 			fmt.Sprintf("it was a control plane at %s, and whether it is dead or only out of reach cannot be told from here: it %s",
 				m.Node.Address, seen.Seen),
-			"see to it that it stays off, or was taken off by `slipway reset`, and say so: `--gone "+m.Node.Name+"`")
+			"if it stays off, or has been reset, say so: `--gone "+m.Node.Name+"`. Otherwise run `slipway reset` on it first")
 	}
 	return nil
 }

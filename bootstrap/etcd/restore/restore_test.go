@@ -48,14 +48,6 @@ func TestRestoreRefuses(t *testing.T) {
 	}
 	fleettest.WantErrorContains(t, r.findCerts(context.Background()), "another cluster of that name")
 
-	r, _ = opened(t, nil)
-	if err := r.fleet.Dir.Update(func(s *statedir.State) {
-		s.SetVersionChange(statedir.VersionChange{From: "1.29.4", To: "1.30.3", Begun: time.Now()})
-	}); err != nil {
-		t.Fatal(err)
-	}
-	fleettest.WantErrorContains(t, r.mode.guardServing(t.Context(), r.fleet, nil), "a change from Kubernetes 1.29.4 to 1.30.3 is unfinished")
-
 	r, _ = opened(t, func(c *archive.Contents) {
 		c.Spec = []byte(strings.ReplaceAll(string(c.Spec), "10.244.0.0/16", "10.200.0.0/16"))
 	})

@@ -116,6 +116,7 @@ type reset struct {
 	// alone says that the cluster cannot be told, or not with its lock. The machine is cleaned all the same.
 	alone          bool
 	undeclared     bool // the cluster has given up this control plane already
+	hasIntactData  bool // set only if etcd has no quorum
 	cleaned        bool
 	skipsBalancers bool // the lock could not be taken for them
 }
@@ -126,9 +127,14 @@ func (r *reset) tolerate(ctx context.Context, err error) error {
 	case err == nil, errors.Is(err, errQuorumNeeded), ctx.Err() != nil:
 		return err
 	case !r.Force:
-		return exit.Errorf(exit.Machine, "the cluster could not be told: %w", err).WithRemedy(
-			"nothing was changed on this machine; try again when the cluster answers, or add `--accept stale-node` to take the machine " +
-				"apart all the same: then its etcd member and its Node may stay in the cluster until somebody removes them")
+		first := "nothing was changed on this machine; try again when the cluster answers, or"
+		if r.hasIntactData {
+			first = "nothing was changed. This machine may have the last intact copy of etcd's data: " +
+				"`slipway doctor` says how the cluster comes back. If you do not need that data,"
+		}
+		return exit.Errorf(exit.Machine, "the cluster could not be told: %w", err).WithRemedy(first +
+			" add `--accept stale-node` to take the machine apart all the same: " +
+			"then its etcd member and its Node may stay in the cluster until somebody removes them")
 	}
 	r.alone = true
 	fleet.Warn(r.fleet.Sink, "the cluster still counts this machine as its own: "+err.Error())
@@ -316,7 +322,7 @@ func (r *reset) findPeers(ctx context.Context, sink event.Sink) (err error) {
 			return err
 		}})
 	if err != nil {
-		if err := guardLostQuorum(ctx, f, m); err != nil {
+		if err := r.guardLostQuorum(ctx); err != nil {
 			return err
 		}
 		r.peers, err = leaveUndeclared(ctx, f, m, err)
@@ -478,11 +484,16 @@ func guardQuorum(ctx context.Context, f *fleet.Fleet, self config.Node, members 
 	).WithKind(errQuorumNeeded)
 }
 
-// guardLostQuorum returns an [errQuorumNeeded] if etcd has no quorum now, and would have one with the member on m. A
-// reset would make that outage last.
-func guardLostQuorum(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
-	if m.Facts.EtcdData != node.EtcdDataPresent {
+// guardLostQuorum returns an [errQuorumNeeded] if etcd has no quorum now, and would have one with this machine's
+// member. A reset would make that outage last. A member whose data is damaged never votes again.
+func (r *reset) guardLostQuorum(ctx context.Context) error {
+	f, m := r.fleet, r.self
+	damage, err := quorum.FindDamage(ctx, f, m)
+	if r.hasIntactData = m.Facts.EtcdData == node.EtcdDataPresent && damage == ""; !r.hasIntactData {
 		return nil
+	}
+	if err != nil { // the data counts as intact
+		fleet.Warn(f.Sink, err.Error())
 	}
 	var members []etcd.Member
 	var running []string
@@ -500,7 +511,7 @@ func guardLostQuorum(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) erro
 	return exit.New(exit.Quorum,
 		fmt.Sprintf("etcd has no quorum, and needs the member on %s beside %s to get one", m.Node.Name, fleet.JoinWithAnd(running)),
 		"nothing was changed. Start it with `systemctl start containerd kubelet`, and let it reach the others at port 2380. "+
-			"If its data is lost, switch this machine off, and run `slipway etcd recover` first",
+			"If its data is lost, switch this machine off, and recover on another control plane",
 	).WithKind(errQuorumNeeded)
 }
 

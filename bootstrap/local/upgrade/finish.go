@@ -23,6 +23,7 @@ import (
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -64,7 +65,7 @@ func planFinish(ctx context.Context, f *fleet.Fleet, p *Plan) error {
 	if left := append(slices.Clone(progress.ControlPlanes), progress.Workers...); len(left) > 0 {
 		return exit.New(exit.Input,
 			fmt.Sprintf("%s: not at Kubernetes %s yet", fleet.JoinWithAnd(left), progress.Version),
-			"`slipway upgrade node` there, control planes first; a machine that is gone for good: `kubectl delete node NAME`")
+			"`slipway upgrade node` on "+left[0]+" comes next. "+remedy.GiveUpByHand(left[0], len(progress.ControlPlanes) > 0))
 	}
 	progress.Finished, progress.Changed = true, true
 	p.Peers = u.peers

@@ -169,7 +169,7 @@ func (u *Upgrade) planControlPlane(ctx context.Context, p *Plan) error {
 func (u *Upgrade) prepare(ctx context.Context, p *operation.Plan) error {
 	f := u.fleet
 	in, warnings, err := compareSelf(ctx, f)
-	p.Warnings, p.Peers = warnings, u.peers
+	p.Warnings, p.Peers = append(warnings, u.rollout().OutageWarnings(f.Machines[:1])...), u.peers
 	p.Begin = func(context.Context) error {
 		if err := f.Dir.Save(f.Certs); err != nil {
 			return err
@@ -458,5 +458,6 @@ func (u *Upgrade) guardControlPlanes(ctx context.Context) error {
 		reasons = append(reasons, fleet.NodeError(name, behind[name]))
 	}
 	return exit.New(exit.Input, fmt.Sprintf("workers come after the control planes, and not all of those are at Kubernetes %s: %v", u.change.To, errors.Join(reasons...)),
-		"`slipway upgrade node` on "+fleet.JoinWithAnd(slices.Sorted(maps.Keys(behind)))+" first")
+		"`slipway upgrade node` on "+fleet.JoinWithAnd(slices.Sorted(maps.Keys(behind)))+" first. "+
+			"If one does not answer: `slipway doctor`, on a control plane that does")
 }

@@ -77,7 +77,7 @@ func GuardUpgrade(ctx context.Context, client *kube.Client) error {
 		return err
 	}
 	return exit.New(exit.Input, c.String()+": no one version describes the cluster",
-		"finish it first: `slipway upgrade plan`, on a control plane, shows what is left of it")
+		"finish it first: `slipway status`, on a control plane, names the next command")
 }
 
 // GuardLocalRollback returns an error if slipway init or join made this machine, because slipway rollback cannot revert

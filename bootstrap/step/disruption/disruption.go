@@ -412,10 +412,9 @@ func (e *NodeError) Unwrap() []error { return []error{e.err, e.RevertErr} }
 func (e *NodeError) Remedy() string {
 	switch {
 	case e.local && e.RevertErr != nil:
-		return "`journalctl -u kubelet` and /var/log/pods show what it does; " +
-			"fix the cause and run the same command again to continue"
+		return "`slipway doctor` says what is wrong here; fix the cause and run the same command again to continue"
 	case e.local:
-		return "the cluster is served as before; fix the cause and run the same command again to continue"
+		return "the cluster is served as before. `slipway doctor` looks for the cause; fix it and run the same command again to continue"
 	case e.RevertErr != nil:
 		return "`slipway doctor` says what is wrong there, and how to go on"
 	}

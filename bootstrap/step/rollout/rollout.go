@@ -246,6 +246,14 @@ func (r *Rollout) stops(m *fleet.Machine) (parts disruption.Parts) {
 // RestartsEtcd reports whether the changes of m interrupt its member of etcd.
 func (r *Rollout) RestartsEtcd(m *fleet.Machine) bool { return r.stops(m)&disruption.Etcd != 0 }
 
+// OutageWarnings returns a warning if the change of machines restarts a member of etcd that the quorum needs.
+func (r *Rollout) OutageWarnings(machines []*fleet.Machine) []string {
+	if len(r.Fleet.Cluster.ControlPlanes()) >= 3 || !slices.ContainsFunc(machines, r.RestartsEtcd) {
+		return nil
+	}
+	return []string{"with fewer than three control planes, the API stops whenever a member of etcd restarts"}
+}
+
 // pausesEtcd reports whether the plan has skipped so many control planes that etcd can spare none of the others. It does
 // that only to replace certificates that have expired.
 func (r *Rollout) pausesEtcd() bool {

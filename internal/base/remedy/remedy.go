@@ -122,3 +122,17 @@ func LossThen(then string, nodes ...string) string {
 func Declare(node string) string {
 	return fmt.Sprintf("`declare node %q` in the cluster file again", node)
 }
+
+// LossByHand is [Loss] for one node of a cluster that was made by hand, seen from another machine.
+func LossByHand(node string, isControlPlane bool) string {
+	return "bring it back: check its power and its network. If it runs, `slipway doctor` on " + node + " says what is wrong. " +
+		GiveUpByHand(node, isControlPlane)
+}
+
+// GiveUpByHand returns the sentence that says how a dead node leaves a cluster that was made by hand.
+func GiveUpByHand(node string, isControlPlane bool) string {
+	if isControlPlane {
+		return "If it is gone for good: `slipway etcd remove " + node + "`"
+	}
+	return "If it is gone for good: `slipway kubectl delete node " + node + "`"
+}

@@ -64,12 +64,19 @@ func damagedEtcd(e *Evidence, m *Machine) *finding {
 	f := failure(etcdProcess.of(m.Name), "etcd's data is damaged").seen(m.DamagedData)
 	const restore = "no member has intact data: " + remedy.Restore + " makes the cluster again from a backup"
 	switch {
+	case !e.HasFile && hasRunningMember(e):
+		return f.fix("`slipway reset` on %s moves the data aside. Then join again", m.Name)
 	case !e.HasFile:
-		return f.fix("if another control plane works: `slipway reset` here, and join again. Otherwise %s", restore)
+		return f.fix("bring the other control planes back, if there are any. If %s", restore)
 	case !slices.ContainsFunc(controlPlanes(e), func(o Machine) bool { return o.DamagedData == "" }):
 		return f.fix(restore)
 	}
 	return f.fix("`slipway apply` moves the data aside, and lets the member join as a new one")
+}
+
+// hasRunningMember reports whether any member of etcd is known to answer.
+func hasRunningMember(e *Evidence) bool {
+	return e.Status != nil && slices.ContainsFunc(e.Status.Etcd, func(m status.EtcdMember) bool { return m.Answers })
 }
 
 // brokenEtcd tells a member that fails from one that only suffers from the others.

@@ -30,7 +30,7 @@ func checkMachine(e *Evidence, m *Machine) []*finding {
 	if isBare(m) {
 		all = append(all, failure(hardware.of(m.Name), "Kubernetes is not installed on the machine").
 			seen("it has neither containerd nor a kubelet").maybeFrom(quorum.of("")). // it cannot join without one
-			fix("`slipway apply`; in a cluster made by hand: `slipway token create --print-join-command`"))
+			fix("%s", registerRemedy(e)))
 	} else {
 		all = slices.Concat(all, checkDamage(e, m), checkCertificates(e, m), checkDrift(e, m), checkPrograms(e, m), checkNetwork(e, m))
 	}

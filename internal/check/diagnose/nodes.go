@@ -9,6 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/slipway/slipway/distro/kube/lost"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -47,8 +49,12 @@ func unusableKubelet(e *Evidence, name, why string) *finding {
 
 func notReady(e *Evidence, n *corev1.Node) *finding {
 	f := failure(readiness.of(n.Name), "the node is not Ready").fix("`journalctl -u kubelet -n 50` on the machine")
-	if e.HasFile && !slices.ContainsFunc(e.Machines, func(m Machine) bool { return m.Name == n.Name }) {
+	switch _, isControlPlane := n.Labels[layout.ControlPlaneRole]; {
+	case slices.ContainsFunc(e.Machines, func(m Machine) bool { return m.Name == n.Name }):
+	case e.HasFile:
 		f.fix("it is not in the cluster file. If it was, `slipway apply` removes it. If it has joined by hand, run `slipway doctor` on it")
+	case e.Remedies.ByHand:
+		f.fix("%s", remedy.LossByHand(n.Name, isControlPlane))
 	}
 	if why := kube.NotReadyReason(n); kube.IsNetworkNotReady(why) {
 		return f.seen(why).maybeFrom(cni.of(n.Name))

@@ -49,6 +49,8 @@ type Lock struct {
 	// OnHeld is called when another holder is first seen, when it first renews the lock, and when it releases it. If the
 	// call returns an error, the wait ends with that error.
 	OnHeld func(other LockInfo) error
+	// MaxSilence ends the wait for the lock if no API server has answered for so long. With 0, it never ends.
+	MaxSilence time.Duration
 }
 
 // LockInfo describes the holder of a [Lock].
@@ -164,6 +166,7 @@ type leaseClient struct {
 	failedWrites          int
 	seen                  LockInfo
 	renewed               time.Time // when seen was first seen
+	silentSince           time.Time // zero if the last read had an answer
 }
 
 func (l *leaseClient) Leases(string) client.LeaseInterface { return l }
@@ -197,6 +200,7 @@ func (l *leaseClient) Get(ctx context.Context, name string, o metav1.GetOptions)
 	lease, err := l.ask(ctx, func(ctx context.Context, at client.LeaseInterface) (*coordinationv1.Lease, error) {
 		return at.Get(ctx, name, o)
 	})
+	l.noteRead(err)
 	if err != nil {
 		return nil, err
 	}
@@ -210,6 +214,18 @@ func (l *leaseClient) Get(ctx context.Context, name string, o metav1.GetOptions)
 	}
 	l.silent = false
 	return lease, nil
+}
+
+// noteRead gives up if reads of the Lease have failed for [Lock.MaxSilence].
+func (l *leaseClient) noteRead(err error) {
+	switch {
+	case err == nil, apierrors.IsNotFound(err):
+		l.silentSince = time.Time{}
+	case l.silentSince.IsZero():
+		l.silentSince = time.Now()
+	case l.lock.MaxSilence > 0 && time.Since(l.silentSince) > l.lock.MaxSilence:
+		l.giveUp(fmt.Errorf("the cluster's lock could not be read for %s: %w", l.lock.MaxSilence, err))
+	}
 }
 
 func (l *leaseClient) Create(

@@ -3,6 +3,7 @@
 package remedytest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -42,7 +43,9 @@ type Cluster interface {
 type Operator struct {
 	File
 	Cluster   Cluster
+	At        string // the machine on which commands run, in a cluster that was made by hand
 	Dead      []string
+	Cleaned   []string // machines that have been reset, and have not joined again
 	LostDisks []string // living machines whose disk for etcd is lost
 	Spares    []string // one of them takes the place of each node of its role that is deleted
 	// Placeholders fills in words such as BACKUP.
@@ -63,7 +66,7 @@ func (o *Operator) Run(args ...string) []Problem {
 
 // Note adds a command that has run to the story.
 func (o *Operator) Note(args []string, problems []Problem) {
-	o.Story = append(o.Story, "$ slipway "+strings.Join(args, " "))
+	o.Story = append(o.Story, o.At+"$ slipway "+strings.Join(args, " "))
 	if len(problems) > 0 {
 		p := problems[max(firstWithRemedy(problems), 0)]
 		o.Story = append(o.Story, fmt.Sprintf("    %v %s", p.Nodes, strings.ReplaceAll(p.Text, "\n", " ")), "    => "+p.Remedy)
@@ -84,7 +87,7 @@ func (o *Operator) Reach(goal string, args []string, problems []Problem) (err er
 		} else if args, err = o.follow(args, problems); err != nil {
 			return err
 		}
-		state := fmt.Sprint(args, o.File, o.Cluster.Fingerprint())
+		state := fmt.Sprint(args, o.At, o.File, o.Cluster.Fingerprint())
 		if seen[state] || len(seen) > mostCommands {
 			return fmt.Errorf("the state repeats at slipway %s", strings.Join(args, " "))
 		}
@@ -98,9 +101,10 @@ var (
 	errNoRemedy = errors.New("there is no remedy that the operator can follow")
 
 	asksForRepair = regexp.MustCompile(`\b[Bb]ring (\S+ ){0,6}back\b|\b[Rr]epair (the|its) (SSH|way)|\bport 2380\b|\bsshd\b|\bswitch (\S+ ){0,2}on\b`)
-	givesUp       = regexp.MustCompile(`(--gone |delete node "|node lost |data-loss=)([\w,-]+)`)
+	givesUp       = regexp.MustCompile(`(--gone |delete node "|node lost |delete node |etcd remove |data-loss=)([\w,-]+)`)
 	movesState    = regexp.MustCompile(`^mv \S+ \S+\.old$`)
 	nodeName      = regexp.MustCompile(`\b(?:cp|w)-\d+\b`)
+	place         = regexp.MustCompile(`^ (?:on ((?:(?:cp|w)-\d+(?:, | and )?)+)|there|on it|on th(?:at|e) machine)\b`)
 	knownEdit     = regexp.MustCompile(`^(delete node|declare node|kubernetes =) "(.+)"$`)
 )
 
@@ -117,17 +121,10 @@ func (o *Operator) follow(failed []string, problems []Problem) (next []string, _
 	if asksForRepair.MatchString(p.Remedy) && o.repair(problems[i:]) {
 		return failed, nil
 	}
-	action := firstAction(p)
-	for _, found := range givesUp.FindAllStringSubmatch(action+" "+strings.Join(p.Edits, " "), -1) {
-		lost := o.Dead
-		if found[1] == "data-loss=" {
-			lost = o.LostDisks
-		}
-		for name := range strings.SplitSeq(found[2], ",") {
-			if !slices.Contains(lost, name) {
-				return nil, fmt.Errorf("%w: it gives up %s, which is not lost", errNoRemedy, name)
-			}
-		}
+	var action string
+	action, o.At = o.firstAction(p)
+	if name := o.wronglyGivenUp(action + " " + strings.Join(p.Edits, " ")); name != "" {
+		return nil, fmt.Errorf("%w: it gives up %s, which is not lost", errNoRemedy, name)
 	}
 	for _, edit := range p.Edits {
 		if err := o.edit(edit); err != nil {
@@ -146,17 +143,53 @@ func (o *Operator) follow(failed []string, problems []Problem) (next []string, _
 	return nil, errNoRemedy
 }
 
-// firstAction returns the flag or the command that the remedy names first, or "". It leaves out commands that only show
-// something, or that run on a machine.
-func firstAction(p Problem) string {
-	isOther := func(command string) bool {
-		return !strings.HasPrefix(command, "slipway ") && !movesState.MatchString(command)
+// firstAction returns the flag or the command that the remedy names first, or "", and the machine to run it on. It leaves
+// out commands of other programs.
+//
+// A command on a machine cannot see whether the others are dead, so its remedy has a branch for each case. There the
+// operator also leaves out what needs a machine that is gone, or gives up one that lives.
+func (o *Operator) firstAction(p Problem) (action, at string) {
+	actions := slices.Concat(p.Commands, p.Flags)
+	slices.SortFunc(actions, func(a, b string) int { return strings.Index(p.Remedy, a) - strings.Index(p.Remedy, b) })
+	for _, action := range actions {
+		if !strings.HasPrefix(action, "slipway ") && !strings.HasPrefix(action, "--") && !movesState.MatchString(action) {
+			continue
+		}
+		if o.At != "" && o.wronglyGivenUp(action) != "" {
+			continue
+		}
+		_, after, _ := strings.Cut(p.Remedy, action)
+		found := place.FindStringSubmatch(after)
+		if o.At == "" || found == nil {
+			return action, o.At
+		}
+		names := nodeName.FindAllString(cmp.Or(found[1], fmt.Sprint(p.Nodes, p.Text)), -1)
+		if names = slices.DeleteFunc(names, o.isGone); len(names) > 0 {
+			return action, names[0]
+		}
 	}
-	actions := slices.Concat(slices.DeleteFunc(slices.Clone(p.Commands), isOther), p.Flags)
-	if len(actions) == 0 {
-		return ""
+	return "", o.At
+}
+
+// wronglyGivenUp returns a machine that the actions give up although it is not lost, or "".
+func (o *Operator) wronglyGivenUp(actions string) string {
+	for _, found := range givesUp.FindAllStringSubmatch(actions, -1) {
+		for name := range strings.SplitSeq(found[2], ",") {
+			isLost := o.isGone(name)
+			if found[1] == "data-loss=" {
+				isLost = slices.Contains(o.LostDisks, name)
+			}
+			if !isLost {
+				return name
+			}
+		}
 	}
-	return slices.MinFunc(actions, func(a, b string) int { return strings.Index(p.Remedy, a) - strings.Index(p.Remedy, b) })
+	return ""
+}
+
+// isGone reports whether the named machine is dead, or has been reset.
+func (o *Operator) isGone(name string) bool {
+	return slices.Contains(o.Dead, name) || slices.Contains(o.Cleaned, name)
 }
 
 // repair repairs the living machines that the first of problems names, and reports whether any needed it. If that names
