@@ -76,8 +76,10 @@ func (w *World) runProxies(c *cluster, set object) (desired, updated, ready int)
 		key := "pods/kube-system/kube-proxy-" + m.name
 		n, pod := c.store.objects[nodeKey(m)], c.store.objects[key]
 		if n == nil {
-			if pod != nil { // as the garbage collector of pods does
-				c.put(key, nil)
+			for _, orphan := range []string{key, "pods/kube-system/slipway-balancer-" + m.name} { // as the garbage collector of pods does
+				if c.store.objects[orphan] != nil {
+					c.put(orphan, nil)
+				}
 			}
 			continue
 		}

@@ -293,7 +293,9 @@ func (u undertaking) search(t *testing.T, report func(misfortune, int)) {
 			p, _ = o.runWith(o.arguments(u.line), Fault{})
 			must(t, p.Err)
 		}
-		isOut := func(name string) bool { return !strings.HasPrefix(name, "cp-") || slices.Contains(o.Dead, name) }
+		isOut := func(name string) bool {
+			return !strings.HasPrefix(name, "cp-") || slices.Contains(o.Dead, name) || slices.Contains(o.Cleaned, name)
+		}
 		all = misfortunes(p, slices.DeleteFunc(slices.Clone(prepared.Nodes), isOut))
 		if u.on != "" { // there is no SSH and no operator's computer, and a spare joins like any machine
 			all = slices.DeleteFunc(all, func(c misfortune) bool { return c.has(dropsSSH) || c.has(refusesSSH) || c.has(isLost) || c.spare })

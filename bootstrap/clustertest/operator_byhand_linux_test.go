@@ -44,11 +44,16 @@ func (o *operator) home() string {
 	if o.isHome(o.At) {
 		return o.At
 	}
-	i := slices.IndexFunc(o.Nodes, o.isHome)
-	if i < 0 {
-		o.t.Fatal("DEAD END: no control plane is left")
+	if i := slices.IndexFunc(o.Nodes, o.isHome); i >= 0 {
+		return o.Nodes[i]
 	}
-	return o.Nodes[i]
+	for _, m := range o.w.machines { // its join has not succeeded
+		if o.hasKeys(m.name) {
+			return m.name
+		}
+	}
+	o.t.Fatal("DEAD END: no control plane is left")
+	return ""
 }
 
 // parseByHand returns the command with that name, if it exists only on machines. For a command that is about the whole

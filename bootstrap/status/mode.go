@@ -149,7 +149,7 @@ func (h byHand) quorumProblems(_ context.Context, members []status.EtcdMember) [
 	}
 	return []check.Problem{{
 		Topic: check.TopicQuorum, What: "etcd has no quorum, as seen from this machine",
-		Evidence: []string{fleet.JoinWithAnd(away) + " do not vote"},
+		Evidence: []string{"there is no vote from " + fleet.JoinWithAnd(away)},
 		Remedy: "bring them back, or this machine to them at port 2380: nothing else is needed. If they run, `slipway doctor` on " +
 			fleet.JoinWithAnd(away) + " says what is wrong. If they are gone for good, " +
 			"`slipway etcd recover --gone " + strings.Join(away, ",") + "` makes a cluster of what this machine has",

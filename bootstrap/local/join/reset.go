@@ -114,11 +114,11 @@ type reset struct {
 	self  *fleet.Machine
 	peers []*kube.Client // of the other control planes, if this machine is one
 	// alone says that the cluster cannot be told, or not with its lock. The machine is cleaned all the same.
-	alone          bool
-	undeclared     bool // the cluster has given up this control plane already
-	hasIntactData  bool // set only if etcd has no quorum
-	cleaned        bool
-	skipsBalancers bool // the lock could not be taken for them
+	alone           bool
+	undeclared      bool // the cluster has given up this control plane already
+	mayHaveLastCopy bool // of etcd's data: it is intact here, and no other voter runs
+	cleaned         bool
+	skipsBalancers  bool // the lock could not be taken for them
 }
 
 // tolerate returns nil in place of an error that Force passes over. Otherwise it adds the remedy.
@@ -128,7 +128,7 @@ func (r *reset) tolerate(ctx context.Context, err error) error {
 		return err
 	case !r.Force:
 		first := "nothing was changed on this machine; try again when the cluster answers, or"
-		if r.hasIntactData {
+		if r.mayHaveLastCopy {
 			first = "nothing was changed. This machine may have the last intact copy of etcd's data: " +
 				"`slipway doctor` says how the cluster comes back. If you do not need that data,"
 		}
@@ -489,7 +489,7 @@ func guardQuorum(ctx context.Context, f *fleet.Fleet, self config.Node, members 
 func (r *reset) guardLostQuorum(ctx context.Context) error {
 	f, m := r.fleet, r.self
 	damage, err := quorum.FindDamage(ctx, f, m)
-	if r.hasIntactData = m.Facts.EtcdData == node.EtcdDataPresent && damage == ""; !r.hasIntactData {
+	if m.Facts.EtcdData != node.EtcdDataPresent || damage != "" {
 		return nil
 	}
 	if err != nil { // the data counts as intact
@@ -503,6 +503,7 @@ func (r *reset) guardLostQuorum(ctx context.Context) error {
 			members, running = known, append(running, n.Name)
 		}
 	}
+	r.mayHaveLastCopy = len(running) == 0
 	own, isMember := quorum.FindMember(members, m.Node)
 	needed := status.NewMajority(len(otherVoters(members, m.Node))+1, 0).Quorum
 	if !isMember || own.Learner || len(running)+1 != needed {

@@ -51,6 +51,9 @@ func notReady(e *Evidence, n *corev1.Node) *finding {
 	f := failure(readiness.of(n.Name), "the node is not Ready").fix("`journalctl -u kubelet -n 50` on the machine")
 	switch _, isControlPlane := n.Labels[layout.ControlPlaneRole]; {
 	case slices.ContainsFunc(e.Machines, func(m Machine) bool { return m.Name == n.Name }):
+		if e.HasFile {
+			f.fix("`journalctl -u kubelet -n 50` on the machine shows why. `slipway apply` starts a kubelet that has been stopped")
+		}
 	case e.HasFile:
 		f.fix("it is not in the cluster file. If it was, `slipway apply` removes it. If it has joined by hand, run `slipway doctor` on it")
 	case e.Remedies.ByHand:

@@ -87,7 +87,7 @@ func (o *Operator) Reach(goal string, args []string, problems []Problem) (err er
 		} else if args, err = o.follow(args, problems); err != nil {
 			return err
 		}
-		state := fmt.Sprint(args, o.At, o.File, o.Cluster.Fingerprint())
+		state := fmt.Sprint(args, o.At, o.Cleaned, o.File, o.Cluster.Fingerprint())
 		if seen[state] || len(seen) > mostCommands {
 			return fmt.Errorf("the state repeats at slipway %s", strings.Join(args, " "))
 		}
