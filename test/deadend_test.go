@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -324,8 +325,11 @@ func (o *labOperator) Run(_ remedytest.File, args []string) []remedytest.Problem
 	})
 }
 
+// isSettled matches the remedies for problems that do not go away by themselves.
+var isSettled = regexp.MustCompile(`slipway |sshd`)
+
 // awaitFindings returns the failures that doctor finds. It asks until there are none and no problem is settling, or until
-// the same command of slipway is the first remedy twice. A cluster that has just changed needs time.
+// the same such remedy is the first twice. A cluster that has just changed needs time.
 func awaitFindings(t *testing.T, doctor func() (output string)) []remedytest.Problem {
 	var last string
 	for end := time.Now().Add(3 * time.Minute); ; time.Sleep(10 * time.Second) {
@@ -342,7 +346,7 @@ func awaitFindings(t *testing.T, doctor func() (output string)) []remedytest.Pro
 		if len(problems)+len(d.Settling) == 0 || time.Now().After(end) {
 			return problems
 		}
-		if len(problems) > 0 && strings.Contains(problems[0].Remedy, "slipway ") {
+		if len(problems) > 0 && isSettled.MatchString(problems[0].Remedy) {
 			if last == problems[0].Remedy {
 				return problems
 			}

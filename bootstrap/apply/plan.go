@@ -408,9 +408,13 @@ func (a *Apply) risks(p *plan.Plan) []plan.Risk {
 			changing = append(changing, n.Name)
 		}
 	}
+	var emptied []string
 	for _, n := range p.Nodes {
 		if n.Unreachable && n.Role != string(config.LoadBalancer) {
 			dead = append(dead, n.Name)
+		}
+		if node.EndsContainers(n.Changes) {
+			emptied = append(emptied, n.Name)
 		}
 		for _, c := range n.Changes {
 			if ref, user := node.UserImage(c.ID); user && c.Action == node.Delete && !slices.Contains(images, ref) {
@@ -427,6 +431,8 @@ func (a *Apply) risks(p *plan.Plan) []plan.Risk {
 		plan.RestartPrograms.Lists("These control planes restart programs with another version or other flags, "+
 			"one machine at a time", changing),
 		plan.DeleteImages.Lists("These images are no longer in the bundle, and are deleted from the nodes", images),
+		plan.DeleteImages.Lists("containerd's store is damaged on these nodes, and is moved aside. They are drained, all their "+
+			"containers restart, and images that were loaded by hand are gone", emptied),
 	)
 	if m := a.members.Survivor(); m != nil {
 		risks = append(risks, plan.RebuildEtcd.Says("Most members of etcd have new addresses. etcd continues from the latest data, which "+

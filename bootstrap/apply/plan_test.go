@@ -74,6 +74,10 @@ func TestRisks(t *testing.T) {
 			{ID: "image slipway.local/coredns:v1", Action: node.Delete}, {ID: "image example.com/app:1", Action: node.Delete},
 			{ID: "image example.com/app:2", Action: node.Create}}}}},
 			want: "These images are no longer in the bundle, and are deleted from the nodes: example.com/app:1"},
+		"containerd runs with a damaged store": {plan: plan.Plan{Nodes: []plan.Node{{Name: "w-1", Changes: []node.Change{
+			{ID: node.ContainerdUnitID, Action: node.Start, EndsContainers: true}}}}},
+			want: "containerd's store is damaged on these nodes, and is moved aside. They are drained, all their containers restart, " +
+				"and images that were loaded by hand are gone: w-1"},
 		"API servers get a flag": {plan: plan.Plan{Programs: []plan.Program{{Name: "kube-apiserver", Nodes: []string{"cp-1", "cp-2"}}}},
 			want: "These control planes restart programs with another version or other flags, one machine at a time: cp-1, cp-2"},
 	} {

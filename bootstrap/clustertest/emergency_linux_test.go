@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/plan"
 )
 
@@ -133,6 +135,21 @@ func TestEmergencyStopDuringARestore(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestStartWaitsForARecovery(t *testing.T) {
+	t.Parallel()
+	version, _ := Versions()
+	f := file{version: version, nodes: "cp-1 cp-2 cp-3 w-1"}
+	Test(t, func(t *testing.T, w *World) {
+		f.create(t, w)
+		w.PowerOff("cp-2")
+		w.PowerOff("cp-3")
+		w.Run(f.recover(t, w, "cp-2", "cp-3"), Fault{Step: "cp-1 etcd-recover #1", Mode: KillAfter})
+		if err := w.Run(f.start(t, w, -1), Fault{}).Err; !errors.Is(err, operation.ErrRecovery) {
+			t.Errorf("start: got %v, want the refusal of an unfinished recovery", err)
+		}
+	})
 }
 
 // A rollback that is killed after it has broken a node must not take that for the node's normal state.

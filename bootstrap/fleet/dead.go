@@ -95,7 +95,11 @@ func proveOff(ctx context.Context, m *Machine) error {
 // Idempotent.
 func RemoveDeadNode(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, sink event.Sink) error {
 	name := m.Node.Name
-	if err := waitUntilDead(ctx, f, client, m, sink); err != nil {
+	declare := func(ctx context.Context, client *kube.Client, m *Machine) error {
+		_, err := DeclareDead(ctx, client, m)
+		return err
+	}
+	if err := waitUntilDead(ctx, f, client, m, sink, declare); err != nil {
 		return err
 	}
 	if err := waitForDetach(ctx, client, m, sink); err != nil {
@@ -113,13 +117,21 @@ func RemoveDeadNode(ctx context.Context, f *Fleet, client *kube.Client, m *Machi
 // heartbeatTimeout limits the wait until the API sees that a machine is dead. That takes about 50 s.
 const heartbeatTimeout = 3 * time.Minute
 
-// waitUntilDead calls DeclareDead until the last heartbeat is old enough. Any other sign of life ends the wait.
-func waitUntilDead(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, sink event.Sink) error {
+// WaitProvenDead is like [ProveDead], but waits until the heartbeats have ended. A machine without a Node passes.
+func WaitProvenDead(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, sink event.Sink) error {
+	return waitUntilDead(ctx, f, client, m, sink, ProveDead)
+}
+
+// waitUntilDead calls prove until the last heartbeat is old enough. Any other sign of life ends the wait.
+func waitUntilDead(
+	ctx context.Context, f *Fleet, client *kube.Client, m *Machine, sink event.Sink,
+	prove func(context.Context, *kube.Client, *Machine) error,
+) error {
 	within, cancel := context.WithTimeout(ctx, cmp.Or(f.Timeout, heartbeatTimeout))
 	defer cancel()
 	var running error
-	declare := func(ctx context.Context) error {
-		_, err := DeclareDead(ctx, client, m)
+	test := func(ctx context.Context) error {
+		err := prove(ctx, client, m)
 		if alive, is := errors.AsType[*AliveError](err); is && !alive.heartbeat {
 			running = alive
 			cancel()
@@ -129,7 +141,7 @@ func waitUntilDead(ctx context.Context, f *Fleet, client *kube.Client, m *Machin
 		}
 		return err
 	}
-	err := wait.Wait(within, sink, wait.Condition{Name: "its kubelet is silent", Node: m.Node.Name, Test: declare})
+	err := wait.Wait(within, sink, wait.Condition{Name: "its kubelet is silent", Node: m.Node.Name, Test: test})
 	if alive, is := errors.AsType[*AliveError](err); is && running == nil {
 		return exit.Wrap(alive).WithRemedy(repairLogin)
 	}

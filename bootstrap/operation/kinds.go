@@ -127,8 +127,9 @@ func rules() map[Kind]rule {
 		NodeOut:  {asOperator, refuse, refuse, allow, allow, allow, refuse},
 		NodeIn:   {asOperator, refuse, refuse, allow, allow, allow, refuse},
 		// A power cut waits for no operation.
-		Stop:     {asOperator, allow, allow, allow, allow, allow, refuse},
-		Start:    {asOperator, allow, allow, allow, allow, allow, refuse},
+		Stop: {asOperator, allow, allow, allow, allow, allow, refuse},
+		// The control planes that a recovery has given up would serve beside the survivor.
+		Start:    {asOperator, allow, refuse, allow, allow, allow, refuse},
 		NodeLost: {unlocked, allow, allow, allow, allow, allow, allow},
 		Power:    {unlocked, allow, allow, allow, allow, allow, allow},
 		Images:   {unlocked, allow, allow, allow, allow, allow, allow},

@@ -28,6 +28,13 @@ type Change struct {
 	After  string `json:"after,omitempty"`
 	Reason string `json:"reason,omitempty"` // such as "inputs changed: file /etc/containerd/config.toml"
 	Blobs  []Blob `json:"blobs,omitempty"`  // must be in the machine's blob store before the change is made
+	// EndsContainers is set if containerd runs, and starts anew with an empty store.
+	EndsContainers bool `json:"endsContainers,omitempty"`
+}
+
+// EndsContainers reports whether one of changes has [Change.EndsContainers].
+func EndsContainers(changes []Change) bool {
+	return slices.ContainsFunc(changes, func(c Change) bool { return c.EndsContainers })
 }
 
 // UnfinishedID is the [Change.ID] of a pseudo-change. It says that partial states were applied to the machine and no

@@ -38,6 +38,7 @@ const (
 	Maintain          RiskName = "maintain"            // machines run a command, or reboot
 	MisnamedArchive   RiskName = "misnamed-archive"    // an archive was taken at another time than its name says
 	NoBackup          RiskName = "no-backup"           // the usual backup cannot be taken
+	OldKeys           RiskName = "old-keys"            // keys and credentials return that may have been retired
 	OlderBundle       RiskName = "older-bundle"        // programs are replaced by older builds
 	Outage            RiskName = "outage"              // the API or a workload stops for a while
 	OverwriteObjects  RiskName = "overwrite-objects"   // objects that others manage, or have changed, are overwritten

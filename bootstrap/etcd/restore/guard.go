@@ -186,8 +186,9 @@ func (r *Restore) observeLive(ctx context.Context) (*LiveData, error) {
 	return nil, nil
 }
 
-// findGoneWorkers adds the workers and load balancers that the file no longer declares to r.removal.
-func (r *Restore) findGoneWorkers() {
+// findGoneWorkers adds the workers and load balancers that the file no longer declares to r.removal. It connects to those
+// that answer.
+func (r *Restore) findGoneWorkers(ctx context.Context) error {
 	nodes, left := r.fleet.UndeclaredNodes()
 	for _, n := range nodes {
 		if n.Role != config.ControlPlane {
@@ -197,4 +198,10 @@ func (r *Restore) findGoneWorkers() {
 		}
 	}
 	r.removal.AddUncleaned(left)
+	return fleet.ForEach(r.removal.Gone, func(m *fleet.Machine) error {
+		if m.FormerClusterID == "" {
+			m.ConnectErr = m.Reach(ctx)
+		}
+		return ctx.Err()
+	})
 }

@@ -68,7 +68,8 @@ func (r *Restore) recoverCerts(ctx context.Context) (certs *pki.Set, known bool,
 	found, err := fleet.FetchKeys(ctx, r.fleet, false)
 	if found == nil && err == nil {
 		var kept string
-		if kept, found, err = findKeptState(r.fleet.Local, r.fleet.Dir.Path(), s.ca); found != nil {
+		if kept, found, err = findKeptState(r.fleet.Local, r.fleet.Dir.Path(), s.ca); found != nil && s.secrets == nil {
+			r.oldState = kept
 			fleet.Warn(r.fleet.Sink, "the cluster's keys are taken from "+kept)
 		}
 	}

@@ -98,6 +98,7 @@ type Restore struct {
 	copyOf    string // ID of the original if this run makes a new copy; else ""
 	signed    bool   // the archive is signed by the cluster's known CA
 	keysKnown bool   // the state directory or a control plane vouches for the CA
+	oldState  string // the state directory of a destroyed cluster, if the keys come from there
 	misnamed  string // why the archive's name does not fit its time; "" if it does
 }
 
@@ -270,7 +271,9 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 			p.Gone = append(p.Gone, nameAndAddress(f))
 		}
 	}
-	r.findGoneWorkers()
+	if err := r.findGoneWorkers(ctx); err != nil {
+		return nil, err
+	}
 	for _, m := range r.removal.Gone {
 		if m.FormerClusterID == "" {
 			p.Leaving = append(p.Leaving, nameAndAddress(m))
@@ -285,6 +288,10 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 func (r *Restore) risks() []plan.Risk {
 	risks := plan.RestoreData.Says(fmt.Sprintf("The data of the cluster %q is replaced by that of %s",
 		r.fleet.Cluster.Name, r.source.path), r.source.fileSum)
+	if r.oldState != "" {
+		risks = append(risks, plan.OldKeys.Each("The keys come from "+r.oldState+". Keys and credentials that were replaced or revoked "+
+			"after it was moved aside work again")...)
+	}
 	if r.misnamed != "" && !r.options.Trust {
 		risks = append(risks, plan.Risk{Name: plan.MisnamedArchive, Text: r.misnamed,
 			Remedy: "look at the plan on a terminal; or say that it is the one that you want: `--accept unproven-backup`"})

@@ -168,17 +168,21 @@ func preloadSteps(f *fleet.Fleet) []plan.Step {
 
 // preloadState is the part of m's State that can be installed without disturbing anything. On a machine in use, these
 // are images and etcd's tools, which restore the data. On a new machine, or one whose containerd is down, it is
-// everything but the kubelet and its static pods.
+// everything but the kubelet and its static pods. A containerd that runs with a damaged store gets nothing yet.
 func preloadState(m *fleet.Machine) node.State {
-	s := install.Partial(m.State)
+	s, isDamaged := install.Partial(m.State), node.EndsContainers(m.Changes)
 	fresh := install.StartsUnit(m.Changes, node.ContainerdUnitID) || slices.ContainsFunc(m.Changes, func(c node.Change) bool {
 		return c.ID == node.KubeletUnitID && c.Action != node.Restart
 	})
 	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(res node.Resource) bool {
-		if fresh {
+		isTool := res.Binary != nil && strings.HasPrefix(path.Base(res.Binary.Path), "etcd")
+		switch {
+		case isDamaged:
+			return !isTool
+		case fresh:
 			return res.ID() == node.KubeletUnitID || res.File != nil && path.Dir(res.File.Path) == layout.Manifests
 		}
-		return res.Image == nil && (res.Binary == nil || !strings.HasPrefix(path.Base(res.Binary.Path), "etcd"))
+		return res.Image == nil && !isTool
 	})
 	return s
 }

@@ -480,7 +480,8 @@ func guardQuorum(ctx context.Context, f *fleet.Fleet, self config.Node, members 
 	}
 	return exit.New(exit.Quorum,
 		needed.Error(),
-		"nothing was changed. Bring "+fleet.JoinWithAnd(down)+" back first. A member that is gone for good is removed by "+remove,
+		"nothing was changed. Bring "+fleet.JoinWithAnd(down)+" back first; if it runs, `slipway doctor` on "+fleet.JoinWithAnd(down)+
+			" says what is wrong. A member that is gone for good is removed by "+remove,
 	).WithKind(errQuorumNeeded)
 }
 

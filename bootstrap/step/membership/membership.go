@@ -11,7 +11,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step"
-	"github.com/slipway/slipway/bootstrap/step/workload"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/check/status"
@@ -142,10 +141,7 @@ func (r *Removal) Steps(guard func(context.Context) error) (dead, living []plan.
 	silent, others, planes := removalOrder(r.Gone)
 	if len(silent) > 0 {
 		dead = step.New("remove", "it does not answer, so its Node and its pods are deleted", func(ctx context.Context) error {
-			if err := workload.Excuse(ctx, r.fleet, fleet.Names(silent)...); err != nil {
-				return err
-			}
-			return r.removeAll(ctx, silent)
+			return r.removeDead(ctx, silent)
 		}, fleet.Names(silent)...)
 	}
 	if len(others) > 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/bootstrap/step/disruption"
+	"github.com/slipway/slipway/bootstrap/step/workload"
 	"github.com/slipway/slipway/distro/kube/issued"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -212,6 +213,28 @@ func (r *Removal) checkForget(nodes []config.Node, left []statedir.RemovedNode) 
 		}
 	}
 	return nil
+}
+
+// removeDead is [Removal.removeAll] for machines that did not answer when the plan was made. It changes nothing while
+// one of them shows a sign of life.
+func (r *Removal) removeDead(ctx context.Context, machines []*fleet.Machine) error {
+	client, err := r.fleet.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	err = r.fleet.RunParallelStageStrict("remove", machines, func(m *fleet.Machine, sink event.Sink) error {
+		if r.fleet.Declares(m.Node.Name) { // the Node is another machine's by now
+			return nil
+		}
+		return fleet.WaitProvenDead(ctx, r.fleet, client, m, sink)
+	})
+	if err != nil {
+		return err
+	}
+	if err := workload.Excuse(ctx, r.fleet, fleet.Names(machines)...); err != nil {
+		return err
+	}
+	return r.removeAll(ctx, machines)
 }
 
 // removeAll removes the nodes of these machines in parallel, and then cleans the machines.

@@ -130,7 +130,7 @@ func (r *Rollout) drains(m *fleet.Machine) bool {
 // drainsIfReady reports whether m is drained although the cluster's version stays. A node that is not Ready is then
 // changed without a drain, since the change may be its repair.
 func (r *Rollout) drainsIfReady(m *fleet.Machine) bool {
-	return r.CatchesUp(m) || r.drainsForSettings(m)
+	return r.CatchesUp(m) || r.drainsForSettings(m) || node.EndsContainers(m.Changes)
 }
 
 // CatchesUp reports whether m is a worker that has missed a change of version, and whose kubelet now restarts with the

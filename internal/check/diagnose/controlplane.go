@@ -97,6 +97,16 @@ func brokenEtcd(e *Evidence, f *finding, p node.ProgramStatus) *finding {
 	case p.PID != 0 && p.Stall == "":
 		f.fix("restart it. If it hangs again while the other members are healthy, replace it with "+
 			"`slipway etcd remove %s` and `slipway apply`. To restart it, on the machine: `kill -KILL %d`", word(f.Node), p.PID)
+	case p.PID == 0 && !e.HasFile && e.Status != nil:
+		var others []string
+		for _, m := range e.Status.Etcd {
+			if m.Answers {
+				others = append(others, word(m.Name))
+			}
+		}
+		if len(others) > 0 {
+			f.fix("%s. `slipway doctor` on %s says whether it is still a member", f.Remedy, others[0])
+		}
 	}
 	return f
 }
