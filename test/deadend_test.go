@@ -248,17 +248,20 @@ func (o *labOperator) command(args []string) *exec.Cmd {
 // kills the command, a second later.
 func (o *labOperator) runUntil(args []string, at string, kill bool, strike func()) []remedytest.Problem {
 	t, began := o.c.t, time.Now()
-	var stderr bytes.Buffer
+	var output bytes.Buffer // without the events, which some commands write to standard error
 	cmd := o.command(args)
-	cmd.Stderr = &stderr
 	stdout, err := cmd.StdoutPipe()
 	noError(t, err)
+	cmd.Stderr = cmd.Stdout
 	noError(t, cmd.Start())
 	seen, struck := map[string]int{}, at == ""
 	lines := bufio.NewScanner(stdout)
 	for lines.Buffer(nil, 64<<20); lines.Scan(); {
 		var e event.Event
-		if json.Unmarshal(lines.Bytes(), &e) != nil || e.Kind != event.Step {
+		if json.Unmarshal(lines.Bytes(), &e) != nil || e.Kind == "" {
+			fmt.Fprintln(&output, lines.Text())
+		}
+		if e.Kind != event.Step {
 			continue
 		}
 		if seen[e.Subject]++; at != fmt.Sprintf("%s #%d", e.Subject, seen[e.Subject]) {
@@ -273,10 +276,10 @@ func (o *labOperator) runUntil(args []string, at string, kill bool, strike func(
 	err = cmd.Wait()
 	fmt.Printf("    %.0f s: slipway %.80s: %v\n", time.Since(began).Seconds(), strings.Join(args, " "), err)
 	if !struck {
-		t.Fatalf("the command has no step %q, only %v\n%s", at, seen, &stderr)
+		t.Fatalf("the command has no step %q, only %v\n%s", at, seen, &output)
 	}
 	if err != nil {
-		return parseFailures(stderr.String())
+		return parseFailures(output.String())
 	}
 	if o.progress++; args[0] == "rollback" { // as its last line says
 		o.Kubernetes = previousVersion

@@ -72,7 +72,7 @@ func (c *cluster) upstreamFlannel(machines []string, endpoint string) {
 	c.t.Helper()
 	declared, err := config.ReadStored("lab.hcl", fmt.Appendf(nil,
 		"cluster \"lab\" {\n kubernetes = %q\n endpoint = %q\n}\nload_balancer \"external\" {}\nnetwork { policies = false }\ncloud { enabled = false }\nnode \"cp-1\" {\n role = \"control-plane\"\n address = %q\n}\n", kubernetesVersion(), endpoint, c.at("cp-1")),
-		config.LoadOptions{Growing: true, StateDir: "/nowhere"})
+		config.LoadOptions{Stored: true, StateDir: "/nowhere"})
 	if err != nil {
 		c.t.Fatal(err)
 	}

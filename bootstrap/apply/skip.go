@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/maintenance"
@@ -87,7 +89,7 @@ func updatesDaemonSet(p *plan.Plan, name string) bool {
 	})
 }
 
-// guardRemoval refuses to remove a node while a new one is skipped: that may be meant to take its pods.
+// guardRemoval refuses to remove a node while a new one is skipped or not Ready: that may be meant to take its pods.
 func (a *Apply) guardRemoval(ctx context.Context) error {
 	if skipped := fleet.SkipDisconnected(a.fleet); len(skipped) > 0 &&
 		slices.ContainsFunc(a.removal.Gone, func(m *fleet.Machine) bool { return m.FormerClusterID == "" }) {
@@ -102,7 +104,31 @@ func (a *Apply) guardRemoval(ctx context.Context) error {
 			}
 		}
 	}
-	return nil
+	return a.waitForNewWorkers(ctx)
+}
+
+// waitForNewWorkers waits until the workers that this run has installed can take the pods of the nodes that leave.
+func (a *Apply) waitForNewWorkers(ctx context.Context) error {
+	var names []string
+	for _, m := range a.fleet.Machines {
+		if m.Node.Role == config.Worker && m.Host != nil && m.Facts.Cluster == "" {
+			names = append(names, m.Node.Name)
+		}
+	}
+	if len(names) == 0 || !a.fleet.Cluster.Network.HasFlannel() { // the user's pod network may come later
+		return nil
+	}
+	return a.fleet.RunStage("ready", func(sink event.Sink) error {
+		ctx, cancel := a.fleet.WithTimeout(ctx)
+		defer cancel()
+		return wait.Wait(ctx, sink, wait.Condition{Name: "the new workers are Ready", Test: func(ctx context.Context) error {
+			client, err := a.fleet.AnyAPI(ctx)
+			if err != nil {
+				return err
+			}
+			return client.CheckNodesReady(ctx, names)
+		}})
+	})
 }
 
 // whyNeeded returns why p cannot be applied without n, or "" if it can.

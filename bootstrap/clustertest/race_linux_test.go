@@ -3,4 +3,4 @@
 package clustertest
 
 // The race detector makes a run several times slower. Each scenario then runs without a fault, and with Scenario.Always.
-func init() { *sample = 0 }
+func init() { *sample, *disasterSample = 0, 0 }

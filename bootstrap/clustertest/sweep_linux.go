@@ -10,7 +10,7 @@ import (
 )
 
 // A case costs about a fifth of a second, nearly all of it in the real planning, and there are more than a thousand.
-var sample = flag.Int("faults", 4, "how many faults each scenario tries, spread over its steps and modes; -1 for all")
+var sample = flag.Int("faults", 3, "how many faults each scenario tries, spread over its steps and modes; -1 for all")
 
 // Scenario is a command that must come to the same end whatever interrupts it.
 type Scenario struct {

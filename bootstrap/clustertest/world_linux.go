@@ -144,7 +144,10 @@ func (w *World) PowerOn(name string) {
 }
 
 // CutOff separates a machine's etcd member from the others, or joins it again. It still answers its clients.
-func (w *World) CutOff(name string, cut bool) { w.edit(name, func(m *machine) { m.cutOff = cut }) }
+// From then on, no command is to blame that the machine is unhealthy.
+func (w *World) CutOff(name string, cut bool) {
+	w.edit(name, func(m *machine) { m.cutOff, m.disturbed = cut, false })
+}
 
 // DamageData damages the database of a machine's etcd member, which crashes from then on.
 func (w *World) DamageData(name string) {

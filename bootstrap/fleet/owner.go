@@ -113,7 +113,7 @@ func ownerRemedy(owner, request node.Owner, stateDir string) string {
 		return check + "The machine belongs to the original of this copy. If the copy takes its place for good, " +
 			"add `--accept replace-original` to apply or restore. " + aside
 	}
-	return check + "If all control planes were lost, `slipway backup restore BACKUP --accept replace-original` brings the cluster back. " +
+	return check + "If all control planes were lost, also those that have left the file, `slipway backup restore BACKUP --accept replace-original` brings the cluster back. " +
 		"To free the machine, run `slipway reset` on it. " + aside
 }
 

@@ -135,7 +135,8 @@ func (byHand) undeclaredNode(n kube.NodeInfo) status.Node {
 // quorumProblems returns a problem if this machine's etcd runs but has no quorum, with the members that it cannot see.
 func (h byHand) quorumProblems(_ context.Context, members []status.EtcdMember) []check.Problem {
 	own := slices.ContainsFunc(members, func(m status.EtcdMember) bool { return m.Node == h.node && m.Answers && !m.Healthy })
-	if slices.ContainsFunc(members, func(m status.EtcdMember) bool { return m.ID != "" }) { // this machine's declaration may be old
+	if slices.ContainsFunc(members, func(m status.EtcdMember) bool { return m.Node == h.node && m.ID != "" }) {
+		// Its member has listed the others. This machine's declaration may be older.
 		members = slices.DeleteFunc(slices.Clone(members), func(m status.EtcdMember) bool { return m.ID == "" || m.Learner })
 	}
 	var away []string

@@ -34,8 +34,8 @@ type LoadOptions struct {
 	OnNode bool
 	// Text is parsed in place of the file's content, unless it is nil.
 	Text []byte
-	// Growing is set for the declaration that a cluster stores, which has no SSH ports.
-	Growing bool
+	// Stored is set for the declaration that a cluster stores, which has no SSH ports.
+	Stored bool
 	// StateDir and Bundle are absolute paths that override the file's, unless they are "".
 	StateDir, Bundle string
 	// Kubernetes is a supported version that overrides the file's, unless it is "".

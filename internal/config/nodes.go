@@ -237,7 +237,7 @@ func (d *draft) checkNodes() {
 			continue
 		}
 		addresses[n.Address], addresses[n.SecondaryAddress] = i, i
-		if n.SSHAddress == "" && !n.Address.IsValid() || d.opts.Growing { // a stored declaration has no SSH ports
+		if n.SSHAddress == "" && !n.Address.IsValid() || d.opts.Stored { // a stored declaration has no SSH ports
 			continue
 		}
 		host := n.SSHAddress

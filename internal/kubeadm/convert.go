@@ -104,7 +104,7 @@ func (r *reading) target() *components.Input {
 func (f *Observed) complete(c *config.Cluster) (*config.Cluster, error) {
 	key := effective.Format(c)
 	if f.completed[key] == nil {
-		valid, err := config.ReadStored("it", config.Write(c), config.LoadOptions{Growing: true})
+		valid, err := config.ReadStored("it", config.Write(c), config.LoadOptions{Stored: true})
 		if err != nil {
 			return nil, err
 		}

@@ -113,7 +113,7 @@ func load(t *testing.T, export Export) *config.Cluster {
 		}
 	}
 	text := config.WriteWithPaths(export.Cluster)
-	c, err := config.Read(filepath.Join(dir, "cluster.hcl"), config.LoadOptions{Text: text, Growing: true})
+	c, err := config.Read(filepath.Join(dir, "cluster.hcl"), config.LoadOptions{Text: text, Stored: true})
 	if err != nil {
 		t.Fatalf("%v\n%s", err, text)
 	}

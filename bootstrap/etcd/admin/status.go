@@ -164,7 +164,7 @@ func findProblems(f *fleet.Fleet, q *quorum.Members, s *status.Etcd) {
 		case facts.EtcdData == node.EtcdDataMissing:
 			add(name, "`slipway plan` says what to do if it is lost", "its etcd data is missing: is the disk mounted that belongs at %s?", layout.Etcd)
 		case e.ID == 0 && q.From != nil:
-			add(name, joinRemedy(f, name), "declared as a control plane, and no member of etcd: %v", e.Err)
+			add(name, memberlessRemedy(f, q, name), "declared as a control plane, and no member of etcd: %v", e.Err)
 		case e.Err != nil && e.Machine != nil && e.Machine.ConnectErr != nil:
 			add(name, unhealthyRemedy(f, q, e), "%v", e.Machine.ConnectErr)
 		case e.Err != nil:
@@ -353,10 +353,21 @@ func recordHashes(s *status.Etcd, asked []int, hashes []etcd.Hash) {
 	}
 }
 
-// joinRemedy says how the named control plane gets a member with a vote.
+// memberlessRemedy is the remedy for a declared control plane that is no member.
+func memberlessRemedy(f *fleet.Fleet, q *quorum.Members, name string) string {
+	switch {
+	case f.LocalNode == "":
+		return "it becomes one with `slipway apply`. A control plane that was removed on purpose must leave the file, too"
+	case !q.HasQuorum():
+		return "" // the remedy for that comes first
+	}
+	return "if it runs, `slipway reset` on " + name + " cleans it, and it can join again. " + remedy.GiveUpByHand(name, true)
+}
+
+// joinRemedy says how the learner on the named control plane gets its vote.
 func joinRemedy(f *fleet.Fleet, name string) string {
 	if f.LocalNode != "" {
-		return "if its join was interrupted, run `slipway join` on " + name + " again. " + remedy.GiveUpByHand(name, true)
+		return "run `slipway join` on " + name + " again. " + remedy.GiveUpByHand(name, true)
 	}
-	return "finish the join: `slipway apply`. A control plane that was removed on purpose must leave the file, too"
+	return "finish the join: `slipway apply`"
 }

@@ -275,7 +275,7 @@ func NewInitCluster(t *testing.T, endpoint string) *config.Cluster {
 		c.Endpoint, c.LoadBalancer.Kind = netip.MustParseAddrPort(endpoint), config.VIP
 	}
 	out, err := config.Complete("flags", c,
-		config.LoadOptions{Growing: true, StateDir: "/var/lib/slipway/cluster/state"})
+		config.LoadOptions{Stored: true, StateDir: "/var/lib/slipway/cluster/state"})
 	if err != nil {
 		t.Fatal(err)
 	}

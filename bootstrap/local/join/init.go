@@ -87,7 +87,7 @@ func PrepareInit(l fleet.Local, o InitOptions) (*config.Cluster, error) {
 		if (same || installed) && hasState {
 			stateDir = l.Path(declaration.StateDir)
 		}
-		return config.Complete(file, c, config.LoadOptions{Growing: true, StateDir: stateDir, Bundle: o.Bundle})
+		return config.Complete(file, c, config.LoadOptions{Stored: true, StateDir: stateDir, Bundle: o.Bundle})
 	case !same && !installed:
 		// Nothing was installed yet: only this machine has the keys, and nothing uses them.
 		if err := rmtree.RemoveAll(dir); err != nil {

@@ -66,18 +66,24 @@ func TestResetKeepsAStoppedMember(t *testing.T) {
 	f := l.LocalFleet()
 	f.Certs = l.Certs
 	m := f.DeclareLocal(l.Cluster.Nodes[0])
-	m.Facts.EtcdData = node.EtcdDataPresent
+	m.Facts.EtcdData, m.DataCheck = node.EtcdDataPresent, new(node.EtcdCheck)
+	r := &reset{fleet: f, self: m}
 	l.Stop("cp-1")
-	if err := guardLostQuorum(t.Context(), f, m); err != nil {
+	if err := r.guardLostQuorum(t.Context()); err != nil {
 		t.Errorf("the others are a majority: %v", err)
 	}
 	l.Stop("cp-3")
-	if err := guardLostQuorum(t.Context(), f, m); !errors.Is(err, errQuorumNeeded) {
+	if err := r.guardLostQuorum(t.Context()); !errors.Is(err, errQuorumNeeded) {
 		t.Errorf("got %v, want a refusal", err)
 	}
+	m.DataCheck.Broken = "the database is damaged"
+	if err := r.guardLostQuorum(t.Context()); err != nil {
+		t.Errorf("its data is damaged: %v", err)
+	}
+	m.DataCheck.Broken = ""
 	l.Stop("cp-2")
-	if err := guardLostQuorum(t.Context(), f, m); err != nil {
-		t.Errorf("no other member runs: %v", err)
+	if err := r.guardLostQuorum(t.Context()); err != nil || !r.mayHaveLastCopy {
+		t.Errorf("no other member runs: got %v, and last copy %t", err, r.mayHaveLastCopy)
 	}
 }
 

@@ -40,7 +40,7 @@ func Save(path string, c *config.Cluster, bundle string) (*config.Cluster, error
 	if saved.TrustedBundles, err = addTrusted(filepath.Dir(path), c.TrustedBundles); err != nil {
 		return nil, err
 	}
-	return config.Complete(path, &saved, config.LoadOptions{Growing: true,
+	return config.Complete(path, &saved, config.LoadOptions{Stored: true,
 		StateDir: filepath.Join(filepath.Dir(path), filepath.Base(StateDir)), Bundle: bundle})
 }
 
@@ -77,7 +77,7 @@ func LoadLocalCluster(l fleet.Local) (*config.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := config.ReadStored(File, text, config.LoadOptions{Growing: true, StateDir: l.Path(StateDir)})
+	c, err := config.ReadStored(File, text, config.LoadOptions{Stored: true, StateDir: l.Path(StateDir)})
 	if err != nil {
 		return nil, err
 	}

@@ -135,7 +135,7 @@ func sshTargets(o ExportOptions, found *kubeadm.Observed) (*config.Cluster, erro
 	if o.SSHFrom != nil {
 		return o.SSHFrom, nil
 	}
-	c, err := config.ReadStored("the cluster", config.Write(found.Convert("").Cluster), config.LoadOptions{Growing: true})
+	c, err := config.ReadStored("the cluster", config.Write(found.Convert("").Cluster), config.LoadOptions{Stored: true})
 	if err != nil {
 		return nil, err
 	}

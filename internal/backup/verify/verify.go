@@ -119,7 +119,7 @@ func (r *run) recordUnverified(format string, args ...any) {
 func (r *run) readSpec(context.Context) error {
 	began := time.Now()
 	c, err := config.ReadStored("the declaration in backup "+r.Path, r.archive.ClusterFile(),
-		config.LoadOptions{Growing: true, StateDir: r.dir.Path("state")})
+		config.LoadOptions{Stored: true, StateDir: r.dir.Path("state")})
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ load_balancer "vip" {}
 	for _, n := range [][3]string{{"cp-1", "control-plane", "11"}, {"cp-2", "control-plane", "12"}, {"w-1", "worker", "21"}} {
 		text += fmt.Sprintf("node %q {\n role = %q\n address = \"10.9.0.%s\"\n}\n", n[0], n[1], n[2])
 	}
-	c, err := config.ReadStored("the test's cluster", []byte(text), config.LoadOptions{Growing: true})
+	c, err := config.ReadStored("the test's cluster", []byte(text), config.LoadOptions{Stored: true})
 	if err != nil {
 		t.Fatal(err)
 	}
