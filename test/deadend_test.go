@@ -329,7 +329,7 @@ func (o *labOperator) Run(_ remedytest.File, args []string) []remedytest.Problem
 }
 
 // isSettled matches the remedies for problems that do not go away by themselves.
-var isSettled = regexp.MustCompile(`slipway |sshd`)
+var isSettled = regexp.MustCompile(`slipway |sshd|nodes need TCP`)
 
 // awaitFindings returns the failures that doctor finds. It asks until there are none and no problem is settling, or until
 // the same such remedy is the first twice. A cluster that has just changed needs time.

@@ -100,7 +100,7 @@ func (o *Operator) Reach(goal string, args []string, problems []Problem) (err er
 var (
 	errNoRemedy = errors.New("there is no remedy that the operator can follow")
 
-	asksForRepair = regexp.MustCompile(`\b[Bb]ring (\S+ ){0,6}back\b|\b[Rr]epair (the|its) (SSH|way)|\bport 2380\b|\bsshd\b|\bswitch (\S+ ){0,2}on\b`)
+	asksForRepair = regexp.MustCompile(`\b[Bb]ring (\S+ ){0,6}back\b|\b[Rr]epair (the|its) (SSH|way)|\bport 2380\b|\bnodes need TCP\b|\bsshd\b|\bswitch (\S+ ){0,2}on\b`)
 	givesUp       = regexp.MustCompile(`(--gone |delete node "|node lost |delete node |etcd remove |data-loss=)([\w,-]+)`)
 	movesState    = regexp.MustCompile(`^mv \S+ \S+\.old$`)
 	nodeName      = regexp.MustCompile(`\b(?:cp|w)-\d+\b`)
