@@ -181,7 +181,7 @@ func UnfinishedError(o node.Operation) error {
 	remedy := "that operator finishes it by running it again. If nobody will, use " + breakLockUse
 	switch o.Command {
 	case apply, destroy:
-		remedy = "wait until it has ended; then any operator can finish it with slipway " + o.Command
+		remedy = "wait until it has ended; then any operator can finish it with `slipway " + o.Command + "`"
 	case node.RestoreCommand, node.RecoverCommand:
 		remedy = "wait until it has ended. If it was interrupted, `slipway apply` names the command that finishes it, " +
 			"or removes the lock if nothing is left to do"
