@@ -117,13 +117,21 @@ func (r *Rollout) ControlPlaneSteps(machines, idle []*fleet.Machine, describe fu
 	steps := step.If(len(idle) > 0, step.New("machines", "changed and started at once, since they do not serve",
 		func(ctx context.Context) error { return r.startIdle(ctx, idle) }, fleet.Names(idle)...))
 	_, others := splitWorkers(machines)
-	for _, m := range slices.Concat(partition(HolderLast(r.Fleet, others), r.Nodes.Unfinished)) {
+	first := slices.Clone(r.Nodes.Unfinished)
+	for _, m := range others {
+		if slices.ContainsFunc(m.Changes, createsPod) { // an interrupted run may have stopped it
+			first = append(first, m.Node.Name)
+		}
+	}
+	for _, m := range slices.Concat(partition(HolderLast(r.Fleet, others), first)) {
 		if !r.joins(m) && !slices.Contains(idle, m) {
 			steps = append(steps, r.rollStep(m, describe(m)))
 		}
 	}
 	return steps
 }
+
+func createsPod(c node.Change) bool { return c.Action == node.Create && c.ID.StaticPod() != "" }
 
 // rollStep returns the step that changes one control plane or load balancer that serves.
 func (r *Rollout) rollStep(m *fleet.Machine, does string) plan.Step {
