@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/guard"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/check/upstream"
 	"github.com/slipway/slipway/internal/config"
@@ -70,6 +71,12 @@ func guardEmpty(f *fleet.Fleet, takingOver bool) error {
 	}
 	if fleet.FindFormer(f); len(f.Former) > 0 {
 		return nil // the comparison of etcd's members looks at those
+	}
+	skipped := fleet.SkipDisconnected(f)
+	for _, n := range f.Cluster.ControlPlanes() {
+		if slices.Contains(skipped, n.Name) {
+			return fleet.UnfitError(n.Name, "it does not answer, and no other control plane has the cluster's data", remedy.Loss(n.Name))
+		}
 	}
 	return fleet.UnfitError(fleet.JoinWithAnd(fleet.Names(f.ControlPlanes())),
 		"nothing of this cluster is left on any control plane, and it ran on "+served.Format(time.DateOnly)+
