@@ -104,12 +104,17 @@ func isMoving(f *fleet.Fleet) bool {
 		slices.ContainsFunc(f.Cluster.ControlPlanes(), func(n config.Node) bool { return moved[n.Name].Name != "" })
 }
 
+// Reached returns the connected control planes, declared or former, that belong to the cluster.
+func Reached(f *fleet.Fleet) []*fleet.Machine {
+	return slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool {
+		return m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID()
+	})
+}
+
 // storedMembers returns the members that the latest data on the connected control planes lists. There are none if no
 // data is usable, or if the cluster never had a quorum.
 func storedMembers(ctx context.Context, f *fleet.Fleet) ([]etcd.Member, error) {
-	withData := slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool {
-		return m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID()
-	})
+	withData := Reached(f)
 	err := fleet.ForEach(withData, func(m *fleet.Machine) error {
 		_, err := CheckData(ctx, m)
 		return err

@@ -49,7 +49,7 @@ func listMemberNodes(ctx context.Context, f *fleet.Fleet, kept *statedir.Recover
 	if len(out) > 0 {
 		return out, nil
 	}
-	for _, m := range reachedMembers(f) {
+	for _, m := range quorum.Reached(f) {
 		members, _, err := quorum.AskMember(ctx, f, m)
 		if err != nil { // no member runs on m
 			found, err := quorum.CheckData(ctx, m)
@@ -71,13 +71,6 @@ func listMemberNodes(ctx context.Context, f *fleet.Fleet, kept *statedir.Recover
 	return out, nil
 }
 
-// reachedMembers returns the connected control planes that belong to the cluster.
-func reachedMembers(f *fleet.Fleet) []*fleet.Machine {
-	return slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool {
-		return m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID()
-	})
-}
-
 // guardNames refuses those of a flag's names that are no control plane, or whose member runs on a connected machine.
 func guardNames(ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine, flag string, names []string) error {
 	known := slices.Compact(slices.Sorted(slices.Values(fleet.Names(slices.Concat(f.AllControlPlanes(), absent)))))
@@ -87,7 +80,7 @@ func guardNames(ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine, fl
 				"expected of "+fleet.JoinWithAnd(known))
 		}
 	}
-	for _, m := range reachedMembers(f) {
+	for _, m := range quorum.Reached(f) {
 		if !slices.Contains(names, m.Node.Name) {
 			continue
 		}
@@ -127,7 +120,7 @@ func guardNoLife(
 	if err != nil || endpoint == "" {
 		return cmp.Or(err, ctx.Err())
 	}
-	if slices.ContainsFunc(reachedMembers(f), func(m *fleet.Machine) bool { return m.IsServing(ctx) }) {
+	if slices.ContainsFunc(quorum.Reached(f), func(m *fleet.Machine) bool { return m.IsServing(ctx) }) {
 		return nil // an unfinished recovery has started the survivor, which answers at the endpoint
 	}
 	return operation.RecoveryError(code,

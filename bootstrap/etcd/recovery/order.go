@@ -17,7 +17,7 @@ import (
 func steps(f *fleet.Fleet, p *statedir.Recovery) []plan.Step {
 	survivor := controlPlaneNamed(f, p.Survivor)
 	only := []*fleet.Machine{survivor}
-	others := slices.DeleteFunc(reachedMembers(f), func(m *fleet.Machine) bool { return m == survivor })
+	others := slices.DeleteFunc(quorum.Reached(f), func(m *fleet.Machine) bool { return m == survivor })
 	return slices.Concat(
 		step.If(!p.Resumed, slices.Concat(
 			step.New("snapshot", "its data is copied to the state directory",

@@ -98,7 +98,7 @@ func explainNoRecovery(ctx context.Context, f *fleet.Fleet, absent []*fleet.Mach
 	if err := guardNoLife(ctx, f, absent, (*fleet.Machine).Probe, exit.Failed); err != nil {
 		return err
 	}
-	if !answers && !slices.ContainsFunc(reachedMembers(f), hasUsableData) {
+	if !answers && !slices.ContainsFunc(quorum.Reached(f), hasUsableData) {
 		return operation.RecoveryError(exit.Failed, "no control plane that answers has data from which etcd can start",
 			"if another one has, bring it back. Otherwise "+remedy.Restore+" makes the cluster again from a backup")
 	}
@@ -116,7 +116,7 @@ func hasUsableData(m *fleet.Machine) bool {
 
 // guardLeader returns an error if any member knows a leader. answers reports whether any member answers.
 func guardLeader(ctx context.Context, f *fleet.Fleet) (answers bool, err error) {
-	for _, m := range reachedMembers(f) {
+	for _, m := range quorum.Reached(f) {
 		_, leader, err := quorum.AskMember(ctx, f, m)
 		if err == nil && leader {
 			return true, operation.RecoveryError(exit.Failed, "etcd has its quorum: there is nothing to recover",
@@ -184,7 +184,7 @@ func guardMounted(f *fleet.Fleet, dataLost []string, unfinished bool) error {
 
 // checkAllData examines the etcd data on all control planes of the cluster that answer, except the named one.
 func checkAllData(ctx context.Context, f *fleet.Fleet, but string) error {
-	return fleet.ForEach(reachedMembers(f), func(m *fleet.Machine) error {
+	return fleet.ForEach(quorum.Reached(f), func(m *fleet.Machine) error {
 		if m.Node.Name == but {
 			return nil
 		}

@@ -120,7 +120,7 @@ func findUsableOthers(
 	ctx context.Context, f *fleet.Fleet, p *statedir.Recovery, givenUp ...string,
 ) (back []*fleet.Machine, err error) {
 	var mu sync.Mutex
-	err = fleet.ForEach(reachedMembers(f), func(m *fleet.Machine) error {
+	err = fleet.ForEach(quorum.Reached(f), func(m *fleet.Machine) error {
 		if m.Node.Name == p.Survivor {
 			return nil
 		}

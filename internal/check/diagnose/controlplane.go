@@ -64,7 +64,7 @@ func damagedEtcd(e *Evidence, m *Machine) *finding {
 	f := failure(etcdProcess.of(m.Name), "etcd's data is damaged").seen(m.DamagedData)
 	const restore = "no member has intact data: " + remedy.Restore + " makes the cluster again from a backup"
 	switch {
-	case !e.HasFile && hasRunningMember(e):
+	case !e.HasFile && runningMember(e) != nil:
 		return f.fix("`slipway reset` on %s moves the data aside. Then join again", m.Name)
 	case !e.HasFile:
 		return f.fix("bring the other control planes back, if there are any. If %s", restore)
@@ -74,9 +74,15 @@ func damagedEtcd(e *Evidence, m *Machine) *finding {
 	return f.fix("`slipway apply` moves the data aside, and lets the member join as a new one")
 }
 
-// hasRunningMember reports whether any member of etcd is known to answer.
-func hasRunningMember(e *Evidence) bool {
-	return e.Status != nil && slices.ContainsFunc(e.Status.Etcd, func(m status.EtcdMember) bool { return m.Answers })
+// runningMember returns the first member of etcd that is known to answer, or nil.
+func runningMember(e *Evidence) *status.EtcdMember {
+	if e.Status == nil {
+		return nil
+	}
+	if i := slices.IndexFunc(e.Status.Etcd, func(m status.EtcdMember) bool { return m.Answers }); i >= 0 {
+		return &e.Status.Etcd[i]
+	}
+	return nil
 }
 
 // brokenEtcd tells a member that fails from one that only suffers from the others.
@@ -97,15 +103,9 @@ func brokenEtcd(e *Evidence, f *finding, p node.ProgramStatus) *finding {
 	case p.PID != 0 && p.Stall == "":
 		f.fix("restart it. If it hangs again while the other members are healthy, replace it with "+
 			"`slipway etcd remove %s` and `slipway apply`. To restart it, on the machine: `kill -KILL %d`", word(f.Node), p.PID)
-	case p.PID == 0 && !e.HasFile && e.Status != nil:
-		var others []string
-		for _, m := range e.Status.Etcd {
-			if m.Answers {
-				others = append(others, word(m.Name))
-			}
-		}
-		if len(others) > 0 {
-			f.fix("%s. `slipway doctor` on %s says whether it is still a member", f.Remedy, others[0])
+	case p.PID == 0 && !e.HasFile:
+		if other := runningMember(e); other != nil {
+			f.fix("%s. `slipway doctor` on %s says whether it is still a member", f.Remedy, word(other.Name))
 		}
 	}
 	return f

@@ -187,16 +187,17 @@ func (j *judge) choices() []choice {
 
 func (j *judge) kernel() {
 	network := j.cluster.Network
+	choices := j.choices()
 	for _, feature := range j.machine.Facts.Missing {
 		remedy := j.kernelRemedy(feature)
-		i := slices.IndexFunc(j.choices(), func(c choice) bool { return slices.Contains(c.features, feature) })
+		i := slices.IndexFunc(choices, func(c choice) bool { return slices.Contains(c.features, feature) })
 		switch {
 		case packagesOf(feature) != "":
 			j.fail(packagesOf(feature), "the program %s is missing", feature)
 		case i < 0:
 			j.fail(remedy, "%s is missing", feature)
-		case j.machine.Node.Role != config.LoadBalancer && j.choices()[i].chosen(network):
-			j.fail(remedy+j.choices()[i].remedy, "%s is missing", feature)
+		case j.machine.Node.Role != config.LoadBalancer && choices[i].chosen(network):
+			j.fail(remedy+choices[i].remedy, "%s is missing", feature)
 		}
 	}
 	if j.machine.Node.Role != config.LoadBalancer && network.Proxy == "nftables" && older(j.machine.Facts.Kernel, nftablesKernel) {
