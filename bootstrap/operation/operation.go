@@ -169,7 +169,7 @@ func (p *Plan) Run(ctx context.Context, c Consent) error {
 }
 
 // withRemedy sends the operator to doctor if a machine or the cluster has failed, and err has no remedy. Any step can
-// meet a machine that has just died, and only a look at the whole cluster shows the way on.
+// fail because a machine has just died, and only doctor examines the whole cluster.
 func withRemedy(ctx context.Context, err error) error {
 	code := exit.Code(err)
 	if code != exit.Failed && code != exit.Machine || exit.Remedy(err) != "" || ctx.Err() != nil || errors.Is(err, record.ErrChanged) {

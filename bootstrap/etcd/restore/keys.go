@@ -26,8 +26,7 @@ import (
 
 // findCerts finds the cluster's certificates and keys: in the state directory; if that is empty, in the archive if an
 // identity opens it; else on control planes that still have them, or in a state directory that was moved aside.
-// If one of these places has newer keys than that,
-// they count. It issues what new machines lack, and saves nothing yet.
+// If one of these places has newer keys, those are used. It issues what new machines lack, and saves nothing yet.
 func (r *Restore) findCerts(ctx context.Context) error {
 	certs, err := r.fleet.ReadStoredCerts()
 	r.keysKnown = err == nil

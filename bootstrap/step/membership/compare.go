@@ -236,9 +236,8 @@ func (c *Changes) PlanMembers(p *plan.Plan) {
 }
 
 // guardNewcomers refuses new control planes in an unfinished first apply while no member votes, for the reason why.
-// They would start without a
-// snapshot and without being members. A machine is not new if it was applied before, or if the others name it as an
-// initial member.
+// They would start without a snapshot and without being members. A machine is not new if it was applied before, or if
+// the others name it as an initial member.
 func guardNewcomers(ctx context.Context, f *fleet.Fleet, why error) error {
 	applied := f.Dir.State().AppliedNodes()
 	newcomers := slices.DeleteFunc(f.ControlPlanes(), func(m *fleet.Machine) bool {
