@@ -297,10 +297,6 @@ func (u undertaking) search(t *testing.T, report func(misfortune, int)) {
 			return !strings.HasPrefix(name, "cp-") || slices.Contains(o.Dead, name) || slices.Contains(o.Cleaned, name)
 		}
 		all = misfortunes(p, slices.DeleteFunc(slices.Clone(prepared.Nodes), isOut))
-		stay := slices.DeleteFunc(strings.Fields(u.nodes), func(name string) bool { return isOut(name) || !slices.Contains(prepared.Nodes, name) })
-		all = slices.DeleteFunc(all, func(c misfortune) bool { // nothing would know of a control plane that has left the file
-			return u.name == "replacement" && c.has(isLost) && countDeaths(c.disasters) >= len(stay)
-		})
 		if u.on != "" { // there is no SSH and no operator's computer, and a spare joins like any machine
 			all = slices.DeleteFunc(all, func(c misfortune) bool { return c.has(dropsSSH) || c.has(refusesSSH) || c.has(isLost) || c.spare })
 		}

@@ -70,7 +70,7 @@ func (w *World) checkStep(p *Process, s Step) (after func()) {
 	for _, m := range w.machines {
 		healthy[m.name] = w.healthy(m)
 		left := !m.has("kubelet") || m.isControlPlane() && w.clusters[w.serving].find(m.isPeer) == nil
-		if m.disturbed = m.disturbed && !healthy[m.name] && !left; m.disturbed && !w.isLeaving(p, m) && !w.isOnlyVoter(m) {
+		if m.disturbed = m.disturbed && !healthy[m.name] && !left; m.disturbed && !w.isLeaving(p, m) && !w.isJoining(m) {
 			down = append(down, m.name)
 		}
 	}
@@ -136,9 +136,11 @@ func (w *World) isLeaving(p *Process, m *machine) bool {
 	return !declared && !m.has("kube-apiserver") && w.votes(m)
 }
 
-// isOnlyVoter reports whether m is a new control plane whose member votes, and whose other programs have yet to start.
-func (w *World) isOnlyVoter(m *machine) bool {
-	return m.last == nil && !m.has(layout.APIServer) && w.votes(m)
+// isJoining reports whether m is a new control plane that nothing relies on: it is a learner, or its member votes and its
+// other programs have yet to start.
+func (w *World) isJoining(m *machine) bool {
+	e := w.clusters[w.serving].find(m.isPeer)
+	return e != nil && e.learner || m.last == nil && !m.has(layout.APIServer) && w.votes(m)
 }
 
 // cordoned returns the workers that are on, and take no pods.

@@ -38,6 +38,20 @@ func (f *Fleet) ensureClients() error {
 	return f.Certs.EnsureClients(f.Cluster, planes, time.Now())
 }
 
+// guardFree refuses a connected machine that is in a cluster. It comes before new keys are saved, because a restore of
+// that cluster needs the state directory to be empty.
+func guardFree(ctx context.Context, machines []*Machine) error {
+	return ForEach(machines, func(m *Machine) error {
+		if m.Host == nil {
+			return nil
+		}
+		if err := m.ReadOwner(ctx); err != nil {
+			return NodeError(m.Node.Name, err)
+		}
+		return m.CheckOwner()
+	})
+}
+
 // FetchKeys reads the cluster's keys and its ID from the control planes that are connected. It returns nil if none of
 // them has the CA's key. The keys of a cluster that kubeadm made give [ErrTakeOver] unless takeOver is set.
 func FetchKeys(ctx context.Context, f *Fleet, takeOver bool) (*pki.Set, error) {
@@ -108,6 +122,9 @@ func EnsureKeys(ctx context.Context, f *Fleet, takeOver bool) (err error) {
 	}
 	if f.Certs == nil { // a new cluster
 		if f.Certs, err = pki.Create(f.Cluster, time.Now()); err != nil {
+			return err
+		}
+		if err := guardFree(ctx, f.Machines); err != nil {
 			return err
 		}
 	} else if !f.Dir.KeysInMemory {

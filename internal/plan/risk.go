@@ -34,6 +34,7 @@ const (
 	DropKeys          RiskName = "drop-keys"           // old keys are no longer accepted
 	EvenControlPlanes RiskName = "even-control-planes" // etcd gets an even number of voters
 	ExtendCAs         RiskName = "extend-cas"          // the CAs last longer
+	ForgottenData     RiskName = "forgotten-data"      // a machine that has left the file has newer data than the archive
 	LeaveRunning      RiskName = "leave-running"       // a machine is not shut down with the others
 	Maintain          RiskName = "maintain"            // machines run a command, or reboot
 	MisnamedArchive   RiskName = "misnamed-archive"    // an archive was taken at another time than its name says

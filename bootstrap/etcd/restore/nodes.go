@@ -16,9 +16,12 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
@@ -97,6 +100,32 @@ func (r *Restore) formerCandidates(ctx context.Context) ([]config.Node, error) {
 	}
 	slices.SortStableFunc(out, func(a, b config.Node) int { return strings.Compare(a.Name, b.Name) })
 	return out, nil
+}
+
+// forgottenRisks returns a risk for each former control plane with intact data that only the archive has revealed. No
+// earlier command could know of it, so a remedy may have led to a restore that is not needed.
+func (r *Restore) forgottenRisks(ctx context.Context) (risks []plan.Risk, _ error) {
+	if r.inPlace || !r.journal.Begun.IsZero() || r.fleet.Dir.State().AppliedNodes() != nil {
+		return nil, nil
+	}
+	for _, m := range r.fleet.Former {
+		if m.Host == nil || m.Node.Role != config.ControlPlane {
+			continue
+		}
+		if err := m.GatherFacts(ctx); err != nil {
+			return nil, fleet.NodeError(m.Node.Name, err)
+		}
+		damage, err := quorum.FindDamage(ctx, r.fleet, m)
+		if err != nil {
+			return nil, err
+		}
+		if m.Facts.EtcdData == node.EtcdDataPresent && damage == "" {
+			risks = append(risks, plan.Risk{Name: plan.ForgottenData, Subjects: []string{m.Node.Name},
+				Text:   nameAndAddress(m) + " is not in the file, and still has the cluster's data. What was written after the backup is lost",
+				Remedy: "to keep that data, " + remedy.Declare(m.Node.Name) + ", and run `slipway apply`. To restore anyway, agree on a terminal"})
+		}
+	}
+	return risks, nil
 }
 
 // guardGone refuses a name in --gone that is declared, or that no former machine had: it may be mistyped.

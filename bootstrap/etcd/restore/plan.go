@@ -227,6 +227,10 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 	if err := r.followFormer(ctx); err != nil {
 		return nil, err
 	}
+	forgotten, err := r.forgottenRisks(ctx)
+	if err != nil {
+		return nil, err
+	}
 	live, err := r.observeLive(ctx)
 	if err != nil {
 		return nil, err
@@ -250,7 +254,7 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 		Cluster: r.fleet.Cluster.Name, ID: r.fleet.Certs.ClusterID(), File: s.path, Taken: s.taken,
 		Signed: r.signed, Version: s.kubernetes, Revision: s.revision,
 		Base: j.Base, Live: live, Resumes: !j.Begun.IsZero(), HasData: j.HasData, Copy: j.Copy,
-		Plan: operation.Plan{Warnings: warnings, Risks: r.risks(), Recheck: r.history.log.GuardUnchanged, Begin: r.begin,
+		Plan: operation.Plan{Warnings: warnings, Risks: append(r.risks(), forgotten...), Recheck: r.history.log.GuardUnchanged, Begin: r.begin,
 			Close: snapshots.PruneAfter(r.fleet, snapshots.BeforeRestore)},
 		RetiredKey: j.RetiredKey, KeyNotes: r.describeKeys(), fleet: r.fleet,
 	}

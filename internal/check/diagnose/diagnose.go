@@ -121,7 +121,7 @@ func consequencesByRoot(all []*finding) map[*finding][]*finding {
 
 // report lists the roots among the findings. Those that say the same of several nodes become one.
 func report(e *Evidence, all []*finding) *status.Diagnosis {
-	slices.SortStableFunc(all, func(a, b *finding) int { return cmp.Compare(a.part.kind, b.part.kind) })
+	slices.SortStableFunc(all, func(a, b *finding) int { return cmp.Compare(a.rank(), b.rank()) })
 	addOutliers(e, all)
 	consequences := consequencesByRoot(all)
 	var failures, warnings []status.Finding

@@ -23,6 +23,7 @@ type finding struct {
 	advisory bool      // only with Warning: it names a risk, and does not put the cluster's health in doubt
 	intended bool      // only with Warning: it stays a warning, whatever it explains
 	specific bool      // its own text and remedy are better than a guess, so no suspect is its cause
+	waits    bool      // its remedy is an apply, which cannot end before the other machines are repaired
 	listed   bool      // it stands for a problem of [Evidence.Status]
 	part     part      // what the problem is about
 	needs    []part    // possible causes, beside those of [part.needs]
@@ -83,6 +84,14 @@ func (f *finding) maybeFrom(parts ...part) *finding {
 func (f *finding) since(t time.Time) *finding {
 	f.due = t.Add(check.GracePeriod)
 	return f
+}
+
+// rank returns the kind among whose findings f is shown.
+func (f *finding) rank() kind {
+	if f.waits {
+		return operation
+	}
+	return f.part.kind
 }
 
 // headline returns what is wrong, after the name of the node if there is one.
