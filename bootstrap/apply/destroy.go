@@ -33,7 +33,7 @@ type DestroyOptions struct {
 func skippedError(names []string) error {
 	return exit.New(exit.Skipped, "left as they are, since they do not answer: "+strings.Join(names, ", "),
 		"they still have their certificates, and what ran there starts again with them: "+
-			"destroy again when they answer, or keep them off the network and install them anew")
+			"bring them back and run `slipway destroy` again, or keep them off the network and install them anew")
 }
 
 // withSkipRemedy adds --accept skip-machines as the remedy of err, which is about a machine that does not answer.

@@ -161,7 +161,7 @@ func (a *Apply) observe(ctx context.Context) (err error) {
 	if err := cmp.Or(a.guardVersion(), a.guardMoves()); err != nil {
 		return err
 	}
-	if a.takingOver {
+	if a.takingOver && !takeover.HasClaimed(f) {
 		a.members = membership.NoChanges(f, entries)
 	} else if a.members, err = a.mode.compareMembers(ctx, f, entries); err != nil {
 		return err

@@ -147,6 +147,7 @@ func (s *session) runAgent(ctx context.Context, args []string, in []byte) ([]byt
 		answer = []string{}
 	case "yield": // the endpoint answers while any balancer runs
 	case "mend": // no drill has left a fault
+	case "etcd-restore-manifest": // no takeover has moved it
 	case "etcd-origin":
 		answer = node.EtcdOrigin{ID: m.data.origin, HasData: m.data != etcdData{}, Running: m.has("etcd")}
 	case "etcd-check":
@@ -235,6 +236,8 @@ func (s *session) change(ctx context.Context, verb string, env map[string]string
 			s.w.checkArch(m, wanted)
 			return nil, m.converge(wanted)
 		})
+	case "network": // pods have no network
+		return nil, nil
 	case "revert":
 		return nil, m.revert()
 	case "delete-images":
@@ -319,8 +322,10 @@ func (w *World) vitals(m *machine) node.Vitals {
 		v.Services = []node.ProgramStatus{{Name: "kubelet", Trouble: node.NotInstalled}}
 		return v
 	}
-	v.Services = []node.ProgramStatus{{Name: "kubelet"}}
-	if !m.works("kubelet") {
+	v.Services = []node.ProgramStatus{{Name: "kubelet"}, {Name: "containerd"}}
+	if m.resources[node.KubeletUnitID].Unit == nil {
+		v.Services[0].Trouble = node.NotInstalled
+	} else if !m.works("kubelet") {
 		v.Services[0].Trouble = "does not run"
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.programs)) {
@@ -354,6 +359,10 @@ func (m *machine) facts(ask node.FactsRequest) (node.Facts, error) {
 		return f, err
 	}
 	f.Cluster, f.ClusterName, f.Node = inv.Cluster, inv.ClusterName, inv.Node
+	f.Layout.Installed = len(m.resources) > 0 && !m.fromKubeadm
+	if m.fromKubeadm && inv.Cluster == "" {
+		f.Leftovers = []string{layout.Kubernetes}
+	}
 	for _, name := range ask.Certificates {
 		text := m.file(name)
 		if found := clientCertificate.FindSubmatch(text); found != nil {

@@ -158,6 +158,8 @@ func (s apiServer) serve(r *http.Request, body object) (any, error) {
 		return nil, apierrors.NewNotFound(kind, name)
 	case r.Method == http.MethodGet:
 		return old, nil
+	case subresource == "eviction" && s.w.named(text(old, "spec", "nodeName")).off: // no kubelet ends the pod
+		return object{"kind": "Status", "apiVersion": "v1", "status": "Success"}, nil
 	case r.Method == http.MethodDelete || subresource == "eviction":
 		_, err := s.write(c, cmp.Or(subresource, "delete"), key, nil)
 		return object{"kind": "Status", "apiVersion": "v1", "status": "Success"}, err

@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"hash/fnv"
@@ -15,6 +16,8 @@ import (
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/remedy/remedytest"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -26,7 +29,7 @@ var disasterSample = flag.Int("disasters", 1, "how many cases the search for dea
 // undertaking is an operation, and the cluster in which it begins.
 type undertaking struct {
 	name    string
-	nodes   string          // of the cluster before
+	nodes   string          // of the cluster before; "" if there is none
 	prepare func(*operator) // may be nil
 	on      string          // the machine on which it runs, in a cluster that was made by hand
 	line    string          // the arguments of slipway; "" for no operation
@@ -43,12 +46,16 @@ func undertakings() []undertaking {
 	}
 	return []undertaking{
 		{name: "nothing", nodes: three},
+		{name: "creation", prepare: declare(three), line: "apply"},
 		{name: "upgrade", nodes: three, prepare: upgrade, line: "apply"},
 		{name: "rollback", nodes: three, prepare: func(o *operator) { upgrade(o); o.succeed("apply") }, line: "rollback"},
 		{name: "setting", nodes: three, prepare: func(o *operator) { o.extra = "kubelet { max_pods = 50 }" }, line: "apply"},
 		{name: "growth", nodes: one, prepare: declare(three + " w-2"), line: "apply"},
 		{name: "replacement", nodes: three, prepare: declare("cp-1 cp-2 cp-4 w-1"), line: "apply"},
 		{name: "removal", nodes: three + " w-2", prepare: declare(three), line: "apply"},
+		{name: "move", nodes: three, prepare: moveControlPlane, line: "apply", sample: 2},
+		{name: "takeover", nodes: three, prepare: beginTakeover, line: "apply"},
+		{name: "destruction", nodes: three, line: "destroy"},
 		{name: "rotation", nodes: three, line: "certs rotate"},
 		{name: "end of a rotation", nodes: three, prepare: func(o *operator) { o.succeed("certs rotate") }, line: "certs rotate --finish"},
 		{name: "extension", nodes: three, line: "certs extend"},
@@ -74,6 +81,7 @@ func undertakings() []undertaking {
 		{name: "upgrade node", nodes: three, prepare: upgraded(1), on: "cp-2", line: "upgrade node", sample: 2},
 		{name: "upgrade of a worker", nodes: three, prepare: upgraded(3), on: "w-1", line: "upgrade node", sample: 2},
 		{name: "upgrade finish", nodes: three, prepare: upgraded(4), on: "cp-1", line: "upgrade finish"},
+		{name: "restore by hand", nodes: three, prepare: loseQuorum, on: "cp-1", line: "backup restore BACKUP --gone cp-2,cp-3"},
 		{name: "recovery by hand", nodes: three, prepare: loseQuorum, on: "cp-1", line: "etcd recover --gone cp-2,cp-3"},
 	}
 }
@@ -88,6 +96,35 @@ func backUpStopped(o *operator) {
 	stopAndPowerOn(o)
 	must(o.t, os.Remove(archivePath(o.w)))
 	succeed(o.t, o.w, o.file().backup(o.t, o.w))
+}
+
+func moveControlPlane(o *operator) {
+	o.addresses = map[string]string{"cp-2": "10.0.0.32"}
+	o.file().move(o.w)
+}
+
+// beginTakeover makes the cluster one of kubeadm, whose takeover has claimed the control planes and done nothing else.
+func beginTakeover(o *operator) {
+	deleteRecord(o.t, o.w, "cp-1", "cp-2", "cp-3")
+	for _, name := range o.Nodes {
+		o.w.edit(name, func(m *machine) {
+			m.fromKubeadm, m.last = true, nil
+			delete(m.resources, node.KindFile.ID(pki.KeyringPath))
+			delete(m.resources, node.KindFile.ID(pki.EncryptionPath))
+			for name := range m.programs {
+				if r := m.resources[node.StaticPodID(name)]; r.File != nil {
+					m.writeFile(r.File.Path, append([]byte("# kubeadm\n"), r.File.Content...))
+				}
+			}
+			m.stale[node.KubeletUnitID] = true
+		})
+	}
+	must(o.t, os.Remove(o.w.named("w-1").Path(node.InventoryFile)))
+	dir, err := statedir.Open(filepath.Join(o.w.Dir, "state"))
+	must(o.t, err)
+	must(o.t, errors.Join(dir.Update(func(s *statedir.State) {
+		s.Served, s.Local.Cursor, s.Unfinished.Takeover = time.Time{}, statedir.Cursor{}, true
+	}), dir.Close()))
 }
 
 // beginUpgrade leaves an upgrade unfinished, and the file as it was before.
@@ -297,6 +334,11 @@ func (u undertaking) search(t *testing.T, report func(misfortune, int)) {
 			return !strings.HasPrefix(name, "cp-") || slices.Contains(o.Dead, name) || slices.Contains(o.Cleaned, name)
 		}
 		all = misfortunes(p, slices.DeleteFunc(slices.Clone(prepared.Nodes), isOut))
+		if u.nodes == "" { // without a state, a new cluster cannot be told from a lost one; and it needs an odd number
+			all = slices.DeleteFunc(all, func(c misfortune) bool {
+				return c.planStep == 0 || c.has(dies) && c.has(isLost) || countDeaths(c.disasters) == 1 && !c.spare || countDeaths(c.disasters) == 2 && c.spare
+			})
+		}
 		if u.on != "" { // there is no SSH and no operator's computer, and a spare joins like any machine
 			all = slices.DeleteFunc(all, func(c misfortune) bool { return c.has(dropsSSH) || c.has(refusesSSH) || c.has(isLost) || c.spare })
 		}
@@ -323,6 +365,11 @@ func (u undertaking) begin(t *testing.T, w *World) operator {
 	older, newer := Versions()
 	o.Kubernetes, o.Nodes = older, strings.Fields(u.nodes)
 	backUp := o.file().backup
+	if u.nodes == "" {
+		o.Placeholders = strings.NewReplacer()
+		u.prepare(&o)
+		return o
+	}
 	if u.on == "" {
 		o.file().create(t, w)
 	} else {
@@ -369,10 +416,17 @@ func (u undertaking) survive(o *operator, c misfortune) (changes int) {
 	}
 	o.changes = 0
 	if hasDied := slices.Contains(o.Dead, o.At); c.planStep == 0 || c.killAfter != "" || hasDied {
-		if c.asksFirst || u.line == "" || hasDied {
+		if c.asksFirst && u.line != "destroy" || u.line == "" || hasDied {
 			args = []string{"doctor"}
 		}
 		problems = o.Operator.Run(args...)
+	}
+	if u.line == "destroy" {
+		if err := o.Reach(u.line, args, problems); err != nil {
+			o.t.Fatal("DEAD END:", err)
+		}
+		o.w.CheckClean()
+		return o.changes
 	}
 	if err := o.Reach("doctor", args, problems); err != nil {
 		o.t.Fatal("DEAD END:", err)
@@ -391,7 +445,10 @@ func (u undertaking) survive(o *operator, c misfortune) (changes int) {
 	if strings.HasPrefix(u.line, "backup restore") {
 		mustKeep = nil
 	}
-	for _, name := range append(mustKeep, "old") {
+	if u.nodes != "" {
+		mustKeep = append(mustKeep, "old")
+	}
+	for _, name := range mustKeep {
 		if !o.w.Has(name) {
 			o.t.Errorf("DEAD END: the write %q is lost", name)
 		}

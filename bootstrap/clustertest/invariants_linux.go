@@ -283,12 +283,12 @@ func (w *World) CheckDeclared(version string, nodes ...string) {
 	}
 }
 
-// CheckClean fails the test if anything of a cluster is left on a machine.
+// CheckClean fails the test if anything of a cluster is left on a machine that is on.
 func (w *World) CheckClean() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, m := range w.machines {
-		if len(m.resources) > 0 || m.Exists(node.InventoryFile) || m.Exists(node.OperationFile) {
+		if !m.off && (len(m.resources) > 0 || m.Exists(node.InventoryFile) || m.Exists(node.OperationFile)) {
 			w.violate("in the end, %s is not clean", m.name)
 		}
 	}

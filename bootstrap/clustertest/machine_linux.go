@@ -40,11 +40,12 @@ type machine struct {
 
 // disk is what Slipway has put on a machine, and what runs because of it.
 type disk struct {
-	resources map[node.ResourceID]node.Resource // by ID
-	stale     map[node.ResourceID]bool          // units whose inputs have changed since they started
-	last      *node.State                       // that it last converged to as a whole
-	partial   bool                              // it has converged to a part since
-	programs  map[string]program                // the kubelet and the static pods, by name
+	resources   map[node.ResourceID]node.Resource // by ID
+	stale       map[node.ResourceID]bool          // units whose inputs have changed since they started
+	last        *node.State                       // that it last converged to as a whole
+	partial     bool                              // it has converged to a part since
+	fromKubeadm bool                              // all this is kubeadm's
+	programs    map[string]program                // the kubelet and the static pods, by name
 
 	data  etcdData
 	aside []etcdData
@@ -153,6 +154,12 @@ func (m *machine) converge(s node.State) error {
 	}
 	if err := inv.Owner().Admit(s.Owner()); err != nil {
 		return err
+	}
+	if slices.ContainsFunc(s.Resources, func(r node.Resource) bool { return r.ID() == node.ContainerdUnitID }) {
+		if m.fromKubeadm && !s.TakeOver {
+			return errors.New("kubeadm's files are in the way")
+		}
+		m.fromKubeadm = false
 	}
 	actions := map[node.ResourceID]node.Action{}
 	for _, c := range m.diff(s) {

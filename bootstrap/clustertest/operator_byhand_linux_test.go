@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/local/join"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
@@ -79,20 +77,6 @@ func (o *operator) parseByHand(name string, accepts func(risk string) bool) (c C
 	}
 	if isSent := o.lastAt != "" && o.At != o.lastAt; !isSent || !o.hasKeys(o.At) {
 		o.At = o.home()
-	}
-	if deleted, found := strings.CutPrefix(name, "kubectl delete node "); found {
-		c = onNode(o.At, name, "", func(ctx context.Context, f *fleet.Fleet) error {
-			if err := f.LoadCerts(); err != nil {
-				return err
-			}
-			client, err := f.DirectAPI(ctx, f.Cluster.ControlPlanes())
-			if err != nil {
-				return err
-			}
-			return client.Typed.CoreV1().Nodes().Delete(ctx, deleted, metav1.DeleteOptions{})
-		})
-		c.Unlocked = true
-		return c, true
 	}
 	switch name {
 	case "upgrade apply " + o.Kubernetes:

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/pflag"
 	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	"github.com/slipway/slipway/bootstrap/apply"
@@ -25,6 +26,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/maintain"
 	"github.com/slipway/slipway/bootstrap/power"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/remedy/remedytest"
@@ -42,15 +44,16 @@ import (
 // operator is a [remedytest.Operator] in a World. It is also that operator's [remedytest.Cluster].
 type operator struct {
 	remedytest.Operator
-	t       *testing.T
-	w       *World
-	extra   string // more blocks of the cluster file
-	lastAt  string // the machine of the last command
-	changes int    // commands that have changed something
+	t         *testing.T
+	w         *World
+	extra     string            // more blocks of the cluster file
+	addresses map[string]string // of the nodes that have moved
+	lastAt    string            // the machine of the last command
+	changes   int               // commands that have changed something
 }
 
 func (o *operator) file() file {
-	return file{version: o.Kubernetes, nodes: strings.Join(o.Nodes, " "), extra: o.extra}
+	return file{version: o.Kubernetes, nodes: strings.Join(o.Nodes, " "), extra: o.extra, addresses: o.addresses}
 }
 
 // Run implements [remedytest.Cluster]. An invalid file ends the test.
@@ -110,7 +113,7 @@ func (o *operator) parse(args []string, findings *[]remedytest.Problem) Command 
 	finish, abandon := flags.Bool("finish", false, ""), flags.Bool("abandon", false, "")
 	except, minWorkers := flags.StringSlice("except", nil, ""), flags.Int("min-workers", -1, "")
 	identities, caHash := flags.StringArray("identity", nil, ""), flags.String("ca-hash", "", "")
-	version := flags.String("kubernetes", "", "")
+	version, takeOver := flags.String("kubernetes", "", ""), flags.Bool("take-over", false, "")
 	must(o.t, flags.Parse(args))
 	risks := map[string][]string{}
 	for _, text := range *accepted {
@@ -145,8 +148,28 @@ func (o *operator) parse(args []string, findings *[]remedytest.Problem) Command 
 	case name == "apply", name == "rollback":
 		do = func(ctx context.Context, f *fleet.Fleet) error {
 			return planAndRun(ctx, f, apply.Options{Rollback: name == "rollback", Manifests: name == "apply", SkipUnreachable: true,
-				Forget: *gone, DataLost: risks["data-loss"], Overrule: overrule})
+				Forget: *gone, TakeOver: *takeOver, DataLost: risks["data-loss"], Overrule: overrule})
 		}
+	case name == "kubectl delete node "+last:
+		do = func(ctx context.Context, f *fleet.Fleet) error {
+			if err := f.LoadCerts(); err != nil {
+				return err
+			}
+			client, err := f.DirectAPI(ctx, f.Cluster.ControlPlanes())
+			if err != nil {
+				return err
+			}
+			return client.Typed.CoreV1().Nodes().Delete(ctx, last, metav1.DeleteOptions{})
+		}
+	case name == "destroy":
+		do, outage = func(ctx context.Context, f *fleet.Fleet) error {
+			err := agreed(apply.Destroy(apply.DestroyOptions{SkipUnreachable: accepts("skip-machines")}))(ctx, f)
+			isLeft := func(name string) bool { return !slices.Contains(o.Dead, name) && strings.Contains(err.Error(), name) }
+			if exit.Code(err) == exit.Skipped && !slices.ContainsFunc(o.Nodes, isLeft) {
+				return nil
+			}
+			return err
+		}, true
 	case name == "etcd recover" && *abandon:
 		do, outage = agreed(recovery.Abandon()), true
 	case name == "etcd recover":
@@ -192,7 +215,7 @@ func (o *operator) parse(args []string, findings *[]remedytest.Problem) Command 
 		c = onNode(o.At, name, "", do)
 	}
 	c.Outage, c.Examines = outage, name == "doctor" || strings.HasSuffix(name, "status")
-	c.Unlocked = strings.HasPrefix(name, "node lost")
+	c.Unlocked = strings.HasPrefix(name, "node lost") || args[0] == "kubectl"
 	c.Options = fleet.Options{ReadOnly: c.Examines, BreakLock: accepts("break-lock"), ReplacesOriginal: accepts("replace-original")}
 	if name == "stop" { // it waits for a Lease that was left only for twice this time
 		c.Options.Timeout = time.Minute

@@ -16,12 +16,14 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// deleteRecord deletes the record from the API and from the named control plane, which must be the only one.
-func deleteRecord(t *testing.T, w *World, name string) {
-	w.edit(name, func(m *machine) {
-		must(t, os.Remove(m.Path(node.RecordFile)))
-		w.live().put("configmaps/kube-system/"+layout.RecordConfigMap, nil)
-	})
+// deleteRecord deletes the record from the API and from the named machines, which must be all control planes.
+func deleteRecord(t *testing.T, w *World, names ...string) {
+	for _, name := range names {
+		w.edit(name, func(m *machine) {
+			must(t, os.Remove(m.Path(node.RecordFile)))
+			w.live().put("configmaps/kube-system/"+layout.RecordConfigMap, nil)
+		})
+	}
 }
 
 // A first apply was killed when only one control plane had its files. An operator without its state directory cannot

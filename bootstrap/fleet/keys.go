@@ -102,7 +102,7 @@ var ErrTakeOver = errors.New("a cluster that Slipway did not make runs there")
 // TakeOverError returns the error about the named nodes, which run a cluster that Slipway did not make.
 func TakeOverError(nodes []string) error {
 	return exit.Errorf(exit.Machine, "%s: %w", strings.Join(nodes, ", "), ErrTakeOver).WithRemedy(
-		"if it was made by kubeadm and is to be taken over with all that is in it, say so with --take-over, and let " +
+		"if it was made by kubeadm and is to be taken over with all that is in it, say so with `--take-over`, and let " +
 			"`slipway plan` show what that changes; or else remove it first (kubeadm reset), or use other machines")
 }
 

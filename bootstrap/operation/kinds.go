@@ -203,7 +203,7 @@ func (r rule) columns(breakLock bool) []column {
 	return append(r.dataColumns(breakLock),
 		column{"version", r.version, guardVersion},
 		column{"rotation", r.rotation, guardRotation},
-		column{"takeover", r.takeover, guardTakeover})
+		column{"takeover", r.takeover, GuardTakeover})
 }
 
 // Admit returns an error if the table refuses k because of an unfinished restore or recovery. It connects only if the

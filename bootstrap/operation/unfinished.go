@@ -80,11 +80,12 @@ func guardVersion(f *fleet.Fleet, s *statedir.State) error {
 	return exit.New(exit.Input, fmt.Sprintf("a change from %s to %s is unfinished", from, to), "finish it first: "+command)
 }
 
-func guardTakeover(f *fleet.Fleet, s *statedir.State) error {
+// GuardTakeover returns an error if s lists an unfinished takeover from kubeadm.
+func GuardTakeover(f *fleet.Fleet, s *statedir.State) error {
 	if !s.Unfinished.Takeover {
 		return nil
 	}
-	return exit.New(exit.Input, "the takeover from kubeadm is unfinished", "finish it first: `slipway apply --take-over`")
+	return exit.New(exit.Input, "the takeover from kubeadm is unfinished", "finish it: `slipway apply`")
 }
 
 // guardRotation reads the phase from the keys.

@@ -173,13 +173,13 @@ func clusterTime(f *fleet.Fleet, t time.Time) time.Time {
 	return t.Add(skew)
 }
 
-// operationProblems returns the unfinished restore or recovery in s, and the lock that another operator has left.
+// operationProblems returns the unfinished restore, recovery or takeover in s, and the lock that another operator has left.
 func operationProblems(f *fleet.Fleet, s *statedir.State) (problems []check.Problem) {
 	var held error
 	if o := lock.OtherOperation(f); o != nil {
 		held = lock.UnfinishedError(*o)
 	}
-	for _, err := range []error{held, operation.GuardRecovery(f, s), operation.GuardRestore(f, s)} {
+	for _, err := range []error{held, operation.GuardRecovery(f, s), operation.GuardRestore(f, s), operation.GuardTakeover(f, s)} {
 		if err != nil {
 			problems = append(problems, fromMessage(check.TopicOperation, err.Error(), exit.Remedy(err)))
 		}

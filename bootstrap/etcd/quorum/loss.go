@@ -136,6 +136,29 @@ func hasServed(members []etcd.Member) bool {
 	return slices.ContainsFunc(members, func(m etcd.Member) bool { return m.Client != "" })
 }
 
+// GuardFirstQuorum refuses a cluster that never had a quorum, if the file has lost the majority of its initial members.
+// Such a cluster has no data, and its members cannot change.
+func GuardFirstQuorum(ctx context.Context, f *fleet.Fleet) error {
+	var initial []etcd.Member
+	for _, m := range Reached(f) {
+		known, _, err := AskMember(ctx, f, m)
+		if hasServed(known) {
+			return nil
+		} else if err == nil {
+			initial = known
+		}
+	}
+	declared := slices.DeleteFunc(f.ControlPlanes(), func(m *fleet.Machine) bool {
+		_, isMember := FindMember(initial, m.Node)
+		return !isMember
+	})
+	if len(initial) == 0 || status.NewMajority(len(initial), len(declared)).HasQuorum() {
+		return ctx.Err()
+	}
+	return exit.New(exit.Quorum, "etcd has never started, and most of the control planes that it waits for have left the file",
+		"it has no data yet. Run `slipway destroy`, and then apply again")
+}
+
 // judgeVoters returns a [*LostError] unless members is empty, or a majority of their voters can start. It calls unusable
 // for each voter that is connected. That returns why the member cannot start, or "".
 func judgeVoters(

@@ -37,10 +37,6 @@ func (r *Restore) guardInputs() error {
 				s.path, ahead.Round(time.Second), s.taken.Local().Format(time.DateTime)),
 			"set the clock right: certificates and leases go by it")
 	}
-	if r.fleet.Dir.State().Unfinished.Takeover {
-		return exit.New(exit.Input, "the cluster is being taken over from kubeadm, which is unfinished",
-			"finish it first: `slipway apply --take-over`")
-	}
 	return r.guardClusterFile()
 }
 

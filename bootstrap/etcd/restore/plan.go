@@ -19,6 +19,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/bootstrap/step/membership"
+	"github.com/slipway/slipway/bootstrap/step/takeover"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -86,20 +87,21 @@ func (p *Plan) RestoredSince() bool {
 
 // Restore holds what the restore of one archive or snapshot has observed and decided.
 type Restore struct {
-	fleet     *fleet.Fleet
-	mode      mode
-	removal   *membership.Removal // of undeclared workers and load balancers
-	desired   *components.Input
-	options   Options
-	source    *source
-	journal   statedir.Restore
-	history   history
-	inPlace   bool   // the file declares control planes of the cluster
-	copyOf    string // ID of the original if this run makes a new copy; else ""
-	signed    bool   // the archive is signed by the cluster's known CA
-	keysKnown bool   // the state directory or a control plane vouches for the CA
-	oldState  string // the state directory of a destroyed cluster, if the keys come from there
-	misnamed  string // why the archive's name does not fit its time; "" if it does
+	fleet      *fleet.Fleet
+	mode       mode
+	removal    *membership.Removal // of undeclared workers and load balancers
+	desired    *components.Input
+	options    Options
+	source     *source
+	journal    statedir.Restore
+	history    history
+	takingOver bool   // a takeover from kubeadm is unfinished
+	inPlace    bool   // the file declares control planes of the cluster
+	copyOf     string // ID of the original if this run makes a new copy; else ""
+	signed     bool   // the archive is signed by the cluster's known CA
+	keysKnown  bool   // the state directory or a control plane vouches for the CA
+	oldState   string // the state directory of a destroyed cluster, if the keys come from there
+	misnamed   string // why the archive's name does not fit its time; "" if it does
 }
 
 // Operation returns the restore that options describe. After an interruption, a restore of the same archive finishes it.
@@ -207,6 +209,9 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 	if err := guard.Machines(r.fleet); err != nil {
 		return nil, err
 	}
+	if err := r.findTakeover(ctx); err != nil {
+		return nil, err
+	}
 	if err := lock.GuardFacts(r.fleet, false, operation.Restore.Succeeds()...); err != nil {
 		return nil, err
 	}
@@ -247,6 +252,7 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 	if r.desired, err = desired.Read(ctx, r.fleet, entries); err != nil {
 		return nil, err
 	}
+	r.desired.TakingOver = r.takingOver
 	if err := desired.CompareAll(ctx, r.fleet, r.desired); err != nil {
 		return nil, err
 	}
@@ -285,6 +291,17 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 	}
 	p.Steps = r.steps()
 	return p, nil
+}
+
+// findTakeover limits the restore to the control planes if a takeover from kubeadm is unfinished. The next apply finishes
+// that, with the workers and the cluster's objects.
+func (r *Restore) findTakeover(ctx context.Context) (err error) {
+	if !r.fleet.Dir.State().Unfinished.Takeover {
+		return nil
+	}
+	r.fleet.Drop(func(m *fleet.Machine) bool { return m.Node.Role == config.Worker })
+	r.takingOver, err = takeover.Find(ctx, r.fleet, true)
+	return err
 }
 
 // risks binds the consent to the content of the file, which somebody may exchange while the question is open. Only a

@@ -117,6 +117,9 @@ func (r *Restore) start(ctx context.Context) error {
 	if err := install.SendBlobs(ctx, r.fleet, changed); err != nil {
 		return err
 	}
+	if r.takingOver {
+		return install.StartControlPlanes(ctx, r.fleet, changed)
+	}
 	return install.Install(ctx, r.fleet, r.desired, changed)
 }
 
@@ -171,6 +174,9 @@ func preloadSteps(f *fleet.Fleet) []plan.Step {
 // everything but the kubelet and its static pods. A containerd that runs with a damaged store gets nothing yet.
 func preloadState(m *fleet.Machine) node.State {
 	s, isDamaged := install.Partial(m.State), node.EndsContainers(m.Changes)
+	if m.FromKubeadm {
+		return install.EtcdTools(s)
+	}
 	fresh := install.StartsUnit(m.Changes, node.ContainerdUnitID) || slices.ContainsFunc(m.Changes, func(c node.Change) bool {
 		return c.ID == node.KubeletUnitID && c.Action != node.Restart
 	})
@@ -224,6 +230,10 @@ const relistProbe = "slipway-relisted"
 
 // waitReady waits until the cluster is ready, and all components have read the restored data.
 func (r *Restore) waitReady(ctx context.Context) error {
+	if r.takingOver {
+		fleet.Warn(r.fleet.Sink, "the takeover from kubeadm is still unfinished: `slipway apply` finishes it")
+		return nil
+	}
 	if err := install.WaitRegistered(ctx, r.fleet); err != nil {
 		return err
 	}

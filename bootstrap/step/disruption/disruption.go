@@ -19,6 +19,7 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -262,11 +263,14 @@ func (d *Disruption) drain(ctx context.Context, sink event.Sink) error {
 	if err != nil {
 		return err
 	}
-	if err := d.evict(ctx, client, sink); err != nil {
-		return exit.Wrap(err).WithRemedy("`kubectl get pdb -A` shows budgets that allow no disruption; " +
-			"drain_timeout in the upgrade block allows more time. Then run this again")
+	if err = d.evict(ctx, client, sink); err == nil {
+		return nil
 	}
-	return nil
+	if unready := client.CheckNodesReady(ctx, []string{name}); unready != nil && ctx.Err() == nil { // only a kubelet ends pods
+		return exit.Errorf(exit.Failed, "%w; %w", err, unready).WithRemedy(remedy.AskDoctor)
+	}
+	return exit.Wrap(err).WithRemedy("`kubectl get pdb -A` shows budgets that allow no disruption; " +
+		"drain_timeout in the upgrade block allows more time. Then run this again")
 }
 
 func (d *Disruption) evict(ctx context.Context, client *kube.Client, sink event.Sink) error {

@@ -118,6 +118,16 @@ func SendBlobs(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) e
 	})
 }
 
+// StartControlPlanes calls [Converge], and waits for every etcd member and every API server. It applies no objects.
+func StartControlPlanes(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) error {
+	if err := Converge(ctx, f, machines); err != nil {
+		return err
+	}
+	converged := make(chan struct{})
+	close(converged)
+	return waitAllControlPlanes(ctx, f, converged, nil)
+}
+
 // Converge applies the desired state of each machine, all in parallel and without health checks.
 func Converge(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) error {
 	return f.RunParallelStage("machines", machines, func(m *fleet.Machine, sink event.Sink) error {
@@ -195,6 +205,22 @@ func StartsUnit(changes []node.Change, unit node.ResourceID) bool {
 	return slices.ContainsFunc(changes, func(c node.Change) bool {
 		return c.ID == unit && (c.Action == node.Create || c.Action == node.Start)
 	})
+}
+
+// EtcdTools returns the part of s that checks, recovers and restores etcd's data: the programs, and the images that hold
+// them. It is partial.
+func EtcdTools(s node.State) node.State {
+	isTool := func(r node.Resource) bool {
+		return r.Binary != nil && strings.HasPrefix(path.Base(r.Binary.Path), "etcd")
+	}
+	images := map[node.ResourceID]bool{}
+	for _, r := range s.Resources {
+		if isTool(r) && r.Binary.In != nil {
+			images[node.KindImage.ID(r.Binary.In.Ref)] = true
+		}
+	}
+	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r node.Resource) bool { return !isTool(r) && !images[r.ID()] })
+	return Partial(s)
 }
 
 // Partial returns s marked as partial. Converging to a partial state deletes nothing, so the machine can still be

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,7 +71,11 @@ func (c *Changes) compare(ctx context.Context) error {
 // allReplacedError returns the error about a file that declares none of the cluster's control planes.
 func (c *Changes) allReplacedError() error {
 	running := c.StillRunning()
-	if len(running) == 0 {
+	switch {
+	case len(running) == 0 && !c.fleet.Dir.State().HasServed():
+		return fleet.UnfitError(fleet.JoinWithAnd(fleet.Names(c.fleet.Former)), "the first apply has not ended, and no other control plane has got its part",
+			"begin again: run `slipway destroy --accept skip-machines`, and then apply")
+	case len(running) == 0:
 		return noDataError(c.fleet)
 	}
 	return fleet.UnfitError(running[0].Name,
@@ -96,7 +101,7 @@ func (c *Changes) guardUnknownVoters() error {
 			fmt.Sprintf("it votes in etcd at %s, but neither the cluster file nor the cluster's record knows it",
 				sanitize.Line(member.Peer)),
 			fmt.Sprintf("update the cluster file, or declare it as a control plane. If it is gone for good: "+
-				"`slipway etcd remove %x`", member.ID)))
+				"`slipway etcd remove %s`", sanitize.ShellWord(cmp.Or(member.Name, fmt.Sprintf("%x", member.ID))))))
 	}
 	return errors.Join(unknown...)
 }
@@ -265,5 +270,6 @@ func guardNewcomers(ctx context.Context, f *fleet.Fleet, why error) error {
 		return nil
 	}
 	return fleet.UnfitError(fleet.JoinWithAnd(fleet.Names(newcomers)), "no control plane can join now: "+why.Error(),
-		"take the new control planes out of the file and apply, which starts the others; then put them back")
+		"if the others run, check port 2380 between them. "+
+			"Otherwise take the new control planes out of the file and apply, which starts the others; then put them back")
 }

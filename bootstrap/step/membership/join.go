@@ -41,12 +41,12 @@ func (c *Changes) addVoter(
 		delete(c.staleData, m.Node.Name)
 	}
 	connect := func(ctx context.Context) (*etcd.Client, []etcd.Member, error) { return votingClient(ctx, c.fleet) }
-	spared := m.State.Spared
+	planned := m.State
 	id, err := AddLearner(ctx, c.fleet, in, m, connect, sink)
 	if err != nil {
 		return err
 	}
-	m.State.Spared = spared
+	m.State.Spared, m.State.TakeOver = planned.Spared, planned.TakeOver
 	votes, err := startAndVote(ctx,
 		func(ctx context.Context) error { return startMember(ctx, m, part(m.State), sink) },
 		func(ctx context.Context) error { return promote(ctx, c.fleet, m, id, connect, sink) })

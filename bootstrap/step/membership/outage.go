@@ -39,7 +39,7 @@ func (c *Changes) compareStopped(ctx context.Context, why error) (err error) {
 	}
 	served := f.Dir.State().HasServed() || c.rebuild != nil || moves && fleet.HasServed(f)
 	if !served { // the first apply is unfinished
-		return guardNewcomers(ctx, f, why)
+		return cmp.Or(quorum.GuardFirstQuorum(ctx, f), guardNewcomers(ctx, f, why))
 	}
 	c.joining, c.staleData = map[string]string{}, map[string]bool{}
 	for _, m := range f.ControlPlanes() {

@@ -31,8 +31,8 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// BeginStep returns the step that starts or continues a takeover. It saves the objects that will be replaced, and
-// lets Slipway's API servers access all kubelets.
+// BeginStep returns the step that starts or continues a takeover. It saves the objects that will be replaced, claims
+// the control planes, and lets Slipway's API servers access all kubelets.
 func BeginStep(f *fleet.Fleet, in *components.Input) []plan.Step {
 	return step.New("take-over", "kubeadm's objects are saved in the state directory",
 		func(ctx context.Context) error { return begin(ctx, f, in) }, fleet.Names(f.ControlPlanes())...)
@@ -71,10 +71,28 @@ func begin(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 			return err
 		}
 	}
+	if err := claim(ctx, f); err != nil {
+		return err
+	}
 	access := slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool {
 		return o.GetKind() != "ClusterRoleBinding" || o.GetName() != components.KubeletClientBinding
 	})
 	return client.Apply(ctx, access)
+}
+
+// claim makes kubeadm's control planes machines of this cluster, and gives them etcd's tools. It changes nothing that runs.
+func claim(ctx context.Context, f *fleet.Fleet) error {
+	planes := slices.DeleteFunc(f.ControlPlanes(), func(m *fleet.Machine) bool { return !m.FromKubeadm })
+	return f.RunParallelStage("take-over", planes, func(m *fleet.Machine, sink event.Sink) error {
+		if err := m.SendBlobs(ctx, sink); err != nil {
+			return err
+		}
+		if err := m.Agent.Converge(ctx, install.EtcdTools(m.State), sink); err != nil {
+			return err
+		}
+		m.Facts.Cluster = m.State.Cluster
+		return nil
+	})
 }
 
 // replacedFile is the file in the state directory that keeps kubeadm's objects for the operator. Slipway never reads it.
@@ -99,19 +117,22 @@ func restoreEtcd(ctx context.Context, m *fleet.Machine) error {
 }
 
 // MachineSteps returns the steps that take over machines and the objects in the API. It asks which control planes
-// serve.
+// serve. joining are the control planes that join etcd afterwards.
 //
 // Workers come first, one at a time: old and new API servers trust the kubelets' new certificates, but new API
 // servers do not trust the old ones. Load balancers follow, and then the control planes, one at a time.
-func MachineSteps(ctx context.Context, f *fleet.Fleet, in *components.Input, machines []*fleet.Machine) []plan.Step {
+func MachineSteps(ctx context.Context, f *fleet.Fleet, in *components.Input, machines []*fleet.Machine, joining []string) []plan.Step {
 	var workers, planes []plan.Step
 	var balancers []*fleet.Machine
 	one := func(m *fleet.Machine) []plan.Step {
 		return step.OnMachines(f, "machines", "taken over; "+install.DescribeRestarts(m.Changes), []*fleet.Machine{m},
-			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error { return takeOver(ctx, f, m, sink) })
+			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+				return takeOver(ctx, f, m, joining, sink)
+			})
 	}
 	for _, m := range machines {
 		switch {
+		case slices.Contains(joining, m.Node.Name):
 		case m.Node.Role == config.Worker:
 			workers = append(workers, one(m)...)
 		case m.Node.Role == config.LoadBalancer:
@@ -123,7 +144,6 @@ func MachineSteps(ctx context.Context, f *fleet.Fleet, in *components.Input, mac
 		}
 	}
 	return slices.Concat(
-		install.SendStep(f, machines),
 		workers,
 		step.If(len(balancers) > 0, step.New("machines", "installed",
 			func(ctx context.Context) error { return install.Converge(ctx, f, balancers) }, fleet.Names(balancers)...)),
@@ -131,19 +151,19 @@ func MachineSteps(ctx context.Context, f *fleet.Fleet, in *components.Input, mac
 		step.New("take-over", "kubeadm's objects become Slipway's", func(ctx context.Context) error {
 			return adoptObjects(ctx, f, in)
 		}),
-		install.ObjectsStep(f, in),
+		install.ObjectsStep(f, in, joining...),
 	)
 }
 
 // takeOver takes over m, and waits until its pods are as healthy as before. Otherwise the only API server could stop
 // while a kubelet still probes them, and their Services would have no endpoints until it is back.
-func takeOver(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
+func takeOver(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, joining []string, sink event.Sink) error {
 	if m.FromKubeadm && (m.Node.Role == config.Worker || m.IsServing(ctx)) {
 		if err := waitTakenOver(ctx, f, sink); err != nil {
 			return err
 		}
 	}
-	d := &disruption.Disruption{Fleet: f, Machine: m, Stops: disruption.Kubelet,
+	d := &disruption.Disruption{Fleet: f, Machine: m, Stops: disruption.Kubelet, Joining: joining,
 		Do: func(ctx context.Context) error { return m.Agent.Converge(ctx, m.State, sink) }}
 	if m.Node.Role == config.ControlPlane {
 		if m.IsServing(ctx) { // otherwise this is its repair

@@ -33,7 +33,7 @@ func Find(ctx context.Context, f *fleet.Fleet, asked bool) (takingOver bool, err
 	ca := bytes.TrimSpace(f.Certs.CA(pki.KubernetesCA).Cert)
 	const caPath, kubeletPath = layout.PKI + "/ca.crt", layout.KubeletConf
 	err = fleet.ForEach(f.Machines, func(m *fleet.Machine) error {
-		if m.Facts.Cluster != "" || m.Node.Role == config.LoadBalancer || len(m.Facts.Leftovers) == 0 && !asked {
+		if isChanged(m) || m.Node.Role == config.LoadBalancer || len(m.Facts.Leftovers) == 0 && !asked {
 			return nil // a bare machine needs no further check
 		}
 		files, err := fleet.ReadFiles(ctx, m, []string{caPath, kubeletPath})
@@ -50,14 +50,24 @@ func Find(ctx context.Context, f *fleet.Fleet, asked bool) (takingOver bool, err
 		return false, nil
 	}
 	var out []config.Objection
-	for _, m := range f.Machines {
-		if m.Node.Role == config.ControlPlane && !m.FromKubeadm && m.Facts.Cluster != f.Certs.ClusterID() {
+	for _, m := range f.ControlPlanes() {
+		if !m.FromKubeadm && m.Facts.Cluster != f.Certs.ClusterID() && !HasClaimed(f) {
 			out = append(out, guard.NodeObjection(m.Node, "No control plane of the cluster",
 				"%s (%s) is not a control plane of the cluster that is to be taken over. "+
 					"Leave the control planes as `slipway export` wrote them.", m.Node.Name, m.Node.Address))
 		}
 	}
 	return true, f.Cluster.Refuse(out...)
+}
+
+// isChanged reports whether Slipway has begun to install its node on m. A claim alone changes nothing.
+func isChanged(m *fleet.Machine) bool { return m.Facts.Cluster != "" && m.Facts.Layout.Installed }
+
+// HasClaimed reports whether [BeginStep] has claimed all control planes that kubeadm made. From then on, members of etcd
+// can leave and join, and etcd can be recovered or restored, as in any cluster. It needs the result of [Find].
+func HasClaimed(f *fleet.Fleet) bool {
+	isUnclaimed := func(m *fleet.Machine) bool { return m.FromKubeadm && m.Facts.Cluster == "" }
+	return !NotBegun(f) && !slices.ContainsFunc(f.ControlPlanes(), isUnclaimed)
 }
 
 // NotBegun reports whether no machine belongs to a cluster of Slipway's yet, so that a takeover would begin now.
@@ -223,7 +233,7 @@ func guardSettings(ctx context.Context, f *fleet.Fleet, found *kubeadm.Observed,
 	found.Facts, found.TakenOver = map[string]node.Facts{}, map[string]bool{}
 	var errs []error
 	for _, m := range f.Machines {
-		found.Facts[m.Node.Name], found.TakenOver[m.Node.Name] = m.Facts, m.Facts.Cluster != ""
+		found.Facts[m.Node.Name], found.TakenOver[m.Node.Name] = m.Facts, !m.FromKubeadm
 		if err := failed[m.Node.Name]; err != nil {
 			errs = append(errs, fleet.UnfitError(m.Node.Name, "its settings cannot be read: "+sanitize.Line(err.Error()),
 				"correct that on the machine: a takeover must know all that it would replace"))

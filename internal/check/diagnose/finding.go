@@ -88,8 +88,11 @@ func (f *finding) since(t time.Time) *finding {
 
 // rank returns the kind among whose findings f is shown.
 func (f *finding) rank() kind {
-	if f.waits {
+	switch {
+	case f.waits:
 		return operation
+	case f.part.kind == login: // most remedies need it
+		return hardware
 	}
 	return f.part.kind
 }

@@ -168,7 +168,10 @@ func copyRemedy(path string) string {
 
 func checkPrograms(e *Evidence, m *Machine) (out []*finding) {
 	for _, p := range m.Services {
-		if p.Trouble != "" {
+		if p.Trouble == node.NotInstalled { // an installation was interrupted
+			f := broken(m, p, registerRemedy(e))
+			f.waits, out = true, append(out, f)
+		} else if p.Trouble != "" {
 			out = append(out, broken(m, p, serviceRemedy(p)))
 		}
 	}

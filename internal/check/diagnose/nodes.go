@@ -55,7 +55,8 @@ func notReady(e *Evidence, n *corev1.Node) *finding {
 			f.fix("`journalctl -u kubelet -n 50` on the machine shows why. `slipway apply` starts a kubelet that has been stopped")
 		}
 	case e.HasFile:
-		f.fix("it is not in the cluster file. If it was, `slipway apply` removes it. If it has joined by hand, run `slipway doctor` on it")
+		f.fix("it is not in the cluster file. If it was, `slipway apply` removes it. If it has joined by hand, run `slipway doctor` on it, "+
+			"or `slipway kubectl delete node %s` if it is gone for good", word(n.Name))
 	case e.Remedies.ByHand:
 		f.fix("%s", remedy.LossByHand(n.Name, isControlPlane))
 	}
