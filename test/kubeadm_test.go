@@ -6,10 +6,13 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // TestKubeadmIsTakenOver makes a cluster with kubeadm, uses it, and makes it Slipway's, without losing an object. KUBEADM_MACHINES
@@ -89,6 +92,49 @@ func TestKubeadmIsTakenOver(t *testing.T) {
 	timed("goes on", func() { c.goesOn(machines) })
 	timed("kubeadm's keys are replaced", func() { c.rotatesKubeadmKeys(file, machines) })
 	timed("destroy", func() { c.takenDown(file, machines) })
+}
+
+// TestTakeoverSurvivesLosses loses etcd's quorum in a takeover that has not changed any control plane yet.
+func TestTakeoverSurvivesLosses(t *testing.T) {
+	for _, way := range []string{"recover", "restore"} {
+		t.Run(way, func(t *testing.T) {
+			machines := []string{"cp-1", "cp-2", "cp-3", "w-1"}
+			c := newCluster(t, "kubeadm", "10.88.0", labMachines(machines)...)
+			c.installKubeadm(kubeadmPayload(t), machines)
+			endpoint := c.balance(controlPlanesOf(c, machines)...)
+			c.kubeadmCluster(machines, endpoint)
+			c.upstreamFlannel(machines, endpoint)
+			c.customizeNodes(machines)
+			c.kubectl("wait", "--for=condition=Ready", "node", "--all", "--timeout=120s")
+			c.useCluster()
+			file := filepath.Join(c.dir, "cluster.hcl")
+			c.exportKubeadm(file)
+			c.acceptLosses(file)
+			c.convertEtcd(file)
+			c.killedAt(`config\.toml`, "apply", "--take-over")
+
+			c.remove("cp-3")
+			c.damage("cp-2", true, "zero /var/lib/etcd/member/snap/db 8192")
+			text, err := os.ReadFile(file)
+			noError(t, err)
+			c.replaceIn(file, regexp.MustCompile(`(?ms)^node "cp-3" \{.*?^\}\n`).FindString(string(text)), "")
+			if way == "recover" {
+				c.says(c.run("apply", "--yes", "--gone", "cp-3"), exit.Quorum, "slipway etcd recover --gone cp-3")
+				c.must("etcd", "recover", "--gone", "cp-3", "--yes")
+			} else {
+				snapshots, err := filepath.Glob(filepath.Join(c.dir, ".slipway", "*", "snapshots", "*.db"))
+				if err != nil || len(snapshots) != 1 {
+					t.Fatalf("the takeover has left the snapshots %q (%v), want one", snapshots, err)
+				}
+				c.must("backup", "restore", snapshots[0], "--gone", "cp-3", "--yes")
+			}
+			c.must("apply", "--yes", "--gone", "cp-3")
+			c.want(0, "plan")
+			machines = []string{"cp-1", "cp-2", "w-1"}
+			c.becomesReady(machines...)
+			c.goesOn(machines)
+		})
+	}
 }
 
 // rotatesKubeadmKeys replaces all keys, and checks that nothing in the cluster still offers kubeadm's CA.

@@ -102,7 +102,7 @@ func TestSkippedAreRemembered(t *testing.T) {
 	}
 	err := saveSkipped(r.fleet, skipped)
 	var told *exit.Error
-	if !errors.As(err, &told) || exit.Code(err) != exit.Skipped || err.Error() != "left as they are, since they do not answer: cp-1 (10.0.0.11), w-9 (10.0.0.29)" || !strings.Contains(told.Remedy(), "destroy again") {
+	if !errors.As(err, &told) || exit.Code(err) != exit.Skipped || err.Error() != "left as they are, since they do not answer: cp-1 (10.0.0.11), w-9 (10.0.0.29)" || !strings.Contains(told.Remedy(), "`slipway destroy` again") {
 		t.Errorf("%v", err)
 	}
 	if _, err := os.Stat(filepath.Join(aside, "pki", "ca.crt")); err != nil {
