@@ -169,3 +169,20 @@ func TestInterruptedRollbackChecksItsNode(t *testing.T) {
 		}
 	})
 }
+
+// A refused removal must not end the gate that holds an upgrade back.
+func TestLivingWorkerIsNotExcused(t *testing.T) {
+	t.Parallel()
+	from, to := upgradeFiles("cp-1 w-1 w-2")
+	Test(t, func(t *testing.T, w *World) {
+		const held = "since w-1 went down"
+		from.create(t, w)
+		w.RunDatabase()
+		w.Break("w-1", "db", to.version)
+		refuse(t, w, impatient(to.apply(t, w)), held)
+		w.Restrict("w-1", SSHDropped)
+		refuse(t, w, impatient(file{version: to.version, nodes: "cp-1 w-2"}.apply(t, w)), "w-1")
+		w.Restrict("w-1", 0)
+		refuse(t, w, impatient(to.apply(t, w)), held)
+	})
+}

@@ -10,7 +10,6 @@ import (
 	"net/netip"
 	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
@@ -171,19 +170,18 @@ func preloadSteps(f *fleet.Fleet) []plan.Step {
 
 // preloadState is the part of m's State that can be installed without disturbing anything. On a machine in use, these
 // are images and etcd's tools, which restore the data. On a new machine, or one whose containerd is down, it is
-// everything but the kubelet and its static pods. A containerd that runs with a damaged store gets nothing yet.
+// everything but the kubelet and its static pods. A containerd that runs with a damaged store can take nothing yet.
 func preloadState(m *fleet.Machine) node.State {
-	s, isDamaged := install.Partial(m.State), node.EndsContainers(m.Changes)
-	if m.FromKubeadm {
-		return install.EtcdTools(s)
-	}
+	s, tools := install.Partial(m.State), install.EtcdTools(m.State)
 	fresh := install.StartsUnit(m.Changes, node.ContainerdUnitID) || slices.ContainsFunc(m.Changes, func(c node.Change) bool {
 		return c.ID == node.KubeletUnitID && c.Action != node.Restart
 	})
 	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(res node.Resource) bool {
-		isTool := res.Binary != nil && strings.HasPrefix(path.Base(res.Binary.Path), "etcd")
+		isTool := slices.ContainsFunc(tools.Resources, func(tool node.Resource) bool { return tool.ID() == res.ID() })
 		switch {
-		case isDamaged:
+		case node.EndsContainers(m.Changes):
+			return true
+		case m.FromKubeadm:
 			return !isTool
 		case fresh:
 			return res.ID() == node.KubeletUnitID || res.File != nil && path.Dir(res.File.Path) == layout.Manifests

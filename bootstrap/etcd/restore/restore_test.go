@@ -140,7 +140,7 @@ func TestFormer(t *testing.T) {
 // TestAhead: what is sent ahead to a machine at work disturbs nothing there.
 func TestAhead(t *testing.T) {
 	m := &fleet.Machine{State: node.State{Resources: []node.Resource{
-		{Dir: &node.Dir{Path: "/etc/kubernetes"}}, {Image: &node.Image{Ref: "etcd"}}, {Binary: &node.Binary{Path: "/usr/local/bin/etcdutl"}}, {Binary: &node.Binary{Path: "/usr/bin/runc"}},
+		{Dir: &node.Dir{Path: "/etc/kubernetes"}}, {Image: &node.Image{Ref: "etcd"}}, {Binary: &node.Binary{Path: "/usr/local/bin/etcdutl", In: &node.ImageFile{Ref: "etcd"}}}, {Binary: &node.Binary{Path: "/usr/bin/runc"}},
 		{Unit: &node.Unit{Name: "containerd.service"}}, {File: &node.File{Path: "/etc/kubernetes/pki/ca.key"}}, {File: &node.File{Path: fleet.EtcdManifest}}, {Unit: &node.Unit{Name: "kubelet.service"}},
 	}}}
 	ids := func() (out []string) {
@@ -160,6 +160,14 @@ func TestAhead(t *testing.T) {
 	want := []string{"dir /etc/kubernetes", "image etcd", "binary /usr/local/bin/etcdutl", "binary /usr/bin/runc", "unit containerd.service", "file /etc/kubernetes/pki/ca.key"}
 	if got := ids(); !slices.Equal(got, want) {
 		t.Errorf("a fresh machine gets %q", got)
+	}
+	m.FromKubeadm = true
+	if got := ids(); !slices.Equal(got, want[1:3]) {
+		t.Errorf("a machine of kubeadm gets %q", got)
+	}
+	m.Changes[0].EndsContainers = true
+	if got := ids(); got != nil {
+		t.Errorf("a machine with a damaged containerd gets %q", got)
 	}
 }
 

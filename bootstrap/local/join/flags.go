@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -81,9 +80,6 @@ func blameJoinFlags(err error) error {
 	return blameFlags(err, func(setting string) string { return cmp.Or(flags[setting], "address") })
 }
 
-// lineReference matches a pointer to another place in the cluster file.
-var lineReference = regexp.MustCompile(` \(line \d+\)`)
-
 // blameFlags returns an error about a flag for each diagnostic in err. Other errors are returned as they are.
 func blameFlags(err error, flagOf func(setting string) string) error {
 	invalid, ok := errors.AsType[*hclfile.Error](err)
@@ -92,7 +88,7 @@ func blameFlags(err error, flagOf func(setting string) string) error {
 	}
 	var all []error
 	for _, d := range invalid.Diags {
-		all = append(all, fleet.FlagErrorf(flagOf(invalid.Setting(d)), "%s. %s", d.Summary, lineReference.ReplaceAllString(d.Detail, "")))
+		all = append(all, fleet.FlagErrorf(flagOf(invalid.Setting(d)), "%s. %s", d.Summary, hclfile.DetailWithoutLines(d)))
 	}
 	return errors.Join(all...)
 }

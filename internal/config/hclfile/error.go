@@ -203,3 +203,11 @@ func star(b []byte) {
 		}
 	}
 }
+
+// lineReference matches a pointer to another place in the file.
+var lineReference = regexp.MustCompile(` \(line \d+\)`)
+
+// DetailWithoutLines returns the detail of d for a user who has never seen the file.
+func DetailWithoutLines(d *hcl.Diagnostic) string {
+	return lineReference.ReplaceAllString(d.Detail, "")
+}

@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"text/template"
@@ -65,9 +64,6 @@ func (a Answers) inUsualRanges(endpoint netip.Addr) bool {
 	})
 }
 
-// lineNumber is where an error points at another line of a file that nobody has seen yet.
-var lineNumber = regexp.MustCompile(` \(line \d+\)`)
-
 // Check validates the cluster file that the answers would generate at path, without writing it. It returns one joined
 // error for each problem, or nil.
 func (a Answers) Check(path string) error {
@@ -81,7 +77,7 @@ func (a Answers) Check(path string) error {
 	}
 	var faults []error
 	for _, d := range bad.Diags {
-		faults = append(faults, errors.New(lineNumber.ReplaceAllString(d.Detail, "")))
+		faults = append(faults, errors.New(hclfile.DetailWithoutLines(d)))
 	}
 	return errors.Join(faults...)
 }
