@@ -49,7 +49,7 @@ func TestNoDeadEnd(t *testing.T) {
 type labOperator struct {
 	remedytest.Operator
 	c        *cluster
-	extra    string            // more blocks of the cluster file
+	setting  string            // a line for the kubelet block
 	repairs  map[string]string // by machine, the script that repairs it
 	progress int               // repairs, and commands that have succeeded
 }
@@ -156,7 +156,7 @@ func (o *labOperator) prepare(undertaking string) string {
 		o.must("apply")
 		return "rollback"
 	case "setting":
-		o.extra = "kubelet \"all\" {\n  max_pods = 50\n}\n"
+		o.setting = "max_pods = 50"
 	case "growth":
 		o.Nodes = []string{"cp-1", "cp-2", "cp-3", "w-1", "w-2"}
 	case "replacement":
@@ -222,7 +222,7 @@ func (o *labOperator) strike(disaster string) {
 
 // command writes the cluster file, starts the machines that are new in it, and returns the command for args.
 func (o *labOperator) command(args []string) *exec.Cmd {
-	body := "load_balancer \"vip\" {}\n" + o.extra
+	body := "load_balancer \"vip\" {}\n"
 	for _, name := range o.Nodes {
 		role := "control-plane"
 		if strings.HasPrefix(name, "w-") {
@@ -234,7 +234,7 @@ func (o *labOperator) command(args []string) *exec.Cmd {
 		}
 	}
 	o.c.t.Setenv("KUBERNETES", o.Kubernetes)
-	o.c.write(body)
+	o.c.replaceIn(o.c.write(body), "kubelet {", "kubelet {\n"+o.setting)
 	if args = unattended(args); args[0] == "maintain" {
 		args = append(args, "--reboot", "always")
 	}

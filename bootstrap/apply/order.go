@@ -49,7 +49,7 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 	return slices.Concat(
 		a.overrulable(a.rollout().ChecksStep(machines)),
 		step.If(a.takingOver, takeover.BeginStep(f, interim)),
-		step.If(!a.snapshotWaits(), a.rollout().SnapshotStep(a.members.ChangesMembers() || a.takingOver && takeover.NotBegun(f))),
+		step.If(!a.snapshotWaits(), a.rollout().SnapshotStep(a.members.ChangesMembers() || takeover.HasAllPlanesAhead(f))),
 		step.New("record", "the apply is recorded in the cluster, for other operators", a.beginRecord),
 		rekey.PublishStep(f, a.desired),
 		a.members.PeerURLsStep(),
@@ -83,7 +83,7 @@ func (a *Apply) machineSteps(
 	f, roll, changed := a.fleet, a.rollout(), fleet.WithChanges(a.fleet.Machines)
 	if a.takingOver {
 		a.outageWarnings = roll.OutageWarnings(changed)
-		return slices.Concat(removeDead, install.SendStep(f, changed), a.members.VoteSteps(in),
+		return slices.Concat(a.members.AfterOutageStep(a.saveProgress), removeDead, install.SendStep(f, changed), a.members.VoteSteps(in),
 			takeover.MachineSteps(ctx, f, in, changed, roll.Joining), a.members.JoinSteps(in)), nil
 	}
 	if !fleet.HasServed(f) {

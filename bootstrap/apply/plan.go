@@ -162,8 +162,11 @@ func (a *Apply) observe(ctx context.Context) (err error) {
 		return err
 	}
 	if a.takingOver && !takeover.HasClaimed(f) {
-		a.members = membership.NoChanges(f, entries)
-	} else if a.members, err = a.mode.compareMembers(ctx, f, entries); err != nil {
+		a.members, err = membership.NoChanges(f, entries), takeover.GuardControlPlanes(f)
+	} else {
+		a.members, err = a.mode.compareMembers(ctx, f, entries)
+	}
+	if err != nil {
 		return err
 	}
 	if a.members.Deferred != nil && !down { // an API server has answered a moment ago

@@ -43,9 +43,10 @@ func (a *Apply) connect(ctx context.Context) error {
 }
 
 // canSkip reports whether the run may continue without the machines in away. It may not if they are the majority of a
-// role, which points to the network or the file. A new cluster can skip only workers.
+// role, which points to the network or the file. A new cluster and a takeover can skip only workers.
 func (a *Apply) canSkip(away []*fleet.Machine) bool {
-	served := a.fleet.Dir.State().HasServed()
+	state := a.fleet.Dir.State()
+	served := state.HasServed() && !state.Unfinished.Takeover
 	count := map[config.Role]int{}
 	for _, m := range away {
 		if count[m.Node.Role]++; !fleet.IsUnreachable(m.ConnectErr) || m.Node.Role != config.Worker && !served {

@@ -152,7 +152,7 @@ func (s *session) runAgent(ctx context.Context, args []string, in []byte) ([]byt
 		answer = node.EtcdOrigin{ID: m.data.origin, HasData: m.data != etcdData{}, Running: m.has("etcd")}
 	case "etcd-check":
 		answer = s.w.checkData(m.data)
-	case "etcd-snapshot":
+	case "etcd-snapshot", "etcd-salvage":
 		if m.data.damaged {
 			return nil, errDamaged
 		}

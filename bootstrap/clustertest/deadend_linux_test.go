@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/remedy/remedytest"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/inventory"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
@@ -117,13 +118,17 @@ func beginTakeover(o *operator) {
 				}
 			}
 			m.stale[node.KubeletUnitID] = true
+			inv, err := inventory.Read(m.Machine)
+			must(o.t, err)
+			kept := m.Path(node.KubeadmBackupDir(inv.Cluster), layout.PKI)
+			must(o.t, errors.Join(os.MkdirAll(kept, 0o700), os.WriteFile(kept+"/ca.crt", m.file(layout.PKI+"/ca.crt"), 0o600)))
 		})
 	}
 	must(o.t, os.Remove(o.w.named("w-1").Path(node.InventoryFile)))
 	dir, err := statedir.Open(filepath.Join(o.w.Dir, "state"))
 	must(o.t, err)
 	must(o.t, errors.Join(dir.Update(func(s *statedir.State) {
-		s.Served, s.Local.Cursor, s.Unfinished.Takeover = time.Time{}, statedir.Cursor{}, true
+		s.Local.Cursor, s.Unfinished.Takeover = statedir.Cursor{}, true
 	}), dir.Close()))
 }
 
@@ -229,6 +234,7 @@ func disastersAt(step int, planes, about []string) (all [][]disaster) {
 	pairs := [][]disaster{
 		{{dies, this}, {isDamaged, next}}, {{dies, this}, state}, {{dies, this}, {isCutOff, next}}, {{dies, this}, {dies, "w-1"}},
 		{{dies, this}, {ssh, next}}, {{isDamaged, this}, {isDamaged, next}}, {{isDamaged, this}, state}, {{dies, this}, {dies, next}, state},
+		{{isCutOff, this}, {isDamaged, next}},
 	}
 	all = append(all, []disaster{{dies, next}}, []disaster{{dies, this}, {dies, next}}, []disaster{{isCutOff, this}})
 	if step == 0 {

@@ -18,6 +18,7 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
@@ -80,6 +81,11 @@ func FetchKeys(ctx context.Context, f *Fleet, takeOver bool) (*pki.Set, error) {
 		hasEncryptionKey = hasEncryptionKey || found[m.Node.Name][pki.EncryptionPath] != nil
 		id = cmp.Or(id, m.Facts.Cluster)
 	}
+	if hasCA && !hasEncryptionKey && !takeOver {
+		if takeOver, err = isOnlyClaimed(ctx, planes, id); err != nil {
+			return nil, err
+		}
+	}
 	rebuild := pki.Rebuild
 	switch {
 	case !hasCA:
@@ -94,6 +100,22 @@ func FetchKeys(ctx context.Context, f *Fleet, takeOver bool) (*pki.Set, error) {
 		return nil, err
 	}
 	return certs, certs.SetOrDeriveClusterID(id)
+}
+
+// isOnlyClaimed reports whether a takeover into the cluster id has claimed one of planes, and has finished none.
+func isOnlyClaimed(ctx context.Context, planes []*Machine, id string) (claimed bool, _ error) {
+	if id == "" {
+		return false, nil
+	}
+	kept := node.KubeadmBackupDir(id) + layout.PKI + "/ca.crt"
+	for _, m := range planes {
+		files, err := ReadFiles(ctx, m, []string{kept, node.LastStateFile})
+		if err != nil || files[node.LastStateFile] != nil {
+			return false, NodeError(m.Node.Name, err)
+		}
+		claimed = claimed || files[kept] != nil
+	}
+	return claimed, nil
 }
 
 // ErrTakeOver matches the errors that [TakeOverError] returns.

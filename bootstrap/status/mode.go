@@ -139,21 +139,28 @@ func (h byHand) quorumProblems(_ context.Context, members []status.EtcdMember) [
 		// Its member has listed the others. This machine's declaration may be older.
 		members = slices.DeleteFunc(slices.Clone(members), func(m status.EtcdMember) bool { return m.ID == "" || m.Learner })
 	}
-	var away []string
+	var away, silent []string
 	for _, m := range members {
 		if m.Node != h.node && !m.Healthy {
 			away = append(away, m.Name)
+		}
+		if m.Node != h.node && !m.Answers {
+			silent = append(silent, m.Name)
 		}
 	}
 	if !own || 2*len(away) < len(members) {
 		return nil
 	}
+	named := away
+	if 2*len(silent) >= len(members) { // those that answer suffer from the same loss
+		named = silent
+	}
 	return []check.Problem{{
 		Topic: check.TopicQuorum, What: "etcd has no quorum, as seen from this machine",
 		Evidence: []string{"there is no vote from " + fleet.JoinWithAnd(away)},
 		Remedy: "bring them back, or this machine to them at port 2380: nothing else is needed. If they run, `slipway doctor` on " +
-			fleet.JoinWithAnd(away) + " says what is wrong. If they are gone for good, " +
-			"`slipway etcd recover --gone " + strings.Join(away, ",") + "` makes a cluster of what this machine has",
+			fleet.JoinWithAnd(named) + " says what is wrong. If they are gone for good, " +
+			"`slipway etcd recover --gone " + strings.Join(named, ",") + "` makes a cluster of what this machine has",
 	}}
 }
 

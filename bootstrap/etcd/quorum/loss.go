@@ -29,11 +29,15 @@ type LostError struct {
 	Total int      // number of voters
 	// Unproven names the lost voters whose machines are not proven off. The operator must name them with --gone.
 	Unproven []string
+	Learner  string // a declared control plane whose member has data but no vote; "" if there is none
 }
 
 func (e *LostError) Error() string {
-	return fmt.Sprintf("etcd has lost its quorum: of %d voters %s; with %s alone nothing can be decided", e.Total,
-		strings.Join(e.Gone, ", "), fleet.JoinWithAnd(e.Left))
+	text := fmt.Sprintf("etcd has lost its quorum: of %d voters %s", e.Total, strings.Join(e.Gone, ", "))
+	if len(e.Left) == 0 {
+		return text
+	}
+	return text + "; with " + fleet.JoinWithAnd(e.Left) + " alone nothing can be decided"
 }
 
 // ExitCode returns [exit.Quorum].
@@ -45,7 +49,9 @@ func (e *LostError) Remedy() string {
 	if len(e.Unproven) > 0 {
 		command = "`slipway etcd recover --gone " + strings.Join(e.Unproven, ",") + "`"
 	}
-	if len(e.Left) == 0 {
+	if len(e.Left) == 0 && e.Learner != "" {
+		command = remedy.RestoreFrom(e.Learner)
+	} else if len(e.Left) == 0 {
 		command = remedy.Restore
 	}
 	return "if a machine that is away can come back with its disk, bring it back: nothing else is needed. " +
@@ -201,6 +207,11 @@ func judgeVoters(
 	}
 	if len(lost.Unproven) > 0 && endpointServes { // the silent voters are only cut off
 		return nil
+	}
+	for _, m := range f.ControlPlanes() {
+		if member, known := FindMember(members, m.Node); known && member.Learner && member.Client != "" && m.Host != nil {
+			lost.Learner = m.Node.Name
+		}
 	}
 	return lost
 }

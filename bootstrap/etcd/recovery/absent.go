@@ -71,6 +71,20 @@ func listMemberNodes(ctx context.Context, f *fleet.Fleet, kept *statedir.Recover
 	return out, nil
 }
 
+// isAhead reports whether the member on other answers with a higher revision than the data of a connected control plane has.
+func isAhead(ctx context.Context, f *fleet.Fleet, other *fleet.Machine) bool {
+	client, err := other.Etcd()
+	if err != nil {
+		return false
+	}
+	defer client.Close()
+	theirs, err := client.Status(ctx)
+	return err == nil && slices.ContainsFunc(quorum.Reached(f), func(m *fleet.Machine) bool {
+		own, err := m.Agent.CheckEtcd(ctx)
+		return err == nil && own.Untried == "" && own.Revision < theirs.Revision
+	})
+}
+
 // guardNames refuses those of a flag's names that are no control plane, or whose member runs on a connected machine.
 func guardNames(ctx context.Context, f *fleet.Fleet, absent []*fleet.Machine, flag string, names []string) error {
 	known := slices.Compact(slices.Sorted(slices.Values(fleet.Names(slices.Concat(f.AllControlPlanes(), absent)))))
@@ -111,6 +125,9 @@ func guardNoLife(
 				servingRemedy(f, code))
 		case seen.Runs() && isReplacement(f, m, applied):
 			return replacementError(f, seen, code)
+		case seen.Runs() && f.LocalNode != "" && isAhead(ctx, f, m):
+			return operation.RecoveryError(code, "its etcd has later writes than this machine's",
+				"run `slipway etcd recover` on "+m.Node.Name+" instead")
 		case seen.Runs():
 			return operation.RecoveryError(code, "it "+seen.Seen+", so its etcd may have the latest writes", seen.Remedy)
 		}

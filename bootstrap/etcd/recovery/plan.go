@@ -201,11 +201,11 @@ func chooseSurvivor(f *fleet.Fleet, left []string, from string) (*statedir.Recov
 		if !slices.Contains(left, m.Node.Name) || from != "" && from != m.Node.Name {
 			continue
 		}
-		switch s := m.DataCheck; {
+		switch s := cmp.Or(m.DataCheck, &node.EtcdCheck{Untried: "the takeover from kubeadm has not reached it"}); {
 		case s.Untried != "" && (from != "" || len(left) == 1):
 			return nil, operation.RecoveryError(exit.Failed,
 				"the etcd data of "+m.Node.Name+" could not be looked into: "+s.Untried,
-				"nothing is done without a copy of it: see to that, and run this again")
+				"see to that, and run this again. Otherwise "+remedy.RestoreFrom(m.Node.Name)+" makes a cluster of that data")
 		case s.Untried != "":
 			return nil, operation.RecoveryError(exit.Failed,
 				"whether "+m.Node.Name+" has the latest data cannot be told: "+s.Untried,

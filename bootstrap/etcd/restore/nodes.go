@@ -59,7 +59,22 @@ func (r *Restore) findFormer(ctx context.Context) error {
 		r.journal.Former = append(r.journal.Former,
 			statedir.FormerNode{Name: f.Node.Name, Role: f.Node.Role, Address: f.Node.Address})
 	}
-	return nil
+	return r.guardUnknownPlanes(ctx)
+}
+
+// guardUnknownPlanes refuses to replace a cluster that serves through control planes which this restore would not stop.
+// Another operator may have added them.
+func (r *Restore) guardUnknownPlanes(ctx context.Context) error {
+	f := r.fleet
+	if r.copyOf != "" {
+		return nil
+	}
+	endpoint := f.ServingEndpoint(ctx)
+	if endpoint == "" || slices.ContainsFunc(quorum.Reached(f), func(m *fleet.Machine) bool { return m.IsServing(ctx) }) {
+		return ctx.Err()
+	}
+	return exit.New(exit.Input, "the cluster serves at "+endpoint+", through control planes that the file does not declare",
+		"update the cluster file, for example with git pull. `kubectl get nodes -o wide` lists them")
 }
 
 // formerCandidates lists nodes that may be former machines. It knows them from the state directory, or if that is empty

@@ -296,11 +296,14 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 // findTakeover limits the restore to the control planes if a takeover from kubeadm is unfinished. The next apply finishes
 // that, with the workers and the cluster's objects.
 func (r *Restore) findTakeover(ctx context.Context) (err error) {
-	if !r.fleet.Dir.State().Unfinished.Takeover {
+	r.takingOver, err = takeover.Find(ctx, r.fleet, false)
+	if errors.Is(err, fleet.ErrTakeOver) { // none has begun, so the preflight checks refuse these machines
+		for _, m := range r.fleet.Machines {
+			m.FromKubeadm = false
+		}
 		return nil
 	}
-	r.fleet.Drop(func(m *fleet.Machine) bool { return m.Node.Role == config.Worker })
-	r.takingOver, err = takeover.Find(ctx, r.fleet, true)
+	r.fleet.Drop(func(m *fleet.Machine) bool { return r.takingOver && m.Node.Role == config.Worker })
 	return err
 }
 

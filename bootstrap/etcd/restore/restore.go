@@ -19,6 +19,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/bootstrap/step/takeover"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -39,6 +40,11 @@ func (r *Restore) begin(context.Context) error {
 	}
 	if err := r.saveIdentity(); err != nil {
 		return err
+	}
+	if r.takingOver { // after the restore, no control plane shows that any more
+		if err := takeover.SaveBegun(r.fleet); err != nil {
+			return err
+		}
 	}
 	if _, _, onMachine := cutMachine(r.options.Path); !onMachine {
 		snapshots.Keep(r.fleet, r.options.Path)

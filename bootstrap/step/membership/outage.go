@@ -15,6 +15,8 @@ import (
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/etcd"
@@ -70,7 +72,18 @@ func noDataError(f *fleet.Fleet) error {
 		flags += " --accept replace-original"
 	}
 	return fleet.UnfitError(fleet.JoinWithAnd(fleet.Names(f.ControlPlanes())), "the cluster has served, but etcd has no usable data there",
-		"if another control plane has data, bring it back. Otherwise `slipway backup restore BACKUP"+flags+"` makes the cluster again from a backup")
+		"if another control plane has data, bring it back; is the cluster file up to date? Otherwise `slipway backup restore BACKUP"+flags+
+			"` makes the cluster again from a backup"+describeAside(f))
+}
+
+// describeAside returns a sentence about the control planes whose data a command has moved aside, or "".
+func describeAside(f *fleet.Fleet) string {
+	planes := slices.DeleteFunc(f.ControlPlanes(), func(m *fleet.Machine) bool { return m.Facts.EtcdData != node.EtcdDataAside })
+	if len(planes) == 0 {
+		return ""
+	}
+	return ". Look into " + layout.Etcd + " on " + fleet.JoinWithAnd(fleet.Names(planes)) +
+		" first: the data that was moved aside there may be newer. To use it, give NODE:DIRECTORY as the backup"
 }
 
 func hasMoved(moved map[string]config.Node, m *fleet.Machine) bool {
@@ -132,7 +145,10 @@ func waitForQuorum(ctx context.Context, f *fleet.Fleet) error {
 			}
 			return err
 		}})
-		return cmp.Or(lost, err)
+		if lost != nil || err == nil {
+			return lost
+		}
+		return exit.Wrap(err).WithRemedy("check port 2380 between the control planes. If that is open, " + remedy.AskDoctor)
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -67,9 +68,9 @@ func begin(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 		if err := saveReplaced(f, append(was, gone.Objects()...)); err != nil {
 			return err
 		}
-		if err := f.Dir.Update(func(s *statedir.State) { s.Unfinished.Takeover = true }); err != nil {
-			return err
-		}
+	}
+	if err := SaveBegun(f); err != nil {
+		return err
 	}
 	if err := claim(ctx, f); err != nil {
 		return err
@@ -78,6 +79,14 @@ func begin(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 		return o.GetKind() != "ClusterRoleBinding" || o.GetName() != components.KubeletClientBinding
 	})
 	return client.Apply(ctx, access)
+}
+
+// SaveBegun notes in the state directory that a takeover is unfinished. Its cluster has served, so no empty one may
+// take its place.
+func SaveBegun(f *fleet.Fleet) error {
+	return f.Dir.Update(func(s *statedir.State) {
+		s.Unfinished.Takeover, s.Served = true, cmp.Or(s.Served, time.Now().UTC().Truncate(time.Second))
+	})
 }
 
 // claim makes kubeadm's control planes machines of this cluster, and gives them etcd's tools. It changes nothing that runs.

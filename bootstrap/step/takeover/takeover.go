@@ -33,7 +33,7 @@ func Find(ctx context.Context, f *fleet.Fleet, asked bool) (takingOver bool, err
 	ca := bytes.TrimSpace(f.Certs.CA(pki.KubernetesCA).Cert)
 	const caPath, kubeletPath = layout.PKI + "/ca.crt", layout.KubeletConf
 	err = fleet.ForEach(f.Machines, func(m *fleet.Machine) error {
-		if isChanged(m) || m.Node.Role == config.LoadBalancer || len(m.Facts.Leftovers) == 0 && !asked {
+		if isChanged(m) || m.Node.Role == config.LoadBalancer || m.Facts.Cluster == "" && len(m.Facts.Leftovers) == 0 && !asked {
 			return nil // a bare machine needs no further check
 		}
 		files, err := fleet.ReadFiles(ctx, m, []string{caPath, kubeletPath})
@@ -43,21 +43,29 @@ func Find(ctx context.Context, f *fleet.Fleet, asked bool) (takingOver bool, err
 	if err != nil {
 		return false, err
 	}
-	if names := kubeadmNodeNames(f); !asked && len(names) > 0 {
+	isClaimed := func(m *fleet.Machine) bool { return m.FromKubeadm && m.Facts.Cluster != "" }
+	if names := kubeadmNodeNames(f); !asked && len(names) > 0 && !slices.ContainsFunc(f.Machines, isClaimed) {
 		return false, fleet.TakeOverError(names)
 	}
-	if !unfinished && len(kubeadmNodeNames(f)) == 0 {
-		return false, nil
-	}
+	return unfinished || len(kubeadmNodeNames(f)) > 0, nil
+}
+
+// GuardControlPlanes refuses a declared control plane that is not one of the cluster. It cannot join before [HasClaimed].
+func GuardControlPlanes(f *fleet.Fleet) error {
 	var out []config.Objection
 	for _, m := range f.ControlPlanes() {
-		if !m.FromKubeadm && m.Facts.Cluster != f.Certs.ClusterID() && !HasClaimed(f) {
+		if !m.FromKubeadm && m.Facts.Cluster != f.Certs.ClusterID() {
 			out = append(out, guard.NodeObjection(m.Node, "No control plane of the cluster",
 				"%s (%s) is not a control plane of the cluster that is to be taken over. "+
-					"Leave the control planes as `slipway export` wrote them.", m.Node.Name, m.Node.Address))
+					"Leave it out until the takeover has ended.", m.Node.Name, m.Node.Address))
 		}
 	}
-	return true, f.Cluster.Refuse(out...)
+	return f.Cluster.Refuse(out...)
+}
+
+// HasAllPlanesAhead reports whether a takeover has changed no control plane yet. It needs the result of [Find].
+func HasAllPlanesAhead(f *fleet.Fleet) bool {
+	return len(kubeadmNodeNames(f)) > 0 && !slices.ContainsFunc(f.ControlPlanes(), isChanged)
 }
 
 // isChanged reports whether Slipway has begun to install its node on m. A claim alone changes nothing.
@@ -67,7 +75,7 @@ func isChanged(m *fleet.Machine) bool { return m.Facts.Cluster != "" && m.Facts.
 // can leave and join, and etcd can be recovered or restored, as in any cluster. It needs the result of [Find].
 func HasClaimed(f *fleet.Fleet) bool {
 	isUnclaimed := func(m *fleet.Machine) bool { return m.FromKubeadm && m.Facts.Cluster == "" }
-	return !NotBegun(f) && !slices.ContainsFunc(f.ControlPlanes(), isUnclaimed)
+	return !slices.ContainsFunc(f.ControlPlanes(), isUnclaimed)
 }
 
 // NotBegun reports whether no machine belongs to a cluster of Slipway's yet, so that a takeover would begin now.

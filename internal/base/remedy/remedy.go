@@ -16,6 +16,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // Actions are the parts of a message that a program can use. They may be alternatives, and may have placeholders in
@@ -116,6 +118,11 @@ func LossThen(then string, nodes ...string) string {
 			"add spare machines if you have some, and %s"
 	}
 	return fmt.Sprintf(text, strings.Join(edits, " and "), then)
+}
+
+// RestoreFrom returns the command that restores a cluster from the data of the member on the named node.
+func RestoreFrom(node string) string {
+	return "`slipway backup restore " + node + ":" + layout.Etcd + " --accept unproven-backup`"
 }
 
 // Declare returns the remedy for a node that has left the cluster file too early.
