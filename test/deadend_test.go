@@ -72,6 +72,7 @@ func survive(t *testing.T, name string) {
 	o.c = newCluster(t, "deadend", "10.62.72", labMachines(o.Nodes)...)
 	defer func() { t.Log("the way back:\n" + strings.Join(o.Story, "\n")) }()
 	o.must("apply")
+	hasOneCopy := !slices.Contains(o.Nodes, "cp-2")
 	o.c.writeMark("old")
 	backup, identity := o.c.archive("cluster.hcl")
 	o.c.writeMark("new")
@@ -110,7 +111,7 @@ func survive(t *testing.T, name string) {
 	o.c.must("kubectl", "get", "configmap", "old")
 	if !slices.ContainsFunc(o.Story, func(line string) bool { return strings.HasPrefix(line, "$ slipway backup restore") }) {
 		o.c.must("kubectl", "get", "configmap", "new")
-	} else if !strings.HasPrefix(undertaking, "restore") && len(planes) > 1 {
+	} else if !strings.HasPrefix(undertaking, "restore") && !hasOneCopy {
 		t.Error("the way back has needed a backup")
 	}
 }
