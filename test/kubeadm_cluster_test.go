@@ -132,8 +132,21 @@ func controlPlanesOf(c *cluster, machines []string) (out []string) {
 	return out
 }
 
-// exportKubeadm writes the cluster's file from the operator's machine, by the administrator's kubeconfig. On a control
-// plane without SSH keys, export must read that node, and name the others.
+// exportsOnControlPlane runs export on the only control plane, without SSH keys. It must read that node, and name the others.
+func (c *cluster) exportsOnControlPlane() {
+	c.t.Helper()
+	if err := copyFile(c.binary, c.inside("cp-1", "opt/slipway")); err != nil {
+		c.t.Fatal(err)
+	}
+	c.exec("cp-1", "/opt/slipway", "export", "--out", "/tmp/exported.hcl",
+		"--private-key", c.dir+"/lab/id_ed25519", "--known-hosts", c.dir+"/lab/known_hosts")
+	there := c.exec("cp-1", "cat", "/tmp/exported.hcl")
+	if !strings.Contains(there, "w-1 could not be read") || !strings.Contains(there, "serializeImagePulls") {
+		c.t.Errorf("exported on the control plane:\n%s", there)
+	}
+}
+
+// exportKubeadm writes the cluster's file from the operator's machine, by the administrator's kubeconfig.
 func (c *cluster) exportKubeadm(file string) {
 	c.t.Helper()
 	admin := filepath.Join(c.dir, "admin.conf")
@@ -147,14 +160,6 @@ func (c *cluster) exportKubeadm(file string) {
 		c.t.Fatal(err)
 	}
 	text := string(exported)
-	if err := copyFile(c.binary, c.inside("cp-1", "opt/slipway")); err != nil {
-		c.t.Fatal(err)
-	}
-	c.exec("cp-1", append([]string{"/opt/slipway", "export", "--out", "/tmp/exported.hcl"}, ssh...)...)
-	there := c.exec("cp-1", "cat", "/tmp/exported.hcl")
-	if !strings.Contains(there, "w-1 could not be read") || !strings.Contains(there, "serializeImagePulls") {
-		c.t.Errorf("exported on the control plane:\n%s", there)
-	}
 	if strings.Contains(text, "enabled = false") {
 		c.t.Error("kubeadm's own CoreDNS counts as changed")
 	}

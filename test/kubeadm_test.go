@@ -48,6 +48,9 @@ func TestKubeadmIsTakenOver(t *testing.T) {
 	timed("use", c.useCluster)
 	file := filepath.Join(c.dir, "cluster.hcl")
 	timed("export", func() { c.exportKubeadm(file) })
+	if len(controlPlanesOf(c, machines)) == 1 {
+		c.exportsOnControlPlane()
+	}
 	if to := os.Getenv("TAKE_OVER_TO"); to != "" { // a later patch release than that of KUBERNETES
 		c.replaceIn(file, kubernetesVersion()+"-amd64", to+"-amd64")
 		c.replaceIn(file, `"`+kubernetesVersion()+`"`, `"`+to+`"`)
