@@ -21,6 +21,10 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
+	coordinationv1 "k8s.io/api/coordination/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
+	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/client/etcd"
@@ -261,8 +265,17 @@ func (w *World) recoverData(m *machine, r node.EtcdRecoverRequest) error {
 	return nil
 }
 
-// snapshot returns a real database with its checksum. The database has s's revision, and one key in place of s's objects.
+// snapshot returns a real database with its checksum. The database has s's revision, and in place of s's objects
+// one Lease, which dates it.
 func (w *World) snapshot(s *store) ([]byte, error) {
+	var lease bytes.Buffer
+	err := protobuf.NewSerializer(scheme.Scheme, scheme.Scheme).Encode(&coordinationv1.Lease{
+		TypeMeta: metav1.TypeMeta{APIVersion: "coordination.k8s.io/v1", Kind: "Lease"},
+		Spec:     coordinationv1.LeaseSpec{RenewTime: new(metav1.NowMicro())},
+	}, &lease)
+	if err != nil {
+		return nil, err
+	}
 	path := filepath.Join(w.Dir, "snapshot.db")
 	defer os.Remove(path)
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true})
@@ -275,7 +288,8 @@ func (w *World) snapshot(s *store) ([]byte, error) {
 			return err
 		}
 		value, err := proto.Marshal(&mvccpb.KeyValue{
-			Key: fmt.Append(nil, len(w.snapshots)), CreateRevision: s.revision, ModRevision: s.revision, Version: 1,
+			Key: fmt.Append(nil, "/registry/leases/", len(w.snapshots)), Value: lease.Bytes(),
+			CreateRevision: s.revision, ModRevision: s.revision, Version: 1,
 		})
 		if err != nil {
 			return err

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -27,7 +26,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/maintain"
 	"github.com/slipway/slipway/bootstrap/power"
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/remedy/remedytest"
 	"github.com/slipway/slipway/internal/check"
@@ -69,12 +67,6 @@ func (o *operator) runWith(args []string, fault Fault) (*Process, []remedytest.P
 	c := o.parse(args, &problems)
 	o.lastAt = o.At
 	p := o.w.Run(c, fault)
-	snapshots, err := filepath.Glob(filepath.Join(o.w.Dir, "state", "snapshots", "*.db"))
-	onMachines, machinesErr := filepath.Glob(filepath.Join(o.w.Dir, "machines", "*", layout.LocalState, "snapshots", "*.db"))
-	must(o.t, errors.Join(err, machinesErr))
-	for _, path := range append(snapshots, onMachines...) { // a restore compares their dates with the virtual time
-		must(o.t, os.Chtimes(path, time.Now(), time.Now()))
-	}
 	if slices.ContainsFunc(p.Steps, func(s Step) bool { return !s.Lock }) {
 		o.changes++
 	}

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -119,9 +118,6 @@ func openData(name string, largest int64, salvage func(io.Writer) error) (_ *sou
 	s, err := openSnapshot(f, name, largest)
 	if err != nil {
 		return nil, err
-	}
-	if now := time.Now(); s.taken.After(now) { // the file has just been made, so its date says nothing
-		s.taken = now
 	}
 	s.close = func() error { return errors.Join(f.Close(), dir.Remove()) }
 	return s, nil

@@ -74,7 +74,8 @@ func (c *Changes) allReplacedError() error {
 	switch {
 	case len(running) == 0 && !c.fleet.Dir.State().HasServed():
 		return fleet.UnfitError(fleet.JoinWithAnd(fleet.Names(c.fleet.Former)), "the first apply has not ended, and no other control plane has got its part",
-			"begin again: run `slipway destroy --accept skip-machines`, and then apply")
+			"begin again: run `slipway destroy --accept skip-machines`, and then apply. If the cluster had data, "+
+				"`slipway backup restore BACKUP --accept replace-original` brings it back")
 	case len(running) == 0:
 		return noDataError(c.fleet)
 	}
