@@ -123,13 +123,13 @@ func (w *World) checkOut(m *machine, does string) {
 	}
 }
 
-// checkStopped reports a violation if m powers off before its workload has ended, or before a worker.
+// checkStopped reports a violation if m powers off before its workload has ended, or before a worker that it can reach.
 func (w *World) checkStopped(m *machine) {
 	if c := w.live(); c != nil && c.store.objects[podKey(m)] != nil {
 		w.violate("%s powers off, and still has a pod", m.name)
 	}
 	for _, o := range w.machines {
-		if m.isControlPlane() && !o.isControlPlane() && o.last != nil && !o.off {
+		if m.isControlPlane() && !o.isControlPlane() && o.last != nil && !o.off && o.access != SSHDropped {
 			w.violate("%s powers off before %s", m.name, o.name)
 		}
 	}

@@ -117,7 +117,9 @@ func (w *World) edit(name string, change func(*machine)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.settle()
-	change(w.named(name))
+	m := w.named(name)
+	m.disturbed = m.disturbed && !w.healthy(m) // what happens from now on is not the fault of a step
+	change(m)
 	w.settle()
 }
 

@@ -127,12 +127,13 @@ func (x *Examination) examineMachines(ctx context.Context, f *fleet.Fleet) {
 	defer cancel()
 	machines := slices.DeleteFunc(slices.Clone(f.Machines), (*fleet.Machine).IsRemote)
 	x.Machines = make([]diagnose.Machine, len(machines))
+	moved := fleet.MovedNodes(f)
 	var all sync.WaitGroup
 	for i, m := range machines {
 		seen := &x.Machines[i]
 		*seen = diagnose.Machine{
 			Name: m.Node.Name, Role: m.Node.Role, Skew: m.Skew, SlowDiskAllowed: f.Cluster.Etcd.AllowSlowDisk,
-			ResolverUnused: !f.Cluster.UsesResolvers(),
+			ResolverUnused: !f.Cluster.UsesResolvers(), FormerAddress: moved[m.Node.Name].Address,
 		}
 		seen.MTU = m.Facts.MTU[m.Facts.Addresses[m.Node.Address.String()]]
 		if m.Host == nil || fleet.IsUnreachable(m.ConnectErr) {

@@ -108,6 +108,8 @@ type Binary struct {
 type ImageFile struct {
 	Ref  string `json:"ref"`
 	Path string `json:"path"` // absolute, in the image; no part of it is a link
+	// Layers are set if the image is no resource of the state. The file is then taken from them, without containerd.
+	Layers []Blob `json:"layers,omitempty"`
 }
 
 // Image is an OCI image that containerd (namespace k8s.io) must hold and have unpacked.
@@ -181,6 +183,8 @@ func (r Resource) Blobs() []Blob {
 	switch {
 	case r.Binary != nil && r.Binary.In == nil:
 		return []Blob{r.Binary.Blob}
+	case r.Binary != nil:
+		return r.Binary.In.Layers
 	case r.Image != nil:
 		return append([]Blob{r.Image.Manifest}, r.Image.Blobs...)
 	}

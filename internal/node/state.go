@@ -231,7 +231,7 @@ func (s State) Validate() error {
 			errs = append(errs, fmt.Errorf("%s is there twice", id))
 		}
 		seen[id] = true
-		if r.Binary != nil && r.Binary.In != nil && !seen[KindImage.ID(r.Binary.In.Ref)] {
+		if r.Binary != nil && r.Binary.In != nil && r.Binary.In.Layers == nil && !seen[KindImage.ID(r.Binary.In.Ref)] {
 			errs = append(errs, fmt.Errorf("%s is found in image %s, which is no resource before it", id, r.Binary.In.Ref))
 		}
 		if r.File != nil && r.File.LayerOf != nil && !seen[KindImage.ID(r.File.LayerOf.Ref)] {

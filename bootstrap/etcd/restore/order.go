@@ -7,6 +7,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/rekey"
+	"github.com/slipway/slipway/bootstrap/step/takeover"
 	"github.com/slipway/slipway/internal/plan"
 )
 
@@ -19,6 +20,8 @@ func (r *Restore) steps() []plan.Step {
 	}
 	removeDead, removeLiving := r.removal.Steps(func(context.Context) error { return nil })
 	return slices.Concat(
+		step.If(r.takingOver, step.New("take-over", "kubeadm's control planes get etcd's tools",
+			func(ctx context.Context) error { return takeover.Claim(ctx, f) }, fleet.Names(f.ControlPlanes())...)),
 		step.If(needsData, preloadSteps(f)),
 		step.If(needsData,
 			step.New("snapshot", "etcd's data goes to the state directory, if the cluster serves", r.snapshotBefore)),

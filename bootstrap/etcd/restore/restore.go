@@ -176,23 +176,21 @@ func preloadSteps(f *fleet.Fleet) []plan.Step {
 
 // preloadState is the part of m's State that can be installed without disturbing anything. On a machine in use, these
 // are images and etcd's tools, which restore the data. On a new machine, or one whose containerd is down, it is
-// everything but the kubelet and its static pods. A containerd that runs with a damaged store can take nothing yet.
+// everything but the kubelet and its static pods. A containerd that is kubeadm's, or runs with a damaged store, can take
+// nothing yet.
 func preloadState(m *fleet.Machine) node.State {
-	s, tools := install.Partial(m.State), install.EtcdTools(m.State)
+	s := install.Partial(m.State)
 	fresh := install.StartsUnit(m.Changes, node.ContainerdUnitID) || slices.ContainsFunc(m.Changes, func(c node.Change) bool {
 		return c.ID == node.KubeletUnitID && c.Action != node.Restart
 	})
 	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(res node.Resource) bool {
-		isTool := slices.ContainsFunc(tools.Resources, func(tool node.Resource) bool { return tool.ID() == res.ID() })
 		switch {
-		case node.EndsContainers(m.Changes):
+		case node.EndsContainers(m.Changes), m.FromKubeadm:
 			return true
-		case m.FromKubeadm:
-			return !isTool
 		case fresh:
 			return res.ID() == node.KubeletUnitID || res.File != nil && path.Dir(res.File.Path) == layout.Manifests
 		}
-		return res.Image == nil && !isTool
+		return res.Image == nil && !install.IsEtcdTool(res)
 	})
 	return s
 }

@@ -161,10 +161,6 @@ func TestAhead(t *testing.T) {
 	if got := ids(); !slices.Equal(got, want) {
 		t.Errorf("a fresh machine gets %q", got)
 	}
-	m.FromKubeadm = true
-	if got := ids(); !slices.Equal(got, want[1:3]) {
-		t.Errorf("a machine of kubeadm gets %q", got)
-	}
 	m.Changes[0].EndsContainers = true
 	if got := ids(); got != nil {
 		t.Errorf("a machine with a damaged containerd gets %q", got)

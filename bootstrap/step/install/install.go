@@ -207,20 +207,9 @@ func StartsUnit(changes []node.Change, unit node.ResourceID) bool {
 	})
 }
 
-// EtcdTools returns the part of s that checks, recovers and restores etcd's data: the programs, and the images that hold
-// them. It is partial.
-func EtcdTools(s node.State) node.State {
-	isTool := func(r node.Resource) bool {
-		return r.Binary != nil && strings.HasPrefix(path.Base(r.Binary.Path), "etcd")
-	}
-	images := map[node.ResourceID]bool{}
-	for _, r := range s.Resources {
-		if isTool(r) && r.Binary.In != nil {
-			images[node.KindImage.ID(r.Binary.In.Ref)] = true
-		}
-	}
-	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r node.Resource) bool { return !isTool(r) && !images[r.ID()] })
-	return Partial(s)
+// IsEtcdTool reports whether r is one of the programs that check, recover and restore etcd's data.
+func IsEtcdTool(r node.Resource) bool {
+	return r.Binary != nil && strings.HasPrefix(path.Base(r.Binary.Path), "etcd")
 }
 
 // Partial returns s marked as partial. Converging to a partial state deletes nothing, so the machine can still be

@@ -74,7 +74,8 @@ func stuckMemberError(name string, votes bool, err error) error {
 			"Do not switch it off: etcd counts on it. To remove it instead, take it out of the file and apply")
 	}
 	return exit.Errorf(exit.Failed, "%s has no vote in etcd yet, and does not count for the quorum: %w",
-		name, err).WithNode(name).WithRemedy("`slipway doctor` says what is wrong. Then apply again, which continues with it; " +
+		name, err).WithNode(name).WithRemedy("check port 2380 between the control planes; `slipway doctor` looks for other causes. " +
+		"Then apply again, which continues with it; " +
 		"or take it out of the file and apply, which removes it from etcd")
 }
 

@@ -148,7 +148,7 @@ func waitForQuorum(ctx context.Context, f *fleet.Fleet) error {
 		if lost != nil || err == nil {
 			return lost
 		}
-		return exit.Wrap(err).WithRemedy("check port 2380 between the control planes. If that is open, " + remedy.AskDoctor)
+		return exit.Wrap(err).WithRemedy(remedy.CheckPeers)
 	})
 }
 
@@ -191,7 +191,12 @@ func findRebuild(ctx context.Context, f *fleet.Fleet, moved map[string]config.No
 		if m != nil && hasMoved(moved, m) {
 			moves = true
 		} else if m != nil && m.Facts.EtcdData == node.EtcdDataPresent {
-			staying++
+			damage, err := quorum.FindDamage(ctx, f, m)
+			if err != nil {
+				return nil, err
+			} else if damage == "" {
+				staying++
+			}
 		}
 	}
 	if !moves || r.voters == 1 || 2*staying > r.voters {

@@ -19,6 +19,7 @@ import (
 	"github.com/slipway/slipway/distro/kube/issued"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -45,7 +46,8 @@ func Find(ctx context.Context, f *fleet.Fleet) (Moves, error) {
 		if was, moved := former[n.Name]; moved && f.Observed(n.Name) == nil {
 			return v, fleet.UnfitError(n.Name,
 				fmt.Sprintf("it was applied as %s, and does not answer at its new address %s", was.Address, n.Address),
-				fmt.Sprintf("give the machine that address, or write address = %q; nothing was changed", was.Address))
+				fmt.Sprintf("nothing was changed. Give the machine that address, or write address = %q. If it has that address, %s",
+					was.Address, remedy.Loss(n.Name)))
 		}
 	}
 	return v, f.RunParallelStageStrict("addresses", v.Machines(), func(m *fleet.Machine, sink event.Sink) error {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -22,6 +23,7 @@ import (
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -50,7 +52,7 @@ func begin(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 			_, err := f.AnyAPI(ctx)
 			return err
 		}}); err != nil {
-		return err
+		return exit.Wrap(err).WithRemedy(remedy.CheckPeers)
 	}
 	client, objects, err := apiObjects(ctx, f, in)
 	if err != nil {
@@ -72,7 +74,7 @@ func begin(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 	if err := SaveBegun(f); err != nil {
 		return err
 	}
-	if err := claim(ctx, f); err != nil {
+	if err := Claim(ctx, f); err != nil {
 		return err
 	}
 	access := slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool {
@@ -89,19 +91,47 @@ func SaveBegun(f *fleet.Fleet) error {
 	})
 }
 
-// claim makes kubeadm's control planes machines of this cluster, and gives them etcd's tools. It changes nothing that runs.
-func claim(ctx context.Context, f *fleet.Fleet) error {
+// Claim makes kubeadm's control planes machines of this cluster, and gives them etcd's tools. It changes nothing that runs.
+// It needs their desired states.
+func Claim(ctx context.Context, f *fleet.Fleet) error {
 	planes := slices.DeleteFunc(f.ControlPlanes(), func(m *fleet.Machine) bool { return !m.FromKubeadm })
 	return f.RunParallelStage("take-over", planes, func(m *fleet.Machine, sink event.Sink) error {
+		state, changes := m.State, m.Changes
+		defer func() { m.State, m.Changes = state, changes }()
+		if err := m.Diff(ctx, etcdTools(state)); err != nil {
+			return err
+		}
 		if err := m.SendBlobs(ctx, sink); err != nil {
 			return err
 		}
-		if err := m.Agent.Converge(ctx, install.EtcdTools(m.State), sink); err != nil {
+		if err := m.Agent.Converge(ctx, m.State, sink); err != nil {
 			return err
 		}
-		m.Facts.Cluster = m.State.Cluster
+		m.Facts.Cluster = state.Cluster
 		return nil
 	})
+}
+
+// etcdTools returns a partial state with only the tools of etcd in s. It needs no containerd, because that of kubeadm
+// cannot take Slipway's images.
+func etcdTools(s node.State) node.State {
+	layers := map[string][]node.Blob{}
+	var tools []node.Resource
+	for _, r := range s.Resources {
+		if r.Image != nil {
+			layers[r.Image.Ref] = slices.DeleteFunc(slices.Clone(r.Image.Blobs), func(b node.Blob) bool { return b.MediaType != ocispec.MediaTypeImageLayerZstd })
+		}
+		if !install.IsEtcdTool(r) {
+			continue
+		}
+		tool := *r.Binary
+		if in := tool.In; in != nil {
+			tool.In = &node.ImageFile{Ref: in.Ref, Path: in.Path, Layers: layers[in.Ref]}
+		}
+		tools = append(tools, node.Resource{Binary: &tool})
+	}
+	s.Resources = tools
+	return install.Partial(s)
 }
 
 // replacedFile is the file in the state directory that keeps kubeadm's objects for the operator. Slipway never reads it.
@@ -131,7 +161,7 @@ func restoreEtcd(ctx context.Context, m *fleet.Machine) error {
 // Workers come first, one at a time: old and new API servers trust the kubelets' new certificates, but new API
 // servers do not trust the old ones. Load balancers follow, and then the control planes, one at a time.
 func MachineSteps(ctx context.Context, f *fleet.Fleet, in *components.Input, machines []*fleet.Machine, joining []string) []plan.Step {
-	var workers, planes []plan.Step
+	var workers, planes, added []plan.Step
 	var balancers []*fleet.Machine
 	one := func(m *fleet.Machine) []plan.Step {
 		return step.OnMachines(f, "machines", "taken over; "+install.DescribeRestarts(m.Changes), []*fleet.Machine{m},
@@ -142,6 +172,8 @@ func MachineSteps(ctx context.Context, f *fleet.Fleet, in *components.Input, mac
 	for _, m := range machines {
 		switch {
 		case slices.Contains(joining, m.Node.Name):
+		case m.Node.Role == config.Worker && !m.FromKubeadm && m.Facts.Cluster == "": // it has only Slipway's pod network
+			added = append(added, one(m)...)
 		case m.Node.Role == config.Worker:
 			workers = append(workers, one(m)...)
 		case m.Node.Role == config.LoadBalancer:
@@ -161,6 +193,7 @@ func MachineSteps(ctx context.Context, f *fleet.Fleet, in *components.Input, mac
 			return adoptObjects(ctx, f, in)
 		}),
 		install.ObjectsStep(f, in, joining...),
+		added,
 	)
 }
 

@@ -120,6 +120,9 @@ func LossThen(then string, nodes ...string) string {
 	return fmt.Sprintf(text, strings.Join(edits, " and "), then)
 }
 
+// CheckPeers is the remedy for members of etcd that have their data, and do not come to a quorum.
+const CheckPeers = "check port 2380 between the control planes. If that is open, " + AskDoctor
+
 // RestoreFrom returns the command that restores a cluster from the data of the member on the named node.
 func RestoreFrom(node string) string {
 	return "`slipway backup restore " + node + ":" + layout.Etcd + " --accept unproven-backup`"

@@ -4,6 +4,7 @@ package diagnose
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -57,6 +58,7 @@ type Machine struct {
 	Unreached       string        // the error, if the machine could not be examined
 	DamagedData     string        // why its etcd cannot start from its data; "" if it can, or if it runs
 	Unregistered    string        // why the API has no Node of this machine; set only if the API's objects are not listed
+	FormerAddress   netip.Addr    // at which it was applied, if the cluster file has another one now
 	Skew            time.Duration // its clock minus that of this computer
 	node.Vitals
 }

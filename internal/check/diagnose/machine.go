@@ -27,6 +27,11 @@ func checkMachine(e *Evidence, m *Machine) []*finding {
 		return []*finding{unreached(e, m)}
 	}
 	all := checkGauges(m)
+	if m.FormerAddress.IsValid() {
+		f := failure(hardware.of(m.Name), "the machine has a new address, which its programs do not know yet").
+			seen("it was applied as "+m.FormerAddress.String()).fix("%s", registerRemedy(e))
+		f.waits, all = true, append(all, f)
+	}
 	if isBare(m) {
 		f := failure(hardware.of(m.Name), "Kubernetes is not installed on the machine").
 			seen("it has neither containerd nor a kubelet").maybeFrom(quorum.of("")). // it cannot join without one

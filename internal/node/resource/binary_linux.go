@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -126,6 +127,9 @@ func (b binary) apply(ctx context.Context, p *Pass) error {
 	}
 	if back, err := b.restoreBackup(p, path); back || err != nil {
 		return b.stamp(path, e, err)
+	}
+	if b.In != nil && b.In.Layers != nil {
+		return b.stamp(path, e, b.installFromLayers(p, path))
 	}
 	if b.In != nil {
 		return b.stamp(path, e, b.installFromImage(ctx, p, path))
@@ -295,7 +299,7 @@ func (b binary) installFromImage(ctx context.Context, p *Pass, path string) erro
 			Kind: event.Warning, Subject: string(node.KindImage.ID(b.In.Ref)),
 			Message: b.In.Path + " was changed: it is made anew",
 		})
-		if err := b.extract(p, l.Digest, path); err != nil {
+		if err := b.extractFromStore(p, l.Digest, path); err != nil {
 			return fmt.Errorf("image %s is damaged on this machine (%w): remove it with `ctr -n k8s.io images rm --sync %s` and apply again",
 				b.In.Ref, err, b.In.Ref)
 		}
@@ -353,13 +357,33 @@ func (b binary) place(p *Pass, from *os.File, path string) (err error) {
 	return durable.Rename(tmp, path)
 }
 
-// extract makes path out of a layer in containerd's content store.
-func (b binary) extract(p *Pass, layer, path string) error {
+// installFromLayers makes path out of the last of the layers that has the executable. They must have been sent.
+func (b binary) installFromLayers(p *Pass, path string) error {
+	for _, layer := range slices.Backward(b.In.Layers) {
+		f, err := p.Blobs().Open(layer.Digest)
+		if err != nil {
+			return err
+		}
+		err = b.extract(p, f, layer.Digest, path)
+		if closeErr := f.Close(); !errors.Is(err, io.EOF) {
+			return errors.Join(err, closeErr)
+		}
+	}
+	return fmt.Errorf("image %s holds no %s: build the bundle again", b.In.Ref, b.In.Path)
+}
+
+// extractFromStore makes path out of a layer in containerd's content store.
+func (b binary) extractFromStore(p *Pass, layer, path string) error {
 	f, err := os.Open(containerd.ContentPath(p.Machine, layer))
 	if err != nil {
 		return err
 	}
 	defer f.Close()
+	return b.extract(p, f, layer, path)
+}
+
+// extract makes path out of the layer f. The error is [io.EOF] if that lacks the executable.
+func (b binary) extract(p *Pass, f io.Reader, layer, path string) error {
 	unpacked, err := blob.Decompress(f, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(false))
 	if err != nil {
 		return err
