@@ -26,6 +26,7 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
+	"github.com/slipway/slipway/pki"
 )
 
 // FindKeys sets f.Certs from the state directory, or else from the control planes. The errors are those of
@@ -146,6 +147,7 @@ func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 			m.ConnectErr = m.GatherSelectedFacts(ctx, node.FactsRequest{
 				Programs: []string{keepalived}, Disks: []string{volumes}, Volumes: volumes, Servers: bgpServers(f.Cluster),
 				CertificateReport: new(node.CertificateRequest), PodObstacle: true,
+				Certificates: pki.CertificatePaths(m.Node.Role), // they show whether the machine has moved
 			})
 		}
 		return nil
