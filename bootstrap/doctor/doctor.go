@@ -29,6 +29,7 @@ import (
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/pki"
 )
 
 // timeout limits the wait for a machine or for the API.
@@ -127,13 +128,15 @@ func (x *Examination) examineMachines(ctx context.Context, f *fleet.Fleet) {
 	defer cancel()
 	machines := slices.DeleteFunc(slices.Clone(f.Machines), (*fleet.Machine).IsRemote)
 	x.Machines = make([]diagnose.Machine, len(machines))
-	moved := fleet.MovedNodes(f)
 	var all sync.WaitGroup
 	for i, m := range machines {
 		seen := &x.Machines[i]
 		*seen = diagnose.Machine{
 			Name: m.Node.Name, Role: m.Node.Role, Skew: m.Skew, SlowDiskAllowed: f.Cluster.Etcd.AllowSlowDisk,
-			ResolverUnused: !f.Cluster.UsesResolvers(), FormerAddress: moved[m.Node.Name].Address,
+			ResolverUnused: !f.Cluster.UsesResolvers(),
+		}
+		if was := pki.DeployedAddress(m.Node, m.Facts.Certificates); m.Facts.Cluster != "" && was != m.Node.Address.Unmap() && f.LocalNode == "" {
+			seen.FormerAddress = was
 		}
 		seen.MTU = m.Facts.MTU[m.Facts.Addresses[m.Node.Address.String()]]
 		if m.Host == nil || fleet.IsUnreachable(m.ConnectErr) {

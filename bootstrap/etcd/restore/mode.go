@@ -102,7 +102,7 @@ func (overSSH) judgeFormer(ctx context.Context, r *Restore, m *fleet.Machine, co
 		return fleet.UnfitError(m.Node.Name, "it "+seen.Seen+", and cannot be stopped",
 			"two clusters must not run side by side: "+seen.Remedy)
 	}
-	if !confirmed {
+	if !confirmed && !r.hasMoved(m) {
 		return fleet.UnfitError(m.Node.Name,
 			fmt.Sprintf("it was a control plane at %s, is not declared there any more, and does not answer: %v",
 				m.Node.Address, m.ConnectErr),

@@ -54,12 +54,21 @@ func (r *Restore) findFormer(ctx context.Context) error {
 	r.fleet.DropFormer(func(m *fleet.Machine) bool { // it was reset, or is in another cluster by now
 		return m.Host != nil && m.Facts.Cluster != r.fleet.Certs.ClusterID()
 	})
+	r.fleet.DropFormer(func(m *fleet.Machine) bool { return m.Host == nil && r.hasMoved(m) })
 	r.journal.Former = nil
 	for _, f := range r.fleet.Former {
 		r.journal.Former = append(r.journal.Former,
 			statedir.FormerNode{Name: f.Node.Name, Role: f.Node.Role, Address: f.Node.Address})
 	}
 	return r.guardUnknownPlanes(ctx)
+}
+
+// hasMoved reports whether the former machine is a declared one at another address now. It then still has the
+// certificate for its former address.
+func (r *Restore) hasMoved(former *fleet.Machine) bool {
+	m := r.fleet.Observed(former.Node.Name)
+	return m != nil && m.Facts.Cluster == r.fleet.Certs.ClusterID() &&
+		pki.DeployedAddress(m.Node, m.Facts.Certificates) == former.Node.Address.Unmap()
 }
 
 // guardUnknownPlanes refuses to replace a cluster that serves through control planes which this restore would not stop.

@@ -233,11 +233,14 @@ func (r *rebuild) checkData(ctx context.Context) ([]*fleet.Machine, error) {
 		return !m.DataCheck.HasData || m.DataCheck.Broken+m.DataCheck.Untried != ""
 	})
 	if r.voters > 0 && 2*len(members) <= r.voters {
+		restore := remedy.Restore
+		if len(members) > 0 {
+			restore = remedy.RestoreFrom(snapshots.WithLatestData(members).Node.Name)
+		}
 		return nil, fleet.UnfitError("",
 			fmt.Sprintf("control planes have new addresses, and only %d of etcd's %d voters have usable data: "+
 				"acknowledged writes could be lost", len(members), r.voters),
-			"bring the others back with their disks, and apply again. If they are lost for good, `slipway backup restore BACKUP` makes "+
-				"the cluster again from a backup; or give a member its former address, and run `slipway etcd recover`")
+			"bring the others back with their disks, and apply again. If they are lost for good, "+restore+" makes a cluster of what is left")
 	}
 	return members, nil
 }

@@ -58,7 +58,7 @@ type Machine struct {
 	Unreached       string        // the error, if the machine could not be examined
 	DamagedData     string        // why its etcd cannot start from its data; "" if it can, or if it runs
 	Unregistered    string        // why the API has no Node of this machine; set only if the API's objects are not listed
-	FormerAddress   netip.Addr    // at which it was applied, if the cluster file has another one now
+	FormerAddress   netip.Addr    // in its kubelet's certificate, if the cluster file has another one now
 	Skew            time.Duration // its clock minus that of this computer
 	node.Vitals
 }
