@@ -35,7 +35,8 @@ type Observed struct {
 	Machines map[string]*effective.Machine
 	// Facts holds the facts of the nodes by name, if the caller has them.
 	Facts map[string]node.Facts
-	// TakenOver holds the names of the nodes that an interrupted takeover has changed already. They are not compared.
+	// TakenOver holds the names of the nodes that an interrupted takeover has changed already, or that have left the
+	// cluster file since. They are not compared.
 	TakenOver map[string]bool
 
 	objections  map[string]string          // cached results of [reading.objection]

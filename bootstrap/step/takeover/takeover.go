@@ -239,9 +239,12 @@ func guardSettings(ctx context.Context, f *fleet.Fleet, found *kubeadm.Observed,
 	machines := slices.DeleteFunc(slices.Clone(f.Machines), func(m *fleet.Machine) bool { return !m.FromKubeadm })
 	failed := readMachines(ctx, f, machines, found)
 	found.Facts, found.TakenOver = map[string]node.Facts{}, map[string]bool{}
+	for _, name := range found.NodeNames() {
+		found.TakenOver[name] = !slices.Contains(fleet.Names(machines), name)
+	}
 	var errs []error
 	for _, m := range f.Machines {
-		found.Facts[m.Node.Name], found.TakenOver[m.Node.Name] = m.Facts, !m.FromKubeadm
+		found.Facts[m.Node.Name] = m.Facts
 		if err := failed[m.Node.Name]; err != nil {
 			errs = append(errs, fleet.UnfitError(m.Node.Name, "its settings cannot be read: "+sanitize.Line(err.Error()),
 				"correct that on the machine: a takeover must know all that it would replace"))
