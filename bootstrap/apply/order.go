@@ -100,13 +100,21 @@ func (a *Apply) machineSteps(
 	planes := roll.ControlPlaneSteps(changed, idle, func(m *fleet.Machine) string {
 		return install.DescribeRestarts(m.Changes)
 	})
-	workers := roll.WorkerSteps(changed, func(m *fleet.Machine) bool {
+	isDisrupted := func(m *fleet.Machine) bool {
 		// A kubelet that runs may register before its turn comes.
 		mayHaveNode := m.Facts.Cluster != "" && (registered == nil || !install.StartsUnit(m.Changes, node.KubeletUnitID))
 		return install.NeedsRollout(m.Changes) && (registered[m.Node.Name] || mayHaveNode) && !hasNoKubelet(m)
-	})
+	}
+	// No kubelet may be newer than an API server. A new worker has only the images of the objects that are still to come.
+	goesFirst := func(m *fleet.Machine) bool { return roll.IsRollback() && m.Facts.Cluster != "" }
+	earlyWorkers := roll.WorkerSteps(slices.DeleteFunc(slices.Clone(changed), func(m *fleet.Machine) bool { return !goesFirst(m) }), isDisrupted)
+	workers := roll.WorkerSteps(slices.DeleteFunc(slices.Clone(changed), goesFirst), isDisrupted)
 	var outage []plan.Step
 	if a.down != nil { // the control planes start before anything else
+		if roll.IsRollback() && len(earlyWorkers) > 0 {
+			a.outageWarnings = append(a.outageWarnings, "no API server answers, so the control planes go back first. "+
+				"The workers' kubelets are newer than they are for a while")
+		}
 		later := func(m *fleet.Machine) bool { return m.Node.Role == config.Worker || a.members.Joins(m) }
 		first := slices.DeleteFunc(slices.Clone(changed), later)
 		outage = slices.Concat(
@@ -132,7 +140,7 @@ func (a *Apply) machineSteps(
 		step.If(a.moves.OnlyWorkers(), a.moves.NodeSteps(a.commitAddresses)),
 		install.SendStep(f, changed),
 		install.ImagesStep(f, changed),
-		step.If(roll.IsRollback(), workers), // no kubelet may be newer than an API server
+		earlyWorkers,
 		step.If(a.down == nil && slices.ContainsFunc(serving, roll.RestartsEtcd), a.members.VoteSteps(in)),
 		planes,
 		step.If(a.down == nil, a.moves.ReleaseStep()),
@@ -143,7 +151,7 @@ func (a *Apply) machineSteps(
 		step.If(!a.moves.OnlyWorkers(), a.moves.NodeSteps(a.commitAddresses)),
 		step.If(a.change != nil, step.New("addons", "the pods of kube-system are waited for",
 			func(ctx context.Context) error { return install.WaitSystem(ctx, f, in) })),
-		step.If(!roll.IsRollback(), workers),
+		workers,
 	), nil
 }
 

@@ -82,7 +82,7 @@ var ErrNothingToRollBack = errors.New("nothing to take back")
 
 func nothingToRollBack(why string) error {
 	return exit.Errorf(exit.Input, "%w: %s", ErrNothingToRollBack, why).WithRemedy(
-		"`slipway rollback` undoes a change of the Kubernetes version; " +
+		"a rollback undoes only a change of the Kubernetes version; " +
 			"other settings go back with the file as it was, and `slipway apply`")
 }
 
@@ -97,7 +97,8 @@ func (a *Apply) startRollback(j *statedir.VersionChange, was string) error {
 	case j.Back && a.history.rollbackUnfinished():
 		// The change may be finished already, because the last steps of a rollback come after that.
 	case j.Back && !j.Finished.IsZero():
-		return nothingToRollBack(fmt.Sprintf("the change from %s to %s was taken back already", j.From, j.To))
+		return exit.Wrap(nothingToRollBack(fmt.Sprintf("the change from %s to %s was taken back already", j.From, j.To))).
+			WithRemedy(fmt.Sprintf("write `kubernetes = %q` into the file, and run `slipway apply`", j.From))
 	case !j.Unfinished() && was != j.To:
 		return nothingToRollBack(fmt.Sprintf("the cluster runs %s, and the last change was from %s to %s", was, j.From, j.To))
 	}

@@ -96,7 +96,7 @@ func (w *World) checkStep(p *Process, s Step) (after func()) {
 				w.violate("%s takes %s down before %s is back", s.Name, m.name, down[0])
 			}
 			m.disturbed = m.disturbed || !w.healthy(m) && (healthy[m.name] || !was.has("kubelet") && m.has("kubelet"))
-			w.checkVersions(s, was, m)
+			w.checkVersions(p, s, was, m)
 		}
 		stops := strings.HasSuffix(p.command.Name, "stop") || strings.HasSuffix(p.command.Name, "start")
 		if cordoned := w.cordoned(); len(cordoned) > 1 && !stops {
@@ -109,8 +109,10 @@ func (w *World) checkStep(p *Process, s Step) (after func()) {
 }
 
 // announcesOutage reports whether the plan of p has said that etcd pauses.
-func (p *Process) announcesOutage() bool {
-	return slices.ContainsFunc(p.Warnings, func(text string) bool { return strings.Contains(text, "the API stops whenever") })
+func (p *Process) announcesOutage() bool { return p.hasWarned("the API stops whenever") }
+
+func (p *Process) hasWarned(part string) bool {
+	return slices.ContainsFunc(p.Warnings, func(text string) bool { return strings.Contains(text, part) })
 }
 
 // concernsOthers reports whether a step on a node needs the lock: it changes etcd's members or the declaration, or takes
@@ -191,7 +193,7 @@ func (w *World) holdsLock(p *Process) bool {
 }
 
 // checkVersions judges a step that has made m out of was.
-func (w *World) checkVersions(s Step, was, m *machine) {
+func (w *World) checkVersions(p *Process, s Step, was, m *machine) {
 	for name, old := range was.programs {
 		if now, runs := m.programs[name]; runs && now.version != old.version {
 			w.requireSnapshot("a version changes")
@@ -201,7 +203,8 @@ func (w *World) checkVersions(s Step, was, m *machine) {
 	if was.has("kubelet") && was.programs["kubelet"].version != kubelet && c.store.objects[podKey(m)] != nil && !w.denies(m) {
 		w.violate("%s stops or replaces the kubelet of a node that is not drained", s.Name)
 	}
-	if m.missed = (m.missed || m.off && !m.isControlPlane()) && was.programs["kubelet"].version == kubelet; m.missed {
+	isLeftBehind := m.off || p.hasWarned("kubelets are newer")
+	if m.missed = (m.missed || isLeftBehind && !m.isControlPlane()) && was.programs["kubelet"].version == kubelet; m.missed {
 		return
 	}
 	for _, server := range w.machines {

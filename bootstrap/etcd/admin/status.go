@@ -175,8 +175,11 @@ func findProblems(f *fleet.Fleet, q *quorum.Members, s *status.Etcd) {
 		if hasLeftFile(f, e) {
 			add(name, removesFormer, "a member at %s, where no control plane is declared", e.Peer)
 		} else if e.ID != 0 && e.Machine == nil {
-			add(name, "if nobody knows it, `slipway etcd remove "+commandLineName(e)+"`",
-				"a member at %s, where no control plane is declared", e.Peer)
+			advice := "if nobody knows it, `slipway etcd remove " + commandLineName(e) + "`"
+			if f.LocalNode == "" { // the state directory may be new, or behind the cluster's record
+				advice = "if it has left the cluster file, `slipway apply` removes it; " + advice
+			}
+			add(name, advice, "a member at %s, where no control plane is declared", e.Peer)
 		}
 		if !e.Answers() {
 			continue

@@ -34,8 +34,7 @@ func checkMachine(e *Evidence, m *Machine) []*finding {
 	}
 	if isBare(m) {
 		f := failure(hardware.of(m.Name), "Kubernetes is not installed on the machine").
-			seen("it has neither containerd nor a kubelet").maybeFrom(quorum.of("")). // it cannot join without one
-			fix("%s", registerRemedy(e))
+			seen("it has neither containerd nor a kubelet").fix("%s", registerRemedy(e))
 		f.waits, all = true, append(all, f)
 	} else {
 		all = slices.Concat(all, checkDamage(e, m), checkCertificates(e, m), checkDrift(e, m), checkPrograms(e, m), checkNetwork(e, m))
