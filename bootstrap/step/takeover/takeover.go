@@ -75,7 +75,8 @@ func isChanged(m *fleet.Machine) bool { return m.Facts.Cluster != "" && m.Facts.
 // can leave and join, and etcd can be recovered or restored, as in any cluster. It needs the result of [Find].
 func HasClaimed(f *fleet.Fleet) bool {
 	isUnclaimed := func(m *fleet.Machine) bool { return m.FromKubeadm && m.Facts.Cluster == "" }
-	return !slices.ContainsFunc(f.ControlPlanes(), isUnclaimed)
+	isOurs := f.Dir.State().Unfinished.Takeover || !f.IsNewCluster()
+	return isOurs && !slices.ContainsFunc(f.ControlPlanes(), isUnclaimed)
 }
 
 // NotBegun reports whether no machine belongs to a cluster of Slipway's yet, so that a takeover would begin now.

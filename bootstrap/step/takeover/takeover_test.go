@@ -86,7 +86,10 @@ func TestFindTaken(t *testing.T) {
 	r.Machines[0].FromKubeadm = false
 	r.Machines[0].Host.(fleettest.DirHost).Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": "another"})
 	r.Machines[1].Host.(fleettest.DirHost).Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": string(r.Certs.CA(pki.KubernetesCA).Cert)})
-	if _, err := Find(ctx, r, true); err == nil || !strings.Contains(err.Error(), "not a control plane of the cluster") {
+	if _, err := Find(ctx, r, true); err != nil || HasClaimed(r) {
+		t.Fatalf("another cluster's control plane counts as claimed (%v)", err)
+	}
+	if err := GuardControlPlanes(r); err == nil || !strings.Contains(err.Error(), "not a control plane of the cluster") {
 		t.Fatalf("another cluster's control plane: %v", err)
 	}
 	// One that was begun goes on without being asked for again.
