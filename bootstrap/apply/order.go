@@ -82,8 +82,8 @@ func (a *Apply) machineSteps(
 ) ([]plan.Step, error) {
 	f, roll, changed := a.fleet, a.rollout(), fleet.WithChanges(a.fleet.Machines)
 	if a.takingOver {
-		a.outageWarnings = roll.OutageWarnings(changed)
-		return slices.Concat(a.members.AfterOutageStep(a.saveProgress), removeDead, install.SendStep(f, changed), a.members.VoteSteps(in),
+		a.outageWarnings = roll.OutageWarnings(changed, len(f.Cluster.ControlPlanes())-len(roll.Joining))
+		return slices.Concat(a.members.AfterOutageStep(a.saveProgress), removeDead, install.SendStep(f, changed),
 			takeover.MachineSteps(ctx, f, in, changed, roll.Joining), a.members.JoinSteps(in)), nil
 	}
 	if !fleet.HasServed(f) {
@@ -96,7 +96,7 @@ func (a *Apply) machineSteps(
 		return nil, err
 	}
 	serving := slices.DeleteFunc(slices.Clone(changed), func(m *fleet.Machine) bool { return a.members.Joins(m) || slices.Contains(idle, m) })
-	a.outageWarnings = roll.OutageWarnings(serving)
+	a.outageWarnings = roll.OutageWarnings(serving, len(f.Cluster.ControlPlanes()))
 	planes := roll.ControlPlaneSteps(changed, idle, func(m *fleet.Machine) string {
 		return install.DescribeRestarts(m.Changes)
 	})

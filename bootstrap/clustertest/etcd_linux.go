@@ -374,6 +374,9 @@ func (s etcdServer) change(c *cluster, method string, in, out any) error {
 		if c.find(func(e member) bool { return e.peer == target.peer || e.learner }) != nil {
 			return rpctypes.ErrGRPCTooManyLearners
 		}
+		if slices.ContainsFunc(s.w.machines, func(m *machine) bool { return m.fromKubeadm && s.w.votes(m) }) {
+			s.w.violate("a member is added while one of kubeadm votes, which may be in a downgrade")
+		}
 		effect = func() {
 			c.members = append(c.members, target)
 			out := out.(*pb.MemberAddResponse)

@@ -169,7 +169,7 @@ func (u *Upgrade) planControlPlane(ctx context.Context, p *Plan) error {
 func (u *Upgrade) prepare(ctx context.Context, p *operation.Plan) error {
 	f := u.fleet
 	in, warnings, err := compareSelf(ctx, f)
-	p.Warnings, p.Peers = append(warnings, u.rollout().OutageWarnings(f.Machines[:1])...), u.peers
+	p.Warnings, p.Peers = append(warnings, u.rollout().OutageWarnings(f.Machines[:1], len(f.Cluster.ControlPlanes()))...), u.peers
 	p.Begin = func(context.Context) error {
 		if err := f.Dir.Save(f.Certs); err != nil {
 			return err

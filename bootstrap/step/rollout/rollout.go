@@ -255,8 +255,9 @@ func (r *Rollout) stops(m *fleet.Machine) (parts disruption.Parts) {
 func (r *Rollout) RestartsEtcd(m *fleet.Machine) bool { return r.stops(m)&disruption.Etcd != 0 }
 
 // OutageWarnings returns a warning if the change of machines restarts a member of etcd that the quorum needs.
-func (r *Rollout) OutageWarnings(machines []*fleet.Machine) []string {
-	if len(r.Fleet.Cluster.ControlPlanes()) >= 3 || !slices.ContainsFunc(machines, r.RestartsEtcd) {
+// voters is the number of members that vote by then.
+func (r *Rollout) OutageWarnings(machines []*fleet.Machine, voters int) []string {
+	if voters >= 3 || !slices.ContainsFunc(machines, r.RestartsEtcd) {
 		return nil
 	}
 	return []string{"with fewer than three control planes, the API stops whenever a member of etcd restarts"}

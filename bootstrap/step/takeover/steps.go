@@ -194,7 +194,32 @@ func MachineSteps(ctx context.Context, f *fleet.Fleet, in *components.Input, mac
 		}),
 		install.ObjectsStep(f, in, joining...),
 		added,
+		step.If(len(joining) > 0, step.New("members", "etcd is waited for until it takes new members",
+			func(ctx context.Context) error { return waitDowngraded(ctx, f, joining) })),
 	)
+}
+
+// waitDowngraded waits until etcd has ended the downgrade that [guardEtcd] may have asked for. A member that is added
+// earlier cannot start, and the downgrade would wait for it.
+func waitDowngraded(ctx context.Context, f *fleet.Fleet, joining []string) error {
+	var conditions []wait.Condition
+	for _, m := range f.ControlPlanes() {
+		if slices.Contains(joining, m.Node.Name) {
+			continue
+		}
+		conditions = append(conditions, wait.Condition{Name: "etcd is not being downgraded", Node: m.Node.Name, Test: func(ctx context.Context) error {
+			client, err := m.Etcd()
+			if err != nil {
+				return err
+			}
+			status, err := client.Status(ctx)
+			if status.Downgrading {
+				err = errors.New("not all members have reported the older version yet")
+			}
+			return errors.Join(err, client.Close())
+		}})
+	}
+	return install.WaitStage(ctx, f, "members", conditions...)
 }
 
 // takeOver takes over m, and waits until its pods are as healthy as before. Otherwise the only API server could stop

@@ -17,6 +17,7 @@ import (
 type Status struct {
 	ID, ClusterID, Leader uint64
 	Learner               bool
+	Downgrading           bool // until all members run the older version; none can join meanwhile
 	Version               string
 	Storage               string // storage version of the database, such as 3.6
 	RaftIndex, RaftTerm   uint64 // committed
@@ -42,7 +43,7 @@ func (c *Client) Status(ctx context.Context) (Status, error) {
 	}
 	return Status{
 		ID: s.Header.MemberId, ClusterID: s.Header.ClusterId, Leader: s.Leader, Learner: s.IsLearner,
-		Version: s.Version, Storage: s.StorageVersion,
+		Version: s.Version, Storage: s.StorageVersion, Downgrading: s.DowngradeInfo.GetEnabled(),
 		RaftIndex: s.RaftIndex, RaftTerm: s.RaftTerm, Applied: s.RaftAppliedIndex, Revision: s.Header.Revision,
 		DBSize: s.DbSize, DBSizeInUse: s.DbSizeInUse, Quota: s.DbSizeQuota, Alarms: s.Errors,
 	}, nil
