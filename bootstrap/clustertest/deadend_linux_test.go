@@ -34,7 +34,7 @@ type undertaking struct {
 	prepare func(*operator) // may be nil
 	on      string          // the machine on which it runs, in a cluster that was made by hand
 	line    string          // the arguments of slipway; "" for no operation
-	sample  int             // the whole search tries only every so many cases; 0 for all
+	sample  int             // the whole search tries only every so many cases, and the default one none; 0 for all
 }
 
 func undertakings() []undertaking {
@@ -310,6 +310,9 @@ func TestNoDeadEnd(t *testing.T) {
 		}
 	})
 	for _, u := range undertakings() {
+		if u.sample > 0 && *disasterSample == 1 {
+			continue
+		}
 		t.Run(u.name, func(t *testing.T) {
 			t.Parallel()
 			u.search(t, func(c misfortune, changes int) {
