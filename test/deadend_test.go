@@ -21,6 +21,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/remedy/remedytest"
 	"github.com/slipway/slipway/internal/check/status"
@@ -51,7 +52,7 @@ type labOperator struct {
 	c        *cluster
 	setting  string            // a line for the kubelet block
 	repairs  map[string]string // by machine, the script that repairs it
-	progress int               // repairs, and commands that have succeeded
+	progress int               // repairs, and commands that have succeeded wholly or in part
 }
 
 // survive runs one case in a lab of its own.
@@ -278,6 +279,9 @@ func (o *labOperator) runUntil(args []string, at string, kill bool, strike func(
 	fmt.Printf("    %.0f s: slipway %.80s: %v\n", time.Since(began).Seconds(), strings.Join(args, " "), err)
 	if !struck {
 		t.Fatalf("the command has no step %q, only %v\n%s", at, seen, &output)
+	}
+	if cmd.ProcessState.ExitCode() == exit.Skipped { // it has done its work on the other machines
+		o.progress++
 	}
 	if err != nil {
 		return parseFailures(output.String())
