@@ -84,7 +84,7 @@ func (a *Apply) machineSteps(
 	if a.takingOver {
 		a.outageWarnings = roll.OutageWarnings(changed, len(f.Cluster.ControlPlanes())-len(roll.Joining))
 		return slices.Concat(a.members.AfterOutageStep(a.saveProgress), removeDead, install.SendStep(f, changed),
-			takeover.MachineSteps(ctx, f, in, changed, roll.Joining), a.members.JoinSteps(in)), nil
+			takeover.MachineSteps(ctx, f, in, changed, a.members.JoinSteps(in))), nil
 	}
 	if !fleet.HasServed(f) {
 		return slices.Concat(install.Steps(f, in, changed), removeDead), nil

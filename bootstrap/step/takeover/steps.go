@@ -156,11 +156,19 @@ func restoreEtcd(ctx context.Context, m *fleet.Machine) error {
 }
 
 // MachineSteps returns the steps that take over machines and the objects in the API. It asks which control planes
-// serve. joining are the control planes that join etcd afterwards.
+// serve. joins are the steps for the control planes that join etcd, one for each.
 //
 // Workers come first, one at a time: old and new API servers trust the kubelets' new certificates, but new API
 // servers do not trust the old ones. Load balancers follow, and then the control planes, one at a time.
-func MachineSteps(ctx context.Context, f *fleet.Fleet, in *components.Input, machines []*fleet.Machine, joining []string) []plan.Step {
+func MachineSteps(ctx context.Context, f *fleet.Fleet, in *components.Input, machines []*fleet.Machine, joins []plan.Step) []plan.Step {
+	var joining []string
+	early := 0 // the old pod network can leave a node only after it has joined, and a new machine has only Slipway's
+	for i, s := range joins {
+		joining = append(joining, s.Nodes...)
+		if f.Observed(s.Nodes[0]).Facts.Cluster != "" {
+			early = i + 1
+		}
+	}
 	var workers, planes, added []plan.Step
 	var balancers []*fleet.Machine
 	one := func(m *fleet.Machine) []plan.Step {
@@ -189,13 +197,15 @@ func MachineSteps(ctx context.Context, f *fleet.Fleet, in *components.Input, mac
 		step.If(len(balancers) > 0, step.New("machines", "installed",
 			func(ctx context.Context) error { return install.Converge(ctx, f, balancers) }, fleet.Names(balancers)...)),
 		planes,
+		step.If(len(joins) > 0, step.New("members", "etcd is waited for until it takes new members",
+			func(ctx context.Context) error { return waitDowngraded(ctx, f, joining) })),
+		joins[:early],
 		step.New("take-over", "kubeadm's objects become Slipway's", func(ctx context.Context) error {
 			return adoptObjects(ctx, f, in)
 		}),
 		install.ObjectsStep(f, in, joining...),
 		added,
-		step.If(len(joining) > 0, step.New("members", "etcd is waited for until it takes new members",
-			func(ctx context.Context) error { return waitDowngraded(ctx, f, joining) })),
+		joins[early:],
 	)
 }
 
