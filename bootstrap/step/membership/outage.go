@@ -177,6 +177,9 @@ func findRebuild(ctx context.Context, f *fleet.Fleet, moved map[string]config.No
 		}
 		return r, nil
 	}
+	if len(moved) == 0 {
+		return nil, nil
+	}
 	applied := f.Dir.State().AppliedNodes()
 	if applied == nil {
 		applied = f.Cluster.Nodes
