@@ -161,7 +161,7 @@ func (a *Apply) observe(ctx context.Context) (err error) {
 	if err := cmp.Or(a.guardVersion(), a.guardMoves()); err != nil {
 		return err
 	}
-	if a.takingOver && !takeover.HasClaimed(f) {
+	if a.takingOver && takeover.NotBegun(f) && !f.IsNewCluster() {
 		a.members, err = membership.NoChanges(f, entries), takeover.GuardControlPlanes(f)
 	} else {
 		a.members, err = a.mode.compareMembers(ctx, f, entries)

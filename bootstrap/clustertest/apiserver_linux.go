@@ -178,6 +178,7 @@ func (s apiServer) write(c *cluster, verb, key string, o object) (stored object,
 	case reflect.DeepEqual(old, o):
 		return old, nil
 	case key == lockKey && old != nil && holder(old) == holder(o):
+		s.w.leaser = s.Process
 		return c.put(key, o), nil
 	}
 	err = s.step(Step{Name: "API " + verb + " " + strings.Replace(key, "//", "/", 1), Lock: key == lockKey}, func() error {

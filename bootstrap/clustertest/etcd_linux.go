@@ -37,6 +37,8 @@ type cluster struct {
 	members []member
 	leader  uint64 // 0 without a quorum
 	store   *store
+	// recovered is the token of the cluster that a recovery has made of this one, by removing all members but one.
+	recovered string
 }
 
 type member struct {
@@ -73,7 +75,13 @@ func (w *World) memberOn(m *machine) *member {
 	if m == nil || m.data.member == 0 || !m.works("etcd") || m.broken == staleMember || m.data.mark != m.wantedMark() {
 		return nil
 	}
-	return w.clusters[m.data.token].find(withID(m.data.member))
+	c := w.clusters[m.data.token]
+	for token := c.recovered; token != "" && !m.cutOff; token = w.clusters[token].recovered {
+		if w.clusters[token].leader != 0 { // it tells the member that it was removed
+			return nil
+		}
+	}
+	return c.find(withID(m.data.member))
 }
 
 // runs reports whether a member of c runs where the others look for it. The only member may run anywhere.
@@ -261,6 +269,7 @@ func (w *World) recoverData(m *machine, r node.EtcdRecoverRequest) error {
 	}
 	s := &store{r.Revision, m.data.store.objects}
 	c := w.newCluster(r.ID, r.Member+"="+w.clusters[m.data.token].find(withID(m.data.member)).peer, s)
+	w.clusters[m.data.token].recovered = r.ID
 	m.replaceData(etcdData{mark: m.data.mark, origin: r.ID, token: r.ID, member: c.members[0].id, store: s})
 	return nil
 }

@@ -119,7 +119,7 @@ func (o *operator) parse(args []string, findings *[]remedytest.Problem) Command 
 	if c, ok := o.parseByHand(name, accepts); ok {
 		return c
 	}
-	from := restore.Options{Path: last, Gone: *gone, Overrule: overrule, Anew: accepts("start-over"),
+	from := restore.Options{Path: last, Gone: *gone, Overrule: overrule, Anew: accepts("start-over"), DropLater: accepts("older-backup"),
 		Trust: accepts("unproven-backup"), TrustRetired: accepts("retired-key"), Identities: *identities, CAHash: *caHash}
 	var do func(context.Context, *fleet.Fleet) error
 	outage := false

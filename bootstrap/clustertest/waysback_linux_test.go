@@ -1,9 +1,12 @@
 package clustertest
 
 import (
+	"os"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/slipway/slipway/internal/node"
 )
 
 // TestWaysBack has cases that the search for dead ends does not generate: three disasters, or a history before them.
@@ -28,6 +31,26 @@ func TestWaysBack(t *testing.T) {
 		}
 		o.w.CutOff("cp-1", false)
 	}}
+	halfClaimed := undertaking{nodes: three, prepare: func(o *operator) {
+		beginTakeover(o)
+		must(o.t, os.Remove(o.w.named("cp-2").Path(node.InventoryFile)))
+	}}
+	recovered := undertaking{nodes: three, prepare: func(o *operator) {
+		o.kill("cp-2")
+		o.kill("cp-3")
+		o.succeed("etcd recover --gone cp-2,cp-3")
+	}}
+	returned := undertaking{nodes: three, prepare: func(o *operator) {
+		recovered.prepare(o)
+		o.Dead = nil
+		powerOn(o.t, o.w, "cp-2 cp-3")
+	}}
+	removed := undertaking{nodes: three, on: "cp-1", prepare: func(o *operator) {
+		o.w.PowerOff("cp-3")
+		o.succeed("etcd remove cp-3")
+		o.w.PowerOn("cp-3")
+		o.At = "cp-3"
+	}}
 	for name, c := range map[string]struct {
 		undertaking
 		disasters []disaster
@@ -37,6 +60,9 @@ func TestWaysBack(t *testing.T) {
 		"a takeover loses all control planes":       {takeover, []disaster{{dies, "cp-1"}, {dies, "cp-2"}, {dies, "cp-3"}}},
 		"only a learner is left":                    {learner, []disaster{{dies, "cp-1"}}},
 		"another survivor has later writes":         {behind, nil},
+		"a takeover has not claimed all machines":   {halfClaimed, []disaster{{dies, "cp-3"}}},
+		"the lost return together after a recovery": {returned, nil},
+		"a removed control plane returns":           {removed, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -60,9 +86,51 @@ func TestRestoreSparesUnknownControlPlanes(t *testing.T) {
 		succeed(t, w, colleague.apply(t, w))
 		w.Kill("cp-1")
 		time.Sleep(time.Minute)
-		o := operator{t: t, w: w}
-		o.Kubernetes, o.Nodes = own.version, []string{"cp-4", "w-1"}
-		restore := o.parse([]string{"backup", "restore", archivePath(w), "--gone", "cp-1", "--accept", "replace-original"}, nil)
+		restore := restoreCommand(t, w, own.version, "cp-4 w-1", "--gone cp-1 --accept replace-original")
 		refuse(t, w, restore, "through control planes that the file does not declare")
+	})
+}
+
+// restoreCommand returns the restore of the usual archive with more arguments, on these nodes.
+func restoreCommand(t *testing.T, w *World, version, nodes, args string) Command {
+	o := operator{t: t, w: w}
+	o.Kubernetes, o.Nodes = version, strings.Fields(nodes)
+	return o.parse(append([]string{"backup", "restore", archivePath(w)}, strings.Fields(args)...), nil)
+}
+
+func TestRestoreFindsALaterSnapshot(t *testing.T) {
+	t.Parallel()
+	for _, isAccepted := range []bool{false, true} {
+		Test(t, func(t *testing.T, w *World) {
+			o := undertaking{nodes: "cp-1 cp-2 cp-3 w-1"}.begin(t, w)
+			o.Cluster, o.Spares = &o, []string{"cp-6"}
+			o.kill("cp-2")
+			o.kill("cp-3")
+			o.succeed("etcd recover --gone cp-2,cp-3")
+			o.kill("cp-1")
+			if isAccepted {
+				succeed(t, w, restoreCommand(t, w, o.Kubernetes, "cp-6 w-1", "--gone cp-1,cp-2,cp-3 --accept replace-original --accept older-backup"))
+			} else {
+				must(t, o.Reach("doctor", []string{"doctor"}, o.Operator.Run("doctor")))
+			}
+			if w.Has("new") == isAccepted {
+				t.Errorf("with --accept older-backup: %t; what was written after the backup is kept: %[1]t", isAccepted)
+			}
+		})
+	}
+}
+
+// The operator's file and state directory are both older than the backup.
+func TestRestoreFindsAControlPlaneInTheBackup(t *testing.T) {
+	t.Parallel()
+	own, colleague := declare("cp-1 w-1"), declare("cp-1 cp-2 cp-3 w-1")
+	colleague.operator = "colleague"
+	Test(t, func(t *testing.T, w *World) {
+		own.create(t, w)
+		succeed(t, w, colleague.apply(t, w))
+		succeed(t, w, colleague.backup(t, w))
+		w.Kill("cp-1")
+		w.Kill("cp-2")
+		refuse(t, w, restoreCommand(t, w, own.version, "cp-4 w-1", "--gone cp-1,cp-2 --accept replace-original"), "cp-3 (10.0.0.13) is not in the file")
 	})
 }

@@ -80,7 +80,12 @@ func Begin(ctx context.Context, f *fleet.Fleet) *Reading {
 	if f.LocalNode != "" {
 		local := byHand{fleet: f, node: f.LocalNode}
 		if f.Certs != nil {
-			local.upgrade = declaration.TryRefresh(ctx, f)
+			stored := f.Cluster
+			if local.upgrade = declaration.TryRefresh(ctx, f); !f.Declares(f.LocalNode) {
+				f.Cluster = stored // only that has this machine
+				r.found.Problems = append(r.found.Problems, check.Problem{Topic: check.TopicNode, Node: f.LocalNode,
+					What: "it was removed from the cluster", Remedy: "`slipway reset` on " + f.LocalNode + ". Then it can join again"})
+			}
 		}
 		r.mode = local
 	}

@@ -45,6 +45,7 @@ var (
 	drillOnce       = risk{"drill", "CLUSTER", "run this drill although the cluster file does not allow it"}
 	healthyMember   = risk{"healthy-member", "", "remove the member although it is healthy"}
 	noSnapshot      = risk{"no-snapshot", "", "take no snapshot of etcd first"}
+	olderBackup     = risk{"older-backup", "", "use this backup although a snapshot or a former control plane has later data"}
 	otherCluster    = risk{"other-cluster", "ID", "also clean declared machines that belong to the cluster with this ID or name"}
 	pruneBackups    = risk{"prune-backups", "ID", "from now on, new backups also replace those of the former etcd with this ID"}
 	repeatCommand   = risk{"repeat", "NODE", "the command runs there again, although its outcome is unknown"}

@@ -141,6 +141,7 @@ they join again. Workers reconnect if the endpoint stays the same.`,
 	cmd.Flags().StringVar(&from.CAHash, "ca-hash", "", "hash of the certificate authority that must have signed the backup, sha256:…")
 	unprovenBackup.sets(cmd, &from.Trust)
 	retiredKey.sets(cmd, &from.TrustRetired)
+	olderBackup.sets(cmd, &from.DropLater)
 	startOver.sets(cmd, &from.Anew)
 	flags.goneFlag(cmd, &from.Gone, "old control planes that are dead for good, as `names` with commas",
 		func(c *config.Cluster) []string { return append(controlPlanes(c), formerNodes(c)...) })

@@ -34,12 +34,12 @@ const (
 	DropKeys          RiskName = "drop-keys"           // old keys are no longer accepted
 	EvenControlPlanes RiskName = "even-control-planes" // etcd gets an even number of voters
 	ExtendCAs         RiskName = "extend-cas"          // the CAs last longer
-	ForgottenData     RiskName = "forgotten-data"      // a machine that has left the file has newer data than the archive
 	LeaveRunning      RiskName = "leave-running"       // a machine is not shut down with the others
 	Maintain          RiskName = "maintain"            // machines run a command, or reboot
 	MisnamedArchive   RiskName = "misnamed-archive"    // an archive was taken at another time than its name says
 	NoBackup          RiskName = "no-backup"           // the usual backup cannot be taken
 	OldKeys           RiskName = "old-keys"            // keys and credentials return that may have been retired
+	OlderBackup       RiskName = "older-backup"        // a snapshot, or a machine that has left the file, has later data
 	OlderBundle       RiskName = "older-bundle"        // programs are replaced by older builds
 	Outage            RiskName = "outage"              // the API or a workload stops for a while
 	OverwriteObjects  RiskName = "overwrite-objects"   // objects that others manage, or have changed, are overwritten

@@ -16,12 +16,9 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
@@ -126,33 +123,8 @@ func (r *Restore) formerCandidates(ctx context.Context) ([]config.Node, error) {
 	return out, nil
 }
 
-// forgottenRisks returns a risk for each former control plane with intact data that only the archive has revealed. No
-// earlier command could know of it, so a remedy may have led to a restore that is not needed.
-func (r *Restore) forgottenRisks(ctx context.Context) (risks []plan.Risk, _ error) {
-	if r.inPlace || !r.journal.Begun.IsZero() || r.fleet.Dir.State().AppliedNodes() != nil {
-		return nil, nil
-	}
-	for _, m := range r.fleet.Former {
-		if m.Host == nil || m.Node.Role != config.ControlPlane {
-			continue
-		}
-		if err := m.GatherFacts(ctx); err != nil {
-			return nil, fleet.NodeError(m.Node.Name, err)
-		}
-		damage, err := quorum.FindDamage(ctx, r.fleet, m)
-		if err != nil {
-			return nil, err
-		}
-		if m.Facts.EtcdData == node.EtcdDataPresent && damage == "" {
-			risks = append(risks, plan.Risk{Name: plan.ForgottenData, Subjects: []string{m.Node.Name},
-				Text:   nameAndAddress(m) + " is not in the file, and still has the cluster's data. What was written after the backup is lost",
-				Remedy: "to keep that data, " + remedy.Declare(m.Node.Name) + ", and run `slipway apply`. To restore anyway, agree on a terminal"})
-		}
-	}
-	return risks, nil
-}
-
-// guardGone refuses a name in --gone that is declared, or that no former machine had: it may be mistyped.
+// guardGone refuses a name in --gone that is declared. An unknown name is only a warning: a snapshot knows fewer machines
+// than an archive, and a machine whose name was mistyped is still asked about.
 func (r *Restore) guardGone(candidates []config.Node) error {
 	for _, name := range r.options.Gone {
 		if slices.ContainsFunc(candidates, func(n config.Node) bool { return n.Name == name }) {
@@ -166,12 +138,11 @@ func (r *Restore) guardGone(candidates []config.Node) error {
 					"leave it out of --gone: what it was ends with the restore")
 			}
 		}
-		why := "no control plane of that name was part of the cluster"
 		if r.fleet.Declares(name) {
-			why = "it is in the file, at the address that it had: take its block out, or give it its new address"
+			return exit.New(exit.Input, "`--gone "+name+"`: it is in the file, at the address that it had",
+				fmt.Sprintf("`delete node %q` from the cluster file, or give it its new address", name))
 		}
-		return exit.New(exit.Input, "`--gone "+name+"`: "+why,
-			"name control planes that there were and that are not declared any more")
+		fleet.Warn(r.fleet.Sink, "--gone "+name+": no control plane of that name is known")
 	}
 	return nil
 }

@@ -39,6 +39,7 @@ type Options struct {
 	CAHash       string        // expected hash of the cluster's CA, as "sha256:…"; may be empty
 	Trust        bool          // accept an archive whose origin cannot be verified
 	TrustRetired bool          // accept an archive that a retired key has signed
+	DropLater    bool          // accept that later data than that of the archive is not used
 	Gone         []string      // former control planes whose machines are dead for good
 	Others       []config.Node // other control planes that this machine knows of, in a cluster made by hand
 	// The serial number of the cluster's record, if the user agrees to undo other operators' work.
@@ -232,7 +233,7 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 	if err := r.followFormer(ctx); err != nil {
 		return nil, err
 	}
-	forgotten, err := r.forgottenRisks(ctx)
+	later, err := r.laterDataRisks(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -260,7 +261,7 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 		Cluster: r.fleet.Cluster.Name, ID: r.fleet.Certs.ClusterID(), File: s.path, Taken: s.taken,
 		Signed: r.signed, Version: s.kubernetes, Revision: s.revision,
 		Base: j.Base, Live: live, Resumes: !j.Begun.IsZero(), HasData: j.HasData, Copy: j.Copy,
-		Plan: operation.Plan{Warnings: warnings, Risks: append(r.risks(), forgotten...), Recheck: r.history.log.GuardUnchanged, Begin: r.begin,
+		Plan: operation.Plan{Warnings: warnings, Risks: append(r.risks(), later...), Recheck: r.history.log.GuardUnchanged, Begin: r.begin,
 			Close: snapshots.PruneAfter(r.fleet, snapshots.BeforeRestore)},
 		RetiredKey: j.RetiredKey, KeyNotes: r.describeKeys(), fleet: r.fleet,
 	}

@@ -127,12 +127,10 @@ func TestFormer(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 	found, _ := r.formerCandidates(context.Background())
-	r.options.Gone = []string{"cp-2", "cp-1"}
+	r.options.Gone = []string{"cp-2", "cp-1", "cp-7"}
 	if err := r.guardGone(found); err != nil {
 		t.Error(err)
 	}
-	r.options.Gone = []string{"cp-7"}
-	fleettest.WantErrorContains(t, r.guardGone(found), "`--gone cp-7`: no control plane of that name")
 	r.options.Gone = []string{"lb-1"}
 	fleettest.WantErrorContains(t, r.guardGone(found), "it is in the file")
 }

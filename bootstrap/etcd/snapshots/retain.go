@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -149,8 +150,26 @@ func snapshotPath(f *fleet.Fleet, name string) string {
 }
 
 // listSnapshots returns the names of the automatic snapshots whose kind matches the regular expression, newest first.
-func listSnapshots(f *fleet.Fleet, kind string) (names []string, err error) {
-	pattern := regexp.MustCompile(`^[0-9]{8}T[0-9]{6}Z-before-` + kind + `\.db$`)
+func listSnapshots(f *fleet.Fleet, kind string) ([]string, error) {
+	return listNames(f, "-before-"+kind)
+}
+
+// SinceRestore returns the paths of the snapshots in the state directory, newest first. It leaves out those with data
+// that a restore has replaced while the cluster ran.
+func SinceRestore(f *fleet.Fleet) (paths []string, _ error) {
+	names, err := listNames(f, "(-before-.+)?")
+	for _, name := range names {
+		if strings.HasSuffix(name, "-before-"+BeforeRestore+".db") {
+			break
+		}
+		paths = append(paths, snapshotPath(f, name))
+	}
+	return paths, err
+}
+
+// listNames returns the names of the snapshots in which the regular expression follows the time, newest first.
+func listNames(f *fleet.Fleet, suffix string) (names []string, err error) {
+	pattern := regexp.MustCompile(`^[0-9]{8}T[0-9]{6}Z` + suffix + `\.db$`)
 	list, err := os.ReadDir(snapshotPath(f, ""))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil

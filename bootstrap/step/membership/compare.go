@@ -137,7 +137,7 @@ func (c *Changes) votes(ctx context.Context, m *fleet.Machine) bool {
 func votingClient(ctx context.Context, f *fleet.Fleet) (*etcd.Client, []etcd.Member, error) {
 	var reasons []error
 	for _, m := range f.ControlPlanes() {
-		if m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID() {
+		if m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID() && !m.FromKubeadm {
 			continue
 		}
 		client, err := m.Etcd()

@@ -50,14 +50,14 @@ func Find(ctx context.Context, f *fleet.Fleet, asked bool) (takingOver bool, err
 	return unfinished || len(kubeadmNodeNames(f)) > 0, nil
 }
 
-// GuardControlPlanes refuses a declared control plane that is not one of the cluster. It cannot join before [HasClaimed].
+// GuardControlPlanes refuses a declared control plane that is not one of the cluster. It can join once the takeover has begun.
 func GuardControlPlanes(f *fleet.Fleet) error {
 	var out []config.Objection
 	for _, m := range f.ControlPlanes() {
 		if !m.FromKubeadm && m.Facts.Cluster != f.Certs.ClusterID() {
 			out = append(out, guard.NodeObjection(m.Node, "No control plane of the cluster",
 				"%s (%s) is not a control plane of the cluster that is to be taken over. "+
-					"Leave it out until the takeover has ended.", m.Node.Name, m.Node.Address))
+					"For now, `delete node %[1]q` from the file. Add it when the takeover has ended.", m.Node.Name, m.Node.Address))
 		}
 	}
 	return f.Cluster.Refuse(out...)
@@ -70,14 +70,6 @@ func HasAllPlanesAhead(f *fleet.Fleet) bool {
 
 // isChanged reports whether Slipway has begun to install its node on m. A claim alone changes nothing.
 func isChanged(m *fleet.Machine) bool { return m.Facts.Cluster != "" && m.Facts.Layout.Installed }
-
-// HasClaimed reports whether [BeginStep] has claimed all control planes that kubeadm made. From then on, members of etcd
-// can leave and join, and etcd can be recovered or restored, as in any cluster. It needs the result of [Find].
-func HasClaimed(f *fleet.Fleet) bool {
-	isUnclaimed := func(m *fleet.Machine) bool { return m.FromKubeadm && m.Facts.Cluster == "" }
-	isOurs := f.Dir.State().Unfinished.Takeover || !f.IsNewCluster()
-	return isOurs && !slices.ContainsFunc(f.ControlPlanes(), isUnclaimed)
-}
 
 // NotBegun reports whether no machine belongs to a cluster of Slipway's yet, so that a takeover would begin now.
 func NotBegun(f *fleet.Fleet) bool {

@@ -86,7 +86,7 @@ func TestFindTaken(t *testing.T) {
 	r.Machines[0].FromKubeadm = false
 	r.Machines[0].Host.(fleettest.DirHost).Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": "another"})
 	r.Machines[1].Host.(fleettest.DirHost).Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": string(r.Certs.CA(pki.KubernetesCA).Cert)})
-	if _, err := Find(ctx, r, true); err != nil || HasClaimed(r) {
+	if _, err := Find(ctx, r, true); err != nil || !NotBegun(r) {
 		t.Fatalf("another cluster's control plane counts as claimed (%v)", err)
 	}
 	if err := GuardControlPlanes(r); err == nil || !strings.Contains(err.Error(), "not a control plane of the cluster") {

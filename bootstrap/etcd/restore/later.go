@@ -1,0 +1,106 @@
+package restore
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/remedy"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// A remedy that names a backup knows only that no declared control plane has data. The restore can see more: it
+// looks for later data, so that nobody loses it by following that remedy.
+
+// anyway ends the remedies for later data.
+const anyway = ". To go on without it, add `--accept older-backup`"
+
+// laterDataRisks returns a risk for each place that has later data than the source. There are none if a declared
+// control plane has intact data, because the operator then means to go back.
+func (r *Restore) laterDataRisks(ctx context.Context) (risks []plan.Risk, _ error) {
+	if r.options.DropLater || r.copyOf != "" || !r.journal.Begun.IsZero() {
+		return nil, nil
+	}
+	for _, m := range r.fleet.ControlPlanes() {
+		if intact, err := r.hasIntactData(ctx, m); err != nil || intact {
+			return nil, err
+		}
+	}
+	for _, m := range r.fleet.Former {
+		if !r.isForgotten(m) {
+			continue
+		}
+		if err := m.GatherFacts(ctx); err != nil {
+			return nil, fleet.NodeError(m.Node.Name, err)
+		}
+		if intact, err := r.hasIntactData(ctx, m); err != nil {
+			return nil, err
+		} else if intact {
+			risks = append(risks, plan.Risk{Name: plan.OlderBackup, Subjects: []string{m.Node.Name},
+				Text:   nameAndAddress(m) + " is not in the file, and still has the cluster's data. What was written after the backup is lost",
+				Remedy: "to keep that data, " + remedy.Declare(m.Node.Name) + ", and run `slipway apply`" + anyway})
+		}
+	}
+	later, err := r.findLaterSnapshot()
+	if later != nil {
+		risks = append(risks, plan.Risk{Name: plan.OlderBackup, Subjects: []string{later.path},
+			Text:   fmt.Sprintf("The snapshot %s has later data, of %s", later.path, later.taken.Local().Format(time.DateTime)),
+			Remedy: "restore that: " + r.commandFor(later.path) + anyway})
+	}
+	return risks, err
+}
+
+// hasIntactData reports whether m has data of the cluster from which etcd can start. It needs m's facts.
+func (r *Restore) hasIntactData(ctx context.Context, m *fleet.Machine) (bool, error) {
+	if m.Facts.Cluster != r.fleet.Certs.ClusterID() || m.Facts.EtcdData != node.EtcdDataPresent {
+		return false, nil
+	}
+	damage, err := quorum.FindDamage(ctx, r.fleet, m)
+	return err == nil && damage == "", err
+}
+
+// isForgotten reports whether the former machine is a control plane that answers, and that the state directory does not
+// know. The archive or an etcd member has revealed it.
+func (r *Restore) isForgotten(former *fleet.Machine) bool {
+	isIt := func(n config.Node) bool { return n.Address == former.Node.Address }
+	return former.Host != nil && former.Node.Role == config.ControlPlane && !slices.ContainsFunc(r.fleet.Dir.State().AppliedNodes(), isIt)
+}
+
+// findLaterSnapshot returns the latest intact snapshot in the state directory, if it has later data of the cluster than
+// the source. The result is closed.
+func (r *Restore) findLaterSnapshot() (*source, error) {
+	paths, err := snapshots.SinceRestore(r.fleet)
+	for _, path := range paths {
+		s, err := openSource(path, nil, maxSnapshotSize(r.fleet))
+		if err != nil { // it could not be restored either
+			continue
+		}
+		if err := s.close(); err != nil || s.revision <= r.source.revision {
+			return nil, err
+		}
+		if guardCluster(s, r.fleet.Certs, r.fleet.Dir.Path()) == nil {
+			return s, nil
+		}
+	}
+	return nil, err
+}
+
+// commandFor returns the command that restores the snapshot at path on the same machines.
+func (r *Restore) commandFor(path string) string {
+	arguments := sanitize.ShellWord(path)
+	if len(r.options.Gone) > 0 {
+		arguments += " --gone " + strings.Join(r.options.Gone, ",")
+	}
+	if r.fleet.ReplacesOriginal {
+		arguments += " --accept replace-original"
+	}
+	return "`slipway backup restore " + arguments + "`"
+}
