@@ -9,8 +9,11 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/apply"
+	"github.com/slipway/slipway/bootstrap/doctor"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/internal/check/diagnose"
+	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/plan"
 )
 
@@ -73,6 +76,16 @@ func TestEvenNumberOfControlPlanes(t *testing.T) {
 		check(two, true, "degraded")
 		succeed(t, w, two.apply(t, w))
 		check(two, false, "degraded")
+		doctor := two.command(t, w, "doctor", func(ctx context.Context, f *fleet.Fleet) error {
+			x, err := doctor.ExamineCluster(ctx, f, diagnose.Object{})
+			isEven := func(f status.Finding) bool { return f.Warning && strings.Contains(f.What, "even number") }
+			if err == nil && !slices.ContainsFunc(diagnose.Cluster(&x.Evidence).Findings, isEven) {
+				t.Error("doctor does not warn of two voters")
+			}
+			return err
+		})
+		doctor.Examines = true
+		succeed(t, w, doctor)
 		check(upgraded, false, "the API stops whenever")
 	})
 }

@@ -3,10 +3,12 @@ package restore
 import (
 	"errors"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
@@ -41,5 +43,24 @@ func TestCutMachine(t *testing.T) {
 		if name, _, ok := cutMachine(place); ok != (want != "") || ok && name != want {
 			t.Errorf("%s: got %q, %t; want %q", place, name, ok, want)
 		}
+	}
+}
+
+func TestKeptKeysAreARisk(t *testing.T) {
+	f := fleettest.New(t)
+	kept, err := statedir.Open(f.Dir.Path() + statedir.DestroyedSuffix + "20260101T000000Z")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(kept.Save(f.Certs), kept.Close()); err != nil {
+		t.Fatal(err)
+	}
+	r := newRestore(f, Options{})
+	r.source = &source{origin: origin{ca: string(f.Certs.CA(pki.KubernetesCA).Cert)}}
+	if _, _, err := r.recoverCerts(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if !slices.ContainsFunc(r.risks(), func(risk plan.Risk) bool { return risk.Name == plan.OldKeys }) {
+		t.Errorf("the risks are %v", r.risks())
 	}
 }

@@ -123,9 +123,7 @@ func StartControlPlanes(ctx context.Context, f *fleet.Fleet, machines []*fleet.M
 	if err := Converge(ctx, f, machines); err != nil {
 		return err
 	}
-	converged := make(chan struct{})
-	close(converged)
-	return waitAllControlPlanes(ctx, f, converged, nil)
+	return waitAllControlPlanes(ctx, f, closed(), nil)
 }
 
 // Converge applies the desired state of each machine, all in parallel and without health checks.

@@ -44,6 +44,10 @@ func checkControlPlane(e *Evidence) (out []*finding) {
 				maybeFrom(ofControlPlanes(e, programKind(leader.name))...).fix("`kubectl -n kube-system logs -l component=%s --prefix`", leader.name))
 		}
 	}
+	if voters := countVoters(e); voters > 0 && voters%2 == 0 {
+		out = append(out, advice(remark.of(""), "etcd has an even number of voters").fix("add a control plane when you can").
+			seen(fmt.Sprintf("%d survive no more failures than %d would", voters, voters-1)))
+	}
 	for _, m := range e.Machines {
 		if m.Fsync > slowFsync && !m.SlowDiskAllowed {
 			f := advice(remark.of(""), "etcd's disk is slow").fix("give etcd an SSD of its own; `slipway etcd status` compares the members").
@@ -52,6 +56,17 @@ func checkControlPlane(e *Evidence) (out []*finding) {
 		}
 	}
 	return out
+}
+
+// countVoters returns the number of etcd's voters, or 0 unless all members are healthy.
+func countVoters(e *Evidence) (voters int) {
+	for _, m := range ptr.Deref(e.Status, status.Status{}).Etcd {
+		if !m.Healthy || m.Learner {
+			return 0
+		}
+		voters++
+	}
+	return voters
 }
 
 // controlPlanes returns the machines that are known to be control planes.
