@@ -86,6 +86,8 @@ require (
 
 require github.com/zclconf/go-cty-yaml v1.2.0
 
+require k8s.io/pod-security-admission v0.37.3
+
 require (
 	cel.dev/expr v0.25.2 // indirect
 	filippo.io/edwards25519 v1.2.0 // indirect

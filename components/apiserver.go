@@ -87,6 +87,9 @@ func (in *Input) apiserverCommand(n config.Node) []string {
 	if c.Audit.Webhook.URL != "" {
 		chosen = append(chosen, "--audit-webhook-config-file="+auditWebhookPath)
 	}
+	if c.Profile == config.CISProfile { // tokens end when they say so, and not a year later
+		chosen = append(chosen, "--service-account-extend-token-expiration=false")
+	}
 	chosen = append(chosen, "--admission-control-config-file="+admissionPath)
 	if _, port := in.sharedEndpoint(); c.ListensEverywhere(layout.APIServer) && in.RunsBalancer(n) && port == layout.APIServerPort {
 		// HAProxy has this port of the shared address. Linux lets both listen, and prefers the more specific address.
@@ -122,7 +125,7 @@ func (in *Input) apiserverCommand(n config.Node) []string {
 		"--kubelet-certificate-authority=" + layout.PKI + "/ca.crt",
 		"--kubelet-client-certificate=" + layout.PKI + "/apiserver-kubelet-client.crt",
 		"--kubelet-client-key=" + layout.PKI + "/apiserver-kubelet-client.key",
-		"--kubelet-preferred-address-types=InternalIP,Hostname",
+		"--kubelet-preferred-address-types=InternalIP,ExternalIP,Hostname",
 		"--proxy-client-cert-file=" + layout.PKI + "/front-proxy-client.crt",
 		"--proxy-client-key-file=" + layout.PKI + "/front-proxy-client.key",
 		"--requestheader-client-ca-file=" + layout.PKI + "/front-proxy-ca.crt",
@@ -130,8 +133,6 @@ func (in *Input) apiserverCommand(n config.Node) []string {
 		"--requestheader-username-headers=X-Remote-User",
 		"--requestheader-group-headers=X-Remote-Group",
 		"--requestheader-extra-headers-prefix=X-Remote-Extra-",
-		// Tokens end when they say so, not a year later.
-		"--service-account-extend-token-expiration=false",
 		"--service-account-issuer=" + c.ServiceAccountIssuer(),
 		"--service-account-key-file=" + layout.PKI + "/sa.pub",
 		"--service-account-signing-key-file=" + layout.PKI + "/sa.key",

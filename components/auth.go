@@ -27,7 +27,11 @@ func (in *Input) authentication() *apiserverv1.AuthenticationConfiguration {
 		TypeMeta:  typeMeta("apiserver.config.k8s.io/v1", "AuthenticationConfiguration"),
 		Anonymous: &apiserverv1.AnonymousAuthConfig{Enabled: true},
 	}
-	for _, path := range flagfile.AnonymousPaths() {
+	paths := flagfile.AnonymousPaths()
+	if in.Cluster.OIDCDiscovery {
+		paths = append(paths, "/.well-known/openid-configuration", "/openid/v1/jwks")
+	}
+	for _, path := range paths {
 		c.Anonymous.Conditions = append(c.Anonymous.Conditions, apiserverv1.AnonymousAuthCondition{Path: path})
 	}
 	for _, p := range in.Cluster.OIDC {

@@ -50,10 +50,10 @@ func (in *Input) containerd(n config.Node) ([]node.Resource, error) {
 		binaries = append(binaries, b)
 	}
 	inputs := append([]node.Resource{
-		textFile(layout.ContainerdConf, 0o644, cfg),
+		settingsFile(layout.ContainerdConf, 0o644, node.TOML, cfg),
 		textFile(layout.Units+"/containerd.service", 0o644, unit),
 	}, in.noOverrides(n, layout.ContainerdService)...)
-	out := append(binaries, dir(layout.Registries, 0o755))
+	out := append(binaries, sharedDir(layout.Registries))
 	if n.Role != config.LoadBalancer {
 		plugins, err := in.cniPlugins()
 		if err != nil {
@@ -67,19 +67,20 @@ func (in *Input) containerd(n config.Node) ([]node.Resource, error) {
 	return append(out, node.Resource{Unit: &node.Unit{Name: layout.ContainerdService, RestartOn: restart}}), nil
 }
 
-// cniPlugins are the standard ones. With a pod network of the user's they are shared: some networks expect them, and others, such as Calico, write
-// their own over them.
+// cniPlugins returns the standard CNI plugins. Others may write their own over them, except over those that Slipway's
+// pod network uses.
 func (in *Input) cniPlugins() (out []node.Resource, err error) {
-	shared := !in.Cluster.Network.HasFlannel()
-	if !shared {
-		out = append(out, dir(layout.PodNetworks, 0o755))
+	isOurs := in.Cluster.Network.HasFlannel()
+	if isOurs {
+		out = append(out, sharedDir(layout.PodNetworks))
 	}
-	for _, name := range []string{"bridge", "host-local", "loopback", "portmap"} {
+	for _, plugin := range layout.StandardCNIPlugins() {
+		name := path.Base(plugin)
 		b, err := in.binary(name, path.Join(layout.CNIPlugins, name))
 		if err != nil {
 			return nil, err
 		}
-		b.Binary.Shared = shared
+		b.Binary.Shared = !isOurs || !slices.Contains([]string{"bridge", "host-local", "loopback", "portmap"}, name)
 		out = append(out, b)
 	}
 	return out, nil
@@ -102,6 +103,9 @@ func (in *Input) ContainerdConfig(n config.Node) (map[string]any, error) {
 	}
 	if fields, err = withOverlay(kubeflags.Containerd, fields, in.Cluster.Containerd.For(n)); err != nil {
 		return nil, err
+	}
+	if imports, _ := fields["imports"].([]any); !slices.Contains(imports, any(layout.ContainerdDropIns)) {
+		fields["imports"] = append(imports, layout.ContainerdDropIns)
 	}
 	setCgroupDriver(fields, systemdCgroup(in.Facts[n.Name]))
 	return fields, nil
@@ -138,6 +142,7 @@ func (in *Input) containerdFile(n config.Node) ([]byte, error) {
 func (in *Input) ownContainerdFile(n config.Node) ([]byte, error) {
 	facts := in.Facts[n.Name]
 	return templates.Render("containerd.toml", map[string]any{
+		"DropIns":             layout.ContainerdDropIns,
 		"Pause":               in.ref("pause"),
 		"RestrictOOMScoreAdj": !facts.CapResource,
 		"SystemdCgroup":       systemdCgroup(facts),
@@ -299,7 +304,7 @@ func (in *Input) crictl(n config.Node) ([]node.Resource, error) {
 	}
 	return append(in.loginPath(n), []node.Resource{
 		binary,
-		textFile(crictlConfig, 0o644, []byte("runtime-endpoint: "+runtimeEndpoint+"\nimage-endpoint: "+runtimeEndpoint+"\ntimeout: 10\n")),
+		settingsFile(crictlConfig, 0o644, node.YAML, []byte("runtime-endpoint: "+runtimeEndpoint+"\nimage-endpoint: "+runtimeEndpoint+"\ntimeout: 10\n")),
 		// Bash reads this file when somebody completes a crictl command for the first time.
 		textFile(completion, 0o644, []byte("source <(crictl completion bash)\n")),
 	}...), nil

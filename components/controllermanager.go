@@ -52,7 +52,7 @@ func (in *Input) controllerManager(n config.Node) ([]node.Resource, error) {
 			"--kube-api-qps=100",
 			"--kube-api-burst=200",
 			"--profiling=false",
-		}, in.leaseFlags(layout.ControllerManager), signingDurationFlag(c))),
+		}, in.leaseFlags(layout.ControllerManager), signingDurationFlag(c), profileFlags(c))),
 		liveness: httpGet(corev1.URISchemeHTTPS, "127.0.0.1", layout.ControllerManagerPort, "/healthz"),
 	}
 	files, err := in.addFlagFiles(&pod, node.Account{})
@@ -61,6 +61,14 @@ func (in *Input) controllerManager(n config.Node) ([]node.Resource, error) {
 	}
 	manifest, err := in.manifestOf(pod)
 	return append(files, kubeconfig, manifest), err
+}
+
+// profileFlags returns the controller manager's flags of the cluster's profile.
+func profileFlags(c *config.Cluster) []string {
+	if c.Profile != config.CISProfile {
+		return nil
+	}
+	return []string{"--terminated-pod-gc-threshold=1000"}
 }
 
 // leaseFlags returns the timing of the leader election for the controller manager or the scheduler.

@@ -3,6 +3,7 @@ package components
 import (
 	"net/netip"
 	"slices"
+	"strconv"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -42,6 +43,9 @@ func (in *Input) coredns() ([]runtime.Object, error) {
 	}, nil
 }
 
+// The user's ConfigMap customConfigMap extends the Corefile, as in k3s and AKS. Its keys are files in customDir.
+const customConfigMap, customDir = "coredns-custom", "/etc/coredns-custom"
+
 // Corefile renders CoreDNS's configuration. Names without a forward block go to the servers of forward ".", or else to
 // the machine's resolvers.
 func (in *Input) Corefile() ([]byte, error) {
@@ -56,6 +60,7 @@ func (in *Input) Corefile() ([]byte, error) {
 	}
 	return templates.Render("Corefile", map[string]any{
 		"Domain": in.Cluster.Network.DNS, "Forward": upstreams != nil || in.canForward(), "Upstreams": upstreams, "Forwards": domains,
+		"Custom": customDir,
 	})
 }
 
@@ -89,8 +94,10 @@ func (in *Input) dnsService() *corev1.Service {
 	port := func(name string, port int32, protocol corev1.Protocol) corev1.ServicePort {
 		return corev1.ServicePort{Name: name, Port: port, Protocol: protocol, TargetPort: intstr.FromInt32(port)}
 	}
+	metadata := meta(metav1.NamespaceSystem, "kube-dns", labels)
+	metadata.Annotations = map[string]string{"prometheus.io/scrape": "true", "prometheus.io/port": strconv.Itoa(layout.CoreDNSMetricsPort)}
 	return &corev1.Service{
-		TypeMeta: typeMeta("v1", "Service"), ObjectMeta: meta(metav1.NamespaceSystem, "kube-dns", labels),
+		TypeMeta: typeMeta("v1", "Service"), ObjectMeta: metadata,
 		Spec: corev1.ServiceSpec{
 			ClusterIP: in.DNSAddress().String(),
 			Selector:  map[string]string{"k8s-app": "kube-dns"},
@@ -101,16 +108,25 @@ func (in *Input) dnsService() *corev1.Service {
 
 func (in *Input) corednsDeployment(data map[string]string) *appsv1.Deployment {
 	labels := map[string]string{"k8s-app": "kube-dns"}
+	custom := configVolume("custom", customConfigMap)
+	custom.ConfigMap.Optional = new(true)
 	pod := corev1.PodSpec{
 		ServiceAccountName: "coredns", DNSPolicy: corev1.DNSDefault,
 		Containers: []corev1.Container{{
 			Name: "coredns", Image: in.ref("coredns"), ImagePullPolicy: corev1.PullNever,
 			Command: []string{"/usr/local/bin/coredns", "-conf", "/etc/coredns/Corefile"},
+			Ports: []corev1.ContainerPort{ // NetworkPolicies and monitors name them
+				{Name: "dns", ContainerPort: 53, Protocol: corev1.ProtocolUDP},
+				{Name: "dns-tcp", ContainerPort: 53, Protocol: corev1.ProtocolTCP},
+				{Name: "metrics", ContainerPort: layout.CoreDNSMetricsPort, Protocol: corev1.ProtocolTCP},
+			},
 			Resources: corev1.ResourceRequirements{
 				Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("70Mi")},
 				Limits:   corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("170Mi")},
 			},
-			VolumeMounts:   []corev1.VolumeMount{{Name: "config", MountPath: "/etc/coredns", ReadOnly: true}},
+			VolumeMounts: []corev1.VolumeMount{
+				{Name: "config", MountPath: "/etc/coredns", ReadOnly: true}, {Name: "custom", MountPath: customDir, ReadOnly: true},
+			},
 			LivenessProbe:  podProbe("/health", 8080, 10, 5),
 			ReadinessProbe: podProbe("/ready", 8181, 1, 3),
 			SecurityContext: &corev1.SecurityContext{
@@ -118,7 +134,7 @@ func (in *Input) corednsDeployment(data map[string]string) *appsv1.Deployment {
 				Capabilities: &corev1.Capabilities{Add: []corev1.Capability{"NET_BIND_SERVICE"}, Drop: []corev1.Capability{"ALL"}},
 			},
 		}},
-		Volumes: []corev1.Volume{configVolume("config", "coredns")},
+		Volumes: []corev1.Volume{configVolume("config", "coredns"), custom},
 		Affinity: &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{
 			RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{
 				LabelSelector: &metav1.LabelSelector{MatchLabels: labels}, TopologyKey: "kubernetes.io/hostname",

@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
@@ -34,7 +35,13 @@ func fixedVersion() config.LoadOptions {
 // load is what testdata/name declares, with certificates of its own and facts that fit it.
 func load(t *testing.T, name string) *Input {
 	t.Helper()
-	c, err := config.Read(filepath.Join("testdata", name, "cluster.hcl"), fixedVersion())
+	return loadFile(t, name, filepath.Join("testdata", name, "cluster.hcl"))
+}
+
+// loadFile is like load, for the cluster file at path.
+func loadFile(t *testing.T, name, path string) *Input {
+	t.Helper()
+	c, err := config.Read(path, fixedVersion())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +80,8 @@ func payload() Payload {
 		return node.Blob{Digest: "sha256:" + hex.EncodeToString(sum[:]), Size: int64(len(name))}
 	}
 	p := Payload{Arch: "amd64", Binaries: map[string]node.Binary{}, Images: map[string]node.Image{}}
-	for _, name := range []string{"containerd", "containerd-shim-runc-v2", "ctr", "crictl", "runc", "bridge", "host-local", "loopback", "portmap"} {
+	for _, name := range append(layout.StandardCNIPlugins(), "containerd", "containerd-shim-runc-v2", "ctr", "crictl", "runc") {
+		name = filepath.Base(name)
 		p.Binaries[name] = node.Binary{SHA256: blob(name).Digest[7:], Size: 1000, Blob: blob(name + " packed")}
 	}
 	for name, image := range map[string]string{"kube": "kube", "etcdctl": "etcd", "etcdutl": "etcd"} {

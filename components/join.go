@@ -44,7 +44,7 @@ func (in *Input) JoinObjects() ([]*unstructured.Unstructured, error) {
 	members := rbacv1.Subject{APIGroup: rbacv1.GroupName, Kind: "Group", Name: "system:nodes"}
 	anonymous := rbacv1.Subject{APIGroup: rbacv1.GroupName, Kind: "User", Name: "system:anonymous"}
 	typed := []runtime.Object{
-		info,
+		info, // also among the other objects, which a forced rotation does not apply
 		configMap(layout.DeclarationConfigMap, declaration),
 		bind("kubeadm:kubelet-bootstrap", "system:node-bootstrapper", joiners),
 		// Whether a name is taken.
@@ -70,16 +70,19 @@ func DeclarationData(c *config.Cluster) (map[string]string, error) {
 	return map[string]string{DeclarationKey: string(config.Write(c)), approverKey: facts}, err
 }
 
-// clusterInfo is where the API is and whose certificate it has, for those who know neither yet. The controller
-// manager signs it with every token there is.
+// clusterInfo says where the API is, and which CA it has. Joining machines and charts read it. The controller manager
+// signs it with every bootstrap token. Without in.Certs, it has only its name.
 func (in *Input) clusterInfo() (*corev1.ConfigMap, error) {
+	info := configMap(bootstrapapi.ConfigMapClusterInfo, nil)
+	if info.Namespace = metav1.NamespacePublic; in.Certs == nil {
+		return info, nil
+	}
 	text, err := clientcmd.Write(clientcmdapi.Config{Clusters: map[string]*clientcmdapi.Cluster{
 		"": {Server: in.AdminServerURL(), CertificateAuthorityData: in.caFile().File.Content},
 	}})
 	if err != nil {
 		return nil, fmt.Errorf("cluster-info: %w", err)
 	}
-	info := configMap(bootstrapapi.ConfigMapClusterInfo, map[string]string{bootstrapapi.KubeConfigKey: string(text)})
-	info.Namespace = metav1.NamespacePublic
+	info.Data = map[string]string{bootstrapapi.KubeConfigKey: string(text)}
 	return info, nil
 }

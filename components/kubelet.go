@@ -50,7 +50,7 @@ func (in *Input) kubelet(n config.Node) ([]node.Resource, error) {
 	}
 	inputs := []node.Resource{
 		binary, in.program(n, "kubelet"),
-		textFile(layout.KubeletConfig, 0o600, append(headerFor(in.kubeletOverlay(n)), text...)),
+		settingsFile(layout.KubeletConfig, 0o600, node.YAML, append(headerFor(in.kubeletOverlay(n)), text...)),
 		textFile(layout.Units+"/kubelet.service", 0o600, unit),
 	}
 	kubeconfig, keys, err := in.kubeletCredentials(n)

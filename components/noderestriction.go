@@ -44,13 +44,17 @@ func confineNodeWrites() admissionPolicy {
 			` !authorizer.group("").resource("nodes").check("delete").allowed()`,
 		variables: []admission.Variable{
 			{Name: "labels", Expression: `object.metadata.?labels.orValue({})`},
+			{Name: "oldFinalizers", Expression: `oldObject == null ? [] : oldObject.metadata.?finalizers.orValue([])`},
 			{Name: "oldLabels", Expression: `oldObject == null ? {} : oldObject.metadata.?labels.orValue({})`},
 		},
 		rules: []admission.Validation{
 			require("only the controller manager assigns a Node's pod range", unchanged("spec.?podCIDR", `""`), unchanged("spec.?podCIDRs", "[]")),
-			// The garbage collector deletes a Node whose owner is missing. A finalizer keeps a removed Node in the cluster.
-			require("kubelets and pods may not change a Node's ownerReferences or finalizers",
-				unchanged("metadata.?ownerReferences", "[]"), unchanged("metadata.?finalizers", "[]")),
+			// The garbage collector deletes a Node whose owner is missing.
+			require("kubelets and pods may not change a Node's ownerReferences", unchanged("metadata.?ownerReferences", "[]")),
+			// A finalizer delays the removal of a Node. The controller that removes it runs on another one.
+			require("only a pod on a Node may add a finalizer to it",
+				`object.metadata.?finalizers.orValue([]).all(f, f in variables.oldFinalizers) || `+
+					`object.metadata.name in request.userInfo.?extra[?"authentication.kubernetes.io/node-name"].orValue([])`),
 			require("kubelets and pods may not change a Node's control-plane or node-restriction labels",
 				`variables.labels.all(k, !(`+trusted+`) || variables.oldLabels[?k] == variables.labels[?k])`,
 				`variables.oldLabels.all(k, !(`+trusted+`) || k in variables.labels)`),

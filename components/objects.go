@@ -16,6 +16,8 @@ import (
 	bootstrapapi "k8s.io/cluster-bootstrap/token/api"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/yaml"
+
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // Objects returns the API objects that Slipway manages, such as RBAC rules, kube-proxy, the pod network and CoreDNS, in
@@ -108,7 +110,7 @@ func fieldEnv(name, path string) corev1.EnvVar {
 // except those that it lists.
 func (in *Input) RetiredObjects() []*unstructured.Unstructured {
 	return slices.Concat(InsecureObjects(), in.retiredVolumes(), in.retiredAddresses(), in.retiredMetrics(), in.retiredRuntimes(), in.retiredCloud(),
-		in.retiredAddons())
+		in.retiredAddons(), in.retiredDiscovery())
 }
 
 // InsecureObjects returns references to objects of kubeadm that weaken the cluster's security and must be deleted.
@@ -203,7 +205,7 @@ func reserved(o *unstructured.Unstructured) bool {
 	case "", metav1.NamespaceSystem:
 		isRBAC := strings.HasPrefix(name, "slipway:") || strings.HasPrefix(name, "kubeadm:")
 		isOwn := o.GetNamespace() != "" && (strings.HasPrefix(name, "slipway") || name == approverName)
-		isBuiltIn := o.GetKind() == "Namespace" && (name == metav1.NamespaceDefault || strings.HasPrefix(name, "kube-"))
+		isBuiltIn := o.GetKind() == "Namespace" && layout.IsBuiltInNamespace(name)
 		return isRBAC || isOwn || isBuiltIn
 	case metav1.NamespacePublic:
 		return name == bootstrapapi.ConfigMapClusterInfo || strings.HasPrefix(name, "kubeadm:")

@@ -30,6 +30,7 @@ func TestOwns(t *testing.T) {
 		other := object("storage.k8s.io/v1", "StorageClass", "", "fast")
 		for _, o := range []*unstructured.Unstructured{
 			other, object("apps/v1", "Deployment", "web", "coredns"), object("v1", "ConfigMap", "kube-system", "mine"), object("v1", "Namespace", "", "web"),
+			object("v1", "Namespace", "", "kube-prometheus-stack"),
 			object("rbac.authorization.k8s.io/v1", "ClusterRole", "", "system:other"), object("v1", "ConfigMap", "web", "slipway"),
 			object("apiextensions.k8s.io/v1", "CustomResourceDefinition", "", "ipaddresspools.metallb.io"), // of a MetalLB that the user installs
 		} {

@@ -4,19 +4,41 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
 // KubeletClientBinding is the name of the ClusterRoleBinding that authorizes the API servers to call kubelets.
 const KubeletClientBinding = "slipway:apiserver-kubelet-client"
 
-// access binds the identities in Slipway's certificates to their roles.
+// access binds the identities in Slipway's certificates to their roles, and says where the API is.
 func (in *Input) access() ([]runtime.Object, error) {
-	return []runtime.Object{
+	info, err := in.clusterInfo()
+	if err != nil {
+		return nil, err
+	}
+	objects := []runtime.Object{
 		bind("kubeadm:cluster-admins", "cluster-admin", rbacv1.Subject{APIGroup: rbacv1.GroupName, Kind: "Group", Name: "kubeadm:cluster-admins"}),
 		bind(KubeletClientBinding, "system:kubelet-api-admin",
 			rbacv1.Subject{APIGroup: rbacv1.GroupName, Kind: "User", Name: "kube-apiserver-kubelet-client"}),
-	}, nil
+		info,
+	}
+	if in.Cluster.OIDCDiscovery {
+		objects = append(objects, bind(discoveryBinding, "system:service-account-issuer-discovery",
+			rbacv1.Subject{APIGroup: rbacv1.GroupName, Kind: "Group", Name: "system:unauthenticated"}))
+	}
+	return objects, nil
+}
+
+// discoveryBinding lets anybody read the public keys of service account tokens.
+const discoveryBinding = "slipway:oidc-discovery"
+
+// retiredDiscovery returns [discoveryBinding], unless the file asks for it.
+func (in *Input) retiredDiscovery() []*unstructured.Unstructured {
+	if in.Cluster.OIDCDiscovery {
+		return nil
+	}
+	return []*unstructured.Unstructured{object("rbac.authorization.k8s.io/v1", "ClusterRoleBinding", "", discoveryBinding)}
 }
 
 func bind(name, role string, subjects ...rbacv1.Subject) *rbacv1.ClusterRoleBinding {

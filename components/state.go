@@ -74,3 +74,17 @@ func ids(resources []node.Resource) []node.ResourceID {
 	}
 	return out
 }
+
+// settingsFile is like textFile, for settings that other tools may write again in their own layout.
+func settingsFile(path string, mode uint32, syntax node.Syntax, content []byte) node.Resource {
+	r := textFile(path, mode, content)
+	r.File.Syntax = syntax
+	return r
+}
+
+// sharedDir is a directory in which other tools keep files, too.
+func sharedDir(path string) node.Resource {
+	r := dir(path, 0o755)
+	r.Dir.Shared = true
+	return r
+}

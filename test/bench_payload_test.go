@@ -76,7 +76,7 @@ func (b *bench) packBinary(archive *tar.Writer, binary bundle.Binary) error {
 		return nil // etcdctl and etcdutl are slipway's extra
 	}
 	dir := "usr/local/bin/"
-	if slices.Contains([]string{"bridge", "host-local", "loopback", "portmap"}, binary.Name) {
+	if isCNIPlugin(binary.Name) {
 		dir = "opt/cni/bin/"
 	}
 	var content bytes.Buffer

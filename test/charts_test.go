@@ -160,6 +160,7 @@ func TestCharts(t *testing.T) {
 		c.says(c.run("plan"), 2, "Chart default/late: install", "revision 1 is failed")
 		c.must("apply", "--yes=false")
 	})
+	c.part("Pod Security is foreseen, and one line allows a driver", func(*testing.T) { c.installsDriver() })
 	c.step("a removal lists what it deletes", func(t *testing.T) {
 		text := c.readFile("cluster.hcl")
 		c.put("cluster.hcl", text[:strings.Index(text, `chart "shop"`)])
@@ -176,6 +177,28 @@ func TestCharts(t *testing.T) {
 		}
 		c.want(0, "plan")
 	})
+}
+
+// installsDriver installs and removes a chart with a privileged DaemonSet.
+func (c *chartCluster) installsDriver() {
+	const block = "chart \"driver\" {\nsource = \"charts/driver\"\nnamespace = \"kube-driver\"\ntimeout = \"5s\"\n}\n"
+	level := func() string {
+		return c.kubectl("get", "namespace", "kube-driver", "-o", `jsonpath={.metadata.labels.pod-security\.kubernetes\.io/enforce}`)
+	}
+	before := c.readFile("cluster.hcl")
+	c.put("cluster.hcl", before+block)
+	c.says(c.run("plan"), 2, "DaemonSet kube-driver/driver: Pod Security will refuse", `pod_security = "privileged"`)
+	c.says(c.run("apply"), 1, "violates PodSecurity", `pod_security = "privileged"`)
+	c.says(c.run("status"), 0, "chart kube-driver/driver is failed")
+	c.replaceIn(c.file, `timeout = "5s"`, `pod_security = "privileged"`)
+	if out := c.must("apply", "--yes=false"); strings.Contains(out, "Pod Security will refuse") || level() != "privileged" {
+		c.t.Errorf("the namespace has the level %q after:\n%s", level(), out)
+	}
+	c.want(0, "plan")
+	c.put("cluster.hcl", before)
+	if c.must("apply"); level() != "" {
+		c.t.Errorf("the namespace has kept the level %q", level())
+	}
 }
 
 func newChartCluster(t *testing.T) *chartCluster {

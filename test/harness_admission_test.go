@@ -46,6 +46,14 @@ func (c *cluster) as(user string, groups ...string) *kubernetes.Clientset {
 	return kubernetes.NewForConfigOrDie(config)
 }
 
+// asPodOn returns a client of a service account, as with the token of a pod on that node.
+func (c *cluster) asPodOn(node, user string) *kubernetes.Clientset {
+	config := c.config()
+	config.Timeout = time.Minute
+	config.Impersonate = rest.ImpersonationConfig{UserName: user, Extra: map[string][]string{"authentication.kubernetes.io/node-name": {node}}}
+	return kubernetes.NewForConfigOrDie(config)
+}
+
 func (c *cluster) asKubelet(node string) *kubernetes.Clientset {
 	return c.as("system:node:"+node, "system:nodes")
 }
@@ -95,19 +103,23 @@ func (c *cluster) nodesAreConfined() {
 		c.try(as, "POST", "nodes", `{metadata: {name: w-9}, spec: {podCIDR: `+c.at("cp-1")+`/32}}`, "pod range")
 		c.try(as, "POST", "nodes", `{metadata: {name: w-9}, spec: {podCIDRs: [10.244.200.0/24]}}`, "pod range")
 		c.try(as, "POST", "nodes", `{metadata: {name: w-9, `+owner+`}}`, "ownerReferences")
-		c.try(as, "POST", "nodes", `{metadata: {name: w-9, finalizers: [example.com/stay]}}`, "finalizers")
+		c.try(as, "POST", "nodes", `{metadata: {name: w-9, finalizers: [example.com/stay]}}`, "finalizer")
 	}
 	for _, path := range []string{"nodes/w-1", "nodes/w-1/status"} {
 		for _, as := range []*kubernetes.Clientset{kubelet, agent} {
 			c.try(as, "PATCH", path, `{metadata: {annotations: {a: b}, labels: {a: b}}}`, "")
 			c.try(as, "PATCH", path, `{metadata: {`+owner+`}}`, "ownerReferences")
-			c.try(as, "PATCH", path, `{metadata: {finalizers: [example.com/stay]}}`, "finalizers")
+			c.try(as, "PATCH", path, `{metadata: {finalizers: [example.com/stay]}}`, "finalizer")
 			c.try(as, "PATCH", path, `{metadata: {labels: {node-role.kubernetes.io/control-plane: ""}}}`, "labels")
 			c.try(as, "PATCH", path, `{metadata: {labels: {team.node-restriction.kubernetes.io/pci: "true"}}}`, "labels")
 			c.try(as, "PATCH", path, `{metadata: {labels: {kubernetes.io/hostname: cp-1}}}`, "hostname label")
 			c.try(as, "PATCH", path, `{metadata: {annotations: {slipway.dev/owned: '{"taints":["suspect:NoSchedule"]}'}}}`, "only Slipway")
 		}
 	}
+	onWorker := c.asPodOn("w-1", "system:serviceaccount:default:agent")
+	c.try(onWorker, "PATCH", "nodes/w-1", `{metadata: {finalizers: [example.com/stay]}}`, "")
+	c.try(onWorker, "PATCH", "nodes/cp-1", `{metadata: {finalizers: [example.com/stay]}}`, "finalizer")
+	c.try(onWorker, "PATCH", "nodes/w-1", `{metadata: {`+owner+`}}`, "ownerReferences")
 	c.try(agent, "PATCH", "nodes/cp-1/status", `{metadata: {labels: {node-role.kubernetes.io/control-plane: null}}}`, "labels")
 
 	c.try(kubelet, "DELETE", "nodes/w-1", "", "")

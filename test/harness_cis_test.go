@@ -5,9 +5,10 @@ package test
 import (
 	"os"
 	"path/filepath"
+	"strings"
 )
 
-// benchmarked asks machines for every automated item of the CIS benchmark.
+// benchmarked asks machines for every automated item of the CIS benchmark. role may end with " cis", for that profile.
 func (c *cluster) benchmarked(role string, machines ...string) {
 	c.t.Helper()
 	audit, err := os.ReadFile(filepath.Join(c.root, "test", "cis", "audit.sh"))
@@ -15,7 +16,7 @@ func (c *cluster) benchmarked(role string, machines ...string) {
 		c.t.Fatal(err)
 	}
 	for _, m := range machines {
-		r := c.runOn(m, "sh", "-c", string(audit), "audit", role)
+		r := c.runOn(m, append([]string{"sh", "-c", string(audit), "audit"}, strings.Fields(role)...)...)
 		if r.code != 0 {
 			c.t.Errorf("%s: %s%s", m, r.stdout, r.stderr)
 		}

@@ -16,10 +16,11 @@ func TestVariants(t *testing.T) {
 	file := c.writeSingle("load_balancer \"node_local\" {}\nnetwork {\n  proxy = \"iptables\"\n  backend = \"host-gw\"\n}\n" +
 		nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21") + logs.block() +
 		"firewall { restrict = true }\n")
+	c.replaceIn(file, "{\n", "{\nprofile = \"cis\"\n")
 	c.comesUp(file, []string{"cp-1", "w-1"})
 	c.startClaim("data", "w-1")
 	logs.protects(c)
-	c.benchmarked("control-plane", "cp-1")
+	c.benchmarked("control-plane cis", "cp-1")
 	c.addressesCannotBeTaken("w-1")
 	c.strangerReachesOnlyNodePorts()
 	c.policiesAreEnforced("cp-1", "w-1")

@@ -68,7 +68,7 @@ func (b *bench) packPackages(path string) error {
 		switch {
 		case strings.HasPrefix(binary.Name, "etcd"):
 			continue
-		case slices.Contains([]string{"bridge", "host-local", "loopback", "portmap"}, binary.Name):
+		case isCNIPlugin(binary.Name):
 			dir = "opt/cni/bin/"
 		}
 		var content bytes.Buffer

@@ -22,6 +22,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/bundle/compile"
 	"github.com/slipway/slipway/internal/node"
@@ -159,4 +160,8 @@ func named(names map[string]string, image string) []string {
 	}
 	slices.Sort(out)
 	return out
+}
+
+func isCNIPlugin(name string) bool {
+	return slices.ContainsFunc(layout.StandardCNIPlugins(), func(plugin string) bool { return filepath.Base(plugin) == name })
 }

@@ -96,15 +96,6 @@ func (c *cluster) refusesToUpgrade(planes []string) {
 	c.by("w-1", 3, "this machine is a worker", "upgrade apply "+defaultVersion+" "+next)
 	c.by("w-2", 3, "in no cluster that was made by hand", "upgrade node "+next)
 	c.by("cp-1", 3, "is not taken back", "rollback --yes")
-	c.kubectl("create", "poddisruptionbudget", "web", "--selector=app=web", "--min-available=4")
-	eventually(c.t, time.Minute, "the budget to count its pods", func() error {
-		if out := c.kubectl("get", "poddisruptionbudget", "web", "-o", "jsonpath={.status.expectedPods}"); out != "4" {
-			return fmt.Errorf("%q", out)
-		}
-		return nil
-	})
-	c.by("cp-1", 4, "so that no node with one of them can be drained", "upgrade apply "+defaultVersion+" "+next)
-	c.kubectl("delete", "poddisruptionbudget", "web")
 	if after := runs(); after != before {
 		c.t.Fatalf("what was refused has changed something:\n%s", diff(before, after))
 	}

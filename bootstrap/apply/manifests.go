@@ -8,10 +8,15 @@ import (
 	"maps"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/charts"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/bootstrap/step/manifests"
+	"github.com/slipway/slipway/internal/check/podsecurity"
 	"github.com/slipway/slipway/internal/plan"
 )
 
@@ -38,6 +43,31 @@ func (a *Apply) compareManifests(ctx context.Context, p *plan.Plan) error {
 	if err := a.manifests.Compare(ctx, p); err != nil {
 		return fmt.Errorf("compare your manifests: %w", err)
 	}
+	return a.checkPodSecurity(ctx, p)
+}
+
+// checkPodSecurity warns in p of changed charts and manifests whose pods are going to be refused.
+func (a *Apply) checkPodSecurity(ctx context.Context, p *plan.Plan) error {
+	if len(p.Charts)+len(p.Manifests) == 0 {
+		return nil
+	}
+	live := new(corev1.NamespaceList)
+	if fleet.HasServed(a.fleet) {
+		client, err := a.fleet.AnyAPI(ctx)
+		if err != nil {
+			return err
+		}
+		if live, err = client.Typed.CoreV1().Namespaces().List(ctx, metav1.ListOptions{}); err != nil {
+			return fmt.Errorf("list namespaces: %w", err)
+		}
+	}
+	admission, err := podsecurity.New(a.fleet.Cluster, live.Items)
+	if err != nil {
+		return err
+	}
+	admission.Expect(slices.Concat(a.manifests.Objects(), a.charts.Expected()))
+	a.charts.CheckPodSecurity(p, admission)
+	a.manifests.CheckPodSecurity(p, admission)
 	return nil
 }
 

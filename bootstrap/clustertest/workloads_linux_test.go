@@ -149,3 +149,22 @@ func TestRepairReachesUnfinishedBatch(t *testing.T) {
 		}
 	})
 }
+
+// Operators such as CloudNativePG keep a budget that allows no eviction, and free the pod when its node is cordoned.
+func TestBudgetOfAnOperatorAllowsAnUpgrade(t *testing.T) {
+	t.Parallel()
+	from, to := upgradeFiles("cp-1 w-1 w-2")
+	Test(t, func(t *testing.T, w *World) {
+		from.create(t, w)
+		w.edit("w-1", func(*machine) {
+			w.live().put("poddisruptionbudgets/default/primary", object{
+				"spec":   object{"minAvailable": 1, "selector": object{}},
+				"status": object{"expectedPods": 1, "desiredHealthy": 1, "currentHealthy": 1},
+			})
+		})
+		if p := succeed(t, w, to.apply(t, w)); !p.hasWarned("PodDisruptionBudget default/primary blocks the drain") {
+			t.Errorf("the plan warns of %q", p.Warnings)
+		}
+		to.check(t, w)
+	})
+}

@@ -70,6 +70,7 @@ func Status(ctx context.Context, f *fleet.Fleet) (*report.Status, error) {
 func (x *Examination) collect(ctx context.Context, f *fleet.Fleet) {
 	x.Name, x.Repair, x.Remedies = f.Cluster.Name, "`slipway apply`", f.CertificateRemedies()
 	x.hosts, x.HasFile = map[string]host.Host{}, f.LocalNode == ""
+	x.PodRanges = f.Cluster.Network.PodRanges()
 	if f.LocalNode != "" {
 		x.Repair = "`slipway join` or `slipway init` on the machine, as it was made"
 		x.skip("other machines", errors.New("run `slipway doctor` there"))

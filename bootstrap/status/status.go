@@ -119,11 +119,12 @@ func (r *Reading) Status(ctx context.Context) *status.Status {
 	all.Go(func() {
 		defer exit.OnPanic()
 		statusBackups(ctx, f, &kept)
+		statusCharts(ctx, f, &kept)
 	})
 	away := statusNodes(ctx, f, mode, r.Overview, s)
 	statusVolumes(f, s)
 	all.Wait()
-	s.Etcd, s.ControlPlane, s.Backups = parts.Etcd, parts.ControlPlane, kept.Backups
+	s.Etcd, s.ControlPlane, s.Backups, s.Charts = parts.Etcd, parts.ControlPlane, kept.Backups, kept.Charts
 	s.Problems = slices.Concat(s.Problems, parts.Problems, kept.Problems, strayEndpoints(f.Cluster, f.Machines))
 	statusCertificates(f, s)
 	state, upgrade, err := mode.unfinished(ctx, s.Nodes)

@@ -80,6 +80,7 @@ const readOnlyMachine = `root=%q
 case "$SSH_ORIGINAL_COMMAND" in
 *slipway-fetch*) eval "$(printf %%s "$SSH_ORIGINAL_COMMAND" | sed "s#/etc/kubernetes#$root&#g; s#/var/lib/slipway#$root&#g")" ;;
 *"exec test -x /var/lib/slipway/bin/slipway-"????????????????\') exit 1 ;;
+*"kill -s "*SLIPWAY_RUN*) ;; # ends a request that is no longer needed
 *) echo "$SSH_ORIGINAL_COMMAND" >>"$root/refused"; exit 1 ;;
 esac
 `

@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/node/network"
 	"github.com/slipway/slipway/internal/node/pods"
+	"github.com/slipway/slipway/internal/node/priority"
 	"github.com/slipway/slipway/internal/node/renew"
 )
 
@@ -26,13 +27,17 @@ func newNodeAccess() *cobra.Command {
 		Use: "access", Short: "Write the API server's files from the access list", Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if follow {
+				go func() {
+					defer exit.OnPanic()
+					priority.Keep(cmd.Context(), toldMachine())
+				}()
 				apiaccess.Follow(cmd.Context(), toldMachine())
 				return nil
 			}
 			return apiaccess.Enforce(toldMachine())
 		},
 	}
-	cmd.Flags().BoolVar(&follow, "follow", false, "keep running, and follow the list in etcd")
+	cmd.Flags().BoolVar(&follow, "follow", false, "keep running: follow the list in etcd, and give the control plane priority")
 	return cmd
 }
 

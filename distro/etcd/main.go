@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"syscall"
-	"time"
 
 	"go.etcd.io/etcd/etcdctl/v3/ctlv3"
 	"go.etcd.io/etcd/server/v3/etcdmain"
@@ -39,8 +37,6 @@ func main() {
 		if err := neverWaitForLog(); err != nil {
 			fmt.Fprintln(os.Stderr, "etcd stands still whenever nobody reads its log:", err)
 		}
-		// Threads may wake a millisecond late; distro/kube/slack.go says why. If the kernel refuses, etcd works as upstream's does.
-		_, _, _ = syscall.AllThreadsSyscall(syscall.SYS_PRCTL, syscall.PR_SET_TIMERSLACK, uintptr(time.Millisecond), 0)
 		etcdmain.Main(args)
 	}
 }

@@ -32,7 +32,6 @@ import (
 	"github.com/slipway/slipway/distro/kube/configcheck"
 	"github.com/slipway/slipway/distro/kube/flannel"
 	"github.com/slipway/slipway/distro/kube/metrics"
-	"github.com/slipway/slipway/distro/kube/priority"
 	"github.com/slipway/slipway/distro/kube/proxyrules"
 )
 
@@ -44,9 +43,6 @@ func main() {
 	}
 	// cobra, klog and kubectl's plugins all read os.Args themselves.
 	os.Args = args
-	if name != "kubectl" { // it starts the user's programs, which would inherit this
-		relaxTimers()
-	}
 	os.Exit(programs()[name]())
 }
 
@@ -79,7 +75,7 @@ func programs() map[string]func() int {
 		"kube-controller-manager":  func() int { return cli.Run(controllermanager.NewControllerManagerCommand()) },
 		"kube-scheduler":           func() int { return cli.Run(scheduler.NewSchedulerCommand()) },
 		"kube-proxy":               runProxy,
-		"kubelet":                  runKubelet,
+		"kubelet":                  func() int { return cli.Run(kubelet.NewKubeletCommand(context.Background())) },
 		"kubectl":                  runKubectl,
 		"kubelet-approver":         approver.Main,
 		"cloud-controller-manager": cloud.Main,
@@ -87,11 +83,6 @@ func programs() map[string]func() int {
 		"flannel":                  flannel.Main,
 		"control-plane-metrics":    metrics.Main,
 	}
-}
-
-func runKubelet() int {
-	go priority.Keep()
-	return cli.Run(kubelet.NewKubeletCommand(context.Background()))
 }
 
 func runProxy() int {

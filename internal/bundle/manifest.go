@@ -38,7 +38,7 @@ type Manifest struct {
 // Binary is an executable that is installed on machines with one of the given roles. The bundle stores it as a blob of
 // its own, or as a file in one of its images, so that it is sent only once.
 type Binary struct {
-	Name   string    `json:"name"` // kube, containerd, containerd-shim-runc-v2, ctr, crictl, runc, bridge, host-local, loopback, portmap, etcdctl, etcdutl
+	Name   string    `json:"name"` // such as kube, containerd, runc or bridge
 	Roles  []string  `json:"roles"`
 	Size   int64     `json:"size"`            // bytes of the executable
 	SHA256 string    `json:"sha256"`          // hex, of the executable

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/bundle/compile"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
@@ -57,7 +59,7 @@ func recipeOf(parts []compile.Part) recipe {
 func binaries() []binaryRecipe {
 	everywhere := []string{controlPlane, worker, loadBalancer}
 	withPods := []string{controlPlane, worker}
-	return []binaryRecipe{
+	all := []binaryRecipe{
 		// What an image holds anyway is not sent again.
 		{"kube", "kube", everywhere, "kube"}, // a load balancer has a kubelet for its static pods
 		{"containerd", "containerd", everywhere, ""},
@@ -65,14 +67,14 @@ func binaries() []binaryRecipe {
 		{"ctr", "containerd", everywhere, ""},
 		{"crictl", "crictl", everywhere, ""},
 		{"runc", "runc", everywhere, ""},
-		{"bridge", "bridge", withPods, ""},
-		{"host-local", "host-local", withPods, ""},
-		{"loopback", "loopback", withPods, ""},
-		{"portmap", "portmap", withPods, ""},
 		{"etcdctl", "etcd", []string{controlPlane}, "etcd"},
 		{"etcdutl", "etcd", []string{controlPlane}, "etcd"},
 		{Helm, Helm, []string{}, ""}, // for the operator
 	}
+	for _, plugin := range layout.StandardCNIPlugins() {
+		all = append(all, binaryRecipe{path.Base(plugin), path.Base(plugin), withPods, ""})
+	}
+	return all
 }
 
 func images() []imageRecipe {
@@ -214,10 +216,10 @@ const policyPlugin = "slipway-policy"
 func cniParts(v programVersions) []compile.Part {
 	const module = "github.com/containernetworking/plugins"
 	var parts []compile.Part
-	for _, path := range []string{"main/bridge", "ipam/host-local", "main/loopback", "meta/portmap"} {
-		name := path[strings.Index(path, "/")+1:]
+	for _, plugin := range layout.StandardCNIPlugins() {
+		name := path.Base(plugin)
 		parts = append(parts, compile.Part{
-			Name: name, Version: v["cni"], Dir: "cni", Package: module + "/plugins/" + path,
+			Name: name, Version: v["cni"], Dir: "cni", Package: module + "/plugins/" + plugin,
 			LDFlags: []string{"-X " + module + "/pkg/utils/buildversion.BuildVersion=v" + v["cni"]},
 			Output:  name,
 		})

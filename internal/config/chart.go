@@ -23,6 +23,7 @@ type Chart struct {
 	Digest      string         // "sha256:…" of the archive, or of the OCI manifest; "" for a local chart without one
 	ValuesFiles []ManifestPath // a later file overrides an earlier one
 	Values      map[string]any // override the files; nil removes a default of the chart
+	PodSecurity string         // the level that the namespace enforces; "" leaves it alone
 	Wait        bool           // apply waits until the release's objects are ready
 	Timeout     time.Duration  // of each wait and hook; 0 for that of the command
 	At          hcl.Range      // the head of the block
@@ -43,6 +44,7 @@ func chartType() *hclfile.BlockType {
 		required("namespace", cty.String),
 		optional("values", cty.NilType),
 		optional("values_files", cty.List(cty.String)),
+		optional("pod_security", cty.String),
 		optional("wait", cty.Bool),
 		optional("timeout", cty.String),
 	}}
@@ -66,6 +68,11 @@ func readCharts(top hclfile.Section) (charts []Chart) {
 				"Namespace %s has a release %s already. Give this one another name.",
 				c.Namespace, c.Name)
 		}
+		c.PodSecurity = s.Choice("pod_security", "", podSecurityLevels...)
+		if slices.ContainsFunc(charts, c.hasOtherLevel) {
+			s.Errorf(s.At("pod_security"), "Two levels of Pod Security",
+				"Another chart gives the namespace %s another level. Write the same one, or use another namespace.", c.Namespace)
+		}
 		c.readSource(s)
 		files, _ := s.List("values_files")
 		for _, file := range files {
@@ -83,6 +90,11 @@ func readCharts(top hclfile.Section) (charts []Chart) {
 		charts = append(charts, c)
 	}
 	return charts
+}
+
+// hasOtherLevel reports whether both charts set the level of the same namespace, and differ.
+func (c Chart) hasOtherLevel(other Chart) bool {
+	return c.Namespace == other.Namespace && c.PodSecurity != "" && other.PodSecurity != "" && c.PodSecurity != other.PodSecurity
 }
 
 // readSource sets c.Source and c.Digest. A remote chart needs a digest, because a tag or a URL can change its content.

@@ -31,6 +31,8 @@ type Cluster struct {
 	StateDir      string         // operator's state directory, absolute
 	Bundle        string         // absolute path of the bundle; "" to search beside the file and the binary
 	DataDirectory string         // see [Cluster.DataDir]; "" for the default
+	Profile       string         // [CISProfile], or "" for the defaults
+	OIDCDiscovery bool           // anybody may read the issuer and the public keys of service account tokens
 	LoadBalancer  LoadBalancing
 	Network       Network
 	Firewall      Firewall
@@ -77,6 +79,9 @@ type Cluster struct {
 	// AcceptLosses names the settings of a kubeadm cluster that a takeover may end. It is not stored either.
 	AcceptLosses []string
 }
+
+// CISProfile turns on the settings of the CIS benchmark that common software does not expect.
+const CISProfile = "cis"
 
 // Digest returns a "sha256:…" hash of all inputs of the cluster: the file, variables, variable files, and the results
 // of file() and fileexists(). A saved plan records it to detect that the inputs have changed.
@@ -127,6 +132,8 @@ func (d *draft) readCluster(top hclfile.Section) {
 	d.readVersion(s)
 	d.readEndpoint(s)
 	d.DataDirectory = d.readDataDirectory(s)
+	d.Profile = s.Choice("profile", "", CISProfile)
+	d.OIDCDiscovery, _ = s.Bool("oidc_discovery")
 	d.StateDir = filepath.Join(s.Dir(), ".slipway", d.Name)
 	if path, ok := s.File("state", "state folder", nil); ok {
 		d.StateDir = path

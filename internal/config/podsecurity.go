@@ -31,8 +31,10 @@ func (p PodSecurity) Levels() map[string]string {
 	}
 }
 
+var podSecurityLevels = []string{"privileged", "baseline", "restricted"}
+
 func readPodSecurity(s hclfile.Section) PodSecurity {
-	level := func(name string) string { return s.Choice(name, "", "privileged", "baseline", "restricted") }
+	level := func(name string) string { return s.Choice(name, "", podSecurityLevels...) }
 	p := PodSecurity{Enforce: level("enforce"), Warn: level("warn"), Audit: level("audit")}
 	items, _ := s.List("exempt_namespaces")
 	for _, it := range items {

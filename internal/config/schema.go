@@ -32,6 +32,8 @@ func Schema() *hclfile.BlockType {
 			required("kubernetes", cty.String),
 			optional("endpoint", cty.String),
 			optional("data_directory", cty.String),
+			optional("profile", cty.String),
+			optional("oidc_discovery", cty.Bool),
 			operatorOnly("state", cty.String),
 			operatorOnly("bundle", cty.String),
 			operatorOnly("trusted_bundles", cty.List(cty.String)),

@@ -28,6 +28,8 @@ func render(c *Cluster, withPaths bool) []byte {
 	cluster.text("kubernetes", c.Kubernetes)
 	cluster.text("endpoint", c.EndpointText())
 	cluster.text("data_directory", c.DataDirectory)
+	cluster.text("profile", c.Profile)
+	cluster.boolean("oidc_discovery", c.OIDCDiscovery)
 	w.loadBalancer(c.LoadBalancer)
 	w.network(c.Network)
 	w.firewall(c.Firewall)

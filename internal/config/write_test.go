@@ -298,6 +298,8 @@ node "cp" {
   taints      = ["a:NoSchedule"]
   volumes     = "/mnt/nvme/volumes"
   data_directory = "/mnt/nvme"
+  profile        = "cis"
+  oidc_discovery = true
 }
 `
 

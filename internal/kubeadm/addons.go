@@ -149,7 +149,7 @@ func (r *reading) compareCorefile() {
 		}
 	}
 	for _, d := range will {
-		if d.zone == "." && !slices.ContainsFunc(is, func(o directive) bool { return o.name() == d.name() }) {
+		if d.zone == "." && d.words[0] != "import" && !slices.ContainsFunc(is, func(o directive) bool { return o.name() == d.name() }) {
 			r.lose("", d.name(), keepDNS, "it was removed from the Corefile, and Slipway's has it")
 		}
 	}

@@ -123,10 +123,8 @@ func newProgram(name string, n config.Node, pod corev1.Pod, m *effective.Machine
 		}
 		p.flags[f.Name] = f.Value
 	}
-	if name == layout.APIServer { // the defaults that Slipway changes, and that clients would notice
-		for flag, value := range map[string]string{"bind-address": "0.0.0.0", "service-account-extend-token-expiration": "true"} {
-			p.flags[flag] = cmp.Or(p.flags[flag], value)
-		}
+	if name == layout.APIServer { // Slipway changes this default, and clients would notice
+		p.flags["bind-address"] = cmp.Or(p.flags["bind-address"], "0.0.0.0")
 	}
 	return p
 }
@@ -197,7 +195,7 @@ func kubeadmFlags(r *reading, name string, n config.Node) map[string]string {
 			requestheader-allowed-names=front-proxy-client requestheader-username-headers=X-Remote-User
 			requestheader-group-headers=X-Remote-Group requestheader-extra-headers-prefix=X-Remote-Extra-
 			service-account-issuer=ISSUER service-account-key-file=PKI/sa.pub service-account-signing-key-file=PKI/sa.key
-			?service-account-lookup=true ?service-account-extend-token-expiration=false ?anonymous-auth=true
+			?service-account-lookup=true ?service-account-extend-token-expiration=true ?anonymous-auth=true
 			?bind-address=ADDRESS ?etcd-prefix=/registry ?profiling=false`,
 		layout.ControllerManager: client + serving + `?allocate-node-cidrs=ALLOCATE ?cluster-cidr=PODS
 			?service-cluster-ip-range=SERVICES ?cluster-name=CLUSTER ?node-cidr-mask-size=24 ?node-cidr-mask-size-ipv4=24

@@ -125,6 +125,7 @@ func buildBase(ctx context.Context, k kind, root, mirror string) error {
 		mode fs.FileMode
 	}{
 		"base/prepare.sh":          {"usr/lib/lab/prepare", 0o755},
+		"base/timers.conf":         {"etc/systemd/system.conf.d/timers.conf", 0o644},
 		"base/lab-prepare.service": {"etc/systemd/system/lab-prepare.service", 0o644},
 	} {
 		raw, err := recipe.ReadFile(name)

@@ -35,6 +35,8 @@ type Dir struct {
 	Group int `json:"group,omitempty"`
 	// Volumes is set for the directory of local volumes. It gets a mark, and is left alone while its disk is missing.
 	Volumes bool `json:"volumes,omitempty"`
+	// Shared leaves the mode and the owner of an existing directory alone, because other tools set them.
+	Shared bool `json:"shared,omitempty"`
 }
 
 // File is a resource for a file with exactly this content, mode and owner, or for a symbolic link.
@@ -47,6 +49,8 @@ type File struct {
 	Secret  bool   `json:"secret,omitempty"` // show only a keyed digest of the content
 	Link    string `json:"link,omitempty"`   // target of the symbolic link; only Path applies to a link
 	Host    bool   `json:"host,omitempty"`   // see [Resource.IsHost]
+	// Syntax is set for settings. A file with the same values is then no difference, whatever its comments and order.
+	Syntax Syntax `json:"syntax,omitempty"`
 	// LayerOf makes the file a symbolic link to a copy of the layer that holds this file of an image. The image must be
 	// earlier in the state. Only Path applies, and it must change whenever the image does.
 	LayerOf *ImageFile `json:"layerOf,omitempty"`
@@ -61,6 +65,15 @@ type File struct {
 	// Renewal is set for a certificate that the machine renews by itself. A renewed one is no difference.
 	Renewal *Renewal `json:"renewal,omitempty"`
 }
+
+// Syntax is the format of a [File] with settings.
+type Syntax string
+
+// The values of [Syntax].
+const (
+	TOML Syntax = "toml"
+	YAML Syntax = "yaml"
+)
 
 // Renewal says how the certificate in a [File] is renewed.
 type Renewal struct {

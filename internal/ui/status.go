@@ -62,6 +62,9 @@ func (s statusText) dashboard(st *status.Status) string {
 	if len(st.Certificates) > 0 {
 		parts = append(parts, s.certificates(st.Certificates, st.Time))
 	}
+	if len(st.Charts) > 0 {
+		parts = append(parts, s.charts(st.Charts))
+	}
 	if st.Backups != nil {
 		parts = append(parts, s.backups(st.Backups, st.Time))
 	}
@@ -284,6 +287,19 @@ func (s statusText) etcdTable(members []status.EtcdMember) string {
 		rows = append(rows, []string{s.Bold.Render(look.Clean(cmp.Or(m.Node, m.Name))), m.ID, role, health, look.Clean(m.Version), db, sync})
 	}
 	return s.Table([]string{"etcd", "member", "role", "healthy", "version", "database", "log"}, rows)
+}
+
+// charts is one line with the releases, and the status of those that are not deployed.
+func (s statusText) charts(charts []status.Chart) string {
+	var items []string
+	for _, c := range charts {
+		item := look.Clean(c.Release)
+		if c.Status != "deployed" {
+			item += " " + s.Bad.Render(look.Clean(c.Status))
+		}
+		items = append(items, item)
+	}
+	return fmt.Sprintf("%s%s\n", s.Dim.Render(fmt.Sprintf("%-14s", "CHARTS")), strings.Join(items, ", "))
 }
 
 // backups is one line for archives, one for proofs where there are to be any, and a word on one that failed since.

@@ -20,6 +20,7 @@ func leader() *status.Component { return &status.Component{Healthy: true, Leader
 func healthy() *status.Status {
 	const day = 24 * time.Hour
 	st := &status.Status{Cluster: "prod", Kubernetes: "1.30.3", Endpoint: "10.0.0.100:6443", Time: noon, Health: status.Healthy}
+	st.Charts = []status.Chart{{Release: "web/ingress", Revision: 3, Status: "deployed"}, {Release: "db/postgres", Revision: 1, Status: "failed"}}
 	for i, name := range machines {
 		n := status.Node{Name: name, Role: "control-plane", Address: "10.0.0.1" + string(rune('1'+i)), Reachable: true,
 			Joined: true, Ready: true, Version: "1.30.3", Runtime: "containerd 2.4.2", Pods: 9}

@@ -1,6 +1,7 @@
 #!/bin/sh
 # The automated items of the CIS Kubernetes Benchmark 1.12, asked of this machine in the way that audit tools ask: by the names of processes, their
 # flags, and files in kubeadm's places. It prints those that fail and ends with their number. "control-plane" or "worker" says what the machine is.
+# A second argument "cis" adds the item that needs that profile.
 failed=0
 passed=0
 
@@ -72,7 +73,7 @@ control_plane() {
 	item 1.2.24 "a certificate of its own" set_ $api tls-cert-file
 	item 1.2.25 "an authority for clients" set_ $api client-ca-file
 	item 1.2.26 "etcd is checked" set_ $api etcd-cafile
-	item 1.2.30 "tokens end in time" is $api service-account-extend-token-expiration false
+	[ "$2" != cis ] || item 1.2.30 "tokens end in time" is $api service-account-extend-token-expiration false
 
 	manager=kube-controller-manager
 	item 1.3.2 "no profiling" is $manager profiling false

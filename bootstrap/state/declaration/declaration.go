@@ -15,10 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/util/retry"
-	bootstrapapi "k8s.io/cluster-bootstrap/token/api"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step/install"
@@ -163,10 +161,7 @@ func Update(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 		return setDeclaration(cm, whole, f.LocalNode == "")
 	})
 	if apierrors.IsNotFound(err) { // the cluster is not open for joining
-		if err := prepareApprover(ctx, client.Typed, f.Cluster); err != nil {
-			return err
-		}
-		return updateClusterInfo(ctx, client, in)
+		return prepareApprover(ctx, client.Typed, f.Cluster)
 	}
 	if err != nil {
 		return err
@@ -181,25 +176,6 @@ func Update(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 		return fmt.Errorf("open the cluster for joining: %w", err)
 	}
 	return nil
-}
-
-// updateClusterInfo writes the current CA into cluster-info, if that exists and the keys have ever changed.
-func updateClusterInfo(ctx context.Context, client *kube.Client, in *components.Input) error {
-	if in.Certs.Serial() == 0 {
-		return nil
-	}
-	_, err := client.Typed.CoreV1().ConfigMaps(metav1.NamespacePublic).Get(ctx, bootstrapapi.ConfigMapClusterInfo, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("read cluster-info: %w", err)
-	}
-	objects, err := in.JoinObjects()
-	if err != nil {
-		return err
-	}
-	return client.Apply(ctx, slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool { return !components.DescribesCAs(o) }))
 }
 
 // AnnounceNodes reserves the names and addresses of f.Cluster's nodes in the declaration's ConfigMap before those

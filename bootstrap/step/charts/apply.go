@@ -19,7 +19,7 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// Prepare lists the releases as Slipway's, and creates their namespaces. It reports whether any chart is going to be
+// Prepare lists the releases as Slipway's, and creates their namespaces with their levels. It reports whether any chart is going to be
 // applied. Call it before the other methods that change the cluster. It is idempotent.
 func (c *Charts) Prepare(ctx context.Context) (applies bool, err error) {
 	if !c.Pending() {
@@ -48,7 +48,7 @@ func (c *Charts) Prepare(ctx context.Context) (applies bool, err error) {
 			return false, fmt.Errorf("create namespace %s: %w", r.Namespace, err)
 		}
 	}
-	return applies, nil
+	return applies, c.setLevels(ctx, client)
 }
 
 // Apply installs, upgrades and rolls back the declared releases in the file's order, and waits for each. It stops at the
@@ -88,8 +88,11 @@ func (c *Charts) ApplyNetwork(ctx context.Context) error {
 	return nil
 }
 
-// hasPods reports whether r is going to start pods on the host's network, or on the pod network.
+// hasPods reports whether r may start pods on the host's network, or on the pod network.
 func (r *release) hasPods(hostNetwork bool) bool {
+	if r.change.isUnknown {
+		return true
+	}
 	objects := slices.Concat(r.change.after.Objects, r.change.hooks())
 	return r.isPending() && slices.ContainsFunc(objects, func(o *unstructured.Unstructured) bool {
 		onHost, _, _ := unstructured.NestedBool(o.Object, "spec", "template", "spec", "hostNetwork")
@@ -112,6 +115,9 @@ func (c *Charts) Remove(ctx context.Context) error {
 		}
 	}
 	c.leaving = nil
+	if err := c.setLevels(ctx, client); err != nil {
+		return err
+	}
 	return c.writeInventory(ctx, client)
 }
 
@@ -192,7 +198,10 @@ func (c *Charts) applyRelease(ctx context.Context, client *kube.Client, sink eve
 
 // recheck compares r again. It returns an error if the change has a risk that the plan did not show.
 func (c *Charts) recheck(ctx context.Context, client *kube.Client, r *release) error {
-	if err := c.compare(ctx, client, r); err != nil || !r.isPending() {
+	if err := r.chooseAction(ctx, client); err != nil {
+		return err
+	}
+	if err := c.compareObjects(ctx, client, r); err != nil || !r.isPending() {
 		return err
 	}
 	if risk := c.unagreed(r.change.consents(r)); risk != "" {
@@ -295,11 +304,15 @@ func replaceRemovedAPIs(ctx context.Context, client *kube.Client, revision *helm
 // is: its pods show what is wrong, and uninstalling it would delete its claims.
 func (c *Charts) handleFailure(ctx context.Context, client *kube.Client, sink event.Sink, r *release, failure error) error {
 	ch := r.change
-	for _, o := range ch.after.Objects {
+	for _, o := range slices.Concat(ch.after.Objects, ch.hooks()) {
+		var why error
 		if kube.IsWorkload(o) {
-			if why := client.CheckAvailable(ctx, o); why != nil && !apierrors.IsNotFound(why) {
-				failure = fmt.Errorf("%w; %s: %w", failure, kube.ID(o), why)
-			}
+			why = client.CheckAvailable(ctx, o)
+		} else if o.GetKind() == "Job" {
+			why = client.CheckCreatesPods(ctx, o)
+		}
+		if why != nil && !apierrors.IsNotFound(why) {
+			failure = fmt.Errorf("%w; %s: %w", failure, kube.ID(o), why)
 		}
 	}
 	message := fmt.Sprintf("the %s of release %s failed: %s", ch.action, r.id(), ch.redactor.Message(failure.Error()))
@@ -312,8 +325,8 @@ func (c *Charts) handleFailure(ctx context.Context, client *kube.Client, sink ev
 	} else if ch.action == upgrade {
 		message += ". It was not rolled back, because Slipway has made no revision that is deployed"
 	}
-	return exit.New(exit.Failed, message, fmt.Sprintf("correct the chart or its values, and run `slipway apply` again. "+
-		"To see the revisions: `slipway helm history %s -n %s`", r.Name, r.Namespace))
+	return exit.New(exit.Failed, message, fmt.Sprintf("%s, and run `slipway apply` again. "+
+		"To see the revisions: `slipway helm history %s -n %s`", cmp.Or(r.remedy, "correct the chart or its values"), r.Name, r.Namespace))
 }
 
 // rollBack returns r to its last good revision after a failed upgrade, and says in a sentence what it has done.

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sync/errgroup"
+
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/helm"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -35,6 +38,7 @@ type Charts struct {
 	inventory []string                     // the releases that the cluster lists as Slipway's
 	leaving   []*release                   // those of them that the file no longer declares, the last one first
 	expected  []*unstructured.Unstructured // objects that exist by the time the next chart is installed
+	levels    map[string]levelChange       // of existing namespaces, by name
 	agreed    map[string]bool              // keys of the consents that the plan has asked for
 	failed    error                        // of ApplyNetwork, for Apply to return
 }
@@ -44,6 +48,7 @@ type release struct {
 	config.Chart               // only Name, Namespace and Wait if the release leaves
 	archive      *helm.Archive // nil if the release leaves
 	values       helm.Values
+	remedy       string  // if Pod Security is going to refuse its pods
 	change       *change // as last compared; nil before that
 }
 
@@ -90,18 +95,42 @@ func (c *Charts) findHelm(ctx context.Context) (err error) {
 
 // load returns the releases of cluster. The error lists the problems of all of them.
 func load(cluster *config.Cluster, read func(config.Chart) (*helm.Archive, error)) (releases []*release, err error) {
-	var objections []config.Objection
 	for _, chart := range cluster.Charts {
-		r := &release{Chart: chart}
-		if r.archive, err = read(chart); err != nil {
-			objections = append(objections, r.objection("Unusable chart", chart.Source+": "+sanitize.Line(err.Error())))
+		releases = append(releases, &release{Chart: chart})
+	}
+	var objections []config.Objection
+	unread := inParallel(releases, func(r *release) (err error) {
+		r.archive, err = read(r.Chart)
+		return err
+	})
+	for i, r := range releases {
+		if unread[i] != nil {
+			objections = append(objections, r.objection("Unusable chart", r.Source+": "+sanitize.Line(unread[i].Error())))
 		}
-		if r.values, err = helm.ReadValues(chart); err != nil {
+		if r.values, err = helm.ReadValues(r.Chart); err != nil {
 			objections = append(objections, r.objection("Unusable values", err.Error()))
 		}
-		releases = append(releases, r)
 	}
 	return releases, cluster.Refuse(objections...)
+}
+
+// parallelReleases is how many releases are read at once.
+const parallelReleases = 8
+
+// inParallel calls do for each of releases, and returns the results in their order.
+func inParallel(releases []*release, do func(*release) error) []error {
+	results := make([]error, len(releases))
+	var group errgroup.Group
+	group.SetLimit(parallelReleases)
+	for i, r := range releases {
+		group.Go(func() error {
+			defer exit.OnPanic()
+			results[i] = do(r)
+			return nil
+		})
+	}
+	_ = group.Wait() // results has the errors
+	return results
 }
 
 func (r *release) objection(summary, detail string) config.Objection {
@@ -121,7 +150,7 @@ func (c *Charts) Texts() (map[string][]byte, error) {
 
 // Pending reports whether [Charts.Apply] may have work to do.
 func (c *Charts) Pending() bool {
-	return slices.ContainsFunc(c.declared, (*release).isPending) || c.isUnlisted()
+	return slices.ContainsFunc(c.declared, (*release).isPending) || c.isUnlisted() || len(c.levels) > 0
 }
 
 // Leaving reports whether [Charts.Remove] has work to do. It is false if the releases could not be compared, so the next

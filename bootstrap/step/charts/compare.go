@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/check/podsecurity"
 	"github.com/slipway/slipway/internal/client/helm"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config/usermanifest"
@@ -29,6 +30,7 @@ type change struct {
 	history        helm.History
 	redactor       *helm.Redactor
 	before, after  helm.Rendering
+	isUnknown      bool // the chart could not be rendered without a cluster
 	newNamespace   bool // Slipway creates the release's namespace
 	missingCRDs    []*unstructured.Unstructured
 	deleted        []*unstructured.Unstructured
@@ -76,15 +78,26 @@ func (c *Charts) Compare(
 		if err := c.readInventory(ctx, client); err != nil {
 			return nil, err
 		}
+		if c.levels, err = c.findLevelChanges(ctx, client); err != nil {
+			return nil, err
+		}
 	}
 	c.compared, c.expected = true, slices.Clone(manifests)
-	for _, r := range slices.Concat(c.declared, c.leaving) {
-		if err := c.compare(ctx, client, r); err != nil {
+	releases := slices.Concat(c.declared, c.leaving)
+	if err := cmp.Or(inParallel(releases, func(r *release) error { return r.chooseAction(ctx, client) })...); err != nil {
+		return nil, err
+	}
+	for _, r := range releases {
+		if err := c.compareObjects(ctx, client, r); err != nil {
 			return nil, err
 		}
 		c.expected = slices.Concat(c.expected, r.change.after.CRDs, r.change.after.Objects)
 	}
-	for _, r := range slices.Concat(c.declared, c.leaving) {
+	if err := c.guardLevels(); err != nil {
+		return nil, err
+	}
+	c.planLevels(p)
+	for _, r := range releases {
 		ch := r.change
 		if ch.refused != "" && !slices.ContainsFunc(c.leaving, func(old *release) bool { return old.blocks(r) }) {
 			ch.warn("it would be refused as the cluster is now: %s", ch.refused)
@@ -113,7 +126,11 @@ func (c *Charts) Compare(
 // Expected returns the namespaces and CRDs that exist once the charts are applied. Call [Charts.Compare] first.
 func (c *Charts) Expected() (objects []*unstructured.Unstructured) {
 	for _, r := range c.declared {
-		objects = slices.Concat(append(objects, newNamespace(r.Namespace)), r.change.after.CRDs, r.change.after.Objects)
+		namespace := newNamespace(r.Namespace)
+		if r.PodSecurity != "" {
+			namespace.SetLabels(map[string]string{podsecurity.EnforceLabel: r.PodSecurity})
+		}
+		objects = slices.Concat(append(objects, namespace), r.change.after.CRDs, r.change.after.Objects)
 	}
 	return objects
 }
@@ -126,8 +143,8 @@ func (c *Charts) connect(ctx context.Context) (*kube.Client, error) {
 	return client.ForManifests(), nil
 }
 
-// compare sets r.change. client is nil if there is no cluster yet.
-func (c *Charts) compare(ctx context.Context, client *kube.Client, r *release) (err error) {
+// chooseAction begins r.change, with the history and the action. client is nil if there is no cluster yet.
+func (r *release) chooseAction(ctx context.Context, client *kube.Client) error {
 	ch := &change{}
 	if client != nil {
 		if err := ch.readHistory(ctx, client, r); err != nil {
@@ -135,7 +152,13 @@ func (c *Charts) compare(ctx context.Context, client *kube.Client, r *release) (
 		}
 	}
 	r.change, ch.action = ch, decide(r, ch.history)
-	if ch.action == keep && (r.archive == nil || !r.archive.MayHaveCRDs()) {
+	return nil
+}
+
+// compareObjects completes r.change with what its action does. A release that stays is not rendered.
+func (c *Charts) compareObjects(ctx context.Context, client *kube.Client, r *release) error {
+	ch := r.change
+	if ch.action == keep {
 		return nil
 	}
 	if err := c.findHelm(ctx); err != nil {
@@ -160,17 +183,21 @@ func (c *Charts) renderDeclared(ctx context.Context, client *kube.Client, r *rel
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case err != nil && (ch.action == keep || ch.action == rollback):
+	case err != nil && ch.action == rollback:
 		ch.warn("its CRDs were not compared: %s", ch.redactor.Message(err.Error()))
+		return nil
+	case err != nil && client == nil && r.archive.MayLookUp():
+		ch.isUnknown = true
+		ch.warn("it may need objects of the cluster, so it is rendered when that runs. Without them: %s", ch.redactor.Message(err.Error()))
 		return nil
 	case err != nil:
 		return c.fleet.Cluster.Refuse(r.objection("Chart cannot be rendered", ch.redactor.Message(err.Error())))
-	case refused != nil && ch.action != keep:
+	case refused != nil:
 		ch.refused = ch.redactor.Message(refused.Error())
 	}
 	ch.after = rendering
 	isOwn, err := (&components.Input{Cluster: c.fleet.Cluster}).ManagedObjectFilter()
-	if err != nil || ch.action == keep {
+	if err != nil {
 		return err
 	}
 	if i := slices.IndexFunc(rendering.Objects, isOwn); i >= 0 {
@@ -182,7 +209,7 @@ func (c *Charts) renderDeclared(ctx context.Context, client *kube.Client, r *rel
 
 // compareRevisions finds what the action creates and deletes. Like Helm, it compares manifests, and not live objects.
 func (ch *change) compareRevisions(ctx context.Context, client *kube.Client, r *release) (err error) {
-	if err := ch.compareCRDs(ctx, client, r); err != nil || ch.action == keep {
+	if err := ch.compareCRDs(ctx, client, r); err != nil {
 		return err
 	}
 	last, good := ch.history.Last(), ch.history.Find(helm.Deployed)
@@ -233,7 +260,7 @@ func (ch *change) describe(r *release) (out plan.Chart, err error) {
 		out.To = r.archive.String()
 	}
 	if ch.newNamespace {
-		out.Objects = append(out.Objects, plan.Object{ID: "Namespace " + r.Namespace, Action: node.Create})
+		out.Objects = append(out.Objects, plan.Object{ID: "Namespace " + r.Namespace, Action: node.Create, After: describeLevel(r.PodSecurity)})
 	}
 	for _, id := range ids(ch.missingCRDs) {
 		out.Objects = append(out.Objects, plan.Object{ID: id, Action: node.Create})
@@ -329,7 +356,7 @@ func (ch *change) compareCRDs(ctx context.Context, client *kube.Client, r *relea
 		case err != nil && !apierrors.IsInvalid(err):
 			return err
 		case err == nil && len(changes) == 0:
-		case err == nil && changes[0].Create && ch.action != keep:
+		case err == nil && changes[0].Create:
 			ch.missingCRDs = append(ch.missingCRDs, crd)
 		default:
 			differing = append(differing, crd.GetName())

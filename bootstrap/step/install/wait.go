@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/desired"
@@ -13,6 +16,7 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -31,7 +35,25 @@ func WaitReady(ctx context.Context, f *fleet.Fleet, in *components.Input, on str
 		if err != nil && !f.Cluster.Network.HasFlannel() {
 			return &unreadyError{err, f.Cluster.Network}
 		}
-		return err
+		if err != nil || f.Cluster.Network.HasFlannel() {
+			return err
+		}
+		return warnOfForeignRange(ctx, f, sink)
+	})
+}
+
+// warnOfForeignRange warns if the user's pod network gives the pods of kube-system addresses outside the declared range.
+func warnOfForeignRange(ctx context.Context, f *fleet.Fleet, sink event.Sink) error {
+	return f.RetryAPI(ctx, "the pods' addresses are read", func(ctx context.Context, client *kube.Client) error {
+		pods, err := client.Typed.CoreV1().Pods(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{})
+		if err != nil {
+			return err
+		}
+		ranges := f.Cluster.Network.PodRanges()
+		if outside := kube.PodsOutside(pods.Items, ranges); len(outside) > 0 {
+			fleet.Warn(sink, fmt.Sprintf("pod %s, which is outside %s: %s", outside[0], config.CommaList(ranges), remedy.MatchPodRange))
+		}
+		return nil
 	})
 }
 

@@ -1,6 +1,7 @@
 package manifests
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -12,12 +13,15 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/check/podsecurity"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config/usermanifest"
 	"github.com/slipway/slipway/internal/node"
@@ -263,4 +267,16 @@ func (own *ownership) deleteForReplace(
 		return err
 	}
 	return fmt.Errorf("%s is being deleted, to be made again", kube.ID(o))
+}
+
+// CheckPodSecurity warns in p of the changed objects whose pods admission will refuse. Call [Manifests.Compare] first.
+func (m *Manifests) CheckPodSecurity(p *plan.Plan, admission *podsecurity.Admission) {
+	for _, declared := range m.changed {
+		o := declared.DeepCopy()
+		o.SetNamespace(cmp.Or(o.GetNamespace(), metav1.NamespaceDefault))
+		if refusal := admission.Check(o); refusal != nil {
+			p.Warnings = append(p.Warnings,
+				fmt.Sprintf("%s: %s. To allow them, %s", sanitize.Line(kube.ID(o)), refusal, refusal.Remedy(o.GetNamespace())))
+		}
+	}
 }

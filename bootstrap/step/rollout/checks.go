@@ -59,7 +59,7 @@ func (r *Rollout) repairFirst() string {
 // Checks returns the checks that must pass before a change of version begins.
 func (r *Rollout) Checks() []Check {
 	return []Check{r.CheckMembers, r.checkNodesReady, r.CheckVersionSkew, r.CheckCertificates, r.CheckDiskSpace,
-		r.checkDisruptionBudgets, r.CheckBarePods, r.checkRemovedAPIs, r.checkStoredVersions}
+		r.CheckBarePods, r.checkRemovedAPIs, r.checkStoredVersions}
 }
 
 // Check is a check before a change of version. It calls refuse for each obstacle, with the name of the node or object.
@@ -141,22 +141,6 @@ func (r *Rollout) CheckVersionSkew(ctx context.Context, client *kube.Client, ref
 		}
 	}
 	return nil
-}
-
-func (r *Rollout) checkDisruptionBudgets(
-	ctx context.Context, client *kube.Client, refuse func(name, what, remedy string),
-) error {
-	workers, err := workersToDrain(ctx, r.Fleet, client)
-	if err != nil || len(workers) == 0 {
-		return err
-	}
-	stuck, err := client.StuckBudgets(ctx)
-	for _, b := range stuck {
-		name, why, _ := strings.Cut(b, ": ")
-		refuse("PodDisruptionBudget "+name, why+", so that no node with one of them can be drained",
-			"let it allow one disruption, or run more pods")
-	}
-	return err
 }
 
 // CheckBarePods is a [Check] that refuses pods without a controller on the workers that are drained, unless the cluster

@@ -70,7 +70,8 @@ func findOutages(ctx context.Context, client *kube.Client, batches [][]string, s
 				return false
 			}
 			blocked = append(blocked, fmt.Sprintf(
-				"PodDisruptionBudget %s/%s blocks the drain of %s: it wants %d healthy pods, and has %d",
+				"PodDisruptionBudget %s/%s blocks the drain of %s: it wants %d healthy pods, and has %d. "+
+					"Unless an operator frees the pod after the cordon, the run stops there",
 				b.Namespace, b.Name, p.Spec.NodeName, b.Status.DesiredHealthy, b.Status.CurrentHealthy))
 			return true
 		})

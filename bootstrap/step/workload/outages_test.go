@@ -56,7 +56,8 @@ func TestOutages(t *testing.T) {
 		"a tied pod": {append(database(), tiedReplica()...),
 			"pod shop/app-1 will be down until w-1 is back: a local volume ties it there"},
 		"a budget": {append(database(), budget(0, nil)),
-			"PodDisruptionBudget shop/keep blocks the drain of w-1: it wants 3 healthy pods, and has 3"},
+			"PodDisruptionBudget shop/keep blocks the drain of w-1: it wants 3 healthy pods, and has 3. " +
+				"Unless an operator frees the pod after the cordon, the run stops there"},
 	} {
 		got, err := Outages(t.Context(), newCluster(t, c.objects...).Fleet, [][]string{{"w-1"}, {"w-2", "w-3"}})
 		if err != nil || fmt.Sprint(got) != "["+c.want+"]" {

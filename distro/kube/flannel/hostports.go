@@ -25,11 +25,11 @@ const portmapTimeout = time.Minute
 // hostPorts puts the rules of host ports back. The CNI plugin portmap writes them once, when a pod starts. hostPorts
 // calls it again, with the arguments that the container runtime has saved.
 type hostPorts struct {
-	results  string // folder in which the runtime keeps the results of CNI plugins
+	results  string // folder in which the runtime keeps the results of CNI plugins; see [hostPorts.listRecords]
 	portmap  string // path of the plugin
 	nftables bool   // the plugin's backend; otherwise iptables
 
-	records  map[string]sandbox // by the name of the file
+	records  map[string]sandbox // by the path of the file
 	complete bool               // the last pass has left every pod with its rules
 	restored []sandbox          // pods whose rules were put back, and that have not ended yet
 }
@@ -129,21 +129,21 @@ func (s sandbox) is(other sandbox) bool { return s.ContainerID == other.Containe
 // runningPods returns the pods that have host ports. Records outlive a reboot, so a pod counts only while its veth
 // exists. Each record is read once: it does not change, and it holds the pod's annotations, which can be large.
 func (h *hostPorts) runningPods() (pods []sandbox, err error) {
-	files, err := os.ReadDir(h.results)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	files, err := h.listRecords()
+	if err != nil {
 		return nil, fmt.Errorf("look for pods with host ports: %w", err)
 	}
 	records := make(map[string]sandbox, len(files))
 	for _, file := range files {
-		pod, known := h.records[file.Name()]
+		pod, known := h.records[file]
 		if !known {
-			if pod, err = readSandbox(filepath.Join(h.results, file.Name())); err != nil {
+			if pod, err = readSandbox(file); err != nil {
 				// It is being written or removed, or a power cut has damaged it.
-				klog.V(2).Infof("%s describes no pod: %v", file.Name(), err)
+				klog.V(2).Infof("%s describes no pod: %v", file, err)
 				continue
 			}
 		}
-		records[file.Name()] = pod
+		records[file] = pod
 		if pod.NetworkName != networkName || len(pod.CapabilityArgs.PortMappings) == 0 || pod.veth == "" {
 			continue
 		}
@@ -155,6 +155,15 @@ func (h *hostPorts) runningPods() (pods []sandbox, err error) {
 	}
 	h.records = records
 	return pods, nil
+}
+
+// listRecords returns the paths of the records. A plugin such as Multus calls this network in place of the runtime. It
+// keeps those records in a folder of its own, such as /var/lib/cni/multus/results.
+func (h *hostPorts) listRecords() ([]string, error) {
+	parent, name := filepath.Split(h.results)
+	own, err := filepath.Glob(filepath.Join(h.results, "*"))
+	delegated, otherErr := filepath.Glob(filepath.Join(parent, "*", name, "*"))
+	return append(own, delegated...), errors.Join(err, otherErr)
 }
 
 func readSandbox(path string) (pod sandbox, err error) {

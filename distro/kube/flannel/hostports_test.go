@@ -21,10 +21,11 @@ printf '%s %s; ' "$CNI_COMMAND" "$CNI_CONTAINERID" >>calls
 func TestHostPortsComeBack(t *testing.T) {
 	ownNetwork(t)
 	dir := t.TempDir()
-	h := hostPorts{results: t.TempDir(), portmap: filepath.Join(dir, "portmap"), nftables: true}
+	shell(t, "cd "+dir+"; mkdir -p results multus/results")
+	h := hostPorts{results: filepath.Join(dir, "results"), portmap: filepath.Join(dir, "portmap"), nftables: true}
 	files := map[string]string{h.portmap: recordingPortmap, filepath.Join(h.results, "torn"): `{"HostPort`}
-	for _, id := range []string{"pod-a", "pod-b", "rebooted"} {
-		files[filepath.Join(h.results, id)] = fmt.Sprintf(`{"containerId": %q, "networkName": "slipway",
+	for id, folder := range map[string]string{"pod-a": "results", "pod-b": "multus/results", "rebooted": "results"} {
+		files[filepath.Join(dir, folder, id)] = fmt.Sprintf(`{"containerId": %q, "networkName": "slipway",
 			"capabilityArgs": {"portMappings": [{"HostPort": 8080}]},
 			"result": {"ips": [{"address": "10.244.9.2/24"}], "interfaces": [{}, {"name": %[1]q}, {}]}}`, id)
 	}

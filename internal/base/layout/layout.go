@@ -13,30 +13,31 @@ import (
 
 // Paths of Kubernetes, etcd and containerd on a node.
 const (
-	Kubernetes     = "/etc/kubernetes"             // directory of the configuration of Kubernetes
-	Manifests      = Kubernetes + "/manifests"     // directory of the static pod manifests, each POD.yaml
-	PKI            = Kubernetes + "/pki"           // directory of the cluster's certificates and keys
-	EtcdPKI        = PKI + "/etcd"                 // directory of etcd's CA and certificates
-	EtcdKeys       = Kubernetes + "/etcd"          // directory of the member's keys that etcd's user can read; PKI is root's
-	AdminConf      = Kubernetes + "/admin.conf"    // the administrator's kubeconfig, on control planes
-	KubeletConf    = Kubernetes + "/kubelet.conf"  // the kubelet's kubeconfig
-	Cloud          = Kubernetes + "/cloud"         // directory of the BMC logins, on control planes
-	FlagFiles      = Kubernetes + "/files"         // directory of the operator's files for flags, each PROGRAM/FLAG
-	Balancer       = Kubernetes + "/loadbalancer"  // directory of the configuration of HAProxy and keepalived
-	Kubelet        = "/var/lib/kubelet"            // the kubelet's data directory
-	KubeletConfig  = Kubelet + "/config.yaml"      // the kubelet's configuration file
-	KubeletPKI     = Kubelet + "/pki"              // directory of the kubelet's certificates
-	Etcd           = "/var/lib/etcd"               // etcd's data directory
-	EtcdMember     = Etcd + "/member"              // directory of the member's data, which etcd creates
-	EtcdWAL        = EtcdMember + "/wal"           // directory of etcd's write-ahead log
-	EtcdMark       = EtcdMember + "/slipway-"      // prefix of the marker file that identifies the member; 16 hex digits follow
-	EtcdStarted    = ".started"                    // suffix of a marker's name; distro/etcd creates that file once it has a log
-	CNIPlugins     = "/opt/cni/bin"                // directory of the CNI plugin binaries
-	PodAddresses   = "/run/cni/networks/slipway"   // directory with a file for each address that a pod has
-	PodNetworks    = "/etc/cni/net.d"              // directory of the CNI configuration
-	Containerd     = "/var/lib/containerd"         // containerd's data directory
-	ContainerdConf = "/etc/containerd/config.toml" // containerd's configuration file
-	Registries     = "/etc/containerd/certs.d"     // directory of the registry settings, each HOST/hosts.toml
+	Kubernetes        = "/etc/kubernetes"               // directory of the configuration of Kubernetes
+	Manifests         = Kubernetes + "/manifests"       // directory of the static pod manifests, each POD.yaml
+	PKI               = Kubernetes + "/pki"             // directory of the cluster's certificates and keys
+	EtcdPKI           = PKI + "/etcd"                   // directory of etcd's CA and certificates
+	EtcdKeys          = Kubernetes + "/etcd"            // directory of the member's keys that etcd's user can read; PKI is root's
+	AdminConf         = Kubernetes + "/admin.conf"      // the administrator's kubeconfig, on control planes
+	KubeletConf       = Kubernetes + "/kubelet.conf"    // the kubelet's kubeconfig
+	Cloud             = Kubernetes + "/cloud"           // directory of the BMC logins, on control planes
+	FlagFiles         = Kubernetes + "/files"           // directory of the operator's files for flags, each PROGRAM/FLAG
+	Balancer          = Kubernetes + "/loadbalancer"    // directory of the configuration of HAProxy and keepalived
+	Kubelet           = "/var/lib/kubelet"              // the kubelet's data directory
+	KubeletConfig     = Kubelet + "/config.yaml"        // the kubelet's configuration file
+	KubeletPKI        = Kubelet + "/pki"                // directory of the kubelet's certificates
+	Etcd              = "/var/lib/etcd"                 // etcd's data directory
+	EtcdMember        = Etcd + "/member"                // directory of the member's data, which etcd creates
+	EtcdWAL           = EtcdMember + "/wal"             // directory of etcd's write-ahead log
+	EtcdMark          = EtcdMember + "/slipway-"        // prefix of the marker file that identifies the member; 16 hex digits follow
+	EtcdStarted       = ".started"                      // suffix of a marker's name; distro/etcd creates that file once it has a log
+	CNIPlugins        = "/opt/cni/bin"                  // directory of the CNI plugin binaries
+	PodAddresses      = "/run/cni/networks/slipway"     // directory with a file for each address that a pod has
+	PodNetworks       = "/etc/cni/net.d"                // directory of the CNI configuration
+	Containerd        = "/var/lib/containerd"           // containerd's data directory
+	ContainerdConf    = "/etc/containerd/config.toml"   // containerd's configuration file
+	ContainerdDropIns = "/etc/containerd/conf.d/*.toml" // where other tools extend it
+	Registries        = "/etc/containerd/certs.d"       // directory of the registry settings, each HOST/hosts.toml
 )
 
 // VolumesMark is the name of a marker file in the directory of local volumes. If it is missing, the disk is taken to be
@@ -217,3 +218,18 @@ const (
 
 // Loopback returns "127.0.0.1:PORT".
 func Loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
+
+// StandardCNIPlugins returns the packages of the CNI project's plugins for Linux, below
+// github.com/containernetworking/plugins/plugins. The last element is the name of the program.
+func StandardCNIPlugins() []string {
+	return []string{
+		"ipam/dhcp", "ipam/host-local", "ipam/static",
+		"main/bridge", "main/dummy", "main/host-device", "main/ipvlan", "main/loopback", "main/macvlan", "main/ptp", "main/tap", "main/vlan",
+		"meta/bandwidth", "meta/firewall", "meta/portmap", "meta/sbr", "meta/tuning", "meta/vrf",
+	}
+}
+
+// IsBuiltInNamespace reports whether every cluster has the named namespace.
+func IsBuiltInNamespace(name string) bool {
+	return slices.Contains([]string{"default", "kube-system", "kube-public", "kube-node-lease"}, name)
+}

@@ -120,6 +120,10 @@ func LossThen(then string, nodes ...string) string {
 	return fmt.Sprintf(text, strings.Join(edits, " and "), then)
 }
 
+// MatchPodRange is the remedy for pods outside the declared range. kube-proxy and the firewall take their traffic for
+// that of strangers.
+const MatchPodRange = "give your pod network the range of pods in the network block, such as with Calico's IPPool or Cilium's ipam.mode=kubernetes"
+
 // CheckPeers is the remedy for members of etcd that have their data, and do not come to a quorum.
 const CheckPeers = "check port 2380 between the control planes. If that is open, " + AskDoctor
 

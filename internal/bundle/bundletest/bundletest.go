@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +20,7 @@ import (
 	digest "github.com/opencontainers/go-digest"
 
 	"github.com/slipway/slipway/internal/base/blob"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -128,7 +130,8 @@ func WriteCluster(t testing.TB, path, kubernetes, arch string, edits ...func(*bu
 		return version, blob
 	}
 	roles := []string{"control-plane", "worker", "load-balancer"}
-	for name := range strings.FieldsSeq("kube containerd containerd-shim-runc-v2 ctr crictl runc bridge host-local loopback portmap etcdctl etcdutl") {
+	for _, name := range append(strings.Fields("kube containerd containerd-shim-runc-v2 ctr crictl runc etcdctl etcdutl"), layout.StandardCNIPlugins()...) {
+		name = filepath.Base(name)
 		_, blob := add(name)
 		m.Binaries = append(m.Binaries, bundle.Binary{Name: name, Roles: roles, Size: blob.Size, SHA256: digest.Digest(blob.Digest).Encoded(), Blob: blob})
 	}

@@ -34,9 +34,10 @@ type Evidence struct {
 	Drift []kube.Change  // how Slipway's own objects differ from the cluster file
 	Specs map[string]any // the declared specs of the Services and workloads that Drift covers, by [kube.ID]
 	Answers
-	HasFile  bool   // a cluster file declares the machines
-	Repair   string // the command that remedies suggest for restoring the declared state
-	Remedies certificates.Remedies
+	PodRanges []netip.Prefix // as declared; none if they are not known
+	HasFile   bool           // a cluster file declares the machines
+	Repair    string         // the command that remedies suggest for restoring the declared state
+	Remedies  certificates.Remedies
 
 	podsIn map[string][]*corev1.Pod // by namespace
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/slipway/slipway/distro/kube/subnetlease"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -244,6 +245,10 @@ const releaseAddresses = `pods=$(crictl pods -q) && find ` + layout.PodAddresses
 
 // checkPodAddresses finds nodes whose new pods get no address, and tells a range that is too small from a leak.
 func checkPodAddresses(e *Evidence) (out []*finding) {
+	if outside := kube.PodsOutside(e.Pods.Items, e.PodRanges); len(outside) > 0 {
+		out = append(out, warning(remark.of(""), "pods have addresses outside the declared range %s", config.CommaList(e.PodRanges)).
+			seen(sanitize.Abbreviate(outside, 3)...).fix(remedy.MatchPodRange))
+	}
 	used, refusals := map[string]int{}, map[string]string{}
 	for i := range e.Pods.Items {
 		switch p := &e.Pods.Items[i]; {

@@ -4,6 +4,11 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/certificates"
@@ -193,10 +198,20 @@ func checkCertificates(e *Evidence, m *Machine) (out []*finding) {
 	return out
 }
 
+// belongsToOperator reports whether a custom resource owns the budget or one of its pods. Such an operator usually frees
+// a pod when its node is cordoned.
+func belongsToOperator(e *Evidence, b *policyv1.PodDisruptionBudget) bool {
+	isCustom := func(o metav1.OwnerReference) bool { return strings.Contains(o.APIVersion, ".") }
+	selector, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
+	return slices.ContainsFunc(b.OwnerReferences, isCustom) || err == nil && slices.ContainsFunc(e.Pods.Items, func(p corev1.Pod) bool {
+		return p.Namespace == b.Namespace && selector.Matches(labels.Set(p.Labels)) && slices.ContainsFunc(p.OwnerReferences, isCustom)
+	})
+}
+
 // checkUpgrade finds what would stop the next upgrade.
 func checkUpgrade(e *Evidence) (out []*finding) {
 	for _, b := range e.Budgets.Items {
-		if why := kube.StuckBudgetReason(b); why != "" {
+		if why := kube.StuckBudgetReason(b); why != "" && !belongsToOperator(e, &b) {
 			out = append(out, advice(symptom.of(""), "PodDisruptionBudget %s blocks every drain", id(&b)).seen(why).
 				fix("run more replicas, or: `kubectl -n %s edit pdb %s`", b.Namespace, b.Name))
 		}

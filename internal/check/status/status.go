@@ -24,6 +24,7 @@ type Status struct {
 	Etcd         []EtcdMember   `json:"etcd"`
 	Certificates []Certificate  `json:"certificates"`
 	TestResults
+	Charts    []Chart  `json:"charts,omitempty"`    // in the file's order
 	Backups   *Backups `json:"backups,omitempty"`   // nil if the cluster file has no backup block
 	Operation string   `json:"operation,omitempty"` // describes the command that holds the cluster's lock; "" if none
 	// EndOfLife says that the oldest version in the cluster gets no more fixes, and what to upgrade to. It does not affect Health.
@@ -95,6 +96,13 @@ type Certificate struct {
 	Node    string    `json:"node,omitempty"` // empty for CAs
 	CA      bool      `json:"ca,omitempty"`
 	Expires time.Time `json:"expires"`
+}
+
+// Chart is the state of a declared Helm release.
+type Chart struct {
+	Release  string `json:"release"`            // "namespace/name"
+	Revision int    `json:"revision,omitempty"` // the last one
+	Status   string `json:"status"`             // of that revision, as Helm names it; or "not installed"
 }
 
 // Backups is the state of the scheduled backups: their schedules, and the latest successful and failed runs. A run

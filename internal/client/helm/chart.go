@@ -205,10 +205,10 @@ func ParseArchive(packed []byte) (*Archive, error) {
 	return a, nil
 }
 
-// MayHaveCRDs reports whether the chart or a subchart has a crds folder. A packaged subchart may have one.
-func (a *Archive) MayHaveCRDs() bool {
-	for name := range a.files {
-		if strings.Contains("/"+name, "/crds/") || strings.HasSuffix(name, ".tgz") {
+// MayLookUp reports whether a template may read objects of the cluster. That of a packaged subchart may.
+func (a *Archive) MayLookUp() bool {
+	for name, content := range a.files {
+		if strings.HasSuffix(name, ".tgz") || strings.Contains("/"+name, "/templates/") && bytes.Contains(content, []byte("lookup")) {
 			return true
 		}
 	}

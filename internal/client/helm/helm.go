@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -119,10 +120,13 @@ func (p Program) runIn(ctx context.Context, home string, c Command) (_ []byte, e
 	}
 	if _, message, found := strings.Cut("\n"+stderr.String(), "\nError: "); found {
 		message, _, _ = strings.Cut(message, "\nUse --debug flag")
-		return nil, errors.New(strings.TrimSpace(message))
+		return nil, errors.New(strings.TrimSpace(failedPrefix.ReplaceAllString(message, "")))
 	}
 	return nil, fmt.Errorf("helm %s: %w", sanitize.Line(c.Args[0]), err)
 }
+
+// failedPrefix matches words such as "INSTALLATION FAILED: ", which a [Redactor] would take for a key.
+var failedPrefix = regexp.MustCompile(`^[A-Z]+ FAILED: `)
 
 // networkEnv returns the operator's variables that a download needs: proxies and certificate authorities.
 func networkEnv() []string {

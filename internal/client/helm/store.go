@@ -93,6 +93,29 @@ func (s Store) Read(ctx context.Context) (history History, err error) {
 	return history, nil
 }
 
+// Summary has the number and the status of a revision.
+type Summary struct {
+	Number int
+	Status string
+}
+
+// LastRevisions returns the last revision of each release that Slipway has installed, by "namespace/name". It reads only
+// the labels of the Secrets.
+func LastRevisions(ctx context.Context, client *kube.Client) (map[string]Summary, error) {
+	secrets, err := client.ListSecretMetadata(ctx, metav1.NamespaceSystem, "owner=slipway")
+	if err != nil {
+		return nil, fmt.Errorf("list the revisions: %w", err)
+	}
+	last := map[string]Summary{}
+	for _, s := range secrets {
+		id := s.Labels["namespace"] + "/" + s.Labels["name"]
+		if number, err := strconv.Atoi(s.Labels["version"]); err == nil && number > last[id].Number {
+			last[id] = Summary{number, s.Labels["status"]}
+		}
+	}
+	return last, nil
+}
+
 // ReadCopies returns the revisions that the release's namespace shows, oldest first.
 func (s Store) ReadCopies(ctx context.Context) (copies []Copy, err error) {
 	list, err := s.copies().List(ctx, metav1.ListOptions{LabelSelector: "owner=helm,name=" + s.Name})

@@ -65,13 +65,37 @@ func (c *Client) drain(ctx context.Context, name string, timeout time.Duration, 
 	return nil
 }
 
-// DeleteNode deletes the Node object. A missing one is not an error.
+// finalizerTime is how long controllers get to remove their finalizers from a Node that is deleted.
+const finalizerTime = 30 * time.Second
+
+// DeleteNode deletes the Node object. A missing one is not an error. It waits for [finalizerTime] if the Node has
+// finalizers, and then removes them: their agent may have run on that node.
 func (c *Client) DeleteNode(ctx context.Context, name string) error {
 	err := c.Typed.CoreV1().Nodes().Delete(ctx, name, metav1.DeleteOptions{})
+	if err == nil {
+		err = c.finalizeNode(ctx, name)
+	}
 	if err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("delete node %s: %w", name, err)
 	}
 	return nil
+}
+
+// finalizeNode waits until a deleted Node is gone, or has been registered again. The error may be that it is not found.
+func (c *Client) finalizeNode(ctx context.Context, name string) error {
+	nodes, deadline := c.Typed.CoreV1().Nodes(), time.Now().Add(finalizerTime)
+	return wait.PollUntilContextCancel(ctx, time.Second, true, func(ctx context.Context) (bool, error) {
+		n, err := nodes.Get(ctx, name, metav1.GetOptions{})
+		if err != nil || n.DeletionTimestamp == nil {
+			return true, err
+		}
+		if time.Now().Before(deadline) {
+			return false, nil
+		}
+		patch := fmt.Appendf(nil, `{"metadata": {"uid": %q, "finalizers": null}}`, n.UID)
+		_, err = nodes.Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: FieldManager})
+		return true, err
+	})
 }
 
 func lastLine(s string) string {
@@ -260,22 +284,8 @@ func (c *Client) patchCordon(ctx context.Context, name string, unschedulable boo
 	return nil
 }
 
-// StuckBudgets returns the PodDisruptionBudgets that can never allow an eviction, each as "namespace/name: reason". It
-// omits budgets that only block for the moment.
-func (c *Client) StuckBudgets(ctx context.Context) (stuck []string, err error) {
-	budgets, err := c.Typed.PolicyV1().PodDisruptionBudgets(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("list disruption budgets: %w", err)
-	}
-	for _, b := range budgets.Items {
-		if why := StuckBudgetReason(b); why != "" {
-			stuck = append(stuck, b.Namespace+"/"+b.Name+": "+why)
-		}
-	}
-	return stuck, nil
-}
-
-// StuckBudgetReason returns why b can never allow an eviction, or "" if it can.
+// StuckBudgetReason returns why b allows no eviction even if all its pods are healthy, or "". An operator may still
+// change b or its pods when their node is cordoned.
 func StuckBudgetReason(b policyv1.PodDisruptionBudget) string {
 	switch s := b.Status; {
 	case s.ExpectedPods == 0 || s.DisruptionsAllowed > 0:

@@ -282,3 +282,20 @@ func TestStrandedClaims(t *testing.T) {
 		t.Errorf("got %v and %v, want %v", got, err, want)
 	}
 }
+
+func TestDeleteNodeOutlastsAFinalizer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		api := fake.NewSimpleClientset(&corev1.Node{ObjectMeta: metav1.ObjectMeta{
+			Name: "w-1", Finalizers: []string{"example.com/stay"}, DeletionTimestamp: new(metav1.Now()),
+		}})
+		api.PrependReactor("delete", "nodes", func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, nil })
+		began := time.Now()
+		if err := (&Client{Typed: api}).DeleteNode(t.Context(), "w-1"); err != nil {
+			t.Fatal(err)
+		}
+		n, err := api.CoreV1().Nodes().Get(t.Context(), "w-1", metav1.GetOptions{})
+		if err != nil || len(n.Finalizers) > 0 || time.Since(began) < finalizerTime {
+			t.Errorf("after %s, the Node has the finalizers %q: %v", time.Since(began), n.Finalizers, err)
+		}
+	})
+}

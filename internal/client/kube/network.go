@@ -238,3 +238,19 @@ func (c *Client) ExternalIPs(ctx context.Context) (all []ExternalIP, err error) 
 	}
 	return all, nil
 }
+
+// PodsOutside describes the pods that have an address outside all of ranges, each as "namespace/name has ADDRESS". It
+// leaves out pods on the host's network and those that have ended. There are none if ranges is empty.
+func PodsOutside(pods []corev1.Pod, ranges []netip.Prefix) (outside []string) {
+	for _, p := range pods {
+		address, err := netip.ParseAddr(p.Status.PodIP)
+		hasEnded := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
+		if err != nil || p.Spec.HostNetwork || hasEnded || len(ranges) == 0 {
+			continue
+		}
+		if !slices.ContainsFunc(ranges, func(r netip.Prefix) bool { return r.Contains(address) }) {
+			outside = append(outside, fmt.Sprintf("%s/%s has %s", p.Namespace, p.Name, address))
+		}
+	}
+	return outside
+}

@@ -1,6 +1,8 @@
 package kube
 
 import (
+	"net/netip"
+	"slices"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -34,5 +36,19 @@ func TestNetworkMissing(t *testing.T) {
 		if missing, err := c.NetworkMissing(t.Context()); err != nil || missing != test.missing {
 			t.Errorf("%s: %v, %v", name, missing, err)
 		}
+	}
+}
+
+func TestPodsOutside(t *testing.T) {
+	pod := func(name, address string, onHost bool) corev1.Pod {
+		return corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "n", Name: name},
+			Spec: corev1.PodSpec{HostNetwork: onHost}, Status: corev1.PodStatus{PodIP: address}}
+	}
+	pods := []corev1.Pod{pod("inside", "10.244.1.2", false), pod("calico", "192.168.3.4", false), pod("host", "10.0.0.1", true), pod("new", "", false)}
+	if got := PodsOutside(pods, []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16")}); !slices.Equal(got, []string{"n/calico has 192.168.3.4"}) {
+		t.Errorf("got %q", got)
+	}
+	if got := PodsOutside(pods, nil); got != nil {
+		t.Errorf("without a declared range, got %q", got)
 	}
 }

@@ -2,6 +2,7 @@ package kube
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -164,4 +165,17 @@ func ReadExpiringSecret(ctx context.Context, client kubernetes.Interface, name s
 		return nil, WrongKey("the certificate key has expired, " + now.Sub(expires).Round(time.Second).String() + " ago")
 	}
 	return secret.Data, nil
+}
+
+// ListSecretMetadata returns the metadata of the Secrets in namespace that match the label selector. Their data is not
+// transferred.
+func (c *Client) ListSecretMetadata(ctx context.Context, namespace, selector string) ([]metav1.PartialObjectMetadata, error) {
+	text, err := c.Typed.CoreV1().RESTClient().Get().Namespace(namespace).Resource("secrets").Param("labelSelector", selector).
+		SetHeader("Accept", "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1").DoRaw(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var list metav1.PartialObjectMetadataList
+	err = json.Unmarshal(text, &list)
+	return list.Items, err
 }

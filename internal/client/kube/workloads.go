@@ -14,9 +14,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/kubectl/pkg/util/podutils"
 	"k8s.io/utils/ptr"
+
+	"github.com/slipway/slipway/internal/base/sanitize"
 )
 
 // IsWorkload reports whether o is a Deployment, a DaemonSet or a StatefulSet.
@@ -83,8 +86,34 @@ func (c *Client) CheckAvailable(ctx context.Context, o *unstructured.Unstructure
 	if err != nil {
 		return err
 	}
+	if why == "" && len(pods.Items) < int(wants) {
+		if refusal := c.CheckCreatesPods(ctx, o); refusal != nil {
+			why = refusal.Error()
+		}
+	}
 	return fmt.Errorf("%d of %d pods are available; %s", has, wants,
 		cmp.Or(why, summarize(notReadyPods(pods.Items)), "the others are not there yet"))
+}
+
+// CheckCreatesPods returns an error that quotes the API's refusal, if the last attempt of the DaemonSet, StatefulSet or
+// Job o to create a pod has failed. Only the events of o show that.
+func (c *Client) CheckCreatesPods(ctx context.Context, o *unstructured.Unstructured) error {
+	events, err := c.Typed.CoreV1().Events(o.GetNamespace()).List(ctx, metav1.ListOptions{
+		FieldSelector: fields.Set{"involvedObject.kind": o.GetKind(), "involvedObject.name": o.GetName()}.String(),
+	})
+	if err != nil {
+		return fmt.Errorf("list its events: %w", err)
+	}
+	var last corev1.Event
+	for _, e := range events.Items {
+		if (e.Reason == "FailedCreate" || e.Reason == "SuccessfulCreate") && !e.LastTimestamp.Before(&last.LastTimestamp) {
+			last = e
+		}
+	}
+	if last.Reason != "FailedCreate" {
+		return nil
+	}
+	return errors.New(sanitize.Line(last.Message))
 }
 
 // FailingWorkloads names the workloads outside kube-system that fail. lasting has those that have failed for longer than

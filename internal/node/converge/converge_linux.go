@@ -108,6 +108,11 @@ func claim(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s n
 		e := inv.Entry(r.ID())
 		switch {
 		case e == nil:
+			if s.TakeOver && r.ID() == node.KindFile.ID(layout.ContainerdConf) {
+				if err := inventory.RetireDropIns(m); err != nil {
+					return err
+				}
+			}
 			e = &inventory.Entry{ID: r.ID()}
 			if err := p.SaveOriginal(ctx, r, e); err != nil {
 				return err

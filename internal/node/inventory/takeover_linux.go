@@ -121,3 +121,14 @@ func IsKubeadmPath(path string) bool {
 		return path == place || strings.HasPrefix(path, place+"/")
 	})
 }
+
+// RetireDropIns renames the files that extend containerd's configuration, so that it no longer reads them. A takeover
+// has put their settings into the cluster file, and their old forms can contradict the new configuration. It is
+// idempotent.
+func RetireDropIns(m machine.Machine) error {
+	files, err := filepath.Glob(m.Path(layout.ContainerdDropIns))
+	for _, file := range files {
+		err = errors.Join(err, durable.Rename(file, file+".before-slipway"))
+	}
+	return err
+}

@@ -36,7 +36,7 @@ func (d dir) diff(_ context.Context, p *Pass) (*node.Change, error) {
 	case !info.IsDir():
 		return nil, errors.New("is there and is no directory: move it away")
 	}
-	if got := files.AttributesOf(info); got != want {
+	if got := files.AttributesOf(info); got != want && !d.Shared {
 		return &node.Change{Action: node.Update, Before: got, After: want}, nil
 	}
 	return nil, nil

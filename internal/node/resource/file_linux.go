@@ -11,10 +11,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/pelletier/go-toml/v2"
+	"sigs.k8s.io/yaml"
 
 	"golang.org/x/sys/unix"
 
@@ -58,7 +62,7 @@ func (f file) diff(_ context.Context, p *Pass) (*node.Change, error) {
 		return nil, err
 	}
 	c := node.Change{Action: node.Update}
-	same := bytes.Equal(got, f.Content) || f.Renewal != nil && pki.IsRenewalOf(got, f.Content, f.Renewal.CA, time.Now())
+	same := f.isSame(got)
 	if !same {
 		c.Before, c.After = p.RedactFound(f.File, got), p.showWanted(f.File)
 		applied := p.appliedFile(f.Path)
@@ -77,6 +81,26 @@ func (f file) diff(_ context.Context, p *Pass) (*node.Change, error) {
 		return f.diffInputs(p), nil
 	}
 	return &c, nil
+}
+
+// isSame reports whether found means the same as the content of f.
+func (f file) isSame(found []byte) bool {
+	if bytes.Equal(found, f.Content) {
+		return true
+	}
+	var parse func(text []byte, into any) error
+	switch {
+	case f.Renewal != nil:
+		return pki.IsRenewalOf(found, f.Content, f.Renewal.CA, time.Now())
+	case f.Syntax == node.TOML:
+		parse = toml.Unmarshal
+	case f.Syntax == node.YAML:
+		parse = func(text []byte, into any) error { return yaml.UnmarshalStrict(text, into) }
+	default:
+		return false
+	}
+	var is, want map[string]any
+	return parse(found, &is) == nil && parse(f.Content, &want) == nil && reflect.DeepEqual(is, want)
 }
 
 func (f file) claim(_ context.Context, p *Pass, e *inventory.Entry) error {

@@ -1,4 +1,6 @@
 # A pod network for one node: it writes a configuration for the CNI plugins that Slipway installs.
+# Like Cilium's chart, it cannot be rendered without cluster-info.
+{{- if not (lookup "v1" "ConfigMap" "kube-public" "cluster-info") }}{{ fail "there is no cluster-info" }}{{ end }}
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:

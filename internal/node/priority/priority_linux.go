@@ -1,8 +1,10 @@
-// Package priority gives Slipway's static pods priority over workloads. It runs in the kubelet's process.
+// Package priority gives Slipway's static pods priority over workloads. It runs in the access service of each control
+// plane.
 // See docs/decisions/0090-the-control-plane-comes-first.md.
 package priority
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,8 +18,10 @@ import (
 
 	"golang.org/x/sys/unix"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/klog/v2"
 	"sigs.k8s.io/yaml"
+
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/node/machine"
 )
 
 const (
@@ -30,15 +34,21 @@ const (
 var staticUID = regexp.MustCompile(`^[0-9a-f]{32}$`)
 
 // Keep gives each of Slipway's static pods the CPU weight of a pod that has requested the whole machine, and etcd
-// priority on its disk. It never returns, and logs an error once for as long as it stays the same.
-func Keep() {
-	var logged string
-	for range time.Tick(interval) {
-		err := raise("/", runtime.NumCPU())
-		if err != nil && err.Error() != logged {
-			klog.ErrorS(err, "Failed to give the control plane priority")
+// priority on its disk, until ctx ends. It reports an error once for as long as it stays the same.
+func Keep(ctx context.Context, m machine.Machine) {
+	ticks := time.NewTicker(interval)
+	defer ticks.Stop()
+	for reported := ""; ; {
+		err := raise(m.Path("/"), runtime.NumCPU())
+		if err != nil && err.Error() != reported {
+			m.Emit(event.Event{Kind: event.Warning, Subject: "priority", Message: "the control plane gets no priority: " + err.Error()})
 		}
-		logged = fmt.Sprint(err)
+		reported = fmt.Sprint(err)
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticks.C:
+		}
 	}
 }
 
@@ -48,6 +58,7 @@ func raise(root string, cpus int) error {
 	shares := min(cpus*1024, 262144)
 	weight := 1 + (shares-2)*9999/262142
 	manifests, err := filepath.Glob(filepath.Join(root, "etc/kubernetes/manifests/*.yaml"))
+	failures := []error{err}
 	for _, manifest := range manifests {
 		uid := ownUID(manifest)
 		if uid == "" {
@@ -58,13 +69,13 @@ func raise(root string, cpus int) error {
 			"kubepods.slice/kubepods-burstable.slice/kubepods-burstable-pod" + uid + ".slice",
 		} {
 			v1, v2 := filepath.Join(root, "sys/fs/cgroup/cpu", pod), filepath.Join(root, "sys/fs/cgroup", pod)
-			err = errors.Join(err, set(v1+"/cpu.shares", shares), set(v2+"/cpu.weight", weight))
+			failures = append(failures, set(v1+"/cpu.shares", shares), set(v2+"/cpu.weight", weight))
 			if filepath.Base(manifest) == "etcd.yaml" {
-				err = errors.Join(err, raiseIOPriority(v1+"/*/tasks"), raiseIOPriority(v2+"/*/cgroup.threads"))
+				failures = append(failures, raiseIOPriority(v1+"/*/tasks"), raiseIOPriority(v2+"/*/cgroup.threads"))
 			}
 		}
 	}
-	return err
+	return errors.Join(failures...)
 }
 
 // ownUID returns the UID in a manifest of Slipway's, and "" for any other file. The kubelet reports unreadable ones.

@@ -1,0 +1,136 @@
+package charts
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/check/podsecurity"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// The attribute pod_security of a chart block sets the level of the release's namespace. levelMark is the label of the
+// namespaces whose level comes from there. They lose both labels when the attribute is gone.
+const levelMark = "slipway.dev/chart-pod-security"
+
+// levelChange is a change of the level that a namespace enforces. "" stands for the cluster's default.
+type levelChange struct{ from, to string }
+
+// wantedLevels returns the levels that the file sets, by namespace.
+func (c *Charts) wantedLevels() map[string]string {
+	levels := map[string]string{}
+	for _, r := range c.declared {
+		if r.PodSecurity != "" {
+			levels[r.Namespace] = r.PodSecurity
+		}
+	}
+	return levels
+}
+
+// findLevelChanges returns the changes of existing namespaces, by name.
+func (c *Charts) findLevelChanges(ctx context.Context, client *kube.Client) (map[string]levelChange, error) {
+	if len(c.declared)+len(c.inventory) == 0 {
+		return nil, nil
+	}
+	list, err := client.Typed.CoreV1().Namespaces().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("list namespaces: %w", err)
+	}
+	wanted, changes := c.wantedLevels(), map[string]levelChange{}
+	for _, n := range list.Items {
+		change := levelChange{from: n.Labels[podsecurity.EnforceLabel], to: wanted[n.Name]}
+		isMarked := n.Labels[levelMark] != ""
+		if isMarked != (change.to != "") || isMarked && change.from != change.to {
+			changes[n.Name] = change
+		}
+	}
+	return changes, nil
+}
+
+// planLevels adds c.levels to p.
+func (c *Charts) planLevels(p *plan.Plan) {
+	for _, name := range slices.Sorted(maps.Keys(c.levels)) {
+		p.Objects = append(p.Objects,
+			plan.Object{ID: "Namespace " + name, Action: node.Update, Before: describeLevel(c.levels[name].from), After: describeLevel(c.levels[name].to)})
+	}
+}
+
+// describeLevel returns the label of a level as YAML, for a plan.
+func describeLevel(level string) string {
+	if level == "" {
+		return ""
+	}
+	return podsecurity.EnforceLabel + ": " + sanitize.Line(level) + "\n"
+}
+
+// setLevels gives the namespaces their levels. One with a release that leaves keeps its level, because the hooks of the
+// uninstallation may need it. setLevels is idempotent.
+func (c *Charts) setLevels(ctx context.Context, client *kube.Client) error {
+	changes, err := c.findLevelChanges(ctx, client)
+	if err != nil {
+		return err
+	}
+	for name, change := range changes {
+		labels := map[string]any{podsecurity.EnforceLabel: change.to, levelMark: "true"}
+		if change.to == "" {
+			if slices.ContainsFunc(c.leaving, func(r *release) bool { return r.Namespace == name }) {
+				continue
+			}
+			labels = map[string]any{podsecurity.EnforceLabel: nil, levelMark: nil}
+		}
+		patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"labels": labels}})
+		if err != nil {
+			return err
+		}
+		_, err = client.Typed.CoreV1().Namespaces().Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: kube.FieldManager})
+		if err != nil {
+			return fmt.Errorf("set the Pod Security level of namespace %s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// guardLevels refuses a level that a chart or a manifest would change back.
+func (c *Charts) guardLevels() error {
+	var objections []config.Objection
+	for _, r := range c.declared {
+		for _, o := range c.expected {
+			level := o.GetLabels()[podsecurity.EnforceLabel]
+			if o.GetKind() == "Namespace" && o.GetName() == r.Namespace && r.PodSecurity != "" && level != "" && level != r.PodSecurity {
+				objections = append(objections, r.objection("Two levels of Pod Security",
+					fmt.Sprintf("A chart or a manifest gives the namespace %s the level %q. Remove that label, or pod_security", r.Namespace, level)))
+			}
+		}
+	}
+	return c.fleet.Cluster.Refuse(objections...)
+}
+
+// CheckPodSecurity warns in p of the pods that admission will refuse, in the releases that change. Call [Charts.Compare]
+// first. admission must expect [Charts.Expected].
+func (c *Charts) CheckPodSecurity(p *plan.Plan, admission *podsecurity.Admission) {
+	for _, r := range c.declared {
+		if !r.isPending() {
+			continue
+		}
+		for _, o := range slices.Concat(r.change.after.Objects, r.change.hooks()) {
+			refusal := admission.Check(o)
+			if refusal == nil {
+				continue
+			}
+			r.remedy = fmt.Sprintf("write `pod_security = %q` in the chart block", refusal.Needs)
+			if o.GetNamespace() != r.Namespace {
+				r.remedy = refusal.Remedy(o.GetNamespace())
+			}
+			p.Warnings = append(p.Warnings, fmt.Sprintf("chart %s: %s: %s. To allow them, %s", r.id(), sanitize.Line(kube.ID(o)), refusal, r.remedy))
+		}
+	}
+}
