@@ -91,6 +91,8 @@ node "plain" {
 // everything sets each attribute that Write keeps.
 var everything = `
 cluster "a" {
+  profile = "cis"
+  oidc_discovery = true
   kubernetes = "` + kubeversion.Default() + `"
   endpoint   = "10.0.0.100:6443"
 }
@@ -298,8 +300,6 @@ node "cp" {
   taints      = ["a:NoSchedule"]
   volumes     = "/mnt/nvme/volumes"
   data_directory = "/mnt/nvme"
-  profile        = "cis"
-  oidc_discovery = true
 }
 `
 
