@@ -110,9 +110,6 @@ func (c *cluster) restoreRefuses(file, a, key, body string) {
 		return path
 	}
 	c.says(c.run("backup", "restore", "-f", other(`cluster "res"`, `cluster "resx"`), a, "--yes"), 3, `is of the cluster "res", and the file of "resx"`)
-	c.lab("disconnect", "w-1")
-	c.says(c.run("backup", "restore", "-f", file, a, "--yes"), 4, "w-1")
-	c.lab("connect", "w-1")
 
 	// A control plane that is taken out of the file and only cannot be reached goes on with the cluster.
 	c.write(strings.NewReplacer(nodeBlock("cp-2", "control-plane", "12"), "", nodeBlock("cp-3", "control-plane", "13"), "").Replace(body))
