@@ -1,10 +1,13 @@
 package components
 
 import (
+	"cmp"
 	"encoding/base64"
 	"fmt"
+	"maps"
 	"net/url"
 	"path"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -109,6 +112,49 @@ func (in *Input) ContainerdConfig(n config.Node) (map[string]any, error) {
 	}
 	setCgroupDriver(fields, systemdCgroup(in.Facts[n.Name]))
 	return fields, nil
+}
+
+// OverriddenRuntimeSettings returns a sentence for each drop-in on n that gives a field of [Input.ContainerdConfig]
+// another value. It quotes no value. A drop-in may choose the default runtime, unless the cluster file does.
+func (in *Input) OverriddenRuntimeSettings(n config.Node) (sentences []string, _ error) {
+	dropIns := in.Facts[n.Name].RuntimeDropIns
+	if len(dropIns) == 0 {
+		return nil, nil
+	}
+	own, err := in.containerdFile(n)
+	var wanted map[string]any
+	if err := cmp.Or(err, toml.Unmarshal(own, &wanted)); err != nil {
+		return nil, err
+	}
+	delete(wanted, "version")
+	delete(wanted, "imports")
+	defaultRuntime := []string{"plugins", "io.containerd.cri.v1.runtime", "containerd", "default_runtime_name"}
+	if name, _, _ := unstructured.NestedString(wanted, defaultRuntime...); name == "runc" {
+		unstructured.RemoveNestedField(wanted, defaultRuntime...)
+	}
+	for _, file := range slices.Sorted(maps.Keys(dropIns)) {
+		var fields map[string]any
+		if toml.Unmarshal(dropIns[file], &fields) != nil {
+			sentences = append(sentences, file+" is no TOML, so containerd cannot start again: correct or delete it")
+		} else if keys := conflicts(wanted, fields); len(keys) > 0 {
+			sentences = append(sentences, fmt.Sprintf("%s overrides %s of containerd: write that file again, or delete it", file, strings.Join(keys, ", ")))
+		}
+	}
+	return sentences, nil
+}
+
+// conflicts returns the last keys of the fields that both a and b have, with different values.
+func conflicts(a, b map[string]any) (keys []string) {
+	for _, key := range slices.Sorted(maps.Keys(a)) {
+		inA, isTable := a[key].(map[string]any)
+		inB, _ := b[key].(map[string]any)
+		if isTable {
+			keys = append(keys, conflicts(inA, inB)...)
+		} else if b[key] != nil && !reflect.DeepEqual(a[key], b[key]) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
 }
 
 // setCgroupDriver sets SystemdCgroup for each runtime of runc's shim that lacks it. The kubelet takes its cgroup driver

@@ -1,6 +1,7 @@
 package components
 
 import (
+	"strings"
 	"testing"
 )
 
@@ -13,5 +14,23 @@ func TestPasswordIsFoundAgain(t *testing.T) {
 	}
 	if got := ParseRegistryPassword(in.file(t, "w-1", HostsFile("docker.io"))); got != "" {
 		t.Errorf("found %q, which is a mirror's, in the file of a registry without a login", got)
+	}
+}
+
+func TestDropInsThatContradict(t *testing.T) {
+	const runtime = "[plugins.'io.containerd.cri.v1.runtime'.containerd"
+	for dropIn, want := range map[string]string{
+		"version = 4\n" + runtime + "]\ndefault_runtime_name = 'nvidia'\n" + runtime + ".runtimes.nvidia]\nruntime_type = 'x'": "",
+		runtime + ".runtimes.runc.options]\nBinaryName = '/usr/sbin/runc'\nSystemdCgroup = true":                               "overrides BinaryName of",
+		"[": "is no TOML",
+	} {
+		in := load(t, "vip")
+		facts := in.Facts["w-1"]
+		facts.RuntimeDropIns = map[string][]byte{"/etc/containerd/conf.d/99-nvidia.toml": []byte(dropIn)}
+		in.Facts["w-1"] = facts
+		got, err := in.OverriddenRuntimeSettings(in.declared(t, "w-1"))
+		if err != nil || (len(got) == 0) != (want == "") || !strings.Contains(strings.Join(got, ""), want) {
+			t.Errorf("%s: got %q, %v; want %q", dropIn, got, err, want)
+		}
 	}
 }

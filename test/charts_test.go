@@ -89,7 +89,7 @@ func TestCharts(t *testing.T) {
 		c.hasHistory("superseded", "deployed")
 		c.kubectl("-n", "shop", "wait", "--timeout=0", "--for=condition=Complete", "job/pre-upgrade")
 		c.greets("again")
-		c.says(c.run("plan"), 0, "differ from the cluster's")
+		c.want(0, "plan")
 	})
 	c.step("a failed upgrade is rolled back, after a question", func(t *testing.T) {
 		c.replaceIn(c.file, `"again"`, `"again", broken = true, claims = ["stock", "extra"]`)

@@ -181,6 +181,9 @@ func (a *Apply) observe(ctx context.Context) (err error) {
 	return err
 }
 
+// mostDropIns limits the warnings about the drop-ins of one machine.
+const mostDropIns = 5
+
 // compareMachines computes the desired state, and adds to p how each declared machine differs from it.
 func (a *Apply) compareMachines(ctx context.Context, p *plan.Plan) (err error) {
 	f := a.fleet
@@ -203,6 +206,15 @@ func (a *Apply) compareMachines(ctx context.Context, p *plan.Plan) (err error) {
 	}
 	if a.takingOver {
 		return takeover.Guard(ctx, f, p)
+	}
+	for _, m := range f.Machines {
+		overridden, err := a.desired.OverriddenRuntimeSettings(m.Node)
+		if err != nil {
+			return err
+		}
+		for _, text := range sanitize.Lines(overridden, mostDropIns) {
+			p.Warnings = append(p.Warnings, m.Node.Name+": "+text)
+		}
 	}
 	if a.down == nil && fleet.HasServed(f) {
 		if err := a.observeNodes(ctx); err != nil {

@@ -46,7 +46,7 @@
     why: Nobody can turn it on after a break-in
     undo: An [audit policy](../spec.md#audit) with the level `None`
     keys: ['kube-apiserver --audit-(log-(maxage|maxbackup|maxsize|path)|policy-file)', 'kube-apiserver container.volumeMounts\[.*audit.*\]']
-  - what: Without credentials, only the API's health and `cluster-info` can be read
+  - what: Without credentials, only the API's health can be read
     why: One wrong binding would open the cluster to everybody
     hcl: cluster { oidc_discovery = true }
     undo: That opens the public keys of tokens. Other paths stay closed, such as `/version`
@@ -169,7 +169,7 @@
     why: A stray `kubeadm upgrade` stops
     undo: Not possible
     keys: ['\w+ kube-system/(kubeadm:(nodes-)?)?kube(adm|let)-config', '\S+ metadata.annotations.kubeadm.*']
-  - what: Bootstrap tokens have no rights
+  - what: Bootstrap tokens have no rights, and `cluster-info` needs credentials
     why: Machines get their certificates over SSH
     undo: "`slipway token create`"
     keys: ['\w+ kubeadm:(get-nodes|kubelet-bootstrap)', '\w+ kube-public/kubeadm:bootstrap-signer-clusterinfo']

@@ -12,9 +12,9 @@ const (
 	// FormatVersion is the only format that this Slipway writes and reads. It uses every bundle of that format and of a
 	// minor version of Kubernetes that it knows, also one that was made later. Raise the format, and set formatSince,
 	// if the manifest gets a field, or if Slipway and the programs in a bundle need something new of each other.
-	FormatVersion = 6
+	FormatVersion = 7
 	// formatSince is the date of the first Slipway that reads FormatVersion.
-	formatSince = "2026-12-31"
+	formatSince = "2027-01-02"
 )
 
 // Manifest lists the versions, binaries and images in a bundle.

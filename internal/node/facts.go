@@ -94,6 +94,8 @@ type Facts struct {
 
 	// Overrides has the file names of the systemd drop-ins that replace a unit's ExecStart, by unit.
 	Overrides map[string][]string `json:"overrides,omitempty"`
+	// RuntimeDropIns has the files that extend containerd's configuration, by path. They may hold passwords.
+	RuntimeDropIns map[string][]byte `json:"runtimeDropIns,omitempty"`
 }
 
 // Owner returns the cluster and the node that the machine belongs to.

@@ -108,7 +108,7 @@ node() {
 	item 4.3.1 "kube-proxy's metrics are on loopback" lacks kube-proxy metrics-bind-address 0.0.0.0
 }
 
-[ "$1" = control-plane ] && control_plane
+[ "$1" = control-plane ] && control_plane "$@"
 node
 echo "$passed pass, $failed fail"
 exit "$failed"

@@ -96,6 +96,7 @@ func findDependents(ctx context.Context, f *fleet.Fleet) (found Dependents, _ er
 	for _, find := range []func() (Dependents, error){
 		func() (Dependents, error) { return findNodes(ctx, f) },
 		func() (Dependents, error) { return findPods(ctx, f, client) },
+		func() (Dependents, error) { return findPluginTokens(ctx, f) },
 		func() (Dependents, error) { return old.findInObjects(ctx, client) },
 	} {
 		more, err := find()
@@ -282,23 +283,57 @@ func hasToken(text []byte, id string) bool {
 	})
 }
 
-// findOldTokens returns the UIDs of the pods on m that have a projected token of the key with that ID. It reads only the
-// headers of tokens, which are not secret.
-func findOldTokens(ctx context.Context, m *fleet.Machine, id string) (map[types.UID]bool, error) {
+// tokenSearch says where a machine has tokens.
+type tokenSearch struct {
+	dir     string
+	within  string // shell pattern for the files and folders in dir
+	pattern string // for grep
+}
+
+var (
+	projectedTokens = tokenSearch{layout.Kubelet + "/pods", "*/volumes/kubernetes.io~projected", "^" + tokenHeader}
+	pluginTokens    = tokenSearch{layout.PodNetworks, "*", tokenHeader}
+)
+
+// find returns the sorted paths, relative to s.dir, of the files on m that have a token of the key with that ID. It reads
+// only the headers of tokens, which are not secret.
+func (s tokenSearch) find(ctx context.Context, m *fleet.Machine, id string) (paths []string, _ error) {
 	// A pod may end while grep runs, so its status says nothing.
-	const script = `command -v grep >/dev/null || exit; cd "$1" 2>/dev/null || exit 0; ` +
-		`grep -rsaoHE "^$2" -- */volumes/kubernetes.io~projected; true`
+	const script = `command -v grep >/dev/null || exit; cd "$1" 2>/dev/null || exit 0; grep -rsaoHE "$2" -- $3; true`
 	var found host.LimitedBuffer
-	err := m.Host.Run(ctx, host.Command{
-		Args: []string{"sh", "-c", script, "slipway-tokens", layout.Kubelet + "/pods", tokenHeader}, Stdout: &found, Root: true,
-	})
-	pods := map[types.UID]bool{}
+	err := m.Host.Run(ctx, host.Command{Args: []string{"sh", "-c", script, "slipway-tokens", s.dir, s.pattern, s.within}, Stdout: &found, Root: true})
 	for line := range bytes.Lines(found.Bytes()) {
-		if uid, rest, _ := bytes.Cut(line, []byte("/")); hasToken(rest, id) {
-			pods[types.UID(uid)] = true
+		if path, header, _ := bytes.Cut(line, []byte(":")); hasToken(header, id) {
+			paths = append(paths, string(path))
 		}
 	}
-	return pods, err
+	return slices.Compact(slices.Sorted(slices.Values(paths))), err
+}
+
+// findPluginTokens returns the files of CNI plugins that have a token of the old key. Multus and others copy their pod's
+// token to the machine, and need it for every pod that starts there.
+func findPluginTokens(ctx context.Context, f *fleet.Fleet) (found Dependents, _ error) {
+	id := keyID(f.Certs.OldPublicKey(pki.KeyServiceAccount))
+	if id == "" {
+		return nil, nil
+	}
+	var mu sync.Mutex
+	nodes := map[string][]string{} // by path
+	err := fleet.ForEach(runningPods(f), func(m *fleet.Machine) error {
+		paths, err := pluginTokens.find(ctx, m, id)
+		mu.Lock()
+		defer mu.Unlock()
+		for _, path := range paths {
+			nodes[path] = append(nodes[path], m.Node.Name)
+		}
+		return err
+	})
+	for _, path := range slices.Sorted(maps.Keys(nodes)) {
+		on := fleet.JoinWithAnd(sanitize.Abbreviate(slices.Sorted(slices.Values(nodes[path])), 3))
+		found = append(found, Dependent{layout.PodNetworks + "/" + path + " on " + on, "has a token of the old key, so no pod could start",
+			"restart the DaemonSet of that CNI plugin, such as Multus. If it is uninstalled, delete the file", true})
+	}
+	return found, err
 }
 
 // findPodsWithOldTokens returns the running pods on machines that have a token of the old service account key, as
@@ -307,10 +342,13 @@ func findPodsWithOldTokens(ctx context.Context, f *fleet.Fleet, machines []*flee
 	var mu sync.Mutex
 	id, uids := keyID(f.Certs.OldPublicKey(pki.KeyServiceAccount)), map[types.UID]bool{}
 	if err := fleet.ForEach(machines, func(m *fleet.Machine) error {
-		found, err := findOldTokens(ctx, m, id)
+		paths, err := projectedTokens.find(ctx, m, id)
 		mu.Lock()
 		defer mu.Unlock()
-		maps.Copy(uids, found)
+		for _, path := range paths {
+			uid, _, _ := strings.Cut(path, "/")
+			uids[types.UID(uid)] = true
+		}
 		return err
 	}); err != nil || len(uids) == 0 {
 		return nil, err

@@ -3,9 +3,12 @@ package rotate
 import (
 	"encoding/base64"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/pki"
 )
@@ -50,6 +53,28 @@ func TestJudge(t *testing.T) {
 	} {
 		if why, breaks := newOldKeys(now).judge(tc.text); (why != "") != tc.found || breaks != tc.breaks {
 			t.Errorf("%s: %q, breaks %v", name, why, breaks)
+		}
+	}
+}
+
+func TestTokensOnAMachine(t *testing.T) {
+	token := func(id string) string {
+		return base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"ES256","kid":"`+id+`"}`)) + ".e30.c2ln"
+	}
+	disk := fleettest.DirHost{Root: t.TempDir()}
+	disk.Write(t, map[string]string{
+		"/etc/cni/net.d/multus.d/multus.kubeconfig":                       "users:\n- user:\n    token: \"" + token("old") + "\"\n",
+		"/etc/cni/net.d/calico-kubeconfig":                                "token: " + token("new"),
+		"/var/lib/kubelet/pods/a/volumes/kubernetes.io~projected/v/token": token("old"),
+		"/var/lib/kubelet/pods/b/volumes/kubernetes.io~projected/v/token": token("new"),
+		"/var/lib/kubelet/pods/c/volumes/kubernetes.io~empty-dir/v/token": token("old"),
+	})
+	for search, want := range map[tokenSearch]string{
+		pluginTokens:    "multus.d/multus.kubeconfig",
+		projectedTokens: "a/volumes/kubernetes.io~projected/v/token",
+	} {
+		if got, err := search.find(t.Context(), &fleet.Machine{Host: disk}, "old"); err != nil || !slices.Equal(got, []string{want}) {
+			t.Errorf("in %s: got %q, %v; want %s", search.dir, got, err, want)
 		}
 	}
 }

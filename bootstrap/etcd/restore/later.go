@@ -29,10 +29,8 @@ func (r *Restore) laterDataRisks(ctx context.Context) (risks []plan.Risk, _ erro
 	if r.options.DropLater || r.copyOf != "" || !r.journal.Begun.IsZero() {
 		return nil, nil
 	}
-	for _, m := range r.fleet.ControlPlanes() {
-		if intact, err := r.hasIntactData(ctx, m); err != nil || intact {
-			return nil, err
-		}
+	if slices.ContainsFunc(r.fleet.ControlPlanes(), func(m *fleet.Machine) bool { return r.hasIntactData(ctx, m) }) {
+		return nil, nil
 	}
 	for _, m := range r.fleet.Former {
 		if !r.isForgotten(m) {
@@ -41,9 +39,7 @@ func (r *Restore) laterDataRisks(ctx context.Context) (risks []plan.Risk, _ erro
 		if err := m.GatherFacts(ctx); err != nil {
 			return nil, fleet.NodeError(m.Node.Name, err)
 		}
-		if intact, err := r.hasIntactData(ctx, m); err != nil {
-			return nil, err
-		} else if intact {
+		if r.hasIntactData(ctx, m) {
 			risks = append(risks, plan.Risk{Name: plan.OlderBackup, Subjects: []string{m.Node.Name},
 				Text:   nameAndAddress(m) + " is not in the file, and still has the cluster's data. What was written after the backup is lost",
 				Remedy: "to keep that data, " + remedy.Declare(m.Node.Name) + ", and run `slipway apply`" + anyway})
@@ -58,13 +54,17 @@ func (r *Restore) laterDataRisks(ctx context.Context) (risks []plan.Risk, _ erro
 	return risks, err
 }
 
-// hasIntactData reports whether m has data of the cluster from which etcd can start. It needs m's facts.
-func (r *Restore) hasIntactData(ctx context.Context, m *fleet.Machine) (bool, error) {
+// hasIntactData reports whether m has data of the cluster from which etcd can start. It needs m's facts. Data that
+// cannot be examined is a warning, and counts as damaged.
+func (r *Restore) hasIntactData(ctx context.Context, m *fleet.Machine) bool {
 	if m.Facts.Cluster != r.fleet.Certs.ClusterID() || m.Facts.EtcdData != node.EtcdDataPresent {
-		return false, nil
+		return false
 	}
 	damage, err := quorum.FindDamage(ctx, r.fleet, m)
-	return err == nil && damage == "", err
+	if err != nil {
+		fleet.Warn(r.fleet.Sink, err.Error())
+	}
+	return err == nil && damage == ""
 }
 
 // isForgotten reports whether the former machine is a control plane that answers, and that the state directory does not

@@ -43,6 +43,11 @@ func (c *Charts) Prepare(ctx context.Context) (applies bool, err error) {
 			continue
 		}
 		applies = true
+		if r.change != nil && r.change.isUnknown { // its objects decide about its namespace, and its turn
+			if err := c.recheck(ctx, client, r); err != nil {
+				return false, err
+			}
+		}
 		_, err := namespaces.Create(ctx, r.namespace(), metav1.CreateOptions{})
 		if err != nil && !apierrors.IsAlreadyExists(err) {
 			return false, fmt.Errorf("create namespace %s: %w", r.Namespace, err)
@@ -88,11 +93,8 @@ func (c *Charts) ApplyNetwork(ctx context.Context) error {
 	return nil
 }
 
-// hasPods reports whether r may start pods on the host's network, or on the pod network.
+// hasPods reports whether r is going to start pods on the host's network, or on the pod network.
 func (r *release) hasPods(hostNetwork bool) bool {
-	if r.change.isUnknown {
-		return true
-	}
 	objects := slices.Concat(r.change.after.Objects, r.change.hooks())
 	return r.isPending() && slices.ContainsFunc(objects, func(o *unstructured.Unstructured) bool {
 		onHost, _, _ := unstructured.NestedBool(o.Object, "spec", "template", "spec", "hostNetwork")

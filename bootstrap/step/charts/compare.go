@@ -186,7 +186,7 @@ func (c *Charts) renderDeclared(ctx context.Context, client *kube.Client, r *rel
 	case err != nil && ch.action == rollback:
 		ch.warn("its CRDs were not compared: %s", ch.redactor.Message(err.Error()))
 		return nil
-	case err != nil && client == nil && r.archive.MayLookUp():
+	case err != nil && client == nil && r.archive.MayLookUp() && helm.IsTemplateFailure(err):
 		ch.isUnknown = true
 		ch.warn("it may need objects of the cluster, so it is rendered when that runs. Without them: %s", ch.redactor.Message(err.Error()))
 		return nil

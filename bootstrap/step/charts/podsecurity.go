@@ -2,13 +2,12 @@ package charts
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
+	corev1ac "k8s.io/client-go/applyconfigurations/core/v1"
 
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check/podsecurity"
@@ -19,8 +18,9 @@ import (
 )
 
 // The attribute pod_security of a chart block sets the level of the release's namespace. levelMark is the label of the
-// namespaces whose level comes from there. They lose both labels when the attribute is gone.
-const levelMark = "slipway.dev/chart-pod-security"
+// namespaces whose level comes from there. The labels have a field manager of their own. So when the attribute is gone,
+// the level stays only if somebody else has set the same one.
+const levelMark, levelManager = "slipway.dev/chart-pod-security", "slipway-charts"
 
 // levelChange is a change of the level that a namespace enforces. "" stands for the cluster's default.
 type levelChange struct{ from, to string }
@@ -80,18 +80,14 @@ func (c *Charts) setLevels(ctx context.Context, client *kube.Client) error {
 		return err
 	}
 	for name, change := range changes {
-		labels := map[string]any{podsecurity.EnforceLabel: change.to, levelMark: "true"}
-		if change.to == "" {
-			if slices.ContainsFunc(c.leaving, func(r *release) bool { return r.Namespace == name }) {
-				continue
-			}
-			labels = map[string]any{podsecurity.EnforceLabel: nil, levelMark: nil}
+		if change.to == "" && slices.ContainsFunc(c.leaving, func(r *release) bool { return r.Namespace == name }) {
+			continue
 		}
-		patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"labels": labels}})
-		if err != nil {
-			return err
+		wanted := corev1ac.Namespace(name)
+		if change.to != "" {
+			wanted.WithLabels(map[string]string{podsecurity.EnforceLabel: change.to, levelMark: "true"})
 		}
-		_, err = client.Typed.CoreV1().Namespaces().Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: kube.FieldManager})
+		_, err := client.Typed.CoreV1().Namespaces().Apply(ctx, wanted, metav1.ApplyOptions{FieldManager: levelManager, Force: true})
 		if err != nil {
 			return fmt.Errorf("set the Pod Security level of namespace %s: %w", name, err)
 		}

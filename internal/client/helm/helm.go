@@ -128,6 +128,11 @@ func (p Program) runIn(ctx context.Context, home string, c Command) (_ []byte, e
 // failedPrefix matches words such as "INSTALLATION FAILED: ", which a [Redactor] would take for a key.
 var failedPrefix = regexp.MustCompile(`^[A-Z]+ FAILED: `)
 
+// IsTemplateFailure reports whether err, from [Program.Run], says that a valid template has failed while it ran.
+func IsTemplateFailure(err error) bool {
+	return strings.Contains(err.Error(), "execution error") || strings.Contains(err.Error(), "executing \"")
+}
+
 // networkEnv returns the operator's variables that a download needs: proxies and certificate authorities.
 func networkEnv() []string {
 	return slices.DeleteFunc(os.Environ(), func(entry string) bool {

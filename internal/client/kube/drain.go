@@ -65,8 +65,9 @@ func (c *Client) drain(ctx context.Context, name string, timeout time.Duration, 
 	return nil
 }
 
-// finalizerTime is how long controllers get to remove their finalizers from a Node that is deleted.
-const finalizerTime = 30 * time.Second
+// finalizerTime is how long controllers get to remove their finalizers from a Node that is deleted. slipway reset
+// gives each request 20 seconds.
+const finalizerTime = 15 * time.Second
 
 // DeleteNode deletes the Node object. A missing one is not an error. It waits for [finalizerTime] if the Node has
 // finalizers, and then removes them: their agent may have run on that node.
@@ -89,7 +90,7 @@ func (c *Client) finalizeNode(ctx context.Context, name string) error {
 		if err != nil || n.DeletionTimestamp == nil {
 			return true, err
 		}
-		if time.Now().Before(deadline) {
+		if time.Now().Before(deadline) && time.Since(n.DeletionTimestamp.Time) < finalizerTime { // an earlier call may have waited
 			return false, nil
 		}
 		patch := fmt.Appendf(nil, `{"metadata": {"uid": %q, "finalizers": null}}`, n.UID)

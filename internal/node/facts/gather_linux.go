@@ -113,6 +113,7 @@ func Gather(ctx context.Context, m machine.Machine, ask node.FactsRequest) (node
 			f.Overrides[unit] = names
 		}
 	}
+	f.RuntimeDropIns = runtimeDropIns(m)
 	f.ClusterName, f.Certificates = inv.ClusterName, certificates(m, ask.Certificates)
 	if ask.CertificateReport != nil {
 		f.CertificateReport = ReportCertificates(ctx, m, *ask.CertificateReport)

@@ -300,3 +300,19 @@ func listStaticPods(m machine.Machine) (out []node.StaticPodFile, err error) {
 	}
 	return out, err
 }
+
+// runtimeDropIns returns [node.Facts.RuntimeDropIns]. It leaves out files that cannot be read, which containerd reports,
+// and those larger than any configuration.
+func runtimeDropIns(m machine.Machine) (dropIns map[string][]byte) {
+	const largest = 256 << 10
+	paths, _ := filepath.Glob(m.Path(layout.ContainerdDropIns)) // the pattern is valid
+	for _, path := range paths {
+		if text, err := os.ReadFile(path); err == nil && len(text) <= largest {
+			if dropIns == nil {
+				dropIns = map[string][]byte{}
+			}
+			dropIns[filepath.Join(filepath.Dir(layout.ContainerdDropIns), filepath.Base(path))] = text
+		}
+	}
+	return dropIns
+}
