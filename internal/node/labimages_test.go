@@ -62,6 +62,7 @@ func runtimeState(t *testing.T, m bundle.Manifest) node.State {
 	s.Resources = append(s.Resources,
 		text("/etc/containerd/config.toml", render("containerd.toml", map[string]any{
 			"Pause": pause, "RestrictOOMScoreAdj": true, "SystemdCgroup": false, "Runtimes": nil, "SELinux": false, "Programs": "/usr/local/bin",
+			"DropIns": "/etc/containerd/conf.d/*.toml",
 		})),
 		text("/etc/systemd/system/containerd.service", render("containerd.service", map[string]any{
 			"OOMScoreAdjust": 0, "Environment": nil, "Mounts": nil, "Domain": "", "Programs": "/usr/local/bin",
