@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // kill is one killed apply and the one after it.
@@ -78,7 +80,7 @@ func (c *cluster) isInstalled(file string) {
 	c.admissionRefusesAttacks()
 	c.ownAddressesAreRefused(c.at("w-1"))
 	versions := c.kubectl("get", "nodes", "-o", "jsonpath={range .items[*]}{.status.nodeInfo.kubeletVersion} {end}")
-	if want := strings.Repeat("v"+kubernetesVersion()+" ", 5); versions != want {
+	if want := strings.Repeat(kubeversion.GitVersion(kubernetesVersion())+" ", 5); versions != want {
 		c.t.Fatalf("kubelets are %q, want %q", versions, want)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // writeNext writes the cluster file with the next version, and with more blocks.
@@ -83,7 +84,7 @@ func (l *lifecycle) allRun(version string) {
 		l.t.Errorf("not all nodes run %s and take pods:\n%s", version, nodes)
 	}
 	for _, m := range []string{"cp-1", "cp-2", "cp-3"} {
-		l.says(result{stdout: l.kubectl("--server", "https://"+l.at(m)+":6443", "get", "--raw", "/version")}, 0, `"v`+version+`"`)
+		l.says(result{stdout: l.kubectl("--server", "https://"+l.at(m)+":6443", "get", "--raw", "/version")}, 0, kubeversion.GitVersion(version))
 	}
 }
 

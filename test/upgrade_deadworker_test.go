@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // TestUpgradeWithoutWorker upgrades a cluster while one of its two workers is off. The other one has pods on local
@@ -45,7 +47,7 @@ func TestUpgradeWithoutWorker(t *testing.T) {
 	c.step("a check stops the upgrade before it begins", func(t *testing.T) {
 		c.says(c.run("apply"), 1, "check notes passes", "permit: No such file",
 			"pod default/notes-0 will be down until w-1 is back", "StatefulSet default/notes may have an outage")
-		if got := node("cp-1"); got != "v"+kubernetesVersion() {
+		if got := node("cp-1"); got != kubeversion.GitVersion(kubernetesVersion()) {
 			t.Errorf("cp-1: %s", got)
 		}
 	})
@@ -61,7 +63,7 @@ func TestUpgradeWithoutWorker(t *testing.T) {
 			t.Errorf("the check has seen %q Ready pods: %v", seen, err)
 		}
 		for name, want := range map[string]string{"cp-1": version, "w-1": version, "w-2": kubernetesVersion() + " true"} {
-			if got := node(name); got != "v"+want {
+			if got := node(name); got != kubeversion.GitVersion(want) {
 				t.Errorf("%s: %s, want %s", name, got, want)
 			}
 		}
@@ -78,7 +80,7 @@ func TestUpgradeWithoutWorker(t *testing.T) {
 		r := c.run("apply")
 		t.Log(r.stderr)
 		c.says(r, 0)
-		if got := node("w-2"); got != "v"+version {
+		if got := node("w-2"); got != kubeversion.GitVersion(version) {
 			t.Errorf("w-2: %s", got)
 		}
 		c.want(0, "plan")

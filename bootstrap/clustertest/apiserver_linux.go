@@ -25,6 +25,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // apiServer answers a process's requests to the API server at an address. It stores objects of any kind, and validates nothing.
@@ -96,7 +97,7 @@ func (s apiServer) serve(r *http.Request, body object) (any, error) {
 	case "/readyz", "/metrics", "/apis":
 		return object{}, nil
 	case "/version":
-		return object{"gitVersion": "v" + s.m.programs["kube-apiserver"].version}, nil
+		return object{"gitVersion": kubeversion.GitVersion(s.m.programs["kube-apiserver"].version)}, nil
 	case "/api":
 		return object{"versions": []string{"v1"}}, nil
 	case "/api/v1":

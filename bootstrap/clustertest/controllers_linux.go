@@ -10,6 +10,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // runControllers does the work of kubelets and controllers: Nodes follow their machines, Leases are renewed, and every
@@ -134,7 +135,7 @@ func (w *World) reportNode(c *cluster, m *machine, reports bool) object {
 	boot := text(n, "status", "nodeInfo", "bootID")
 	if reports {
 		boot = m.bootID()
-		if ready, version = "False", "v"+kubelet.version; m.works("kubelet") {
+		if ready, version = "False", kubeversion.GitVersion(kubelet.version); m.works("kubelet") {
 			ready = "True"
 		}
 		kubelet.registered = true

@@ -109,14 +109,12 @@ func TestPlanOfRotationKeepsNoKeys(t *testing.T) {
 	})
 }
 
-// A cluster that was taken over from kubeadm has cluster-info, although it is not open for joining.
 func TestRotationUpdatesClusterInfo(t *testing.T) {
 	t.Parallel()
 	const key = "configmaps/kube-public/cluster-info"
 	own := declare("cp-1")
 	Test(t, func(t *testing.T, w *World) {
 		own.create(t, w)
-		w.edit("cp-1", func(*machine) { w.live().put(key, object{"data": object{"kubeconfig": "of kubeadm"}}) })
 		succeed(t, w, withOutage(own.rotateKeys(t, w)))
 		succeed(t, w, withOutage(own.finishRotation(t, w)))
 		w.edit("cp-1", func(m *machine) {

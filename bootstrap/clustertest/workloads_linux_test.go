@@ -156,7 +156,9 @@ func TestBudgetOfAnOperatorAllowsAnUpgrade(t *testing.T) {
 	from, to := upgradeFiles("cp-1 w-1 w-2")
 	Test(t, func(t *testing.T, w *World) {
 		from.create(t, w)
-		w.edit("w-1", func(*machine) {
+		w.edit("w-1", func(m *machine) {
+			ready := object{"status": object{"conditions": []object{{"type": "Ready", "status": "True"}}}}
+			w.live().put(podKey(m), merge(w.live().store.objects[podKey(m)], ready))
 			w.live().put("poddisruptionbudgets/default/primary", object{
 				"spec":   object{"minAvailable": 1, "selector": object{}},
 				"status": object{"expectedPods": 1, "desiredHealthy": 1, "currentHealthy": 1},

@@ -79,7 +79,7 @@ func TestEveryCommandIsClassified(t *testing.T) {
 const readOnlyMachine = `root=%q
 case "$SSH_ORIGINAL_COMMAND" in
 *slipway-fetch*) eval "$(printf %%s "$SSH_ORIGINAL_COMMAND" | sed "s#/etc/kubernetes#$root&#g; s#/var/lib/slipway#$root&#g")" ;;
-*"exec test -x /var/lib/slipway/bin/slipway-"????????????????\') exit 1 ;;
+*"exec test -x /var/lib/slipway/bin/slipway-"????????????????" -a -s "*-????????????????\') exit 1 ;;
 *"kill -s "*SLIPWAY_RUN*) ;; # ends a request that is no longer needed
 *) echo "$SSH_ORIGINAL_COMMAND" >>"$root/refused"; exit 1 ;;
 esac

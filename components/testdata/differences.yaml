@@ -185,6 +185,8 @@
   - what: etcd is version 3.6. Before it starts, our code checks that the member still has its data
     why: A member with an unmounted disk would start empty, and lose writes
     keys: ['etcd container.(env\[SLIPWAY_ETCD_MARK\].*|volumeMounts\[.*/etcd-mark-.*\])', 'etcd --initial-cluster-(state|token)']
+  - what: The programs of Kubernetes report a version such as `v1.37.3+slipway`
+    why: They are not upstream's builds
   - what: etcd drops lines of its log once a megabyte is unread
     why: It would hang with containerd
   - what: Our code runs in the process of kube-proxy, and starts it again if another program removes its rules

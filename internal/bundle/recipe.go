@@ -163,7 +163,7 @@ func kubePart(v programVersions, released string) compile.Part {
 	var flags []string
 	for _, pkg := range []string{"k8s.io/client-go/pkg/version", "k8s.io/component-base/version"} {
 		flags = append(flags,
-			"-X "+pkg+".gitVersion=v"+v["kube"],
+			"-X "+pkg+".gitVersion="+kubeversion.GitVersion(v["kube"]),
 			"-X "+pkg+".gitMajor="+fields[0],
 			"-X "+pkg+".gitMinor="+fields[1],
 			"-X "+pkg+".gitCommit=",

@@ -10,7 +10,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
@@ -194,7 +193,7 @@ func openSnapshot(f *os.File, name string, largest int64) (_ *source, err error)
 			s.kubernetes = v
 		}
 	}
-	s.kubernetes = strings.TrimPrefix(s.kubernetes, "v")
+	s.kubernetes = kubeversion.FromGitVersion(s.kubernetes)
 	return s, nil
 }
 

@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -370,7 +369,7 @@ func (u *Upgrade) planWorker(ctx context.Context, p *Plan) error {
 	if err != nil {
 		return fmt.Errorf("read this machine's Node: %w", err)
 	}
-	from := strings.TrimPrefix(live.Status.NodeInfo.KubeletVersion, "v")
+	from := kubeversion.FromGitVersion(live.Status.NodeInfo.KubeletVersion)
 	progress.Version = u.fleet.Cluster.Kubernetes
 	if u.declared == nil && !kubeversion.Older(from, progress.Version) {
 		progress.Finished = true

@@ -24,6 +24,7 @@ import (
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
@@ -85,7 +86,7 @@ func ObserveNodes(ctx context.Context, f *fleet.Fleet) (nodes Nodes, err error) 
 		if kube.NotReadyReason(&n) == "" {
 			nodes.Ready = append(nodes.Ready, n.Name)
 		}
-		if v := n.Status.NodeInfo.KubeletVersion; v != "" && v != "v"+f.Cluster.Kubernetes {
+		if v := kubeversion.FromGitVersion(n.Status.NodeInfo.KubeletVersion); v != "" && v != f.Cluster.Kubernetes {
 			nodes.OtherVersion = append(nodes.OtherVersion, n.Name)
 		}
 		if kube.IsCordonedBySlipway(&n) {

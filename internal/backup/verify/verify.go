@@ -22,6 +22,7 @@ import (
 	"github.com/slipway/slipway/internal/bundle/release"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -208,7 +209,8 @@ func (r *run) link(ctx context.Context) (why, err error) {
 		return nil, fmt.Errorf("%s kube-apiserver --version: %w", filepath.Join(r.Programs, "kube"), err)
 	}
 	want := r.report.Manifest.Versions.Kubernetes
-	if r.version = strings.TrimSpace(strings.TrimPrefix(string(said), "Kubernetes v")); !r.fits(r.version) {
+	r.version = kubeversion.FromGitVersion(strings.TrimSpace(strings.TrimPrefix(string(said), "Kubernetes ")))
+	if !r.fits(r.version) {
 		return fmt.Errorf("the programs in %s are of Kubernetes %s, and the backup of %s", r.Programs, r.version, want), nil
 	}
 	return nil, nil

@@ -34,6 +34,7 @@ import (
 	"k8s.io/client-go/util/cert"
 
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // FieldManager is the server-side apply field manager for Slipway's own objects.
@@ -147,7 +148,7 @@ func ConnectWithKubeconfig(path string) (*Client, error) {
 	return client, nil
 }
 
-// Version returns the API server's version, without "v". Any authenticated user may read it.
+// Version returns the API server's version, such as 1.30.2. Any authenticated user may read it.
 func (c *Client) Version(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -159,7 +160,7 @@ func (c *Client) Version(ctx context.Context) (string, error) {
 	if err := json.Unmarshal(text, &info); err != nil {
 		return "", fmt.Errorf("ask %s for its version: %w", c.server, err)
 	}
-	return strings.TrimPrefix(info.GitVersion, "v"), nil
+	return kubeversion.FromGitVersion(info.GitVersion), nil
 }
 
 // ClockSkew returns how far the API server's clock is ahead of this computer's, to about a second.

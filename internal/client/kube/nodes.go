@@ -16,6 +16,7 @@ import (
 
 	"github.com/slipway/slipway/distro/kube/nodesummary"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // NodeSummary holds the name, the address and the roles of a Node.
@@ -137,7 +138,7 @@ func (o *Overview) NodeInfo() []NodeInfo {
 func info(n *corev1.Node, pods int) NodeInfo {
 	i := NodeInfo{
 		Name: n.Name, NotReady: NotReadyReason(n), Cordoned: n.Spec.Unschedulable, Pods: pods,
-		Version: strings.TrimPrefix(n.Status.NodeInfo.KubeletVersion, "v"),
+		Version: kubeversion.FromGitVersion(n.Status.NodeInfo.KubeletVersion),
 		Runtime: strings.Replace(n.Status.NodeInfo.ContainerRuntimeVersion, "://", " ", 1),
 		OS:      n.Status.NodeInfo.OSImage, Kernel: n.Status.NodeInfo.KernelVersion,
 	}
@@ -165,7 +166,7 @@ func (o *Overview) Leader(name string) string {
 	return ""
 }
 
-// KubeletVersions returns the kubelet version of each node, without "v", by node name.
+// KubeletVersions returns the kubelet version of each node, such as 1.30.2, by node name.
 func (c *Client) KubeletVersions(ctx context.Context) (map[string]string, error) {
 	nodes, err := c.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -173,7 +174,7 @@ func (c *Client) KubeletVersions(ctx context.Context) (map[string]string, error)
 	}
 	out := map[string]string{}
 	for _, n := range nodes.Items {
-		out[n.Name] = strings.TrimPrefix(n.Status.NodeInfo.KubeletVersion, "v")
+		out[n.Name] = kubeversion.FromGitVersion(n.Status.NodeInfo.KubeletVersion)
 	}
 	return out, nil
 }
@@ -253,8 +254,8 @@ func (c *Client) CheckNodeVersion(ctx context.Context, name, version string) err
 	if err != nil {
 		return err
 	}
-	if got := n.Status.NodeInfo.KubeletVersion; got != "v"+version {
-		return fmt.Errorf("its kubelet is of %s, not v%s", got, version)
+	if got := kubeversion.FromGitVersion(n.Status.NodeInfo.KubeletVersion); got != version {
+		return fmt.Errorf("its kubelet is of v%s, not v%s", got, version)
 	}
 	if why := NotReadyReason(n); why != "" {
 		return fmt.Errorf("it is not Ready: %s", why)

@@ -162,6 +162,18 @@ func Plain(version string) string {
 	return fmt.Sprintf("%d.%d.%d", n[0], n[1], n[2])
 }
 
+// buildSuffix marks the programs of Kubernetes that Slipway has compiled. It is build metadata, which does not change
+// the order of versions: https://semver.org/#spec-item-10
+const buildSuffix = "+slipway"
+
+// GitVersion returns what Slipway's build of a version reports: v1.30.2+slipway for 1.30.2.
+func GitVersion(version string) string { return "v" + version + buildSuffix }
+
+// FromGitVersion returns 1.30.2 for both v1.30.2+slipway and v1.30.2. Any other suffix stays.
+func FromGitVersion(text string) string {
+	return strings.TrimSuffix(strings.TrimPrefix(text, "v"), buildSuffix)
+}
+
 // Valid reports whether text is exactly three numbers, such as "1.30.2", with no "v" and no suffix. A valid version is
 // safe in a file name.
 func Valid(text string) bool { return text != "" && text == Plain(text) }

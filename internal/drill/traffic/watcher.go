@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -20,6 +19,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/drill/report"
 )
 
@@ -243,7 +243,7 @@ func followNodes(ctx context.Context, client kubernetes.Interface, rec *report.R
 }
 
 func noteNode(rec *report.Recorder, n *corev1.Node) {
-	rec.RecordChange(report.KubeletVersion, n.Name, strings.TrimPrefix(n.Status.NodeInfo.KubeletVersion, "v"))
+	rec.RecordChange(report.KubeletVersion, n.Name, kubeversion.FromGitVersion(n.Status.NodeInfo.KubeletVersion))
 	cordoned := "no"
 	if n.Spec.Unschedulable {
 		cordoned = "yes"

@@ -4,7 +4,6 @@
 # the API servers answer requests without credentials only for their health and for cluster-info, write an audit log, and have the admission plugin NodeRestriction
 # kube-apiserver.pod.resources: cp-1, cp-2, cp-3: resources.requests.cpu is "900m" (Slipway's pod takes the place of this one)
 # the Leases of the controller manager and the scheduler last 30 seconds instead of 15, unless you have set their timing
-# the cluster's DNS is not as kubeadm makes it. It stays as it is, and is yours to look after. Without dns { enabled = false }, plan lists what Slipway's CoreDNS would change
 # cp-1, cp-2, cp-3: Slipway registers the node, issues and renews its certificates, and restricts the kubelet's own server, so these fields change: address, enableProfilingHandler, failCgroupV1, registerWithTaints, tlsCertFile, tlsCipherSuites, tlsMinVersion, tlsPrivateKeyFile
 # w-1: Slipway registers the node, issues and renews its certificates, and restricts the kubelet's own server, so these fields change: address, enableProfilingHandler, failCgroupV1, registerWithTaints, rotateCertificates, serverTLSBootstrap, tlsCipherSuites, tlsMinVersion
 cluster "kubernetes" {
@@ -25,10 +24,6 @@ network {
   node_ports   = "30000-31000"
   policies     = true
   external_ips = true
-}
-
-dns {
-  enabled = false
 }
 
 pki {

@@ -2,7 +2,6 @@
 # pods can send only from their own addresses, unless you write network { policies = false }
 # the API servers answer requests without credentials only for their health and for cluster-info, write an audit log, and have the admission plugin NodeRestriction
 # the Leases of the controller manager and the scheduler last 30 seconds instead of 15, unless you have set their timing
-# the cluster's DNS is not as kubeadm makes it. It stays as it is, and is yours to look after. Without dns { enabled = false }, plan lists what Slipway's CoreDNS would change
 # cp-1: Slipway registers the node, issues and renews its certificates, and restricts the kubelet's own server, so these fields change: address, enableProfilingHandler, failCgroupV1, registerWithTaints, rotateCertificates, tlsCertFile, tlsCipherSuites, tlsMinVersion, tlsPrivateKeyFile
 # w-1, w-2, w-3: Slipway registers the node, issues and renews its certificates, and restricts the kubelet's own server, so these fields change: address, enableProfilingHandler, failCgroupV1, registerWithTaints, serverTLSBootstrap, tlsCipherSuites, tlsMinVersion
 cluster "kubernetes" {
@@ -18,10 +17,6 @@ network {
   dns          = "cluster.local"
   policies     = true
   external_ips = true
-}
-
-dns {
-  enabled = false
 }
 
 pki {
