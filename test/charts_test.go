@@ -177,6 +177,29 @@ func TestCharts(t *testing.T) {
 		}
 		c.want(0, "plan")
 	})
+	c.part("unchanged charts are not rendered", func(*testing.T) { c.plansManyReleases() })
+}
+
+// plansManyReleases adds 19 releases, and logs what they cost an empty plan.
+func (c *chartCluster) plansManyReleases() {
+	c.put("plain/templates/alarm.yaml", `{{ if lookup "v1" "ConfigMap" "default" "alarm" }}{{ fail "rendered" }}{{ end }}`)
+	c.must("apply")
+	before := c.run("plan")
+	c.says(before, 0)
+	for i := range 19 {
+		const block = "chart \"many-%d\" {\nsource = \"plain\"\nnamespace = \"default\"\nvalues = { replicaCount = 0 }\n}\n"
+		c.put("cluster.hcl", c.readFile("cluster.hcl")+fmt.Sprintf(block, i))
+	}
+	c.must("apply")
+	c.kubectl("create", "configmap", "alarm")
+	after := c.run("plan")
+	c.says(after, 0)
+	c.t.Logf("an empty plan took %.1f s, and %.1f s with 19 more releases", before.took.Seconds(), after.took.Seconds())
+
+	c.replaceIn(c.file, "replicaCount = 0", "replicaCount = 1")
+	if changed := c.run("plan"); !strings.Contains(changed.stderr, "alarm.yaml") {
+		c.t.Errorf("a changed chart was not rendered: exit %d\n%s%s", changed.code, changed.stdout, changed.stderr)
+	}
 }
 
 // installsDriver installs and removes a chart with a privileged DaemonSet.
