@@ -197,9 +197,7 @@ func (c *chartCluster) plansManyReleases() {
 	c.t.Logf("an empty plan took %.1f s, and %.1f s with 19 more releases", before.took.Seconds(), after.took.Seconds())
 
 	c.replaceIn(c.file, "replicaCount = 0", "replicaCount = 1")
-	if changed := c.run("plan"); !strings.Contains(changed.stderr, "alarm.yaml") {
-		c.t.Errorf("a changed chart was not rendered: exit %d\n%s%s", changed.code, changed.stdout, changed.stderr)
-	}
+	c.says(c.run("plan"), 2, "templates/alarm.yaml") // a changed chart is rendered
 }
 
 // installsDriver installs and removes a chart with a privileged DaemonSet.
