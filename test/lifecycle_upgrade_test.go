@@ -80,7 +80,7 @@ func (l *lifecycle) allRun(version string) {
 	l.t.Helper()
 	l.becomesReady(lifecycleNodes...)
 	nodes := l.kubectl("get", "nodes", "--no-headers")
-	if strings.Count(nodes, " v"+version+"\n") != len(lifecycleNodes) || strings.Contains(nodes, "SchedulingDisabled") {
+	if strings.Count(nodes, kubeversion.GitVersion(version)) != len(lifecycleNodes) || strings.Contains(nodes, "SchedulingDisabled") {
 		l.t.Errorf("not all nodes run %s and take pods:\n%s", version, nodes)
 	}
 	for _, m := range []string{"cp-1", "cp-2", "cp-3"} {
