@@ -80,11 +80,11 @@ func (l *lifecycle) allRun(version string) {
 	l.t.Helper()
 	l.becomesReady(lifecycleNodes...)
 	nodes := l.kubectl("get", "nodes", "--no-headers")
-	if strings.Count(nodes, kubeversion.GitVersion(version)) != len(lifecycleNodes) || strings.Contains(nodes, "SchedulingDisabled") {
+	if strings.Count(nodes, " "+kubeversion.GitVersion(version)+"\n") != len(lifecycleNodes) || strings.Contains(nodes, "SchedulingDisabled") {
 		l.t.Errorf("not all nodes run %s and take pods:\n%s", version, nodes)
 	}
 	for _, m := range []string{"cp-1", "cp-2", "cp-3"} {
-		l.says(result{stdout: l.kubectl("--server", "https://"+l.at(m)+":6443", "get", "--raw", "/version")}, 0, kubeversion.GitVersion(version))
+		l.says(result{stdout: l.kubectl("--server", "https://"+l.at(m)+":6443", "get", "--raw", "/version")}, 0, `"`+kubeversion.GitVersion(version)+`"`)
 	}
 }
 

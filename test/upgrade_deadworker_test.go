@@ -62,8 +62,9 @@ func TestUpgradeWithoutWorker(t *testing.T) {
 		if seen, err := os.ReadFile(filepath.Join(c.dir, "seen")); err != nil || string(seen) != strings.Repeat("3\n", 5) {
 			t.Errorf("the check has seen %q Ready pods: %v", seen, err)
 		}
-		for name, want := range map[string]string{"cp-1": version, "w-1": version, "w-2": kubernetesVersion() + " true"} {
-			if got := node(name); got != kubeversion.GitVersion(want) {
+		old, upgraded := kubeversion.GitVersion(kubernetesVersion()), kubeversion.GitVersion(version)
+		for name, want := range map[string]string{"cp-1": upgraded, "w-1": upgraded, "w-2": old + " true"} {
+			if got := node(name); got != want {
 				t.Errorf("%s: %s, want %s", name, got, want)
 			}
 		}
