@@ -17,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/slipway/slipway/components"
@@ -151,6 +152,9 @@ func (s *session) runAgent(ctx context.Context, args []string, in []byte) ([]byt
 	case "etcd-origin":
 		answer = node.EtcdOrigin{ID: m.data.origin, HasData: m.data != etcdData{}, Running: m.has("etcd")}
 	case "etcd-check":
+		if m.data.unexaminable {
+			return nil, syscall.EIO
+		}
 		answer = s.w.checkData(m.data)
 	case "etcd-snapshot", "etcd-salvage":
 		if m.data.damaged {

@@ -169,7 +169,8 @@ type etcdData struct {
 	member uint64 // 0 until etcd has started from it
 	store  *store
 
-	damaged bool // etcd cannot start from it
+	damaged      bool // etcd cannot start from it
+	unexaminable bool // the check of it fails
 }
 
 var errDamaged = errors.New("etcd ends and says: the database is damaged")

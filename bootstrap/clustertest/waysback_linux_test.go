@@ -125,12 +125,18 @@ func TestRestoreFindsAControlPlaneInTheBackup(t *testing.T) {
 	t.Parallel()
 	own, colleague := declare("cp-1 w-1"), declare("cp-1 cp-2 cp-3 w-1")
 	colleague.operator = "colleague"
-	Test(t, func(t *testing.T, w *World) {
-		own.create(t, w)
-		succeed(t, w, colleague.apply(t, w))
-		succeed(t, w, colleague.backup(t, w))
-		w.Kill("cp-1")
-		w.Kill("cp-2")
-		refuse(t, w, restoreCommand(t, w, own.version, "cp-4 w-1", "--gone cp-1,cp-2 --accept replace-original"), "cp-3 (10.0.0.13) is not in the file")
-	})
+	for _, isUnexaminable := range []bool{false, true} {
+		Test(t, func(t *testing.T, w *World) {
+			own.create(t, w)
+			succeed(t, w, colleague.apply(t, w))
+			succeed(t, w, colleague.backup(t, w))
+			w.Kill("cp-1")
+			w.Kill("cp-2")
+			if isUnexaminable {
+				w.DeleteManifest("cp-3", "etcd") // a member that answers needs no check
+				w.edit("cp-3", func(m *machine) { m.data.unexaminable = true })
+			}
+			refuse(t, w, restoreCommand(t, w, own.version, "cp-4 w-1", "--gone cp-1,cp-2 --accept replace-original"), "cp-3 (10.0.0.13) is not in the file")
+		})
+	}
 }

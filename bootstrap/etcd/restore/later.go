@@ -29,8 +29,13 @@ func (r *Restore) laterDataRisks(ctx context.Context) (risks []plan.Risk, _ erro
 	if r.options.DropLater || r.copyOf != "" || !r.journal.Begun.IsZero() {
 		return nil, nil
 	}
-	if slices.ContainsFunc(r.fleet.ControlPlanes(), func(m *fleet.Machine) bool { return r.hasIntactData(ctx, m) }) {
-		return nil, nil
+	for _, m := range r.fleet.ControlPlanes() {
+		isIntact, err := r.hasIntactData(ctx, m)
+		if err != nil { // a restore must work without this machine's data
+			fleet.Warn(r.fleet.Sink, err.Error())
+		} else if isIntact {
+			return nil, nil
+		}
 	}
 	for _, m := range r.fleet.Former {
 		if !r.isForgotten(m) {
@@ -39,7 +44,11 @@ func (r *Restore) laterDataRisks(ctx context.Context) (risks []plan.Risk, _ erro
 		if err := m.GatherFacts(ctx); err != nil {
 			return nil, fleet.NodeError(m.Node.Name, err)
 		}
-		if r.hasIntactData(ctx, m) {
+		isIntact, err := r.hasIntactData(ctx, m)
+		if err != nil {
+			fleet.Warn(r.fleet.Sink, err.Error())
+		}
+		if isIntact || err != nil { // data that cannot be examined may be intact
 			risks = append(risks, plan.Risk{Name: plan.OlderBackup, Subjects: []string{m.Node.Name},
 				Text:   nameAndAddress(m) + " is not in the file, and still has the cluster's data. What was written after the backup is lost",
 				Remedy: "to keep that data, " + remedy.Declare(m.Node.Name) + ", and run `slipway apply`" + anyway})
@@ -54,17 +63,14 @@ func (r *Restore) laterDataRisks(ctx context.Context) (risks []plan.Risk, _ erro
 	return risks, err
 }
 
-// hasIntactData reports whether m has data of the cluster from which etcd can start. It needs m's facts. Data that
-// cannot be examined is a warning, and counts as damaged.
-func (r *Restore) hasIntactData(ctx context.Context, m *fleet.Machine) bool {
+// hasIntactData reports whether m has data of the cluster from which etcd can start. It needs m's facts. It fails if
+// the data cannot be examined.
+func (r *Restore) hasIntactData(ctx context.Context, m *fleet.Machine) (bool, error) {
 	if m.Facts.Cluster != r.fleet.Certs.ClusterID() || m.Facts.EtcdData != node.EtcdDataPresent {
-		return false
+		return false, nil
 	}
 	damage, err := quorum.FindDamage(ctx, r.fleet, m)
-	if err != nil {
-		fleet.Warn(r.fleet.Sink, err.Error())
-	}
-	return err == nil && damage == ""
+	return err == nil && damage == "", err
 }
 
 // isForgotten reports whether the former machine is a control plane that answers, and that the state directory does not
