@@ -131,7 +131,7 @@ lint: $(LINT)
 	$(LINT) run ./...
 
 DISTRO_TESTS := "addons ./..." "addons/rmtree ./..." "etcd ./..." "pause ./..." \
-                "$(KUBE_MODULE) ./approver ./bmc ./cloud ./configcheck ./issued ./lost ./flannel ./metrics ./netdump ./nodesummary ./policy ./proxyrules ./repair ./subnetlease"
+                "$(KUBE_MODULE) ./approver ./bmc ./cloud ./configcheck ./issued ./lost ./metrics ./netdump ./nodesummary ./podnetwork ./policy ./proxyrules ./repair ./subnetlease"
 
 # Many tests mostly wait, so more packages run at once than there are processors.
 GO_TEST := $(ROOMY) go test -vet=off -p $$(($$(nproc) + 1)) -timeout 20m

@@ -73,7 +73,7 @@ func (in *Input) containerd(n config.Node) ([]node.Resource, error) {
 // cniPlugins returns the standard CNI plugins. Others may write their own over them, except over those that Slipway's
 // pod network uses.
 func (in *Input) cniPlugins() (out []node.Resource, err error) {
-	isOurs := in.Cluster.Network.HasFlannel()
+	isOurs := in.Cluster.Network.HasOwnPlugin()
 	if isOurs {
 		out = append(out, sharedDir(layout.PodNetworks))
 	}

@@ -86,7 +86,7 @@ func flows(c *config.Cluster) []node.Flow {
 				restricted("VRRP", "vrrp", nil, node.Balancers, node.Balancers))
 		}
 	}
-	if c.Network.HasFlannel() {
+	if c.Network.HasOwnPlugin() {
 		// Also with host-gw: a change of the backend needs the tunnel until the last node has followed.
 		vxlan := restricted("VXLAN", "udp", []int{layout.VXLANPort}, node.Nodes, node.Nodes)
 		vxlan.AnyAddress, vxlan.Optional = true, c.Network.Backend != "vxlan"

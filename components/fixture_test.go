@@ -88,7 +88,7 @@ func payload() Payload {
 		p.Binaries[name] = node.Binary{SHA256: blob(name).Digest[7:], Size: 1000,
 			In: &node.ImageFile{Ref: "slipway.local/" + image + ":v1", Path: "/usr/local/bin/" + image}}
 	}
-	for _, name := range []string{"kube", "kube-proxy", "etcd", "pause", "flannel", "coredns", "metrics-server", "local-path-provisioner", "metallb", "loadbalancer"} {
+	for _, name := range []string{"kube", "kube-proxy", "etcd", "pause", "slipway-network", "coredns", "metrics-server", "local-path-provisioner", "metallb", "loadbalancer"} {
 		p.Images[name] = node.Image{
 			Ref: "slipway.local/" + name + ":v1", Manifest: blob(name + " manifest"),
 			Blobs: []node.Blob{blob(name + " config"), blob(name + " layer")},

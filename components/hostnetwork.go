@@ -80,15 +80,15 @@ func service(name string, data map[string]any, restartOn []node.ResourceID) ([]n
 }
 
 // netfilterTools gives a machine the nft or iptables that the CNI plugin portmap calls, if it lacks that. Scripts of
-// these names run the programs in the image of flannel or kube-proxy, with that image's libraries.
+// these names run the programs in the image of slipway-network or kube-proxy, with that image's libraries.
 func (in *Input) netfilterTools(n config.Node) ([]node.Resource, error) {
 	network := in.Cluster.Network
 	name, tool := "kube-proxy", "nft" // by default, portmap uses whichever there is
 	commands := [][2]string{{"nft", "/usr/sbin/nft"}}
-	if network.HasFlannel() {
-		name = "flannel"
+	if network.HasOwnPlugin() {
+		name = "slipway-network"
 	}
-	if network.HasFlannel() && network.Proxy != "nftables" {
+	if network.HasOwnPlugin() && network.Proxy != "nftables" {
 		tool = "iptables"
 		commands = [][2]string{{tool, "/usr/sbin/xtables-nft-multi iptables"}, {"ip6tables", "/usr/sbin/xtables-nft-multi ip6tables"}}
 	}

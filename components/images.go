@@ -35,8 +35,8 @@ func (in *Input) lateImages(n config.Node) ([]node.Resource, error) {
 // clusterImages are what the cluster's own DaemonSets and Deployments run, on any node.
 func (in *Input) clusterImages() []string {
 	names := []string{"coredns", "local-path-provisioner", "metrics-server"}
-	if in.Cluster.Network.HasFlannel() {
-		names = append(names, "flannel")
+	if in.Cluster.Network.HasOwnPlugin() {
+		names = append(names, "slipway-network")
 	}
 	if in.Cluster.Network.HasProxy() {
 		names = append(names, "kube-proxy")

@@ -19,7 +19,7 @@ import (
 
 // frequentPings makes client-go notice a dead connection within 7 seconds, and not within 45. A move of the shared
 // address closes no connection. Until kube-proxy notices it, Services send requests to pods that have ended. Until
-// flannel does, it has no route to a node that is new or has moved.
+// slipway-network does, it has no route to a node that is new or has moved.
 var frequentPings = []corev1.EnvVar{
 	{Name: "HTTP2_READ_IDLE_TIMEOUT_SECONDS", Value: "2"}, {Name: "HTTP2_PING_TIMEOUT_SECONDS", Value: "5"},
 }

@@ -91,14 +91,14 @@ func confineMirrorPods() admissionPolicy {
 	}
 }
 
-// confineFlannel lets each flannel pod change only its own Node, and none of its labels.
-func confineFlannel() admissionPolicy {
+// confinePodNetwork lets each slipway-network pod change only its own Node, and none of its labels.
+func confinePodNetwork() admissionPolicy {
 	return admissionPolicy{
-		name: "slipway-flannel", resources: []string{"nodes/status"}, operations: []admission.OperationType{admission.Update},
-		appliesIf: fromServiceAccount(metav1.NamespaceSystem, "flannel"),
+		name: "slipway-network", resources: []string{"nodes/status"}, operations: []admission.OperationType{admission.Update},
+		appliesIf: fromServiceAccount(metav1.NamespaceSystem, "slipway-network"),
 		rules: []admission.Validation{
-			require("flannel may change only its own node", `object.metadata.name in request.userInfo.extra["authentication.kubernetes.io/node-name"]`),
-			require("flannel may not change labels", `object.metadata.?labels == oldObject.metadata.?labels`),
+			require("slipway-network may change only its own node", `object.metadata.name in request.userInfo.extra["authentication.kubernetes.io/node-name"]`),
+			require("slipway-network may not change labels", `object.metadata.?labels == oldObject.metadata.?labels`),
 		},
 	}
 }

@@ -224,8 +224,8 @@ func image(name string) func(*testing.T, *Input) {
 // TestOnlyWhatARoleNeeds: a machine gets no image and no program that it does not run.
 func TestOnlyWhatARoleNeeds(t *testing.T) {
 	for name, want := range map[string][]string{
-		"cp-1": {"coredns", "etcd", "flannel", "kube", "kube-proxy", "local-path-provisioner", "metrics-server", "pause"},
-		"w-1":  {"coredns", "flannel", "kube", "kube-proxy", "local-path-provisioner", "metrics-server", "pause"},
+		"cp-1": {"coredns", "etcd", "kube", "kube-proxy", "local-path-provisioner", "metrics-server", "pause", "slipway-network"},
+		"w-1":  {"coredns", "kube", "kube-proxy", "local-path-provisioner", "metrics-server", "pause", "slipway-network"},
 		"lb-1": {"kube", "loadbalancer", "pause"},
 	} {
 		in := load(t, "balancer-nodes")

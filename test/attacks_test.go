@@ -29,7 +29,7 @@ func TestAttacks(t *testing.T) {
 	}{
 		{"a worker takes the tunnel MAC of another node", c.stealTunnelMAC},
 		{"a Node takes the address of a control plane as its pod range", func() bool { return c.stealAddress(c.asKubelet("w-9")) }},
-		{"flannel routes to such a Node, if no policy stops it", func() bool { return c.stealAddress(c.as("")) }},
+		{"slipway-network routes to such a Node, if no policy stops it", func() bool { return c.stealAddress(c.as("")) }},
 		{"a worker joins the DNS Service", c.joinDNS},
 		{"a tenant blocks SSH", c.blockSSH},
 		{"the provisioner reads the CA key", func() bool { return c.readCAKey(c.asProvisioner(), "slipway-volumes") }},
@@ -114,13 +114,13 @@ func (c *cluster) accepted(r request) bool {
 	return err == nil
 }
 
-func (c *cluster) restartFlannel(node string) {
-	c.kubectl("delete", "pods", "-n", "kube-system", "-l", "k8s-app=flannel", "--field-selector", "spec.nodeName="+node)
+func (c *cluster) restartPodNetwork(node string) {
+	c.kubectl("delete", "pods", "-n", "kube-system", "-l", "k8s-app=slipway-network", "--field-selector", "spec.nodeName="+node)
 	c.becomesReady("cp-1", "cp-2", "cp-3", "w-1", "w-2")
 }
 
 // stealTunnelMAC lets w-1 announce the MAC of cp-3, and reports whether a pod on cp-2 loses its way to one there:
-// at once, after flannel has restarted, or after w-1 has given the MAC up.
+// at once, after slipway-network has restarted, or after w-1 has given the MAC up.
 func (c *cluster) stealTunnelMAC() bool {
 	const key = "flannel.alpha.coreos.com/backend-data"
 	data := func(node string) string {
@@ -140,7 +140,7 @@ func (c *cluster) stealTunnelMAC() bool {
 	own := data("w-1")
 	announce(data("cp-3"))
 	atOnce := lost()
-	c.restartFlannel("cp-2")
+	c.restartPodNetwork("cp-2")
 	restarted := lost()
 	announce(own)
 	withdrawn := lost()
@@ -217,6 +217,6 @@ func (c *cluster) claimOnControlPlane() bool {
 // dropTaints reports whether w-1 can give its Node an owner that does not exist. The garbage collector would then delete
 // the Node, which would come back without its taints.
 func (c *cluster) dropTaints() bool {
-	return c.accepted(request{c.asFlannel("w-1"), "PATCH", "nodes/w-1/status",
+	return c.accepted(request{c.asPodNetwork("w-1"), "PATCH", "nodes/w-1/status",
 		`{metadata: {ownerReferences: [{apiVersion: v1, kind: Namespace, name: gone, uid: "1"}]}}`})
 }

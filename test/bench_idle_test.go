@@ -118,7 +118,7 @@ func (c *cluster) toldByTop() map[string]int {
 			c.t.Fatalf("kubectl top pods: %q: %v", line, err)
 		}
 		name := fields[0]
-		for _, program := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "etcd", "haproxy", "keepalived", "flannel", "coredns", "metrics-server"} {
+		for _, program := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "etcd", "haproxy", "keepalived", "slipway-network", "coredns", "metrics-server"} {
 			if strings.HasPrefix(name, program+"-") {
 				out[program] += milli
 			}

@@ -63,7 +63,7 @@ func (k *kubeadmSide) addons() (string, error) {
 	}
 	var out strings.Builder
 	for _, o := range objects {
-		if !strings.Contains(o.GetName(), "flannel") && !strings.Contains(o.GetName(), "metrics") {
+		if !strings.Contains(o.GetName(), "slipway-network") && !strings.Contains(o.GetName(), "metrics") {
 			continue
 		}
 		if o.GetKind() == "Deployment" {

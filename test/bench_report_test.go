@@ -65,7 +65,7 @@ When each thing that slipway waits for came true, in seconds after the start of 
 kubeadm is scripted over OpenSSH with everything at once that can be: after init, all further control
 planes, all workers and the addons. Its machines get slipway's settings of containerd, slipway's
 HAProxy and keepalived (on port 8443, since kubeadm's API servers take 6443 on all addresses) and
-slipway's manifests of flannel and metrics-server; CoreDNS and kube-proxy are set up by kubeadm itself.
+slipway's manifests of slipway-network and metrics-server; CoreDNS and kube-proxy are set up by kubeadm itself.
 
 ## What the time is spent on
 

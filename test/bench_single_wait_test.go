@@ -79,7 +79,7 @@ Goal: no slower than kubeadm from bare host to Ready: {{if .Met}}met{{else}}**mi
 |---|---|---|---|
 {{range .Stages}}| {{.Name}} | {{seconds .Time}} | {{percent .Busy}} | {{.Note}} |
 {{end}}{{end}}
-kubeadm's machine gets slipway's settings of containerd and slipway's manifests of flannel and metrics-server; CoreDNS and
+kubeadm's machine gets slipway's settings of containerd and slipway's manifests of slipway-network and metrics-server; CoreDNS and
 kube-proxy are set up by kubeadm itself.
 `
 

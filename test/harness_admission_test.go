@@ -58,12 +58,12 @@ func (c *cluster) asKubelet(node string) *kubernetes.Clientset {
 	return c.as("system:node:"+node, "system:nodes")
 }
 
-// asFlannel returns a client with a token of the flannel pod on that node.
-func (c *cluster) asFlannel(node string) *kubernetes.Clientset {
-	pod := c.kubectl("get", "pods", "-n", "kube-system", "-l", "k8s-app=flannel", "--field-selector", "spec.nodeName="+node, "-o", "jsonpath={.items[0].metadata.name}")
+// asPodNetwork returns a client with a token of the slipway-network pod on that node.
+func (c *cluster) asPodNetwork(node string) *kubernetes.Clientset {
+	pod := c.kubectl("get", "pods", "-n", "kube-system", "-l", "k8s-app=slipway-network", "--field-selector", "spec.nodeName="+node, "-o", "jsonpath={.items[0].metadata.name}")
 	config := rest.AnonymousClientConfig(c.config())
 	config.Timeout = time.Minute
-	config.BearerToken = strings.TrimSpace(c.kubectl("create", "token", "flannel", "-n", "kube-system", "--bound-object-kind", "Pod", "--bound-object-name", pod))
+	config.BearerToken = strings.TrimSpace(c.kubectl("create", "token", "slipway-network", "-n", "kube-system", "--bound-object-kind", "Pod", "--bound-object-name", pod))
 	return kubernetes.NewForConfigOrDie(config)
 }
 
@@ -80,10 +80,10 @@ func (c *cluster) try(as *kubernetes.Clientset, method, path, body, refusal stri
 	}
 }
 
-// admissionRefusesAttacks needs flannel, the control plane cp-1 with its taint, and the worker w-1.
+// admissionRefusesAttacks needs slipway-network, the control plane cp-1 with its taint, and the worker w-1.
 func (c *cluster) admissionRefusesAttacks() {
 	c.nodesAreConfined()
-	c.flannelIsConfined()
+	c.podNetworkIsConfined()
 	c.provisionerIsConfined()
 }
 
@@ -147,13 +147,13 @@ func mirrorPod(uid, labels string) string {
 		spec: {nodeName: w-1, containers: [{name: c, image: none}]}}`
 }
 
-// flannelIsConfined tries what root on w-1 could do with the token of its flannel pod.
-func (c *cluster) flannelIsConfined() {
-	flannel := c.asFlannel("w-1")
-	c.try(flannel, "PATCH", "nodes/w-1/status", `{metadata: {annotations: {a: b}}}`, "")
-	c.try(flannel, "PATCH", "nodes/cp-1/status", `{metadata: {annotations: {a: b}}}`, "only its own node")
-	c.try(flannel, "PATCH", "nodes/w-1/status", `{metadata: {labels: {a: b}}}`, "may not change labels")
-	c.try(flannel, "PATCH", "nodes/w-1/status", `{metadata: {ownerReferences: [{apiVersion: v1, kind: Namespace, name: gone, uid: "1"}]}}`, "ownerReferences")
+// podNetworkIsConfined tries what root on w-1 could do with the token of its slipway-network pod.
+func (c *cluster) podNetworkIsConfined() {
+	network := c.asPodNetwork("w-1")
+	c.try(network, "PATCH", "nodes/w-1/status", `{metadata: {annotations: {a: b}}}`, "")
+	c.try(network, "PATCH", "nodes/cp-1/status", `{metadata: {annotations: {a: b}}}`, "only its own node")
+	c.try(network, "PATCH", "nodes/w-1/status", `{metadata: {labels: {a: b}}}`, "may not change labels")
+	c.try(network, "PATCH", "nodes/w-1/status", `{metadata: {ownerReferences: [{apiVersion: v1, kind: Namespace, name: gone, uid: "1"}]}}`, "ownerReferences")
 }
 
 // provisionerIsConfined changes one thing at a time in the provisioner's own pod and volume.

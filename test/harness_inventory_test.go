@@ -31,7 +31,7 @@ iptables-legacy-save 2>/dev/null | grep -v '^#'
 echo "== units"
 ls /etc/systemd/system /etc/systemd/system/multi-user.target.wants
 echo "== processes"
-ps -eo comm= | grep -E 'kube|containerd|etcd|haproxy|keepalived|coredns|flannel|pause' | sort
+ps -eo comm= | grep -E 'kube|containerd|etcd|haproxy|keepalived|coredns|slipway-network|pause' | sort
 echo "== parameters"
 sysctl -n net.ipv4.ip_forward net.ipv4.ip_nonlocal_bind
 `

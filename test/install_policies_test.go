@@ -11,7 +11,7 @@ import (
 // enforcerFails follows policiesAreEnforced. Without an enforcer the rules stay and new pods wait, and both the pod and status say why. The apply that
 // brings one names the policies and asks first, as in a cluster that never had one.
 func (c *cluster) enforcerFails(file string) {
-	c.kubectl("-n", "kube-system", "delete", "daemonset", "flannel", "--cascade=foreground")
+	c.kubectl("-n", "kube-system", "delete", "daemonset", "slipway-network", "--cascade=foreground")
 	c.createInShop(c.shopPod("late", "w-1"))
 	c.reachesWeb("friend", true)
 	c.reachesWeb("stranger", false)

@@ -67,7 +67,7 @@ func (b *byHand) controlPlanesJoin() {
 			b.t.Errorf("%s sees %d voters, want 3", m, n)
 		}
 	}
-	// cp-1 began alone, and knows the others from the API. Its flannel may still be reconnecting: each join restarts the
+	// cp-1 began alone, and knows the others from the API. Its slipway-network may still be reconnecting: each join restarts the
 	// load balancer.
 	eventually(b.t, time.Minute, "a healthy status", func() error {
 		out := b.said("cp-1", "status")

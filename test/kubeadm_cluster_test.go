@@ -91,7 +91,7 @@ func (c *cluster) upstreamFlannel(machines []string, endpoint string) {
 	}
 	text := "apiVersion: v1\nkind: Namespace\nmetadata: {name: kube-flannel, labels: {pod-security.kubernetes.io/enforce: privileged}}\n"
 	for _, o := range objects {
-		if !strings.Contains(o.GetName(), "flannel") {
+		if o.GetName() != "slipway-network" || strings.HasPrefix(o.GetKind(), "ValidatingAdmission") {
 			continue
 		}
 		out, err := yaml.Marshal(o.Object)
@@ -100,6 +100,7 @@ func (c *cluster) upstreamFlannel(machines []string, endpoint string) {
 		}
 		text += "---\n" + string(out)
 	}
+	text = strings.ReplaceAll(text, ": slipway-network\n", ": flannel\n")
 	text = strings.NewReplacer("namespace: kube-system", "namespace: kube-flannel", "k8s-app: flannel", "app: flannel",
 		"kind: ConfigMap\nmetadata:\n  name: flannel", "kind: ConfigMap\nmetadata:\n  name: kube-flannel-cfg", "          name: flannel\n        name: config", "          name: kube-flannel-cfg\n        name: config",
 		"- --node-name=", "- --cni-conf-dir=/tmp\n        - --node-name=").Replace(text)

@@ -111,7 +111,7 @@ func replacedObject(id string) bool {
 func rewritten(id string) bool {
 	for _, prefix := range []string{
 		"Node /", "DaemonSet kube-system/kube-proxy", "ConfigMap kube-system/kube-proxy", "ConfigMap kube-system/coredns", "Deployment kube-system/coredns",
-		"ClusterRole /system:coredns", "ClusterRole /flannel", "ClusterRoleBinding /flannel", "EndpointSlice ", "Endpoints ",
+		"ClusterRole /system:coredns", "EndpointSlice ", "Endpoints ",
 	} {
 		if strings.HasPrefix(id, prefix) {
 			return true

@@ -189,7 +189,7 @@ func (c *cluster) takenDown(file string, machines []string) {
 	}
 	for _, m := range machines {
 		const script = `ls -d /var/lib/slipway /etc/kubernetes/* /var/lib/kubelet/* /var/lib/etcd/* /etc/systemd/system/kubelet* /etc/systemd/system/containerd* 2>/dev/null
-ps -eo comm= | grep -E 'kube|etcd|haproxy|keepalived|coredns|flannel|pause'; ip -o link | grep -o 'cni0\|flannel.1'
+ps -eo comm= | grep -E 'kube|etcd|haproxy|keepalived|coredns|slipway-network|pause'; ip -o link | grep -o 'cni0\|flannel.1'
 test -s /var/lib/slipway-removed/kubeadm-*/etc/kubernetes/kubelet.conf || echo nothing is kept
 systemctl show -p FragmentPath --value containerd kubelet; systemctl is-active containerd kubelet; true`
 		const want = "/lib/systemd/system/containerd.service\n\n/lib/systemd/system/kubelet.service\nactive\ninactive\n"

@@ -43,7 +43,7 @@ func TestMachineLoss(t *testing.T) {
 		c.nodeBecomes("w-4", "slipway://loss/w-4 b")
 		c.becomesHealthy(file)
 	})
-	c.part("a worker cannot attract the controller", func(*testing.T) { c.flannelIsConfined() })
+	c.part("a worker cannot attract the controller", func(*testing.T) { c.podNetworkIsConfined() })
 	c.startLedgers()
 	c.step("two of four workers are cut off at once", func(*testing.T) {
 		c.lab("disconnect", "w-1", "w-2")

@@ -75,7 +75,7 @@ func (c *changingNetwork) refusesRouter(*testing.T) {
 func (c *changingNetwork) stopsAtNode(t *testing.T) {
 	defer c.drop("iif eth0 ip daddr 10.244.0.0/16")()
 	untouched := func() string {
-		return strings.TrimSpace(c.kubectl("-n", "kube-system", "get", "pods", "-l", "k8s-app=flannel", "--field-selector=spec.nodeName=w-1", "-o=name"))
+		return strings.TrimSpace(c.kubectl("-n", "kube-system", "get", "pods", "-l", "k8s-app=slipway-network", "--field-selector=spec.nodeName=w-1", "-o=name"))
 	}
 	before := untouched()
 	for _, timeout := range []string{"40s", "15s"} { // the second run must not take the damage for how it always was
@@ -86,6 +86,6 @@ func (c *changingNetwork) stopsAtNode(t *testing.T) {
 	c.settles(1450)
 	c.want(0, "plan", "-f", file)
 	if now := untouched(); now != before || now == "" {
-		t.Errorf("flannel on w-1 was %q, and is %q", before, now)
+		t.Errorf("slipway-network on w-1 was %q, and is %q", before, now)
 	}
 }

@@ -31,7 +31,7 @@ func TestOtherNetwork(t *testing.T) {
 		c.says(c.run("apply", "-f", file), 1, noNetwork, "add one to manifests")
 		c.says(c.run("status", "-f", file), 1, noNetwork)
 		c.says(c.run("apply", "-f", file), 1, noNetwork)
-		c.without("flannel")
+		c.without("slipway-network")
 	})
 	c.step("a restore ends without one", func(*testing.T) {
 		c.must("etcd", "snapshot", "-f", file, snapshot)
@@ -46,14 +46,14 @@ func TestOtherNetwork(t *testing.T) {
 		c.ownPlugin("w-1")
 		c.want(0, "plan", "-f", file)
 	})
-	c.step("flannel is refused, also without the state directory", func(t *testing.T) {
-		c.replaceIn(file, "plugin = false", `plugin = "flannel"`)
+	c.step("slipway-network is refused, also without the state directory", func(t *testing.T) {
+		c.replaceIn(file, "plugin = false", `plugin = "slipway"`)
 		c.says(c.run("apply", "-f", file), 3, "network.plugin cannot be changed")
 		if err := os.Rename(filepath.Join(c.dir, ".slipway"), filepath.Join(c.dir, "lost")); err != nil {
 			t.Fatal(err)
 		}
 		c.says(c.run("apply", "-f", file), 3, "network.plugin cannot be changed")
-		c.replaceIn(file, `"flannel"`, "false")
+		c.replaceIn(file, `"slipway"`, "false")
 	})
 	c.step("destroy", func(t *testing.T) {
 		c.says(c.run("destroy", "-f", file, "--yes", "--purge"), 0, "reboot the machines")
@@ -95,7 +95,7 @@ kubelet {`)
 	const begin = "init -f node.hcl --bundle slipway.bundle"
 	c.by("cp-1", 1, noNetwork, begin)
 	t.Log(c.by("w-1", 0, "your pod network", c.ticket("w-1")))
-	c.without("flannel", "kube-proxy")
+	c.without("slipway-network", "kube-proxy")
 	if ranges := strings.TrimSpace(c.kubectl("get", "nodes", "-o", "jsonpath={..podCIDR}")); ranges != "" {
 		t.Errorf("the nodes have ranges: %s", ranges)
 	}
@@ -135,10 +135,10 @@ func TestOtherNetworkIsTakenOver(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.replaceIn(file, regexp.MustCompile(`plugin += false`).FindString(string(exported)), `plugin = "flannel"`)
+	c.replaceIn(file, regexp.MustCompile(`plugin += false`).FindString(string(exported)), `plugin = "slipway"`)
 	c.replaceIn(file, regexp.MustCompile(`proxy += false`).FindString(string(exported)), `proxy = "nftables"`)
 	c.says(c.run("plan", "-f", file, "--take-over"), 3, "Changed pod network", "Changed proxy")
-	c.replaceIn(file, `"flannel"`, "false")
+	c.replaceIn(file, `"slipway"`, "false")
 	c.replaceIn(file, `"nftables"`, "false")
 	c.replaceIn(file, "  bundle =", "  accept_losses = [\"kube-scheduler.pod.env.GOGC\"]\n  bundle =") // customizeKubeadm sets it
 	c.convertEtcd(file)

@@ -55,7 +55,7 @@ func TestRepair(t *testing.T) {
 	c.createInShop(repairApps, c.pinnedApp("far", "cp-1", 0),
 		c.pinnedApp("near", "w-1", 8080), c.pinnedApp("closed", "w-1", 0))
 	restarts := func() string {
-		return c.kubectl("get", "pods", "-n", "kube-system", "-l", "k8s-app in (flannel, kube-proxy)",
+		return c.kubectl("get", "pods", "-n", "kube-system", "-l", "k8s-app in (slipway-network, kube-proxy)",
 			"-o", "jsonpath={..restartCount}")
 	}
 	survives := func(faults ...string) {
@@ -67,7 +67,7 @@ func TestRepair(t *testing.T) {
 		if now := restarts(); now != before {
 			c.t.Errorf("containers have restarted %s times, and before %s", now, before)
 		}
-		for _, program := range []string{"flannel", "kube-proxy"} {
+		for _, program := range []string{"slipway-network", "kube-proxy"} {
 			log := c.exec("cp-1", "sh", "-c", "cat /var/log/pods/kube-system_"+program+"-*/*/*.log")
 			if strings.Contains(log, "starting again") || strings.Contains(log, "putting the") {
 				c.t.Errorf("%s has repaired a node on which nothing was removed:\n%s", program, log)

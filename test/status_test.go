@@ -44,8 +44,8 @@ func TestStatusSeesFaults(t *testing.T) {
 	for _, fault := range []struct{ name, on, do, undo, want string }{
 		{"a firewall drops VXLAN", "w-1", drop("input", "udp dport 8472"), open, cutOff},
 		{"a firewall forwards nothing", "w-1", drop("forward", ""), open, cutOff},
-		{"flannel hangs, and forwarding is off", "w-1", "pkill -STOP -x flannel; sysctl -w net.ipv4.ip_forward=0",
-			"sysctl -w net.ipv4.ip_forward=1; pkill -CONT -x flannel || true", cutOff},
+		{"slipway-network hangs, and forwarding is off", "w-1", "pkill -STOP -x slipway-network; sysctl -w net.ipv4.ip_forward=0",
+			"sysctl -w net.ipv4.ip_forward=1; pkill -CONT -x slipway-network || true", cutOff},
 		{"a firewall drops DNS", "w-2", drop("prerouting", "ip daddr 10.96.0.10"), open, "names do not resolve on w-2:"},
 		{"kube-proxy hangs, and its rules are gone", "w-2", "pkill -STOP -x kube-proxy; " + nft + "delete table ip kube-proxy", "pkill -CONT -x kube-proxy", "Services do not answer on w-2:"},
 		{"DNS selects no pod", "cp-1", kubectl + "set selector svc/kube-dns k8s-app=x", kubectl + "set selector svc/kube-dns k8s-app=kube-dns", "names do not resolve on cp-1, w-1"},

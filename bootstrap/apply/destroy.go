@@ -65,7 +65,7 @@ func Destroy(how DestroyOptions) operation.Operation[*operation.Result[string]] 
 				return m.Clean(ctx, how.Purge, sink)
 			}))
 		p.Close = operation.OnSuccess(func(context.Context) (err error) {
-			if !f.Cluster.Network.HasFlannel() {
+			if !f.Cluster.Network.HasOwnPlugin() {
 				fleet.Warn(f.Sink, "interfaces, routes and rules of your own pod network may be left: "+
 					"reboot the machines before you use them again")
 			}

@@ -59,7 +59,7 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 		step.If(registered == nil, rejoinStep(f, nil)),
 		removeLiving,
 		forget,
-		step.If(!f.Cluster.Network.HasFlannel(),
+		step.If(!f.Cluster.Network.HasOwnPlugin(),
 			a.overrulable(step.New("pod-network", "your manifests or charts bring the pod network", a.installUserNetwork))),
 		step.If(!a.leavesObjects, a.overrulable(ready)),
 		deleteOldImages,

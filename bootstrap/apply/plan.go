@@ -360,9 +360,9 @@ func externalIPWarnings(c *config.Cluster, used []kube.ExternalIP) (warnings []s
 	return warnings
 }
 
-// describeUnprotectedPods returns a warning if flannel runs without the enforcer, which also ties pods to their addresses.
+// describeUnprotectedPods returns a warning if slipway-network runs without the enforcer, which also ties pods to their addresses.
 func describeUnprotectedPods(n config.Network) []string {
-	if !n.HasFlannel() || n.EnforcesPolicies() {
+	if !n.HasOwnPlugin() || n.EnforcesPolicies() {
 		return nil
 	}
 	return []string{"with policies = false, a pod can also forge addresses, and take the traffic of other pods on its node. " +

@@ -64,7 +64,7 @@ func (a *Apply) canSkip(away []*fleet.Machine) bool {
 // guardSkipped refuses a plan that is not safe without the machines that are skipped.
 func (a *Apply) guardSkipped(ctx context.Context, p *plan.Plan) error {
 	if a.network != nil || a.takingOver ||
-		a.change == nil && (updatesDaemonSet(p, "kube-proxy") || updatesDaemonSet(p, "flannel")) {
+		a.change == nil && (updatesDaemonSet(p, "kube-proxy") || updatesDaemonSet(p, "slipway-network")) {
 		a.fleet.RequireAllWorkers()
 	}
 	p.Skipped = fleet.SkipDisconnected(a.fleet)
@@ -116,7 +116,7 @@ func (a *Apply) waitForNewWorkers(ctx context.Context) error {
 			names = append(names, m.Node.Name)
 		}
 	}
-	if len(names) == 0 || !a.fleet.Cluster.Network.HasFlannel() { // the user's pod network may come later
+	if len(names) == 0 || !a.fleet.Cluster.Network.HasOwnPlugin() { // the user's pod network may come later
 		return nil
 	}
 	return a.fleet.RunStage("ready", func(sink event.Sink) error {

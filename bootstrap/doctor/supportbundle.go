@@ -30,7 +30,7 @@ func machineFiles() map[string]string {
 		"kernel.log":     "journalctl -q -k -n 500",
 		"manifests.txt": `for p in etcd kube-apiserver kube-controller-manager kube-scheduler haproxy keepalived; do f=` + layout.Manifests + `/$p.yaml
 			test ! -f $f || tail -v -n 500 $f; done`,
-		"system-pods.log": `for p in etcd kube-apiserver kube-controller-manager kube-scheduler haproxy keepalived kube-proxy flannel coredns; do
+		"system-pods.log": `for p in etcd kube-apiserver kube-controller-manager kube-scheduler haproxy keepalived kube-proxy slipway-network coredns; do
 			for f in /var/log/pods/kube-system_$p-*/$p/*.log; do test ! -f "$f" || tail -v -n 300 "$f"; done; done`,
 		"versions.txt": "uname -a; cat /etc/os-release; kubelet --version; containerd --version",
 	}

@@ -46,7 +46,7 @@ func (m *Machine) factsRequest() node.FactsRequest {
 	ask.Firewall = &node.FirewallRequest{
 		Rules: components.FirewallRules(m.fleet.Cluster, m.Node), Unmanaged: m.fleet.Cluster.Firewall.Unmanaged,
 	}
-	if m.fleet.Cluster.Network.HasFlannel() {
+	if m.fleet.Cluster.Network.HasOwnPlugin() {
 		ask.Firewall.PodBridge = "cni0"
 	}
 	return ask

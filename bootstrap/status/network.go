@@ -34,18 +34,18 @@ func statusNoNetwork(ctx context.Context, f *fleet.Fleet, s *status.Status) bool
 }
 
 func notReadyRemedy(f *fleet.Fleet, n kube.NodeInfo) string {
-	if !f.Cluster.Network.HasFlannel() && kube.IsNetworkNotReady(n.NotReady) {
+	if !f.Cluster.Network.HasOwnPlugin() && kube.IsNetworkNotReady(n.NotReady) {
 		return "your own pod network has not configured it: `kubectl get pods -A -o wide`"
 	}
 	return "`journalctl -u kubelet` on the machine"
 }
 
-// statusSubnetLeases reports the nodes to whose pods flannel sends nothing.
+// statusSubnetLeases reports the nodes to whose pods slipway-network sends nothing.
 func statusSubnetLeases(o *kube.Overview, s *status.Status) {
 	for _, r := range o.IgnoredLeases {
 		s.Problems = append(s.Problems, check.Problem{
 			Topic: check.TopicSubnetLease, Node: r.Node,
-			What: "flannel ignores its lease", Evidence: []string{r.Reason}, Remedy: r.Remedy,
+			What: "slipway-network ignores its lease", Evidence: []string{r.Reason}, Remedy: r.Remedy,
 		})
 	}
 }
@@ -53,7 +53,7 @@ func statusSubnetLeases(o *kube.Overview, s *status.Status) {
 // statusMTU lets each node send a packet of the pods' MTU to the next one, in a ring.
 func statusMTU(ctx context.Context, f *fleet.Fleet, mode mode, o *kube.Overview, s *status.Status) {
 	nodes := slices.DeleteFunc(o.NodeNetworks(), func(n kube.NodeNetwork) bool {
-		return n.MTU < config.MinMTU || !n.Address.IsValid() // its flannel has announced nothing yet
+		return n.MTU < config.MinMTU || !n.Address.IsValid() // its slipway-network has announced nothing yet
 	})
 	if len(nodes) == 0 {
 		return

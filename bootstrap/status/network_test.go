@@ -26,9 +26,9 @@ func TestStatusNamesIgnoredLeases(t *testing.T) {
 		configMap, network string
 		ignored            int
 	}{
-		"flannel":               {"flannel", "10.244.0.0/16", 1},
+		"slipway-network":       {"slipway-network", "10.244.0.0/16", 1},
 		"another pod network":   {"other", "10.244.0.0/16", 0},
-		"a wrong configuration": {"flannel", "10.9.0.0/16", 0},
+		"a wrong configuration": {"slipway-network", "10.9.0.0/16", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			client := &kube.Client{Typed: fake.NewClientset(node("cp-1", "10.244.0.0/24"), node("w-1", "10.0.0.11/32"),

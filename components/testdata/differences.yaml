@@ -128,7 +128,7 @@
   - what: There is a pod network. It is Slipway's own, and compatible with flannel
     why: A new cluster works, and enforces NetworkPolicies
     hcl: network { plugin = false }
-    keys: ['\w+ (kube-system/|slipway-)?flannel']
+    keys: ['\w+ (kube-system/)?slipway-network']
   - what: kube-proxy uses nftables
     why: It is faster with many Services. NodePorts answer only on the node's address
     hcl: network { proxy = "iptables" }

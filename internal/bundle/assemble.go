@@ -57,11 +57,7 @@ func (b *builder) assemble(ctx context.Context) (Manifest, blobSet, error) {
 		for _, l := range r.layers {
 			layers = append(layers, done[l.key()])
 		}
-		var version []string
-		for name := range strings.SplitSeq(r.version, "+") {
-			version = append(version, versions[name])
-		}
-		image, err := r.assemble(strings.Join(version, "-"), b.arch(), layers, blobs)
+		image, err := r.assemble(versions[r.version], b.arch(), layers, blobs)
 		if err != nil {
 			return Manifest{}, nil, fmt.Errorf("image %s: %w", r.name, err)
 		}

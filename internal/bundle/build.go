@@ -399,7 +399,6 @@ func (all modules) versions() (programVersions, error) {
 	versions := programVersions{}
 	for _, p := range []struct{ name, dir, module string }{
 		{"kube", "kube", pin.KubernetesModule},
-		{"flannel", "kube", "github.com/flannel-io/flannel"},
 		{"etcd", "etcd", "go.etcd.io/etcd/server/v3"},
 		{"containerd", "containerd", "github.com/containerd/containerd/v2"},
 		{"crictl", "containerd", "sigs.k8s.io/cri-tools"},

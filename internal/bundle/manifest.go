@@ -49,7 +49,7 @@ type Binary struct {
 
 // Image is one OCI image. Layers may be shared with other images of the bundle.
 type Image struct {
-	Name     string      `json:"name"` // kube, kube-proxy, etcd, pause, flannel, coredns, metrics-server, loadbalancer
+	Name     string      `json:"name"` // kube, kube-proxy, etcd, pause, slipway-network, coredns, metrics-server, loadbalancer
 	Ref      string      `json:"ref"`  // slipway.local/kube:vVERSION
 	Roles    []string    `json:"roles"`
 	Added    bool        `json:"added,omitempty"` // the user's own; its Name is its Ref

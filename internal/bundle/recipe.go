@@ -39,7 +39,7 @@ type binaryRecipe struct {
 
 type imageRecipe struct {
 	name       string
-	version    string // name of the part or Debian package whose version is the image's; "a+b" has those of both
+	version    string // name of the part or Debian package whose version is the image's
 	roles      []string
 	layers     []layer
 	entrypoint []string
@@ -93,8 +93,8 @@ func images() []imageRecipe {
 		{"kube", "kube", everywhere, []layer{kube}, nil}, // of the kubelet, too
 		// What images have in common comes first in them, so that machines fetch and unpack it once.
 		{"kube-proxy", "kube", withPods, []layer{kube, firewall}, []string{"/usr/local/bin/kube-proxy"}},
-		// It calls nft or iptables. Each version of Kubernetes has another file of it.
-		{"flannel", "flannel+kube", withPods, []layer{kube, firewall, {parts: []string{policyPlugin}}}, []string{"/usr/local/bin/flannel"}},
+		// It calls nft or iptables.
+		{"slipway-network", "kube", withPods, []layer{kube, firewall, {parts: []string{policyPlugin}}}, []string{"/usr/local/bin/slipway-network"}},
 		{"etcd", "etcd", []string{controlPlane}, []layer{{parts: []string{"etcd"}}}, []string{"/usr/local/bin/etcd"}},
 		{"pause", "pause", everywhere, []layer{{parts: []string{"pause"}}}, []string{"/usr/local/bin/pause"}},
 		{"coredns", "coredns", withPods, []layer{addons}, []string{"/usr/local/bin/coredns"}},
@@ -174,8 +174,8 @@ func kubePart(v programVersions, released string) compile.Part {
 	return compile.Part{
 		Name: "kube", Version: v["kube"], Dir: "kube", Package: ".",
 		LDFlags: flags, Output: "kube",
-		Links: []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet", "kubectl", "flannel"},
-		Holds: map[string]string{"flannel": v["flannel"], "cloud-controller-manager": v["kube"]},
+		Links: []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet", "kubectl", "slipway-network"},
+		Holds: map[string]string{"slipway-network": v["kube"], "cloud-controller-manager": v["kube"]},
 	}
 }
 

@@ -86,6 +86,6 @@ const (
 	TopicDNS          Topic = "names"        // the names of Services do not resolve
 	TopicPolicies     Topic = "policies"     // NetworkPolicies are not enforced
 	TopicOperation    Topic = "operation"    // an upgrade, restore or recovery is unfinished
-	TopicSubnetLease  Topic = "subnet lease" // flannel ignores a node's subnet lease
+	TopicSubnetLease  Topic = "subnet lease" // slipway-network ignores a node's subnet lease
 	TopicCertificates Topic = "certificates" // a certificate or a CA ends, or a rotation is unfinished
 )

@@ -110,7 +110,7 @@ func (d *draft) reservedPorts() map[int]string {
 		layout.EtcdMetricsPort:       "etcd's metrics",
 		layout.HAProxyHealthPort:     "HAProxy's health check",
 		layout.AccessWebhookPort:     "the webhook for revoked certificates",
-		layout.FlannelHealthPort:     "flannel's health check",
+		layout.PodNetworkHealthPort:  "slipway-network's health check",
 		layout.KubeletHealthPort:     "the kubelet",
 		layout.KubeProxyMetricsPort:  "kube-proxy",
 		layout.KubeletPort:           "the kubelet",

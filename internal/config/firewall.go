@@ -17,7 +17,7 @@ func (d *draft) readFirewall(s hclfile.Section) {
 	manage, set := s.Bool("manage")
 	restrict, _ := s.Bool("restrict")
 	d.Firewall = Firewall{Unmanaged: set && !manage, Restrict: restrict}
-	if restrict && !d.Network.HasFlannel() && !d.Network.Pods.IsValid() {
+	if restrict && !d.Network.HasOwnPlugin() && !d.Network.Pods.IsValid() {
 		s.Errorf(s.At("restrict"), "Unknown range of pods", "restrict lets pods reach the kubelets, so it needs their "+
 			"addresses. Write the range of your pod network in the network block, such as pods = \"10.244.0.0/16\".")
 	}

@@ -255,7 +255,7 @@ func (d *draft) hostPathRefusal(name string) string {
 			data = append(data, path.Join(d.DataDir(n), path.Base(dir)))
 		}
 	}
-	if d.Network.HasFlannel() {
+	if d.Network.HasOwnPlugin() {
 		data = append(data, layout.PodNetworks)
 	}
 	// The kubelet only reads these.

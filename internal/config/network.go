@@ -18,7 +18,7 @@ import (
 
 // Network is the network block: the pod network, the Service range, kube-proxy and the cluster domain.
 type Network struct {
-	Plugin    string       // flannel | none
+	Plugin    string       // [OwnPlugin] or [Off]
 	Pods      netip.Prefix // the zero Prefix with pods = false
 	Services  netip.Prefix
 	Proxy     string // nftables | iptables | ipvs | none
@@ -47,8 +47,8 @@ func DefaultNetwork(family int) Network {
 	return n
 }
 
-// EnforcesPolicies reports whether Slipway enforces NetworkPolicies: it runs flannel, and policies are not turned off.
-func (n Network) EnforcesPolicies() bool { return n.HasFlannel() && !n.IgnorePolicies }
+// EnforcesPolicies reports whether Slipway enforces NetworkPolicies: it runs slipway-network, and policies are not turned off.
+func (n Network) EnforcesPolicies() bool { return n.HasOwnPlugin() && !n.IgnorePolicies }
 
 // readNetwork reads the network block. The nodes must have been read: the default ranges depend on their IP version.
 func (d *draft) readNetwork(s hclfile.Section) {
@@ -92,7 +92,7 @@ func (n Network) LeastMTU() int {
 	return MinMTU
 }
 
-// Overhead returns the most bytes that the flannel backend adds to a packet between nodes.
+// Overhead returns the most bytes that the slipway-network backend adds to a packet between nodes.
 func (n Network) Overhead() int {
 	switch {
 	case n.Backend != "vxlan":
@@ -161,7 +161,7 @@ func (w writer) network(n Network) {
 		b.textOrOff("masquerade", n.Masquerade)
 		b.text("dns", n.DNS)
 		b.text("node_ports", n.NodePorts)
-		if n.HasFlannel() {
+		if n.HasOwnPlugin() {
 			b.body.SetAttributeValue("policies", cty.BoolVal(!n.IgnorePolicies))
 		}
 		if n.ExternalIPs {
@@ -172,15 +172,15 @@ func (w writer) network(n Network) {
 
 // Values of the network block's attributes.
 const (
-	Flannel = "flannel" // plugin: Slipway runs flannel as the pod network
-	Off     = "false"   // plugin, proxy or pods: the user's own pod network provides it
+	OwnPlugin = "slipway" // plugin: Slipway runs its own pod network
+	Off       = "false"   // plugin, proxy or pods: the user's own pod network provides it
 )
 
-// flannelOnly are the attributes that mean nothing to another pod network.
-var flannelOnly = [...]string{"backend", "policies", "mtu", "masquerade"}
+// ownPluginOnly are the attributes that mean nothing to another pod network.
+var ownPluginOnly = [...]string{"backend", "policies", "mtu", "masquerade"}
 
-// HasFlannel reports whether Slipway runs the pod network. If not, the user brings one.
-func (n Network) HasFlannel() bool { return n.Plugin != Off }
+// HasOwnPlugin reports whether Slipway runs the pod network. If not, the user brings one.
+func (n Network) HasOwnPlugin() bool { return n.Plugin != Off }
 
 // HasProxy reports whether Slipway runs kube-proxy.
 func (n Network) HasProxy() bool { return n.Proxy != Off }
@@ -194,27 +194,27 @@ func (d *draft) readPlugin(s hclfile.Section, n Network, noPodRange bool) Networ
 	if s.Block == nil {
 		d.Places.Plugin, d.Places.Proxy = d.clusterAt, d.clusterAt
 	}
-	if n.Plugin = s.Choice("plugin", Flannel, Flannel, Off); n.HasFlannel() {
+	if n.Plugin = s.Choice("plugin", OwnPlugin, OwnPlugin, Off); n.HasOwnPlugin() {
 		if !n.HasProxy() {
-			d.Errorf(s.At("proxy"), "Services need a proxy", "flannel does not replace kube-proxy, so no Service would answer. Remove proxy, or write plugin = false and bring a network that does.")
+			d.Errorf(s.At("proxy"), "Services need a proxy", "slipway-network does not replace kube-proxy, so no Service would answer. Remove proxy, or write plugin = false and bring a network that does.")
 		}
 		if noPodRange {
-			d.Errorf(s.At("pods"), "Pods need a range", "flannel takes the pods' addresses from this range. Name one, or write plugin = false and bring a network that has its own.")
+			d.Errorf(s.At("pods"), "Pods need a range", "slipway-network takes the pods' addresses from this range. Name one, or write plugin = false and bring a network that has its own.")
 		}
 		return n
 	}
-	for _, name := range flannelOnly {
+	for _, name := range ownPluginOnly {
 		if s.Has(name) {
-			d.Errorf(s.At(name), "Setting of flannel", "%s has no effect with plugin = false. Remove it here, and set it in your own pod network.", name)
+			d.Errorf(s.At(name), "Setting of slipway-network", "%s has no effect with plugin = false. Remove it here, and set it in your own pod network.", name)
 		}
 	}
-	n.Backend, n.MTU, n.Masquerade, n.IgnorePolicies = "", 0, "", false // flannel's defaults
+	n.Backend, n.MTU, n.Masquerade, n.IgnorePolicies = "", 0, "", false // slipway-network's defaults
 	return n
 }
 
 func (w writer) plugin(n Network) {
 	w.textOrOff("plugin", n.Plugin)
-	if !n.HasFlannel() && !n.Pods.IsValid() {
+	if !n.HasOwnPlugin() && !n.Pods.IsValid() {
 		w.textOrOff("pods", Off)
 	}
 }

@@ -17,7 +17,7 @@ func withNetwork(settings string) []byte {
 func TestOtherNetworkReadsBackEqual(t *testing.T) {
 	for settings, usual := range map[string]bool{`plugin = false`: true, `plugin = false; proxy = false; pods = false`: false} {
 		c := reload(t, withNetwork(settings))
-		if n := c.Network; n.HasFlannel() || n.EnforcesPolicies() || n.Backend != "" || n.HasProxy() != usual || n.Pods.IsValid() != usual {
+		if n := c.Network; n.HasOwnPlugin() || n.EnforcesPolicies() || n.Backend != "" || n.HasProxy() != usual || n.Pods.IsValid() != usual {
 			t.Errorf("%s: %+v", settings, n)
 		}
 		if diff := cmp.Diff(c, reload(t, Write(c)), same()); diff != "" {
@@ -28,11 +28,11 @@ func TestOtherNetworkReadsBackEqual(t *testing.T) {
 
 func TestSettingsMustSuitThePlugin(t *testing.T) {
 	for settings, want := range map[string]string{
-		`plugin = false; policies = true`:   "Setting of flannel",
+		`plugin = false; policies = true`:   "Setting of slipway-network",
 		`plugin = "cilium"`:                 "Unknown plugin",
 		`proxy = false`:                     "Services need a proxy",
 		`pods = false`:                      "Pods need a range",
-		`plugin = false; backend = "vxlan"`: "Setting of flannel",
+		`plugin = false; backend = "vxlan"`: "Setting of slipway-network",
 	} {
 		if _, err := ReadStored("it", withNetwork(settings), LoadOptions{}); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v", settings, err)

@@ -86,7 +86,7 @@ func (r *reading) isHandledApart(d difference, will effective.Fields) bool {
 		path.Base(fmt.Sprint(d.is)) == "runc":
 		r.tellOf(d.node, "new containers run with Slipway's runc, in place of %s", show("", d.is))
 	case d.path == runtimePath("cni", "bin_dirs") || d.path == runtimePath("cni", "conf_dir"):
-		return strings.ReplaceAll(effective.Format(d.is), `/"`, `"`) == effective.Format(d.will) || r.hasOwnFlannel(d)
+		return strings.ReplaceAll(effective.Format(d.is), `/"`, `"`) == effective.Format(d.will) || r.bringsPlugins(d)
 	case len(keys) > 5 && d.path.Under(runtimePath("containerd", "runtimes")) && keys[4] != "runc":
 		if will[runtimePath("containerd", "runtimes", keys[4], "runtime_type")] == nil {
 			r.lose(d.node, "containerd.runtime."+keys[4], "keep it with a runtime block", "pods can select this runtime")
@@ -100,9 +100,9 @@ func (r *reading) isHandledApart(d difference, will effective.Fields) bool {
 	return true
 }
 
-// hasOwnFlannel reports whether Slipway's flannel, which brings its plugins, makes the directories of d unnecessary.
-func (r *reading) hasOwnFlannel(d difference) bool {
-	if !r.cluster.Network.HasFlannel() || d.path != runtimePath("cni", "bin_dirs") {
+// bringsPlugins reports whether slipway-network, which brings its plugins, makes the directories of d unnecessary.
+func (r *reading) bringsPlugins(d difference) bool {
+	if !r.cluster.Network.HasOwnPlugin() || d.path != runtimePath("cni", "bin_dirs") {
 		return false
 	}
 	r.tellOf(d.node, "containerd takes CNI plugins from %s, in place of %s", layout.CNIPlugins, show("", d.is))
@@ -119,7 +119,7 @@ func essentialContainerdField(p effective.Path, file *config.Cluster) string {
 		return "running containers would be lost. Drain the node, and move it to overlayfs first"
 	case p == systemdCgroup("runc"):
 		return essentialKubeletFields()["cgroupDriver"]
-	case !file.Network.HasFlannel() && slices.Contains([]effective.Path{runtimePath("cni", "bin_dirs"),
+	case !file.Network.HasOwnPlugin() && slices.Contains([]effective.Path{runtimePath("cni", "bin_dirs"),
 		runtimePath("cni", "conf_dir"), runtimePath("cni", "conf_template")}, p):
 		return "new pods could not start. Move the pod network's plugins to " + layout.CNIPlugins +
 			" and its configuration to " + layout.PodNetworks + " first, and set containerd to these"

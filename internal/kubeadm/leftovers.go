@@ -34,7 +34,7 @@ func (l LeftoverList) Objects() (out []*unstructured.Unstructured) {
 }
 
 // FindLeftovers queries the API for the objects that a takeover must remove, and deletes nothing. They are upstream
-// flannel's DaemonSet, if network uses Slipway's flannel, and the ConfigMap [ConfigName], with which kubeadm could
+// flannel's DaemonSet, if network uses slipway-network, and the ConfigMap [ConfigName], with which kubeadm could
 // overwrite Slipway's files.
 func FindLeftovers(ctx context.Context, client *kube.Client, network config.Network) (LeftoverList, error) {
 	var out LeftoverList
@@ -42,7 +42,7 @@ func FindLeftovers(ctx context.Context, client *kube.Client, network config.Netw
 	if err != nil {
 		return nil, fmt.Errorf("list DaemonSets: %w", err)
 	}
-	if d := FlannelDaemonSet(daemons.Items); d != nil && network.HasFlannel() {
+	if d := FlannelDaemonSet(daemons.Items); d != nil && network.HasOwnPlugin() {
 		object, err := runtime.DefaultUnstructuredConverter.ToUnstructured(d)
 		if err != nil {
 			return nil, err

@@ -31,14 +31,14 @@ func (r *reading) podNetwork() {
 		r.tell("the pod network is %s: it stays as it is, and is yours to look after", other)
 		return
 	}
-	r.cluster.Network.Plugin, r.cluster.Network.Backend = config.Flannel, backend
+	r.cluster.Network.Plugin, r.cluster.Network.Backend = config.OwnPlugin, backend
 	d := FlannelDaemonSet(r.daemons)
-	r.tell("flannel: Slipway's own DaemonSet kube-system/flannel takes the place of %s/%s, over the same device and with the same ranges", d.Namespace, d.Name)
+	r.tell("flannel: Slipway's own DaemonSet kube-system/slipway-network takes the place of %s/%s, over the same device and with the same ranges", d.Namespace, d.Name)
 	for _, c := range d.Spec.Template.Spec.Containers {
 		for _, f := range effective.ParseFlags(slices.Concat(c.Command, c.Args)) {
 			usual := f.Value == "true" && (f.Name == "ip-masq" || f.Name == "kube-subnet-mgr")
 			if c.Name == "kube-flannel" && !usual || strings.HasPrefix(f.Name, "iface") || f.Name == "public-ip" {
-				r.lose("", "flannel.--"+f.Name, "Slipway's flannel uses each node's address, and takes no flags",
+				r.lose("", "flannel.--"+f.Name, "slipway-network uses each node's address, and takes no flags",
 					"it is %s", showFlag(f.Name, f.Value))
 			}
 		}

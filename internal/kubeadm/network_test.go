@@ -36,7 +36,7 @@ func TestOtherNetworksStay(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if n := read.Network; n.HasFlannel() || n.Proxy != test.proxy || n.PodRange() != test.pods {
+		if n := read.Network; n.HasOwnPlugin() || n.Proxy != test.proxy || n.PodRange() != test.pods {
 			t.Errorf("%s: %+v", told, n)
 		}
 	}
@@ -44,7 +44,7 @@ func TestOtherNetworksStay(t *testing.T) {
 
 func TestTheUsersFlannelIsNoLeftover(t *testing.T) {
 	client := &kube.Client{Typed: fake.NewClientset(FlannelDaemonSet(found(t).daemons))}
-	for plugin, want := range map[string]int{config.Flannel: 1, config.Off: 0} {
+	for plugin, want := range map[string]int{config.OwnPlugin: 1, config.Off: 0} {
 		if gone, err := FindLeftovers(t.Context(), client, config.Network{Plugin: plugin}); err != nil || len(gone) != want {
 			t.Errorf("%s: %v, %v", plugin, gone, err)
 		}
@@ -68,7 +68,7 @@ func TestIPv6(t *testing.T) {
 	for want, edit := range map[string][]string{
 		"[10.0.0.11 fd00::11] [10.244.0.0/16 fd00:1::/48 10.96.0.0/12 fd00:2::/112] false": slices.Concat(dualRanges, dualNodes),
 		"[fd00::11] [fd00:1::/48 fd00:2::/112] false":                                      only,
-		"[10.0.0.11] [10.244.0.0/16 10.96.0.0/12] " + config.Flannel:                       dualNodes,
+		"[10.0.0.11] [10.244.0.0/16 10.96.0.0/12] " + config.OwnPlugin:                     dualNodes,
 	} {
 		export := found(t, edit...).Convert(".")
 		if err := Refused(export.Findings); err != nil || len(losses(export.Findings)) > 0 {

@@ -59,7 +59,7 @@ type Facts struct {
 	// GlobalProxy is set if systemd gives an HTTPS proxy to all services.
 	GlobalProxy bool `json:"globalProxy,omitempty"`
 
-	// RivalTunnels are the VXLAN interfaces of others beside which flannel cannot create its own.
+	// RivalTunnels are the VXLAN interfaces of others beside which slipway-network cannot create its own.
 	RivalTunnels []string `json:"rivalTunnels,omitempty"`
 
 	Firewall FirewallFacts `json:"firewall,omitzero"`

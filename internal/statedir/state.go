@@ -43,7 +43,7 @@ type Applied struct {
 	Pods       string `json:"pods"`
 	Services   string `json:"services"`
 	DNS        string `json:"dns"`
-	Plugin     string `json:"plugin,omitempty"` // "" means flannel; may be UnknownPlugin
+	Plugin     string `json:"plugin,omitempty"` // "" means Slipway's own; may be UnknownPlugin
 	NoProxy    bool   `json:"noProxy,omitempty"`
 }
 

@@ -135,11 +135,11 @@
 - name: a hardening script turned ip forwarding off on a worker
   machine: w-2
   do: |
-    pkill -STOP -x flannel # a flannel that runs turns it on again
+    pkill -STOP -x slipway-network # a slipway-network that runs turns it on again
     sysctl -w net.ipv4.ip_forward=0
   undo: |
     sysctl -w net.ipv4.ip_forward=1
-    pkill -CONT -x flannel || true
+    pkill -CONT -x slipway-network || true
   first: ['w-2', 'ip_forward|forwarding|not forward']
 
 - name: a controller manager has a flag that its version no longer knows

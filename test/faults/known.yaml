@@ -49,8 +49,8 @@
   first: ['w-1: its firewall', 'port 10250']
 - name: a route to another node's pods is deleted
   machine: w-1
-  do: pkill -STOP -x flannel; ip route del $(ip route | grep -m1 flannel.1) # a flannel that runs puts it back
-  undo: pkill -CONT -x flannel || true
+  do: pkill -STOP -x slipway-network; ip route del $(ip route | grep -m1 flannel.1) # a slipway-network that runs puts it back
+  undo: pkill -CONT -x slipway-network || true
   first: ['w-1: it has no route']
 - name: the rules of Services are flushed
   machine: w-2

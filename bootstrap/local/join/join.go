@@ -117,7 +117,7 @@ func (o Options) plan(ctx context.Context, f *fleet.Fleet, p *operation.Plan) er
 	}
 	f.Cluster, f.Certs, f.TrustedBundles = c, certs, o.TrustedBundles
 	m := f.DeclareLocal(n)
-	if !c.Network.HasFlannel() {
+	if !c.Network.HasOwnPlugin() {
 		p.Warnings = append(p.Warnings, `network.plugin is false: the node is Ready only once your pod network runs on it`)
 	}
 	if o.ControlPlane {

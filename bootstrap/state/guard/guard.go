@@ -59,7 +59,7 @@ func objectToPlugin(c *config.Cluster, was statedir.Applied) (out []config.Objec
 		return nil
 	}
 	const anew = "or make a new cluster and move the workloads."
-	if before, now := cmp.Or(was.Plugin, config.Flannel), cmp.Or(c.Network.Plugin, config.Flannel); before != now {
+	if before, now := cmp.Or(was.Plugin, config.OwnPlugin), cmp.Or(c.Network.Plugin, config.OwnPlugin); before != now {
 		out = append(out, config.Objection{At: c.Places.Plugin, Summary: "Changed pod network", Detail: fmt.Sprintf(
 			"network.plugin cannot be changed in a running cluster: it is %q, and the file says %q. Running pods "+
 				"would keep the addresses and routes of the old network, and lose the pods of the new one. Write "+

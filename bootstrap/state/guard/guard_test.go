@@ -15,14 +15,14 @@ func TestGuardPlugin(t *testing.T) {
 		was                 statedir.Applied
 		plugin, proxy, want string
 	}{
-		"a new cluster":         {statedir.Applied{}, config.Off, config.Off, ""},
-		"kubeadm's":             {statedir.Applied{Services: services, Plugin: statedir.UnknownPlugin}, config.Off, config.Off, ""},
-		"flannel by default":    {statedir.Applied{Services: services}, "flannel", "ipvs", ""},
-		"that, without flannel": {statedir.Applied{Services: services}, config.Off, "ipvs", "Changed pod network"},
-		"flannel comes":         {statedir.Applied{Services: services, Plugin: config.Off}, "flannel", "ipvs", "Changed pod network"},
-		"kube-proxy goes":       {statedir.Applied{Services: services, Plugin: config.Off}, config.Off, config.Off, "Changed proxy"},
-		"kube-proxy comes":      {statedir.Applied{Services: services, Plugin: config.Off, NoProxy: true}, config.Off, "ipvs", "Changed proxy"},
-		"the same":              {statedir.Applied{Services: services, Plugin: config.Off, NoProxy: true}, config.Off, config.Off, ""},
+		"a new cluster":                 {statedir.Applied{}, config.Off, config.Off, ""},
+		"kubeadm's":                     {statedir.Applied{Services: services, Plugin: statedir.UnknownPlugin}, config.Off, config.Off, ""},
+		"slipway-network by default":    {statedir.Applied{Services: services}, config.OwnPlugin, "ipvs", ""},
+		"that, without slipway-network": {statedir.Applied{Services: services}, config.Off, "ipvs", "Changed pod network"},
+		"slipway-network comes":         {statedir.Applied{Services: services, Plugin: config.Off}, config.OwnPlugin, "ipvs", "Changed pod network"},
+		"kube-proxy goes":               {statedir.Applied{Services: services, Plugin: config.Off}, config.Off, config.Off, "Changed proxy"},
+		"kube-proxy comes":              {statedir.Applied{Services: services, Plugin: config.Off, NoProxy: true}, config.Off, "ipvs", "Changed proxy"},
+		"the same":                      {statedir.Applied{Services: services, Plugin: config.Off, NoProxy: true}, config.Off, config.Off, ""},
 	} {
 		got := ""
 		for _, o := range objectToPlugin(&config.Cluster{Network: config.Network{Plugin: test.plugin, Proxy: test.proxy}}, test.was) {

@@ -113,7 +113,7 @@ func probeAll(ctx context.Context, f *fleet.Fleet, vantages []vantage) (probes [
 	return probes
 }
 
-// settleTimeout is how long the tests may fail after a change. kube-proxy and flannel follow it within seconds. A node
+// settleTimeout is how long the tests may fail after a change. kube-proxy and slipway-network follow it within seconds. A node
 // that has just died may count as Ready for 80 seconds: a restarted controller manager waits 30 for its Lease, and then 50
 // for the node.
 const settleTimeout = 2 * time.Minute
@@ -141,7 +141,7 @@ func Check(ctx context.Context, f *fleet.Fleet) error {
 	try := func(from []vantage) error {
 		_, problems := judgeProbes(probeAll(ctx, f, from))
 		return asError(slices.DeleteFunc(problems, func(p check.Problem) bool {
-			return p.Topic == check.TopicPodTraffic && !f.Cluster.Network.HasFlannel()
+			return p.Topic == check.TopicPodTraffic && !f.Cluster.Network.HasOwnPlugin()
 		}))
 	}
 	if try(vantages) == nil {
@@ -160,7 +160,7 @@ const mostPeers = 3
 // A fault of one other node must not fail the join. So an answer of DNS or of any other node proves the pod network,
 // and other failures are warnings. Nodes may ignore pings, and a NetworkPolicy may admit only pods to DNS.
 func WaitJoined(ctx context.Context, f *fleet.Fleet, client *kube.Client, name string) error {
-	if !f.Cluster.Network.HasFlannel() {
+	if !f.Cluster.Network.HasOwnPlugin() {
 		return nil
 	}
 	return waitFor(ctx, f, func(ctx context.Context) error {
@@ -226,7 +226,7 @@ type vantage struct {
 func findVantages(o *kube.Overview, network config.Network, nodes []kube.NodeNetwork, used []vantage) []vantage {
 	// Another pod network may have policies of its own kind, which rarely cover the system's pods.
 	pods := slices.DeleteFunc(slices.Clone(o.Pods.Items), func(p corev1.Pod) bool {
-		return !network.HasFlannel() && p.Namespace != metav1.NamespaceSystem
+		return !network.HasOwnPlugin() && p.Namespace != metav1.NamespaceSystem
 	})
 	rank := func(p corev1.Pod) int {
 		switch {
@@ -242,10 +242,10 @@ func findVantages(o *kube.Overview, network config.Network, nodes []kube.NodeNet
 	})
 	vantages := chooseVantages(nodes, pods, o.Policies.Items)
 	for i := range vantages {
-		vantages[i].noHostDNS = vantages[i].noHostDNS || !network.HasFlannel()
+		vantages[i].noHostDNS = vantages[i].noHostDNS || !network.HasOwnPlugin()
 	}
 	return slices.DeleteFunc(vantages, func(v vantage) bool {
-		return !v.pod.IsValid() && !network.HasFlannel()
+		return !v.pod.IsValid() && !network.HasOwnPlugin()
 	})
 }
 

@@ -32,10 +32,10 @@ func WaitReady(ctx context.Context, f *fleet.Fleet, in *components.Input, on str
 	}
 	return f.RunStage("ready", func(sink event.Sink) error {
 		err := waitRollout(ctx, f, in, sink, append(conditions, baseConditions(f)...)...)
-		if err != nil && !f.Cluster.Network.HasFlannel() {
+		if err != nil && !f.Cluster.Network.HasOwnPlugin() {
 			return &unreadyError{err, f.Cluster.Network}
 		}
-		if err != nil || f.Cluster.Network.HasFlannel() {
+		if err != nil || f.Cluster.Network.HasOwnPlugin() {
 			return err
 		}
 		return warnOfForeignRange(ctx, f, sink)
@@ -250,7 +250,7 @@ func noNetworkError(byHand bool) error {
 // RequireNetwork returns [ErrNoNetwork] if the user must install the pod network and has not done so. Call
 // [WaitRegistered] first.
 func RequireNetwork(ctx context.Context, f *fleet.Fleet) error {
-	if f.Cluster.Network.HasFlannel() {
+	if f.Cluster.Network.HasOwnPlugin() {
 		return nil
 	}
 	client, err := f.AnyAPI(ctx)
@@ -265,9 +265,9 @@ func RequireNetwork(ctx context.Context, f *fleet.Fleet) error {
 
 // WaitRegistered prepares all that a pod network of the user's may need. It sets the labels, taints and provider IDs
 // of the Nodes. It waits until the endpoint answers, and each node is Ready or lacks only the pod network.
-// With flannel it does nothing.
+// With slipway-network it does nothing.
 func WaitRegistered(ctx context.Context, f *fleet.Fleet) error {
-	if f.Cluster.Network.HasFlannel() {
+	if f.Cluster.Network.HasOwnPlugin() {
 		return nil
 	}
 	conditions := baseConditions(f)
@@ -280,7 +280,7 @@ func WaitRegistered(ctx context.Context, f *fleet.Fleet) error {
 // JoinedCondition returns the condition that the named node has joined: ready returns nil, or reports only that the user's pod
 // network is missing.
 func JoinedCondition(f *fleet.Fleet, name string, ready func(context.Context) error) wait.Condition {
-	if f.Cluster.Network.HasFlannel() {
+	if f.Cluster.Network.HasOwnPlugin() {
 		return wait.Condition{Name: "the node is Ready", Node: name, Test: ready}
 	}
 	return wait.Condition{Name: "the node is Ready, or waits for your pod network", Node: name,

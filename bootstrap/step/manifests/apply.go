@@ -298,7 +298,7 @@ func (m *Manifests) ApplyPrerequisites(ctx context.Context) error {
 		return err
 	}
 	later := func(o usermanifest.Object) bool {
-		return m.fleet.Cluster.Network.HasFlannel() && !isPrerequisite(o.Unstructured)
+		return m.fleet.Cluster.Network.HasOwnPlugin() && !isPrerequisite(o.Unstructured)
 	}
 	return m.fleet.RunStage("prerequisites", func(sink event.Sink) error {
 		if failed := m.applyExcept(ctx, client, sink, workloadWave, later); failed != nil && ctx.Err() == nil {

@@ -37,7 +37,7 @@ import (
 
 // Names of the DaemonSets, and of their ConfigMaps.
 const (
-	flannel   = "flannel"
+	network   = "slipway-network"
 	kubeProxy = "kube-proxy"
 )
 
@@ -112,9 +112,9 @@ func (c *Change) read(o plan.Object) error {
 	switch o.ID {
 	case "ConfigMap kube-system/" + kubeProxy:
 		return errors.Join(c.from.readProxy(o.Before), c.to.readProxy(o.After))
-	case "ConfigMap kube-system/" + flannel:
+	case "ConfigMap kube-system/" + network:
 		return errors.Join(c.from.readBackend(o.Before), c.to.readBackend(o.After))
-	case "DaemonSet kube-system/" + flannel, "DaemonSet kube-system/" + kubeProxy:
+	case "DaemonSet kube-system/" + network, "DaemonSet kube-system/" + kubeProxy:
 		var before, after appsv1.DaemonSet
 		if err := errors.Join(yaml.Unmarshal([]byte(o.Before), &before),
 			yaml.Unmarshal([]byte(o.After), &after)); err != nil {
@@ -123,7 +123,7 @@ func (c *Change) read(o plan.Object) error {
 		if excused, held := before.Annotations[heldAnnotation]; held {
 			c.unfinished, c.excused = true, strings.Split(excused, "\n")
 		}
-		if before.Name == flannel {
+		if before.Name == network {
 			c.from.readFlags(&before)
 			c.to.readFlags(&after)
 		}
@@ -252,7 +252,7 @@ func waitInOrder(ctx context.Context, f *fleet.Fleet, sink event.Sink, steps []w
 }
 
 // applyWithoutRestart applies the network's objects with the update strategy OnDelete, so that no pod is replaced. It
-// returns the names of the DaemonSets, flannel first.
+// returns the names of the DaemonSets, slipway-network first.
 func applyWithoutRestart(
 	ctx context.Context, in *components.Input, client *kube.Client, excused []string,
 ) (names []string, err error) {
@@ -263,7 +263,7 @@ func applyWithoutRestart(
 	var daemons, rest []*unstructured.Unstructured
 	for _, o := range objects {
 		switch {
-		case o.GetName() != flannel && o.GetName() != kubeProxy:
+		case o.GetName() != network && o.GetName() != kubeProxy:
 		case o.GetKind() == "ClusterRole" && !in.Cluster.Network.EnforcesPolicies():
 			// nodes that still enforce them need their rights
 		case o.GetKind() != "DaemonSet":
@@ -308,7 +308,7 @@ func stoppedError(name string, err error) error {
 	return exit.Errorf(exit.Failed, "%s: the change of the network stops at this node: %w", name, err).
 		WithNode(name).WithRemedy("the node keeps the new settings, and its pods may be cut off. " +
 		"To go back, apply the file as it was. To go on, mend the cause and apply again: " +
-		"look at firewalls between the nodes, and at the logs of flannel and kube-proxy on this one")
+		"look at firewalls between the nodes, and at the logs of slipway-network and kube-proxy on this one")
 }
 
 // dialTimeout is short, because a connection that began while there were no rules never succeeds.

@@ -17,14 +17,14 @@ func TestFind(t *testing.T) {
 		}
 	}
 	mode := update("ConfigMap kube-system/kube-proxy", `data: {config.conf: "mode: %s"}`)
-	backend := update("ConfigMap kube-system/flannel", `data: {net-conf.json: '{"Backend": {"Type": %q}}'}`)
-	flag := update("DaemonSet kube-system/flannel", `{metadata: {name: flannel}, spec: {template: {spec: {containers: [{command: [%q]}]}}}}`)
+	backend := update("ConfigMap kube-system/slipway-network", `data: {net-conf.json: '{"Backend": {"Type": %q}}'}`)
+	flag := update("DaemonSet kube-system/slipway-network", `{metadata: {name: slipway-network}, spec: {template: {spec: {containers: [{command: [%q]}]}}}}`)
 	annotation := update("DaemonSet kube-system/kube-proxy", `metadata: {annotations: {%s: ""}}`)
 	for name, c := range map[string]struct {
 		object plan.Object
 		want   string
 	}{
-		"a new cluster":      {plan.Object{ID: "ConfigMap kube-system/flannel", Action: node.Create}, ""},
+		"a new cluster":      {plan.Object{ID: "ConfigMap kube-system/slipway-network", Action: node.Create}, ""},
 		"another flag":       {flag("--v=1", "--v=2"), ""},
 		"upstream's default": {mode("", "iptables"), ""},
 		"mode":               {mode("ipvs", "nftables"), "kube-proxy changes from ipvs to nftables"},

@@ -332,12 +332,12 @@ func apiObjects(
 }
 
 // FinishSteps returns the steps that must wait until Slipway manages all machines and objects. New pods get their
-// network from Slipway's flannel. Secrets are encrypted, which the old API servers could not have read. Last, kubeadm's
+// network from slipway-network. Secrets are encrypted, which the old API servers could not have read. Last, kubeadm's
 // ConfigMap is deleted, so that kubeadm no longer manages the cluster.
 func FinishSteps(f *fleet.Fleet, in *components.Input) []plan.Step {
 	return slices.Concat(
-		step.If(f.Cluster.Network.HasFlannel(),
-			step.OnMachines(f, "network", "new pods get their network from Slipway's flannel",
+		step.If(f.Cluster.Network.HasOwnPlugin(),
+			step.OnMachines(f, "network", "new pods get their network from slipway-network",
 				f.WithRole(config.ControlPlane, config.Worker),
 				func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 					return m.Agent.AdoptNetwork(ctx, sink)

@@ -128,7 +128,7 @@ func guardLive(f *fleet.Fleet, live *config.Cluster) (out []config.Objection) {
 				"patch. Write %q, or a later patch release of %s.", was, was, kubeversion.MinorOf(was))})
 	}
 	if now, was := f.Cluster.Network.Backend, live.Network.Backend; now != was &&
-		f.Cluster.Network.HasFlannel() == live.Network.HasFlannel() {
+		f.Cluster.Network.HasOwnPlugin() == live.Network.HasOwnPlugin() {
 		out = append(out, config.Objection{At: at.Pods, Summary: "Changed pod network",
 			Detail: fmt.Sprintf("The cluster's pod network is %q, and the file says %q. Write what runs.", was, now)})
 	}

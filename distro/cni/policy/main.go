@@ -44,7 +44,7 @@ func add(args *skel.CmdArgs) error {
 		"Result": config.PrevResult,
 	})
 	if err != nil {
-		return fmt.Errorf("the pod waits until this node enforces its NetworkPolicies; look at the node's flannel pod in kube-system: %w", err)
+		return fmt.Errorf("the pod waits until this node enforces its NetworkPolicies; look at the node's slipway-network pod in kube-system: %w", err)
 	}
 	_, err = os.Stdout.Write(config.PrevResult)
 	return err

@@ -22,7 +22,7 @@ const (
 	midstream = "ct state new tcp flags & (syn | ack) != syn"
 	// neighbours is IPv6's counterpart of ARP. A packet that was routed has a lower hop limit.
 	neighbours = "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } ip6 hoplimit 255"
-	// tunnelPort is that of flannel's VXLAN. A pod that could send there could wrap a packet with any sender's address.
+	// tunnelPort is that of slipway-network's VXLAN. A pod that could send there could wrap a packet with any sender's address.
 	tunnelPort = 8472
 )
 

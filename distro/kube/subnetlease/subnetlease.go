@@ -1,5 +1,5 @@
-// Package subnetlease decides which of flannel's subnet leases are accepted. A lease is what a Node says about its part of the pod network, and
-// root on that machine can forge all of it. flannel routes by the result, and slipway computes the same result to report it.
+// Package subnetlease decides which of slipway-network's subnet leases are accepted. A lease is what a Node says about its part of the pod network, and
+// root on that machine can forge all of it. slipway-network routes by the result, and slipway computes the same result to report it.
 package subnetlease
 
 import (
@@ -36,7 +36,7 @@ type Claim struct {
 	Node       string
 	Created    int64  // Unix time, set by the API server
 	PodCIDRs   string // joined with commas
-	Announced  bool   // flannel has written the annotations
+	Announced  bool   // slipway-network has written the annotations
 	Backend    string
 	Data       string
 	Address    string
@@ -56,7 +56,7 @@ func ClaimOf(n *corev1.Node) Claim {
 	if len(n.Spec.PodCIDRs) > 0 {
 		c.PodCIDRs = strings.Join(n.Spec.PodCIDRs, ",")
 	}
-	// flannel announces its pod's hostIP. That is an ExternalIP only if the Node has no InternalIP.
+	// slipway-network announces its pod's hostIP. That is an ExternalIP only if the Node has no InternalIP.
 	kind := corev1.NodeInternalIP
 	if !slices.ContainsFunc(n.Status.Addresses, func(a corev1.NodeAddress) bool { return a.Type == kind }) {
 		kind = corev1.NodeExternalIP
@@ -130,7 +130,7 @@ func Resolve(network netip.Prefix, claims []Claim, incumbents map[MAC]netip.Addr
 // resolveSubnets returns the range of each node that may keep it. claims are sorted by age, oldest first.
 //
 // Of two overlapping ranges, the one whose size more nodes have wins, since the controller manager assigns only one size. Next, the older Node
-// wins. Annotations play no part, so a node holds its range before its flannel has started.
+// wins. Annotations play no part, so a node holds its range before its slipway-network has started.
 func resolveSubnets(network netip.Prefix, claims []Claim) (map[string]netip.Prefix, []Rejection) {
 	var candidates []Lease
 	var rejected []Rejection
@@ -196,7 +196,7 @@ func parseLease(network, subnet netip.Prefix, c Claim) (Lease, error) {
 }
 
 // resolveMACs gives each MAC one address: the incumbent if a lease names it, or else that of the oldest Node. Only the random MACs of upstream's
-// flannel can be in conflict. leases are sorted by age, oldest first.
+// slipway-network can be in conflict. leases are sorted by age, oldest first.
 func resolveMACs(leases []Lease, incumbents map[MAC]netip.Addr) (accepted []Lease, rejected []Rejection) {
 	holders := map[MAC]Lease{}
 	for _, l := range leases {
@@ -262,7 +262,7 @@ func parseBackendData(text string) (MAC, error) {
 	return MAC(mac), nil
 }
 
-// Rejection is a claim that flannel ignores.
+// Rejection is a claim that slipway-network ignores.
 type Rejection struct {
 	Node   string
 	Reason string // one line; text from the Node is quoted and cut short
@@ -270,7 +270,7 @@ type Rejection struct {
 }
 
 func (r Rejection) String() string {
-	return "flannel ignores the lease of node " + r.Node + ": " + r.Reason
+	return "slipway-network ignores the lease of node " + r.Node + ": " + r.Reason
 }
 
 const distrust = "if that happens again, the machine may be compromised: remove it from the cluster"
@@ -284,10 +284,10 @@ func outsideRemedy(node string) string {
 	return "act now, since a podCIDR outside the pod range ends the controller managers at their next start: " + reregisterRemedy(node)
 }
 
-// reannounceRemedy is for wrong annotations. flannel writes them when it starts.
+// reannounceRemedy is for wrong annotations. slipway-network writes them when it starts.
 func reannounceRemedy(node string) string {
-	return "`kubectl -n kube-system delete pod -l k8s-app=flannel --field-selector spec.nodeName=" + node + "`; " + distrust
+	return "`kubectl -n kube-system delete pod -l k8s-app=slipway-network --field-selector spec.nodeName=" + node + "`; " + distrust
 }
 
 const sharedMACRemedy = "one of the two machines has copied the other's MAC and may be compromised; " +
-	"restart flannel, which announces MACs that cannot be taken: `kubectl -n kube-system rollout restart daemonset flannel`"
+	"restart slipway-network, which announces MACs that cannot be taken: `kubectl -n kube-system rollout restart daemonset slipway-network`"

@@ -184,17 +184,17 @@ const (
 	RelayPort             = 10270 // machines pass blobs to each other here during an apply
 )
 
-// VXLANPort is the UDP port of flannel's VXLAN backend.
+// VXLANPort is the UDP port of slipway-network's VXLAN backend.
 const VXLANPort = 8472
 
-// IsFlannelTunnel reports whether name is that of flannel's VXLAN device for IPv4 or for IPv6.
-func IsFlannelTunnel(name string) bool { return name == "flannel.1" || name == "flannel-v6.1" }
+// IsPodTunnel reports whether name is that of slipway-network's VXLAN device for IPv4 or for IPv6.
+func IsPodTunnel(name string) bool { return name == "flannel.1" || name == "flannel-v6.1" }
 
 // TCP ports of health checks and metrics. Slipway reaches them at the node's loopback address.
 const (
 	EtcdMetricsPort       = 2381 // plain HTTP
 	HAProxyHealthPort     = 8405
-	FlannelHealthPort     = 10246
+	PodNetworkHealthPort  = 10246
 	KubeletHealthPort     = 10248
 	KubeProxyMetricsPort  = 10249
 	KubeProxyHealthPort   = 10256

@@ -135,7 +135,7 @@ func WriteCluster(t testing.TB, path, kubernetes, arch string, edits ...func(*bu
 		_, blob := add(name)
 		m.Binaries = append(m.Binaries, bundle.Binary{Name: name, Roles: roles, Size: blob.Size, SHA256: digest.Digest(blob.Digest).Encoded(), Blob: blob})
 	}
-	for name := range strings.FieldsSeq("kube kube-proxy etcd pause flannel coredns metrics-server local-path-provisioner loadbalancer") {
+	for name := range strings.FieldsSeq("kube kube-proxy etcd pause slipway-network coredns metrics-server local-path-provisioner loadbalancer") {
 		version, blob := add(name)
 		m.Images = append(m.Images,
 			bundle.Image{Name: name, Ref: bundle.ImageRef(name, version), Roles: roles, Manifest: blob, Source: version})

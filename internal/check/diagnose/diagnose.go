@@ -368,7 +368,7 @@ func settingsOf(m *Machine, podRanges map[netip.Prefix]bool) node.Settings {
 		switch {
 		case r.To.Bits() == 0:
 			routes = append(routes, "default route")
-		case !podRanges[r.To] && r.Link != "cni0" && !layout.IsFlannelTunnel(r.Link):
+		case !podRanges[r.To] && r.Link != "cni0" && !layout.IsPodTunnel(r.Link):
 			routes = append(routes, fmt.Sprint(r.To, " to ", cmp.Or(r.Link, "a blackhole")))
 		}
 	}

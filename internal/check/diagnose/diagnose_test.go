@@ -36,7 +36,7 @@ func TestRoots(t *testing.T) {
 		"an ignored lease needs no route": {`{ignoredLeases: [{node: b, reason: forged}], machines: [{Name: a, network: {routes: [{to: 10.0.0.0/24}]}}],
   nodes: {items: [{metadata: {name: a}, status: &ready {conditions: [{type: Ready, status: "True"}]}},
   {metadata: {name: b, annotations: {flannel.alpha.coreos.com/backend-type: vxlan}}, spec: {podCIDR: 10.0.0.11/32}, status: *ready}]}}`,
-			"[b] flannel ignores the lease of b"},
+			"[b] slipway-network ignores the lease of b"},
 		"a slow disk":                          {`machines: [{Name: a, fsync: 200000000}, {Name: b, fsync: 200000000, slowDiskAllowed: true}]`, "[a] etcd's disk is slow"},
 		"a new pod may wait":                   {`pods: {items: [{metadata: {name: p, creationTimestamp: "2026-01-01T11:59:50Z"}}]}`},
 		"a Job succeeds at its second attempt": {`pods: {items: [{spec: {nodeName: a, restartPolicy: OnFailure}, status: {containerStatuses: [{restartCount: 1, state: {terminated: {exitCode: 0}}}]}}]}`},

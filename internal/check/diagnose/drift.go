@@ -87,7 +87,7 @@ func deleteCommand(id string) string {
 
 // addonOf tells by its name which of Slipway's add-ons an object belongs to. For others it is the name itself.
 func addonOf(name string) string {
-	for _, addon := range []string{"dns", "kube-proxy", "flannel", "metrics", "local", "metallb", "approver", "cloud", "kubelet-client"} {
+	for _, addon := range []string{"dns", "kube-proxy", "slipway-network", "metrics", "local", "metallb", "approver", "cloud", "kubelet-client"} {
 		if strings.Contains(strings.Replace(name, "node-proxier", "kube-proxy", 1), addon) {
 			return addon
 		}

@@ -222,7 +222,7 @@ func (p part) needs() []part {
 	case wayToAPI:
 		return []part{kubelet.of(n), apiServer.of(n), haproxy.of(n), api.of(""), endpoint.of("")}
 	case cni, podNetwork:
-		return []part{hardware.of(n), systemWorkload("flannel")}
+		return []part{hardware.of(n), systemWorkload("slipway-network")}
 	case proxy:
 		return []part{hardware.of(n), systemWorkload("kube-proxy")}
 	case readiness, kubeletPort:

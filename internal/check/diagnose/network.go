@@ -59,9 +59,9 @@ func checkNetwork(e *Evidence, m *Machine) (out []*finding) {
 	add(!m.ResolverUnused && n.Resolver.Unfit != "", warning(resolver.of(m.Name), "pods cannot use its resolver").seen(n.Resolver.Unfit).fix(useResolver))
 	add(!m.ResolverUnused && n.Resolver.Silent != "", warning(remark.of(""), "names outside the cluster do not resolve").seen(n.Resolver.Silent).fix(useResolver))
 	for _, l := range n.Links {
-		add(l.Down && (layout.IsFlannelTunnel(l.Name) || l.Name == "cni0"), failure(podNetwork.of(m.Name), "the interface %s is down", l.Name).
+		add(l.Down && (layout.IsPodTunnel(l.Name) || l.Name == "cni0"), failure(podNetwork.of(m.Name), "the interface %s is down", l.Name).
 			seen("all traffic of pods passes it").
-			fix("run `ip link set %s up` on the machine, and then: %s", word(l.Name), restartOn("flannel", m.Name)))
+			fix("run `ip link set %s up` on the machine, and then: %s", word(l.Name), restartOn("slipway-network", m.Name)))
 	}
 	return slices.Concat(out, checkRoutes(e, m), checkPolicyRoutes(e, m))
 }
@@ -95,7 +95,7 @@ func checkPolicyRoutes(e *Evidence, m *Machine) []*finding {
 		if r.From.IsValid() && !r.From.Overlaps(own) {
 			continue
 		}
-		for _, other := range flannelPeers(e, m) { // other pod networks have routing rules of their own
+		for _, other := range routedPeers(e, m) { // other pod networks have routing rules of their own
 			if pods, err := netip.ParsePrefix(other.Spec.PodCIDR); err != nil || !r.To.Overlaps(pods) {
 				continue
 			}
@@ -133,20 +133,20 @@ func widestMachine(e *Evidence) Machine {
 func tooNarrow(e *Evidence, m *Machine) bool {
 	headers := map[string]int{"flannel.1": 50, "flannel-v6.1": 70}
 	return m.MTU > 0 && m.MTU < widestMachine(e).MTU &&
-		slices.ContainsFunc(m.Network.Links, func(l node.Link) bool { return layout.IsFlannelTunnel(l.Name) && l.MTU+headers[l.Name] > m.MTU })
+		slices.ContainsFunc(m.Network.Links, func(l node.Link) bool { return layout.IsPodTunnel(l.Name) && l.MTU+headers[l.Name] > m.MTU })
 }
 
 func restartOn(app, nodeName string) string {
 	return "`kubectl -n kube-system delete pod -l k8s-app=" + app + " --field-selector spec.nodeName=" + nodeName + "`"
 }
 
-// checkRoutes finds the first node to whose pods a machine has no way. It knows only flannel's routes.
+// checkRoutes finds the first node to whose pods a machine has no way. It knows only slipway-network's routes.
 func checkRoutes(e *Evidence, m *Machine) []*finding {
 	own := find(e.Nodes.Items, "", m.Name)
 	if own == nil || len(m.Network.Routes) == 0 {
 		return nil
 	}
-	peers := flannelPeers(e, m)
+	peers := routedPeers(e, m)
 	for _, other := range peers {
 		for _, to := range kube.PodRanges(other) {
 			if slices.ContainsFunc(m.Network.Routes, func(r node.Route) bool { return r.Captures(to) }) {
@@ -155,15 +155,15 @@ func checkRoutes(e *Evidence, m *Machine) []*finding {
 			routed := slices.ContainsFunc(m.Network.Routes, func(r node.Route) bool { return r.To == to })
 			if !routed && min(e.age(own.CreationTimestamp.Time), e.age(other.CreationTimestamp.Time)) > check.GracePeriod {
 				return []*finding{failure(podNetwork.of(m.Name), "it has no route to the pods of %s", other.Name).
-					seen("ip route has no entry for "+to.String(), interfaces(m)).fix("%s", restartOn("flannel", m.Name))}
+					seen("ip route has no entry for "+to.String(), interfaces(m)).fix("%s", restartOn("slipway-network", m.Name))}
 			}
 		}
 	}
 	return nil
 }
 
-// flannelPeers returns the other nodes whose leases flannel accepts.
-func flannelPeers(e *Evidence, m *Machine) (peers []*corev1.Node) {
+// routedPeers returns the other nodes whose leases slipway-network accepts.
+func routedPeers(e *Evidence, m *Machine) (peers []*corev1.Node) {
 	for i := range e.Nodes.Items {
 		n := &e.Nodes.Items[i]
 		if n.Name != m.Name && n.Annotations[subnetlease.BackendAnnotation] != "" &&
@@ -192,10 +192,10 @@ func foreignRoutes(m *Machine, first *corev1.Node, peers []*corev1.Node) *findin
 	return f.fix("if nothing else needs them, on the machine: `for range in %s; do ip route del $range; done`", strings.Join(shown, " "))
 }
 
-// checkSubnetLeases reports the nodes whose leases flannel ignores. No other finding may hide one as its effect.
+// checkSubnetLeases reports the nodes whose leases slipway-network ignores. No other finding may hide one as its effect.
 func checkSubnetLeases(e *Evidence) (out []*finding) {
 	for _, r := range e.IgnoredLeases {
-		f := failure(symptom.of(""), "flannel ignores the lease of %s", r.Node).seen(r.Reason)
+		f := failure(symptom.of(""), "slipway-network ignores the lease of %s", r.Node).seen(r.Reason)
 		f.Remedy = strings.ReplaceAll(r.Remedy, r.Node, word(r.Node))
 		f.Node = r.Node
 		out = append(out, f)
@@ -211,9 +211,9 @@ func interfaces(m *Machine) string {
 	return labelled("interfaces of "+m.Name, strings.Join(all, ", "))
 }
 
-// checkDaemons finds nodes without kube-proxy or flannel. Their rules outlive them, so that nothing fails at first.
+// checkDaemons finds nodes without kube-proxy or slipway-network. Their rules outlive them, so that nothing fails at first.
 func checkDaemons(e *Evidence) (out []*finding) {
-	for _, name := range []string{"kube-proxy", "flannel"} {
+	for _, name := range []string{"kube-proxy", "slipway-network"} {
 		set := find(e.DaemonSets.Items, metav1.NamespaceSystem, name)
 		if set == nil || int(set.Status.DesiredNumberScheduled) >= len(e.Nodes.Items) {
 			continue
@@ -267,7 +267,7 @@ func checkPodAddresses(e *Evidence) (out []*finding) {
 		if refusals[n.Name] == "" || err != nil || !cidr.Addr().Is4() {
 			continue
 		}
-		if strings.HasSuffix(refusals[n.Name], "-"+cidr.Addr().Next().String()) { // flannel has closed the range
+		if strings.HasSuffix(refusals[n.Name], "-"+cidr.Addr().Next().String()) { // slipway-network has closed the range
 			continue
 		}
 		size := 1<<(32-cidr.Bits()) - 3 // without the network, the gateway and the broadcast address

@@ -26,7 +26,7 @@ func checkNodes(e *Evidence) (out []*finding) {
 			if c.Type == corev1.NodeNetworkUnavailable && c.Status == corev1.ConditionTrue {
 				out = append(out, failure(pressure.of(n.Name), "the condition NetworkUnavailable keeps pods away").
 					seen(c.Reason+": "+c.Message).since(e.clusterTime(n.Name, c.LastTransitionTime.Time)).maybeFrom(cni.of(n.Name)).
-					fix("restart the pod network on this node; with flannel: %s", restartOn("flannel", n.Name)))
+					fix("restart the pod network on this node; with slipway-network: %s", restartOn("slipway-network", n.Name)))
 			}
 			if strings.HasSuffix(string(c.Type), "Pressure") && c.Status == corev1.ConditionTrue {
 				out = append(out, failure(pressure.of(n.Name), "the kubelet evicts pods because of %s", c.Type).seen(c.Message).

@@ -180,7 +180,7 @@ func place(e *Evidence, f *finding, p check.Problem) {
 	case check.TopicNodeSummary:
 		f.maybeFrom(systemWorkload("kubelet-approver"), cfg.of("approver"), webhook.of(anyOne))
 	case check.TopicPolicies:
-		f.maybeFrom(systemWorkload("flannel"), cfg.of("flannel"))
+		f.maybeFrom(systemWorkload("slipway-network"), cfg.of("slipway-network"))
 		onNodes(readiness)
 	default:
 		f.part = programKind(p.Component).of(p.Node)

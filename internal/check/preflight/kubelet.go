@@ -70,7 +70,7 @@ func (j *judge) kubeletSettings() {
 		} else if flags["node-cidr-mask-size"]+flags["node-cidr-mask-size-ipv4"] != "" {
 			continue
 		}
-		if int(k.MaxPods) > room && network.HasFlannel() {
+		if int(k.MaxPods) > room && network.HasOwnPlugin() {
 			j.warn("lower maxPods"+block, "maxPods is %d, and the node has addresses for about %d pods", k.MaxPods, room)
 		}
 	}

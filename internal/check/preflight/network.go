@@ -29,7 +29,7 @@ func (j *judge) paths() {
 				"interface %s has MTU %d, but mtu = %d with %s needs %d", link, has, network.MTU, network.Backend, needs)
 		}
 	}
-	if network.HasFlannel() && network.Backend == "vxlan" {
+	if network.HasOwnPlugin() && network.Backend == "vxlan" {
 		for _, name := range f.RivalTunnels {
 			name = sanitize.Line(name)
 			j.failNew("if no other network needs it: `ip link delete dev "+sanitize.ShellWord(name)+"`",
@@ -60,11 +60,11 @@ func (j *judge) routes() {
 	}
 	for _, r := range f.Routes {
 		name, ranges := "services", network.ServiceRanges()
-		if network.HasFlannel() && slices.ContainsFunc(network.PodRanges(), r.Captures) {
+		if network.HasOwnPlugin() && slices.ContainsFunc(network.PodRanges(), r.Captures) {
 			name, ranges = "pods", network.PodRanges()
 		}
-		// flannel adopts the interfaces that an earlier cluster has left.
-		if i := slices.IndexFunc(ranges, r.Captures); i >= 0 && r.Link != "cni0" && !layout.IsFlannelTunnel(r.Link) {
+		// slipway-network adopts the interfaces that an earlier cluster has left.
+		if i := slices.IndexFunc(ranges, r.Captures); i >= 0 && r.Link != "cni0" && !layout.IsPodTunnel(r.Link) {
 			setting := name + " = … in the network block"
 			if j.machine.ByHand {
 				setting = "--" + name + " of init"
@@ -79,7 +79,7 @@ func (j *judge) routes() {
 func RequiredPorts(c *config.Cluster, n config.Node) []int {
 	ports := []int{layout.KubeletPort, layout.KubeletHealthPort}
 	if n.Role != config.LoadBalancer {
-		ports = append(ports, layout.FlannelHealthPort, layout.KubeProxyMetricsPort, layout.KubeProxyHealthPort)
+		ports = append(ports, layout.PodNetworkHealthPort, layout.KubeProxyMetricsPort, layout.KubeProxyHealthPort)
 	}
 	if n.Role != config.LoadBalancer && len(c.AddressPools) > 0 {
 		ports = append(ports, layout.MetalLBMemberlistPort, layout.MetalLBHealthPort)
@@ -110,9 +110,9 @@ func (j *judge) firewall() {
 	}
 	commandsShown := false
 	for _, b := range facts.Blocks {
-		// In these modes flannel appends its own rules to that chain. Another pod network has other interfaces.
+		// In these modes slipway-network appends its own rules to that chain. Another pod network has other interfaces.
 		acceptsItself := (b.Chain == "ip filter FORWARD" || b.Chain == "ip6 filter FORWARD") && b.Rule == "" && b.Tool == "" && c.Network.Proxy != "nftables"
-		if b.Routed && (acceptsItself || !c.Network.HasFlannel()) {
+		if b.Routed && (acceptsItself || !c.Network.HasOwnPlugin()) {
 			continue
 		}
 		flows := sanitize.Line(strings.Join(b.Flows, ", "))

@@ -21,7 +21,7 @@ import (
 	"github.com/slipway/slipway/internal/base/sanitize"
 )
 
-// NodeNetwork is a node's part of the pod network, as flannel announces it. Missing or invalid values are zero.
+// NodeNetwork is a node's part of the pod network, as slipway-network announces it. Missing or invalid values are zero.
 type NodeNetwork struct {
 	Name    string
 	Address netip.Addr   // where other nodes send its pods' traffic
@@ -32,7 +32,7 @@ type NodeNetwork struct {
 	SecondaryPods netip.Prefix // in a dual-stack cluster; Address and Pods are of the primary IP family
 }
 
-// NodeNetworks returns the pod networks of the Ready nodes, sorted by name. It omits nodes whose subnet leases flannel
+// NodeNetworks returns the pod networks of the Ready nodes, sorted by name. It omits nodes whose subnet leases slipway-network
 // ignores.
 func (c *Client) NodeNetworks(ctx context.Context) ([]NodeNetwork, error) {
 	nodes, err := c.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
@@ -81,14 +81,14 @@ func PodRanges(n *corev1.Node) (out []netip.Prefix) {
 	return out
 }
 
-// ignoredLeases judges nodes by the pod range in flannel's configuration. If that is unreadable or holds no node's range, it returns none: the
+// ignoredLeases judges nodes by the pod range in slipway-network's configuration. If that is unreadable or holds no node's range, it returns none: the
 // fault is then in the configuration, where the comparison with the cluster file finds it.
 func (c *Client) ignoredLeases(ctx context.Context, nodes []corev1.Node) ([]subnetlease.Rejection, error) {
-	config, err := c.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, "flannel", metav1.GetOptions{ResourceVersion: "0"})
+	config, err := c.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, "slipway-network", metav1.GetOptions{ResourceVersion: "0"})
 	if apierrors.IsNotFound(err) {
 		return nil, nil
 	} else if err != nil {
-		return nil, fmt.Errorf("read flannel's configuration: %w", err)
+		return nil, fmt.Errorf("read slipway-network's configuration: %w", err)
 	}
 	var conf struct{ Network, IPv6Network netip.Prefix }
 	if json.Unmarshal([]byte(config.Data["net-conf.json"]), &conf) != nil {

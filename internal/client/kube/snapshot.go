@@ -36,7 +36,7 @@ type Overview struct {
 	DaemonSets    appsv1.DaemonSetList
 	Policies      networkingv1.NetworkPolicyList
 	Leases        coordinationv1.LeaseList
-	IgnoredLeases []subnetlease.Rejection // the nodes whose subnet leases flannel ignores, sorted by name
+	IgnoredLeases []subnetlease.Rejection // the nodes whose subnet leases slipway-network ignores, sorted by name
 }
 
 // ReadOverview reads the lists of an [Overview] in parallel, from the API server's cache. It fails if any list does.
@@ -102,7 +102,7 @@ type Snapshot struct {
 	Traffic
 	Extensions
 
-	IgnoredLeases []subnetlease.Rejection // subnet leases of nodes that flannel ignores
+	IgnoredLeases []subnetlease.Rejection // subnet leases of nodes that slipway-network ignores
 }
 
 // Workloads is the part of a [Snapshot] with pods, their controllers and their disruption budgets.

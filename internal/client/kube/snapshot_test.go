@@ -27,7 +27,7 @@ func TestOverviewIgnoresOtherNamespaces(t *testing.T) {
 	}
 	pod := func(namespace, node string, ready corev1.ConditionStatus) *corev1.Pod {
 		return &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: node, Labels: map[string]string{"k8s-app": "flannel"}},
+			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: node, Labels: map[string]string{"k8s-app": "slipway-network"}},
 			Spec:       corev1.PodSpec{NodeName: node, Containers: []corev1.Container{{Command: []string{"--policies"}}}},
 			Status:     corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}}},
 		}
@@ -44,7 +44,7 @@ func TestOverviewIgnoresOtherNamespaces(t *testing.T) {
 	if got := o.Leader("kube-scheduler"); got != "cp-1" {
 		t.Errorf("the leader is %q, want cp-1", got)
 	}
-	if got := o.NodesReadyWithFlag("flannel", "--policies"); !slices.Equal(got, []string{"cp-1"}) {
+	if got := o.NodesReadyWithFlag("slipway-network", "--policies"); !slices.Equal(got, []string{"cp-1"}) {
 		t.Errorf("ready on %q, want cp-1", got)
 	}
 }

@@ -134,7 +134,7 @@ func Warning(program, flag, value string) string {
 	if program+" "+flag != server+" enable-admission-plugins" || !slices.Contains(items(value), plugin) {
 		return ""
 	}
-	return "with " + plugin + ", new pods of kube-proxy, flannel, CoreDNS and metrics-server do not start, since no registry has their images: have containerd find them in a mirror of slipway.local (/etc/containerd/certs.d), or use a policy that leaves out kube-system"
+	return "with " + plugin + ", new pods of kube-proxy, slipway-network, CoreDNS and metrics-server do not start, since no registry has their images: have containerd find them in a mirror of slipway.local (/etc/containerd/certs.d), or use a policy that leaves out kube-system"
 }
 
 func matches(patterns, name string) bool {

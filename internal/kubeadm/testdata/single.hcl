@@ -1,4 +1,4 @@
-# flannel: Slipway's own DaemonSet kube-system/flannel takes the place of kube-flannel/kube-flannel-ds, over the same device and with the same ranges
+# flannel: Slipway's own DaemonSet kube-system/slipway-network takes the place of kube-flannel/kube-flannel-ds, over the same device and with the same ranges
 # pods can send only from their own addresses, unless you write network { policies = false }
 # the API servers answer requests without credentials only for their health and for cluster-info, write an audit log, and have the admission plugin NodeRestriction
 # the Leases of the controller manager and the scheduler last 30 seconds instead of 15, unless you have set their timing
@@ -9,7 +9,7 @@ cluster "kubernetes" {
 }
 
 network {
-  plugin       = "flannel"
+  plugin       = "slipway"
   pods         = "10.244.0.0/16"
   services     = "10.96.0.0/12"
   proxy        = "iptables"

@@ -47,7 +47,7 @@ func removeLinks(m machine.Machine, found, addresses []string) error {
 }
 
 // removePodRoutes removes host-gw's routes, which lie on the machine's own interface, and the unreachable part of
-// its IPv6 range. The range of pods follows key in flannel's subnet file.
+// its IPv6 range. The range of pods follows key in slipway-network's subnet file.
 func removePodRoutes(m machine.Machine, key string) error {
 	_, pods, err := net.ParseCIDR(m.Field("/run/flannel/subnet.env", key))
 	if err != nil {

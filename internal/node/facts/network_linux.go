@@ -38,7 +38,7 @@ func gatherNetwork(f *node.Facts, routes []string) error {
 		f.MTU[l.Attrs().Name] = l.Attrs().MTU
 		names[l.Attrs().Index] = l.Attrs().Name
 		// Interfaces share a port only if they have different IDs, and none takes its ID from each packet.
-		if v, ok := l.(*netlink.Vxlan); ok && v.Port == layout.VXLANPort && (v.FlowBased || v.VxlanId == 1) && !layout.IsFlannelTunnel(v.Name) {
+		if v, ok := l.(*netlink.Vxlan); ok && v.Port == layout.VXLANPort && (v.FlowBased || v.VxlanId == 1) && !layout.IsPodTunnel(v.Name) {
 			f.RivalTunnels = append(f.RivalTunnels, v.Name)
 		}
 	}

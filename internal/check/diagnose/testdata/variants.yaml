@@ -175,8 +175,8 @@
 
 - name: an add-on is gone
   patch:
-    Drift: [{ID: DaemonSet kube-system/flannel, Create: true}]
-  first: warning DaemonSet kube-system/flannel is missing
+    Drift: [{ID: DaemonSet kube-system/slipway-network, Create: true}]
+  first: warning DaemonSet kube-system/slipway-network is missing
 
 # The control plane
 
@@ -241,11 +241,11 @@
   first: 'failure cp-1: etcd is full'
   effect: writes fail
 
-- name: policies are not enforced because flannel was changed
+- name: policies are not enforced because slipway-network was changed
   patch:
-    Drift: [{ID: DaemonSet kube-system/flannel, Before: a, After: b}]
+    Drift: [{ID: DaemonSet kube-system/slipway-network, Before: a, After: b}]
     Problems: [{Topic: policies, What: policies are not enforced, Remedy: ask slipway status}]
-  first: failure DaemonSet kube-system/flannel differs
+  first: failure DaemonSet kube-system/slipway-network differs
   effect: policies are not enforced
 
 # Nodes and their network
@@ -704,7 +704,7 @@
           webhooks: [{name: mesh.test, clientConfig: {service: {namespace: mesh, name: gone}}}]
     DaemonSets:
       items:
-        flannel:
+        slipway-network:
           metadata: {uid: set}
           status: {currentNumberScheduled: 4}
     Warnings:
@@ -714,7 +714,7 @@
           reason: FailedCreate
           message: failed calling webhook
   first: failure the admission webhook mesh.test fails
-  effect: DaemonSet kube-system/flannel cannot create pods
+  effect: DaemonSet kube-system/slipway-network cannot create pods
 
 # Services and policies
 

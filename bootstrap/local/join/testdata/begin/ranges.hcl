@@ -4,7 +4,7 @@ cluster "kubernetes" {
 }
 
 network {
-  plugin     = "flannel"
+  plugin     = "slipway"
   pods       = "10.1.0.0/16"
   services   = "10.2.0.0/16"
   proxy      = "iptables"

@@ -4,7 +4,7 @@ cluster "kubernetes" {
 }
 
 network {
-  plugin     = "flannel"
+  plugin     = "slipway"
   pods       = "10.244.0.0/16"
   services   = "10.96.0.0/16"
   proxy      = "nftables"

@@ -14,13 +14,13 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// network is the pod network: flannel's backends under a main of our own, one pod per node.
+// network returns the objects of the pod network, which has one pod on each node.
 func (in *Input) network() ([]runtime.Object, error) {
 	n := in.Cluster.Network
-	if !n.HasFlannel() {
+	if !n.HasOwnPlugin() {
 		return nil, nil
 	}
-	conf, err := json.MarshalIndent(flannelConfig(n), "", "  ")
+	conf, err := json.MarshalIndent(podNetworkConfig(n), "", "  ")
 	if err != nil {
 		return nil, err
 	}
@@ -29,34 +29,34 @@ func (in *Input) network() ([]runtime.Object, error) {
 	// every new node slower.
 	host, port := in.endpointEnv()
 	pod := corev1.PodSpec{
-		ServiceAccountName: "flannel",
+		ServiceAccountName: "slipway-network",
 		Containers: []corev1.Container{{
-			Name: "flannel", Image: in.ref("flannel"), ImagePullPolicy: corev1.PullNever,
-			Command: []string{"/usr/local/bin/flannel", "--net-conf=/etc/flannel/net-conf.json", "--node-name=$(NODE_NAME)", "--node-ip=$(NODE_IP)",
-				fmt.Sprintf("--healthz=127.0.0.1:%d", layout.FlannelHealthPort)},
+			Name: "slipway-network", Image: in.ref("slipway-network"), ImagePullPolicy: corev1.PullNever,
+			Command: []string{"/usr/local/bin/slipway-network", "--net-conf=/etc/slipway-network/net-conf.json", "--node-name=$(NODE_NAME)", "--node-ip=$(NODE_IP)",
+				fmt.Sprintf("--healthz=127.0.0.1:%d", layout.PodNetworkHealthPort)},
 			Env: append([]corev1.EnvVar{
 				fieldEnv("NODE_NAME", "spec.nodeName"), fieldEnv("NODE_IP", "status.hostIP"),
 				host, port,
 			}, frequentPings...),
 			// Ready once pods of the node can start, so that a rolling update waits for one node before it takes the next.
-			LivenessProbe:   probe(httpGet(corev1.URISchemeHTTP, "127.0.0.1", layout.FlannelHealthPort, "/healthz"), 10, 6),
-			ReadinessProbe:  probe(httpGet(corev1.URISchemeHTTP, "127.0.0.1", layout.FlannelHealthPort, "/readyz"), 1, 3),
+			LivenessProbe:   probe(httpGet(corev1.URISchemeHTTP, "127.0.0.1", layout.PodNetworkHealthPort, "/healthz"), 10, 6),
+			ReadinessProbe:  probe(httpGet(corev1.URISchemeHTTP, "127.0.0.1", layout.PodNetworkHealthPort, "/readyz"), 1, 3),
 			Resources:       requests("50m", "50Mi"),
 			SecurityContext: &corev1.SecurityContext{Privileged: ptr.To(true)},
 			VolumeMounts: []corev1.VolumeMount{
-				{Name: "config", MountPath: "/etc/flannel"},
+				{Name: "config", MountPath: "/etc/slipway-network"},
 				{Name: "cni", MountPath: layout.PodNetworks},
 				// Running pods follow a change of the MTU.
 				{Name: "netns", MountPath: "/run/netns", MountPropagation: ptr.To(corev1.MountPropagationHostToContainer)},
 				{Name: "run", MountPath: "/run/flannel"},
 				{Name: "xtables-lock", MountPath: "/run/xtables.lock"},
-				// flannel calls portmap again for running pods, and installs the plugin for NetworkPolicies.
+				// slipway-network calls portmap again for running pods, and installs the plugin for NetworkPolicies.
 				{Name: "cni-plugins", MountPath: layout.CNIPlugins},
 				{Name: "cni-results", MountPath: "/var/lib/cni", ReadOnly: true},
 			},
 		}},
 		Volumes: []corev1.Volume{
-			configVolume("config", "flannel"),
+			configVolume("config", "slipway-network"),
 			hostPath("cni", layout.PodNetworks, corev1.HostPathDirectoryOrCreate),
 			hostPath("netns", "/run/netns", corev1.HostPathDirectoryOrCreate),
 			hostPath("run", "/run/flannel", corev1.HostPathDirectoryOrCreate),
@@ -65,7 +65,7 @@ func (in *Input) network() ([]runtime.Object, error) {
 			hostPath("cni-results", "/var/lib/cni", corev1.HostPathDirectoryOrCreate),
 		},
 	}
-	role := clusterRole("flannel",
+	role := clusterRole("slipway-network",
 		rule("", []string{"nodes"}, "get", "list", "watch"),
 		// Leases are annotations, written through the status.
 		rule("", []string{"nodes/status"}, "patch"),
@@ -74,17 +74,17 @@ func (in *Input) network() ([]runtime.Object, error) {
 	if n.MTU != 0 {
 		pod.Containers[0].Command = append(pod.Containers[0].Command, fmt.Sprintf("--mtu=%d", n.MTU))
 	}
-	return append(confineFlannel().objects(),
-		serviceAccount("flannel"),
+	return append(confinePodNetwork().objects(),
+		serviceAccount("slipway-network"),
 		role,
-		bind("flannel", "flannel", account("flannel")),
-		configMap("flannel", data),
-		daemonSet("flannel", map[string]string{"k8s-app": "flannel"}, pod, in.inputsOf("flannel", data)),
+		bind("slipway-network", "slipway-network", account("slipway-network")),
+		configMap("slipway-network", data),
+		daemonSet("slipway-network", map[string]string{"k8s-app": "slipway-network"}, pod, in.inputsOf("slipway-network", data)),
 	), nil
 }
 
-// flannelConfig returns the fields of net-conf.json.
-func flannelConfig(n config.Network) map[string]any {
+// podNetworkConfig returns the fields of net-conf.json.
+func podNetworkConfig(n config.Network) map[string]any {
 	fields := map[string]any{"EnableNFTables": n.Proxy == "nftables", "Backend": map[string]any{"Type": n.Backend}}
 	for _, pods := range n.PodRanges() {
 		if pods.Addr().Is4() {
@@ -101,12 +101,12 @@ func flannelConfig(n config.Network) map[string]any {
 
 const (
 	// PolicyDaemonSet is the name of the DaemonSet in kube-system whose pods can enforce NetworkPolicies.
-	PolicyDaemonSet = "flannel"
+	PolicyDaemonSet = "slipway-network"
 	// PolicyFlag is in the command of [PolicyDaemonSet] if NetworkPolicies are enforced.
 	PolicyFlag = "--network-policies"
 )
 
-// enforcePolicies gives flannel's pod and role what the enforcer of NetworkPolicies needs, unless the file turns it off.
+// enforcePolicies gives slipway-network's pod and role what the enforcer of NetworkPolicies needs, unless the file turns it off.
 func (in *Input) enforcePolicies(pod *corev1.PodSpec, role *rbacv1.ClusterRole) {
 	if !in.Cluster.Network.EnforcesPolicies() {
 		return
@@ -121,7 +121,7 @@ func (in *Input) enforcePolicies(pod *corev1.PodSpec, role *rbacv1.ClusterRole) 
 }
 
 // NetworkMark is the content of the file [layout.Network], which records that the user provides the pod network.
-// Without that file, the cluster has flannel and kube-proxy.
+// Without that file, the cluster has slipway-network and kube-proxy.
 type NetworkMark struct {
 	Plugin  string `json:"plugin"`
 	NoProxy bool   `json:"noProxy,omitempty"`
@@ -130,7 +130,7 @@ type NetworkMark struct {
 // networkMark lets control planes tell that the pod network is the user's, if the state directory is lost.
 func (in *Input) networkMark(n config.Node) ([]node.Resource, error) {
 	network := in.Cluster.Network
-	if network.HasFlannel() || n.Role != config.ControlPlane {
+	if network.HasOwnPlugin() || n.Role != config.ControlPlane {
 		return nil, nil
 	}
 	text, err := json.Marshal(NetworkMark{Plugin: network.Plugin, NoProxy: !network.HasProxy()})

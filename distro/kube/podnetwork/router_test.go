@@ -1,4 +1,4 @@
-package flannel
+package podnetwork
 
 import (
 	"bytes"
@@ -44,7 +44,7 @@ func bootMachine(t *testing.T) {
 	shell(t, "ip link add eth0 up type veth peer switch; ip link set switch up; ip address add 10.0.0.9/24 dev eth0; "+addTunnel)
 }
 
-// startRouter returns the router of a flannel that has just started on w-9.
+// startRouter returns the router of a slipway-network that has just started on w-9.
 func startRouter(backend string, was previous) *router {
 	subnet := netip.MustParsePrefix("10.244.9.0/24")
 	own := subnetlease.Lease{Node: "w-9", Subnet: subnet, Address: netip.MustParseAddr("10.0.0.9"), Backend: backend, MAC: subnetlease.DeriveMAC(subnet)}

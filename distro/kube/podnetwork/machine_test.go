@@ -1,4 +1,4 @@
-package flannel
+package podnetwork
 
 import (
 	"flag"
@@ -57,7 +57,6 @@ func TestParse(t *testing.T) {
 		"--node-ip 10.0.0.21":                       "--node-name",
 		"--node-name w-1":                           "--node-ip",
 		"--node-name w-1 --node-ip 10.0.0.21 extra": "unexpected argument",
-		"--version":                                 "version asked for",
 	} {
 		flags := flag.NewFlagSet("", flag.ContinueOnError)
 		flags.SetOutput(io.Discard)

@@ -1,11 +1,11 @@
-// Package flannel gives a node its pod network: it claims the node's pod range, connects it with the
+// Package podnetwork gives a node its pod network: it claims the node's pod range, connects it with the
 // other nodes' ranges over VXLAN or by plain routes, masquerades what leaves the cluster, and writes
 // the CNI configuration that lets pods start. Each IP family has its own lease, tunnel and rules.
 //
-// Upstream's packages keep the iptables rules. The nftables rules are upstream's,
-// written faster. The tunnels and routes are ours, because upstream believes every Node. The main is
-// ours too: upstream's needs a cloud backend and a CNI plugin that no module proxy serves.
-package flannel
+// It is the program slipway-network. Its devices, annotations and files are those of flannel, so that it can take
+// flannel's place in a running cluster. Only the iptables rules are flannel's code. The tunnels and routes are our
+// own, because flannel believes every Node.
+package podnetwork
 
 import (
 	"context"
@@ -18,7 +18,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"runtime/debug"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -47,45 +46,29 @@ type options struct {
 
 // Main is the program; it returns its exit status.
 func Main() int {
-	flags := flag.NewFlagSet("flannel", flag.ContinueOnError)
+	flags := flag.NewFlagSet("slipway-network", flag.ContinueOnError)
 	klog.InitFlags(flags)
 	o, err := parse(flags, os.Args[1:])
 	switch {
-	case errors.Is(err, errVersion):
-		fmt.Println("flannel", version())
-		return 0
 	case errors.Is(err, flag.ErrHelp):
 		return 0
 	case err != nil:
-		fmt.Fprintln(os.Stderr, "flannel:", err)
+		fmt.Fprintln(os.Stderr, "slipway-network:", err)
 		return 2
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	if err := run(ctx, o); err != nil {
-		fmt.Fprintln(os.Stderr, "flannel:", err)
+		fmt.Fprintln(os.Stderr, "slipway-network:", err)
 		return 1
 	}
 	return 0
 }
 
-// version is that of the module that this program was built from.
-func version() string {
-	info, _ := debug.ReadBuildInfo()
-	for _, m := range info.Deps {
-		if m.Path == "github.com/flannel-io/flannel" {
-			return m.Version
-		}
-	}
-	return "unknown"
-}
-
-var errVersion = errors.New("version asked for")
-
-// parse reads args. flag.ErrHelp and errVersion mean that there is nothing to run.
+// parse reads args. flag.ErrHelp means that there is nothing to run.
 func parse(flags *flag.FlagSet, args []string) (options, error) {
 	var o options
-	flags.StringVar(&o.netConf, "net-conf", "/etc/kube-flannel/net-conf.json", "`FILE` with the network's configuration, in flannel's format")
+	flags.StringVar(&o.netConf, "net-conf", "/etc/slipway-network/net-conf.json", "`FILE` with the network's configuration, in flannel's format")
 	flags.StringVar(&o.nodeName, "node-name", os.Getenv("NODE_NAME"), "`NAME` of this machine's Node object; the environment's NODE_NAME unless given")
 	flags.TextVar(&o.nodeIP, "node-ip", netip.Addr{}, "`ADDRESS` of this machine by which the other nodes reach it; that of a second IP family comes from the Node")
 	flags.IntVar(&o.mtu, "mtu", 0, "MTU of pods in `BYTES`; detected from the paths to the other nodes unless given")
@@ -94,13 +77,10 @@ func parse(flags *flag.FlagSet, args []string) (options, error) {
 	flags.StringVar(&o.kubeconfig, "kubeconfig", "", "`FILE` to reach the API server with; the pod's service account unless given")
 	flags.StringVar(&o.healthz, "healthz", "127.0.0.1:10246", "`ADDRESS:PORT` to serve /healthz and /readyz on; empty for none")
 	flags.BoolVar(&o.policies, "network-policies", false, "enforce NetworkPolicies; without this, the rules of an earlier run are removed")
-	showVersion := flags.Bool("version", false, "print the version and exit")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
 	switch {
-	case *showVersion:
-		return o, errVersion
 	case flags.NArg() > 0:
 		return o, fmt.Errorf("unexpected argument %q: all is said by flags", flags.Arg(0))
 	case o.nodeName == "":
@@ -112,7 +92,7 @@ func parse(flags *flag.FlagSet, args []string) (options, error) {
 }
 
 // run brings the network up and keeps it until ctx ends, which is no error. The order is that of
-// upstream's main: https://github.com/flannel-io/flannel/blob/v0.28.10/main.go
+// flannel's main: https://github.com/flannel-io/flannel/blob/v0.28.10/main.go
 func run(ctx context.Context, o options) error {
 	config, err := loadNetConf(o.netConf)
 	if err != nil {

@@ -1,4 +1,4 @@
-package flannel
+package podnetwork
 
 import (
 	"cmp"
@@ -140,7 +140,7 @@ func (o *ownLease) markAvailable(ctx context.Context) {
 	now := metav1.Now()
 	patch, err := json.Marshal(map[string]any{"status": map[string]any{"conditions": []corev1.NodeCondition{{
 		Type: corev1.NodeNetworkUnavailable, Status: corev1.ConditionFalse, LastTransitionTime: now, LastHeartbeatTime: now,
-		Reason: "FlannelIsUp", Message: "Flannel is running on this node",
+		Reason: "NetworkIsUp", Message: "slipway-network runs on this node",
 	}}}})
 	if err == nil {
 		_, err = o.client.CoreV1().Nodes().PatchStatus(ctx, o.node.Name, patch)
@@ -150,12 +150,12 @@ func (o *ownLease) markAvailable(ctx context.Context) {
 	}
 }
 
-// leaseLoss says why a Node no longer holds the lease that flannel has announced. It is "" if the Node does.
+// leaseLoss says why a Node no longer holds the lease that slipway-network has announced. It is "" if the Node does.
 type leaseLoss string
 
 const (
 	rangeLost       leaseLoss = "the Node was deleted, or has another pod range"
-	annotationsLost leaseLoss = "the Node has lost flannel's annotations"
+	annotationsLost leaseLoss = "the Node has lost slipway-network's annotations"
 	addressLost     leaseLoss = "the Node has another secondary address"
 )
 

@@ -1,4 +1,4 @@
-package flannel
+package podnetwork
 
 import (
 	"encoding/json"
@@ -103,10 +103,10 @@ func familyOf(a netip.Addr) family {
 // table returns the name of flannel's table in nftables. Our rules replace those of a flannel that ran on the node before.
 func (f family) table() string { return "flannel-" + f.name }
 
-// checkedLine is in the subnet file of a flannel that checks leases.
+// checkedLine is in the subnet file of slipway-network, which checks leases.
 const checkedLine = "SLIPWAY_LEASES_CHECKED=true\n"
 
-// previous describes the last run of a flannel since the machine started.
+// previous describes the last run of slipway-network or flannel since the machine started.
 type previous struct {
 	ran             bool
 	network, subnet netip.Prefix // its IPv4 ranges

@@ -1,4 +1,4 @@
-package flannel
+package podnetwork
 
 import (
 	"fmt"
@@ -36,7 +36,7 @@ func TestHostPortsComeBack(t *testing.T) {
 	}
 	const both = "DEL pod-a; ADD pod-a; DEL pod-b; ADD pod-b; "
 	for _, step := range []struct{ name, script, want string }{
-		{"flannel starts late", "ip link add pod-a type bridge; ip link add pod-b type bridge", both},
+		{"slipway-network starts late", "ip link add pod-a type bridge; ip link add pod-b type bridge", both},
 		{"nothing is lost", "", ""},
 		{"a flush", "nft flush ruleset", both},
 		{"a record is read only once", ": >" + h.results + "/pod-a; nft flush ruleset", both},

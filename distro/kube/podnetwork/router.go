@@ -1,4 +1,4 @@
-package flannel
+package podnetwork
 
 import (
 	"context"
@@ -166,7 +166,7 @@ func (r *router) program(t tunnel, peers []peer, claims []subnetlease.Claim) err
 	return errors.Join(append(failures, syncRoutes(present, routes), t.prune(tunneled))...)
 }
 
-// owns reports whether a flannel has made the route.
+// owns reports whether slipway-network or flannel has made the route.
 func (r *router) owns(rt route, t tunnel, iface netlink.Link, claims []subnetlease.Claim) bool {
 	switch {
 	case t.link != nil && rt.link == t.link.Attrs().Index:
@@ -196,7 +196,7 @@ func (r *router) report(rejected []subnetlease.Rejection) {
 	}
 	for rejection := range r.rejected {
 		if !nodes[rejection.Node] {
-			klog.Infof("node %s no longer has a lease that flannel ignores", rejection.Node)
+			klog.Infof("node %s no longer has a lease that slipway-network ignores", rejection.Node)
 		}
 	}
 	r.rejected = now
@@ -333,7 +333,7 @@ func (r route) toNetlink() *netlink.Route {
 	return out
 }
 
-// listRoutes returns the routes of the kind that flannel makes. Those of DHCP clients and routing daemons have another protocol.
+// listRoutes returns the routes of the kind that slipway-network makes. Those of DHCP clients and routing daemons have another protocol.
 func listRoutes(f family) ([]route, error) {
 	all, err := netdump.Routes(f.af)
 	if err != nil {

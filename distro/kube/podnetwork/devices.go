@@ -1,4 +1,4 @@
-package flannel
+package podnetwork
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package flannel
+package podnetwork
 
 import (
 	"strings"
@@ -7,7 +7,7 @@ import (
 	"github.com/slipway/slipway/distro/kube/subnetlease"
 )
 
-// flannel may give a new bridge its address before the CNI plugin does. Pods cache the MAC of their gateway.
+// slipway-network may give a new bridge its address before the CNI plugin does. Pods cache the MAC of their gateway.
 func TestTheBridgeKeepsItsMAC(t *testing.T) {
 	bootMachine(t)
 	shell(t, "ip link add cni0 type bridge")

@@ -1,4 +1,4 @@
-package flannel
+package podnetwork
 
 import (
 	"bytes"
@@ -188,7 +188,7 @@ func prepareTunnel(ctx context.Context, own subnetlease.Lease, iface string) err
 	return nil
 }
 
-// acceptMACs makes the device receive frames for both MACs. Each node learns of a new MAC at another time, and late if its flannel is down.
+// acceptMACs makes the device receive frames for both MACs. Each node learns of a new MAC at another time, and late if its slipway-network is down.
 func acceptMACs(ctx context.Context, tunnelName, old, next string) error {
 	nft, err := knftables.New(knftables.NetDevFamily, macChangeTable)
 	if err != nil {

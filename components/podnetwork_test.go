@@ -24,7 +24,7 @@ func TestOtherNetwork(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for word, want := range map[string]bool{in.ref("flannel"): false, in.ref("kube-proxy"): n.HasProxy(), "invalid Prefix": false} {
+			for word, want := range map[string]bool{in.ref("slipway-network"): false, in.ref("kube-proxy"): n.HasProxy(), "invalid Prefix": false} {
 				if got := strings.Contains(string(text), word); got != want {
 					t.Errorf("proxy %s: %s has %q: %v", proxy, name, word, got)
 				}
