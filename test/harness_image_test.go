@@ -28,7 +28,7 @@ func (c *cluster) imageRef(name string) string {
 }
 
 // savedImage returns an image with the files of a tar archive, as docker save would write it.
-func savedImage(ref string, files []byte) ([]byte, error) {
+func savedImage(ref string, files []byte, entrypoint ...string) ([]byte, error) {
 	tag, err := name.NewTag(ref)
 	if err != nil {
 		return nil, err
@@ -38,7 +38,8 @@ func savedImage(ref string, files []byte) ([]byte, error) {
 		return nil, err
 	}
 	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{
-		OS: runtime.GOOS, Architecture: runtime.GOARCH, RootFS: v1.RootFS{Type: "layers"}, Config: v1.Config{Env: []string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}},
+		OS: runtime.GOOS, Architecture: runtime.GOARCH, RootFS: v1.RootFS{Type: "layers"},
+		Config: v1.Config{Entrypoint: entrypoint, Env: []string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}},
 	})
 	if err != nil {
 		return nil, err

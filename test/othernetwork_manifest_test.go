@@ -4,7 +4,6 @@ package test
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,11 +17,8 @@ import (
 // kubeRouterManifest reads kube-router's manifest for kubeadm from its module, and adapts it to the lab.
 func kubeRouterManifest(t *testing.T) []byte {
 	t.Helper()
-	dir, err := exec.Command("go", "list", "-C", "kuberouter", "-find", "-f", "{{.Module.Dir}}", "github.com/cloudnativelabs/kube-router/v2/cmd/kube-router").Output()
-	if err != nil {
-		t.Fatalf("find kube-router's module: %v", err)
-	}
-	text, err := os.ReadFile(filepath.Join(strings.TrimSpace(string(dir)), "daemonset", "kubeadm-kuberouter.yaml"))
+	dir := moduleDir(t, "kuberouter", "github.com/cloudnativelabs/kube-router/v2")
+	text, err := os.ReadFile(filepath.Join(dir, "daemonset", "kubeadm-kuberouter.yaml"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,33 +5,14 @@ package test
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 )
 
-// kubeRouterImage compiles kube-router, and writes it as an image, as docker save would.
 func kubeRouterImage(t *testing.T) string {
-	t.Helper()
-	dir := t.TempDir()
-	files, saved := filepath.Join(dir, "files.tar"), filepath.Join(dir, "kube-router.tar")
-	if said, err := exec.Command("kuberouter/files.sh", files).CombinedOutput(); err != nil {
-		t.Fatalf("build kube-router: %v\n%s", err, said)
-	}
-	layer, err := os.ReadFile(files)
-	if err != nil {
-		t.Fatal(err)
-	}
-	image, err := savedImage("example.com/kube-router:test", layer)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(saved, image, 0o644); err != nil {
-		t.Fatal(err)
-	}
-	return saved
+	return buildImage(t, "kuberouter", "example.com/kube-router:test")
 }
 
 // routerManifest is the path of a manifest in the folder kuberouter. That of kube-router itself is made from its module.
