@@ -78,7 +78,7 @@ func (c *addonCluster) declare() {
 
 	repository, tag, _ := strings.Cut(programsImage, ":")
 	part := func(name string) string {
-		return fmt.Sprintf("image = { repository = %q, tag = %q }, extraArgs = [%q]", repository, tag, name)
+		return fmt.Sprintf("image = { repository = %q, tag = %q }, extraArgs = [%q], securityContext = { runAsUser = 1000 }", repository, tag, name)
 	}
 	chart := fmt.Sprintf(`chart "cert-manager" {
   source    = %q
@@ -137,15 +137,16 @@ kind: Pod
 metadata:
   name: on-%[1]s
   labels: {app: probe}
-  annotations: {k8s.v1.cni.cncf.io/networks: '[{"name": "second", "ips": ["192.0.2.%[2]d/24"], "mac": "02:00:00:00:02:0%[2]d"}]'}
+  annotations: {k8s.v1.cni.cncf.io/networks: '[{"name": "second", "ips": ["%[4]s.20%[2]d/24"], "mac": "02:00:00:00:02:0%[2]d"}]'}
 spec:
   nodeName: %[1]s
   runtimeClassName: nvidia
   terminationGracePeriodSeconds: 1
   containers: [{name: web, image: %[3]q, command: [busybox, httpd, -f, -h, /etc]}]
-`, node, i+1, postgresImage)
+`, node, i+1, postgresImage, c.net)
 		next := (i + 1) % len(addonNodes)
-		requests += fmt.Sprintf("kubectl exec on-%s -- busybox timeout 5 busybox wget -qO- http://192.0.2.%d/hostname | grep on-%s\n", node, next+1, addonNodes[next])
+		requests += fmt.Sprintf("kubectl exec on-%s -- busybox timeout 5 busybox wget -qO- http://%s.20%d/hostname | grep on-%s\n",
+			node, c.net, next+1, addonNodes[next])
 	}
 	c.apply(pods)
 	c.succeedsSoon(3*time.Minute, "pods that meet on the second network", "kubectl events --types=Warning | tail\n"+requests)

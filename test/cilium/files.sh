@@ -30,4 +30,4 @@ cp -r --no-preserve=mode "$source/bpf" "$root/var/lib/cilium" # the agent compil
 ln -sfn /run "$root/var/run"
 
 tar -C "$root" --exclude=./dev --exclude=./var/cache --exclude=./var/lib/apt --exclude=./usr/share --exclude=./usr/include \
-	--exclude=./usr/lib/gcc --exclude='*.a' --exclude='libclang-19*' -cf "$1" .
+	--exclude=./usr/lib/gcc --exclude='*.a' --exclude='lib?san*' --exclude='libclang-19*' -cf "$1" .

@@ -8,7 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/sanitize"
@@ -66,7 +65,7 @@ func findOutages(ctx context.Context, client *kube.Client, batches [][]string, s
 			Spec:       corev1.PodSpec{Volumes: p.Spec.Volumes},
 		})
 		budgets = slices.DeleteFunc(budgets, func(b policyv1.PodDisruptionBudget) bool {
-			if !selects(b, p) {
+			if !kube.BudgetCovers(&b, p) {
 				return false
 			}
 			blocked = append(blocked, fmt.Sprintf(
@@ -112,13 +111,4 @@ func describeTied(ctx context.Context, client *kube.Client, pods []corev1.Pod) (
 			"pod %s/%s will be down until %s is back: a local volume ties it there", p.Namespace, p.Name, p.Node))
 	}
 	return slices.Compact(sentences), err
-}
-
-// selects reports whether the budget covers p. An invalid selector covers nothing, as in the eviction API.
-func selects(b policyv1.PodDisruptionBudget, p *corev1.Pod) bool {
-	if b.Namespace != p.Namespace {
-		return false
-	}
-	selector, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
-	return err == nil && selector.Matches(labels.Set(p.Labels))
 }

@@ -104,9 +104,6 @@ func ReadObjectsFrom(ctx context.Context, in io.Reader) (_ []kube.Collection, er
 // pageSize is how many objects are asked for at once.
 const pageSize = "500"
 
-// metadataOnly requests only metadata. The server still reads and decodes each object.
-const metadataOnly = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
-
 // Resources that are listed and not stored, or stored under another name.
 var (
 	componentStatuses = schema.GroupResource{Resource: "componentstatuses"}
@@ -178,7 +175,7 @@ func (r *run) read(ctx context.Context, a *api, s served) (n int, err error) {
 		if s.Group == "" {
 			path = "/api/" + version + "/" + s.Resource
 		}
-		n, err = r.pages(ctx, a, path, metadataOnly, func(text []byte) (int, string, error) {
+		n, err = r.pages(ctx, a, path, kube.MetadataOnly, func(text []byte) (int, string, error) {
 			var page metav1.PartialObjectMetadataList
 			err := json.Unmarshal(text, &page)
 			return len(page.Items), page.Continue, err

@@ -7,7 +7,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check"
@@ -202,9 +201,8 @@ func checkCertificates(e *Evidence, m *Machine) (out []*finding) {
 // a pod when its node is cordoned.
 func belongsToOperator(e *Evidence, b *policyv1.PodDisruptionBudget) bool {
 	isCustom := func(o metav1.OwnerReference) bool { return strings.Contains(o.APIVersion, ".") }
-	selector, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
-	return slices.ContainsFunc(b.OwnerReferences, isCustom) || err == nil && slices.ContainsFunc(e.Pods.Items, func(p corev1.Pod) bool {
-		return p.Namespace == b.Namespace && selector.Matches(labels.Set(p.Labels)) && slices.ContainsFunc(p.OwnerReferences, isCustom)
+	return slices.ContainsFunc(b.OwnerReferences, isCustom) || slices.ContainsFunc(e.Pods.Items, func(p corev1.Pod) bool {
+		return kube.BudgetCovers(b, &p) && slices.ContainsFunc(p.OwnerReferences, isCustom)
 	})
 }
 

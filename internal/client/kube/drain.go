@@ -16,6 +16,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
@@ -482,4 +483,13 @@ func (c *Client) StrandedClaims(ctx context.Context, leaving []string) (map[stri
 		slices.Sort(claims)
 	}
 	return stranded, nil
+}
+
+// BudgetCovers reports whether the budget covers p. An invalid selector covers nothing, as in the eviction API.
+func BudgetCovers(b *policyv1.PodDisruptionBudget, p *corev1.Pod) bool {
+	if b.Namespace != p.Namespace {
+		return false
+	}
+	selector, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
+	return err == nil && selector.Matches(labels.Set(p.Labels))
 }

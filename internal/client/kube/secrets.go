@@ -167,11 +167,15 @@ func ReadExpiringSecret(ctx context.Context, client kubernetes.Interface, name s
 	return secret.Data, nil
 }
 
+// MetadataOnly is the Accept header that asks for a list with only the metadata of its objects. The server still reads
+// and decodes each object.
+const MetadataOnly = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
+
 // ListSecretMetadata returns the metadata of the Secrets in namespace that match the label selector. Their data is not
 // transferred.
 func (c *Client) ListSecretMetadata(ctx context.Context, namespace, selector string) ([]metav1.PartialObjectMetadata, error) {
 	text, err := c.Typed.CoreV1().RESTClient().Get().Namespace(namespace).Resource("secrets").Param("labelSelector", selector).
-		SetHeader("Accept", "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1").DoRaw(ctx)
+		SetHeader("Accept", MetadataOnly).DoRaw(ctx)
 	if err != nil {
 		return nil, err
 	}
