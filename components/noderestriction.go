@@ -91,7 +91,7 @@ func confineMirrorPods() admissionPolicy {
 	}
 }
 
-// confinePodNetwork lets each slipway-network pod change only its own Node, and none of its labels.
+// confinePodNetwork lets each slipway-network pod change only its own Node, and none of its labels and finalizers.
 func confinePodNetwork() admissionPolicy {
 	return admissionPolicy{
 		name: "slipway-network", resources: []string{"nodes/status"}, operations: []admission.OperationType{admission.Update},
@@ -99,6 +99,8 @@ func confinePodNetwork() admissionPolicy {
 		rules: []admission.Validation{
 			require("slipway-network may change only its own node", `object.metadata.name in request.userInfo.extra["authentication.kubernetes.io/node-name"]`),
 			require("slipway-network may not change labels", `object.metadata.?labels == oldObject.metadata.?labels`),
+			// Root on the machine has this token. With a finalizer, it could keep its Node, and so its pods' tokens.
+			require("slipway-network may not change finalizers", `object.metadata.?finalizers == oldObject.metadata.?finalizers`),
 		},
 	}
 }

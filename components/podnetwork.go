@@ -50,7 +50,7 @@ func (in *Input) network() ([]runtime.Object, error) {
 				{Name: "netns", MountPath: "/run/netns", MountPropagation: ptr.To(corev1.MountPropagationHostToContainer)},
 				{Name: "run", MountPath: "/run/flannel"},
 				{Name: "xtables-lock", MountPath: "/run/xtables.lock"},
-				// slipway-network calls portmap again for running pods, and installs the plugin for NetworkPolicies.
+				// slipway-network calls portmap again for running pods, and installs its own plugin.
 				{Name: "cni-plugins", MountPath: layout.CNIPlugins},
 				{Name: "cni-results", MountPath: "/var/lib/cni", ReadOnly: true},
 			},

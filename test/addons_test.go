@@ -3,9 +3,13 @@
 package test
 
 import (
+	"encoding/base64"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -37,17 +41,33 @@ func TestAddons(t *testing.T) {
 		c.allWork()
 	})
 	c.part("an unchanged apply", func(t *testing.T) {
-		containers := func() string { return c.kubectl("get", "pods", "-o", "jsonpath={..containerID}") }
+		containers := func() string {
+			return c.kubectl("get", "pods", "-l", "cnpg.io/podRole=instance", "-o", "jsonpath={..containerID}")
+		}
 		before := containers()
 		c.must("apply", "-f", c.file)
-		if containers() != before {
-			t.Error("the database has restarted")
+		if after := containers(); after != before {
+			t.Errorf("the database's containers were %s, and are %s", before, after)
 		}
+		c.allWork()
+	})
+	c.part("the token that Multus has copied lasts", func(t *testing.T) {
+		token := regexp.MustCompile(`token: "?[\w-]+\.([\w-]+)`).FindStringSubmatch(c.exec("w-1", "cat", "/etc/cni/net.d/multus.d/multus.kubeconfig"))
+		text, err := base64.RawURLEncoding.DecodeString(token[1])
+		var claims struct{ Exp int64 }
+		noError(t, errors.Join(err, json.Unmarshal(text, &claims)))
+		if end := time.Unix(claims.Exp, 0); time.Until(end) < 360*24*time.Hour {
+			t.Errorf("it ends at %s", end)
+		}
+	})
+	c.part("the pod network changes behind Multus", func(*testing.T) {
+		c.replaceIn(c.file, "load_balancer", "network { policies = false }\nload_balancer")
+		c.must("apply", "-f", c.file)
 		c.allWork()
 	})
 	c.part("an upgrade", func(t *testing.T) {
 		noError(t, os.Setenv("KUBERNETES", defaultVersion))
-		c.declare()
+		c.declare() // with policies again
 		c.must("apply", "-f", c.file)
 		c.allWork()
 	})

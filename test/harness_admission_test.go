@@ -153,6 +153,7 @@ func (c *cluster) podNetworkIsConfined() {
 	c.try(network, "PATCH", "nodes/w-1/status", `{metadata: {annotations: {a: b}}}`, "")
 	c.try(network, "PATCH", "nodes/cp-1/status", `{metadata: {annotations: {a: b}}}`, "only its own node")
 	c.try(network, "PATCH", "nodes/w-1/status", `{metadata: {labels: {a: b}}}`, "may not change labels")
+	c.try(network, "PATCH", "nodes/w-1/status", `{metadata: {finalizers: [example.com/stay]}}`, "may not change finalizers")
 	c.try(network, "PATCH", "nodes/w-1/status", `{metadata: {ownerReferences: [{apiVersion: v1, kind: Namespace, name: gone, uid: "1"}]}}`, "ownerReferences")
 }
 

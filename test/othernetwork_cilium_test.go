@@ -33,7 +33,7 @@ func testCilium(t *testing.T, image string, replacesProxy bool) {
 	if replacesProxy {
 		proxy = "false"
 	}
-	// Envoy is not written in Go. Hubble's certificates would differ in each plan.
+	// Envoy is not written in Go.
 	file := c.writeSingle(fmt.Sprintf(`
 network {
   plugin = false
@@ -44,8 +44,7 @@ chart "cilium" {
   namespace = "kube-system"
   values = {
     kubeProxyReplacement = %t
-    k8sServiceHost       = "NET.11"
-    k8sServicePort       = 6443
+    k8sServiceHost       = "auto"
     ipam                 = { mode = "kubernetes" }
 
     image    = { override = %[4]q }

@@ -94,7 +94,7 @@ func images() []imageRecipe {
 		// What images have in common comes first in them, so that machines fetch and unpack it once.
 		{"kube-proxy", "kube", withPods, []layer{kube, firewall}, []string{"/usr/local/bin/kube-proxy"}},
 		// It calls nft or iptables.
-		{"slipway-network", "kube", withPods, []layer{kube, firewall, {parts: []string{policyPlugin}}}, []string{"/usr/local/bin/slipway-network"}},
+		{"slipway-network", "kube", withPods, []layer{kube, firewall, {parts: []string{ownPlugin}}}, []string{"/usr/local/bin/slipway-network"}},
 		{"etcd", "etcd", []string{controlPlane}, []layer{{parts: []string{"etcd"}}}, []string{"/usr/local/bin/etcd"}},
 		{"pause", "pause", everywhere, []layer{{parts: []string{"pause"}}}, []string{"/usr/local/bin/pause"}},
 		{"coredns", "coredns", withPods, []layer{addons}, []string{"/usr/local/bin/coredns"}},
@@ -119,8 +119,8 @@ func (r recipe) lists() (names []string) {
 
 // Versions of the programs that are Slipway's own. All other versions come from the modfiles.
 const (
-	policyPluginVersion = "1.0.0"
-	pauseVersion        = "1.0.0"
+	ownPluginVersion = "1.0.0"
+	pauseVersion     = "1.0.0"
 )
 
 // Parts returns the build definitions of all programs in a bundle for o.Kubernetes, in a fixed order. For a patch
@@ -210,8 +210,8 @@ func runcPart(v programVersions) compile.Part {
 	}
 }
 
-// policyPlugin is the name of the CNI plugin that delays a new pod until its NetworkPolicies apply.
-const policyPlugin = "slipway-policy"
+// ownPlugin is the name of the CNI plugin of Slipway's pod network.
+const ownPlugin = "slipway-cni"
 
 func cniParts(v programVersions) []compile.Part {
 	const module = "github.com/containernetworking/plugins"
@@ -224,7 +224,7 @@ func cniParts(v programVersions) []compile.Part {
 			Output:  name,
 		})
 	}
-	return append(parts, compile.Part{Name: policyPlugin, Version: policyPluginVersion, Dir: "cni", Package: "./policy", Output: policyPlugin})
+	return append(parts, compile.Part{Name: ownPlugin, Version: ownPluginVersion, Dir: "cni", Package: "./network", Output: ownPlugin})
 }
 
 // Helm is the name of the program that installs charts. It runs on the operator's computer, and no machine receives it.

@@ -249,7 +249,7 @@
   undo: |
     for port in $(cat /opt/bridge-ports); do
       ip link set dev "$port" master cni0 || continue
-      if grep -qs '"hairpinMode": *true' /etc/cni/net.d/*; then ip link set dev "$port" type bridge_slave hairpin on || true; fi
+      if grep -qrs '"hairpinMode": *true' /etc/cni/net.d; then ip link set dev "$port" type bridge_slave hairpin on || true; fi
     done
     rm /opt/bridge-ports
     kubectl -n shop delete pod portal --wait=false --ignore-not-found

@@ -97,6 +97,11 @@ func (c *Charts) Compare(
 		return nil, err
 	}
 	c.planLevels(p)
+	refused, err := c.checkRunningPods(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	p.Warnings = append(p.Warnings, refused...)
 	for _, r := range releases {
 		ch := r.change
 		if ch.refused != "" && !slices.ContainsFunc(c.leaving, func(old *release) bool { return old.blocks(r) }) {

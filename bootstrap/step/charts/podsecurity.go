@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	corev1ac "k8s.io/client-go/applyconfigurations/core/v1"
 
@@ -64,6 +65,50 @@ func (c *Charts) planLevels(p *plan.Plan) {
 	}
 }
 
+// checkRunningPods returns a warning for each namespace whose level changes, and has a pod that the new level refuses.
+// That pod goes on running, so its loss would show only after the next drain.
+func (c *Charts) checkRunningPods(ctx context.Context, client *kube.Client) (warnings []string, _ error) {
+	for _, name := range slices.Sorted(maps.Keys(c.levels)) {
+		if c.uninstallsIn(name) {
+			continue
+		}
+		namespace := corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		if level := c.levels[name].to; level != "" {
+			namespace.Labels = map[string]string{podsecurity.EnforceLabel: level}
+		}
+		admission, err := podsecurity.New(c.fleet.Cluster, []corev1.Namespace{namespace})
+		if err != nil {
+			return nil, err
+		}
+		admission.Expect(c.expected)
+		pods, err := client.Typed.CoreV1().Pods(name).List(ctx, metav1.ListOptions{})
+		if err != nil {
+			return nil, fmt.Errorf("list the pods of namespace %s: %w", name, err)
+		}
+		for _, pod := range pods.Items {
+			if refusal := admission.CheckPod(name, &corev1.PodTemplateSpec{ObjectMeta: pod.ObjectMeta, Spec: pod.Spec}); refusal != nil {
+				warnings = append(warnings, fmt.Sprintf("the pod %s/%s could not start again, because the level %q forbids %s. To allow that, %s",
+					name, sanitize.Line(pod.Name), refusal.Level, refusal.Reasons, c.levelRemedy(name, refusal)))
+				break
+			}
+		}
+	}
+	return warnings, nil
+}
+
+// levelRemedy says how a namespace gets the level that refusal needs.
+func (c *Charts) levelRemedy(namespace string, refusal *podsecurity.Refusal) string {
+	if slices.ContainsFunc(c.declared, func(r *release) bool { return r.Namespace == namespace }) {
+		return fmt.Sprintf("write `pod_security = %q` in the chart block", refusal.Needs)
+	}
+	return refusal.Remedy(namespace)
+}
+
+// uninstallsIn reports whether a release leaves the namespace.
+func (c *Charts) uninstallsIn(namespace string) bool {
+	return slices.ContainsFunc(c.leaving, func(r *release) bool { return r.Namespace == namespace })
+}
+
 // describeLevel returns the label of a level as YAML, for a plan.
 func describeLevel(level string) string {
 	if level == "" {
@@ -80,7 +125,7 @@ func (c *Charts) setLevels(ctx context.Context, client *kube.Client) error {
 		return err
 	}
 	for name, change := range changes {
-		if change.to == "" && slices.ContainsFunc(c.leaving, func(r *release) bool { return r.Namespace == name }) {
+		if change.to == "" && c.uninstallsIn(name) {
 			continue
 		}
 		wanted := corev1ac.Namespace(name)
@@ -122,10 +167,7 @@ func (c *Charts) CheckPodSecurity(p *plan.Plan, admission *podsecurity.Admission
 			if refusal == nil {
 				continue
 			}
-			r.remedy = fmt.Sprintf("write `pod_security = %q` in the chart block", refusal.Needs)
-			if o.GetNamespace() != r.Namespace {
-				r.remedy = refusal.Remedy(o.GetNamespace())
-			}
+			r.remedy = c.levelRemedy(o.GetNamespace(), refusal)
 			p.Warnings = append(p.Warnings, fmt.Sprintf("chart %s: %s: %s. To allow them, %s", r.id(), sanitize.Line(kube.ID(o)), refusal, r.remedy))
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/google/renameio/v2"
 	"k8s.io/client-go/kubernetes"
@@ -19,6 +18,8 @@ import (
 const (
 	// conflistName sorts first in the CNI directory, where container runtimes take the first file.
 	conflistName = "10-slipway.conflist"
+	// delegateName is the list with the node's settings, relative to the CNI directory. Only Slipway's plugin reads it.
+	delegateName = "slipway.d/node.conflist"
 	networkName  = "slipway"
 	cniVersion   = "1.0.0"
 )
@@ -29,6 +30,16 @@ type conflist struct {
 	CNIVersion string `json:"cniVersion"`
 	Name       string `json:"name"`
 	Plugins    []any  `json:"plugins"`
+
+	// PolicySocket lets new pods wait for the enforcer. It is a field of Slipway's plugin.
+	PolicySocket string `json:"policySocket,omitempty"`
+}
+
+// ownPlugin is the configuration of distro/cni/network.
+type ownPlugin struct {
+	Type         string          `json:"type"`
+	Capabilities map[string]bool `json:"capabilities"`
+	DelegateFile string          `json:"delegateFile"`
 }
 
 type bridgePlugin struct {
@@ -97,19 +108,29 @@ func closedConflist(subnets []netip.Prefix, nftables bool) conflist {
 	return list
 }
 
-// writeConflist puts list into dir, whole or not at all, and leaves a file that already says so
-// alone: the runtime reloads its network on any change there.
+// writeConflist gives new pods the network of list. dir is the CNI directory, and has the same path on the machine.
+//
+// The runtime's file only names the file with list. So it never changes, and a copy of it stays right: Multus makes one.
 func writeConflist(dir string, list conflist) error {
-	text, err := json.MarshalIndent(list, "", "  ")
+	plugin := ownPlugin{Type: pluginName, Capabilities: map[string]bool{"portMappings": true}, DelegateFile: filepath.Join(dir, delegateName)}
+	if err := list.write(plugin.DelegateFile); err != nil {
+		return err
+	}
+	return conflist{CNIVersion: cniVersion, Name: networkName, Plugins: []any{plugin}}.write(filepath.Join(dir, conflistName))
+}
+
+// write replaces the file at path, whole or not at all. It leaves an equal file alone, because the runtime reloads its
+// network on any change.
+func (l conflist) write(path string) error {
+	text, err := json.MarshalIndent(l, "", "  ")
 	if err != nil {
 		return fmt.Errorf("encode CNI configuration: %w", err)
 	}
 	text = append(text, '\n')
-	path := filepath.Join(dir, conflistName)
 	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, text) {
 		return nil
 	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return fmt.Errorf("directory for CNI configuration: %w", err)
 	}
 	if err := renameio.WriteFile(path, text, 0o644, renameio.IgnoreUmask()); err != nil {
@@ -120,49 +141,41 @@ func writeConflist(dir string, list conflist) error {
 
 // The last three paths are the same in the pod and on the machine.
 const (
-	policyPluginName = "slipway-policy"
+	pluginName = "slipway-cni"
 	imagePrograms    = "/usr/local/bin"
 	cniPrograms      = "/opt/cni/bin"
 	cniResults       = "/var/lib/cni/results"
 	policySocket     = "/run/flannel/policies/socket"
 )
 
-type policyPlugin struct {
-	Type   string `json:"type"`
-	Socket string `json:"socket"`
-}
-
-// withPolicies makes new pods wait for the enforcer once they have an address, and before host ports lead to them.
+// withPolicies makes new pods wait for the enforcer.
 func (l conflist) withPolicies(enforced bool) conflist {
 	if enforced {
-		l.Plugins = slices.Insert(l.Plugins, 1, any(policyPlugin{Type: policyPluginName, Socket: policySocket}))
+		l.PolicySocket = policySocket
 	}
 	return l
 }
 
 // preparePolicies returns what enforces NetworkPolicies, or what ends that if they are turned off. The node is not ready while the enforcer is not.
-func preparePolicies(o options, client kubernetes.Interface, state *health) (run func(context.Context) error, err error) {
+func preparePolicies(o options, client kubernetes.Interface, state *health) (run func(context.Context) error) {
 	if !o.policies {
-		return policy.Remove, nil
-	}
-	if err := installPlugin(imagePrograms, cniPrograms); err != nil {
-		return nil, fmt.Errorf("install the CNI plugin %s: %w", policyPluginName, err)
+		return policy.Remove
 	}
 	enforcer := policy.New(client, policy.Options{
 		Node: o.nodeName, Bridge: podBridge, Results: cniResults, Socket: policySocket, PodRange: state.podRange.Load,
 	})
 	state.policies = enforcer.Ready
-	return enforcer.Run, nil
+	return enforcer.Run
 }
 
 // installPlugin copies the plugin from the image. This way a node never has a CNI configuration without its plugin, in whichever order nodes and
 // the DaemonSet are upgraded. Without the plugin, pods could neither start nor end.
 func installPlugin(from, to string) error {
-	program, err := os.ReadFile(filepath.Join(from, policyPluginName))
+	program, err := os.ReadFile(filepath.Join(from, pluginName))
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(to, policyPluginName)
+	path := filepath.Join(to, pluginName)
 	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, program) {
 		return nil
 	}

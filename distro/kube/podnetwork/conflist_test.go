@@ -3,6 +3,7 @@ package podnetwork
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"flag"
 	"net/netip"
 	"os"
@@ -19,7 +20,7 @@ func TestConflist(t *testing.T) {
 			if err := writeConflist(dir, newConflist([]netip.Prefix{netip.MustParsePrefix("10.244.3.0/24")}, 1450, nftables).withPolicies(nftables)); err != nil {
 				t.Fatal(err)
 			}
-			got, err := os.ReadFile(filepath.Join(dir, conflistName))
+			got, err := os.ReadFile(filepath.Join(dir, delegateName))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -43,32 +44,27 @@ func TestConflist(t *testing.T) {
 	}
 }
 
-// A container runtime reloads its network whenever the file is touched.
-func TestUnchangedConflistIsLeftAlone(t *testing.T) {
+// A container runtime reloads its network whenever its file is touched, and Multus keeps a copy of that file.
+func TestRuntimesConflistNeverChanges(t *testing.T) {
 	dir := t.TempDir()
-	write := func(mtu int) os.FileInfo {
+	write := func(list conflist) (runtimes, delegate os.FileInfo) {
 		t.Helper()
-		if err := writeConflist(dir, newConflist([]netip.Prefix{netip.MustParsePrefix("10.244.3.0/24")}, mtu, true)); err != nil {
+		if err := writeConflist(dir, list); err != nil {
 			t.Fatal(err)
 		}
-		info, err := os.Stat(filepath.Join(dir, conflistName))
-		if err != nil {
+		runtimes, err := os.Stat(filepath.Join(dir, conflistName))
+		delegate, otherErr := os.Stat(filepath.Join(dir, delegateName))
+		if err := errors.Join(err, otherErr); err != nil {
 			t.Fatal(err)
 		}
-		return info
+		return runtimes, delegate
 	}
-	first := write(1450)
-	if second := write(1450); !os.SameFile(first, second) {
-		t.Error("the same configuration was written again")
+	first, before := write(newConflist([]netip.Prefix{netip.MustParsePrefix("10.244.3.0/24")}, 1450, true).withPolicies(true))
+	second, after := write(newConflist([]netip.Prefix{netip.MustParsePrefix("10.244.4.0/24")}, 1400, false))
+	if !os.SameFile(first, second) {
+		t.Error("the runtime's file was written again")
 	}
-	if third := write(1400); os.SameFile(first, third) {
-		t.Error("a new configuration was written into the old file, not beside it")
-	}
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(entries) != 1 {
-		t.Errorf("left behind: %v", entries)
+	if os.SameFile(before, after) {
+		t.Error("the node's settings were not replaced as a whole")
 	}
 }

@@ -69,7 +69,7 @@ func hostPortsUseNFTables(cniConfDir string, was previous, wanted bool) bool {
 		return wanted
 	}
 	var list struct{ Plugins []portmapPlugin }
-	text, err := os.ReadFile(filepath.Join(cniConfDir, conflistName))
+	text, err := os.ReadFile(filepath.Join(cniConfDir, delegateName))
 	if err == nil {
 		err = json.Unmarshal(text, &list)
 	}

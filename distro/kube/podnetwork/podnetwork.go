@@ -105,12 +105,12 @@ func run(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
+	if err := installPlugin(imagePrograms, cniPrograms); err != nil {
+		return fmt.Errorf("install the CNI plugin %s: %w", pluginName, err)
+	}
 	group, ctx := errgroup.WithContext(ctx)
 	var state health
-	policies, err := preparePolicies(o, client, &state)
-	if err != nil {
-		return err
-	}
+	policies := preparePolicies(o, client, &state)
 	group.Go(func() error { return policies(ctx) })
 	if o.healthz != "" {
 		serve, err := state.listen(o.healthz)

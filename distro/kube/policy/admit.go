@@ -25,7 +25,7 @@ const (
 	admitPoll    = 500 * time.Millisecond
 )
 
-// request and answer are what the CNI plugin (distro/cni/policy) and the enforcer say to each other, once per connection, as JSON.
+// request and answer are what the CNI plugin (distro/cni/network) and the enforcer say to each other, once per connection, as JSON.
 type (
 	request struct {
 		Pod    identity

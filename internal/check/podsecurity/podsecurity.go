@@ -81,11 +81,19 @@ func (r *Refusal) Remedy(namespace string) string {
 // is neither a valid Pod nor one of Kubernetes' own controllers of pods. o must have its namespace.
 func (a *Admission) Check(o *unstructured.Unstructured) *Refusal {
 	pod := podOf(o)
-	if pod == nil || slices.Contains(a.exempt, o.GetNamespace()) {
+	if pod == nil {
+		return nil
+	}
+	return a.CheckPod(o.GetNamespace(), pod)
+}
+
+// CheckPod returns why pod would be refused in namespace, or nil.
+func (a *Admission) CheckPod(namespace string, pod *corev1.PodTemplateSpec) *Refusal {
+	if slices.Contains(a.exempt, namespace) {
 		return nil
 	}
 	// The result for an invalid label is the strictest level, as in the API server.
-	enforced, _ := api.PolicyToEvaluate(a.labels[o.GetNamespace()], api.Policy{Enforce: api.LevelVersion{Level: a.level, Version: api.LatestVersion()}})
+	enforced, _ := api.PolicyToEvaluate(a.labels[namespace], api.Policy{Enforce: api.LevelVersion{Level: a.level, Version: api.LatestVersion()}})
 	evaluate := func(level api.Level) policy.AggregateCheckResult {
 		at := api.LevelVersion{Level: level, Version: enforced.Enforce.Version}
 		return policy.AggregateCheckResults(a.evaluator.EvaluatePod(at, &pod.ObjectMeta, &pod.Spec))

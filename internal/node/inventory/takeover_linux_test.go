@@ -19,3 +19,14 @@ func TestKeepIsWholeOrNot(t *testing.T) {
 		t.Error(nodetest.Tree(t, m))
 	}
 }
+
+func TestRetireDropIns(t *testing.T) {
+	const dropIn = "/etc/containerd/conf.d/99-nvidia.toml"
+	m := nodetest.New(t)
+	nodetest.Write(t, m, dropIn, "version = 2")
+	for range 2 {
+		if err := RetireDropIns(m); err != nil || nodetest.Has(m, dropIn) || !nodetest.Has(m, dropIn+".before-slipway") {
+			t.Errorf("the file does not have its new name: %v", err)
+		}
+	}
+}

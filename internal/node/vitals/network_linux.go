@@ -44,28 +44,42 @@ func cniTrouble(_ context.Context, m machine.Machine) (string, error) {
 		return "there is no CNI configuration in " + layout.PodNetworks, machine.Ignore(fs.ErrNotExist, err)
 	}
 	file := layout.PodNetworks + "/" + entries[0].Name()
-	text, err := os.ReadFile(m.Path(file))
-	if err != nil {
-		return "", err
+	trouble, delegate, err := examineCNIConfig(m, file)
+	if delegate != "" && trouble == "" {
+		trouble, _, err = examineCNIConfig(m, delegate)
 	}
-	type plugin struct{ Type string }
+	return trouble, err
+}
+
+// examineCNIConfig returns why no pod can start with a configuration, or "". delegate is the second configuration that
+// Slipway's own plugin names, if it is there.
+func examineCNIConfig(m machine.Machine, file string) (trouble, delegate string, _ error) {
+	text, err := os.ReadFile(m.Path(file))
+	if errors.Is(err, fs.ErrNotExist) {
+		return "the CNI configuration " + file + " is missing", "", nil
+	}
+	if err != nil {
+		return "", "", err
+	}
+	type plugin struct{ Type, DelegateFile string }
 	var config struct {
 		plugin
 		Plugins []plugin
 	}
 	if err := json.Unmarshal(text, &config); err != nil {
-		return "the CNI configuration " + file + " is damaged: " + err.Error(), nil
+		return "the CNI configuration " + file + " is damaged: " + err.Error(), "", nil
 	}
 	for _, p := range append(config.Plugins, config.plugin) {
 		if p.Type != "" && !m.Exists(layout.CNIPlugins+"/"+p.Type) && !m.Exists("/usr/lib/cni/"+p.Type) { // Debian's own containerd looks there
 			return fmt.Sprintf("the CNI configuration %s needs %s/%s, which is missing", file, layout.CNIPlugins,
-				p.Type), nil
+				p.Type), "", nil
 		}
 		if why := notExecutable(m, layout.CNIPlugins+"/"+p.Type); p.Type != "" && why != "" {
-			return why, nil
+			return why, "", nil
 		}
+		delegate = cmp.Or(delegate, p.DelegateFile)
 	}
-	return "", nil
+	return "", delegate, nil
 }
 
 func apiTrouble(ctx context.Context, m machine.Machine) (string, error) {

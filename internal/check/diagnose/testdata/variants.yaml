@@ -345,6 +345,11 @@
     Problems: [{Topic: mtu, Node: w-1, Nodes: [w-1, w-2], What: large packets are lost, Remedy: ask slipway status}]
   first: 'failure w-1: large packets are lost'
 
+- name: the pod network has a range of its own
+  patch:
+    PodRanges: [192.168.0.0/16]
+  first: 'warning pods have addresses outside the declared range 192.168.0.0/16'
+
 - name: the overlay interface is down
   patch:
     Machines: {w-1: {network: {links: {flannel.1: {down: true}}}}}

@@ -1,5 +1,3 @@
-// Command slipway-policy is a CNI plugin that holds a new pod back until the node enforces its NetworkPolicies. It follows the bridge plugin
-// and asks the enforcer, distro/kube/policy. If it fails, the kubelet shows the error as an event of the pod and tries again.
 package main
 
 import (
@@ -7,12 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"time"
 
 	"github.com/containernetworking/cni/pkg/skel"
 	"github.com/containernetworking/cni/pkg/types"
-	"github.com/containernetworking/cni/pkg/version"
 )
 
 const (
@@ -22,32 +18,24 @@ const (
 	answerTimeout = time.Minute
 )
 
-func main() {
-	nothing := func(*skel.CmdArgs) error { return nil } // the enforcer sees by itself that a pod is gone
-	skel.PluginMainFuncs(skel.CNIFuncs{Add: add, Del: nothing, Check: nothing}, version.PluginSupports("1.0.0"), "CNI plugin slipway-policy")
-}
-
-func add(args *skel.CmdArgs) error {
-	var config struct {
-		Socket     string
-		PrevResult json.RawMessage
-	}
+// awaitPolicies holds a new pod back until the node enforces its NetworkPolicies. It asks the enforcer at socket: see
+// distro/kube/policy. result is that of the plugin which has given the pod its address.
+func awaitPolicies(socket string, args *skel.CmdArgs, result any) error {
 	var pod struct { // the fields must have the names of the runtime's arguments
 		types.CommonArgs
 		K8S_POD_NAMESPACE, K8S_POD_NAME, K8S_POD_UID types.UnmarshallableString
 	}
-	if err := errors.Join(json.Unmarshal(args.StdinData, &config), types.LoadArgs(args.Args, &pod)); err != nil {
+	if err := types.LoadArgs(args.Args, &pod); err != nil {
 		return err
 	}
-	err := ask(config.Socket, map[string]any{
+	err := ask(socket, map[string]any{
 		"Pod":    map[string]any{"Namespace": pod.K8S_POD_NAMESPACE, "Name": pod.K8S_POD_NAME, "UID": pod.K8S_POD_UID},
-		"Result": config.PrevResult,
+		"Result": result,
 	})
 	if err != nil {
 		return fmt.Errorf("the pod waits until this node enforces its NetworkPolicies; look at the node's slipway-network pod in kube-system: %w", err)
 	}
-	_, err = os.Stdout.Write(config.PrevResult)
-	return err
+	return nil
 }
 
 // ask is nil if the enforcer has put the pod's rules into the kernel.

@@ -1,0 +1,30 @@
+package charts
+
+import (
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/fake"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+)
+
+func TestRunningPodsThatANewLevelRefuses(t *testing.T) {
+	client := &kube.Client{Typed: fake.NewClientset(
+		&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "storage", Name: "driver"}, Spec: corev1.PodSpec{HostPID: true}})}
+	for level, want := range map[string]string{
+		"":           `the pod storage/driver could not start again, because the level "baseline" forbids host namespaces`,
+		"restricted": `the level "restricted"`,
+		"privileged": "",
+	} {
+		c := &Charts{fleet: &fleet.Fleet{Cluster: &config.Cluster{}}, levels: map[string]levelChange{"storage": {to: level}}}
+		warnings, err := c.checkRunningPods(t.Context(), client)
+		if got := strings.Join(warnings, "\n"); err != nil || !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("level %q: got %q, %v; want %q", level, got, err, want)
+		}
+	}
+}
