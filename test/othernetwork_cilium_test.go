@@ -33,7 +33,8 @@ func testCilium(t *testing.T, image string, replacesProxy bool) {
 	if replacesProxy {
 		proxy = "false"
 	}
-	// Envoy is not written in Go.
+	// Envoy is not written in Go. The agent gets neither SYS_MODULE, since the kernel is shared, nor SYS_RESOURCE, which
+	// some computers do not have to give.
 	file := c.writeSingle(fmt.Sprintf(`
 network {
   plugin = false
@@ -52,6 +53,10 @@ chart "cilium" {
     envoy    = { enabled = false }
     l7Proxy  = false
     endpointHealthChecking = { enabled = false }
+    securityContext = { capabilities = {
+      ciliumAgent      = ["CHOWN", "DAC_OVERRIDE", "FOWNER", "IPC_LOCK", "KILL", "NET_ADMIN", "NET_RAW", "SETGID", "SETUID", "SYS_ADMIN", "SYSLOG"]
+      cleanCiliumState = ["NET_ADMIN", "SYS_ADMIN"]
+    } }
   }
 }
 `, proxy, moduleDir(t, "cilium", "github.com/cilium/cilium"), replacesProxy, ciliumImage) +

@@ -30,7 +30,7 @@ func (m instance) nspawnArgs() []string {
 		"systemd-nspawn", "--quiet", "--register=no", "--keep-unit", "--boot",
 		"--directory=" + m.root(), "--machine=" + m.label(), "--hostname=" + m.Name,
 		"--network-namespace-path=" + m.network().netns,
-		"--capability=all", "--system-call-filter=@default @privileged bpf keyctl",
+		"--capability=all", "--system-call-filter=@default @privileged bpf keyctl perf_event_open",
 		"--resolv-conf=off", "--timezone=off", "--link-journal=no", "--console=read-only",
 		"--bind=/dev/kmsg",
 	}
