@@ -10,12 +10,10 @@ import (
 	"testing"
 )
 
-const ciliumImage = "example.com/cilium:test"
-
 // TestCilium installs Cilium from its chart in one apply, and runs the conformance tests of the network.
 func TestCilium(t *testing.T) {
 	t.Setenv("FOCUS", cmp.Or(os.Getenv("FOCUS"), "sig-network.*Conformance"))
-	image := buildImage(t, "cilium", ciliumImage)
+	image := buildImage(t, "cilium", "example.com/cilium:test")
 	t.Run("beside kube-proxy", func(t *testing.T) { testCilium(t, image, false) })
 	t.Run("in place of kube-proxy", func(t *testing.T) { testCilium(t, image, true) })
 }
@@ -33,33 +31,18 @@ func testCilium(t *testing.T, image string, replacesProxy bool) {
 	if replacesProxy {
 		proxy = "false"
 	}
-	// Envoy is not written in Go. The agent gets neither SYS_MODULE, since the kernel is shared, nor SYS_RESOURCE, which
-	// some computers do not have to give.
 	file := c.writeSingle(fmt.Sprintf(`
 network {
   plugin = false
   proxy  = %s
 }
 chart "cilium" {
-  source    = "%s/install/kubernetes/cilium"
-  namespace = "kube-system"
-  values = {
-    kubeProxyReplacement = %t
-    k8sServiceHost       = "auto"
-    ipam                 = { mode = "kubernetes" }
-
-    image    = { override = %[4]q }
-    operator = { image = { override = %[4]q }, replicas = 1 }
-    envoy    = { enabled = false }
-    l7Proxy  = false
-    endpointHealthChecking = { enabled = false }
-    securityContext = { capabilities = {
-      ciliumAgent      = ["CHOWN", "DAC_OVERRIDE", "FOWNER", "IPC_LOCK", "KILL", "NET_ADMIN", "NET_RAW", "SETGID", "SETUID", "SYS_ADMIN", "SYSLOG"]
-      cleanCiliumState = ["NET_ADMIN", "SYS_ADMIN"]
-    } }
-  }
+  source       = "%s/install/kubernetes/cilium"
+  namespace    = "kube-system"
+  values_files = ["%s/test/cilium/values.yaml"]
+  values       = { kubeProxyReplacement = %t, k8sServiceHost = "auto", ipam = { mode = "kubernetes" } }
 }
-`, proxy, moduleDir(t, "cilium", "github.com/cilium/cilium"), replacesProxy, ciliumImage) +
+`, proxy, moduleDir(t, "cilium", "github.com/cilium/cilium"), c.root, replacesProxy) +
 		nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21") + nodeBlock("w-2", "worker", "22"))
 	c.replaceIn(file, c.bundle(), bundle)
 
