@@ -40,7 +40,7 @@ chart "cilium" {
   source       = "%s/install/kubernetes/cilium"
   namespace    = "kube-system"
   values_files = ["%s/test/cilium/values.yaml"]
-  values       = { kubeProxyReplacement = %t, k8sServiceHost = "auto", ipam = { mode = "kubernetes" } }
+  values       = { kubeProxyReplacement = %t, k8sServiceHost = "auto", ipam = { mode = "kubernetes" }, cni = { chainingMode = "portmap" } }
 }
 `, proxy, moduleDir(t, "cilium", "github.com/cilium/cilium"), c.root, replacesProxy) +
 		nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21") + nodeBlock("w-2", "worker", "22"))
