@@ -30,8 +30,8 @@ import (
 	"github.com/slipway/slipway/distro/kube/approver"
 	"github.com/slipway/slipway/distro/kube/cloud"
 	"github.com/slipway/slipway/distro/kube/configcheck"
-	"github.com/slipway/slipway/distro/kube/podnetwork"
 	"github.com/slipway/slipway/distro/kube/metrics"
+	"github.com/slipway/slipway/distro/kube/podnetwork"
 	"github.com/slipway/slipway/distro/kube/proxyrules"
 )
 
@@ -80,7 +80,7 @@ func programs() map[string]func() int {
 		"kubelet-approver":         approver.Main,
 		"cloud-controller-manager": cloud.Main,
 		"check-config":             configcheck.Main,
-		"slipway-network":                  podnetwork.Main,
+		"slipway-network":          podnetwork.Main,
 		"control-plane-metrics":    metrics.Main,
 	}
 }

@@ -141,11 +141,11 @@ func (l conflist) write(path string) error {
 
 // The last three paths are the same in the pod and on the machine.
 const (
-	pluginName = "slipway-cni"
-	imagePrograms    = "/usr/local/bin"
-	cniPrograms      = "/opt/cni/bin"
-	cniResults       = "/var/lib/cni/results"
-	policySocket     = "/run/flannel/policies/socket"
+	pluginName    = "slipway-cni"
+	imagePrograms = "/usr/local/bin"
+	cniPrograms   = "/opt/cni/bin"
+	cniResults    = "/var/lib/cni/results"
+	policySocket  = "/run/flannel/policies/socket"
 )
 
 // withPolicies makes new pods wait for the enforcer.

@@ -36,7 +36,8 @@ func checkControlPlane(e *Evidence) (out []*finding) {
 		if l := find(e.Leases.Items, metav1.NamespaceSystem, leader.name); l != nil && l.Spec.RenewTime != nil {
 			holder, _, _ := strings.Cut(ptr.Deref(l.Spec.HolderIdentity, ""), "_")
 			renewed := e.clusterTime(holder, l.Spec.RenewTime.Time)
-			if e.age(renewed) < leaseOverdue {
+			duration := time.Duration(ptr.Deref(l.Spec.LeaseDurationSeconds, 0)) * time.Second
+			if e.age(renewed) < duration+leaseOverdue { // a successor must wait until the Lease has ended
 				continue
 			}
 			out = append(out, failure(leader.does.of(""), "no %s is at work", leader.name).since(renewed).

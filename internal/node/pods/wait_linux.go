@@ -228,7 +228,10 @@ func lastLine(path string) (string, error) {
 
 // LogTail returns the last 8 KiB of the container log at path, without the time, stream and tag before each line.
 // https://github.com/kubernetes/design-proposals-archive/blob/main/node/kubelet-cri-logging.md
-func LogTail(path string) (string, error) {
+func LogTail(path string) (string, error) { return LogTailSince(path, time.Time{}) }
+
+// LogTailSince is [LogTail] without the lines that are older than since.
+func LogTailSince(path string, since time.Time) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return "", err
@@ -242,10 +245,13 @@ func LogTail(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-	for i, line := range lines {
+	var lines []string
+	for line := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n") {
 		fields := strings.SplitN(line, " ", 4)
-		lines[i] = fields[len(fields)-1]
+		written, _ := time.Parse(time.RFC3339Nano, fields[0]) // a line that is cut off counts as old
+		if !written.Before(since) {
+			lines = append(lines, fields[len(fields)-1])
+		}
 	}
 	return strings.Join(lines, "\n"), nil
 }

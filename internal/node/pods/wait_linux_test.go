@@ -1,6 +1,8 @@
 package pods
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -71,5 +73,16 @@ func TestNudge(t *testing.T) {
 	delete(seen, text) // which is seen before and after, or only at the end
 	if len(seen) != 1 || nodetest.Read(t, m, path) != text || nodetest.Has(m, layout.Manifests+"/gone.yaml") {
 		t.Errorf("%v", seen)
+	}
+}
+
+func TestLogTailSince(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "0.log")
+	log := "cut off\n2026-01-01T10:00:00.5Z stderr F forbidden\n2026-01-01T10:05:00Z stderr F all is well\n"
+	if err := os.WriteFile(path, []byte(log), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := LogTailSince(path, time.Date(2026, 1, 1, 10, 1, 0, 0, time.UTC)); err != nil || got != "all is well" {
+		t.Errorf("got %q, %v", got, err)
 	}
 }

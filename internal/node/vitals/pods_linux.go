@@ -102,7 +102,11 @@ func staticPod(
 	}
 	// The scheduler and the controller manager stay healthy when they lack permissions.
 	if c != nil && (p.Trouble != "" || p.Name == layout.Scheduler || p.Name == layout.ControllerManager) {
-		said, err := pods.LogTail(c.LogPath)
+		var since time.Time
+		if p.Trouble == "" && p.Name == layout.Scheduler {
+			since = time.Now().Add(-schedulerRetry)
+		}
+		said, err := pods.LogTailSince(c.LogPath, since)
 		if err != nil {
 			said = err.Error()
 		}
@@ -110,6 +114,10 @@ func staticPod(
 	}
 	return p
 }
+
+// schedulerRetry is more than the scheduler waits before it repeats a request that was refused. An older refusal is
+// over: each scheduler of a new cluster logs some, until the API server has made the roles.
+const schedulerRetry = 90 * time.Second
 
 // takenPorts names the processes that listen on the ports of a static pod that does not run. Each starts with "; ".
 func takenPorts(m machine.Machine, pod string) string {

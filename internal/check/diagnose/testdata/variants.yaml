@@ -345,6 +345,10 @@
     Problems: [{Topic: mtu, Node: w-1, Nodes: [w-1, w-2], What: large packets are lost, Remedy: ask slipway status}]
   first: 'failure w-1: large packets are lost'
 
+- name: the schedulers elect a new leader
+  patch:
+    Leases: {items: {kube-scheduler: {spec: {leaseDurationSeconds: 30, renewTime: NOW-31s}}}}
+
 - name: the pod network has a range of its own
   patch:
     PodRanges: [192.168.0.0/16]
