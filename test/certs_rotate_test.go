@@ -40,7 +40,7 @@ END`)
 		c.replaceIn(edited, `role = "worker"`, `role = "worker"`+"\nlabels = { a = \"b\" }")
 		c.says(c.run("certs", "rotate", "--yes", "-f", edited), 3, "more than its keys", `node "w-1"`)
 		c.says(c.run("certs", "rotate", "--finish", "--yes", "-f", file), 3, "no rotation to finish")
-		c.says(c.run("certs", "rotate", "--dry-run", "-f", file), 0, "trust", "issue", "kube-apiserver")
+		c.says(c.run("certs", "rotate", "--dry-run", "-f", file), 2, "trust", "issue", "kube-apiserver")
 	})
 	c.lab("kill", "w-2")
 	c.step("the new keys are used", func(*testing.T) {
