@@ -98,7 +98,7 @@ func (c *cluster) settingsAreKept() {
 		t.Fatal(err)
 	}
 	out := c.runOn("cp-1", "sh", "-c", string(audit), "audit", "control-plane").stdout
-	kept := []string{"1.2.30 fails", "1.3.7 fails", "1.4.2 fails"} // long-lived tokens, and the two bind addresses
+	kept := []string{"1.3.7 fails", "1.4.2 fails"} // the two bind addresses
 	if failed := regexp.MustCompile(`\S+ fails`).FindAllString(out, -1); !slices.Equal(failed, kept) {
 		t.Errorf("the CIS benchmark should find only the settings that were kept:\n%s", out)
 	}
