@@ -42,7 +42,7 @@ func TestAddons(t *testing.T) {
 	})
 	c.part("an unchanged apply", func(t *testing.T) {
 		containers := func() string {
-			return c.kubectl("get", "pods", "-l", "cnpg.io/podRole=instance", "-o", "jsonpath={..containerID}")
+			return c.kubectl("get", "pods", "-l", "cnpg.io/podRole=instance", "-o", "jsonpath={.items[*].status.containerStatuses[*].containerID}")
 		}
 		before := containers()
 		c.must("apply", "-f", c.file)

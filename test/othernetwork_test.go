@@ -120,7 +120,7 @@ func TestOtherNetworkIsTakenOver(t *testing.T) {
 	c.routed()
 	c.useCluster()
 	network := func() string {
-		out := c.kubectl("-n", "kube-system", "get", "pods", "-l", "k8s-app in (kube-router,service-proxy)", "-o", "jsonpath={..containerID}")
+		out := c.kubectl("-n", "kube-system", "get", "pods", "-l", "k8s-app in (kube-router,service-proxy)", "-o", "jsonpath={.items[*].status.containerStatuses[*].containerID}")
 		const notSlipways = "metadata.name!=kubelet-approver,metadata.name!=slipway-cloud-controller"
 		out += c.kubectl("get", "daemonsets", "-A", "-o", "name", "--field-selector", notSlipways)
 		for _, m := range machines {
