@@ -156,7 +156,7 @@ func (c *cluster) holderDies(all []string) {
 	}
 	c.says(c.run("apply"), 8, "skipped: "+holders[0])
 	c.exec(rest[0], "sh", "-c", "echo >>/etc/kubernetes/manifests/etcd.yaml")
-	c.says(c.run("apply"), 4, "it cannot be skipped: "+rest[0]+" would restart")
+	c.says(c.run("apply"), 4, "it cannot be skipped", rest[0]+" would restart")
 	c.exec(rest[0], "truncate", "-s", "-1", "/etc/kubernetes/manifests/etcd.yaml")
 	c.lab("start", holders[0])
 	eventually(t, 4*time.Minute, "the machine back in the cluster by itself", func() error { return allReady(c.client(), all...) })
