@@ -50,6 +50,7 @@ func (in *Input) approver() ([]runtime.Object, error) {
 			rule("certificates.k8s.io", []string{"certificatesigningrequests"}, "get", "list", "watch"),
 			rule("certificates.k8s.io", []string{"certificatesigningrequests/approval"}, "update"),
 			rule("", []string{"nodes"}, "get", "list", "watch"),
+			rule("", []string{"nodes/status"}, "patch"), // to remove the finalizers of deleted Nodes
 			rbacv1.PolicyRule{
 				APIGroups: []string{"certificates.k8s.io"}, Resources: []string{"signers"}, Verbs: []string{"approve"},
 				ResourceNames: []string{"kubernetes.io/kubelet-serving", "kubernetes.io/kube-apiserver-client-kubelet"},

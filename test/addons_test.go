@@ -88,6 +88,10 @@ func TestAddons(t *testing.T) {
 		c.must("backup", "restore", "-f", c.file, archive, "--identity", identity, "--yes")
 		c.allWork()
 	})
+	c.part("a finalizer does not keep a deleted Node", func(*testing.T) {
+		c.kubectl("patch", "node", "w-1", "--type=merge", "-p", `{"metadata": {"finalizers": ["example.com/stay"]}}`)
+		c.kubectl("delete", "node", "w-1", "--timeout=2m")
+	})
 }
 
 // declare writes the cluster file for the current version of Kubernetes, with a bundle that has the add-ons' images.
@@ -171,16 +175,4 @@ spec:
 	c.apply(pods)
 	c.succeedsSoon(3*time.Minute, "pods that meet on the second network", "kubectl events --types=Warning | tail\n"+requests)
 	c.kubectl("delete", "pods", "-l", "app=probe")
-}
-
-// succeedsSoon waits until a script succeeds, as the administrator on cp-1.
-func (c *addonCluster) succeedsSoon(within time.Duration, what, script string) {
-	c.t.Helper()
-	eventually(c.t, within, what, func() error {
-		_, err := c.script("cp-1", "export "+strings.Join(adminEnvironment, " ")+"\n"+script)
-		if err != nil {
-			time.Sleep(3 * time.Second) // the add-ons need the processor
-		}
-		return err
-	})
 }

@@ -49,13 +49,22 @@ func (c *cluster) installRouter(image, kubelet string, machines ...string) {
 // routed wants the echo pods of two nodes to reach each other by address, and their Service by name, over kube-router's bridge.
 func (c *cluster) routed() {
 	c.t.Helper()
-	eventually(c.t, 4*time.Minute, "pods that reach each other", func() error {
-		_, err := c.script("cp-1", "export "+strings.Join(adminEnvironment, " ")+`
+	c.succeedsSoon(4*time.Minute, "pods that reach each other", `
 set -x -- $(kubectl get pods -l app=echo -o 'jsonpath={range .items[*]}{.metadata.name} {.status.podIP} {end}')
 test $# = 4
 ask() { kubectl exec $1 -- busybox timeout 5 busybox wget -qO- http://$2/hostname | grep $3; }
 ask $1 $4 $3; ask $3 $2 $1; ask $1 echo echo-; ask $3 echo echo-
 ip link show master kube-bridge | grep veth`)
+}
+
+// succeedsSoon waits until a script succeeds, as the administrator on cp-1.
+func (c *cluster) succeedsSoon(within time.Duration, what, script string) {
+	c.t.Helper()
+	eventually(c.t, within, what, func() error {
+		_, err := c.script("cp-1", "export "+strings.Join(adminEnvironment, " ")+"\n"+script)
+		if err != nil {
+			time.Sleep(3 * time.Second) // the cluster needs the processor
+		}
 		return err
 	})
 }

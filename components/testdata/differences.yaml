@@ -68,6 +68,9 @@
     why: Root on one worker could take the pods and the traffic of others
     undo: Let the account delete Nodes. It then counts as a controller of nodes
     keys: ['ValidatingAdmissionPolicy(Binding)? slipway-(nodes|node-deletion|mirror-pods)']
+  - what: A deleted Node loses its finalizers after a minute, or after 15 seconds if Slipway has deleted it
+    why: A worker could keep its Node, and with it the tokens of its pods
+    undo: Only for `kubectl delete`, with the label `node-restriction.kubernetes.io/keep-finalizers` on the Node
   - what: etcd runs as a user of its own, without capabilities
     why: The CIS benchmark asks for it
     undo: Not possible

@@ -1,7 +1,7 @@
 // Package approver decides about the certificates that kubelets ask for when machines join by themselves: the first
 // client certificate, which a bootstrap token pays for, and serving certificates. The controller manager signs what is
 // approved, and renews client certificates without being asked. One approver runs on every control plane.
-// It also publishes the [nodesummary], because it watches the Nodes anyway.
+// Because it watches the Nodes anyway, it also publishes the [nodesummary], and limits how long finalizers keep a Node.
 package approver
 
 import (
@@ -92,6 +92,7 @@ func run(ctx context.Context, config *rest.Config) error {
 	watched.Start(ctx.Done())
 	watched.WaitForCacheSync(ctx.Done())
 	go nodesummary.Publish(ctx, client.CoreV1().Namespaces(), func() ([]*corev1.Node, error) { return a.nodes.List(labels.Everything()) })
+	go wait.UntilWithContext(ctx, a.finalizeNodes, finalizerTime/10)
 	if a.beginRecord(ctx) != nil {
 		return nil // told to stop
 	}

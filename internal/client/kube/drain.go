@@ -71,7 +71,7 @@ func (c *Client) drain(ctx context.Context, name string, timeout time.Duration, 
 const finalizerTime = 15 * time.Second
 
 // DeleteNode deletes the Node object. A missing one is not an error. It waits for [finalizerTime] if the Node has
-// finalizers, and then removes them: their agent may have run on that node.
+// finalizers, and then removes them: their agent may have run on that node. kubelet-approver does so later, but may be down.
 func (c *Client) DeleteNode(ctx context.Context, name string) error {
 	err := c.Typed.CoreV1().Nodes().Delete(ctx, name, metav1.DeleteOptions{})
 	if err == nil {
