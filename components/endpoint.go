@@ -38,10 +38,12 @@ func (in *Input) sharedEndpoint() (host string, port int) {
 	return c.ControlPlanes()[0].Address.String(), layout.APIServerPort
 }
 
+func (in *Input) hasEndpoint() bool { return in.Cluster.Endpoint.Port() != 0 }
+
 // AdminServerURL returns the URL of the API for clients outside the cluster: the declared endpoint, or the first control
 // plane if there is none.
 func (in *Input) AdminServerURL() string {
-	if in.Cluster.LoadBalancer.Kind == config.NodeLocal && in.Cluster.Endpoint.Port() == 0 {
+	if !in.hasEndpoint() {
 		return "https://" + netip.AddrPortFrom(in.Cluster.ControlPlanes()[0].Address, layout.APIServerPort).String()
 	}
 	c := *in.Cluster

@@ -70,15 +70,19 @@ func DeclarationData(c *config.Cluster) (map[string]string, error) {
 	return map[string]string{DeclarationKey: string(config.Write(c)), approverKey: facts}, err
 }
 
-// clusterInfo says where the API is, and which CA it has. Joining machines and charts read it. The controller manager
+// clusterInfo says where nodes reach the API, and which CA it has. Joining machines and charts read it. The controller manager
 // signs it with every bootstrap token. Without in.Certs, it has only its name.
 func (in *Input) clusterInfo() (*corev1.ConfigMap, error) {
 	info := configMap(bootstrapapi.ConfigMapClusterInfo, nil)
 	if info.Namespace = metav1.NamespacePublic; in.Certs == nil {
 		return info, nil
 	}
+	server := in.AdminServerURL()
+	if !in.hasEndpoint() {
+		server = in.sharedServer() // a pod network copies this, and must outlive each control plane
+	}
 	text, err := clientcmd.Write(clientcmdapi.Config{Clusters: map[string]*clientcmdapi.Cluster{
-		"": {Server: in.AdminServerURL(), CertificateAuthorityData: in.caFile().File.Content},
+		"": {Server: server, CertificateAuthorityData: in.caFile().File.Content},
 	}})
 	if err != nil {
 		return nil, fmt.Errorf("cluster-info: %w", err)

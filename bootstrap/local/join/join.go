@@ -124,7 +124,7 @@ func (o Options) plan(ctx context.Context, f *fleet.Fleet, p *operation.Plan) er
 		m.Skew = -found.Skew
 		return o.planControlPlane(ctx, f, m, client, o.reuseGuard(before, n), p)
 	}
-	return o.planWorker(ctx, f, m, client, found.Server, p)
+	return o.planWorker(ctx, f, m, client, p)
 }
 
 // readDeclaration reads the declaration from the API for the named node. It refuses a join during an upgrade.

@@ -29,10 +29,8 @@ import (
 )
 
 // planWorker checks m, and plans its join as a worker. The steps take no lock, which neither the token nor a kubelet
-// may write. client has the token, and server is the URL of the API.
-func (o Options) planWorker(
-	ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface, server string, p *operation.Plan,
-) error {
+// may write. client has the token.
+func (o Options) planWorker(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface, p *operation.Plan) error {
 	if err := f.OpenBundle(); err != nil {
 		return err
 	}
@@ -45,7 +43,7 @@ func (o Options) planWorker(
 	}
 	// A kubelet registers only when it starts.
 	restarts := live == nil && !install.StartsUnit(m.Changes, node.KubeletUnitID) || m.HasExpiredCertificate()
-	name := m.Node.Name
+	name, server := m.Node.Name, "https://"+o.Endpoint
 	p.Steps = step.Unlocked(slices.Concat(
 		step.Stage(f, "certificate", "the token reserves its name, and gets the kubelet its certificate",
 			func(ctx context.Context, sink event.Sink) error {

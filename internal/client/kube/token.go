@@ -127,9 +127,8 @@ func (c *Client) DeleteToken(ctx context.Context, token string) error {
 
 // Discovery is the result of [Discover]: what a joining machine learns about the cluster.
 type Discovery struct {
-	Server string        // URL of the API server, from cluster-info
-	CA     []byte        // the verified CA certificates, as PEM
-	Skew   time.Duration // the server's clock minus this machine's
+	CA   []byte        // the verified CA certificates, as PEM
+	Skew time.Duration // the server's clock minus this machine's
 }
 
 // ErrNoAnswer matches the error of [Discover] if no API server answers at the endpoint.
@@ -206,7 +205,7 @@ func (d *Discovery) read(text string) error {
 	if len(clusters) != 1 {
 		return fmt.Errorf("cluster-info names %d clusters, one was expected", len(clusters))
 	}
-	d.Server, d.CA = clusters[0].Server, clusters[0].CertificateAuthorityData
+	d.CA = clusters[0].CertificateAuthorityData
 	return nil
 }
 

@@ -201,7 +201,7 @@ func TestDiscover(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if d.Server != "https://10.0.0.100:6443" || string(d.CA) != string(o.ca()) || d.Skew != 0 {
+	if string(d.CA) != string(o.ca()) || d.Skew != 0 {
 		t.Errorf("%+v", d)
 	}
 }
