@@ -1,7 +1,6 @@
 package components
 
 import (
-	"cmp"
 	"encoding/base64"
 	"fmt"
 	"maps"
@@ -115,42 +114,65 @@ func (in *Input) ContainerdConfig(n config.Node) (map[string]any, error) {
 }
 
 // OverriddenRuntimeSettings returns a sentence for each drop-in on n that gives a field of [Input.ContainerdConfig]
-// another value. It quotes no value. A drop-in may choose the default runtime, unless the cluster file does.
-func (in *Input) OverriddenRuntimeSettings(n config.Node) (sentences []string, _ error) {
+// another value, or that has a copy of a field which changes remove. It quotes no value. A drop-in may choose the default
+// runtime, unless the cluster file does.
+func (in *Input) OverriddenRuntimeSettings(n config.Node, changes []node.Change) (sentences []string, _ error) {
 	dropIns := in.Facts[n.Name].RuntimeDropIns
 	if len(dropIns) == 0 {
 		return nil, nil
 	}
 	own, err := in.containerdFile(n)
-	var wanted map[string]any
-	if err := cmp.Or(err, toml.Unmarshal(own, &wanted)); err != nil {
+	if err != nil {
 		return nil, err
 	}
-	delete(wanted, "version")
-	delete(wanted, "imports")
-	defaultRuntime := []string{"plugins", "io.containerd.cri.v1.runtime", "containerd", "default_runtime_name"}
-	if name, _, _ := unstructured.NestedString(wanted, defaultRuntime...); name == "runc" {
-		unstructured.RemoveNestedField(wanted, defaultRuntime...)
+	wanted, err := claimedFields(own)
+	if err != nil {
+		return nil, err
+	}
+	var former map[string]any
+	for _, change := range changes {
+		if change.ID == node.KindFile.ID(layout.ContainerdConf) {
+			former, _ = claimedFields([]byte(change.Before)) // a damaged file has none
+		}
 	}
 	for _, file := range slices.Sorted(maps.Keys(dropIns)) {
 		var fields map[string]any
 		if toml.Unmarshal(dropIns[file], &fields) != nil {
 			sentences = append(sentences, file+" is no TOML, so containerd cannot start again: correct or delete it")
-		} else if keys := conflicts(wanted, fields); len(keys) > 0 {
-			sentences = append(sentences, fmt.Sprintf("%s overrides %s of containerd: write that file again, or delete it", file, strings.Join(keys, ", ")))
+		} else if keys := conflicts(fields, wanted, former); len(keys) > 0 {
+			sentences = append(sentences, fmt.Sprintf("%s overrides %s of containerd: delete that file, write it again after the apply, "+
+				"and restart containerd", file, strings.Join(keys, ", ")))
 		}
 	}
 	return sentences, nil
 }
 
-// conflicts returns the last keys of the fields that both a and b have, with different values.
-func conflicts(a, b map[string]any) (keys []string) {
-	for _, key := range slices.Sorted(maps.Keys(a)) {
-		inA, isTable := a[key].(map[string]any)
-		inB, _ := b[key].(map[string]any)
-		if isTable {
-			keys = append(keys, conflicts(inA, inB)...)
-		} else if b[key] != nil && !reflect.DeepEqual(a[key], b[key]) {
+// claimedFields returns the fields of a config.toml that drop-ins must leave alone.
+func claimedFields(text []byte) (fields map[string]any, _ error) {
+	if err := toml.Unmarshal(text, &fields); err != nil {
+		return nil, err
+	}
+	delete(fields, "version")
+	delete(fields, "imports")
+	defaultRuntime := []string{"plugins", "io.containerd.cri.v1.runtime", "containerd", "default_runtime_name"}
+	if name, _, _ := unstructured.NestedString(fields, defaultRuntime...); name == "runc" {
+		unstructured.RemoveNestedField(fields, defaultRuntime...)
+	}
+	return fields, nil
+}
+
+// conflicts returns the last keys of the fields of dropIn that differ from wanted ones, or that keep a former one.
+func conflicts(dropIn, wanted, former map[string]any) (keys []string) {
+	for _, key := range slices.Sorted(maps.Keys(dropIn)) {
+		if table, isTable := dropIn[key].(map[string]any); isTable {
+			inWanted, _ := wanted[key].(map[string]any)
+			inFormer, _ := former[key].(map[string]any)
+			keys = append(keys, conflicts(table, inWanted, inFormer)...)
+			continue
+		}
+		overrides := wanted[key] != nil && !reflect.DeepEqual(dropIn[key], wanted[key])
+		keeps := wanted[key] == nil && reflect.DeepEqual(dropIn[key], former[key])
+		if overrides || keeps {
 			keys = append(keys, key)
 		}
 	}

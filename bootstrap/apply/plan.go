@@ -208,7 +208,7 @@ func (a *Apply) compareMachines(ctx context.Context, p *plan.Plan) (err error) {
 		return takeover.Guard(ctx, f, p)
 	}
 	for _, m := range f.Machines {
-		overridden, err := a.desired.OverriddenRuntimeSettings(m.Node)
+		overridden, err := a.desired.OverriddenRuntimeSettings(m.Node, m.Changes)
 		if err != nil {
 			return err
 		}

@@ -69,7 +69,7 @@ func (c *Charts) planLevels(p *plan.Plan) {
 // That pod goes on running, so its loss would show only after the next drain.
 func (c *Charts) checkRunningPods(ctx context.Context, client *kube.Client) (warnings []string, _ error) {
 	for _, name := range slices.Sorted(maps.Keys(c.levels)) {
-		if c.uninstallsIn(name) {
+		if c.uninstallsIn(name) && !c.declaresIn(name) { // the pods leave, too
 			continue
 		}
 		namespace := corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
@@ -98,10 +98,15 @@ func (c *Charts) checkRunningPods(ctx context.Context, client *kube.Client) (war
 
 // levelRemedy says how a namespace gets the level that refusal needs.
 func (c *Charts) levelRemedy(namespace string, refusal *podsecurity.Refusal) string {
-	if slices.ContainsFunc(c.declared, func(r *release) bool { return r.Namespace == namespace }) {
+	if c.declaresIn(namespace) {
 		return fmt.Sprintf("write `pod_security = %q` in the chart block", refusal.Needs)
 	}
 	return refusal.Remedy(namespace)
+}
+
+// declaresIn reports whether the file has a release in the namespace.
+func (c *Charts) declaresIn(namespace string) bool {
+	return slices.ContainsFunc(c.declared, func(r *release) bool { return r.Namespace == namespace })
 }
 
 // uninstallsIn reports whether a release leaves the namespace.
