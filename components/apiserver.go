@@ -44,7 +44,10 @@ func (in *Input) apiserver(n config.Node) ([]node.Resource, error) {
 			{path: layout.PKI}, {path: auditLogDir, write: true},
 			{path: auditPolicyPath, file: true}, {path: authenticationPath, file: true},
 		},
-		inputs:    inputs,
+		inputs: inputs,
+		published: map[string]string{
+			"kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint": joinHostPort(address, layout.APIServerPort),
+		},
 		liveness:  httpGet(corev1.URISchemeHTTPS, address, layout.APIServerPort, "/livez"),
 		readiness: httpGet(corev1.URISchemeHTTPS, address, layout.APIServerPort, "/readyz"),
 	}

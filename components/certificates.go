@@ -2,7 +2,6 @@ package components
 
 import (
 	"fmt"
-	"path"
 	"slices"
 	"time"
 
@@ -13,8 +12,7 @@ import (
 	"github.com/slipway/slipway/pki/access"
 )
 
-// certificates are the node's files of the PKI, in kubeadm's layout. Those that live inside a
-// kubeconfig belong to the component that uses it.
+// certificates are the node's files of the PKI, in kubeadm's layout.
 func (in *Input) certificates(n config.Node) ([]node.Resource, error) {
 	out := []node.Resource{dir(layout.PKI, 0o755)}
 	if n.Role == config.ControlPlane {
@@ -46,11 +44,17 @@ func (in *Input) certificates(n config.Node) ([]node.Resource, error) {
 		}
 		out = append(out, in.leafFiles(n, leaf, pair)...)
 	}
-	if n.Role != config.ControlPlane {
-		return out, nil
+	for _, leaf := range pki.Leaves() {
+		if leaf.Kubeconfig == "" || !leaf.HeldBy(n.Role) {
+			continue
+		}
+		file, err := in.embeddingKubeconfig(n, leaf)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, file)
 	}
-	admin, err := in.kubeconfig(n, pki.Admin)
-	return append(out, admin), err
+	return out, nil
 }
 
 // caFile is the cluster's authority, which every node trusts.
@@ -109,38 +113,36 @@ func (in *Input) certFiles(n config.Node, names ...string) []node.Resource {
 	return slices.Concat(in.authorityFiles(), []node.Resource{in.caFile()}, in.leafKeys(n, names...))
 }
 
-// programKubeconfig returns the kubeconfig of the program whose leaf has that name. It refers to the leaf's files.
-func (in *Input) programKubeconfig(n config.Node, name string) (node.Resource, error) {
+// programKubeconfig returns the kubeconfig of the program whose leaf has that name. It refers to the leaf's files. The
+// program reads it at the mount's target, which is kubeadm's path. On the machine, [Input.embeddingKubeconfig] may be there.
+func (in *Input) programKubeconfig(n config.Node, name string) (node.Resource, mount, error) {
 	leaves := pki.Leaves()
 	leaf := leaves[slices.IndexFunc(leaves, func(l pki.Leaf) bool { return l.Name == name })]
 	cert, key := leaf.Path+".crt", leaf.Path+".key"
 	if leaf.RotatedOn(n.Role) {
 		cert, key = leaf.Current, leaf.Current
 	}
+	m := mount{path: layout.KubeletConf, file: true}
+	if leaf.Kubeconfig != "" {
+		m.path, m.at = leaf.Path+".conf", leaf.Kubeconfig
+	}
 	text, err := pki.RenewingKubeconfig(in.Cluster.Name, in.ServerURL(n), in.Certs.TrustBundle(pki.KubernetesCA), name, cert, key)
-	return textFile(layout.Kubernetes+"/"+name+".conf", 0o600, text), err
+	return textFile(m.path, 0o600, text), m, err
 }
 
-// kubeconfig is the file in which the named leaf goes to the node.
-func (in *Input) kubeconfig(n config.Node, name string) (node.Resource, error) {
-	for _, leaf := range pki.Leaves() {
-		if leaf.Name != name || leaf.Kubeconfig == "" {
-			continue
-		}
-		pair, ok := in.Certs.NodeLeaves(n.Name)[name]
-		if !ok {
-			return node.Resource{}, fmt.Errorf("no certificate %q was issued", name)
-		}
-		user := path.Base(leaf.Kubeconfig)
-		text, err := pki.Kubeconfig(in.Cluster.Name, in.ServerURL(n), in.Certs.TrustBundle(pki.KubernetesCA), user[:len(user)-len(".conf")], pair)
-		if err != nil {
-			return node.Resource{}, fmt.Errorf("kubeconfig %s: %w", name, err)
-		}
-		file := secretFile(leaf.Kubeconfig, text)
-		file.File.Renewal = &node.Renewal{CA: in.Certs.CA(leaf.CA).Cert}
-		return file, nil
+// embeddingKubeconfig returns the kubeconfig that holds the leaf itself, as kubeadm's tools expect.
+func (in *Input) embeddingKubeconfig(n config.Node, leaf pki.Leaf) (node.Resource, error) {
+	pair, ok := in.Certs.NodeLeaves(n.Name)[leaf.Name]
+	if !ok {
+		return node.Resource{}, fmt.Errorf("no certificate %q was issued", leaf.Name)
 	}
-	return node.Resource{}, fmt.Errorf("no certificate %q goes into a kubeconfig", name)
+	text, err := pki.Kubeconfig(in.Cluster.Name, in.ServerURL(n), in.Certs.TrustBundle(pki.KubernetesCA), leaf.Name, pair)
+	if err != nil {
+		return node.Resource{}, fmt.Errorf("kubeconfig %s: %w", leaf.Name, err)
+	}
+	file := secretFile(leaf.Kubeconfig, text)
+	file.File.Renewal = &node.Renewal{CA: in.Certs.CA(leaf.CA).Cert}
+	return file, nil
 }
 
 // kubeletCredentials returns the kubelet's kubeconfig, and the keys for which it restarts. A standalone kubelet has no
@@ -152,7 +154,7 @@ func (in *Input) kubeletCredentials(n config.Node) (kubeconfig, keys []node.Reso
 	if !in.Joined {
 		keys = in.leafKeys(n, pki.Kubelet, pki.KubeletServing)
 	}
-	file, err := in.programKubeconfig(n, pki.Kubelet)
+	file, _, err := in.programKubeconfig(n, pki.Kubelet)
 	return []node.Resource{file}, keys, err
 }
 

@@ -19,14 +19,14 @@ func (in *Input) controllerManager(n config.Node) ([]node.Resource, error) {
 	if n.Role != config.ControlPlane {
 		return nil, nil
 	}
-	kubeconfig, err := in.programKubeconfig(n, pki.ControllerManager)
+	kubeconfig, mounted, err := in.programKubeconfig(n, pki.ControllerManager)
 	if err != nil {
 		return nil, err
 	}
-	c, path := in.Cluster, kubeconfig.File.Path
+	c, path := in.Cluster, mounted.at
 	pod := staticPod{
 		name: layout.ControllerManager, node: n.Name, image: in.Payload.Images["kube"], cpu: "200m",
-		mounts: []mount{{path: layout.PKI}, {path: path, file: true}},
+		mounts: []mount{{path: layout.PKI}, mounted},
 		inputs: append(in.certFiles(n, pki.ControllerManager), kubeconfig),
 		command: in.flagged(slices.Concat([]string{
 			layout.ControllerManager,

@@ -63,6 +63,9 @@ func (in *Input) etcd(n config.Node) ([]node.Resource, error) {
 		mounts: []mount{{path: layout.EtcdKeys, at: layout.EtcdPKI}, {path: layout.Etcd, write: true}, {path: link.Path, file: true}},
 		env:    []corev1.EnvVar{{Name: markVariable, Value: mark.Path}},
 		inputs: keys,
+		published: map[string]string{
+			"kubeadm.kubernetes.io/etcd.advertise-client-urls": "https://" + joinHostPort(n.Address.String(), layout.EtcdClientPort),
+		},
 		security: &corev1.SecurityContext{
 			RunAsUser: ptr.To(int64(user.User)), RunAsGroup: ptr.To(int64(user.Group)), RunAsNonRoot: ptr.To(true),
 			AllowPrivilegeEscalation: ptr.To(false), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},

@@ -14,14 +14,14 @@ func (in *Input) scheduler(n config.Node) ([]node.Resource, error) {
 	if n.Role != config.ControlPlane {
 		return nil, nil
 	}
-	kubeconfig, err := in.programKubeconfig(n, pki.Scheduler)
+	kubeconfig, mounted, err := in.programKubeconfig(n, pki.Scheduler)
 	if err != nil {
 		return nil, err
 	}
-	path := kubeconfig.File.Path
+	path := mounted.at
 	pod := staticPod{
 		name: layout.Scheduler, node: n.Name, image: in.Payload.Images["kube"], cpu: "100m",
-		mounts: []mount{{path: path, file: true}, {path: pki.SchedulerDir}},
+		mounts: []mount{mounted, {path: pki.SchedulerDir}},
 		inputs: append(in.leafKeys(n, pki.Scheduler), kubeconfig),
 		command: in.flagged(append([]string{
 			layout.Scheduler,

@@ -32,6 +32,7 @@ type staticPod struct {
 	command   []string
 	env       []corev1.EnvVar
 	cpu       string
+	published map[string]string // annotations by which kubeadm finds the pod's address
 	mounts    []mount
 	inputs    []node.Resource // files whose change must restart the pod
 	liveness  *corev1.HTTPGetAction
@@ -61,6 +62,7 @@ func (in *Input) manifestOf(p staticPod) (node.Resource, error) {
 	all := append(slices.Clone(p.inputs), textFile("the pod itself", 0, spec))
 	mark := fingerprint(all, p.image.Manifest.Digest)
 	pod.Annotations, pod.UID = map[string]string{InputsAnnotation: mark}, p.uid(mark)
+	maps.Copy(pod.Annotations, p.published)
 	text, err := encode(pod)
 	if err != nil {
 		return node.Resource{}, err

@@ -87,7 +87,7 @@ const (
 )
 
 // Leaf describes a certificate that a CA issues to a component or an administrator: its subject, its usage, and where
-// nodes store it. At most one of Path and Kubeconfig is set. If neither is, only the operator has the certificate.
+// nodes store it. If neither Path nor Kubeconfig is set, only the operator has the certificate.
 type Leaf struct {
 	Name       string
 	CA         string // name of the Authority that signs it
@@ -96,7 +96,7 @@ type Leaf struct {
 	Usage      Usage
 	SANs       SANs
 	Path       string        // on the node, without .crt and .key
-	Kubeconfig string        // on the node, the file that embeds it
+	Kubeconfig string        // on the node, the file that embeds it; with Path, a copy for kubeadm's tools
 	Current    string        // on a worker, instead of Path: the certificate and key that the kubelet rotates
 	Roles      []config.Role // of the nodes that hold it
 	Shared     bool          // one for the whole cluster, instead of one for each node
@@ -123,7 +123,7 @@ func Authorities() []Authority {
 
 // Leaves returns the descriptions of all leaf certificates. They are kubeadm's, with the same subjects, usages and
 // paths, plus the serving certificates of the kubelet and of the control plane's metrics. Unlike kubeadm's, the
-// kubeconfigs of programs refer to files, because only those are read again.
+// kubeconfigs that programs use refer to files, because only those are read again.
 //
 // The API server's client certificate for kubelets carries no group. It gets its rights, as in kubeadm
 // from 1.29 on, through a binding of its user to the ClusterRole system:kubelet-api-admin; so a stolen
@@ -142,8 +142,10 @@ func Leaves() []Leaf {
 		{Name: EtcdServer, CA: EtcdCA, Usage: both, SANs: LoopbackSANs, Path: layout.EtcdPKI + "/server", Roles: cp},
 		{Name: EtcdPeer, CA: EtcdCA, Usage: both, SANs: LoopbackSANs, Path: layout.EtcdPKI + "/peer", Roles: cp},
 		{Name: EtcdHealthcheckClient, CA: EtcdCA, CN: "kube-etcd-healthcheck-client", Usage: Client, Path: layout.EtcdPKI + "/healthcheck-client", Roles: cp},
-		{Name: ControllerManager, CA: KubernetesCA, CN: "system:kube-controller-manager", Usage: Client, Path: layout.PKI + "/controller-manager", Roles: cp},
-		{Name: Scheduler, CA: KubernetesCA, CN: "system:kube-scheduler", Usage: Client, Path: SchedulerDir + "/client", Roles: cp},
+		{Name: ControllerManager, CA: KubernetesCA, CN: "system:kube-controller-manager", Usage: Client, Path: layout.PKI + "/controller-manager",
+			Kubeconfig: layout.Kubernetes + "/controller-manager.conf", Roles: cp},
+		{Name: Scheduler, CA: KubernetesCA, CN: "system:kube-scheduler", Usage: Client, Path: SchedulerDir + "/client",
+			Kubeconfig: layout.Kubernetes + "/scheduler.conf", Roles: cp},
 		{Name: Kubelet, CA: KubernetesCA, CN: "system:node:", O: "system:nodes", Usage: Client, Path: layout.KubeletPKI + "/kubelet-client", Current: KubeletClientCurrent, Roles: members},
 		{Name: KubeletServing, CA: KubernetesCA, CN: "system:node:", O: "system:nodes", Usage: Server, SANs: ServingSANs, Path: layout.KubeletPKI + "/kubelet", Current: KubeletServerCurrent, Roles: members},
 		{Name: Metrics, CA: KubernetesCA, CN: "slipway:control-plane-metrics", Usage: Server, SANs: ServingSANs, Path: MetricsPath, Roles: cp},

@@ -196,7 +196,7 @@ func (s *Set) adopt(node string, files map[string][]byte) {
 // it.
 func (s *Set) parseLeaf(l Leaf, files map[string][]byte) (KeyPair, *x509.Certificate) {
 	kp := KeyPair{Cert: files[l.Path+".crt"], Key: files[l.Path+".key"]}
-	if l.Kubeconfig != "" {
+	if l.Path == "" {
 		var err error
 		if kp, err = embeddedPair(files[l.Kubeconfig]); err != nil {
 			return kp, nil

@@ -91,13 +91,13 @@ func (c *cluster) driftIsMended(file string) {
 	}
 	c.exec("w-1", "sh", "-c", "sysctl -q -w net.bridge.bridge-nf-call-iptables=0; systemctl stop kubelet; ctr -n k8s.io images rm $(ctr -n k8s.io images ls -q | grep coredns) >/dev/null; chmod 600 /etc/containerd/config.toml")
 	c.exec("cp-2", "sh", "-c", "sed -i s/audit-log-maxage=30/audit-log-maxage=31/ /etc/kubernetes/manifests/kube-apiserver.yaml")
-	c.exec("cp-2", "sh", "-c", "echo >>/etc/kubernetes/scheduler.conf")
+	c.exec("cp-2", "sh", "-c", "echo >>/etc/kubernetes/pki/scheduler/client.conf")
 	scheduler := func() string { return c.exec("cp-2", "pgrep", "-f", "^kube-scheduler") }
 	oldScheduler := scheduler()
 	c.exec("cp-3", "chown", "root:root", "/var/lib/etcd/member/snap/db")
 	out := c.want(2, "plan", "-f", file, "--full")
 	for _, want := range []string{"net.bridge.bridge-nf-call-iptables", "kubelet.service", "coredns", "/etc/containerd/config.toml", "RestartSec=3", "audit-log-maxage=31", "/var/lib/etcd/member/snap/db belongs to 0:0",
-		"inputs were edited: file /etc/kubernetes/scheduler.conf"} {
+		"inputs were edited: file /etc/kubernetes/pki/scheduler/client.conf"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("plan does not speak of %s:\n%s", want, out)
 		}

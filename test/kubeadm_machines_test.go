@@ -43,7 +43,13 @@ var kubeadmFiles = map[string]string{
 func kubeadmPayload(t *testing.T) string {
 	t.Helper()
 	labtest.Reserve(t, "kubeadm") // its programs are compiled to fixed paths
-	b := openBench(t, kubernetesVersion())
+	return packagesOf(t, kubernetesVersion())
+}
+
+// packagesOf is [kubeadmPayload] for any version. The test must have reserved kubeadm.
+func packagesOf(t *testing.T, version string) string {
+	t.Helper()
+	b := openBench(t, version)
 	var err error
 	if b.program, err = compileKubeadm(b.root, b.version); err != nil {
 		t.Fatal(err)

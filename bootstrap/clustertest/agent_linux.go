@@ -356,6 +356,7 @@ func (m *machine) facts(ask node.FactsRequest) (node.Facts, error) {
 		Time: time.Now(), Hostname: m.name, MachineID: m.name, Arch: m.arch(), Systemd: true, Cgroup: 2, CPUs: 2, MemoryBytes: 4 << 30,
 		Addresses: map[string]string{m.address: "eth0"}, MTU: map[string]int{"eth0": 1500}, Resolvers: []string{"192.0.2.53"},
 		EtcdUser: node.Account{Name: "etcd", User: 900, Group: 900}, EtcdData: m.dataState(), Copy: m.file(layout.Copy) != nil,
+		HandedOver:   m.file(layout.HandedOver) != nil,
 		Certificates: map[string][]byte{},
 	}
 	inv, err := inventory.Read(m.Machine)

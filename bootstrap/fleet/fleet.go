@@ -42,6 +42,8 @@ type Options struct {
 	Force bool
 	// ReplacesOriginal says that this restored copy has taken the place of its original for good.
 	ReplacesOriginal bool
+	// AcceptsHandedOver lets the command work on machines that were handed over to kubeadm.
+	AcceptsHandedOver bool
 
 	// Connector opens connections. nil means SSH and TLS.
 	Connector Connector

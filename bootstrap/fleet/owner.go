@@ -39,7 +39,7 @@ func (m *Machine) ReadOwner(ctx context.Context) error {
 	timeout := min(ownerTimeout, m.fleet.WaitTimeout())
 	within, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	files, err := ReadFiles(within, m, []string{node.InventoryFile, layout.Copy, pki.KeyringPath, access.ListPath})
+	files, err := ReadFiles(within, m, []string{node.InventoryFile, layout.Copy, layout.HandedOver, pki.KeyringPath, access.ListPath})
 	if err != nil && within.Err() != nil && ctx.Err() == nil {
 		return &host.UnreachableError{Host: m.Host.String(), Phase: host.PhaseCommand,
 			Err: fmt.Errorf("no progress for %s", timeout)}
@@ -59,25 +59,35 @@ func (m *Machine) ReadOwner(ctx context.Context) error {
 	}
 	m.Facts.Copy, m.keyring = files[layout.Copy] != nil, files[pki.KeyringPath]
 	m.accessList = files[access.ListPath]
+	_, m.Facts.HandedOver = files[layout.HandedOver]
 	m.Facts.Cluster, m.Facts.ClusterName, m.Facts.Node = o.Cluster, o.ClusterName, o.Node
 	return nil
 }
 
-// CheckOwner returns [node.ErrForeign] if m.Facts name another cluster or node than the command does.
-// While the fleet has no keys, its cluster ID is unknown, and only names are compared.
+// CheckOwner returns [node.ErrForeign] if m.Facts name another cluster or node than the command does, or if the
+// machine is kubeadm's by now. While the fleet has no keys, its cluster ID is unknown, and only names are compared.
 func (m *Machine) CheckOwner() error {
 	owner, expected := m.Facts.Owner(), m.expectedOwner()
 	request := expected
 	request.Cluster = cmp.Or(request.Cluster, owner.Cluster)
-	if owner.Admit(request) == nil {
+	if owner.Admit(request) == nil && !m.isKubeadms() {
 		return nil
 	}
 	return ForeignError(m)
 }
 
+// isKubeadms reports whether m was handed over to kubeadm, and the command must leave it alone.
+func (m *Machine) isKubeadms() bool {
+	return m.Facts.HandedOver && !m.fleet.AcceptsHandedOver && !m.fleet.Dir.State().Unfinished.Takeover
+}
+
 // ForeignError returns a [node.ErrForeign] for m, which belongs to another cluster or is another node. The error names both
 // owners and has a remedy.
 func ForeignError(m *Machine) error {
+	if m.isKubeadms() {
+		return exit.Errorf(exit.Machine, "its cluster was handed over to kubeadm").WithKind(node.ErrForeign).WithRemedy(
+			"nothing was changed. Use kubeadm, or take the cluster back: see docs/manual/to-kubeadm.md#turn-back")
+	}
 	stateDir := ""
 	if c := m.fleet.Cluster; c != nil {
 		stateDir = c.StateDir

@@ -23,6 +23,7 @@ const (
 	Rollback        Kind = "rollback"
 	ReplaceOriginal Kind = "apply --accept replace-original"
 	Destroy         Kind = "destroy"
+	HandOver        Kind = "export kubeadm --hand-over"
 	Rotate          Kind = "certs rotate"
 	Extend          Kind = "certs extend"
 	Renew           Kind = "certs renew"
@@ -101,6 +102,7 @@ func rules() map[Kind]rule {
 		Rollback:        {asApply, refuse, refuse, resume, allow, allow, resume},
 		ReplaceOriginal: {asApply, refuse, refuse, allow, allow, allow, resume},
 		Destroy:         {asOperator, replace, replace, replace, replace, replace, replace},
+		HandOver:        {asOperator, refuse, refuse, refuse, refuse, refuse, refuse},
 
 		Rotate: {asApply, refuse, refuse, refuse, resume, refuse, resume},
 		// An expired CA stops an upgrade or a takeover. The plan of an extension then finishes them, and refuses otherwise.

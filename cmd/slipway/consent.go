@@ -54,6 +54,7 @@ var (
 	retiredKey      = risk{"retired-key", "", "use a backup that a retired key has signed"}
 	reuse           = risk{"reuse", "NAME", "a new node gets this name or address, although a worker's certificate for it may be valid"}
 	revert          = risk{"revert", "SERIAL", "undo what other operators have applied; plan shows the serial number"}
+	revokedAccess   = risk{"revoked-access", "", "certificates that were revoked work again"}
 	skipMachines    = risk{"skip-machines", "", "machines that do not answer stay as they are"}
 	staleNode       = risk{"stale-node", "", "go on although the cluster does not answer, which then keeps this Node"}
 	startOver       = risk{"start-over", "", "begin again instead of resuming an unfinished run"}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/local/join"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
@@ -100,6 +101,50 @@ all and writes no file. Nothing changes in the cluster before slipway apply --ta
 	cmd.Flags().StringVar(&kubeconfig, "kubeconfig", "", "the administrator's kubeconfig of a cluster that kubeadm made")
 	cmd.Flags().StringVar(&out, "out", "-", "the file to write; - for standard output")
 	replaceFile.sets(cmd, &overwrite)
+	cmd.AddCommand(newExportKubeadm())
+	return cmd
+}
+
+func newExportKubeadm() *cobra.Command {
+	var flags clusterFlags
+	var handOver, acceptsRevoked bool
+	cmd := &cobra.Command{
+		Use:   "kubeadm",
+		Short: "Write kubeadm's configuration, or hand the cluster over to kubeadm",
+		Long: `Export kubeadm prints the configuration with which kubeadm can run this cluster. Comments in it list
+what is lost, and what you must supply. If a setting or a machine cannot leave Slipway, it says what to
+change first. It changes nothing.
+
+With --hand-over, it saves a snapshot of etcd, revokes the kubeconfigs of people, and writes that
+configuration to each machine. From then on, Slipway's commands refuse the cluster. All programs keep
+running. docs/manual/to-kubeadm.md has the steps that follow, and how to turn back.`,
+		Example: `  slipway export kubeadm
+  slipway export kubeadm --hand-over`,
+		Args: asUsed,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			r, err := flags.runnerOfFile(cmd)
+			if err != nil {
+				return err
+			}
+			op := apply.HandOver(acceptsRevoked)
+			if !handOver {
+				p, err := prepareOnly(r, op)
+				if err == nil {
+					_, err = cmd.OutOrStdout().Write(p.Value)
+				}
+				return err
+			}
+			if _, err := operate(r, op, nil); err != nil {
+				return err
+			}
+			r.out.Note("The cluster is handed over. Keep a copy of %s, which has the keys and a snapshot. "+
+				"Go on with docs/manual/to-kubeadm.md#prepare-the-machines.", r.cluster.StateDir)
+			return nil
+		},
+	}
+	flags.addChange(cmd)
+	cmd.Flags().BoolVar(&handOver, "hand-over", false, "let the cluster go")
+	revokedAccess.sets(cmd, &acceptsRevoked)
 	return cmd
 }
 

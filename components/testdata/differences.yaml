@@ -168,10 +168,10 @@
 - title: kubeadm's own objects
   text: Software that reads these needs to be given the ranges of pods and Services.
   differences:
-  - what: The ConfigMaps `kubeadm-config` and `kubelet-config` are missing, as are kubeadm's annotations of static pods
+  - what: The ConfigMaps `kubeadm-config` and `kubelet-config` are missing
     why: A stray `kubeadm upgrade` stops
-    undo: Not possible
-    keys: ['\w+ kube-system/(kubeadm:(nodes-)?)?kube(adm|let)-config', '\S+ metadata.annotations.kubeadm.*']
+    undo: "[Hand the cluster over](to-kubeadm.md)"
+    keys: ['\w+ kube-system/(kubeadm:(nodes-)?)?kube(adm|let)-config']
   - what: Bootstrap tokens have no rights, and `cluster-info` needs credentials
     why: Machines get their certificates over SSH
     undo: "`slipway token create`"

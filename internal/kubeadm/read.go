@@ -1,5 +1,5 @@
 // Package kubeadm reads the configuration of a cluster that kubeadm made, and converts it to a Slipway cluster. It
-// reports each setting that a takeover would change or cannot support.
+// reports each setting that a takeover would change or cannot support. [HandOver] converts in the other direction.
 package kubeadm
 
 import (

@@ -94,6 +94,8 @@ type Facts struct {
 
 	// Overrides has the file names of the systemd drop-ins that replace a unit's ExecStart, by unit.
 	Overrides map[string][]string `json:"overrides,omitempty"`
+	// HandedOver is set if the machine has the file [layout.HandedOver].
+	HandedOver bool `json:"handedOver,omitempty"`
 	// RuntimeDropIns has the files that extend containerd's configuration, by path. They may hold passwords.
 	RuntimeDropIns map[string][]byte `json:"runtimeDropIns,omitempty"`
 }

@@ -34,6 +34,7 @@ const (
 	DropKeys          RiskName = "drop-keys"           // old keys are no longer accepted
 	EvenControlPlanes RiskName = "even-control-planes" // etcd gets an even number of voters
 	ExtendCAs         RiskName = "extend-cas"          // the CAs last longer
+	HandOver          RiskName = "hand-over"           // kubeadm gets the cluster
 	LeaveRunning      RiskName = "leave-running"       // a machine is not shut down with the others
 	Maintain          RiskName = "maintain"            // machines run a command, or reboot
 	MisnamedArchive   RiskName = "misnamed-archive"    // an archive was taken at another time than its name says
@@ -55,6 +56,7 @@ const (
 	RestartPrograms   RiskName = "restart-programs"    // control planes restart with another version or other flags
 	RestoreData       RiskName = "restore-data"        // etcd's data is replaced by that of an archive
 	RevokeAdmin       RiskName = "revoke-admin"        // the administrator's kubeconfigs stop working
+	RevokedAccess     RiskName = "revoked-access"      // certificates that were revoked work again
 	RollBack          RiskName = "roll-back"           // the cluster returns to its former version
 	StopCluster       RiskName = "stop-cluster"        // all workloads end, and the machines shut down
 	StrandClaims      RiskName = "strand-claims"       // claims lose the only node that has their volumes

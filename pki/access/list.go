@@ -309,6 +309,20 @@ func (l List) FindDenial(user string) (Denial, bool) {
 	return l.Denials[i], !l.Denials[i].Lifted
 }
 
+// Denied returns the user names whose certificates only the list keeps out. A former administrator counts as [FirstAdmin].
+func (l List) Denied(now time.Time) (names []string) {
+	l = l.Merge(List{}, now)
+	if l.Admin.Serial > 0 {
+		names = append(names, FirstAdmin)
+	}
+	for _, d := range l.Denials {
+		if !d.Lifted {
+			names = append(names, d.User)
+		}
+	}
+	return names
+}
+
 // withDenial returns l with d in the place of any former denial of its user.
 func (l List) withDenial(d Denial, now time.Time) List {
 	former, _ := l.Merge(List{}, now).FindDenial(d.User)

@@ -134,7 +134,8 @@ var kinds = []kind{
 var Excluded = map[string]string{
 	"help": offline, "new": offline, "validate": offline, "fmt": offline, "version": offline, "bundle": offline, "lab": offline,
 	"init": byHand, "join": byHand, "reset": byHand, "upgrade": byHand,
-	"node power": needsBMC, "drill power-loss": needsBMC,
+	"export kubeadm": "the cluster would leave Slipway",
+	"node power":     needsBMC, "drill power-loss": needsBMC,
 	"drill restore": repeats, "drill quorum-loss": repeats, "drill upgrade": repeats, "drill disk-full": repeats,
 	"helm": "the campaign has no charts",
 }

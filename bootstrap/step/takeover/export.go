@@ -106,7 +106,7 @@ func readNodes(ctx context.Context, o ExportOptions, found *kubeadm.Observed) (w
 	if err != nil {
 		return []string{"No node was read: " + sanitize.Line(err.Error()), consequence}
 	}
-	f, err := fleet.New(c, event.Discard, fleet.Options{LocalNode: localNode(c, o.OnNode)})
+	f, err := fleet.New(c, event.Discard, fleet.Options{LocalNode: localNode(c, o.OnNode), AcceptsHandedOver: true})
 	if err != nil {
 		return []string{"No node was read: " + sanitize.Line(err.Error()), consequence}
 	}

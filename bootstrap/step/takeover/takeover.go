@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/guard"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/config"
@@ -25,7 +26,7 @@ import (
 )
 
 // Find marks the machines that are nodes of the kubeadm cluster and not yet managed by Slipway: those that have its
-// certificate authority. It reports whether a takeover begins or is unfinished. If the user has not asked for a
+// certificate authority. It reports whether a takeover begins or is unfinished, or undoes a hand-over. If the user has not asked for a
 // takeover, now or when it was started, it refuses with [fleet.ErrTakeOver].
 func Find(ctx context.Context, f *fleet.Fleet, asked bool) (takingOver bool, err error) {
 	unfinished := f.Dir.State().Unfinished.Takeover
@@ -47,7 +48,12 @@ func Find(ctx context.Context, f *fleet.Fleet, asked bool) (takingOver bool, err
 	if names := kubeadmNodeNames(f); !asked && len(names) > 0 && !slices.ContainsFunc(f.Machines, isClaimed) {
 		return false, fleet.TakeOverError(names)
 	}
-	return unfinished || len(kubeadmNodeNames(f)) > 0, nil
+	takesBack := asked && slices.ContainsFunc(f.Machines, func(m *fleet.Machine) bool { return m.Facts.HandedOver })
+	if takesBack && !unfinished && NotBegun(f) && f.Dir.State().HasServed() {
+		return false, exit.New(exit.Input, "the state directory describes the cluster as it was before kubeadm had it",
+			fmt.Sprintf("move it away: `mv %s %[1]s.old`", f.Cluster.StateDir))
+	}
+	return unfinished || takesBack || len(kubeadmNodeNames(f)) > 0, nil
 }
 
 // GuardControlPlanes refuses a declared control plane that is not one of the cluster. It can join once the takeover has begun.

@@ -1,5 +1,4 @@
-// Package layout lists the paths, ports and well-known names of a cluster. The paths on a machine are kubeadm's, so
-// that runbooks and tools for kubeadm clusters work here too.
+// Package layout lists the paths, ports and well-known names of a cluster. The paths on a machine are kubeadm's.
 package layout
 
 import (
@@ -38,6 +37,15 @@ const (
 	ContainerdConf    = "/etc/containerd/config.toml"   // containerd's configuration file
 	ContainerdDropIns = "/etc/containerd/conf.d/*.toml" // where other tools extend it
 	Registries        = "/etc/containerd/certs.d"       // directory of the registry settings, each HOST/hosts.toml
+)
+
+// Files on a machine whose cluster was handed over to kubeadm.
+const (
+	// HandedOver keeps Slipway's commands off the machine. It lasts as long as the machine is in the cluster, because
+	// kubeadm reset empties its directory.
+	HandedOver     = PKI + "/handed-over"
+	KubeadmConfig  = Kubernetes + "/kubeadm.yaml"
+	KubeletDropIns = Kubernetes + "/kubelet.d" // directory of the settings that other nodes do not share
 )
 
 // VolumesMark is the name of a marker file in the directory of local volumes. If it is missing, the disk is taken to be

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
@@ -100,6 +101,9 @@ func claim(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s n
 		if s.TakeOver {
 			inventory.Inherit(m, inv.Found)
 			if err := inventory.BackUpKubeadmFiles(m, s.Cluster); err != nil {
+				return err
+			}
+			if err := durable.Remove(m.Path(layout.HandedOver)); err != nil {
 				return err
 			}
 		}

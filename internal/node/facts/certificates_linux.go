@@ -66,7 +66,7 @@ const renewalTimer = layout.Units + "/" + layout.RenewUnit + ".timer"
 func ReportCertificates(ctx context.Context, m machine.Machine, ask node.CertificateRequest) node.CertificateReport {
 	r := certificateReader{m, node.CertificateReport{Files: map[string]node.Certificate{}, Unreadable: map[string]string{}}}
 	for _, pattern := range []string{layout.PKI + "/*.crt", layout.EtcdPKI + "/*.crt", layout.EtcdKeys + "/*.crt",
-		pki.MetricsPath + ".crt", layout.Kubernetes + "/*.conf"} {
+		pki.SchedulerDir + "/*.crt", pki.MetricsPath + ".crt", layout.Kubernetes + "/*.conf"} {
 		found, err := filepath.Glob(m.Path(pattern))
 		r.note(pattern, err)
 		for _, file := range found {

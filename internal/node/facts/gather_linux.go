@@ -114,6 +114,7 @@ func Gather(ctx context.Context, m machine.Machine, ask node.FactsRequest) (node
 		}
 	}
 	f.RuntimeDropIns = runtimeDropIns(m)
+	f.HandedOver = m.Exists(layout.HandedOver)
 	f.ClusterName, f.Certificates = inv.ClusterName, certificates(m, ask.Certificates)
 	if ask.CertificateReport != nil {
 		f.CertificateReport = ReportCertificates(ctx, m, *ask.CertificateReport)

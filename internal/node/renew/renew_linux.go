@@ -120,7 +120,7 @@ func findDue(m machine.Machine, o Options) (due []replacement, failed error) {
 	return due, failed
 }
 
-// findDueFiles returns the files of one leaf that must be replaced: its own, and etcd's copy if there is one.
+// findDueFiles returns the files of one leaf that must be replaced: its own, and the copy that etcd or a kubeconfig has.
 func findDueFiles(m machine.Machine, leaf pki.Leaf, renewer pki.Renewer) (due []replacement, err error) {
 	path := leaf.CertificatePath(config.ControlPlane)
 	content, err := os.ReadFile(m.Path(path))
@@ -140,6 +140,9 @@ func findDueFiles(m machine.Machine, leaf pki.Leaf, renewer pki.Renewer) (due []
 	if renewal != nil {
 		due, content = append(due, replacement{*renewal, leaf.Name, path}), renewal.Content
 	}
+	if leaf.Path != "" && leaf.Kubeconfig != "" {
+		return append(due, findDueKubeconfig(m, leaf, renewer)...), nil
+	}
 	if leaf.Name != pki.EtcdServer && leaf.Name != pki.EtcdPeer {
 		return due, nil
 	}
@@ -150,6 +153,20 @@ func findDueFiles(m machine.Machine, leaf pki.Leaf, renewer pki.Renewer) (due []
 		due = append(due, replacement{pki.Renewal{Content: content}, leaf.Name, copyPath})
 	}
 	return due, err
+}
+
+// findDueKubeconfig returns the kubeconfig with a copy of leaf, if that is due. No program uses the copy, so a damaged one
+// is left to the next apply, and an expired one restarts nothing.
+func findDueKubeconfig(m machine.Machine, leaf pki.Leaf, renewer pki.Renewer) []replacement {
+	content, err := os.ReadFile(m.Path(leaf.Kubeconfig))
+	if err != nil {
+		return nil
+	}
+	renewal, err := renewer.Renew(content)
+	if err != nil || renewal == nil {
+		return nil
+	}
+	return []replacement{{pki.Renewal{Content: renewal.Content}, leaf.Name, leaf.Kubeconfig}}
 }
 
 // replace replaces the content of the file at path, and keeps its mode and owner.

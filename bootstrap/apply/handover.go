@@ -1,0 +1,122 @@
+package apply
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/kubeadm"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// HandOver returns the operation that lets the cluster go to kubeadm. It restarts nothing. Its value is kubeadm's
+// configuration for the first control plane, and is known once it is planned. It refuses a cluster that differs from its
+// file, or that kubeadm could not run. Unless acceptsRevoked is set, --yes does not cover that revocations end.
+func HandOver(acceptsRevoked bool) operation.Operation[*operation.Result[[]byte]] {
+	return operation.Returning(operation.HandOver, func(ctx context.Context, f *fleet.Fleet, p *operation.Result[[]byte]) error {
+		f.AcceptsHandedOver = true
+		a := newApply(f, Options{})
+		changes, err := a.compare(ctx)
+		if err != nil {
+			return err
+		}
+		left := slices.DeleteFunc(slices.Clone(f.Machines), func(m *fleet.Machine) bool { return m.Facts.HandedOver })
+		hasBegun := len(left) < len(f.Machines)
+		if !hasBegun {
+			if err := a.guardSettled(ctx, changes); err != nil {
+				return err
+			}
+		}
+		files, err := kubeadm.HandOver(a.desired, time.Now())
+		if err != nil {
+			return err
+		}
+		p.Value = files.Config(f.Cluster.ControlPlanes()[0])
+		if len(left) == 0 {
+			return nil
+		}
+		p.Risks = handOverRisks(f, acceptsRevoked)
+		p.Recheck = a.history.log.GuardUnchanged
+		p.Steps = slices.Concat(
+			step.If(!hasBegun, stepsBeforeHandOver(f)),
+			step.OnMachines(f, "hand-over", "they get kubeadm's configuration, and Slipway's commands refuse them", left,
+				func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+					state := install.Partial(m.State)
+					state.Resources = files.Resources(m.Node)
+					return m.Agent.Converge(ctx, state, sink)
+				}),
+		)
+		return nil
+	})
+}
+
+// guardSettled refuses a cluster that its file does not describe. kubeadm would get settings that have never run, or
+// nodes that are not prepared.
+func (a *Apply) guardSettled(ctx context.Context, changes *plan.Plan) error {
+	if len(changes.Steps) > 0 || !fleet.HasServed(a.fleet) {
+		return exit.New(exit.Input, "the cluster differs from its file", "`slipway plan` shows how. Run `slipway apply` first")
+	}
+	client, err := a.fleet.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	nodes, err := client.AllNodes(ctx)
+	for _, n := range nodes {
+		if !a.fleet.Declares(n.Name) {
+			return exit.New(exit.Input, fmt.Sprintf("the file does not declare the node %s", sanitize.Line(n.Name)),
+				"add its block, which `slipway export` prints, and run `slipway apply`")
+		}
+	}
+	return err
+}
+
+func handOverRisks(f *fleet.Fleet, acceptsRevoked bool) []plan.Risk {
+	text := fmt.Sprintf("The cluster %q goes to kubeadm, and Slipway's commands refuse it", f.Cluster.Name)
+	var people []string
+	for _, g := range f.Certs.Access.Accepted() {
+		people = append(people, g.User)
+	}
+	revoked := plan.RevokedAccess.Lists("kubeadm cannot revoke certificates, so those with these names will work again",
+		f.Certs.Access.Denied(time.Now()))
+	if len(revoked) > 0 && !acceptsRevoked {
+		revoked[0].Remedy = "end them for good with `slipway certs rotate`, and finish that rotation. Or add `--accept revoked-access`"
+	}
+	if len(people) > 0 {
+		text += ". The kubeconfigs of these people stop working: " + strings.Join(sanitize.Lines(people, len(people)), ", ")
+	}
+	return slices.Concat(plan.HandOver.Says(text, people...), revoked)
+}
+
+// stepsBeforeHandOver returns the last changes that Slipway makes in the cluster. Each can be repeated.
+func stepsBeforeHandOver(f *fleet.Fleet) []plan.Step {
+	planes := fleet.Names(f.WithRole(config.ControlPlane))
+	return slices.Concat(
+		step.New("snapshot", "etcd is saved in the state directory", func(ctx context.Context) error {
+			_, err := snapshots.Require(ctx, f, "hand-over")
+			return err
+		}),
+		// kubeadm's API servers do not know these certificates. Without this step, a later takeover would revive them.
+		step.If(len(f.Certs.Access.Accepted()) > 0, step.New("revoke", "the kubeconfigs of people are revoked", func(ctx context.Context) error {
+			f.Certs.Access = f.Certs.Access.RevokeGrants(time.Now())
+			if err := fleet.PublishAccessList(ctx, f); err != nil {
+				return err
+			}
+			return f.Dir.Save(f.Certs)
+		}, planes...)),
+		step.New("record", "the record notes the hand-over", func(ctx context.Context) error {
+			return record.Amend(ctx, f, nil, string(operation.HandOver), record.Amendment{})
+		}, planes...),
+	)
+}

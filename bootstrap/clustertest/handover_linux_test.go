@@ -1,0 +1,57 @@
+package clustertest
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/slipway/slipway/bootstrap/apply"
+	"github.com/slipway/slipway/bootstrap/fleet"
+)
+
+func (f file) handOver(t *testing.T, w *World, acceptsRevoked bool) Command {
+	return f.command(t, w, "export kubeadm --hand-over", agreed(apply.HandOver(acceptsRevoked)))
+}
+
+// Wherever a hand-over is interrupted, running it again finishes. Everybody is refused then, until a takeover.
+func TestHandOver(t *testing.T) {
+	t.Parallel()
+	version, _ := Versions()
+	own := file{version: version, nodes: "cp-1 w-1"}
+	colleague := file{version: version, nodes: own.nodes, operator: "bob"}
+	Sweep(t, Scenario{
+		Prepare: own.create,
+		Run:     func(t *testing.T, w *World, f Fault) *Process { return w.Run(own.handOver(t, w, false), f) },
+		Finish: func(t *testing.T, w *World, first *Process) {
+			if interrupted(t, first) {
+				succeed(t, w, own.handOver(t, w, false))
+			}
+			w.requireSnapshot("the cluster is handed over")
+			for _, c := range []Command{own.apply(t, w), colleague.apply(t, w), own.stop(t, w, true, nil),
+				own.command(t, w, "destroy", agreed(apply.Destroy(apply.DestroyOptions{})))} {
+				refuse(t, w, c, "handed over to kubeadm")
+			}
+			succeed(t, w, own.command(t, w, "apply --take-over", func(ctx context.Context, f *fleet.Fleet) error {
+				return planAndRun(ctx, f, apply.Options{TakeOver: true})
+			}))
+			succeed(t, w, own.apply(t, w))
+			w.CheckDeclared(version, strings.Fields(own.nodes)...)
+		},
+	})
+}
+
+func TestHandOverRefusals(t *testing.T) {
+	t.Parallel()
+	version, _ := Versions()
+	f := file{version: version, nodes: "cp-1 w-1"}
+	Test(t, func(t *testing.T, w *World) {
+		f.create(t, w)
+		changed := file{version: version, nodes: f.nodes, extra: "kubelet { max_pods = 99 }"}
+		refuse(t, w, changed.handOver(t, w, false), "differs from its file")
+
+		succeed(t, w, file{version: version, nodes: "cp-1"}.apply(t, w))
+		f.nodes = "cp-1"
+		refuse(t, w, f.handOver(t, w, false), "system:node:w-1")
+		succeed(t, w, f.handOver(t, w, true))
+	})
+}
