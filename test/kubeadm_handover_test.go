@@ -39,7 +39,12 @@ func TestHandOver(t *testing.T) {
 	c.step("Slipway makes the cluster", func(*testing.T) { c.grow() })
 	old := c.checkout("old", true)
 	writes := c.startWriter(200 * time.Millisecond)
-	shop := gap(func() error { return ask("http://" + c.net + ".100:30080/") })
+	shop := gap(func() error { // through one of two nodes, as behind a balancer
+		if ask("http://"+c.at("cp-1")+":30080/") == nil {
+			return nil
+		}
+		return ask("http://" + c.at("w-1") + ":30080/")
+	})
 	api := gap(func() error { return ask("https://" + c.net + ".100:6443/livez") })
 
 	c.step("it is handed over", func(t *testing.T) {
@@ -119,7 +124,7 @@ func (c *leavingCluster) follow(machine, heading string, numbers ...int) (out st
 // shell runs a script in the shell that the page describes. kubeadm does not know the kernel's settings in a lab.
 func (c *leavingCluster) shell(machine, script string) string {
 	c.t.Helper()
-	out, err := c.script(machine, `cd /root; VERSION=`+kubernetesVersion()+`
+	out, err := c.script(machine, `set -o pipefail; cd /root; VERSION=`+kubernetesVersion()+`
 if [ -e /etc/kubernetes/admin.conf ]; then export `+strings.Join(adminEnvironment, " ")+`; fi
 kubeadm() {
   case "$1 $3" in
@@ -156,6 +161,9 @@ func (c *leavingCluster) grow() {
 	c.write(body)
 	c.must("apply")
 	c.revoked["ann"] = loadConfig(c.t, []byte(c.must("kubeconfig", "--user", "ann")))
+	c.exec("cp-1", "ctr", "-n", "k8s.io", "images", "export", "/opt/web.tar", c.imageRef("loadbalancer")) // the workload's
+	noError(c.t, copyFile(c.inside("cp-1", "opt/web.tar"), c.inside("w-1", "opt/web.tar")))
+	c.exec("w-1", "ctr", "-n", "k8s.io", "images", "import", "/opt/web.tar")
 	c.useCluster()
 	c.kubectl("scale", "deployment/web", "--replicas=6")
 	c.startClaim("data", "w-1")
@@ -190,7 +198,10 @@ ctr -n k8s.io images tag --force `+etcd+` registry.k8s.io/`+filepath.Base(etcd))
 		return err
 	}))
 	manifest := c.exec("cp-1", "ctr", "-n", "k8s.io", "run", "--rm", flannelImage, "manifest", "cat", "/kube-flannel.yml")
-	noError(c.t, c.place("cp-1", "root/kube-flannel.yml", regexp.MustCompile(`image: .*`).ReplaceAllString(manifest, "image: "+flannelImage)))
+	manifest = regexp.MustCompile(`image: .*`).ReplaceAllString(manifest, "image: "+flannelImage)
+	settings := regexp.MustCompile(`net-conf.json: (.*)`).FindStringSubmatch(c.exec("cp-1", "cat", "/etc/kubernetes/kubeadm.yaml"))[1]
+	manifest = regexp.MustCompile(`(?s)net-conf.json: \|.*?\n---`).ReplaceAllString(manifest, "net-conf.json: '"+settings+"'\n---")
+	noError(c.t, c.place("cp-1", "root/kube-flannel.yml", manifest))
 }
 
 // convert follows the page for one machine. Meanwhile the pods of both networks must reach each other.
@@ -321,8 +332,8 @@ func (c *leavingCluster) rebootAll() {
 	due := []string{"cp-2", "w-1"}
 	for _, m := range due {
 		pair := loadConfig(c.t, []byte(c.shell("cp-1", "kubeadm kubeconfig user --org system:nodes --validity-period 4m --client-name system:node:"+m+" 2>/dev/null")))
-		noError(c.t, c.place(m, "var/lib/kubelet/pki/due.pem", string(pair.CertData)+string(pair.KeyData)))
-		c.shell(m, "ln -sf due.pem "+current+"; sync")
+		noError(c.t, c.place(m, "root/due.pem", string(pair.CertData)+string(pair.KeyData)))
+		c.shell(m, "mv due.pem /var/lib/kubelet/pki; ln -sf due.pem "+current+"; sync")
 	}
 	c.reboot(c.machines...)
 	c.works()

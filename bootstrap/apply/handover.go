@@ -16,8 +16,9 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
-	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/kubeadm"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 )
 
@@ -35,9 +36,12 @@ func HandOver(acceptsRevoked bool) operation.Operation[*operation.Result[[]byte]
 		left := slices.DeleteFunc(slices.Clone(f.Machines), func(m *fleet.Machine) bool { return m.Facts.HandedOver })
 		hasBegun := len(left) < len(f.Machines)
 		if !hasBegun {
-			if err := a.guardSettled(ctx, changes); err != nil {
-				return err
-			}
+			err = a.guardSettled(ctx, changes)
+		} else if len(left) > 0 {
+			err = guardResumedHandOver(f)
+		}
+		if err != nil {
+			return err
 		}
 		files, err := kubeadm.HandOver(a.desired, time.Now())
 		if err != nil {
@@ -82,6 +86,20 @@ func (a *Apply) guardSettled(ctx context.Context, changes *plan.Plan) error {
 	return err
 }
 
+// guardResumedHandOver refuses a file that was edited since the hand-over began. The machines may differ from it only by
+// the files that they have got for kubeadm.
+func guardResumedHandOver(f *fleet.Fleet) error {
+	return fleet.ForEach(f.Machines, func(m *fleet.Machine) error {
+		for _, c := range m.Changes {
+			if c.Action != node.Delete && c.ID != node.UnfinishedID {
+				return exit.New(exit.Input, fmt.Sprintf("its %s differs from the cluster file, and the hand-over has begun", c.ID),
+					"use the file with which it began, or undo it with `slipway apply --take-over`")
+			}
+		}
+		return nil
+	})
+}
+
 func handOverRisks(f *fleet.Fleet, acceptsRevoked bool) []plan.Risk {
 	text := fmt.Sprintf("The cluster %q goes to kubeadm, and Slipway's commands refuse it", f.Cluster.Name)
 	var people []string
@@ -101,7 +119,7 @@ func handOverRisks(f *fleet.Fleet, acceptsRevoked bool) []plan.Risk {
 
 // stepsBeforeHandOver returns the last changes that Slipway makes in the cluster. Each can be repeated.
 func stepsBeforeHandOver(f *fleet.Fleet) []plan.Step {
-	planes := fleet.Names(f.WithRole(config.ControlPlane))
+	planes := fleet.Names(f.ControlPlanes())
 	return slices.Concat(
 		step.New("snapshot", "etcd is saved in the state directory", func(ctx context.Context) error {
 			_, err := snapshots.Require(ctx, f, "hand-over")
@@ -115,6 +133,10 @@ func stepsBeforeHandOver(f *fleet.Fleet) []plan.Step {
 			}
 			return f.Dir.Save(f.Certs)
 		}, planes...)),
+		// Under kubeadm, each would get the certificate of any node.
+		step.New("tokens", "the tokens for joining are deleted", func(ctx context.Context) error {
+			return f.RetryAPI(ctx, "the tokens are deleted", func(ctx context.Context, client *kube.Client) error { return client.DeleteTokens(ctx) })
+		}),
 		step.New("record", "the record notes the hand-over", func(ctx context.Context) error {
 			return record.Amend(ctx, f, nil, string(operation.HandOver), record.Amendment{})
 		}, planes...),

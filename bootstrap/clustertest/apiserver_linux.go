@@ -210,7 +210,7 @@ func withDefaults(resource string, o object) object {
 // list returns the objects of a resource in a namespace, or in all. It knows only the selectors for a node and for a name.
 func list(s *store, resource, namespace, selector string) object {
 	path, value, _ := strings.Cut(selector, "=")
-	selects := path == "spec.nodeName" || path == "metadata.name"
+	selects := path == "spec.nodeName" || path == "metadata.name" || path == "type"
 	items, prefix := []object{}, strings.Replace(resource+"/"+namespace+"/", "//", "/", 1)
 	for _, key := range slices.Sorted(maps.Keys(s.objects)) {
 		if o := s.objects[key]; strings.HasPrefix(key, prefix) && (!selects || text(o, strings.Split(path, ".")...) == value) {

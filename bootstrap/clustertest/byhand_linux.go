@@ -92,6 +92,13 @@ func (w *World) signClusterInfo(c *cluster) {
 	if info == nil {
 		return
 	}
+	signatures, _ := info["data"].(object)
+	for name := range signatures {
+		id, isSignature := strings.CutPrefix(name, bootstrapapi.JWSSignatureKeyPrefix)
+		if isSignature && c.store.objects["secrets/kube-system/"+bootstrapapi.BootstrapTokenSecretPrefix+id] == nil {
+			info = c.put(clusterInfoKey, merge(info, object{"data": object{name: nil}}))
+		}
+	}
 	for key, token := range c.store.objects {
 		id, secret := text(token, "stringData", bootstrapapi.BootstrapTokenIDKey), text(token, "stringData", bootstrapapi.BootstrapTokenSecretKey)
 		if !strings.HasPrefix(key, "secrets/") || secret == "" {

@@ -7,10 +7,17 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/kubeadm"
 )
 
 func (f file) handOver(t *testing.T, w *World, acceptsRevoked bool) Command {
 	return f.command(t, w, "export kubeadm --hand-over", agreed(apply.HandOver(acceptsRevoked)))
+}
+
+func (f file) takeOver(t *testing.T, w *World) Command {
+	return f.command(t, w, "apply --take-over", func(ctx context.Context, f *fleet.Fleet) error {
+		return planAndRun(ctx, f, apply.Options{TakeOver: true})
+	})
 }
 
 // Wherever a hand-over is interrupted, running it again finishes. Everybody is refused then, until a takeover.
@@ -31,9 +38,7 @@ func TestHandOver(t *testing.T) {
 				own.command(t, w, "destroy", agreed(apply.Destroy(apply.DestroyOptions{})))} {
 				refuse(t, w, c, "handed over to kubeadm")
 			}
-			succeed(t, w, own.command(t, w, "apply --take-over", func(ctx context.Context, f *fleet.Fleet) error {
-				return planAndRun(ctx, f, apply.Options{TakeOver: true})
-			}))
+			succeed(t, w, own.takeOver(t, w))
 			succeed(t, w, own.apply(t, w))
 			w.CheckDeclared(version, strings.Fields(own.nodes)...)
 		},
@@ -53,5 +58,26 @@ func TestHandOverRefusals(t *testing.T) {
 		f.nodes = "cp-1"
 		refuse(t, w, f.handOver(t, w, false), "system:node:w-1")
 		succeed(t, w, f.handOver(t, w, true))
+
+		w.edit("cp-1", func(*machine) { // kubeadm init phase upload-config
+			w.live().put("configmaps/kube-system/"+kubeadm.ConfigName, object{
+				"apiVersion": "v1", "kind": "ConfigMap", "data": object{"ClusterConfiguration": "{}"},
+			})
+		})
+		refuse(t, w, f.takeOver(t, w), "kubeadm has begun")
+	})
+}
+
+func TestHandOverStopsCommandsByHand(t *testing.T) {
+	t.Parallel()
+	version, _ := Versions()
+	Test(t, func(t *testing.T, w *World) {
+		f := file{version: version, nodes: "cp-1 w-1"}
+		createByHand(t, w, version, f.nodes)
+		join := joinOn(t, w, "w-2", version)
+		succeed(t, w, f.apply(t, w))
+		succeed(t, w, f.handOver(t, w, false))
+		refuse(t, w, join, "knows no token")
+		refuse(t, w, resetOn("w-1"), "handed over to kubeadm")
 	})
 }

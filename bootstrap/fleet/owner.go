@@ -81,12 +81,17 @@ func (m *Machine) isKubeadms() bool {
 	return m.Facts.HandedOver && !m.fleet.AcceptsHandedOver && !m.fleet.Dir.State().Unfinished.Takeover
 }
 
+// HandedOverError returns the [node.ErrForeign] about a machine that has the mark [layout.HandedOver].
+func HandedOverError() error {
+	return exit.Errorf(exit.Machine, "the machine's cluster was handed over to kubeadm").WithKind(node.ErrForeign).WithRemedy(
+		"nothing was changed. Use kubeadm, or take the cluster back: see docs/manual/to-kubeadm.md#turn-back")
+}
+
 // ForeignError returns a [node.ErrForeign] for m, which belongs to another cluster or is another node. The error names both
 // owners and has a remedy.
 func ForeignError(m *Machine) error {
 	if m.isKubeadms() {
-		return exit.Errorf(exit.Machine, "its cluster was handed over to kubeadm").WithKind(node.ErrForeign).WithRemedy(
-			"nothing was changed. Use kubeadm, or take the cluster back: see docs/manual/to-kubeadm.md#turn-back")
+		return HandedOverError()
 	}
 	stateDir := ""
 	if c := m.fleet.Cluster; c != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
@@ -209,11 +210,15 @@ func (r rule) columns(breakLock bool) []column {
 }
 
 // Admit returns an error if the table refuses k because of an unfinished restore or recovery. It connects only if the
-// state directory lists one, because another operator may have ended that.
+// state directory lists one, because another operator may have ended that. It also refuses a command that works on
+// this machine, if that is kubeadm's by now.
 func (k Kind) Admit(ctx context.Context, f *fleet.Fleet) error {
 	r, known := rules()[k]
 	if !known {
 		return fmt.Errorf("the operation %q has no row in the table of kinds", k)
+	}
+	if (r.lock == asNode || f.LocalNode != "") && f.Local.Has(layout.HandedOver) {
+		return fleet.HandedOverError()
 	}
 	_, refusal := admit(f, r.dataColumns(f.BreakLock))
 	s := f.Dir.State()

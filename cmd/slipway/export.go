@@ -115,9 +115,10 @@ func newExportKubeadm() *cobra.Command {
 what is lost, and what you must supply. If a setting or a machine cannot leave Slipway, it says what to
 change first. It changes nothing.
 
-With --hand-over, it saves a snapshot of etcd, revokes the kubeconfigs of people, and writes that
-configuration to each machine. From then on, Slipway's commands refuse the cluster. All programs keep
-running. docs/manual/to-kubeadm.md has the steps that follow, and how to turn back.`,
+With --hand-over, it saves a snapshot of etcd, ends the kubeconfigs of people and the tokens for
+joining, and writes that configuration to each machine. From then on, Slipway's commands refuse the
+cluster. All programs keep running. docs/manual/to-kubeadm.md has the steps that follow, and how to
+turn back.`,
 		Example: `  slipway export kubeadm
   slipway export kubeadm --hand-over`,
 		Args: asUsed,

@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/kubeadm/effective"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -83,7 +84,7 @@ func describeHandOver(in *components.Input, now time.Time) (text []byte) {
 	heading("You must supply:")
 	item(true, "the packages of kubeadm, kubelet and kubectl %s, and of containerd 2 with runc", c.Kubernetes)
 	item(true, "the images that `kubeadm config images list --config %s` lists", layout.KubeadmConfig)
-	item(c.Network.HasOwnPlugin(), "a pod network: flannel, with the backend %s and the range %s", c.Network.Backend, c.Network.PodRange())
+	item(c.Network.HasOwnPlugin(), "a pod network: flannel, with this net-conf.json: %s", flannelConfig(c.Network))
 	item(len(in.Payload.Added) > 0, "a registry with the images that you have added to the bundle")
 	item(c.LoadBalancer.Kind == config.VIP, "an image with HAProxy, keepalived and bash, for updates and new machines. The balancers keep running, and are yours")
 	item(c.Proxy.HTTP+c.Proxy.HTTPS != "", "a drop-in for containerd.service with the variables of your proxy")
@@ -98,6 +99,7 @@ func describeHandOver(in *components.Input, now time.Time) (text []byte) {
 	item(true, "the renewal of the control plane's certificates. Run `kubeadm upgrade` or `kubeadm certs renew` within a year")
 	item(c.Backup != nil, "its scheduled backups")
 	item(c.Network.HasOwnPlugin() && c.Network.EnforcesPolicies(), "the enforcement of NetworkPolicies")
+	item(len(c.Network.RoutedRanges()) > 0, "the pods' own addresses in connections to %s: flannel translates them", config.CommaList(c.Network.RoutedRanges()))
 	item(!c.Volumes.Disabled, "the provisioner of local volumes. Those that exist keep working")
 	item(!c.NoMetricsServer, "metrics-server")
 	item(!c.NoCoreDNS, "what the ConfigMap coredns-custom adds to CoreDNS")
@@ -105,4 +107,18 @@ func describeHandOver(in *components.Input, now time.Time) (text []byte) {
 	item(true, "the check of the kubelets' serving certificates, and the admission policies that confine workers and tenants")
 	item(true, "the check that etcd has its data before it starts, and the control plane's priority on busy machines")
 	return text
+}
+
+// flannelConfig returns the net-conf.json with which upstream's flannel continues Slipway's network.
+// https://github.com/flannel-io/flannel/blob/v0.28.11/Documentation/configuration.md
+func flannelConfig(n config.Network) string {
+	fields := map[string]any{"EnableIPv4": false, "EnableNFTables": n.Proxy == "nftables", "Backend": map[string]any{"Type": n.Backend}}
+	for _, pods := range n.PodRanges() {
+		if pods.Addr().Is4() {
+			fields["EnableIPv4"], fields["Network"] = true, pods.String()
+		} else {
+			fields["EnableIPv6"], fields["IPv6Network"] = true, pods.String()
+		}
+	}
+	return effective.Format(fields)
 }

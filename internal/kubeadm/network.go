@@ -36,7 +36,7 @@ func (r *reading) podNetwork() {
 	r.tell("flannel: Slipway's own DaemonSet kube-system/slipway-network takes the place of %s/%s, over the same device and with the same ranges", d.Namespace, d.Name)
 	for _, c := range d.Spec.Template.Spec.Containers {
 		for _, f := range effective.ParseFlags(slices.Concat(c.Command, c.Args)) {
-			usual := f.Value == "true" && (f.Name == "ip-masq" || f.Name == "kube-subnet-mgr")
+			usual := f.Value == "true" && (f.Name == "ip-masq" || f.Name == "kube-subnet-mgr") || f.Name == "healthz-port"
 			if c.Name == "kube-flannel" && !usual || strings.HasPrefix(f.Name, "iface") || f.Name == "public-ip" {
 				r.lose("", "flannel.--"+f.Name, "slipway-network uses each node's address, and takes no flags",
 					"it is %s", showFlag(f.Name, f.Value))

@@ -79,13 +79,42 @@ func isChanged(m *fleet.Machine) bool { return m.Facts.Cluster != "" && m.Facts.
 
 // NotBegun reports whether no machine belongs to a cluster of Slipway's yet, so that a takeover would begin now.
 func NotBegun(f *fleet.Fleet) bool {
-	return !slices.ContainsFunc(f.Machines, func(m *fleet.Machine) bool { return m.Facts.Cluster != "" })
+	return !slices.ContainsFunc(f.Machines, func(m *fleet.Machine) bool {
+		isLeftBehind := m.Node.Role == config.LoadBalancer && m.Facts.HandedOver
+		return m.Facts.Cluster != "" && !isLeftBehind
+	})
+}
+
+// guardTurnBack refuses to undo a hand-over once kubeadm may have changed the cluster. Its version could be any by now.
+func guardTurnBack(ctx context.Context, f *fleet.Fleet) error {
+	isUnconverted := func(m *fleet.Machine) bool {
+		return m.Facts.HandedOver && m.Facts.Cluster != "" && m.Node.Role != config.LoadBalancer
+	}
+	if !slices.ContainsFunc(f.Machines, isUnconverted) {
+		return nil
+	}
+	const manual = "see docs/manual/to-kubeadm.md#turn-back"
+	var found *kubeadm.Observed
+	client, err := f.AnyAPI(ctx)
+	if err == nil {
+		found, err = kubeadm.Read(ctx, client)
+	}
+	if err != nil {
+		return exit.Errorf(exit.Machine, "find out whether kubeadm has begun: %w", err).WithRemedy(manual)
+	}
+	if found != nil {
+		return exit.New(exit.Input, "kubeadm has begun to convert the cluster", "finish that first: "+manual)
+	}
+	return nil
 }
 
 // Guard compares the cluster file with the running cluster before the first step. It refuses what Slipway cannot take
 // over, and adds warnings to p for what will change.
 func Guard(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 	if !NotBegun(f) {
+		if err := guardTurnBack(ctx, f); err != nil {
+			return err
+		}
 		return guardRemaining(ctx, f, p)
 	}
 	client, err := f.AnyAPI(ctx)

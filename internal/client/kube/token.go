@@ -125,6 +125,21 @@ func (c *Client) DeleteToken(ctx context.Context, token string) error {
 	return err
 }
 
+// DeleteTokens deletes all bootstrap tokens. It is idempotent.
+func (c *Client) DeleteTokens(ctx context.Context) error {
+	secrets := c.Typed.CoreV1().Secrets(metav1.NamespaceSystem)
+	tokens, err := secrets.List(ctx, metav1.ListOptions{FieldSelector: "type=" + string(corev1.SecretTypeBootstrapToken)})
+	if err != nil {
+		return fmt.Errorf("list the bootstrap tokens: %w", err)
+	}
+	for _, token := range tokens.Items {
+		if err := secrets.Delete(ctx, token.Name, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
+			return fmt.Errorf("delete a bootstrap token: %w", err)
+		}
+	}
+	return nil
+}
+
 // Discovery is the result of [Discover]: what a joining machine learns about the cluster.
 type Discovery struct {
 	CA   []byte        // the verified CA certificates, as PEM
