@@ -1,4 +1,4 @@
-// Package apply implements the commands that work from the cluster file: plan, apply, rollback and destroy.
+// Package apply implements the commands that work from the cluster file: plan, apply, rollback, destroy, and the hand-over to kubeadm.
 // plan.go observes and compares, order.go lists the steps, and apply.go runs them.
 package apply
 

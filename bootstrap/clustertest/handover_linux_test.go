@@ -2,11 +2,13 @@ package clustertest
 
 import (
 	"context"
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/kubeadm"
 )
 
@@ -78,6 +80,10 @@ func TestHandOverStopsCommandsByHand(t *testing.T) {
 		succeed(t, w, f.apply(t, w))
 		succeed(t, w, f.handOver(t, w, false))
 		refuse(t, w, join, "knows no token")
+		w.edit("w-1", func(m *machine) { // the simulation keeps resources in memory, and this command looks at the disk
+			must(t, os.MkdirAll(m.Path(layout.PKI), 0o700))
+			must(t, os.WriteFile(m.Path(layout.HandedOver), m.file(layout.HandedOver), 0o600))
+		})
 		refuse(t, w, resetOn("w-1"), "handed over to kubeadm")
 	})
 }

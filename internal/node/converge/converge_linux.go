@@ -14,7 +14,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
@@ -103,7 +102,7 @@ func claim(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s n
 			if err := inventory.BackUpKubeadmFiles(m, s.Cluster); err != nil {
 				return err
 			}
-			if err := durable.Remove(m.Path(layout.HandedOver)); err != nil {
+			if err := inventory.ForgetHandOver(m); err != nil {
 				return err
 			}
 		}

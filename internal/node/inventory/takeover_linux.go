@@ -70,6 +70,24 @@ func BackUpKubeadmFiles(m machine.Machine, cluster string) error {
 	return nil
 }
 
+// ForgetHandOver removes the marks of a machine that Slipway had before kubeadm did. Those in etcd's data name the
+// cluster by its former ID, and would count as another member's. It is idempotent.
+func ForgetHandOver(m machine.Machine) error {
+	if !m.Exists(layout.HandedOver) {
+		return nil
+	}
+	marks, err := filepath.Glob(m.Path(layout.EtcdMark) + "*")
+	if err != nil {
+		return err
+	}
+	for _, mark := range append(marks, m.Path(layout.HandedOver)) {
+		if err := durable.Remove(mark); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func keepTree(m machine.Machine, place, to string) error {
 	return filepath.WalkDir(m.Path(place), func(path string, e fs.DirEntry, err error) error {
 		switch {

@@ -3,6 +3,7 @@ package inventory
 import (
 	"testing"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/nodetest"
 )
@@ -28,5 +29,19 @@ func TestRetireDropIns(t *testing.T) {
 		if err := RetireDropIns(m); err != nil || nodetest.Has(m, dropIn) || !nodetest.Has(m, dropIn+".before-slipway") {
 			t.Errorf("the file does not have its new name: %v", err)
 		}
+	}
+}
+
+func TestForgetHandOver(t *testing.T) {
+	const mark, data = layout.EtcdMark + "0123456789abcdef", layout.EtcdWAL + "/0.wal"
+	m := nodetest.New(t)
+	nodetest.Write(t, m, mark, "x")
+	nodetest.Write(t, m, data, "x")
+	if err := ForgetHandOver(m); err != nil || !nodetest.Has(m, mark) {
+		t.Errorf("a machine that was not handed over has lost its mark: %v", err)
+	}
+	nodetest.Write(t, m, layout.HandedOver, "x")
+	if err := ForgetHandOver(m); err != nil || nodetest.Has(m, mark) || nodetest.Has(m, layout.HandedOver) || !nodetest.Has(m, data) {
+		t.Errorf("got %v and %s, want only etcd's data", err, nodetest.Tree(t, m))
 	}
 }
