@@ -34,13 +34,7 @@ func HandOver(acceptsRevoked bool) operation.Operation[*operation.Result[[]byte]
 			return err
 		}
 		left := slices.DeleteFunc(slices.Clone(f.Machines), func(m *fleet.Machine) bool { return m.Facts.HandedOver })
-		hasBegun := len(left) < len(f.Machines)
-		if !hasBegun {
-			err = a.guardSettled(ctx, changes)
-		} else if len(left) > 0 {
-			err = guardResumedHandOver(f)
-		}
-		if err != nil {
+		if err := guardSettled(ctx, f, changes, len(left) < len(f.Machines)); err != nil {
 			return err
 		}
 		files, err := kubeadm.HandOver(a.desired, time.Now())
@@ -54,7 +48,7 @@ func HandOver(acceptsRevoked bool) operation.Operation[*operation.Result[[]byte]
 		p.Risks = handOverRisks(f, acceptsRevoked)
 		p.Recheck = a.history.log.GuardUnchanged
 		p.Steps = slices.Concat(
-			step.If(!hasBegun, stepsBeforeHandOver(f)),
+			stepsBeforeHandOver(f),
 			step.OnMachines(f, "hand-over", "they get kubeadm's configuration, and Slipway's commands refuse them", left,
 				func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 					state := install.Partial(m.State)
@@ -66,29 +60,15 @@ func HandOver(acceptsRevoked bool) operation.Operation[*operation.Result[[]byte]
 	})
 }
 
-// guardSettled refuses a cluster that its file does not describe. kubeadm would get settings that have never run, or
-// nodes that are not prepared.
-func (a *Apply) guardSettled(ctx context.Context, changes *plan.Plan) error {
-	if len(changes.Steps) > 0 || !fleet.HasServed(a.fleet) {
+// guardSettled refuses a cluster that differs from its file. kubeadm would get settings that have never run. If the
+// hand-over has begun, the machines may have the files for kubeadm in addition.
+func guardSettled(ctx context.Context, f *fleet.Fleet, changes *plan.Plan, hasBegun bool) error {
+	if !hasBegun && (len(changes.Steps) > 0 || !fleet.HasServed(f)) {
 		return exit.New(exit.Input, "the cluster differs from its file", "`slipway plan` shows how. Run `slipway apply` first")
 	}
-	client, err := a.fleet.AnyAPI(ctx)
-	if err != nil {
+	if err := guardAllDeclared(ctx, f); err != nil {
 		return err
 	}
-	nodes, err := client.AllNodes(ctx)
-	for _, n := range nodes {
-		if !a.fleet.Declares(n.Name) {
-			return exit.New(exit.Input, fmt.Sprintf("the file does not declare the node %s", sanitize.Line(n.Name)),
-				"add its block, which `slipway export` prints, and run `slipway apply`")
-		}
-	}
-	return err
-}
-
-// guardResumedHandOver refuses a file that was edited since the hand-over began. The machines may differ from it only by
-// the files that they have got for kubeadm.
-func guardResumedHandOver(f *fleet.Fleet) error {
 	return fleet.ForEach(f.Machines, func(m *fleet.Machine) error {
 		for _, c := range m.Changes {
 			if c.Action != node.Delete && c.ID != node.UnfinishedID {
@@ -98,6 +78,22 @@ func guardResumedHandOver(f *fleet.Fleet) error {
 		}
 		return nil
 	})
+}
+
+// guardAllDeclared refuses a cluster with a node that would not be handed over.
+func guardAllDeclared(ctx context.Context, f *fleet.Fleet) error {
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	nodes, err := client.AllNodes(ctx)
+	for _, n := range nodes {
+		if !f.Declares(n.Name) {
+			return exit.New(exit.Input, fmt.Sprintf("the file does not declare the node %s", sanitize.Line(n.Name)),
+				"add its block. If its machine is gone for good: `kubectl delete node "+sanitize.ShellWord(n.Name)+"`")
+		}
+	}
+	return err
 }
 
 func handOverRisks(f *fleet.Fleet, acceptsRevoked bool) []plan.Risk {
@@ -117,7 +113,8 @@ func handOverRisks(f *fleet.Fleet, acceptsRevoked bool) []plan.Risk {
 	return slices.Concat(plan.HandOver.Says(text, people...), revoked)
 }
 
-// stepsBeforeHandOver returns the last changes that Slipway makes in the cluster. Each can be repeated.
+// stepsBeforeHandOver returns the last changes that Slipway makes in the cluster. A resumed run repeats them, because other
+// commands work until all control planes are marked.
 func stepsBeforeHandOver(f *fleet.Fleet) []plan.Step {
 	planes := fleet.Names(f.ControlPlanes())
 	return slices.Concat(
@@ -133,7 +130,7 @@ func stepsBeforeHandOver(f *fleet.Fleet) []plan.Step {
 			}
 			return f.Dir.Save(f.Certs)
 		}, planes...)),
-		// Under kubeadm, each would get the certificate of any node.
+		// Under kubeadm, each token would get the certificate of any node.
 		step.New("tokens", "the tokens for joining are deleted", func(ctx context.Context) error {
 			return f.RetryAPI(ctx, "the tokens are deleted", func(ctx context.Context, client *kube.Client) error { return client.DeleteTokens(ctx) })
 		}),

@@ -56,6 +56,11 @@ func TestHandOverRefusals(t *testing.T) {
 		changed := file{version: version, nodes: f.nodes, extra: "kubelet { max_pods = 99 }"}
 		refuse(t, w, changed.handOver(t, w, false), "differs from its file")
 
+		w.Run(f.handOver(t, w, false), Fault{Step: "w-1 converge #1", Mode: Fail})
+		refuse(t, w, changed.handOver(t, w, false), "the hand-over has begun")
+		refuse(t, w, file{version: version, nodes: "cp-1"}.handOver(t, w, false), "does not declare the node w-1")
+		succeed(t, w, f.takeOver(t, w))
+
 		succeed(t, w, file{version: version, nodes: "cp-1"}.apply(t, w))
 		f.nodes = "cp-1"
 		refuse(t, w, f.handOver(t, w, false), "system:node:w-1")
@@ -76,8 +81,9 @@ func TestHandOverStopsCommandsByHand(t *testing.T) {
 	Test(t, func(t *testing.T, w *World) {
 		f := file{version: version, nodes: "cp-1 w-1"}
 		createByHand(t, w, version, f.nodes)
-		join := joinOn(t, w, "w-2", version)
 		succeed(t, w, f.apply(t, w))
+		w.Run(f.handOver(t, w, false), Fault{Step: "cp-1 converge #1", Mode: Fail})
+		join := joinOn(t, w, "w-2", version)
 		succeed(t, w, f.handOver(t, w, false))
 		refuse(t, w, join, "knows no token")
 		w.edit("w-1", func(m *machine) { // the simulation keeps resources in memory, and this command looks at the disk
