@@ -1,6 +1,7 @@
 package preflight
 
 import (
+	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
@@ -111,5 +112,22 @@ func TestHop(t *testing.T) {
 		if test.want == "" && got != "" || !strings.Contains(got, test.want) {
 			t.Errorf("%s → %s: %q, want %q", test.from, test.to, got, test.want)
 		}
+	}
+}
+
+func TestSharedAddressNeedsOneLink(t *testing.T) {
+	c := cluster()
+	c.Nodes = append(c.Nodes, config.Node{Name: "lb-far", Role: config.LoadBalancer, Address: netip.MustParseAddr("10.0.1.11")})
+	machines := fit(c)
+	for i := range 3 { // only lb-1 must reach it directly
+		machines[i].Facts.Routers = map[string]string{"10.0.1.11": "10.0.0.1"}
+	}
+	problems := Check(c, "", machines)
+	if len(problems) != 1 || problems[0].Warning || !strings.Contains(fmt.Sprint(problems), "cannot move to lb-far") {
+		t.Errorf("got %+v, want a refusal that names lb-far", problems)
+	}
+	c.LoadBalancer.Interface = "eth0"
+	if problems := Check(c, "", machines); len(problems) > 0 {
+		t.Errorf("with an interface: got %+v", problems)
 	}
 }

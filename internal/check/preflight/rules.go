@@ -110,13 +110,7 @@ func (j *judge) addresses() {
 			j.fail(remedy, "address %s is on none of its interfaces (it has %s)", address, strings.Join(slices.Sorted(maps.Keys(f.Addresses)), ", "))
 		}
 	}
-	if vip := j.cluster.LoadBalancer; vip.Kind == config.VIP && vip.Interface != "" && f.MTU[vip.Interface] == 0 {
-		for _, lb := range j.cluster.LoadBalancers() {
-			if lb.Name == n.Name {
-				j.fail("name an interface of this machine in the load_balancer block, or leave it out", "no interface %q for the shared address", vip.Interface)
-			}
-		}
-	}
+	j.sharedAddress()
 	for _, address := range slices.Sorted(maps.Keys(f.Unreachable)) {
 		j.fail("add a route, or put the machines on one network", "no route to %s: %s", address, f.Unreachable[address])
 	}
@@ -127,6 +121,32 @@ func (j *judge) addresses() {
 		j.warn("add an IPv6 nameserver to /etc/resolv.conf, then apply again", "its nameservers have only IPv4, which pods lack: names outside the cluster will not resolve")
 	} else if asked && f.UnfitResolver != "" {
 		j.warn("remove that nameserver from the file, then apply again", "pods cannot use its resolver: %s", f.UnfitResolver)
+	}
+}
+
+// sharedAddress reports a machine that could not take the endpoint's address over. The address moves by ARP or neighbour
+// discovery, so all its holders must be on one link.
+func (j *judge) sharedAddress() {
+	holders, f := j.cluster.LoadBalancers(), j.machine.Facts
+	if !slices.ContainsFunc(holders, func(n config.Node) bool { return n.Name == j.machine.Node.Name }) {
+		return
+	}
+	if name := j.cluster.LoadBalancer.Interface; name != "" {
+		if f.MTU[name] == 0 {
+			j.fail("name an interface of this machine in the load_balancer block, or leave it out", "no interface %q for the shared address", name)
+		}
+		return
+	}
+	report := j.fail
+	if j.ours { // a cluster that runs must stay open to repairs
+		report = j.warn
+	}
+	for _, other := range holders {
+		if router := f.Routers[other.Address.String()]; router != "" {
+			report(`use load_balancer "node_local" or "external". Or, if the machines share another network, name it with interface`,
+				"the shared address cannot move to %s, which is behind the router %s", other.Name, router)
+			return
+		}
 	}
 }
 
