@@ -141,6 +141,10 @@ func (in *Input) corednsDeployment(data map[string]string) *appsv1.Deployment {
 				// A new replica may start beside an old one. Otherwise an update could not finish while only one node takes pods.
 				MatchLabelKeys: []string{appsv1.DefaultDeploymentUniqueLabelKey},
 			}},
+			// Only preferred: while one zone is down, both replicas should run in another.
+			PreferredDuringSchedulingIgnoredDuringExecution: []corev1.WeightedPodAffinityTerm{{Weight: 100, PodAffinityTerm: corev1.PodAffinityTerm{
+				LabelSelector: &metav1.LabelSelector{MatchLabels: labels}, TopologyKey: corev1.LabelTopologyZone,
+			}}},
 		}},
 	}
 	return in.addon("coredns", labels, pod, data, max(1, min(2, in.addonNodes())))

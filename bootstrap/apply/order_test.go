@@ -141,7 +141,7 @@ func TestNewWorkersAreNotBatched(t *testing.T) {
 		f.Cluster.Nodes, f.Machines = append(f.Cluster.Nodes, m.Node), append(f.Machines, m)
 	}
 	checkOrder(t, stepsOf(t, r),
-		"record", "objects", "machines w-4,w-5,w-6", "workers w-1,w-2", "workers w-3", "ready", "finish", "test")
+		"record", "objects", "machines w-4,w-5,w-6", "workers w-1", "workers w-2,w-3", "ready", "finish", "test")
 }
 
 // TestThePlanShowsWhatLeavingTakes: a control plane that leaves is drained and cleaned, which takes longer than to

@@ -98,7 +98,7 @@ Environment:
   slipway apply --gone cp-2                  after you have replaced a dead node in the file
   slipway node out w-1                       drain it; node in brings it back
   slipway node power cycle w-1               through its BMC
-  slipway maintain w-1 --reboot always       one machine at a time, unless the file allows more
+  slipway maintain w-1 --reboot always       drain, reboot and check; without names, all machines
   slipway backup create PATH --recipients-file KEY.pub
   slipway backup restore BACKUP
   slipway backup undelete -n shop            one namespace, from the newest backup

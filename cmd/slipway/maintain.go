@@ -22,8 +22,8 @@ func newMaintain() *cobra.Command {
 		Short: "Patch and reboot machines without an outage: --run COMMAND, --reboot always",
 		Long: `Maintain takes the named machines, or all, through these steps: drain, run your command, reboot,
 wait until the node is healthy, uncordon, and wait for your workloads. Control planes go one at a
-time, and only while etcd keeps its quorum. Workers follow one at a time, or as many at once as
-max_unavailable in the upgrade block allows.
+time, and only while etcd keeps its quorum. One worker follows, and then as many at once as
+max_unavailable in the upgrade block allows: by default, a tenth.
 
 The command runs as root in /bin/sh, without a terminal, and goes on if the connection breaks. Its
 output is saved in the state directory. Without a command, maintain only reboots.

@@ -144,11 +144,11 @@
     why: It overlaps fewer networks
     hcl: network { services = "10.96.0.0/12" }
     keys: ['kube-(apiserver|controller-manager) --service-cluster-ip-range']
-  - what: The pods of kube-proxy have requests, notice a dead connection within 7 seconds, and load no modules
+  - what: The pods of kube-proxy are replaced 10 % at a time, have requests, notice a dead connection within 7 seconds, and load no modules
     why: Services follow a move of the endpoint
     undo: "[Bring your own](other-networks.md), with `proxy = false`"
     keys: ['DaemonSet kube-system/kube-proxy spec.(updateStrategy|template).*', 'Role(Binding)? kube-system/kube-proxy']
-  - what: CoreDNS runs on two different nodes, has a disruption budget, and [imports `coredns-custom`](addons.md#extend-them)
+  - what: CoreDNS runs on two different nodes, in two zones if it can, has a disruption budget, and [imports `coredns-custom`](addons.md#extend-them)
     why: A drain never takes both replicas, and an apply keeps your entries
     hcl: dns { enabled = false }
     keys: ['Deployment kube-system/coredns spec.(strategy|template).*', 'PodDisruptionBudget kube-system/coredns', 'Corefile import .*']

@@ -23,10 +23,6 @@ registry "registry.example.com" {
   password_file = "env:REGISTRY_PASSWORD"
 }
 
-upgrade {
-  max_unavailable = "10%"
-}
-
 backup {
   enabled    = local.backups
   schedule   = "hourly"

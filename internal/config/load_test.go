@@ -87,7 +87,7 @@ func TestDefaults(t *testing.T) {
 		Etcd:    Etcd{QuotaBytes: 8 << 30},
 		Volumes: Volumes{Directory: "/var/lib/volumes"},
 		Cloud:   OwnCloud,
-		Upgrade: Upgrade{MaxUnavailable: "1", DrainTimeout: 5 * time.Minute, GateTimeout: 3 * time.Minute},
+		Upgrade: Upgrade{MaxUnavailable: "10%", DrainTimeout: 5 * time.Minute, GateTimeout: 3 * time.Minute},
 		Nodes:   []Node{{Name: "cp-1", Role: ControlPlane, Address: netip.MustParseAddr("10.0.0.11"), SSH: withAlias(ssh, "cp-1")}},
 	}
 	if diff := diffCluster(want, load(t, path, LoadOptions{})); diff != "" {

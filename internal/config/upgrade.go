@@ -22,7 +22,7 @@ type Upgrade struct {
 
 // defaultUpgrade returns the defaults of the upgrade block.
 func defaultUpgrade() Upgrade {
-	return Upgrade{MaxUnavailable: "1", DrainTimeout: 5 * time.Minute, GateTimeout: 3 * time.Minute}
+	return Upgrade{MaxUnavailable: "10%", DrainTimeout: 5 * time.Minute, GateTimeout: 3 * time.Minute}
 }
 
 // BatchSize returns how many workers may be unavailable at once, given the total number of workers. A percentage is rounded

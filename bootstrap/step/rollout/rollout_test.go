@@ -32,7 +32,7 @@ func TestBatchesOfWorkers(t *testing.T) {
 		r.Cluster.Nodes = append(r.Cluster.Nodes, n)
 		all = append(all, &fleet.Machine{Node: n})
 	}
-	for share, want := range map[string]string{"1": "1 1 1 1 1", "2": "2 2 1", "50%": "2 2 1", "10%": "1 1 1 1 1", "100%": "5", "9": "5"} {
+	for share, want := range map[string]string{"1": "1 1 1 1 1", "2": "1 2 2", "50%": "1 2 2", "10%": "1 1 1 1 1", "100%": "1 4", "9": "1 4"} {
 		r.Cluster.Upgrade.MaxUnavailable = share
 		var sizes []string
 		for _, batch := range (&Rollout{Fleet: r}).WorkerSteps(all, func(*fleet.Machine) bool { return true }) {
@@ -46,15 +46,15 @@ func TestBatchesOfWorkers(t *testing.T) {
 
 func TestRepairsComeFirst(t *testing.T) {
 	f := &fleet.Fleet{Cluster: &config.Cluster{Upgrade: config.Upgrade{MaxUnavailable: "2"}}}
-	for _, name := range []string{"w-1", "w-2", "w-3", "w-4"} {
+	for _, name := range []string{"w-1", "w-2", "w-3", "w-4", "w-5"} {
 		f.Machines = append(f.Machines, &fleet.Machine{Node: config.Node{Name: name, Role: config.Worker}})
 	}
-	r := &Rollout{Fleet: f, Nodes: Nodes{Ready: []string{"w-1", "w-3", "w-4"}, Unfinished: []string{"w-4"}}}
+	r := &Rollout{Fleet: f, Nodes: Nodes{Ready: []string{"w-1", "w-3", "w-4", "w-5"}, Unfinished: []string{"w-4"}}}
 	var got []string
 	for _, s := range r.WorkerSteps(f.Machines, func(*fleet.Machine) bool { return true }) {
 		got = append(got, strings.Join(s.Nodes, "+"))
 	}
-	if strings.Join(got, " ") != "w-4 w-2 w-1+w-3" {
+	if strings.Join(got, " ") != "w-4 w-2 w-1 w-3+w-5" {
 		t.Errorf("the batches are %q", got)
 	}
 }

@@ -24,7 +24,23 @@ func TestBatchesFollowZones(t *testing.T) {
 	for _, batch := range Batches(c, workers) {
 		got = append(got, fleet.Names(batch))
 	}
-	if diff := cmp.Diff([][]string{{"0", "2"}, {"4"}, {"1", "5"}, {"3"}}, got); diff != "" {
+	if diff := cmp.Diff([][]string{{"0"}, {"2", "4"}, {"1", "5"}, {"3"}}, got); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestBatchesOfALargeSite(t *testing.T) {
+	c := &config.Cluster{Upgrade: config.Upgrade{MaxUnavailable: "10%"}}
+	var workers []*fleet.Machine
+	for i := range 100 {
+		n := config.Node{Role: config.Worker, Labels: map[string]string{corev1.LabelTopologyZone: fmt.Sprint(i % 3)}}
+		c.Nodes, workers = append(c.Nodes, n), append(workers, &fleet.Machine{Node: n})
+	}
+	var sizes []int
+	for _, batch := range Batches(c, workers) {
+		sizes = append(sizes, len(batch))
+	}
+	if diff := cmp.Diff([]int{1, 10, 10, 10, 3, 10, 10, 10, 3, 10, 10, 10, 3}, sizes); diff != "" {
 		t.Error(diff)
 	}
 }

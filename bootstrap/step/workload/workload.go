@@ -106,8 +106,9 @@ func eachPod(
 	}
 }
 
-// Batches splits workers into the groups that may be down at once. A batch has at most max_unavailable workers, all of
-// one zone. Zones follow each other in the order of their first workers. Workers without a zone count as one zone.
+// Batches splits workers into the groups that may be down at once. The first worker is alone, so that a bad change harms
+// only one. Other batches have at most max_unavailable workers, all of one zone. Zones follow each other in the order of
+// their first workers. Workers without a zone count as one zone.
 func Batches(c *config.Cluster, workers []*fleet.Machine) (batches [][]*fleet.Machine) {
 	var zones []string
 	members := map[string][]*fleet.Machine{}
@@ -118,7 +119,10 @@ func Batches(c *config.Cluster, workers []*fleet.Machine) (batches [][]*fleet.Ma
 		}
 		members[zone] = append(members[zone], m)
 	}
-	for _, zone := range zones {
+	for i, zone := range zones {
+		if i == 0 {
+			batches, members[zone] = append(batches, members[zone][:1:1]), members[zone][1:]
+		}
 		batches = slices.AppendSeq(batches, slices.Chunk(members[zone], c.Upgrade.BatchSize(len(c.Workers()))))
 	}
 	return batches
