@@ -26,7 +26,7 @@ etcd {
 }
 
 upgrade {
-  max_unavailable = "1"
+  max_unavailable = "10%"
   drain_timeout   = "5m"
   gate_timeout    = "3m"
 }
