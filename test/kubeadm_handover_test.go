@@ -245,8 +245,8 @@ func (c *leavingCluster) podsAnswer() {
 
 // works checks what must hold after each operation.
 func (c *leavingCluster) works() {
-	c.succeedsSoon(5*time.Minute, "the cluster's pods", `kubectl wait --for=condition=Ready nodes --all --timeout=5s
-kubectl wait --for=condition=Ready pods -A --all --field-selector=status.phase!=Succeeded --timeout=5s
+	c.succeedsSoon(5*time.Minute, "the cluster's pods", `kubectl wait --for=condition=Ready nodes --all --timeout=30s
+kubectl wait --for=condition=Ready pods -A --all --field-selector=status.phase!=Succeeded --timeout=30s
 kubectl exec deployment/web -- bash -c 'exec 3<>/dev/tcp/web/80'`)
 	c.podsAnswer()
 	for _, m := range c.planes() {
