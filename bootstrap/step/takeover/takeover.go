@@ -26,8 +26,8 @@ import (
 )
 
 // Find marks the machines that are nodes of the kubeadm cluster and not yet managed by Slipway: those that have its
-// certificate authority. It reports whether a takeover begins or is unfinished, or undoes a hand-over. If the user has not asked for a
-// takeover, now or when it was started, it refuses with [fleet.ErrTakeOver].
+// certificate authority. It reports whether a takeover begins or is unfinished, or undoes a hand-over. If the user has
+// not asked for a takeover, now or when it was started, it refuses with [fleet.ErrTakeOver].
 func Find(ctx context.Context, f *fleet.Fleet, asked bool) (takingOver bool, err error) {
 	unfinished := f.Dir.State().Unfinished.Takeover
 	asked = asked || unfinished

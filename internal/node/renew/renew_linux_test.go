@@ -127,6 +127,21 @@ func TestControlPlaneFinishesAKilledRun(t *testing.T) {
 	}
 }
 
+// kubeadm's tools read the dates from these copies.
+func TestControlPlaneRenewsCopiesInKubeconfigs(t *testing.T) {
+	m, _ := newControlPlane(t)
+	const copied = layout.Kubernetes + "/scheduler.conf"
+	pair := pki.KeyPair{Cert: []byte(read(t, m, pki.SchedulerDir+"/client.crt")), Key: []byte("key")}
+	old, err := pki.Kubeconfig("prod", "https://10.0.0.11:6443", []byte(read(t, m, layout.PKI+"/ca.crt")), pki.Scheduler, pair)
+	if err != nil {
+		t.Fatal(err)
+	}
+	nodetest.Write(t, m, copied, string(old))
+	if _, err := runAt(t, m, 241*day); err != nil || read(t, m, copied) == string(old) {
+		t.Errorf("the copy was not renewed: %v", err)
+	}
+}
+
 func TestControlPlaneGoesOnAfterBadFiles(t *testing.T) {
 	m, _ := newControlPlane(t)
 	other, _ := newControlPlane(t)
