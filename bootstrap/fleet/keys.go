@@ -96,6 +96,11 @@ func FetchKeys(ctx context.Context, f *Fleet, takeOver bool) (*pki.Set, error) {
 		rebuild = pki.FromKubeadm
 	}
 	certs, err := rebuild(found)
+	if err != nil && hasEncryptionKey && id == "" {
+		return nil, exit.Wrap(err).WithRemedy("if kubeadm has made this cluster, Slipway needs the path " + pki.EncryptionPath +
+			". On each control plane, copy that file to another name in its directory, and write that name into kube-apiserver.yaml. " +
+			"Delete the old file when the API server has restarted. Then export the cluster again")
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -60,6 +61,21 @@ func TestTakeOverIsAskedFor(t *testing.T) {
 	certs, err := fleet.FetchKeys(context.Background(), r, true)
 	if err != nil || certs.CAHash() != hash {
 		t.Fatalf("%s, want %s: %v", certs.CAHash(), hash, err)
+	}
+}
+
+func TestOwnEncryptionFileAtSlipwaysPath(t *testing.T) {
+	r := onKubeadm(t)
+	h := r.Machines[0].Host.(fleettest.DirHost)
+	h.Write(t, map[string]string{pki.EncryptionPath: "resources: [{resources: [secrets], providers: [{aescbc: {keys: [{name: a, secret: YQ==}]}}]}]"})
+	if _, err := fleet.FetchKeys(t.Context(), r, true); !strings.Contains(exit.Remedy(err), "copy that file to another name") {
+		t.Fatalf("got %v with the remedy %q, want one that moves the file", err, exit.Remedy(err))
+	}
+	if err := os.Rename(h.Root+pki.EncryptionPath, h.Root+pki.EncryptionPath+".own"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := fleet.FetchKeys(t.Context(), r, true); err != nil {
+		t.Errorf("after the remedy: %v", err)
 	}
 }
 
