@@ -113,8 +113,8 @@ func (in *Input) certFiles(n config.Node, names ...string) []node.Resource {
 	return slices.Concat(in.authorityFiles(), []node.Resource{in.caFile()}, in.leafKeys(n, names...))
 }
 
-// programKubeconfig returns the kubeconfig of the program whose leaf has that name. It refers to the leaf's files. The
-// program reads it at the mount's target, which is kubeadm's path. On the machine, [Input.embeddingKubeconfig] may be there.
+// programKubeconfig returns the kubeconfig of the program whose leaf has that name. It refers to the leaf's files.
+// The mount shows it to a static pod at kubeadm's path. On the machine, that path has the [Input.embeddingKubeconfig].
 func (in *Input) programKubeconfig(n config.Node, name string) (node.Resource, mount, error) {
 	leaves := pki.Leaves()
 	leaf := leaves[slices.IndexFunc(leaves, func(l pki.Leaf) bool { return l.Name == name })]

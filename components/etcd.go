@@ -64,7 +64,7 @@ func (in *Input) etcd(n config.Node) ([]node.Resource, error) {
 		env:    []corev1.EnvVar{{Name: markVariable, Value: mark.Path}},
 		inputs: keys,
 		published: map[string]string{
-			"kubeadm.kubernetes.io/etcd.advertise-client-urls": "https://" + joinHostPort(n.Address.String(), layout.EtcdClientPort),
+			"kubeadm.kubernetes.io/etcd.advertise-client-urls": httpsURL(n.Address, layout.EtcdClientPort),
 		},
 		security: &corev1.SecurityContext{
 			RunAsUser: ptr.To(int64(user.User)), RunAsGroup: ptr.To(int64(user.Group)), RunAsNonRoot: ptr.To(true),

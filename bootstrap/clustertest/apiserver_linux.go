@@ -207,7 +207,7 @@ func withDefaults(resource string, o object) object {
 	return o
 }
 
-// list returns the objects of a resource in a namespace, or in all. It knows only the selectors for a node and for a name.
+// list returns the objects of a resource in a namespace, or in all. It knows only the selectors for a node, a name and a type.
 func list(s *store, resource, namespace, selector string) object {
 	path, value, _ := strings.Cut(selector, "=")
 	selects := path == "spec.nodeName" || path == "metadata.name" || path == "type"

@@ -208,7 +208,8 @@ func kubeletConfigurations(in *components.Input) (common map[string]any, own map
 			return setByKubeadm.MatchString(name) || value == "0s" || name == "address" && value == n.Address.String()
 		})
 		fields["rotateCertificates"] = true
-		if own[n.Name] = fields; common == nil {
+		own[n.Name] = fields
+		if common == nil {
 			common = maps.Clone(fields)
 		}
 		maps.DeleteFunc(common, func(name string, value any) bool { return !reflect.DeepEqual(fields[name], value) })
@@ -217,7 +218,7 @@ func kubeletConfigurations(in *components.Input) (common map[string]any, own map
 		maps.DeleteFunc(fields, func(field string, _ any) bool {
 			return common[field] != nil && field != "apiVersion" && field != "kind"
 		})
-		if len(fields) == 2 {
+		if len(fields) == 2 { // only those two
 			delete(own, name)
 		}
 	}

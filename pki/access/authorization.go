@@ -46,13 +46,7 @@ func (l List) conditions() (conditions []string) {
 		conditions = append(conditions,
 			fmt.Sprintf("request.user.startsWith(%q) && request.user != %q", FirstAdmin, l.Admin.Name))
 	}
-	var names []string
-	for _, d := range l.Denials {
-		if !d.Lifted {
-			names = append(names, d.User)
-		}
-	}
-	for users := range slices.Chunk(names, namesPerAuthorizer) {
+	for users := range slices.Chunk(l.deniedUsers(), namesPerAuthorizer) {
 		condition := "request.user in " + celList(users)
 		var exempt []string
 		for _, g := range l.Accepted() {

@@ -315,6 +315,11 @@ func (l List) Denied(now time.Time) (names []string) {
 	if l.Admin.Serial > 0 {
 		names = append(names, FirstAdmin)
 	}
+	return append(names, l.deniedUsers()...)
+}
+
+// deniedUsers returns the users of the denials that are in force.
+func (l List) deniedUsers() (names []string) {
 	for _, d := range l.Denials {
 		if !d.Lifted {
 			names = append(names, d.User)

@@ -121,7 +121,8 @@ func Batches(c *config.Cluster, workers []*fleet.Machine) (batches [][]*fleet.Ma
 	}
 	for i, zone := range zones {
 		if i == 0 {
-			batches, members[zone] = append(batches, members[zone][:1:1]), members[zone][1:]
+			batches = append(batches, members[zone][:1:1])
+			members[zone] = members[zone][1:]
 		}
 		batches = slices.AppendSeq(batches, slices.Chunk(members[zone], c.Upgrade.BatchSize(len(c.Workers()))))
 	}
