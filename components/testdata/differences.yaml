@@ -69,8 +69,8 @@
     undo: Let the account delete Nodes. It then counts as a controller of nodes
     keys: ['ValidatingAdmissionPolicy(Binding)? slipway-(nodes|node-deletion|mirror-pods)']
   - what: A deleted Node loses its finalizers after a minute, or after 15 seconds if Slipway has deleted it
-    why: A worker could keep its Node, and with it the tokens of its pods
-    undo: Only for `kubectl delete`, with the label `node-restriction.kubernetes.io/keep-finalizers` on the Node
+    why: Otherwise a worker could keep its Node, and the tokens of its pods would stay valid
+    undo: Give the Node the label `node-restriction.kubernetes.io/keep-finalizers`. Slipway's own commands ignore that label
   - what: etcd runs as a user of its own, without capabilities
     why: The CIS benchmark asks for it
     undo: Not possible
@@ -148,7 +148,7 @@
     why: Services follow a move of the endpoint
     undo: "[Bring your own](other-networks.md), with `proxy = false`"
     keys: ['DaemonSet kube-system/kube-proxy spec.(updateStrategy|template).*', 'Role(Binding)? kube-system/kube-proxy']
-  - what: CoreDNS runs on two different nodes, in two zones if it can, has a disruption budget, and [imports `coredns-custom`](addons.md#extend-them)
+  - what: CoreDNS runs on two different nodes, if possible in two zones. It has a disruption budget, and [imports `coredns-custom`](addons.md#extend-them)
     why: A drain never takes both replicas, and an apply keeps your entries
     hcl: dns { enabled = false }
     keys: ['Deployment kube-system/coredns spec.(strategy|template).*', 'PodDisruptionBudget kube-system/coredns', 'Corefile import .*']
