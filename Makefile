@@ -48,7 +48,7 @@ export SLIPWAY_SSH_CONFIG = none
 export GOFLAGS = -trimpath -gcflags=all=-dwarf=false
 ROOMY := GOGC=$(or $(GOGC),400) GOMEMLIMIT=$(or $(GOMEMLIMIT),2GiB)
 
-.PHONY: up lab-up down build modules bundle bundles vulncheck release deps vm-deps lab-deps cross-deps multiarch arm64-deps
+.PHONY: up lab-up down build modules bundle bundles vulncheck release deps vm-deps lab-deps bench-deps cross-deps multiarch arm64-deps
 .PHONY: lint check unit unit-build race race-build lab-test node-test test test-vm test-arm64 torture bench conformance fuzz clean
 
 build: $(SLIPWAY)
@@ -63,10 +63,11 @@ $(SLIPWAY):
 deps: WANTED = $(PACKAGES)
 vm-deps: WANTED = $(VM_PACKAGES)
 lab-deps: WANTED = $(LAB_PACKAGES)
+bench-deps: WANTED = linux-perf
 arm64-deps: WANTED = qemu-system-arm qemu-user-static
 cross-deps: WANTED = $(CROSS_PACKAGES)
 cross-deps: deps multiarch
-deps vm-deps lab-deps arm64-deps cross-deps:
+deps vm-deps lab-deps bench-deps arm64-deps cross-deps:
 	@missing=; for p in $(WANTED); do dpkg-query -W -f '$${db:Status-Status}' $$p 2>/dev/null | grep -qx installed || missing="$$missing $$p"; done; \
 	if [ -n "$$missing" ]; then echo "installing$$missing"; apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $$missing; fi
 
@@ -223,7 +224,7 @@ torture: bundles lab-deps $(NFPM) flags-check
 
 # An upgrade goes from one of these versions to the other.
 bench: SUPPORTED := $(sort $(KUBERNETES) $(shell echo $(SUPPORTED) | xargs -n1 | tail -2))
-bench: bundles
+bench: bundles bench-deps
 	go test -vet=off -tags bench -count=1 -timeout 2h -v -run '$(RUN)' ./test/...
 
 # Kubernetes' own tests, on the cluster of make up or, if the command line names one, that of KUBECONFIG. One from the environment could be any cluster.

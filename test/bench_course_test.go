@@ -18,10 +18,11 @@ import (
 
 // course is how one side got from bare machines to a cluster.
 type course struct {
-	total  time.Duration
-	busy   float64 // share of all processors' time that was used, 0 to 1
-	stages []stretch
-	before float64 // how busy the processors were just before, which they should not have been
+	total   time.Duration
+	busy    float64 // share of all processors' time that was used, 0 to 1
+	stages  []stretch
+	before  float64 // how busy the processors were just before, which they should not have been
+	profile profile // only TestBench takes one
 }
 
 // stretch is one part of a course.

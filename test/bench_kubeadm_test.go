@@ -24,8 +24,8 @@ type kubeadmSide struct {
 }
 
 // kubeadm makes a cluster on fresh machines. Whatever can be done on several machines at once is.
-func (b *bench) kubeadm(t *testing.T, cpus string, files map[string]map[string][]byte) course {
-	c := newClusterWith(t, []string{"--cpus", cpus}, "bench", benchNet, benchLab()...)
+func (b *bench) kubeadm(t *testing.T, files map[string]map[string][]byte) course {
+	c := newCluster(t, "bench", benchNet, benchLab()...)
 	c.write(benchFile())
 	k := &kubeadmSide{bench: b, c: c, files: files}
 	parts, err := k.making()
@@ -33,8 +33,9 @@ func (b *bench) kubeadm(t *testing.T, cpus string, files map[string]map[string][
 		t.Fatal(err)
 	}
 	before := b.calm(t)
+	stop := startProfile(t)
 	run := k.timed(t, parts)
-	run.before = before
+	run.before, run.profile = before, stop()
 	b.keepJournals(t, c, "kubeadm")
 	return run
 }

@@ -26,15 +26,16 @@ of kube-system is.{{if gt .Runs 1}} The sides take turns in going first.{{end}} 
 
 Each figure is that of the run with the middle ratio, and in brackets the least and the most of all runs ({{.Runs}}).
 
-| | all machines share the processors above | each machine has {{.OwnCPUs}} of a processor | goal |
-|---|---|---|---|
-| slipway, bare machines to all ready | {{.Shared.Slipway}} | {{.Own.Slipway}} | |
-| kubeadm, the same | {{.Shared.Kubeadm}} | {{.Own.Kubeadm}} | |
-| ratio | {{.Shared.Ratio}} | {{.Own.Ratio}} | 0.35: {{met .SharedMet}}; with quotas 0.40: {{met .OwnMet}} |
-| a second apply, whole process | {{seconds .Again.Median}} ({{seconds .Again.Least}} to {{seconds .Again.Most}}, {{.Again.Count}} applies) | | under 2 s: {{met .Again.Met}} |
-| memory of slipway's process, at most | {{.Memory}} MiB | | under 150 MiB: {{met .MemoryMet}} |
+| | | goal |
+|---|---|---|
+{{range .Figures}}| {{.}} |
+{{end}}| a second apply, whole process | {{seconds .Again.Median}} ({{seconds .Again.Least}} to {{seconds .Again.Most}}, {{.Again.Count}} applies) | |
+| memory of slipway's process, at most | {{.Memory}} MiB | under 150 MiB: {{met .MemoryMet}} |
 
-What follows is of the machines that share the processors, and of the run with the middle ratio.
+perf counts the processor time of the whole computer. Upstream's own is that of Kubernetes, etcd and the container runtime, without
+unpacking and garbage collection. The MB are estimated from the time in SHA-256 and this processor's speed at it.
+
+What follows is of the run with the middle ratio.
 
 ## slipway, stage by stage
 
@@ -67,9 +68,12 @@ planes, all workers and the addons. Its machines get slipway's settings of conta
 HAProxy and keepalived (on port 8443, since kubeadm's API servers take 6443 on all addresses) and
 slipway's manifests of slipway-network and metrics-server; CoreDNS and kube-proxy are set up by kubeadm itself.
 
-## What the time is spent on
+## What the processor time is spent on
 
-{{.Story}}
+| process | slipway | kubeadm |
+|---|---|---|
+{{.Programs}}
+Of upstream's programs on Slipway's side, garbage collection took {{seconds .Collection}}, and unpacking {{seconds .Unpacking}}.
 `
 
 // row is one line of a table.
@@ -106,27 +110,52 @@ func middle(pairs []pair) pair {
 	return sorted[len(sorted)/2]
 }
 
-func summary(pairs []pair) map[string]string {
-	return map[string]string{
-		"Slipway": spread(pairs, func(p pair) float64 { return p.slipway.total.Seconds() }, "%.1f s"),
-		"Kubeadm": spread(pairs, func(p pair) float64 { return p.kubeadm.total.Seconds() }, "%.1f s"),
-		"Ratio":   spread(pairs, pair.ratio, "%.2f"),
+// figures returns the rows of the main table, without their outer bars.
+func figures(pairs []pair) (rows []string) {
+	for _, f := range []struct {
+		name, format string
+		goal         float64 // at most; 0 for none
+		of           func(pair) float64
+	}{
+		{"slipway, bare machines to all ready", "%.1f s", 0, func(p pair) float64 { return p.slipway.total.Seconds() }},
+		{"kubeadm, the same", "%.1f s", 0, func(p pair) float64 { return p.kubeadm.total.Seconds() }},
+		{"ratio", "%.2f", 0, pair.ratio},
+		{"slipway, processor time", "%.1f s", 0, func(p pair) float64 { return p.slipway.profile.all }},
+		{"kubeadm, the same", "%.1f s", 0, func(p pair) float64 { return p.kubeadm.profile.all }},
+		{"ratio", "%.2f", 0, func(p pair) float64 { return p.slipway.profile.all / p.kubeadm.profile.all }},
+		{"slipway's processor time, over upstream's own", "%.2f", 1.85, func(p pair) float64 { return p.slipway.profile.overhead() }},
+		{"MB that Slipway hashes on a machine", "%.0f", 230, func(p pair) float64 {
+			return p.slipway.profile.hashedMB() / float64(len(benchMachines))
+		}},
+	} {
+		row := f.name + " | " + spread(pairs, f.of, f.format) + " |"
+		if f.goal > 0 {
+			row += fmt.Sprintf(" %g: %s", f.goal, met(f.of(middle(pairs)) <= f.goal))
+		}
+		rows = append(rows, row)
 	}
+	return rows
 }
 
-func (b *bench) report(shared, own []pair) (string, error) {
+// met says in a report whether a goal was met.
+func met(yes bool) string {
+	if yes {
+		return "met"
+	}
+	return "**missed**"
+}
+
+func (b *bench) report(pairs []pair) (string, error) {
 	var again []time.Duration
 	var memory int64
 	var before float64
-	for _, p := range shared {
+	for _, p := range pairs {
 		again = append(again, p.slipway.again...)
 		memory = max(memory, p.slipway.memory)
-	}
-	for _, p := range slices.Concat(shared, own) {
 		before = max(before, p.slipway.before, p.kubeadm.before)
 	}
 	slices.Sort(again)
-	p := middle(shared)
+	p := middle(pairs)
 	commit, err := labtest.Commit(b.root)
 	if err != nil {
 		return "", err
@@ -138,23 +167,19 @@ func (b *bench) report(shared, own []pair) (string, error) {
 	slowest, kinds := kindsOf(p.slipway.events)
 	median := again[len(again)/2]
 	data := map[string]any{
-		"Shape": benchShape(), "Runs": len(shared), "Commit": commit, "Date": time.Now().UTC().Format("2006-01-02"), "Machine": machine, "Kubernetes": kubernetesVersion(),
-		"Pair":   map[string]side{"Slipway": sideOf(p.slipway.course), "Kubeadm": sideOf(p.kubeadm)},
-		"Shared": summary(shared), "Own": summary(own), "OwnCPUs": ownCPUs, "SharedMet": p.ratio() <= 0.35, "OwnMet": middle(own).ratio() <= 0.40,
-		"Again":  map[string]any{"Median": median.Seconds(), "Least": again[0].Seconds(), "Most": again[len(again)-1].Seconds(), "Count": len(again), "Met": median < 2*time.Second},
+		"Shape": benchShape(), "Runs": len(pairs), "Commit": commit, "Date": time.Now().UTC().Format("2006-01-02"), "Machine": machine, "Kubernetes": kubernetesVersion(),
+		"Pair":    map[string]side{"Slipway": sideOf(p.slipway.course), "Kubeadm": sideOf(p.kubeadm)},
+		"Figures": figures(pairs), "Programs": programTable(p.slipway.profile, p.kubeadm.profile),
+		"Collection": p.slipway.profile.parts[collection], "Unpacking": p.slipway.profile.parts[unpacking],
+		"Again":  map[string]any{"Median": median.Seconds(), "Least": again[0].Seconds(), "Most": again[len(again)-1].Seconds(), "Count": len(again)},
 		"Before": before,
 		"Memory": memory >> 20, "MemoryMet": memory < 150<<20,
-		"Slowest": slowest, "Kinds": kinds, "Conditions": conditionsOf(p.slipway.events), "Story": story(p),
+		"Slowest": slowest, "Kinds": kinds, "Conditions": conditionsOf(p.slipway.events),
 	}
 	t, err := template.New("").Option("missingkey=error").Funcs(template.FuncMap{
 		"seconds": func(s float64) string { return fmt.Sprintf("%.1f s", s) },
 		"percent": func(s float64) string { return fmt.Sprintf("%.0f %%", 100*s) },
-		"met": func(yes bool) string {
-			if yes {
-				return "met"
-			}
-			return "**missed**"
-		},
+		"met":     met,
 	}).Parse(reportText)
 	if err != nil {
 		return "", err

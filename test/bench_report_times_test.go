@@ -4,8 +4,6 @@ package test
 
 import (
 	"cmp"
-	"fmt"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -86,15 +84,4 @@ func conditionsOf(events []event.Event) []row {
 		out = append(out, row{Name: name, Time: e.Time.Sub(events[0].Time).Seconds()})
 	}
 	return out
-}
-
-// story says in words what the figures mean, as far as that follows from them.
-func story(p pair) string {
-	longest := slices.MaxFunc(p.slipway.stages, func(a, b stretch) int { return cmp.Compare(a.seconds(), b.seconds()) })
-	work := func(c course) float64 { return c.busy * c.total.Seconds() * float64(runtime.NumCPU()) }
-	return fmt.Sprintf(`The longest of slipway's stages is "%s". Over the whole course the processors are %.0f %% busy with
-slipway's cluster and %.0f %% with kubeadm's, which is %.0f and %.0f s of processor time: what remains to either
-is waiting. Where a stage keeps them near 100 %%, it is bound by the processors that all machines share
-here; machines of their own, each with its cores, pass it faster.`,
-		longest.name, 100*p.slipway.busy, 100*p.kubeadm.busy, work(p.slipway.course), work(p.kubeadm))
 }

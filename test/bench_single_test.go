@@ -16,7 +16,8 @@ import (
 // singleCourse is how one side got from a bare machine to a cluster of it alone.
 type singleCourse struct {
 	course
-	ready time.Duration // from the start until the node is Ready
+	ready   time.Duration // from the start until the node is Ready
+	kubelet time.Duration // from the start until the kubelet first started
 }
 
 // TestBenchSingle makes a cluster of one machine with slipway init and with kubeadm init, on equal fresh machines, and
@@ -154,5 +155,9 @@ func (k *kubeadmSide) timedSingle(t *testing.T, parts []part) (run singleCourse)
 	if err := m.fill(&run.course, start); err != nil {
 		t.Fatal(err)
 	}
+	var first float64 // seconds since 1970
+	_, err := fmt.Sscan(k.c.exec("cp-1", "journalctl", "-q", "-u", "kubelet", "-o", "short-unix"), &first)
+	noError(t, err)
+	run.kubelet = time.UnixMilli(int64(1000 * first)).Sub(start)
 	return run
 }

@@ -71,6 +71,8 @@ first byte that is sent to the bare machine.
 | the node is Ready | {{seconds .Slipway.Ready}} | {{seconds .Kubeadm.Ready}} | {{printf "%.2f" .Ratio.Ready}} |
 | every DaemonSet, Deployment and pod of kube-system is ready | {{seconds .Slipway.Total}} | {{seconds .Kubeadm.Total}} | {{printf "%.2f" .Ratio.Total}} |
 
+Slipway starts the kubelet after {{seconds .Slipway.Kubelet}}, which is {{percent .Share}} of its whole time. Goal, 30 %: {{.ShareMet}}.
+
 Goal: no slower than kubeadm from bare host to Ready: {{if .Met}}met{{else}}**missed**{{end}}.{{if ne .Runs 1}} All runs, slipway and kubeadm, Ready and all ready: {{.All}}. The tables are of the run with the middle ratio.{{end}}
 {{range .Sides}}
 ## {{.Name}}
@@ -101,13 +103,15 @@ func (b *bench) reportSingle(t *testing.T, pairs [][2]singleCourse) {
 		t.Fatal(err)
 	}
 	side := func(c singleCourse) map[string]float64 {
-		return map[string]float64{"Before": c.before, "Ready": c.ready.Seconds(), "Total": c.total.Seconds()}
+		return map[string]float64{"Before": c.before, "Kubelet": c.kubelet.Seconds(), "Ready": c.ready.Seconds(), "Total": c.total.Seconds()}
 	}
 	type stages struct {
 		Name   string
 		Stages []row
 	}
+	share := p[0].kubelet.Seconds() / p[0].total.Seconds()
 	data := map[string]any{
+		"Share": share, "ShareMet": met(share <= 0.3),
 		"Commit": commit, "Date": time.Now().UTC().Format(time.DateOnly), "Machine": machine, "Kubernetes": kubernetesVersion(),
 		"Slipway": side(p[0]), "Kubeadm": side(p[1]), "Met": ratio(p) <= 1, "Runs": len(pairs), "All": strings.Join(all, "; "),
 		"Ratio": map[string]float64{"Ready": ratio(p), "Total": p[0].total.Seconds() / p[1].total.Seconds()},

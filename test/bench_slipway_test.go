@@ -30,14 +30,14 @@ type slipwayRun struct {
 }
 
 // slipway makes a cluster on fresh machines, and applies again to it.
-func (b *bench) slipway(t *testing.T, cpus string) slipwayRun {
-	c := newClusterWith(t, []string{"--cpus", cpus}, "bench", benchNet, benchLab()...)
+func (b *bench) slipway(t *testing.T) slipwayRun {
+	c := newCluster(t, "bench", benchNet, benchLab()...)
 	file := c.write(benchFile())
 	before := b.calm(t)
-	m := newMeter(t)
+	m, stop := newMeter(t), startProfile(t)
 	start := time.Now()
 	run := c.timedApply(file)
-	run.before = before
+	run.before, run.profile = before, stop()
 	run.stages = stagesOf(run.events)
 	if err := m.fill(&run.course, start); err != nil {
 		t.Fatal(err)

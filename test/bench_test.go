@@ -49,18 +49,12 @@ func benchFile() string {
 	return text
 }
 
-// ownCPUs is how many processors each machine has in the second half of TestBench. Five such machines leave a little to the operator.
-const ownCPUs = "0.36"
-
 // TestBench makes the same cluster on equal fresh machines with slipway and with kubeadm, and writes how long it took to
-// docs/results/bench.md. It does so twice: once all machines share this one's processors, and once each has its own small share, as separate
-// machines would. The two sides take turns in going first. The test fails when one of them does not make its cluster, never because of a
+// docs/results/bench.md. The two sides take turns in going first. The test fails when one of them does not make its cluster, never because of a
 // duration. BENCH_RUNS says how often to do it; the default is three times.
 func TestBench(t *testing.T) {
 	b := prepareBench(t)
-	shared := b.pairs(t, "0")
-	own := b.pairs(t, ownCPUs)
-	text, err := b.report(shared, own)
+	text, err := b.report(b.pairs(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,18 +71,18 @@ type pair struct {
 func (p pair) ratio() float64 { return p.slipway.total.Seconds() / p.kubeadm.total.Seconds() }
 
 // pairs measures both sides as often as BENCH_RUNS says. Kubeadm's machines get files of slipway's, so slipway goes first at first.
-func (b *bench) pairs(t *testing.T, cpus string) (pairs []pair) {
+func (b *bench) pairs(t *testing.T) (pairs []pair) {
 	t.Helper()
 	for i := range benchRuns(t) {
 		var p pair
-		n := fmt.Sprintf("%s processors run %d", cpus, i+1) // no comma: a lab's folder cannot hold one
-		slipway := func() bool { return t.Run("slipway "+n, func(t *testing.T) { p.slipway = b.slipway(t, cpus) }) }
+		n := fmt.Sprint("run ", i+1)
+		slipway := func() bool { return t.Run("slipway "+n, func(t *testing.T) { p.slipway = b.slipway(t) }) }
 		kubeadm := func() bool {
 			files := p.slipway.files
 			if files == nil {
 				files = pairs[0].slipway.files
 			}
-			return t.Run("kubeadm "+n, func(t *testing.T) { p.kubeadm = b.kubeadm(t, cpus, files) })
+			return t.Run("kubeadm "+n, func(t *testing.T) { p.kubeadm = b.kubeadm(t, files) })
 		}
 		first, second := slipway, kubeadm
 		if i%2 == 1 {

@@ -40,7 +40,7 @@ The rest of this page describes the run with the middle ratio.
 | longest outage | {{.Slipway.Outage}} | {{.Kubeadm.Outage}} |
 | slowest answer, retry included | {{seconds .Slipway.Slowest}} | {{seconds .Kubeadm.Slowest}} |
 
-Slipway's time is **{{printf "%.2f" .Ratio}}** of kubeadm's. Goal, 0.15: {{if .Met}}met{{else}}**missed**{{end}}.
+Slipway's time is **{{printf "%.2f" .Ratio}}** of kubeadm's, and its processor time **{{printf "%.2f" .WorkRatio}}**.
 {{range .Sides}}
 ## {{.Name}}, stage by stage
 
@@ -97,7 +97,7 @@ func (u *upgradeBench) report(pairs []upgradePair) (string, error) {
 	data := map[string]any{
 		"From": previousVersion, "To": defaultVersion, "Commit": commit, "Date": time.Now().UTC().Format(time.DateOnly), "Machine": machine, "Rate": askedRate,
 		"Shape": benchShape(), "Rows": rows,
-		"Slipway": figures(slipway), "Kubeadm": figures(kubeadm), "Ratio": ratio, "Met": ratio <= 0.15, "Waits": waitsOf(slipway.events, 12),
+		"Slipway": figures(slipway), "Kubeadm": figures(kubeadm), "Ratio": ratio, "WorkRatio": ratio * slipway.busy / kubeadm.busy, "Waits": waitsOf(slipway.events, 12),
 		"Sides": []stages{
 			{sideOf(slipway.course), "slipway", "the whole process of `slipway apply`, from its start to its exit"},
 			{sideOf(kubeadm.course), "kubeadm", ""},
