@@ -44,7 +44,7 @@ func (in *Input) containerd(n config.Node) ([]node.Resource, error) {
 		return nil, err
 	}
 	var binaries []node.Resource
-	for _, name := range []string{"containerd", "containerd-shim-runc-v2", "ctr", "runc"} {
+	for _, name := range []string{"containerd", "containerd-shim-runc-v2", "runc"} {
 		b, err := in.binary(name, in.programs(n)+"/"+name)
 		if err != nil {
 			return nil, err
@@ -55,7 +55,7 @@ func (in *Input) containerd(n config.Node) ([]node.Resource, error) {
 		settingsFile(layout.ContainerdConf, 0o644, node.TOML, cfg),
 		textFile(layout.Units+"/containerd.service", 0o644, unit),
 	}, in.noOverrides(n, layout.ContainerdService)...)
-	out := append(binaries, sharedDir(layout.Registries))
+	out := append(binaries, in.alias(n, "ctr", "containerd"), sharedDir(layout.Registries))
 	if n.Role != config.LoadBalancer {
 		plugins, err := in.cniPlugins()
 		if err != nil {

@@ -86,13 +86,11 @@ func (in *Input) etcd(n config.Node) ([]node.Resource, error) {
 	out := append([]node.Resource{
 		{Account: &user}, owned(dir(layout.Etcd, 0o700), user), {File: mark}, {File: link}, owned(dir(layout.EtcdKeys, 0o700), user),
 	}, keys...)
-	for _, name := range []string{"etcdctl", "etcdutl"} {
-		b, err := in.binary(name, in.programs(n)+"/"+name)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, b)
+	tool, err := in.binary("etcdutl", in.programs(n)+"/etcdutl")
+	if err != nil {
+		return nil, err
 	}
+	out = append(out, tool, in.alias(n, "etcdctl", "etcdutl"))
 	return append(append(out, files...), manifest), nil
 }
 

@@ -4,6 +4,7 @@ package components
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 
 	"github.com/slipway/slipway/distro/kube/bmc"
@@ -24,6 +25,8 @@ type Input struct {
 	// Platforms replaces Payload and ProgramPath in the state of each machine, by the architecture in its Facts. If it is
 	// nil, those two apply to all machines. API objects are the same for all architectures.
 	Platforms map[string]Platform
+	// Held has, by node name, the payload of the older version at which a worker is held.
+	Held map[string]Payload
 
 	// Joined is set for a worker that ran `slipway join`. It has requested its first certificates itself, and
 	// Certs holds only the CA certificate.
@@ -94,5 +97,18 @@ func (in *Input) forMachine(n config.Node) (*Input, error) {
 	}
 	out := *in
 	out.Payload, out.ProgramPath = p.Payload, p.ProgramPath
+	if older, isHeld := in.Held[n.Name]; isHeld {
+		out.Payload = p.Payload.heldAt(older)
+	}
 	return &out, nil
+}
+
+// heldAt returns p with the programs of older, and with its images for the kubelet, for sandboxes and for static pods. The
+// other images stay, because the cluster's DaemonSets and Deployments run them on every node, and cannot pull them.
+func (p Payload) heldAt(older Payload) Payload {
+	p.Binaries, p.Images, p.Sources = older.Binaries, maps.Clone(p.Images), maps.Clone(p.Sources)
+	for _, name := range []string{"pause", "kube", "loadbalancer"} {
+		p.Images[name], p.Sources[name] = older.Images[name], older.Sources[name]
+	}
+	return p
 }

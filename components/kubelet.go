@@ -49,7 +49,7 @@ func (in *Input) kubelet(n config.Node) ([]node.Resource, error) {
 		return nil, err
 	}
 	inputs := []node.Resource{
-		binary, in.program(n, "kubelet"),
+		binary, in.alias(n, "kubelet", "kube"),
 		settingsFile(layout.KubeletConfig, 0o600, node.YAML, append(headerFor(in.kubeletOverlay(n)), text...)),
 		textFile(layout.Units+"/kubelet.service", 0o600, unit),
 	}
@@ -59,7 +59,7 @@ func (in *Input) kubelet(n config.Node) ([]node.Resource, error) {
 	}
 	inputs = append(append(inputs, kubeconfig...), in.noOverrides(n, layout.KubeletService)...)
 	out := append([]node.Resource{dir(layout.Manifests, 0o700), logindDelay(&settings)}, inputs...)
-	out = append(out, in.program(n, "kubectl"), in.program(n, "kube-proxy"))
+	out = append(out, in.alias(n, "kubectl", "kube"), in.alias(n, "kube-proxy", "kube"))
 	return append(out, node.Resource{Unit: &node.Unit{
 		Name: layout.KubeletService, RestartOn: ids(slices.Concat(inputs, keys)),
 		Checkpoints: checkpoints(&settings, in.Facts[n.Name]),
@@ -93,9 +93,9 @@ func checkpoints(k *kubeletv1.KubeletConfiguration, facts node.Facts) map[string
 	return map[string]string{layout.Kubelet + "/cpu_manager_state": cpu, node.MemoryManagerState: memory}
 }
 
-// program gives the multi-call binary the name of one of its programs, by which it is called, and by which its process is found.
-func (in *Input) program(n config.Node, name string) node.Resource {
-	return node.Resource{File: &node.File{Path: in.programs(n) + "/" + name, Link: "kube"}}
+// alias gives a multi-call binary the name of one of its programs, by which it is called, and by which its process is found.
+func (in *Input) alias(n config.Node, name, binary string) node.Resource {
+	return node.Resource{File: &node.File{Path: in.programs(n) + "/" + name, Link: binary}}
 }
 
 func (in *Input) kubeletArgs(n config.Node) []string {

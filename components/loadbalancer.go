@@ -62,7 +62,7 @@ func (in *Input) loadBalancer(n config.Node) ([]node.Resource, error) {
 	return append(out, keepalived...), err
 }
 
-// manyBalancers is the number of nodes above which workers check API servers less often. Each check is a TLS handshake there.
+// manyBalancers is the number of nodes above which workers check API servers less often. They still notice a shutdown within its delay.
 const manyBalancers = 100
 
 // unreadyGrace is how long an API server keeps its sessions while it fails its checks and another is ready. A kubelet whose
@@ -102,16 +102,20 @@ func (in *Input) haproxyFiles(n config.Node) (files []node.Resource, err error) 
 	for _, cp := range in.Cluster.ControlPlanes() {
 		servers = append(servers, server{cp.Name, netip.AddrPortFrom(cp.Address, layout.APIServerPort).String()})
 	}
-	interval, slowCheck := "1s", slowCheckTimeout
+	interval := "1s"
 	if n.Role == config.Worker && len(in.Cluster.Nodes) > manyBalancers {
-		interval, slowCheck = "5s", 0 // a second check would double the handshakes
+		interval = "2s"
 	}
 	connectTimeout := 250 * time.Millisecond
-	if n.Role == config.Worker { // it may be far from the control planes
-		connectTimeout = 2 * time.Second
+	// Workers are many, so their checks reuse connections. The few balancers that can hold the endpoint's address must
+	// see each server's certificate.
+	var reuse *netip.AddrPort
+	if n.Role == config.Worker {
+		connectTimeout = 2 * time.Second // it may be far from the control planes
+		reuse = new(netip.MustParseAddrPort(layout.Loopback(layout.HAProxyHealthPort)))
 	}
 	data := map[string]any{
-		"Servers": servers, "Majority": len(servers)/2 + 1, "Interval": interval, "Grace": unreadyGrace, "SlowCheck": slowCheck,
+		"Servers": servers, "Majority": len(servers)/2 + 1, "Interval": interval, "Grace": unreadyGrace, "SlowCheck": slowCheckTimeout, "Reuse": reuse,
 		"Bind": joinHostPort(in.sharedEndpoint()), "Health": layout.Loopback(layout.HAProxyHealthPort),
 		"CA": layout.PKI + "/ca.crt", "Script": layout.Balancer + "/" + script, "ConnectTimeout": connectTimeout,
 	}

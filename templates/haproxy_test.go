@@ -9,9 +9,11 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -29,7 +31,7 @@ const (
 	unready  = "[-]etcd-readiness failed"
 	stopping = "[-]shutdown failed"
 	slow     = ""     // none
-	busy     = "busy" // ready and unready in turn
+	busy     = "busy" // ready and unready in turn, and always unready for the slow check
 	late     = "late" // ready, but after the timeout of the first check
 )
 
@@ -57,7 +59,7 @@ func TestSessionsEndAfterTheGracePeriod(t *testing.T) {
 }
 
 func TestBusyServerKeepsItsSessions(t *testing.T) {
-	b := startBalancerWith(t, 6*time.Second, 0) // a second check would take some of the turns
+	b := startBalancer(t, 6*time.Second)
 	sessions := b.awaitOffered("a", "b", "c")
 	b.set(unready, "a", "b")
 	b.awaitOffered("c")
@@ -123,15 +125,48 @@ func TestBalancerOfAnotherClusterGivesUpTheAddress(t *testing.T) {
 	b.awaitHealth(http.StatusOK)
 }
 
+func TestChecksOfWorkersShareConnections(t *testing.T) {
+	b := startBalancerWith(t, time.Hour, true)
+	a, before := b.servers["a"], b.handshakes.Load()
+	asked := a.asked.Load()
+	b.await("there were 15 checks", func() bool { return a.asked.Load() >= asked+15 })
+	if more := b.handshakes.Load() - before; more > int64(2*len(b.servers)) { // each of the two checks may need a connection
+		t.Errorf("45 checks have made %d handshakes", more)
+	}
+}
+
+func TestWorkerFollowsItsServers(t *testing.T) {
+	b := startBalancerWith(t, time.Second, true)
+	sessions := b.awaitOffered("a", "b", "c")
+	b.set(stopping, "a")
+	b.set(late, "b")
+	b.awaitOffered("c")
+	b.set(slow, "a")
+	b.awaitCut(sessions["a"])
+	b.requireOpen(sessions, "b", "c")
+	b.set(ready, "a", "b")
+	b.awaitOffered("a", "b", "c")
+}
+
+func TestWorkerDropsDeadServerDespiteItsOpenConnection(t *testing.T) {
+	b := startBalancerWith(t, time.Hour, true)
+	sessions := b.awaitOffered("a", "b", "c")
+	b.servers["a"].listener.Close()
+	b.awaitCut(sessions["a"])
+	b.requireOpen(sessions, "b", "c")
+}
+
 // apiServer answers /readyz as the test says, and all other requests with its name.
 type apiServer struct {
 	Name, Address string
 	listener      net.Listener
 	readyz        atomic.Value
 	checks        atomic.Int64 // counts the checks while the server is busy
+	asked         atomic.Int64 // counts all requests
 }
 
 func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	s.asked.Add(1)
 	switch answer := s.readyz.Load().(string); {
 	case r.URL.Path != "/readyz":
 		fmt.Fprint(w, s.Name)
@@ -139,7 +174,7 @@ func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		<-r.Context().Done()
 	case answer == late:
 		time.Sleep(2200 * time.Millisecond)
-	case answer == ready, answer == busy && s.checks.Add(1)%2 == 1:
+	case answer == ready, answer == busy && r.URL.RawQuery != "slow" && s.checks.Add(1)%2 == 1:
 		fmt.Fprint(w, answer)
 	default:
 		http.Error(w, answer, http.StatusInternalServerError)
@@ -152,20 +187,24 @@ type balancer struct {
 	servers          map[string]*apiServer
 	endpoint, health *net.TCPListener
 	certificate      atomic.Pointer[tls.Certificate] // of all servers
+	handshakes       atomic.Int64
 }
 
 func startBalancer(t *testing.T, grace time.Duration) *balancer {
-	return startBalancerWith(t, grace, 4*time.Second)
+	return startBalancerWith(t, grace, false)
 }
 
-// startBalancerWith is like [startBalancer], with that timeout of the slow check. With 0, there is no such check.
-func startBalancerWith(t *testing.T, grace, slowCheck time.Duration) *balancer {
+// startBalancerWith is like [startBalancer]. reuse is set for a worker's balancer.
+func startBalancerWith(t *testing.T, grace time.Duration, reuse bool) *balancer {
 	program, dir := needtest.Program(t, "/usr/sbin/haproxy", "haproxy"), t.TempDir()
 	t.Parallel()
 	b := &balancer{t: t, servers: map[string]*apiServer{}}
 	chain := b.issueCertificate()
 	config := &tls.Config{
-		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return b.certificate.Load(), nil },
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+			b.handshakes.Add(1)
+			return b.certificate.Load(), nil
+		},
 		SessionTicketsDisabled: true,
 	}
 	for _, name := range []string{"a", "b", "c"} {
@@ -178,18 +217,23 @@ func startBalancerWith(t *testing.T, grace, slowCheck time.Duration) *balancer {
 	}
 	ca, script := filepath.Join(dir, "ca.crt"), filepath.Join(dir, "haproxy-sessions.lua")
 	b.check(os.WriteFile(ca, chain, 0o600))
+	b.endpoint, b.health = b.listen(), b.listen()
+	var probes *netip.AddrPort
+	if reuse {
+		probes = new(b.health.Addr().(*net.TCPAddr).AddrPort())
+	}
 	for _, name := range []string{"haproxy.cfg", filepath.Base(script)} {
 		text, err := Render(name, map[string]any{
 			"Servers": b.servers, "Majority": 2, "Interval": "1s", "Grace": grace, "CA": ca, "Script": script,
-			"ConnectTimeout": 250 * time.Millisecond, "SlowCheck": slowCheck, "Bind": "fd@3", "Health": "fd@4",
+			"ConnectTimeout": 250 * time.Millisecond, "SlowCheck": 4 * time.Second, "Reuse": probes, "Bind": "fd@3", "Health": "fd@4",
 		})
 		b.check(err)
+		text = slowURI.ReplaceAll(text, []byte("${1}slow"))
 		b.check(os.WriteFile(filepath.Join(dir, name), text, 0o600))
 	}
 	cmd := exec.CommandContext(t.Context(), program, "-db", "-f", filepath.Join(dir, "haproxy.cfg"))
 	cmd.Stdout = t.Output()
 	cmd.Stderr = cmd.Stdout
-	b.endpoint, b.health = b.listen(), b.listen()
 	for _, l := range []*net.TCPListener{b.endpoint, b.health} {
 		file, err := l.File()
 		b.check(err)
@@ -201,6 +245,9 @@ func startBalancerWith(t *testing.T, grace, slowCheck time.Duration) *balancer {
 	time.Sleep(2 * time.Second)          // until a server's first check, one failure marks it as down
 	return b
 }
+
+// slowURI finds the query of the slow check. The test changes it, so that a server can tell the two checks apart.
+var slowURI = regexp.MustCompile(`(?s)(backend slow_checks.*/readyz\?)exclude=etcd`)
 
 // issueCertificate gives the servers a certificate from a new CA, and returns both in PEM.
 func (b *balancer) issueCertificate() []byte {

@@ -106,10 +106,10 @@ const (
 )
 
 var (
-	upstreamProcess = regexp.MustCompile(`^(kube-|kubelet$|etcd$|containerd|runc)`)
-	collector       = regexp.MustCompile(`^runtime\.(gcBgMarkWorker|gcAssistAlloc|bgsweep|bgscavenge)`)
-	unpacker        = regexp.MustCompile(`/core/diff/apply\.|/klauspost/compress/`)
-	digits          = regexp.MustCompile(`[:/].*|-[0-9a-f]{7}$`) // such as in kworker/0:1, runc:[2:INIT] and slipway-0a1b2c3
+	upstreamProcess   = regexp.MustCompile(`^(kube-|kubelet$|etcd$|containerd|runc)`)
+	collectorFunction = regexp.MustCompile(`^runtime\.(gcBgMarkWorker|gcAssistAlloc|bgsweep|bgscavenge)`)
+	unpackerFunction  = regexp.MustCompile(`/core/diff/apply\.|/klauspost/compress/`)
+	digits            = regexp.MustCompile(`[:/].*|-[0-9a-f]{7}$`) // such as in kworker/0:1, runc:[2:INIT] and slipway-0a1b2c3
 )
 
 // readProfile sums up the output of perf script. A sample there is the name of a process, and a line for each frame.
@@ -135,9 +135,9 @@ func readProfile(text []byte, programs map[string]*symbols) profile {
 		p.all += tick
 		p.programs[process] += tick
 		switch isUpstream := upstreamProcess.MatchString(process); {
-		case isUpstream && slices.ContainsFunc(functions, collector.MatchString):
+		case isUpstream && slices.ContainsFunc(functions, collectorFunction.MatchString):
 			p.parts[collection] += tick
-		case process == "containerd" && slices.ContainsFunc(functions, unpacker.MatchString):
+		case process == "containerd" && slices.ContainsFunc(functions, unpackerFunction.MatchString):
 			p.parts[unpacking] += tick
 		case isUpstream:
 			p.upstream += tick

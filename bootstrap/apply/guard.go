@@ -32,15 +32,22 @@ func (a *Apply) guardFile() error {
 	return refuseInvalid(a.fleet, was, version)
 }
 
-// guardSettings refuses values with which the bundle's kubelet or kube-proxy would not start.
+// guardSettings refuses values with which a kubelet or kube-proxy of the bundles would not start.
 func (a *Apply) guardSettings(ctx context.Context) error {
 	f := a.fleet
-	objections, err := upstream.Check(ctx, f.Cluster, f.Bundles)
-	if errors.Is(err, upstream.ErrUnavailable) {
-		fleet.Warn(f.Sink, err.Error())
-		return nil
+	for _, c := range append([]*config.Cluster{f.Cluster}, f.Cluster.HeldBack()...) {
+		bundles, err := f.BundlesOf(c.Kubernetes)
+		if err != nil {
+			return err
+		}
+		objections, err := upstream.Check(ctx, c, bundles)
+		if errors.Is(err, upstream.ErrUnavailable) {
+			fleet.Warn(f.Sink, err.Error())
+		} else if err := cmp.Or(err, c.Refuse(objections...)); err != nil {
+			return err
+		}
 	}
-	return cmp.Or(err, f.Cluster.Refuse(objections...))
+	return nil
 }
 
 // refuseInvalid returns one error with the given objections and all others to the cluster file, or nil if there are

@@ -23,6 +23,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/readdress"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/bootstrap/step/takeover"
+	"github.com/slipway/slipway/bootstrap/step/workload"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -117,7 +118,30 @@ func (a *Apply) compare(ctx context.Context) (_ *plan.Plan, err error) {
 	if text := a.describeEven(); text != "" {
 		p.Warnings = append(p.Warnings, text)
 	}
-	return p, nil
+	return p, a.describeSite(ctx, p)
+}
+
+// describeSite adds to p the workers that are held back. For slipway plan, it also adds what the loss of a zone would take.
+func (a *Apply) describeSite(ctx context.Context, p *plan.Plan) (err error) {
+	f := a.fleet
+	for _, c := range f.Cluster.HeldBack() {
+		held := plan.Held{Kubernetes: c.Kubernetes}
+		for _, n := range c.Nodes {
+			held.Nodes = append(held.Nodes, n.Name)
+		}
+		p.Held = append(p.Held, held)
+	}
+	if !a.options.DryRun {
+		return nil
+	}
+	var client *kube.Client
+	if a.nodes.Registered != nil {
+		if client, err = f.AnyAPI(ctx); err != nil {
+			return err
+		}
+	}
+	p.Zones, err = workload.ZoneLosses(ctx, client, f.Cluster, nil)
+	return err
 }
 
 // observe reads the facts of the machines and the members of etcd. It refuses a cluster that must not be changed.
@@ -317,7 +341,7 @@ func (a *Apply) endOutage(ctx context.Context) (err error) {
 		return err
 	}
 	if slices.ContainsFunc(a.fleet.Machines, roll.CatchesUp) {
-		unplanned = append(unplanned, "Workers that have missed a change of version are drained")
+		unplanned = append(unplanned, "Workers that get another version are drained")
 	}
 	if len(unplanned) > 0 {
 		return fmt.Errorf("the control planes run again, but the plan could not show these changes: %s. "+
@@ -424,7 +448,12 @@ func (a *Apply) risks(p *plan.Plan) []plan.Risk {
 			changing = append(changing, n.Name)
 		}
 	}
-	var emptied []string
+	var emptied, lowered []string
+	for _, m := range a.fleet.Machines {
+		if slices.Contains(a.nodes.Ahead, m.Node.Name) && install.RestartsKubelet(m.Changes) && !a.options.Rollback {
+			lowered = append(lowered, m.Node.Name)
+		}
+	}
 	for _, n := range p.Nodes {
 		if n.Unreachable && n.Role != string(config.LoadBalancer) {
 			dead = append(dead, n.Name)
@@ -446,6 +475,7 @@ func (a *Apply) risks(p *plan.Plan) []plan.Risk {
 		apiRisks(a, p),
 		plan.RestartPrograms.Lists("These control planes restart programs with another version or other flags, "+
 			"one machine at a time", changing),
+		plan.RollBack.Lists("These workers go back to an older version, at which an upgrade block holds them", lowered),
 		plan.DeleteImages.Lists("These images are no longer in the bundle, and are deleted from the nodes", images),
 		plan.DeleteImages.Lists("containerd's store is damaged on these nodes, and is moved aside. They are drained, all their "+
 			"containers restart, and images that were loaded by hand are gone", emptied),

@@ -55,6 +55,7 @@ type file struct {
 	version  string
 	nodes    string // names, separated by spaces
 	extra    string // more blocks
+	held     string // those of nodes that are held at the older version
 	operator string // name of the state directory; "" for the one that has made the cluster
 
 	manifest  string            // path of the user's manifest; "" for none
@@ -90,6 +91,9 @@ func (f file) command(t *testing.T, w *World, name string, do func(context.Conte
 			role = config.Worker
 		}
 		text += fmt.Sprintf("node %q {\n role = %q\n address = %q\n}\n", name, role, cmp.Or(f.addresses[name], Address(name).String()))
+		if older, _ := Versions(); slices.Contains(strings.Fields(f.held), name) {
+			text += fmt.Sprintf("upgrade %q {\n nodes = { %q = %[1]q }\n kubernetes = %[3]q\n}\n", name, config.HostnameLabel, older)
+		}
 	}
 	c, err := config.Read(filepath.Join(w.Dir, "cluster.hcl"), config.LoadOptions{Text: []byte(text), NoSSH: true})
 	must(t, err)
@@ -239,7 +243,7 @@ func (f file) create(t *testing.T, w *World) {
 // check fails the test unless the cluster is what the file says and has its data, and the next plan is empty.
 func (f file) check(t *testing.T, w *World) {
 	t.Helper()
-	w.CheckDeclared(f.version, strings.Fields(f.nodes)...)
+	w.CheckStaged(f.version, strings.Fields(f.held), strings.Fields(f.nodes)...)
 	if !w.Has("old") {
 		t.Error("the user's data is gone")
 	}

@@ -41,6 +41,8 @@ func undertakings() []undertaking {
 	const one, three, five = "cp-1 w-1", "cp-1 cp-2 cp-3 w-1", "cp-1 cp-2 cp-3 cp-4 cp-5 w-1"
 	upgrade := func(o *operator) { _, o.Kubernetes = Versions() }
 	declare := func(nodes string) func(*operator) { return func(o *operator) { o.Nodes = strings.Fields(nodes) } }
+	stage := func(o *operator) { _, o.Kubernetes = Versions(); o.held = "w-1" }
+	staged := func(o *operator) { stage(o); o.succeed("apply") }
 	loseQuorum := func(o *operator) {
 		o.kill("cp-2")
 		o.kill("cp-3")
@@ -50,6 +52,10 @@ func undertakings() []undertaking {
 		{name: "creation", prepare: declare(three), line: "apply"},
 		{name: "upgrade", nodes: three, prepare: upgrade, line: "apply"},
 		{name: "rollback", nodes: three, prepare: func(o *operator) { upgrade(o); o.succeed("apply") }, line: "rollback"},
+		{name: "first stage", nodes: three + " w-2", prepare: stage, line: "apply", sample: 2},
+		{name: "between stages", nodes: three + " w-2", prepare: staged, sample: 1},
+		{name: "last stage", nodes: three + " w-2", prepare: func(o *operator) { staged(o); o.held = "" }, line: "apply", sample: 2},
+		{name: "rollback of a stage", nodes: three + " w-2", prepare: staged, line: "rollback", sample: 4},
 		{name: "setting", nodes: three, prepare: func(o *operator) { o.extra = "kubelet { max_pods = 50 }" }, line: "apply"},
 		{name: "growth", nodes: one, prepare: declare(three + " w-2"), line: "apply"},
 		{name: "replacement", nodes: three, prepare: declare("cp-1 cp-2 cp-4 w-1"), line: "apply"},
@@ -449,7 +455,7 @@ func (u undertaking) survive(o *operator, c misfortune) (changes int) {
 		if err := o.Reach("apply", []string{"doctor"}, nil); err != nil {
 			o.t.Fatal("DEAD END:", err)
 		}
-		o.w.CheckDeclared(o.Kubernetes, o.Nodes...)
+		o.w.CheckStaged(o.Kubernetes, strings.Fields(o.held), o.Nodes...)
 	}
 	if strings.HasPrefix(u.line, "backup restore") {
 		mustKeep = nil

@@ -195,7 +195,7 @@ func (w *World) holdsLock(p *Process) bool {
 // checkVersions judges a step that has made m out of was.
 func (w *World) checkVersions(p *Process, s Step, was, m *machine) {
 	for name, old := range was.programs {
-		if now, runs := m.programs[name]; runs && now.version != old.version {
+		if now, runs := m.programs[name]; runs && now.version != old.version && m.isControlPlane() {
 			w.requireSnapshot("a version changes")
 		}
 	}
@@ -251,7 +251,10 @@ func (w *World) requireSnapshot(when string) {
 
 // CheckDeclared fails the test unless the cluster consists of exactly these healthy nodes at that version, and is at rest:
 // no node is cordoned or half changed, and nobody has the lock. Other machines must be clean or off.
-func (w *World) CheckDeclared(version string, nodes ...string) {
+func (w *World) CheckDeclared(version string, nodes ...string) { w.CheckStaged(version, nil, nodes...) }
+
+// CheckStaged is like [World.CheckDeclared], but the workers in held must have the older of [Versions].
+func (w *World) CheckStaged(version string, held []string, nodes ...string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.settle()
@@ -267,6 +270,10 @@ func (w *World) CheckDeclared(version string, nodes ...string) {
 	for _, m := range w.machines {
 		n, e := c.store.objects[nodeKey(m)], c.find(m.isPeer)
 		facts := map[string]bool{"has a Node": n != nil, "is a member of etcd": e != nil, "is not clean": !m.off && len(m.resources) > 0}
+		version := version
+		if slices.Contains(held, m.name) {
+			version, _ = Versions()
+		}
 		if slices.Contains(nodes, m.name) {
 			facts = map[string]bool{
 				"has no Node":          n == nil,

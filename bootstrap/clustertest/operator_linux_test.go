@@ -45,13 +45,14 @@ type operator struct {
 	t         *testing.T
 	w         *World
 	extra     string            // more blocks of the cluster file
+	held      string            // as in [file]
 	addresses map[string]string // of the nodes that have moved
 	lastAt    string            // the machine of the last command
 	changes   int               // commands that have changed something
 }
 
 func (o *operator) file() file {
-	return file{version: o.Kubernetes, nodes: strings.Join(o.Nodes, " "), extra: o.extra, addresses: o.addresses}
+	return file{version: o.Kubernetes, nodes: strings.Join(o.Nodes, " "), extra: o.extra, held: o.held, addresses: o.addresses}
 }
 
 // Run implements [remedytest.Cluster]. An invalid file ends the test.

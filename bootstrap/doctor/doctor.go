@@ -21,6 +21,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/status"
+	"github.com/slipway/slipway/bootstrap/step/workload"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
@@ -28,6 +29,7 @@ import (
 	report "github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
 )
@@ -51,6 +53,7 @@ func ExamineCluster(ctx context.Context, f *fleet.Fleet, explained diagnose.Obje
 	x := new(Examination)
 	x.skip("DNS, Services, paths between pods and backups", status.FindKeys(ctx, f))
 	x.collect(ctx, f)
+	x.readZones(ctx, f.Cluster, explained)
 	return x.followUp(ctx, explained)
 }
 
@@ -112,7 +115,20 @@ func ExamineAPI(ctx context.Context, file string, explained diagnose.Object) (*E
 	x := &Examination{Evidence: diagnose.Evidence{Name: "the cluster"}}
 	x.skip("machines, DNS and paths between pods", errors.New("a kubeconfig gives no access to machines"))
 	x.readAPI(ctx, func(ctx context.Context) (*kube.Client, error) { return client, client.CheckReady(ctx) }, nil)
+	x.readZones(ctx, nil, explained)
 	return x.followUp(ctx, explained)
+}
+
+// readZones finds what the loss of each zone would take, unless only one object is explained. c may be nil.
+func (x *Examination) readZones(ctx context.Context, c *config.Cluster, explained diagnose.Object) {
+	if explained != (diagnose.Object{}) || x.api == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var err error
+	x.Zones, err = workload.ZoneLosses(ctx, x.api, c, x.Nodes.Items)
+	x.skip("the loss of a zone", err)
 }
 
 // skip records that what could not be examined. It does nothing if why is nil.

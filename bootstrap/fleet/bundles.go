@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -8,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -18,14 +20,65 @@ import (
 // OpenBundle sets f.Bundles and f.Bundle. It refuses a bundle that is not trusted or is for another Kubernetes version.
 // Commands that install nothing need not call it.
 func (f *Fleet) OpenBundle() (err error) {
-	c := f.Cluster
-	f.Bundles, err = bundle.OpenSet(bundle.Search{
-		Kubernetes: c.Kubernetes, Path: c.Bundle, SpecDir: filepath.Dir(c.File), Executable: f.Binaries.Path, Trusted: f.TrustedBundles,
-	}, f.Sink)
-	if err == nil {
+	if f.Bundles, err = f.openSet(f.Cluster.Kubernetes, f.Cluster.Bundle); err == nil {
 		f.Bundle = f.Bundles.First()
 	}
 	return err
+}
+
+func (f *Fleet) openSet(version, path string) (*bundle.Set, error) {
+	return bundle.OpenSet(bundle.Search{
+		Kubernetes: version, Path: path, SpecDir: filepath.Dir(f.Cluster.File), Executable: f.Binaries.Path, Trusted: f.TrustedBundles,
+	}, f.Sink)
+}
+
+// HeldAt is [config.Cluster.HeldAt]. A command that runs on a node holds nothing back, because it changes only that node.
+func (f *Fleet) HeldAt(n config.Node) string {
+	if f.LocalNode != "" {
+		return ""
+	}
+	return f.Cluster.HeldAt(n)
+}
+
+// VersionOf returns the version of Kubernetes that the kubelet of n must have.
+func (f *Fleet) VersionOf(n config.Node) string { return cmp.Or(f.HeldAt(n), f.Cluster.Kubernetes) }
+
+// BundlesOf returns the bundles of the cluster's version, or of one at which workers are held. It opens the latter as
+// [Fleet.OpenBundle] does, which must have been called. It is safe for concurrent use.
+func (f *Fleet) BundlesOf(version string) (*bundle.Set, error) {
+	c := f.Cluster
+	if version == c.Kubernetes {
+		return f.Bundles, nil
+	}
+	f.held.mu.Lock()
+	defer f.held.mu.Unlock()
+	if set := f.held.sets[version]; set != nil {
+		return set, nil
+	}
+	set, err := f.openSet(version, bundleOf(c.Bundle, c.Kubernetes, version))
+	if err != nil {
+		return nil, fmt.Errorf("an upgrade block holds workers at Kubernetes %s: %w", version, err)
+	}
+	if f.held.sets == nil {
+		f.held.sets = map[string]*bundle.Set{}
+	}
+	f.held.sets[version] = set
+	return set, nil
+}
+
+// heldBundles are the open bundles of the versions at which workers are held.
+type heldBundles struct {
+	mu   sync.Mutex
+	sets map[string]*bundle.Set // by version
+}
+
+// Bundle returns the bundle that has the kubelet and the container runtime of m. It needs m's facts.
+func (m *Machine) Bundle() (*bundle.Bundle, error) {
+	set, err := m.fleet.BundlesOf(m.fleet.VersionOf(m.Node))
+	if err != nil {
+		return nil, err
+	}
+	return set.For(m.Facts.Arch)
 }
 
 // NamesByArch returns the names of the machines whose facts are known, by their architecture.
@@ -79,13 +132,17 @@ func addedImageWarnings(machines []*Machine, bundles []*bundle.Bundle) (warnings
 	return warnings
 }
 
-// SendBlobs transfers the blobs that m.Changes need from the bundle of m's architecture. It reports progress to sink.
+// SendBlobs transfers the blobs that m.Changes need from the bundles of m's architecture. It reports progress to sink.
 func (m *Machine) SendBlobs(ctx context.Context, sink event.Sink) error {
-	b, err := m.fleet.Bundles.For(m.Facts.Arch)
+	clusters, err := m.fleet.Bundles.For(m.Facts.Arch)
 	if err != nil {
 		return err
 	}
-	return m.Agent.SendBlobs(ctx, b, m.Changes, sink)
+	own, err := m.Bundle()
+	if err != nil {
+		return err
+	}
+	return m.Agent.SendBlobs(ctx, m.Changes, sink, clusters, own)
 }
 
 // SwitchVersion makes the fleet install the Kubernetes version wanted in place of current, whatever the cluster file

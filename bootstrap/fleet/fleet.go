@@ -65,8 +65,9 @@ type Fleet struct {
 	Binaries agent.Binaries // the program that is sent to machines
 	Bundles  *bundle.Set    // nil until OpenBundle
 	Bundle   *bundle.Bundle // one of Bundles, for what they all share, such as versions and names of images
-	Dir      *statedir.Dir  // nil if the command has no state directory
-	Certs    *pki.Set       // nil until the keys are loaded
+	held     heldBundles
+	Dir      *statedir.Dir // nil if the command has no state directory
+	Certs    *pki.Set      // nil until the keys are loaded
 	// Restoring is set while a restore replaces the data of etcd, and all API servers.
 	Restoring bool
 
@@ -169,6 +170,9 @@ func (f *Fleet) Disconnect() {
 	f.ssh.Close()
 	if f.Bundles != nil {
 		f.Bundles.Close()
+	}
+	for _, set := range f.held.sets {
+		set.Close()
 	}
 }
 

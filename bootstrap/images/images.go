@@ -205,7 +205,7 @@ func importImages(ctx context.Context, m *fleet.Machine, from *bundle.Bundle, si
 	if len(images) == 0 {
 		return nil
 	}
-	if err := m.Agent.SendBlobs(ctx, from, needed, sink); err != nil {
+	if err := m.Agent.SendBlobs(ctx, needed, sink, from); err != nil {
 		return err
 	}
 	return m.Agent.LoadImages(ctx, images, sink)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -182,39 +183,54 @@ func awaitLost(ctx context.Context, f *fleet.Fleet, name string, sink event.Sink
 		}})
 }
 
-// LostNode is the result of [DeclareLost]: the node and the pods that were deleted from it.
+// LostNode is a result of [DeclareLost]: a node and the pods that were deleted from it.
 type LostNode struct {
 	Node    string   `json:"node"`
 	Deleted []string `json:"deleted"` // pods, as "namespace/name"
 }
 
-// DeclareLost returns the operation that marks a dead node as out of service and deletes its pods, so that they start
-// elsewhere. It refuses if the node shows any sign of life.
-func DeclareLost(name string) operation.Operation[*operation.Result[LostNode]] {
-	return operation.Returning(operation.NodeLost, func(ctx context.Context, f *fleet.Fleet, p *operation.Result[LostNode]) error {
+// DeclareLost returns the operation that marks dead nodes as out of service and deletes their pods, so that they start
+// elsewhere. If any of them shows a sign of life, it refuses all: their switch may have failed, and not their power.
+// Its value has the nodes for which it has succeeded.
+func DeclareLost(names ...string) operation.Operation[*operation.Result[[]LostNode]] {
+	return operation.Returning(operation.NodeLost, func(ctx context.Context, f *fleet.Fleet, p *operation.Result[[]LostNode]) error {
 		client, err := fleet.ReachAPI(ctx, f)
 		if err != nil {
 			return err
 		}
-		n := config.Node{Name: name}
-		if i := slices.IndexFunc(f.Cluster.Nodes, func(n config.Node) bool { return n.Name == name }); i >= 0 {
-			n = f.Cluster.Nodes[i]
-		}
-		m := f.NewMachine(n)
-		if err := fleet.ProveDead(ctx, client, m); apierrors.IsNotFound(err) {
-			return fmt.Errorf("%w; `slipway status` lists the nodes", err)
-		} else if err != nil {
-			return fleet.NodeError(name, err)
-		}
-		p.Subject, p.Value.Node = name, name
-		p.Risks = plan.PresumeDead.Says("The machine of "+name+" must be off. "+
-			"If it still runs, its pods will run twice and may damage their data", name)
-		p.Steps = step.New("lost", "it is out of service, and its pods are deleted", func(ctx context.Context) (err error) {
-			if p.Value.Deleted, err = fleet.DeclareDead(ctx, client, m); err != nil {
-				return fleet.NodeError(name, err)
+		var machines []*fleet.Machine
+		for _, name := range names {
+			n := config.Node{Name: name}
+			if i := slices.IndexFunc(f.Cluster.Nodes, func(n config.Node) bool { return n.Name == name }); i >= 0 {
+				n = f.Cluster.Nodes[i]
 			}
-			return nil
-		}, name)
+			machines = append(machines, f.NewMachine(n))
+		}
+		err = fleet.ForEach(machines, func(m *fleet.Machine) error {
+			err := fleet.ProveDead(ctx, client, m)
+			if apierrors.IsNotFound(err) {
+				return exit.Wrap(err).WithRemedy("`slipway status` lists the nodes")
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		p.Subject = strings.Join(names, " ")
+		p.Risks = plan.PresumeDead.Lists("A failed switch looks like a loss of power. If a machine still runs, its pods "+
+			"will run twice and may damage their data. These must be off", names)
+		p.Steps = step.New("lost", "out of service, and the pods are deleted", func(ctx context.Context) error {
+			done := make([]LostNode, len(machines))
+			err := fleet.ForEach(machines, func(m *fleet.Machine) error {
+				deleted, err := fleet.DeclareDead(ctx, client, m)
+				if err == nil {
+					done[slices.Index(machines, m)] = LostNode{Node: m.Node.Name, Deleted: deleted}
+				}
+				return err
+			})
+			p.Value = slices.DeleteFunc(done, func(n LostNode) bool { return n.Node == "" })
+			return err
+		}, names...)
 		return nil
 	})
 }

@@ -100,14 +100,20 @@ func (f *clusterFlags) chooseNodes(cmd *cobra.Command, c *config.Cluster, names 
 	return names, nil
 }
 
+// requireNodes is like [clusterFlags.chooseNodes], but fails if the operator has chosen none.
+func (f *clusterFlags) requireNodes(r runner, names []string) ([]string, error) {
+	names, err := f.chooseNodes(r.cmd, r.cluster, names)
+	if err == nil && len(names) == 0 {
+		return nil, exit.Errorf(exit.Input, "NODE is missing: %s takes names of nodes, or -l with their labels", r.cmd.CommandPath())
+	}
+	return names, err
+}
+
 // forEachNode calls do for the chosen nodes, of which there must be some, and stops at the first error. A dry run shows all.
 func (f *clusterFlags) forEachNode(r runner, names []string, do func(name string) error) error {
-	names, err := f.chooseNodes(r.cmd, r.cluster, names)
+	names, err := f.requireNodes(r, names)
 	if err != nil {
 		return err
-	}
-	if len(names) == 0 {
-		return exit.Errorf(exit.Input, "NODE is missing: %s takes names of nodes, or -l with their labels", r.cmd.CommandPath())
 	}
 	var shown previews
 	for _, name := range names {

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -11,6 +13,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/maintain"
 	"github.com/slipway/slipway/bootstrap/power"
 	"github.com/slipway/slipway/distro/kube/lost"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/ui/look"
 )
@@ -44,8 +47,11 @@ Lost tells it that the machine is off. The node is taken out of service, and its
 without grace. When the machine has started again, the node comes back by itself.
 
 Make sure that the machine is off. If it only lost its network, its pods run twice and may damage
-their data. With a bmc block, the cluster finds this out by itself.`,
-		Example: "  slipway node lost w-1 -f cluster.hcl",
+their data. With a bmc block, the cluster finds this out by itself.
+
+With -l, it gives up a whole rack. You confirm each name. If one machine shows a sign of life, nothing
+is changed.`,
+		Example: "  slipway node lost w-1 -f cluster.hcl\n  slipway node lost -l topology.kubernetes.io/zone=b",
 		Args:    asUsed, ValidArgsFunction: declaredNames(&flags),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r, err := flags.runnerOfEither(cmd)
@@ -53,25 +59,38 @@ their data. With a bmc block, the cluster finds this out by itself.`,
 				return err
 			}
 			r.query, r.options.ReadOnly = true, true
-			return flags.forEachNode(r, args, func(name string) error {
-				p, err := operate(r, power.DeclareLost(name), nil)
-				if err != nil {
-					return err
-				}
-				if r.cluster.Cloud != config.OwnCloud {
-					r.out.Note("When the machine has started again: `kubectl taint node %s %s- %s-`", name, corev1.TaintNodeOutOfService, lost.Taint)
-				}
-				return r.out.Value(p.Value, func(w io.Writer) error {
-					_, err := fmt.Fprintf(w, "%s is out of service. Deleted %s. %s names those that cannot move.\n",
-						name, look.Plural(len(p.Value.Deleted), "pod"), r.out.Call.Text("`slipway status`"))
-					return err
-				})
-			})
+			names, err := flags.requireNodes(r, args)
+			if err != nil {
+				return err
+			}
+			if r.yes && len(args) == 0 {
+				return exit.New(exit.Input, "nothing was changed: --yes does not confirm the nodes that -l has chosen",
+					"make sure that each machine is off, and name them: `slipway node lost "+strings.Join(names, " ")+" --yes`")
+			}
+			p, err := operate(r, power.DeclareLost(names...), nil)
+			if p == nil {
+				return err
+			}
+			for _, n := range p.Value {
+				err = errors.Join(err, showLost(r, n))
+			}
+			return err
 		},
 	}
 	flags.addChange(cmd)
 	flags.addSelector(cmd)
 	return cmd
+}
+
+func showLost(r runner, n power.LostNode) error {
+	if r.cluster.Cloud != config.OwnCloud {
+		r.out.Note("When the machine has started again: `kubectl taint node %s %s- %s-`", n.Node, corev1.TaintNodeOutOfService, lost.Taint)
+	}
+	return r.out.Value(n, func(w io.Writer) error {
+		_, err := fmt.Fprintf(w, "%s is out of service. Deleted %s. %s names those that cannot move.\n",
+			n.Node, look.Plural(len(n.Deleted), "pod"), r.out.Call.Text("`slipway status`"))
+		return err
+	})
 }
 
 func newNodeOut() *cobra.Command {

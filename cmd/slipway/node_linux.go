@@ -235,8 +235,12 @@ func newNodeStore() *cobra.Command {
 }
 
 func newNodeMissing() *cobra.Command {
-	return nodeVerb("missing", "Print which blobs of a list are not kept", "a list of digests", func(cmd *cobra.Command, digests []string) error {
-		missing, err := machine.Machine{}.Blobs().Missing(digests)
+	return nodeVerb("missing", "Print which blobs of a list are not kept, or are damaged", "a list of digests", func(cmd *cobra.Command, digests []string) error {
+		blobs := machine.Machine{}.Blobs()
+		if err := blobs.DropCorrupt(digests); err != nil { // an earlier run has left them
+			return err
+		}
+		missing, err := blobs.Missing(digests)
 		if err != nil {
 			return err
 		}

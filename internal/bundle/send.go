@@ -43,12 +43,13 @@ func (i Image) Resource() node.Resource {
 	return node.Resource{Image: &node.Image{Ref: i.Ref, Manifest: i.Manifest, Blobs: i.Blobs}}
 }
 
-// WriteTar writes the blobs with the given digests to w, as the tar stream that blob.Store.Receive reads. If progress
-// is not nil, it is called with the number of bytes written since the last call.
-func (b *Bundle) WriteTar(w io.Writer, digests []string, progress func(n int64)) error {
+// WriteTar writes the blobs with the given digests to w, as the tar stream that blob.Store.Receive reads. It takes each from
+// the first of bundles that has it. If progress is not nil, it is called with the number of bytes written since the last call.
+func WriteTar(w io.Writer, digests []string, progress func(n int64), bundles ...*Bundle) error {
 	out := tar.NewWriter(w)
 	for _, d := range digests {
-		if err := b.writeBlob(out, d, progress); err != nil {
+		i := slices.IndexFunc(bundles, func(b *Bundle) bool { _, has := b.index[d]; return has })
+		if err := bundles[max(i, 0)].writeBlob(out, d, progress); err != nil {
 			return fmt.Errorf("send blob %s: %w", d, err)
 		}
 	}

@@ -43,7 +43,7 @@ func TestWhatIsSentIsReceived(t *testing.T) {
 	store := blob.Store{Dir: t.TempDir()}
 	var sent bytes.Buffer
 	var progress int64
-	if err := b.WriteTar(&sent, digests, func(n int64) { progress += n }); err != nil {
+	if err := WriteTar(&sent, digests, func(n int64) { progress += n }, b); err != nil {
 		t.Fatal(err)
 	}
 	if progress != size {
@@ -76,7 +76,7 @@ func TestWhatIsSentIsReceived(t *testing.T) {
 func TestSendingAnUnknownBlobIsAnError(t *testing.T) {
 	path, _ := newTiny(t).build(sharedCache)
 	unknown := "sha256:" + strings.Repeat("0", 64)
-	if err := open(t, path).WriteTar(io.Discard, []string{unknown}, nil); err == nil || !strings.Contains(err.Error(), unknown) {
+	if err := WriteTar(io.Discard, []string{unknown}, nil, open(t, path)); err == nil || !strings.Contains(err.Error(), unknown) {
 		t.Error(err)
 	}
 }

@@ -44,7 +44,7 @@ func TestAChangedByteInABlobIsNamed(t *testing.T) {
 				t.Errorf("%s changed: %v", o.name, err)
 			}
 			var sent bytes.Buffer
-			if err := b.WriteTar(&sent, []string{o.blob.Digest}, nil); err != nil {
+			if err := WriteTar(&sent, []string{o.blob.Digest}, nil, b); err != nil {
 				t.Fatal(err)
 			}
 			err = blob.Store{Dir: t.TempDir()}.Receive(&sent)

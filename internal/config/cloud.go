@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/validate/content"
 
 	"github.com/slipway/slipway/internal/config/hclfile"
@@ -56,7 +57,7 @@ func readCloudLabels(s hclfile.Section, n *Node) {
 		_, twice := n.Labels[l.Key]
 		switch {
 		case !ok:
-		case n.Role == LoadBalancer:
+		case n.Role == LoadBalancer && l.Key != corev1.LabelTopologyZone: // its zone says what fails with it
 			s.Errorf(s.At(l.Attribute), "Labels on a load balancer", "A load-balancer node does not join the cluster, so it has no %s. Remove it.", l.Attribute)
 		case value == "" || len(content.IsLabelValue(value)) > 0:
 			s.Errorf(s.At(l.Attribute), "Bad label", "%q cannot be the value of a label. Expected at most 63 letters, digits, -, _ and ., such as rack-1.", value)

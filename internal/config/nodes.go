@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/zclconf/go-cty/cty"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -208,7 +209,11 @@ func (w writer) node(n Node) {
 	b.text("role", string(n.Role))
 	b.perFamily("address", CommaList(n.Addresses()))
 	b.text("ssh_address", n.SSHAddress)
-	b.pairs("labels", n.Labels)
+	if n.Role == LoadBalancer {
+		b.text("zone", n.Labels[corev1.LabelTopologyZone])
+	} else {
+		b.pairs("labels", n.Labels)
+	}
 	b.text("volumes", n.Volumes)
 	b.text("data_directory", n.DataDirectory)
 	if n.Taints != nil {

@@ -154,12 +154,7 @@ func Schema() *hclfile.BlockType {
 			optional("config", cty.String),
 			optional("nodes", cty.Map(cty.String)),
 		}},
-		{Name: "upgrade", Once: true, Attrs: []hclfile.Attribute{
-			optional("max_unavailable", cty.String),
-			optional("drain_timeout", cty.String),
-			optional("gate_timeout", cty.String),
-			optional("delete_bare_pods", cty.Bool),
-		}, Blocks: []*hclfile.BlockType{checkType()}},
+		upgradeType(),
 		{Name: "drill", Once: true, Attrs: []hclfile.Attribute{
 			optional("allow", cty.List(cty.String)),
 		}},

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 	"time"
@@ -13,11 +14,12 @@ import (
 
 // Upgrade is the upgrade block: the limits and timeouts for changing the nodes of a running cluster.
 type Upgrade struct {
-	MaxUnavailable string        // workers that may be down at once: a number, or a share such as "25%"
-	DrainTimeout   time.Duration // for draining one worker
-	GateTimeout    time.Duration // for a changed node to become healthy, before it is rolled back
-	DeleteBarePods bool          // a drain may delete pods that have no controller
-	Checks         []Check       // the user's checks between batches; none in a stored declaration
+	MaxUnavailable string         // workers that may be down at once: a number, or a share such as "25%"
+	DrainTimeout   time.Duration  // for draining one worker
+	GateTimeout    time.Duration  // for a changed node to become healthy, before it is rolled back
+	DeleteBarePods bool           // a drain may delete pods that have no controller
+	Checks         []Check        // the user's checks between batches; none in a stored declaration
+	Groups         []UpgradeGroup // the blocks with a label, in the file's order
 }
 
 // defaultUpgrade returns the defaults of the upgrade block.
@@ -25,17 +27,13 @@ func defaultUpgrade() Upgrade {
 	return Upgrade{MaxUnavailable: "10%", DrainTimeout: 5 * time.Minute, GateTimeout: 3 * time.Minute}
 }
 
-// BatchSize returns how many workers may be unavailable at once, given the total number of workers. A percentage is rounded
-// down, and the result is at least 1.
-func (u Upgrade) BatchSize(workers int) int {
-	if percent, ok := strings.CutSuffix(u.MaxUnavailable, "%"); ok {
-		if n, err := strconv.Atoi(percent); err == nil {
-			return max(1, workers*n/100)
-		}
-	}
-	n, err := strconv.Atoi(u.MaxUnavailable)
-	if err != nil {
-		return 1
+// shareOf returns how many of that many workers a value of max_unavailable stands for. A percentage is rounded down, and
+// the result is at least 1.
+func shareOf(share string, workers int) int {
+	number, isPercent := strings.CutSuffix(share, "%")
+	n, _ := strconv.Atoi(number) // readShare has checked it
+	if isPercent {
+		n = workers * n / 100
 	}
 	return max(1, n)
 }
@@ -44,12 +42,7 @@ const maxUpgradeTimeout = 24 * time.Hour
 
 func readUpgrade(s hclfile.Section) Upgrade {
 	u := defaultUpgrade()
-	if text, ok := s.Text("max_unavailable"); ok {
-		if !validShare(text) {
-			s.Errorf(s.At("max_unavailable"), "Bad max_unavailable", "%q is neither a number of workers, 1 or more, nor a share of them from 1%% to 100%%, such as \"25%%\".", text)
-		}
-		u.MaxUnavailable = text
-	}
+	u.MaxUnavailable = cmp.Or(readShare(s), u.MaxUnavailable)
 	if t, ok := s.Duration("drain_timeout", time.Second, maxUpgradeTimeout); ok {
 		u.DrainTimeout = t
 	}
@@ -59,6 +52,15 @@ func readUpgrade(s hclfile.Section) Upgrade {
 	}
 	u.Checks = readChecks(s)
 	return u
+}
+
+// readShare returns the value of max_unavailable, or "" if it is not set.
+func readShare(s hclfile.Section) string {
+	text, ok := s.Text("max_unavailable")
+	if ok && !validShare(text) {
+		s.Errorf(s.At("max_unavailable"), "Bad max_unavailable", "%q is neither a number of workers, 1 or more, nor a share of them from 1%% to 100%%, such as \"25%%\".", text)
+	}
+	return text
 }
 
 func validShare(text string) bool {
@@ -74,6 +76,12 @@ func (w writer) upgrade(u Upgrade) {
 		b.duration("gate_timeout", u.GateTimeout)
 		b.boolean("delete_bare_pods", u.DeleteBarePods)
 	})
+	for _, g := range u.Groups {
+		w.group("upgrade", g.NodeGroup, func(b writer) {
+			b.text("kubernetes", g.Kubernetes)
+			b.text("max_unavailable", g.MaxUnavailable)
+		})
+	}
 }
 
 // Check is a check block: a command of the user's that must succeed before and after each batch of a rollout. It runs

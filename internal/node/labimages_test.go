@@ -94,7 +94,7 @@ func (m *machine) send(b *bundle.Bundle, changes []node.Change) {
 		}
 	}
 	var tar bytes.Buffer
-	if err := b.WriteTar(&tar, digests, nil); err != nil {
+	if err := bundle.WriteTar(&tar, digests, nil, b); err != nil {
 		m.t.Fatal(err)
 	}
 	m.must(bytes.NewReader(tar.Bytes()), "env", owner, pushed, "node", "store")

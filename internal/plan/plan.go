@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -40,6 +41,15 @@ type Plan struct {
 	Members    []Member  `json:"members,omitempty"`   // changes of etcd's members, in order
 	Skipped    []string  `json:"skipped,omitempty"`   // machines that do not answer
 	Warnings   []string  `json:"warnings,omitempty"`
+
+	Held  []Held           `json:"held,omitempty"`  // workers that stay at older versions
+	Zones []check.ZoneLoss `json:"zones,omitempty"` // only slipway plan looks for these
+}
+
+// Held lists the workers that upgrade blocks hold at one version.
+type Held struct {
+	Kubernetes string   `json:"kubernetes"`
+	Nodes      []string `json:"nodes"`
 }
 
 // Program is a change of the image or the flags of a running program. It summarizes changes in [Plan.Nodes] and

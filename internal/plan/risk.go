@@ -57,7 +57,7 @@ const (
 	RestoreData       RiskName = "restore-data"        // etcd's data is replaced by that of an archive
 	RevokeAdmin       RiskName = "revoke-admin"        // the administrator's kubeconfigs stop working
 	RevokedAccess     RiskName = "revoked-access"      // certificates that were revoked work again
-	RollBack          RiskName = "roll-back"           // the cluster returns to its former version
+	RollBack          RiskName = "roll-back"           // the cluster, or some workers, return to a former version
 	StopCluster       RiskName = "stop-cluster"        // all workloads end, and the machines shut down
 	StrandClaims      RiskName = "strand-claims"       // claims lose the only node that has their volumes
 	TrustHostKeys     RiskName = "trust-host-keys"     // SSH host keys are accepted from now on

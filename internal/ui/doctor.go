@@ -25,7 +25,7 @@ func (o *Output) Diagnosis(d *status.Diagnosis) error {
 	return o.Value(d, func(w io.Writer) error {
 		s := statusText{o.out}
 		fmt.Fprintf(w, "%s  %s  %s\n", s.Bold.Render(look.Clean(d.Subject)), health(s.Look, d.Health, string(d.Health)), s.Dim.Render(look.Plural(len(d.Findings), "finding")))
-		_, err := io.WriteString(w, s.steps(d.Path)+s.findings(d))
+		_, err := io.WriteString(w, s.steps(d.Path)+s.findings(d)+zoneLosses(s.Look, d.Zones))
 		return err
 	})
 }

@@ -34,6 +34,7 @@ func planText(s look.Stream, p *plan.Plan, full bool) string {
 	if p.Empty() {
 		w.printf("%s No changes: %s is as declared, %s, Kubernetes %s.\n",
 			s.Good.Render(s.OK), s.Bold.Render(p.Cluster), look.Plural(len(p.Nodes), "node"), p.Kubernetes)
+		w.site(p)
 		return w.String()
 	}
 	w.printf("%s %s %s Kubernetes %s\n", s.Bold.Render("Plan for"), s.Bold.Render(p.Cluster), s.Dot, p.Kubernetes)
@@ -45,11 +46,20 @@ func planText(s look.Stream, p *plan.Plan, full bool) string {
 	w.objects("Your manifests", p.Manifests)
 	w.programs(p.Programs)
 	w.steps(p)
+	w.site(p)
 	w.printf("\n%s\n", summary(p))
 	if w.hidden {
 		w.printf("%s\n", s.Dim.Render("Add --full to see every change and whole diffs."))
 	}
 	return w.String()
+}
+
+// site writes which workers are held back, and what the loss of a zone would take.
+func (w *planWriter) site(p *plan.Plan) {
+	for _, h := range p.Held {
+		w.printf("\n%s %s\n", w.Bold.Render("Held at Kubernetes "+look.Clean(h.Kubernetes)+":"), look.Clean(strings.Join(h.Nodes, ", ")))
+	}
+	w.WriteString(zoneLosses(w.Look, p.Zones))
 }
 
 // DryRun prints the table of steps to stdout. JSON also has the risks and the warnings.

@@ -38,7 +38,7 @@ end
 
 core.register_task(function()
   local ready, alive = core.backends.apiservers, core.backends.alive
-  local slow = core.backends.slow_checks or core.backends.checks
+  local slow = core.backends.slow_checks
   local unready_ms, dead_ms = {}, {}
   while true do
     core.msleep(round_ms)
@@ -47,6 +47,12 @@ core.register_task(function()
       local unready, twin = is_down(server), alive.servers[name]
       local checked = core.backends.checks.servers[name]
       admit(name, checked, twin)
+{{- if .Reuse }}
+      -- A check on an open connection is slow to notice a dead server.
+      if is_down(twin) then
+        checked:check_force_down()
+      end
+{{- end }}
       -- After one good check the status is "DOWN 1/2". Such a server is busy, but it still serves its sessions.
       local failing = checked:get_stats().status == "DOWN"
       unready_ms[name] = failing and any_ready and (unready_ms[name] or 0) + round_ms or 0

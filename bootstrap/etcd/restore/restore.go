@@ -119,13 +119,13 @@ func (r *Restore) start(ctx context.Context) error {
 		return err
 	}
 	changed := fleet.WithChanges(r.fleet.Machines)
+	if !r.takingOver {
+		return install.Install(ctx, r.fleet, r.desired, changed)
+	}
 	if err := install.SendBlobs(ctx, r.fleet, changed); err != nil {
 		return err
 	}
-	if r.takingOver {
-		return install.StartControlPlanes(ctx, r.fleet, changed)
-	}
-	return install.Install(ctx, r.fleet, r.desired, changed)
+	return install.StartControlPlanes(ctx, r.fleet, changed)
 }
 
 // finish ends the restore in the state, and adds it to the record.

@@ -53,6 +53,9 @@ func Read(ctx context.Context, f *fleet.Fleet, entries map[string]components.Etc
 	}
 	in := Input(f, entries)
 	in.Platforms = platforms
+	if in.Held, err = readHeld(f); err != nil {
+		return nil, err
+	}
 	if in.ObjectStore, err = ReadObjectStore(f.Cluster); err != nil {
 		return nil, err
 	}
@@ -129,6 +132,22 @@ func readPlatforms(f *fleet.Fleet) (map[string]components.Platform, error) {
 		platforms[p.Payload.Arch] = p
 	}
 	return platforms, nil
+}
+
+// readHeld returns [components.Input.Held] for the machines whose facts f has.
+func readHeld(f *fleet.Fleet) (map[string]components.Payload, error) {
+	held := map[string]components.Payload{}
+	for _, m := range f.Machines {
+		if m.Facts.Arch == "" || f.VersionOf(m.Node) == f.Cluster.Kubernetes {
+			continue
+		}
+		b, err := m.Bundle()
+		if err != nil {
+			return nil, fleet.NodeError(m.Node.Name, err)
+		}
+		held[m.Node.Name] = Payload(b.Manifest())
+	}
+	return held, nil
 }
 
 // Nodes returns the labels, taints and provider IDs that the Nodes of f's machines must have.

@@ -130,7 +130,7 @@ func (g *HealthGate) Conditions() []wait.Condition {
 	name := g.machine.Node.Name
 	ready := wait.Condition{Name: "the node is Ready at its version", Node: name,
 		Test: g.fleet.WithAPI(func(ctx context.Context, c *kube.Client) error {
-			return c.CheckNodeVersion(ctx, name, g.fleet.Cluster.Kubernetes)
+			return c.CheckNodeVersion(ctx, name, g.fleet.VersionOf(g.machine.Node))
 		})}
 	return append([]wait.Condition{ready}, g.functionConditions()...)
 }
@@ -268,7 +268,11 @@ func (g *HealthGate) waitNewPodStarts(ctx context.Context, sink event.Sink) erro
 	if f.KubeletAPI != nil || !slices.ContainsFunc(m.Changes, components.ChangesOverlay) {
 		return nil
 	}
-	pod := &kube.TrialPod{Node: m.Node.Name, Image: desired.Payload(f.Bundle.Manifest()).Images["pause"].Ref}
+	b, err := m.Bundle()
+	if err != nil {
+		return err
+	}
+	pod := &kube.TrialPod{Node: m.Node.Name, Image: desired.Payload(b.Manifest()).Images["pause"].Ref}
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), baselineTimeout)
 		defer cancel()

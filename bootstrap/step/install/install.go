@@ -3,6 +3,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/netip"
@@ -32,8 +33,7 @@ var errMachineFailed = errors.New("no longer waited for, since a machine failed"
 func Steps(f *fleet.Fleet, in *components.Input, machines []*fleet.Machine) []plan.Step {
 	return slices.Concat(
 		FirewallStep(f, machines),
-		SendStep(f, machines), // to all first: a machine can pass files on only until it has used them
-		step.New("install", "control planes and load balancers start at once; then the cluster's objects, then workers",
+		step.New("install", "programs and images are copied; control planes and load balancers start; then the cluster's objects, then workers",
 			func(ctx context.Context) error { return Install(ctx, f, in, machines) }, fleet.Names(machines)...),
 	)
 }
@@ -60,9 +60,9 @@ func closed() <-chan struct{} {
 	return c
 }
 
-// Install installs a cluster on machines where nothing serves yet. Call [SendBlobs] first. Control planes and load balancers
-// start first, while the workers are prepared. The workers' kubelets start when the API has the cluster's objects: an
-// earlier kubelet could not join, and would back off.
+// Install installs a cluster on machines where nothing serves yet. Each machine goes on as soon as it has its own programs
+// and images. Control planes and load balancers start first, and then the workers are prepared. The workers' kubelets
+// start when the API has the cluster's objects: an earlier kubelet could not join, and would back off.
 func Install(ctx context.Context, f *fleet.Fleet, in *components.Input, machines []*fleet.Machine) error {
 	var first, workers []*fleet.Machine
 	for _, m := range machines {
@@ -72,43 +72,41 @@ func Install(ctx context.Context, f *fleet.Fleet, in *components.Input, machines
 			first = append(first, m)
 		}
 	}
-	whole := ctx // preparing a worker is not ended by a failure elsewhere
+	whole := ctx // a failure elsewhere ends neither a transfer nor the preparation of a worker
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	converge := func(m *fleet.Machine, sink event.Sink) error { return m.Agent.Converge(ctx, m.State, sink) }
+	payload := startStage(f, "payload", machines, nil, func(m *fleet.Machine, sink event.Sink) error {
+		return m.SendBlobs(whole, sink)
+	})
 	converged, serves := make(chan struct{}), make(chan struct{})
-	var machinesFailed, startFailed, prepareFailed, workersFailed error
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		defer exit.OnPanic()
-		if machinesFailed = Converge(ctx, f, first); machinesFailed != nil {
+	started := fleet.Start(func() error {
+		err := startCluster(ctx, f, in, converged, serves)
+		if err != nil {
 			cancel(errMachineFailed)
 		}
-		close(converged)
+		return err
 	})
-	wg.Go(func() {
-		defer exit.OnPanic()
-		if startFailed = startCluster(ctx, f, in, converged, serves); startFailed != nil {
-			cancel(errMachineFailed)
-		}
-	})
-	wg.Go(func() {
-		defer exit.OnPanic()
-		<-converged
-		if machinesFailed != nil {
-			return
-		}
-		workers, prepareFailed = prepareWorkers(whole, f, workers)
-		select {
-		case <-serves:
-			workersFailed = startWorkers(ctx, f, workers)
-		case <-ctx.Done():
-		}
-	})
-	wg.Wait()
+	machinesFailed := startStage(f, "machines", first, payload, converge).wait()
 	if machinesFailed != nil {
+		cancel(errMachineFailed)
+	}
+	close(converged)
+	if machinesFailed != nil {
+		_, _ = started(), payload.wait() // the machine's error is the cause
 		return machinesFailed
 	}
-	return errors.Join(startFailed, prepareFailed, workersFailed)
+	prepare := startStage(f, "prepare", workers, payload, func(m *fleet.Machine, sink event.Sink) error {
+		return m.Agent.Converge(whole, WithoutKubelet(m.State), sink)
+	})
+	var workersFailed error
+	select {
+	case <-serves:
+		workersFailed = startStage(f, "workers", workers, prepare, converge).wait()
+	case <-ctx.Done():
+	}
+	startFailed, prepareFailed, payloadFailed := started(), prepare.wait(), payload.wait()
+	return errors.Join(startFailed, cmp.Or(workersFailed, prepareFailed, payloadFailed)) // a later stage repeats their errors
 }
 
 // SendBlobs copies from the bundle to machines the programs and images that their changes need. It installs nothing.
@@ -129,28 +127,6 @@ func StartControlPlanes(ctx context.Context, f *fleet.Fleet, machines []*fleet.M
 // Converge applies the desired state of each machine, all in parallel and without health checks.
 func Converge(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) error {
 	return f.RunParallelStage("machines", machines, func(m *fleet.Machine, sink event.Sink) error {
-		return m.Agent.Converge(ctx, m.State, sink)
-	})
-}
-
-// prepareWorkers converges all of workers but their kubelets. It returns those where that succeeded.
-func prepareWorkers(ctx context.Context, f *fleet.Fleet, workers []*fleet.Machine) (prepared []*fleet.Machine, err error) {
-	var lock sync.Mutex
-	err = f.RunParallelStage("prepare", workers, func(m *fleet.Machine, sink event.Sink) error {
-		if err := m.Agent.Converge(ctx, WithoutKubelet(m.State), sink); err != nil {
-			return err
-		}
-		lock.Lock()
-		defer lock.Unlock()
-		prepared = append(prepared, m)
-		return nil
-	})
-	return prepared, err
-}
-
-// startWorkers converges prepared workers completely, which starts their kubelets.
-func startWorkers(ctx context.Context, f *fleet.Fleet, workers []*fleet.Machine) error {
-	return f.RunParallelStage("workers", workers, func(m *fleet.Machine, sink event.Sink) error {
 		return m.Agent.Converge(ctx, m.State, sink)
 	})
 }
@@ -205,7 +181,7 @@ func StartsUnit(changes []node.Change, unit node.ResourceID) bool {
 	})
 }
 
-// IsEtcdTool reports whether r is one of the programs that check, recover and restore etcd's data.
+// IsEtcdTool reports whether r is the program that checks, recovers and restores etcd's data.
 func IsEtcdTool(r node.Resource) bool {
 	return r.Binary != nil && strings.HasPrefix(path.Base(r.Binary.Path), "etcd")
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeflags"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
@@ -135,7 +136,7 @@ func (r *Rollout) CheckVersionSkew(ctx context.Context, client *kube.Client, ref
 		case v.Minor() > target.Minor():
 			refuse(name, fmt.Sprintf("its kubelet is of %s, newer than the API servers would be", kubelets[name]),
 				"no kubelet may be newer than an API server: take the node out first")
-		case target.Minor() > v.Minor()+3:
+		case target.Minor() > v.Minor()+config.MaxKubeletSkew:
 			refuse(name, fmt.Sprintf("its kubelet is of %s, more than three minor versions older than %s",
 				kubelets[name], r.Change.To), catchUp)
 		}
@@ -172,7 +173,9 @@ func refuseBarePods(ctx context.Context, client *kube.Client, nodes map[string]b
 func workersToDrain(ctx context.Context, f *fleet.Fleet, client *kube.Client) (map[string]bool, error) {
 	workers := map[string]bool{}
 	for _, n := range f.Cluster.Workers() {
-		workers[n.Name] = true
+		if f.HeldAt(n) == "" {
+			workers[n.Name] = true
+		}
 	}
 	for _, name := range fleet.SkipDisconnected(f) {
 		delete(workers, name)

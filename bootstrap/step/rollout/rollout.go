@@ -44,6 +44,11 @@ type Rollout struct {
 // IsRollback reports whether the rollout undoes a change of version.
 func (r *Rollout) IsRollback() bool { return r.Change != nil && r.Change.Back }
 
+// changesVersionOf reports whether m takes part in a change of the cluster's version. A held worker does not.
+func (r *Rollout) changesVersionOf(m *fleet.Machine) bool {
+	return r.Change != nil && r.Fleet.HeldAt(m.Node) == ""
+}
+
 // members returns the control planes apart from those that join.
 func (r *Rollout) members() []*fleet.Machine {
 	return slices.DeleteFunc(r.Fleet.ControlPlanes(), r.joins)
@@ -56,7 +61,8 @@ func (r *Rollout) joins(m *fleet.Machine) bool { return slices.Contains(r.Joinin
 type Nodes struct {
 	Registered   map[string]bool // the names of all Nodes, also of undeclared ones; nil if they were not read
 	Ready        []string
-	OtherVersion []string // their kubelets do not have the declared version
+	OtherVersion []string // their kubelets do not have the version that is declared for them
+	Ahead        []string // those of OtherVersion that are held at an older version than they have
 	Cordoned     []string // by Slipway, in an earlier run
 	Unfinished   []string // their batch has not passed its gate: see [workload.Unfinished]
 }
@@ -76,18 +82,25 @@ func ObserveNodes(ctx context.Context, f *fleet.Fleet) (nodes Nodes, err error) 
 	if err != nil {
 		return nodes, fmt.Errorf("list nodes: %w", err)
 	}
-	names := fleet.Names(f.Machines)
+	declared := map[string]config.Node{}
+	for _, m := range f.Machines {
+		declared[m.Node.Name] = m.Node
+	}
 	nodes.Registered = map[string]bool{}
 	for _, n := range list.Items {
 		nodes.Registered[n.Name] = true
-		if !slices.Contains(names, n.Name) {
+		own, isDeclared := declared[n.Name]
+		if !isDeclared {
 			continue
 		}
 		if kube.NotReadyReason(&n) == "" {
 			nodes.Ready = append(nodes.Ready, n.Name)
 		}
-		if v := kubeversion.FromGitVersion(n.Status.NodeInfo.KubeletVersion); v != "" && v != f.Cluster.Kubernetes {
+		if v := kubeversion.FromGitVersion(n.Status.NodeInfo.KubeletVersion); v != "" && v != f.VersionOf(own) {
 			nodes.OtherVersion = append(nodes.OtherVersion, n.Name)
+			if kubeversion.Older(f.HeldAt(own), v) {
+				nodes.Ahead = append(nodes.Ahead, n.Name)
+			}
 		}
 		if kube.IsCordonedBySlipway(&n) {
 			nodes.Cordoned = append(nodes.Cordoned, n.Name)
@@ -162,7 +175,7 @@ func (r *Rollout) WorkerSteps(machines []*fleet.Machine, disrupted func(*fleet.M
 		})
 	for i, batch := range r.batches(busy) {
 		does := "changed, Ready again"
-		if r.Change != nil || slices.ContainsFunc(batch, r.drains) {
+		if slices.ContainsFunc(batch, r.changesVersionOf) || slices.ContainsFunc(batch, r.drains) {
 			does = "drained, changed, Ready again, uncordoned"
 		}
 		steps = append(steps, step.New(workersStep, does, func(ctx context.Context) error {
@@ -246,7 +259,7 @@ func (r *Rollout) stops(m *fleet.Machine) (parts disruption.Parts) {
 	if m.Node.Role == config.LoadBalancer {
 		parts |= disruption.Balancer
 	}
-	if r.Change == nil && install.RestartsKubelet(m.Changes) {
+	if !r.changesVersionOf(m) && install.RestartsKubelet(m.Changes) {
 		parts |= disruption.Kubelet
 	}
 	return parts
@@ -271,11 +284,11 @@ func (r *Rollout) pausesEtcd() bool {
 	return reached < declared && !status.NewMajority(declared, reached-1).HasQuorum()
 }
 
-// isHalfChanged reports whether an interrupted change of the version or of the keys has restarted everything on the node m
-// already. Its gate then excuses nothing, because that change may be the cause. If the node was broken before, it is
+// isHalfChanged reports whether an interrupted change has restarted everything on the node m already: one of the version,
+// of the keys, or one for which m was drained. Its gate then excuses nothing, because that change may be the cause. If the node was broken before, it is
 // reverted, and the next run measures it again.
 func (r *Rollout) isHalfChanged(m *fleet.Machine) bool {
-	isStrict := r.Change != nil || r.ChangesKeys
+	isStrict := r.changesVersionOf(m) || r.ChangesKeys || slices.Contains(r.Nodes.Cordoned, m.Node.Name)
 	return isStrict && m.Node.Role != config.LoadBalancer && node.IsUnfinished(m.Changes) && !install.RestartsWorkloads(m.Changes)
 }
 

@@ -133,17 +133,17 @@ func (r *Rollout) drainsIfReady(m *fleet.Machine) bool {
 	return r.CatchesUp(m) || r.drainsForSettings(m) || node.EndsContainers(m.Changes)
 }
 
-// CatchesUp reports whether m is a worker that has missed a change of version, and whose kubelet now restarts with the
-// cluster's.
+// CatchesUp reports whether m is a worker whose kubelet gets another version on its own: it has missed a change of the
+// cluster's, or the version at which it is held has changed.
 func (r *Rollout) CatchesUp(m *fleet.Machine) bool {
-	return m.Node.Role == config.Worker && r.Change == nil && slices.Contains(r.Nodes.OtherVersion, m.Node.Name) &&
+	return m.Node.Role == config.Worker && !r.changesVersionOf(m) && slices.Contains(r.Nodes.OtherVersion, m.Node.Name) &&
 		install.RestartsKubelet(m.Changes)
 }
 
 // drainsForVersion reports whether m is a worker that gets another version. A kubelet of another minor version may not
 // take over running pods: https://kubernetes.io/releases/version-skew-policy/#kubelet
 func (r *Rollout) drainsForVersion(m *fleet.Machine) bool {
-	return m.Node.Role == config.Worker && r.Change != nil && install.RestartsWorkloads(m.Changes)
+	return m.Node.Role == config.Worker && r.changesVersionOf(m) && install.RestartsWorkloads(m.Changes)
 }
 
 // drainsForSettings reports whether m is drained because the cluster file changes the settings of its kubelet or
@@ -155,10 +155,16 @@ func (r *Rollout) drainsForSettings(m *fleet.Machine) bool {
 		len(c.ControlPlanes())+len(c.Workers())-len(r.Joining) > 1
 }
 
-// checkDrains refuses the drains of [Rollout.drainsIfReady] if they would delete pods without a controller.
+// checkDrains refuses the drains of [Rollout.drainsIfReady] if they would delete pods without a controller. It also refuses
+// workers that catch up without room for two versions.
 func (r *Rollout) checkDrains(ctx context.Context) error {
 	if !fleet.HasServed(r.Fleet) {
 		return nil
+	}
+	if slices.ContainsFunc(r.Fleet.Machines, r.CatchesUp) {
+		if err := RunChecks(ctx, r.Fleet, r.CheckDiskSpace); err != nil {
+			return err
+		}
 	}
 	drained := slices.DeleteFunc(slices.Clone(r.Fleet.Machines), func(m *fleet.Machine) bool { return !r.drainsIfReady(m) })
 	return GuardBarePods(ctx, r.Fleet, fleet.Names(drained))

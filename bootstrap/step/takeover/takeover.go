@@ -162,6 +162,12 @@ func guardLive(f *fleet.Fleet, live *config.Cluster) (out []config.Objection) {
 			Detail: fmt.Sprintf("The cluster runs %s. A takeover keeps the minor version and never lowers the "+
 				"patch. Write %q, or a later patch release of %s.", was, was, kubeversion.MinorOf(was))})
 	}
+	for _, g := range f.Cluster.Upgrade.Groups {
+		if g.Kubernetes != "" && !kubeversion.SameMinor(g.Kubernetes, live.Kubernetes) {
+			out = append(out, config.Objection{At: g.KubernetesAt, Summary: "Changed version",
+				Detail: "A takeover keeps the minor version of every node. Remove this line until it has finished."})
+		}
+	}
 	if now, was := f.Cluster.Network.Backend, live.Network.Backend; now != was &&
 		f.Cluster.Network.HasOwnPlugin() == live.Network.HasOwnPlugin() {
 		out = append(out, config.Objection{At: at.Pods, Summary: "Changed pod network",

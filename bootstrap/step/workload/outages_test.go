@@ -2,6 +2,7 @@ package workload
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -25,6 +26,30 @@ func TestBatchesFollowZones(t *testing.T) {
 		got = append(got, fleet.Names(batch))
 	}
 	if diff := cmp.Diff([][]string{{"0"}, {"2", "4"}, {"1", "5"}, {"3"}}, got); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestBatchesFollowGroups(t *testing.T) {
+	c := site("w-1=a w-2=a w-3=a w-4=a w-5=a w-6=b w-7=b w-8=b w-9=b")
+	group := func(key, value, share string) config.UpgradeGroup {
+		return config.UpgradeGroup{NodeGroup: config.NodeGroup{Name: value, Nodes: map[string]string{key: value}}, MaxUnavailable: share}
+	}
+	c.Upgrade = config.Upgrade{MaxUnavailable: "100%", Groups: []config.UpgradeGroup{
+		group("disks", "many", "1"), group(corev1.LabelTopologyZone, "b", "50%"),
+	}}
+	var workers []*fleet.Machine
+	for _, n := range c.Nodes {
+		if strings.ContainsAny(n.Name, "2467") {
+			n.Labels["disks"] = "many"
+		}
+		workers = append(workers, &fleet.Machine{Node: n})
+	}
+	var got []string
+	for _, batch := range Batches(c, workers) {
+		got = append(got, strings.Join(fleet.Names(batch), "+"))
+	}
+	if diff := cmp.Diff("w-1 w-3+w-5 w-2 w-4 w-6 w-7 w-8+w-9", strings.Join(got, " ")); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -1,9 +1,10 @@
 // Package workload protects the user's workloads while nodes go down one batch after the other. [Batches] forms the
 // batches, [Outages] says beforehand which workloads will suffer, and a [Gate] holds the next batch back until the
-// workloads have recovered and the user's checks pass.
+// workloads have recovered and the user's checks pass. [ZoneLosses] says what would fail with a whole zone.
 package workload
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -45,12 +46,16 @@ func (w workload) is(kind string) bool {
 	return w.groupVersionKind() == appsv1.SchemeGroupVersion.WithKind(kind)
 }
 
-// ownerOf returns the workload of p. A Deployment stands for its ReplicaSets, which change when it is rolled. ok is
-// false for a pod without a valid controller, a static pod, and a pod that is meant to end, such as that of a Job.
-//
-// It is also false for the Deployments of Slipway's add-ons. They may lack their image until a rollback has applied the
-// cluster's objects, which comes after the workers. The end of every run waits for them.
+// ownerOf is like [controllerOf], but ok is also false for the Deployments of Slipway's add-ons. They may lack their image
+// until a rollback has applied the cluster's objects, which comes after the workers. The end of every run waits for them.
 func ownerOf(p *corev1.Pod) (w workload, ok bool) {
+	w, ok = controllerOf(p)
+	return w, ok && (!isAddon(p) || w.is("DaemonSet"))
+}
+
+// controllerOf returns the workload of p. A Deployment stands for its ReplicaSets, which change when it is rolled. ok is
+// false for a pod without a valid controller, a static pod, and a pod that is meant to end, such as that of a Job.
+func controllerOf(p *corev1.Pod) (w workload, ok bool) {
 	owner := metav1.GetControllerOf(p)
 	_, static := p.Annotations[corev1.MirrorPodAnnotationKey]
 	if owner == nil || static || p.Spec.RestartPolicy != corev1.RestartPolicyAlways {
@@ -62,7 +67,7 @@ func ownerOf(p *corev1.Pod) (w workload, ok bool) {
 			w.Kind, w.Name = "Deployment", name
 		}
 	}
-	return w, w.isValid() && (!isAddon(p) || w.is("DaemonSet"))
+	return w, w.isValid()
 }
 
 // isValid reports whether an object can have the name and kind of w. A tenant may write any owner into a pod. The
@@ -107,24 +112,29 @@ func eachPod(
 }
 
 // Batches splits workers into the groups that may be down at once. The first worker is alone, so that a bad change harms
-// only one. Other batches have at most max_unavailable workers, all of one zone. Zones follow each other in the order of
-// their first workers. Workers without a zone count as one zone.
+// only one. Other batches have workers of one zone, as many as [config.Cluster.BatchLimit] allows together. Zones follow
+// each other in the order of their first workers. Workers without a zone count as one zone.
 func Batches(c *config.Cluster, workers []*fleet.Machine) (batches [][]*fleet.Machine) {
-	var zones []string
-	members := map[string][]*fleet.Machine{}
-	for _, m := range workers {
-		zone := m.Node.Labels[corev1.LabelTopologyZone]
-		if members[zone] == nil {
-			zones = append(zones, zone)
-		}
-		members[zone] = append(members[zone], m)
+	type pool struct {
+		zone, key string
+		size      int
 	}
-	for i, zone := range zones {
-		if i == 0 {
-			batches = append(batches, members[zone][:1:1])
-			members[zone] = members[zone][1:]
+	var pools []pool
+	members, rank := map[pool][]*fleet.Machine{}, map[string]int{}
+	for i, m := range workers {
+		p := pool{zone: m.Node.Labels[corev1.LabelTopologyZone]}
+		if p.size, p.key = c.BatchLimit(m.Node); members[p] == nil {
+			pools = append(pools, p)
 		}
-		batches = slices.AppendSeq(batches, slices.Chunk(members[zone], c.Upgrade.BatchSize(len(c.Workers()))))
+		members[p], rank[p.zone] = append(members[p], m), cmp.Or(rank[p.zone], i+1)
+	}
+	slices.SortStableFunc(pools, func(a, b pool) int { return rank[a.zone] - rank[b.zone] })
+	for i, p := range pools {
+		if i == 0 {
+			batches = append(batches, members[p][:1:1])
+			members[p] = members[p][1:]
+		}
+		batches = slices.AppendSeq(batches, slices.Chunk(members[p], p.size))
 	}
 	return batches
 }

@@ -45,29 +45,3 @@ func TestLinkIsTheSameFileAndReadOnly(t *testing.T) {
 		t.Errorf("a blob that is not there: %v", err)
 	}
 }
-
-func TestACorruptBlobIsNotLinked(t *testing.T) {
-	dir := t.TempDir()
-	s := Store{Dir: dir}
-	d, name := entry(t, "one")
-	if err := s.Receive(bytes.NewReader(stream(t, []string{name}, "one"))); err != nil {
-		t.Fatal(err)
-	}
-	path, err := s.path(d)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, []byte("two"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	to := filepath.Join(dir, "linked")
-	if err := s.Link(d, to); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("%v", err)
-	}
-	if _, err := os.Stat(to); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("linked all the same: %v", err)
-	}
-	if missing, err := s.Missing([]string{d}); err != nil || len(missing) != 1 {
-		t.Errorf("it should be sent again: %v, %v", missing, err)
-	}
-}

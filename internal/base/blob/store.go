@@ -1,5 +1,5 @@
 // Package blob stores content-addressed blobs in a directory on a node. It verifies each blob against its digest when
-// the blob is written, and again when it is read.
+// the blob is written, and does not when it is read. Call [Store.DropCorrupt] before using the blobs of an earlier run.
 package blob
 
 import (
@@ -47,8 +47,7 @@ func EntryDigest(name string) (string, error) {
 	return id.String(), nil
 }
 
-// Missing returns those digests that the store does not hold, in their order, each once.
-// It does not read the blobs; Open does.
+// Missing returns those digests that the store does not hold, in their order, each once. It does not read the blobs.
 func (s Store) Missing(digests []string) ([]string, error) {
 	var missing []string
 	seen := map[string]bool{}
@@ -71,12 +70,29 @@ func (s Store) Missing(digests []string) ([]string, error) {
 	return missing, nil
 }
 
-// Open returns the blob's bytes. A Read that comes to the end of bytes which do not match the digest
-// returns [ErrCorrupt] instead of io.EOF and removes the blob, so that it will be sent again:
-// use nothing of what was read before io.EOF. A blob that is not there is fs.ErrNotExist.
-func (s Store) Open(d string) (io.ReadCloser, error) { return s.open(d) }
+// DropCorrupt reads those of the blobs that the store has, and removes each that does not match its digest any more.
+func (s Store) DropCorrupt(digests []string) error {
+	for _, d := range digests {
+		f, err := s.Open(d)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		got, unreadable := digest.SHA256.FromReader(f)
+		if err = f.Close(); unreadable != nil || got.String() != d {
+			err = s.Remove(d)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
-func (s Store) open(d string) (*reader, error) {
+// Open opens a blob for reading. The error is [fs.ErrNotExist] if it is not there.
+func (s Store) Open(d string) (*os.File, error) {
 	path, err := s.path(d)
 	if err != nil {
 		return nil, err
@@ -85,29 +101,21 @@ func (s Store) open(d string) (*reader, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open blob %s: %w", d, err)
 	}
-	return &reader{file: f, digest: d, verifier: digest.Digest(d).Verifier()}, nil
+	return f, nil
 }
 
-// Link verifies the blob with digest d, syncs it, and creates a hard link to it at path, which must not exist. The file
-// becomes read-only. A missing or corrupt blob gives the same errors as with [Store.Open]. The error is [syscall.EXDEV]
-// if path is on another file system.
+// Link makes the blob with digest d read-only, and creates a hard link to it at path, which must not exist. The error is
+// [fs.ErrNotExist] if the blob is missing, and [syscall.EXDEV] if path is on another file system.
 func (s Store) Link(d, path string) error {
-	r, err := s.open(d)
+	f, err := s.Open(d)
 	if err != nil {
 		return err
 	}
-	defer r.Close()
-	// Without the wrapper io.Discard would choose its own buffer, a small one.
-	if _, err := io.CopyBuffer(struct{ io.Writer }{io.Discard}, r, make([]byte, 256<<10)); err != nil {
-		return err
-	}
-	if err := r.file.Chmod(0o444); err != nil {
+	defer f.Close()
+	if err := cmp.Or(f.Chmod(0o444), f.Sync()); err != nil {
 		return fmt.Errorf("link blob %s: %w", d, err)
 	}
-	if err := r.file.Sync(); err != nil {
-		return fmt.Errorf("link blob %s: %w", d, err)
-	}
-	return os.Link(r.file.Name(), path)
+	return os.Link(f.Name(), path)
 }
 
 // Remove deletes the blob with digest d. A missing blob is not an error.
@@ -250,38 +258,6 @@ func CorruptError(want, got string) error {
 	}
 	return fmt.Errorf("blob %s is %w: its bytes are %s", want, ErrCorrupt, got)
 }
-
-// reader checks a stored blob while it is read.
-type reader struct {
-	file     *os.File
-	digest   string
-	verifier digest.Verifier
-	err      error
-}
-
-func (r *reader) Read(p []byte) (int, error) {
-	if r.err != nil {
-		return 0, r.err
-	}
-	n, err := r.file.Read(p)
-	_, _ = r.verifier.Write(p[:n]) // a hash never fails
-	switch {
-	case err == nil:
-		return n, nil
-	case err != io.EOF:
-		r.err = fmt.Errorf("read blob %s: %w", r.digest, err)
-	case r.verifier.Verified():
-		r.err = io.EOF
-	default:
-		r.err = CorruptError(r.digest, "")
-		if err := os.Remove(r.file.Name()); err != nil && !os.IsNotExist(err) {
-			r.err = fmt.Errorf("%w, and %w", r.err, err)
-		}
-	}
-	return n, r.err
-}
-
-func (r *reader) Close() error { return r.file.Close() }
 
 // maxWindow limits the zstd window, and so the decoder's memory, in bytes. Slipway's encoders use at most 16 MiB.
 // Without a limit, a few bytes of input could demand half a GiB.

@@ -162,29 +162,20 @@ func TestReceiveSweepsWhatAKilledRunLeft(t *testing.T) {
 	}
 }
 
-func TestOpenRemovesACorruptBlob(t *testing.T) {
+func TestDropCorruptKeepsIntactBlobs(t *testing.T) {
 	s := Store{Dir: t.TempDir()}
-	d, name := entry(t, "one")
-	if err := s.Receive(bytes.NewReader(stream(t, []string{name}, "one"))); err != nil {
+	damaged, damagedName := entry(t, "one")
+	intact, intactName := entry(t, "two")
+	absent, _ := entry(t, "three")
+	if err := s.Receive(bytes.NewReader(stream(t, []string{damagedName, intactName}, "one", "two"))); err != nil {
 		t.Fatal(err)
 	}
-	path, err := s.path(d)
-	if err != nil {
+	path, err := s.path(damaged)
+	all := []string{absent, damaged, intact}
+	if err := errors.Join(err, os.WriteFile(path, []byte("ONE"), 0o600), s.DropCorrupt(all)); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(path, []byte("two"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	r, err := s.Open(d)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Close()
-	_, err = io.ReadAll(r)
-	if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "blob "+d+" is corrupt") {
-		t.Fatal(err)
-	}
-	if missing, err := s.Missing([]string{d}); err != nil || len(missing) != 1 {
+	if missing, err := s.Missing(all); err != nil || !cmp.Equal(missing, []string{absent, damaged}) {
 		t.Errorf("missing after: %v, %v", missing, err)
 	}
 }

@@ -26,9 +26,10 @@ type Condition struct {
 }
 
 const (
-	interval    = 200 * time.Millisecond // shortest pause between tests; a slow test pauses as long as it took
-	maxInterval = 5 * time.Second        // longest pause between tests
-	reportEvery = 3 * time.Second        // how often a Waiting event is emitted
+	interval     = 200 * time.Millisecond // shortest pause between tests; a slow test pauses as long as it took
+	lateInterval = time.Second            // a long wait pauses for a twentieth of its time so far, up to this
+	maxInterval  = 5 * time.Second        // longest pause between tests
+	reportEvery  = 3 * time.Second        // how often a Waiting event is emitted
 )
 
 // Wait polls all conditions in parallel until each has held once, or ctx ends. It emits Waiting and Done events to
@@ -52,8 +53,10 @@ func Wait(ctx context.Context, sink event.Sink, conditions ...Condition) error {
 func (c Condition) wait(ctx context.Context, sink event.Sink) error {
 	var last error
 	var took time.Duration
-	told := time.Now()
-	pace := wait.DelayFunc(func() time.Duration { return min(max(took, interval), maxInterval) })
+	began, told := time.Now(), time.Now()
+	pace := wait.DelayFunc(func() time.Duration {
+		return min(max(took, interval, min(time.Since(began)/20, lateInterval)), maxInterval)
+	})
 	err := pace.Until(ctx, true, true, func(ctx context.Context) (bool, error) {
 		asked := time.Now()
 		err := c.Test(ctx)

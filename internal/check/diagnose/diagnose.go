@@ -35,6 +35,7 @@ func judge(e *Evidence) (*status.Diagnosis, []*finding) {
 	link(all)
 	d := report(e, all)
 	d.Settling = sanitize.Lines(unique(settling), mostConsequences)
+	d.Zones = e.Zones
 	addUnexplained(e, d)
 	return d, all
 }

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/certificates"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -34,9 +35,10 @@ type Evidence struct {
 	Drift []kube.Change  // how Slipway's own objects differ from the cluster file
 	Specs map[string]any // the declared specs of the Services and workloads that Drift covers, by [kube.ID]
 	Answers
-	PodRanges []netip.Prefix // as declared; none if they are not known
-	HasFile   bool           // a cluster file declares the machines
-	Repair    string         // the command that remedies suggest for restoring the declared state
+	Zones     []check.ZoneLoss `json:",omitempty"`
+	PodRanges []netip.Prefix   // as declared; none if they are not known
+	HasFile   bool             // a cluster file declares the machines
+	Repair    string           // the command that remedies suggest for restoring the declared state
 	Remedies  certificates.Remedies
 
 	podsIn map[string][]*corev1.Pod // by namespace

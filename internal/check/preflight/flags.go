@@ -68,8 +68,16 @@ func CheckFlags(c *config.Cluster) (found []FlagFinding, err error) {
 			}
 		}
 	}
-	fields, err := checkFields(c)
-	return append(found, fields...), err
+	for _, part := range append([]*config.Cluster{c}, c.HeldBack()...) {
+		fields, err := checkFields(part)
+		if err != nil {
+			return nil, err
+		}
+		found = append(found, slices.DeleteFunc(fields, func(f FlagFinding) bool {
+			return part != c && (f.Warning || slices.Contains(found, f))
+		})...)
+	}
+	return found, nil
 }
 
 // flagJudge judges the flags of one program.

@@ -201,6 +201,8 @@ type Diagnosis struct {
 	Findings  []Finding `json:"findings"`            // failures first, and among them the deepest cause
 	Settling  []string  `json:"settling,omitempty"`  // problems that are too new to be findings
 	Unchecked []string  `json:"unchecked,omitempty"` // what could not be examined, and why
+
+	Zones []check.ZoneLoss `json:"zones,omitempty"` // of the whole cluster, if its nodes have zones
 }
 
 // Finding is one root cause in a [Diagnosis]. It merges the equal problems of several nodes, and lists the problems

@@ -151,7 +151,7 @@ store) cat >`+dir+`/stream ;;
 esac`)
 	var last event.Event
 	changes := []node.Change{{Blobs: []node.Blob{one}}, {Blobs: []node.Blob{three, one}}}
-	if err := a.SendBlobs(t.Context(), b, changes, event.SinkFunc(func(e event.Event) { last = e })); err != nil {
+	if err := a.SendBlobs(t.Context(), changes, event.SinkFunc(func(e event.Event) { last = e }), b); err != nil {
 		t.Fatal(err)
 	}
 	if last.Kind != event.Progress || last.Done != three.Size || last.Total != three.Size {
@@ -193,7 +193,7 @@ func TestSendStops(t *testing.T) {
 missing) cat ;;
 store) head -c 1000 >/dev/null; echo no space left on device >&2; exit 1 ;;
 esac`)
-	err = a.SendBlobs(t.Context(), b, []node.Change{{Blobs: []node.Blob{bundletest.Blob(t, big)}}}, event.Discard)
+	err = a.SendBlobs(t.Context(), []node.Change{{Blobs: []node.Blob{bundletest.Blob(t, big)}}}, event.Discard, b)
 	if err == nil || !strings.Contains(err.Error(), "no space left on device") {
 		t.Errorf("%v", err)
 	}
@@ -201,7 +201,7 @@ esac`)
 
 // TestSendNothing asks nothing: the program would fail.
 func TestSendNothing(t *testing.T) {
-	if err := scripted(t, "exit 1").SendBlobs(t.Context(), nil, []node.Change{{ID: "swap"}}, event.Discard); err != nil {
+	if err := scripted(t, "exit 1").SendBlobs(t.Context(), []node.Change{{ID: "swap"}}, event.Discard); err != nil {
 		t.Error(err)
 	}
 }

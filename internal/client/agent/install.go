@@ -218,9 +218,9 @@ func (a *Agent) uploadProgram(ctx context.Context, path string) error {
 	return a.install(ctx, path, "sh", "gzip -dc", packed)
 }
 
-// SendBlobs transfers the blobs of b that changes need and the machine lacks, by upload or from another machine. It reports
-// progress in bytes to sink.
-func (a *Agent) SendBlobs(ctx context.Context, b *bundle.Bundle, changes []node.Change, sink event.Sink) error {
+// SendBlobs transfers the blobs that changes need and the machine lacks, by upload or from another machine. One of the
+// bundles must have each. It reports progress in bytes to sink.
+func (a *Agent) SendBlobs(ctx context.Context, changes []node.Change, sink event.Sink, bundles ...*bundle.Bundle) error {
 	wanted, sizes := needed(changes)
 	if len(wanted) == 0 {
 		return nil
@@ -244,7 +244,7 @@ func (a *Agent) SendBlobs(ctx context.Context, b *bundle.Bundle, changes []node.
 			defer r.CloseWithError(errors.New("the machine stopped reading"))
 			go func() {
 				defer exit.OnPanic()
-				w.CloseWithError(b.WriteTar(w, digests, progress))
+				w.CloseWithError(bundle.WriteTar(w, digests, progress, bundles...))
 			}()
 			return a.call(ctx, r, nil, "store")
 		},

@@ -68,8 +68,7 @@ func (a *Agent) share(
 		return err
 	}
 	open, end := io.Pipe()
-	defer end.Close()
-	m.Name, m.Seed = p.Name, p.Seed
+	m.Name, m.Seed, m.Stop = p.Name, p.Seed, func() { end.Close() }
 	m.Serve = sync.OnceValues(func() (netip.AddrPort, error) {
 		return a.serve(ctx, relay.ServeRequest{Keys: keys, Address: p.Address, Program: program, Peers: p.expected()}, open)
 	})

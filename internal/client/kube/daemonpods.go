@@ -10,7 +10,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/kubectl/pkg/util/podutils"
+	"k8s.io/utils/ptr"
 )
 
 // ReplaceDaemonPod deletes the node's pod of the named DaemonSet in kube-system if the pod is outdated. It returns an
@@ -49,8 +51,8 @@ func (c *Client) ReplaceDaemonPod(ctx context.Context, name, node string) error 
 }
 
 // RollDaemonSetWithout does the work of a rolling update that a dead node blocks. The controller counts the pod on a
-// node in away as unavailable, and replaces no other. Each call deletes one outdated pod, if the others are Ready. It
-// returns an error until no pod outside away is outdated, so call it until it returns nil.
+// node in away as unavailable, and replaces no other. Each call deletes as many outdated pods as may be unavailable, if the
+// others are Ready. It returns an error until no pod outside away is outdated, so call it until it returns nil.
 func (c *Client) RollDaemonSetWithout(ctx context.Context, namespace, name string, away []string) error {
 	d, err := c.Typed.AppsV1().DaemonSets(namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
@@ -75,10 +77,10 @@ func (c *Client) RollDaemonSetWithout(ctx context.Context, namespace, name strin
 	}
 	complete := len(pods) >= int(d.Status.DesiredNumberScheduled) // no deleted pod awaits its successor
 	pods = slices.DeleteFunc(pods, isAway)
-	next := slices.IndexFunc(pods, func(p corev1.Pod) bool {
-		return p.Labels[appsv1.DefaultDaemonSetUniqueLabelKey] != revision
+	outdated := slices.DeleteFunc(slices.Clone(pods), func(p corev1.Pod) bool {
+		return p.Labels[appsv1.DefaultDaemonSetUniqueLabelKey] == revision
 	})
-	if next < 0 {
+	if len(outdated) == 0 {
 		return nil
 	}
 	if i := slices.IndexFunc(pods, isDown); i >= 0 {
@@ -87,11 +89,20 @@ func (c *Client) RollDaemonSetWithout(ctx context.Context, namespace, name strin
 	if !complete {
 		return fmt.Errorf("DaemonSet %s lacks a pod", name)
 	}
-	exactly := metav1.NewPreconditionDeleteOptions(string(pods[next].UID))
-	if err := c.Typed.CoreV1().Pods(namespace).Delete(ctx, pods[next].Name, *exactly); err != nil {
-		return err
+	for _, p := range outdated[:min(len(outdated), maxUnavailable(d))] {
+		exactly := metav1.NewPreconditionDeleteOptions(string(p.UID))
+		if err := c.Typed.CoreV1().Pods(namespace).Delete(ctx, p.Name, *exactly); err != nil {
+			return err
+		}
 	}
-	return fmt.Errorf("pod %s is being replaced", pods[next].Name)
+	return fmt.Errorf("pod %s is being replaced", outdated[0].Name)
+}
+
+// maxUnavailable returns how many pods of d a rolling update replaces at once, which is at least one.
+func maxUnavailable(d *appsv1.DaemonSet) int {
+	limit := ptr.Deref(d.Spec.UpdateStrategy.RollingUpdate, appsv1.RollingUpdateDaemonSet{}).MaxUnavailable
+	pods, _ := intstr.GetScaledValueFromIntOrPercent(limit, int(d.Status.DesiredNumberScheduled), true) // 0 if there is no limit
+	return max(1, pods)
 }
 
 // daemonRevision is the hash in the labels of d's current pods.

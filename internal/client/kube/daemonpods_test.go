@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/client-go/kubernetes/fake"
 	k8stesting "k8s.io/client-go/testing"
 )
@@ -18,9 +19,11 @@ func TestRollDaemonSetWithoutDeadNode(t *testing.T) {
 	for _, c := range []struct {
 		pods          string // on w-0, which is away, w-1 and w-2
 		deleted       []string
+		share         string // maxUnavailable
 		rolled, ready bool
 	}{
 		{pods: "old,terminating old old", deleted: []string{"w-1"}},
+		{pods: "old,terminating old old", share: "50%", deleted: []string{"w-1", "w-2"}},
 		{pods: "old,terminating new old", deleted: []string{"w-2"}},
 		{pods: "old,terminating new,starting old"},
 		{pods: "old,terminating old,terminating old"},
@@ -32,6 +35,9 @@ func TestRollDaemonSetWithoutDeadNode(t *testing.T) {
 		meta := metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: "proxy", UID: "proxy"}
 		d := &appsv1.DaemonSet{ObjectMeta: meta, Status: appsv1.DaemonSetStatus{DesiredNumberScheduled: 3}}
 		d.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": "proxy"}}
+		if c.share != "" {
+			d.Spec.UpdateStrategy.RollingUpdate = &appsv1.RollingUpdateDaemonSet{MaxUnavailable: new(intstr.FromString(c.share))}
+		}
 		owned := func(name, revision string) metav1.ObjectMeta {
 			return metav1.ObjectMeta{Namespace: d.Namespace, Name: name, GenerateName: "proxy-",
 				Labels:          map[string]string{"app": "proxy", appsv1.DefaultDaemonSetUniqueLabelKey: revision},

@@ -37,8 +37,8 @@ func HasBlob(m machine.Machine, digest string) bool {
 	return err == nil
 }
 
-// linkBlob gives the blob's file a second name in containerd's content store, where adopt will find it. Its bytes are
-// checked on the way, and are on disk when linkBlob returns: containerd asks neither of a file that it finds.
+// linkBlob gives the blob's file a second name in containerd's content store, where adopt will find it. Its bytes were
+// checked when they arrived, and are on disk: containerd asks neither of a file that it finds.
 // Where there can be no link from one to the other, linkBlob does nothing, and adopt sends the bytes.
 func linkBlob(m machine.Machine, digest string) error {
 	to := ContentPath(m, digest)

@@ -36,26 +36,29 @@ type batch struct {
 	images  []manifestInfo
 	blobs   []node.Blob // each once
 	unpacks map[digest.Digest]func() error
+	fresh   []string // chain IDs of the layers that had no snapshot
 }
 
 // Import adds images to containerd from the machine's blob store, and unpacks and pins them. Unlike `ctr images
 // import`, it hard-links blobs where it can. Each image appears only once it is complete.
-func Import(ctx context.Context, m machine.Machine, images []*node.Image) error {
+//
+// It returns the chain IDs of the layers that it has unpacked. containerd has checked their files on the way.
+func Import(ctx context.Context, m machine.Machine, images []*node.Image) (unpacked []string, _ error) {
 	client, err := Dial(m)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer client.Close()
 	b := batch{Machine: m, Client: client, unpacks: map[digest.Digest]func() error{}}
 	for _, i := range images {
 		if err := b.read(i); err != nil {
-			return fmt.Errorf("import image %s: %w", i.Ref, err)
+			return nil, fmt.Errorf("import image %s: %w", i.Ref, err)
 		}
 	}
 	if err := client.underLease(ctx, b.make); err != nil {
-		return fmt.Errorf("import images: %w", err)
+		return nil, fmt.Errorf("import images: %w", err)
 	}
-	return nil
+	return b.fresh, nil
 }
 
 // read takes an image into the batch, whose blobs must all have been sent.
@@ -157,9 +160,12 @@ func (b *batch) plan(ctx context.Context) {
 			b.unpacks[chain] = sync.OnceValue(func() error {
 				slots <- struct{}{}
 				defer func() { <-slots }()
-				err := b.unpack(ctx, b.Machine, l)
+				isNew, err := b.unpack(ctx, b.Machine, l)
 				lock.Lock()
 				defer lock.Unlock()
+				if isNew {
+					b.fresh = append(b.fresh, l.chain.String())
+				}
 				done += l.blob.Size
 				b.Emit(event.Event{Kind: event.Progress, Subject: "images", Done: done, Total: total})
 				return err
@@ -187,18 +193,21 @@ type layer struct {
 
 // unpack makes the layer's snapshot, unless there is one. A snapshot bears its name only once it is complete and
 // on the disk: containerd syncs its record of a snapshot, but not the files, unless it is asked to.
-func (c Client) unpack(ctx context.Context, m machine.Machine, l layer) error {
-	err := c.tryUnpack(ctx, m, l)
-	if status.Code(err) != codes.AlreadyExists {
-		return err
+func (c Client) unpack(ctx context.Context, m machine.Machine, l layer) (isNew bool, err error) {
+	if err = c.tryUnpack(ctx, m, l); status.Code(err) == codes.AlreadyExists {
+		// containerd has begun with an empty database, and its snapshotter still has the names from before. They are
+		// collected once any snapshot was removed, as that of the first try was.
+		if err = c.collectGarbage(ctx); err == nil {
+			err = c.tryUnpack(ctx, m, l)
+		}
 	}
-	// containerd has begun with an empty database, and its snapshotter still has the names from before. They are
-	// collected once any snapshot was removed, as that of the first try was.
-	if err := c.collectGarbage(ctx); err != nil {
-		return err
+	if errors.Is(err, errUnpacked) {
+		return false, c.verify(ctx, m, l)
 	}
-	return c.tryUnpack(ctx, m, l)
+	return err == nil, err
 }
+
+var errUnpacked = errors.New("the layer has a snapshot already")
 
 func (c Client) tryUnpack(ctx context.Context, m machine.Machine, l layer) (err error) {
 	snapshots := snapshotsapi.NewSnapshotsClient(c.conn)
@@ -211,7 +220,7 @@ func (c Client) tryUnpack(ctx context.Context, m machine.Machine, l layer) (err 
 		Snapshotter: snapshotter, Key: key, Parent: l.parent, Labels: labels,
 	})
 	if status.Code(err) == codes.AlreadyExists {
-		return c.verify(ctx, m, l)
+		return errUnpacked
 	}
 	if err != nil {
 		return err

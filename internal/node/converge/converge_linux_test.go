@@ -152,12 +152,12 @@ func TestAMachineOfAnotherClusterIsRefused(t *testing.T) {
 	}
 }
 
-func TestAChangedBlobIsRefused(t *testing.T) {
+func TestABlobOfAnotherProgramIsRefused(t *testing.T) {
 	m := nodetest.New(t)
 	r := nodetest.StoreBinary(t, m, "/usr/bin/tool", "tool")
-	r.Binary.SHA256 = strings.Repeat("0", 64)
+	r.Binary.Size++
 	err := converge.Converge(context.Background(), m, nodetest.State(r))
-	if err == nil || !strings.Contains(err.Error(), "expected "+r.Binary.SHA256) {
+	if err == nil || !strings.Contains(err.Error(), "of 4 bytes, expected 5") {
 		t.Fatal(err)
 	}
 	if list, err := os.ReadDir(m.Path("/usr/bin")); len(list) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -26,7 +26,7 @@ func Load(ctx context.Context, m machine.Machine, list []*node.Image) error {
 		return err
 	}
 	defer release()
-	if err := containerd.Import(ctx, m, list); err != nil {
+	if _, err := containerd.Import(ctx, m, list); err != nil {
 		return err
 	}
 	var errs []error

@@ -154,17 +154,17 @@ func sendBlobs(conn net.Conn, blobs blob.Store) error {
 	if err := json.NewDecoder(io.LimitReader(conn, chunk)).Decode(&wanted); err != nil {
 		return err
 	}
-	for _, b := range wanted {
-		r, err := blobs.Open(b.Digest)
+	var files []io.Reader
+	for _, b := range wanted { // all at once, because this machine deletes them when it has used them
+		f, err := blobs.Open(b.Digest)
 		if err != nil {
 			return err
 		}
-		_, err = io.Copy(conn, r)
-		if err = errors.Join(err, r.Close()); err != nil {
-			return err
-		}
+		defer f.Close()
+		files = append(files, f)
 	}
-	return nil
+	_, err := io.Copy(conn, io.MultiReader(files...))
+	return err
 }
 
 const (

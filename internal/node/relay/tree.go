@@ -38,17 +38,23 @@ type Member struct {
 	Serve   func() (netip.AddrPort, error)       // starts its server; called for each receiver
 	Fetch   func(netip.AddrPort, []string) error // downloads files from another member
 	Failed  func(from string, err error)         // called before it falls back to an upload
+	Stop    func()                               // stops its server, if it has one; called once, and must not block
 
 	holds            []string
 	serving, strikes int
+	left             bool // it gets no more receivers
 }
 
-// Distribute transfers to m the files that it lacks, from other members or from the operator. It returns when no other
-// member can still need m as a source.
+// Distribute transfers to m the files that it lacks, from other members or from the operator. It returns when all other
+// members have a source. It does not wait for m's own receivers: m.Stop is called when the last has finished.
 func (t *Tree) Distribute(m *Member) (err error) {
 	t.changed.L.Lock()
 	defer t.changed.L.Unlock()
 	defer t.changed.Broadcast()
+	defer func() {
+		m.left = true
+		m.stopIfUnused()
+	}()
 	t.count(m, 1)
 	var lacks []string
 	t.unlocked(func() { lacks, err = m.Missing() })
@@ -76,10 +82,16 @@ func (t *Tree) Distribute(m *Member) (err error) {
 			m.holds = slices.DeleteFunc(slices.Clone(all), func(d string) bool { return slices.Contains(lacks, d) })
 		}
 	}
-	for t.count(m, -1); err == nil && (t.undecided > 0 || m.serving > 0); {
+	for t.count(m, -1); err == nil && t.undecided > 0; {
 		t.changed.Wait()
 	}
 	return err
+}
+
+func (m *Member) stopIfUnused() {
+	if m.left && m.serving == 0 {
+		m.Stop()
+	}
 }
 
 func (t *Tree) count(m *Member, by int) {
@@ -143,7 +155,9 @@ func (t *Tree) fetch(m, from *Member, digests []string) (ok bool) {
 			m.Failed(from.Name, err)
 		}
 	})
-	if from.serving--; ok {
+	from.serving--
+	from.stopIfUnused()
+	if ok {
 		t.succeeded++
 	} else {
 		t.inVain++

@@ -18,10 +18,11 @@ func spread(t *testing.T, n int, blocked func(from, to int) bool) (uploads []int
 		var all sync.WaitGroup
 		var mu sync.Mutex
 		var atOnce atomic.Int32
+		stopped := make([]atomic.Bool, n)
 		for i := range n {
 			all.Go(func() {
 				err := tree.Distribute(&Member{
-					Seed: i == n-1, Failed: func(string, error) {},
+					Seed: i == n-1, Failed: func(string, error) {}, Stop: func() { stopped[i].Store(true) },
 					Missing: func() ([]string, error) { time.Sleep(time.Millisecond); return []string{"a", "b"}, nil },
 					Serve:   func() (netip.AddrPort, error) { return netip.AddrPortFrom(netip.Addr{}, uint16(i)), nil },
 					Upload: func(some []string) error {
@@ -37,19 +38,25 @@ func spread(t *testing.T, n int, blocked func(from, to int) bool) (uploads []int
 						return nil
 					},
 					Fetch: func(from netip.AddrPort, some []string) error {
-						if time.Sleep(time.Second); blocked(int(from.Port()), i) || has[from.Port()].Load() != 2 {
+						isComplete := has[from.Port()].Load() == 2
+						if time.Sleep(time.Second); blocked(int(from.Port()), i) || !isComplete || stopped[from.Port()].Load() {
 							return io.EOF
 						}
 						has[i].Add(int32(len(some)))
 						return nil
 					},
 				})
-				if got := has[i].Swap(0); err != nil || got != 2 { // a machine deletes its files when it has used them
+				if got := has[i].Load(); err != nil || got != 2 {
 					t.Errorf("machine %d has %d files: %v", i, got, err)
 				}
 			})
 		}
 		all.Wait()
+		for i := range stopped {
+			if !stopped[i].Load() {
+				t.Errorf("the server of machine %d still runs", i)
+			}
+		}
 		rounds = int(time.Since(began) / time.Second)
 	})
 	return uploads, rounds
@@ -70,4 +77,27 @@ func TestFallingBack(t *testing.T) {
 	if uploads, rounds := spread(t, 200, func(int, int) bool { return true }); len(uploads) != 200 || rounds > 8 {
 		t.Errorf("with firewalls: %d uploads in %d rounds", len(uploads), rounds)
 	}
+}
+
+func TestSourceDoesNotWaitForItsReceiver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tree, arrived := NewTree(), make(chan struct{})
+		var returned, stopped atomic.Bool
+		missing := func() ([]string, error) { time.Sleep(time.Millisecond); return []string{"a"}, nil }
+		go func() {
+			returned.Store(nil == tree.Distribute(&Member{
+				Seed: true, Missing: missing, Stop: func() { stopped.Store(true) },
+				Upload: func([]string) error { time.Sleep(time.Second); return nil },
+				Serve:  func() (netip.AddrPort, error) { return netip.AddrPort{}, nil },
+			}))
+		}()
+		go tree.Distribute(&Member{Missing: missing, Stop: func() {}, Fetch: func(netip.AddrPort, []string) error { <-arrived; return nil }})
+		if time.Sleep(time.Minute); !returned.Load() || stopped.Load() {
+			t.Errorf("during the transfer, the source has returned: %t, and has stopped its server: %t", returned.Load(), stopped.Load())
+		}
+		close(arrived)
+		if synctest.Wait(); !stopped.Load() {
+			t.Error("the server still runs")
+		}
+	})
 }

@@ -152,7 +152,7 @@ func (b binary) unpack(ctx context.Context, path string, user int, packed io.Rea
 	}
 	defer unpacked.Close()
 	return files.Replace(path, b.Mode, user, func(w io.Writer) error {
-		err := b.copy(w, unpacked)
+		err := b.copyChecked(w, unpacked)
 		if errors.Is(err, errWrongBytes) {
 			return fmt.Errorf("blob %s: %w: build the bundle again", b.Blob.Digest, err)
 		}
@@ -176,6 +176,15 @@ func (b binary) copy(w io.Writer, r io.Reader) error {
 		return exit.Errorf(exit.Failed, "an executable with sha256 %s, expected %s", got, b.SHA256).WithKind(errWrongBytes)
 	}
 	return nil
+}
+
+// copyChecked is like copy, for bytes whose blob or layer has just been checked. It compares only their number.
+func (b binary) copyChecked(w io.Writer, r io.Reader) error {
+	size, err := io.Copy(w, io.LimitReader(r, b.Size+1))
+	if err == nil && size != b.Size {
+		return exit.Errorf(exit.Failed, "an executable of %d bytes, expected %d", size, b.Size).WithKind(errWrongBytes)
+	}
+	return err
 }
 
 // user is root; tests may run as anybody.
@@ -253,7 +262,7 @@ func (b binary) restoreBackup(p *Pass, path string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	err = errors.Join(b.place(p, f, path), f.Close())
+	err = errors.Join(b.place(p, f, path, b.copy), f.Close())
 	if errors.Is(err, errWrongBytes) {
 		return false, os.Remove(backupPath(p.Machine, b.Path, b.SHA256)) // damaged: it comes from where it came from before
 	}
@@ -291,7 +300,11 @@ func (b binary) installFromImage(ctx context.Context, p *Pass, path string) erro
 		if err != nil {
 			return err
 		}
-		err = errors.Join(b.place(p, from, path), from.Close())
+		transfer := b.copy
+		if slices.Contains(p.unpacked, l.Chain) {
+			transfer = b.copyChecked
+		}
+		err = errors.Join(b.place(p, from, path, transfer), from.Close())
 		if !errors.Is(err, errWrongBytes) {
 			return err
 		}
@@ -326,8 +339,8 @@ func openIn(dir, path string) (*os.File, error) {
 	return root.Open(name)
 }
 
-// place gives the open file, if its bytes are b's, the name path, which until then stays as it is.
-func (b binary) place(p *Pass, from *os.File, path string) (err error) {
+// place gives the open file, if transfer accepts its bytes, the name path, which until then stays as it is.
+func (b binary) place(p *Pass, from *os.File, path string, transfer func(io.Writer, io.Reader) error) (err error) {
 	if err := durable.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
@@ -336,19 +349,19 @@ func (b binary) place(p *Pass, from *os.File, path string) (err error) {
 		return err
 	}
 	if selinux.IsEnabled(p.Machine) { // a hard link would share the label of containerd's store
-		return files.Replace(path, b.Mode, b.user(p), func(w io.Writer) error { return b.copy(w, from) })
+		return files.Replace(path, b.Mode, b.user(p), func(w io.Writer) error { return transfer(w, from) })
 	}
 	// The open file, not its name, which may be another file's by now.
 	err = unix.Linkat(unix.AT_FDCWD, "/proc/self/fd/"+strconv.Itoa(int(from.Fd())), unix.AT_FDCWD, tmp,
 		unix.AT_SYMLINK_FOLLOW)
 	if errors.Is(err, unix.EXDEV) || errors.Is(err, unix.EPERM) {
-		return files.Replace(path, b.Mode, b.user(p), func(w io.Writer) error { return b.copy(w, from) })
+		return files.Replace(path, b.Mode, b.user(p), func(w io.Writer) error { return transfer(w, from) })
 	}
 	if err != nil {
 		return fmt.Errorf("link %s to %s: %w", from.Name(), tmp, err)
 	}
 	defer func() { err = errors.Join(err, machine.Ignore(fs.ErrNotExist, os.Remove(tmp))) }()
-	if err := b.copy(io.Discard, from); err != nil {
+	if err := transfer(io.Discard, from); err != nil {
 		return err
 	}
 	if err := files.SetAttributes(tmp, b.Mode, b.user(p), b.user(p)); err != nil { // syncs the content, too
@@ -409,5 +422,5 @@ func (b binary) repairImageFile(p *Pass, path, place string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(b.place(p, f, place), f.Close())
+	return errors.Join(b.place(p, f, place, b.copy), f.Close())
 }

@@ -126,9 +126,11 @@ func (p *Pass) ImportImages(ctx context.Context, changes []node.Change) error {
 		}
 	}
 	if len(images) > 0 {
-		if err := containerd.Import(ctx, p.Machine, images); err != nil {
+		unpacked, err := containerd.Import(ctx, p.Machine, images)
+		if err != nil {
 			return err
 		}
+		p.unpacked = append(p.unpacked, unpacked...)
 	}
 	p.ResetImages()
 	for _, c := range changes {

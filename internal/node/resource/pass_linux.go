@@ -81,6 +81,7 @@ type Pass struct {
 	units     map[string]unitStatus         // nil: not asked yet
 	labels    map[labeledPath]selinux.Label // nil: not asked yet, or no SELinux
 	images    *imageList                    // nil: not asked yet
+	unpacked  []string                      // chain IDs of the layers that this pass has unpacked
 
 	damage map[string][]node.Damage // by unit; no entry: not looked for yet
 

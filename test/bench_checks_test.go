@@ -1,0 +1,55 @@
+//go:build bench
+
+package test
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"testing"
+	"time"
+)
+
+// TestBenchChecks counts the TLS handshakes that reach one API server of an idle cluster with node-local balancers, and
+// writes docs/results/health-checks.md.
+func TestBenchChecks(t *testing.T) {
+	const seconds, workers = 90, 497
+	machines := []string{"cp-1", "cp-2", "cp-3", "w-1"}
+	c := newCluster(t, "bench", benchNet, "cp-1=11", "cp-2=12", "cp-3=13", "w-1=21")
+	body := `load_balancer "node_local" {}` + "\n"
+	for _, m := range machines {
+		body += nodeBlock(m, roleOf(m), lastOctet(m))
+	}
+	c.must("apply", "-f", c.writeSingle(body))
+	time.Sleep(10 * time.Second) // for the last connections of the installation
+
+	// A ClientHello is a record of the type 22, with a message of the type 1.
+	const hello = "tcp dport 6443 @ih,0,8 22 @ih,40,8 1 counter"
+	c.exec("cp-1", "nft", fmt.Sprintf("table ip hellos { chain in { type filter hook input priority 0; ip saddr %s %s; ip saddr != %[1]s %[2]s; }; }", c.at("w-1"), hello))
+	time.Sleep(seconds * time.Second)
+	var rates []float64
+	for _, found := range regexp.MustCompile(`packets (\d+)`).FindAllStringSubmatch(c.exec("cp-1", "nft", "list", "table", "ip", "hellos"), -1) {
+		count, err := strconv.Atoi(found[1])
+		noError(t, err)
+		rates = append(rates, float64(count)/seconds)
+	}
+	if len(rates) != 2 || rates[1] == 0 {
+		t.Fatalf("the rules count no handshakes: %v", rates)
+	}
+	large := rates[1] + workers*rates[0]
+	text := fmt.Sprintf(`# TLS handshakes on one API server
+
+Written by `+"`make bench RUN=TestBenchChecks`"+`, commit %s, %s. The cluster has three control planes, one worker and node-local
+balancers, and is idle. nftables counted every ClientHello that reached one API server in %d seconds, also those that were no health check.
+
+| from | a second |
+|---|---|
+| the worker | %.2f |
+| the three control planes | %.2f |
+| 500 nodes, computed from these | %.0f |
+
+Goal, 50 with 500 nodes: %s.
+`, measuredCommit(t), time.Now().UTC().Format(time.DateOnly), seconds, rates[0], rates[1], large, met(large <= 50))
+	t.Log("\n" + text)
+	writeResult(t, "health-checks", text)
+}
