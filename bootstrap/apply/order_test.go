@@ -13,6 +13,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
@@ -142,6 +144,45 @@ func TestNewWorkersAreNotBatched(t *testing.T) {
 	}
 	checkOrder(t, stepsOf(t, r),
 		"record", "objects", "machines w-4,w-5,w-6", "workers w-1", "workers w-2,w-3", "ready", "finish", "test")
+}
+
+// TestRoundsOfALargeUpgrade counts what must happen one after the other, with 100 workers in three zones and the defaults.
+func TestRoundsOfALargeUpgrade(t *testing.T) {
+	const controlPlanes, workers = 3, 100
+	var registered []corev1.Node
+	for i := range workers {
+		registered = append(registered, fleettest.NewAPINode(fmt.Sprint("rack-", i), "worker", fmt.Sprint("10.0.1.", i)))
+	}
+	r := serving(t, registered...)
+	f := r.fleet
+	f.Cluster.Upgrade.MaxUnavailable = config.DefaultMaxUnavailable
+	for i, n := range registered {
+		m := f.NewMachine(fleettest.NewNode(n.Name, config.Worker, n.Status.Addresses[0].Address))
+		m.Node.Labels = map[string]string{corev1.LabelTopologyZone: fmt.Sprint(i % 3)}
+		m.Facts.Cluster, m.Changes = f.Certs.ClusterID(), restartKubelet()
+		f.Cluster.Nodes, f.Machines = append(f.Cluster.Nodes, m.Node), append(f.Machines, m)
+	}
+	batches := len(slices.DeleteFunc(stepsOf(t, r), func(s plan.Step) bool { return s.Name != "workers" }))
+	objects, err := r.desired.Objects()
+	if err != nil {
+		t.Fatal(err)
+	}
+	daemonRounds := 0 // DaemonSets roll at the same time
+	for _, o := range objects {
+		share, found, _ := unstructured.NestedString(o.Object, "spec", "updateStrategy", "rollingUpdate", "maxUnavailable")
+		if o.GetKind() == "DaemonSet" {
+			atOnce, err := intstr.GetScaledValueFromIntOrPercent(new(intstr.FromString(share)), controlPlanes+workers, true)
+			if !found || err != nil {
+				t.Fatalf("%s has no share: %v", o.GetName(), err)
+			}
+			daemonRounds = max(daemonRounds, (controlPlanes+workers+atOnce-1)/atOnce)
+		}
+	}
+	rounds := controlPlanes + daemonRounds + batches
+	t.Logf("%d rounds: %d control planes, %d of DaemonSets, %d batches", rounds, controlPlanes, daemonRounds, batches)
+	if batches == 0 || daemonRounds == 0 || rounds > 30 {
+		t.Error("want at most 30")
+	}
 }
 
 // TestThePlanShowsWhatLeavingTakes: a control plane that leaves is drained and cleaned, which takes longer than to

@@ -199,6 +199,7 @@ func (m *Machine) setHost(h host.Host) {
 	if m.Node.Role == config.Worker && m.fleet.skipped.allowed { // one that hangs must not hold up the others
 		m.Agent.IdleTimeout = max(m.fleet.WaitTimeout(), minStallTimeout)
 	}
+	m.Agent.IsLocal = m.Node.Name == m.fleet.LocalNode
 	m.Agent.Owner = m.expectedOwner
 	m.Agent.Operation = func() node.Operation { return operationFor(m.fleet, m) }
 }

@@ -22,9 +22,12 @@ type Upgrade struct {
 	Groups         []UpgradeGroup // the blocks with a label, in the file's order
 }
 
+// DefaultMaxUnavailable is the default of [Upgrade.MaxUnavailable].
+const DefaultMaxUnavailable = "10%"
+
 // defaultUpgrade returns the defaults of the upgrade block.
 func defaultUpgrade() Upgrade {
-	return Upgrade{MaxUnavailable: "10%", DrainTimeout: 5 * time.Minute, GateTimeout: 3 * time.Minute}
+	return Upgrade{MaxUnavailable: DefaultMaxUnavailable, DrainTimeout: 5 * time.Minute, GateTimeout: 3 * time.Minute}
 }
 
 // shareOf returns how many of that many workers a value of max_unavailable stands for. A percentage is rounded down, and

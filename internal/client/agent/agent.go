@@ -33,6 +33,8 @@ type Agent struct {
 	Operation func() node.Operation
 
 	Peer Peer
+	// IsLocal says that Host is this computer. The binary is then copied without compression.
+	IsLocal bool
 	// IdleTimeout is how long a request may neither read nor write before it fails. 0 means no limit.
 	IdleTimeout time.Duration
 

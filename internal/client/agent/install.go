@@ -210,12 +210,16 @@ func (a *Agent) ensureBinary(ctx context.Context) (string, error) {
 }
 
 func (a *Agent) uploadProgram(ctx context.Context, path string) error {
-	packed, err := a.binary.OpenGzip()
+	open, unpack := a.binary.OpenGzip, "gzip -dc"
+	if a.IsLocal {
+		open, unpack = a.binary.Open, "cat"
+	}
+	program, err := open()
 	if err != nil {
 		return err
 	}
-	defer packed.Close()
-	return a.install(ctx, path, "sh", "gzip -dc", packed)
+	defer program.Close()
+	return a.install(ctx, path, "sh", unpack, program)
 }
 
 // SendBlobs transfers the blobs that changes need and the machine lacks, by upload or from another machine. One of the

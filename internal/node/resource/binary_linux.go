@@ -2,6 +2,7 @@ package resource
 
 import (
 	"archive/tar"
+	"bufio"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -152,7 +153,11 @@ func (b binary) unpack(ctx context.Context, path string, user int, packed io.Rea
 	}
 	defer unpacked.Close()
 	return files.Replace(path, b.Mode, user, func(w io.Writer) error {
-		err := b.copyChecked(w, unpacked)
+		large := bufio.NewWriterSize(struct{ io.Writer }{w}, 2<<20) // large writes cost the kernel less
+		err := b.copyChecked(large, unpacked)
+		if err == nil {
+			err = large.Flush()
+		}
 		if errors.Is(err, errWrongBytes) {
 			return fmt.Errorf("blob %s: %w: build the bundle again", b.Blob.Digest, err)
 		}
