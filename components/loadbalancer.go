@@ -102,9 +102,9 @@ func (in *Input) haproxyFiles(n config.Node) (files []node.Resource, err error) 
 	for _, cp := range in.Cluster.ControlPlanes() {
 		servers = append(servers, server{cp.Name, netip.AddrPortFrom(cp.Address, layout.APIServerPort).String()})
 	}
-	interval := "1s"
+	interval, downInterval := "1s", "1s"
 	if n.Role == config.Worker && len(in.Cluster.Nodes) > manyBalancers {
-		interval = "2s"
+		interval, downInterval = "2s", "5s" // each check of a server that hangs needs a new connection
 	}
 	connectTimeout := 250 * time.Millisecond
 	// Workers are many, so their checks reuse connections. The few balancers that can hold the endpoint's address must
@@ -115,7 +115,8 @@ func (in *Input) haproxyFiles(n config.Node) (files []node.Resource, err error) 
 		reuse = new(netip.MustParseAddrPort(layout.Loopback(layout.HAProxyHealthPort)))
 	}
 	data := map[string]any{
-		"Servers": servers, "Majority": len(servers)/2 + 1, "Interval": interval, "Grace": unreadyGrace, "SlowCheck": slowCheckTimeout, "Reuse": reuse,
+		"Servers": servers, "Majority": len(servers)/2 + 1, "Interval": interval, "DownInterval": downInterval,
+		"Grace": unreadyGrace, "SlowCheck": slowCheckTimeout, "Reuse": reuse,
 		"Bind": joinHostPort(in.sharedEndpoint()), "Health": layout.Loopback(layout.HAProxyHealthPort),
 		"CA": layout.PKI + "/ca.crt", "Script": layout.Balancer + "/" + script, "ConnectTimeout": connectTimeout,
 	}

@@ -224,7 +224,7 @@ func startBalancerWith(t *testing.T, grace time.Duration, reuse bool) *balancer 
 	}
 	for _, name := range []string{"haproxy.cfg", filepath.Base(script)} {
 		text, err := Render(name, map[string]any{
-			"Servers": b.servers, "Majority": 2, "Interval": "1s", "Grace": grace, "CA": ca, "Script": script,
+			"Servers": b.servers, "Majority": 2, "Interval": "1s", "DownInterval": "1s", "Grace": grace, "CA": ca, "Script": script,
 			"ConnectTimeout": 250 * time.Millisecond, "SlowCheck": 4 * time.Second, "Reuse": probes, "Bind": "fd@3", "Health": "fd@4",
 		})
 		b.check(err)

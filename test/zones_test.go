@@ -35,7 +35,8 @@ func TestZones(t *testing.T) {
 		c.putFile("cp-1", "zones.yaml", strings.ReplaceAll(zoneWorkloads, "IMAGE", c.imageRef("pause")))
 		c.kubectl("create", "-f", "/opt/zones.yaml")
 		c.becomesHealthy(file)
-		c.says(c.run("plan"), 0, "No changes", "If one zone fails", "local volumes are back: StatefulSet default/archive")
+		c.predictLoss("b")
+		c.says(c.run("plan"), 0, "No changes", "If one zone fails", "until the zone is back: StatefulSet default/archive")
 	})
 	for _, zone := range []string{"a", "b", "c"} {
 		c.step("zone "+zone+" is cut off", func(t *testing.T) {

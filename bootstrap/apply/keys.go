@@ -101,6 +101,12 @@ func (a *Apply) guardOnlyKeys(p *plan.Plan) error {
 			other = append(other, "the image of "+program.Name)
 		}
 	}
+	for _, m := range a.fleet.Machines { // one that an upgrade has skipped is cordoned, and gets a proven version
+		if a.rollout().CatchesUp(m) && !slices.Contains(a.nodes.Cordoned, m.Node.Name) && !a.caExpired &&
+			slices.ContainsFunc(m.Changes, changesProgram) {
+			other = append(other, "the version of "+m.Node.Name)
+		}
+	}
 	if (a.change != nil || a.takingOver || len(p.Members) > 0) && !a.caExpired {
 		other = append(other, "an unfinished upgrade, takeover or change of etcd's members")
 	}
@@ -112,6 +118,8 @@ func (a *Apply) guardOnlyKeys(p *plan.Plan) error {
 		strings.Join(sanitize.Lines(other, 10), ", "),
 		"run `slipway apply` first, or use the file and the bundle that were last applied")
 }
+
+func changesProgram(c node.Change) bool { return c.ID.Kind() == node.KindBinary }
 
 // encryptionStep returns the step that lets the API servers write with a new key, once all of them can read with it.
 // There is none unless the operator's encryption configuration has such a key.
@@ -157,8 +165,8 @@ func (a *Apply) observeNodes(ctx context.Context) (err error) {
 	f := a.fleet
 	a.nodes, err = rollout.ObserveNodes(ctx, f)
 	for _, m := range f.Machines {
-		if f.Force && !slices.ContainsFunc(m.Changes, func(c node.Change) bool { return c.ID.Kind() == node.KindBinary }) {
-			a.nodes.OtherVersion = slices.DeleteFunc(a.nodes.OtherVersion, func(name string) bool { return name == m.Node.Name })
+		if f.Force && !slices.ContainsFunc(m.Changes, changesProgram) {
+			delete(a.nodes.OtherVersion, m.Node.Name)
 		}
 	}
 	return fleet.Overrule(ctx, f, err)

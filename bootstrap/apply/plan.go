@@ -31,6 +31,7 @@ import (
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 )
@@ -140,7 +141,7 @@ func (a *Apply) describeSite(ctx context.Context, p *plan.Plan) (err error) {
 			return err
 		}
 	}
-	p.Zones, err = workload.ZoneLosses(ctx, client, f.Cluster, nil)
+	p.Zones, err = workload.ZoneLosses(ctx, client, f.Cluster, a.nodes.All)
 	return err
 }
 
@@ -450,7 +451,8 @@ func (a *Apply) risks(p *plan.Plan) []plan.Risk {
 	}
 	var emptied, lowered []string
 	for _, m := range a.fleet.Machines {
-		if slices.Contains(a.nodes.Ahead, m.Node.Name) && install.RestartsKubelet(m.Changes) && !a.options.Rollback {
+		isAhead := kubeversion.Older(a.fleet.HeldAt(m.Node), a.nodes.OtherVersion[m.Node.Name])
+		if isAhead && install.RestartsKubelet(m.Changes) && !a.options.Rollback {
 			lowered = append(lowered, m.Node.Name)
 		}
 	}

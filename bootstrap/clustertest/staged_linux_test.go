@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -121,5 +122,50 @@ func TestHeldWorkersNeedTheirBundle(t *testing.T) {
 		if p := w.Run(command, Fault{}); p.Err == nil || !strings.Contains(p.Err.Error(), "holds workers at") || len(p.Steps) > 0 {
 			t.Errorf("after the steps %v: %v", p.Steps, p.Err)
 		}
+	})
+}
+
+func TestLaterStageRefusesAWorkerThatCannotBeDrained(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		from, first, last := stagedFiles()
+		first.create(t, w)
+		w.Break("w-2", "kubelet", from.version)
+		if p := w.Run(last.apply(t, w), Fault{}); p.Err == nil || !strings.Contains(p.Err.Error(), "cannot be drained") || len(p.Steps) > 0 {
+			t.Errorf("after the steps %v: %v", p.Steps, p.Err)
+		}
+	})
+}
+
+func TestRotationDoesNotFinishAFailedStage(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		_, first, last := stagedFiles()
+		first.create(t, w)
+		w.Break("w-2", "kubelet", last.version)
+		if err := w.Run(last.apply(t, w), Fault{}).Err; exit.Code(err) != exit.Reverted {
+			t.Fatalf("the stage ends with %v", err)
+		}
+		time.Sleep(time.Minute)
+		if err := w.Run(last.rotateKeys(t, w), Fault{}).Err; err == nil || !strings.Contains(err.Error(), "the version of w-2") {
+			t.Errorf("the rotation ends with %v", err)
+		}
+		succeed(t, w, first.apply(t, w))
+		first.check(t, w)
+		succeed(t, w, first.rotateKeys(t, w))
+	})
+}
+
+func TestRestoreNamesWorkersThatChangeTheirVersion(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		from, first, last := stagedFiles()
+		first.create(t, w)
+		succeed(t, w, first.backup(t, w))
+		succeed(t, w, last.apply(t, w))
+		if p := succeed(t, w, first.restore(t, w)); !p.hasWarned("Kubernetes " + from.version + ", as the file says") {
+			t.Errorf("the warnings are %q", p.Warnings)
+		}
+		first.check(t, w)
 	})
 }

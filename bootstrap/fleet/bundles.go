@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/slipway/slipway/internal/base/arch"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/bundle"
@@ -57,7 +58,8 @@ func (f *Fleet) BundlesOf(version string) (*bundle.Set, error) {
 	}
 	set, err := f.openSet(version, bundleOf(c.Bundle, c.Kubernetes, version))
 	if err != nil {
-		return nil, fmt.Errorf("an upgrade block holds workers at Kubernetes %s: %w", version, err)
+		return nil, exit.Errorf(exit.Input, "an upgrade block holds workers at Kubernetes %s: %w", version, err).
+			WithRemedy(cmp.Or(exit.Remedy(err), "keep that bundle beside the cluster's for as long as workers are held"))
 	}
 	if f.held.sets == nil {
 		f.held.sets = map[string]*bundle.Set{}
@@ -155,18 +157,22 @@ func (f *Fleet) SwitchVersion(current, wanted string) {
 }
 
 // bundleOf returns the path of the bundle for the version wanted. That is path itself, unless its bundle has the version
-// was. Then it is the file beside it that is named after wanted, or "" to search the usual places.
+// was. Then it is a file beside it that is named after wanted, or "" to search the usual places.
 func bundleOf(path, was, wanted string) string {
-	if !strings.Contains(filepath.Base(path), was) {
-		// The run reports a file that cannot be opened when it needs it.
-		if version, err := bundle.ReadVersion(path); err == nil && version == was {
-			return ""
+	dir, name := filepath.Split(path)
+	var candidates []string
+	if strings.Contains(name, was) {
+		candidates = append(candidates, strings.ReplaceAll(name, was, wanted))
+	} else if version, err := bundle.ReadVersion(path); err != nil || version != was {
+		return path // the run reports a file that cannot be opened when it needs it
+	}
+	for _, architecture := range arch.Names() {
+		candidates = append(candidates, bundle.FileName(wanted, architecture))
+	}
+	for _, name := range candidates {
+		if _, err := os.Stat(dir + name); err == nil {
+			return dir + name
 		}
-		return path
 	}
-	beside := filepath.Join(filepath.Dir(path), strings.ReplaceAll(filepath.Base(path), was, wanted))
-	if _, err := os.Stat(beside); err != nil {
-		return ""
-	}
-	return beside
+	return ""
 }

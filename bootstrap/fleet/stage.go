@@ -25,20 +25,31 @@ func (f *Fleet) RunStage(name string, do func(event.Sink) error) error {
 // RunParallelStage calls do for all machines in parallel, as one stage. It leaves out skipped machines, and does nothing if
 // none is left. After [Fleet.SkipSilentWorkers], a worker that stops answering is skipped and causes no error.
 func (f *Fleet) RunParallelStage(name string, machines []*Machine, do func(*Machine, event.Sink) error) error {
-	return f.runParallelStage(name, machines, true, do)
+	return f.runParallelStage(name, machines, true, nil, do)
+}
+
+// RunParallelStageWhen is like [Fleet.RunParallelStage], but first calls ready for each machine. That may block. The machine
+// is left out if it returns false.
+func (f *Fleet) RunParallelStageWhen(name string, machines []*Machine, ready func(*Machine) bool, do func(*Machine, event.Sink) error) error {
+	return f.runParallelStage(name, machines, true, ready, do)
 }
 
 // RunParallelStageStrict is like [Fleet.RunParallelStage], but a worker that stops answering is an error.
 func (f *Fleet) RunParallelStageStrict(name string, machines []*Machine, do func(*Machine, event.Sink) error) error {
-	return f.runParallelStage(name, machines, false, do)
+	return f.runParallelStage(name, machines, false, nil, do)
 }
 
-func (f *Fleet) runParallelStage(name string, machines []*Machine, maySkip bool, do func(*Machine, event.Sink) error) error {
+func (f *Fleet) runParallelStage(
+	name string, machines []*Machine, maySkip bool, ready func(*Machine) bool, do func(*Machine, event.Sink) error,
+) error {
 	if machines = slices.DeleteFunc(slices.Clone(machines), (*Machine).Skipped); len(machines) == 0 {
 		return nil
 	}
 	return f.RunStage(name, func(sink event.Sink) error {
 		return ForEach(machines, func(m *Machine) error {
+			if ready != nil && !ready(m) {
+				return nil
+			}
 			err := report(event.On(sink, m.Node.Name, name), func(own event.Sink) error { return do(m, own) })
 			if maySkip && m.skipIfSilent(err) {
 				return nil

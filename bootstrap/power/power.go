@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
@@ -22,6 +23,7 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
@@ -193,8 +195,47 @@ type LostNode struct {
 // elsewhere. If any of them shows a sign of life, it refuses all: their switch may have failed, and not their power.
 // Its value has the nodes for which it has succeeded.
 func DeclareLost(names ...string) operation.Operation[*operation.Result[[]LostNode]] {
+	return declareLost(func(context.Context, *fleet.Fleet, *kube.Client) ([]string, error) { return names, nil })
+}
+
+// DeclareSelectedLost is like [DeclareLost], for all Nodes whose labels match in the cluster file or in the API. It also
+// refuses if a load-balancer node that matches shows a sign of life.
+func DeclareSelectedLost(selector labels.Selector) operation.Operation[*operation.Result[[]LostNode]] {
+	return declareLost(func(ctx context.Context, f *fleet.Fleet, client *kube.Client) (names []string, _ error) {
+		list, err := client.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+		if err != nil {
+			return nil, fmt.Errorf("list nodes: %w", err)
+		}
+		declared := map[string]labels.Set{}
+		for _, n := range f.Cluster.Nodes {
+			if declared[n.Name] = n.AllLabels(); n.Role != config.LoadBalancer || len(n.Labels) == 0 || !selector.Matches(n.AllLabels()) {
+				continue
+			}
+			if seen := f.NewMachine(n).ProbeAgain(ctx); seen.Runs() {
+				return nil, fleet.UnfitError(n.Name, "the machine "+seen.Seen+", so its zone is not dark", "name the nodes that are off")
+			}
+		}
+		for _, n := range list.Items {
+			if selector.Matches(labels.Merge(n.Labels, declared[n.Name])) {
+				names = append(names, n.Name)
+			}
+		}
+		if len(names) == 0 {
+			return nil, fleet.FlagErrorf("selector", "no node matches %s", selector)
+		}
+		return slices.Sorted(slices.Values(names)), nil
+	})
+}
+
+func declareLost(
+	choose func(context.Context, *fleet.Fleet, *kube.Client) ([]string, error),
+) operation.Operation[*operation.Result[[]LostNode]] {
 	return operation.Returning(operation.NodeLost, func(ctx context.Context, f *fleet.Fleet, p *operation.Result[[]LostNode]) error {
 		client, err := fleet.ReachAPI(ctx, f)
+		if err != nil {
+			return err
+		}
+		names, err := choose(ctx, f, client)
 		if err != nil {
 			return err
 		}

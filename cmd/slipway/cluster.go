@@ -79,15 +79,9 @@ func (f *clusterFlags) chooseNodes(cmd *cobra.Command, c *config.Cluster, names 
 	if !cmd.Flags().Changed("selector") {
 		return slices.Compact(slices.Sorted(slices.Values(names))), nil
 	}
-	if len(names) > 0 {
-		return nil, fleet.FlagErrorf("selector", "give names of nodes or a selector, not both")
-	}
-	selector, err := labels.Parse(f.selector)
+	selector, err := f.parseSelector(names)
 	if err != nil {
-		return nil, fleet.FlagErrorf("selector", "%w", err)
-	}
-	if selector.Empty() { // as with a shell variable that is not set
-		return nil, fleet.FlagErrorf("selector", "it is empty: expected labels, such as rack=a")
+		return nil, err
 	}
 	for _, n := range c.Nodes {
 		if n.Role != config.LoadBalancer && selector.Matches(n.AllLabels()) {
@@ -98,6 +92,21 @@ func (f *clusterFlags) chooseNodes(cmd *cobra.Command, c *config.Cluster, names 
 		return nil, fleet.FlagErrorf("selector", "no node of %s matches %s", c.File, selector)
 	}
 	return names, nil
+}
+
+// parseSelector returns the value of -l. It refuses an empty one, and one beside names of nodes.
+func (f *clusterFlags) parseSelector(names []string) (labels.Selector, error) {
+	if len(names) > 0 {
+		return nil, fleet.FlagErrorf("selector", "give names of nodes or a selector, not both")
+	}
+	selector, err := labels.Parse(f.selector)
+	if err != nil {
+		return nil, fleet.FlagErrorf("selector", "%w", err)
+	}
+	if selector.Empty() { // as with a shell variable that is not set
+		return nil, fleet.FlagErrorf("selector", "it is empty: expected labels, such as rack=a")
+	}
+	return selector, nil
 }
 
 // requireNodes is like [clusterFlags.chooseNodes], but fails if the operator has chosen none.

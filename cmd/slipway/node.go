@@ -4,13 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/slipway/slipway/bootstrap/maintain"
+	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/power"
 	"github.com/slipway/slipway/distro/kube/lost"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -59,15 +59,11 @@ is changed.`,
 				return err
 			}
 			r.query, r.options.ReadOnly = true, true
-			names, err := flags.requireNodes(r, args)
+			op, err := chooseLost(r, &flags, args)
 			if err != nil {
 				return err
 			}
-			if r.yes && len(args) == 0 {
-				return exit.New(exit.Input, "nothing was changed: --yes does not confirm the nodes that -l has chosen",
-					"make sure that each machine is off, and name them: `slipway node lost "+strings.Join(names, " ")+" --yes`")
-			}
-			p, err := operate(r, power.DeclareLost(names...), nil)
+			p, err := operate(r, op, nil)
 			if p == nil {
 				return err
 			}
@@ -80,6 +76,28 @@ is changed.`,
 	flags.addChange(cmd)
 	flags.addSelector(cmd)
 	return cmd
+}
+
+// chooseLost returns the operation for the nodes that are named or selected. Only a person can confirm those of a selector.
+func chooseLost(r runner, flags *clusterFlags, names []string) (op operation.Operation[*operation.Result[[]power.LostNode]], err error) {
+	if !r.cmd.Flags().Changed("selector") {
+		names, err = flags.requireNodes(r, names)
+		return power.DeclareLost(names...), err
+	}
+	selector, err := flags.parseSelector(names)
+	if err != nil {
+		return op, err
+	}
+	op = power.DeclareSelectedLost(selector)
+	if r.dryRun || !r.yes && canAsk(r.cmd, r.out) {
+		return op, nil
+	}
+	p, err := prepareOnly(r, op)
+	if err != nil {
+		return op, err
+	}
+	return op, exit.New(exit.Input, "nothing was changed: each node that -l has chosen must be confirmed by its name",
+		"make sure that each machine is off, and name them: `slipway node lost "+p.Subject+" --yes`")
 }
 
 func showLost(r runner, n power.LostNode) error {

@@ -7,5 +7,7 @@ type ZoneLoss struct {
 	Endpoint bool     `json:"endpoint,omitempty"` // no machine is left to answer there
 	DNS      bool     `json:"dns,omitempty"`      // all Ready pods of the cluster's DNS are in the zone
 	Movable  []string `json:"movable,omitempty"`  // all their Ready pods are in the zone; some can start elsewhere
-	Tied     []string `json:"tied,omitempty"`     // as Movable, but local volumes tie all pods to their nodes
+	Tied     []string `json:"tied,omitempty"`     // as Movable, but none can
+
+	Unchecked []string `json:"unchecked,omitempty"` // what was left out, such as "workloads"
 }

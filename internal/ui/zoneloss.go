@@ -37,13 +37,16 @@ func describeLoss(loss check.ZoneLoss) (lines []string) {
 		lines = append(lines, "the endpoint")
 	}
 	if loss.DNS {
-		lines = append(lines, "the cluster's DNS, until its pods have moved")
+		lines = append(lines, "the cluster's DNS")
 	}
 	if len(loss.Tied) > 0 {
-		lines = append(lines, "until their local volumes are back: "+list(loss.Tied))
+		lines = append(lines, "until the zone is back: "+list(loss.Tied))
 	}
 	if len(loss.Movable) > 0 {
 		lines = append(lines, "until their pods have moved: "+list(loss.Movable))
+	}
+	if len(loss.Unchecked) > 0 {
+		lines = append(lines, "not checked: "+strings.Join(loss.Unchecked, ", "))
 	}
 	if len(lines) == 0 {
 		return []string{"nothing"}

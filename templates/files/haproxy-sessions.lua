@@ -20,6 +20,9 @@ end
 
 -- A server counts as alive only if its certificate was valid at the last handshake. Otherwise the balancer of a former
 -- cluster would hold the address. A check that times out changes nothing.
+{{- if .Reuse }}
+-- This balancer holds no address. Its checks get an answer from its own proxy, so every server counts as verified.
+{{- end }}
 local verified = {}
 
 local function admit(name, server, twin)

@@ -6,7 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
@@ -268,6 +271,7 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 	if r.misnamed != "" {
 		p.Warnings = append(p.Warnings, r.misnamed)
 	}
+	p.Warnings = append(p.Warnings, describeNewKubelets(r.fleet)...)
 	for _, m := range r.fleet.Machines {
 		if m.Node.Role == config.ControlPlane {
 			p.Data = append(p.Data, m.Node.Name)
@@ -292,6 +296,23 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 	}
 	p.Steps = r.steps()
 	return p, nil
+}
+
+// describeNewKubelets returns a warning for each version that workers get in place of the one that they have.
+func describeNewKubelets(f *fleet.Fleet) (warnings []string) {
+	names := map[string][]string{}
+	for _, m := range f.WithRole(config.Worker) {
+		if slices.ContainsFunc(m.Changes, func(c node.Change) bool {
+			return c.ID.Kind() == node.KindBinary && path.Base(c.ID.Name()) == "kube" && c.Action == node.Update
+		}) {
+			names[f.VersionOf(m.Node)] = append(names[f.VersionOf(m.Node)], m.Node.Name)
+		}
+	}
+	for _, version := range slices.Sorted(maps.Keys(names)) {
+		warnings = append(warnings, fmt.Sprintf("these workers get the kubelet of Kubernetes %s, as the file says, all at once "+
+			"and without a drain: %s", version, strings.Join(names[version], ", ")))
+	}
+	return warnings
 }
 
 // findTakeover limits the restore to the control planes if a takeover from kubeadm is unfinished. The next apply finishes

@@ -423,7 +423,7 @@ func (e *NodeError) Remedy() string {
 		return "`slipway doctor` says what is wrong there, and how to go on"
 	}
 	return "the cluster is served as before. `slipway doctor` looks for the cause; then run the same command again, " +
-		"or go back: the file as it was, or for another version `slipway rollback`"
+		"or go back: the file as it was, or `slipway rollback` if the control planes must go back, too"
 }
 
 // commitOrRevert converges m to its complete state if err is nil, and otherwise reverts m. After an interruption it

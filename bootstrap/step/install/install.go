@@ -3,7 +3,6 @@
 package install
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net/netip"
@@ -60,8 +59,8 @@ func closed() <-chan struct{} {
 	return c
 }
 
-// Install installs a cluster on machines where nothing serves yet. Each machine goes on as soon as it has its own programs
-// and images. Control planes and load balancers start first, and then the workers are prepared. The workers' kubelets
+// Install installs a cluster on machines where nothing serves yet. No machine waits for the programs and images
+// of a worker. Control planes and load balancers start first, and then the workers are prepared. The workers' kubelets
 // start when the API has the cluster's objects: an earlier kubelet could not join, and would back off.
 func Install(ctx context.Context, f *fleet.Fleet, in *components.Input, machines []*fleet.Machine) error {
 	var first, workers []*fleet.Machine
@@ -75,10 +74,14 @@ func Install(ctx context.Context, f *fleet.Fleet, in *components.Input, machines
 	whole := ctx // a failure elsewhere ends neither a transfer nor the preparation of a worker
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	converge := func(m *fleet.Machine, sink event.Sink) error { return m.Agent.Converge(ctx, m.State, sink) }
 	payload := startStage(f, "payload", machines, nil, func(m *fleet.Machine, sink event.Sink) error {
 		return m.SendBlobs(whole, sink)
 	})
+	for _, m := range first { // they are of no use without each other
+		if !payload.passes(m) && !m.Skipped() {
+			return payload.wait()
+		}
+	}
 	converged, serves := make(chan struct{}), make(chan struct{})
 	started := fleet.Start(func() error {
 		err := startCluster(ctx, f, in, converged, serves)
@@ -87,14 +90,14 @@ func Install(ctx context.Context, f *fleet.Fleet, in *components.Input, machines
 		}
 		return err
 	})
-	machinesFailed := startStage(f, "machines", first, payload, converge).wait()
+	machinesFailed := Converge(ctx, f, first)
 	if machinesFailed != nil {
 		cancel(errMachineFailed)
 	}
 	close(converged)
 	if machinesFailed != nil {
-		_, _ = started(), payload.wait() // the machine's error is the cause
-		return machinesFailed
+		_ = started() // the machine's error is the cause
+		return errors.Join(machinesFailed, payload.wait())
 	}
 	prepare := startStage(f, "prepare", workers, payload, func(m *fleet.Machine, sink event.Sink) error {
 		return m.Agent.Converge(whole, WithoutKubelet(m.State), sink)
@@ -102,11 +105,12 @@ func Install(ctx context.Context, f *fleet.Fleet, in *components.Input, machines
 	var workersFailed error
 	select {
 	case <-serves:
-		workersFailed = startStage(f, "workers", workers, prepare, converge).wait()
+		workersFailed = startStage(f, "workers", workers, prepare, func(m *fleet.Machine, sink event.Sink) error {
+			return m.Agent.Converge(ctx, m.State, sink)
+		}).wait()
 	case <-ctx.Done():
 	}
-	startFailed, prepareFailed, payloadFailed := started(), prepare.wait(), payload.wait()
-	return errors.Join(startFailed, cmp.Or(workersFailed, prepareFailed, payloadFailed)) // a later stage repeats their errors
+	return errors.Join(started(), payload.wait(), prepare.wait(), workersFailed)
 }
 
 // SendBlobs copies from the bundle to machines the programs and images that their changes need. It installs nothing.

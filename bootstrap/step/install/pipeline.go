@@ -8,55 +8,53 @@ import (
 
 // stage is a parallel stage that runs in the background. A machine can go on to the next stage before the others do.
 type stage struct {
-	outcomes map[*fleet.Machine]*outcome
-	whole    outcome
+	passed map[*fleet.Machine]chan struct{} // each is closed when that machine has succeeded
+	done   chan struct{}                    // closed when err is set
+	err    error
 }
 
-// outcome is an error that is set before done is closed.
-type outcome struct {
-	done chan struct{}
-	err  error
-}
-
-// startStage starts [fleet.Fleet.RunParallelStage]. Each machine first waits for its own part of the stage before, which
-// may be nil. If it has failed there, it fails here with the same error.
+// startStage starts [fleet.Fleet.RunParallelStage]. Each machine first waits until it has passed the stage before, which
+// may be nil. One that does not pass is left out.
 func startStage(
 	f *fleet.Fleet, name string, machines []*fleet.Machine, before *stage, do func(*fleet.Machine, event.Sink) error,
 ) *stage {
-	s := &stage{outcomes: map[*fleet.Machine]*outcome{}, whole: outcome{done: make(chan struct{})}}
+	s := &stage{passed: map[*fleet.Machine]chan struct{}{}, done: make(chan struct{})}
 	for _, m := range machines {
-		s.outcomes[m] = &outcome{done: make(chan struct{})}
+		s.passed[m] = make(chan struct{})
 	}
 	go func() {
 		defer exit.OnPanic()
-		defer close(s.whole.done)
-		s.whole.err = f.RunParallelStage(name, machines, func(m *fleet.Machine, sink event.Sink) error {
-			own := s.outcomes[m]
-			defer close(own.done)
-			if own.err = before.waitFor(m); own.err == nil && !m.Skipped() {
-				own.err = do(m, sink)
+		defer close(s.done)
+		s.err = f.RunParallelStageWhen(name, machines, before.passes, func(m *fleet.Machine, sink event.Sink) error {
+			err := do(m, sink)
+			if err == nil {
+				close(s.passed[m])
 			}
-			return own.err
+			return err
 		})
 	}()
 	return s
 }
 
-// waitFor waits for the part of one machine. A machine that is skipped may have none.
-func (s *stage) waitFor(m *fleet.Machine) error {
+// passes waits until m has succeeded, or the whole stage has ended. It reports whether m has succeeded.
+func (s *stage) passes(m *fleet.Machine) bool {
 	if s == nil {
-		return nil
+		return true
 	}
-	own := s.outcomes[m]
 	select {
-	case <-own.done:
-	case <-s.whole.done:
+	case <-s.passed[m]:
+	case <-s.done:
 	}
-	return own.err
+	select {
+	case <-s.passed[m]:
+		return true
+	default:
+		return false
+	}
 }
 
 // wait waits for all machines, and returns their errors.
 func (s *stage) wait() error {
-	<-s.whole.done
-	return s.whole.err
+	<-s.done
+	return s.err
 }

@@ -34,7 +34,7 @@ func TestMachinesGoOnAlone(t *testing.T) {
 		}
 		return nil
 	})
-	if err := second.wait(); !errors.Is(err, io.ErrUnexpectedEOF) {
-		t.Error(err)
+	if firstErr, secondErr := first.wait(), second.wait(); !errors.Is(firstErr, io.ErrUnexpectedEOF) || secondErr != nil {
+		t.Error(firstErr, secondErr)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -56,15 +57,15 @@ func (r *Rollout) members() []*fleet.Machine {
 
 func (r *Rollout) joins(m *fleet.Machine) bool { return slices.Contains(r.Joining, m.Node.Name) }
 
-// Nodes is what the API says about the nodes of a fleet before a rollout. Each field has names. The zero value stands
+// Nodes is what the API says about the nodes of a fleet before a rollout. Its lists and keys are names. The zero value stands
 // for a cluster whose API does not answer.
 type Nodes struct {
 	Registered   map[string]bool // the names of all Nodes, also of undeclared ones; nil if they were not read
 	Ready        []string
-	OtherVersion []string // their kubelets do not have the version that is declared for them
-	Ahead        []string // those of OtherVersion that are held at an older version than they have
-	Cordoned     []string // by Slipway, in an earlier run
-	Unfinished   []string // their batch has not passed its gate: see [workload.Unfinished]
+	OtherVersion map[string]string // the versions of the kubelets that do not have the one that is declared for them
+	Cordoned     []string          // by Slipway, in an earlier run
+	Unfinished   []string          // their batch has not passed its gate: see [workload.Unfinished]
+	All          []corev1.Node
 }
 
 // ObserveNodes reads the Nodes of f.Machines. It needs an API server.
@@ -86,7 +87,7 @@ func ObserveNodes(ctx context.Context, f *fleet.Fleet) (nodes Nodes, err error) 
 	for _, m := range f.Machines {
 		declared[m.Node.Name] = m.Node
 	}
-	nodes.Registered = map[string]bool{}
+	nodes.Registered, nodes.OtherVersion, nodes.All = map[string]bool{}, map[string]string{}, list.Items
 	for _, n := range list.Items {
 		nodes.Registered[n.Name] = true
 		own, isDeclared := declared[n.Name]
@@ -97,10 +98,7 @@ func ObserveNodes(ctx context.Context, f *fleet.Fleet) (nodes Nodes, err error) 
 			nodes.Ready = append(nodes.Ready, n.Name)
 		}
 		if v := kubeversion.FromGitVersion(n.Status.NodeInfo.KubeletVersion); v != "" && v != f.VersionOf(own) {
-			nodes.OtherVersion = append(nodes.OtherVersion, n.Name)
-			if kubeversion.Older(f.HeldAt(own), v) {
-				nodes.Ahead = append(nodes.Ahead, n.Name)
-			}
+			nodes.OtherVersion[n.Name] = v
 		}
 		if kube.IsCordonedBySlipway(&n) {
 			nodes.Cordoned = append(nodes.Cordoned, n.Name)
@@ -177,6 +175,9 @@ func (r *Rollout) WorkerSteps(machines []*fleet.Machine, disrupted func(*fleet.M
 		does := "changed, Ready again"
 		if slices.ContainsFunc(batch, r.changesVersionOf) || slices.ContainsFunc(batch, r.drains) {
 			does = "drained, changed, Ready again, uncordoned"
+		}
+		if !slices.ContainsFunc(batch, func(m *fleet.Machine) bool { return !r.CatchesUp(m) || r.Fleet.HeldAt(m.Node) != "" }) {
+			does += "; goes to Kubernetes " + r.Fleet.Cluster.Kubernetes
 		}
 		steps = append(steps, step.New(workersStep, does, func(ctx context.Context) error {
 			return r.rollBatch(ctx, batch, i == 0)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/disruption"
@@ -13,6 +15,7 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 )
@@ -136,7 +139,7 @@ func (r *Rollout) drainsIfReady(m *fleet.Machine) bool {
 // CatchesUp reports whether m is a worker whose kubelet gets another version on its own: it has missed a change of the
 // cluster's, or the version at which it is held has changed.
 func (r *Rollout) CatchesUp(m *fleet.Machine) bool {
-	return m.Node.Role == config.Worker && !r.changesVersionOf(m) && slices.Contains(r.Nodes.OtherVersion, m.Node.Name) &&
+	return m.Node.Role == config.Worker && !r.changesVersionOf(m) && r.Nodes.OtherVersion[m.Node.Name] != "" &&
 		install.RestartsKubelet(m.Changes)
 }
 
@@ -155,19 +158,34 @@ func (r *Rollout) drainsForSettings(m *fleet.Machine) bool {
 		len(c.ControlPlanes())+len(c.Workers())-len(r.Joining) > 1
 }
 
-// checkDrains refuses the drains of [Rollout.drainsIfReady] if they would delete pods without a controller. It also refuses
-// workers that catch up without room for two versions.
+// checkDrains refuses the drains of [Rollout.drainsIfReady] if they would delete pods without a controller. It also checks
+// the workers that catch up.
 func (r *Rollout) checkDrains(ctx context.Context) error {
 	if !fleet.HasServed(r.Fleet) {
 		return nil
 	}
 	if slices.ContainsFunc(r.Fleet.Machines, r.CatchesUp) {
-		if err := RunChecks(ctx, r.Fleet, r.CheckDiskSpace); err != nil {
+		if err := RunChecks(ctx, r.Fleet, r.checkDrainable, r.CheckDiskSpace); err != nil {
 			return err
 		}
 	}
 	drained := slices.DeleteFunc(slices.Clone(r.Fleet.Machines), func(m *fleet.Machine) bool { return !r.drainsIfReady(m) })
 	return GuardBarePods(ctx, r.Fleet, fleet.Names(drained))
+}
+
+// checkDrainable is a [Check] that refuses another minor version for a worker that is not Ready, since its pods cannot end.
+// A cordon overrules that: the worker has then been skipped or drained before, or the operator wants it so.
+func (r *Rollout) checkDrainable(_ context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
+	for _, m := range r.Fleet.Machines {
+		name := m.Node.Name
+		has := r.Nodes.OtherVersion[name]
+		takesPods := slices.ContainsFunc(r.Nodes.All, func(n corev1.Node) bool { return n.Name == name && !n.Spec.Unschedulable })
+		if r.CatchesUp(m) && takesPods && !slices.Contains(r.Nodes.Ready, name) && !kubeversion.SameMinor(has, r.Fleet.VersionOf(m.Node)) {
+			refuse(name, "is not Ready, so it cannot be drained before it leaves Kubernetes "+has,
+				"first repair it with the file as it was; `slipway doctor` says how. To change it without a drain: `slipway kubectl cordon "+name+"`")
+		}
+	}
+	return nil
 }
 
 // GuardBarePods refuses to drain the named nodes if that would delete pods without a controller, unless the cluster file

@@ -60,7 +60,10 @@ func findOutages(ctx context.Context, client *kube.Client, batches [][]string, s
 		if batchOf[p.Spec.NodeName] == nil || isAddon(p) && len(skipped) > 0 {
 			return
 		}
-		evicted = append(evicted, withOnlyVolumes(p))
+		evicted = append(evicted, corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name},
+			Spec:       corev1.PodSpec{Volumes: p.Spec.Volumes},
+		})
 		budgets = slices.DeleteFunc(budgets, func(b policyv1.PodDisruptionBudget) bool {
 			if !kube.BudgetCovers(&b, p) {
 				return false
@@ -98,14 +101,6 @@ func findOutages(ctx context.Context, client *kube.Client, batches [][]string, s
 		shown = append(shown, fmt.Sprintf("%d more warnings about workloads are left out", more))
 	}
 	return shown, nil
-}
-
-// withOnlyVolumes returns the parts of p that [kube.Client.LocalVolumePods] reads.
-func withOnlyVolumes(p *corev1.Pod) corev1.Pod {
-	return corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name},
-		Spec:       corev1.PodSpec{Volumes: p.Spec.Volumes},
-	}
 }
 
 // describeTied returns a sentence for each of pods that a local volume ties to its node.

@@ -31,7 +31,7 @@ func TestBatchesFollowZones(t *testing.T) {
 }
 
 func TestBatchesFollowGroups(t *testing.T) {
-	c := site("w-1=a w-2=a w-3=a w-4=a w-5=a w-6=b w-7=b w-8=b w-9=b")
+	c := clusterIn("w-1=a w-2=a w-3=a w-4=a w-5=a w-6=b w-7=b w-8=b w-9=b")
 	group := func(key, value, share string) config.UpgradeGroup {
 		return config.UpgradeGroup{NodeGroup: config.NodeGroup{Name: value, Nodes: map[string]string{key: value}}, MaxUnavailable: share}
 	}

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -8,7 +9,11 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	scheduling "k8s.io/component-helpers/scheduling/corev1"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+	"k8s.io/klog/v2"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
@@ -16,133 +21,173 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// ZoneLosses returns what the loss of each zone would take, sorted by zone. It returns nothing unless the nodes are in
-// at least two zones. A node's zone comes from c, or else from its Node among registered.
+// ZoneLosses returns what the loss of each zone would take, sorted by zone. It returns nothing unless the machines are in
+// at least two zones. A node's zone comes from c, or else from its Node among registered. A node that is not Ready counts
+// as lost already.
 //
-// If c is nil, etcd and the endpoint are left out. If client is nil, the workloads are. ZoneLosses changes nothing.
+// If c is nil, the endpoint is left out. If client is nil, the workloads are. ZoneLosses changes nothing.
 func ZoneLosses(ctx context.Context, client *kube.Client, c *config.Cluster, registered []corev1.Node) ([]check.ZoneLoss, error) {
-	zones := findZones(c, registered)
-	var losses []check.ZoneLoss
-	for _, zone := range slices.Compact(slices.Sorted(maps.Values(zones))) {
-		losses = append(losses, check.ZoneLoss{Zone: zone})
-	}
-	if len(losses) < 2 {
+	s := newSite(c, registered)
+	zones := slices.Compact(slices.Sorted(maps.Values(s.zones)))
+	if len(zones) < 2 {
 		return nil, nil
 	}
 	var confined map[workload]placement
 	if client != nil {
 		var err error
-		if confined, err = findConfined(ctx, client, zones); err != nil {
+		if confined, err = s.findConfined(ctx, client); err != nil {
 			return nil, err
 		}
 	}
-	for i := range losses {
-		loss := &losses[i]
-		if c != nil {
-			loss.Quorum, loss.Endpoint = zones.takesQuorum(c, loss.Zone), zones.takesEndpoint(c, loss.Zone)
+	var losses []check.ZoneLoss
+	for _, zone := range zones {
+		loss := check.ZoneLoss{Zone: sanitize.Line(zone), Quorum: s.takesQuorum(zone), Endpoint: s.takesEndpoint(zone)}
+		if c == nil {
+			loss.Unchecked = append(loss.Unchecked, "the endpoint")
+		}
+		if client == nil {
+			loss.Unchecked = append(loss.Unchecked, "DNS", "workloads")
 		}
 		for w, p := range confined {
 			switch {
-			case p.zone != loss.Zone:
+			case p.zone != zone:
 			case p.isDNS:
 				loss.DNS = true
-			case p.tied == len(p.pods):
-				loss.Tied = append(loss.Tied, w.String())
-			default:
+			case p.canMove && !loss.Quorum:
 				loss.Movable = append(loss.Movable, w.String())
+			default:
+				loss.Tied = append(loss.Tied, w.String())
 			}
 		}
 		slices.Sort(loss.Tied)
 		slices.Sort(loss.Movable)
-		loss.Zone = sanitize.Line(loss.Zone)
+		losses = append(losses, loss)
 	}
 	return losses, nil
 }
 
-// zoneMap has the zone of each node that has one, by the node's name.
-type zoneMap map[string]string
+// site says where the machines of a cluster are. It knows them by their names.
+type site struct {
+	zones         map[string]string // only of those that have one
+	down          map[string]bool
+	controlPlanes []string
+	holders       []string // that can hold the endpoint's address; none if that is not known
+	registered    []corev1.Node
+}
 
-func findZones(c *config.Cluster, registered []corev1.Node) zoneMap {
-	zones := zoneMap{}
+func newSite(c *config.Cluster, registered []corev1.Node) *site {
+	s := &site{zones: map[string]string{}, down: map[string]bool{}, registered: registered}
 	for _, n := range registered {
-		zones[n.Name] = n.Labels[corev1.LabelTopologyZone]
+		s.zones[n.Name], s.down[n.Name] = n.Labels[corev1.LabelTopologyZone], kube.NotReadyReason(&n) != ""
+		if _, is := n.Labels[layout.ControlPlaneRole]; is && c == nil {
+			s.controlPlanes = append(s.controlPlanes, n.Name)
+		}
 	}
 	if c != nil {
 		for _, n := range c.Nodes {
-			if zone := n.Labels[corev1.LabelTopologyZone]; zone != "" {
-				zones[n.Name] = zone
+			s.zones[n.Name] = cmp.Or(n.Labels[corev1.LabelTopologyZone], s.zones[n.Name])
+			if n.Address == c.Endpoint.Addr() {
+				s.holders = append(s.holders, n.Name)
 			}
 		}
+		for _, n := range c.ControlPlanes() {
+			s.controlPlanes = append(s.controlPlanes, n.Name)
+		}
+		for _, n := range c.LoadBalancers() {
+			s.holders = append(s.holders, n.Name)
+		}
 	}
-	maps.DeleteFunc(zones, func(_, zone string) bool { return zone == "" })
-	return zones
+	maps.DeleteFunc(s.zones, func(_, zone string) bool { return zone == "" })
+	return s
 }
 
-// outside returns how many of nodes are not in zone.
-func (z zoneMap) outside(zone string, nodes []config.Node) int {
-	return len(slices.DeleteFunc(slices.Clone(nodes), func(n config.Node) bool { return z[n.Name] == zone }))
+func (s *site) survives(zone, name string) bool { return s.zones[name] != zone && !s.down[name] }
+
+// survivors returns how many of the named machines would work without zone.
+func (s *site) survivors(zone string, names []string) int {
+	return len(slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !s.survives(zone, name) }))
 }
 
-func (z zoneMap) takesQuorum(c *config.Cluster, zone string) bool {
-	return !status.NewMajority(len(c.ControlPlanes()), z.outside(zone, c.ControlPlanes())).HasQuorum()
+func (s *site) takesQuorum(zone string) bool {
+	return len(s.controlPlanes) > 0 && !status.NewMajority(len(s.controlPlanes), s.survivors(zone, s.controlPlanes)).HasQuorum()
 }
 
 // takesEndpoint reports whether zone has all machines that can hold the endpoint's address, or all API servers.
-func (z zoneMap) takesEndpoint(c *config.Cluster, zone string) bool {
-	holders := c.LoadBalancers()
-	if len(holders) == 0 {
-		holders = slices.DeleteFunc(c.ControlPlanes(), func(n config.Node) bool { return n.Address != c.Endpoint.Addr() })
-	}
-	return len(holders) > 0 && z.outside(zone, holders) == 0 || z.outside(zone, c.ControlPlanes()) == 0
+func (s *site) takesEndpoint(zone string) bool {
+	takesAll := func(names []string) bool { return len(names) > 0 && s.survivors(zone, names) == 0 }
+	return takesAll(s.holders) || takesAll(s.controlPlanes)
 }
 
 // placement is where the Ready pods of one workload are.
 type placement struct {
-	zone  string       // of all pods; "" if there is no such zone
-	pods  []corev1.Pod // with only what LocalVolumePods reads
-	tied  int          // how many of them have a local volume
-	isDNS bool
+	zone    string // of all pods; "" if there is no such zone
+	canMove bool   // one of them could run outside it
+	isDNS   bool
 }
 
 // findConfined returns the workloads whose Ready pods are all in one zone. It leaves out DaemonSets.
-func findConfined(ctx context.Context, client *kube.Client, zones zoneMap) (map[workload]placement, error) {
+func (s *site) findConfined(ctx context.Context, client *kube.Client) (map[workload]placement, error) {
+	list, err := client.Typed.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("list volumes: %w", err)
+	}
+	volumes := volumeAffinities{}
+	for _, v := range list.Items {
+		if claim, affinity := v.Spec.ClaimRef, v.Spec.NodeAffinity; claim != nil && affinity != nil && v.Status.Phase == corev1.VolumeBound {
+			volumes[[2]string{claim.Namespace, claim.Name}] = affinity.Required
+		}
+	}
 	all := map[workload]placement{}
-	err := eachPod(ctx, client, metav1.NamespaceAll, metav1.ListOptions{}, func(pod *corev1.Pod) {
+	err = eachPod(ctx, client, metav1.NamespaceAll, metav1.ListOptions{}, func(pod *corev1.Pod) {
 		w, ok := controllerOf(pod)
 		if !ok || !isReady(pod) || w.is("DaemonSet") {
 			return
 		}
 		p, seen := all[w]
-		if zone := zones[pod.Spec.NodeName]; !seen {
+		if zone := s.zones[pod.Spec.NodeName]; !seen {
 			p.zone, p.isDNS = zone, pod.Namespace == metav1.NamespaceSystem && pod.Labels["k8s-app"] == "kube-dns"
 		} else if zone != p.zone {
 			p = placement{}
 		}
-		if p.zone != "" {
-			p.pods = append(p.pods, withOnlyVolumes(pod))
-		}
+		p.canMove = p.canMove || p.zone != "" && s.canLeave(p.zone, pod, volumes)
 		all[w] = p
 	})
 	if err != nil {
 		return nil, fmt.Errorf("list pods: %w", err)
 	}
 	maps.DeleteFunc(all, func(_ workload, p placement) bool { return p.zone == "" })
-	var pods []corev1.Pod
-	for _, p := range all {
-		pods = append(pods, p.pods...)
-	}
-	tied, err := client.LocalVolumePods(ctx, pods)
-	isTied := map[[2]string]bool{}
-	for _, p := range tied {
-		isTied[[2]string{p.Namespace, p.Name}] = true
-	}
-	for w, p := range all {
-		for _, pod := range p.pods {
-			if isTied[[2]string{pod.Namespace, pod.Name}] {
-				p.tied++
-			}
+	return all, nil
+}
+
+// volumeAffinities selects the nodes that can use a volume, by the namespace and the name of its claim.
+type volumeAffinities map[[2]string]*corev1.NodeSelector
+
+// canLeave reports whether a node outside zone fits the volumes of pod, its node affinity and its tolerations. It does not
+// ask whether there is room.
+func (s *site) canLeave(zone string, pod *corev1.Pod, volumes volumeAffinities) bool {
+	selectors := []interface {
+		Match(*corev1.Node) (bool, error)
+	}{nodeaffinity.GetRequiredNodeAffinity(pod)}
+	for _, v := range pod.Spec.Volumes {
+		if v.PersistentVolumeClaim == nil {
+			continue
 		}
-		all[w] = p
+		if required := volumes[[2]string{pod.Namespace, v.PersistentVolumeClaim.ClaimName}]; required != nil {
+			selectors = append(selectors, nodeaffinity.NewLazyErrorNodeSelector(required))
+		}
 	}
-	return all, err
+	repels := func(t *corev1.Taint) bool { return t.Effect != corev1.TaintEffectPreferNoSchedule }
+	for i := range s.registered {
+		n := &s.registered[i]
+		_, isRepelled := scheduling.FindMatchingUntoleratedTaint(klog.Logger{}, n.Spec.Taints, pod.Spec.Tolerations, repels, true)
+		fits := s.survives(zone, n.Name) && !isRepelled
+		for _, selector := range selectors {
+			matches, _ := selector.Match(n) // an invalid term matches no node, as in the scheduler
+			fits = fits && matches
+		}
+		if fits {
+			return true
+		}
+	}
+	return false
 }

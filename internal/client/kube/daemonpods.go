@@ -50,8 +50,8 @@ func (c *Client) ReplaceDaemonPod(ctx context.Context, name, node string) error 
 	return nil
 }
 
-// RollDaemonSetWithout does the work of a rolling update that a dead node blocks. The controller counts the pod on a
-// node in away as unavailable, and replaces no other. Each call deletes as many outdated pods as may be unavailable, if the
+// RollDaemonSetWithout does the work of a rolling update that dead nodes block. The controller counts the pods on the
+// nodes in away as unavailable, and replaces no other if those use up its limit. Each call deletes as many outdated pods as may be unavailable, if the
 // others are Ready. It returns an error until no pod outside away is outdated, so call it until it returns nil.
 func (c *Client) RollDaemonSetWithout(ctx context.Context, namespace, name string, away []string) error {
 	d, err := c.Typed.AppsV1().DaemonSets(namespace).Get(ctx, name, metav1.GetOptions{})
@@ -67,7 +67,8 @@ func (c *Client) RollDaemonSetWithout(ctx context.Context, namespace, name strin
 	pods := slices.DeleteFunc(list.Items, func(p corev1.Pod) bool { return !metav1.IsControlledBy(&p, d) })
 	isAway := func(p corev1.Pod) bool { return slices.Contains(away, p.Spec.NodeName) }
 	isDown := func(p corev1.Pod) bool { return p.DeletionTimestamp != nil || !podutils.IsPodReady(&p) }
-	blocked := slices.ContainsFunc(pods, func(p corev1.Pod) bool { return isAway(p) && isDown(p) })
+	stuck := slices.DeleteFunc(slices.Clone(pods), func(p corev1.Pod) bool { return !isAway(p) || !isDown(p) })
+	blocked := len(stuck) >= maxUnavailable(d)
 	if !blocked || d.Spec.UpdateStrategy.Type == appsv1.OnDeleteDaemonSetStrategyType {
 		return nil
 	}

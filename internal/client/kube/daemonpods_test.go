@@ -17,13 +17,14 @@ import (
 
 func TestRollDaemonSetWithoutDeadNode(t *testing.T) {
 	for _, c := range []struct {
-		pods          string // on w-0, which is away, w-1 and w-2
+		pods          string // on w-0 and the following nodes; w-0 and w-4 are away
 		deleted       []string
 		share         string // maxUnavailable
 		rolled, ready bool
 	}{
 		{pods: "old,terminating old old", deleted: []string{"w-1"}},
-		{pods: "old,terminating old old", share: "50%", deleted: []string{"w-1", "w-2"}},
+		{pods: "old,terminating old old", share: "50%", rolled: true}, // the controller goes on
+		{pods: "old,terminating old old old old,terminating", share: "50%", deleted: []string{"w-1", "w-2"}},
 		{pods: "old,terminating new old", deleted: []string{"w-2"}},
 		{pods: "old,terminating new,starting old"},
 		{pods: "old,terminating old,terminating old"},
@@ -58,7 +59,7 @@ func TestRollDaemonSetWithoutDeadNode(t *testing.T) {
 				d.Status.UpdatedNumberScheduled++
 			}
 		}
-		api, away := fake.NewClientset(objects...), []string{"w-0"}
+		api, away := fake.NewClientset(objects...), []string{"w-0", "w-4"}
 		client := &Client{Typed: api}
 		if err := client.CheckSystemReadyExcept(t.Context(), away); (err == nil) != c.ready {
 			t.Errorf("%s: readiness: %v", c.pods, err)

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
+	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -100,6 +101,9 @@ func (b *batch) decode(d string, v any) error {
 	text, err := io.ReadAll(r)
 	if err != nil {
 		return err
+	}
+	if got := node.Hash(text); got != d {
+		return blob.CorruptError(d, got)
 	}
 	return json.Unmarshal(text, v)
 }

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"time"
 )
 
 const (
@@ -11,6 +12,9 @@ const (
 	maxUploads  = 64 // parallel uploads from the operator
 	maxFailures = 4  // transfers that may fail, without any success, before a firewall is assumed
 )
+
+// headStart is the time in which a receiver connects. Its source has then opened the files, and may delete them.
+const headStart = 2 * time.Second
 
 // Tree schedules the distribution of files to the machines that need them at the same time. One machine gets each file
 // from the operator. Every machine that has a file then passes it on to two others at a time. A Tree is safe for
@@ -42,11 +46,12 @@ type Member struct {
 
 	holds            []string
 	serving, strikes int
-	left             bool // it gets no more receivers
+	lastReceiver     time.Time // when it was assigned
+	left             bool      // it gets no more receivers
 }
 
 // Distribute transfers to m the files that it lacks, from other members or from the operator. It returns when all other
-// members have a source. It does not wait for m's own receivers: m.Stop is called when the last has finished.
+// members have a source. It waits at most for [headStart] for m's own receivers. m.Stop is called when the last has finished.
 func (t *Tree) Distribute(m *Member) (err error) {
 	t.changed.L.Lock()
 	defer t.changed.L.Unlock()
@@ -82,7 +87,8 @@ func (t *Tree) Distribute(m *Member) (err error) {
 			m.holds = slices.DeleteFunc(slices.Clone(all), func(d string) bool { return slices.Contains(lacks, d) })
 		}
 	}
-	for t.count(m, -1); err == nil && t.undecided > 0; {
+	isLate := func() bool { return time.Since(m.lastReceiver) >= headStart }
+	for t.count(m, -1); err == nil && (t.undecided > 0 || m.serving > 0 && !isLate()); {
 		t.changed.Wait()
 	}
 	return err
@@ -144,7 +150,12 @@ func (t *Tree) upload(m *Member, digests []string) (err error) {
 }
 
 func (t *Tree) fetch(m, from *Member, digests []string) (ok bool) {
-	from.serving++
+	from.serving, from.lastReceiver = from.serving+1, time.Now()
+	defer time.AfterFunc(headStart, func() {
+		t.changed.L.Lock()
+		defer t.changed.L.Unlock()
+		t.changed.Broadcast()
+	}).Stop()
 	t.unlocked(func() {
 		at, err := from.Serve()
 		if err == nil {
