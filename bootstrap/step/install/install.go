@@ -110,7 +110,8 @@ func Install(ctx context.Context, f *fleet.Fleet, in *components.Input, machines
 		}).wait()
 	case <-ctx.Done():
 	}
-	return errors.Join(started(), payload.wait(), prepare.wait(), workersFailed)
+	startFailed, payloadFailed, prepareFailed := started(), payload.wait(), prepare.wait()
+	return errors.Join(startFailed, payloadFailed, prepareFailed, workersFailed)
 }
 
 // SendBlobs copies from the bundle to machines the programs and images that their changes need. It installs nothing.
