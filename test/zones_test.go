@@ -95,7 +95,7 @@ func TestZones(t *testing.T) {
 			t.Error("doctor predicts that the quorum stays")
 		}
 		c.lab("disconnect", zones["c"]...)
-		c.statusSays(file, "no quorum")
+		c.statusSays(file, "etcd has lost its quorum")
 	})
 }
 
