@@ -3,6 +3,7 @@ package rollout
 import (
 	"context"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/workload"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -175,17 +177,23 @@ func (r *Rollout) checkDrains(ctx context.Context) error {
 
 // checkDrainable is a [Check] that refuses another minor version for a worker that is not Ready, since its pods cannot end.
 // A cordon overrules that: the worker has then been skipped or drained before, or the operator wants it so.
-func (r *Rollout) checkDrainable(_ context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
+func (r *Rollout) checkDrainable(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
+	short, cancel := context.WithTimeout(ctx, 15*time.Second) // for a kubelet that a failed run has just put back
+	defer cancel()
 	for _, m := range r.Fleet.Machines {
 		name := m.Node.Name
 		has := r.Nodes.OtherVersion[name]
 		takesPods := slices.ContainsFunc(r.Nodes.All, func(n corev1.Node) bool { return n.Name == name && !n.Spec.Unschedulable })
-		if r.CatchesUp(m) && takesPods && !slices.Contains(r.Nodes.Ready, name) && !kubeversion.SameMinor(has, r.Fleet.VersionOf(m.Node)) {
+		if !r.CatchesUp(m) || !takesPods || slices.Contains(r.Nodes.Ready, name) || kubeversion.SameMinor(has, r.Fleet.VersionOf(m.Node)) {
+			continue
+		}
+		isReady := func(context.Context) error { return client.CheckNodesReady(ctx, []string{name}) }
+		if wait.Wait(short, event.Discard, wait.Condition{Name: "it is Ready", Test: isReady}) != nil {
 			refuse(name, "is not Ready, so it cannot be drained before it leaves Kubernetes "+has,
 				"first repair it with the file as it was; `slipway doctor` says how. To change it without a drain: `slipway kubectl cordon "+name+"`")
 		}
 	}
-	return nil
+	return ctx.Err()
 }
 
 // GuardBarePods refuses to drain the named nodes if that would delete pods without a controller, unless the cluster file
