@@ -4,6 +4,8 @@
 # make test   the unit tests, the simulation, and on lab machines an apply, init and join, an upgrade and a restore
 # make test-vm  clusters in emulated VMs: with Vagrant, SELinux and AppArmor; not part of make test, since it takes 40 minutes
 # make test-arm64  an emulated arm64 machine in a lab; not part of make test either
+# make docs   the manual as a site with search, in build/site
+# make qualify  all tests and benchmarks, for a release
 # Everything works on a fresh Debian 12 machine as root with Go, git and make.
 
 SHELL      := /bin/bash
@@ -48,8 +50,8 @@ export SLIPWAY_SSH_CONFIG = none
 export GOFLAGS = -trimpath -gcflags=all=-dwarf=false
 ROOMY := GOGC=$(or $(GOGC),400) GOMEMLIMIT=$(or $(GOMEMLIMIT),2GiB)
 
-.PHONY: up lab-up down build modules bundle bundles vulncheck release deps vm-deps lab-deps bench-deps cross-deps multiarch arm64-deps
-.PHONY: lint check unit unit-build race race-build lab-test node-test test test-vm test-arm64 torture bench conformance fuzz clean
+.PHONY: up lab-up down build modules bundle bundles vulncheck release deps vm-deps lab-deps bench-deps docs-deps cross-deps multiarch arm64-deps
+.PHONY: lint check unit unit-build race race-build lab-test node-test test test-vm test-arm64 torture bench conformance qualify docs fuzz clean
 
 build: $(SLIPWAY)
 
@@ -64,10 +66,11 @@ deps: WANTED = $(PACKAGES)
 vm-deps: WANTED = $(VM_PACKAGES)
 lab-deps: WANTED = $(LAB_PACKAGES)
 bench-deps: WANTED = linux-perf
+docs-deps: WANTED = mkdocs mkdocs-material
 arm64-deps: WANTED = qemu-system-arm qemu-user-static
 cross-deps: WANTED = $(CROSS_PACKAGES)
 cross-deps: deps multiarch
-deps vm-deps lab-deps bench-deps arm64-deps cross-deps:
+deps vm-deps lab-deps bench-deps docs-deps arm64-deps cross-deps:
 	@missing=; for p in $(WANTED); do dpkg-query -W -f '$${db:Status-Status}' $$p 2>/dev/null | grep -qx installed || missing="$$missing $$p"; done; \
 	if [ -n "$$missing" ]; then echo "installing$$missing"; apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $$missing; fi
 
@@ -225,7 +228,7 @@ torture: bundles lab-deps $(NFPM) flags-check
 # An upgrade goes from one of these versions to the other.
 bench: SUPPORTED := $(sort $(KUBERNETES) $(shell echo $(SUPPORTED) | xargs -n1 | tail -2))
 bench: bundles bench-deps
-	go test -vet=off -tags bench -count=1 -timeout 2h -v -run '$(RUN)' ./test/...
+	go test -vet=off -tags bench -count=1 -timeout 5h -v -run '$(RUN)' ./test/...
 
 # Kubernetes' own tests, on the cluster of make up or, if the command line names one, that of KUBECONFIG. One from the environment could be any cluster.
 # FILE is its cluster file. FOCUS and SKIP choose tests by regular expressions. docs/manual/conformance.md says more.
@@ -234,6 +237,16 @@ conformance: CLUSTER = $(if $(filter command,$(origin KUBECONFIG)),--kubeconfig 
 conformance: deps $(SLIPWAY)
 	$(ROOMY) go build -buildvcs=$(VCS) -o build/tools/conformance ./cmd/conformance
 	build/tools/conformance $(CLUSTER) --processes $(PROCESSES) --focus '$(FOCUS)' --skip '$(SKIP)'
+
+# Every test on one version of the code, which takes a day. A run leaves out the parts that have passed. ONLY=vm runs one.
+qualify:
+	go run ./cmd/qualify --only '$(ONLY)'
+
+# MkDocs fails at a link to a missing page, and the test at one to a missing heading.
+docs: docs-deps
+	go test -vet=off -count=1 -run TestManualLinks ./cmd/slipway
+	mkdocs build --strict
+	@echo "read it at http://localhost:8000 after: python3 -m http.server --bind localhost --directory build/site"
 
 fuzz:
 	go test -vet=off -run '^$$' -fuzz FuzzLoad -fuzztime 60s ./internal/config

@@ -13,7 +13,7 @@
 #   SLIPWAY_CPUS            2                   processors for each machine
 #   SLIPWAY_NETWORK         192.168.56          first three octets of the private network
 #   SLIPWAY_INVENTORY       build/vagrant       folder that the cluster's file is written into
-#   SLIPWAY_BOX             debian/bookworm64   any box of Debian or Ubuntu for your provider
+#   SLIPWAY_BOX             debian/bookworm64   a box of Debian for your provider
 #   SLIPWAY_DRIVER          kvm                 libvirt's: qemu for machines without hardware virtualisation
 
 require "fileutils"

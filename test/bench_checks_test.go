@@ -13,7 +13,7 @@ import (
 // TestBenchChecks counts the TLS handshakes that reach one API server of an idle cluster with node-local balancers, and
 // writes docs/results/health-checks.md.
 func TestBenchChecks(t *testing.T) {
-	const seconds, workers = 90, 497
+	const seconds, workers = 240, 497
 	machines := []string{"cp-1", "cp-2", "cp-3", "w-1"}
 	c := newCluster(t, "bench", benchNet, "cp-1=11", "cp-2=12", "cp-3=13", "w-1=21")
 	body := `load_balancer "node_local" {}` + "\n"

@@ -79,9 +79,9 @@ func TestDoctor(t *testing.T) {
 	}
 	if len(rows) == len(all) {
 		writeResult(t, "doctor-campaign", fmt.Sprintf("# Doctor: the campaign\n\nWritten by `make torture RUN=TestDoctor DOCTOR_FAULTS=.`, commit %s, %s.\n\n"+
-			"The test injects [faults](../../test/faults) into a cluster of five machines, one at a time. A fault counts as found if the first finding\n"+
-			"names its root cause twice in a row, beginning within a minute. The checks have learnt from these faults:\n"+
-			"[the first attempts](by-hand.md#doctor-and-faults-that-it-had-never-seen) found fewer.\n\n"+
+			"The test injects the faults of test/faults into a cluster of five machines, one at a time. A fault counts as found if the first finding\n"+
+			"names its root cause twice in a row, beginning within a minute. The checks have learnt from these faults,\n"+
+			"so they find fewer of those that they have never seen.\n\n"+
 			"The root cause came first for %d of %d faults (goal: 90 %%). For %d, the remedy was a command, and it repaired the fault.\n"+
 			"Five healthy nodes took %s to %s (goal: 5s).\n\n| fault | chosen | first finding | after | doctor says | status says |\n|---|---|---|---|---|---|\n%s\n",
 			measuredCommit(t), time.Now().Format(time.DateOnly), right, len(rows), repaired, slices.Min(took), slices.Max(took), strings.Join(rows, "\n")))

@@ -88,6 +88,9 @@ func FetchKeys(ctx context.Context, f *Fleet, takeOver bool) (*pki.Set, error) {
 	}
 	rebuild := pki.Rebuild
 	switch {
+	case !hasCA && takeOver && id == "" && len(planes) > 0 && found[planes[0].Node.Name][layout.PKI+"/ca.crt"] != nil:
+		return nil, UnfitError(planes[0].Node.Name, "it has no "+layout.PKI+"/ca.key, as with kubeadm's external CA mode",
+			"Slipway signs certificates itself: copy the keys of the cluster's CAs to a control plane, and run this again")
 	case !hasCA:
 		return nil, nil
 	case !hasEncryptionKey && !takeOver: // Slipway's control planes have the key to their Secrets

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,9 +70,9 @@ func PauseDisplay(sink event.Sink) (resume func()) {
 }
 
 // ScanHostKeys scans the SSH host keys of all declared machines and their bastions, and returns each key once. It logs in
-// only to bastions. A machine is left out while the key of its bastion is unknown. The error lists all machines that do
-// not answer, or whose keys known_hosts refuses.
-func ScanHostKeys(ctx context.Context, c *config.Cluster) ([]host.HostKey, error) {
+// only to bastions. A machine is left out while the key of its bastion is unknown. silent lists the machines that do
+// not answer. err lists those whose keys known_hosts refuses, or all if none answers.
+func ScanHostKeys(ctx context.Context, c *config.Cluster) (all []host.HostKey, silent, err error) {
 	machines := make([]*Machine, len(c.Nodes))
 	for i, n := range c.Nodes {
 		machines[i] = &Machine{Node: n}
@@ -79,16 +80,17 @@ func ScanHostKeys(ctx context.Context, c *config.Cluster) ([]host.HostKey, error
 	found := make([][]host.HostKey, len(machines))
 	operator, shared := newOperatorSSH(event.Discard), new(host.Shared)
 	defer shared.Close()
-	err := ForEach(machines, func(m *Machine) (err error) {
+	failures := ForEach(machines, func(m *Machine) error {
 		o := sshRoute(m.Node)
 		o.Shared, o.Config, o.Asker = shared, operator.config, operator.asker
-		found[slices.Index(machines, m)], err = host.ScanHostKeys(ctx, o)
-		return err
+		found[slices.Index(machines, m)], m.ConnectErr = host.ScanHostKeys(ctx, o)
+		return m.ConnectErr
 	})
-	if err != nil {
-		return nil, err
+	answers := func(m *Machine) bool { return m.ConnectErr == nil }
+	refuses := func(m *Machine) bool { return !answers(m) && !IsUnreachable(m.ConnectErr) }
+	if !slices.ContainsFunc(machines, answers) || slices.ContainsFunc(machines, refuses) || ctx.Err() != nil {
+		return nil, nil, cmp.Or(failures, ctx.Err())
 	}
-	var all []host.HostKey
 	for _, k := range slices.Concat(found...) { // many machines share a bastion
 		same := func(other host.HostKey) bool {
 			return other.Name == k.Name && other.File == k.File && other.Address == k.Address &&
@@ -98,7 +100,7 @@ func ScanHostKeys(ctx context.Context, c *config.Cluster) ([]host.HostKey, error
 			all = append(all, k)
 		}
 	}
-	return all, nil
+	return all, failures, nil
 }
 
 // KeepConnected makes m connect again whenever its connection has broken, such as after a reboot. The request that

@@ -162,7 +162,7 @@ pod of kube-system runs. A second apply changes nothing. You can interrupt it at
 again to finish.
 
 Apply skips a machine that does not answer, finishes the others, and ends with exit code 8. A change
-of the version or of the network needs all machines.
+of the network needs all machines, and one of the version all but dead workers.
 
 To remove a node, delete it from the file. Apply drains it, deletes its Node and cleans its machine.
 If the machine is dead, its pods are recreated elsewhere. The first apply that reaches the machine

@@ -28,6 +28,7 @@ type line struct {
 }
 
 // manual reads the pages that users follow, and others that are named. Results and decisions are not among them: they tell of what was.
+// Nor is the reference, which comes from the program.
 func manual(t *testing.T, others ...string) (pages []page) {
 	t.Helper()
 	paths := append([]string{"../../README.md"}, others...)
@@ -35,7 +36,7 @@ func manual(t *testing.T, others ...string) (pages []page) {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && slices.Contains([]string{"results", "decisions"}, d.Name()):
+		case d.IsDir() && slices.Contains([]string{"results", "decisions", "reference"}, d.Name()):
 			return fs.SkipDir
 		case filepath.Ext(path) == ".md":
 			paths = append(paths, path)

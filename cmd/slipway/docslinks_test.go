@@ -26,7 +26,7 @@ func TestManualLinks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, p := range manual(t, append(decisions, "../../CONTRIBUTING.md", "../../SECURITY.md", "../../docs/results/by-hand.md")...) {
+	for _, p := range manual(t, append(decisions, "../../CONTRIBUTING.md", "../../SECURITY.md", "../../CHANGELOG.md")...) {
 		for _, l := range slices.Concat(p.prose...) {
 			for _, found := range link.FindAllStringSubmatch(l.text, -1) {
 				if strings.Contains(found[1], ":") {

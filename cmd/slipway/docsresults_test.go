@@ -15,9 +15,9 @@ var writesResult = regexp.MustCompile(`(?m)^\s*writeResult\(t, "([a-z-]+)"`)
 // TestResultsHaveWriters checks that a command writes each page of docs/results. A page without one goes stale unseen.
 func TestResultsHaveWriters(t *testing.T) {
 	exceptions := []string{
-		"torture-overview.md",          // written by cmd/torture
-		"random.md",                    // written by test/random
-		"by-hand.md", "first-build.md", // each figure names its date and commit
+		"torture-overview.md",                          // written by cmd/torture
+		"random.md",                                    // written by test/random
+		"qualify.md",                                   // written by cmd/qualify
 		"drill-upgrade.html", "drill-quorum-loss.html", // examples for docs/manual/drills.md
 	}
 	tests, err := filepath.Glob("../../test/*_test.go")
@@ -40,7 +40,7 @@ func TestResultsHaveWriters(t *testing.T) {
 	}
 	for _, p := range pages {
 		if !slices.Contains(written, p.Name()) && !slices.Contains(exceptions, p.Name()) {
-			t.Errorf("docs/results/%s is not the page of a test's usual run: write it with writeResult in test/, move it into by-hand.md, or delete it", p.Name())
+			t.Errorf("docs/results/%s is not the page of a test's usual run: write it with writeResult in test/, or delete it", p.Name())
 		}
 	}
 	for _, name := range exceptions {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -29,7 +30,8 @@ itself shows, on its console or in its provisioning log:
   ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub
 
 Known keys stay as they are. If a machine shows another key than the known one, scan changes nothing,
-and ends with exit code 4. Lines with @cert-authority and @revoked count.
+and ends with exit code 4. Lines with @cert-authority and @revoked count. A machine that does not
+answer is skipped, and scan then ends with exit code 8.
 
 Scan does not log in to the machines. It logs in to bastions, but only after you have agreed to their
 keys: then it asks once for each bastion on the way, and once for the machines.`,
@@ -44,10 +46,15 @@ keys: then it asks once for each bastion on the way, and once for the machines.`
 			if err != nil {
 				return err
 			}
+			var skipped error
 			for behind := true; behind; {
-				keys, err := fleet.ScanHostKeys(cmd.Context(), c)
+				keys, silent, err := fleet.ScanHostKeys(cmd.Context(), c)
 				if err != nil {
 					return err
+				}
+				if skipped = nil; silent != nil {
+					skipped = exit.Wrap(errors.Join(silent, exit.New(exit.Failed, "machines that do not answer were skipped",
+						"when they answer, run `slipway node scan` again"))).WithCode(exit.Skipped)
 				}
 				if err := o.Table(keys, []string{"NAME", "ADDRESS", "TYPE", "FINGERPRINT", "KEY"}, hostKeyRows(keys)); err != nil {
 					return err
@@ -55,7 +62,7 @@ keys: then it asks once for each bastion on the way, and once for the machines.`
 				unknown := slices.DeleteFunc(keys, func(k host.HostKey) bool { return k.Known })
 				if len(unknown) == 0 {
 					o.Note("All keys are known.")
-					return nil
+					return skipped
 				}
 				if err := rememberHostKeys(cmd, o, unknown); err != nil {
 					return err
@@ -63,7 +70,7 @@ keys: then it asks once for each bastion on the way, and once for the machines.`
 				behind = slices.ContainsFunc(unknown, func(k host.HostKey) bool { return k.Bastion })
 			}
 			o.Note("Next, see what would change: `slipway plan`")
-			return nil
+			return skipped
 		},
 	}
 	flags.addFile(cmd)

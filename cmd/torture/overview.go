@@ -21,7 +21,7 @@ const overviewPath = "docs/results/torture-overview.md"
 const overviewHeader = `# %s
 
 ` + "`make torture`" + ` writes this page. The current code is that of its last run. Dates are UTC.
-[test/README.md](../../test/README.md#torture-tests) says how to continue a run.
+test/README.md says how to continue a run.
 
 %s
 

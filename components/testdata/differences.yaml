@@ -196,5 +196,5 @@
     why: Services would stay broken for up to an hour
   - what: CoreDNS lacks the plugins that ask a cloud, a tracing service or another database, such as `route53` and `etcd`
     why: They would be most of the program
-  - what: "[Some libraries](../../distro/minimums.txt) are newer than upstream's"
+  - what: "The libraries in `distro/minimums.txt` are newer than upstream's"
     why: They have security fixes

@@ -3,10 +3,13 @@ package config
 import (
 	"bytes"
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/hashicorp/hcl/v2"
 
 	"github.com/slipway/slipway/internal/config/hclfile"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -115,28 +118,57 @@ func TestReference(t *testing.T) {
 	})
 }
 
-// TestReferenceExamples: the fenced HCL of docs/spec.md that stands by itself loads.
-func TestReferenceExamples(t *testing.T) {
+var (
+	hclExample = regexp.MustCompile("(?s)```hcl\n(.*?)```")
+	// hclElsewhere finds the head of a block in an indented example.
+	hclElsewhere = regexp.MustCompile(`(?m)^\n {4,}[a-z_]+( "[^"]*")? \{.*`)
+)
+
+// TestExamplesInDocuments loads every HCL example of the README and the manual. It adds the blocks that a fragment
+// lacks. The files that an example names need not exist.
+func TestExamplesInDocuments(t *testing.T) {
 	operator(t)
-	fence := regexp.MustCompile("(?s)```hcl\n(.*?)```")
+	pages, err := filepath.Glob("../../docs/manual/*.md")
+	if err != nil {
+		t.Fatal(err)
+	}
 	loaded := 0
-	for _, m := range fence.FindAllStringSubmatch(string(read(t, "../../docs/spec.md")), -1) {
-		text := m[1]
-		if !strings.Contains(text, "cluster \"") {
-			text += "cluster \"x\" {\n kubernetes = \"" + kubeversion.Default() + "\"\n endpoint = \"10.0.0.100:6443\"\n}\n"
+	for _, page := range append(pages, "../../docs/spec.md", "../../README.md") {
+		content := string(read(t, page))
+		for _, head := range hclElsewhere.FindAllString(regexp.MustCompile("(?s)```.*?```").ReplaceAllString(content, ""), -1) {
+			t.Errorf("%s: %q is not tested: fence it with ```hcl", page, strings.TrimSpace(head))
 		}
-		if !strings.Contains(text, "load_balancer") {
-			text += "load_balancer \"external\" {}\n"
+		for _, m := range hclExample.FindAllStringSubmatch(content, -1) {
+			path := source(t, completeExample(m[1]))
+			_, onNode := Load(path, LoadOptions{OnNode: true}) // it may select nodes that it does not show
+			_, whole := Load(path, LoadOptions{NoSSH: true})
+			if hasOtherErrors(onNode) && hasOtherErrors(whole) {
+				t.Errorf("%s:\n%s%v", page, m[1], whole.Errs())
+			}
+			loaded++
 		}
-		if !strings.Contains(text, "control-plane") {
-			text += "node \"a\" {\n role = \"control-plane\"\n address = \"10.0.0.99\"\n}\n"
-		}
-		if _, err := Read(source(t, text), LoadOptions{OnNode: true}); err != nil {
-			t.Errorf("%s\n%v", text, err)
-		}
-		loaded++
 	}
 	if loaded < 8 {
 		t.Errorf("found only %d examples", loaded)
 	}
+}
+
+// hasOtherErrors reports whether diagnostics have an error that is not about a missing file.
+func hasOtherErrors(diagnostics hcl.Diagnostics) bool {
+	return slices.ContainsFunc(diagnostics.Errs(), func(err error) bool {
+		return !strings.Contains(err.Error(), "no such file") && !strings.Contains(err.Error(), "does not exist")
+	})
+}
+
+func completeExample(text string) string {
+	if !strings.Contains(text, "load_balancer") && (!strings.Contains(text, "cluster \"") || strings.Contains(text, "endpoint")) {
+		text += "load_balancer \"external\" {}\n"
+	}
+	if !strings.Contains(text, "cluster \"") {
+		text += "cluster \"x\" {\n kubernetes = \"" + kubeversion.Default() + "\"\n endpoint = \"10.0.0.100:6443\"\n}\n"
+	}
+	if !strings.Contains(text, "\"control-plane\"") {
+		text += "node \"a\" {\n role = \"control-plane\"\n address = \"10.0.0.99\"\n}\n"
+	}
+	return text
 }

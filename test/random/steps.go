@@ -164,7 +164,7 @@ func split(line string) (commands [][]string) {
 	return commands
 }
 
-// IsDocumented reports whether docs/manual/errors.md allows the command to end with the exit code.
+// IsDocumented reports whether docs/reference/exit-codes.md allows the command to end with the exit code.
 func IsDocumented(args []string, code int) bool {
 	only := map[int][]string{
 		2: {"plan", "backup undelete", "backup diff", "backup verify"},

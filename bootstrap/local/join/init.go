@@ -181,6 +181,10 @@ func (o InitOptions) load(l fleet.Local) (*config.Cluster, error) {
 				config.Objection{At: c.Manifests[0].At, Summary: "Manifests of a cluster made by hand",
 					Detail: "Only `slipway apply` keeps a cluster's manifests, from the operator's machine. Remove manifests here, and use kubectl apply when the cluster is up."})
 		}
+		if len(c.Charts) > 0 {
+			refused = append(refused, config.Objection{At: c.Charts[0].At, Summary: "Charts of a cluster made by hand",
+				Detail: "Only `slipway apply` installs charts, from the operator's machine. Remove the chart blocks here, and use Helm when the cluster is up."})
+		}
 		if at := c.Places.RouterPassword; !at.Empty() {
 			refused = append(refused, config.Objection{At: at, Summary: "Password in a cluster made by hand",
 				Detail: "Only `slipway apply` gives a cluster the password of its routers, from the operator's machine. Remove password_file here, and from the routers' settings the password."})

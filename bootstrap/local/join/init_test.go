@@ -116,6 +116,10 @@ func TestBeginningRefused(t *testing.T) {
 	}
 	secret := filepath.Join(t.TempDir(), "secret.hcl")
 	one, _, _ := strings.Cut(text, "node \"b\"")
+	chart := filepath.Join(t.TempDir(), "chart.hcl")
+	if err := os.WriteFile(chart, []byte(one+"chart \"a\" {\n  source = \".\"\n  namespace = \"a\"\n}\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	one += "address_pool \"a\" {\n  addresses = [\"203.0.113.1\"]\n  bgp {\n    asn = 1\n    router_asn = 2\n    routers = [\"10.0.0.9\"]\n    password_file = \"p\"\n  }\n}\n"
 	if err := os.WriteFile(secret, []byte(one), 0o600); err != nil {
 		t.Fatal(err)
@@ -137,6 +141,7 @@ func TestBeginningRefused(t *testing.T) {
 		"--load-balancer: vip needs":                  func(b *InitOptions) { b.LoadBalancer = config.VIP },
 		"--proxy: Unknown proxy":                      func(b *InitOptions) { b.Proxy = "ebpf" },
 		"Not one control plane":                       func(b *InitOptions) { b.File = two },
+		"Charts of a cluster":                         func(b *InitOptions) { b.File = chart },
 		"Password in a cluster":                       func(b *InitOptions) { b.File = secret },
 		"nope.hcl: no such file":                      func(b *InitOptions) { b.File = "nope.hcl" },
 		"nope.bundle: no such file":                   func(b *InitOptions) { b.Bundle = "nope.bundle" },

@@ -307,7 +307,7 @@ func troubledFirst(ctx context.Context, client *kube.Client, nodes []kube.NodeNe
 func stoppedError(name string, err error) error {
 	return exit.Errorf(exit.Failed, "%s: the change of the network stops at this node: %w", name, err).
 		WithNode(name).WithRemedy("the node keeps the new settings, and its pods may be cut off. " +
-		"To go back, apply the file as it was. To go on, mend the cause and apply again: " +
+		"To go back, apply the file as it was. To go on, fix the cause and apply again: " +
 		"look at firewalls between the nodes, and at the logs of slipway-network and kube-proxy on this one")
 }
 

@@ -184,3 +184,15 @@ func TestNodeThatAnEarlierRunBrokeStopsTheTakeover(t *testing.T) {
 		})
 	}
 }
+
+func TestExternalCAIsRefused(t *testing.T) {
+	r := onKubeadm(t)
+	for _, m := range r.ControlPlanes() {
+		if err := os.Remove(m.Host.(fleettest.DirHost).Root + "/etc/kubernetes/pki/ca.key"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := fleet.FetchKeys(t.Context(), r, true); err == nil || !strings.Contains(err.Error(), "external CA") {
+		t.Error(err)
+	}
+}

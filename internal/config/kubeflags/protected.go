@@ -54,7 +54,7 @@ func table() []closed {
 		{server, "admission-control", "it would replace all admission plugins", "Use enable-admission-plugins, which adds to them."},
 		{server, "aggregator-reject-forwarding-redirect", "other API servers could send this one, with its credentials, to any address", ""},
 		{server, "emulated-version emulation-forward-compatible runtime-config-emulation-forward-compatible", "an older version lacks protections that this one has", ""},
-		{server, "debug-socket-path", "who reaches the socket is not asked who he is", "profiling serves the same to those who may see it."},
+		{server, "debug-socket-path", "who reaches the socket is not authenticated", "profiling serves the same to those who may see it."},
 		{manager, "use-service-account-credentials", "every controller would have the rights of all", ""},
 
 		// Keys, certificates, and what is sealed with them.

@@ -72,7 +72,7 @@ func rounded(seconds float64) float64 { return math.Round(seconds*1e4) / 1e4 }
 // FormatVersion is the version of a [Report]'s JSON format. It changes if an older reader would misread a new report.
 const FormatVersion = 1
 
-// Report is the result of a drill. Times are in seconds after Began. docs/manual/drills.md describes the JSON form.
+// Report is the result of a drill. Times are in seconds after Began. docs/manual/drills.md names the main fields of its JSON form.
 type Report struct {
 	Format  int       `json:"format"`
 	Drill   string    `json:"drill"` // "upgrade", "watch", "leader-loss", …

@@ -2,6 +2,8 @@ package inventory
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -51,6 +53,25 @@ func TestOtherVersionsAreRefused(t *testing.T) {
 		nodetest.Write(t, m, node.InventoryFile, fmt.Sprintf(`{"version": %d, "entries": {}}`, version))
 		if _, err := Read(m); err == nil || !strings.Contains(err.Error(), "use the slipway that wrote it") {
 			t.Errorf("version %d: %v", version, err)
+		}
+	}
+}
+
+// TestStoredFormats reads the inventory of a worker, as each release has written it. These files must never change.
+func TestStoredFormats(t *testing.T) {
+	paths, err := filepath.Glob("testdata/stored/*.json")
+	if err != nil || len(paths) == 0 {
+		t.Fatalf("no release has a file: %v", err)
+	}
+	for _, path := range paths {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		m := nodetest.New(t)
+		nodetest.Write(t, m, node.InventoryFile, string(text))
+		if inv, err := Read(m); err != nil || inv.Node != "w-1" || inv.Found == nil || inv.Entry(node.KubeletUnitID) == nil {
+			t.Errorf("%s: %+v, %v", path, inv, err)
 		}
 	}
 }

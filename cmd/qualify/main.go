@@ -1,0 +1,137 @@
+//go:build linux
+
+// Command qualify runs every test on one version of the code, and records each attempt in docs/results/qualify.md. It
+// leaves out the parts that have passed on that version. Run it in the source tree, as make qualify.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/slipway/slipway/internal/lab/labtest"
+)
+
+// part is a shell command that must succeed.
+type part struct{ name, command string }
+
+// parts are in their order, with the short ones first.
+func parts() []part {
+	return []part{
+		{"test", ".ci/run"},
+		{"docs", "make docs"},
+		{"vulncheck", "make vulncheck"},
+		{"conformance", "make down && make up && make conformance; status=$?; make down && exit $status"},
+		{"vm", "make test-vm"},
+		{"arm64", "make test-arm64"},
+		{"torture", "make torture"},
+		{"bench", "make bench"},
+	}
+}
+
+func main() {
+	r := runner{root: ".", parts: parts(), out: os.Stdout}
+	flag.StringVar(&r.only, "only", "", "run only the parts whose names match this regular expression")
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := r.run(ctx); err != nil {
+		fmt.Fprintln(os.Stderr, "Error:", err)
+		os.Exit(1)
+	}
+}
+
+type runner struct {
+	root  string // of the source tree
+	parts []part
+	only  string // a regular expression
+	out   io.Writer
+}
+
+// run attempts each part that has not passed on the current code. A failure does not stop the others. The error names
+// all parts that have not passed, also those that were not chosen.
+func (r *runner) run(ctx context.Context) error {
+	chosen, err := regexp.Compile(r.only)
+	if err != nil {
+		return fmt.Errorf("ONLY: %w", err)
+	}
+	p := &page{path: filepath.Join(r.root, pagePath), parts: r.parts}
+	if p.version, err = labtest.Version(r.root); err != nil {
+		return err
+	}
+	if err := p.read(); err != nil {
+		return err
+	}
+	var left []string
+	for _, part := range r.parts {
+		if p.state(part) != passed && chosen.MatchString(part.name) && ctx.Err() == nil {
+			if err := r.attempt(ctx, p, part); err != nil {
+				return err
+			}
+		}
+		if p.state(part) != passed {
+			left = append(left, part.name)
+		}
+	}
+	if err := p.write(); err != nil || len(left) == 0 {
+		return err
+	}
+	return fmt.Errorf("these parts have not passed on this code: %s. Commit %s; make qualify continues", strings.Join(left, ", "), pagePath)
+}
+
+// attempt runs one part. The page has the attempt before it begins, so a run that is killed leaves a trace.
+func (r *runner) attempt(ctx context.Context, p *page, part part) error {
+	commit, err := labtest.Commit(r.root)
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	p.attempts = append(p.attempts, attempt{
+		part: part.name, began: began.UTC().Format("2006-01-02 15:04"), version: p.version, commit: commit, took: "?", result: interrupted,
+	})
+	if err := p.write(); err != nil {
+		return err
+	}
+	fmt.Fprintf(r.out, "%s: %s\n", part.name, part.command)
+	cmd := exec.CommandContext(ctx, "sh", "-c", part.command)
+	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.Env = r.root, r.out, r.out, withoutSelectors(os.Environ())
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) } // tests then remove their labs
+	failure := cmd.Run()
+	version, err := labtest.Version(r.root)
+	if err == nil && version != p.version {
+		err = errors.New("the code has changed while " + part.name + " ran, so that attempt does not count")
+	}
+	a := &p.attempts[len(p.attempts)-1]
+	a.took = time.Since(began).Round(time.Second).String()
+	switch {
+	case err != nil || ctx.Err() != nil:
+	case failure != nil:
+		a.result = failed
+	default:
+		a.result = passed
+	}
+	return errors.Join(err, p.write())
+}
+
+// selector matches the variables with which make runs less than the whole, or something else.
+var selector = regexp.MustCompile(`^(MAKEFLAGS|RUN|FOR|FOCUS|SKIP|CASES|KUBERNETES|SEED|STEPS|KILLS|BENCH_\w+|DOCTOR_FAULTS|DRILL_RATE|KUBEADM_MACHINES|TAKE_OVER_TO)=`)
+
+func withoutSelectors(environment []string) (kept []string) {
+	for _, variable := range environment {
+		if !selector.MatchString(variable) {
+			kept = append(kept, variable)
+		}
+	}
+	return kept
+}

@@ -1,0 +1,50 @@
+//go:build linux
+
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestRunsResume(t *testing.T) {
+	root := t.TempDir()
+	shell := func(script string) {
+		t.Helper()
+		cmd := exec.CommandContext(t.Context(), "sh", "-ec", script)
+		cmd.Dir = root
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+	}
+	shell(`mkdir -p docs/results; echo 1 >code; git init -q; git add .; git -c user.name=a -c user.email=a@example.com commit -qm first`)
+	t.Setenv("RUN", "TestOne")
+	r := runner{root: root, out: t.Output(), parts: []part{
+		{"late", "test -e docs/results/repaired"}, {"whole", `test -z "$RUN"`}, {"editor", "test ! -e docs/results/edit || echo 3 >code"},
+	}}
+	expect := func(problem, attempts string) {
+		t.Helper()
+		if err := r.run(t.Context()); (err == nil) != (problem == "") || err != nil && !strings.Contains(err.Error(), problem) {
+			t.Fatalf("%v, want %q", err, problem)
+		}
+		text, err := os.ReadFile(filepath.Join(root, pagePath))
+		var got []string
+		for _, row := range regexp.MustCompile(`(?m)^\| (\w+) \| \d.* \| \W*(\w+)\W* \|$`).FindAllStringSubmatch(string(text), -1) {
+			got = append(got, row[1]+" "+row[2])
+		}
+		if err != nil || strings.Join(got, ", ") != attempts {
+			t.Fatalf("want %s: %v\n%s", attempts, err, text)
+		}
+	}
+	const first = "late failed, whole passed, editor passed"
+	expect("on this code: late.", first)
+	shell("touch docs/results/repaired")
+	expect("", first+", late passed")
+	expect("", first+", late passed")
+	shell("echo 2 >code; touch docs/results/edit")
+	expect("the code has changed", first+", late passed, late passed, whole passed, editor interrupted")
+}
