@@ -167,8 +167,8 @@ Goals: no outage over one second, fewer than 0.1 % of requests failed, none fail
 retry, no acknowledged write lost, no event missed by a watch, no object lost or changed. Exit code
 0 if all are met, 7 if the upgrade succeeded and a goal was missed, otherwise as apply.
 
-If it is interrupted, it stops the load, removes its objects, and writes the report. The next apply
-or drill continues the upgrade.`,
+If it is interrupted, it stops the load, removes its objects, and writes the report. To continue
+the upgrade, run it again, or write the new version into the file and apply.`,
 		Example: `  slipway drill upgrade -f cluster.hcl --kubernetes VERSION --report upgrade.html
   slipway drill upgrade -f cluster.hcl --kubernetes VERSION --accept drill=prod --write`,
 		Args: asUsed,

@@ -8,6 +8,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
@@ -36,6 +37,21 @@ func TestKeptStateIsFoundByItsAuthority(t *testing.T) {
 	if path, _, err := findKeptState(fleet.Local{}, stateDir, string(other.CA(pki.KubernetesCA).Cert)); path != "" || err != nil {
 		t.Errorf("for another authority: found %q, %v", path, err)
 	}
+}
+
+// TestKeptKeysWithoutAClusterFile covers a machine that apply has made, after reset.
+func TestKeptKeysWithoutAClusterFile(t *testing.T) {
+	certs := fleettest.New(t).Certs
+	local := fleet.Local{Root: t.TempDir()}
+	kept, err := statedir.Open(filepath.Join(local.Path(layout.Removed), "20260101T000000Z", "state"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(kept.Save(certs), kept.Close()); err != nil {
+		t.Fatal(err)
+	}
+	_, err = LocalOptions{Local: local}.readKeptDeclaration(string(certs.CA(pki.KubernetesCA).Cert))
+	fleettest.WantErrorContains(t, err, "no cluster file")
 }
 
 func TestCutMachine(t *testing.T) {

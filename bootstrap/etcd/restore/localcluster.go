@@ -125,7 +125,7 @@ func (h LocalOptions) fromArchive(ctx context.Context) (*config.Cluster, string,
 		return n.Role != config.LoadBalancer
 	}); len(balancers) > 0 {
 		return nil, "", nil, exit.New(exit.Input,
-			fmt.Sprintf("in %s machines of their own hold the endpoint (%s), which have to be told of this one",
+			fmt.Sprintf("in %s machines of their own hold the endpoint (%s), which need the address of this one",
 				h.Archive, balancers[0].Name),
 			"restore with the cluster's file, over SSH: `slipway backup restore -f FILE BACKUP`")
 	}
@@ -158,17 +158,28 @@ func (h LocalOptions) findDeclaration(ctx context.Context) (from string, text []
 	if err := s.close(); err != nil || s.declared != nil {
 		return s.node, s.declared, err
 	}
-	kept, keys, err := findKeptState(h.Local, h.Local.Path(layout.LocalState), s.ca)
+	text, err = h.readKeptDeclaration(s.ca)
+	return from, text, err
+}
+
+// readKeptDeclaration returns the cluster file that reset has kept beside the keys of the authority ca, which is PEM.
+func (h LocalOptions) readKeptDeclaration(ca string) ([]byte, error) {
+	kept, keys, err := findKeptState(h.Local, h.Local.Path(layout.LocalState), ca)
 	if err != nil {
-		return "", nil, err
+		return nil, err
 	}
 	if keys == nil {
-		return "", nil, exit.New(exit.Input,
+		return nil, exit.New(exit.Input,
 			h.Archive+" is a bare snapshot of etcd, with neither the keys nor the declaration of its cluster",
 			"restore a backup here, or the snapshot on a control plane that has its keys still")
 	}
-	text, err = os.ReadFile(filepath.Join(filepath.Dir(kept), filepath.Base(declaration.File)))
-	return from, text, err
+	text, err := os.ReadFile(filepath.Join(filepath.Dir(kept), filepath.Base(declaration.File)))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, exit.New(exit.Input,
+			"this machine has kept the cluster's keys, but no cluster file, because `slipway apply` made it",
+			"restore with the cluster's file, over SSH: `slipway backup restore -f FILE BACKUP`")
+	}
+	return text, err
 }
 
 // localNode returns this machine as a node of c, with the labels and taints of the node of the same name. If there is
