@@ -14,6 +14,7 @@ markdown_extensions:
       slugify: !!python/object/apply:pymdownx.slugs.slugify {kwds: {case: lower}} # as GitHub names headings
   - pymdownx.highlight
   - pymdownx.superfences
+extra_css: [site.css]
 nav:
   - Overview: index.md
   - In an emergency: manual/emergency.md
@@ -75,5 +76,5 @@ nav:
       - manual/distributions.md
       - manual/differences.md
       - compatibility.md
-      - results/qualify.md
+      - Test results: results/qualify.md
       - releasing.md
