@@ -63,7 +63,7 @@ kubelet {
 }
 
 # etcd decides by majority: three control planes outlive the loss of one, five the loss of two.
-# Two or four are refused, since they outlive no more than one or three.
+# A new cluster cannot have two or four, since they outlive no more than one or three.
 node "cp-1" {
   role    = "control-plane"
   address = "10.77.0.11"

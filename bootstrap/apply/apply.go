@@ -23,6 +23,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/readdress"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
 )
@@ -243,8 +244,8 @@ func (overSSH) markApplied(ctx context.Context, f *fleet.Fleet, in *components.I
 	return declaration.Update(ctx, f, in)
 }
 
-// byHand is the [mode] of slipway init. It installs only the machine that it runs on. It has no cluster file that could
-// be out of date, and it leaves etcd's members alone, because other machines join by themselves.
+// byHand is the [mode] of slipway init. It installs only the machine that it runs on. It leaves etcd's members alone,
+// because other machines join by themselves.
 type byHand struct{}
 
 func (byHand) command() string { return "init" }
@@ -259,6 +260,15 @@ func (byHand) compareMembers(_ context.Context, f *fleet.Fleet, e membership.Ent
 	return membership.NoChanges(f, e), nil
 }
 
-func (byHand) compareOperators(*Apply, *plan.Plan) error { return nil }
+// compareOperators refuses a cluster to which a cluster file was applied since: init would undo that file's settings.
+func (byHand) compareOperators(a *Apply, _ *plan.Plan) error {
+	for _, e := range slices.Backward(a.history.log.UnseenEntries()) {
+		if e.Command == (overSSH{}).command() {
+			return exit.New(exit.Input, "`slipway apply` looks after this cluster from a file: "+e.String(),
+				"repair the machine with that file: `slipway apply -f FILE`")
+		}
+	}
+	return nil
+}
 
 func (byHand) markApplied(context.Context, *fleet.Fleet, *components.Input) error { return nil }

@@ -145,3 +145,24 @@ func TestJoinAfterAMistake(t *testing.T) {
 		consistsOf(version, "cp-1 cp-2 w-1")(t, w)
 	})
 }
+
+// TestCommandsByHandAfterApply checks that the cluster file on a machine cannot undo what a newer file has applied.
+// No token was made, so the API has no declaration.
+func TestCommandsByHandAfterApply(t *testing.T) {
+	t.Parallel()
+	older, newer := Versions()
+	Test(t, func(t *testing.T, w *World) {
+		createByHand(t, w, older, "cp-1")
+		succeed(t, w, initOn(w, "cp-1", older))
+		succeed(t, w, file{version: older, nodes: "cp-1 w-1"}.apply(t, w))
+
+		const managed = "`slipway apply` looks after this cluster"
+		refusedWith(t, w, upgradeApplyOn(w, "cp-1", newer), managed, "slipway plan -f FILE")
+		refusedWith(t, w, initOn(w, "cp-1", older), managed, "slipway apply -f FILE")
+		if _, err := invite(w, "cp-1", "w-2", older); err == nil || !strings.Contains(err.Error(), managed) {
+			t.Errorf("token create: got %v, want %q", err, managed)
+		}
+		w.DeleteManifest("cp-1", "kube-apiserver")
+		refusedWith(t, w, initOn(w, "cp-1", older), managed)
+	})
+}

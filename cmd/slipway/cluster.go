@@ -67,7 +67,7 @@ func (f *clusterFlags) addChange(cmd *cobra.Command) {
 
 // addSelector adds the flag that chooses nodes by their labels: see [clusterFlags.chooseNodes].
 func (f *clusterFlags) addSelector(cmd *cobra.Command) {
-	cmd.Flags().StringVarP(&f.selector, "selector", "l", "", "choose nodes by their labels in the cluster file, as in kubectl: rack=a,gpu!=true")
+	cmd.Flags().StringVarP(&f.selector, "selector", "l", "", "choose nodes by their labels, as in kubectl: rack=a,gpu!=true")
 }
 
 // chooseNodes returns names, or the names of the nodes of c that the selector matches. It returns none only if the

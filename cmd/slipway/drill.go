@@ -37,7 +37,8 @@ that failed or was slow, with the stage and the node that was being changed.
 The load runs in its own namespace, slipway-drill, which is removed at the end. It writes and reads
 through the API's endpoint with a new connection for each request. It keeps a watch open, and polls
 a Service through kube-proxy on every node. Afterwards every acknowledged write must be there, and
-every earlier ConfigMap, Secret and Deployment must be unchanged.
+every earlier ConfigMap, Secret and Deployment must be unchanged. In every drill, the Service must
+have no outage over one second.
 
 All but upgrade and watch break the cluster and repair it. Use those only on test clusters.
 

@@ -44,7 +44,7 @@ func newNodeLost() *cobra.Command {
 		Short: "Move the pods of a machine that is off",
 		Long: `Kubernetes cannot know whether the pods of a silent node still run, so those of StatefulSets wait.
 Lost tells it that the machine is off. The node is taken out of service, and its pods are deleted
-without grace. When the machine has started again, the node comes back by itself.
+without grace. When the machine has started again, the cloud controller brings the node back.
 
 Make sure that the machine is off. If it only lost its network, its pods run twice and may damage
 their data. With a bmc block, the cluster finds this out by itself.

@@ -76,7 +76,7 @@ they join again. Workers reconnect if the endpoint stays the same.`,
   slipway backup restore -f cluster.hcl BACKUP --identity key.txt --ca-hash sha256:1234… --gone cp-1,cp-2,cp-3 --accept replace-original
 
   # in a cluster made by hand: on a control plane, or on a new machine
-  slipway backup restore BACKUP --gone cp-2,cp-3
+  slipway backup restore BACKUP --gone cp-2,cp-3 --accept replace-original
   slipway backup restore --here BACKUP --identity key.txt --ca-hash sha256:1234… --gone cp-1,cp-2,cp-3 --accept replace-original`,
 		ValidArgsFunction: flags.archives,
 		Args:              asUsed,

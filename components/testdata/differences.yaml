@@ -46,7 +46,7 @@
     why: Nobody can turn it on after a break-in
     undo: An [audit policy](../spec.md#audit) with the level `None`
     keys: ['kube-apiserver --audit-(log-(maxage|maxbackup|maxsize|path)|policy-file)', 'kube-apiserver container.volumeMounts\[.*audit.*\]']
-  - what: Without credentials, only the API's health can be read
+  - what: Without credentials, only the API's health and `cluster-info` can be read
     why: One wrong binding would open the cluster to everybody
     hcl: cluster { oidc_discovery = true }
     undo: That opens the public keys of tokens. Other paths stay closed, such as `/version`

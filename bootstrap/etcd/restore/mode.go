@@ -7,8 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -135,18 +133,7 @@ func (byHand) guardReverts(*Restore) error { return nil }
 // guardServing refuses a running cluster that slipway apply manages from a cluster file. It allows an unfinished
 // upgrade, which may be the reason for the restore.
 func (byHand) guardServing(ctx context.Context, _ *fleet.Fleet, client *kube.Client) error {
-	kept, err := declaration.GetConfigMap(ctx, client.Typed)
-	if apierrors.IsNotFound(err) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	if since, applied := kept.Annotations[declaration.FileAnnotation]; applied {
-		return exit.New(exit.Input, "`slipway apply` looks after this cluster from a file, since "+since,
-			"restore with that file: `slipway backup restore -f FILE BACKUP`")
-	}
-	return nil
+	return declaration.GuardNotManagedByFile(ctx, client.Typed, "restore with that file: `slipway backup restore -f FILE BACKUP`")
 }
 
 // pastNodes adds [Options.Others] and the archive's control planes: this machine may know nothing of the others.

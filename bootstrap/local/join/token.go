@@ -61,6 +61,11 @@ func createTicket(ctx context.Context, f *fleet.Fleet, client *kube.Client, o Ti
 	if err != nil {
 		return Ticket{}, err
 	}
+	if !s.Open && f.LocalNode != "" { // this machine's cluster file would become the declaration
+		if err := declaration.GuardNotManagedByFile(ctx, client.Typed, "make the first token with that file: `slipway token create -f FILE`"); err != nil {
+			return Ticket{}, err
+		}
+	}
 	if o.ControlPlane {
 		if err := guardEndpoint(f.Cluster, ""); err != nil {
 			return Ticket{}, err

@@ -20,14 +20,15 @@ import (
 // readDeclaration reads the cluster's declaration and an unfinished upgrade from the API, if the cluster is open for
 // joining. The fleet's keys follow an extension of the CAs.
 func (u *Upgrade) readDeclaration(ctx context.Context, client kubernetes.Interface) error {
+	const remedy = "write `kubernetes = \"…\"` into that file and apply it: `slipway plan -f FILE` shows what it does"
+	if err := declaration.GuardNotManagedByFile(ctx, client, remedy); err != nil {
+		return err
+	}
 	cm, err := declaration.GetConfigMap(ctx, client)
 	if apierrors.IsNotFound(err) { // the cluster is not open for joining
 		return nil
 	}
 	if err != nil {
-		return err
-	}
-	if err := declaration.GuardNotManagedByFile(cm); err != nil {
 		return err
 	}
 	c, err := declaration.FromConfigMap(cm, u.fleet.Cluster.Bundle)

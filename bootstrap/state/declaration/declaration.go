@@ -141,8 +141,8 @@ func Complete(c *config.Cluster) (*config.Cluster, error) {
 
 // Update writes f.Cluster, plus the control planes that joined by hand, into the declaration after an apply or a
 // restore, and updates the objects that joining needs. It clears an unfinished [Upgrade], and sets [FileAnnotation]
-// unless the command runs on a cluster node. If the cluster is not open for joining, it writes only the settings of
-// the CSR approver.
+// unless the command runs on a cluster node. If the cluster is not open for joining, it writes only that annotation and
+// the settings of the CSR approver.
 func Update(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
@@ -161,7 +161,7 @@ func Update(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 		return setDeclaration(cm, whole, f.LocalNode == "")
 	})
 	if apierrors.IsNotFound(err) { // the cluster is not open for joining
-		return prepareApprover(ctx, client.Typed, f.Cluster)
+		return prepareApprover(ctx, client.Typed, f)
 	}
 	if err != nil {
 		return err
@@ -204,7 +204,7 @@ func AnnounceNodes(ctx context.Context, f *fleet.Fleet) error {
 		return err
 	})
 	if apierrors.IsNotFound(err) { // the cluster is not open for joining
-		return writeApproverSettings(ctx, client.Typed, f.Cluster)
+		return writeApproverSettings(ctx, client.Typed, f)
 	}
 	return err
 }
@@ -213,12 +213,17 @@ func AnnounceNodes(ctx context.Context, f *fleet.Fleet) error {
 // manages the cluster from a file.
 func setDeclaration(cm *corev1.ConfigMap, whole *config.Cluster, fromFile bool) error {
 	delete(cm.Data, UpgradeKey) // all machines have the declared version now
+	setManagedByFile(cm, fromFile)
+	return putCluster(cm, whole)
+}
+
+// setManagedByFile adds or removes [FileAnnotation].
+func setManagedByFile(cm *corev1.ConfigMap, fromFile bool) {
 	if !fromFile {
 		delete(cm.Annotations, FileAnnotation)
 	} else if cm.Annotations[FileAnnotation] == "" {
 		metav1.SetMetaDataAnnotation(&cm.ObjectMeta, FileAnnotation, time.Now().UTC().Format(time.DateOnly))
 	}
-	return putCluster(cm, whole)
 }
 
 // Status is what [Refresh] found out about the declaration in the API.

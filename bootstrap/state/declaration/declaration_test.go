@@ -68,11 +68,7 @@ func TestApplyMarksTheCluster(t *testing.T) {
 		}
 	}
 	refused := new(exit.Error)
-	kept, err := GetConfigMap(t.Context(), client.Typed)
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = GuardNotManagedByFile(kept)
+	err := GuardNotManagedByFile(t.Context(), client.Typed, "`slipway plan -f FILE`")
 	if !errors.As(err, &refused) || exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "`slipway apply` looks after this cluster") || !strings.Contains(refused.Remedy(), "slipway plan -f FILE") {
 		t.Errorf("%v", err)
 	}
@@ -81,8 +77,14 @@ func TestApplyMarksTheCluster(t *testing.T) {
 	}
 	closed := fleettest.New(t)
 	closed.Cluster, closed.KubeletAPI = c, &kube.Client{Typed: fake.NewClientset()}
-	if err := Update(t.Context(), closed, desired.Input(closed, nil)); err != nil {
-		t.Errorf("a cluster that nobody can join: %v", err)
+	for _, localNode := range []string{"cp-1", "", "cp-1"} { // init, apply, and a restore by hand
+		closed.LocalNode = localNode
+		if err := Update(t.Context(), closed, desired.Input(closed, nil)); err != nil {
+			t.Fatalf("a cluster that nobody can join: %v", err)
+		}
+		if err := GuardNotManagedByFile(t.Context(), closed.KubeletAPI.Typed, ""); (err != nil) != (localNode == "") {
+			t.Errorf("a cluster that nobody can join, after a command on %q: %v", localNode, err)
+		}
 	}
 }
 

@@ -66,8 +66,10 @@ var ControlPlaneTaint = config.Taint{Key: layout.ControlPlaneRole, Effect: "NoSc
 // that ConfigMap too, with nothing but those settings.
 
 // writeApproverSettings creates or updates the ConfigMap of a cluster that is not open for joining.
-func writeApproverSettings(ctx context.Context, client kubernetes.Interface, c *config.Cluster) error {
-	settings, err := components.DeclarationData(c)
+// It sets [FileAnnotation] unless the command runs on a cluster node.
+func writeApproverSettings(ctx context.Context, client kubernetes.Interface, f *fleet.Fleet) error {
+	fromFile := f.LocalNode == ""
+	settings, err := components.DeclarationData(f.Cluster)
 	if err != nil {
 		return err
 	}
@@ -79,9 +81,12 @@ func writeApproverSettings(ctx context.Context, client kubernetes.Interface, c *
 		case apierrors.IsNotFound(err):
 			cm = &corev1.ConfigMap{Data: settings,
 				ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: layout.DeclarationConfigMap}}
+			setManagedByFile(cm, fromFile)
 			_, err = configs.Create(ctx, cm, metav1.CreateOptions{FieldManager: kube.FieldManager})
-		case err == nil && !hasDeclaration(cm) && !maps.Equal(cm.Data, settings):
+		case err != nil || hasDeclaration(cm):
+		case !maps.Equal(cm.Data, settings) || metav1.HasAnnotation(cm.ObjectMeta, FileAnnotation) != fromFile:
 			cm.Data = settings
+			setManagedByFile(cm, fromFile)
 			_, err = configs.Update(ctx, cm, metav1.UpdateOptions{FieldManager: kube.FieldManager})
 		}
 		return err
@@ -93,7 +98,7 @@ func writeApproverSettings(ctx context.Context, client kubernetes.Interface, c *
 }
 
 // prepareApprover gives the approver of a cluster that is not open for joining its empty records and its settings.
-func prepareApprover(ctx context.Context, client kubernetes.Interface, c *config.Cluster) error {
+func prepareApprover(ctx context.Context, client kubernetes.Interface, f *fleet.Fleet) error {
 	configs := client.CoreV1().ConfigMaps(metav1.NamespaceSystem)
 	missing, err := missingConfigMaps(ctx, client, components.ApproverRecords())
 	if err != nil {
@@ -105,7 +110,7 @@ func prepareApprover(ctx context.Context, client kubernetes.Interface, c *config
 			return fmt.Errorf("create ConfigMap %s for the approver: %w", name, err)
 		}
 	}
-	return writeApproverSettings(ctx, client, c)
+	return writeApproverSettings(ctx, client, f)
 }
 
 func hasDeclaration(cm *corev1.ConfigMap) bool { return cm.Data[components.DeclarationKey] != "" }

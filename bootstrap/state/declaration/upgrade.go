@@ -8,10 +8,13 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/statedir"
@@ -53,12 +56,18 @@ func ReadUpgrade(cm *corev1.ConfigMap) (*Upgrade, error) {
 	return c, nil
 }
 
-// GuardNotManagedByFile returns an error if cm has [FileAnnotation]: slipway apply manages such a cluster, so it must
-// not be upgraded by hand.
-func GuardNotManagedByFile(cm *corev1.ConfigMap) error {
+// GuardNotManagedByFile returns an error with the given remedy if the API has [FileAnnotation]. slipway apply manages
+// such a cluster, so the cluster file on a machine may be outdated.
+func GuardNotManagedByFile(ctx context.Context, client kubernetes.Interface, remedy string) error {
+	cm, err := client.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, layout.DeclarationConfigMap, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("read the cluster's declaration: %w", err)
+	}
 	if since, applied := cm.Annotations[FileAnnotation]; applied {
-		return exit.New(exit.Input, "`slipway apply` looks after this cluster from a file, since "+since,
-			"write `kubernetes = \"…\"` into that file and apply it: `slipway plan -f FILE` shows what it does")
+		return exit.New(exit.Input, "`slipway apply` looks after this cluster from a file, since "+sanitize.Line(since), remedy)
 	}
 	return nil
 }
