@@ -20,7 +20,8 @@ import (
 // readDeclaration reads the cluster's declaration and an unfinished upgrade from the API, if the cluster is open for
 // joining. The fleet's keys follow an extension of the CAs.
 func (u *Upgrade) readDeclaration(ctx context.Context, client kubernetes.Interface) error {
-	const remedy = "write `kubernetes = \"…\"` into that file and apply it: `slipway plan -f FILE` shows what it does"
+	const remedy = "to upgrade, write `kubernetes = \"…\"` into that file, and see `slipway plan -f FILE`. " +
+		"To extend the CAs: `slipway certs extend -f FILE`"
 	if err := declaration.GuardNotManagedByFile(ctx, client, remedy); err != nil {
 		return err
 	}
