@@ -23,7 +23,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/readdress"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
 )
@@ -203,7 +202,7 @@ type mode interface {
 	command() string
 	// recallVersion corrects the Kubernetes version in the state directory.
 	recallVersion(ctx context.Context, f *fleet.Fleet, recorded bool) error
-	// recall reads the settings and nodes from a running cluster that has no record.
+	// recall asks a running cluster what the state directory cannot know, and refuses a cluster file that is outdated.
 	recall(ctx context.Context, a *Apply) error
 	// guardEmpty refuses to create an empty cluster in place of one that has run.
 	guardEmpty(f *fleet.Fleet, takingOver bool) error
@@ -219,7 +218,7 @@ type mode interface {
 // applied a newer one.
 type overSSH struct{}
 
-func (overSSH) command() string { return "apply" }
+func (overSSH) command() string { return record.ApplyCommand }
 
 func (overSSH) recallVersion(ctx context.Context, f *fleet.Fleet, recorded bool) error {
 	return recallVersion(ctx, f, recorded)
@@ -252,7 +251,18 @@ func (byHand) command() string { return "init" }
 
 func (byHand) recallVersion(context.Context, *fleet.Fleet, bool) error { return nil }
 
-func (byHand) recall(context.Context, *Apply) error { return nil }
+// recall refuses a cluster that is managed from a cluster file by now: init would undo that file's settings.
+func (byHand) recall(ctx context.Context, a *Apply) error {
+	const remedy = "repair the machine with that file: `slipway apply -f FILE`"
+	if a.fleet.IsNewCluster() {
+		return nil
+	}
+	client, err := a.fleet.AnyAPI(ctx)
+	if err != nil {
+		return a.history.log.GuardNoUnseenApply(remedy)
+	}
+	return declaration.GuardNotManagedByFile(ctx, client.Typed, remedy)
+}
 
 func (byHand) guardEmpty(*fleet.Fleet, bool) error { return nil }
 
@@ -260,15 +270,6 @@ func (byHand) compareMembers(_ context.Context, f *fleet.Fleet, e membership.Ent
 	return membership.NoChanges(f, e), nil
 }
 
-// compareOperators refuses a cluster to which a cluster file was applied since: init would undo that file's settings.
-func (byHand) compareOperators(a *Apply, _ *plan.Plan) error {
-	for _, e := range slices.Backward(a.history.log.UnseenEntries()) {
-		if e.Command == (overSSH{}).command() {
-			return exit.New(exit.Input, "`slipway apply` looks after this cluster from a file: "+e.String(),
-				"repair the machine with that file: `slipway apply -f FILE`")
-		}
-	}
-	return nil
-}
+func (byHand) compareOperators(*Apply, *plan.Plan) error { return nil }
 
 func (byHand) markApplied(context.Context, *fleet.Fleet, *components.Input) error { return nil }

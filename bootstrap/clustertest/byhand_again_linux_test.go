@@ -6,10 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/local/join"
+	"github.com/slipway/slipway/bootstrap/local/upgrade"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
@@ -164,5 +166,7 @@ func TestCommandsByHandAfterApply(t *testing.T) {
 		}
 		w.DeleteManifest("cp-1", "kube-apiserver")
 		refusedWith(t, w, initOn(w, "cp-1", older), managed)
+		time.Sleep(11 * 365 * 24 * time.Hour) // until the CAs have expired
+		refusedWith(t, w, onNode("cp-1", "certs extend", w.Bundle(older), agreed(upgrade.Extend(0, nil))), managed, "certs extend -f FILE")
 	})
 }

@@ -359,8 +359,8 @@ func newDestroy() *cobra.Command {
 		Long: `Destroy stops everything and removes every file, unit, mount, interface and rule that Slipway made.
 It restores the files that it had replaced. Kernel modules stay loaded until the next boot.
 
-Two things cannot be recreated, so they are moved aside and not deleted: etcd's data, to
-/var/lib/slipway-removed on its machine, and the state directory. --purge deletes the data on the
+Two things cannot be recreated, so they are moved aside and not deleted: etcd's data on each
+machine, and the state directory. Destroy prints where they are. --purge deletes the data on the
 machines.
 
 Destroy first asks every machine which cluster and node it is. If one is not what the file says,

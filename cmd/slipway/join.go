@@ -182,7 +182,7 @@ func newReset() *cobra.Command {
 and its Node are deleted, and everything that Slipway installed is removed. Pods on this machine
 stop, so drain the node first: kubectl drain NAME --ignore-daemonsets.
 
-etcd's data cannot be recreated, so it is moved to /var/lib/slipway-removed; --purge deletes it. If
+etcd's data cannot be recreated, so reset moves it aside, and prints where; --purge deletes it. If
 the cluster does not answer, nothing changes, unless you give --accept stale-node. If etcd would
 lose its quorum without this machine, reset always refuses. Kernel modules stay loaded until the
 next boot.

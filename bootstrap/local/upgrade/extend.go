@@ -18,6 +18,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/desired"
+	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/components"
@@ -75,7 +76,7 @@ func (u *Upgrade) planExtension(ctx context.Context, lifetime time.Duration, sig
 		return down
 	}
 	if down != nil {
-		if err := u.guardOwnVersion(ctx); err != nil {
+		if err := u.guardLocalFile(ctx); err != nil {
 			return err
 		}
 	}
@@ -155,9 +156,17 @@ func (u *Upgrade) guardExtension(ctx context.Context) error {
 	return nil
 }
 
-// guardOwnVersion refuses a machine whose API server has another version than the local copy of the declaration.
-// Without an API, that is the sign that slipway apply has managed the machine since.
-func (u *Upgrade) guardOwnVersion(ctx context.Context) error {
+// guardLocalFile refuses a machine that slipway apply has changed since its cluster file was written. Without an API,
+// the signs are an entry in the machine's copy of the record, or an API server of another version.
+func (u *Upgrade) guardLocalFile(ctx context.Context) error {
+	const remedy = "where the cluster's file is: `slipway certs extend -f FILE`"
+	log, err := record.Read(ctx, u.fleet)
+	if err != nil {
+		return err
+	}
+	if err := log.GuardNoUnseenApply(remedy); err != nil {
+		return err
+	}
 	if u.fleet.Dir.State().VersionChange().Unfinished() {
 		return nil
 	}
@@ -168,7 +177,7 @@ func (u *Upgrade) guardOwnVersion(ctx context.Context) error {
 	server, err := fleet.ParseStaticPodContainer(files, fleet.APIServerManifest)
 	if version := u.fleet.Cluster.Kubernetes; err == nil && !strings.HasSuffix(server.Image, ":v"+version) {
 		return exit.New(exit.Input, fmt.Sprintf("this machine runs %q, but %s says Kubernetes %s", server.Image,
-			u.fleet.Cluster.File, version), "where the cluster's file is: `slipway certs extend -f FILE`")
+			u.fleet.Cluster.File, version), remedy)
 	}
 	return nil // a missing or damaged manifest is written again
 }

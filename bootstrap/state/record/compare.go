@@ -11,6 +11,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/desired"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/config"
@@ -38,6 +39,20 @@ func (l *Log) UnseenEntries() []Entry {
 	}
 	base, _ := l.base()
 	return slices.DeleteFunc(l.last.entries(), func(e Entry) bool { return e.Serial <= base })
+}
+
+// ApplyCommand is the [Entry.Command] of slipway apply.
+const ApplyCommand = "apply"
+
+// GuardNoUnseenApply returns an error with the given remedy if one of the [Log.UnseenEntries] is an apply. Commands on
+// a machine call it, because their cluster file is then outdated. It needs no API server.
+func (l *Log) GuardNoUnseenApply(remedy string) error {
+	for _, e := range slices.Backward(l.UnseenEntries()) {
+		if e.Command == ApplyCommand {
+			return exit.New(exit.Input, "`slipway apply` looks after this cluster from a file: "+e.String(), remedy)
+		}
+	}
+	return nil
 }
 
 // Matches reports whether the last apply has finished, and has applied exactly the settings of in.
