@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	contentapi "github.com/containerd/containerd/api/services/content/v1"
+	godigest "github.com/opencontainers/go-digest"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
@@ -61,6 +62,30 @@ func linkBlob(m machine.Machine, digest string) error {
 	}
 	// Where both are the same file already, rename does nothing and leaves both.
 	return errors.Join(os.Rename(tmp, to), machine.Ignore(fs.ErrNotExist, os.Remove(tmp)))
+}
+
+// dropIfCorrupt reads the blob in the machine's store. If it does not match its digest, dropIfCorrupt removes it, also
+// under the name that linkBlob gave it, and returns [blob.ErrCorrupt].
+func dropIfCorrupt(m machine.Machine, digest string) error {
+	f, err := m.Blobs().Open(digest)
+	if err != nil {
+		return machine.Ignore(fs.ErrNotExist, err)
+	}
+	defer f.Close()
+	own, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	got, err := godigest.SHA256.FromReader(f)
+	if err != nil || got.String() == digest {
+		return err
+	}
+	if linked, err := os.Stat(ContentPath(m, digest)); err == nil && os.SameFile(own, linked) {
+		if err := os.Remove(ContentPath(m, digest)); err != nil {
+			return err
+		}
+	}
+	return errors.Join(blob.CorruptError(digest, got.String()), m.Blobs().Remove(digest))
 }
 
 // adopt registers the blob with containerd under labels. The lease of ctx protects it until an image refers to it.

@@ -57,6 +57,9 @@ func Import(ctx context.Context, m machine.Machine, images []*node.Image) (unpac
 		}
 	}
 	if err := client.underLease(ctx, b.make); err != nil {
+		for _, used := range b.blobs { // they were checked on arrival, and the disk may have damaged one since
+			err = errors.Join(dropIfCorrupt(m, used.Digest), err)
+		}
 		return nil, fmt.Errorf("import images: %w", err)
 	}
 	return b.fresh, nil
