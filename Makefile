@@ -239,8 +239,9 @@ conformance: deps $(SLIPWAY)
 	build/tools/conformance $(CLUSTER) --processes $(PROCESSES) --focus '$(FOCUS)' --skip '$(SKIP)'
 
 # Every test on one version of the code, which takes a day. A run leaves out the parts that have passed. ONLY=vm runs one.
+# After a fix, AFFECTS='vm|TestRestore.*' keeps the other passes.
 qualify:
-	go run ./cmd/qualify --only '$(ONLY)'
+	go run ./cmd/qualify --only '$(ONLY)' --affects '$(AFFECTS)'
 
 # MkDocs fails at a link to a missing page, and the test at one to a missing heading.
 docs: docs-deps

@@ -23,6 +23,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/readdress"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
 )
@@ -218,7 +219,7 @@ type mode interface {
 // applied a newer one.
 type overSSH struct{}
 
-func (overSSH) command() string { return record.ApplyCommand }
+func (overSSH) command() string { return node.ApplyCommand }
 
 func (overSSH) recallVersion(ctx context.Context, f *fleet.Fleet, recorded bool) error {
 	return recallVersion(ctx, f, recorded)
@@ -259,7 +260,7 @@ func (byHand) recall(ctx context.Context, a *Apply) error {
 	}
 	client, err := a.fleet.AnyAPI(ctx)
 	if err != nil {
-		return a.history.log.GuardNoUnseenApply(remedy)
+		return record.GuardNotManagedByFile(ctx, a.fleet, remedy)
 	}
 	return declaration.GuardNotManagedByFile(ctx, client.Typed, remedy)
 }

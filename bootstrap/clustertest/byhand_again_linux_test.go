@@ -156,7 +156,11 @@ func TestCommandsByHandAfterApply(t *testing.T) {
 	Test(t, func(t *testing.T, w *World) {
 		createByHand(t, w, older, "cp-1")
 		succeed(t, w, initOn(w, "cp-1", older))
+		succeed(t, w, onNode("cp-1", "backup", "", backUpWithKeys(t, w))) // it has the machine's cluster file
 		succeed(t, w, file{version: older, nodes: "cp-1 w-1"}.apply(t, w))
+		o := operator{t: t, w: w}
+		o.At = "cp-1"
+		restoreHere := func() Command { return o.parse([]string{"backup", "restore", archivePath(w)}, nil) }
 
 		const managed = "`slipway apply` looks after this cluster"
 		refusedWith(t, w, upgradeApplyOn(w, "cp-1", newer), managed, "slipway plan -f FILE")
@@ -164,8 +168,10 @@ func TestCommandsByHandAfterApply(t *testing.T) {
 		if _, err := invite(w, "cp-1", "w-2", older); err == nil || !strings.Contains(err.Error(), managed) {
 			t.Errorf("token create: got %v, want %q", err, managed)
 		}
+		refusedWith(t, w, restoreHere(), managed, "backup restore -f FILE")
 		w.DeleteManifest("cp-1", "kube-apiserver")
 		refusedWith(t, w, initOn(w, "cp-1", older), managed)
+		refusedWith(t, w, restoreHere(), managed, "backup restore -f FILE")
 		time.Sleep(11 * 365 * 24 * time.Hour) // until the CAs have expired
 		refusedWith(t, w, onNode("cp-1", "certs extend", w.Bundle(older), agreed(upgrade.Extend(0, nil))), managed, "certs extend -f FILE")
 	})

@@ -5,6 +5,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"flag"
@@ -13,7 +14,6 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"syscall"
@@ -42,6 +42,7 @@ func parts() []part {
 func main() {
 	r := runner{root: ".", parts: parts(), out: os.Stdout}
 	flag.StringVar(&r.only, "only", "", "run only the parts whose names match this regular expression")
+	flag.StringVar(&r.affects, "affects", "", "after a fix, repeat only make test, and the parts and torture tests that match this regular expression")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -52,10 +53,11 @@ func main() {
 }
 
 type runner struct {
-	root  string // of the source tree
-	parts []part
-	only  string // a regular expression
-	out   io.Writer
+	root    string // of the source tree
+	parts   []part
+	only    string // a regular expression
+	affects string // a regular expression, or "" if a change of the code can affect everything
+	out     io.Writer
 }
 
 // run attempts each part that has not passed on the current code. A failure does not stop the others. The error names
@@ -65,12 +67,17 @@ func (r *runner) run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("ONLY: %w", err)
 	}
-	p := &page{path: filepath.Join(r.root, pagePath), parts: r.parts}
+	p := &page{root: r.root, parts: r.parts}
 	if p.version, err = labtest.Version(r.root); err != nil {
 		return err
 	}
 	if err := p.read(); err != nil {
 		return err
+	}
+	if r.affects != "" {
+		if err := p.addFix(r.affects); err != nil {
+			return err
+		}
 	}
 	var left []string
 	for _, part := range r.parts {
@@ -86,7 +93,7 @@ func (r *runner) run(ctx context.Context) error {
 	if err := p.write(); err != nil || len(left) == 0 {
 		return err
 	}
-	return fmt.Errorf("these parts have not passed on this code: %s. Commit %s; make qualify continues", strings.Join(left, ", "), pagePath)
+	return fmt.Errorf("these parts have not passed on this code: %s. Commit %s; make qualify continues", strings.Join(left, ", "), labtest.QualifyPage)
 }
 
 // attempt runs one part. The page has the attempt before it begins, so a run that is killed leaves a trace.
@@ -104,7 +111,10 @@ func (r *runner) attempt(ctx context.Context, p *page, part part) error {
 	}
 	fmt.Fprintf(r.out, "%s: %s\n", part.name, part.command)
 	cmd := exec.CommandContext(ctx, "sh", "-c", part.command)
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.Env = r.root, r.out, r.out, withoutSelectors(os.Environ())
+	var output bytes.Buffer
+	both := io.MultiWriter(r.out, &output)
+	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.Env = r.root, both, both, withoutSelectors(os.Environ())
+	cmd.WaitDelay = 2 * time.Minute // a program that the part left running may hold its output open
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) } // tests then remove their labs
 	failure := cmd.Run()
@@ -117,15 +127,26 @@ func (r *runner) attempt(ctx context.Context, p *page, part part) error {
 	switch {
 	case err != nil || ctx.Err() != nil:
 	case failure != nil:
-		a.result = failed
+		a.result = failed + lastError(output.String())
 	default:
 		a.result = passed
 	}
 	return errors.Join(err, p.write())
 }
 
+// lastError returns the last error message in a part's output, for a cell of the page, or "" if it has none.
+func lastError(output string) string {
+	const longest = 200
+	at := strings.LastIndex("\n"+output, "\nError: ")
+	if at < 0 {
+		return ""
+	}
+	line, _, _ := strings.Cut(output[at+len("Error: "):], "\n")
+	return fmt.Sprintf(": %.*s", longest, strings.ReplaceAll(line, "|", "&#124;"))
+}
+
 // selector matches the variables with which make runs less than the whole, or something else.
-var selector = regexp.MustCompile(`^(MAKEFLAGS|RUN|FOR|FOCUS|SKIP|CASES|KUBERNETES|SEED|STEPS|KILLS|BENCH_\w+|DOCTOR_FAULTS|DRILL_RATE|KUBEADM_MACHINES|TAKE_OVER_TO)=`)
+var selector = regexp.MustCompile(`^(MAKEFLAGS|AFFECTS|RUN|FOR|FOCUS|SKIP|CASES|KUBERNETES|SEED|STEPS|KILLS|BENCH_\w+|DOCTOR_FAULTS|DRILL_RATE|KUBEADM_MACHINES|TAKE_OVER_TO)=`)
 
 func withoutSelectors(environment []string) (kept []string) {
 	for _, variable := range environment {

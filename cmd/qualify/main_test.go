@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/slipway/slipway/internal/lab/labtest"
 )
 
 func TestRunsResume(t *testing.T) {
@@ -24,16 +26,16 @@ func TestRunsResume(t *testing.T) {
 	shell(`mkdir -p docs/results; echo 1 >code; git init -q; git add .; git -c user.name=a -c user.email=a@example.com commit -qm first`)
 	t.Setenv("RUN", "TestOne")
 	r := runner{root: root, out: t.Output(), parts: []part{
-		{"late", "test -e docs/results/repaired"}, {"whole", `test -z "$RUN"`}, {"editor", "test ! -e docs/results/edit || echo 3 >code"},
+		{"late", "test -e docs/results/repaired || ! echo 'Error: a | b'"}, {"whole", `test -z "$RUN"`}, {"editor", "test ! -e docs/results/edit || echo 3 >code"},
 	}}
 	expect := func(problem, attempts string) {
 		t.Helper()
 		if err := r.run(t.Context()); (err == nil) != (problem == "") || err != nil && !strings.Contains(err.Error(), problem) {
 			t.Fatalf("%v, want %q", err, problem)
 		}
-		text, err := os.ReadFile(filepath.Join(root, pagePath))
+		text, err := os.ReadFile(filepath.Join(root, labtest.QualifyPage))
 		var got []string
-		for _, row := range regexp.MustCompile(`(?m)^\| (\w+) \| \d.* \| \W*(\w+)\W* \|$`).FindAllStringSubmatch(string(text), -1) {
+		for _, row := range regexp.MustCompile(`(?m)^\| (\w+) \| \d.* \| \W*(\w+)(?:\*\*: a &#124; b)? \|$`).FindAllStringSubmatch(string(text), -1) {
 			got = append(got, row[1]+" "+row[2])
 		}
 		if err != nil || strings.Join(got, ", ") != attempts {
@@ -45,6 +47,19 @@ func TestRunsResume(t *testing.T) {
 	shell("touch docs/results/repaired")
 	expect("", first+", late passed")
 	expect("", first+", late passed")
+
+	// After a fix, only what it can affect runs again. The same command continues the run.
+	r.affects = "late|who"
+	expect("leave AFFECTS out", first+", late passed")
+	shell("echo fixed >code")
+	const second = first + ", late passed, late passed"
+	expect("", second)
+	expect("", second)
+	r.affects = "editor"
+	shell("echo fixed again >code")
+	expect("", second+", editor passed")
+
+	r.affects = ""
 	shell("echo 2 >code; touch docs/results/edit")
-	expect("the code has changed", first+", late passed, late passed, whole passed, editor interrupted")
+	expect("the code has changed", second+", editor passed, late passed, whole passed, editor interrupted")
 }

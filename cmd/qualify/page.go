@@ -7,13 +7,14 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/lab/labtest"
 )
-
-const pagePath = "docs/results/qualify.md"
 
 // The results of an attempt, and the state of a part without one.
 const (
@@ -32,45 +33,73 @@ const attemptsHead = `
 
 // page is the page of results. It is also the only record of earlier runs.
 type page struct {
-	path     string
+	root     string // of the source tree
 	version  string // of the current code
 	parts    []part
 	attempts []attempt // oldest first
+	fixes    labtest.Fixes
+	written  string // the version for which the page was last written
 }
 
 // attempt is one row of the page.
 type attempt struct{ part, began, version, commit, took, result string }
 
-// state returns the result of the last attempt at a part on the current code.
+// state returns the result of the last attempt at a part that counts for the current code.
 func (p *page) state(of part) string {
 	for _, a := range slices.Backward(p.attempts) {
-		if a.part == of.name && a.version == p.version {
+		if a.part == of.name && p.fixes.Counts(a.part, a.version, p.version) {
 			return a.result
 		}
 	}
 	return notRun
 }
 
-// read loads the attempts. The page need not exist.
+// read loads the attempts and the fixes. The page need not exist.
 func (p *page) read() error {
-	text, err := os.ReadFile(p.path)
+	text, err := os.ReadFile(filepath.Join(p.root, labtest.QualifyPage))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	_, rows, found := strings.Cut(string(text), attemptsHead)
+	if p.fixes, err = labtest.ReadFixes(p.root); err != nil {
+		return err
+	}
+	title, _, _ := strings.Cut(string(text), "\n")
+	_, p.written, _ = strings.Cut(title, ", version ")
+	_, rows, found := strings.Cut(strings.TrimSuffix(string(text), p.fixes.Section()), attemptsHead)
 	if !found {
-		return fmt.Errorf("%s has no table of attempts: restore it with git", p.path)
+		return fmt.Errorf("%s has no table of attempts: restore it with git", labtest.QualifyPage)
 	}
 	for row := range strings.Lines(rows) {
 		cells := strings.Split(strings.Trim(row, "| \n"), " | ")
 		if len(cells) != 6 {
-			return fmt.Errorf("%s: the attempt %q has %d columns, expected 6: correct the line", p.path, row, len(cells))
+			return fmt.Errorf("%s: the attempt %q has %d columns, expected 6: correct the line", labtest.QualifyPage, row, len(cells))
 		}
 		p.attempts = append(p.attempts, attempt{cells[0], cells[1], cells[2], cells[3], cells[4], cells[5]})
 	}
+	return nil
+}
+
+// addFix records that the code has changed since the page was written, and that this can affect only what the regular
+// expression matches. It does nothing if the page has that fix.
+func (p *page) addFix(affects string) error {
+	matcher, err := regexp.Compile(affects)
+	if err != nil {
+		return fmt.Errorf("AFFECTS: %w", err)
+	}
+	if last := len(p.fixes) - 1; last >= 0 && p.fixes[last].To == p.version && p.fixes[last].Affects.String() == affects {
+		return nil
+	}
+	if p.written == "" || p.written == p.version {
+		return errors.New("AFFECTS: the code has not changed since the last run: leave AFFECTS out")
+	}
+	commit, err := labtest.Commit(p.root)
+	if err != nil {
+		return err
+	}
+	p.fixes = append(p.fixes, labtest.Fix{From: p.written, To: p.version, Commit: commit, Affects: matcher})
 	return nil
 }
 
@@ -86,7 +115,7 @@ func (p *page) write() error {
 	text := fmt.Sprintf(`# %d of %d parts have passed on the current code, version %s
 
 `+"`make qualify`"+` writes this page. Dates are UTC. The [torture tests](torture-overview.md) include the search for dead ends, the random
-campaign, the CIS checks, and a release that is installed from its package. The benchmarks write their figures to pages of their own.
+campaign, the CIS checks, and a release that is installed from its package. Their page lists their failures. The benchmarks write their figures to pages of their own.
 
 | part | command | on the current code |
 |---|---|---|
@@ -94,5 +123,5 @@ campaign, the CIS checks, and a release that is installed from its package. The 
 	for _, a := range p.attempts {
 		text += "| " + strings.Join([]string{a.part, a.began, a.version, a.commit, a.took, a.result}, " | ") + " |\n"
 	}
-	return durable.WriteFile(p.path, []byte(text), 0o644)
+	return durable.WriteFile(filepath.Join(p.root, labtest.QualifyPage), []byte(text+p.fixes.Section()), 0o644)
 }

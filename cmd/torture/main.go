@@ -70,6 +70,9 @@ func (r *runner) run(ctx context.Context) (err error) {
 	if page.commit, err = labtest.Commit(r.root); err != nil {
 		return err
 	}
+	if page.fixes, err = labtest.ReadFixes(r.root); err != nil {
+		return err
+	}
 	all, err := r.compile(ctx)
 	if err != nil {
 		return err

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/base/needtest"
+	"github.com/slipway/slipway/internal/lab/labtest"
 )
 
 const sampleTests = `//go:build torture
@@ -104,6 +106,19 @@ func (s sample) page(want ...string) {
 	}
 }
 
+// fix changes the code, and records what that can affect.
+func (s sample) fix(affects string) {
+	s.t.Helper()
+	from, fromErr := labtest.Version(s.root)
+	writeErr := os.WriteFile(filepath.Join(s.root, "fix.txt"), nil, 0o644)
+	to, toErr := labtest.Version(s.root)
+	section := labtest.Fixes{{From: from, To: to, Commit: "ccccccc", Affects: regexp.MustCompile(affects)}}.Section()
+	pageErr := os.WriteFile(filepath.Join(s.root, labtest.QualifyPage), []byte(section), 0o644)
+	if err := errors.Join(fromErr, writeErr, toErr, pageErr); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
 func TestRunner(t *testing.T) {
 	s := newSample(t, sampleTests, sampleOverview)
 
@@ -114,9 +129,10 @@ func TestRunner(t *testing.T) {
 		"The last passes of 4 tests took 121 minutes in sum.",
 		"| TestNew | NOW | HEX | HEX | TIME | TIME |  |",
 		"| TestOld | 2026-01-02 00:00 | 111 | aaaaaaa | 2h0m0s |  | **failed** |",
-		"| TestPanics | 2026-01-03 00:00 | 111 | aaaaaaa | 1m0s | 3m0s | **failed NOW, HEX, HEX** |",
+		"| TestPanics | 2026-01-03 00:00 | 111 | aaaaaaa | 1m0s | 3m0s | **failed** |",
 		"| TestRecent | NOW | HEX | HEX | TIME | TIME |  |",
 		"| TestSkipped | 2026-01-05 00:00 | 222 | bbbbbbb | 30m0s |  | skipped |",
+		"| NOW | TestPanics | HEX | HEX |",
 	}
 	s.page(first...)
 
@@ -129,12 +145,17 @@ func TestRunner(t *testing.T) {
 	// A failure takes a pass back.
 	t.Setenv("RECENT", "fails")
 	s.run("Recent", 0, "failed: TestRecent", "TestRecent")
-	s.page("# 1 of 5", "| **failed NOW, HEX, HEX, DOCTOR_FAULTS=a&#124;b** |")
+	s.page("# 1 of 5", "| NOW | TestRecent DOCTOR_FAULTS=a&#124;b | HEX | HEX |")
 
 	// The next run continues.
 	t.Setenv("DOCTOR_FAULTS", "")
 	t.Setenv("RECENT", "")
 	s.run("", 0, "failed: TestPanics", "TestOld", "TestPanics", "TestRecent", "TestSkipped")
+	s.page("# 3 of 5", "| NOW | TestPanics |", "| NOW | TestRecent ", "| NOW | TestPanics |")
+
+	// A fix leaves the passes of the tests that it cannot affect.
+	s.fix("TestNew|TestO")
+	s.run("", 0, "failed: TestPanics", "TestNew", "TestPanics", "TestSkipped")
 	s.page("# 3 of 5")
 
 	// A change ends the run, and no pass counts for the new code.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/lab/labtest"
 )
 
 const overviewPath = "docs/results/torture-overview.md"
@@ -21,12 +22,19 @@ const overviewPath = "docs/results/torture-overview.md"
 const overviewHeader = `# %s
 
 ` + "`make torture`" + ` writes this page. The current code is that of its last run. Dates are UTC.
-test/README.md says how to continue a run.
+A pass on another version counts only as [the fixes](qualify.md) allow. test/README.md says how to continue a run.
 
 %s
 
 | test | last passed | version | commit | took | processor time | since then |
 |---|---|---|---|---|---|---|
+`
+
+const failuresHead = `
+## Every failure
+
+| began | test | version | commit |
+|---|---|---|---|
 `
 
 const (
@@ -37,10 +45,12 @@ const (
 
 // overview is the page of results. The page is also the only record of earlier runs.
 type overview struct {
-	path    string
-	version string         // of the current code
-	commit  string         // of the current code
-	rows    map[string]row // by name
+	path     string
+	version  string         // of the current code
+	commit   string         // of the current code
+	rows     map[string]row // by name
+	failures string         // the rows of their table, oldest first
+	fixes    labtest.Fixes
 }
 
 // row is what is known of one test: its last pass, and whether it has failed or was skipped since.
@@ -65,6 +75,7 @@ func (o *overview) read(tests []string) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+	_, o.failures, _ = strings.Cut(string(text), failuresHead)
 	for i, line := range strings.Split(string(text), "\n") {
 		if !strings.HasPrefix(line, "| Test") {
 			continue
@@ -116,8 +127,10 @@ func (r row) mostlyWaits(processors int) bool {
 	return r.processor > 0 && r.processor < r.took*time.Duration(processors)/3
 }
 
-// hasPassed reports whether the last run of the test has passed, and was on the current code.
-func (o *overview) hasPassed(r row) bool { return r.version == o.version && r.since == "" }
+// hasPassed reports whether the last run of the test has passed, and counts for the current code.
+func (o *overview) hasPassed(r row) bool {
+	return r.since == "" && o.fixes.Counts(r.name, r.version, o.version)
+}
 
 // oldestFirst returns the rows in the order in which their tests should run.
 func (o *overview) oldestFirst() []row {
@@ -126,7 +139,8 @@ func (o *overview) oldestFirst() []row {
 	})
 }
 
-// record notes a run. A failure or a skip keeps the last pass. A failure also names the variables that were set.
+// record notes a run. A failure or a skip keeps the last pass. A failure is listed for good, with the variables
+// that were set.
 func (o *overview) record(run result, settings []string) {
 	r := o.rows[run.name]
 	switch run.outcome {
@@ -135,8 +149,9 @@ func (o *overview) record(run result, settings []string) {
 	case skip:
 		r.since = skipped
 	case fail:
-		facts := append([]string{run.began.UTC().Format(timeLayout), o.version, o.commit}, settings...)
-		r.since = "**failed " + strings.NewReplacer("|", "&#124;", "\n", " ").Replace(strings.Join(facts, ", ")) + "**"
+		r.since = "**failed**"
+		test := strings.NewReplacer("|", "&#124;", "\n", " ").Replace(strings.Join(append([]string{run.name}, settings...), " "))
+		o.failures += fmt.Sprintf("| %s | %s | %s | %s |\n", run.began.UTC().Format(timeLayout), test, o.version, o.commit)
 	}
 	o.rows[run.name] = r
 }
@@ -176,6 +191,9 @@ func (o *overview) write() error {
 	text := fmt.Sprintf(overviewHeader, o.progress(), o.sums())
 	for _, name := range slices.Sorted(maps.Keys(o.rows)) {
 		text += o.rows[name].String() + "\n"
+	}
+	if o.failures != "" {
+		text += failuresHead + o.failures
 	}
 	return durable.WriteFile(o.path, []byte(text), 0o644)
 }

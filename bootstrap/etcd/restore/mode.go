@@ -9,6 +9,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -20,7 +21,7 @@ type mode interface {
 	// guardSettings checks the cluster's settings. archived is the archive's cluster file, or nil for a bare snapshot.
 	guardSettings(r *Restore, archived *config.Cluster) error
 	// guardReverts refuses a restore that would undo the work of other operators.
-	guardReverts(r *Restore) error
+	guardReverts(ctx context.Context, r *Restore) error
 	// guardServing refuses a running cluster that something else is changing or managing.
 	guardServing(ctx context.Context, f *fleet.Fleet, client *kube.Client) error
 	// pastNodes returns the nodes that the cluster is known to have had. applied are those in the state directory.
@@ -49,7 +50,7 @@ func (overSSH) guardSettings(*Restore, *config.Cluster) error { return nil }
 
 // guardReverts refuses a cluster file that undoes the work of other operators, because a restore applies the file to
 // the machines. [Options.Overrule] overrides this check.
-func (overSSH) guardReverts(r *Restore) error {
+func (overSSH) guardReverts(_ context.Context, r *Restore) error {
 	reverts, serial := r.history.log.DescribeReverts(r.history.inputs, true), strconv.FormatInt(r.history.log.Last().Serial, 10)
 	if len(reverts) == 0 || r.options.Overrule == serial {
 		return nil
@@ -127,13 +128,18 @@ func (byHand) guardSettings(r *Restore, archived *config.Cluster) error {
 	return nil
 }
 
-// guardReverts refuses nothing: the user supplies no cluster file that could be out of date.
-func (byHand) guardReverts(*Restore) error { return nil }
+const managedRemedy = "restore with that file: `slipway backup restore -f FILE BACKUP`. " +
+	"If it is lost, the backup has one: `tar -xOf BACKUP cluster.hcl`"
+
+// guardReverts refuses a machine whose cluster file is outdated, because another one was applied over SSH.
+func (byHand) guardReverts(ctx context.Context, r *Restore) error {
+	return record.GuardNotManagedByFile(ctx, r.fleet, managedRemedy)
+}
 
 // guardServing refuses a running cluster that slipway apply manages from a cluster file. It allows an unfinished
 // upgrade, which may be the reason for the restore.
 func (byHand) guardServing(ctx context.Context, _ *fleet.Fleet, client *kube.Client) error {
-	return declaration.GuardNotManagedByFile(ctx, client.Typed, "restore with that file: `slipway backup restore -f FILE BACKUP`")
+	return declaration.GuardNotManagedByFile(ctx, client.Typed, managedRemedy)
 }
 
 // pastNodes adds [Options.Others] and the archive's control planes: this machine may know nothing of the others.

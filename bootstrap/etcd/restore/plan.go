@@ -426,5 +426,5 @@ func (r *Restore) readRecord(ctx context.Context) error {
 		return nil
 	}
 	r.journal.Settings = settings
-	return cmp.Or(r.guardClusterFile(), r.mode.guardReverts(r))
+	return cmp.Or(r.guardClusterFile(), r.mode.guardReverts(ctx, r))
 }

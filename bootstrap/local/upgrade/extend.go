@@ -160,11 +160,7 @@ func (u *Upgrade) guardExtension(ctx context.Context) error {
 // the signs are an entry in the machine's copy of the record, or an API server of another version.
 func (u *Upgrade) guardLocalFile(ctx context.Context) error {
 	const remedy = "where the cluster's file is: `slipway certs extend -f FILE`"
-	log, err := record.Read(ctx, u.fleet)
-	if err != nil {
-		return err
-	}
-	if err := log.GuardNoUnseenApply(remedy); err != nil {
+	if err := record.GuardNotManagedByFile(ctx, u.fleet, remedy); err != nil {
 		return err
 	}
 	if u.fleet.Dir.State().VersionChange().Unfinished() {

@@ -1,6 +1,7 @@
 package record
 
 import (
+	"context"
 	"encoding/hex"
 	"fmt"
 	"maps"
@@ -41,18 +42,18 @@ func (l *Log) UnseenEntries() []Entry {
 	return slices.DeleteFunc(l.last.entries(), func(e Entry) bool { return e.Serial <= base })
 }
 
-// ApplyCommand is the [Entry.Command] of slipway apply.
-const ApplyCommand = "apply"
-
-// GuardNoUnseenApply returns an error with the given remedy if one of the [Log.UnseenEntries] is an apply. Commands on
-// a machine call it, because their cluster file is then outdated. It needs no API server.
-func (l *Log) GuardNoUnseenApply(remedy string) error {
-	for _, e := range slices.Backward(l.UnseenEntries()) {
-		if e.Command == ApplyCommand {
-			return exit.New(exit.Input, "`slipway apply` looks after this cluster from a file: "+e.String(), remedy)
-		}
+// GuardNotManagedByFile returns an error with the given remedy if the cluster's settings were last applied over SSH,
+// from a cluster file. Commands on a machine call it, because their own cluster file is then outdated. It reads the
+// record on the connected control planes, and needs no API server.
+func GuardNotManagedByFile(ctx context.Context, f *fleet.Fleet, remedy string) error {
+	if f.Certs == nil {
+		return nil
 	}
-	return nil
+	r, _, err := load(ctx, f, nil)
+	if err != nil || r == nil || r.OverSSH == nil {
+		return err
+	}
+	return exit.New(exit.Input, "`slipway apply` looks after this cluster from a file: "+r.OverSSH.String(), remedy)
 }
 
 // Matches reports whether the last apply has finished, and has applied exactly the settings of in.

@@ -180,6 +180,10 @@ func (l *Log) setInputs(in Inputs) error {
 	for _, b := range bundles {
 		r.Bundles[b.Manifest().Arch] = b.Manifest().Digest
 	}
+	r.OverSSH = nil
+	if l.fleet.LocalNode == "" {
+		r.OverSSH = new(r.Entry)
+	}
 	l.informed = l.informed || in.objects
 	isNew := len(r.History) == 0 && l.fleet.IsNewCluster()
 	for _, key := range in.changed(r) {

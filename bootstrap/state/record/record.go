@@ -67,6 +67,8 @@ type Record struct {
 	Versions map[string]string  `json:"versions,omitempty"` // of the parts of the bundle, by name
 	Settings map[string]Setting `json:"settings,omitempty"`
 	History  []Entry            `json:"history,omitempty"` // earlier entries, oldest first
+	// OverSSH is the entry that has last applied the settings, or nil if that command ran on a node.
+	OverSSH *Entry `json:"overSSH,omitempty"`
 }
 
 // newerThan reports whether r was written after other, which may be nil.

@@ -70,21 +70,32 @@ func (s Store) Missing(digests []string) ([]string, error) {
 	return missing, nil
 }
 
-// DropCorrupt reads those of the blobs that the store has, and removes each that does not match its digest any more.
+// Verify reads the blob with digest d. The error is [fs.ErrNotExist] if it is not there, and [ErrCorrupt] if it is
+// unreadable or does not match d any more.
+func (s Store) Verify(d string) error {
+	f, err := s.Open(d)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	got, err := digest.SHA256.FromReader(f)
+	if err != nil {
+		return fmt.Errorf("%w: %w", CorruptError(d, ""), err)
+	}
+	if got.String() != d {
+		return CorruptError(d, got.String())
+	}
+	return nil
+}
+
+// DropCorrupt reads those of the blobs that the store has, and removes each that is corrupt.
 func (s Store) DropCorrupt(digests []string) error {
 	for _, d := range digests {
-		f, err := s.Open(d)
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		got, unreadable := digest.SHA256.FromReader(f)
-		if err = f.Close(); unreadable != nil || got.String() != d {
+		err := s.Verify(d)
+		if errors.Is(err, ErrCorrupt) {
 			err = s.Remove(d)
 		}
-		if err != nil {
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
@@ -112,10 +123,23 @@ func (s Store) Link(d, path string) error {
 		return err
 	}
 	defer f.Close()
-	if err := cmp.Or(f.Chmod(0o444), f.Sync()); err != nil {
-		return fmt.Errorf("link blob %s: %w", d, err)
+	if err := f.Chmod(0o444); err != nil {
+		return err
+	}
+	if err := f.Sync(); err != nil {
+		return err
 	}
 	return os.Link(f.Name(), path)
+}
+
+// IsLink reports whether file is another name of the blob with digest d, as [Store.Link] makes one.
+func (s Store) IsLink(d string, file fs.FileInfo) bool {
+	path, err := s.path(d)
+	if err != nil {
+		return false
+	}
+	own, err := os.Stat(path)
+	return err == nil && os.SameFile(own, file)
 }
 
 // Remove deletes the blob with digest d. A missing blob is not an error.

@@ -12,7 +12,6 @@ import (
 	"syscall"
 
 	contentapi "github.com/containerd/containerd/api/services/content/v1"
-	godigest "github.com/opencontainers/go-digest"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
@@ -67,25 +66,16 @@ func linkBlob(m machine.Machine, digest string) error {
 // dropIfCorrupt reads the blob in the machine's store. If it does not match its digest, dropIfCorrupt removes it, also
 // under the name that linkBlob gave it, and returns [blob.ErrCorrupt].
 func dropIfCorrupt(m machine.Machine, digest string) error {
-	f, err := m.Blobs().Open(digest)
-	if err != nil {
-		return machine.Ignore(fs.ErrNotExist, err)
+	corrupt := m.Blobs().Verify(digest)
+	if !errors.Is(corrupt, blob.ErrCorrupt) {
+		return machine.Ignore(fs.ErrNotExist, corrupt)
 	}
-	defer f.Close()
-	own, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	got, err := godigest.SHA256.FromReader(f)
-	if err != nil || got.String() == digest {
-		return err
-	}
-	if linked, err := os.Stat(ContentPath(m, digest)); err == nil && os.SameFile(own, linked) {
+	if linked, err := os.Stat(ContentPath(m, digest)); err == nil && m.Blobs().IsLink(digest, linked) {
 		if err := os.Remove(ContentPath(m, digest)); err != nil {
 			return err
 		}
 	}
-	return errors.Join(blob.CorruptError(digest, got.String()), m.Blobs().Remove(digest))
+	return errors.Join(corrupt, m.Blobs().Remove(digest))
 }
 
 // adopt registers the blob with containerd under labels. The lease of ctx protects it until an image refers to it.

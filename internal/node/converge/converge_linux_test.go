@@ -1,16 +1,20 @@
 package converge_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/klauspost/compress/zstd"
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
@@ -162,6 +166,23 @@ func TestABlobOfAnotherProgramIsRefused(t *testing.T) {
 	}
 	if list, err := os.ReadDir(m.Path("/usr/bin")); len(list) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("left: %v %v", list, err)
+	}
+}
+
+// A blob is hashed when it arrives. This damage comes later, and keeps the program's size.
+func TestADamagedBlobIsNotInstalled(t *testing.T) {
+	m := nodetest.New(t)
+	r := nodetest.StoreBinary(t, m, "/usr/bin/tool", "tool")
+	path := filepath.Join(m.Blobs().Dir, strings.Replace(r.Binary.Blob.Digest, ":", "/", 1))
+	packed, err := os.ReadFile(path)
+	if err := errors.Join(err, os.WriteFile(path, bytes.Replace(packed, []byte("tool"), []byte("fool"), 1), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if err := converge.Converge(t.Context(), m, nodetest.State(r)); !errors.Is(err, zstd.ErrCRCMismatch) {
+		t.Errorf("got %v, want a wrong checksum", err)
+	}
+	if _, err := os.Stat(m.Path("/usr/bin/tool")); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the program is installed: %v", err)
 	}
 }
 

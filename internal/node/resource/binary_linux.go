@@ -184,6 +184,7 @@ func (b binary) copy(w io.Writer, r io.Reader) error {
 }
 
 // copyChecked is like copy, for bytes whose blob or layer has just been checked. It compares only their number.
+// If the disk damages a blob afterwards, the checksum of its zstd frame fails.
 func (b binary) copyChecked(w io.Writer, r io.Reader) error {
 	size, err := io.Copy(w, io.LimitReader(r, b.Size+1))
 	if err == nil && size != b.Size {
