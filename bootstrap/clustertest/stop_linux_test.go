@@ -102,3 +102,13 @@ func TestStopDecisions(t *testing.T) {
 		wantCordoned("w-1 w-2")
 	})
 }
+
+func TestStopBacksUpTheOnlyNodeThatIsOut(t *testing.T) {
+	t.Parallel()
+	f := declare("cp-1")
+	Test(t, func(t *testing.T, w *World) {
+		f.create(t, w)
+		succeed(t, w, f.nodeOut(t, w, "cp-1"))
+		refuse(t, w, f.stop(t, w, false, errors.New("the disk is full")), "the disk is full")
+	})
+}

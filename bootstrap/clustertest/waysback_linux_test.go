@@ -98,6 +98,20 @@ func restoreCommand(t *testing.T, w *World, version, nodes, args string) Command
 	return o.parse(append([]string{"backup", "restore", archivePath(w)}, strings.Fields(args)...), nil)
 }
 
+// Without the flag, the second run would leave the only cluster marked as a copy.
+func TestRemedyRepeatsReplaceOriginal(t *testing.T) {
+	t.Parallel()
+	original, moved := declare("cp-1"), declare("cp-2")
+	Test(t, func(t *testing.T, w *World) {
+		original.create(t, w)
+		succeed(t, w, original.backup(t, w))
+		w.PowerOff("cp-1")
+		restore := restoreCommand(t, w, moved.version, moved.nodes, "--gone cp-1 --accept replace-original")
+		strike(t, w, restore, Fault{Step: "cp-2 converge #2", Mode: KillAfter})
+		refusedWith(t, w, moved.apply(t, w), "--accept replace-original")
+	})
+}
+
 func TestRestoreFindsALaterSnapshot(t *testing.T) {
 	t.Parallel()
 	for _, isAccepted := range []bool{false, true} {

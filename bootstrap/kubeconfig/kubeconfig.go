@@ -4,6 +4,7 @@ package kubeconfig
 
 import (
 	"bytes"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,6 +18,7 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
+	certutil "k8s.io/client-go/util/cert"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
@@ -154,8 +156,9 @@ func add(config, added *api.Config, context string) error {
 	name, cluster := from.Cluster, added.Clusters[from.Cluster]
 	if have := config.Clusters[name]; have == nil {
 		config.Clusters[name] = cluster
-	} else if bytes.Equal(have.CertificateAuthorityData, cluster.CertificateAuthorityData) {
+	} else if isSameCA(have.CertificateAuthorityData, cluster.CertificateAuthorityData) {
 		have.Server = cluster.Server // a proxy that the user has set stays
+		have.CertificateAuthorityData = cluster.CertificateAuthorityData
 	} else {
 		return takenError("cluster", name)
 	}
@@ -173,10 +176,22 @@ func add(config, added *api.Config, context string) error {
 	return nil
 }
 
+// isSameCA reports whether two bundles of PEM certificates are equal, or have a key in common. An extended CA has a new
+// certificate for its old key.
+func isSameCA(a, b []byte) bool {
+	ours, _ := certutil.ParseCertsPEM(a) // what is no certificate has no key
+	theirs, _ := certutil.ParseCertsPEM(b)
+	return bytes.Equal(a, b) || slices.ContainsFunc(ours, func(our *x509.Certificate) bool {
+		return slices.ContainsFunc(theirs, func(their *x509.Certificate) bool {
+			return bytes.Equal(our.RawSubjectPublicKeyInfo, their.RawSubjectPublicKeyInfo)
+		})
+	})
+}
+
 // takenError returns the error about an existing entry that has the name which a new entry needs.
 func takenError(kind, name string) error {
 	return exit.Errorf(exit.Input, "another %s of the name %q", kind, name).WithRemedy(fmt.Sprintf(
-		"if it is of a cluster that is gone, delete it: `kubectl config delete-%s %s`; else use another file: --out FILE",
+		"if it is outdated, or of a cluster that is gone, delete it: `kubectl config delete-%s %s`; else use another file: --out FILE",
 		kind, name))
 }
 

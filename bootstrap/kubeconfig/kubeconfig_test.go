@@ -1,7 +1,9 @@
 package kubeconfig
 
 import (
+	"crypto/ed25519"
 	"crypto/tls"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
+	certutil "k8s.io/client-go/util/cert"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
@@ -189,6 +192,27 @@ func TestMergeKeepsTheRest(t *testing.T) {
 	}
 	if info, err := os.Stat(target); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v, %v", info.Mode(), err)
+	}
+}
+
+func TestMergeFollowsAnExtendedCA(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "config")
+	_, key, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 2 { // each certificate has another serial number
+		ca, err := certutil.NewSelfSignedCACert(certutil.Config{CommonName: "kubernetes"}, key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ca.Raw}))
+		if _, err := Merge([]string{path}, kubeconfig(t, text, "https://a", "admin", "1"), "prod"); err != nil {
+			t.Fatal(err)
+		}
+		if got := string(read(t, path).Clusters["prod"].CertificateAuthorityData); got != text {
+			t.Errorf("the CA is %s, want %s", got, text)
+		}
 	}
 }
 

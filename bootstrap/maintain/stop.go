@@ -167,10 +167,9 @@ func (s *shutdown) planCluster(ctx context.Context, client *kube.Client, out *St
 	}
 	out.Recheck = s.load
 	// A backup from after the cordons would restore a stopped cluster.
-	resumes := !slices.ContainsFunc(s.fleet.Cluster.Nodes, func(n config.Node) bool {
-		_, away := s.record.Away[n.Name]
-		return !away
-	})
+	isIn := func(n config.Node) bool { _, away := s.record.Away[n.Name]; return !away }
+	isStopped := func(n config.Node) bool { return s.record.Away[n.Name].Stopped }
+	resumes := !slices.ContainsFunc(s.fleet.Cluster.Nodes, isIn) && slices.ContainsFunc(s.fleet.Cluster.Nodes, isStopped)
 	if resumes {
 		out.Notes = append(out.Notes, "An earlier stop has begun, so no new backup is taken.")
 	}

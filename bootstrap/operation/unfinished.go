@@ -32,6 +32,9 @@ func restoreCommand(f *fleet.Fleet, r *statedir.Restore) string {
 	if r.RetiredKey {
 		args = append(args, "--accept", "retired-key")
 	}
+	if r.ReplacesOriginal {
+		args = append(args, "--accept", "replace-original")
+	}
 	if f.LocalNode != "" && r.Kubernetes != f.Cluster.Kubernetes {
 		args = append(args, "--kubernetes", sanitize.ShellWord(r.Kubernetes))
 	}

@@ -387,7 +387,7 @@ network: they still have their certificates, and start their old programs again.
 	flags.addChange(cmd)
 	breakLock.sets(cmd, &flags.breakLock)
 	flags.addKeysInMemory(cmd)
-	cmd.Flags().BoolVar(&how.Purge, "purge", false, "delete etcd's data and snapshots on the machines instead of moving them aside")
+	cmd.Flags().BoolVar(&how.Purge, "purge", false, "delete etcd's data, snapshots and backups on the machines instead of moving them aside")
 	skipMachines.sets(cmd, &how.SkipUnreachable)
 	otherCluster.stores(cmd, &how.Owner)
 	return cmd

@@ -79,9 +79,9 @@ to the folder "backups" in the state directory. Create works over SSH, reads fro
 there is one, and changes nothing on the machines. To test the backup, run slipway backup verify. For
 scheduled backups, add a backup block to the cluster file.
 
---keep deletes the oldest backups in that folder or below that prefix afterwards. It counts and
-deletes only complete backups that this cluster has written. It never touches damaged backups,
-those of other clusters or from before a restore (slipway backup list --help), and other files.`,
+--keep deletes the oldest backups in that folder or below that prefix afterwards. It deletes
+nothing unless the newest has the right checksum. It never touches incomplete backups, those of
+other clusters or from before a restore (slipway backup list --help), and other files.`,
 		Example: `  slipway backup create -f cluster.hcl --recipients age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p
   slipway backup create -f cluster.hcl --recipients-file ~/.ssh/id_ed25519.pub /mnt/backups/
   slipway backup create -f cluster.hcl --recipients-file recipients s3://archives/prod --s3-endpoint s3.example.com --s3-credentials s3-credentials

@@ -439,7 +439,7 @@ so every certificate, kubeconfig and backup stays valid. It also repairs a clust
 expired. It never shortens a CA. Only its issuer can extend an intermediate CA: give that new
 certificate with --signed.
 
-Control planes restart one at a time, and so do kubelets and Slipway's own pods. A kubeconfig, or a
+Control planes restart one at a time. Kubelets and Slipway's own pods restart, too. A kubeconfig, or a
 pod that reads the CA only once, keeps the former certificate: replace or restart it before that ends.
 
 It shows the plan and asks. You can interrupt it at any moment; run it again to finish.

@@ -206,7 +206,7 @@ Resetting the last control plane destroys the cluster.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&how.Purge, "purge", false, "delete etcd's data and this machine's snapshots instead of moving them aside")
+	flags.BoolVar(&how.Purge, "purge", false, "delete etcd's data and this machine's snapshots and backups instead of moving them aside")
 	changeFlags(cmd)
 	staleNode.sets(cmd, &how.Force)
 	breakLock.sets(cmd, &how.BreakLock)

@@ -167,7 +167,7 @@ func TestColorAndWidth(t *testing.T) {
 		t.Fatalf("%#v", err)
 	}
 	var plain, color strings.Builder
-	if err := errors.Join(e.Format(&plain, 0, false), e.Format(&color, 40, true)); err != nil {
+	if err := errors.Join(e.Format(&plain, false), e.Format(&color, true)); err != nil {
 		t.Fatal(err)
 	}
 	if strings.Contains(plain.String(), "\x1b") || !strings.Contains(plain.String(), kubeversion.Known().String()+`, and this is "1.2.3".`) {

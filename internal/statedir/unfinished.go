@@ -110,6 +110,8 @@ type Restore struct {
 	Base       int64        `json:"base"`                 // the revision that the restored cluster begins with
 	Begun      time.Time    `json:"begun"`
 	HasData    bool         `json:"hasData,omitempty"` // all control planes have the data, and may have served it since
+	// ReplacesOriginal says that the operator has accepted the risk replace-original.
+	ReplacesOriginal bool `json:"replacesOriginal,omitempty"`
 }
 
 // FormerNode is a machine that was part of the cluster before a restore.

@@ -30,7 +30,7 @@ type (
 	// diagnosed is an error that shows the lines of the user's file that it is about.
 	diagnosed interface {
 		error
-		Format(w io.Writer, width int, color bool) error
+		Format(w io.Writer, color bool) error
 	}
 )
 
@@ -66,8 +66,7 @@ func (o *Output) Error(err error) {
 	}
 	var d diagnosed
 	if errors.As(err, &d) && len(failures) == 1 {
-		width, _ := o.err.Size()
-		_ = d.Format(look.NewSafeWriter(o.err.W), width, o.err.Color)
+		_ = d.Format(look.NewSafeWriter(o.err.W), o.err.Color)
 		return
 	}
 	_, _ = io.WriteString(look.NewSafeWriter(o.err.W), failureText(o.err, failures))

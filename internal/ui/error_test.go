@@ -23,8 +23,8 @@ func (e onNode) Remedy() string { return e.remedy }
 type inFile struct{}
 
 func (inFile) Error() string { return "cluster.hcl:3: no such role" }
-func (inFile) Format(w io.Writer, width int, color bool) error {
-	_, err := fmt.Fprintf(w, "shown at %d columns, colour %v\n", width, color)
+func (inFile) Format(w io.Writer, color bool) error {
+	_, err := fmt.Fprintf(w, "shown with colour %v\n", color)
 	return err
 }
 func (inFile) MarshalJSON() ([]byte, error) { return json.Marshal(map[string]int{"line": 3}) }

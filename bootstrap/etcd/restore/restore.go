@@ -72,6 +72,7 @@ func (r *Restore) beginJournal(ctx context.Context) error {
 	if r.journal.Begun.IsZero() {
 		r.journal.Begun = time.Now().UTC().Truncate(time.Second)
 	}
+	r.journal.ReplacesOriginal = r.journal.ReplacesOriginal || r.fleet.ReplacesOriginal
 	if err := record.Decide(ctx, r.fleet, func(s *statedir.State) { s.BeginRestore(&r.journal) }); err != nil {
 		return err
 	}

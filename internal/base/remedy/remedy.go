@@ -52,8 +52,7 @@ func (c Call) Parse(message string) (text string, a Actions) {
 		return action
 	}
 	text = quoted.ReplaceAllStringFunc(message, func(match string) string {
-		// An error about the cluster file may have been wrapped already.
-		switch action := strings.ReplaceAll(strings.Trim(match, "`"), "\n", " "); {
+		switch action := strings.Trim(match, "`"); {
 		case command.MatchString(action):
 			return add(&a.Commands, c.complete(action))
 		case strings.HasPrefix(action, "--"):

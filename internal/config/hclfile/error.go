@@ -34,7 +34,7 @@ func NewError(diags hcl.Diagnostics, files map[string]*hcl.File) *Error {
 // Error gives the plain text with snippets, without a trailing newline.
 func (e *Error) Error() string {
 	var b strings.Builder
-	if err := e.Format(&b, 78, false); err != nil {
+	if err := e.Format(&b, false); err != nil {
 		return e.Diags.Error()
 	}
 	return strings.TrimRight(b.String(), "\n")
@@ -80,11 +80,11 @@ func (e *Error) Setting(d *hcl.Diagnostic) string {
 // ExitCode is for exit.Code.
 func (*Error) ExitCode() int { return exit.Input }
 
-// Format writes every diagnostic with its snippet. Details are wrapped at width columns (0: not at all);
+// Format writes every diagnostic with its snippet. Details are not wrapped, because users paste their commands.
 // color marks severity and place with terminal sequences. It fails only if w does.
-func (e *Error) Format(w io.Writer, width int, color bool) error {
+func (e *Error) Format(w io.Writer, color bool) error {
 	var b bytes.Buffer
-	if err := hcl.NewDiagnosticTextWriter(&b, e.files, uint(max(width, 0)), color).WriteDiagnostics(e.Diags); err != nil {
+	if err := hcl.NewDiagnosticTextWriter(&b, e.files, 0, color).WriteDiagnostics(e.Diags); err != nil {
 		return err
 	}
 	// Of what was stored, the source is left out on purpose.
