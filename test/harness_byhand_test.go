@@ -156,6 +156,15 @@ func (c *cluster) killedAfter(machine string, after time.Duration, arguments str
 	return log
 }
 
+// killedWhen runs slipway on a machine, and kills it once its output matches the regular expression.
+func (c *cluster) killedWhen(machine, pattern, arguments string) {
+	c.t.Helper()
+	const script = `cd /opt; : >killed.log; ./slipway %s </dev/null >killed.log 2>&1 &
+		until grep -qE '%s' killed.log; do kill -0 $! || { cat killed.log; exit 1; }; sleep 0.05; done
+		kill -KILL $! && rm killed.log`
+	c.exec(machine, "bash", "-c", fmt.Sprintf(script, arguments, pattern))
+}
+
 // appendFile puts more text behind a file in /opt of a machine.
 func (c *cluster) appendFile(machine, name, text string) {
 	c.t.Helper()

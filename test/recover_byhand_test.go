@@ -28,13 +28,12 @@ func TestRecoverByHand(t *testing.T) {
 	c.by("cp-1", 1, "which is no control plane", "etcd recover --yes --gone cp-2,cp-3,cp-9")
 	c.by("cp-1", 3, "nothing was changed", "etcd recover --gone cp-2,cp-3")
 
-	c.killedAfter("cp-1", 35*time.Second, recover)
-	if out := c.said("cp-1", "status"); c.halfHere("cp-1") && !strings.Contains(out, "is unfinished") {
+	c.killedWhen("cp-1", `cp-1 +stop +done`, recover)
+	if out := c.said("cp-1", "status"); !strings.Contains(out, "is unfinished") {
 		t.Errorf("status does not say so:\n%s", out)
 	}
-	if out := c.said("cp-1", recover); !strings.Contains(out, "slipway etcd remove cp-2") && !strings.Contains(out, "etcd has its quorum") {
-		t.Fatalf("recover:\n%s", out)
-	}
+	c.by("cp-1", 0, "slipway etcd remove cp-2", recover)
+	c.by("cp-1", 1, "etcd has its quorum", recover)
 	if n := c.voters("cp-1"); n != 1 {
 		t.Errorf("%d voters, want 1", n)
 	}
@@ -57,10 +56,4 @@ func TestRecoverByHand(t *testing.T) {
 		}
 		return nil
 	})
-}
-
-// halfHere is whether the machine keeps a recovery that is unfinished.
-func (c *cluster) halfHere(machine string) bool {
-	c.t.Helper()
-	return strings.Contains(c.exec(machine, "sh", "-c", "cat /var/lib/slipway/cluster/state/state.json"), `"recovery": {`)
 }

@@ -43,10 +43,15 @@ func decide(ctx context.Context, f *fleet.Fleet, opts Options) (*statedir.Recove
 	if err != nil {
 		return nil, err
 	}
-	if err := guardNames(ctx, f, absent, "--gone", opts.Gone); err != nil {
-		return nil, err
+	err = guardNames(ctx, f, absent, "--gone", opts.Gone)
+	if err == nil {
+		err = guardNames(ctx, f, absent, "--accept data-loss", opts.DataLost)
 	}
-	if err := guardNames(ctx, f, absent, "--accept data-loss", opts.DataLost); err != nil {
+	if err != nil && kept == nil { // the names may be those of a recovery that has finished
+		_, hasLeader := guardLeader(ctx, f)
+		err = cmp.Or(hasLeader, err)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if kept != nil {
