@@ -150,6 +150,10 @@ func (in *Input) kubeletOverlay(n config.Node) map[string]any {
 	// The file can only ask for rotation, which every node has in the way that suits its role.
 	delete(overlay, "rotateCertificates")
 	delete(overlay, "serverTLSBootstrap")
+	// A kubelet rejects the running pods beyond this limit, so its change needs the same care as one of the overlay.
+	if limit := in.Cluster.Kubelet.MaxPods; limit > 0 && overlay["maxPods"] == nil {
+		overlay["maxPods"] = int64(limit)
+	}
 	return overlay
 }
 

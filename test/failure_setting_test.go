@@ -23,7 +23,7 @@ func TestSettingThatHarmsPods(t *testing.T) {
 	}
 	for _, harm := range []struct{ old, new, onNode, said string }{
 		{`eviction_hard = { "memory.available" = "100Mi"`, "reserve = false\n" + `eviction_hard = { "memory.available" = "99.5%"`, "99.5%", "MemoryPressure"},
-		{"kubelet {", "kubelet {\nmax_pods = 8", "maxPods: 8", "leaves no room"},
+		{"kubelet {", "kubelet {\nmax_pods = 8", "maxPods: 8", "was Ready before"},
 	} {
 		if err := os.WriteFile(file, []byte(strings.Replace(string(text), harm.old, harm.new, 1)+"upgrade { gate_timeout = \"60s\" }\n"), 0o600); err != nil {
 			t.Fatal(err)

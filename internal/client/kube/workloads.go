@@ -12,6 +12,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/fields"
@@ -168,9 +169,10 @@ const minReadyTime = 5 * time.Second
 // ReadyPods records which pods on a node were Ready before a change, so that [ReadyPods.Again] can check that they
 // recover. It omits the pods of Jobs.
 type ReadyPods struct {
-	node  string
-	pods  map[types.UID]bool
-	since time.Time // since when all are Ready again; zero if they are not
+	node       string
+	pods       map[types.UID]bool
+	daemonSets map[types.UID]bool // those that own one of the pods
+	since      time.Time          // since when all are Ready again; zero if they are not
 }
 
 // RecordReadyPods records which pods on the node are Ready now.
@@ -179,22 +181,35 @@ func (c *Client) RecordReadyPods(ctx context.Context, node string) (*ReadyPods, 
 	if err != nil {
 		return nil, err
 	}
-	out := &ReadyPods{node: node, pods: map[types.UID]bool{}}
+	out := &ReadyPods{node: node, pods: map[types.UID]bool{}, daemonSets: map[types.UID]bool{}}
 	for _, p := range pods {
 		owner := metav1.GetControllerOf(&p)
 		out.pods[p.UID] = podutils.IsPodReady(&p) && (owner == nil || owner.Kind != "Job")
+		if out.pods[p.UID] && owner != nil && owner.Kind == "DaemonSet" {
+			out.daemonSets[owner.UID] = true
+		}
 	}
 	return out, nil
 }
 
 // CheckRecovered returns nil once the recorded pods have been Ready for five seconds of repeated calls. It ignores pods that
-// were deleted, or that completed and are not meant to restart.
+// were deleted, or that completed and are not meant to restart. But a DaemonSet deletes a pod that the kubelet has
+// rejected, so its replacement must be Ready.
 func (r *ReadyPods) CheckRecovered(ctx context.Context, c *Client) error {
 	pods, err := c.podsOn(ctx, metav1.NamespaceAll, r.node)
 	if err != nil {
 		return err
 	}
+	unscheduled, err := c.podsOn(ctx, metav1.NamespaceAll, "")
+	if err != nil && !apierrors.IsForbidden(err) { // a kubelet may list only its own pods
+		return err
+	}
 	var waiting []string
+	for _, p := range slices.Concat(pods, unscheduled) {
+		if r.isReplacement(&p) && p.DeletionTimestamp == nil && !podutils.IsPodReady(&p) {
+			waiting = append(waiting, fmt.Sprintf("pod %s/%s replaces one that was Ready before: %s", p.Namespace, p.Name, WhyNotReady(&p)))
+		}
+	}
 	for _, p := range pods {
 		ended := p.Status.Phase == corev1.PodSucceeded && p.Spec.RestartPolicy != corev1.RestartPolicyAlways
 		if r.pods[p.UID] && p.DeletionTimestamp == nil && !ended && !podutils.IsPodReady(&p) {
@@ -215,7 +230,26 @@ func (r *ReadyPods) CheckRecovered(ctx context.Context, c *Client) error {
 	return nil
 }
 
-// podsOn are the pods on the node, of one namespace or of metav1.NamespaceAll.
+// isReplacement reports whether p is a new pod for the node, of a DaemonSet whose pod was Ready there.
+func (r *ReadyPods) isReplacement(p *corev1.Pod) bool {
+	owner := metav1.GetControllerOf(p)
+	return owner != nil && r.daemonSets[owner.UID] && !r.pods[p.UID] && daemonNode(p) == r.node
+}
+
+// daemonNode returns the node for which a DaemonSet has made p. Until p is scheduled, only its affinity names that.
+func daemonNode(p *corev1.Pod) string {
+	affinity := ptr.Deref(ptr.Deref(p.Spec.Affinity, corev1.Affinity{}).NodeAffinity, corev1.NodeAffinity{})
+	for _, term := range ptr.Deref(affinity.RequiredDuringSchedulingIgnoredDuringExecution, corev1.NodeSelector{}).NodeSelectorTerms {
+		for _, field := range term.MatchFields {
+			if field.Key == metav1.ObjectNameField && len(field.Values) == 1 {
+				return field.Values[0]
+			}
+		}
+	}
+	return p.Spec.NodeName
+}
+
+// podsOn are the pods on the node, or the unscheduled ones for "", of one namespace or of metav1.NamespaceAll.
 func (c *Client) podsOn(ctx context.Context, namespace, node string) ([]corev1.Pod, error) {
 	pods, err := c.Typed.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=" + node})
 	if err != nil {

@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -52,6 +53,46 @@ func TestPodsReadyAgain(t *testing.T) {
 		before.since = time.Now().Add(-minReadyTime)
 		if err := before.CheckRecovered(t.Context(), client); (err != nil) != (want != "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", restart, err, want)
+		}
+	}
+}
+
+// The kubelet has rejected a DaemonSet's pod. The pod is deleted, and its replacement fits nowhere.
+func TestDaemonSetPodsAreReplaced(t *testing.T) {
+	owners := []metav1.OwnerReference{{Kind: "DaemonSet", UID: "agent", Controller: new(true)}}
+	for node, isMissed := range map[string]bool{"w-1": true, "w-2": false} {
+		old := &corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Name: "agent-1", UID: "1", OwnerReferences: owners},
+			Status:     corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}},
+		}
+		before, err := (&Client{Typed: fake.NewClientset(old)}).RecordReadyPods(t.Context(), "w-1")
+		if err != nil {
+			t.Fatal(err)
+		}
+		onNode := &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{
+			MatchFields: []corev1.NodeSelectorRequirement{{Key: metav1.ObjectNameField, Values: []string{node}}},
+		}}}
+		pending := &corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Name: "agent-2", UID: "2", OwnerReferences: owners},
+			Spec:       corev1.PodSpec{Affinity: &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: onNode}}},
+		}
+		before.since = time.Now().Add(-minReadyTime)
+		if err := before.CheckRecovered(t.Context(), &Client{Typed: fake.NewClientset(pending)}); (err != nil) != isMissed {
+			t.Errorf("a pending pod for %s: %v", node, err)
+		}
+	}
+}
+
+func TestTrialPodOnAFullNode(t *testing.T) {
+	for owner, isExcused := range map[string]bool{"ReplicaSet": true, "DaemonSet": false} {
+		running := &corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Name: "web", OwnerReferences: []metav1.OwnerReference{{Kind: owner, Controller: new(true)}}},
+			Status:     corev1.PodStatus{Phase: corev1.PodRunning},
+		}
+		rejected := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: "trial"}, Status: corev1.PodStatus{Reason: "OutOfpods"}}
+		err := (&TrialPod{name: "trial"}).CheckStarted(t.Context(), &Client{Typed: fake.NewClientset(running, rejected)})
+		if err == nil || errors.Is(err, ErrNoTrial) != isExcused {
+			t.Errorf("pods of a %s fill the node: %v", owner, err)
 		}
 	}
 }
