@@ -171,8 +171,8 @@ const minReadyTime = 5 * time.Second
 type ReadyPods struct {
 	node       string
 	pods       map[types.UID]bool
-	daemonSets map[types.UID]bool // those that own one of the pods
-	since      time.Time          // since when all are Ready again; zero if they are not
+	daemonSets map[string]bool // those that own one of the pods
+	since      time.Time       // since when all are Ready again; zero if they are not
 }
 
 // RecordReadyPods records which pods on the node are Ready now.
@@ -181,12 +181,12 @@ func (c *Client) RecordReadyPods(ctx context.Context, node string) (*ReadyPods, 
 	if err != nil {
 		return nil, err
 	}
-	out := &ReadyPods{node: node, pods: map[types.UID]bool{}, daemonSets: map[types.UID]bool{}}
+	out := &ReadyPods{node: node, pods: map[types.UID]bool{}, daemonSets: map[string]bool{}}
 	for _, p := range pods {
 		owner := metav1.GetControllerOf(&p)
 		out.pods[p.UID] = podutils.IsPodReady(&p) && (owner == nil || owner.Kind != "Job")
-		if out.pods[p.UID] && owner != nil && owner.Kind == "DaemonSet" {
-			out.daemonSets[owner.UID] = true
+		if name := daemonSetOf(&p); name != "" && out.pods[p.UID] {
+			out.daemonSets[name] = true
 		}
 	}
 	return out, nil
@@ -232,8 +232,16 @@ func (r *ReadyPods) CheckRecovered(ctx context.Context, c *Client) error {
 
 // isReplacement reports whether p is a new pod for the node, of a DaemonSet whose pod was Ready there.
 func (r *ReadyPods) isReplacement(p *corev1.Pod) bool {
-	owner := metav1.GetControllerOf(p)
-	return owner != nil && r.daemonSets[owner.UID] && !r.pods[p.UID] && daemonNode(p) == r.node
+	_, existed := r.pods[p.UID]
+	return !existed && r.daemonSets[daemonSetOf(p)] && daemonNode(p) == r.node
+}
+
+// daemonSetOf returns the DaemonSet that controls p as NAMESPACE/NAME, or "" if there is none.
+func daemonSetOf(p *corev1.Pod) string {
+	if owner := metav1.GetControllerOf(p); owner != nil && owner.Kind == "DaemonSet" {
+		return p.Namespace + "/" + owner.Name
+	}
+	return ""
 }
 
 // daemonNode returns the node for which a DaemonSet has made p. Until p is scheduled, only its affinity names that.

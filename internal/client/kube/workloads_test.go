@@ -59,7 +59,7 @@ func TestPodsReadyAgain(t *testing.T) {
 
 // The kubelet has rejected a DaemonSet's pod. The pod is deleted, and its replacement fits nowhere.
 func TestDaemonSetPodsAreReplaced(t *testing.T) {
-	owners := []metav1.OwnerReference{{Kind: "DaemonSet", UID: "agent", Controller: new(true)}}
+	owners := []metav1.OwnerReference{{Kind: "DaemonSet", Name: "agent", Controller: new(true)}}
 	for node, isMissed := range map[string]bool{"w-1": true, "w-2": false} {
 		old := &corev1.Pod{
 			ObjectMeta: metav1.ObjectMeta{Name: "agent-1", UID: "1", OwnerReferences: owners},
