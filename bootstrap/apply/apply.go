@@ -258,11 +258,12 @@ func (byHand) recall(ctx context.Context, a *Apply) error {
 	if a.fleet.IsNewCluster() {
 		return nil
 	}
-	client, err := a.fleet.AnyAPI(ctx)
-	if err != nil {
-		return record.GuardNotManagedByFile(ctx, a.fleet, remedy)
+	if client, err := a.fleet.AnyAPI(ctx); err == nil {
+		if err := declaration.GuardNotManagedByFile(ctx, client.Typed, remedy); err != nil {
+			return err
+		}
 	}
-	return declaration.GuardNotManagedByFile(ctx, client.Typed, remedy)
+	return record.GuardNotManagedByFile(ctx, a.fleet, remedy)
 }
 
 func (byHand) guardEmpty(*fleet.Fleet, bool) error { return nil }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/slipway/slipway/bootstrap/etcd/backup"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/local/join"
@@ -169,6 +170,7 @@ func TestCommandsByHandAfterApply(t *testing.T) {
 			t.Errorf("token create: got %v, want %q", err, managed)
 		}
 		refusedWith(t, w, restoreHere(), managed, "backup restore -f FILE")
+		refusedWith(t, w, onNode("cp-1", "backup create", "", agreed(backup.Operation(backup.Options{}))), managed, "backup create -f FILE")
 		w.DeleteManifest("cp-1", "kube-apiserver")
 		refusedWith(t, w, initOn(w, "cp-1", older), managed)
 		refusedWith(t, w, restoreHere(), managed, "backup restore -f FILE")

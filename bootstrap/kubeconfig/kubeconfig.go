@@ -18,7 +18,6 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
-	certutil "k8s.io/client-go/util/cert"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
@@ -176,16 +175,12 @@ func add(config, added *api.Config, context string) error {
 	return nil
 }
 
-// isSameCA reports whether two bundles of PEM certificates are equal, or have a key in common. An extended CA has a new
-// certificate for its old key.
-func isSameCA(a, b []byte) bool {
-	ours, _ := certutil.ParseCertsPEM(a) // what is no certificate has no key
-	theirs, _ := certutil.ParseCertsPEM(b)
-	return bytes.Equal(a, b) || slices.ContainsFunc(ours, func(our *x509.Certificate) bool {
-		return slices.ContainsFunc(theirs, func(their *x509.Certificate) bool {
-			return bytes.Equal(our.RawSubjectPublicKeyInfo, their.RawSubjectPublicKeyInfo)
-		})
-	})
+// isSameCA reports whether the PEM bundle added is equal to trusted, or has no key that trusted lacks. An extended CA
+// has a new certificate for its old key.
+func isSameCA(trusted, added []byte) bool {
+	known, certs := pki.FindCertificates(trusted), pki.FindCertificates(added)
+	isForeign := func(ca *x509.Certificate) bool { return !pki.SharesKey(ca, known) }
+	return bytes.Equal(trusted, added) || len(certs) > 0 && !slices.ContainsFunc(certs, isForeign)
 }
 
 // takenError returns the error about an existing entry that has the name which a new entry needs.

@@ -213,6 +213,10 @@ func TestMergeFollowsAnExtendedCA(t *testing.T) {
 		if got := string(read(t, path).Clusters["prod"].CertificateAuthorityData); got != text {
 			t.Errorf("the CA is %s, want %s", got, text)
 		}
+		withOther := text + string(fleettest.New(t).Certs.TrustBundle(pki.KubernetesCA))
+		if _, err := Merge([]string{path}, kubeconfig(t, withOther, "https://b", "admin", "1"), "prod"); err == nil {
+			t.Fatal("another cluster has taken the entry, because its bundle includes this CA")
+		}
 	}
 }
 

@@ -126,7 +126,7 @@ func (r *runner) attempt(ctx context.Context, p *page, part part) error {
 	a.took = time.Since(began).Round(time.Second).String()
 	switch {
 	case err != nil || ctx.Err() != nil:
-	case failure != nil:
+	case failure != nil && !errors.Is(failure, exec.ErrWaitDelay):
 		a.result = failed + lastError(output.String())
 	default:
 		a.result = passed

@@ -55,11 +55,13 @@ func TestRunsResume(t *testing.T) {
 	const second = first + ", late passed, late passed"
 	expect("", second)
 	expect("", second)
+	r.affects = "whole" // it was mistyped
+	expect("", second+", whole passed")
 	r.affects = "editor"
 	shell("echo fixed again >code")
-	expect("", second+", editor passed")
+	expect("", second+", whole passed, editor passed")
 
 	r.affects = ""
 	shell("echo 2 >code; touch docs/results/edit")
-	expect("the code has changed", second+", editor passed, late passed, whole passed, editor interrupted")
+	expect("the code has changed", second+", whole passed, editor passed, late passed, whole passed, editor interrupted")
 }

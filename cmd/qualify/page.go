@@ -83,14 +83,17 @@ func (p *page) read() error {
 }
 
 // addFix records that the code has changed since the page was written, and that this can affect only what the regular
-// expression matches. It does nothing if the page has that fix.
+// expression matches. If the page has that fix, it adds the expression.
 func (p *page) addFix(affects string) error {
 	matcher, err := regexp.Compile(affects)
 	if err != nil {
 		return fmt.Errorf("AFFECTS: %w", err)
 	}
-	if last := len(p.fixes) - 1; last >= 0 && p.fixes[last].To == p.version && p.fixes[last].Affects.String() == affects {
-		return nil
+	if last := len(p.fixes) - 1; last >= 0 && p.fixes[last].To == p.version {
+		if before := p.fixes[last].Affects.String(); !strings.HasSuffix("|"+before, "|"+affects) {
+			p.fixes[last].Affects, err = regexp.Compile(before + "|" + affects)
+		}
+		return err
 	}
 	if p.written == "" || p.written == p.version {
 		return errors.New("AFFECTS: the code has not changed since the last run: leave AFFECTS out")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/schedule"
@@ -61,7 +62,11 @@ func Operation(how Options) operation.Operation[*operation.Result[*Result]] {
 			p.Value, err = create(ctx, f, how)
 			return err
 		})
-		return fleet.RequireCluster(ctx, f)
+		if err := fleet.RequireCluster(ctx, f); err != nil || f.LocalNode == "" {
+			return err
+		}
+		// The backup would have the machine's cluster file and recipients.
+		return record.GuardNotManagedByFile(ctx, f, "back up with that file: `slipway backup create -f FILE`")
 	})
 }
 

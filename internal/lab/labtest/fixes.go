@@ -77,8 +77,11 @@ func (fixes Fixes) Counts(name, version, current string) bool {
 	return version == current
 }
 
-// CanAffect reports whether the named test must run again after the fix.
+// CanAffect reports whether the named test must run again after the fix. "torture" stands for all torture tests.
 func (f Fix) CanAffect(name string) bool {
-	whole := regexp.MustCompile(`^(?:test|torture|` + f.Affects.String() + `)$`)
-	return whole.MatchString(name)
+	whole := regexp.MustCompile(`^(?:` + f.Affects.String() + `)$`)
+	if strings.HasPrefix(name, "Test") && whole.MatchString("torture") {
+		return true
+	}
+	return name == "test" || name == "torture" || whole.MatchString(name)
 }
