@@ -166,7 +166,7 @@ func ReadinessChanged(p *corev1.Pod) time.Time {
 // them, and needs a moment to reject those that no longer fit.
 const minReadyTime = 5 * time.Second
 
-// ReadyPods records which pods on a node were Ready before a change, so that [ReadyPods.Again] can check that they
+// ReadyPods records which pods on a node were Ready before a change, so that [ReadyPods.CheckRecovered] can check that they
 // recover. It omits the pods of Jobs.
 type ReadyPods struct {
 	node       string
