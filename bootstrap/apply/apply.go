@@ -254,16 +254,11 @@ func (byHand) recallVersion(context.Context, *fleet.Fleet, bool) error { return 
 
 // recall refuses a cluster that is managed from a cluster file by now: init would undo that file's settings.
 func (byHand) recall(ctx context.Context, a *Apply) error {
-	const remedy = "repair the machine with that file: `slipway apply -f FILE`"
 	if a.fleet.IsNewCluster() {
 		return nil
 	}
-	if client, err := a.fleet.AnyAPI(ctx); err == nil {
-		if err := declaration.GuardNotManagedByFile(ctx, client.Typed, remedy); err != nil {
-			return err
-		}
-	}
-	return record.GuardNotManagedByFile(ctx, a.fleet, remedy)
+	client, _ := a.fleet.AnyAPI(ctx) // init also repairs an API server
+	return declaration.GuardNotManagedByFile(ctx, a.fleet, client, "repair the machine with that file: `slipway apply -f FILE`")
 }
 
 func (byHand) guardEmpty(*fleet.Fleet, bool) error { return nil }

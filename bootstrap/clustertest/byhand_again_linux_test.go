@@ -178,3 +178,18 @@ func TestCommandsByHandAfterApply(t *testing.T) {
 		refusedWith(t, w, onNode("cp-1", "certs extend", w.Bundle(older), agreed(upgrade.Extend(0, nil))), managed, "certs extend -f FILE")
 	})
 }
+
+// An apply that fails has already changed machines, but has not marked the declaration in the API.
+func TestCommandsByHandAfterFailedApply(t *testing.T) {
+	t.Parallel()
+	older, newer := Versions()
+	Test(t, func(t *testing.T, w *World) {
+		createByHand(t, w, older, "cp-1 w-1")
+		w.Break("w-2", "kubelet", older)
+		refuse(t, w, impatient(file{version: older, nodes: "cp-1 w-1 w-2"}.apply(t, w)), "w-2")
+
+		const managed = "`slipway apply` looks after this cluster"
+		refusedWith(t, w, upgradeApplyOn(w, "cp-1", newer), managed, "slipway plan -f FILE")
+		refusedWith(t, w, onNode("cp-1", "certs extend", w.Bundle(older), agreed(upgrade.Extend(0, nil))), managed, "certs extend -f FILE")
+	})
+}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
-	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/schedule"
@@ -65,8 +65,8 @@ func Operation(how Options) operation.Operation[*operation.Result[*Result]] {
 		if err := fleet.RequireCluster(ctx, f); err != nil || f.LocalNode == "" {
 			return err
 		}
-		// The backup would have the machine's cluster file and recipients.
-		return record.GuardNotManagedByFile(ctx, f, "back up with that file: `slipway backup create -f FILE`")
+		// The backup would have the machine's cluster file and recipients. It must not depend on the API.
+		return declaration.GuardNotManagedByFile(ctx, f, nil, "back up with that file: `slipway backup create -f FILE`")
 	})
 }
 

@@ -153,15 +153,8 @@ func guardDiskSpace(f *fleet.Fleet, size int64) error {
 	return errors.Join(unfit...)
 }
 
-// observeLive returns the revision and key count of the running cluster, or nil if no etcd member answers. It refuses a
-// cluster that something else is changing or managing.
+// observeLive returns the revision and key count of the running cluster, or nil if no etcd member answers.
 func (r *Restore) observeLive(ctx context.Context) (*LiveData, error) {
-	// During an unfinished restore, the restored cluster itself may answer.
-	if client, err := r.fleet.AnyAPI(ctx); err == nil && r.fleet.Dir.State().Unfinished.Restore == nil {
-		if err := r.mode.guardServing(ctx, r.fleet, client); err != nil {
-			return nil, err
-		}
-	}
 	var out *LiveData
 	for _, m := range r.fleet.ControlPlanes() {
 		if m.Facts.Cluster != r.fleet.Certs.ClusterID() {

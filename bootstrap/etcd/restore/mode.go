@@ -9,7 +9,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
-	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -22,8 +21,6 @@ type mode interface {
 	guardSettings(r *Restore, archived *config.Cluster) error
 	// guardReverts refuses a restore that would undo the work of other operators.
 	guardReverts(ctx context.Context, r *Restore) error
-	// guardServing refuses a running cluster that something else is changing or managing.
-	guardServing(ctx context.Context, f *fleet.Fleet, client *kube.Client) error
 	// pastNodes returns the nodes that the cluster is known to have had. applied are those in the state directory.
 	pastNodes(r *Restore, applied []config.Node) ([]config.Node, error)
 	// judgeFormer refuses a former machine that may still run and cannot be stopped. confirmed is whether --gone names
@@ -58,9 +55,6 @@ func (overSSH) guardReverts(_ context.Context, r *Restore) error {
 	return exit.New(exit.Input, "nothing was changed: "+strings.Join(reverts, ". "),
 		"update the cluster file, for example with git pull. If you mean to undo that work, add `--accept revert="+serial+"`")
 }
-
-// guardServing refuses nothing: the restore ends a change of version.
-func (overSSH) guardServing(context.Context, *fleet.Fleet, *kube.Client) error { return nil }
 
 // pastNodes adds the archive's etcd members, unless a control plane has shown that the state directory is up to date.
 func (overSSH) pastNodes(r *Restore, applied []config.Node) ([]config.Node, error) {
@@ -128,18 +122,14 @@ func (byHand) guardSettings(r *Restore, archived *config.Cluster) error {
 	return nil
 }
 
-const managedRemedy = "restore with that file: `slipway backup restore -f FILE BACKUP`. " +
-	"If it is lost, the backup has one: `tar -xOf BACKUP cluster.hcl`"
-
 // guardReverts refuses a machine whose cluster file is outdated, because another one was applied over SSH.
 func (byHand) guardReverts(ctx context.Context, r *Restore) error {
-	return record.GuardNotManagedByFile(ctx, r.fleet, managedRemedy)
-}
-
-// guardServing refuses a running cluster that slipway apply manages from a cluster file. It allows an unfinished
-// upgrade, which may be the reason for the restore.
-func (byHand) guardServing(ctx context.Context, _ *fleet.Fleet, client *kube.Client) error {
-	return declaration.GuardNotManagedByFile(ctx, client.Typed, managedRemedy)
+	var client *kube.Client
+	if r.fleet.Dir.State().Unfinished.Restore == nil { // otherwise the API may already have the backup's data
+		client, _ = r.fleet.AnyAPI(ctx) // a broken cluster has none
+	}
+	return declaration.GuardNotManagedByFile(ctx, r.fleet, client, "restore with that file: `slipway backup restore -f FILE BACKUP`. "+
+		"If it is lost, the backup has one: `tar -xOf BACKUP cluster.hcl`")
 }
 
 // pastNodes adds [Options.Others] and the archive's control planes: this machine may know nothing of the others.

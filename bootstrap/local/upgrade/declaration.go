@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/internal/base/event"
@@ -17,15 +16,20 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// readDeclaration reads the cluster's declaration and an unfinished upgrade from the API, if the cluster is open for
-// joining. The fleet's keys follow an extension of the CAs.
-func (u *Upgrade) readDeclaration(ctx context.Context, client kubernetes.Interface) error {
+// guardNotManagedByFile refuses a cluster that slipway apply manages. client is nil if no API server is ready.
+func (u *Upgrade) guardNotManagedByFile(ctx context.Context, client *kube.Client) error {
 	const remedy = "to upgrade, write `kubernetes = \"…\"` into that file, and see `slipway plan -f FILE`. " +
 		"To extend the CAs: `slipway certs extend -f FILE`"
-	if err := declaration.GuardNotManagedByFile(ctx, client, remedy); err != nil {
+	return declaration.GuardNotManagedByFile(ctx, u.fleet, client, remedy)
+}
+
+// readDeclaration reads the cluster's declaration and an unfinished upgrade from the API, if the cluster is open for
+// joining. The fleet's keys follow an extension of the CAs. This machine must be connected.
+func (u *Upgrade) readDeclaration(ctx context.Context, client *kube.Client) error {
+	if err := u.guardNotManagedByFile(ctx, client); err != nil {
 		return err
 	}
-	cm, err := declaration.GetConfigMap(ctx, client)
+	cm, err := declaration.GetConfigMap(ctx, client.Typed)
 	if apierrors.IsNotFound(err) { // the cluster is not open for joining
 		return nil
 	}
@@ -97,7 +101,7 @@ func (u *Upgrade) declareLate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := u.readDeclaration(ctx, client.Typed); err != nil {
+	if err := u.readDeclaration(ctx, client); err != nil {
 		return err
 	}
 	u.useTargetVersion()

@@ -18,7 +18,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/desired"
-	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/components"
@@ -159,8 +158,7 @@ func (u *Upgrade) guardExtension(ctx context.Context) error {
 // guardLocalFile refuses a machine that slipway apply has changed since its cluster file was written. Without an API,
 // the signs are an entry in the machine's copy of the record, or an API server of another version.
 func (u *Upgrade) guardLocalFile(ctx context.Context) error {
-	const remedy = "where the cluster's file is: `slipway certs extend -f FILE`"
-	if err := record.GuardNotManagedByFile(ctx, u.fleet, remedy); err != nil {
+	if err := u.guardNotManagedByFile(ctx, nil); err != nil {
 		return err
 	}
 	if u.fleet.Dir.State().VersionChange().Unfinished() {
@@ -173,7 +171,7 @@ func (u *Upgrade) guardLocalFile(ctx context.Context) error {
 	server, err := fleet.ParseStaticPodContainer(files, fleet.APIServerManifest)
 	if version := u.fleet.Cluster.Kubernetes; err == nil && !strings.HasSuffix(server.Image, ":v"+version) {
 		return exit.New(exit.Input, fmt.Sprintf("this machine runs %q, but %s says Kubernetes %s", server.Image,
-			u.fleet.Cluster.File, version), remedy)
+			u.fleet.Cluster.File, version), "where the cluster's file is: `slipway certs extend -f FILE`")
 	}
 	return nil // a missing or damaged manifest is written again
 }
@@ -185,7 +183,7 @@ func (u *Upgrade) connectAtOwnVersion(ctx context.Context) (*kube.Client, error)
 	f, version := u.fleet, u.fleet.Cluster.Kubernetes
 	client, down := f.DirectAPI(ctx, f.Cluster.ControlPlanes())
 	if down == nil {
-		if err := u.readDeclaration(ctx, client.Typed); err != nil {
+		if err := u.readDeclaration(ctx, client); err != nil {
 			return nil, err
 		}
 		f.Cluster.Kubernetes = version
@@ -243,7 +241,7 @@ func (u *Upgrade) planWorkerExtension(ctx context.Context, p *operation.Result[E
 	if err != nil {
 		return err
 	}
-	if err := u.readDeclaration(ctx, f.KubeletAPI.Typed); err != nil {
+	if err := u.readDeclaration(ctx, f.KubeletAPI); err != nil {
 		return err
 	}
 	if published.Serial == 0 {

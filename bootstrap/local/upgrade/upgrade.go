@@ -63,18 +63,24 @@ func (u *Upgrade) refresh(ctx context.Context) (apiReady bool, err error) {
 	if u.fleet.Certs, err = u.fleet.ReadStoredCerts(); err != nil {
 		return false, fmt.Errorf("read the cluster's certificates: %w", err)
 	}
+	if err := setMachines(u.fleet); err != nil {
+		return false, err
+	}
 	client, down := u.fleet.DirectAPI(ctx, u.fleet.Cluster.ControlPlanes())
 	if down == nil {
-		if err := u.readDeclaration(ctx, client.Typed); err != nil {
+		if err := u.readDeclaration(ctx, client); err != nil {
 			return false, err
 		}
-		return true, setMachines(u.fleet)
+		return true, setMachines(u.fleet) // the declaration may have other control planes
+	}
+	if err := u.guardNotManagedByFile(ctx, nil); err != nil {
+		return false, err
 	}
 	j := u.fleet.Dir.State().VersionChange()
 	if !j.Unfinished() {
 		return false, fmt.Errorf("a change of version needs a cluster that serves: %w", down)
 	}
-	return false, setMachines(u.fleet)
+	return false, nil
 }
 
 // setMachines makes the control planes the fleet's machines, with this one first.
@@ -362,7 +368,7 @@ func (u *Upgrade) planWorker(ctx context.Context, p *Plan) error {
 	if err := f.UseKubeletCredentials(ctx, m); err != nil {
 		return err
 	}
-	if err := u.readDeclaration(ctx, u.fleet.KubeletAPI.Typed); err != nil {
+	if err := u.readDeclaration(ctx, u.fleet.KubeletAPI); err != nil {
 		return err
 	}
 	live, err := u.fleet.KubeletAPI.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})

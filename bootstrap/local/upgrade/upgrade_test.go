@@ -74,7 +74,7 @@ func TestChange(t *testing.T) {
 	client := fleettest.NewDeclarationAPI(t, previous)
 	begin(t, client, declaration.Upgrade{From: previous, To: newest, By: "cp-1", Begun: now, Snapshot: "/s.db"})
 	r := handRun(t, "cp-1")
-	if err := r.readDeclaration(t.Context(), client.Typed); err != nil {
+	if err := r.readDeclaration(t.Context(), client); err != nil {
 		t.Fatal(err)
 	}
 	if r.fleet.Cluster.Kubernetes != newest || r.declared == nil || *r.declared != (declaration.Upgrade{From: previous, To: newest, By: "cp-1", Begun: now, Snapshot: "/s.db"}) || !r.openForJoining {
@@ -103,7 +103,7 @@ func TestChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	again := handRun(t, "cp-1")
-	if err := again.readDeclaration(t.Context(), client.Typed); err != nil || again.change != nil || again.fleet.Cluster.Kubernetes != previous {
+	if err := again.readDeclaration(t.Context(), client); err != nil || again.change != nil || again.fleet.Cluster.Kubernetes != previous {
 		t.Errorf("withdrawn: %s, %+v, %v", again.fleet.Cluster.Kubernetes, again.change, err)
 	}
 	if err := again.chooseTarget(""); err != nil || again.change != nil {

@@ -9,9 +9,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
@@ -56,10 +56,22 @@ func ReadUpgrade(cm *corev1.ConfigMap) (*Upgrade, error) {
 	return c, nil
 }
 
-// GuardNotManagedByFile returns an error with the given remedy if the API has [FileAnnotation]. slipway apply manages
-// such a cluster, so the cluster file on a machine may be outdated.
-func GuardNotManagedByFile(ctx context.Context, client kubernetes.Interface, remedy string) error {
-	cm, err := client.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, layout.DeclarationConfigMap, metav1.GetOptions{})
+// GuardNotManagedByFile returns an error with the given remedy if the cluster's settings were last applied over SSH,
+// from a cluster file. Commands on a machine call it, because their own cluster file is then outdated.
+//
+// It asks the record on the connected control planes, which an apply writes before it changes anything. Workers, and
+// control planes that missed the apply, learn of it from [FileAnnotation]. client is nil if no API server is ready.
+func GuardNotManagedByFile(ctx context.Context, f *fleet.Fleet, client *kube.Client, remedy string) error {
+	const managed = "`slipway apply` looks after this cluster from a file"
+	switch entry, err := record.AppliedOverSSH(ctx, f); {
+	case err != nil:
+		return err
+	case entry != nil:
+		return exit.New(exit.Input, managed+": "+entry.String(), remedy)
+	case client == nil:
+		return nil
+	}
+	cm, err := client.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, layout.DeclarationConfigMap, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil
 	}
@@ -67,7 +79,7 @@ func GuardNotManagedByFile(ctx context.Context, client kubernetes.Interface, rem
 		return fmt.Errorf("read the cluster's declaration: %w", err)
 	}
 	if since, applied := cm.Annotations[FileAnnotation]; applied {
-		return exit.New(exit.Input, "`slipway apply` looks after this cluster from a file, since "+sanitize.Line(since), remedy)
+		return exit.New(exit.Input, managed+", since "+sanitize.Line(since), remedy)
 	}
 	return nil
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/desired"
-	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/config"
@@ -42,18 +41,17 @@ func (l *Log) UnseenEntries() []Entry {
 	return slices.DeleteFunc(l.last.entries(), func(e Entry) bool { return e.Serial <= base })
 }
 
-// GuardNotManagedByFile returns an error with the given remedy if the cluster's settings were last applied over SSH,
-// from a cluster file. Commands on a machine call it, because their own cluster file is then outdated. It reads the
-// record on the connected control planes, and needs no API server.
-func GuardNotManagedByFile(ctx context.Context, f *fleet.Fleet, remedy string) error {
+// AppliedOverSSH returns the entry that has last applied the cluster's settings, if that command ran over SSH, and
+// otherwise nil. It reads the record on the connected control planes, and needs no API server.
+func AppliedOverSSH(ctx context.Context, f *fleet.Fleet) (*Entry, error) {
 	if f.Certs == nil {
-		return nil
+		return nil, nil
 	}
 	r, _, err := load(ctx, f, nil)
-	if err != nil || r == nil || r.OverSSH == nil {
-		return err
+	if err != nil || r == nil {
+		return nil, err
 	}
-	return exit.New(exit.Input, "`slipway apply` looks after this cluster from a file: "+r.OverSSH.String(), remedy)
+	return r.OverSSH, nil
 }
 
 // Matches reports whether the last apply has finished, and has applied exactly the settings of in.
