@@ -227,12 +227,20 @@ func (s *backupsSeen) failed(u turnUnit, t *status.BackupRun) check.Problem {
 		Node: t.Node, What: fmt.Sprintf("the last %s failed, at %s", u.what, t.Began.Local().Format(time.DateTime)),
 		Evidence: []string{t.Error},
 		Remedy: "once the cause is fixed, the next run catches up; `systemctl start " + u.unit +
-			".service` on a control plane takes it at once",
+			".service` on " + s.runner(u) + " takes it at once",
 	}
-	if u.proofs && s.history.FailedVerification.BadArchive {
+	if u.proofs && s.history.UnresolvedBadArchive() != nil {
 		p.Remedy += "; until one is proven no older backup is deleted"
 	}
 	return p
+}
+
+// runner names where u can be started. Only the node that made the last backup is sure to have it for a verification.
+func (s *backupsSeen) runner(u turnUnit) string {
+	if last := s.history.Backup; u.proofs && last != nil {
+		return last.Node
+	}
+	return "a control plane"
 }
 
 // stopped reports machines whose timer does not run, or whose service failed last time. told is the machine whose
@@ -291,8 +299,8 @@ func (s *backupsSeen) overdue(u turnUnit, good, failed *status.BackupRun) *check
 	}
 	return &check.Problem{
 		What: fmt.Sprintf("%s, and it was time for one at %s", last, next.Local().Format(time.DateTime)),
-		Remedy: fmt.Sprintf("`systemctl start %[1]s.service` on a control plane makes one at once; "+
-			"`journalctl -u %[1]s` on each says what became of its turn", u.unit),
+		Remedy: fmt.Sprintf("`systemctl start %[1]s.service` on %[2]s makes one at once; "+
+			"`journalctl -u %[1]s` on each control plane says what became of its turn", u.unit, s.runner(u)),
 	}
 }
 

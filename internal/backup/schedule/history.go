@@ -47,17 +47,23 @@ func (t *Run) sanitize() {
 // History holds the last successful and the last failed backup and verification, of one machine or of the cluster. A
 // field is nil if there was no such run. History holds no secrets.
 type History struct {
-	Backup             *Run  `json:"made,omitempty"` // the last successful backup
-	FailedBackup       *Run  `json:"makeFailed,omitempty"`
-	Verification       *Run  `json:"proven,omitempty"` // the last successful verification
-	FailedVerification *Run  `json:"proofFailed,omitempty"`
-	lost               error // why the stored history could not be decoded
+	Backup             *Run `json:"made,omitempty"` // the last successful backup
+	FailedBackup       *Run `json:"makeFailed,omitempty"`
+	Verification       *Run `json:"proven,omitempty"` // the last successful verification
+	FailedVerification *Run `json:"proofFailed,omitempty"`
+	// EarlierBadArchive is the last verification that found a bad archive, once a later failure has replaced it.
+	EarlierBadArchive *Run  `json:"earlierAgainst,omitempty"`
+	lost              error // why the stored history could not be decoded
 }
 
 // Merge replaces each run in h with the one from other, if that is newer. A run dated in the future counts as older
 // than one that is not.
 func (h *History) Merge(other History) {
 	now := time.Now()
+	bad := h.lastBadArchive(now)
+	if theirs := other.lastBadArchive(now); theirs != nil && theirs.newer(bad, now) {
+		bad = theirs
+	}
 	for _, pair := range []struct {
 		into **Run
 		from *Run
@@ -66,6 +72,27 @@ func (h *History) Merge(other History) {
 			*pair.into = pair.from
 		}
 	}
+	if bad != h.FailedVerification {
+		h.EarlierBadArchive = bad
+	}
+}
+
+// lastBadArchive returns the last verification that found a bad archive, or nil.
+func (h History) lastBadArchive(now time.Time) *Run {
+	if f := h.FailedVerification; f != nil && f.BadArchive && f.newer(h.EarlierBadArchive, now) {
+		return f
+	}
+	return h.EarlierBadArchive
+}
+
+// UnresolvedBadArchive returns the last verification that found a bad archive, or nil if one has passed since. A
+// verification that fails for another reason resolves nothing.
+func (h History) UnresolvedBadArchive() *Run {
+	now := time.Now()
+	if bad := h.lastBadArchive(now); bad != nil && bad.newer(h.Verification, now) {
+		return bad
+	}
+	return nil
 }
 
 // named reports whether the last successful or failed backup used this archive name.
@@ -81,7 +108,7 @@ func DecodeHistory(text []byte) (h History, err error) {
 	if err := json.Unmarshal(text, &h); err != nil {
 		return h, fmt.Errorf("what is kept of backups: %w", err)
 	}
-	for _, t := range []*Run{h.Backup, h.FailedBackup, h.Verification, h.FailedVerification} {
+	for _, t := range []*Run{h.Backup, h.FailedBackup, h.Verification, h.FailedVerification, h.EarlierBadArchive} {
 		if t != nil { // any control plane may have written it
 			t.sanitize()
 		}

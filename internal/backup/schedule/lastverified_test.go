@@ -121,3 +121,27 @@ func TestNobodyElseSaysWhichIsProven(t *testing.T) {
 		t.Errorf("%s is proven, and there is a newer one", got)
 	}
 }
+
+func TestBadArchiveOutlastsOtherFailures(t *testing.T) {
+	bad, unreachable := night(3, "c.slipway"), night(4, "")
+	bad.BadArchive = true
+	for _, order := range [][]*Run{{bad, unreachable}, {unreachable, bad}} {
+		path := filepath.Join(t.TempDir(), "history.json")
+		for _, run := range order {
+			if err := updateHistoryFile(path, History{FailedVerification: run}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		h, err := readHistoryFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if reason := h.Retention(ours(), "", 2, true).SkipReason; !strings.Contains(reason, bad.Archive) {
+			t.Errorf("after another failure: got %q, want that %s keeps the older backups", reason, bad.Archive)
+		}
+		h.Merge(History{Verification: night(5, "d.slipway")})
+		if reason := h.Retention(ours(), "", 2, true).SkipReason; reason != "" {
+			t.Errorf("after a pass: %s", reason)
+		}
+	}
+}

@@ -24,7 +24,7 @@ type Retention struct {
 
 // Retention returns the policy to apply after a backup: keep the newest keep archives, the new one named made, and the
 // last verified one. The policy deletes nothing if the history was unreadable, or if proofs (scheduled verification) is
-// set and the last verification found a bad archive.
+// set and no verification has passed since one found a bad archive.
 func (h History) Retention(owner Owner, made string, keep int, proofs bool) Retention {
 	r := Retention{Owner: owner, JustCreated: made, Keep: keep}
 	if h.Verification != nil {
@@ -33,7 +33,7 @@ func (h History) Retention(owner Owner, made string, keep int, proofs bool) Rete
 	if h.lost != nil {
 		r.SkipReason = fmt.Sprintf("which of them was proven last is not known: %v; they go with the next turn", h.lost)
 	}
-	if f := h.FailedVerification; proofs && f != nil && f.BadArchive && f.newer(h.Verification, time.Now()) {
+	if f := h.UnresolvedBadArchive(); proofs && f != nil {
 		r.SkipReason = fmt.Sprintf("the last proof of one, of %s by %s at %s, found fault with it, and those before it may be the good ones; they go once one is proven",
 			f.Archive, f.Node, f.Began.Format(time.DateTime+" MST"))
 	}

@@ -49,6 +49,7 @@ func (m *Runner) check(ctx context.Context, t *Run, h History, owner Owner) (err
 	}
 	newest, err := newestOf(all, owner, h)
 	if err != nil {
+		t.Archive, t.BadArchive = newest.Name, newest.Name != ""
 		return fmt.Errorf("%s: %w", s.Path(""), err)
 	}
 	dir, err := m.scratch()
@@ -85,15 +86,15 @@ func (m *Runner) quota(ctx context.Context) (int64, error) {
 	return max(status.Quota, status.DBSize), nil
 }
 
-// newestOf returns the cluster's newest archive in all, even a damaged one. It fails if the last backup is unreadable,
-// and skips other unreadable files. Among copies with the same manifest it prefers the name in h, because an attacker
-// can put a signed manifest in front of other data. It takes an archive of an outgoing CA only if there is no other, and
-// never one of a retired CA.
+// newestOf returns the cluster's newest archive in all, even a damaged one. If the last backup is unreadable, it
+// returns that with an error. It skips other unreadable files. Among copies with the same manifest it prefers the name in
+// h, because an attacker can put a signed manifest in front of other data. It takes an archive of an outgoing CA only if
+// there is no other, and never one of a retired CA.
 func newestOf(all []ArchiveInfo, owner Owner, h History) (ArchiveInfo, error) {
 	unread := ""
 	for _, a := range all {
 		if a.Manifest == nil && h.Backup != nil && a.Name == h.Backup.Archive {
-			return ArchiveInfo{}, fmt.Errorf("%s, the last that was made: %s", a.Name, a.Error)
+			return a, fmt.Errorf("%s, the last that was made: %s", a.Name, a.Error)
 		}
 		if a.Manifest == nil && unread == "" {
 			unread = fmt.Sprintf("; %s: %s", a.Name, a.Error)
