@@ -40,12 +40,17 @@ func (r *Rollout) Preflight(ctx context.Context, down error) error {
 	switch {
 	case r.IsRollback():
 		return r.checkRollback(ctx)
-	case r.Change == nil || !r.Change.Begun.IsZero():
+	case !r.beginsUpgrade():
 		return nil
 	case down != nil: // even if it is back by now: this run would restart the control planes before the snapshot
 		return exit.Errorf(exit.Failed, "a change of version needs a cluster that serves: %w", down).WithRemedy(r.repairFirst())
 	}
 	return RunChecks(ctx, r.Fleet, r.Checks()...)
+}
+
+// beginsUpgrade reports whether this run is the first of an upgrade.
+func (r *Rollout) beginsUpgrade() bool {
+	return r.Change != nil && !r.IsRollback() && r.Change.Begun.IsZero()
 }
 
 // repairFirst returns the remedy for a cluster that is not fit for a change of version.

@@ -160,8 +160,8 @@ func (r *Rollout) drainsForSettings(m *fleet.Machine) bool {
 		len(c.ControlPlanes())+len(c.Workers())-len(r.Joining) > 1
 }
 
-// checkDrains refuses the drains of [Rollout.drainsIfReady] if they would delete pods without a controller. It also checks
-// the workers that catch up.
+// checkDrains refuses drains that would delete pods without a controller. It leaves those of an upgrade that has not begun
+// to [Rollout.Checks]. It also checks the workers that catch up.
 func (r *Rollout) checkDrains(ctx context.Context) error {
 	if !fleet.HasServed(r.Fleet) {
 		return nil
@@ -171,7 +171,11 @@ func (r *Rollout) checkDrains(ctx context.Context) error {
 			return err
 		}
 	}
-	drained := slices.DeleteFunc(slices.Clone(r.Fleet.Machines), func(m *fleet.Machine) bool { return !r.drainsIfReady(m) })
+	drains := r.drains
+	if r.beginsUpgrade() {
+		drains = r.drainsIfReady
+	}
+	drained := slices.DeleteFunc(slices.Clone(r.Fleet.Machines), func(m *fleet.Machine) bool { return !drains(m) })
 	return GuardBarePods(ctx, r.Fleet, fleet.Names(drained))
 }
 

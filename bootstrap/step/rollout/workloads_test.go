@@ -6,14 +6,17 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config/kubeversion/versiontest"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
 
-func TestDrainForSettingsSparesBarePods(t *testing.T) {
+func TestDrainsSpareBarePods(t *testing.T) {
 	f := fleettest.New(t)
 	pair := f.Certs.NodeLeaves("cp-1")[pki.APIServer]
 	cert, err := tls.X509KeyPair(pair.Cert, pair.Key)
@@ -39,5 +42,11 @@ func TestDrainForSettingsSparesBarePods(t *testing.T) {
 	worker.Changes = append(worker.Changes, node.Change{ID: node.KubeletUnitID, Action: node.Start})
 	if err := r.Preflight(t.Context(), nil); err != nil || r.drains(worker) {
 		t.Errorf("a node whose kubelet is down must be repaired without a drain: %v", err)
+	}
+
+	worker.Changes = []node.Change{{ID: node.KubeletUnitID, Action: node.Restart}}
+	for _, isRollback := range []bool{false, true} {
+		r.Change = &statedir.VersionChange{From: versiontest.Previous(), To: f.Cluster.Kubernetes, Begun: time.Now(), Back: isRollback}
+		fleettest.WantErrorContains(t, r.Preflight(t.Context(), nil), "shop/db on w-1 has no controller")
 	}
 }
