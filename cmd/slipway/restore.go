@@ -41,9 +41,9 @@ are in the backup; others are stopped. Clients need no restart.
 You can interrupt it at any moment. Run it again with the same backup to finish; until then,
 nothing else can be applied.
 
-BACKUP is a file or s3://BUCKET/KEY. A snapshot of etcd, such as those that upgrades save, also
-works if the keys of the cluster are available. The keys come from the state directory, from control
-planes that still have them, or from the backup, opened with --identity.
+BACKUP is a file, NODE:/PATH or s3://BUCKET/KEY. A snapshot of etcd, such as those that upgrades
+save, also works if the keys of the cluster are available. The keys come from the state directory,
+from control planes that still have them, or from the backup, opened with --identity.
 
 BACKUP can also be etcd's data that Slipway has moved aside: NODE:/PATH on a machine, or a copy of
 that folder or of its file snap/db. After destroy or reset, the keys that were moved aside are used.
@@ -139,6 +139,7 @@ they join again. Workers reconnect if the endpoint stays the same.`,
 	here.add(cmd)
 	cmd.Flags().StringArrayVar(&from.Identities, "identity", nil, "file, pipe or env:NAME with the age identity or SSH private key that opens the backup")
 	cmd.Flags().StringVar(&from.CAHash, "ca-hash", "", "hash of the certificate authority that must have signed the backup, sha256:…")
+	cmd.Flags().StringVar(&from.SignedCAs, "signed", "", "if a CA has expired: PEM file with new certificates of intermediate CAs, which their issuer has signed")
 	unprovenBackup.sets(cmd, &from.Trust)
 	retiredKey.sets(cmd, &from.TrustRetired)
 	olderBackup.sets(cmd, &from.DropLater)

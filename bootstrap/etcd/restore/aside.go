@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/scratch"
@@ -24,10 +25,25 @@ import (
 // open opens what [Options.Path] names: an archive, a snapshot, or the data of a member, here or on a machine.
 func (r *Restore) open(ctx context.Context) (*source, error) {
 	largest := maxSnapshotSize(r.fleet)
-	if name, path, ok := cutMachine(r.options.Path); ok {
-		return openData(r.options.Path, largest, func(to io.Writer) error { return r.salvageOn(ctx, name, path, to) })
+	place := r.options.Path
+	name, path, onMachine := cutMachine(place)
+	if !onMachine {
+		return openLocal(ctx, place, r.options.Identities, largest)
 	}
-	return openLocal(ctx, r.options.Path, r.options.Identities, largest)
+	read := func(to io.Writer) error { return r.readOn(ctx, name, path, to) }
+	if !strings.HasSuffix(path, schedule.Extension) {
+		return openData(place, largest, read)
+	}
+	return openCopy(place, largest, read, func(f *os.File) (*source, error) {
+		if err := f.Close(); err != nil {
+			return nil, err
+		}
+		s, err := openArchive(f.Name(), r.options.Identities, largest)
+		if err != nil { // it names only the temporary file
+			return nil, fmt.Errorf("the copy of %s: %w", place, err)
+		}
+		return s, nil
+	})
 }
 
 // openLocal is like [openSource], but also opens the data of a member.
@@ -70,9 +86,9 @@ func unusableError(err error) error {
 	return exit.New(exit.Input, err.Error(), "restore a backup, or the data of another member")
 }
 
-// salvageOn writes a snapshot of the data at path on the named machine. The cluster's ID is not known yet, so
-// the machine is recognised by its names, and the data later by its authority.
-func (r *Restore) salvageOn(ctx context.Context, name, path string, to io.Writer) error {
+// readOn writes the archive at path on the named machine, or a snapshot of the member's data there. The cluster's ID is
+// not known yet, so the machine is recognised by its names, and the data later by its authority.
+func (r *Restore) readOn(ctx context.Context, name, path string, to io.Writer) error {
 	nodes := r.fleet.Cluster.Nodes
 	i := slices.IndexFunc(nodes, func(n config.Node) bool { return n.Name == name })
 	if i < 0 {
@@ -84,7 +100,14 @@ func (r *Restore) salvageOn(ctx context.Context, name, path string, to io.Writer
 	if err == nil {
 		err = m.CheckOwner()
 	}
-	if err == nil {
+	switch {
+	case err != nil:
+	case strings.HasSuffix(path, schedule.Extension):
+		err = m.Host.Run(ctx, host.Command{Args: []string{"cat", "--", path}, Stdout: to, Root: true})
+		if errors.As(err, new(*host.RunError)) {
+			return exit.New(exit.Input, err.Error(), "`slipway backup list` shows the backups, and where they are")
+		}
+	default:
 		err = m.Agent.SalvageEtcd(ctx, path, to)
 	}
 	if errors.As(err, new(*host.RunError)) {
@@ -94,7 +117,13 @@ func (r *Restore) salvageOn(ctx context.Context, name, path string, to io.Writer
 }
 
 // openData opens the snapshot that salvage makes of a member's data. name is what messages call it.
-func openData(name string, largest int64, salvage func(io.Writer) error) (_ *source, err error) {
+func openData(name string, largest int64, salvage func(io.Writer) error) (*source, error) {
+	return openCopy(name, largest, salvage, func(f *os.File) (*source, error) { return openSnapshot(f, name, largest) })
+}
+
+// openCopy saves what read writes in a temporary file, and passes that to open, which must see to closing it. Closing the
+// source deletes the file.
+func openCopy(name string, largest int64, read func(io.Writer) error, open func(*os.File) (*source, error)) (_ *source, err error) {
 	dir, err := scratch.New(os.TempDir(), "slipway-restore-")
 	if err != nil {
 		return nil, err
@@ -104,22 +133,23 @@ func openData(name string, largest int64, salvage func(io.Writer) error) (_ *sou
 			err = errors.Join(err, dir.Remove())
 		}
 	}()
-	f, err := os.Create(dir.Path("snapshot.db"))
+	f, err := os.Create(dir.Path("copy"))
 	if err != nil {
 		return nil, err
 	}
 	to := &boundedWriter{to: f, left: largest}
-	if err = salvage(to); to.left < 0 {
+	if err = read(to); to.left < 0 {
 		err = tooLargeError(name, largest-to.left, largest)
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	s, err := openSnapshot(f, name, largest)
+	s, err := open(f)
 	if err != nil {
 		return nil, err
 	}
-	s.close = func() error { return errors.Join(f.Close(), dir.Remove()) }
+	closeFile := s.close
+	s.path, s.close = name, func() error { return errors.Join(closeFile(), dir.Remove()) }
 	return s, nil
 }
 

@@ -1,14 +1,21 @@
 package restore
 
 import (
+	"context"
 	"errors"
+	"io"
+	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
@@ -78,5 +85,49 @@ func TestKeptKeysAreARisk(t *testing.T) {
 	}
 	if !slices.ContainsFunc(r.risks(), func(risk plan.Risk) bool { return risk.Name == plan.OldKeys }) {
 		t.Errorf("the risks are %v", r.risks())
+	}
+}
+
+// oneHost is a [fleet.Connector] for which every node is the same host.
+type oneHost struct {
+	fleet.Connector
+	to host.Host
+}
+
+func (c oneHost) Host(context.Context, config.Node) (host.Host, error) { return c.to, nil }
+
+func TestArchiveOnAMachine(t *testing.T) {
+	f := fleettest.New(t)
+	path, identity := fleettest.NewArchive(t, f, nil)
+	content, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	machine := fleettest.DirHost{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: t.TempDir()}
+	machine.Write(t, map[string]string{"/backups/whole.slipway": string(content), "/backups/half.slipway": string(content[:len(content)/2])})
+	f.Connector = oneHost{to: machine}
+	temporary := t.TempDir()
+	t.Setenv("TMPDIR", temporary)
+	open := func(place string) (*source, error) {
+		return newRestore(f, Options{Path: place, Identities: []string{identity}}).open(t.Context())
+	}
+
+	s, err := open("cp-1:/backups/whole.slipway")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if s.path != "cp-1:/backups/whole.slipway" || s.signedBy != f.Certs.CAHash() || s.secrets == nil {
+		t.Errorf("%s is signed by %q, and has %d keys", s.path, s.signedBy, len(s.secrets))
+	}
+	if err := errors.Join(s.write(io.Discard), s.close()); err != nil {
+		t.Error(err)
+	}
+	_, err = open("cp-1:/backups/half.slipway")
+	fleettest.WantErrorContains(t, err, "cp-1:/backups/half.slipway")
+	if _, err := open("cp-1:/backups/missing.slipway"); !strings.Contains(exit.Remedy(err), "slipway backup list") {
+		t.Errorf("a missing archive: %v; the remedy is %q", err, exit.Remedy(err))
+	}
+	if left, err := os.ReadDir(temporary); len(left) > 0 || err != nil {
+		t.Errorf("copies are left: %v, %v", left, err)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
@@ -56,7 +57,32 @@ func (r *Restore) findCerts(ctx context.Context) error {
 	if err := r.guardEncryptionKeys(ctx); err != nil {
 		return err
 	}
+	if err := r.extendExpiredCAs(); err != nil {
+		return err
+	}
 	_, err = r.fleet.Certs.Ensure(r.fleet.Cluster, time.Now())
+	return err
+}
+
+// extendExpiredCAs signs the CAs again if one has expired, because `slipway certs extend` needs a cluster. It must follow
+// the checks of the archive: the extended keys count as newer. It saves nothing.
+func (r *Restore) extendExpiredCAs() (err error) {
+	certs := r.fleet.Certs
+	if !time.Now().After(certs.CAsEnd()) {
+		return nil
+	}
+	var signed []byte
+	if r.options.SignedCAs != "" {
+		if signed, err = os.ReadFile(r.options.SignedCAs); err != nil {
+			return fleet.FlagErrorf("signed", "%v", err)
+		}
+	}
+	r.expired = certs.Clone()
+	_, err = certs.Extend(r.fleet.Cluster.PKI.CALifetime, signed, time.Now())
+	if err != nil && len(certs.Intermediates(pki.Keys())) > 0 {
+		return exit.Errorf(exit.Input, "a CA has expired: %w", err).WithRemedy("have the issuer sign the certificate again, " +
+			"with the same subject, key and key identifier, and add `--signed FILE` with the result")
+	}
 	return err
 }
 
@@ -141,6 +167,12 @@ func (r *Restore) followMachines(ctx context.Context, machines []*fleet.Machine)
 			fleet.Warn(r.fleet.Sink, fmt.Sprintf("%s on %s is ignored: %v", pki.KeyringPath, m.Node.Name, err))
 			continue
 		}
+		if r.expired != nil && found.Serial() > r.expired.Serial() { // its history lacks this restore's extension
+			if err := r.expired.SetClusterID(certs.ClusterID()); err != nil {
+				return false, err
+			}
+			*certs, r.expired = *r.expired, nil
+		}
 		followed, err := certs.Follow(found)
 		if err != nil {
 			return false, fleet.UnfitError(m.Node.Name, fmt.Sprintf("%s does not fit the other keys: %v", pki.KeyringPath, err),
@@ -160,6 +192,9 @@ func (r *Restore) followFormer(ctx context.Context) error {
 		return err
 	}
 	if err := r.guardSigned(); err != nil {
+		return err
+	}
+	if err := r.extendExpiredCAs(); err != nil {
 		return err
 	}
 	if err := keys.Ensure(ctx, r.fleet); err != nil {
@@ -231,6 +266,11 @@ func (r *Restore) sealedNewerKeysError() error {
 // describeKeys returns [Plan.KeyNotes].
 func (r *Restore) describeKeys() (notes []string) {
 	f := r.fleet
+	if r.expired != nil {
+		notes = append(notes, "A CA has expired. The restore signs the CAs again with the same keys, until "+
+			f.Certs.CAsEnd().Format(time.DateOnly)+". Afterwards, print all kubeconfigs again, restart your pods that "+
+			"use the API, and make a new backup. Workers that joined by hand must join again.")
+	}
 	if r.mayPredateRotation() {
 		notes = append(notes, "Retired keys stay retired. But data from before a rotation brings back all that was deleted "+
 			"since: accounts, role bindings, bootstrap tokens, and Secrets that a thief may have read. "+
@@ -255,6 +295,12 @@ func (r *Restore) mayPredateRotation() bool {
 	// The date of a bare snapshot is that of its last copy.
 	return len(retired) > 0 && (s.name == "" || s.keyring.Serial < r.fleet.Certs.Serial() &&
 		(s.keyring.Serial == 0 || r.journal.RetiredKey || !s.taken.After(retired[len(retired)-1].At)))
+}
+
+// mayPredateExtension reports whether the restored data may be older than an extension of the CAs. It also holds when a
+// restore that has extended them is resumed.
+func (r *Restore) mayPredateExtension() bool {
+	return r.expired != nil || r.source.keyring.Serial < r.fleet.Certs.Serial() && !r.mayPredateRotation()
 }
 
 // needsRetiredKeys reports whether the restored data may have Secrets that only a retired key can read.
@@ -322,11 +368,11 @@ func (r *Restore) dropRetiredKeys(ctx context.Context) error {
 // Its failure is only a warning: the pods work, and no apply can repair a cluster until the restore has ended. A restore
 // by hand waits for no worker, and has no such step.
 func (r *Restore) formerCAsStep() []plan.Step {
-	steps := step.If(r.fleet.LocalNode == "" && r.mayPredateRotation(), rekey.FormerCAsStep(r.fleet, r.desired))
+	steps := step.If(r.fleet.LocalNode == "", rekey.FormerCAsStep(r.fleet, r.desired))
 	for i, s := range steps {
 		steps[i].Run = func(ctx context.Context) error {
 			if err := s.Run(ctx); err != nil && ctx.Err() == nil {
-				fleet.Warn(r.fleet.Sink, "some of Slipway's pods may trust a retired CA until they restart: "+err.Error())
+				fleet.Warn(r.fleet.Sink, "some of Slipway's pods may trust a former CA until they restart: "+err.Error())
 			}
 			return ctx.Err()
 		}

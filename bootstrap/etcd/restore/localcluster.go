@@ -76,7 +76,11 @@ func (h LocalOptions) fromMachine(c *config.Cluster, here string) (*config.Clust
 // then slipway apply has looked after the cluster from elsewhere. A bare snapshot has no cluster file. Plan refuses
 // damaged archives and those of other clusters.
 func (h LocalOptions) guardSameCluster(own *config.Cluster) error {
-	a, err := archive.Open(h.Archive)
+	path := h.Archive
+	if _, onMachine, ok := cutMachine(path); ok {
+		path = h.Local.Path(onMachine)
+	}
+	a, err := archive.Open(path)
 	if err != nil {
 		return nil //nolint:nilerr // see above
 	}

@@ -39,9 +39,10 @@ func (r *Restore) steps() []plan.Step {
 		step.New("release", "nodes take pods again, if the data is from a stop or from an unfinished change", r.releaseNodes),
 		removeDead,
 		removeLiving,
+		step.If(r.mayPredateExtension(), r.formerCAsStep()), // a pod that trusts an expired CA cannot read the data
 		step.New("ready", "all components are waited for until they use the restored data", r.waitReady),
 		r.reencryptSteps(),
-		r.formerCAsStep(),
+		step.If(r.mayPredateRotation(), r.formerCAsStep()),
 		step.If(len(f.Former) > 0, step.New("clean", "cleaned, if they answer", r.cleanFormer, fleet.Names(f.Former)...)),
 		step.New("finish", "the restore is recorded", r.finish),
 	)

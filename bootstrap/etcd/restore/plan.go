@@ -32,14 +32,16 @@ import (
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
+	"github.com/slipway/slipway/pki"
 )
 
 // Options names the archive to restore, and holds what the user has confirmed about it and about unreachable machines.
 type Options struct {
-	Path         string        // an archive, a snapshot of etcd, or a member's data; NODE:/PATH for data on a machine
+	Path         string        // an archive, a snapshot of etcd, or a member's data; NODE:/PATH for an archive or data on a machine
 	Name         string        // name for messages and the journal, such as an s3:// URL; "" for Path
 	Identities   []string      // age or SSH key files that decrypt the cluster's keys in the archive
 	CAHash       string        // expected hash of the cluster's CA, as "sha256:…"; may be empty
+	SignedCAs    string        // PEM file with new certificates of intermediate CAs, read if a CA has expired; may be empty
 	Trust        bool          // accept an archive whose origin cannot be verified
 	TrustRetired bool          // accept an archive that a retired key has signed
 	DropLater    bool          // accept that later data than that of the archive is not used
@@ -99,13 +101,14 @@ type Restore struct {
 	source     *source
 	journal    statedir.Restore
 	history    history
-	takingOver bool   // a takeover from kubeadm is unfinished
-	inPlace    bool   // the file declares control planes of the cluster
-	copyOf     string // ID of the original if this run makes a new copy; else ""
-	signed     bool   // the archive is signed by the cluster's known CA
-	keysKnown  bool   // the state directory or a control plane vouches for the CA
-	oldState   string // the state directory of a destroyed cluster, if the keys come from there
-	misnamed   string // why the archive's name does not fit its time; "" if it does
+	expired    *pki.Set // the keys before this run has extended their CAs; nil if it has not
+	takingOver bool     // a takeover from kubeadm is unfinished
+	inPlace    bool     // the file declares control planes of the cluster
+	copyOf     string   // ID of the original if this run makes a new copy; else ""
+	signed     bool     // the archive is signed by the cluster's known CA
+	keysKnown  bool     // the state directory or a control plane vouches for the CA
+	oldState   string   // the state directory of a destroyed cluster, if the keys come from there
+	misnamed   string   // why the archive's name does not fit its time; "" if it does
 }
 
 // Operation returns the restore that options describe. After an interruption, a restore of the same archive finishes it.
