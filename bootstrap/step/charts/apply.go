@@ -184,9 +184,13 @@ func (c *Charts) applyRelease(ctx context.Context, client *kube.Client, sink eve
 		return exit.New(exit.Failed, "release "+r.id()+" was not changed, because its dry run failed: "+ch.refused,
 			"correct the chart or its values, and run `slipway apply` again")
 	}
+	var err error
+	if ch.takesOwnership, err = c.mayTakeOwnership(ctx, client, r); err != nil {
+		return fmt.Errorf("chart %s: %w", r.id(), err)
+	}
 	subject := fmt.Sprintf("%s %s", ch.action, r.id())
 	sink.Emit(event.Event{Kind: event.Started, Subject: subject})
-	err := c.runHelm(ctx, client, r, ch.action, ch.history)
+	err = c.runHelm(ctx, client, r, ch.action, ch.history)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -234,6 +238,9 @@ func (c *Charts) runHelm(ctx context.Context, client *kube.Client, r *release, d
 	if do == install || do == upgrade {
 		cmd.Chart, cmd.Values = r.archive, r.values
 		cmd.Args = append(cmd.Args, "--skip-crds", "--labels="+helm.ChartLabel+"="+r.archive.Digest)
+		if r.change.takesOwnership {
+			cmd.Args = append(cmd.Args, "--take-ownership")
+		}
 	}
 	if do != uninstall {
 		// As for manifests, the file wins over kubectl edit. A client-side apply would need the content that a stand-in lacks.

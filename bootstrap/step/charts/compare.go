@@ -32,6 +32,9 @@ type change struct {
 	before, after  helm.Rendering
 	isUnknown      bool // the chart could not be rendered without a cluster
 	newNamespace   bool // Slipway creates the release's namespace
+	isForgotten    bool // the release left the file, but stays installed
+	isConflict     bool // refused is about an object that is not the release's
+	takesOwnership bool // Helm may take the objects that the release inherits
 	missingCRDs    []*unstructured.Unstructured
 	deleted        []*unstructured.Unstructured
 	losses         []loss
@@ -104,8 +107,8 @@ func (c *Charts) Compare(
 	p.Warnings = append(p.Warnings, refused...)
 	for _, r := range releases {
 		ch := r.change
-		if ch.refused != "" && !slices.ContainsFunc(c.leaving, func(old *release) bool { return old.blocks(r) }) {
-			ch.warn("it would be refused as the cluster is now: %s", ch.refused)
+		if err := c.warnOfConflicts(ctx, client, r); err != nil {
+			return nil, fmt.Errorf("chart %s: %w", r.id(), err)
 		}
 		for _, warning := range ch.warnings {
 			p.Warnings = append(p.Warnings, "chart "+r.id()+": "+warning)
@@ -198,7 +201,7 @@ func (c *Charts) renderDeclared(ctx context.Context, client *kube.Client, r *rel
 	case err != nil:
 		return c.fleet.Cluster.Refuse(r.objection("Chart cannot be rendered", ch.redactor.Message(err.Error())))
 	case refused != nil:
-		ch.refused = ch.redactor.Message(refused.Error())
+		ch.refused, ch.isConflict = ch.redactor.Message(refused.Error()), isConflict(refused)
 	}
 	ch.after = rendering
 	isOwn, err := (&components.Input{Cluster: c.fleet.Cluster}).ManagedObjectFilter()

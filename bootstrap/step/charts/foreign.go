@@ -40,6 +40,7 @@ func (ch *change) readHistory(ctx context.Context, client *kube.Client, r *relea
 	copies = slices.DeleteFunc(copies, func(c helm.Copy) bool { return c.Number > ch.revision()+maxForeignRevisions })
 	if r.archive == nil && len(ch.history) == 0 {
 		if len(copies) > 0 { // undelete has brought them back with the namespace
+			ch.isForgotten = true
 			ch.warn("it left the file, but stays installed, because Slipway has no revision of it. To uninstall it, " +
 				"put its block back and apply, which adopts it. Then remove the block again")
 		}

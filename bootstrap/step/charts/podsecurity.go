@@ -69,7 +69,7 @@ func (c *Charts) planLevels(p *plan.Plan) {
 // That pod goes on running, so its loss would show only after the next drain.
 func (c *Charts) checkRunningPods(ctx context.Context, client *kube.Client) (warnings []string, _ error) {
 	for _, name := range slices.Sorted(maps.Keys(c.levels)) {
-		if c.uninstallsIn(name) && !c.declaresIn(name) { // the pods leave, too
+		if c.uninstallsIn(name) && !c.declaresIn(name) && !c.forgetsIn(name) { // the pods leave, too
 			continue
 		}
 		namespace := corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
@@ -109,9 +109,16 @@ func (c *Charts) declaresIn(namespace string) bool {
 	return slices.ContainsFunc(c.declared, func(r *release) bool { return r.Namespace == namespace })
 }
 
-// uninstallsIn reports whether a release leaves the namespace.
+// uninstallsIn reports whether a release of the namespace may still have to be uninstalled.
 func (c *Charts) uninstallsIn(namespace string) bool {
-	return slices.ContainsFunc(c.leaving, func(r *release) bool { return r.Namespace == namespace })
+	return slices.ContainsFunc(c.leaving, func(r *release) bool { return r.Namespace == namespace && r.isPending() })
+}
+
+// forgetsIn reports whether a release of the namespace left the file, but stays installed.
+func (c *Charts) forgetsIn(namespace string) bool {
+	return slices.ContainsFunc(c.leaving, func(r *release) bool {
+		return r.Namespace == namespace && r.change != nil && r.change.isForgotten
+	})
 }
 
 // describeLevel returns the label of a level as YAML, for a plan.
@@ -122,7 +129,7 @@ func describeLevel(level string) string {
 	return podsecurity.EnforceLabel + ": " + sanitize.Line(level) + "\n"
 }
 
-// setLevels gives the namespaces their levels. One with a release that leaves keeps its level, because the hooks of the
+// setLevels gives the namespaces their levels. One with a release to uninstall keeps its level, because the hooks of the
 // uninstallation may need it. setLevels is idempotent.
 func (c *Charts) setLevels(ctx context.Context, client *kube.Client) error {
 	changes, err := c.findLevelChanges(ctx, client)

@@ -28,3 +28,24 @@ func TestRunningPodsThatANewLevelRefuses(t *testing.T) {
 		}
 	}
 }
+
+func TestPodsOfAForgottenReleaseAreChecked(t *testing.T) {
+	client := &kube.Client{Typed: fake.NewClientset(
+		&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "storage", Name: "driver"}, Spec: corev1.PodSpec{HostPID: true}})}
+	removed := &release{Chart: config.Chart{Namespace: "storage"}, change: &change{action: uninstall}}
+	forgotten := &release{Chart: config.Chart{Namespace: "storage"}, change: &change{isForgotten: true}}
+	for name, c := range map[string]struct {
+		leaving []*release
+		want    int
+	}{
+		"removed":   {[]*release{removed}, 0},
+		"forgotten": {[]*release{forgotten}, 1},
+		"both":      {[]*release{removed, forgotten}, 1},
+	} {
+		charts := &Charts{fleet: &fleet.Fleet{Cluster: &config.Cluster{}}, leaving: c.leaving,
+			levels: map[string]levelChange{"storage": {from: "privileged"}}}
+		if warnings, err := charts.checkRunningPods(t.Context(), client); err != nil || len(warnings) != c.want {
+			t.Errorf("%s: got %q, %v; want %d warnings", name, warnings, err, c.want)
+		}
+	}
+}

@@ -33,7 +33,7 @@ func (c *Charts) render(
 	if client != nil {
 		cmd.Args, cmd.Store = slices.Concat(args, []string{"--dry-run=server"}), new(r.store(client))
 		out, refused = c.helm.Run(ctx, cmd)
-		if rendered = refused == nil; !rendered && strings.Contains(refused.Error(), "cannot be imported") {
+		if rendered = refused == nil; !rendered && isConflict(refused) {
 			cmd.Args = append(cmd.Args, "--take-ownership") // a dry run takes nothing, and the lookups still work
 			out, err = c.helm.Run(ctx, cmd)
 			rendered = err == nil
@@ -65,6 +65,9 @@ func (c *Charts) render(
 	}
 	return rendering, refused, setNamespaces(client, r.Namespace, rendering)
 }
+
+// isConflict reports whether Helm has refused a release because one of its objects exists, and is not the release's.
+func isConflict(refused error) bool { return strings.Contains(refused.Error(), "cannot be imported") }
 
 // checkKinds returns an error if the chart has an object whose kind the API will not serve by the time it is installed.
 func (c *Charts) checkKinds(client *kube.Client, rendering helm.Rendering) error {

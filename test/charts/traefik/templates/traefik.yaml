@@ -23,6 +23,7 @@ apiVersion: networking.k8s.io/v1
 kind: IngressClass
 metadata:
   name: traefik
+  annotations: {helm.sh/resource-policy: keep} # a renamed release must inherit it
 spec:
   controller: traefik.io/ingress-controller
 ---
