@@ -123,6 +123,13 @@ func (c *cluster) etcdDies(file string) {
 	if n := c.voters("cp-3"); n != 3 {
 		c.t.Errorf("there are %d voters, want 3", n)
 	}
+	// The remedy for a member whose data differs. etcdctl cannot raise the alarm: TestReplaceCorrupt has that part.
+	c.exec("cp-3", "sh", "-ec", "mv /etc/kubernetes/manifests/etcd.yaml /root/; while pgrep -x etcd; do sleep 1; done")
+	c.must("etcd", "remove", "cp-3", "-f", file, "--yes")
+	c.must("apply", "-f", file, "--yes")
+	if s := c.etcdStatus(0, file); s.Voting != 3 || !s.Compared.Agree {
+		c.t.Errorf("%+v", s)
+	}
 	c.lab("kill", "cp-3")
 	eventually(c.t, time.Minute, "cp-3 to be missed", func() error {
 		if r := c.run("etcd", "status", "-f", file); r.code != 1 {

@@ -264,7 +264,7 @@ If you give --threshold, only that share counts.
 
 --compact does what etcd's manual describes for the alarm NOSPACE. It deletes the old versions of
 objects, defragments all members, clears the alarms, and tests a write. No object is lost. If the
-database is full of current data, the alarm stays: then raise the quota, or delete objects.`,
+database is full of current data, the alarm stays: then disarm it, and delete objects.`,
 		Example: `  slipway etcd defrag -f cluster.hcl
   slipway etcd defrag -f cluster.hcl --threshold 0.5
   slipway etcd defrag -f cluster.hcl --compact`,

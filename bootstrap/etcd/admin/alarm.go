@@ -14,6 +14,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/etcd"
@@ -31,8 +32,7 @@ func alarmRemedy(kind string) string {
 	case nospace:
 		return "`slipway etcd defrag --compact` makes room and takes it back"
 	case corrupt:
-		return "`slipway etcd status` compares the members' data; " +
-			"one that differs has to be replaced before `slipway etcd alarm disarm`"
+		return "if all members hold the same data, `slipway etcd alarm disarm` clears it. Otherwise " + remedy.ReplaceCorrupt
 	}
 	return "`slipway etcd alarm disarm` clears it once its cause is fixed"
 }
@@ -82,8 +82,17 @@ func nameOf(q *quorum.Members, id uint64) string {
 	return fmt.Sprintf("%x", id)
 }
 
-// corruptRemedy is the remedy for a CORRUPT alarm that cannot be disarmed yet, or that forbids defragmentation.
-const corruptRemedy = "replace the member that differs from the majority first; `--accept corrupt-data` takes the alarm back all the same"
+// guardNotCorrupt returns an error during the alarm CORRUPT. A command would wait in vain for the cluster's Lease.
+func guardNotCorrupt(ctx context.Context, q *quorum.Members) error {
+	alarms, err := readAlarms(ctx, q)
+	for _, a := range alarms {
+		if a.Kind == corrupt {
+			return exit.New(exit.Failed, "alarm CORRUPT of "+nameOf(q, a.Member)+": etcd accepts no writes, and nothing was changed",
+				alarmRemedy(corrupt))
+		}
+	}
+	return err
+}
 
 // Disarm returns the operation that clears all etcd alarms. Its value is those that were active. Unless force is set,
 // it refuses if there is a CORRUPT alarm and the members' data differs or cannot be compared.
@@ -115,18 +124,18 @@ func guardDisarmCorrupt(ctx context.Context, q *quorum.Members) error {
 	switch {
 	case s.Compared.Why != "":
 		return exit.New(exit.Failed, "alarm CORRUPT: whether members hold the same could not be found out: "+s.Compared.Why,
-			corruptRemedy)
+			remedy.ReplaceCorrupt)
 	case !s.Compared.Agree:
 		return exit.New(exit.Failed,
 			fmt.Sprintf("alarm CORRUPT: members hold different data at revision %d: %s", s.Compared.Revision,
 				describeHashes(s)),
-			corruptRemedy)
+			remedy.ReplaceCorrupt)
 	case len(left) > 0:
 		return exit.New(exit.Failed,
 			fmt.Sprintf("alarm CORRUPT: the others agree at revision %d, and the data of %s was not compared, "+
 				"since it does not answer", s.Compared.Revision, fleet.JoinWithAnd(left)),
-			"bring "+fleet.JoinWithAnd(left)+
-				" back, or replace it if it is gone for good; `--accept corrupt-data` takes the alarm back all the same")
+			"bring "+fleet.JoinWithAnd(left)+" back. If you have stopped it because its data differs, or it is gone for good, "+
+				"add `--accept corrupt-data`, and replace it afterwards")
 	}
 	return nil
 }
@@ -169,6 +178,9 @@ func RecoverSpace(noSnapshot bool) operation.Operation[*operation.Result[Freed]]
 	return operation.Returning(operation.RecoverSpace, func(ctx context.Context, f *fleet.Fleet, p *operation.Result[Freed]) error {
 		q, err := quorum.OpenQuorum(ctx, f, "recover space")
 		if err != nil {
+			return err
+		}
+		if err := guardNotCorrupt(ctx, q); err != nil {
 			return err
 		}
 		// Check first: defragmentation needs this, and compaction cannot be undone.
@@ -220,8 +232,7 @@ func compact(ctx context.Context, q *quorum.Members, sink event.Sink) error {
 // fullError returns the error about a member whose database fills its quota even after defragmentation.
 func fullError(name, what string) error {
 	return exit.New(exit.Failed, name+": "+what,
-		"raise the quota (`etcd { quota_gib = … }` in the cluster's file, then `slipway apply`), "+
-			"or delete objects through the API once alarms are disarmed: deleting takes no room").WithNode(name)
+		"run `slipway etcd alarm disarm`, delete objects through the API, and run `slipway etcd defrag --compact` again").WithNode(name)
 }
 
 // checkBelowQuota returns an error for each member that is still full: its alarm would be raised again at the next

@@ -3,26 +3,65 @@ package admin
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
+	"testing"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/remedy"
 )
 
-// suspect raises the alarm CORRUPT, as a member does that finds its data to differ from the others'.
-func suspect(ctx context.Context, l *fleettest.EtcdLab) {
+// TestReplaceCorrupt follows the remedy for a member whose data differs, until that member has left.
+func TestReplaceCorrupt(t *testing.T) {
+	l, ctx := fleettest.NewEtcdLab(t, 16<<20), context.Background()
+	l.Running["cp-3"].Server.KV().Put([]byte("/registry/stray"), []byte("x"), 0) // the others do not get this
+	if err := l.Write(2); err != nil {
+		t.Fatal(err)
+	}
+	suspect(ctx, l, "cp-3")
+	if err := l.Write(1); err == nil {
+		t.Fatal("etcd accepts a write during the alarm")
+	}
+	_, removal := run(ctx, l.LocalFleet(), Remove(RemoveOptions{Member: "cp-3", Force: true}))
+	_, compaction := run(ctx, l.LocalFleet(), RecoverSpace(true))
+	_, disarming := run(ctx, l.LocalFleet(), Disarm(false))
+	for name, err := range map[string]error{"remove": removal, "defrag --compact": compaction, "disarm": disarming} {
+		if err == nil || !strings.Contains(exit.Remedy(err), remedy.ReplaceCorrupt) {
+			t.Fatalf("%s does not refuse with the remedy: %v", name, err)
+		}
+	}
+
+	l.Stop("cp-3")
+	s, err := Status(ctx, l.LocalFleet(), StatusOptions{Data: true})
+	if err != nil || !s.Compared.Agree || !strings.Contains(fmt.Sprint(s.Problems), "alarm CORRUPT") {
+		t.Fatalf("%+v, %v", s, err)
+	}
+	if _, err := run(ctx, l.LocalFleet(), Disarm(true)); err != nil {
+		t.Fatal(err)
+	}
+	if err := l.Write(1); err != nil { // as the Lease is written
+		t.Fatal(err)
+	}
+	if out, err := removeWithFile(ctx, l, "cp-3"); err != nil || out.After.Voting != 2 {
+		t.Errorf("%+v, %v", out, err)
+	}
+}
+
+// suspect raises the alarm CORRUPT for the named member, as the leader does when it finds that its data differs.
+func suspect(ctx context.Context, l *fleettest.EtcdLab, name string) {
 	l.T.Helper()
 	by := l.Running["cp-1"].Server
-	if _, err := by.Alarm(ctx, &etcdserverpb.AlarmRequest{MemberID: uint64(by.MemberID()), Action: etcdserverpb.AlarmRequest_ACTIVATE, Alarm: etcdserverpb.AlarmType_CORRUPT}); err != nil {
+	if _, err := by.Alarm(ctx, &etcdserverpb.AlarmRequest{MemberID: uint64(l.Running[name].Server.MemberID()), Action: etcdserverpb.AlarmRequest_ACTIVATE, Alarm: etcdserverpb.AlarmType_CORRUPT}); err != nil {
 		l.T.Fatal(err)
 	}
 }
 
 // doubts takes CORRUPT back where all members were compared, and hold the same.
 func doubts(ctx context.Context, l *fleettest.EtcdLab) {
-	suspect(ctx, l)
+	suspect(ctx, l, "cp-1")
 	if were, err := run(ctx, l.LocalFleet(), Disarm(false)); err != nil || len(were) != 1 || were[0].Kind != corrupt {
 		l.T.Errorf("%+v, %v", were, err)
 	}
@@ -33,7 +72,7 @@ func doubts(ctx context.Context, l *fleettest.EtcdLab) {
 
 // doubtsOf does not take it back as long as one is away, which may be the one that differs; unless forced.
 func doubtsOf(ctx context.Context, l *fleettest.EtcdLab, away string) {
-	suspect(ctx, l)
+	suspect(ctx, l, "cp-1")
 	var differs *exit.Error
 	_, err := run(ctx, l.LocalFleet(), Disarm(false))
 	if !errors.As(err, &differs) || !strings.Contains(err.Error(), "data of "+away+" was not compared") || !strings.Contains(differs.Remedy(), "bring "+away+" back") {

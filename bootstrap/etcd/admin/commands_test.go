@@ -131,18 +131,7 @@ func loses(ctx context.Context, l *fleettest.EtcdLab) {
 	if _, err := run(ctx, l.LocalFleet(), Remove(RemoveOptions{Member: "cp-2", Force: true})); exit.Remedy(err) == "" || !strings.Contains(err.Error(), "would lose its quorum without cp-2") {
 		t.Errorf("cp-2 was removed beside a dead one: %v", err)
 	}
-	r := l.LocalFleet()
-	q, err := quorum.Open(ctx, r)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.LocalNode = "" // as if with a file: no API has to be told
-	removal := operation.Returning(operation.RemoveMember, func(_ context.Context, f *fleet.Fleet, p *MembershipPlan) error {
-		err := RemoveOptions{Member: "cp-3"}.plan(f, q, p)
-		p.Recheck = nil // it would look for the members over SSH
-		return err
-	})
-	if out, err := run(ctx, r, removal); err != nil || out.Snapshot != keptOne(l, snapshots.BeforeRemove) {
+	if out, err := removeWithFile(ctx, l, "cp-3"); err != nil || out.Snapshot != keptOne(l, snapshots.BeforeRemove) {
 		t.Fatalf("%+v, %v", out, err)
 	}
 	s, err := Status(ctx, l.LocalFleet(), StatusOptions{})
@@ -174,6 +163,22 @@ func loses(ctx context.Context, l *fleettest.EtcdLab) {
 	if err != nil || taken.Quorum || taken.Member != "cp-1" || !taken.Compared {
 		t.Errorf("%+v, %v", taken, err)
 	}
+}
+
+// removeWithFile removes the named member, as a command with a cluster file does.
+func removeWithFile(ctx context.Context, l *fleettest.EtcdLab, name string) (status.MembershipChange, error) {
+	r := l.LocalFleet()
+	q, err := quorum.Open(ctx, r)
+	if err != nil {
+		l.T.Fatal(err)
+	}
+	r.LocalNode = "" // as if with a file: no API has to be told
+	removal := operation.Returning(operation.RemoveMember, func(_ context.Context, f *fleet.Fleet, p *MembershipPlan) error {
+		err := RemoveOptions{Member: name}.plan(f, q, p)
+		p.Recheck = nil // it would look for the members over SSH
+		return err
+	})
+	return run(ctx, r, removal)
 }
 
 // run runs op as with --yes, and returns its value.

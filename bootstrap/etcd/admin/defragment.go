@@ -65,14 +65,8 @@ func Defragment(opts DefragmentOptions) operation.Operation[*operation.Result[Fr
 }
 
 func (d DefragmentOptions) plan(ctx context.Context, f *fleet.Fleet, q *quorum.Members, p *operation.Result[Freed]) error {
-	alarms, err := readAlarms(ctx, q)
-	if err != nil {
+	if err := guardNotCorrupt(ctx, q); err != nil {
 		return err
-	}
-	for _, a := range alarms {
-		if a.Kind == corrupt {
-			return exit.New(exit.Failed, "alarm CORRUPT of "+nameOf(q, a.Member)+": nothing is rewritten before that is repaired", corruptRemedy)
-		}
 	}
 	if err := checkAllHealthy(q); err != nil {
 		return err

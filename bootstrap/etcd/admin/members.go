@@ -42,6 +42,11 @@ func Remove(opts RemoveOptions) operation.Operation[*MembershipPlan] {
 		if err != nil {
 			return err
 		}
+		if q.HasQuorum() { // otherwise the plan reports that
+			if err := guardNotCorrupt(ctx, q); err != nil {
+				return err
+			}
+		}
 		return opts.plan(f, q, p)
 	})
 }

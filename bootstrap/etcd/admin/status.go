@@ -181,6 +181,9 @@ func findProblems(f *fleet.Fleet, q *quorum.Members, s *status.Etcd) {
 			}
 			add(name, advice, "a member at %s, where no control plane is declared", e.Peer)
 		}
+		for _, kind := range m.Alarms { // an alarm stays when its member stops
+			add(name, alarmRemedy(kind), "alarm %s", kind)
+		}
 		if !e.Answers() {
 			continue
 		}
@@ -197,9 +200,6 @@ func findProblems(f *fleet.Fleet, q *quorum.Members, s *status.Etcd) {
 		if full && !slices.Contains(m.Alarms, nospace) {
 			add(name, p.Remedy, "%s", p.Message())
 		}
-		for _, kind := range m.Alarms {
-			add(name, alarmRemedy(kind), "alarm %s", kind)
-		}
 	}
 	if len(versions) > 1 {
 		var parts []string
@@ -211,9 +211,7 @@ func findProblems(f *fleet.Fleet, q *quorum.Members, s *status.Etcd) {
 			strings.Join(parts, "; "))
 	}
 	if c := s.Compared; c != nil && !c.Agree && c.Why == "" {
-		add("", "keep a snapshot of every member, and write nothing more than you must; "+
-			"the one that differs from the majority has to be replaced", "members hold different data at revision %d: %s",
-			c.Revision, describeHashes(s))
+		add("", remedy.ReplaceCorrupt, "members hold different data at revision %d: %s", c.Revision, describeHashes(s))
 	}
 }
 

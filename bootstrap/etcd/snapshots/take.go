@@ -48,6 +48,9 @@ func Save(ctx context.Context, f *fleet.Fleet, opts Options) (*status.Snapshot, 
 			return err
 		}
 		fleet.Warn(sink, "etcd has no quorum: what only members that do not answer had written is not in the snapshot")
+		if f.LocalNode != "" {
+			fleet.Warn(sink, "only this machine's files are read: another control plane may have later data, so take a snapshot on each")
+		}
 		taken, err = snapshotLatest(ctx, f, q, path, sink)
 		return err
 	})

@@ -95,6 +95,13 @@ const AskDoctor = "`slipway doctor` looks for the cause, and says how to go on"
 // Restore is the command for a cluster that has no intact copy of etcd's data left.
 const Restore = "`slipway backup restore BACKUP`"
 
+// ReplaceCorrupt is the remedy for a member of etcd whose data differs. The order matters: the alarm CORRUPT returns while
+// that member runs, and a removal needs the cluster's Lease, which nobody can write during the alarm.
+const ReplaceCorrupt = "`slipway etcd status` shows which member differs. Stop it on its machine: " +
+	"`mv /etc/kubernetes/manifests/etcd.yaml /root/`. When it is down, run `slipway etcd alarm disarm --accept corrupt-data`. " +
+	"Then run `slipway etcd remove NAME` and `slipway apply`; in a cluster made by hand, run `slipway reset` on it, and join again. " +
+	"If no majority holds the same data, stop no member, and run `slipway backup restore BACKUP --accept break-lock`"
+
 // mostNamed limits the nodes in one remedy. The next run of doctor names the others.
 const mostNamed = 10
 

@@ -109,7 +109,7 @@ func brokenEtcd(e *Evidence, f *finding, p node.ProgramStatus) *finding {
 		f.fix("`slipway etcd defrag --compact`")
 	case strings.Contains(p.Detail, "CORRUPT"):
 		f.What = "etcd's members hold different data"
-		f.fix("`slipway etcd status` shows which one differs")
+		f.fix(remedy.ReplaceCorrupt)
 	case strings.Contains(p.Detail, "NO LEADER"):
 		f.part.kind, f.What = etcdVote, "etcd has no leader: this member does not reach a majority"
 		f.fix("check port 2380 between the control planes; `slipway etcd status` says more")
