@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 )
 
 // Down stops all machines and removes everything that the lab created, including its directory. The cached base system
@@ -64,7 +63,7 @@ func Remove(dir string) error {
 		return err
 	}
 	for _, e := range entries {
-		if e.Name() != lockFile && !strings.HasPrefix(e.Name(), "."+stateFile) { // the state file, half written
+		if !precedesState(e.Name()) {
 			return fmt.Errorf("%s holds %s but no %s, so it is no lab's folder: not removed", dir, e.Name(), stateFile)
 		}
 	}

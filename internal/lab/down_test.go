@@ -3,13 +3,16 @@
 package lab
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
@@ -41,6 +44,22 @@ func TestRemoveUnknownMachine(t *testing.T) {
 	}
 	if now, err := Open(l.dir); err != nil || len(now.Machines()) != 2 {
 		t.Errorf("%+v, %v", now, err)
+	}
+}
+
+// Down deletes the whole folder, so Up takes none with other files. It takes what a killed Up has left.
+func TestUpRefusesAFolderWithOtherFiles(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // with an empty cache, Up then ends before it makes a machine
+	for name, refused := range map[string]bool{"letters.txt": true, lockFile: false, "." + stateFile + "123": false, stateFile: false} {
+		c := testConfig("foreign", t.TempDir(), "10.79.10.0/28")
+		c.Cache = t.TempDir()
+		if err := os.WriteFile(filepath.Join(c.Dir, name), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Up(ctx, c, event.Discard); err == nil || strings.Contains(err.Error(), "but no lab") != refused {
+			t.Errorf("%s: %v", name, err)
+		}
 	}
 }
 

@@ -8,10 +8,12 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,11 +25,14 @@ import (
 
 // Up creates the lab that c describes, and waits until every machine has booted. In an existing lab, it starts stopped
 // machines and adds new ones, but never changes or removes a machine. After a failure, a later Up continues, or
-// [Lab.Down] cleans up. It needs root.
+// [Lab.Down] cleans up. It needs root, and refuses a directory that holds other files but no lab.
 func Up(ctx context.Context, c Config, sink event.Sink) (*Lab, error) {
 	begin := time.Now()
 	c, err := c.complete()
 	if err != nil {
+		return nil, err
+	}
+	if err := requireOwnDir(c.Dir); err != nil {
 		return nil, err
 	}
 	if err := errors.Join(requireRoot(), requireTools(toolNspawn, toolNsenter)); err != nil {
@@ -60,6 +65,33 @@ func Up(ctx context.Context, c Config, sink event.Sink) (*Lab, error) {
 	}
 	sink.Emit(event.Event{Kind: event.Done, Subject: "lab " + l.state.Name, Message: fmt.Sprintf("%d machines up in %.1f s", len(l.state.Machines), time.Since(begin).Seconds())})
 	return l, nil
+}
+
+// requireOwnDir refuses a directory that holds other files but no lab, because Down deletes the whole directory.
+func requireOwnDir(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == stateFile }) {
+		return nil
+	}
+	for _, e := range entries {
+		if !precedesState(e.Name()) {
+			return fmt.Errorf("%s holds %s but no lab, and `slipway lab down` would delete all of it: "+
+				"empty the folder, or use another --dir", dir, e.Name())
+		}
+	}
+	return nil
+}
+
+// precedesState reports whether Up makes a file of that name before the state file: the lock, or the state file while
+// it is half written.
+func precedesState(name string) bool {
+	return name == lockFile || strings.HasPrefix(name, "."+stateFile)
 }
 
 // declare writes down what is about to be made, so that Down can undo whatever part gets done.
