@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/backup/undelete"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/ui"
@@ -147,7 +149,7 @@ func (f *undeleteFlags) plan(ctx context.Context, o *ui.Output, names []string, 
 	p.Risks = plan.RecreateObjects.Says("The backup's state of "+look.Plural(len(writes), "object")+" is brought back", writes...)
 	p.Steps = step.New("undelete", "the objects are written", func(ctx context.Context) error {
 		if err := objects.Apply(ctx, client, r.Sink); err != nil { // the next backup may hold the half-finished state
-			return fmt.Errorf("%w: to finish, run it again with --from %s", err, f.past.Archive)
+			return fmt.Errorf("%w: to finish, run it again with --from %s", err, sanitize.ShellWord(cmp.Or(f.from, f.past.Archive)))
 		}
 		p.Value.Objects, p.Value.Applied = objects.Steps(), true
 		return nil

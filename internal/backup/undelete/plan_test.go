@@ -151,3 +151,26 @@ func TestOwnersDoNotReachIntoOtherNamespaces(t *testing.T) {
 		t.Errorf("with its namespace named: %+v, %v", p.Steps(), err)
 	}
 }
+
+func TestCronJobBringsItsClaim(t *testing.T) {
+	past := set(t, "kind: PersistentVolumeClaim, metadata: {namespace: default, name: data}, spec: {}",
+		"apiVersion: batch/v1, kind: CronJob, metadata: {namespace: default, name: report}, "+
+			"spec: {jobTemplate: {spec: {template: {spec: {volumes: [{persistentVolumeClaim: {claimName: data}}]}}}}}")
+	p, err := NewPlan(past, set(t), Selection{Names: []string{"cronjob/report"}}, Options{})
+	if err != nil || len(p.Steps()) != 2 {
+		t.Fatalf("got %+v, %v; want the claim and the CronJob", p, err)
+	}
+}
+
+func TestSecondClusterIPIsTaken(t *testing.T) {
+	service := func(name, first string) string {
+		return fmt.Sprintf("kind: Service, metadata: {namespace: default, name: %s}, spec: {clusterIP: %s, clusterIPs: [%[2]s, 'fd00::9']}", name, first)
+	}
+	p, err := NewPlan(set(t, service("web", "10.96.0.8")), set(t, service("other", "10.96.0.9")), Selection{Names: []string{"service/web"}}, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if notes := strings.Join(p.Steps()[0].Notes, ""); !strings.Contains(notes, "has fd00::9 now") {
+		t.Errorf("got the notes %q, want that it gets another cluster IP", notes)
+	}
+}

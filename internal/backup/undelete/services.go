@@ -3,6 +3,8 @@ package undelete
 import (
 	"net"
 	"slices"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
 // assignAddresses keeps the old cluster IP and node ports of a missing Service, unless another Service uses them now.
@@ -16,9 +18,11 @@ func (p *Plan) assignAddresses(s *step) {
 		if other == s.is {
 			continue
 		}
-		if address := other.text("spec", "clusterIP"); hasAddress(other) && address == wanted["clusterIP"] {
-			s.note("it gets another cluster IP: %s has %s now", other.ID(), address)
-			drop(wanted, "clusterIP", "clusterIPs")
+		for _, address := range clusterIPs(other) {
+			if slices.Contains(clusterIPs(s.want), address) {
+				s.note("it gets another cluster IP: %s has %s now", other.ID(), address)
+				drop(wanted, "clusterIP", "clusterIPs")
+			}
 		}
 		for _, own := range nodePorts(s.want) {
 			if slices.ContainsFunc(nodePorts(other), func(taken nodePort) bool { return taken.number == own.number }) {
@@ -38,6 +42,15 @@ func (p *Plan) assignAddresses(s *step) {
 }
 
 func hasAddress(service *Object) bool { return net.ParseIP(service.text("spec", "clusterIP")) != nil }
+
+// clusterIPs returns the addresses of a Service: two with dual stack, and none if it is headless.
+func clusterIPs(service *Object) []string {
+	if !hasAddress(service) {
+		return nil
+	}
+	all, _, _ := unstructured.NestedStringSlice(service.Object, "spec", "clusterIPs")
+	return slices.Compact(append([]string{service.text("spec", "clusterIP")}, all...))
+}
 
 // nodePort is a field of a Service.
 type nodePort struct {

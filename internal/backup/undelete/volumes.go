@@ -3,6 +3,7 @@ package undelete
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -18,7 +19,12 @@ func retained(volume *Object) bool {
 
 // claimsOf returns the claims that a workload mounts. A StatefulSet would replace a missing claim with an empty one.
 func claimsOf(past *Set, o *Object) (out []key) {
-	for _, v := range append(o.tables("spec", "template", "spec", "volumes"), o.tables("spec", "volumes")...) {
+	volumes := slices.Concat(
+		o.tables("spec", "volumes"),
+		o.tables("spec", "template", "spec", "volumes"),
+		o.tables("spec", "jobTemplate", "spec", "template", "spec", "volumes"),
+	)
+	for _, v := range volumes {
 		if name, _, _ := unstructured.NestedString(v, "persistentVolumeClaim", "claimName"); name != "" {
 			out = append(out, key{claimKind, o.GetNamespace(), name})
 		}
