@@ -19,7 +19,8 @@ func (d *draft) readFirewall(s hclfile.Section) {
 	d.Firewall = Firewall{Unmanaged: set && !manage, Restrict: restrict}
 	if restrict && !d.Network.HasOwnPlugin() && !d.Network.Pods.IsValid() {
 		s.Errorf(s.At("restrict"), "Unknown range of pods", "restrict lets pods reach the kubelets, so it needs their "+
-			"addresses. Write the range of your pod network in the network block, such as pods = \"10.244.0.0/16\".")
+			"addresses. In a new cluster, write the range of your pod network in the network block, such as "+
+			"pods = \"10.244.0.0/16\". A running cluster must keep pods = false, so remove restrict there.")
 	}
 }
 

@@ -26,6 +26,11 @@ func TestOtherNetworkReadsBackEqual(t *testing.T) {
 	}
 }
 
+func TestRestrictWithoutPodRange(t *testing.T) {
+	text := string(withNetwork(`plugin = false; pods = false`)) + "firewall {\nrestrict = true\n}\n"
+	refused(t, source(t, text), LoadOptions{}, "Unknown range of pods", "In a new cluster", "remove restrict")
+}
+
 func TestSettingsMustSuitThePlugin(t *testing.T) {
 	for settings, want := range map[string]string{
 		`plugin = false; policies = true`:   "Setting of slipway-network",

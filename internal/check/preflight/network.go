@@ -137,7 +137,8 @@ func (j *judge) firewall() {
 			sanitize.Line(strings.Join(facts.Unsaved, ", ")))
 	}
 	if len(facts.Tools) > 0 && !c.Network.Pods.IsValid() {
-		j.warn("write the range of your pod network as pods in the network block",
+		j.warn("add your own rules that admit the pods, and forward packets from and to them; "+
+			"or, in a new cluster, write their range as pods in the network block",
 			"its firewall gets no rules for pods, because their addresses are unknown")
 	}
 	// With IPv6, the kernel often prefers an address from SLAAC. etcd compares the source with the peer's certificate.

@@ -90,6 +90,8 @@ func TestFirewall(t *testing.T) {
 		"another source is harmless":         {facts: otherSource},
 		"another source is dropped": {facts: otherSource, want: "from 10.0.0.5",
 			change: func(c *config.Cluster, _ *Machine) { c.Firewall.Restrict = true }},
+		"pods = false cannot change": {facts: node.FirewallFacts{Tools: unmanaged.Tools}, want: "add your own rules", warning: true,
+			change: func(c *config.Cluster, _ *Machine) { c.Network.Plugin, c.Network.Pods = config.Off, netip.Prefix{} }},
 	} {
 		cluster := cluster()
 		cluster.Network.Pods = netip.MustParsePrefix("10.244.0.0/16")

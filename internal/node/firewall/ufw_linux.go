@@ -43,7 +43,8 @@ func ufwKnowsVRRP(ctx context.Context) bool {
 	return err == nil && unreadable == nil && v.AtLeast(version.MustParseGeneric("0.36.2"))
 }
 
-// ufwRules returns one rule for each peer and protocol, in the form that "ufw show added" prints.
+// ufwRules returns one rule for each peer and protocol, in the form that "ufw show added" prints. A port or range
+// that is open to any address gets a rule of its own: the owner's "ufw deny" replaces only a rule with the same ports.
 func ufwRules(openings []opening) (rules []string) {
 	type match struct {
 		direction direction
@@ -63,11 +64,14 @@ func ufwRules(openings []opening) (rules []string) {
 			continue
 		}
 		slices.SortFunc(ranges, func(a, b [2]int) int { return a[0] - b[0] })
-		list := strings.Join(formatPorts(slices.Compact(ranges), ":"), ",")
+		each := formatPorts(slices.Compact(ranges), ":")
+		list := strings.Join(each, ",")
 		rule := map[direction]string{input: "allow", forward: "route allow", output: "allow out"}[key.direction]
 		switch {
 		case !key.peer.IsValid():
-			rules = append(rules, rule+" "+list+"/"+key.protocol)
+			for _, port := range each {
+				rules = append(rules, rule+" "+port+"/"+key.protocol)
+			}
 			continue
 		case key.toPeer:
 			rule += " to " + formatPrefix(key.peer)

@@ -36,6 +36,17 @@ func TestUFWRules(t *testing.T) {
 	}
 }
 
+func TestUFWOwnerCanDenyOneOpenPort(t *testing.T) {
+	f := rulesFor(t, "cp-1", node.UFW)
+	f.Flows = []node.Flow{{Protocol: "tcp", Ports: [][2]int{{6443, 6443}, {8443, 8443}, {30000, 32767}},
+		From: []node.Group{node.Anyone}, To: node.ControlPlanes}}
+	inbound := slices.DeleteFunc(openingsOf(f), func(o opening) bool { return o.direction == output })
+	u := diffUFW("ufw deny 6443/tcp\n", ufwRules(inbound))
+	if diff := cmp.Diff([]string{"allow 30000:32767/tcp", "allow 8443/tcp"}, u.want); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
 func TestUFWLeavesTheOwnersRulesAlone(t *testing.T) {
 	const added = `Added user rules (see 'ufw status' for running firewall):
 ufw allow 22/tcp
