@@ -10,6 +10,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/maintain"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // stop returns the command slipway stop. Its backup fails with backupErr, unless that is nil.
@@ -110,5 +111,25 @@ func TestStopBacksUpTheOnlyNodeThatIsOut(t *testing.T) {
 		f.create(t, w)
 		succeed(t, w, f.nodeOut(t, w, "cp-1"))
 		refuse(t, w, f.stop(t, w, false, errors.New("the disk is full")), "the disk is full")
+	})
+}
+
+// A power cut does not wait for the command that has the state directory.
+func TestStopWhileTheStateDirectoryIsInUse(t *testing.T) {
+	t.Parallel()
+	f := declare("cp-1 w-1")
+	Test(t, func(t *testing.T, w *World) {
+		f.create(t, w)
+		stop := f.stop(t, w, true, nil)
+		stop.Options.ReadOnlyIfInUse = true
+		other, err := statedir.Open(stop.Cluster.StateDir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer other.Close()
+		succeed(t, w, stop)
+		if !w.IsOff("cp-1") || !w.IsOff("w-1") {
+			t.Error("a machine is still on")
+		}
 	})
 }

@@ -4,6 +4,7 @@ package fleet
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -31,6 +32,8 @@ type Options struct {
 	Timeout time.Duration
 	// ReadOnly opens the state directory without locking it, so that another command may run at the same time.
 	ReadOnly bool
+	// ReadOnlyIfInUse sets ReadOnly if another command has the state directory. It is for a command that cannot wait.
+	ReadOnlyIfInUse bool
 	// KeysInMemory keeps the cluster's keys out of the state directory.
 	KeysInMemory bool
 	// BreakLock lets the command take the place of another operator's unfinished operation.
@@ -113,10 +116,14 @@ func Open(c *config.Cluster, sink event.Sink, o Options) (*Fleet, error) {
 	if c.StateDir == "" || f.IsLocalWorker() {
 		return f, nil
 	}
-	if o.ReadOnly {
+	if !o.ReadOnly {
+		if f.Dir, err = statedir.Open(c.StateDir); err == nil {
+			f.Dir.KeysInMemory = o.KeysInMemory
+		}
+		f.ReadOnly = o.ReadOnlyIfInUse && errors.Is(err, statedir.ErrInUse)
+	}
+	if f.ReadOnly {
 		f.Dir, err = statedir.OpenReadOnly(c.StateDir)
-	} else if f.Dir, err = statedir.Open(c.StateDir); err == nil {
-		f.Dir.KeysInMemory = o.KeysInMemory
 	}
 	if err != nil {
 		return nil, err

@@ -38,6 +38,7 @@ interruption, run it again to finish, or run slipway start to bring the cluster 
 				return err
 			}
 			r.query, r.showsAlways = true, true
+			r.options.ReadOnlyIfInUse = force
 			var saved string
 			options := maintain.StopOptions{Force: force, Backup: func(ctx context.Context, f *fleet.Fleet) (err error) {
 				saved, err = saveBeforeStop(ctx, f)

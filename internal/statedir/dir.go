@@ -131,6 +131,9 @@ func (d *Dir) at(name string) string { return filepath.Join(d.path, filepath.Fro
 
 const lockFile = "lock"
 
+// ErrInUse matches the error of [Open] while another process holds the lock.
+var ErrInUse = errors.New("in use")
+
 // holder identifies the process that holds the lock. It is written into the lock file for error messages.
 type holder struct {
 	PID   int       `json:"pid"`
@@ -147,7 +150,7 @@ func acquire(dir string) (*flock.Flock, error) {
 		return nil, fmt.Errorf("lock the state directory: %w", err)
 	}
 	if !ok {
-		return nil, fmt.Errorf("state directory %s is in use by %s: wait for it to end, or end it", dir, readHolder(file))
+		return nil, fmt.Errorf("state directory %s is %w by %s: wait for it to end, or end it", dir, ErrInUse, readHolder(file))
 	}
 	host, err := os.Hostname()
 	if err != nil {
