@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/slipway/slipway/distro/kube/lost"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 )
@@ -88,6 +90,54 @@ func proveOff(ctx context.Context, m *Machine) error {
 		Warn(event.On(m.fleet.Sink, m.Node.Name, ""), seen.Seen)
 	}
 	return nil
+}
+
+// ProvePortsClosed adds to [ProveDead] for a machine that the command cannot log in to: the cluster file lacks it, or
+// the command runs on a node. It returns an [*AliveError] if the machine accepts a connection at a port that nodes
+// listen on. The address may come from the Node, which anyone on that machine can set, so nothing is sent to it.
+func ProvePortsClosed(ctx context.Context, client *kube.Client, m *Machine) error {
+	address := m.Node.Address
+	if address.IsValid() && m.fleet.LocalNode == "" {
+		return nil
+	}
+	n, err := silentNode(ctx, client, m.Node.Name)
+	if err != nil {
+		return err
+	}
+	if address = cmp.Or(address, internalAddress(n)); !address.IsValid() {
+		return nil
+	}
+	const sshPort = 22
+	ports := []uint16{sshPort, layout.KubeProxyHealthPort, layout.KubeletPort, layout.APIServerPort, layout.EtcdClientPort}
+	accepts := make([]func() bool, len(ports))
+	for i, port := range ports {
+		at := netip.AddrPortFrom(address, port).String()
+		accepts[i] = Start(func() bool { return findDialer(ctx, m.fleet, at) != nil })
+	}
+	var open uint16
+	for i, port := range ports {
+		if accepts[i]() {
+			open = cmp.Or(open, port)
+		}
+	}
+	if open == 0 {
+		return ctx.Err()
+	}
+	return &AliveError{
+		sign: fmt.Sprintf("the machine takes connections at %s, port %d", address, open),
+		remedy: "switch the machine off, and run this again. If it is off, and another machine has that address: " +
+			"`kubectl delete node " + m.Node.Name + "`",
+	}
+}
+
+// internalAddress returns the first internal address that n reports, or the zero Addr.
+func internalAddress(n *corev1.Node) netip.Addr {
+	for _, a := range n.Status.Addresses {
+		if address, err := netip.ParseAddr(a.Address); err == nil && a.Type == corev1.NodeInternalIP {
+			return address.WithZone("")
+		}
+	}
+	return netip.Addr{}
 }
 
 // RemoveDeadNode removes the node of a dead machine from the cluster. It waits until the heartbeats have ended, calls

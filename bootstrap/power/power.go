@@ -25,6 +25,7 @@ import (
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
 )
@@ -108,7 +109,7 @@ func Set(n config.Node, states ...bmc.Power) operation.Operation[*operation.Plan
 }
 
 // Switch powers n's machine on or off through its BMC, and waits until the BMC reports the new state. It refuses to
-// power off a machine that belongs to another cluster. It is idempotent.
+// power off a machine that belongs to another cluster, or for a restored copy. It is idempotent.
 func Switch(ctx context.Context, f *fleet.Fleet, n config.Node, to bmc.Power, sink event.Sink) error {
 	b, err := fleet.ReadBMCLogin(n)
 	if err != nil {
@@ -137,7 +138,8 @@ func Switch(ctx context.Context, f *fleet.Fleet, n config.Node, to bmc.Power, si
 // ownerTimeout is how long a machine may take to say who it belongs to. One that hangs must still be switched off.
 const ownerTimeout = 5 * time.Second
 
-// guardOwner refuses a machine that answers over SSH and belongs to another cluster, or is another node.
+// guardOwner refuses a machine that answers over SSH and belongs to another cluster, or is another node. It also refuses
+// a restored copy, because the BMCs in its file may be those of the original's machines.
 func guardOwner(ctx context.Context, f *fleet.Fleet, n config.Node) error {
 	if err := f.LoadCerts(); err != nil && !errors.Is(err, statedir.ErrEmpty) {
 		return err
@@ -146,6 +148,10 @@ func guardOwner(ctx context.Context, f *fleet.Fleet, n config.Node) error {
 	defer cancel()
 	if err := f.NewMachine(n).Reach(ctx); fleet.IsForeign(err) {
 		return fleet.NodeError(n.Name, err)
+	}
+	if f.Certs != nil && node.IsCopyID(f.Certs.ClusterID()) {
+		return fleet.UnfitError(n.Name, "this cluster is a restored copy, and the BMC may be that of the original's machine",
+			"if the copy has replaced the original for good: `slipway apply --accept replace-original`")
 	}
 	return nil
 }
@@ -249,6 +255,9 @@ func declareLost(
 		}
 		err = fleet.ForEach(machines, func(m *fleet.Machine) error {
 			err := fleet.ProveDead(ctx, client, m)
+			if err == nil {
+				err = fleet.ProvePortsClosed(ctx, client, m)
+			}
 			if apierrors.IsNotFound(err) {
 				return exit.Wrap(err).WithRemedy("`slipway status` lists the nodes")
 			}
@@ -263,6 +272,9 @@ func declareLost(
 		p.Steps = step.New("lost", "out of service, and the pods are deleted", func(ctx context.Context) error {
 			done := make([]LostNode, len(machines))
 			err := fleet.ForEach(machines, func(m *fleet.Machine) error {
+				if err := fleet.ProvePortsClosed(ctx, client, m); err != nil {
+					return err
+				}
 				deleted, err := fleet.DeclareDead(ctx, client, m)
 				if err == nil {
 					done[slices.Index(machines, m)] = LostNode{Node: m.Node.Name, Deleted: deleted}
