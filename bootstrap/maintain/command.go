@@ -154,7 +154,7 @@ func saveOutput(path string, output []byte) error {
 
 // quoteEnd returns the last three lines of output, after a colon. It returns "" if there are none.
 func quoteEnd(output []byte) string {
-	lines := strings.Split(strings.TrimSpace(string(output[max(0, len(output)-500):])), "\n")
+	lines := strings.Split(strings.TrimSpace(redact.Tail(output, 500)), "\n")
 	if end := sanitize.Line(strings.Join(lines[max(0, len(lines)-3):], "\n")); end != "" {
 		return ": " + redact.LikelySecrets(end)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/redact"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/base/scratch"
 	"github.com/slipway/slipway/internal/base/wait"
@@ -77,7 +78,7 @@ func runCheck(ctx context.Context, f *fleet.Fleet, c config.Check) (err error) {
 }
 
 // runShell runs the command of c with env added to the operator's environment. When ctx ends, it kills the command and
-// its children. The error quotes the end of the output.
+// its children. The error quotes the end of the output, without what looks like a secret.
 func runShell(ctx context.Context, c config.Check, env ...string) error {
 	var output tail
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", c.Run)
@@ -92,8 +93,8 @@ func runShell(ctx context.Context, c config.Check, env ...string) error {
 	if ctx.Err() != nil {
 		err = errors.New("it has not ended in time")
 	}
-	if said := sanitize.Line(string(output)); said != "" {
-		return fmt.Errorf("%w: %s", err, said)
+	if said := sanitize.Line(redact.Tail(output, tailBytes)); said != "" {
+		return fmt.Errorf("%w: %s", err, redact.LikelySecrets(said)) // Line has removed tabs, which may have hidden one
 	}
 	return err
 }
@@ -106,6 +107,6 @@ type tail []byte
 
 func (t *tail) Write(p []byte) (int, error) {
 	*t = append(*t, p...)
-	*t = (*t)[max(0, len(*t)-tailBytes):]
+	*t = (*t)[max(0, len(*t)-redact.TailWindow):]
 	return len(p), nil
 }

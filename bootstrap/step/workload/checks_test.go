@@ -22,6 +22,16 @@ func TestCheckOutput(t *testing.T) {
 	}
 }
 
+// The key is longer than the part of the output that the error quotes.
+func TestCheckOutputIsRedacted(t *testing.T) {
+	c := config.Check{Dir: t.TempDir(), Run: `echo '-----BEGIN EC PRIVATE KEY-----'; seq 300; echo s3cr3t
+		echo '-----END EC PRIVATE KEY-----'; echo 'no answer from postgres://me:s3cr3t@db'; exit 3`}
+	err := runShell(t.Context(), c)
+	if fleettest.WantErrorContains(t, err, "no answer from"); strings.Contains(err.Error(), "s3cr3t") {
+		t.Errorf("%q", err)
+	}
+}
+
 // A child of the check holds a pipe open. The pipe ends only if that child is killed, too.
 func TestHangingCheckIsKilled(t *testing.T) {
 	c := config.Check{Dir: t.TempDir(), Run: "sleep 3600 >pipe; true"}

@@ -83,6 +83,16 @@ func LikelySecrets(text string) string {
 	return text
 }
 
+// TailWindow is how many bytes at the end of an output [Tail] reads.
+const TailWindow = 2 * longest
+
+// Tail returns the last n bytes of output, with [LikelySecrets] redacted. It redacts before it cuts, because a secret
+// is recognised by its beginning.
+func Tail(output []byte, n int) string {
+	text := LikelySecrets(string(output[max(0, len(output)-TailWindow):]))
+	return text[max(0, len(text)-n):]
+}
+
 // YAML returns v as YAML with all strings redacted. It drops the fields of Kubernetes objects that often hold secrets,
 // such as env, args and annotations.
 func (f *Filter) YAML(v any) (string, error) {
