@@ -61,13 +61,13 @@ func loadFile(t *testing.T, name, path string) *Input {
 // facts are of a machine as they should be, but for node-local's, which are containers behind the times.
 func facts(name string, n config.Node) node.Facts {
 	f := node.Facts{
-		Hostname: n.Name, Arch: "amd64", Systemd: true, Cgroup: 2, CapResource: true, InitialNetNS: true,
+		Hostname: n.Name, Arch: "amd64", Systemd: true, Cgroup: 2, CapResource: true,
 		Addresses: map[string]string{n.Address.String(): "eth0"}, MTU: map[string]int{"eth0": 1500, "eth1": 1500},
 		Resolvers: []string{"192.0.2.53"}, ResolvConf: "/run/systemd/resolve/resolv.conf",
 		EtcdUser: node.Account{Name: "etcd", User: 379, Group: 379},
 	}
 	if name == "node-local" {
-		f.Cgroup, f.CapResource, f.InitialNetNS, f.Container = 1, false, false, "systemd-nspawn"
+		f.Cgroup, f.CapResource, f.Container = 1, false, "systemd-nspawn"
 		f.Resolvers, f.ResolvConf = nil, "/etc/resolv.conf"
 	}
 	return f

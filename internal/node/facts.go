@@ -10,24 +10,23 @@ import (
 // Facts describes a machine: its operating system, hardware, network and cluster membership. It holds no secrets. Some
 // fields are filled only if [FactsRequest] requests them.
 type Facts struct {
-	Time         time.Time         `json:"time"`
-	Hostname     string            `json:"hostname"`
-	MachineID    string            `json:"machineID"`
-	BootID       string            `json:"bootID"`
-	OS           string            `json:"os"`   // PRETTY_NAME
-	Arch         string            `json:"arch"` // GOARCH
-	Kernel       string            `json:"kernel"`
-	Systemd      bool              `json:"systemd"`      // PID 1 is systemd and answers
-	Cgroup       int               `json:"cgroup"`       // 1 or 2
-	Container    string            `json:"container"`    // systemd-detect-virt --container; "" on a real machine or VM
-	InitialNetNS bool              `json:"initialNetNS"` // nf_conntrack_max is writable only there
-	CapResource  bool              `json:"capResource"`  // CAP_SYS_RESOURCE in the bounding set
-	CPUs         int               `json:"cpus"`
-	OnlineCPUs   string            `json:"onlineCPUs,omitempty"` // their numbers, such as 0-3
-	MemoryBytes  int64             `json:"memoryBytes"`
-	DiskFree     map[string]int64  `json:"diskFree"` // bytes free, for / and each directory that a cluster fills
-	DiskTotal    map[string]int64  `json:"diskTotal"`
-	FileSystem   map[string]uint64 `json:"fileSystem"` // device number by path: equal where one file system holds both
+	Time        time.Time         `json:"time"`
+	Hostname    string            `json:"hostname"`
+	MachineID   string            `json:"machineID"`
+	BootID      string            `json:"bootID"`
+	OS          string            `json:"os"`   // PRETTY_NAME
+	Arch        string            `json:"arch"` // GOARCH
+	Kernel      string            `json:"kernel"`
+	Systemd     bool              `json:"systemd"`     // PID 1 is systemd and answers
+	Cgroup      int               `json:"cgroup"`      // 1 or 2
+	Container   string            `json:"container"`   // systemd-detect-virt --container; "" on a real machine or VM
+	CapResource bool              `json:"capResource"` // CAP_SYS_RESOURCE in the bounding set
+	CPUs        int               `json:"cpus"`
+	OnlineCPUs  string            `json:"onlineCPUs,omitempty"` // their numbers, such as 0-3
+	MemoryBytes int64             `json:"memoryBytes"`
+	DiskFree    map[string]int64  `json:"diskFree"` // bytes free, for / and each directory that a cluster fills
+	DiskTotal   map[string]int64  `json:"diskTotal"`
+	FileSystem  map[string]uint64 `json:"fileSystem"` // device number by path: equal where one file system holds both
 	// SyncTime is the 99th percentile of the fsync latency on etcd's disk. It is 0 unless [FactsRequest.Sync] was set and the
 	// machine is in no cluster.
 	SyncTime    time.Duration     `json:"syncTime,omitempty"`

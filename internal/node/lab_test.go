@@ -82,7 +82,7 @@ func testFacts(t *testing.T, m *machine) {
 	}
 	f := seen.Facts
 	f.Missing = slices.DeleteFunc(f.Missing, func(name string) bool { return strings.HasPrefix(name, "ip_vs") || name == "dummy" }) // ipvs mode's alone
-	if !f.Systemd || f.Hostname != "n1" || f.Container != "systemd-nspawn" || f.InitialNetNS || f.Addresses["10.80.0.5"] != "eth0" ||
+	if !f.Systemd || f.Hostname != "n1" || f.Container != "systemd-nspawn" || f.Addresses["10.80.0.5"] != "eth0" ||
 		f.MTU["eth0"] != 1500 || f.MachineID != m.sh("cat /etc/machine-id") || !strings.HasPrefix(f.OS, "Debian") || len(f.Missing)+len(f.Leftovers) > 0 ||
 		!cmp.Equal(f.Resolvers, []string{"10.80.0.1"}) || !strings.HasPrefix(f.Ports[22], "sshd") || len(f.Ports) != 1 || f.DiskFree["/var/lib/etcd"] == 0 {
 		t.Errorf("%+v", f)

@@ -78,7 +78,7 @@ func MissingVolumesDisk(node, dir, mountPoint string) check.Problem {
 		What: fmt.Sprintf("the disk with its volumes is not mounted at %s, so no volume is made in %s",
 			sanitize.Line(mountPoint), dir),
 		Remedy: fmt.Sprintf("mount it. If it is lost for good, mount another or none, and run on the machine: "+
-			"`install -D /dev/null '%s'`", strings.ReplaceAll(dir+"/"+layout.VolumesMark, "'", `'\''`)),
+			"`install -d -m 700 %s && touch %s`", sanitize.ShellWord(dir), sanitize.ShellWord(dir+"/"+layout.VolumesMark)),
 	}
 }
 

@@ -49,7 +49,7 @@ func TestFindings(t *testing.T) {
 			warns("cp-1", "its disk is slow for etcd: 99 of 100 small writes to /var/lib/etcd are synced within 12ms, and that should be 10ms", remedySync)},
 		"the volumes' disk is missing": {"w-1", func(c *config.Cluster, m *Machine) { c.Volumes.Directory, m.Facts.VolumesDisk = "/data/it's", "/data" },
 			warns("w-1", "the disk with its volumes is not mounted at /data, so no volume is made in /data/it's",
-				"mount it. If it is lost for good, mount another or none, and run on the machine: `install -D /dev/null '/data/it'\\''s/.slipway-volumes'`")},
+				"mount it. If it is lost for good, mount another or none, and run on the machine: `install -d -m 700 '/data/it'\\''s' && touch '/data/it'\\''s/.slipway-volumes'`")},
 		"too slow a disk": {"cp-1", func(_ *config.Cluster, m *Machine) { m.Facts.SyncTime = 51 * time.Millisecond },
 			fails("cp-1", "its disk is slow for etcd: 99 of 100 small writes to /var/lib/etcd are synced within 51ms, and that should be 10ms", remedySync+", try again when the machine has less to do, or write `etcd { allow_slow_disk = true }`")},
 		"too slow a disk, by the file": {"cp-1", func(c *config.Cluster, m *Machine) { m.Facts.SyncTime, c.Etcd.AllowSlowDisk = time.Second, true },

@@ -82,8 +82,9 @@ func removeOurs(p *resource.Pass, place string) error {
 	return errors.Join(errs...)
 }
 
-// removePlace deletes what is in a place, which may be a link or a mount point. It keeps what [etcddata.MoveAside] has
-// moved and the [keptDirs]. The place itself goes if it was not there before, and is empty and no mount point now.
+// removePlace deletes what is in a place, which may be a link or a mount point. It keeps lost+found, what
+// [etcddata.MoveAside] has moved, and the [keptDirs]. The place itself goes if it was not there before, and is empty and
+// no mount point now.
 func removePlace(p *resource.Pass, place, was string) error {
 	dir, kept := machine.Resolve(p.Path(place)), keptDirs(p)
 	list, err := os.ReadDir(dir)
@@ -96,7 +97,8 @@ func removePlace(p *resource.Pass, place, was string) error {
 	var errs []error
 	for _, e := range list {
 		path := filepath.Join(dir, e.Name())
-		if holdsAny(path, kept) || place == layout.Etcd && strings.HasPrefix(e.Name(), etcddata.AsidePrefix) {
+		if inventory.IsLostFound(e) || holdsAny(path, kept) ||
+			place == layout.Etcd && strings.HasPrefix(e.Name(), etcddata.AsidePrefix) {
 			continue
 		}
 		errs = append(errs, removeTree(p.Machine, path))

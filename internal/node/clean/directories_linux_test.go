@@ -184,3 +184,20 @@ func TestCleanRemovesTheKubeletsKeysFromASharedDirectory(t *testing.T) {
 		t.Errorf("left:\n%s", nodetest.Tree(t, m))
 	}
 }
+
+func TestCleanEmptiesANewDiskExceptForLostAndFound(t *testing.T) {
+	nodetest.UnshareNetwork(t)
+	m := nodetest.New(t)
+	const recovered, emptyDir = layout.Kubelet + "/lost+found/#12", layout.Kubelet + "/pods/a/data"
+	nodetest.Write(t, m, recovered, "theirs")
+	s := nodetest.State(nodetest.Dir(layout.KubeletPKI))
+	convergetest.Converge(t, m, s)
+	nodetest.Write(t, m, emptyDir, "ours")
+
+	if err := Clean(t.Context(), m, node.CleanRequest{Owner: s.Owner()}); err != nil {
+		t.Fatal(err)
+	}
+	if nodetest.Has(m, emptyDir) || !nodetest.Has(m, recovered) {
+		t.Errorf("left:\n%s", nodetest.Tree(t, m))
+	}
+}

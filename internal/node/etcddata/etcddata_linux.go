@@ -85,15 +85,15 @@ func Markers(m machine.Machine, folder string) ([]string, error) {
 // Disk returns the size and the free space of the file system that holds etcd's data.
 func Disk(m machine.Machine) (node.EtcdDisk, error) {
 	place := m.Path(layout.Etcd)
-	var own, above unix.Stat_t
-	if err := errors.Join(unix.Stat(place, &own), unix.Stat(filepath.Dir(place), &above)); err != nil {
-		return node.EtcdDisk{}, fmt.Errorf("%s: %w", place, err)
+	dedicated, err := machine.IsWholeFileSystem(place)
+	if err != nil {
+		return node.EtcdDisk{}, err
 	}
 	var all unix.Statfs_t
 	if err := unix.Statfs(place, &all); err != nil {
 		return node.EtcdDisk{}, fmt.Errorf("%s: %w", place, err)
 	}
-	return node.EtcdDisk{Dedicated: own.Dev != above.Dev, Size: int64(all.Blocks) * all.Bsize, Free: int64(all.Bfree) * all.Bsize}, nil
+	return node.EtcdDisk{Dedicated: dedicated, Size: int64(all.Blocks) * all.Bsize, Free: int64(all.Bfree) * all.Bsize}, nil
 }
 
 // What etcd does to its disk with each write, as its manual measures disks: small pieces are appended to a file, each

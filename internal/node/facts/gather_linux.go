@@ -65,7 +65,6 @@ func Gather(ctx context.Context, m machine.Machine, ask node.FactsRequest) (node
 	f.Cgroup = cgroupVersion(m)
 	f.MissingControllers = missingControllers(m, f.Cgroup)
 	f.GlobalProxy = f.Systemd && hasGlobalProxy(ctx)
-	f.InitialNetNS = initialNetNS(m)
 	if f.Layout, err = gatherLayout(ctx, m, inv, ask, f.Systemd); err != nil {
 		return f, err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"slices"
@@ -67,21 +66,6 @@ func hasCapability(m machine.Machine, c int) (bool, error) {
 		return false, fmt.Errorf("CapBnd of /proc/self/status: %w", err)
 	}
 	return set&(1<<c) != 0, nil
-}
-
-// initialNetNS tells the machine's first network namespace by what can be set only there.
-func initialNetNS(m machine.Machine) bool {
-	f, err := os.OpenFile(m.Path("/proc/sys/net/netfilter/nf_conntrack_max"), os.O_WRONLY, 0)
-	if err == nil {
-		_ = f.Close()
-		return true
-	}
-	if !errors.Is(err, fs.ErrNotExist) {
-		return false
-	}
-	// Not loaded yet. This one is in every kernel, and in the first namespace only.
-	_, err = os.Stat(m.Path("/proc/sys/net/core/netdev_max_backlog"))
-	return err == nil
 }
 
 // hasGlobalProxy reports whether the environment that systemd gives to all services names an HTTPS proxy.

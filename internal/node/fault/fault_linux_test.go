@@ -151,6 +151,14 @@ func TestFill(t *testing.T) {
 	if d, err := etcddata.Disk(m); err != nil || d.Dedicated {
 		t.Fatalf("a folder is no file system of its own: %+v, %v", d, err)
 	}
+	nodetest.Mount(t, m, "", "/shared")
+	nodetest.Mount(t, m, "/shared/etcd", layout.Etcd)
+	shared, err := etcddata.Disk(m)
+	nodetest.Unmount(t, m, layout.Etcd)
+	nodetest.Unmount(t, m, "/shared")
+	if err != nil || shared.Dedicated {
+		t.Fatalf("a folder of another disk is no file system of its own: %+v, %v", shared, err)
+	}
 	if err := unix.Mount("tmpfs", place, "tmpfs", 0, "size=16m"); err != nil {
 		t.Fatalf("mount a tmpfs: %v", err)
 	}

@@ -202,7 +202,7 @@ func RecordBaseline(m machine.Machine) *Baseline {
 // The results of [PathState]. The inventory stores them.
 const (
 	Absent = "absent" // nothing is at the path
-	Empty  = "empty"  // an empty directory
+	Empty  = "empty"  // a directory that is empty, except for lost+found
 	Used   = "used"   // a directory with content, or a file
 )
 
@@ -230,10 +230,15 @@ var clusterPaths = [...]string{
 // resources of a state.
 func ClusterPaths() []string { return slices.Clone(clusterPaths[:]) }
 
+// IsLostFound reports whether e is the directory in which fsck puts recovered files. Every new ext4 disk has one.
+func IsLostFound(e fs.DirEntry) bool { return e.IsDir() && e.Name() == "lost+found" }
+
 // PathState returns [Absent], [Empty] or [Used] for one of the [ClusterPaths].
 func PathState(m machine.Machine, place string) string {
 	list, err := os.ReadDir(m.Path(place))
-	list = slices.DeleteFunc(list, func(e fs.DirEntry) bool { return e.Name() == machine.BlobsDirName }) // sent before the first look
+	list = slices.DeleteFunc(list, func(e fs.DirEntry) bool {
+		return IsLostFound(e) || e.Name() == machine.BlobsDirName // blobs are sent before the first look
+	})
 	switch {
 	case err == nil && len(list) == 0:
 		return Empty

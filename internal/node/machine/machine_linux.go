@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -103,19 +104,38 @@ func Ignore(expected, err error) error {
 
 // MountPoints lists the mount points that this process sees, in the order in which they were mounted.
 // They contain no links: compare them with what [Resolve] returns.
-func MountPoints() ([]string, error) {
-	b, err := os.ReadFile("/proc/self/mountinfo")
-	if err != nil {
-		return nil, err
+func MountPoints() (points []string, err error) {
+	mounts, err := readMounts()
+	for _, m := range mounts {
+		points = append(points, m.point)
 	}
-	var out []string
+	return points, err
+}
+
+// IsWholeFileSystem reports whether a file system is mounted at path, and not only one of its directories.
+func IsWholeFileSystem(path string) (bool, error) {
+	mounts, err := readMounts()
+	path = Resolve(path)
+	for _, m := range slices.Backward(mounts) { // the last one hides the others
+		if m.point == path {
+			return m.root == "/", nil
+		}
+	}
+	return false, err
+}
+
+// mountEntry says which directory of a file system, root, appears at point.
+type mountEntry struct{ root, point string }
+
+func readMounts() (mounts []mountEntry, _ error) {
+	b, err := os.ReadFile("/proc/self/mountinfo")
 	for line := range strings.Lines(string(b)) {
 		// id parent major:minor root mountpoint …
 		if fields := strings.Split(line, " "); len(fields) > 4 {
-			out = append(out, UnescapeMountPoint(fields[4]))
+			mounts = append(mounts, mountEntry{root: UnescapeMountPoint(fields[3]), point: UnescapeMountPoint(fields[4])})
 		}
 	}
-	return out, nil
+	return mounts, err
 }
 
 // UnescapeMountPoint decodes a path in mountinfo or fstab.

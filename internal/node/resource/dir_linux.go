@@ -72,14 +72,17 @@ func (p *Pass) IsEmptyDir(name string) bool {
 	return err == nil && (len(list) == 0 || len(list) == 1 && list[0].Name() == layout.VolumesMark)
 }
 
-// releaseDir removes a directory of ours when nothing is in it, and puts another's attributes back. gone is false if
-// ours stays because something is in it.
+// releaseDir removes a directory of ours when nothing is in it, and puts another's attributes back unless volumes
+// are in it. gone is false if ours stays because something is in it.
 func (p *Pass) releaseDir(e *inventory.Entry, name string) (gone bool, err error) {
 	path := p.Path(name)
 	if e.Mount != "" && p.IsEmptyDir(name) { // while volumes are left, the mark stays with them
 		if err := machine.Ignore(fs.ErrNotExist, os.Remove(p.Path(name, layout.VolumesMark))); err != nil {
 			return false, err
 		}
+	}
+	if e.Mount != "" && !e.Created && holdsEntries(path) { // volumes are open to all users, and only its mode protects them
+		return true, nil
 	}
 	if !e.Created {
 		mode, user, group, err := files.ParseAttributes(e.Before)
@@ -90,6 +93,11 @@ func (p *Pass) releaseDir(e *inventory.Entry, name string) (gone bool, err error
 	}
 	full, err := files.RemoveEmptyDir(path)
 	return err == nil && !full, err
+}
+
+func holdsEntries(path string) bool {
+	list, _ := os.ReadDir(path) // a missing directory holds nothing
+	return slices.ContainsFunc(list, func(e fs.DirEntry) bool { return e.Name() != "lost+found" && e.Name() != layout.VolumesMark })
 }
 
 // IsMarkedSource reports whether source is a real directory with the [layout.DataMark] of the node that has inv. Without

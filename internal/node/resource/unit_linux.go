@@ -44,6 +44,7 @@ func (u unit) diff(ctx context.Context, p *Pass) (*node.Change, error) {
 		c.Action, c.Reason = node.Start, damaged[0].String()+", and is moved aside"
 		if u.Name == layout.ContainerdService {
 			c.Reason += " with the whole store: all containers restart, and images that were loaded by hand are gone"
+			// If containerd is down, its images are lost already and the node cannot be drained: this is a plain repair.
 			c.EndsContainers = s.Active == "active"
 		}
 	case s.Load == "masked":

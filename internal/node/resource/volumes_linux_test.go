@@ -98,3 +98,23 @@ func TestVolumesOnTheSystemDisk(t *testing.T) {
 		t.Error("the directory is left, although it has no volumes")
 	}
 }
+
+func TestVolumesStayClosedAfterTheirRelease(t *testing.T) {
+	if nodetest.RanWithOwnMounts(t) {
+		return
+	}
+	m := nodetest.NewWithMounts(t)
+	if err := os.MkdirAll(m.Path(volumes), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	applyVolumes(t, m, "")
+	nodetest.Write(t, m, volumes+"/claim", "data")
+	convergetest.Converge(t, m, nodetest.State())
+	info, err := os.Stat(m.Path(volumes))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if mode := info.Mode().Perm(); mode != 0o700 {
+		t.Errorf("the directory has the mode %o, want 700", mode)
+	}
+}
