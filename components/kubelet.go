@@ -58,7 +58,7 @@ func (in *Input) kubelet(n config.Node) ([]node.Resource, error) {
 		return nil, err
 	}
 	inputs = append(append(inputs, kubeconfig...), in.noOverrides(n, layout.KubeletService)...)
-	out := append([]node.Resource{dir(layout.Manifests, 0o700), logindDelay(&settings)}, inputs...)
+	out := slices.Concat([]node.Resource{dir(layout.Manifests, 0o700)}, logindDelay(&settings), inputs)
 	out = append(out, in.alias(n, "kubectl", "kube"), in.alias(n, "kube-proxy", "kube"))
 	return append(out, node.Resource{Unit: &node.Unit{
 		Name: layout.KubeletService, RestartOn: ids(slices.Concat(inputs, keys)),
@@ -66,17 +66,22 @@ func (in *Input) kubelet(n config.Node) ([]node.Resource, error) {
 	}}), nil
 }
 
-// logindDelay lets the kubelet hold up a shutdown for that long. The kubelet would write the same file, and have logind
-// read it; but then nobody would remove it.
+// logindDelay lets the kubelet hold up a shutdown for that long. The kubelet would write the first file itself, but then
+// nobody would remove it. The second sorts after that of unattended-upgrades, with whose shorter delay the kubelet would
+// end no pods at a shutdown.
 // https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/nodeshutdown/systemd/inhibit_linux.go
-func logindDelay(k *kubeletv1.KubeletConfiguration) node.Resource {
+// https://github.com/kubernetes/kubernetes/issues/102818
+func logindDelay(k *kubeletv1.KubeletConfiguration) []node.Resource {
 	var byPriority int64
 	for _, p := range k.ShutdownGracePeriodByPodPriority {
 		byPriority += p.ShutdownGracePeriodSeconds
 	}
 	seconds := max(shutdownGrace.Seconds(), k.ShutdownGracePeriod.Seconds(), float64(byPriority))
-	return textFile("/etc/systemd/logind.conf.d/99-kubelet.conf", 0o644,
-		fmt.Appendf(nil, "# Kubelet logind override\n[Login]\nInhibitDelayMaxSec=%.0f\n", seconds))
+	setting := fmt.Sprintf("[Login]\nInhibitDelayMaxSec=%.0f\n", seconds)
+	return []node.Resource{
+		textFile("/etc/systemd/logind.conf.d/99-kubelet.conf", 0o644, []byte("# Kubelet logind override\n"+setting)),
+		textFile("/etc/systemd/logind.conf.d/zz-slipway.conf", 0o644, []byte(setting)),
+	}
 }
 
 // checkpoints returns the [node.Unit.Checkpoints] of the kubelet's CPU and memory managers. With a static policy, the
@@ -173,7 +178,6 @@ func (in *Input) ownKubeletConfig(n config.Node) *kubeletv1.KubeletConfiguration
 		TLSMinVersion:               "VersionTLS12",
 		TLSCipherSuites:             strongCiphers(),
 		EvictionHard:                c.Kubelet.EvictionHard,
-		MaxPods:                     int32(c.Kubelet.MaxPods),
 		PodPidsLimit:                ptr.To(int64(cmp.Or(c.Kubelet.PodPidsLimit, config.DefaultPodPidsLimit))),
 		ImageGCHighThresholdPercent: optional(c.Kubelet.ImageGCHighThresholdPercent),
 		ImageGCLowThresholdPercent:  optional(c.Kubelet.ImageGCLowThresholdPercent),

@@ -108,7 +108,7 @@ func (in *Input) ownKubeProxyConfig() *proxyv1.KubeProxyConfiguration {
 		ClusterCIDR:        in.Cluster.Network.PodRange(),
 		BindAddress:        "0.0.0.0",
 		MetricsBindAddress: layout.Loopback(layout.KubeProxyMetricsPort),
-		// Zero means hands off: Slipway sets the machine's connection tracking itself, and in a network
+		// Zero means hands off: Slipway sets the timeouts itself, and in a network
 		// namespace that is not the first one kube-proxy would fail at it.
 		Conntrack: proxyv1.KubeProxyConntrackConfiguration{
 			MaxPerCore: ptr.To(int32(0)), Min: ptr.To(int32(0)), TCPEstablishedTimeout: &zero, TCPCloseWaitTimeout: &zero,

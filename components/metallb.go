@@ -119,7 +119,7 @@ func speakerSettings() (map[string]string, error) {
 }
 
 // metallbController is only one: two could give the same address to two Services. With its rights, traffic to any address can be had from all nodes. So it
-// runs where whoever is root has the cluster anyway, unless taints keep it off there.
+// runs on a control plane, whatever its taints: root there has the cluster anyway.
 func (in *Input) metallbController() *appsv1.Deployment {
 	pod := corev1.PodSpec{
 		ServiceAccountName: metallb, TerminationGracePeriodSeconds: ptr.To(int64(2)),
@@ -138,8 +138,15 @@ func (in *Input) metallbController() *appsv1.Deployment {
 	}
 	deployment := in.addon(metallb, map[string]string{"k8s-app": metallb}, pod, nil, 1)
 	deployment.Namespace = MetalLBNamespace
-	if slices.ContainsFunc(in.Cluster.ControlPlanes(), func(n config.Node) bool { return !slices.ContainsFunc(in.Taints(n), keepsAddonsOff) }) {
-		deployment.Spec.Template.Spec.NodeSelector[layout.ControlPlaneRole] = ""
+	spec := &deployment.Spec.Template.Spec
+	spec.NodeSelector[layout.ControlPlaneRole] = ""
+	for _, n := range in.Cluster.ControlPlanes() {
+		for _, t := range in.Taints(n) {
+			toleration := corev1.Toleration{Key: t.Key, Operator: corev1.TolerationOpExists, Effect: t.Effect}
+			if keepsAddonsOff(t) && !slices.Contains(spec.Tolerations, toleration) {
+				spec.Tolerations = append(spec.Tolerations, toleration)
+			}
+		}
 	}
 	return deployment
 }

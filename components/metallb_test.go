@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/slipway/slipway/internal/base/layout"
@@ -101,6 +102,25 @@ func TestCopiesHaveNoAddresses(t *testing.T) {
 	}
 	if !slices.ContainsFunc(in.RetiredObjects(), func(o *unstructured.Unstructured) bool { return o.GetName() == MetalLBNamespace }) {
 		t.Error("what the archive had stays")
+	}
+}
+
+// The taint of the worker w-1 is not tolerated, and that of the control planes only once.
+func TestMetalLBControllerStaysOnTaintedControlPlanes(t *testing.T) {
+	in, _ := withPool(t, "vip")
+	for i, n := range in.Cluster.Nodes {
+		if n.Role == config.ControlPlane {
+			in.Cluster.Nodes[i].Taints = []config.Taint{{Key: "reserved", Value: n.Name, Effect: "NoExecute"}}
+		}
+	}
+	pod := in.metallbController().Spec.Template.Spec
+	if _, selects := pod.NodeSelector[layout.ControlPlaneRole]; !selects {
+		t.Errorf("it may run on a worker: %v", pod.NodeSelector)
+	}
+	want := append(addonTolerations(),
+		corev1.Toleration{Key: "reserved", Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute})
+	if diff := cmp.Diff(want, pod.Tolerations); diff != "" {
+		t.Error(diff)
 	}
 }
 

@@ -3,7 +3,7 @@
 - title: Differences from kubeadm
   text: |
     What works on a cluster of kubeadm should work on Slipway's. This page lists how the two differ by default. A test compares their flags,
-    component configurations, static pods and objects, so those lists are complete.
+    component configurations, static pods and objects, for a cluster of one control plane and one worker.
 
 - title: Security
   text: "[Security](security.md) says what each protects against."
@@ -36,9 +36,9 @@
   - what: Profiling is off
     why: The CIS benchmark asks for it
     hcl: component "kube-apiserver" { flags = { profiling = "true" } }
-    undo: Likewise for the others
+    undo: Likewise for the scheduler and the controller manager
     keys: ['kube-(apiserver|controller-manager|scheduler) --profiling', 'kubelet enableProfilingHandler']
-  - what: TLS 1.2 has only ciphers with ECDHE and AES-GCM
+  - what: API servers and kubelets have only ECDHE and AES-GCM ciphers for TLS 1.2
     why: The others are weak
     hcl: component "kube-apiserver" { flags = { tls-cipher-suites = "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256" } }
     keys: ['kube-apiserver --tls-(cipher-suites|min-version)', 'kubelet tls(CipherSuites.*|MinVersion)', 'etcd --tls-min-version']
@@ -46,7 +46,7 @@
     why: Nobody can turn it on after a break-in
     undo: An [audit policy](../spec.md#audit) with the level `None`
     keys: ['kube-apiserver --audit-(log-(maxage|maxbackup|maxsize|path)|policy-file)', 'kube-apiserver container.volumeMounts\[.*audit.*\]']
-  - what: Without credentials, only the API's health and `cluster-info` can be read
+  - what: Without credentials, at most the API's health and `cluster-info` can be read
     why: One wrong binding would open the cluster to everybody
     hcl: cluster { oidc_discovery = true }
     undo: That opens the public keys of tokens. Other paths stay closed, such as `/version`
@@ -75,7 +75,7 @@
     why: The CIS benchmark asks for it
     undo: Not possible
     keys: ['etcd container.securityContext.*']
-  - what: API servers trust the machine's CAs only if the file has a webhook or a provider that needs them
+  - what: API servers trust the machine's CAs only with an `oidc` block without `ca`, or with files for their flags
     why: A change of the machine's packages cannot stop them
     undo: Give an admission webhook outside the cluster a `caBundle`
     keys: ['kube-(apiserver|controller-manager) container.volumeMounts\[.*/(ca-certificates|certs)\]']
@@ -84,7 +84,7 @@
   text: A [`component` block](../spec.md#component) sets the flags of the control plane.
   differences:
   - what: An API server that stops serves for 3 more seconds, and asks clients to retry
-    why: No request fails in an upgrade
+    why: A balancer has time to switch to another one
     hcl: component "kube-apiserver" { flags = { shutdown-delay-duration = "0s", shutdown-send-retry-after = "false" } }
     keys: ['kube-apiserver --shutdown-(delay-duration|send-retry-after)']
   - what: One of 1,000 requests moves its connection
@@ -116,7 +116,7 @@
     why: Databases end cleanly
     hcl: kubelet { config = { shutdownGracePeriod = "0s" } }
     keys: ['kubelet shutdownGracePeriod(CriticalPods)?']
-  - what: The kubelet starts with cgroup v1, and uses the resolvers behind a local stub
+  - what: The kubelet starts with cgroup v1
     why: Older machines work. Preflight warns of them
     hcl: kubelet { config = { failCgroupV1 = true } }
     keys: ['kubelet (failCgroupV1|resolvConf)']
@@ -126,7 +126,7 @@
     keys: ['(etcd|kube-\S+) container.(\w+Probe|ports\[probe-port\]).*', 'etcd container.resources.requests.memory']
 
 - title: Network and add-ons
-  text: kubeadm brings only CoreDNS and kube-proxy. [Add-ons](addons.md) describes the others.
+  text: kubeadm brings only CoreDNS and kube-proxy. [Add-ons](addons.md) describes the others. `plugin` and `services` cannot change in a running cluster.
   differences:
   - what: There is a pod network. It is Slipway's own, and compatible with flannel
     why: A new cluster works, and enforces NetworkPolicies
@@ -136,19 +136,19 @@
     why: It is faster with many Services. NodePorts answer only on the node's address
     hcl: network { proxy = "iptables" }
     keys: ['kube-proxy mode']
-  - what: Slipway sets the machine's connection tracking, and not kube-proxy
+  - what: kube-proxy does not set connection tracking. Slipway sets the timeouts, but not the size of the table
     why: kube-proxy cannot do so in a container
     hcl: component "kube-proxy" { config = { conntrack = { maxPerCore = 32768 } } }
     keys: ['kube-proxy conntrack.*']
-  - what: The range of Services is a /16, and not a /12
+  - what: The IPv4 range of Services is a /16, and not a /12
     why: It overlaps fewer networks
     hcl: network { services = "10.96.0.0/12" }
     keys: ['kube-(apiserver|controller-manager) --service-cluster-ip-range']
   - what: The pods of kube-proxy are replaced 10 % at a time, have requests, notice a dead connection within 7 seconds, and load no modules
     why: Services follow a move of the endpoint
-    undo: "[Bring your own](other-networks.md), with `proxy = false`"
+    undo: "[Bring your own](other-networks.md), with `plugin = false` and `proxy = false`"
     keys: ['DaemonSet kube-system/kube-proxy spec.(updateStrategy|template).*', 'Role(Binding)? kube-system/kube-proxy']
-  - what: CoreDNS runs on two different nodes, if possible in two zones. It has a disruption budget, and [imports `coredns-custom`](addons.md#extend-them)
+  - what: If possible, CoreDNS runs on two nodes in two zones. It has a disruption budget, and [imports `coredns-custom`](addons.md#extend-them)
     why: A drain never takes both replicas, and an apply keeps your entries
     hcl: dns { enabled = false }
     keys: ['Deployment kube-system/coredns spec.(strategy|template).*', 'PodDisruptionBudget kube-system/coredns', 'Corefile import .*']
@@ -161,7 +161,7 @@
     hcl: volumes { enabled = false }
     keys: ['StorageClass local', '\w+ (slipway:local-path-provisioner|slipway-volume.*)']
   - what: There is a cloud controller
-    why: Pods leave [dead machines](dead-machines.md)
+    why: Pods leave [dead machines](dead-machines.md) that have a BMC
     hcl: cloud { enabled = false }
     keys: ['\w+ (kube-system/)?slipway[-:](cloud-controller|inventory)', 'kubelet registerWithTaints.*']
 
@@ -174,7 +174,7 @@
     keys: ['\w+ kube-system/(kubeadm:(nodes-)?)?kube(adm|let)-config']
   - what: Bootstrap tokens have no rights, and `cluster-info` needs credentials
     why: Machines get their certificates over SSH
-    undo: "`slipway token create`"
+    undo: "`slipway token create`, or the token that `slipway init` makes"
     keys: ['\w+ kubeadm:(get-nodes|kubelet-bootstrap)', '\w+ kube-public/kubeadm:bootstrap-signer-clusterinfo']
 
 - title: Programs
@@ -183,7 +183,7 @@
     These differences cannot be turned off.
   differences:
   - what: Images come from the bundle, have other names, and are never pulled. Static pods have a fixed UID and a digest of their inputs
-    why: No machine needs a registry, and a changed file restarts its pod
+    why: No machine needs a registry, and changed settings restart their pod
     keys: ['\S+ container.image(PullPolicy)?', '\S+ metadata.(uid|annotations.slipway.dev/inputs)', 'kube-scheduler container.volumeMounts\[.*/pki/scheduler\]']
   - what: etcd is version 3.6. Before it starts, our code checks that the member still has its data
     why: A member with an unmounted disk would start empty, and lose writes
@@ -194,7 +194,7 @@
     why: It would hang with containerd
   - what: Our code runs in the process of kube-proxy, and starts it again if another program removes its rules
     why: Services would stay broken for up to an hour
-  - what: CoreDNS lacks the plugins that ask a cloud, a tracing service or another database, such as `route53` and `etcd`
+  - what: CoreDNS lacks the plugins that ask a cloud, a tracing service or another database, such as `route53` and `etcd`. It also lacks `on`
     why: They would be most of the program
-  - what: "The libraries in `distro/minimums.txt` are newer than upstream's"
-    why: They have security fixes
+  - what: "The libraries in `distro/minimums.txt` may be newer than upstream's"
+    why: They have security fixes, or all programs share one version
