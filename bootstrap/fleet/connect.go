@@ -137,16 +137,17 @@ func (m *Machine) connect(ctx context.Context, readOwner bool) error {
 		return err
 	}
 	m.setHost(h)
+	if !readOwner { // its facts need no other command
+		return nil
+	}
 	if o, a := m.fleet.observation, m.Agent; o != nil {
 		o.background.Go(func() {
 			defer exit.OnPanic()
 			a.LookForBinary(o.ctx)
 		})
 	}
-	if readOwner {
-		if err = m.ReadOwner(ctx); err != nil {
-			m.disconnect(err)
-		}
+	if err = m.ReadOwner(ctx); err != nil {
+		m.disconnect(err)
 	}
 	return err
 }
