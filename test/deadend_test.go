@@ -343,7 +343,7 @@ func awaitFindings(t *testing.T, doctor func() (output string)) []remedytest.Pro
 	for end := time.Now().Add(3 * time.Minute); ; time.Sleep(10 * time.Second) {
 		var d status.Diagnosis
 		output := doctor()
-		if err := json.NewDecoder(strings.NewReader(output[strings.Index(output, "{\n"):])).Decode(&d); err != nil {
+		if err := json.NewDecoder(strings.NewReader(output[max(0, strings.Index(output, "{\n")):])).Decode(&d); err != nil {
 			t.Fatal(err, output)
 		}
 		var problems []remedytest.Problem

@@ -95,7 +95,9 @@ func TestDualStackByHand(t *testing.T) {
 	c := newCluster(t, "dualhand", "10.163.0", "cp-1=11", "w-1=21")
 	c.bring("cp-1", "w-1")
 	c.by("cp-1", 0, "", "init --bundle slipway.bundle --pods fd00:1::/56,10.244.0.0/16")
-	c.by("w-1", 0, "is a node of the cluster", c.ticket("w-1"))
+	printed := c.parseJoin(c.by("cp-1", 0, "--ca-hash", "token create --print-join-command"))
+	c.putFile("w-1", "token", printed.token)
+	c.by("w-1", 0, "is a node of the cluster", printed.withoutHash()+printed.hash)
 	c.by("cp-1", 0, fmt.Sprintf("[%q, %q]", c.address6("21"), c.at("w-1")), "export")
 	c.by("w-1", 0, "", "reset --yes")
 }

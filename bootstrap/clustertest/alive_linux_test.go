@@ -9,6 +9,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/power"
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
@@ -170,5 +171,22 @@ func TestApplySparesLivingMember(t *testing.T) {
 		w.PowerOff("cp-1")
 		succeed(t, w, to.apply(t, w))
 		to.check(t, w)
+	})
+}
+
+// The kubelet of cp-3 is silent, and the file lacks the node. Only its Node has its address.
+func TestLostSparesUndeclaredMachine(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		f := declare("cp-1 cp-2 cp-3")
+		f.create(t, w)
+		w.Break("cp-3", "kube-apiserver", f.version)
+		lost := declare("cp-1 cp-2").command(t, w, "node lost --dry-run", func(ctx context.Context, f *fleet.Fleet) error {
+			_, err := power.DeclareLost("cp-3").Prepare(ctx, f)
+			return err
+		})
+		refusesUnchanged(t, w, lost, "takes connections at 10.0.0.13, port 2379")
+		w.PowerOff("cp-3")
+		succeed(t, w, lost)
 	})
 }

@@ -18,7 +18,9 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/pki"
 )
 
 // colleague returns the same file in the hands of an operator who has no state directory yet.
@@ -230,6 +232,48 @@ func TestBackupKeepsTheArchiveOfARestore(t *testing.T) {
 			t.Errorf("it has deleted %v, and says %q", made.Deleted, made.NotPruned)
 		}
 		succeed(t, w, f.restore(t, w))
+	})
+}
+
+// Only the backup has the keys, and no cluster is left in which certs extend could run.
+func TestRestoreExtendsExpiredCAs(t *testing.T) {
+	t.Parallel()
+	ann := declare("cp-1 w-1")
+	bob := ann.colleague()
+	Test(t, func(t *testing.T, w *World) {
+		ann.create(t, w)
+		succeed(t, w, ann.backup(t, w))
+		var text []byte
+		w.edit("cp-1", func(m *machine) { text = m.file(layout.PKI + "/ca.crt") })
+		ca, err := pki.FromCACertificate(text)
+		must(t, err)
+		w.PowerOff("cp-1")
+		time.Sleep(11 * 365 * 24 * time.Hour)
+		w.Reinstall("cp-1", node.Owner{})
+
+		var shown *restore.Plan
+		o := restore.Options{Path: archivePath(w), Identities: []string{identityPath(w)}, CAHash: ca.CAHash()}
+		c := withOutage(bob.command(t, w, "restore", func(ctx context.Context, f *fleet.Fleet) (err error) {
+			if shown, err = restore.Operation(o).Prepare(ctx, f); err != nil {
+				return err
+			}
+			return shown.Run(ctx, operation.Consent{Yes: true})
+		}))
+		c.Options.ReplacesOriginal = true
+		if p := w.Run(c, Fault{Step: "cp-1 converge #2", Mode: KillAfter}); !p.Struck {
+			t.Fatalf("the restore ends with %v after %v", p.Err, p.Steps)
+		}
+		if !shown.Signed || !strings.Contains(strings.Join(shown.KeyNotes, " "), "signs the CAs again") {
+			t.Errorf("signed: %t; notes: %q", shown.Signed, shown.KeyNotes)
+		}
+		extended := publicKeysOf(w, "cp-1", layout.PKI+"/ca.crt")[0]
+		succeed(t, w, c)
+		for _, name := range []string{"cp-1", "w-1"} {
+			if publicKeysOf(w, name, layout.PKI+"/ca.crt")[0] != extended {
+				t.Errorf("%s lacks the CA that the first run has signed", name)
+			}
+		}
+		bob.check(t, w)
 	})
 }
 

@@ -28,8 +28,8 @@ max_unavailable in the upgrade block allows: by default, a tenth.
 The command runs as root in /bin/sh, without a terminal, and goes on if the connection breaks. Its
 output is saved in the state directory. Without a command, maintain only reboots.
 
-It shows the plan and asks. It stops at the first failure, and that machine stays out of service,
-unless its drain has failed.
+It shows the plan and asks. It stops at the first failure. If the command or the reboot has failed,
+that machine stays out of service.
 After a failure or an interruption, anybody can run the same command again: machines that are done
 are left out. If it is not known how your command has ended on a machine, maintain asks before it
 repeats it. --yes does not answer that question.`,

@@ -42,7 +42,7 @@ func main() {
 
 // variables change what a test does. A pass with one of them is not the usual run, and is not recorded.
 var variables = []string{
-	"DOCTOR_FAULTS", "DRILL_RATE", "FOCUS", "KILLS", "KUBEADM_MACHINES", "KUBERNETES", "SEED", "STEPS", "TAKE_OVER_TO",
+	"CASES", "DOCTOR_FAULTS", "DRILL_RATE", "FOCUS", "KILLS", "KUBEADM_MACHINES", "KUBERNETES", "SEED", "STEPS", "TAKE_OVER_TO",
 }
 
 // unknownDuration is assumed for a test without a recorded pass.

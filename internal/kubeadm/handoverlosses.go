@@ -100,6 +100,7 @@ func describeHandOver(in *components.Input, now time.Time) (text []byte) {
 	item(c.Backup != nil, "its scheduled backups")
 	item(c.Network.HasOwnPlugin() && c.Network.EnforcesPolicies(), "the enforcement of NetworkPolicies")
 	item(len(c.Network.RoutedRanges()) > 0, "the pods' own addresses in connections to %s: flannel translates them", config.CommaList(c.Network.RoutedRanges()))
+	item(c.Network.HasOwnPlugin() && c.Network.MTU != 0, "the pods' MTU of %d: flannel detects one", c.Network.MTU)
 	item(!c.Volumes.Disabled, "the provisioner of local volumes. Those that exist keep working")
 	item(!c.NoMetricsServer, "metrics-server")
 	item(!c.NoCoreDNS, "what the ConfigMap coredns-custom adds to CoreDNS")

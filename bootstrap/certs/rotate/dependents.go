@@ -38,7 +38,7 @@ type Dependent struct {
 	What   string `json:"what"` // such as "Secret monitoring/etcd-client"
 	Why    string `json:"why"`
 	Remedy string `json:"remedy"`
-	// Breaks is set if it stops working when the old keys go. Otherwise it only keeps trusting an old CA.
+	// Breaks is set if it stops working when the old keys go. Otherwise it only keeps trusting the old Kubernetes CA.
 	Breaks bool `json:"breaks"`
 }
 
@@ -178,15 +178,21 @@ func mountsToken(p *corev1.Pod) bool {
 // oldKeys recognises what the outgoing keys of a rotation have signed.
 type oldKeys struct {
 	cas     []*x509.Certificate
-	current []*x509.Certificate
+	changes []caChange
 	tokenID string // "" unless the service account key rotates
+}
+
+// caChange has the old and the new certificates of one CA. There is no old one unless it rotates.
+type caChange struct {
+	name         string
+	old, current []*x509.Certificate
 }
 
 func newOldKeys(keys *pki.Set) oldKeys {
 	old := oldKeys{tokenID: keyID(keys.OldPublicKey(pki.KeyServiceAccount))}
 	for _, a := range pki.Authorities() {
-		old.cas = append(old.cas, pki.FindCertificates(keys.OldPublicKey(a.Key()))...)
-		old.current = append(old.current, pki.FindCertificates(keys.CA(a.Name).Cert)...)
+		c := caChange{a.Name, pki.FindCertificates(keys.OldPublicKey(a.Key())), pki.FindCertificates(keys.CA(a.Name).Cert)}
+		old.cas, old.changes = append(old.cas, c.old...), append(old.changes, c)
 	}
 	return old
 }
@@ -209,10 +215,16 @@ func (old oldKeys) judge(contents ...[]byte) (why string, breaks bool) {
 	has := func(cas []*x509.Certificate) bool {
 		return slices.ContainsFunc(certs, func(cert *x509.Certificate) bool { return pki.SharesKey(cert, cas) })
 	}
-	if has(old.cas) && !has(old.current) { // Kubernetes updates the objects that have both
-		return "trusts only an old CA", false
+	for _, c := range old.changes {
+		if !has(c.old) || has(c.current) { // Kubernetes updates the objects that have both
+			continue
+		}
+		why = "trusts only the old " + c.name + " CA"
+		if c.name != pki.KubernetesCA { // only that one is cross-signed
+			return why, true
+		}
 	}
-	return "", false
+	return why, false
 }
 
 // findInObjects returns the Secrets, ConfigMaps, webhooks and aggregated API servers that use old keys.

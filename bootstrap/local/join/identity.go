@@ -108,5 +108,6 @@ func addressChanged(n config.Node, was netip.Addr) error {
 
 func nameTaken(name string) error {
 	return fleet.UnfitError(name, "the cluster has a node of this name already",
-		"join with another name: `--node-name NAME`; or, if that machine is gone for good, `kubectl delete node "+name+"`")
+		"join with another name: `--node-name NAME`; or, if that machine is gone for good, `kubectl delete node "+name+"`, "+
+			"and for a control plane `slipway etcd remove "+name+"`")
 }

@@ -188,9 +188,10 @@ func isDeclaredAgain(f *fleet.Fleet, n statedir.RemovedNode) bool {
 	return slices.ContainsFunc(f.Cluster.Nodes, func(declared config.Node) bool { return declared.Address == n.Address })
 }
 
-// forgottenWarning is the warning about a machine that is given up.
+// forgottenWarning is the warning about a machine that is given up. It does not say whether that would join again:
+// only the names of workers are denied, and not for ever.
 const forgottenWarning = "forgotten as it is: should it ever start again, " +
-	"it still has its kubelet and its certificate, and joins the cluster; keep it off the network, or install it anew"
+	"it still has its programs and its keys; keep it off the network, or install it anew"
 
 func (r *Removal) forgets(name string) bool { return slices.Contains(r.Forget, name) }
 

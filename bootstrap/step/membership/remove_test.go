@@ -108,6 +108,26 @@ func TestForget(t *testing.T) {
 	}
 }
 
+// The name of a removed worker is denied, so the warning must not say that it joins.
+func TestForgottenWorkerWarning(t *testing.T) {
+	r, log := newRemoval(t), &fleettest.Log{}
+	_, down := fleettest.StartSSHServer(t)
+	if err := r.fleet.Dir.Update(func(s *statedir.State) { s.SetNodes(r.fleet.Cluster.Nodes, out(r.fleet, "w-6", down)) }); err != nil {
+		t.Fatal(err)
+	}
+	r.Forget, r.fleet.Sink = []string{"w-6"}, log
+	if err := r.FindGone(t.Context(), &plan.Plan{}); err != nil {
+		t.Fatal(err)
+	}
+	var said string
+	for _, e := range log.Events {
+		said += e.Message + "\n"
+	}
+	if !strings.Contains(said, "keep it off the network") || strings.Contains(said, "joins the cluster") {
+		t.Error(said)
+	}
+}
+
 // TestLeftAndDeclaredAgain: a machine that is in the file again is no longer one to clean.
 func TestLeftAndDeclaredAgain(t *testing.T) {
 	r := newRemoval(t)

@@ -200,9 +200,12 @@ func (r *ReadyPods) CheckRecovered(ctx context.Context, c *Client) error {
 	if err != nil {
 		return err
 	}
-	unscheduled, err := c.podsOn(ctx, metav1.NamespaceAll, "")
-	if err != nil && !apierrors.IsForbidden(err) { // a kubelet may list only its own pods
-		return err
+	var unscheduled []corev1.Pod
+	if r.lacksDaemon(pods) {
+		unscheduled, err = c.podsOn(ctx, metav1.NamespaceAll, "")
+		if err != nil && !apierrors.IsForbidden(err) { // a kubelet may list only its own pods
+			return err
+		}
 	}
 	var waiting []string
 	for _, p := range slices.Concat(pods, unscheduled) {
@@ -228,6 +231,17 @@ func (r *ReadyPods) CheckRecovered(ctx context.Context, c *Client) error {
 		return fmt.Errorf("they are, for less than %s", minReadyTime)
 	}
 	return nil
+}
+
+// lacksDaemon reports whether a DaemonSet whose pod was Ready has none among pods, apart from deleted ones.
+func (r *ReadyPods) lacksDaemon(pods []corev1.Pod) bool {
+	lacking := maps.Clone(r.daemonSets)
+	for _, p := range pods {
+		if p.DeletionTimestamp == nil {
+			delete(lacking, daemonSetOf(&p))
+		}
+	}
+	return len(lacking) > 0
 }
 
 // isReplacement reports whether p is a new pod for the node, of a DaemonSet whose pod was Ready there.
