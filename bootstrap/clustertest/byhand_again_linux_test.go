@@ -185,8 +185,7 @@ func TestCommandsByHandAfterFailedApply(t *testing.T) {
 	older, newer := Versions()
 	Test(t, func(t *testing.T, w *World) {
 		createByHand(t, w, older, "cp-1 w-1")
-		w.Break("w-2", "kubelet", older)
-		refuse(t, w, impatient(file{version: older, nodes: "cp-1 w-1 w-2"}.apply(t, w)), "w-2")
+		strike(t, w, file{version: older, nodes: "cp-1 w-1"}.apply(t, w), Fault{Step: "w-1 converge #1", Mode: Fail})
 
 		const managed = "`slipway apply` looks after this cluster"
 		refusedWith(t, w, upgradeApplyOn(w, "cp-1", newer), managed, "slipway plan -f FILE")
