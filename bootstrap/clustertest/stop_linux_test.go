@@ -10,6 +10,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/maintain"
+	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -127,6 +128,14 @@ func TestStopWhileTheStateDirectoryIsInUse(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer other.Close()
+		operator := lock.Operator(&fleet.Fleet{Dir: other})
+		run := stop.Do
+		stop.Do = func(ctx context.Context, f *fleet.Fleet) error {
+			if lock.Operator(f) == operator {
+				t.Error("stop would take the other command's lock for its own")
+			}
+			return run(ctx, f)
+		}
 		succeed(t, w, stop)
 		if !w.IsOff("cp-1") || !w.IsOff("w-1") {
 			t.Error("a machine is still on")

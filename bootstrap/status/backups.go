@@ -230,7 +230,7 @@ func (s *backupsSeen) failed(u turnUnit, t *status.BackupRun) check.Problem {
 			".service` on " + s.runner(u) + " takes it at once",
 	}
 	if u.proofs && s.history.UnresolvedBadArchive() != nil {
-		p.Remedy += "; until one is proven no older backup is deleted"
+		p.Remedy += "; until one is proven no older backup is deleted, so move some away if the disk is full"
 	}
 	return p
 }

@@ -229,7 +229,8 @@ func (r *Restore) followArchive() error {
 	}
 	if _, err := certs.Follow(archived); err != nil {
 		return exit.New(exit.Input, fmt.Sprintf("%s does not fit the cluster's keys: %v", s.path, err),
-			"restore another backup. This one is forged, or belongs to a copy that has changed its keys")
+			"restore another backup. This one is forged, or belongs to a copy that has changed its keys. "+
+				"If the cluster's keys came from an older backup, move the state directory aside, and reinstall the control planes")
 	}
 	return nil
 }

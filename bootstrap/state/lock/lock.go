@@ -132,6 +132,9 @@ func Operator(f *fleet.Fleet) string {
 	if id := f.Dir.State().Local.Operator; id != "" {
 		operator += " (" + id + ")"
 	}
+	if f.ReadOnlyIfInUse && f.ReadOnly { // the command that has the directory still runs
+		operator += ", second command"
+	}
 	return operator
 }
 
