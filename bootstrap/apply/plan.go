@@ -348,6 +348,9 @@ func (a *Apply) endOutage(ctx context.Context) (err error) {
 		return fmt.Errorf("the control planes run again, but the plan could not show these changes: %s. "+
 			"Run the same command again to make them", strings.Join(unplanned, "; "))
 	}
+	if err := roll.CheckDrains(ctx); err != nil {
+		return err
+	}
 	return a.guardSkipped(ctx, p)
 }
 

@@ -199,3 +199,26 @@ func TestLivingWorkerIsNotExcused(t *testing.T) {
 		refuse(t, w, impatient(to.apply(t, w)), held)
 	})
 }
+
+// A rollback repairs an API server that fails with the new version. Its plan cannot see the pods that a drain would delete.
+func TestRollbackInAnOutage(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range []string{"cp-1 w-1", "cp-1 cp-2 cp-3 w-1"} {
+		from, to := upgradeFiles(nodes)
+		t.Run(nodes, func(t *testing.T) {
+			Test(t, func(t *testing.T, w *World) {
+				from.create(t, w)
+				succeed(t, w, to.apply(t, w))
+				const bare = "pods/default/bare"
+				w.edit("w-1", func(*machine) { w.live().put(bare, object{"spec": object{"nodeName": "w-1"}}) })
+				for name := range strings.FieldsSeq(nodes) {
+					w.Break(name, "kube-apiserver", to.version)
+				}
+				refuse(t, w, to.rollback(t, w), "default/bare on w-1 has no controller")
+				w.edit("w-1", func(*machine) { delete(w.live().store.objects, bare) })
+				succeed(t, w, to.rollback(t, w))
+				from.check(t, w)
+			})
+		})
+	}
+}

@@ -33,7 +33,7 @@ const minCertificateLifetime = 24 * time.Hour
 // unfinished upgrade continue, because this run may be the repair. down is the result of [FindOutage].
 func (r *Rollout) Preflight(ctx context.Context, down error) error {
 	if down == nil {
-		if err := r.checkDrains(ctx); err != nil {
+		if err := r.CheckDrains(ctx); err != nil {
 			return err
 		}
 	}

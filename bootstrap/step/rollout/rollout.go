@@ -295,9 +295,11 @@ func (r *Rollout) isHalfChanged(m *fleet.Machine) bool {
 
 // convergeInPhases converges m to partial states, and waits after each. In an upgrade the static pods change first,
 // under the running kubelet. In a rollback they change last, because no kubelet may be newer than its API server.
+// If that API server is not ready, a rollback changes all at once: the old version may be its repair.
 func (r *Rollout) convergeInPhases(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 	successors := r.successorConditions(ctx, m, sink)
-	if !r.IsRollback() && hasStuckPods(ctx, m) { // a rollback changes the static pods last
+	podsLast := r.IsRollback() && m.CheckAPIReady(ctx) == nil
+	if !podsLast && hasStuckPods(ctx, m) {
 		if err := stopStuckPods(ctx, m, sink); err != nil {
 			return err
 		}
@@ -309,16 +311,16 @@ func (r *Rollout) convergeInPhases(ctx context.Context, m *fleet.Machine, sink e
 	}
 	steps := []node.State{install.Partial(m.State)}
 	switch {
-	case r.IsRollback():
+	case podsLast:
 		steps = []node.State{install.WithoutPods(m.State), install.Partial(m.State)}
-	case install.ChangesPods(m.Changes) && install.RestartsKubelet(m.Changes):
+	case !r.IsRollback() && install.ChangesPods(m.Changes) && install.RestartsKubelet(m.Changes):
 		steps = []node.State{install.WithoutKubelet(m.State), install.Partial(m.State)}
 	}
 	for i, s := range steps {
 		if err := m.Agent.Converge(ctx, s, sink); err != nil {
 			return err
 		}
-		if i == 0 && r.IsRollback() { // its static pods have not changed yet
+		if i == 0 && podsLast { // its static pods have not changed yet
 			if err := install.WaitEtcdAndAPIServer(ctx, r.Fleet, m, sink); err != nil {
 				return err
 			}

@@ -160,9 +160,9 @@ func (r *Rollout) drainsForSettings(m *fleet.Machine) bool {
 		len(c.ControlPlanes())+len(c.Workers())-len(r.Joining) > 1
 }
 
-// checkDrains refuses drains that would delete pods without a controller. It leaves those of an upgrade that has not begun
+// CheckDrains refuses drains that would delete pods without a controller. It leaves those of an upgrade that has not begun
 // to [Rollout.Checks]. It also checks the workers that catch up.
-func (r *Rollout) checkDrains(ctx context.Context) error {
+func (r *Rollout) CheckDrains(ctx context.Context) error {
 	if !fleet.HasServed(r.Fleet) {
 		return nil
 	}
