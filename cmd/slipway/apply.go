@@ -39,7 +39,7 @@ func newPlan() *cobra.Command {
 		Use:   "plan",
 		Short: "Show what apply would change; --out FILE saves the plan for apply FILE",
 		Long: `Plan checks every machine and shows what apply would change there. Exit code 0 means no changes, 2
-means changes are pending. Secrets are shown as hashes. Plan changes nothing on a machine, except
+means changes are pending. Secret values are not shown. Plan changes nothing on a machine, except
 that it leaves the slipway executable in /var/lib/slipway/bin. If somebody else has applied since
 this state directory last did, plan says who and when, and what the file would undo.`,
 		Example: `  slipway plan -f cluster.hcl
@@ -157,12 +157,13 @@ func newApply() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply [PLAN]",
 		Short: "Create, change, grow, shrink or upgrade the cluster, so that it matches the file",
-		Long: `Apply sends each machine what it lacks, changes it, and waits until every node is Ready and every
-pod of kube-system runs. A second apply changes nothing. You can interrupt it at any moment; run it
-again to finish.
+		Long: `Apply sends each machine what it lacks, changes it, and waits until every node is Ready and
+Slipway's pods in kube-system run. A second apply changes nothing. You can interrupt it at any
+moment; run it again to finish.
 
-Apply skips a machine that does not answer, finishes the others, and ends with exit code 8. A change
-of the network needs all machines, and one of the version all but dead workers.
+Where it is safe, apply skips a machine that does not answer, finishes the others, and ends with
+exit code 8. At least half of the machines of each role must answer. A change of the network needs
+all machines, and one of the version all but dead workers.
 
 To remove a node, delete it from the file. Apply drains it, deletes its Node and cleans its machine.
 If the machine is dead, its pods are recreated elsewhere. The first apply that reaches the machine
@@ -181,12 +182,12 @@ live ones leave. Plan shows the order and how many may fail at each step. If etc
 quorum for good, apply changes nothing and ends with exit code 5: see slipway etcd recover.
 
 --take-over turns a cluster made by kubeadm into a Slipway cluster, with all its data. It needs the
-file that slipway export writes. Without --take-over, such machines are refused. The flag answers none
-of the questions above.
+file that slipway export writes. Without --take-over, such machines are refused. With it, apply
+restarts the control planes without asking.
 
 The cluster records every apply. If somebody else has applied since this state directory last did,
 and the file would undo that work, apply asks for the serial number of the record. Without a
-terminal this needs --accept revert or a saved PLAN; --yes is not enough.
+terminal this needs --accept revert=SERIAL or a saved PLAN; --yes is not enough.
 
 With a PLAN, saved by slipway plan --out, apply makes exactly those changes. It refuses if the file
 or a machine has changed since, or if somebody has applied since.`,
@@ -302,7 +303,7 @@ func newRollback() *cobra.Command {
 		Short: "Undo the last change of the Kubernetes version",
 		Long: `Rollback returns every changed node to the old Kubernetes version: workers first, drained in
 batches, then the control planes one at a time. It works during an upgrade and after it, as long as
-the old API servers can read everything that is stored. If they cannot, it names the objects, and
+the old API servers can read everything that is stored. If they cannot, it names the resources, and
 the snapshot that was taken before the upgrade.
 
 It shows the plan and asks. You can interrupt it at any moment; run it again to finish. Afterwards,
@@ -360,8 +361,8 @@ func newDestroy() *cobra.Command {
 It restores the files that it had replaced. Kernel modules stay loaded until the next boot.
 
 Two things cannot be recreated, so they are moved aside and not deleted: etcd's data on each
-machine, and the state directory. Destroy prints where they are. --purge deletes the data on the
-machines.
+machine, and the state directory. Destroy prints where they are. --purge deletes etcd's data. The
+data of volumes stays in any case.
 
 Destroy first asks every machine which cluster and node it is. If one is not what the file says,
 nothing is changed, also with --yes. To clean a machine of another cluster, or of one that nobody
@@ -387,7 +388,7 @@ network: they still have their certificates, and start their old programs again.
 	flags.addChange(cmd)
 	breakLock.sets(cmd, &flags.breakLock)
 	flags.addKeysInMemory(cmd)
-	cmd.Flags().BoolVar(&how.Purge, "purge", false, "delete etcd's data, snapshots and backups on the machines instead of moving them aside")
+	cmd.Flags().BoolVar(&how.Purge, "purge", false, "delete etcd's data, and the snapshots and backups in /var/lib/slipway, instead of moving them aside")
 	skipMachines.sets(cmd, &how.SkipUnreachable)
 	otherCluster.stores(cmd, &how.Owner)
 	return cmd

@@ -56,7 +56,7 @@ func newBackupCreate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create [PATH]",
 		Short: "Save a backup, from which the cluster can be restored",
-		Long: `Create writes one file with everything that you need to restore the cluster: a snapshot of etcd, the
+		Long: `Create writes one file from which you can restore the cluster. It holds a snapshot of etcd, the
 cluster's declaration, and its certificate authorities and keys. A snapshot alone is not enough,
 because Secrets in it are encrypted with a key that is only on the control planes and in your state
 directory. The file has mode 0600, and is written completely or not at all.
@@ -67,17 +67,17 @@ RSA. The private key of a recipient is called the identity. Anyone with the back
 controls the cluster, so keep them apart. Keep more than one identity: if all are lost, you can
 restore the backup only while a control plane or the state directory is left.
 
-The snapshot itself is compressed and not encrypted. Only Secrets in it are encrypted; whoever gets
-the file can read ConfigMaps and everything else.
+The snapshot itself is compressed and not encrypted. By default only Secrets in it are encrypted;
+whoever gets the file can read ConfigMaps and everything else.
 
 The backup is signed with the key of the cluster's certificate authority. Create prints the hash of
-this authority. Keep it with the identity, not with the backups: if the state directory is lost,
-only slipway backup restore --ca-hash can tell your backups from forged ones.
+this authority. Keep it with the identity, not with the backups: if the state directory and the
+control planes are lost, only slipway backup restore --ca-hash can tell your backups from forgeries.
 
 PATH is a file, a folder, or s3://BUCKET/PREFIX for an object store. Without PATH, the backup goes
-to the folder "backups" in the state directory. Create works over SSH, reads from a follower if
-there is one, and changes nothing on the machines. To test the backup, run slipway backup verify. For
-scheduled backups, add a backup block to the cluster file.
+to the folder "backups" in the state directory. Create reads from a follower if there is one, and
+changes nothing on the machines. To test the backup, run slipway backup verify. For scheduled
+backups, add a backup block to the cluster file.
 
 --keep deletes the oldest backups in that folder or below that prefix afterwards. It deletes
 nothing unless the newest has the right checksum. It never touches incomplete backups, those of
@@ -209,9 +209,10 @@ completely. To test whether a backup can be restored, run slipway backup verify.
 
 After a restore, the backups of the original cluster stay. The original may still be running,
 because a restored cluster can be a test copy. So scheduled backups count and delete only backups
-that this cluster has written. The others are reported at the end, with the ID of their etcd. If
-this cluster has replaced the original for good, run slipway backup create --accept prune-backups=ID:
-then those backups are deleted, too, when newer ones are made.
+that this cluster has written. With a backup block and without PLACE, list reports the others at the
+end, with the ID of their etcd. If this cluster has replaced the original for good, run
+slipway backup create --accept prune-backups=ID: then those backups are deleted, too, when newer
+ones are made.
 
 The exit code is 0 even if some backups are damaged.`,
 		Example: `  slipway backup list -f cluster.hcl
@@ -331,9 +332,9 @@ Without it, the backup may be intact but forged. Keep the hash away from the bac
 create prints it. The hash changes when the CA is rotated: an older
 backup needs the older hash.
 
-Verify needs a Linux machine, a bundle of the backup's Kubernetes version, and space in TMPDIR: three
+Verify needs a Linux machine, a bundle of the backup's minor version, and space in TMPDIR: three
 times the snapshot and 250 MB, with another 512 MiB to spare. It needs no root and no network. Only
-you can reach the scratch etcd and API server. A backup at s3://BUCKET/KEY is downloaded first.
+you can use the scratch etcd and API server. A backup at s3://BUCKET/KEY is downloaded first.
 All scratch files are deleted at the end, also after Ctrl-C; if verify was killed, the next run
 deletes them.
 

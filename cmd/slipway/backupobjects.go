@@ -76,8 +76,9 @@ func newBackupDiff() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "diff BACKUP [BACKUP]",
 		Short: "Show what has changed since a backup, or between two",
-		Long: `Diff shows which objects were created, changed and deleted. It leaves out status, and what
-controllers make, such as the pods of Deployments. Exit code 2 if there are differences.` + archiveHelp,
+		Long: `Diff shows which objects were created, changed and deleted. It leaves out status, Nodes, Leases,
+finished Jobs, and most of what Kubernetes makes itself, such as the pods of Deployments. Exit code
+2 if there are differences.` + archiveHelp,
 		Example: "  slipway backup diff prod-20261129T020000Z.slipway -n shop",
 		Args:    asUsed, ValidArgsFunction: f.archives,
 	}
@@ -148,7 +149,7 @@ func (f *archiveFlags) add(cmd *cobra.Command) {
 
 // addKeys adds the flags with which an archive is read without its cluster.
 func (f *archiveFlags) addKeys(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVar(&f.identities, "identity", nil, "file, pipe or env:NAME with the key that opens the backup; then no cluster file is needed")
+	cmd.Flags().StringArrayVar(&f.identities, "identity", nil, "file, pipe or env:NAME with the key that opens the backup; then reading it needs no cluster file")
 	cmd.Flags().StringVar(&f.reader.CAHash, "ca-hash", "", "hash of the certificate authority that must have signed the backup, sha256:…")
 }
 

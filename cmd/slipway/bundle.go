@@ -46,8 +46,9 @@ func newBundleBuild() *cobra.Command {
 writes the bundle. Unchanged parts come from the cache. It needs Go, a C compiler, and Debian's
 packages libseccomp-dev and mmdebstrap. For another architecture, run make cross-deps first.
 
-It builds any patch release that Go can fetch, also one that is newer than this source tree. The bundle
-records its Go modules and their sums. With --like, build uses those of an existing bundle again.`,
+It builds any patch release of a supported minor version, also one that is newer than this source
+tree. The bundle records its Go modules and their sums. With --like, build uses those of an existing
+bundle again.`,
 		Example: "  slipway bundle build --kubernetes " + kubeversion.Default(),
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -305,7 +306,7 @@ func newBundleSign() *cobra.Command {
 		Use:   "sign FILE",
 		Short: "Sign a bundle that you have built, with your own SSH key",
 		Long: `Sign writes the bundle again with your signature, which replaces an earlier one. Its digest stays
-the same. Name the key's fingerprint once, in trusted_bundles or with --trusted-bundles, and Slipway
+the same. Name the key's fingerprint in trusted_bundles or with --trusted-bundles, and Slipway
 accepts every bundle that you sign. The signature does not cover images of bundle add-image.
 
 A public key, or a private key with a passphrase, signs through the ssh-agent.`,

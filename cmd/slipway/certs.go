@@ -128,9 +128,9 @@ func newCertsRenew() *cobra.Command {
 		Long: `The machines renew their certificates by themselves, when a third of the lifetime or less is left.
 Renew does it now, one machine at a time, for the named nodes or for all.
 
-A control plane signs its certificates again and keeps their keys. Nothing restarts there. A worker
-gets new certificates, and its kubelet restarts. Its pods keep running. Machines that do not answer
-are skipped, and named at the end.
+A control plane signs its certificates again and keeps their keys. Nothing restarts there, unless
+one had expired. A worker gets new certificates, and its kubelet restarts. Its pods keep running.
+Machines that do not answer are skipped, and named at the end.
 
 On a control plane that was made by hand, renew changes only that machine. The former certificates
 stay valid until they end. If a key was stolen, use slipway certs rotate.`,
@@ -194,16 +194,17 @@ func newCertsRevoke() *cobra.Command {
 		Use:   "revoke PERSON|admin|node/NAME…",
 		Short: "End the access of a person, of the administrator or of a worker",
 		Long: `Revoke makes the API servers refuse all client certificates of a person, of the administrator or of a
-worker. That takes about a second. No apply, reboot or restore gives the access back. Then revoke
+worker. That takes about a second. No apply or reboot gives the access back. Then revoke
 restarts the API servers one at a time, which ends open watches and exec sessions. With only one
-control plane, the API is away for some seconds.
+control plane, the API is away for some seconds. Without a cluster file, only the API server of
+this machine restarts.
 
 Revoke asks before it ends the administrator's access. Afterwards, slipway kubeconfig prints a new
 kubeconfig, and admin.conf on the control planes is new. Write user/admin for a person of that name.
 
 Revoke does not undo what the holder has created, such as role bindings, tokens or pods. It does not
 affect logins by OIDC. It cannot end a certificate in the group system:masters, or the access of
-somebody who has the state directory or SSH. Those need slipway certs rotate.`,
+somebody who has the state directory or SSH. End their SSH access, and run slipway certs rotate.`,
 		Example: `  slipway certs revoke alice -f cluster.hcl
   slipway certs revoke admin -f cluster.hcl
   slipway certs revoke node/w-3 -f cluster.hcl
@@ -294,11 +295,11 @@ and encryption. It shows a plan and asks. All machines first learn to trust the 
 use them. Control planes restart one at a time. Your pods keep running. A new kubernetes-ca first
 ends all kubeconfigs of slipway kubeconfig --user.
 
-The old keys stay valid until you run it with --finish. That shows what still depends on them, and
-refuses while something would stop working.
+The old keys stay valid until you run it with --finish. That shows what in the cluster still depends
+on them, and refuses while any of that would stop working.
 
 You can interrupt it at any moment; run it again to continue. Every control plane must answer.
-Workers that do not are skipped, and get the new keys with a later apply.
+Up to half of the workers may be down. They get the new keys with a later apply.
 
 New keys travel only over SSH. For a cluster made by hand, slipway export writes the cluster file.`,
 		Example: `  slipway certs rotate -f cluster.hcl                      replace all keys
@@ -439,13 +440,14 @@ so every certificate, kubeconfig and backup stays valid. It also repairs a clust
 expired. It never shortens a CA. Only its issuer can extend an intermediate CA: give that new
 certificate with --signed.
 
-Control planes restart one at a time. Kubelets and Slipway's own pods restart, too. A kubeconfig, or a
-pod that reads the CA only once, keeps the former certificate: replace or restart it before that ends.
+Control planes restart one at a time. Kubelets restart, too, and with a cluster file also Slipway's
+own pods. A kubeconfig, or a pod that reads the CA only once, keeps the former certificate: replace
+or restart it before that ends.
 
 It shows the plan and asks. You can interrupt it at any moment; run it again to finish.
 
 In a cluster that was made by hand, run it on every machine, control planes first. It then changes
-only that machine, does not ask, and names the machines that are left.`,
+only that machine, and does not ask. A control plane names the machines that are left.`,
 		Example: "  slipway certs extend -f cluster.hcl",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -39,8 +39,8 @@ with machines that do not answer.
 With a pod, node, service or pvc, it lists the steps that must succeed for that object, up to the
 first that fails, and then the root cause of that.
 
-On a node it needs no file and no SSH: run it there as root. With --kubeconfig it examines any
-cluster through its API alone. Both also work for clusters that kubeadm made.
+As root on a node it needs no file and no SSH, and then examines no other machine. With --kubeconfig
+it examines any cluster through its API alone. Both also work for clusters that kubeadm made.
 
 Exit code 0 if there are no findings or only warnings, 1 if something fails, 5 if no API server
 is ready.`,

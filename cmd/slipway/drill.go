@@ -300,11 +300,12 @@ member votes again by itself.`,
 		},
 		{
 			name: "partition", short: "Cut a control plane off the network, under load", rate: 20, do: drill.Partition,
-			during: drill.DefaultPartitionDuration, forWhat: "how long the node is cut off, 5s to 1h", node: "the control plane to cut off (default: the one with the endpoint's address)",
+			during: drill.DefaultPartitionDuration, forWhat: "how long the node is cut off, 5s to 1h", node: "the control plane to cut off (default: the one with the endpoint's address, or else etcd's leader)",
 			long: `Drill partition cuts one control plane off the network, as if its cable was pulled: an nftables
 table drops all its traffic, except the SSH connections of this machine. By default it is the one
-with the endpoint's address, which then has to move. The kernel removes the rules by itself half a
-minute after the time is up, even if the drill was killed.
+with the endpoint's address, or else etcd's leader, but never a node that sends the drill's load.
+The kernel removes the rules by itself half a minute after the time is up, even if the drill was
+killed.
 
 Goals: no outage over 10 s, no acknowledged write lost, no event missed by a watch, and the node is
 Ready again by itself.`,
@@ -313,7 +314,7 @@ Ready again by itself.`,
 		{
 			name: "disk-full", short: "Fill the disk of one etcd member, under load", rate: 20, do: drill.DiskFull,
 			during: drill.DefaultDiskFullDuration, forWhat: "how long the disk stays full after etcd has stopped, 5s to 1h", node: "the control plane whose disk to fill (default: a follower with a separate disk for etcd)",
-			long: `Drill disk-full fills the file system of a follower's etcd data with one file until etcd stops,
+			long: `Drill disk-full fills the file system of one member's etcd data with one file until etcd stops,
 waits a while, and removes the file. The file system must be separate, with at most 64 GiB free, so
 that nothing else is affected. A timer on the machine removes the file if the drill cannot. The
 drill writes large values, 32 KiB each, because etcd allocates its files ahead.
@@ -333,7 +334,7 @@ those machines.
 Goals: writes work again, only writes of the last second before the break are lost, revisions never
 go back, old watches expire and list again, and all control planes vote again.
 
-If it is interrupted, it recovers the cluster first. If it is killed, the cluster has no quorum: run
+If it is interrupted, it recovers the cluster first. If it is killed while etcd has no quorum, run
 slipway etcd recover, then slipway apply.`,
 			example: "  slipway drill quorum-loss -f cluster.hcl --report quorum.html",
 		},
@@ -393,12 +394,14 @@ func newDrillPowerLoss() *cobra.Command {
 		Short: "Cut a worker's power, under load",
 		Long: `Drill power-loss starts a StatefulSet's pod on a worker, and cuts that machine's power through its
 BMC. It waits until the pod runs elsewhere, and switches the machine on again. All other pods of the
-worker are killed and moved, too.
+worker are killed, too.
 
 Goals: the pod runs elsewhere within 60 s, no outage of the API over 3 s, no acknowledged write
-lost, and the node comes back into service by itself. Exit code 7 if one is missed.
+lost, and the node comes back into service by itself. Exit code 7 if the drill ran to its end and a
+goal was missed.
 
-If it is interrupted, it switches the machine on first. If it is killed, run slipway node power on.`,
+If it is interrupted, it switches the machine on first. If it is killed, run
+slipway node power on NODE.`,
 		Example: "  slipway drill power-loss -f cluster.hcl --node w-2 --report machine.html",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {

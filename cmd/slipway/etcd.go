@@ -93,7 +93,7 @@ also works without quorum. Then it shows how many members answer, and what to do
   QUOTA       share of the size at which etcd accepts no more writes
   FSYNC P99   99 % of the writes to the log were at least this fast since the member
               started; above 10 ms is slow, above 50 ms is too slow
-  COMMIT P99  the same for the database; both are known only on the machine itself
+  COMMIT P99  the same for the database; both need SSH to the member, unless it is this machine
   HASH        hash of all data at one revision; equal if the members hold the same data.
               Each member reads its whole database for it; --no-hash skips it
 
@@ -128,7 +128,8 @@ Snapshot verifies the file with etcd's checksum, and compares the hash of its da
 member. This briefly needs as much disk space again as the file.
 
 Without quorum, it copies the files of the member with the latest data, even if its etcd does not
-run, and says so. This briefly needs three times the size of the data on that machine.`,
+run, and says so. This briefly needs three times the size of the data on that machine. In a cluster
+made by hand, it reads only this machine's files.`,
 		Example: `  slipway etcd snapshot -f cluster.hcl
   slipway etcd snapshot -f cluster.hcl /backup/etcd-$(date +%F).db`,
 		Args: asUsed,

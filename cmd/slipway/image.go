@@ -56,8 +56,8 @@ func newImageRemove() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove NAME…",
 		Short: "Remove images from the nodes",
-		Long: `Remove deletes images from the nodes, whether they were loaded or fetched. Containers that use them
-keep running. Images of the cluster's bundle stay. It lists what it will delete, and asks.`,
+		Long: `Remove deletes images by their tags, whether they were loaded or fetched. Containers that use them
+keep running. It refuses images of the cluster's bundle. It lists what it will delete, and asks.`,
 		Example: "  slipway image remove registry.example.com/team/app:1.4 -f cluster.hcl",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -99,8 +99,8 @@ func newImageList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List the images on the nodes",
-		Long: `List shows which node holds which images. KEPT says why the kubelet does not delete an image when the
-disk fills: it is from the cluster's bundle, or it was loaded.`,
+		Long: `List shows which node holds which tagged images. KEPT says why the kubelet does not delete an
+image when the disk fills: it is from the cluster's bundle, or it was loaded.`,
 		Example: "  slipway image list -f cluster.hcl --node w-1",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {

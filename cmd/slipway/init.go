@@ -37,10 +37,11 @@ func newInit() *cobra.Command {
 		Short: "Create a cluster on this machine, without SSH",
 		Long: `Init makes this machine the first control plane of a new cluster. Run it as root on the machine
 itself. By default the node has the host's name and the address of the default route, and runs the
-newest Kubernetes version for which there is a bundle beside the program.
+newest Kubernetes version for which it finds a bundle.
 
-At the end it prints the commands with which other machines join. They are valid for a day, those
-for control planes for two hours. For new ones, run slipway token create --print-join-command.
+Without --single, it then prints the commands with which other machines join. They are valid for a
+day, those for control planes for two hours. For new ones, run slipway token create
+--print-join-command.
 
 If more control planes are to join, give an endpoint from the start: a free address that no machine
 has (--endpoint 10.0.0.100:6443). They share it. Later, only export and apply can add one.
@@ -49,7 +50,7 @@ The cluster enforces the Pod Security level baseline and refuses externalIPs in 
 file (-f) can change both.
 
 You can interrupt it at any moment; run it again with the same flags to finish. The settings are
-stored as a cluster file in /var/lib/slipway/cluster, without secrets. To remove everything again,
+stored in /var/lib/slipway/cluster/cluster.hcl, without secrets. To remove everything again,
 run slipway reset.`,
 		Example: `  slipway init --single                                  one machine that also runs workloads
   slipway init --endpoint 10.0.0.100:6443                the first of three control planes

@@ -31,10 +31,10 @@ func newJoin() *cobra.Command {
 machine itself. To get the complete command, run slipway token create --print-join-command on a
 control plane.
 
-With --control-plane the machine becomes a control plane. The cluster must have an endpoint. The
-certificate key is printed by slipway token create --print-join-command --control-plane, and is
-valid for two hours. If several machines join at once, they wait for one another. All control planes
-must run the same slipway version.
+With --control-plane the machine becomes a control plane. The cluster must have an endpoint or
+node-local load balancers. The certificate key is printed by slipway token create
+--print-join-command --control-plane, and is valid for two hours. If several machines join at once,
+they wait for one another. All control planes must run the same slipway version.
 
 The cluster trusts this machine by the token, and this machine trusts the cluster by the hash.
 Neither is stored. Every user of the machine can see arguments in the process list, so the printed
@@ -179,8 +179,9 @@ func newReset() *cobra.Command {
 		Use:   "reset",
 		Short: "Remove this machine from its cluster and leave it as it was",
 		Long: `Reset removes this machine from its cluster. Run it as root on the machine itself. Its etcd member
-and its Node are deleted, and everything that Slipway installed is removed. Pods on this machine
-stop, so drain the node first: kubectl drain NAME --ignore-daemonsets.
+and its Node are deleted, and everything that Slipway installed is removed. If a worker may not
+delete its own Node, reset prints the command for that. Pods on this machine stop, so drain the node
+first: kubectl drain NAME --ignore-daemonsets.
 
 etcd's data cannot be recreated, so reset moves it aside, and prints where; --purge deletes it. If
 the cluster does not answer, nothing changes, unless you give --accept stale-node. If etcd would
@@ -206,7 +207,7 @@ Resetting the last control plane destroys the cluster.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&how.Purge, "purge", false, "delete etcd's data and this machine's snapshots and backups instead of moving them aside")
+	flags.BoolVar(&how.Purge, "purge", false, "delete etcd's data, and the snapshots and backups in /var/lib/slipway, instead of moving them aside")
 	changeFlags(cmd)
 	staleNode.sets(cmd, &how.Force)
 	breakLock.sets(cmd, &how.BreakLock)

@@ -139,7 +139,8 @@ func newHelm() *cobra.Command {
 		Use:   "helm [-f FILE] ARGUMENT…",
 		Short: "Run helm as the cluster's administrator",
 		Long: `Helm runs the helm program from the cluster's bundle with the administrator's kubeconfig. Use it to
-look at the releases of the file's chart blocks. To change them, edit the file and apply it.
+look at the releases of the file's chart blocks. To change them, edit the file and apply it. Where
+the bundle's helm cannot run, as on macOS, it needs Helm 4 in PATH.
 
 It refuses rollback, test, uninstall and upgrade. They run or delete what the Secrets in a release's
 namespace name, and a tenant may have written those.

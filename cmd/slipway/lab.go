@@ -131,8 +131,9 @@ func newLabDown() *cobra.Command {
 	return &cobra.Command{
 		Use:   "down [MACHINE…]",
 		Short: "Remove the lab, or only some machines",
-		Long: `Down removes machines, disks, networks and keys. The cached base system stays. With names, it removes
-only those machines, and lab up makes them anew. With the last machine, the lab is gone.`,
+		Long: `Down removes machines, disks, networks and keys. The cached base system stays. With names, it
+removes only those machines, and lab up with the same flags makes them anew. With the last machine,
+the lab is gone.`,
 		Example: `  slipway lab down
   slipway lab down cp-2`,
 		Args:              asUsed,

@@ -20,19 +20,19 @@ func newMaintain() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "maintain [NODE…]",
 		Short: "Patch and reboot machines without an outage: --run COMMAND, --reboot always",
-		Long: `Maintain takes the named machines, or all, through these steps: drain, run your command, reboot,
-wait until the node is healthy, uncordon, and wait for your workloads. Control planes go one at a
-time, and only while etcd keeps its quorum. One worker follows, and then as many at once as
-max_unavailable in the upgrade block allows: by default, a tenth.
+		Long: `Maintain takes the named machines, or all, through these steps: drain, run your command, reboot if
+required, wait until the node is healthy, uncordon, and wait for your workloads. Control planes go
+one at a time. With three or more, etcd keeps its quorum. One worker follows, and then as many of
+one zone at once as max_unavailable in the upgrade block allows: by default, a tenth of all workers.
 
 The command runs as root in /bin/sh, without a terminal, and goes on if the connection breaks. Its
 output is saved in the state directory. Without a command, maintain only reboots.
 
 It shows the plan and asks. It stops at the first failure. If the command or the reboot has failed,
 that machine stays out of service.
-After a failure or an interruption, anybody can run the same command again: machines that are done
-are left out. If it is not known how your command has ended on a machine, maintain asks before it
-repeats it. --yes does not answer that question.`,
+After a failure or an interruption, anybody can run the same command again: for five days, machines
+that are done are left out. If it is not known how your command has ended on a machine, maintain
+asks before it repeats it. --yes does not answer that question.`,
 		Example: `  slipway maintain --run 'apt-get update && apt-get -y upgrade' -f cluster.hcl
   slipway maintain w-1 w-2 --reboot always -f cluster.hcl`,
 		Args: asUsed, ValidArgsFunction: declaredNames(&flags),

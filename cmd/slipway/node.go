@@ -44,10 +44,10 @@ func newNodeLost() *cobra.Command {
 		Short: "Move the pods of a machine that is off",
 		Long: `Kubernetes cannot know whether the pods of a silent node still run, so those of StatefulSets wait.
 Lost tells it that the machine is off. The node is taken out of service, and its pods are deleted
-without grace. When the machine has started again, the cloud controller brings the node back.
+without grace. When the machine has started again, Slipway's cloud controller brings the node back.
 
 Make sure that the machine is off. If it only lost its network, its pods run twice and may damage
-their data. With a bmc block, the cluster finds this out by itself.
+their data. With a bmc block, that controller finds this out by itself.
 
 With -l, it gives up a whole rack. You confirm each name. If one machine shows a sign of life, nothing
 is changed.`,
@@ -120,8 +120,8 @@ func newNodeOut() *cobra.Command {
 you may switch the machine off. Until slipway node in, the node stays cordoned and is not fenced,
 status reports it as out for maintenance, and apply goes on without it.
 
-Only one control plane can be out, and only while the others keep etcd's quorum. Out asks first if
-the API or a workload will have an outage.`,
+Only one control plane can be out. With three or more, the others must keep etcd's quorum. Out asks
+first if the API or a workload will have an outage. A single node is not drained or cordoned.`,
 		Example: "  slipway node out w-1 -f cluster.hcl",
 		Args:    asUsed, ValidArgsFunction: declaredNames(&flags),
 		RunE: func(cmd *cobra.Command, args []string) error {

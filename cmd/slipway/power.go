@@ -30,7 +30,7 @@ node needs a bmc block in the cluster file. It works without a cluster.
   status  shows which machines are on; without NODE, all that have a BMC
   on      switches a machine on, and does not wait for the boot
   off     asks, and cuts the power at once: data that is not on the disk is lost
-  cycle   is off, then on. A worker with fence = true stays off until its pods have moved`,
+  cycle   is off, then on. A worker with fence = true stays off up to a minute, so its pods move`,
 		Example: `  slipway node power status
   slipway node power cycle w-1`,
 		Args: asUsed,

@@ -62,11 +62,12 @@ anything. If neither the state directory nor a machine has that authority, give 
 for
 
   - backups whose authority is not known, and whose hash you do not have;
-  - snapshots outside the folder "snapshots" in the state directory;
+  - snapshots outside the folder "snapshots" in the state directory, and data that was moved aside;
   - with --yes: backups that were taken at another time than their name says.
 
-A restore uses the newest keys that it finds, and never brings retired keys back. A backup from
-before a rotation of the CA needs --accept retired-key, because a thief of that key could forge one.
+A restore uses the newest keys that it finds. If none of them is from after the last rotation, the
+retired keys work again. A backup whose CA is known to be retired needs --accept retired-key,
+because a thief of that key could forge one.
 
 On a control plane of a cluster made by hand, no file and no SSH are needed. This machine becomes
 the only control plane. If no control plane is left, use --here and --identity on a machine that is

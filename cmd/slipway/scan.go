@@ -30,8 +30,8 @@ itself shows, on its console or in its provisioning log:
   ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub
 
 Known keys stay as they are. If a machine shows another key than the known one, scan changes nothing,
-and ends with exit code 4. Lines with @cert-authority and @revoked count. A machine that does not
-answer is skipped, and scan then ends with exit code 8.
+and ends with exit code 4. Lines with @cert-authority and @revoked count. If only some machines
+answer, the others are skipped, and scan ends with exit code 8.
 
 Scan does not log in to the machines. It logs in to bastions, but only after you have agreed to their
 keys: then it asks once for each bastion on the way, and once for the machines.`,

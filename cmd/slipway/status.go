@@ -21,13 +21,13 @@ func newStatus() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show nodes, components, etcd, certificates and problems",
-		Long: `Status checks every machine and the cluster's API, and shows each problem with a remedy. It also
+		Long: `Status checks every machine and the cluster's API, and shows problems and remedies. It also
 tests that the API accepts writes, names resolve, Services answer, and pods reach other nodes' pods.
 It changes nothing but one Lease of its own. To find the cause of a problem, run slipway doctor.
 
 Exit code 0 if healthy or uncertain, 1 if degraded or if there is no cluster, 5 if etcd has lost its
-quorum or no API server answers. Uncertain means that these tests pass, but a workload or a controller
-does not work, or a machine has changed since the last apply.
+quorum or no API server answers. Uncertain means that these tests pass, but something is in doubt:
+for example, a workload does not work, or a machine has changed since the last apply.
 
 On a control plane that was created or joined by hand, no file is needed. It then checks that
 machine, and what the others show to the network.`,

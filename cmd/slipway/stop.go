@@ -22,14 +22,15 @@ func newStop() *cobra.Command {
 		Long: `Stop saves a backup, cordons all nodes, ends your workloads, and shuts down the workers and then the
 control planes. The workloads stay stopped until slipway start, even if the machines start earlier.
 
-Each pod gets its grace period. Disruption budgets do not apply. Pods without a controller, those of
-DaemonSets and critical pods end with their machine, and start again with it.
+Pods without a controller, those of DaemonSets or of blocking webhooks, critical pods and those that
+tolerate a cordon end with their machine, and start again with it. The others get their grace
+period. Disruption budgets do not apply.
 
 It shows the plan and asks. Machines that do not answer are left out. After a failure or an
 interruption, run it again to finish, or run slipway start to bring the cluster back.`,
 		Example: `  slipway stop -f cluster.hcl
 
-  # from a UPS: no questions, at most a minute for each wait, and past any failure
+  # from a UPS: no questions, one or two minutes for each wait, and past any failure
   slipway stop -f /srv/prod/cluster.hcl --yes --accept unclean-stop --timeout 1m`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -89,8 +90,8 @@ func newStart() *cobra.Command {
 		Use:   "start",
 		Short: "Bring a stopped cluster back",
 		Long: `Start switches on the control planes and load balancers, and then the workers. It uses their BMCs;
-switch machines without a bmc block on yourself. When all nodes are Ready, it uncordons them at once,
-and waits until your workloads are available as before.
+switch machines without a bmc block on yourself. When all nodes are Ready, it lifts the cordons of
+slipway stop at once, and waits until your workloads are available as before.
 
 If some machines are late, the workloads start without them once enough workers are back and
 --grace-period has passed. Start then names those machines, and ends with exit code 8. Run it again

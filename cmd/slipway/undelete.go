@@ -40,11 +40,11 @@ func newUndelete() *cobra.Command {
 		Use:   "undelete [KIND/NAME…]",
 		Short: "Bring back a namespace or single objects from a backup",
 		Long: `Undelete compares a backup with the running cluster, shows what is missing, and asks before it
-creates that again. Everything else stays as it is. Claims get their old volumes back if these still
-exist. If it is interrupted, run it again.
+creates that again. Everything else stays as it is. Claims get their old volumes back if these were
+retained. If it is interrupted, run it again with the same backup.
 
-Without --from it takes the newest backup that was proven. Without -n and without names it looks at
-the whole cluster, and also offers what was deleted on purpose.
+Without --from it takes the backup that the schedule verified last, or else the newest. Without -n
+and without names it looks at the whole cluster, and also offers what was deleted on purpose.
 
 With --overwrite it takes the cluster's lock and a snapshot of etcd first. Slipway's own objects are
 never written: slipway apply repairs them.
@@ -62,7 +62,7 @@ Exit code 0 if all is back, 1 if something was refused, 2 if --dry-run shows som
 	}
 	f.add(cmd)
 	cmd.Flags().StringVar(&f.from, "from", "", "the backup: a file, s3://BUCKET/KEY, or a name from slipway backup list")
-	cmd.Flags().BoolVar(&f.overwrite, "overwrite", false, "also take back changes of objects that still exist")
+	cmd.Flags().BoolVar(&f.overwrite, "overwrite", false, "also take back changes of objects that still exist, except claims and volumes")
 	changeFlags(cmd)
 	return cmd
 }

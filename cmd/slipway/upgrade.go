@@ -91,9 +91,9 @@ func newUpgradeApply() *cobra.Command {
 		Short: "Start an upgrade, and upgrade this control plane first",
 		Long: `Apply checks the whole cluster, saves a verified snapshot of etcd on this machine, declares the new
 version, and upgrades this control plane. If its load balancer or its etcd must restart, another
-control plane first takes over the shared address or etcd's leadership. If it is not healthy
-afterwards, it is rolled back with the declared version (exit code 6), and the cluster runs as
-before.
+control plane, if there is one, first takes over the shared address or etcd's leadership. If this
+one is not healthy afterwards, it is rolled back with the declared version (exit code 6), and the
+cluster runs as before.
 
 Until all control planes are upgraded, no machine can join. If it is interrupted, run it again.`,
 		Example: "  slipway upgrade apply VERSION --bundle slipway-VERSION-amd64.bundle",
@@ -118,7 +118,7 @@ control plane.
 Control planes are upgraded one at a time. Workers follow when all control planes are done. A worker
 cordons and drains itself, respecting PodDisruptionBudgets, is upgraded, and accepts pods again. You
 need to run nothing elsewhere. A node that you cordoned yourself stays cordoned. If the drain does
-not finish within the cluster's drain_timeout, five minutes by default, nothing is changed.
+not finish within the cluster's drain_timeout, five minutes by default, it keeps its old version.
 
 A machine that is not healthy afterwards is rolled back (exit code 6). If it is interrupted, run it
 again.`,
