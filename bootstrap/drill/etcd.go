@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/config"
@@ -188,8 +189,8 @@ func loseQuorum(ctx context.Context, d *drilling) error {
 		}
 		return quorum.MoveDataAside(after, d.fleet, m, sink)
 	})
-	if err != nil {
-		return err
+	if err != nil { // some members are gone by now
+		return exit.Wrap(err).WithRemedy("`slipway apply` brings the members back. If etcd has no quorum, run `slipway etcd recover` first")
 	}
 	d.api.ExpectRestore(kept) // no majority is left that could acknowledge writes
 	if err := d.recoverEtcd(after); err != nil {

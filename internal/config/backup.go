@@ -140,15 +140,16 @@ func (w writer) backup(k *Backup) {
 // zone, because only the nodes have the list.
 // https://www.freedesktop.org/software/systemd/man/latest/systemd.time.html#Calendar%20Events
 func checkSchedule(text string) error {
-	if slices.Contains([]string{"minutely", "hourly", "daily", "weekly", "monthly", "quarterly", "semiannually", "yearly", "annually"}, strings.ToLower(text)) {
-		return nil
-	}
 	parts := strings.Fields(text)
 	if len(parts) == 0 {
 		return errors.New(`it is empty`)
 	}
 	if len(parts) > 1 && isZone(parts[len(parts)-1]) {
 		parts = parts[:len(parts)-1]
+	}
+	shorthands := []string{"minutely", "hourly", "daily", "weekly", "monthly", "quarterly", "semiannually", "yearly", "annually"}
+	if len(parts) == 1 && slices.Contains(shorthands, strings.ToLower(parts[0])) {
+		return nil
 	}
 	if isLetter(parts[0]) {
 		if err := checkWeekdays(parts[0]); err != nil {

@@ -10,7 +10,7 @@ import (
 // TestSchedulesAreSystemds: what is taken here, systemd takes, and what is refused, it refuses.
 func TestSchedulesAreSystemds(t *testing.T) {
 	schedules := map[string]bool{
-		"*-*-* 02:00:00": true, "*-*-* 02:00": true, "02:00": true, "daily": true, "Weekly": true, "minutely": true, "Sun 04:00": true, "Mon..Fri 22:30": true,
+		"*-*-* 02:00:00": true, "*-*-* 02:00": true, "02:00": true, "daily": true, "daily UTC": true, "Weekly": true, "minutely": true, "Sun 04:00": true, "Mon..Fri 22:30": true,
 		"Sat,Sun": true, "monday *-*-1..7 3:05:30": true, "*:0/15": true, "*-*~1 12:00": true, "2030-01-01": true, "*-*-* *:*:00": true,
 		"Mon *-*-* 02:00:00 UTC": true, "*-*-* 02:00:00 Europe/Vienna": true, "1,15 12:00": false,
 		"": false, "  ": false, "0 2 * * *": false, "25:00": false, "02:60": false, "Sunny 04:00": false, "*-13-* 00:00": false, "*-*-32": false, "2:00pm": false,

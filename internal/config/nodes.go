@@ -90,7 +90,8 @@ func (d *draft) instances(b *hclfile.Block) []instance {
 		return nil
 	}
 	t := v.Type()
-	if !t.IsMapType() && !t.IsObjectType() && (!t.IsSetType() || t.ElementType() != cty.String) {
+	isSetOfStrings := t.IsSetType() && (t.ElementType() == cty.String || v.LengthInt() == 0) // an empty set has no type
+	if !t.IsMapType() && !t.IsObjectType() && !isSetOfStrings {
 		d.Errorf(s.At("for_each"), "for_each over the wrong thing",
 			"for_each takes a map, or a set of texts, and this is %s. A list becomes a set with toset(…), a number n the map { for i in range(n) : i => … }.", hclfile.DescribeType(t))
 		d.partial = true

@@ -256,7 +256,7 @@ func bootError(err error, m instance) error {
 		}
 	}
 	return exit.Wrap(err).WithRemedy(fmt.Sprintf(
-		"`slipway lab down %s%s` removes this machine alone, and `slipway lab up` makes it anew", which, m.Name))
+		"`slipway lab down %s%s` removes this machine alone, and `slipway lab up` with the same flags makes it anew", which, m.Name))
 }
 
 // raiseLimits raises the host's inotify limits, permanently. All machines share root's limit, and with the usual 128

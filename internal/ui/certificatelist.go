@@ -119,7 +119,7 @@ func (s certificateText) leaves(list []status.NodeCertificate, all bool) string 
 	}
 	text := s.Table([]string{"node", "certificate", "expires", "left", "renewed", "port", "file"}, cells)
 	if fold {
-		text += s.Dim.Render(fmt.Sprintf("Rows of the %d workers show what expires first. --all shows each worker.",
+		text += s.Dim.Render(fmt.Sprintf("Rows of the %d workers show what expires first. --full shows each worker.",
 			len(workers))) + "\n"
 	}
 	return text

@@ -193,7 +193,7 @@ func Fetch(ctx context.Context, f *fleet.Fleet, name string, dir *scratch.Dir) (
 	}
 	var failures []error
 	for _, a := range sound {
-		if a.Name == name {
+		if name == a.Name || name == a.Node+":"+a.Path {
 			if file, err = fetch(ctx, f, a, dir); err == nil {
 				return file, a.Manifest, nil
 			}

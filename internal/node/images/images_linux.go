@@ -60,12 +60,11 @@ func List(ctx context.Context, m machine.Machine, _ struct{}) ([]node.ImageInfo,
 	}
 	out := []node.ImageInfo{}
 	for _, ref := range slices.Sorted(maps.Keys(all)) {
-		if strings.HasPrefix(ref, "sha256:") || strings.Contains(ref, "@sha256:") {
+		isBundled := inv.Entry(node.KindImage.ID(ref)) != nil
+		if !isBundled && (strings.HasPrefix(ref, "sha256:") || strings.Contains(ref, "@sha256:")) {
 			continue // the kubelet's other names of the same images
 		}
-		out = append(out, node.ImageInfo{
-			Ref: ref, Digest: all[ref].Digest, Pinned: all[ref].Pinned, Bundle: inv.Entry(node.KindImage.ID(ref)) != nil,
-		})
+		out = append(out, node.ImageInfo{Ref: ref, Digest: all[ref].Digest, Pinned: all[ref].Pinned, Bundle: isBundled})
 	}
 	return out, nil
 }
