@@ -166,9 +166,12 @@ var ErrDiverged = errors.New("the keys have another history")
 // Follow replaces the keys of s by those of other if these are newer, and reports whether it did. It keeps the cluster
 // ID and the leaves; [Set.Ensure] replaces those that the new CAs have not signed. Of s.Access it keeps what the
 // newest Kubernetes CA inherits. The error is [ErrDiverged].
+//
+// Two operators may each have extended the same CAs. The certificates that last longer then count as newer. Otherwise
+// each apply would replace those of the other operator.
 func (s *Set) Follow(other *Set) (bool, error) {
 	older, newer := s, other
-	if other.Serial() <= s.Serial() {
+	if other.Serial() < s.Serial() || other.Serial() == s.Serial() && !other.outlasts(s) {
 		older, newer = other, s
 	}
 	if append(slices.Clip(newer.history.Ancestors), newer.proof())[older.Serial()] != older.proof() {
@@ -184,6 +187,18 @@ func (s *Set) Follow(other *Set) (bool, error) {
 		}
 	})
 	return true, nil
+}
+
+// outlasts reports whether s has the later end, for the first CA whose end differs in other.
+func (s *Set) outlasts(other *Set) bool {
+	for _, a := range Authorities() {
+		own, err := s.authorities[a.Name].certificate()
+		theirs, otherErr := other.authorities[a.Name].certificate()
+		if err == nil && otherErr == nil && !own.NotAfter.Equal(theirs.NotAfter) {
+			return own.NotAfter.After(theirs.NotAfter)
+		}
+	}
+	return false
 }
 
 // newestKeyring returns the Set of the newest keyring among the files of nodes, or nil if no node has one.

@@ -104,12 +104,21 @@ func TestFollow(t *testing.T) {
 	first := create(t, c)
 	honest := rotateAll(t, first, c)
 	thief := rotateAll(t, rotateAll(t, first, c)[3], c)[3] // knows only the first keys, and has the highest serial
+	extended := func(at time.Time) *Set {
+		s := first.Clone()
+		_, err := s.Extend(20*year, nil, at)
+		must(t, err)
+		return s
+	}
+	early, late := extended(testNow), extended(testNow.Add(time.Hour))
 	for name, tc := range map[string]struct {
 		own, other, want *Set
 	}{
 		"an old state directory":    {first, honest[3], honest[3]},
 		"a machine that was off":    {honest[3], honest[1], honest[3]},
 		"the same keys":             {honest[2], honest[2], honest[2]},
+		"a later extension":         {early, late, late},
+		"an earlier extension":      {late, early, late},
 		"a thief of the first keys": {honest[1], thief, nil},
 		"another cluster":           {create(t, c), honest[3], nil},
 	} {

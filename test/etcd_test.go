@@ -20,9 +20,11 @@ const etcdQuota = 64 << 20
 // take out one that is dead; then a second dies, and what is left says so.
 func TestEtcdVerbs(t *testing.T) {
 	c := newCluster(t, "ev", "10.61.2", "cp-1=11", "cp-2=12", "cp-3=13")
-	file := c.write("load_balancer \"vip\" {}\n" +
-		nodeBlock("cp-1", "control-plane", "11") + nodeBlock("cp-2", "control-plane", "12") + nodeBlock("cp-3", "control-plane", "13"))
+	body := "load_balancer \"vip\" {}\n" +
+		nodeBlock("cp-1", "control-plane", "11") + nodeBlock("cp-2", "control-plane", "12") + nodeBlock("cp-3", "control-plane", "13")
+	file := c.write(body)
 	c.must("apply", "-f", file)
+	c.restoreDuringAlarm(body)
 	c.etcdIsSmall(file)
 
 	s := c.etcdStatus(0, file)
@@ -48,6 +50,27 @@ func TestEtcdVerbs(t *testing.T) {
 	}
 	c.etcdRunsFull(file)
 	c.etcdDies(file)
+}
+
+// raiseCorrupt raises the alarm CORRUPT for the machine's member. etcdctl cannot do that.
+func (c *cluster) raiseCorrupt(machine string) {
+	c.t.Helper()
+	c.etcdctl(machine, `id=$(etcdctl endpoint status -w fields | sed -n 's/^"MemberID" : //p')
+curl -fsS --cacert $ETCDCTL_CACERT --cert $ETCDCTL_CERT --key $ETCDCTL_KEY $ETCDCTL_ENDPOINTS/v3/maintenance/alarm \
+  -d '{"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": "'$id'"}'`)
+}
+
+// restoreDuringAlarm wants an apply to name the alarm CORRUPT, and a restore to end it. body is that of the cluster file.
+func (c *cluster) restoreDuringAlarm(body string) {
+	c.t.Helper()
+	backup, _ := c.archive(c.write(body))
+	c.raiseCorrupt("cp-3")
+	changed := c.write(body + `host { sysctls = { "net.core.somaxconn" = 8192 } }`)
+	c.says(c.run("apply", "-f", changed, "--yes"), 1, "alarm CORRUPT", "nothing was changed")
+	file := c.write(body)
+	c.says(c.run("backup", "restore", "-f", file, backup, "--yes"), 1, "alarm CORRUPT", "--accept break-lock")
+	c.must("backup", "restore", "-f", file, backup, "--yes", "--accept", "break-lock")
+	c.must("etcd", "alarm", "list", "-f", file)
 }
 
 // etcdIsSmall gives etcd less space than the cluster's file can give it, on one machine after the other. The kubelet starts a static pod anew
@@ -123,8 +146,10 @@ func (c *cluster) etcdDies(file string) {
 	if n := c.voters("cp-3"); n != 3 {
 		c.t.Errorf("there are %d voters, want 3", n)
 	}
-	// The remedy for a member whose data differs. etcdctl cannot raise the alarm: TestReplaceCorrupt has that part.
+	// The remedy for a member whose data differs.
+	c.raiseCorrupt("cp-3")
 	c.exec("cp-3", "sh", "-ec", "mv /etc/kubernetes/manifests/etcd.yaml /root/; while pgrep -x etcd; do sleep 1; done")
+	c.must("etcd", "alarm", "disarm", "-f", file, "--accept", "corrupt-data")
 	c.must("etcd", "remove", "cp-3", "-f", file, "--yes")
 	c.must("apply", "-f", file, "--yes")
 	if s := c.etcdStatus(0, file); s.Voting != 3 || !s.Compared.Agree {

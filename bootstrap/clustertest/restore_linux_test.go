@@ -2,7 +2,13 @@ package clustertest
 
 import (
 	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
 	"errors"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -272,6 +278,61 @@ func TestRestoreExtendsExpiredCAs(t *testing.T) {
 			if publicKeysOf(w, name, layout.PKI+"/ca.crt")[0] != extended {
 				t.Errorf("%s lacks the CA that the first run has signed", name)
 			}
+		}
+		bob.check(t, w)
+	})
+}
+
+// Only its issuer can extend an intermediate CA.
+func TestRestoreNeedsSignedIntermediateCA(t *testing.T) {
+	t.Parallel()
+	const path, year = layout.PKI + "/ca.crt", 365 * 24 * time.Hour
+	ann := declare("cp-1")
+	bob := ann.colleague()
+	Test(t, func(t *testing.T, w *World) {
+		ann.create(t, w)
+		ca, err := x509.ParseCertificate([]byte(publicKeysOf(w, "cp-1", path)[0]))
+		must(t, err)
+		otherKey, companyKey, err := ed25519.GenerateKey(rand.Reader)
+		must(t, err)
+		sign := func(key any) []byte { // for ten years from now
+			template, company := *ca, &x509.Certificate{Subject: pkix.Name{CommonName: "company"}}
+			template.SignatureAlgorithm, template.NotAfter = x509.PureEd25519, time.Now().Add(10*year)
+			der, err := x509.CreateCertificate(rand.Reader, &template, company, key, companyKey)
+			must(t, err)
+			return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+		}
+		expired := sign(ca.PublicKey)
+		w.edit("cp-1", func(m *machine) {
+			m.resources[node.KindFile.ID(path)] = node.Resource{File: &node.File{Path: path, Mode: 0o644, Content: expired}}
+		})
+		succeed(t, w, ann.backup(t, w))
+		w.PowerOff("cp-1")
+		time.Sleep(11 * year)
+		w.Reinstall("cp-1", node.Owner{})
+
+		known, err := pki.FromCACertificate(expired)
+		must(t, err)
+		restoreWith := func(signed []byte) Command {
+			o := restore.Options{Path: archivePath(w), Identities: []string{identityPath(w)}, CAHash: known.CAHash()}
+			if signed != nil {
+				o.SignedCAs = filepath.Join(w.Dir, "signed.crt")
+				must(t, os.WriteFile(o.SignedCAs, signed, 0o600))
+			}
+			c := withOutage(bob.command(t, w, "restore", agreed(restore.Operation(o))))
+			c.Options.ReplacesOriginal = true
+			return c
+		}
+		for name, signed := range map[string][]byte{"no file": nil, "another key": sign(otherKey), "the expired one": expired} {
+			err := w.Run(restoreWith(signed), Fault{}).Err
+			if err == nil || !strings.Contains(exit.Remedy(err), "add `--signed FILE`") {
+				t.Fatalf("%s: %v; remedy %q", name, err, exit.Remedy(err))
+			}
+		}
+		renewed := sign(ca.PublicKey)
+		succeed(t, w, restoreWith(renewed))
+		if publicKeysOf(w, "cp-1", path)[0] != string(pki.FindCertificates(renewed)[0].Raw) {
+			t.Error("cp-1 lacks the certificate that the company has signed")
 		}
 		bob.check(t, w)
 	})

@@ -188,7 +188,7 @@ func FollowKeys(f *Fleet) error {
 	if f.Certs == nil || f.Certs.EncryptionKey == nil { // a worker that joined by hand has no keys
 		return nil
 	}
-	before, confirmed := f.Certs.Serial(), false
+	changed, confirmed := false, false
 	var unreadable error
 	for _, m := range f.connectedControlPlanes() {
 		if m.keyring == nil || m.CheckOwner() != nil {
@@ -203,17 +203,19 @@ func FollowKeys(f *Fleet) error {
 			continue
 		}
 		confirmed = true
-		if _, err := f.Certs.Follow(theirs); err != nil {
+		followed, err := f.Certs.Follow(theirs)
+		if err != nil {
 			return UnfitError(m.Node.Name,
 				fmt.Sprintf("%v than those of the state directory or of another control plane", err),
 				fmt.Sprintf("nothing was changed. If a thief has had this machine, take it out of the file. If the cluster "+
 					"was restored without its latest keys, move the state directory away: `mv %s %[1]s.old`", f.Cluster.StateDir))
 		}
+		changed = changed || followed
 	}
 	if unreadable != nil && !confirmed {
 		return unreadable
 	}
-	if !FollowAccessList(f) && f.Certs.Serial() == before {
+	if !FollowAccessList(f) && !changed {
 		return nil
 	}
 	if err := f.UseKeys(f.Certs); err != nil || f.Dir == nil || f.ReadOnly {

@@ -108,13 +108,25 @@ func fullNames(names []string) (refs []string, err error) {
 type Plan = operation.Result[[]string]
 
 // Remove returns the operation that removes the named images from the given nodes, or from all control planes and
-// workers if nodes is empty.
+// workers if nodes is empty. An image that none of them has is a warning.
 func Remove(names, nodes []string) operation.Operation[*Plan] {
-	return operation.Returning(operation.Images, func(ctx context.Context, f *fleet.Fleet, p *Plan) (err error) {
-		if p.Value, err = fullNames(names); err != nil {
+	return operation.Returning(operation.Images, func(ctx context.Context, f *fleet.Fleet, p *Plan) error {
+		refs, err := fullNames(names)
+		if err != nil {
 			return err
 		}
 		held, err := List(ctx, f, nodes)
+		if err != nil {
+			return err
+		}
+		p.Value = []string{}
+		for _, ref := range refs {
+			if slices.ContainsFunc(held, func(image Image) bool { return image.Ref == ref }) {
+				p.Value = append(p.Value, ref)
+			} else { // an interrupted run may have removed it
+				p.Warnings = append(p.Warnings, "none of the nodes has "+ref+": `slipway image list` shows the names")
+			}
+		}
 		for _, image := range held {
 			if slices.Contains(p.Value, image.Ref) {
 				p.Risks = append(p.Risks, plan.DeleteImages.Each(image.Ref+" is deleted on "+strings.Join(image.Nodes, ", "))...)
@@ -124,7 +136,7 @@ func Remove(names, nodes []string) operation.Operation[*Plan] {
 			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 				return m.Agent.RemoveImages(ctx, p.Value, sink)
 			})
-		return err
+		return nil
 	})
 }
 

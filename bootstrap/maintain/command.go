@@ -152,11 +152,10 @@ func saveOutput(path string, output []byte) error {
 	return nil
 }
 
-// quoteEnd returns the last three lines of output, after a colon. It returns "" if there are none.
+// quoteEnd returns the end of output, after a colon. It returns "" if there is no output.
 func quoteEnd(output []byte) string {
-	lines := strings.Split(strings.TrimSpace(redact.Tail(output, 500)), "\n")
-	if end := sanitize.Line(strings.Join(lines[max(0, len(lines)-3):], "\n")); end != "" {
-		return ": " + redact.LikelySecrets(end)
+	if end := redact.Tail(output, 300); end != "" {
+		return ": " + end
 	}
 	return ""
 }

@@ -139,17 +139,29 @@ func Switch(ctx context.Context, f *fleet.Fleet, n config.Node, to bmc.Power, si
 const ownerTimeout = 5 * time.Second
 
 // guardOwner refuses a machine that answers over SSH and belongs to another cluster, or is another node. It also refuses
-// a restored copy, because the BMCs in its file may be those of the original's machines.
+// a restored copy, because the BMCs in its file may be those of the original's machines. If the state directory is
+// empty, only the machines that answer can tell that the cluster is a copy.
 func guardOwner(ctx context.Context, f *fleet.Fleet, n config.Node) error {
 	if err := f.LoadCerts(); err != nil && !errors.Is(err, statedir.ErrEmpty) {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, ownerTimeout)
 	defer cancel()
-	if err := f.NewMachine(n).Reach(ctx); fleet.IsForeign(err) {
+	asked := []*fleet.Machine{f.NewMachine(n)}
+	for _, other := range f.Cluster.ControlPlanes() {
+		if f.Certs == nil && other.Name != n.Name {
+			asked = append(asked, f.NewMachine(other))
+		}
+	}
+	_ = fleet.ForEach(asked, func(m *fleet.Machine) error { // each machine keeps its error
+		m.ConnectErr = m.Reach(ctx)
+		return m.ConnectErr
+	})
+	if err := asked[0].ConnectErr; fleet.IsForeign(err) {
 		return fleet.NodeError(n.Name, err)
 	}
-	if f.Certs != nil && node.IsCopyID(f.Certs.ClusterID()) {
+	inCopy := func(m *fleet.Machine) bool { return m.ConnectErr == nil && node.IsCopyID(m.Facts.Cluster) }
+	if node.IsCopyID(f.Certs.ClusterID()) || slices.ContainsFunc(asked, inCopy) {
 		return fleet.UnfitError(n.Name, "this cluster is a restored copy, and the BMC may be that of the original's machine",
 			"if the copy has replaced the original for good: `slipway apply --accept replace-original`")
 	}

@@ -2,7 +2,9 @@ package power
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -38,4 +40,43 @@ func TestCopySwitchesNoMachineOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	fleettest.WantErrorContains(t, Switch(t.Context(), f, n, bmc.Off, event.Discard), "restored copy")
+}
+
+// onlyControlPlane is a [fleet.Connector] through which only cp-1 answers. It belongs to the cluster id.
+type onlyControlPlane struct {
+	silent
+	id string
+}
+
+func (c onlyControlPlane) Host(ctx context.Context, n config.Node) (host.Host, error) {
+	if n.Name != "cp-1" {
+		return c.silent.Host(ctx, n)
+	}
+	return inventoryHost{text: fmt.Appendf(nil, `{"cluster":%q,"node":%q}`, c.id, n.Name)}, nil
+}
+
+// inventoryHost answers [fleet.Machine.ReadOwner] with the inventory text, which is the first file that it asks for.
+type inventoryHost struct {
+	host.Host
+	text []byte
+}
+
+func (h inventoryHost) Run(_ context.Context, c host.Command) error {
+	_, err := fmt.Fprintln(c.Stdout, 0, base64.StdEncoding.EncodeToString(h.text))
+	return err
+}
+
+func (inventoryHost) Close() error { return nil }
+
+func TestCopyIsKnownWithoutStateDirectory(t *testing.T) {
+	f := fleettest.New(t) // it saves no keys
+	n, id := f.Cluster.Workers()[0], f.Certs.ClusterID()
+	for _, c := range []fleet.Connector{silent{}, onlyControlPlane{id: id}} {
+		f.Connector = c
+		if err := guardOwner(t.Context(), f, n); err != nil {
+			t.Errorf("%T: the original may not switch a silent machine off: %v", c, err)
+		}
+	}
+	f.Connector = onlyControlPlane{id: node.NewCopyID(id)}
+	fleettest.WantErrorContains(t, guardOwner(t.Context(), f, n), "restored copy")
 }

@@ -96,7 +96,7 @@ func TestStatusOfBackups(t *testing.T) {
 			units:   well, want: []string{"the last backup failed", "the last backup is of"},
 		},
 		"a proof failed": {
-			history: schedule.History{Backup: ago(10), Verification: ago(20), FailedVerification: failed(9, true)},
+			history: schedule.History{Backup: ago(10), Verification: ago(20), FailedVerification: failed(9, true), BadVerification: failed(9, true)},
 			units:   well, want: []string{"the last proof of a backup failed"},
 		},
 		"a clock was ahead": {

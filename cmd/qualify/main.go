@@ -146,7 +146,7 @@ func lastError(output string) string {
 }
 
 // selector matches the variables with which make runs less than the whole, or something else.
-var selector = regexp.MustCompile(`^(MAKEFLAGS|AFFECTS|RUN|FOR|FOCUS|SKIP|CASES|KUBERNETES|SEED|STEPS|KILLS|BENCH_\w+|DOCTOR_FAULTS|DRILL_RATE|KUBEADM_MACHINES|TAKE_OVER_TO)=`)
+var selector = regexp.MustCompile(`^(MAKEFLAGS|AFFECTS|RUN|FOR|SKIP|BENCH_\w+|` + strings.Join(labtest.Variables(), "|") + `)=`)
 
 func withoutSelectors(environment []string) (kept []string) {
 	for _, variable := range environment {

@@ -68,7 +68,7 @@ controls the cluster, so keep them apart. Keep more than one identity: if all ar
 restore the backup only while a control plane or the state directory is left.
 
 The snapshot itself is compressed and not encrypted. By default only Secrets in it are encrypted;
-whoever gets the file can read ConfigMaps and everything else.
+anyone who has the file can read ConfigMaps and everything else.
 
 The backup is signed with the key of the cluster's certificate authority. Create prints the hash of
 this authority. Keep it with the identity, not with the backups: if the state directory and the

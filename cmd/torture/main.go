@@ -40,11 +40,6 @@ func main() {
 	}
 }
 
-// variables change what a test does. A pass with one of them is not the usual run, and is not recorded.
-var variables = []string{
-	"CASES", "DOCTOR_FAULTS", "DRILL_RATE", "FOCUS", "KILLS", "KUBEADM_MACHINES", "KUBERNETES", "SEED", "STEPS", "TAKE_OVER_TO",
-}
-
 // unknownDuration is assumed for a test without a recorded pass.
 const unknownDuration = 10 * time.Minute
 
@@ -195,9 +190,9 @@ func (r *runner) printf(format string, args ...any) {
 	fmt.Fprintf(r.out, format, args...)
 }
 
-// settings returns the variables that are set, as NAME=VALUE.
+// settings returns those of [labtest.Variables] that are set, as NAME=VALUE.
 func settings() (set []string) {
-	for _, name := range variables {
+	for _, name := range labtest.Variables() {
 		if value := os.Getenv(name); value != "" {
 			set = append(set, name+"="+value)
 		}

@@ -71,7 +71,7 @@ func newSample(t *testing.T, tests, overview string) sample {
 	if out, err := git.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	for _, name := range variables {
+	for _, name := range labtest.Variables() {
 		t.Setenv(name, "")
 	}
 	return sample{t, root}

@@ -244,8 +244,9 @@ func (d *draft) hostPathRefusal(name string) string {
 	if path.Dir(name) == layout.Manifests {
 		return staticPodRefusal(path.Base(name))
 	}
-	if strings.Contains(name, "/.ssh/authorized_keys") {
-		return fmt.Sprintf("A host block cannot have %s. A mistake in it would lock Slipway out of all machines.", name)
+	const locksOut = "A mistake in it would lock Slipway out of all machines"
+	if strings.Contains(name, "/.ssh/authorized_keys") || strings.HasSuffix(name, "/.ssh/rc") {
+		return fmt.Sprintf("A host block cannot have %s. %s.", name, locksOut)
 	}
 	const own = "Slipway manages it"
 	data := []string{d.Volumes.Directory}
@@ -274,10 +275,8 @@ func (d *draft) hostPathRefusal(name string) string {
 		{own, append(data, layout.Kubelet, layout.Etcd, layout.Containerd, layout.Home+"*", layout.Settings,
 			layout.PodLogs,
 			layout.Units+"/slipway*", layout.Units+"/swap.d", "/etc/sysctl.d/99-zz-slipway.conf", "/etc/modules-load.d/slipway.conf")},
-		{"Slipway edits it, or needs it to log in", []string{
-			"/etc/fstab", "/etc/passwd", "/etc/group", "/etc/shadow", "/etc/gshadow", "/etc/sudoers", "/etc/machine-id",
-			"/etc/ssh/ssh_host_*",
-		}},
+		{"Slipway edits it, or knows the machine by it", []string{"/etc/fstab", "/etc/machine-id"}},
+		{locksOut + ". Set up logins with the tool that installs your machines", loginPaths()},
 		{"It does not last through a reboot. Use sysctls for kernel parameters",
 			[]string{"/proc", "/sys", "/dev", "/run", "/var/run"}},
 	} {
@@ -290,6 +289,17 @@ func (d *draft) hostPathRefusal(name string) string {
 		}
 	}
 	return ""
+}
+
+// loginPaths returns the paths that decide who logs in with SSH, and who becomes root. A final * stands for any ending.
+func loginPaths() []string {
+	return []string{
+		"/etc/passwd", "/etc/group", "/etc/shadow", "/etc/gshadow", "/etc/shells", "/etc/nsswitch.conf", "/etc/ld.so.preload",
+		"/etc/ssh/sshd*", "/etc/ssh/sshrc", "/etc/ssh/ssh_host_*", "/etc/ssh/authorized_keys*", "/etc/default/ssh", "/etc/sysconfig/sshd",
+		layout.Units + "/ssh.*", layout.Units + "/ssh@*", layout.Units + "/sshd.*", layout.Units + "/sshd@*",
+		"/etc/nologin", "/etc/hosts.allow", "/etc/hosts.deny", "/etc/pam.*", "/etc/security/access.*",
+		"/etc/sudo*", "/etc/doas.*",
+	}
 }
 
 // staticPodRefusal returns why a host block cannot have a static pod's manifest of that file name, or "" if it can.

@@ -79,9 +79,7 @@ func TestRefusedSettings(t *testing.T) {
 		`host { files = { "/etc/systemd/system/kubelet.service.d/a.conf" = "a\n" } }`:             "kubelet block",
 		`host { files = { "/etc/kubernetes/manifests/etcd.yaml" = "a\n" } }`:                      "Slipway's static pod",
 		`host { files = { "/etc/kubernetes/manifests/a/b.yaml" = "a\n" } }`:                       "component",
-		`host { files = { "/root/.ssh/authorized_keys" = "a\n" } }`:                               "lock Slipway out",
-		`host { files = { "/etc/ssh/ssh_host_rsa_key" = "a\n" } }`:                                "log in",
-		`host { files = { "/etc/sudoers.d/a" = { content = "", mode = "0666" } } }`:               "every user",
+		`host { files = { "/etc/cron.d/a" = { content = "", mode = "0666" } } }`:                  "every user",
 		`host { files = { "/var/lib" = "a\n" } }`:                                                 "Protected path",
 		`host { files = { "/etc/a" = "one line" } }`:                                              "cannot be read",
 		`host { files = { "/etc/a" = { content = "", mode = "4755" } } }`:                         "mode must be",
@@ -91,5 +89,18 @@ func TestRefusedSettings(t *testing.T) {
 		"dns {\nenabled = false\n" + `forward "example.com" { servers = ["192.0.2.53"] }` + "\n}": "turns off",
 	} {
 		refused(t, source(t, withTwoNodes(block)), LoadOptions{NoSSH: true}, want)
+	}
+}
+
+func TestHostBlockCannotLockSlipwayOut(t *testing.T) {
+	withFile := func(name string) string { return withTwoNodes(`host { files = { "` + name + `" = "a\n" } }`) }
+	for _, name := range []string{
+		"/root/.ssh/authorized_keys", "/etc/ssh/ssh_host_rsa_key", "/etc/ssh/sshd_config", "/etc/ssh/sshd_config.d/a.conf",
+		"/etc/systemd/system/ssh.service.d/a.conf", "/etc/sudoers", "/etc/sudoers.d/a", "/etc/pam.d/sshd", "/etc/nologin",
+	} {
+		refused(t, source(t, withFile(name)), LoadOptions{NoSSH: true}, "lock Slipway out")
+	}
+	for _, name := range []string{"/etc/security/limits.d/a.conf", "/etc/ssh/ssh_known_hosts", "/etc/hosts"} {
+		load(t, source(t, withFile(name)), LoadOptions{NoSSH: true})
 	}
 }

@@ -87,7 +87,8 @@ func selectNodes(f *fleet.Fleet, names []string) ([]config.Node, error) {
 	for _, name := range names {
 		if !slices.Contains(known, name) {
 			return nil, exit.New(exit.Input, fmt.Sprintf("the certificates of %q cannot be renewed from here", name),
-				"name one of "+strings.Join(known, ", ")+". A control plane that was made by hand runs this command itself")
+				"name one of "+strings.Join(known, ", ")+". A control plane that was made by hand runs this command itself. "+
+					"Add a worker that joined by hand to a cluster file first")
 		}
 	}
 	return nodes, nil

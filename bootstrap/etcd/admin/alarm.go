@@ -82,7 +82,7 @@ func nameOf(q *quorum.Members, id uint64) string {
 	return fmt.Sprintf("%x", id)
 }
 
-// guardNotCorrupt returns an error during the alarm CORRUPT. A command would wait in vain for the cluster's Lease.
+// guardNotCorrupt returns an error during the alarm CORRUPT, before a command shows a plan that cannot work.
 func guardNotCorrupt(ctx context.Context, q *quorum.Members) error {
 	alarms, err := readAlarms(ctx, q)
 	for _, a := range alarms {
@@ -166,7 +166,7 @@ func disarm(ctx context.Context, q *quorum.Members, sink event.Sink) error {
 			Message: "taken back"})
 	}
 	if alarms, err = client.Alarms(ctx); err == nil && len(alarms) > 0 {
-		err = fmt.Errorf("alarm %s of %s is raised again at once: its cause is not mended", alarms[0].Kind,
+		err = fmt.Errorf("alarm %s of %s is raised again at once: its cause is still there", alarms[0].Kind,
 			nameOf(q, alarms[0].Member))
 	}
 	return err

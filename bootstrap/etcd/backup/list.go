@@ -254,6 +254,9 @@ func (l *ArchiveList) others(ctx context.Context, f *fleet.Fleet) error {
 // them.
 func AdoptArchives(writer string) operation.Operation[*operation.Plan] {
 	return operation.New(operation.AdoptArchives, func(ctx context.Context, f *fleet.Fleet, p *operation.Plan) error {
+		if f.Cluster.Backup == nil {
+			return fleet.FlagErrorf("accept prune-backups", "it needs a backup block in the cluster file. Without one, delete the former backups yourself")
+		}
 		l, err := List(ctx, f, false)
 		if err != nil {
 			return err

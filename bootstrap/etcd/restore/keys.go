@@ -79,6 +79,9 @@ func (r *Restore) extendExpiredCAs() (err error) {
 	}
 	r.expired = certs.Clone()
 	_, err = certs.Extend(r.fleet.Cluster.PKI.CALifetime, signed, time.Now())
+	if err == nil && time.Now().After(certs.CAsEnd()) { // Extend accepts the present certificate
+		err = errors.New("the file of --signed has the expired certificate")
+	}
 	if err != nil && len(certs.Intermediates(pki.Keys())) > 0 {
 		return exit.Errorf(exit.Input, "a CA has expired: %w", err).WithRemedy("have the issuer sign the certificate again, " +
 			"with the same subject, key and key identifier, and add `--signed FILE` with the result")

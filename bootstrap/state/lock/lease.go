@@ -2,6 +2,7 @@ package lock
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -21,6 +22,9 @@ const minLeaseTimeout = 2 * time.Minute
 
 // noticeTime is how long the holder of the Lease needs to see that it has lost it, and to stop.
 const noticeTime = 6 * time.Second
+
+// alarmRemedy is for a Lease that cannot be written because of an alarm.
+const alarmRemedy = "`slipway etcd status` shows how to end the alarm"
 
 // leaseKeys returns the keys that authenticate the Lease, or nil if f has none.
 func leaseKeys(f *fleet.Fleet) kube.LockKeys {
@@ -57,8 +61,18 @@ func acquireLease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop 
 	had, full, refused, ended := make(chan struct{}), make(chan struct{}), make(chan struct{}), make(chan struct{})
 	var overruled atomic.Pointer[kube.LockInfo]
 	options := f.Options
+	noteFull := sync.OnceFunc(func() { close(full) })
 	lock := kube.Lock{Lease: layout.OperationLease, Holder: o.Operator, Servers: servers, Note: o.JSON, Keys: leaseKeys(f),
-		OnEtcdFull: sync.OnceFunc(func() { close(full) }),
+		OnAlarm: func(alarm error) error {
+			switch {
+			case errors.Is(alarm, kube.ErrEtcdFull):
+				noteFull()
+			case serves && !o.Leased.Load() && !options.LocksOut && !options.BreakLock: // the command has not begun
+				return exit.New(exit.Failed, alarm.Error()+"; nothing was changed",
+					alarmRemedy+". To restore a backup instead, add `--accept break-lock` to `slipway backup restore`")
+			}
+			return nil
+		},
 		Overrule: func(other kube.LockInfo) bool {
 			if !overrules(options, o, other) {
 				return false

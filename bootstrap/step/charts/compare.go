@@ -107,8 +107,8 @@ func (c *Charts) Compare(
 	p.Warnings = append(p.Warnings, refused...)
 	for _, r := range releases {
 		ch := r.change
-		if err := c.warnOfConflicts(ctx, client, r); err != nil {
-			return nil, fmt.Errorf("chart %s: %w", r.id(), err)
+		if err := c.checkConflicts(ctx, client, r); err != nil {
+			return nil, err
 		}
 		for _, warning := range ch.warnings {
 			p.Warnings = append(p.Warnings, "chart "+r.id()+": "+warning)

@@ -2,6 +2,7 @@ package charts
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -42,23 +43,39 @@ func (c *Charts) findConflicts(
 	return inherited, foreign, err
 }
 
+// findBlocker returns a leaving release that is still to be uninstalled to make way for r, or nil.
+func (c *Charts) findBlocker(r *release) *release {
+	for _, old := range c.leaving {
+		if old.isPending() && old.blocks(r) {
+			return old
+		}
+	}
+	return nil
+}
+
 // mayTakeOwnership reports whether r inherits objects now. Helm takes all objects or none, so no other may be in the way.
 func (c *Charts) mayTakeOwnership(ctx context.Context, client *kube.Client, r *release) (bool, error) {
-	if slices.ContainsFunc(c.leaving, func(old *release) bool { return old.isPending() && old.blocks(r) }) {
+	if c.findBlocker(r) != nil {
 		return false, nil
 	}
 	inherited, foreign, err := c.findConflicts(ctx, client, r)
 	return len(inherited) > 0 && len(foreign) == 0, err
 }
 
-// warnOfConflicts warns if Helm is going to refuse r, and names the objects that r inherits.
-func (c *Charts) warnOfConflicts(ctx context.Context, client *kube.Client, r *release) error {
+// checkConflicts warns if Helm is going to refuse r, and names the objects that r inherits. It returns an error if
+// another release would be uninstalled for r in vain.
+func (c *Charts) checkConflicts(ctx context.Context, client *kube.Client, r *release) error {
 	inherited, foreign, err := c.findConflicts(ctx, client, r)
 	if err != nil {
-		return err
+		return fmt.Errorf("chart %s: %w", r.id(), err)
 	}
 	list := func(objects []*unstructured.Unstructured) string {
 		return strings.Join(sanitize.Abbreviate(ids(objects), shownContents), ", ")
+	}
+	if old := c.findBlocker(r); old != nil && len(foreign) > 0 {
+		return c.fleet.Cluster.Refuse(r.objection("Chart cannot replace a release", fmt.Sprintf(
+			"Release %s would be uninstalled, and Helm would then refuse this one. These objects exist, and belong to neither: %s. "+
+				"Delete them, or leave them out in the chart's values", old.id(), list(foreign))))
 	}
 	ch := r.change
 	switch {

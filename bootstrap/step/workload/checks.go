@@ -16,7 +16,6 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/redact"
-	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/base/scratch"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/config"
@@ -93,8 +92,8 @@ func runShell(ctx context.Context, c config.Check, env ...string) error {
 	if ctx.Err() != nil {
 		err = errors.New("it has not ended in time")
 	}
-	if said := sanitize.Line(redact.Tail(output, tailBytes)); said != "" {
-		return fmt.Errorf("%w: %s", err, redact.LikelySecrets(said)) // Line has removed tabs, which may have hidden one
+	if said := redact.Tail(output, tailBytes); said != "" {
+		return fmt.Errorf("%w: %s", err, said)
 	}
 	return err
 }

@@ -47,49 +47,34 @@ func (t *Run) sanitize() {
 // History holds the last successful and the last failed backup and verification, of one machine or of the cluster. A
 // field is nil if there was no such run. History holds no secrets.
 type History struct {
-	Backup             *Run `json:"made,omitempty"` // the last successful backup
-	FailedBackup       *Run `json:"makeFailed,omitempty"`
-	Verification       *Run `json:"proven,omitempty"` // the last successful verification
-	FailedVerification *Run `json:"proofFailed,omitempty"`
-	// EarlierBadArchive is the last verification that found a bad archive, once a later failure has replaced it.
-	EarlierBadArchive *Run  `json:"earlierAgainst,omitempty"`
-	lost              error // why the stored history could not be decoded
+	Backup             *Run  `json:"made,omitempty"` // the last successful backup
+	FailedBackup       *Run  `json:"makeFailed,omitempty"`
+	Verification       *Run  `json:"proven,omitempty"` // the last successful verification
+	FailedVerification *Run  `json:"proofFailed,omitempty"`
+	BadVerification    *Run  `json:"badArchive,omitempty"` // the last verification that found a bad archive
+	lost               error // why the stored history could not be decoded
+}
+
+// runs returns the fields of h that hold runs.
+func (h *History) runs() []**Run {
+	return []**Run{&h.Backup, &h.FailedBackup, &h.Verification, &h.FailedVerification, &h.BadVerification}
 }
 
 // Merge replaces each run in h with the one from other, if that is newer. A run dated in the future counts as older
 // than one that is not.
 func (h *History) Merge(other History) {
-	now := time.Now()
-	bad := h.lastBadArchive(now)
-	if theirs := other.lastBadArchive(now); theirs != nil && theirs.newer(bad, now) {
-		bad = theirs
-	}
-	for _, pair := range []struct {
-		into **Run
-		from *Run
-	}{{&h.Backup, other.Backup}, {&h.FailedBackup, other.FailedBackup}, {&h.Verification, other.Verification}, {&h.FailedVerification, other.FailedVerification}} {
-		if pair.from != nil && pair.from.newer(*pair.into, now) {
-			*pair.into = pair.from
+	now, theirs := time.Now(), other.runs()
+	for i, ours := range h.runs() {
+		if run := *theirs[i]; run != nil && run.newer(*ours, now) {
+			*ours = run
 		}
 	}
-	if bad != h.FailedVerification {
-		h.EarlierBadArchive = bad
-	}
-}
-
-// lastBadArchive returns the last verification that found a bad archive, or nil.
-func (h History) lastBadArchive(now time.Time) *Run {
-	if f := h.FailedVerification; f != nil && f.BadArchive && f.newer(h.EarlierBadArchive, now) {
-		return f
-	}
-	return h.EarlierBadArchive
 }
 
 // UnresolvedBadArchive returns the last verification that found a bad archive, or nil if one has passed since. A
 // verification that fails for another reason resolves nothing.
 func (h History) UnresolvedBadArchive() *Run {
-	now := time.Now()
-	if bad := h.lastBadArchive(now); bad != nil && bad.newer(h.Verification, now) {
+	if bad := h.BadVerification; bad != nil && bad.newer(h.Verification, time.Now()) {
 		return bad
 	}
 	return nil
@@ -108,9 +93,9 @@ func DecodeHistory(text []byte) (h History, err error) {
 	if err := json.Unmarshal(text, &h); err != nil {
 		return h, fmt.Errorf("what is kept of backups: %w", err)
 	}
-	for _, t := range []*Run{h.Backup, h.FailedBackup, h.Verification, h.FailedVerification, h.EarlierBadArchive} {
-		if t != nil { // any control plane may have written it
-			t.sanitize()
+	for _, run := range h.runs() {
+		if *run != nil { // any control plane may have written it
+			(*run).sanitize()
 		}
 	}
 	return h, nil

@@ -49,12 +49,12 @@ func TestTheLastProvenStays(t *testing.T) {
 		"an old one is proven":              {History{Verification: night(2, "a.slipway")}, false, []string{"a.slipway", "c.slipway", "d.slipway"}, false},
 		"one is proven that stays":          {History{Verification: night(3, "c.slipway")}, false, []string{"c.slipway", "d.slipway"}, false},
 		"one is proven that lies elsewhere": {History{Verification: night(3, "x.slipway")}, false, []string{"c.slipway", "d.slipway"}, false},
-		"the last is no good":               {History{Verification: night(2, "a.slipway"), FailedVerification: against}, false, []string{"a.slipway", "b.slipway", "c.slipway", "d.slipway"}, true},
-		"none was ever good":                {History{FailedVerification: against}, false, []string{"a.slipway", "b.slipway", "c.slipway", "d.slipway"}, true},
-		"one was good after it":             {History{Verification: night(10, "d.slipway"), FailedVerification: against}, false, []string{"c.slipway", "d.slipway"}, false},
+		"the last is no good":               {History{Verification: night(2, "a.slipway"), BadVerification: against}, false, []string{"a.slipway", "b.slipway", "c.slipway", "d.slipway"}, true},
+		"none was ever good":                {History{BadVerification: against}, false, []string{"a.slipway", "b.slipway", "c.slipway", "d.slipway"}, true},
+		"one was good after it":             {History{Verification: night(10, "d.slipway"), BadVerification: against}, false, []string{"c.slipway", "d.slipway"}, false},
 		"it failed before it saw any":       {History{Verification: night(2, "a.slipway"), FailedVerification: before}, false, []string{"a.slipway", "c.slipway", "d.slipway"}, false},
 		"what was proven is not known":      {History{lost: errors.New("d.slipway by cp-1 at 2026-01-09 02:00:00 UTC")}, false, []string{"a.slipway", "b.slipway", "c.slipway", "d.slipway"}, true},
-		"nobody proves any more":            {History{FailedVerification: against}, true, []string{"c.slipway", "d.slipway"}, false},
+		"nobody proves any more":            {History{BadVerification: against}, true, []string{"c.slipway", "d.slipway"}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -124,11 +124,11 @@ func TestNobodyElseSaysWhichIsProven(t *testing.T) {
 
 func TestBadArchiveOutlastsOtherFailures(t *testing.T) {
 	bad, unreachable := night(3, "c.slipway"), night(4, "")
-	bad.BadArchive = true
+	bad.BadArchive, bad.Error, unreachable.Error = true, "it differs", "no route to host"
 	for _, order := range [][]*Run{{bad, unreachable}, {unreachable, bad}} {
 		path := filepath.Join(t.TempDir(), "history.json")
 		for _, run := range order {
-			if err := updateHistoryFile(path, History{FailedVerification: run}); err != nil {
+			if err := updateHistoryFile(path, KindVerify.history(run)); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -158,6 +158,8 @@ func (k Kind) last(h History) *Run {
 // history returns a history that holds only t.
 func (k Kind) history(t *Run) History {
 	switch {
+	case k == KindVerify && t.Error != "" && t.BadArchive:
+		return History{FailedVerification: t, BadVerification: t}
 	case k == KindVerify && t.Error != "":
 		return History{FailedVerification: t}
 	case k == KindVerify:

@@ -14,6 +14,8 @@ import (
 	"strings"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/slipway/slipway/internal/base/sanitize"
 )
 
 const (
@@ -86,11 +88,11 @@ func LikelySecrets(text string) string {
 // TailWindow is how many bytes at the end of an output [Tail] reads.
 const TailWindow = 2 * longest
 
-// Tail returns the last n bytes of output, with [LikelySecrets] redacted. It redacts before it cuts, because a secret
-// is recognised by its beginning.
+// Tail returns the end of output as one printable line, with [LikelySecrets] redacted. It takes at most n bytes. It
+// redacts before it cuts, because a secret is recognised by its beginning.
 func Tail(output []byte, n int) string {
 	text := LikelySecrets(string(output[max(0, len(output)-TailWindow):]))
-	return text[max(0, len(text)-n):]
+	return LikelySecrets(sanitize.Line(text[max(0, len(text)-n):])) // a tab may have hidden a secret
 }
 
 // YAML returns v as YAML with all strings redacted. It drops the fields of Kubernetes objects that often hold secrets,

@@ -44,8 +44,9 @@ type Lock struct {
 	// OnRefused is called when the lock is free or overruled, and several attempts to write the Lease have failed. It may
 	// be nil.
 	OnRefused func()
-	// OnEtcdFull is called when the Lease cannot be written because etcd is out of space. It may be nil.
-	OnEtcdFull func()
+	// OnAlarm is called with [ErrEtcdFull] or [ErrEtcdCorrupt] whenever an alarm of etcd keeps the Lease from being
+	// written. If it returns an error, [Lock.Run] ends with that error. It may be nil.
+	OnAlarm func(alarm error) error
 	// OnHeld is called when another holder is first seen, when it first renews the lock, and when it releases it. If the
 	// call returns an error, the wait ends with that error.
 	OnHeld func(other LockInfo) error
@@ -186,15 +187,31 @@ func (l *leaseClient) ask(
 			break
 		}
 		l.server = (l.server + 1) % len(l.lock.Servers)
-		if l.lock.OnEtcdFull != nil && strings.Contains(err.Error(), noSpace) {
-			l.lock.OnEtcdFull()
+		if alarm := findAlarm(err); alarm != nil && l.lock.OnAlarm != nil {
+			if err := l.lock.OnAlarm(alarm); err != nil {
+				l.giveUp(err)
+			}
 		}
 	}
 	return lease, err
 }
 
-// noSpace is how API servers pass on that etcd takes no more writes.
-const noSpace = "etcdserver: mvcc: database space exceeded"
+// The alarms during which etcd accepts no writes.
+var (
+	ErrEtcdFull    = errors.New("etcd has the alarm NOSPACE, and accepts no writes")
+	ErrEtcdCorrupt = errors.New("etcd has the alarm CORRUPT, and accepts no writes")
+)
+
+// findAlarm returns the alarm that caused an API server's error, or nil. API servers pass on only etcd's text.
+func findAlarm(err error) error {
+	switch {
+	case strings.Contains(err.Error(), "etcdserver: mvcc: database space exceeded"):
+		return ErrEtcdFull
+	case strings.Contains(err.Error(), "etcdserver: corrupt cluster"):
+		return ErrEtcdCorrupt
+	}
+	return nil
+}
 
 func (l *leaseClient) Get(ctx context.Context, name string, o metav1.GetOptions) (*coordinationv1.Lease, error) {
 	lease, err := l.ask(ctx, func(ctx context.Context, at client.LeaseInterface) (*coordinationv1.Lease, error) {

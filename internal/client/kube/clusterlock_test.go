@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -105,6 +106,19 @@ func TestSilence(t *testing.T) {
 	}
 	if _, err := l.Update(t.Context(), &coordinationv1.Lease{}, metav1.UpdateOptions{}); err == nil {
 		t.Error("it was given back by one who is at work")
+	}
+}
+
+func TestAlarmEndsTheWait(t *testing.T) {
+	for cause, want := range map[error]error{rpctypes.ErrNoSpace: ErrEtcdFull, rpctypes.ErrCorrupt: ErrEtcdCorrupt} {
+		set := fake.NewClientset()
+		set.PrependReactor("create", "leases", func(clienttesting.Action) (bool, runtime.Object, error) {
+			return true, nil, errors.New(cause.Error())
+		})
+		lock := Lock{Lease: "turn", Holder: "ann", Servers: []*Client{{Typed: set}}, OnAlarm: func(alarm error) error { return alarm }}
+		if err := lock.Run(t.Context(), func(context.Context) error { return nil }); !errors.Is(err, want) {
+			t.Errorf("%v: got %v, want %v", cause, err, want)
+		}
 	}
 }
 

@@ -94,15 +94,10 @@ func (c *Client) NodeNames(ctx context.Context) (map[string]bool, error) {
 }
 
 func nodeSummary(n *corev1.Node) NodeSummary {
-	m := NodeSummary{Name: n.Name}
+	m := NodeSummary{Name: n.Name, Address: ReportedAddress(n)}
 	for label := range n.Labels {
 		if role, ok := strings.CutPrefix(label, layout.RoleLabelPrefix); ok {
 			m.Roles = append(m.Roles, role)
-		}
-	}
-	for _, a := range n.Status.Addresses {
-		if a.Type == corev1.NodeInternalIP && m.Address == "" {
-			m.Address = a.Address
 		}
 	}
 	return m
@@ -137,15 +132,10 @@ func (o *Overview) NodeInfo() []NodeInfo {
 
 func info(n *corev1.Node, pods int) NodeInfo {
 	i := NodeInfo{
-		Name: n.Name, NotReady: NotReadyReason(n), Cordoned: n.Spec.Unschedulable, Pods: pods,
+		Name: n.Name, Address: ReportedAddress(n), NotReady: NotReadyReason(n), Cordoned: n.Spec.Unschedulable, Pods: pods,
 		Version: kubeversion.FromGitVersion(n.Status.NodeInfo.KubeletVersion),
 		Runtime: strings.Replace(n.Status.NodeInfo.ContainerRuntimeVersion, "://", " ", 1),
 		OS:      n.Status.NodeInfo.OSImage, Kernel: n.Status.NodeInfo.KernelVersion,
-	}
-	for _, a := range n.Status.Addresses {
-		if a.Type == corev1.NodeInternalIP && i.Address == "" {
-			i.Address = a.Address
-		}
 	}
 	for _, cond := range n.Status.Conditions {
 		if cond.Type != corev1.NodeReady && cond.Status != corev1.ConditionFalse {
@@ -177,6 +167,16 @@ func (c *Client) KubeletVersions(ctx context.Context) (map[string]string, error)
 		out[n.Name] = kubeversion.FromGitVersion(n.Status.NodeInfo.KubeletVersion)
 	}
 	return out, nil
+}
+
+// ReportedAddress returns the first internal address of n as its kubelet has written it, or "". It may be any text.
+func ReportedAddress(n *corev1.Node) string {
+	for _, a := range n.Status.Addresses {
+		if a.Type == corev1.NodeInternalIP {
+			return a.Address
+		}
+	}
+	return ""
 }
 
 // InternalAddresses returns the first internal address of n in each IP family, the primary one first. The list ends

@@ -18,6 +18,12 @@ import (
 // commandsForTests matches the parts of a Markdown page whose commands a test runs.
 var commandsForTests = regexp.MustCompile(`(?s)<!-- \S+ runs the commands from here -->.*?<!-- to here -->`)
 
+// Variables returns the names of the environment variables that change what a torture test does. A pass with one of them
+// says too little about a version.
+func Variables() []string {
+	return []string{"CASES", "DOCTOR_FAULTS", "DRILL_RATE", "FOCUS", "KILLS", "KUBEADM_MACHINES", "KUBERNETES", "SEED", "STEPS", "TAKE_OVER_TO"}
+}
+
 // Version returns a digest of the code in the source tree at root, as 12 hexadecimal digits. It runs git to list the
 // files. All that git does not ignore count as they are on disk, committed or not. Results, pictures and Markdown do
 // not count, except for the commands that tests take from the manual.

@@ -97,7 +97,7 @@ func (p *Pass) releaseDir(e *inventory.Entry, name string) (gone bool, err error
 
 func holdsEntries(path string) bool {
 	list, _ := os.ReadDir(path) // a missing directory holds nothing
-	return slices.ContainsFunc(list, func(e fs.DirEntry) bool { return e.Name() != "lost+found" && e.Name() != layout.VolumesMark })
+	return slices.ContainsFunc(list, func(e fs.DirEntry) bool { return !inventory.IsLostFound(e) && e.Name() != layout.VolumesMark })
 }
 
 // IsMarkedSource reports whether source is a real directory with the [layout.DataMark] of the node that has inv. Without
@@ -114,7 +114,7 @@ func HoldsForeignData(m machine.Machine, b node.Mount) (bool, error) {
 		return true, nil
 	}
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
-		return e.Name() != "lost+found" && (b.Path != layout.Containerd || e.Name() != machine.BlobsDirName) &&
+		return !inventory.IsLostFound(e) && (b.Path != layout.Containerd || e.Name() != machine.BlobsDirName) &&
 			(b.Path != layout.Etcd || !strings.HasPrefix(e.Name(), etcddata.AsidePrefix))
 	}), machine.Ignore(fs.ErrNotExist, err)
 }
