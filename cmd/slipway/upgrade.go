@@ -185,7 +185,8 @@ func (f *byHand) run(
 func nextSteps(here string, u upgrade.Progress) (lines []string) {
 	switch {
 	case u.Finished && !u.Changed:
-		return []string{"No changes: the cluster is at Kubernetes " + u.Version + ", and no change of version is under way. `slipway upgrade plan`, on a control plane, shows what is possible."}
+		return []string{"No changes: the cluster is at Kubernetes " + u.Version + ", and no change of version is under way. `slipway upgrade plan`, on a control plane, shows what is possible.",
+			"This command installs no other bundle of the same version. For that, write a cluster file with `slipway export`, and run `slipway apply`."}
 	case u.Finished:
 		return []string{"The cluster is at Kubernetes " + u.Version + ", on every machine."}
 	case u.Changed:

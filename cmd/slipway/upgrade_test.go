@@ -25,7 +25,8 @@ func TestNextSteps(t *testing.T) {
 			[]string{"cp-1 is at Kubernetes 1.30.3.", "It was cordoned before, and still is. On a control plane: kubectl uncordon cp-1", finish}},
 		"the end": {upgrade.Progress{Changed: true, Finished: true}, []string{"The cluster is at Kubernetes 1.30.3, on every machine."}},
 		"nothing at all": {upgrade.Progress{Finished: true},
-			[]string{"No changes: the cluster is at Kubernetes 1.30.3, and no change of version is under way. slipway upgrade plan, on a control plane, shows what is possible."}},
+			[]string{"No changes: the cluster is at Kubernetes 1.30.3, and no change of version is under way. slipway upgrade plan, on a control plane, shows what is possible.",
+				"This command installs no other bundle of the same version. For that, write a cluster file with slipway export, and run slipway apply."}},
 	} {
 		test.u.Version = "1.30.3"
 		if got := remedy.Call(nil).Text(strings.Join(nextSteps("cp-1", test.u), "\n")); got != strings.Join(test.want, "\n") {

@@ -245,7 +245,7 @@ func (d *draft) hostPathRefusal(name string) string {
 		return staticPodRefusal(path.Base(name))
 	}
 	const locksOut = "A mistake in it would lock Slipway out of all machines"
-	if strings.Contains(name, "/.ssh/authorized_keys") || strings.HasSuffix(name, "/.ssh/rc") {
+	if userLoginFile.MatchString(name) {
 		return fmt.Sprintf("A host block cannot have %s. %s.", name, locksOut)
 	}
 	const own = "Slipway manages it"
@@ -291,6 +291,9 @@ func (d *draft) hostPathRefusal(name string) string {
 	return ""
 }
 
+// userLoginFile matches the files in a home directory that sshd reads, or that run before each of its commands.
+var userLoginFile = regexp.MustCompile(`/\.(ssh/authorized_keys.*|ssh/rc|bashrc|zshenv|cshrc|tcshrc|config/fish/config\.fish)$`)
+
 // loginPaths returns the paths that decide who logs in with SSH, and who becomes root. A final * stands for any ending.
 func loginPaths() []string {
 	return []string{
@@ -298,7 +301,8 @@ func loginPaths() []string {
 		"/etc/ssh/sshd*", "/etc/ssh/sshrc", "/etc/ssh/ssh_host_*", "/etc/ssh/authorized_keys*", "/etc/default/ssh", "/etc/sysconfig/sshd",
 		layout.Units + "/ssh.*", layout.Units + "/ssh@*", layout.Units + "/sshd.*", layout.Units + "/sshd@*",
 		"/etc/nologin", "/etc/hosts.allow", "/etc/hosts.deny", "/etc/pam.*", "/etc/security/access.*",
-		"/etc/sudo*", "/etc/doas.*",
+		"/usr/lib/systemd/system/ssh*", "/lib/systemd/system/ssh*", "/etc/crypto-policies/back-ends/opensshserver*",
+		"/etc/authselect", "/etc/sudo*", "/etc/doas.*",
 	}
 }
 

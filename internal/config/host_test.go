@@ -97,6 +97,7 @@ func TestHostBlockCannotLockSlipwayOut(t *testing.T) {
 	for _, name := range []string{
 		"/root/.ssh/authorized_keys", "/etc/ssh/ssh_host_rsa_key", "/etc/ssh/sshd_config", "/etc/ssh/sshd_config.d/a.conf",
 		"/etc/systemd/system/ssh.service.d/a.conf", "/etc/sudoers", "/etc/sudoers.d/a", "/etc/pam.d/sshd", "/etc/nologin",
+		"/home/ops/.bashrc",
 	} {
 		refused(t, source(t, withFile(name)), LoadOptions{NoSSH: true}, "lock Slipway out")
 	}

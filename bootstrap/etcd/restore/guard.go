@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -90,7 +91,8 @@ func guardVersions(f *fleet.Fleet, s *source) error {
 			fmt.Sprintf("%s is of Kubernetes %s, and the file says %s", s.path, s.kubernetes, f.Cluster.Kubernetes),
 			fmt.Sprintf("write `kubernetes = %q` into the file, restore, and upgrade afterwards", s.kubernetes))
 	}
-	return guardEtcdVersion(f, s)
+	refused, err := preflight.RefusedFlags(f.Cluster) // the file may have gone back to an older version
+	return cmp.Or(err, f.Cluster.Refuse(refused...), guardEtcdVersion(f, s))
 }
 
 // guardEtcdVersion refuses data that a newer etcd than the bundle's has written.

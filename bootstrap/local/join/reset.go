@@ -126,6 +126,8 @@ func (r *reset) tolerate(ctx context.Context, err error) error {
 	switch {
 	case err == nil, errors.Is(err, errQuorumNeeded), ctx.Err() != nil:
 		return err
+	case !r.Force && errors.Is(err, lock.ErrHeld): // it has a remedy that harms nothing
+		return err
 	case !r.Force:
 		first := "nothing was changed on this machine; try again when the cluster answers, or"
 		if r.mayHaveLastCopy {

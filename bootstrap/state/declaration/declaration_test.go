@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -114,6 +115,16 @@ func TestJoinsWaitForUpgrades(t *testing.T) {
 	}
 	if err := GuardJoin(t.Context(), fleettest.NewDeclarationAPI(t, now, at("cp-1", "v"+now), at("cp-2", "v"+before)).Typed, c, "cp-2"); err != nil {
 		t.Errorf("its own second try: %v", err)
+	}
+	api := fleettest.NewDeclarationAPI(t, now, at("cp-1", "v"+now), at("cp-2", "v"+now)).Typed
+	patch := `{"data": {"` + UpgradeKey + `": "{}"}}`
+	if _, err := api.CoreV1().ConfigMaps(metav1.NamespaceSystem).Patch(t.Context(), layout.DeclarationConfigMap,
+		types.MergePatchType, []byte(patch), metav1.PatchOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	fleettest.WantErrorContains(t, GuardJoin(t.Context(), api, c, "w-1"), "is unfinished")
+	if err := GuardJoin(t.Context(), api, c, "cp-2"); err != nil {
+		t.Errorf("a second try before the upgrade is finished: %v", err)
 	}
 }
 

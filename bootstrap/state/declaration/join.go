@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -36,7 +37,8 @@ func JoinObjects(in *components.Input, declared bool) ([]*unstructured.Unstructu
 }
 
 // GuardJoin returns an error if the kubelet of a control plane other than self is older than c.Kubernetes. An upgrade
-// is then in progress, and the joining node self would be newer than that control plane.
+// is then in progress, and the joining node self would be newer than that control plane. It also refuses a new node
+// until an upgrade by hand is finished: the cluster's own pods need the old images, which that node does not get.
 func GuardJoin(ctx context.Context, client kubernetes.Interface, c *config.Cluster, self string) error {
 	var behind []string
 	for _, n := range c.ControlPlanes() {
@@ -52,11 +54,27 @@ func GuardJoin(ctx context.Context, client kubernetes.Interface, c *config.Clust
 		}
 	}
 	if len(behind) == 0 {
-		return nil
+		return guardUpgradeFinished(ctx, client, self)
 	}
 	slices.Sort(behind)
 	return fleet.UnfitError(self, fmt.Sprintf("the cluster is on its way to Kubernetes %s, and of its control planes %s are not there yet", c.Kubernetes, fleet.JoinWithAnd(behind)),
 		"`slipway upgrade node` on those first; then join, with the bundle of "+c.Kubernetes)
+}
+
+// guardUpgradeFinished refuses self during an unfinished [Upgrade], unless it has a Node from an interrupted join.
+func guardUpgradeFinished(ctx context.Context, client kubernetes.Interface, self string) error {
+	cm, err := GetConfigMap(ctx, client)
+	if err != nil {
+		return err
+	}
+	upgrade, err := ReadUpgrade(cm)
+	if err != nil || upgrade == nil {
+		return err
+	}
+	if _, err := client.CoreV1().Nodes().Get(ctx, self, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
+		return err
+	}
+	return fleet.UnfitError(self, sanitize.Line(upgrade.String()), "`slipway upgrade plan` on a control plane lists the steps that are left; then join")
 }
 
 // ControlPlaneTaint is the NoSchedule taint that keeps workloads off control planes. kubeadm sets the same one.

@@ -29,7 +29,7 @@ type ReuseGuard struct {
 	controlPlanes []string             // those that the cluster has already
 	workers       []issued.Certificate // of applied workers, which are recorded only when they leave
 	deferred      bool                 // the record could not be read, because no API server answers
-	moved         bool                 // control planes start with some of the names before that
+	moved         []string             // those of names with which control planes start before that
 }
 
 // NewReuseGuard returns a guard for the names and addresses that the API servers of c get, except for those in allowed.
@@ -86,14 +86,17 @@ func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed, joining []string) 
 	if err == nil {
 		return g, g.Check(ctx, client.Typed)
 	}
-	if g.deferred, g.moved = true, moved; moved { // the API can start only with the new addresses
+	g.deferred = true
+	later := slices.DeleteFunc(f.Cluster.ControlPlanes(), func(n config.Node) bool { return !slices.Contains(joining, n.Name) })
+	if moved { // the API can start only with the new addresses
+		g.moved = without(g.names, NodeNames(later...))
 		return g, g.refuse(nil)
 	}
 	// An apply must be able to repair a cluster that is down, also if its machines have lost their certificates.
 	if names = without(g.names, NodeNames(planes...)); len(names) == 0 || len(deployed) == 0 {
-		return ReuseGuard{}, nil
+		g.names = nil // the new workers are still checked
+		return g, nil
 	}
-	later := slices.DeleteFunc(f.Cluster.ControlPlanes(), func(n config.Node) bool { return !slices.Contains(joining, n.Name) })
 	if names = without(names, NodeNames(later...)); len(names) == 0 {
 		return g, g.refuse(nil)
 	}
@@ -125,12 +128,13 @@ func (g ReuseGuard) CheckLate(ctx context.Context, f *fleet.Fleet) error {
 		return nil
 	}
 	g.deferred = false
-	err := g.Recheck(ctx, f)
-	if err != nil && g.moved {
+	inUse := g
+	inUse.names, inUse.newWorkers = g.moved, nil
+	if err := inUse.Recheck(ctx, f); err != nil {
 		fleet.Warn(f.Sink, err.Error()+". If somebody else may have that key, choose another address")
-		return nil
 	}
-	return err
+	g.names = without(g.names, g.moved)
+	return g.Recheck(ctx, f)
 }
 
 // Check returns a [fleet.ErrUnfit] that lists the workers' certificates for the guarded names, or nil if there are

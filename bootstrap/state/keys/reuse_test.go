@@ -139,3 +139,18 @@ func TestGuardReuseWithoutAPI(t *testing.T) {
 		t.Errorf("an applied control plane cannot be repaired: %v", err)
 	}
 }
+
+func TestNewWorkerIsCheckedAfterAnOutage(t *testing.T) {
+	f := applied(t, stolen()...)
+	f.Machines = append(f.Machines, f.NewMachine(fleettest.NewNode("cp-4", config.Worker, "10.0.0.24")))
+	api := f.KubeletAPI
+	f.KubeletAPI = nil
+	g, err := GuardReuse(t.Context(), f, nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.KubeletAPI = api
+	for _, g.moved = range [][]string{nil, {"10.0.0.99"}} {
+		fleettest.WantErrorContains(t, g.CheckLate(t.Context(), f), "client certificate for cp-4")
+	}
+}

@@ -68,8 +68,8 @@ func acquireLease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop 
 			case errors.Is(alarm, kube.ErrEtcdFull):
 				noteFull()
 			case serves && !o.Leased.Load() && !options.LocksOut && !options.BreakLock: // the command has not begun
-				return exit.New(exit.Failed, alarm.Error()+"; nothing was changed",
-					alarmRemedy+". To restore a backup instead, add `--accept break-lock` to `slipway backup restore`")
+				return heldError(alarm.Error()+"; nothing was changed",
+					alarmRemedy+". `slipway backup restore` and `slipway destroy` go on with `--accept break-lock`")
 			}
 			return nil
 		},

@@ -72,6 +72,9 @@ func (c *Charts) checkConflicts(ctx context.Context, client *kube.Client, r *rel
 	list := func(objects []*unstructured.Unstructured) string {
 		return strings.Join(sanitize.Abbreviate(ids(objects), shownContents), ", ")
 	}
+	for _, earlier := range c.declared[:max(0, slices.Index(c.declared, r))] { // it may hand an object over to r
+		foreign = without(foreign, earlier.change.deleted)
+	}
 	if old := c.findBlocker(r); old != nil && len(foreign) > 0 {
 		return c.fleet.Cluster.Refuse(r.objection("Chart cannot replace a release", fmt.Sprintf(
 			"Release %s would be uninstalled, and Helm would then refuse this one. These objects exist, and belong to neither: %s. "+

@@ -44,8 +44,8 @@ type Lock struct {
 	// OnRefused is called when the lock is free or overruled, and several attempts to write the Lease have failed. It may
 	// be nil.
 	OnRefused func()
-	// OnAlarm is called with [ErrEtcdFull] or [ErrEtcdCorrupt] whenever an alarm of etcd keeps the Lease from being
-	// written. If it returns an error, [Lock.Run] ends with that error. It may be nil.
+	// OnAlarm is called with [ErrEtcdFull] or [ErrEtcdCorrupt] whenever an alarm of etcd keeps the lock from being
+	// acquired. If it returns an error, the wait ends with that error. It may be nil.
 	OnAlarm func(alarm error) error
 	// OnHeld is called when another holder is first seen, when it first renews the lock, and when it releases it. If the
 	// call returns an error, the wait ends with that error.
@@ -163,6 +163,7 @@ type leaseClient struct {
 	giveUp                func(error)
 	atWork                func() bool
 	silent                bool // no API server has answered since the lease was last read
+	acquired              bool // the lease has been written
 	server                int
 	failedWrites          int
 	seen                  LockInfo
@@ -187,7 +188,7 @@ func (l *leaseClient) ask(
 			break
 		}
 		l.server = (l.server + 1) % len(l.lock.Servers)
-		if alarm := findAlarm(err); alarm != nil && l.lock.OnAlarm != nil {
+		if alarm := findAlarm(err); alarm != nil && !l.acquired && l.lock.OnAlarm != nil {
 			if err := l.lock.OnAlarm(alarm); err != nil {
 				l.giveUp(err)
 			}
@@ -279,7 +280,7 @@ func (l *leaseClient) write(
 	}
 	written, err := l.ask(ctx, do)
 	if l.failedWrites++; err == nil {
-		l.failedWrites = 0
+		l.failedWrites, l.acquired = 0, true
 	}
 	if l.failedWrites >= mostFailedWrites && l.lock.OnRefused != nil {
 		l.lock.OnRefused()

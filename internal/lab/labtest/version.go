@@ -18,6 +18,9 @@ import (
 // commandsForTests matches the parts of a Markdown page whose commands a test runs.
 var commandsForTests = regexp.MustCompile(`(?s)<!-- \S+ runs the commands from here -->.*?<!-- to here -->`)
 
+// codeBlock matches a fenced block of Markdown, or an indented line.
+var codeBlock = regexp.MustCompile("(?ms)^```.*?^```$|^    [^\n]*")
+
 // Variables returns the names of the environment variables that change what a torture test does. A pass with one of them
 // says too little about a version.
 func Variables() []string {
@@ -47,7 +50,8 @@ func Version(root string) (string, error) {
 			return "", err
 		}
 		if strings.HasSuffix(name, ".md") {
-			content = bytes.Join(commandsForTests.FindAll(content, -1), nil)
+			marked := bytes.Join(commandsForTests.FindAll(content, -1), nil)
+			content = bytes.Join(codeBlock.FindAll(marked, -1), []byte("\n"))
 			if len(content) == 0 {
 				continue
 			}

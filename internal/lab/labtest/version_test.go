@@ -20,7 +20,7 @@ func TestVersion(t *testing.T) {
 		}
 		return version
 	}
-	const page = `printf '%s\n' "$text" '<!-- test/a_test.go runs the commands from here -->' "$command" '<!-- to here -->' >docs/guide.md`
+	const page = `printf '%s\n' "$text" '<!-- test/a_test.go runs the commands from here -->' "$prose" "    $command" '<!-- to here -->' >docs/guide.md`
 	last := after("git init -q; mkdir -p docs/results docs/pictures docs/monitoring; echo /build >.gitignore; echo a >z.go; git add .")
 	for _, step := range []struct {
 		script  string
@@ -38,7 +38,7 @@ func TestVersion(t *testing.T) {
 		{"echo a >docs/monitoring/rules.yml", true},
 		{"echo a | tee build README.md docs/results/drill.html docs/pictures/plan.svg", false},
 		{"text=a command=a; " + page, true},
-		{"text=b command=a; " + page, false},
+		{"text=b prose=b command=a; " + page, false},
 		{"text=b command=b; " + page, true},
 	} {
 		now := after(step.script)
