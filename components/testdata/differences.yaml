@@ -8,7 +8,7 @@
 - title: Security
   text: "[Security](security.md) says what each protects against."
   differences:
-  - what: Pod Security enforces `baseline`
+  - what: Pod Security enforces `baseline`, except in `kube-system` and Slipway's other namespaces
     why: A pod with a `hostPath` could read the cluster's keys
     hcl: pod_security { enforce = "privileged" }
     undo: Or for [one chart](charts.md#privileged-pods)
@@ -42,7 +42,7 @@
     why: The others are weak
     hcl: component "kube-apiserver" { flags = { tls-cipher-suites = "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256" } }
     keys: ['kube-apiserver --tls-(cipher-suites|min-version)', 'kubelet tls(CipherSuites.*|MinVersion)', 'etcd --tls-min-version']
-  - what: Requests are recorded in an audit log of at most 1.1 GB
+  - what: Requests are recorded in an audit log of at most 1.1 GB on each control plane
     why: Nobody can turn it on after a break-in
     undo: An [audit policy](../spec.md#audit) with the level `None`
     keys: ['kube-apiserver --audit-(log-(maxage|maxbackup|maxsize|path)|policy-file)', 'kube-apiserver container.volumeMounts\[.*audit.*\]']
@@ -96,7 +96,7 @@
     hcl: component "kube-scheduler" { flags = { leader-elect-lease-duration = "15s" } }
     undo: Likewise for the controller manager
     keys: ['kube-(controller-manager|scheduler) --leader-elect-(lease-duration|renew-deadline)']
-  - what: The controller manager sends up to 100 requests a second, and not 20
+  - what: Each controller of the controller manager sends up to 100 requests a second, and not 20
     why: A new leader starts sooner
     hcl: component "kube-controller-manager" { flags = { kube-api-qps = "20", kube-api-burst = "30" } }
     keys: ['kube-controller-manager --kube-api-(qps|burst)']
@@ -105,8 +105,9 @@
     hcl: etcd { quota_gib = 2 }
     keys: ['etcd --quota-backend-bytes']
   - what: etcd compacts hourly, compares its members' data, and sends a heartbeat every 200 ms
-    why: It does not fill up without an API server, finds damage, and tolerates slower disks
+    why: It does not fill up without an API server, finds damage, and sends fewer messages
     hcl: component "etcd" { flags = { auto-compaction-retention = "0", heartbeat-interval = "100" } }
+    undo: The comparison stays on
     keys: ['etcd --(auto-compaction-(mode|retention)|feature-gates|heartbeat-interval)']
   - what: Nodes [reserve memory and CPU](settings.md#reserved-resources)
     why: Pods cannot starve the kubelet
@@ -137,7 +138,7 @@
     hcl: network { proxy = "iptables" }
     keys: ['kube-proxy mode']
   - what: kube-proxy does not set connection tracking. Slipway sets the timeouts, but not the size of the table
-    why: kube-proxy cannot do so in a container
+    why: kube-proxy cannot do so on a machine that is a container
     hcl: component "kube-proxy" { config = { conntrack = { maxPerCore = 32768 } } }
     keys: ['kube-proxy conntrack.*']
   - what: The IPv4 range of Services is a /16, and not a /12
@@ -156,7 +157,7 @@
     why: "`kubectl top` and autoscalers work"
     hcl: metrics_server { enabled = false }
     keys: ['\w+ (kube-system/|system:)?metrics-server.*', 'APIService v1beta1.metrics.k8s.io']
-  - what: There is a default StorageClass `local`. One that you make the default later takes precedence
+  - what: There is a default StorageClass `local`. A default class that you create later takes precedence
     why: Claims get a volume
     hcl: volumes { enabled = false }
     keys: ['StorageClass local', '\w+ (slipway:local-path-provisioner|slipway-volume.*)']
