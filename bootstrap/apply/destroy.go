@@ -51,6 +51,10 @@ func Destroy(how DestroyOptions) operation.Operation[*operation.Result[string]] 
 		if err != nil {
 			return err
 		}
+		if f.Dir.KeysInMemory && f.Certs != nil && !how.Purge {
+			return fleet.FlagErrorf("keys-in-memory", "destroy keeps etcd's data, and must save the keys that it needs. "+
+				"Run it without this flag and SLIPWAY_KEYS_IN_MEMORY, or delete the data with `--purge`")
+		}
 		names := fleet.Names(reached)
 		p.Risks = plan.DestroyCluster.Says(fmt.Sprintf("The cluster %q is destroyed on %s", f.Cluster.Name,
 			strings.Join(sanitize.Lines(names, 20), ", ")), names...)

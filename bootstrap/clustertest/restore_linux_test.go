@@ -378,6 +378,19 @@ func TestRecover(t *testing.T) {
 	})
 }
 
+func TestDestroyDoesNotLoseTheKeys(t *testing.T) {
+	t.Parallel()
+	ann := declare("cp-1")
+	Test(t, func(t *testing.T, w *World) {
+		ann.create(t, w)
+		job := ann.colleague().destroy(t, w)
+		job.Options.KeysInMemory = true
+		if err := w.Run(job, Fault{}).Err; err == nil || !strings.Contains(err.Error(), "must save the keys") {
+			t.Errorf("got %v, want a refusal", err)
+		}
+	})
+}
+
 func TestDestroy(t *testing.T) {
 	t.Parallel()
 	f := declare("cp-1 cp-2 cp-3 w-1")

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
 
+	"github.com/slipway/slipway/distro/kube/bmc"
 	"github.com/slipway/slipway/distro/kube/lost"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -36,14 +37,15 @@ func (e *AliveError) Remedy() string { return e.remedy }
 // ExitCode returns [exit.Machine].
 func (*AliveError) ExitCode() int { return exit.Machine }
 
-// ProveDead returns an [*AliveError] at any sign of life from m: a heartbeat of its kubelet, or one that
-// [Machine.Probe] finds. Silence proves nothing more, so the operator must confirm, too.
+// ProveDead returns an [*AliveError] at any sign of life from m: a heartbeat of its kubelet, the power state on its
+// Node, or one that [Machine.Probe] finds. Silence proves nothing more, so the operator must confirm, too.
 // It changes nothing. If the API has no such Node, the error is a NotFound of the API.
 func ProveDead(ctx context.Context, client *kube.Client, m *Machine) error {
-	if _, err := silentNode(ctx, client, m.Node.Name); err != nil {
+	n, err := silentNode(ctx, client, m.Node.Name)
+	if err != nil {
 		return err
 	}
-	return proveOff(ctx, m)
+	return proveOff(ctx, m, n)
 }
 
 // DeclareDead repeats [ProveDead], takes m's node out of service, and deletes its pods without grace. Kubernetes
@@ -69,23 +71,30 @@ func silentNode(ctx context.Context, client *kube.Client, name string) (*corev1.
 		return nil, fmt.Errorf("read node %s: %w", name, err)
 	}
 	if lost.Ready(n) != corev1.ConditionUnknown {
-		return nil, &AliveError{"its kubelet has sent a heartbeat within the last minute",
-			"switch the machine off, wait a minute, and run this again", true}
+		return nil, &AliveError{sign: "its kubelet has sent a heartbeat within the last minute",
+			remedy: "switch the machine off, wait a minute, and run this again", heartbeat: true}
 	}
 	return n, nil
 }
 
-// proveOff looks for the machine itself, because pods keep running without a kubelet.
-func proveOff(ctx context.Context, m *Machine) error {
+// proveOff looks for the machine itself, because pods keep running without a kubelet. The power state on its Node n
+// counts only if nothing else is known, and not where it comes from a backup.
+func proveOff(ctx context.Context, m *Machine, n *corev1.Node) error {
 	if m.TornDown { // this run has stopped its pods
 		return nil
 	}
 	seen := m.ProbeAgain(ctx)
+	reportedOn := kube.NodeCondition(n, bmc.Condition).Reason == string(bmc.On) && !m.fleet.Restoring && !IsCopy(m.fleet)
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case seen.Runs(), seen.Liveness == Untested:
 		return &AliveError{sign: "the machine " + seen.Seen, remedy: seen.Remedy}
+	case seen.Liveness == Silent && reportedOn: // a working cloud controller writes a deleted condition again
+		return &AliveError{sign: "the machine is on, as its BMC last told the cluster",
+			remedy: fmt.Sprintf("switch the machine off, wait a minute, and run this again. If it is off, clear the old report first: "+
+				"`kubectl patch node %s --subresource=status -p '{\"status\":{\"conditions\":[{\"type\":%q,\"$patch\":\"delete\"}]}}'`",
+				m.Node.Name, bmc.Condition)}
 	case seen.Liveness == Silent && m.Node.BMC != nil:
 		Warn(event.On(m.fleet.Sink, m.Node.Name, ""), seen.Seen)
 	}

@@ -1,7 +1,9 @@
 package fleet_test
 
 import (
+	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,6 +13,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/distro/kube/bmc"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/host/hosttest"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -66,5 +69,27 @@ func TestAbandonNeedsProof(t *testing.T) {
 				t.Errorf("the second time: %v", err)
 			}
 		})
+	}
+}
+
+func TestPowerStateOnTheNodeIsASignOfLife(t *testing.T) {
+	for name, c := range map[string]struct {
+		power                     bmc.Power
+		restoring, isCopy, refuse bool
+	}{
+		"on":            {power: bmc.On, refuse: true},
+		"off":           {power: bmc.Off},
+		"in a restore":  {power: bmc.On, restoring: true},
+		"restored copy": {power: bmc.On, isCopy: true},
+	} {
+		f := fleettest.New(t)
+		f.Restoring, f.Machines[0].Facts.Copy = c.restoring, c.isCopy
+		n := fleettest.NewAPINode("w-9", "worker", "10.0.0.29")
+		n.Status.Conditions = []corev1.NodeCondition{{Type: bmc.Condition, Status: corev1.ConditionFalse, Reason: string(c.power)}}
+		err := fleet.ProveDead(t.Context(), &kube.Client{Typed: fake.NewClientset(&n)}, f.NewMachine(config.Node{Name: "w-9"}))
+		alive, is := errors.AsType[*fleet.AliveError](err)
+		if (err != nil) != c.refuse || c.refuse && (!is || !strings.Contains(alive.Remedy(), "kubectl patch node w-9")) {
+			t.Errorf("%s: got %v", name, err)
+		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"k8s.io/client-go/tools/clientcmd"
@@ -209,11 +210,12 @@ func PrepareOutputPath(f *Fleet, path, folder, name string, force bool) (string,
 		dir := filepath.Join(f.Dir.Path(), folder)
 		return filepath.Join(dir, name), durable.MkdirAll(dir, 0o700)
 	}
+	namesFolder := strings.HasSuffix(path, string(filepath.Separator))
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return "", err
 	}
-	if is, err := os.Stat(path); err == nil && is.IsDir() {
+	if is, err := os.Stat(path); namesFolder || err == nil && is.IsDir() {
 		path = filepath.Join(path, name)
 	}
 	switch _, err := os.Stat(path); {

@@ -28,3 +28,9 @@ func TestKeptPathFollowsNoPlantedLink(t *testing.T) {
 		t.Errorf("another user's link leads to %s", path)
 	}
 }
+
+func TestMissingFolderIsNoFileName(t *testing.T) {
+	if path, err := PrepareOutputPath(nil, t.TempDir()+"/backups/", "backups", "a.tar", false); err == nil {
+		t.Errorf("got %s, want an error", path)
+	}
+}

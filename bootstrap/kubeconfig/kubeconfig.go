@@ -46,7 +46,7 @@ func ForUser(f *fleet.Fleet, name string, pair pki.KeyPair) ([]byte, error) {
 func way(f *fleet.Fleet) (*pki.Set, string, error) {
 	certs, err := f.ReadStoredCerts()
 	if err != nil {
-		return nil, "", fmt.Errorf("read the cluster's certificates: %w; apply the cluster first", err)
+		return nil, "", fmt.Errorf("read the cluster's certificates: %w; `slipway plan` fetches those of a running cluster. Otherwise apply the cluster first", err)
 	}
 	in := components.Input{Cluster: f.Cluster, Certs: certs}
 	return certs, in.AdminServerURL(), nil

@@ -128,6 +128,6 @@ func risksPage(t *testing.T, root *cobra.Command) string {
 
 func exitCodesPage(root *cobra.Command) string {
 	_, rest, _ := strings.Cut(root.Long, "Exit codes:")
-	return "# Exit codes and variables\n\n[Errors](../manual/errors.md) says what to do about each code.\n" +
+	return "# Exit codes and variables\n\n[Errors](../manual/errors.md) says what to do when a command fails.\n" +
 		fenced(regexp.MustCompile(`^\n+`).ReplaceAllString(rest, ""))
 }

@@ -34,7 +34,7 @@ control plane.
 With --control-plane the machine becomes a control plane. The cluster must have an endpoint or
 node-local load balancers. The certificate key is printed by slipway token create
 --print-join-command --control-plane, and is valid for two hours. If several machines join at once,
-they wait for one another. All control planes must run the same slipway version.
+they wait for one another. All nodes with a load balancer must run the same slipway version.
 
 The cluster trusts this machine by the token, and this machine trusts the cluster by the hash.
 Neither is stored. Every user of the machine can see arguments in the process list, so the printed

@@ -95,7 +95,7 @@ control plane, if there is one, first takes over the shared address or etcd's le
 one is not healthy afterwards, it is rolled back with the declared version (exit code 6), and the
 cluster runs as before.
 
-Until all control planes are upgraded, no machine can join. If it is interrupted, run it again.`,
+Until the upgrade is finished, no machine can join. If it is interrupted, run it again.`,
 		Example: "  slipway upgrade apply VERSION --bundle slipway-VERSION-amd64.bundle",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, args []string) error {

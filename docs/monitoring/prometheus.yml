@@ -83,6 +83,7 @@ scrape_configs:
       - source_labels: [__meta_kubernetes_pod_ip]
         target_label: __address__
         replacement: $1:2381
+      - {source_labels: [__meta_kubernetes_pod_ip], regex: "(.*:.*)", target_label: __address__, replacement: "[$1]:2381"} # IPv6
     metric_relabel_configs:
       - {action: drop, source_labels: [__name__], regex: .+}
 
@@ -118,3 +119,4 @@ scrape_configs:
       - source_labels: [__meta_kubernetes_pod_ip]
         target_label: __address__
         replacement: $1:9153
+      - {source_labels: [__meta_kubernetes_pod_ip], regex: "(.*:.*)", target_label: __address__, replacement: "[$1]:9153"} # IPv6

@@ -301,6 +301,12 @@ func (d *draft) readS3(s hclfile.Section) *S3 {
 		d.Errorf(s.Head(), `Missing attribute "credentials"`, "An s3 block must set credentials: the path of a file, mode 0600, in the form of AWS's shared credentials.")
 	}
 	out.CA, _ = s.File("ca", "certificate", d.opts.ifNeeded(certificateFile))
+	if out.Credentials != "" {
+		d.Places.S3Credentials = s.At("credentials")
+	}
+	if out.CA != "" {
+		d.Places.S3CA = s.At("ca")
+	}
 	return out
 }
 

@@ -242,7 +242,11 @@ type Places struct {
 	DNS        hcl.Range
 	Flags      map[string]map[string]hcl.Range // by program and flag, as in Cluster.Flags
 
-	RouterPassword hcl.Range // the first password_file of a router; the zero Range if there is none
+	// These name files of the operator. Each is the zero Range if there is none.
+	RouterPassword   hcl.Range // the first password_file of a router
+	RegistryPassword hcl.Range // the first password_file of a registry
+	S3Credentials    hcl.Range
+	S3CA             hcl.Range
 }
 
 // Objection is a reason to reject a setting that passed loading, for example because the running cluster cannot make

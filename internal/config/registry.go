@@ -136,6 +136,9 @@ func (d *draft) readLogin(s hclfile.Section, r *Registry) {
 	}
 	r.User = user
 	r.PasswordFile, _ = s.Secret("password_file", "password file", d.opts.ifNeeded(checkPassword))
+	if d.Places.RegistryPassword.Empty() && r.PasswordFile != "" {
+		d.Places.RegistryPassword = s.At("password_file")
+	}
 	switch {
 	case named && !s.Has("password_file") && !d.opts.OnNode: // a machine has it
 		d.Errorf(s.At("user"), "User without a password", "Write the password, or an access token, into a file of mode 0600, and name that in password_file.")

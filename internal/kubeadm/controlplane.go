@@ -53,6 +53,8 @@ func (r *reading) compareControlPlanes() {
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		for _, p := range byName[name] {
 			r.compareFlags(p, byName[name])
+			r.checkEtcdData(p)
+			r.checkCertificateVolumes(p)
 			r.comparePod(p.node.Name, name, "Slipway's pod takes the place of this one",
 				p.withoutFlagVolumes(r.cluster.Flags[name]))
 			if name == layout.APIServer {
@@ -112,7 +114,7 @@ func (f *Observed) staticPods(node string) (pods []corev1.Pod) {
 
 func newProgram(name string, n config.Node, pod corev1.Pod, m *effective.Machine) program {
 	p := program{name: name, node: n, pod: pod, machine: m, flags: map[string]string{}, login: loginFlags{}}
-	c := pod.Spec.Containers[max(0, slices.IndexFunc(pod.Spec.Containers, func(c corev1.Container) bool { return c.Name == name }))]
+	c := p.container()
 	for _, f := range effective.ParseFlags(slices.Concat(c.Command, c.Args)) {
 		if option, ok := strings.CutPrefix(f.Name, "oidc-"); ok && name == layout.APIServer {
 			p.login[option] = append(p.login[option], f.Value)
@@ -127,6 +129,76 @@ func newProgram(name string, n config.Node, pod corev1.Pod, m *effective.Machine
 		p.flags["bind-address"] = cmp.Or(p.flags["bind-address"], "0.0.0.0")
 	}
 	return p
+}
+
+// container returns the container of the pod that runs the program.
+func (p program) container() corev1.Container {
+	all := p.pod.Spec.Containers
+	return all[max(0, slices.IndexFunc(all, func(c corev1.Container) bool { return c.Name == p.name }))]
+}
+
+// hostPath returns where the machine has the file that the program sees at inside, or "" if that is not known.
+func (p program) hostPath(inside string) string {
+	pod := p.pod
+	pod.Spec.Containers = []corev1.Container{p.container()}
+	return effective.HostPath(pod, inside)
+}
+
+const (
+	moveEtcdData = "move it to " + layout.Etcd + " as " + manual + "#etcds-data says"
+	unknownPlace = "a place that is no plain hostPath"
+)
+
+// checkEtcdData refuses an etcd whose volumes or environment put data elsewhere than in the machine's [layout.Etcd].
+// Slipway's member would start with old data, or with none. [reading.compareFlags] refuses other values of the flags.
+func (r *reading) checkEtcdData(p program) {
+	if p.name != "etcd" {
+		return
+	}
+	refuse := func(what string) {
+		r.add(p.node.Name, Finding{What: what + ", so Slipway's etcd could miss its data", Remedy: moveEtcdData, Refused: true})
+	}
+	c := p.container()
+	for _, env := range c.Env {
+		if env.Name == "ETCD_WAL_DIR" || env.Name == "ETCD_CONFIG_FILE" {
+			refuse("etcd has the variable " + env.Name)
+		}
+	}
+	switch p.flags["data-dir"] {
+	case "":
+		refuse("etcd has no --data-dir")
+	case layout.Etcd:
+		dirs := []string{layout.Etcd}
+		for _, m := range c.VolumeMounts {
+			if dir := path.Clean(m.MountPath); strings.HasPrefix(dir, layout.Etcd+"/") {
+				dirs = append(dirs, dir)
+			}
+		}
+		for _, dir := range dirs {
+			if at := p.hostPath(dir); at != dir {
+				refuse(fmt.Sprintf("etcd's pod mounts %s from %s", dir, cmp.Or(at, unknownPlace)))
+			}
+		}
+	}
+}
+
+// checkCertificateVolumes refuses a pod that gets one of kubeadm's certificates or keys from elsewhere than the
+// machine's [layout.PKI], where Slipway reads them. It names only the first.
+func (r *reading) checkCertificateVolumes(p program) {
+	stock := kubeadmFlags(r, p.name, p.node)
+	for _, flag := range slices.Sorted(maps.Keys(stock)) {
+		file := stock[flag]
+		if !strings.HasPrefix(file, layout.PKI+"/") || canonicalPath(p.flags[flag]) != file {
+			continue
+		}
+		at := canonicalPath(p.hostPath(p.flags[flag]))
+		if at != file && path.Dir(at) != layout.EtcdKeys { // Slipway's own etcd has copies there
+			r.add(p.node.Name, Finding{Refused: true,
+				What:   fmt.Sprintf("the pod %s mounts %s from %s", p.name, file, cmp.Or(at, unknownPlace)),
+				Remedy: "copy its certificates and keys to the same paths on the machine, and mount them from there"})
+			return
+		}
+	}
 }
 
 // repeatable matches the flags that add to their earlier values. Of any other flag, the last value counts.

@@ -22,7 +22,7 @@ import (
 // essentialFlag matches the flags without which stored data, tokens or the cluster's addresses would be lost.
 var essentialFlag = regexp.MustCompile(`^(encryption-provider-config|etcd-prefix|etcd-servers-overrides|` +
 	`service-account-(issuer|key-file|signing-.*)|cluster-signing-.*-file|client-ca-file|cluster-cidr|` +
-	`service-cluster-ip-range|name|data-dir|wal-dir)$`)
+	`service-cluster-ip-range|name|data-dir|wal-dir|config-file)$`)
 
 // compareFlags judges each flag of p that differs from kubeadm's own. all is the same program on all control planes.
 func (r *reading) compareFlags(p program, all []program) {
@@ -52,7 +52,9 @@ func (r *reading) compareFlags(p program, all []program) {
 		if what := "it is " + showFlag(flag, value); essentialFlag.MatchString(flag) ||
 			p.name+" "+flag == layout.APIServer+" secure-port" ||
 			flag == "etcd-servers" && !isLocalEtcd(value, r.cluster.ControlPlanes()) {
-			if isStock {
+			if flag == "data-dir" || flag == "wal-dir" { // changing only the flag would lose the data
+				remedy = moveEtcdData
+			} else if isStock {
 				remedy = "set it back to " + own + ", as kubeadm does by itself"
 			}
 			r.add(p.node.Name, Finding{What: fmt.Sprintf("%s has --%s=%s, without which the cluster would not be the same",

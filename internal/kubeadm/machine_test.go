@@ -61,6 +61,31 @@ func TestCopyOfManifestIsRefused(t *testing.T) {
 	}
 }
 
+// TestMovedDataIsRefused: Slipway's pods would not find the data or the keys, so no name accepts that.
+func TestMovedDataIsRefused(t *testing.T) {
+	const (
+		volume = "      path: /var/lib/etcd\n"
+		mount  = "    - mountPath: /var/lib/etcd\n"
+		flag   = "    - --data-dir=/var/lib/etcd\n"
+	)
+	for want, edit := range map[string][]string{
+		"from /var/lib/restored": {volume, "      path: /var/lib/restored\n"},
+		"from /var/lib/etcd/sub": {mount, mount + "      subPath: sub\n"},
+		"etcd from a place that": {mount, mount + "      subPathExpr: $(A)\n"},
+		"/var/lib/etcd/member f": {mount, "    - {mountPath: /var/lib/etcd/member, name: other}\n" + mount},
+		"etcd has no --data-dir": {flag, ""},
+		"--wal-dir=/var/lib/wal": {flag, flag + "    - --wal-dir=/var/lib/wal\n"},
+		"--config-file=/etc/e.y": {flag, flag + "    - --config-file=/etc/e.y\n"},
+		"variable ETCD_WAL_DIR,": {"    name: etcd\n", "    name: etcd\n    env: [{name: ETCD_WAL_DIR, value: /wal}]\n"},
+		"from /opt/e/server.crt": {"      path: /etc/kubernetes/pki/etcd\n", "      path: /opt/e\n"},
+		"from /opt/certs/ca.crt": {"      path: /etc/kubernetes/pki\n", "      path: /opt/certs\n"},
+	} {
+		if err := Refused(found(t, edit...).Convert("").Findings); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", want, err)
+		}
+	}
+}
+
 // TestCloudFlagKeepsProviderID: only the kubelet's flag shows that this cluster has a cloud controller.
 func TestCloudFlagKeepsProviderID(t *testing.T) {
 	export := foundWith(t, map[string]disk{"w-1": {

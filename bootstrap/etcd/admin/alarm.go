@@ -105,8 +105,11 @@ func Disarm(force bool) operation.Operation[*operation.Result[[]status.Alarm]] {
 		if p.Value, err = listAlarms(ctx, q); err != nil || len(p.Value) == 0 {
 			return err
 		}
-		p.Steps = step.Stage(f, "disarm", "the alarms are cleared", func(ctx context.Context, sink event.Sink) error { return disarm(ctx, q, sink) })
-		if !force && slices.ContainsFunc(p.Value, func(a status.Alarm) bool { return a.Kind == corrupt }) {
+		isCorrupt := slices.ContainsFunc(p.Value, func(a status.Alarm) bool { return a.Kind == corrupt })
+		p.Steps = step.Stage(f, "disarm", "the alarms are cleared", func(ctx context.Context, sink event.Sink) error {
+			return disarm(ctx, q, sink, isCorrupt)
+		})
+		if isCorrupt && !force {
 			return guardDisarmCorrupt(ctx, q)
 		}
 		return nil
@@ -151,12 +154,16 @@ func uncompared(q *quorum.Members, s *status.Etcd) (names []string) {
 	return names
 }
 
-// disarm clears all alarms. It returns an error if etcd raises one again at once.
-func disarm(ctx context.Context, q *quorum.Members, sink event.Sink) error {
+// disarm clears all alarms. It returns an error if etcd raises one again at once. Unless alsoCorrupt is set, it refuses
+// during the alarm CORRUPT, which may be newer than the plan.
+func disarm(ctx context.Context, q *quorum.Members, sink event.Sink, alsoCorrupt bool) error {
 	client := q.HealthyVoters()[0].Conn
 	alarms, err := client.Alarms(ctx)
 	if err != nil {
 		return err
+	}
+	if !alsoCorrupt && slices.ContainsFunc(alarms, func(a etcd.Alarm) bool { return a.Kind == corrupt }) {
+		return exit.New(exit.Failed, "etcd has raised the alarm CORRUPT meanwhile, so no alarm was cleared", alarmRemedy(corrupt))
 	}
 	for _, a := range alarms {
 		if err := client.Disarm(ctx, a); err != nil {
@@ -203,7 +210,7 @@ func reclaimSteps(f *fleet.Fleet, q *quorum.Members, freed *Freed) []plan.Step {
 			if err := checkBelowQuota(ctx, q); err != nil {
 				return err
 			}
-			return disarm(ctx, q, sink)
+			return disarm(ctx, q, sink, false)
 		}),
 		step.Stage(f, "write", "a write is tried", func(ctx context.Context, sink event.Sink) error {
 			within, cancel := f.WithTimeout(ctx)

@@ -9,7 +9,9 @@ import (
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/remedy"
 )
@@ -28,7 +30,12 @@ func TestReplaceCorrupt(t *testing.T) {
 	_, removal := run(ctx, l.LocalFleet(), Remove(RemoveOptions{Member: "cp-3", Force: true}))
 	_, compaction := run(ctx, l.LocalFleet(), RecoverSpace(true))
 	_, disarming := run(ctx, l.LocalFleet(), Disarm(false))
-	for name, err := range map[string]error{"remove": removal, "defrag --compact": compaction, "disarm": disarming} {
+	q, err := quorum.OpenQuorum(ctx, l.LocalFleet(), "disarm alarms")
+	if err != nil {
+		t.Fatal(err)
+	}
+	late := disarm(ctx, q, event.Discard, false)
+	for name, err := range map[string]error{"remove": removal, "defrag --compact": compaction, "disarm": disarming, "an older plan": late} {
 		if err == nil || !strings.Contains(exit.Remedy(err), remedy.ReplaceCorrupt) {
 			t.Fatalf("%s does not refuse with the remedy: %v", name, err)
 		}

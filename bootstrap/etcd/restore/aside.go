@@ -14,6 +14,7 @@ import (
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/base/scratch"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/host"
@@ -192,6 +193,24 @@ func findKeptState(local fleet.Local, stateDir, ca string) (path string, keys *p
 		}
 	}
 	return "", nil, err
+}
+
+// copyKeptCommand returns the command that copies the keys which reset has kept on a machine at the time when. The
+// copy lies beside stateDir, where [findKeptState] looks.
+func copyKeptCommand(stateDir, when string) string {
+	return fmt.Sprintf("`install -d -m 700 %[1]s && ssh USER@MACHINE sudo tar -C %[2]s -cf - . | tar -C %[1]s -xf -`",
+		sanitize.ShellWord(stateDir+statedir.DestroyedSuffix+when), sanitize.ShellWord(layout.Removed+"/"+when+"/state"))
+}
+
+// keptKeysRemedy returns a sentence to append to a remedy for lost keys. It is "" for a restore on the machine itself,
+// which has looked there.
+func (r *Restore) keptKeysRemedy() string {
+	stateDir := r.fleet.Dir.Path()
+	if stateDir == r.fleet.Local.Path(layout.LocalState) {
+		return ""
+	}
+	return ". If `slipway reset` has kept the keys on the last control plane, in " + layout.Removed + "/TIME/state, " +
+		"copy them to this computer, and restore again: " + copyKeptCommand(stateDir, "TIME")
 }
 
 func loadKeys(stateDir string) (*pki.Set, error) {

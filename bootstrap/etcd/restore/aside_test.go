@@ -59,6 +59,22 @@ func TestKeptKeysWithoutAClusterFile(t *testing.T) {
 	}
 	_, err = LocalOptions{Local: local}.readKeptDeclaration(string(certs.CA(pki.KubernetesCA).Cert))
 	fleettest.WantErrorContains(t, err, "no cluster file")
+	if want := "tar -C " + layout.Removed + "/20260101T000000Z/state "; !strings.Contains(exit.Remedy(err), want) {
+		t.Errorf("the remedy %q lacks %q", exit.Remedy(err), want)
+	}
+}
+
+func TestLostKeysRemedyCopiesKeptState(t *testing.T) {
+	f := fleettest.New(t)
+	for _, name := range []string{"", "test"} { // a bare snapshot, and a sealed backup
+		r := newRestore(f, Options{})
+		r.source = &source{origin: origin{ca: string(f.Certs.CA(pki.KubernetesCA).Cert)}}
+		r.source.name = name
+		_, _, err := r.recoverCerts(t.Context())
+		if want := f.Dir.Path() + statedir.DestroyedSuffix + "TIME"; !strings.Contains(exit.Remedy(err), want) {
+			t.Errorf("%v: the remedy %q lacks %q", err, exit.Remedy(err), want)
+		}
+	}
 }
 
 func TestCutMachine(t *testing.T) {

@@ -111,11 +111,11 @@ func (r *Restore) recoverCerts(ctx context.Context) (certs *pki.Set, known bool,
 	case found == nil && s.name == "":
 		return nil, false, exit.New(exit.Input,
 			r.fleet.Dir.Path()+" holds no keys, no machine does, and neither does a bare snapshot",
-			"restore a backup, or bring the state directory back")
+			"restore a backup, or bring the state directory back"+r.keptKeysRemedy())
 	case found == nil:
 		return nil, false, exit.New(exit.Input,
 			"the state directory is empty, no machine holds the cluster's keys, and those in "+s.path+" are sealed",
-			"open them with `--identity FILE`")
+			"open them with `--identity FILE`"+r.keptKeysRemedy())
 	default:
 		certs = found
 	}

@@ -181,7 +181,9 @@ func (h LocalOptions) readKeptDeclaration(ca string) ([]byte, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, exit.New(exit.Input,
 			"this machine has kept the cluster's keys, but no cluster file, because `slipway apply` made it",
-			"restore with the cluster's file, over SSH: `slipway backup restore -f FILE BACKUP`")
+			"restore with the cluster's file, over SSH: `slipway backup restore -f FILE BACKUP`. "+
+				"If its state directory STATE (by default .slipway/NAME beside the file) is lost, first copy the keys, on that computer: "+
+				copyKeptCommand("STATE", filepath.Base(filepath.Dir(kept))))
 	}
 	return text, err
 }

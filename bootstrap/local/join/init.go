@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/distro/addons/rmtree"
+	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/bundle"
@@ -185,10 +186,7 @@ func (o InitOptions) load(l fleet.Local) (*config.Cluster, error) {
 			refused = append(refused, config.Objection{At: c.Charts[0].At, Summary: "Charts of a cluster made by hand",
 				Detail: "Only `slipway apply` installs charts, from the operator's machine. Remove the chart blocks here, and use Helm when the cluster is up."})
 		}
-		if at := c.Places.RouterPassword; !at.Empty() {
-			refused = append(refused, config.Objection{At: at, Summary: "Password in a cluster made by hand",
-				Detail: "Only `slipway apply` gives a cluster the password of its routers, from the operator's machine. Remove password_file here, and from the routers' settings the password."})
-		}
+		refused = append(refused, droppedFiles(c)...)
 		for _, n := range c.Nodes {
 			if n.BMC != nil {
 				refused = append(refused, config.Objection{At: n.Range, Summary: "BMC in a cluster made by hand",
@@ -198,6 +196,25 @@ func (o InitOptions) load(l fleet.Local) (*config.Cluster, error) {
 		return c, c.Refuse(refused...)
 	}
 	return o.fromFlags(l)
+}
+
+// droppedFiles objects to the operator's files that c names, and that the saved cluster file would lose.
+func droppedFiles(c *config.Cluster) []config.Objection {
+	at := c.Places
+	all := []config.Objection{
+		{At: at.RouterPassword, Summary: "Password in a cluster made by hand",
+			Detail: "Only `slipway apply` gives a cluster the password of its routers, from the operator's machine. Remove password_file here, and from the routers' settings the password."},
+		{At: at.RegistryPassword, Summary: "Registry login in a cluster made by hand",
+			Detail: "Only `slipway apply` gives machines the password of a registry, from the operator's machine. Remove user and password_file here, and give the pods imagePullSecrets."},
+		{At: at.S3CA, Summary: "Object store's CA in a cluster made by hand",
+			Detail: "Only `slipway apply` gives machines the CA of the object store, from the operator's machine. Remove ca here, and add it to the CAs that each control plane's system trusts."},
+	}
+	if b := c.Backup; b != nil && b.S3 != nil && b.S3.Credentials != schedule.CredentialsPath { // backups read that file anyway
+		all = append(all, config.Objection{At: at.S3Credentials, Summary: "Credentials in a cluster made by hand",
+			Detail: "Only `slipway apply` gives machines the credentials of the object store, from the operator's machine. Remove credentials here, " +
+				"and put the file at " + schedule.CredentialsPath + " on each control plane, with mode 0600."})
+	}
+	return slices.DeleteFunc(all, func(o config.Objection) bool { return o.At.Empty() })
 }
 
 // fromFlags builds the cluster from the flags.

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
@@ -156,6 +157,30 @@ func TestBeginningRefused(t *testing.T) {
 		}
 		if left, err := os.ReadDir(home); err != nil || len(left) > 0 {
 			t.Errorf("%s: %v is left behind: %v", want, left, err)
+		}
+	}
+}
+
+func TestInitRefusesFilesThatItWouldDrop(t *testing.T) {
+	head := "cluster \"own\" { kubernetes = \"" + kubeversion.Default() + "\" }\nnode \"a\" {\n  role = \"control-plane\"\n  address = \"10.0.0.1\"\n}\n"
+	s3 := func(line string) string {
+		return "backup {\n  s3 {\n" + line + "\n    endpoint = \"s3.example.com\"\n    bucket = \"archives\"\n  }\n" +
+			"  schedule = \"daily\"\n  recipients = [\"age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p\"]\n}\n"
+	}
+	for _, c := range []struct{ block, want string }{
+		{"registry \"r.example.com\" {\n  user = \"u\"\n  password_file = \"p\"\n}\n", "Registry login in a cluster"},
+		{s3(`credentials = "c"`), "Credentials in a cluster"},
+		{s3(`ca = "ca.pem"`), "CA in a cluster"},
+		{s3(`credentials = "` + schedule.CredentialsPath + `"`), ""},
+		{s3(""), ""},
+	} {
+		file := filepath.Join(t.TempDir(), "node.hcl")
+		if err := os.WriteFile(file, []byte(head+c.block), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		_, err := InitOptions{File: file}.load(fleet.Local{})
+		if (err == nil) != (c.want == "") || err != nil && (!strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), "line 8")) {
+			t.Errorf("%s: want %q, got: %v", c.block, c.want, err)
 		}
 	}
 }

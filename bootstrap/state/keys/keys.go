@@ -82,7 +82,7 @@ func AdmitNodes(f *fleet.Fleet, allowed []string) error {
 					"its key: `slipway certs revoke --undo node/"+name+"`")
 		}
 		fleet.Warn(f.Sink, fmt.Sprintf("the name %s was denied on %s, and is allowed again. A key of "+
-			"the former %[1]s works again until its certificate expires. After a break-in, choose another name", name, day))
+			"the former %[1]s works again, and can renew its certificate. After a break-in, choose another name", name, day))
 		f.Certs.Access = f.Certs.Access.AdmitNode(name, time.Now())
 	}
 	return nil

@@ -287,7 +287,7 @@ func (m *Manifests) Objects() (objects []*unstructured.Unstructured) {
 }
 
 // Expect names objects that charts create before the manifests are applied. [Manifests.Compare] then takes their
-// namespaces and kinds as given.
+// namespaces and kinds as given, and deletes none of those.
 func (m *Manifests) Expect(objects []*unstructured.Unstructured) { m.expected = objects }
 
 // ApplyPrerequisites applies the changed objects that a chart may need before its pods can start. If the pod network is

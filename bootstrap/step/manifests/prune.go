@@ -160,6 +160,11 @@ func (m *Manifests) whyKept(o *unstructured.Unstructured) string {
 			return d.GetKind() + " " + d.GetName() + " in " + d.File + " needs it"
 		}
 	}
+	for _, d := range m.expected {
+		if needs(d, o) || (isNamespace(o) || isDefinition(o)) && usermanifest.Key(d) == usermanifest.Key(o) {
+			return "a chart needs it"
+		}
+	}
 	return ""
 }
 

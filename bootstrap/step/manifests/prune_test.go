@@ -34,6 +34,7 @@ func TestWhatStays(t *testing.T) {
 	taken := object("v1", "ConfigMap", "web", "a")
 	taken.SetManagedFields(append(taken.GetManagedFields(), metav1.ManagedFieldsEntry{Manager: "flux", Operation: metav1.ManagedFieldsOperationApply}))
 	m := &Manifests{objects: []usermanifest.Object{{Unstructured: object("example.com/v2", "Order", "web", "first"), Place: usermanifest.Place{File: "shop.yaml"}}}}
+	m.Expect([]*unstructured.Unstructured{object("v1", "Namespace", "", "db"), object("example.com/v1", "Database", "data", "a")})
 	for _, c := range []struct {
 		o    *unstructured.Unstructured
 		want string
@@ -45,6 +46,9 @@ func TestWhatStays(t *testing.T) {
 		{object("v1", "Namespace", "", "other"), ""},
 		{definition("Order"), "Order first in shop.yaml needs it"},
 		{definition("Other"), ""},
+		{object("v1", "Namespace", "", "db"), "a chart needs it"},
+		{object("v1", "Namespace", "", "data"), "a chart needs it"},
+		{definition("Database"), "a chart needs it"},
 	} {
 		if got := m.whyKept(c.o); got != c.want {
 			t.Errorf("%s: %q, want %q", kube.ID(c.o), got, c.want)

@@ -67,7 +67,7 @@ func (m *Runner) check(ctx context.Context, t *Run, h History, owner Owner) (err
 	t.Archive, t.Places, t.Bytes, t.Revision = newest.Name, []string{newest.Path}, newest.Bytes, newest.Manifest.Etcd.Revision
 	t.Sums = newest.Manifest.Sums
 	path := dir.Path(newest.Name)
-	t.BadArchive = true
+	t.BadArchive = true // until it is read: an archive that cannot be fetched must not replace older ones either
 	if err := store.Fetch(ctx, s, newest.Name, path, newest.Bytes); err != nil {
 		return err
 	}

@@ -129,6 +129,7 @@ func (s s3) Put(ctx context.Context, name, path string) error {
 		return err
 	}
 	how := minio.PutObjectOptions{ContentType: "application/x-tar", DisableMultipart: info.Size() <= largestPut}
+	how.SendContentMd5 = true   // a bucket with object lock refuses uploads without a checksum
 	how.SetMatchETagExcept("*") // servers that know it refuse what somebody else has put there meanwhile
 	put, err := s.client.PutObject(ctx, s.Name, s.key(name), f, info.Size(), how)
 	if err != nil {

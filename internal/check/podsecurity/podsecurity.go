@@ -32,8 +32,8 @@ type Admission struct {
 	labels    map[string]labels.Set // by namespace
 }
 
-// New returns the admission of the cluster c with the given live namespaces. If the operator's own admission file takes
-// the place of the pod_security block, only the labels of namespaces count.
+// New returns the admission of the cluster c with the given live namespaces. If the operator's own admission file
+// configures PodSecurity, or may do so, only the labels of namespaces count.
 func New(c *config.Cluster, live []corev1.Namespace) (*Admission, error) {
 	evaluator, err := policy.NewEvaluator(policy.DefaultChecks(), nil)
 	if err != nil {
@@ -43,7 +43,9 @@ func New(c *config.Cluster, live []corev1.Namespace) (*Admission, error) {
 		evaluator: evaluator, level: api.Level(c.PodSecurity.Levels()["enforce"]), labels: map[string]labels.Set{},
 		exempt: append([]string{metav1.NamespaceSystem}, c.PodSecurity.ExemptNamespaces...),
 	}
-	if c.HasFile(layout.APIServer, flagfile.Admission) && !c.PodSecurity.IsSet() {
+	own, has := c.Files[layout.APIServer][flagfile.Admission]
+	unknown := len(own.File.Content) == 0 // only the control planes have it
+	if has && !c.PodSecurity.IsSet() && (unknown || flagfile.Configures(own.File.Content, flagfile.PodSecurityPlugin)) {
 		a.level = api.LevelPrivileged
 	}
 	for _, n := range live {

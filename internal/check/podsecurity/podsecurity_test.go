@@ -9,7 +9,9 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/flagfile"
 )
 
 func parse(t *testing.T, text string) *unstructured.Unstructured {
@@ -61,6 +63,26 @@ func TestCheck(t *testing.T) {
 		o.SetNamespace(c.namespace)
 		if diff := cmp.Diff(c.want, a.Check(o)); diff != "" {
 			t.Errorf("%s in %s (-want +got):\n%s", c.object, c.namespace, diff)
+		}
+	}
+}
+
+// TestOwnAdmissionFile: Slipway adds baseline to a file that does not configure PodSecurity.
+func TestOwnAdmissionFile(t *testing.T) {
+	const head = "{apiVersion: apiserver.config.k8s.io/v1, kind: AdmissionConfiguration, plugins: "
+	for _, test := range []struct{ content, want string }{
+		{head + "[{name: EventRateLimit, configuration: {}}]}", "baseline"},
+		{head + "[{name: PodSecurity, configuration: {}}]}", "privileged"},
+		{"", "privileged"},
+	} {
+		c := new(config.Cluster)
+		c.AddFile(layout.APIServer, flagfile.Admission, config.FlagFile{File: flagfile.File{Content: []byte(test.content)}})
+		a, err := New(c, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if string(a.level) != test.want {
+			t.Errorf("%q: the level is %s, want %s", test.content, a.level, test.want)
 		}
 	}
 }

@@ -141,15 +141,19 @@ func (f File) readParts(read func(string) ([]byte, error), content []byte, dir, 
 }
 
 // HostPath returns where the machine has the file that the pod's first container sees at inside, or "" if it is not
-// mounted.
+// mounted from a known path of the machine.
 func HostPath(pod corev1.Pod, inside string) (file string) {
 	longest := 0
 	for _, mount := range pod.Spec.Containers[0].VolumeMounts {
 		at := path.Clean(mount.MountPath)
 		rest, ok := strings.CutPrefix(path.Clean(inside)+"/", at+"/")
+		if !ok || len(at) <= longest {
+			continue
+		}
+		file, longest = "", len(at) // a volume of any kind hides those above it
 		for _, v := range pod.Spec.Volumes {
-			if ok && v.Name == mount.Name && v.HostPath != nil && len(at) > longest {
-				file, longest = path.Join(v.HostPath.Path, mount.SubPath, rest), len(at)
+			if v.Name == mount.Name && v.HostPath != nil && mount.SubPathExpr == "" {
+				file = path.Join(v.HostPath.Path, mount.SubPath, rest)
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/converge"
@@ -54,7 +55,9 @@ func TestCleanKeepsEtcdAndTheOwnersFilesOnTheDataDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := resource.NewPass(m, inv, node.State{})
-	err = errors.Join(mountDataDirectory(t.Context(), p), etcddata.MoveAside(m, node.Owner{}, false), removeBindMounts(t.Context(), p))
+	var said string
+	m.Sink = event.SinkFunc(func(e event.Event) { said += e.Message })
+	err = errors.Join(mountDataDirectory(t.Context(), p), etcddata.MoveAside(m, node.Owner{Node: "n"}, false), removeBindMounts(t.Context(), p))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,6 +67,9 @@ func TestCleanKeepsEtcdAndTheOwnersFilesOnTheDataDisk(t *testing.T) {
 	}
 	if _, err := os.Stat(left[0] + "/wal/0.wal"); err != nil {
 		t.Error(err)
+	}
+	if !strings.Contains(said, "n:"+left[0]) {
+		t.Errorf("the data is in %s, but the message is: %s", left[0], said)
 	}
 	if state := inventory.PathState(m, layout.Etcd); state != inventory.Empty {
 		t.Errorf("%s is %s: it should be unmounted", layout.Etcd, state)

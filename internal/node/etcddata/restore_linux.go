@@ -22,6 +22,7 @@ import (
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
+	"github.com/slipway/slipway/internal/node/inventory"
 	"github.com/slipway/slipway/internal/node/lock"
 	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/node/pods"
@@ -274,6 +275,7 @@ func MoveAside(m machine.Machine, owner node.Owner, purge bool) error {
 		if err := durable.Rename(member, to); err != nil {
 			return err
 		}
+		to = lastingPath(m, AsidePrefix+now)
 	}
 	var flags []string
 	if !node.IsCopyID(owner.Cluster) { // on clean machines, a restore makes a copy unless it is told otherwise
@@ -284,6 +286,16 @@ func MoveAside(m machine.Machine, owner node.Owner, purge bool) error {
 	}
 	m.Emit(event.Event{Kind: event.Warning, Subject: "etcd data", Message: node.DescribeEtcdAside(owner.Node, to, flags...)})
 	return nil
+}
+
+// lastingPath returns where the entry name of [layout.Etcd] is once the bind mount from the data directory is gone.
+func lastingPath(m machine.Machine, name string) string {
+	if inv, err := inventory.Read(m); err == nil {
+		if e := inv.Entry(node.KindMount.ID(layout.Etcd)); e != nil && m.Exists(filepath.Join(e.Source, name)) {
+			return m.Path(e.Source, name)
+		}
+	}
+	return m.Path(layout.Etcd, name)
 }
 
 // MoveMemberAside renames the data directory of a removed etcd member within its disk, and returns the new path. It
