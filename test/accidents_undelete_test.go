@@ -108,7 +108,8 @@ func (c *cluster) undeletesNamespace(t *testing.T) {
 	c.kubectl("create", "service", "nodeport", "later", "--tcp", "80", "--node-port", "30080")
 	before := others()
 	c.says(c.run("backup", "undelete", "-n", "shop"), 3, "create Namespace shop", "data-db-1 ITS DATA IS GONE", "Service default/later has 30080 now", "nothing was changed")
-	r := c.run("backup", "undelete", "-n", "shop", "--yes")
+	c.says(c.run("backup", "undelete", "-n", "shop", "--yes"), 3, "nothing was changed", "--accept empty-volumes")
+	r := c.run("backup", "undelete", "-n", "shop", "--yes", "--accept=empty-volumes")
 	t.Log(r.took, r.stderr, regexp.MustCompile(`.*shop/c\d+\n`).ReplaceAllString(r.stdout, ""))
 	c.says(r, 0, "create Namespace shop", "brought back, 0 refused")
 	c.shopWorks(2)
@@ -118,7 +119,7 @@ func (c *cluster) undeletesNamespace(t *testing.T) {
 	c.kubectl("create", "namespace", "shop")
 	c.createInShop("{apiVersion: v1, kind: ConfigMap, metadata: {name: c0}, data: {a: new}}", noIngresses)
 	c.killUndelete()
-	r = c.run("backup", "undelete", "-n", "shop", "--yes")
+	r = c.run("backup", "undelete", "-n", "shop", "--yes", "--accept=empty-volumes")
 	c.says(r, 1, "keep ConfigMap shop/c0", "refused Ingress shop/web", "brought back, 1 refused")
 	c.kubectl("delete", "validatingwebhookconfiguration", "closed")
 	c.says(c.run("backup", "undelete", "namespace/shop", "--yes"), 0, " 1 object brought back")
@@ -131,7 +132,7 @@ func (c *cluster) undeletesNamespace(t *testing.T) {
 
 // killUndelete ends one when some of its objects are back.
 func (c *cluster) killUndelete() {
-	client, cmd := c.client(), exec.Command(c.binary, "backup", "undelete", "-n", "shop", "--yes")
+	client, cmd := c.client(), exec.Command(c.binary, "backup", "undelete", "-n", "shop", "--yes", "--accept=empty-volumes")
 	cmd.Dir = c.dir
 	if err := cmd.Start(); err != nil {
 		c.t.Fatal(err)

@@ -6,8 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/pki/access"
 )
 
@@ -50,5 +52,31 @@ func TestDeniedWorkers(t *testing.T) {
 		succeed(t, w, without.apply(t, w))
 		without.check(t, w)
 		wantDenied(true, "after the revoked node was removed")
+	})
+}
+
+// The disk of a dead worker still has its key, so another machine does not get the name without consent.
+func TestNameOfDeadWorker(t *testing.T) {
+	t.Parallel()
+	with, without := declare("cp-1 w-1 w-2"), declare("cp-1 w-2")
+	Test(t, func(t *testing.T, w *World) {
+		removeDead := func() {
+			w.PowerOff("w-1")
+			succeed(t, w, without.apply(t, w))
+			w.PowerOn("w-1")
+		}
+		with.create(t, w)
+		removeDead()
+		succeed(t, w, with.apply(t, w)) // the machine with the key is back
+
+		removeDead()
+		w.ReinstallUnnoticed("w-1")
+		if err := w.Run(with.apply(t, w), Fault{}).Err; !strings.Contains(exit.Remedy(err), "--accept reuse=w-1") {
+			t.Fatalf("the apply ends with %v, want a refusal", err)
+		}
+		succeed(t, w, with.command(t, w, "apply", func(ctx context.Context, f *fleet.Fleet) error {
+			return planAndRun(ctx, f, apply.Options{AllowReuse: []string{"w-1"}})
+		}))
+		with.check(t, w)
 	})
 }

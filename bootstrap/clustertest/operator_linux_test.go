@@ -121,7 +121,8 @@ func (o *operator) parse(args []string, findings *[]remedytest.Problem) Command 
 		return c
 	}
 	from := restore.Options{Path: last, Gone: *gone, Overrule: overrule, Anew: accepts("start-over"), DropLater: accepts("older-backup"),
-		Trust: accepts("unproven-backup"), TrustRetired: accepts("retired-key"), Identities: *identities, CAHash: *caHash}
+		Trust: accepts("unproven-backup"), TrustRetired: accepts("retired-key"), Identities: *identities, CAHash: *caHash,
+		AllowReuse: risks["reuse"]}
 	var do func(context.Context, *fleet.Fleet) error
 	outage := false
 	switch {
@@ -141,7 +142,7 @@ func (o *operator) parse(args []string, findings *[]remedytest.Problem) Command 
 	case name == "apply", name == "rollback":
 		do = func(ctx context.Context, f *fleet.Fleet) error {
 			return planAndRun(ctx, f, apply.Options{Rollback: name == "rollback", Manifests: name == "apply", SkipUnreachable: true,
-				Forget: *gone, TakeOver: *takeOver, DataLost: risks["data-loss"], Overrule: overrule})
+				Forget: *gone, TakeOver: *takeOver, DataLost: risks["data-loss"], AllowReuse: risks["reuse"], Overrule: overrule})
 		}
 	case name == "kubectl delete node "+last:
 		do = func(ctx context.Context, f *fleet.Fleet) error {

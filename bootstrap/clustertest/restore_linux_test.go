@@ -20,6 +20,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/restore"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/local/join"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/backup/archive"
@@ -104,6 +105,28 @@ func TestColleagueEndsARestore(t *testing.T) {
 		if !w.Has("after") {
 			t.Error("a write from after the first restore is lost")
 		}
+	})
+}
+
+// While the API is down, only the control planes show that a colleague's restore still runs.
+func TestBreakLockSparesRunningRestore(t *testing.T) {
+	t.Parallel()
+	ann := declare("cp-1")
+	bob := ann
+	bob.operator = "bob"
+	Test(t, func(t *testing.T, w *World) {
+		ann.create(t, w)
+		succeed(t, w, ann.backup(t, w))
+		p := w.Run(ann.restore(t, w), Fault{Step: "cp-1 halt #2", Mode: Pause, Meanwhile: func() {
+			reset := Command{Name: "reset", On: "cp-1", Do: agreed(join.Reset(join.ResetOptions{Force: true, BreakLock: true}))}
+			for _, c := range []Command{withBreakLock(bob.apply(t, w)), reset} {
+				fleettest.WantErrorContains(t, w.Run(withOutage(c), Fault{}).Err, "only an interrupted operation can be given up")
+			}
+		}})
+		if p.Err != nil || !p.Struck {
+			t.Fatalf("the restore ends with %v after %v", p.Err, p.Steps)
+		}
+		ann.check(t, w)
 	})
 }
 

@@ -113,8 +113,7 @@ func ProvePortsClosed(ctx context.Context, client *kube.Client, m *Machine) erro
 	if err != nil {
 		return err
 	}
-	reported, _ := netip.ParseAddr(kube.ReportedAddress(n)) // checked below
-	if address = cmp.Or(address, reported.WithZone("")); !address.IsValid() {
+	if address = cmp.Or(address, reportedAddress(n)); !address.IsValid() {
 		return nil
 	}
 	const sshPort = 22
@@ -138,6 +137,16 @@ func ProvePortsClosed(ctx context.Context, client *kube.Client, m *Machine) erro
 		remedy: "switch the machine off, and run this again. If it is off, and another machine has that address: " +
 			"`kubectl delete node " + m.Node.Name + "`",
 	}
+}
+
+// reportedAddress returns the first internal address of n that is well formed, or the zero value.
+func reportedAddress(n *corev1.Node) netip.Addr {
+	for _, a := range n.Status.Addresses {
+		if address, err := netip.ParseAddr(a.Address); err == nil && a.Type == corev1.NodeInternalIP {
+			return address.WithZone("")
+		}
+	}
+	return netip.Addr{}
 }
 
 // RemoveDeadNode removes the node of a dead machine from the cluster. It waits until the heartbeats have ended, calls

@@ -171,6 +171,7 @@ func Follow(ctx context.Context, f *fleet.Fleet) {
 		}
 	}
 	if err == nil && (f.Certs.Serial() != stored.Serial() ||
+		!bytes.Equal(f.Certs.TrustBundle(pki.KubernetesCA), stored.TrustBundle(pki.KubernetesCA)) ||
 		!bytes.Equal(f.Certs.SharedLeaf(pki.Admin).Cert, stored.SharedLeaf(pki.Admin).Cert)) {
 		err = save(f)
 	}

@@ -298,6 +298,7 @@ func newRollback() *cobra.Command {
 	flags := clusterFlags{installsSecrets: true}
 	var full bool
 	var bundle, overrule string
+	var allowReuse []string
 	cmd := &cobra.Command{
 		Use:   "rollback",
 		Short: "Undo the last change of the Kubernetes version",
@@ -328,7 +329,7 @@ finish the upgrade: slipway upgrade plan shows what is left.`,
 					return err
 				}
 			}
-			options := apply.Options{Rollback: true, Overrule: overrule, SkipUnreachable: true}
+			options := apply.Options{Rollback: true, AllowReuse: allowReuse, Overrule: overrule, SkipUnreachable: true}
 			if r.dryRun {
 				return showPlan(r, options, full, nil)
 			}
@@ -343,6 +344,7 @@ finish the upgrade: slipway upgrade plan shows what is left.`,
 		},
 	}
 	flags.addChange(cmd)
+	reuse.collects(cmd, &allowReuse)
 	breakLock.sets(cmd, &flags.breakLock)
 	revert.stores(cmd, &overrule)
 	flags.addKeysInMemory(cmd)

@@ -38,11 +38,12 @@ type risk struct {
 // The risks. A name has one meaning in all commands.
 var (
 	assumeDone      = risk{"assume-done", "NODE", "the command counts as done there, although it has failed or its outcome is unknown"}
-	breakLock       = risk{"break-lock", "", "another operator's command is stopped, or an unfinished one is given up"}
+	breakLock       = risk{"break-lock", "", "another operator's unfinished command is given up, or an intruder's lock is taken"}
 	brokenWorkloads = risk{"broken-workloads", "", "go on although health gates or API requests fail, or something still needs the old keys"}
 	corruptData     = risk{"corrupt-data", "", "clear CORRUPT although the members' data differs, or cannot be compared"}
 	dataLoss        = risk{"data-loss", "NODE", "this control plane answers, and its etcd data is given up"}
 	drillOnce       = risk{"drill", "CLUSTER", "run this drill although the cluster file does not allow it"}
+	emptyVolumes    = risk{"empty-volumes", "", "claims whose data is gone get empty volumes, and their workloads start on those"}
 	healthyMember   = risk{"healthy-member", "", "remove the member although it is healthy"}
 	noSnapshot      = risk{"no-snapshot", "", "take no snapshot of etcd first"}
 	olderBackup     = risk{"older-backup", "", "use this backup although a snapshot or a former control plane has later data"}

@@ -145,6 +145,7 @@ they join again. Workers reconnect if the endpoint stays the same.`,
 	retiredKey.sets(cmd, &from.TrustRetired)
 	olderBackup.sets(cmd, &from.DropLater)
 	startOver.sets(cmd, &from.Anew)
+	reuse.collects(cmd, &from.AllowReuse)
 	flags.goneFlag(cmd, &from.Gone, "old control planes that are dead for good, as `names` with commas",
 		func(c *config.Cluster) []string { return append(controlPlanes(c), formerNodes(c)...) })
 	_ = cmd.MarkFlagFilename("identity") // fails only for a flag that does not exist

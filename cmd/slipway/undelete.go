@@ -26,9 +26,10 @@ import (
 
 type undeleteFlags struct {
 	archiveFlags
-	from      string
-	overwrite bool
-	dryRun    bool
+	from         string
+	overwrite    bool
+	dryRun       bool
+	acceptsEmpty bool // claims may get empty volumes
 
 	past     *backup.ArchivedObjects // once it was read
 	snapshot string                  // path of the one that was taken first
@@ -64,6 +65,7 @@ Exit code 0 if all is back, 1 if something was refused, 2 if --dry-run shows som
 	cmd.Flags().StringVar(&f.from, "from", "", "the backup: a file, s3://BUCKET/KEY, or a name from slipway backup list")
 	cmd.Flags().BoolVar(&f.overwrite, "overwrite", false, "also take back changes of objects that still exist, except claims and volumes")
 	changeFlags(cmd)
+	emptyVolumes.sets(cmd, &f.acceptsEmpty)
 	return cmd
 }
 
@@ -137,16 +139,9 @@ func (f *undeleteFlags) plan(ctx context.Context, o *ui.Output, names []string, 
 		return fmt.Errorf("%s: %w", f.past.Archive, err)
 	}
 	p.Value = plan.Undelete{Archive: f.past.Archive, Taken: f.past.Manifest.Taken, Objects: objects.Steps(), Unread: archived.Unread()}
-	var writes []string
-	for _, object := range p.Value.Objects {
-		if object.Writes() {
-			writes = append(writes, string(object.Action)+" "+object.ID)
-		}
-	}
-	if len(writes) == 0 {
+	if p.Risks = undeleteRisks(p.Value.Objects, f.acceptsEmpty); len(p.Risks) == 0 {
 		return nil
 	}
-	p.Risks = plan.RecreateObjects.Says("The backup's state of "+look.Plural(len(writes), "object")+" is brought back", writes...)
 	p.Steps = step.New("undelete", "the objects are written", func(ctx context.Context) error {
 		if err := objects.Apply(ctx, client, r.Sink); err != nil { // the next backup may hold the half-finished state
 			return fmt.Errorf("%w: to finish, run it again with --from %s", err, sanitize.ShellWord(cmp.Or(f.from, f.past.Archive)))
@@ -173,4 +168,28 @@ func (f *undeleteFlags) plan(ctx context.Context, o *ui.Output, names []string, 
 	}), p.Steps)
 	p.Close = snapshots.PruneAfter(r, snapshots.BeforeUndelete)
 	return fleet.ForEach(r.Machines, func(m *fleet.Machine) error { return m.GatherSelectedFacts(ctx, node.FactsRequest{}) })
+}
+
+// undeleteRisks returns the risks of writing objects, or none if nothing is written. A database that starts on an empty
+// volume may replace its replicas and backups with nothing, so --yes alone does not cover that.
+func undeleteRisks(objects []plan.Recovery, acceptsEmpty bool) []plan.Risk {
+	var writes, emptied []string
+	for _, object := range objects {
+		if !object.Writes() {
+			continue
+		}
+		writes = append(writes, string(object.Action)+" "+object.ID)
+		if object.Empty {
+			emptied = append(emptied, object.ID)
+		}
+	}
+	if len(writes) == 0 {
+		return nil
+	}
+	empty := plan.EmptyVolumes.Lists("The data of these claims is gone, and they get empty volumes", emptied)
+	if len(empty) > 0 && !acceptsEmpty {
+		empty[0].Remedy = "create these claims from your backups of their volumes first. Or add `--accept empty-volumes`"
+	}
+	text := "The backup's state of " + look.Plural(len(writes), "object") + " is brought back"
+	return slices.Concat(plan.RecreateObjects.Says(text, writes...), empty)
 }

@@ -277,6 +277,7 @@ func (d *draft) hostPathRefusal(name string) string {
 			layout.Units+"/slipway*", layout.Units+"/swap.d", "/etc/sysctl.d/99-zz-slipway.conf", "/etc/modules-load.d/slipway.conf")},
 		{"Slipway edits it, or knows the machine by it", []string{"/etc/fstab", "/etc/machine-id"}},
 		{locksOut + ". Set up logins with the tool that installs your machines", loginPaths()},
+		{locksOut + ". Set up networks and firewalls with the tool that installs your machines", networkPaths()},
 		{"It does not last through a reboot. Use sysctls for kernel parameters",
 			[]string{"/proc", "/sys", "/dev", "/run", "/var/run"}},
 	} {
@@ -303,6 +304,19 @@ func loginPaths() []string {
 		"/etc/nologin", "/etc/hosts.allow", "/etc/hosts.deny", "/etc/pam.*", "/etc/security/access.*",
 		"/usr/lib/systemd/system/ssh*", "/lib/systemd/system/ssh*", "/etc/crypto-policies/back-ends/opensshserver*",
 		"/etc/authselect", "/etc/sudo*", "/etc/doas.*",
+	}
+}
+
+// networkPaths returns the paths that give a machine its addresses, routes and firewall rules at boot. A final * stands for
+// any ending. The general settings of NetworkManager and systemd-networkd are not among them: pod networks need those.
+func networkPaths() []string {
+	return []string{
+		"/etc/network", "/etc/netplan", "/etc/systemd/network", "/etc/NetworkManager/system-connections",
+		"/etc/sysconfig/network", "/etc/sysconfig/network-scripts", "/etc/dhcp", "/etc/dhcpcd.conf",
+		"/etc/nftables*", "/etc/sysconfig/nftables.conf", "/etc/iptables", "/etc/sysconfig/iptables*", "/etc/sysconfig/ip6tables*",
+		"/etc/ufw", "/etc/default/ufw", "/etc/firewalld",
+		layout.Units + "/networking.*", layout.Units + "/systemd-networkd.*", layout.Units + "/NetworkManager.*",
+		layout.Units + "/nftables.*", layout.Units + "/firewalld.*", layout.Units + "/ufw.*",
 	}
 }
 

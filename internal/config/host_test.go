@@ -97,11 +97,15 @@ func TestHostBlockCannotLockSlipwayOut(t *testing.T) {
 	for _, name := range []string{
 		"/root/.ssh/authorized_keys", "/etc/ssh/ssh_host_rsa_key", "/etc/ssh/sshd_config", "/etc/ssh/sshd_config.d/a.conf",
 		"/etc/systemd/system/ssh.service.d/a.conf", "/etc/sudoers", "/etc/sudoers.d/a", "/etc/pam.d/sshd", "/etc/nologin",
-		"/home/ops/.bashrc",
+		"/home/ops/.bashrc", "/etc/netplan/50-a.yaml", "/etc/systemd/network/10-a.network", "/etc/network/interfaces",
+		"/etc/nftables.conf", "/etc/firewalld/zones/public.xml",
 	} {
 		refused(t, source(t, withFile(name)), LoadOptions{NoSSH: true}, "lock Slipway out")
 	}
-	for _, name := range []string{"/etc/security/limits.d/a.conf", "/etc/ssh/ssh_known_hosts", "/etc/hosts"} {
+	for _, name := range []string{
+		"/etc/security/limits.d/a.conf", "/etc/ssh/ssh_known_hosts", "/etc/hosts",
+		"/etc/NetworkManager/conf.d/calico.conf", "/etc/systemd/networkd.conf.d/cilium.conf",
+	} {
 		load(t, source(t, withFile(name)), LoadOptions{NoSSH: true})
 	}
 }

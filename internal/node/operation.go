@@ -59,7 +59,8 @@ func (o Operation) String() string {
 // ClaimRequest asks a machine to store an [Operation], which locks other operators out.
 type ClaimRequest struct {
 	Operation Operation `json:"operation"`
-	Break     bool      `json:"break,omitempty"` // replace another operator's operation
+	Break     bool      `json:"break,omitempty"` // replace any operation of another operator once it has timed out
+	Force     bool      `json:"force,omitempty"` // replace it also while it runs
 	// Succeeds names the commands whose operations are replaced once they have timed out.
 	Succeeds []string `json:"succeeds,omitempty"`
 }

@@ -32,6 +32,7 @@ const (
 	DeletePods        RiskName = "delete-pods"         // pods end that no controller creates again
 	DestroyCluster    RiskName = "destroy-cluster"     // the cluster is taken off its machines
 	DropKeys          RiskName = "drop-keys"           // old keys are no longer accepted
+	EmptyVolumes      RiskName = "empty-volumes"       // claims come back without their data
 	EvenControlPlanes RiskName = "even-control-planes" // etcd gets an even number of voters
 	ExtendCAs         RiskName = "extend-cas"          // the CAs last longer
 	HandOver          RiskName = "hand-over"           // kubeadm gets the cluster

@@ -278,6 +278,8 @@ type Denial struct {
 	At     time.Time `json:"at"`
 	// Removed is set for a worker that was denied only because it left the cluster.
 	Removed bool `json:"removed,omitempty"`
+	// Uncleaned is set for a removed worker whose machine may have kept the kubelet's key.
+	Uncleaned bool `json:"uncleaned,omitempty"`
 	// Lifted is set for a node whose name is in use again. The denial then has no effect.
 	Lifted bool `json:"lifted,omitempty"`
 	// Expires is when the last certificate with the name has expired. It is zero if that is unknown.
@@ -297,7 +299,8 @@ func (d Denial) check() error {
 // compareDenials sorts by user. Among the denials of one user, the latest is first, and then the strictest.
 func compareDenials(a, b Denial) int {
 	return cmp.Or(cmp.Compare(a.User, b.User), trueFirst(!a.Inherited, !b.Inherited), cmp.Compare(b.Serial, a.Serial),
-		trueFirst(!a.Lifted, !b.Lifted), trueFirst(!a.Removed, !b.Removed), a.At.Compare(b.At), b.Expires.Compare(a.Expires))
+		trueFirst(!a.Lifted, !b.Lifted), trueFirst(!a.Removed, !b.Removed), trueFirst(a.Uncleaned, b.Uncleaned),
+		a.At.Compare(b.At), b.Expires.Compare(a.Expires))
 }
 
 // FindDenial returns the denial of user, and whether it is in force.
@@ -344,10 +347,12 @@ func (l List) Revoke(user string, now time.Time) List {
 	return l.withDenial(Denial{User: user}, now)
 }
 
-// RemoveNode returns l with the kubelet of the named node denied until expires, unless it is denied already.
-func (l List) RemoveNode(name string, expires, now time.Time) List {
+// RemoveNode returns l with the kubelet of the named node denied until expires, unless it is denied already. cleaned
+// says that the kubelet's key was deleted from its machine.
+func (l List) RemoveNode(name string, cleaned bool, expires, now time.Time) List {
 	former, denied := l.FindDenial(NodePrefix + name)
 	if denied && former.Inherited { // the node may have a certificate of the newest CA
+		former.Uncleaned = former.Uncleaned || former.Removed && !cleaned
 		return l.withDenial(former, now)
 	}
 	if denied {
@@ -357,7 +362,7 @@ func (l List) RemoveNode(name string, expires, now time.Time) List {
 	if former.Serial > 0 && (former.Expires.IsZero() || former.Expires.After(expires)) {
 		expires = former.Expires
 	}
-	return l.withDenial(Denial{User: NodePrefix + name, Removed: true, Expires: stamp(expires)}, now)
+	return l.withDenial(Denial{User: NodePrefix + name, Removed: true, Uncleaned: !cleaned, Expires: stamp(expires)}, now)
 }
 
 // AdmitNode returns l without the denial of the named node. Earlier certificates with that name then work again.

@@ -44,9 +44,9 @@ func TestOldCopiesChangeNothing(t *testing.T) {
 		func(l access.List) access.List { return l.Revoke("alice", now) },
 		func(l access.List) access.List { return l.RevokeAdmin(now) },
 		func(l access.List) access.List { return l.RevokeAdmin(now.Add(-time.Hour)) }, // by a clock that is behind
-		func(l access.List) access.List { return l.RemoveNode("w-1", now.Add(time.Hour), now) },
+		func(l access.List) access.List { return l.RemoveNode("w-1", true, now.Add(time.Hour), now) },
 		func(l access.List) access.List { return l.AdmitNode("w-1", now) },
-		func(l access.List) access.List { return l.RemoveNode("w-1", now.Add(time.Minute), now) },
+		func(l access.List) access.List { return l.RemoveNode("w-1", true, now.Add(time.Minute), now) },
 		func(l access.List) access.List { return l.Revoke(access.NodePrefix+"w-1", now) },
 	} {
 		next, err := access.Decode(change(history[len(history)-1]).Encode(keys), keys)
@@ -63,7 +63,7 @@ func TestOldCopiesChangeNothing(t *testing.T) {
 }
 
 func TestConcurrentChangesAgree(t *testing.T) {
-	base := access.List{}.RemoveNode("w-1", now.Add(time.Hour), now)
+	base := access.List{}.RemoveNode("w-1", true, now.Add(time.Hour), now)
 	a, _ := grant(t, base.RevokeAdmin(now).AdmitNode("w-1", now), "bob", time.Hour)
 	b := base.RevokeAdmin(now).Revoke(access.NodePrefix+"w-1", now)
 	merged := a.Merge(b, now)
@@ -75,7 +75,7 @@ func TestConcurrentChangesAgree(t *testing.T) {
 
 func TestExpiredEntriesLeave(t *testing.T) {
 	granted, _ := grant(t, access.List{}, "alice", time.Hour)
-	l := granted.Revoke("alice", now).RemoveNode("w-1", now.Add(time.Hour), now)
+	l := granted.Revoke("alice", now).RemoveNode("w-1", true, now.Add(time.Hour), now)
 	if soon := l.Merge(granted, now.Add(2*time.Hour)); len(soon.Grants) != 1 || len(soon.Accepted()) != 0 {
 		t.Errorf("a clock that is an hour ahead loses the revocation:\n%s", soon.Encode(keys))
 	}
@@ -129,7 +129,7 @@ func TestAuthorization(t *testing.T) {
 		t.Errorf("only the second grant should be exempt: %q", found)
 	}
 	for i := range 500 {
-		l = l.RemoveNode(fmt.Sprintf("%0253d", i), now.Add(time.Hour), now)
+		l = l.RemoveNode(fmt.Sprintf("%0253d", i), true, now.Add(time.Hour), now)
 	}
 	if found := conditions(l); slices.ContainsFunc(found, func(s string) bool { return len(s) > 100_000 }) ||
 		strings.Count(strings.Join(found, ""), access.NodePrefix) != 500 {
@@ -159,7 +159,7 @@ func TestForgedListsCanBeRevoked(t *testing.T) {
 // What is revoked during a rotation may have a certificate of the new CA, so it outlives the old one.
 func TestOnlyInheritedEntriesEnd(t *testing.T) {
 	rotating := access.Keys{Newest: []byte("new"), Outgoing: keys.Newest}
-	old := access.List{}.Revoke("alice", now).Revoke("bob", now).RemoveNode("w-1", now.Add(time.Hour), now).RevokeAdmin(now)
+	old := access.List{}.Revoke("alice", now).Revoke("bob", now).RemoveNode("w-1", true, now.Add(time.Hour), now).RevokeAdmin(now)
 	old.Settled = true
 	inherited, err := access.Decode(old.Encode(keys), rotating)
 	if err != nil || len(inherited.Denials) != 3 || inherited.AdminName() != old.AdminName() {
@@ -168,7 +168,7 @@ func TestOnlyInheritedEntriesEnd(t *testing.T) {
 	if l := inherited.Settle(now).Merge(inherited, now); len(l.Denials) > 0 || l.AdminName() != access.FirstAdmin {
 		t.Errorf("entries come back: %+v", l)
 	}
-	during := inherited.Revoke("bob", now).RemoveNode("w-1", now.Add(time.Hour), now).RevokeAdmin(now)
+	during := inherited.Revoke("bob", now).RemoveNode("w-1", true, now.Add(time.Hour), now).RevokeAdmin(now)
 	if l := during.Merge(inherited, now).Settle(now); len(l.Denials) != 2 || l.AdminName() != during.AdminName() {
 		t.Errorf("entries of the new CA have ended: %+v", l)
 	}

@@ -93,7 +93,7 @@ var kinds = []kind{
 	{line: "backup verify ARCHIVE --identity IDENTITY --bundle BUNDLE", weight: 1},
 	{line: "backup show ARCHIVE -n default", weight: 1},
 	{line: "backup diff ARCHIVE -n default", weight: 1},
-	{line: "backup undelete --from ARCHIVE -n default --yes", weight: 2, changes: true, takes: 10 * time.Second},
+	{line: "backup undelete --from ARCHIVE -n default --accept empty-volumes --yes", weight: 2, changes: true, takes: 10 * time.Second},
 	{line: "backup restore ARCHIVE --yes", weight: 4, actors: operators, changes: true, takes: time.Minute},
 	{line: "etcd recover --yes", weight: 1, actors: operators, changes: true, when: (*model).mayRecover, effect: (*model).loseData},
 	{line: "etcd recover --yes", weight: 80, actors: operators, takes: time.Minute, when: (*model).needsRecovery, effect: (*model).recover},

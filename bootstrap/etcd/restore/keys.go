@@ -203,7 +203,7 @@ func (r *Restore) followFormer(ctx context.Context) error {
 	if err := keys.Ensure(ctx, r.fleet); err != nil {
 		return err
 	}
-	return keys.AdmitNodes(r.fleet, nil)
+	return keys.AdmitNodes(r.fleet, r.options.AllowReuse)
 }
 
 // followArchive gives r.fleet.Certs the keys of the archive if these are opened and newer. Only a holder of the known

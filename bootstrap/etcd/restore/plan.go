@@ -46,6 +46,7 @@ type Options struct {
 	TrustRetired bool          // accept an archive that a retired key has signed
 	DropLater    bool          // accept that later data than that of the archive is not used
 	Gone         []string      // former control planes whose machines are dead for good
+	AllowReuse   []string      // denied names that declared nodes may have
 	Others       []config.Node // other control planes that this machine knows of, in a cluster made by hand
 	// The serial number of the cluster's record, if the user agrees to undo other operators' work.
 	Overrule string
@@ -225,7 +226,7 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 	if err := keys.Ensure(ctx, r.fleet); err != nil {
 		return nil, err
 	}
-	if err := keys.AdmitNodes(r.fleet, nil); err != nil {
+	if err := keys.AdmitNodes(r.fleet, r.options.AllowReuse); err != nil {
 		return nil, err
 	}
 	warnings, err := fleet.Preflight(r.fleet, r.fleet.Machines)

@@ -65,8 +65,13 @@ func (o ResetOptions) plan(ctx context.Context, f *fleet.Fleet, p *operation.Pla
 	}
 	op := local.Facts.Operation
 	// An operation that was started on this machine belongs to this operator.
-	if op != nil && !strings.Contains(op.Operator, ":"+f.Local.Path(declaration.StateDir)+" ") && !o.BreakLock {
-		return lock.UnfinishedError(*op)
+	if op != nil && !strings.Contains(op.Operator, ":"+f.Local.Path(declaration.StateDir)+" ") {
+		if !o.BreakLock {
+			return lock.UnfinishedError(*op)
+		}
+		if err := lock.GuardInterrupted(ctx, f, *op); err != nil {
+			return err
+		}
 	}
 	c, err := identifyCluster(ctx, f.Local, local)
 	if err != nil {

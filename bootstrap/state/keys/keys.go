@@ -66,8 +66,9 @@ func hasOwnKubeletCertificates(f *fleet.Fleet, name string) bool {
 const minDenial = 366 * 24 * time.Hour
 
 // AdmitNodes lifts the denials of the fleet's machines in f.Certs.Access, and warns that old certificates with those
-// names work again. To declare the name of a removed worker is consent enough. A node that was revoked by a command is
-// an error, unless its name is in allowed. AdmitNodes saves nothing: control planes get the list with their state.
+// names work again. To declare the name of a removed worker is consent enough, if the removal has deleted its key, or
+// the declared machine has it. Any other denied name is an error, unless it is in allowed. AdmitNodes saves nothing:
+// control planes get the list with their state.
 func AdmitNodes(f *fleet.Fleet, allowed []string) error {
 	for _, m := range f.Machines {
 		name := m.Node.Name
@@ -76,7 +77,13 @@ func AdmitNodes(f *fleet.Fleet, allowed []string) error {
 			continue
 		}
 		day := d.At.Format(time.DateOnly)
-		if !d.Removed && !slices.Contains(allowed, name) {
+		switch {
+		case slices.Contains(allowed, name):
+		case d.Uncleaned && !hasOwnKubeletCertificates(f, name):
+			return fleet.UnfitError(name, "a worker of this name could not be cleaned when it was removed on "+day+
+				". If its disk still has the kubelet's key, that key would work again",
+				"give the node another name. If that disk is wiped or in safe hands, add the node with "+allowFlags([]string{name}))
+		case !d.Removed:
 			return fleet.UnfitError(name, "its certificates were revoked on "+day,
 				"take the node out of the cluster file, or give it another name. If you are sure that nobody else has "+
 					"its key: `slipway certs revoke --undo node/"+name+"`")
@@ -88,13 +95,14 @@ func AdmitNodes(f *fleet.Fleet, allowed []string) error {
 	return nil
 }
 
-// DenyWorkers makes the API servers refuse the kubelets of the named workers, which have left the cluster, and saves
-// that in the state directory.
-func DenyWorkers(ctx context.Context, f *fleet.Fleet, names []string) error {
+// DenyWorkers makes the API servers refuse the kubelets of workers, which have left the cluster, and saves that in the
+// state directory.
+func DenyWorkers(ctx context.Context, f *fleet.Fleet, workers []*fleet.Machine) error {
 	now := time.Now()
 	end := now.Add(max(minDenial, f.Cluster.PKI.Lifetime, components.SigningDuration(f.Cluster)))
-	for _, name := range names {
-		f.Certs.Access = f.Certs.Access.RemoveNode(name, end, now)
+	for _, m := range workers {
+		cleaned := m.Cleaned && m.ConnectErr == nil
+		f.Certs.Access = f.Certs.Access.RemoveNode(m.Node.Name, cleaned, end, now)
 	}
 	if err := fleet.PublishAccessList(ctx, f); err != nil {
 		return err

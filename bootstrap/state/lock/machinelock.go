@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io/fs"
+	"os"
 	"slices"
 	"time"
 
@@ -24,8 +26,8 @@ func connectedControlPlanes(f *fleet.Fleet) []*fleet.Machine {
 }
 
 // GuardMachineLock reads the operation that the control planes store, and returns [ErrHeld] if it is another operator's. It
-// takes the lock over instead if f.BreakLock is set, or if that operation has timed out and is among
-// [fleet.Operation.Succeeds]. It sets [fleet.Machine.HoldsLock].
+// takes the lock over instead once that operation has timed out, if it is among [fleet.Operation.Succeeds] or f.BreakLock
+// is set. Only a command that locks a thief out does not wait for that. It sets [fleet.Machine.HoldsLock].
 func GuardMachineLock(ctx context.Context, f *fleet.Fleet) error {
 	self, planes := Operator(f), connectedControlPlanes(f)
 	found := make([]*node.Operation, len(planes))
@@ -56,16 +58,57 @@ func GuardMachineLock(ctx context.Context, f *fleet.Fleet) error {
 		case !f.BreakLock:
 			return UnfinishedError(*o)
 		default:
-			f.Sink.Emit(event.Event{Kind: event.Warning,
-				Message: "this run takes the place of " + sanitize.Line(o.String())})
-			err := LockMachines(ctx, f)
-			if err == nil && f.Operation() != nil {
-				f.Operation().Unfinished = true
-			}
+			return breakLock(ctx, f, *o)
+		}
+	}
+	return nil
+}
+
+// breakLock takes the place of another operator's operation, whatever its command. It fails if that one still runs.
+func breakLock(ctx context.Context, f *fleet.Fleet, other node.Operation) error {
+	if f.Operation() == nil {
+		return nil
+	}
+	err := takeOver(ctx, f, other)
+	if errors.Is(err, ErrHeld) {
+		return runningError(other)
+	}
+	if err != nil {
+		return err
+	}
+	fleet.Warn(f.Sink, "this run takes the place of "+sanitize.Line(other.String()))
+	f.Operation().Unfinished = true
+	return nil
+}
+
+// GuardInterrupted returns [ErrHeld] if other, which this machine stores, still runs. It waits for up to
+// [node.OperationTimeout] to find that out, and changes nothing.
+func GuardInterrupted(ctx context.Context, f *fleet.Fleet, other node.Operation) error {
+	var first time.Time
+	for end := time.Now().Add(node.OperationTimeout); time.Now().Before(end); {
+		info, err := os.Stat(f.Local.Path(node.OperationFile))
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			return nil
+		case err != nil:
+			return err
+		case time.Since(info.ModTime()).Abs() > node.OperationTimeout:
+			return nil
+		case !first.IsZero() && !info.ModTime().Equal(first):
+			return runningError(other)
+		}
+		first = info.ModTime()
+		if err := awaitRenewal(ctx, f, other); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// runningError returns the [ErrHeld] for an operation that cannot be given up, because its operator renews it.
+func runningError(o node.Operation) error {
+	return heldError(sanitize.Line(o.String())+" is at work, and only an interrupted operation can be given up",
+		"run this again when that has ended, or its operator has stopped it")
 }
 
 // LockMachines stores this command's operation on the connected control planes, so that the lock holds while the API
@@ -74,7 +117,8 @@ func LockMachines(ctx context.Context, f *fleet.Fleet) error {
 	if f.Operation() == nil {
 		return nil
 	}
-	claim := node.ClaimRequest{Operation: f.Operation().Current(), Break: f.BreakLock, Succeeds: f.Operation().Succeeds}
+	claim := node.ClaimRequest{Operation: f.Operation().Current(), Succeeds: f.Operation().Succeeds,
+		Break: f.BreakLock, Force: f.BreakLock && f.LocksOut}
 	err := fleet.ForEach(connectedControlPlanes(f), func(m *fleet.Machine) error {
 		claimed, err := m.Agent.ClaimOperation(ctx, claim)
 		m.HoldsLock = m.HoldsLock || claimed.Granted
@@ -169,12 +213,20 @@ func takeOver(ctx context.Context, f *fleet.Fleet, other node.Operation) error {
 		if !errors.Is(err, ErrHeld) || time.Now().After(end) {
 			return err
 		}
-		f.Sink.Emit(event.Event{Kind: event.Waiting, Stage: "turn", Subject: "turn",
-			Message: sanitize.Line(other.String()) + " is running, or was interrupted less than a minute ago"})
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(renewInterval):
+		if err := awaitRenewal(ctx, f, other); err != nil {
+			return err
 		}
+	}
+}
+
+// awaitRenewal reports that this command waits for other, and returns when its next renewal is due.
+func awaitRenewal(ctx context.Context, f *fleet.Fleet, other node.Operation) error {
+	f.Sink.Emit(event.Event{Kind: event.Waiting, Stage: "turn", Subject: "turn",
+		Message: sanitize.Line(other.String()) + " is running, or was interrupted less than a minute ago"})
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(renewInterval):
+		return nil
 	}
 }

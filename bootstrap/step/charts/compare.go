@@ -143,6 +143,27 @@ func (c *Charts) Expected() (objects []*unstructured.Unstructured) {
 	return objects
 }
 
+// Used returns all that the declared releases have, or are going to create: objects, hooks and CRDs. Unlike
+// [Charts.Expected], it includes the releases that do not change. An object without a namespace may be in that of its
+// release. Call [Charts.Compare] first.
+func (c *Charts) Used() ([]*unstructured.Unstructured, error) {
+	objects := c.Expected()
+	for _, r := range c.declared {
+		crds, err := r.archive.CRDs()
+		if err != nil {
+			return nil, fmt.Errorf("chart %s: %w", r.id(), err)
+		}
+		var stored helm.Rendering
+		if good := r.change.history.Find(helm.Deployed); good != nil && r.change.action == keep {
+			if stored, err = good.Rendering(); err != nil {
+				return nil, fmt.Errorf("chart %s: %w", r.id(), err)
+			}
+		}
+		objects = slices.Concat(objects, crds, r.change.after.Hooks, stored.Objects, stored.Hooks)
+	}
+	return objects, nil
+}
+
 func (c *Charts) connect(ctx context.Context) (*kube.Client, error) {
 	client, err := c.fleet.AnyAPI(ctx)
 	if err != nil {

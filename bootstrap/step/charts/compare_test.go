@@ -1,8 +1,15 @@
 package charts
 
 import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/slipway/slipway/internal/client/helm"
 )
@@ -78,5 +85,45 @@ func TestOnlyPlannedLossesAreAgreedTo(t *testing.T) {
 	}
 	if ch.losses = append(ch.losses, loss{"PersistentVolumeClaim b", "b"}); c.unagreed(ch.consents(r)) == "" {
 		t.Error("a claim that was in no plan may be deleted")
+	}
+}
+
+// packChart returns the .tgz file of a chart with these files.
+func packChart(t *testing.T, files map[string]string) []byte {
+	t.Helper()
+	tree := fstest.MapFS{"db/Chart.yaml": {Data: []byte("{apiVersion: v2, name: db, version: 1.0.0}")}}
+	for name, text := range files {
+		tree["db/"+name] = &fstest.MapFile{Data: []byte(text)}
+	}
+	var packed bytes.Buffer
+	zipped := gzip.NewWriter(&packed)
+	entries := tar.NewWriter(zipped)
+	if err := errors.Join(entries.AddFS(tree), entries.Close(), zipped.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return packed.Bytes()
+}
+
+// A release that does not change is not rendered, and still needs its namespaces and CRDs.
+func TestUsedByUnchangedRelease(t *testing.T) {
+	const crd = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: %s}}"
+	archive, err := helm.ParseArchive(packChart(t, map[string]string{
+		"crds/own.yaml": fmt.Sprintf(crd, "own"), "crds/README.md": "No YAML map.",
+		"charts/sub-1.0.0.tgz": string(packChart(t, map[string]string{"crds/sub.yaml": fmt.Sprintf(crd, "sub")})),
+	}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	history := parseHistory("deployed")
+	history[0].Manifest = "{apiVersion: example.com/v1, kind: Database, metadata: {namespace: data, name: orders}}"
+	r := &release{archive: archive, change: &change{action: keep, history: history}}
+	r.Namespace = "shop"
+	used, err := (&Charts{declared: []*release{r}}).Used()
+	var names []string
+	for _, o := range used {
+		names = append(names, o.GetName())
+	}
+	if slices.Sort(names); err != nil || strings.Join(names, " ") != "orders own shop sub" {
+		t.Errorf("got %v, %v", names, err)
 	}
 }

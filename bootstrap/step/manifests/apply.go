@@ -287,8 +287,14 @@ func (m *Manifests) Objects() (objects []*unstructured.Unstructured) {
 }
 
 // Expect names objects that charts create before the manifests are applied. [Manifests.Compare] then takes their
-// namespaces and kinds as given, and deletes none of those.
+// namespaces and kinds as given.
 func (m *Manifests) Expect(objects []*unstructured.Unstructured) { m.expected = objects }
+
+// KeepFor keeps the namespaces and CRDs that the objects of charts need, although they leave the manifests. It calls
+// read at most once, and only if one leaves. If read fails, all of them are kept.
+func (m *Manifests) KeepFor(read func() ([]*unstructured.Unstructured, error)) {
+	m.usedByCharts = sync.OnceValues(read)
+}
 
 // ApplyPrerequisites applies the changed objects that a chart may need before its pods can start. If the pod network is
 // the user's, that includes the workloads. A failure is only a warning, because [Manifests.Apply] tries again.

@@ -23,6 +23,8 @@ import (
 // Manifests holds the user's objects during one apply. [Manifests.Compare] finds the changes, and [Manifests.Apply]
 // makes them.
 type Manifests struct {
+	usedByCharts func() ([]*unstructured.Unstructured, error) // see KeepFor; may be nil
+
 	fleet    *fleet.Fleet
 	objects  []usermanifest.Object
 	expected []*unstructured.Unstructured // see Expect

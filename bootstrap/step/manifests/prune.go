@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config/usermanifest"
@@ -160,8 +161,15 @@ func (m *Manifests) whyKept(o *unstructured.Unstructured) string {
 			return d.GetKind() + " " + d.GetName() + " in " + d.File + " needs it"
 		}
 	}
-	for _, d := range m.expected {
-		if needs(d, o) || (isNamespace(o) || isDefinition(o)) && usermanifest.Key(d) == usermanifest.Key(o) {
+	if m.usedByCharts == nil || !isNamespace(o) && !isDefinition(o) {
+		return ""
+	}
+	used, err := m.usedByCharts()
+	if err != nil {
+		return "a chart may need it: " + sanitize.Line(err.Error())
+	}
+	for _, d := range used {
+		if needs(d, o) || d.GetKind() == o.GetKind() && d.GetName() == o.GetName() {
 			return "a chart needs it"
 		}
 	}

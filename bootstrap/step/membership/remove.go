@@ -263,14 +263,14 @@ func (r *Removal) removeAll(ctx context.Context, machines []*fleet.Machine) erro
 // denyRemoved makes the API servers refuse those of workers that have left. That cannot be done earlier: a drain needs
 // the kubelet, and its heartbeats show whether the machine is dead.
 func denyRemoved(ctx context.Context, f *fleet.Fleet, client *kube.Client, workers []*fleet.Machine) error {
-	names := fleet.Names(slices.DeleteFunc(workers, func(m *fleet.Machine) bool { return m.FormerClusterID == "" }))
-	if len(names) == 0 {
+	left := slices.DeleteFunc(workers, func(m *fleet.Machine) bool { return m.FormerClusterID == "" })
+	if len(left) == 0 {
 		return nil
 	}
-	if err := keys.DenyWorkers(ctx, f, names); err != nil {
+	if err := keys.DenyWorkers(ctx, f, left); err != nil {
 		return fmt.Errorf("deny the certificates of the removed workers: %w", err)
 	}
-	for _, name := range names { // it may have registered again in the meantime
+	for _, name := range fleet.Names(left) { // it may have registered again in the meantime
 		if err := client.DeleteNode(ctx, name); err != nil {
 			return err
 		}

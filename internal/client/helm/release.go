@@ -249,8 +249,34 @@ func (a *Archive) ParseOutput(text string) (Rendering, error) {
 	return ParseRendering(text)
 }
 
+// CRDs returns the objects in the crds folders of a and of all its subcharts, enabled or not. No revision stores them.
+func (a *Archive) CRDs() (crds []*unstructured.Unstructured, _ error) {
+	for name, content := range a.files {
+		var found []*unstructured.Unstructured
+		var err error
+		switch {
+		case isSubchartArchive(name):
+			var subchart *Archive
+			if subchart, err = ParseArchive(content); err == nil {
+				found, err = subchart.CRDs()
+			}
+		case isInCRDs("chart/"+name) && isManifest(name):
+			var r Rendering
+			r, err = ParseRendering(string(content))
+			found = slices.Concat(r.CRDs, r.Objects, r.Hooks)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		crds = append(crds, found...)
+	}
+	return crds, nil
+}
+
 var (
-	sourceComment = regexp.MustCompile(`(?m)^# Source: (.*)$`)
+	isSubchartArchive = regexp.MustCompile(`^(charts/[^/]+/)*charts/[^/]+\.tgz$`).MatchString
+	isManifest        = regexp.MustCompile(`(?i)\.(ya?ml|json)$`).MatchString
+	sourceComment     = regexp.MustCompile(`(?m)^# Source: (.*)$`)
 	// isInCRDs takes a path that starts with the chart's name.
 	isInCRDs = regexp.MustCompile(`^[^/]+(/charts/[^/]+)*/crds/`).MatchString
 )

@@ -94,7 +94,7 @@ func (c *Client) NodeNames(ctx context.Context) (map[string]bool, error) {
 }
 
 func nodeSummary(n *corev1.Node) NodeSummary {
-	m := NodeSummary{Name: n.Name, Address: ReportedAddress(n)}
+	m := NodeSummary{Name: n.Name, Address: reportedAddress(n)}
 	for label := range n.Labels {
 		if role, ok := strings.CutPrefix(label, layout.RoleLabelPrefix); ok {
 			m.Roles = append(m.Roles, role)
@@ -132,7 +132,7 @@ func (o *Overview) NodeInfo() []NodeInfo {
 
 func info(n *corev1.Node, pods int) NodeInfo {
 	i := NodeInfo{
-		Name: n.Name, Address: ReportedAddress(n), NotReady: NotReadyReason(n), Cordoned: n.Spec.Unschedulable, Pods: pods,
+		Name: n.Name, Address: reportedAddress(n), NotReady: NotReadyReason(n), Cordoned: n.Spec.Unschedulable, Pods: pods,
 		Version: kubeversion.FromGitVersion(n.Status.NodeInfo.KubeletVersion),
 		Runtime: strings.Replace(n.Status.NodeInfo.ContainerRuntimeVersion, "://", " ", 1),
 		OS:      n.Status.NodeInfo.OSImage, Kernel: n.Status.NodeInfo.KernelVersion,
@@ -169,8 +169,8 @@ func (c *Client) KubeletVersions(ctx context.Context) (map[string]string, error)
 	return out, nil
 }
 
-// ReportedAddress returns the first internal address of n as its kubelet has written it, or "". It may be any text.
-func ReportedAddress(n *corev1.Node) string {
+// reportedAddress returns the first internal address of n as its kubelet has written it, or "". It may be any text.
+func reportedAddress(n *corev1.Node) string {
 	for _, a := range n.Status.Addresses {
 		if a.Type == corev1.NodeInternalIP {
 			return a.Address

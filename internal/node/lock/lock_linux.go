@@ -158,8 +158,7 @@ func ensurePrivate(dir string) error {
 }
 
 // Claim stores an operation on the machine until [Release], which locks other operators out. It stores nothing on a
-// machine of another cluster. If another operator's operation is stored, it returns that one, unless c succeeds it and it
-// has timed out, or c.Break is set.
+// machine of another cluster. If another operator's operation is stored, it returns that one, unless c may replace it.
 func Claim(ctx context.Context, m machine.Machine, c node.ClaimRequest) (out node.ClaimResult, err error) {
 	release, err := lockFile(ctx, m, waitTimeout)
 	if err != nil {
@@ -175,8 +174,8 @@ func Claim(ctx context.Context, m machine.Machine, c node.ClaimRequest) (out nod
 		return out, err
 	}
 	if was != nil && was.Operator != c.Operation.Operator {
-		succeeds := slices.Contains(c.Succeeds, was.Command) && timedOut(m)
-		if !succeeds && !c.Break {
+		succeeds := (c.Break || slices.Contains(c.Succeeds, was.Command)) && timedOut(m)
+		if !succeeds && !c.Force {
 			return node.ClaimResult{Other: was}, nil
 		}
 	}

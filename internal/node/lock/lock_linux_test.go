@@ -201,7 +201,10 @@ func TestClaim(t *testing.T) {
 		t.Errorf("%v, %v", o, err)
 	}
 
-	if out, err := Claim(ctx, m, node.ClaimRequest{Operation: b, Break: true}); !out.Granted || err != nil {
+	if out, err := Claim(ctx, m, node.ClaimRequest{Operation: b, Break: true}); out.Granted || err != nil {
+		t.Errorf("a running operation was replaced: %v, %v", out, err)
+	}
+	if out, err := Claim(ctx, m, node.ClaimRequest{Operation: b, Force: true}); !out.Granted || err != nil {
 		t.Fatal(out, err)
 	}
 	refused(kept(a), "another operator has taken the cluster over")
