@@ -18,6 +18,7 @@ func TestRestoreByHand(t *testing.T) {
 	c.bring("cp-1", "cp-2", "cp-3", "w-1")
 	c.beganByHand(planes)
 	_, recipient := c.key("identity")
+	c.by("cp-1", 0, "", "token create")
 	c.by("cp-1", 0, "", "backup create --recipients "+recipient+" /opt/a.slipway")
 	pods := c.kubectl("get", "pods", "-l", "app=web", "--field-selector", "spec.nodeName=w-1", "-o", "jsonpath={.items[*].status.containerStatuses[*].containerID}")
 	c.spoilByHand("cp-1")
@@ -90,6 +91,9 @@ func (c *cluster) restoredByHand(machine, pods string) {
 	c.t.Helper()
 	if out := c.asAdmin(machine, "get", "configmaps", "-o", "name"); !strings.Contains(out, "/kept\n") || strings.Contains(out, "/later\n") {
 		c.t.Errorf("ConfigMaps on %s:\n%s", machine, out)
+	}
+	if out := c.asAdmin(machine, "-n", "kube-system", "get", "secrets", "-o", "name"); strings.Contains(out, "bootstrap-token-") {
+		c.t.Errorf("a join token has come back:\n%s", out)
 	}
 	if n := c.voters(machine); n != 1 {
 		c.t.Errorf("%d voters, want 1", n)

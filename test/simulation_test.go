@@ -16,15 +16,16 @@ func TestEveryFault(t *testing.T) {
 
 // TestEveryDisaster runs the whole search for dead ends in the simulation.
 func TestEveryDisaster(t *testing.T) {
-	simulate(t, "0", "-run=^TestNoDeadEnd$", "-disasters=-1")
+	simulate(t, "0", "-v", "-run=^TestNoDeadEnd$", "-disasters=-1")
 }
 
 // simulate runs the tests of bootstrap/clustertest. cgo is the value of CGO_ENABLED.
 func simulate(t *testing.T, cgo string, flags ...string) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-count=1", "-timeout=2h", "../bootstrap/clustertest")
+	cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-count=1", "-timeout=5h", "../bootstrap/clustertest")
 	cmd.Args, cmd.Env = append(cmd.Args, flags...), append(cmd.Environ(), "CGO_ENABLED="+cgo)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("%s: %v\n%s", cmd, err, out)
+	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
+	if err := cmd.Run(); err != nil {
+		t.Errorf("%s: %v", cmd, err)
 	}
 }

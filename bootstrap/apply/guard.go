@@ -113,8 +113,8 @@ func guardInterruptedRecovery(ctx context.Context, f *fleet.Fleet, down bool) er
 // guardData refuses to continue while the etcd data of a control plane is missing, unless lost names it. Its disk may
 // only be unmounted: a new member would write to the system disk, and the old data could return later. down says that
 // no API server is ready. If one is ready, etcd has a quorum however many control planes lack their data, because a
-// recovery has removed their members.
-func guardData(f *fleet.Fleet, lost []string, down bool) error {
+// recovery has removed their members. caExpired says that this run extends an expired CA, and cannot replace a member.
+func guardData(f *fleet.Fleet, lost []string, down, caExpired bool) error {
 	var missing, other, here []string
 	for _, m := range f.ControlPlanes() {
 		if m.Facts.Cluster != f.Certs.ClusterID() {
@@ -138,10 +138,17 @@ func guardData(f *fleet.Fleet, lost []string, down bool) error {
 		}
 	}
 	confirmed := func(name string) bool { return slices.Contains(lost, name) }
+	giveUp := func(name string) string {
+		if caExpired {
+			return "switch " + name + " off, and run this again. Then switch it on: `slipway apply --accept data-loss=" +
+				name + "` replaces the member"
+		}
+		return "`--accept data-loss=" + name + "` replaces the member"
+	}
 	if strange := slices.DeleteFunc(slices.Clone(other), confirmed); len(strange) > 0 {
 		return fleet.UnfitError(strange[0], "the etcd data on it belongs to another member, or to a restore that was not finished",
 			"finish the restore, or mount the right disk at "+layout.Etcd+". If its own data is lost for good, "+
-				"`--accept data-loss="+strange[0]+"` replaces the member, and moves aside what is there")
+				giveUp(strange[0])+", and moves aside what is there")
 	}
 	missing = append(missing, other...)
 	unconfirmed := slices.DeleteFunc(slices.Clone(missing), confirmed)
@@ -159,7 +166,7 @@ func guardData(f *fleet.Fleet, lost []string, down bool) error {
 				strings.Join(missing, ",")))
 	case len(unconfirmed) > 0:
 		return fleet.UnfitError(unconfirmed[0], "its etcd data is missing: is the disk mounted?",
-			quorum.MountHint+fmt.Sprintf("If the disk is lost for good, `--accept data-loss=%s` replaces the member", unconfirmed[0]))
+			quorum.MountHint+"If the disk is lost for good, "+giveUp(unconfirmed[0]))
 	}
 	return nil
 }

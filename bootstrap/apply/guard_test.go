@@ -254,7 +254,7 @@ func TestGuardData(t *testing.T) {
 				n := "cp-" + string(rune('1'+i))
 				r.Machines = append(r.Machines, &fleet.Machine{Node: fleettest.NewNode(n, config.ControlPlane, "10.0.0.1"+string(rune('1'+i))), Facts: node.Facts{Cluster: r.Certs.ClusterID(), EtcdData: data, Layout: node.Layout{EtcdUnbound: test.unbound}}})
 			}
-			err := guardData(r, test.lost, !test.serves)
+			err := guardData(r, test.lost, !test.serves, false)
 			if test.what == "" && err != nil || test.what != "" && (!errors.Is(err, fleet.ErrUnfit) || !strings.Contains(err.Error(), test.what) || !strings.Contains(exit.Remedy(err), test.remedy)) {
 				t.Errorf("%v", err)
 			}

@@ -53,7 +53,7 @@ func HandOver(acceptsRevoked bool) operation.Operation[*operation.Result[[]byte]
 				func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 					state := install.Partial(m.State)
 					state.Resources = files.Resources(m.Node)
-					return m.Agent.Converge(ctx, state, sink)
+					return m.Converge(ctx, state, sink)
 				}),
 		)
 		return nil

@@ -102,8 +102,7 @@ func (a *Apply) readCharts(ctx context.Context, digest string) (_ string, err er
 // may use the namespaces and kinds of charts.
 func (a *Apply) compareCharts(ctx context.Context, p *plan.Plan) (err error) {
 	if a.chartRisks, err = a.charts.Compare(ctx, p, a.manifests.Objects()); err == nil {
-		a.manifests.Expect(a.charts.Expected())
-		a.manifests.KeepFor(a.charts.Used)
+		a.manifests.ShareWithCharts(a.charts.Expected(), a.charts.Used)
 	}
 	return err
 }

@@ -180,7 +180,7 @@ func (a *Apply) observe(ctx context.Context) (err error) {
 		return err
 	}
 	down := a.down != nil
-	if err := errors.Join(a.mode.guardEmpty(f, a.takingOver), guardData(f, a.options.DataLost, down),
+	if err := errors.Join(a.mode.guardEmpty(f, a.takingOver), guardData(f, a.options.DataLost, down, a.caExpired),
 		guardInterruptedRecovery(ctx, f, down)); err != nil {
 		return err
 	}

@@ -99,6 +99,9 @@ func (s *session) run(ctx context.Context, args []string, in []byte) (out []byte
 	case slices.Contains(args, "slipway-tokens"): // no pod has a token
 	case args[0] == "uname":
 		out = m.uname()
+	case args[0] == "true":
+	case args[0] == "cat":
+		out = m.file(args[1])
 	case args[0] == "touch":
 		m.touchOperation()
 	case slices.Contains(args, "slipway-fetch"):

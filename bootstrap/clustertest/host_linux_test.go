@@ -1,6 +1,8 @@
 package clustertest
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/slipway/slipway/internal/node"
@@ -22,4 +24,34 @@ func TestStaticPodOfHostBlock(t *testing.T) {
 		})
 		succeed(t, w, plain.apply(t, w))
 	})
+}
+
+// A setting that refuses new logins reaches one machine, which gets rid of it again.
+func TestHostBlockLocksOut(t *testing.T) {
+	t.Parallel()
+	for name, block := range map[string]string{
+		"all machines": "host {",
+		"a worker":     `host "one" {` + "\n" + `nodes = { "kubernetes.io/hostname" = "w-1" }`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			plain := declare("cp-1 w-1 w-2")
+			harmful := plain
+			harmful.extra = fmt.Sprintf("%s\nfiles = { %q = %q }\n}", block, LockoutFile, "all\n")
+			Test(t, func(t *testing.T, w *World) {
+				wantFailedTrial := func() {
+					t.Helper()
+					err := w.Run(harmful.apply(t, w), Fault{}).Err
+					if strings.Count(fmt.Sprint(err), "It has its former settings again") != 1 {
+						t.Fatalf("the apply ends with %v, want a failed trial on one machine", err)
+					}
+				}
+				wantFailedTrial()
+				plain.create(t, w)
+				wantFailedTrial()
+				succeed(t, w, plain.apply(t, w))
+				plain.check(t, w)
+			})
+		})
+	}
 }

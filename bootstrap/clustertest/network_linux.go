@@ -27,6 +27,7 @@ import (
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/inventory"
 )
 
@@ -45,7 +46,7 @@ func (c connector) Host(ctx context.Context, n config.Node) (host.Host, error) {
 		switch {
 		case s.m.access&SSHDropped != 0:
 			return errOff
-		case s.m.access&LoginRefused != 0:
+		case s.m.access&LoginRefused != 0 || s.m.resources[node.KindFile.ID(LockoutFile)].File != nil:
 			return exit.New(exit.Machine, "no key was accepted", "repair its SSH login")
 		}
 		return nil

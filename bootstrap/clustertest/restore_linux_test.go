@@ -22,6 +22,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/local/join"
 	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -127,6 +128,49 @@ func TestBreakLockSparesRunningRestore(t *testing.T) {
 			t.Fatalf("the restore ends with %v after %v", p.Err, p.Steps)
 		}
 		ann.check(t, w)
+	})
+}
+
+// A colleague's command hangs, and still renews its lock. After the printed remedy, it changes nothing more.
+func TestBreakLockOfAHungRestore(t *testing.T) {
+	t.Parallel()
+	ann := declare("cp-1")
+	bob := ann
+	bob.operator = "bob"
+	Test(t, func(t *testing.T, w *World) {
+		ann.create(t, w)
+		succeed(t, w, ann.backup(t, w))
+		w.Write("after")
+		p := w.Run(ann.restore(t, w), Fault{Step: "cp-1 halt #2", Mode: Pause, Meanwhile: func() {
+			giveUp := withOutage(withBreakLock(bob.apply(t, w)))
+			if got := exit.Remedy(w.Run(giveUp, Fault{}).Err); !strings.Contains(got, "`rm -f "+node.OperationFile+"`") {
+				t.Errorf("the remedy is %q", got)
+			}
+			must(t, os.Remove(w.named("cp-1").Path(node.OperationFile)))
+			succeed(t, w, giveUp)
+		}})
+		fleettest.WantErrorContains(t, p.Err, "another operator has taken the cluster over")
+		bob.check(t, w)
+		if !w.Has("after") {
+			t.Error("the stopped restore has replaced the data")
+		}
+	})
+}
+
+// A restore that hangs while another operator's note replaces its own is cancelled.
+func TestLostLockEndsTheCommand(t *testing.T) {
+	t.Parallel()
+	ann := declare("cp-1")
+	Test(t, func(t *testing.T, w *World) {
+		ann.create(t, w)
+		succeed(t, w, ann.backup(t, w))
+		p := w.Run(ann.restore(t, w), Fault{Step: "cp-1 halt #2", Mode: Pause, Meanwhile: func() {
+			must(t, os.WriteFile(w.named("cp-1").Path(node.OperationFile), []byte(`{"command":"apply","operator":"bob"}`), 0o600))
+			time.Sleep(node.OperationTimeout)
+		}})
+		if !errors.Is(p.Err, lock.ErrHeld) {
+			t.Errorf("the restore ends with %v", p.Err)
+		}
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/certs/rotate"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
@@ -160,5 +161,29 @@ func TestExtendExpiredCAWithoutOneControlPlane(t *testing.T) {
 		if slices.Equal(before, publicKeysOf(w, "cp-1", layout.PKI+"/ca.crt")) {
 			t.Error("cp-1 has the expired CA")
 		}
+	})
+}
+
+// No apply can replace a member while a CA has expired, so the extension must get past one without data.
+func TestExtendExpiredCAWithMissingData(t *testing.T) {
+	t.Parallel()
+	f := declare("cp-1 cp-2 cp-3")
+	Test(t, func(t *testing.T, w *World) {
+		f.create(t, w)
+		w.edit("cp-3", func(m *machine) { m.data = etcdData{} })
+		time.Sleep(11 * 365 * 24 * time.Hour)
+		extend := withOutage(f.command(t, w, "certs extend", agreed(rotate.Extend(nil))))
+		if err := w.Run(extend, Fault{}).Err; !strings.Contains(exit.Remedy(err), "switch cp-3 off") {
+			t.Fatalf("remedy %q: %v", exit.Remedy(err), err)
+		}
+		w.PowerOff("cp-3")
+		if err := w.Run(extend, Fault{}).Err; exit.Code(err) != exit.Skipped {
+			t.Fatal(err)
+		}
+		w.PowerOn("cp-3")
+		succeed(t, w, f.command(t, w, "apply", func(ctx context.Context, f *fleet.Fleet) error {
+			return planAndRun(ctx, f, apply.Options{DataLost: []string{"cp-3"}})
+		}))
+		f.check(t, w)
 	})
 }

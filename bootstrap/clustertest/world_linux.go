@@ -165,6 +165,9 @@ const (
 	PortsDropped                    // etcd and the API server answer only their peers and the endpoint
 )
 
+// LockoutFile is a file with which a machine refuses new logins. Open connections still work.
+const LockoutFile = "/etc/lockout"
+
 // Restrict sets how a machine keeps Slipway out. 0 lets it in again.
 func (w *World) Restrict(name string, a Access) { w.edit(name, func(m *machine) { m.access = a }) }
 

@@ -3,6 +3,7 @@
 package fleet
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -83,6 +84,7 @@ type Fleet struct {
 	observation *observation // nil unless the command only plans
 	operation   *Operation
 	skipped     skipped
+	hostTrials  hostTrials
 	ssh         host.Shared
 	operator    operatorSSH
 	peers       *agent.Peers
@@ -200,6 +202,8 @@ type Operation struct {
 	Leased     atomic.Bool // the operation has held the Lease at some time
 	OnMachines atomic.Bool // the control planes store the operation
 
+	// Stop cancels the operation's context, when its lock is lost.
+	Stop context.CancelCauseFunc
 	// Succeeds names the commands that this one finishes or replaces, if they were interrupted.
 	Succeeds []string
 	// Unfinished says that work has begun that the state does not list. The control planes then store the operation until an

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -150,6 +151,23 @@ func (f *acceptFlag) Set(text string) error {
 
 func (*acceptFlag) String() string { return "" }
 func (*acceptFlag) Type() string   { return "risk" }
+
+// offers reports whether the flag --accept of cmd has the named risk.
+func offers(cmd *cobra.Command, name string) bool {
+	flag := cmd.Flags().Lookup("accept")
+	return flag != nil && slices.ContainsFunc(flag.Value.(*acceptFlag).offered, func(r offeredRisk) bool { return r.name == name })
+}
+
+// flagInRemedy matches the risks of a planned apply, if they stand without a command.
+var flagInRemedy = regexp.MustCompile("`--accept (reuse|data-loss|revert)=")
+
+// referToApply extends a remedy that offers a risk which cmd lacks. Several commands plan an apply, and meet its refusals.
+func referToApply(cmd *cobra.Command, advice string) string {
+	if risk := flagInRemedy.FindStringSubmatch(advice); risk != nil && !offers(cmd, risk[1]) {
+		return advice + ". That flag belongs to `slipway apply`, which must then run first"
+	}
+	return advice
+}
 
 // forms returns the command's risks as they are typed.
 func (f *acceptFlag) forms() (forms []string) {

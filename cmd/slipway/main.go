@@ -302,6 +302,7 @@ func reportError(cmd *cobra.Command, begun bool, err error) {
 	}
 	o := ui.New(os.Stdout, os.Stderr, format)
 	o.Call = callOf(cmd)
+	o.AdaptRemedy = func(advice string) string { return referToApply(cmd, advice) }
 	o.Error(err)
 }
 

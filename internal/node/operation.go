@@ -38,6 +38,9 @@ const RecoverCommand = "etcd recover"
 // finish the operation: see [ClaimRequest.Succeeds].
 const OperationTimeout = time.Minute
 
+// OperationTimedOut reports whether an [OperationFile] that was last touched at that time is no longer valid.
+func OperationTimedOut(touched time.Time) bool { return time.Since(touched).Abs() > OperationTimeout }
+
 // ParseOperation decodes the content of [OperationFile].
 func ParseOperation(text []byte) (*Operation, error) {
 	o := new(Operation)

@@ -185,20 +185,35 @@ func (s State) WithHost(host []Resource) (State, error) {
 	return s, nil
 }
 
+// WithFormerHost returns a copy of s that leaves the resources of host blocks to the machine: see [State.KeepsHost].
+func (s State) WithFormerHost() State {
+	s.KeepsHost = true
+	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), Resource.IsHost)
+	for i, r := range s.Resources {
+		if r.ID() == KubeletUnitID {
+			unit := *r.Unit
+			unit.RestartOn = slices.DeleteFunc(slices.Clone(unit.RestartOn), func(id ResourceID) bool { return id == hugePagesID })
+			s.Resources[i].Unit = &unit
+		}
+	}
+	return s
+}
+
+var hugePagesID = KindSysctl.ID("vm.nr_hugepages")
+
 // MemoryManagerState is the checkpoint of the kubelet's memory manager.
 const MemoryManagerState = layout.Kubelet + "/memory_manager_state"
 
 // restartKubeletOnHugePages makes the number of huge pages an input of the kubelet, which counts them only when it
 // starts. It replaces the kubelet's unit in s.Resources with a copy.
 func (s State) restartKubeletOnHugePages() {
-	pagesID := KindSysctl.ID("vm.nr_hugepages")
-	pages := slices.IndexFunc(s.Resources, func(r Resource) bool { return r.ID() == pagesID })
+	pages := slices.IndexFunc(s.Resources, func(r Resource) bool { return r.ID() == hugePagesID })
 	kubelet := slices.IndexFunc(s.Resources, func(r Resource) bool { return r.ID() == KubeletUnitID })
-	if pages < 0 || kubelet < 0 || slices.Contains(s.Resources[kubelet].Unit.RestartOn, pagesID) {
+	if pages < 0 || kubelet < 0 || slices.Contains(s.Resources[kubelet].Unit.RestartOn, hugePagesID) {
 		return
 	}
 	unit := *s.Resources[kubelet].Unit
-	unit.RestartOn, unit.Checkpoints = append(slices.Clone(unit.RestartOn), pagesID), maps.Clone(unit.Checkpoints)
+	unit.RestartOn, unit.Checkpoints = append(slices.Clone(unit.RestartOn), hugePagesID), maps.Clone(unit.Checkpoints)
 	if unit.Checkpoints[MemoryManagerState] != "" { // it lists the huge pages, too
 		unit.Checkpoints[MemoryManagerState] += " " + s.Resources[pages].Sysctl.Value
 	}

@@ -44,6 +44,9 @@ func (o *Output) Error(err error) {
 	}
 	actions := make([]remedy.Actions, len(failures))
 	for i, f := range failures {
+		if o.AdaptRemedy != nil {
+			f.Remedy = o.AdaptRemedy(f.Remedy)
+		}
 		failures[i].Error = o.Call.Text(f.Error)
 		failures[i].Remedy, actions[i] = o.Call.Parse(f.Remedy)
 	}

@@ -45,9 +45,12 @@ func ParseFormat(s string) (Format, error) {
 // Output prints the results, progress and errors of one command in the chosen [Format]. Its methods must not be called
 // while a feed from [Output.StartProgress] is open.
 type Output struct {
-	Quiet    bool        // print only results, warnings and errors
-	Log      event.Sink  // receives every event of a feed, even if it is not shown; may be nil
-	Call     remedy.Call // completes the commands in all messages
+	Quiet bool        // print only results, warnings and errors
+	Log   event.Sink  // receives every event of a feed, even if it is not shown; may be nil
+	Call  remedy.Call // completes the commands in all messages
+	// AdaptRemedy fits the remedy of an error to the running command. It may be nil.
+	AdaptRemedy func(string) string
+
 	format   Format
 	out, err look.Stream
 }

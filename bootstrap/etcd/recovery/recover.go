@@ -125,7 +125,7 @@ func startSurvivor(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *sta
 
 // putManifest writes the old manifest of a static pod back to the survivor.
 func putManifest(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, pod string, manifest []byte, sink event.Sink) error {
-	return m.Agent.Converge(ctx, components.StaticPodState(f.Certs.ClusterID(), m.Node.Name, pod, manifest), sink)
+	return m.Converge(ctx, components.StaticPodState(f.Certs.ClusterID(), m.Node.Name, pod, manifest), sink)
 }
 
 // waitSingleMember waits until m's member votes and is the only member.

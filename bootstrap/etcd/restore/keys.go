@@ -277,7 +277,7 @@ func (r *Restore) describeKeys() (notes []string) {
 	}
 	if r.mayPredateRotation() {
 		notes = append(notes, "Retired keys stay retired. But data from before a rotation brings back all that was deleted "+
-			"since: accounts, role bindings, bootstrap tokens, and Secrets that a thief may have read. "+
+			"since: accounts, role bindings, and Secrets that a thief may have read. "+
 			"Token Secrets of a retired service-account key come back, and do not work: create them again.")
 	}
 	if !slices.ContainsFunc(slices.Concat(f.ControlPlanes(), f.Former), func(m *fleet.Machine) bool {
@@ -354,7 +354,7 @@ func (r *Restore) dropRetiredKeys(ctx context.Context) error {
 			}
 			// The restored workloads may be broken, and no apply can repair them until the restore has ended.
 			d := &disruption.Disruption{Fleet: r.fleet, Machine: m, NoGate: true, Do: func(ctx context.Context) error {
-				if err := m.Agent.Converge(ctx, m.State, sink); err != nil {
+				if err := m.Converge(ctx, m.State, sink); err != nil {
 					return err
 				}
 				return install.WaitControlPlane(ctx, m, install.GateTimeout(r.fleet), sink)

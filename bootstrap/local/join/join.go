@@ -252,7 +252,7 @@ func claim(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 	if m.Facts.Cluster != "" {
 		return nil
 	}
-	return m.Agent.Converge(ctx, node.State{Version: m.State.Version, Cluster: m.State.Cluster,
+	return m.Converge(ctx, node.State{Version: m.State.Version, Cluster: m.State.Cluster,
 		ClusterName: m.State.ClusterName, Node: m.State.Node}, sink)
 }
 

@@ -51,8 +51,8 @@ type heldLease struct {
 }
 
 // acquireLease acquires the cluster's Lease for o, and renews it until it is released. It does not wait for the
-// Lease if no API server is ready. It calls stop if another command takes the Lease.
-func acquireLease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop context.CancelCauseFunc) (heldLease, error) {
+// Lease if no API server is ready. It stops o if another command takes the Lease.
+func acquireLease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation) (heldLease, error) {
 	servers, serves, err := apiServers(ctx, f)
 	if err != nil || len(servers) == 0 {
 		return heldLease{release: func() {}}, err
@@ -108,7 +108,7 @@ func acquireLease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop 
 			}
 		})
 		if lost != nil {
-			stop(lost)
+			o.Stop(lost)
 		}
 	}()
 	// A rotation never relies on the Lease alone: a thief may free it later, for a second operator.

@@ -42,7 +42,8 @@ func WithCluster(ctx context.Context, f *fleet.Fleet, command string, succeeds [
 		Begun: time.Now().UTC().Truncate(time.Second), Cluster: f.Certs.ClusterID()}}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	lease, err := acquireLease(ctx, f, o, stop)
+	o.Stop = stop
+	lease, err := acquireLease(ctx, f, o)
 	if err != nil {
 		return err
 	}

@@ -92,7 +92,7 @@ func GuardInterrupted(ctx context.Context, f *fleet.Fleet, other node.Operation)
 			return nil
 		case err != nil:
 			return err
-		case time.Since(info.ModTime()).Abs() > node.OperationTimeout:
+		case node.OperationTimedOut(info.ModTime()):
 			return nil
 		case !first.IsZero() && !info.ModTime().Equal(first):
 			return runningError(other)
@@ -105,10 +105,12 @@ func GuardInterrupted(ctx context.Context, f *fleet.Fleet, other node.Operation)
 	return nil
 }
 
-// runningError returns the [ErrHeld] for an operation that cannot be given up, because its operator renews it.
+// runningError returns the [ErrHeld] for an operation that cannot be given up, because its operator renews it. A renewal
+// does not create the file again. Without the file, the machine refuses that operator's next change.
 func runningError(o node.Operation) error {
 	return heldError(sanitize.Line(o.String())+" is at work, and only an interrupted operation can be given up",
-		"run this again when that has ended, or its operator has stopped it")
+		"run this again when that has ended, or its operator has stopped it. If it hangs and nobody can stop it, "+
+			"first run `rm -f "+node.OperationFile+"` as root on each control plane")
 }
 
 // LockMachines stores this command's operation on the connected control planes, so that the lock holds while the API
@@ -120,6 +122,8 @@ func LockMachines(ctx context.Context, f *fleet.Fleet) error {
 	claim := node.ClaimRequest{Operation: f.Operation().Current(), Succeeds: f.Operation().Succeeds,
 		Break: f.BreakLock, Force: f.BreakLock && f.LocksOut}
 	err := fleet.ForEach(connectedControlPlanes(f), func(m *fleet.Machine) error {
+		claim := claim
+		claim.Operation.Claimed = m.HoldsLock
 		claimed, err := m.Agent.ClaimOperation(ctx, claim)
 		m.HoldsLock = m.HoldsLock || claimed.Granted
 		if claimed.Other != nil {
@@ -131,7 +135,7 @@ func LockMachines(ctx context.Context, f *fleet.Fleet) error {
 		return errors.Join(err, unlockMachines(context.WithoutCancel(ctx), f, false))
 	}
 	if !f.Operation().OnMachines.Swap(true) {
-		renewOnMachines(ctx, connectedControlPlanes(f))
+		renewOnMachines(ctx, f)
 	}
 	f.Operation().Unfinished = f.Operation().Unfinished || f.Operation().Command == destroy
 	return nil
@@ -189,18 +193,36 @@ func OtherOperation(f *fleet.Fleet) *node.Operation {
 // renewInterval is how often the note is renewed, and how often another operator tries to take it over.
 const renewInterval = node.OperationTimeout / 6
 
-// renewOnMachines renews the note on each machine until ctx ends.
-func renewOnMachines(ctx context.Context, machines []*fleet.Machine) {
-	for _, m := range machines {
+// renewOnMachines renews the note on each connected control plane until ctx ends. If one has another operator's note
+// instead, it stops the operation, unless that locks a thief out.
+func renewOnMachines(ctx context.Context, f *fleet.Fleet) {
+	own, locksOut := f.Operation(), f.LocksOut
+	for _, m := range connectedControlPlanes(f) {
 		h := m.Host
 		go func() {
 			defer exit.OnPanic()
 			wait.UntilWithContext(ctx, func(ctx context.Context) {
-				// After a failure another operator may take over. The machine then refuses this run's next change.
-				_ = h.Run(ctx, host.Command{Args: []string{"touch", "-c", node.OperationFile}, Root: true})
+				if other := renew(ctx, h, own.Operator); other != nil && !locksOut {
+					own.Stop(heldError("another operator has taken the cluster over: "+sanitize.Line(other.String()),
+						"see how it stands with `slipway status`, and begin anew"))
+				}
 			}, renewInterval)
 		}()
 	}
+}
+
+// renew touches the note on h. If that is not the operator's, it returns the note instead. Failures are ignored: another
+// operator may then take over, and the machine refuses this run's next change.
+func renew(ctx context.Context, h host.Host, operator string) (other *node.Operation) {
+	var text host.LimitedBuffer
+	if h.Run(ctx, host.Command{Args: []string{"cat", node.OperationFile}, Stdout: &text, Root: true}) != nil {
+		return nil
+	}
+	if stored, err := node.ParseOperation(text.Bytes()); err == nil && stored.Operator != operator {
+		return stored
+	}
+	_ = h.Run(ctx, host.Command{Args: []string{"touch", "-c", node.OperationFile}, Root: true})
+	return nil
 }
 
 // takeOver waits until another operator's note has timed out, and replaces it. It fails if the note is renewed.

@@ -431,7 +431,7 @@ func (e *NodeError) Remedy() string {
 func commitOrRevert(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink, err error) error {
 	switch {
 	case err == nil:
-		return m.Agent.Converge(ctx, m.State, sink)
+		return m.Converge(ctx, m.State, sink)
 	case ctx.Err() != nil:
 		return err
 	}

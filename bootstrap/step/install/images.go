@@ -51,7 +51,7 @@ func UnpackImages(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		return m.Agent.Converge(ctx, ahead(m), sink)
+		return m.Converge(ctx, ahead(m), sink)
 	})
 }
 

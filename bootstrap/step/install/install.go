@@ -100,13 +100,13 @@ func Install(ctx context.Context, f *fleet.Fleet, in *components.Input, machines
 		return errors.Join(machinesFailed, payload.wait())
 	}
 	prepare := startStage(f, "prepare", workers, payload, func(m *fleet.Machine, sink event.Sink) error {
-		return m.Agent.Converge(whole, WithoutKubelet(m.State), sink)
+		return m.Converge(whole, WithoutKubelet(m.State), sink)
 	})
 	var workersFailed error
 	select {
 	case <-serves:
 		workersFailed = startStage(f, "workers", workers, prepare, func(m *fleet.Machine, sink event.Sink) error {
-			return m.Agent.Converge(ctx, m.State, sink)
+			return m.Converge(ctx, m.State, sink)
 		}).wait()
 	case <-ctx.Done():
 	}
@@ -132,7 +132,7 @@ func StartControlPlanes(ctx context.Context, f *fleet.Fleet, machines []*fleet.M
 // Converge applies the desired state of each machine, all in parallel and without health checks.
 func Converge(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) error {
 	return f.RunParallelStage("machines", machines, func(m *fleet.Machine, sink event.Sink) error {
-		return m.Agent.Converge(ctx, m.State, sink)
+		return m.Converge(ctx, m.State, sink)
 	})
 }
 
@@ -277,7 +277,7 @@ func FirewallStep(f *fleet.Fleet, machines []*fleet.Machine) []plan.Step {
 		func(ctx context.Context) error {
 			joined := nodeAddresses(ctx, f)
 			return f.RunParallelStage("firewall", changed, func(m *fleet.Machine, sink event.Sink) error {
-				return m.Agent.Converge(ctx, firewallState(m, joined), sink)
+				return m.Converge(ctx, firewallState(m, joined), sink)
 			})
 		}, fleet.Names(changed)...))
 }

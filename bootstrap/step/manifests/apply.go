@@ -286,14 +286,12 @@ func (m *Manifests) Objects() (objects []*unstructured.Unstructured) {
 	return objects
 }
 
-// Expect names objects that charts create before the manifests are applied. [Manifests.Compare] then takes their
-// namespaces and kinds as given.
-func (m *Manifests) Expect(objects []*unstructured.Unstructured) { m.expected = objects }
-
-// KeepFor keeps the namespaces and CRDs that the objects of charts need, although they leave the manifests. It calls
-// read at most once, and only if one leaves. If read fails, all of them are kept.
-func (m *Manifests) KeepFor(read func() ([]*unstructured.Unstructured, error)) {
-	m.usedByCharts = sync.OnceValues(read)
+// ShareWithCharts says what the user's charts have. expected are the objects that they create before the manifests are
+// applied: [Manifests.Compare] takes their namespaces and kinds as given. used returns all their objects. A namespace or
+// CRD that those need is kept, although it leaves the manifests. used is called at most once, and only if one leaves. If
+// it fails, all of them are kept.
+func (m *Manifests) ShareWithCharts(expected []*unstructured.Unstructured, used func() ([]*unstructured.Unstructured, error)) {
+	m.expected, m.usedByCharts = expected, sync.OnceValues(used)
 }
 
 // ApplyPrerequisites applies the changed objects that a chart may need before its pods can start. If the pod network is

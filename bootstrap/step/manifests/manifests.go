@@ -23,7 +23,7 @@ import (
 // Manifests holds the user's objects during one apply. [Manifests.Compare] finds the changes, and [Manifests.Apply]
 // makes them.
 type Manifests struct {
-	usedByCharts func() ([]*unstructured.Unstructured, error) // see KeepFor; may be nil
+	usedByCharts func() ([]*unstructured.Unstructured, error) // see ShareWithCharts; may be nil
 
 	fleet    *fleet.Fleet
 	objects  []usermanifest.Object

@@ -35,7 +35,7 @@ func TestWhatStays(t *testing.T) {
 	taken := object("v1", "ConfigMap", "web", "a")
 	taken.SetManagedFields(append(taken.GetManagedFields(), metav1.ManagedFieldsEntry{Manager: "flux", Operation: metav1.ManagedFieldsOperationApply}))
 	m := &Manifests{objects: []usermanifest.Object{{Unstructured: object("example.com/v2", "Order", "web", "first"), Place: usermanifest.Place{File: "shop.yaml"}}}}
-	m.KeepFor(func() ([]*unstructured.Unstructured, error) {
+	m.ShareWithCharts(nil, func() ([]*unstructured.Unstructured, error) {
 		return []*unstructured.Unstructured{object("v1", "Namespace", "", "db"), object("example.com/v1", "Database", "data", "a")}, nil
 	})
 	for _, c := range []struct {
@@ -57,7 +57,7 @@ func TestWhatStays(t *testing.T) {
 			t.Errorf("%s: %q, want %q", kube.ID(c.o), got, c.want)
 		}
 	}
-	m.KeepFor(func() ([]*unstructured.Unstructured, error) { return nil, errors.New("damaged") })
+	m.ShareWithCharts(nil, func() ([]*unstructured.Unstructured, error) { return nil, errors.New("damaged") })
 	if m.whyKept(definition("Other")) == "" {
 		t.Error("a CRD is deleted although the charts cannot be read")
 	}

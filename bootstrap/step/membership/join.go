@@ -140,7 +140,7 @@ func startAndVote(ctx context.Context, start, vote func(context.Context) error) 
 }
 
 func startMember(ctx context.Context, m *fleet.Machine, s node.State, sink event.Sink) error {
-	if err := m.Agent.Converge(ctx, s, sink); err != nil || m.Facts.EtcdData != node.EtcdDataMissing {
+	if err := m.Converge(ctx, s, sink); err != nil || m.Facts.EtcdData != node.EtcdDataMissing {
 		return err
 	}
 	// The kubelet has been waiting for the lost data. Without a restart it would retry only after minutes.

@@ -129,7 +129,7 @@ func StartSteps(f *fleet.Fleet, planes []*fleet.Machine, othersServe bool) []pla
 				if err := fleet.StopControlPlane(ctx, m, sink); err != nil {
 					return err
 				}
-				if err := m.Agent.Converge(ctx, m.State, sink); err != nil || !othersServe {
+				if err := m.Converge(ctx, m.State, sink); err != nil || !othersServe {
 					return err
 				}
 				// Its keepalived hears the others only when they know its address, and would claim the shared one.
@@ -199,7 +199,7 @@ func (v Moves) NodeSteps(commit func() error) []plan.Step {
 						return err
 					}
 				}
-				return m.Agent.Converge(ctx, m.State, sink)
+				return m.Converge(ctx, m.State, sink)
 			}),
 		step.OnMachines(f, "host-pods", "pods in the host's network restart", slices.Concat(v.ControlPlanes(), workers),
 			v.restartHostPods),

@@ -49,7 +49,7 @@ func PublishStep(f *fleet.Fleet, in *components.Input) []plan.Step {
 		if err := f.RunParallelStage("keys", lacking, func(m *fleet.Machine, sink event.Sink) error {
 			only := m.State
 			only.Partial, only.Resources = true, in.KeyringFile()
-			return m.Agent.Converge(ctx, only, sink)
+			return m.Converge(ctx, only, sink)
 		}); err != nil {
 			return err
 		}

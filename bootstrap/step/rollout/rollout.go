@@ -169,7 +169,7 @@ func (r *Rollout) WorkerSteps(machines []*fleet.Machine, disrupted func(*fleet.M
 	steps := step.OnMachines(r.Fleet, "machines", "changed at once, which disturbs nothing",
 		slices.DeleteFunc(workers, disrupted),
 		func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-			return m.Agent.Converge(ctx, m.State, sink)
+			return m.Converge(ctx, m.State, sink)
 		})
 	for i, batch := range r.batches(busy) {
 		does := "changed, Ready again"
@@ -223,7 +223,7 @@ func holdsSharedAddress(f *fleet.Fleet, m *fleet.Machine) int {
 func (r *Rollout) Roll(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 	timeout := install.GateTimeout(r.Fleet)
 	if m.Node.Role != config.Worker && !install.NeedsRollout(m.Changes) {
-		if err := m.Agent.Converge(ctx, m.State, sink); err != nil || m.Node.Role == config.LoadBalancer {
+		if err := m.Converge(ctx, m.State, sink); err != nil || m.Node.Role == config.LoadBalancer {
 			return err
 		}
 		return install.WaitControlPlane(ctx, m, timeout, sink)
@@ -236,7 +236,7 @@ func (r *Rollout) Roll(ctx context.Context, m *fleet.Machine, sink event.Sink) e
 		if m.Node.Role == config.ControlPlane {
 			return r.convergeInPhases(ctx, m, sink)
 		}
-		if err := m.Agent.Converge(ctx, install.Partial(m.State), sink); err != nil || m.Node.Role == config.Worker {
+		if err := m.Converge(ctx, install.Partial(m.State), sink); err != nil || m.Node.Role == config.Worker {
 			return err
 		}
 		return install.WaitStaticPods(ctx, m, timeout, sink)
@@ -317,7 +317,7 @@ func (r *Rollout) convergeInPhases(ctx context.Context, m *fleet.Machine, sink e
 		steps = []node.State{install.WithoutKubelet(m.State), install.Partial(m.State)}
 	}
 	for i, s := range steps {
-		if err := m.Agent.Converge(ctx, s, sink); err != nil {
+		if err := m.Converge(ctx, s, sink); err != nil {
 			return err
 		}
 		if i == 0 && podsLast { // its static pods have not changed yet
@@ -372,7 +372,7 @@ func (r *Rollout) replaceEtcd(ctx context.Context, m *fleet.Machine, sink event.
 	etcdOnly.Resources = slices.DeleteFunc(etcdOnly.Resources, func(r node.Resource) bool {
 		return slices.Contains([]string{layout.APIServer, layout.ControllerManager, layout.Scheduler}, r.ID().StaticPod())
 	})
-	if err := m.Agent.Converge(ctx, etcdOnly, sink); err != nil {
+	if err := m.Converge(ctx, etcdOnly, sink); err != nil {
 		return err
 	}
 	return install.WaitPodsOf(ctx, m, etcdOnly, install.GateTimeout(r.Fleet), sink)
@@ -470,7 +470,7 @@ func (r *Rollout) rollBatch(ctx context.Context, batch []*fleet.Machine, first b
 		// A worker that dies of its change is not skipped, or the next batch would get that change, too.
 		return r.Fleet.RunParallelStageStrict(workersStep, batch, func(m *fleet.Machine, sink event.Sink) error {
 			if !registered[m.Node.Name] { // it has no Node to drain or to check
-				return m.Agent.Converge(ctx, m.State, sink)
+				return m.Converge(ctx, m.State, sink)
 			}
 			return r.Roll(ctx, m, sink)
 		})

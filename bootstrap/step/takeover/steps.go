@@ -104,7 +104,7 @@ func Claim(ctx context.Context, f *fleet.Fleet) error {
 		if err := m.SendBlobs(ctx, sink); err != nil {
 			return err
 		}
-		if err := m.Agent.Converge(ctx, m.State, sink); err != nil {
+		if err := m.Converge(ctx, m.State, sink); err != nil {
 			return err
 		}
 		m.Facts.Cluster = state.Cluster
@@ -241,7 +241,7 @@ func takeOver(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, joining []s
 		}
 	}
 	d := &disruption.Disruption{Fleet: f, Machine: m, Stops: disruption.Kubelet, Joining: joining,
-		Do: func(ctx context.Context) error { return m.Agent.Converge(ctx, m.State, sink) }}
+		Do: func(ctx context.Context) error { return m.Converge(ctx, m.State, sink) }}
 	if m.Node.Role == config.ControlPlane {
 		if m.IsServing(ctx) { // otherwise this is its repair
 			d.Stops |= disruption.Etcd
@@ -279,7 +279,7 @@ func waitTakenOver(ctx context.Context, f *fleet.Fleet, sink event.Sink) error {
 // runs. A kubelet that starts while etcd is down waits for its API server, and that waits for etcd.
 func convergeControlPlane(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
 	for _, state := range []node.State{install.WithoutKubelet(m.State), m.State} {
-		if err := m.Agent.Converge(ctx, state, sink); err != nil {
+		if err := m.Converge(ctx, state, sink); err != nil {
 			return err
 		}
 		if err := install.WaitControlPlane(ctx, m, f.WaitTimeout(), sink); err != nil {

@@ -1,12 +1,15 @@
 package etcd
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/server/v3/storage/backend"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
@@ -48,6 +51,37 @@ func BumpRevision(path string, to int64) (err error) {
 	tx.UnsafePut(schema.Key, mvcc.RevToBytes(mvcc.Revision{Main: to}, mvcc.NewRevBytes()), []byte{})
 	mvcc.UnsafeSetScheduledCompact(tx, to)
 	return nil
+}
+
+// DropKeys deletes every revision of the keys that begin with prefix from the database file at path. No member may use the
+// file. It writes no tombstones, so the last revision must be marked as compacted, as a restore leaves it.
+func DropKeys(path, prefix string) (err error) {
+	defer func() {
+		if why := recover(); why != nil {
+			err = fmt.Errorf("%s is damaged: %v", path, why)
+		}
+	}()
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: time.Second, NoFreelistSync: true})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, db.Close()) }()
+	return db.Update(func(tx *bbolt.Tx) error {
+		keys := tx.Bucket(schema.Key.Name())
+		var revisions [][]byte
+		err := keys.ForEach(func(revision, value []byte) error {
+			var kv mvccpb.KeyValue
+			err := proto.Unmarshal(value, &kv)
+			if bytes.HasPrefix(kv.Key, []byte(prefix)) {
+				revisions = append(revisions, bytes.Clone(revision))
+			}
+			return err
+		})
+		for _, revision := range revisions {
+			err = errors.Join(err, keys.Delete(revision))
+		}
+		return err
+	})
 }
 
 // ReadRevision returns the last revision in the database file at path. No member may use the file. A damaged file

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,6 +21,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/slipway/slipway/internal/base/boltfile"
 )
 
 // alone is a client of a real member that is a cluster by itself.
@@ -164,6 +167,26 @@ func storedNode(t *testing.T, name, role, version string) write {
 	n := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"node-role.kubernetes.io/" + role: ""}}}
 	n.Status.NodeInfo.KubeletVersion = version
 	return write{key: "/registry/minions/" + name, value: stored(t, &n)}
+}
+
+func TestDropKeys(t *testing.T) {
+	path := database(t, "3.6.0", write{key: "/token-a"}, write{key: "/toke"}, write{key: "/token-b"},
+		write{key: "/token-a"}, write{key: "/token-b", deleted: true}, write{key: "/a/token-"}, write{})
+	if err := DropKeys(path, "/token-"); err != nil {
+		t.Fatal(err)
+	}
+	var left []string
+	err := boltfile.View(path, func(tx *bbolt.Tx) error {
+		return tx.Bucket([]byte("key")).ForEach(func(_, value []byte) error {
+			var kv mvccpb.KeyValue
+			err := proto.Unmarshal(value, &kv)
+			left = append(left, string(kv.Key))
+			return err
+		})
+	})
+	if want := []string{"/toke", "/a/token-", ""}; err != nil || !slices.Equal(left, want) {
+		t.Errorf("got %q and %v, want %q", left, err, want)
+	}
 }
 
 func TestInspect(t *testing.T) {

@@ -164,12 +164,15 @@ type Archive struct {
 }
 
 // ParseArchive reads a .tgz file of a chart. It writes nothing to disk, and refuses links.
-func ParseArchive(packed []byte) (*Archive, error) {
+func ParseArchive(packed []byte) (*Archive, error) { return parseArchive(packed, new(int64)) }
+
+// parseArchive is [ParseArchive] for an archive that shares the limit of its size with others. It adds to *unpacked.
+func parseArchive(packed []byte, unpacked *int64) (*Archive, error) {
 	unzipped, err := gzip.NewReader(bytes.NewReader(packed))
 	if err != nil {
 		return nil, fmt.Errorf("it is no .tgz file: %w", err)
 	}
-	a, entries, size := &Archive{packed: packed, files: map[string][]byte{}}, tar.NewReader(unzipped), int64(0)
+	a, entries := &Archive{packed: packed, files: map[string][]byte{}}, tar.NewReader(unzipped)
 	for {
 		header, err := entries.Next()
 		if errors.Is(err, io.EOF) {
@@ -178,7 +181,7 @@ func ParseArchive(packed []byte) (*Archive, error) {
 		if err != nil {
 			return nil, fmt.Errorf("it is no .tgz file: %w", err)
 		}
-		if size += 512 + min(header.Size, maxUnpacked); size > maxUnpacked {
+		if *unpacked += 512 + min(header.Size, maxUnpacked); *unpacked > maxUnpacked {
 			return nil, fmt.Errorf("it unpacks to more than %d MiB", maxUnpacked>>20)
 		}
 		if header.Typeflag == tar.TypeDir || header.Typeflag == tar.TypeXGlobalHeader {

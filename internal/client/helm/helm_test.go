@@ -42,6 +42,25 @@ func pack(t *testing.T, files ...string) *Archive {
 	return a
 }
 
+func TestSubchartsAreLimited(t *testing.T) {
+	a := pack(t, "crds/a.yaml", "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: a}}")
+	for range maxNesting {
+		a = pack(t, "charts/a.tgz", string(a.packed))
+	}
+	if crds, err := a.CRDs(); len(crds) != 1 {
+		t.Errorf("got %d CRDs and %v, want the innermost one", len(crds), err)
+	}
+	large := string(pack(t, "zeros", string(make([]byte, maxUnpacked/2))).packed)
+	for want, a := range map[string]*Archive{
+		"nested more than":     pack(t, "charts/a.tgz", string(a.packed)),
+		"unpacks to more than": pack(t, "charts/a.tgz", large, "charts/b.tgz", large),
+	} {
+		if _, err := a.CRDs(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
 func TestRevisionMatches(t *testing.T) {
 	chart, values := pack(t, "templates/a.yaml", "a", "charts/sub/x", "1"), Values{"replicas": 2.0}
 	r := &Revision{Labels: map[string]string{ChartLabel: chart.Digest}, Values: values}

@@ -250,15 +250,24 @@ func (a *Archive) ParseOutput(text string) (Rendering, error) {
 }
 
 // CRDs returns the objects in the crds folders of a and of all its subcharts, enabled or not. No revision stores them.
-func (a *Archive) CRDs() (crds []*unstructured.Unstructured, _ error) {
+// It fails if the packaged subcharts together are larger than a chart may be, or are nested too deeply.
+func (a *Archive) CRDs() ([]*unstructured.Unstructured, error) { return a.crds(0, new(int64)) }
+
+// maxNesting limits how many archives of subcharts lie inside each other.
+const maxNesting = 16
+
+func (a *Archive) crds(depth int, unpacked *int64) (crds []*unstructured.Unstructured, _ error) {
+	if depth > maxNesting {
+		return nil, fmt.Errorf("its subcharts are nested more than %d deep", maxNesting)
+	}
 	for name, content := range a.files {
 		var found []*unstructured.Unstructured
 		var err error
 		switch {
 		case isSubchartArchive(name):
 			var subchart *Archive
-			if subchart, err = ParseArchive(content); err == nil {
-				found, err = subchart.CRDs()
+			if subchart, err = parseArchive(content, unpacked); err == nil {
+				found, err = subchart.crds(depth+1, unpacked)
 			}
 		case isInCRDs("chart/"+name) && isManifest(name):
 			var r Rendering

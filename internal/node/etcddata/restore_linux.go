@@ -31,10 +31,13 @@ import (
 const (
 	// originFile names the file inside the data that says which restore or recovery made it. etcd ignores the file.
 	originFile = "slipway-restore.json"
+	// bootstrapTokenKeys begins the keys of the Secrets with join tokens.
+	bootstrapTokenKeys = "/registry/secrets/kube-system/bootstrap-token-"
 )
 
 // Restore replaces the machine's etcd data with the snapshot that it reads from r. It builds the new data first, and
-// then moves the old data aside. etcd must be stopped.
+// then moves the old data aside. etcd must be stopped. The new data has no join tokens: they may have been deleted since,
+// and no machine may join before the restore has ended.
 //
 // It locks the machine. Data that the same restore has made already is kept, because it may have served requests. After
 // an interruption, call it again.
@@ -95,6 +98,9 @@ func restoreSnapshot(ctx context.Context, m machine.Machine, s node.EtcdRestoreR
 		return err
 	}
 	member := filepath.Join(data, "member")
+	if err := etcd.DropKeys(filepath.Join(member, "snap", "db"), bootstrapTokenKeys); err != nil {
+		return fmt.Errorf("delete the join tokens from the restored data: %w", err)
+	}
 	if err := files.ReplacePrivate(filepath.Join(member, filepath.Base(s.Mark.Path)), s.Mark.Content); err != nil {
 		return err
 	}

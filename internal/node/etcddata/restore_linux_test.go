@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"go.etcd.io/bbolt"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/slipway/slipway/internal/base/layout"
@@ -29,12 +31,22 @@ import (
 // is at work in the lab's tests.
 func withEtcdutl(t *testing.T, m machine.Machine, more string) {
 	t.Helper()
+	db, err := bbolt.Open(m.Path("/empty.db"), 0o600, nil)
+	if err == nil {
+		err = errors.Join(db.Update(func(tx *bbolt.Tx) error {
+			_, err := tx.CreateBucketIfNotExists([]byte("key"))
+			return err
+		}), db.Close())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 	nodetest.Write(t, m, etcdutl, `#!/bin/sh
 set -e
 echo "$@" >> `+m.Path("/asked")+`
 for a; do case "$a" in --data-dir=*) d=${a#--data-dir=};; esac; done
 `+more+`
-mkdir -p "$d/member/snap" "$d/member/wal"; cp "$3" "$d/member/snap/db"
+mkdir -p "$d/member/snap" "$d/member/wal"; cp "$3" "$d/member/snap/content"; cp `+m.Path("/empty.db")+` "$d/member/snap/db"
 `)
 	if err := os.Chmod(m.Path(etcdutl), 0o755); err != nil {
 		t.Fatal(err)
@@ -59,7 +71,7 @@ func origin(t *testing.T, m machine.Machine) node.EtcdOrigin {
 // movedAside are the databases that were moved aside.
 func movedAside(t *testing.T, m machine.Machine) (out []string) {
 	t.Helper()
-	found, err := filepath.Glob(m.Path(layout.Etcd, "removed-*/member/snap/db"))
+	found, err := filepath.Glob(m.Path(layout.Etcd, "removed-*/member/snap/content"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,14 +91,14 @@ func TestSeed(t *testing.T) {
 	if got := origin(t, m); got != (node.EtcdOrigin{}) {
 		t.Errorf("a bare machine has %+v", got)
 	}
-	nodetest.Write(t, m, "/var/lib/etcd/member/snap/db", "old")
+	nodetest.Write(t, m, "/var/lib/etcd/member/snap/content", "old")
 	if err := Restore(ctx, m, restoreOf("a", "new"), strings.NewReader("new")); err != nil {
 		t.Fatal(err)
 	}
 	if got := origin(t, m); got != (node.EtcdOrigin{ID: "a", HasData: true}) {
 		t.Errorf("it has %+v", got)
 	}
-	if got := nodetest.Read(t, m, "/var/lib/etcd/member/snap/db"); got != "new" {
+	if got := nodetest.Read(t, m, "/var/lib/etcd/member/snap/content"); got != "new" {
 		t.Errorf("the data is %q", got)
 	}
 	want := "--name=cp-1 --initial-cluster=cp-1=https://10.0.0.11:2380 --initial-cluster-token=t-a --initial-advertise-peer-urls=https://10.0.0.11:2380 --bump-revision=1000 --mark-compacted\n"
@@ -95,11 +107,11 @@ func TestSeed(t *testing.T) {
 	}
 
 	// Since then it has served: the same restore leaves it, and another moves it aside.
-	nodetest.Write(t, m, "/var/lib/etcd/member/snap/db", "served")
+	nodetest.Write(t, m, "/var/lib/etcd/member/snap/content", "served")
 	if err := Restore(ctx, m, restoreOf("a", "new"), strings.NewReader("new")); err != nil {
 		t.Fatal(err)
 	}
-	if got := nodetest.Read(t, m, "/var/lib/etcd/member/snap/db"); got != "served" {
+	if got := nodetest.Read(t, m, "/var/lib/etcd/member/snap/content"); got != "served" {
 		t.Errorf("restored on top of data that has served: %q", got)
 	}
 	if err := Restore(ctx, m, restoreOf("b", "newer"), strings.NewReader("newer")); err != nil {
@@ -118,7 +130,7 @@ func TestSeed(t *testing.T) {
 func TestSeedKeepsEtcdOut(t *testing.T) {
 	needtest.Root(t, "give files away")
 	m := nodetest.New(t)
-	nodetest.Write(t, m, "/var/lib/etcd/member/snap/db", "old")
+	nodetest.Write(t, m, "/var/lib/etcd/member/snap/content", "old")
 	if err := os.Chown(m.Path(layout.Etcd), 379, 379); err != nil {
 		t.Fatal(err)
 	}
@@ -136,13 +148,13 @@ func (endless) Read(p []byte) (int, error) { return len(p), nil }
 func TestSeedRefuses(t *testing.T) {
 	m, ctx := nodetest.New(t), context.Background()
 	withEtcdutl(t, m, "")
-	nodetest.Write(t, m, "/var/lib/etcd/member/snap/db", "old")
+	nodetest.Write(t, m, "/var/lib/etcd/member/snap/content", "old")
 	wants := func(err error, part string) {
 		t.Helper()
 		if err == nil || !strings.Contains(err.Error(), part) {
 			t.Errorf("%v does not say %q", err, part)
 		}
-		if got := nodetest.Read(t, m, "/var/lib/etcd/member/snap/db"); got != "old" || len(movedAside(t, m)) > 0 {
+		if got := nodetest.Read(t, m, "/var/lib/etcd/member/snap/content"); got != "old" || len(movedAside(t, m)) > 0 {
 			t.Errorf("the data is %q, aside %q", got, movedAside(t, m))
 		}
 	}

@@ -159,6 +159,7 @@ func ensurePrivate(dir string) error {
 
 // Claim stores an operation on the machine until [Release], which locks other operators out. It stores nothing on a
 // machine of another cluster. If another operator's operation is stored, it returns that one, unless c may replace it.
+// It fails if c has claimed the machine before, and that claim is gone.
 func Claim(ctx context.Context, m machine.Machine, c node.ClaimRequest) (out node.ClaimResult, err error) {
 	release, err := lockFile(ctx, m, waitTimeout)
 	if err != nil {
@@ -172,6 +173,9 @@ func Claim(ctx context.Context, m machine.Machine, c node.ClaimRequest) (out nod
 	was, err := ReadOperation(m)
 	if err != nil {
 		return out, err
+	}
+	if c.Operation.Claimed && was == nil && inv.Cluster != "" && !c.Force {
+		return out, errTakenOver
 	}
 	if was != nil && was.Operator != c.Operation.Operator {
 		succeeds := (c.Break || slices.Contains(c.Succeeds, was.Command)) && timedOut(m)
@@ -188,7 +192,7 @@ func Claim(ctx context.Context, m machine.Machine, c node.ClaimRequest) (out nod
 // timedOut reports whether the operator of the stored operation has stopped touching its file.
 func timedOut(m machine.Machine) bool {
 	info, err := os.Stat(m.Path(node.OperationFile))
-	return err == nil && time.Since(info.ModTime()).Abs() > node.OperationTimeout
+	return err == nil && node.OperationTimedOut(info.ModTime())
 }
 
 // Release deletes the stored operation if it belongs to the operator of o.
@@ -224,6 +228,10 @@ func writeOperation(m machine.Machine, o node.Operation) error {
 	return files.ReplacePrivate(m.Path(node.OperationFile), text)
 }
 
+// errTakenOver is the answer to an operator whose claim is gone.
+var errTakenOver = errors.New("another operator has taken the cluster over since: nothing more was changed here. " +
+	"See how it stands with `slipway status`, and begin anew")
+
 // checkOperation returns an error if another operator has claimed the machine, or if this operator's claim is gone.
 // Otherwise it updates the step of the stored operation.
 func checkOperation(m machine.Machine) error {
@@ -238,7 +246,7 @@ func checkOperation(m machine.Machine) error {
 	case err != nil:
 		return err
 	case was == nil && o.Claimed, was != nil && was.Operator != o.Operator && o.Claimed:
-		return errors.New("another operator has taken the cluster over since: nothing more was changed here. See how it stands with `slipway status`, and begin anew")
+		return errTakenOver
 	case was == nil:
 		return nil
 	case was.Operator != o.Operator:

@@ -3,6 +3,7 @@ package lock
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -79,6 +80,18 @@ func TestLockIsOutOfOthersReach(t *testing.T) {
 	}
 	if text, err := os.ReadFile(precious); err != nil || string(text) != "root's own\n" {
 		t.Errorf("written through a link: %q, %v", text, err)
+	}
+}
+
+// An operator whose claim was removed must not claim the machine again: others may have changed the cluster since.
+func TestLostClaimStaysLost(t *testing.T) {
+	m := nodetest.New(t)
+	if err := inventory.Write(m, &inventory.Inventory{Cluster: "c", Node: "cp-1"}); err != nil {
+		t.Fatal(err)
+	}
+	again := node.ClaimRequest{Operation: node.Operation{Cluster: "c", Operator: "ann", Claimed: true}}
+	if got, err := Claim(t.Context(), m, again); got.Granted || !errors.Is(err, errTakenOver) {
+		t.Errorf("got %+v, %v", got, err)
 	}
 }
 
