@@ -25,6 +25,11 @@ func connectedControlPlanes(f *fleet.Fleet) []*fleet.Machine {
 		func(m *fleet.Machine) bool { return m.Host == nil || m.Agent == nil || m.IsRemote() })
 }
 
+// claimedControlPlanes returns the connected control planes that store this operator's operation.
+func claimedControlPlanes(f *fleet.Fleet) []*fleet.Machine {
+	return slices.DeleteFunc(connectedControlPlanes(f), func(m *fleet.Machine) bool { return !m.HoldsLock })
+}
+
 // GuardMachineLock reads the operation that the control planes store, and returns [ErrHeld] if it is another operator's. It
 // takes the lock over instead once that operation has timed out, if it is among [fleet.Operation.Succeeds] or f.BreakLock
 // is set. Only a command that locks a thief out does not wait for that. It sets [fleet.Machine.HoldsLock].
@@ -154,8 +159,7 @@ func unlockMachines(ctx context.Context, f *fleet.Fleet, done bool) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	kept := slices.DeleteFunc(connectedControlPlanes(f), func(m *fleet.Machine) bool { return !m.HoldsLock })
-	return fleet.ForEach(kept, func(m *fleet.Machine) error {
+	return fleet.ForEach(claimedControlPlanes(f), func(m *fleet.Machine) error {
 		m.HoldsLock = false
 		return m.Agent.ReleaseOperation(ctx, f.Operation().Operation)
 	})
@@ -193,11 +197,11 @@ func OtherOperation(f *fleet.Fleet) *node.Operation {
 // renewInterval is how often the note is renewed, and how often another operator tries to take it over.
 const renewInterval = node.OperationTimeout / 6
 
-// renewOnMachines renews the note on each connected control plane until ctx ends. If one has another operator's note
+// renewOnMachines renews the note on each claimed control plane until ctx ends. If one has another operator's note
 // instead, it stops the operation, unless that locks a thief out.
 func renewOnMachines(ctx context.Context, f *fleet.Fleet) {
 	own, locksOut := f.Operation(), f.LocksOut
-	for _, m := range connectedControlPlanes(f) {
+	for _, m := range claimedControlPlanes(f) {
 		h := m.Host
 		go func() {
 			defer exit.OnPanic()
