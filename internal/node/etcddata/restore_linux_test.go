@@ -68,10 +68,10 @@ func origin(t *testing.T, m machine.Machine) node.EtcdOrigin {
 	return got
 }
 
-// movedAside are the databases that were moved aside.
-func movedAside(t *testing.T, m machine.Machine) (out []string) {
+// movedAside returns what the named file has in each snap directory that was moved aside.
+func movedAside(t *testing.T, m machine.Machine, name string) (out []string) {
 	t.Helper()
-	found, err := filepath.Glob(m.Path(layout.Etcd, "removed-*/member/snap/content"))
+	found, err := filepath.Glob(m.Path(layout.Etcd, "removed-*/member/snap", name))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,7 +117,7 @@ func TestSeed(t *testing.T) {
 	if err := Restore(ctx, m, restoreOf("b", "newer"), strings.NewReader("newer")); err != nil {
 		t.Fatal(err)
 	}
-	if d := cmp.Diff([]string{"old", "served"}, movedAside(t, m)); d != "" {
+	if d := cmp.Diff([]string{"old", "served"}, movedAside(t, m, "content")); d != "" {
 		t.Errorf("moved aside (-want +got):\n%s", d)
 	}
 	left, err := os.ReadDir(m.Path(layout.Etcd))
@@ -154,8 +154,8 @@ func TestSeedRefuses(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), part) {
 			t.Errorf("%v does not say %q", err, part)
 		}
-		if got := nodetest.Read(t, m, "/var/lib/etcd/member/snap/content"); got != "old" || len(movedAside(t, m)) > 0 {
-			t.Errorf("the data is %q, aside %q", got, movedAside(t, m))
+		if got := nodetest.Read(t, m, "/var/lib/etcd/member/snap/content"); got != "old" || len(movedAside(t, m, "content")) > 0 {
+			t.Errorf("the data is %q, aside %q", got, movedAside(t, m, "content"))
 		}
 	}
 	wants(Restore(ctx, m, restoreOf("a", "new"), strings.NewReader("ne")), "arrived damaged")
@@ -250,8 +250,8 @@ func TestRevive(t *testing.T) {
 		}
 	}
 	syscall.Umask(usual)
-	if left, err := filepath.Glob(best.Path(layout.Etcd, "[^rm]*")); err != nil || len(left) > 0 || len(movedAside(t, best.Machine)) != 1 {
-		t.Errorf("beside the data are %q and %d that were moved aside, %v", left, len(movedAside(t, best.Machine)), err)
+	if left, err := filepath.Glob(best.Path(layout.Etcd, "[^rm]*")); err != nil || len(left) > 0 || len(movedAside(t, best.Machine, "db")) != 1 {
+		t.Errorf("beside the data are %q and %d that were moved aside, %v", left, len(movedAside(t, best.Machine, "db")), err)
 	}
 	if strange, err := files.FindWrongOwner(best.Machine, &node.DataDir{Path: layout.EtcdMember, User: etcdUser, Group: etcdGroup}); err != nil || strange != "" {
 		t.Errorf("etcd may not read its data: %s, %v", strange, err)
