@@ -39,19 +39,36 @@ func TestHostBlockLocksOut(t *testing.T) {
 			harmful := plain
 			harmful.extra = fmt.Sprintf("%s\nfiles = { %q = %q }\n}", block, LockoutFile, "all\n")
 			Test(t, func(t *testing.T, w *World) {
-				wantFailedTrial := func() {
-					t.Helper()
-					err := w.Run(harmful.apply(t, w), Fault{}).Err
-					if strings.Count(fmt.Sprint(err), "It has its former settings again") != 1 {
-						t.Fatalf("the apply ends with %v, want a failed trial on one machine", err)
-					}
-				}
-				wantFailedTrial()
+				wantFailedTrial(t, w, harmful)
 				plain.create(t, w)
-				wantFailedTrial()
+				wantFailedTrial(t, w, harmful)
 				succeed(t, w, plain.apply(t, w))
 				plain.check(t, w)
 			})
 		})
+	}
+}
+
+// The removal of a setting is tried like a new one.
+func TestRemovedHostSettingLocksOut(t *testing.T) {
+	t.Parallel()
+	plain := declare("cp-1 w-1 w-2")
+	allowed, harmful := plain, plain
+	allowed.extra = fmt.Sprintf("host { files = { %q = %q, %q = %q } }", LockoutFile, "all\n", AllowFile, "root\n")
+	harmful.extra = fmt.Sprintf("host { files = { %q = %q } }", LockoutFile, "all\n")
+	Test(t, func(t *testing.T, w *World) {
+		allowed.create(t, w)
+		wantFailedTrial(t, w, harmful)
+		succeed(t, w, allowed.apply(t, w))
+		succeed(t, w, plain.apply(t, w))
+		plain.check(t, w)
+	})
+}
+
+func wantFailedTrial(t *testing.T, w *World, harmful file) {
+	t.Helper()
+	err := w.Run(harmful.apply(t, w), Fault{}).Err
+	if strings.Count(fmt.Sprint(err), "It has its former settings again") != 1 {
+		t.Fatalf("the apply ends with %v, want a failed trial on one machine", err)
 	}
 }

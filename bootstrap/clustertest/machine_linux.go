@@ -131,7 +131,7 @@ func (m *machine) diff(s node.State) (changes []node.Change) {
 		changes = append(changes, node.Change{ID: id, Action: action})
 	}
 	for id := range m.resources {
-		if !wanted[id] && !s.Partial && !slices.Contains(s.Spared, id) {
+		if !wanted[id] && s.MayDelete(id) {
 			changes = append(changes, node.Change{ID: id, Action: node.Delete})
 		}
 	}

@@ -27,7 +27,6 @@ import (
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/inventory"
 )
 
@@ -46,7 +45,7 @@ func (c connector) Host(ctx context.Context, n config.Node) (host.Host, error) {
 		switch {
 		case s.m.access&SSHDropped != 0:
 			return errOff
-		case s.m.access&LoginRefused != 0 || s.m.resources[node.KindFile.ID(LockoutFile)].File != nil:
+		case s.m.access&LoginRefused != 0 || s.m.file(LockoutFile) != nil && s.m.file(AllowFile) == nil:
 			return exit.New(exit.Machine, "no key was accepted", "repair its SSH login")
 		}
 		return nil

@@ -165,8 +165,11 @@ const (
 	PortsDropped                    // etcd and the API server answer only their peers and the endpoint
 )
 
-// LockoutFile is a file with which a machine refuses new logins. Open connections still work.
-const LockoutFile = "/etc/lockout"
+// A machine that has LockoutFile refuses new logins, unless it also has AllowFile. Open connections still work.
+const (
+	LockoutFile = "/etc/lockout"
+	AllowFile   = "/etc/allow"
+)
 
 // Restrict sets how a machine keeps Slipway out. 0 lets it in again.
 func (w *World) Restrict(name string, a Access) { w.edit(name, func(m *machine) { m.access = a }) }

@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
@@ -19,11 +20,17 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// hostTrials records which settings of host blocks have been tried in this run. Any of them could lock Slipway out.
+// hostChange is a change of one setting from a host block.
+type hostChange struct {
+	id       node.ResourceID
+	from, to *node.Resource // nil if the resource is new, or is deleted
+}
+
+// hostTrials records which changes of host blocks have been tried in this run. Any of them could lock Slipway out.
 type hostTrials struct {
 	once    sync.Once
 	turn    chan struct{} // full during a trial; guards the fields below
-	passed  []node.Resource
+	passed  []hostChange
 	lockout string // the node on which a trial has failed, or ""
 }
 
@@ -34,40 +41,87 @@ func (t *hostTrials) awaitTurn() (end func()) {
 	return func() { <-t.turn }
 }
 
-func (t *hostTrials) hasPassed(r node.Resource) bool {
-	return slices.ContainsFunc(t.passed, func(passed node.Resource) bool { return reflect.DeepEqual(r, passed) })
+func (t *hostTrials) hasPassed(c hostChange) bool {
+	return slices.ContainsFunc(t.passed, func(passed hostChange) bool {
+		return c.id == passed.id && reflect.DeepEqual(c.to, passed.to)
+	})
 }
 
 // Converge changes the machine to match s. It may be called for several machines at once.
 //
-// A change from a host block goes to one machine first, and the others wait. If that machine then refuses a new login,
+// A change of a host block goes to one machine first, and the others wait. If that machine then refuses a new login,
 // the call tries to give it its former settings through the open connection, and fails. No other machine then gets an
-// untried setting.
+// untried change.
 func (m *Machine) Converge(ctx context.Context, s node.State, sink event.Sink) error {
-	if changed := m.hostChanges(s); len(changed) > 0 && !m.Agent.IsLocal {
-		if err := m.tryHostChanges(ctx, s, changed, sink); err != nil {
-			return err
-		}
+	if err := m.tryHostChanges(ctx, s, sink); err != nil {
+		return err
 	}
 	return m.Agent.Converge(ctx, s, sink)
 }
 
-// hostChanges returns the resources of s that come from host blocks, and that the machine lacked when it was compared.
-func (m *Machine) hostChanges(s node.State) (changed []node.Resource) {
-	for _, r := range s.Resources {
-		if r.IsHost() && slices.ContainsFunc(m.Changes, func(c node.Change) bool { return c.ID == r.ID() }) {
-			changed = append(changed, r)
+// hostChanges returns what s changes of the settings from host blocks, as of when the machine was compared.
+func (m *Machine) hostChanges(ctx context.Context, s node.State) ([]hostChange, error) {
+	var changes []hostChange
+	for _, c := range m.Changes {
+		to := findResource(s, c.ID)
+		if isHost(to) || m.mayRemoveHostSetting(s, c) {
+			changes = append(changes, hostChange{id: c.ID, to: to})
 		}
 	}
-	return changed
+	if len(changes) == 0 {
+		return nil, nil
+	}
+	last, err := m.readLastState(ctx)
+	for i, c := range changes {
+		changes[i].from = findResource(last, c.id)
+	}
+	return slices.DeleteFunc(changes, func(c hostChange) bool { return !isHost(c.from) && !isHost(c.to) }), err
 }
 
-// tryHostChanges converges the machine to s and logs in again, unless all of changed have passed such a trial.
-func (m *Machine) tryHostChanges(ctx context.Context, s node.State, changed []node.Resource, sink event.Sink) error {
+func isHost(r *node.Resource) bool { return r != nil && r.IsHost() }
+
+// mayRemoveHostSetting reports whether s makes the change c, and that could end a setting from a host block. Only the
+// machine's last state can tell.
+func (m *Machine) mayRemoveHostSetting(s node.State, c node.Change) bool {
+	kind := c.ID.Kind()
+	if c.Action == node.Delete {
+		return s.MayDelete(c.ID) && (kind == node.KindFile || kind == node.KindSysctl || kind == node.KindModule)
+	}
+	// A host block may have replaced Slipway's own value.
+	return kind == node.KindSysctl && m.Facts.Cluster != "" && findResource(s, c.ID) != nil
+}
+
+// findResource returns the resource of s with that ID, or nil.
+func findResource(s node.State, id node.ResourceID) *node.Resource {
+	if i := slices.IndexFunc(s.Resources, func(r node.Resource) bool { return r.ID() == id }); i >= 0 {
+		return &s.Resources[i]
+	}
+	return nil
+}
+
+// readLastState returns the machine's last complete state. That is empty if its file is missing or damaged.
+func (m *Machine) readLastState(ctx context.Context) (node.State, error) {
+	ctx, cancel := m.fleet.WithTimeout(ctx) // its disk may hang
+	defer cancel()
+	files, err := fetchFiles(ctx, m, []string{node.LastStateFile})
+	if err != nil || !json.Valid(files[node.LastStateFile]) {
+		return node.State{}, err
+	}
+	return node.DecodeLastState(files[node.LastStateFile])
+}
+
+// tryHostChanges converges the machine to s and logs in again, unless all changes of host blocks have passed such a trial.
+func (m *Machine) tryHostChanges(ctx context.Context, s node.State, sink event.Sink) error {
+	if m.Agent.IsLocal {
+		return nil
+	}
+	changes, err := m.hostChanges(ctx, s)
+	if err != nil || len(changes) == 0 {
+		return err
+	}
 	trials := &m.fleet.hostTrials
 	defer trials.awaitTurn()()
-	untried := slices.DeleteFunc(changed, trials.hasPassed)
-	switch {
+	switch untried := slices.DeleteFunc(slices.Clone(changes), trials.hasPassed); {
 	case len(untried) == 0:
 		return nil
 	case trials.lockout != "":
@@ -75,6 +129,11 @@ func (m *Machine) tryHostChanges(ctx context.Context, s node.State, changed []no
 	}
 	trial := s
 	trial.Partial = true // the machine's last complete state keeps the former settings
+	for _, c := range changes {
+		if c.to == nil {
+			trial.Unwanted = append(trial.Unwanted, c.id)
+		}
+	}
 	failed := m.Agent.Converge(ctx, trial, sink)
 	refused := m.checkLogin(ctx)
 	switch {
@@ -82,9 +141,9 @@ func (m *Machine) tryHostChanges(ctx context.Context, s node.State, changed []no
 		return context.Cause(ctx)
 	case refused != nil:
 		trials.lockout = m.Node.Name
-		return m.undoHostChanges(ctx, s, untried, errors.Join(refused, failed), sink)
+		return m.undoHostChanges(ctx, s, changes, errors.Join(refused, failed), sink)
 	case failed == nil:
-		trials.passed = append(trials.passed, untried...)
+		trials.passed = append(trials.passed, changes...)
 	}
 	return failed
 }
@@ -106,16 +165,19 @@ func (m *Machine) checkLogin(ctx context.Context) error {
 
 // undoHostChanges gives the machine its former host settings if it can, and returns the error of the failed trial. That
 // error does not wrap why: the machine must not be skipped as one that is merely silent.
-func (m *Machine) undoHostChanges(ctx context.Context, s node.State, suspects []node.Resource, why error, sink event.Sink) error {
+func (m *Machine) undoHostChanges(ctx context.Context, s node.State, changes []hostChange, why error, sink event.Sink) error {
+	former := s
+	former.Partial, former.Resources = true, nil
 	var names []string
-	for _, r := range suspects {
-		names = append(names, string(r.ID()))
+	for _, c := range changes {
+		names = append(names, string(c.id))
+		if c.from == nil {
+			former.Unwanted = append(former.Unwanted, c.id)
+		} else {
+			former.Resources = append(former.Resources, *c.from)
+		}
 	}
 	problem := fmt.Sprintf("no new login was possible after host blocks had changed %s: %v", strings.Join(names, ", "), why)
-	former := s.WithFormerHost()
-	if m.Facts.Cluster == "" && !m.FromKubeadm { // only a complete state deletes, and a new machine has nothing to lose
-		former.Partial = false
-	}
 	err := m.Agent.Converge(ctx, former, sink)
 	if err == nil {
 		err = m.checkLogin(ctx)

@@ -51,6 +51,8 @@ type State struct {
 	Resources   []Resource `json:"resources"`
 	// Partial means that Resources is incomplete. Slipway's other resources on the machine are not deleted.
 	Partial bool `json:"part,omitempty"`
+	// Unwanted lists resources that are deleted although the state is partial.
+	Unwanted []ResourceID `json:"unwanted,omitempty"`
 	// KeepsHost means that the sender does not know the host blocks. The machine adds the resources that it has of them.
 	KeepsHost bool `json:"keepsHost,omitempty"`
 	// TakeOver is set while a node that kubeadm made is taken over. kubeadm's files then count as the cluster's: they
@@ -66,6 +68,14 @@ type State struct {
 // Owner returns the cluster and the node that s is for.
 func (s State) Owner() Owner {
 	return Owner{Cluster: s.Cluster, ClusterName: s.ClusterName, Node: s.Node}
+}
+
+// MayDelete reports whether a machine deletes its resource with that ID if s does not have it.
+func (s State) MayDelete(id ResourceID) bool {
+	if s.Partial {
+		return slices.Contains(s.Unwanted, id)
+	}
+	return !slices.Contains(s.Spared, id)
 }
 
 // WithFile returns s with f in the place of the file at the same path. If there is none, f comes first.
@@ -183,20 +193,6 @@ func (s State) WithHost(host []Resource) (State, error) {
 	s.Resources = slices.Insert(resources, at, added...)
 	s.restartKubeletOnHugePages()
 	return s, nil
-}
-
-// WithFormerHost returns a copy of s that leaves the resources of host blocks to the machine: see [State.KeepsHost].
-func (s State) WithFormerHost() State {
-	s.KeepsHost = true
-	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), Resource.IsHost)
-	for i, r := range s.Resources {
-		if r.ID() == KubeletUnitID {
-			unit := *r.Unit
-			unit.RestartOn = slices.DeleteFunc(slices.Clone(unit.RestartOn), func(id ResourceID) bool { return id == hugePagesID })
-			s.Resources[i].Unit = &unit
-		}
-	}
-	return s
 }
 
 var hugePagesID = KindSysctl.ID("vm.nr_hugepages")

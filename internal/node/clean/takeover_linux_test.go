@@ -44,6 +44,15 @@ func TestTakenOverMachine(t *testing.T) {
 	if got := nodetest.Read(t, m, "/etc/kubernetes/manifests/mine.yaml"); got != "a pod of the owner's" {
 		t.Errorf("the owner's static pod: %q", got)
 	}
+	declared := nodetest.File("/etc/kubernetes/manifests/mine.yaml", "from a host block")
+	declared.File.Host = true
+	convergetest.Converge(t, m, s.WithFile(*declared.File))
+	convergetest.Converge(t, m, s)
+	if got := nodetest.Read(t, m, "/etc/kubernetes/manifests/mine.yaml"); got != "a pod of the owner's" {
+		t.Errorf("the owner's static pod, after a host block had it: %q", got)
+	}
+	s = s.WithFile(*declared.File)
+	convergetest.Converge(t, m, s)
 	s.TakeOver = false
 	convergetest.Converge(t, m, s)
 	if err := Clean(context.Background(), m, node.CleanRequest{Owner: node.Owner{Cluster: s.Cluster, Node: "cp-1"}, Purge: true}); err != nil {

@@ -128,7 +128,9 @@ func claim(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s n
 	}
 	for _, c := range changes {
 		for _, e := range inv.Entries {
-			delete(e.Inputs, c.ID)
+			if _, isInput := e.Inputs[c.ID]; isInput {
+				e.Inputs[c.ID] = "" // the ID stays, so that the unit also restarts if it loses this input
+			}
 		}
 	}
 	return inventory.Write(m, inv)

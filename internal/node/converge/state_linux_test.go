@@ -147,3 +147,19 @@ func TestAPartLeavesTheRest(t *testing.T) {
 		t.Error("the rest was forgotten: it stays although it is no longer wanted")
 	}
 }
+
+func TestPartDeletesUnwanted(t *testing.T) {
+	m := nodetest.New(t)
+	nodetest.Write(t, m, "/etc/replaced", "before")
+	convergetest.Converge(t, m, nodetest.State(
+		nodetest.File("/etc/kept", "1"), nodetest.File("/etc/added", "2"), nodetest.File("/etc/replaced", "3")))
+	part := nodetest.State()
+	part.Partial, part.Unwanted = true, []node.ResourceID{node.KindFile.ID("/etc/added"), node.KindFile.ID("/etc/replaced")}
+	convergetest.Converge(t, m, part)
+	if got := nodetest.Read(t, m, "/etc/kept") + nodetest.Read(t, m, "/etc/replaced"); got != "1before" {
+		t.Errorf("the files have %q", got)
+	}
+	if nodetest.Has(m, "/etc/added") {
+		t.Error("the unwanted file is still there")
+	}
+}

@@ -118,19 +118,16 @@ func (inv *Inventory) Drop(id node.ResourceID) {
 	inv.Entries = slices.DeleteFunc(inv.Entries, func(e *Entry) bool { return e.ID == id })
 }
 
-// Orphans returns the entries to delete because s no longer has them, newest first. It omits spared images and implied
-// parent directories, and returns nil for a partial state.
+// Orphans returns the entries to delete because s no longer has them, newest first. It omits implied parent
+// directories, and follows [node.State.MayDelete].
 func (inv *Inventory) Orphans(s node.State) []*Entry {
-	if s.Partial {
-		return nil
-	}
 	wanted := map[node.ResourceID]bool{}
 	for _, r := range s.Resources {
 		wanted[r.ID()] = true
 	}
 	var out []*Entry
 	for _, e := range slices.Backward(inv.Entries) {
-		if !wanted[e.ID] && !e.Implied && !slices.Contains(s.Spared, e.ID) {
+		if !wanted[e.ID] && !e.Implied && s.MayDelete(e.ID) {
 			out = append(out, e)
 		}
 	}

@@ -199,8 +199,8 @@ func (p *Pass) claimFile(path string, e *inventory.Entry, same func() (bool, err
 		return p.claimParents(path)
 	case err != nil:
 		return err
-	case p.taking && inventory.IsKubeadmPath(path):
-		e.Created = true // keep has a copy
+	case p.taking && inventory.IsKubeadmPath(path) && !p.resources[e.ID].IsHost():
+		e.Created = true // the backup of kubeadm's files has a copy
 		return nil
 	}
 	if info.Mode().IsRegular() {
