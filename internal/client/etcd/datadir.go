@@ -54,7 +54,7 @@ func BumpRevision(path string, to int64) (err error) {
 }
 
 // DropKeys deletes every revision of the keys that begin with prefix from the database file at path. No member may use the
-// file. It writes no tombstones, so the last revision must be marked as compacted, as a restore leaves it.
+// file. It writes no tombstones, so the last revision must be marked as compacted, as [BumpRevision] leaves it.
 func DropKeys(path, prefix string) (err error) {
 	defer func() {
 		if why := recover(); why != nil {

@@ -36,8 +36,7 @@ const (
 )
 
 // Restore replaces the machine's etcd data with the snapshot that it reads from r. It builds the new data first, and
-// then moves the old data aside. etcd must be stopped. The new data has no join tokens: they may have been deleted since,
-// and no machine may join before the restore has ended.
+// then moves the old data aside. etcd must be stopped. The new data has no join tokens.
 //
 // It locks the machine. Data that the same restore has made already is kept, because it may have served requests. After
 // an interruption, call it again.
@@ -98,13 +97,22 @@ func restoreSnapshot(ctx context.Context, m machine.Machine, s node.EtcdRestoreR
 		return err
 	}
 	member := filepath.Join(data, "member")
-	if err := etcd.DropKeys(filepath.Join(member, "snap", "db"), bootstrapTokenKeys); err != nil {
-		return fmt.Errorf("delete the join tokens from the restored data: %w", err)
+	if err := dropJoinTokens(member); err != nil {
+		return err
 	}
 	if err := files.ReplacePrivate(filepath.Join(member, filepath.Base(s.Mark.Path)), s.Mark.Content); err != nil {
 		return err
 	}
 	return writeOrigin(member, s.ID)
+}
+
+// dropJoinTokens deletes the join tokens from the new data of a restore or a recovery. They may have been deleted since
+// that data was written, and no machine may join before the operation has ended.
+func dropJoinTokens(member string) error {
+	if err := etcd.DropKeys(filepath.Join(member, "snap", "db"), bootstrapTokenKeys); err != nil {
+		return fmt.Errorf("delete the join tokens from the new data: %w", err)
+	}
+	return nil
 }
 
 // findEtcdutl returns the path of the installed etcdutl.
@@ -114,7 +122,8 @@ func findEtcdutl(m machine.Machine) string { return m.Path(layout.FindPrograms(m
 const recoveryPrefix = "recover-"
 
 // Recover rewrites the machine's etcd data so that its member is the only one of the cluster. Cluster ID and member ID
-// stay the same. It works on a copy, and moves the old data aside. etcd must be stopped.
+// stay the same. It works on a copy, and moves the old data aside. etcd must be stopped. The new data has no join
+// tokens.
 //
 // It locks the machine. Data that the same recovery has made already is kept, because it may have served requests.
 // After an interruption, call it again.
@@ -169,6 +178,9 @@ func buildSingleMember(ctx context.Context, m machine.Machine, v node.EtcdRecove
 		return errors.Join(fmt.Errorf("etcd kept no snapshot in %s: a member that joins later would get another revision", t.member()), err)
 	}
 	if err := etcd.BumpRevision(t.database(), v.Revision); err != nil {
+		return err
+	}
+	if err := dropJoinTokens(t.member()); err != nil {
 		return err
 	}
 	return writeOrigin(t.member(), v.ID)

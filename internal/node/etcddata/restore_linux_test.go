@@ -205,6 +205,9 @@ func TestRevive(t *testing.T) {
 		}
 	}
 	api, revision := leader.api(), int64(0)
+	if _, err := api.Put(t.Context(), bootstrapTokenKeys+"abcdef", "x"); err != nil {
+		t.Fatal(err)
+	}
 	for i := range 200 {
 		put, err := api.Put(t.Context(), "/registry/"+fmt.Sprint(i), "x")
 		if err != nil {
@@ -238,7 +241,7 @@ func TestRevive(t *testing.T) {
 	if err := os.WriteFile(path, snapshot.Bytes(), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if found, err := etcd.InspectSnapshot(path); err != nil || found.Revision != revision || found.Keys != 200 {
+	if found, err := etcd.InspectSnapshot(path); err != nil || found.Revision != revision || found.Keys != 201 {
 		t.Errorf("the snapshot has %+v, %v; expected revision %d", found, err, revision)
 	}
 
@@ -263,7 +266,7 @@ func TestRevive(t *testing.T) {
 	}
 	api = best.api()
 	if got, err := api.Get(t.Context(), "/registry/", clientv3.WithPrefix()); err != nil || got.Count != 200 {
-		t.Errorf("it has %d keys, %v", got.Count, err)
+		t.Errorf("it has %d keys, %v; want all but the join token", got.Count, err)
 	}
 	if w := <-api.Watch(t.Context(), "/registry/", clientv3.WithPrefix(), clientv3.WithRev(revision+60000)); w.CompactRevision == 0 {
 		t.Errorf("a watch from before is told %+v", w)
