@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -19,6 +21,7 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/remedy"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
 	"github.com/slipway/slipway/pki/access"
 )
@@ -196,6 +199,74 @@ func TestColleagueHoldsTheLease(t *testing.T) {
 			t.Errorf("the colleague's command ends with %v", err)
 		}
 	})
+}
+
+// The remedies lead past a colleague's command that hangs, and that command stops.
+func TestColleagueHangs(t *testing.T) {
+	t.Parallel()
+	for name, claims := range map[string]bool{"with the Lease": false, "with the control planes, too": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			own := declare("cp-1")
+			colleague, changed := own, own
+			colleague.operator, changed.extra = "bob", "kubelet { max_pods = 50 }"
+			Test(t, func(t *testing.T, w *World) {
+				own.create(t, w)
+				err := w.Run(colleague.command(t, w, "etcd defrag", func(ctx context.Context, f *fleet.Fleet) error {
+					must(t, fleet.RequireCluster(ctx, f))
+					f.BreakLock = true
+					return lock.WithCluster(ctx, f, "etcd defrag", nil, func(ctx context.Context) error {
+						if claims {
+							must(t, lock.LockMachines(ctx, f))
+						}
+						breakIn(t, w, withOutage(withBreakLock(changed.apply(t, w))))
+						time.Sleep(node.OperationTimeout)
+						if ctx.Err() == nil {
+							t.Error("the colleague's command still runs")
+						}
+						return nil
+					})
+				}), Fault{}).Err
+				if !errors.Is(err, lock.ErrHeld) {
+					t.Errorf("the colleague's command ends with %v", err)
+				}
+			})
+		})
+	}
+}
+
+// breakIn runs c until it succeeds, and does what each refusal says about a command that hangs.
+func breakIn(t *testing.T, w *World, c Command) {
+	t.Helper()
+	for range 4 {
+		err := w.Run(c, Fault{}).Err
+		switch remedy := exit.Remedy(err); {
+		case err == nil:
+			return
+		case strings.Contains(remedy, "patch lease "+layout.OperationLease+` -p '{"spec":{"holderIdentity":"nobody"}}'`):
+			w.edit("cp-1", func(*machine) {
+				w.live().put(lockKey, merge(w.live().store.objects[lockKey], object{"spec": object{"holderIdentity": "nobody"}}))
+			})
+		case strings.Contains(remedy, "`sed "):
+			runSed(t, w, remedy)
+		default:
+			t.Errorf("no way out of %v: %s", err, remedy)
+			return
+		}
+	}
+	t.Error("the remedies go round in a circle")
+}
+
+// runSed runs the sed command of a remedy on the operation that cp-1 stores.
+func runSed(t *testing.T, w *World, text string) {
+	t.Helper()
+	_, actions := remedy.Call(nil).Parse(text)
+	if len(actions.Commands) != 1 || !strings.HasPrefix(actions.Commands[0], "sed ") {
+		t.Fatalf("the remedy is %q", text)
+	}
+	path := w.named("cp-1").Path(node.OperationFile)
+	must(t, exec.Command("sh", "-c", strings.Replace(actions.Commands[0], node.OperationFile, path, 1)).Run())
+	must(t, os.Chtimes(path, time.Now(), time.Now())) // sed has used the real clock
 }
 
 // While the Lease is worthless, the control planes keep a second rotation out.

@@ -143,10 +143,7 @@ func TestBreakLockOfAHungRestore(t *testing.T) {
 		w.Write("after")
 		p := w.Run(ann.restore(t, w), Fault{Step: "cp-1 halt #2", Mode: Pause, Meanwhile: func() {
 			giveUp := withOutage(withBreakLock(bob.apply(t, w)))
-			if got := exit.Remedy(w.Run(giveUp, Fault{}).Err); !strings.Contains(got, "`rm -f "+node.OperationFile+"`") {
-				t.Errorf("the remedy is %q", got)
-			}
-			must(t, os.Remove(w.named("cp-1").Path(node.OperationFile)))
+			runSed(t, w, exit.Remedy(w.Run(giveUp, Fault{}).Err))
 			succeed(t, w, giveUp)
 		}})
 		fleettest.WantErrorContains(t, p.Err, "another operator has taken the cluster over")

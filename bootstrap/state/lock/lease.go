@@ -40,7 +40,8 @@ func overrules(options fleet.Options, o *fleet.Operation, other kube.LockInfo) b
 	if other.Authentic {
 		return options.LocksOut && options.BreakLock && !o.OnMachines.Load()
 	}
-	return options.LocksOut || options.BreakLock
+	// The consent to break the lock does not cover a later holder. Otherwise nobody could stop a command that hangs.
+	return options.LocksOut || options.BreakLock && !o.Leased.Load()
 }
 
 // heldLease is the result of [acquireLease].

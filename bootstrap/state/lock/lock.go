@@ -164,8 +164,20 @@ func leaseHeldError(t kube.LockInfo) error {
 		return heldError(what+", or was until just now",
 			"it may have changed what this run has looked at: run this again")
 	}
-	return heldError(what, "one operation at a time changes a cluster: run this again when that has ended")
+	return heldError(what, "one operation at a time changes a cluster: run this again when that has ended. "+
+		"If it hangs and nobody can stop it, first run `"+takeLeaseAway+"`")
 }
+
+// nobody takes the place of an operator whose command hangs. That command stops when it sees this, unless it is a
+// revocation or a rotation.
+const nobody = "nobody"
+
+// These commands give the Lease, and the operation that a control plane stores, to [nobody].
+const (
+	takeLeaseAway = "slipway kubectl -n kube-system patch lease " + layout.OperationLease +
+		` -p '{"spec":{"holderIdentity":"` + nobody + `"}}'`
+	takeClaimAway = `sed -i 's/"operator":"/&` + nobody + `, formerly /' ` + node.OperationFile
+)
 
 // leaseRefusal is [leaseHeldError] for a command with these options. Its remedy also says how to get past a thief.
 func leaseRefusal(options fleet.Options, t kube.LockInfo) error {
@@ -173,13 +185,17 @@ func leaseRefusal(options fleet.Options, t kube.LockInfo) error {
 	switch {
 	case t.Released:
 		return err
+	case t.Holder == nobody:
+		return heldError("somebody has taken the cluster's lock away by hand",
+			"see how it stands with `slipway status`, and begin anew. If that was no colleague, run `slipway certs revoke admin`")
 	case !t.Authentic:
 		return exit.Wrap(err).WithRemedy("the holder does not show that it has the cluster's keys. If it is no colleague, " +
 			"run `slipway certs revoke admin`, and use " + breakLockUse)
 	case options.LocksOut:
-		return exit.Wrap(err).WithRemedy(exit.Remedy(err) + ". If the holder is a thief, add `--accept break-lock`")
+		return exit.Wrap(err).WithRemedy("run this again when that has ended. If it hangs, or is a thief's, add `--accept break-lock`")
 	}
-	return err
+	return exit.Wrap(err).WithRemedy(exit.Remedy(err) + ", and then use " + breakLockUse +
+		". If it takes the lock back, run `slipway certs revoke admin --accept break-lock`")
 }
 
 // UnfinishedError returns the [ErrHeld] for another operator's operation o, which the control planes store. It says that o is

@@ -110,12 +110,11 @@ func GuardInterrupted(ctx context.Context, f *fleet.Fleet, other node.Operation)
 	return nil
 }
 
-// runningError returns the [ErrHeld] for an operation that cannot be given up, because its operator renews it. A renewal
-// does not create the file again. Without the file, the machine refuses that operator's next change.
+// runningError returns the [ErrHeld] for an operation that cannot be given up, because its operator renews it.
 func runningError(o node.Operation) error {
 	return heldError(sanitize.Line(o.String())+" is at work, and only an interrupted operation can be given up",
 		"run this again when that has ended, or its operator has stopped it. If it hangs and nobody can stop it, "+
-			"first run `rm -f "+node.OperationFile+"` as root on each control plane")
+			"first run `"+takeClaimAway+"` as root on each control plane")
 }
 
 // LockMachines stores this command's operation on the connected control planes, so that the lock holds while the API

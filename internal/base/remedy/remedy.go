@@ -34,7 +34,7 @@ type Call func(args []string) (flags []string)
 
 // programs are the words with which a command in a remedy can begin.
 const programs = "age-keygen|apt-get|cd|chmod|chown|crictl|dnf|du|find|firewall-cmd|for|hostnamectl|install|ip|journalctl|kill|" +
-	"kubeadm|kubectl|make|mount|mv|nft|ps|rm|slipway|ss|ssh-keygen|sudo|sysctl|systemctl|systemd-cgtop|timedatectl"
+	"kubeadm|kubectl|make|mount|mv|nft|ps|rm|sed|slipway|ss|ssh-keygen|sudo|sysctl|systemctl|systemd-cgtop|timedatectl"
 
 var (
 	quoted  = regexp.MustCompile("`[^`]+`")

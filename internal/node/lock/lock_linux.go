@@ -174,7 +174,8 @@ func Claim(ctx context.Context, m machine.Machine, c node.ClaimRequest) (out nod
 	if err != nil {
 		return out, err
 	}
-	if c.Operation.Claimed && was == nil && inv.Cluster != "" && !c.Force {
+	isClean := was == nil && inv.Cluster == "" // the operation itself has cleaned the machine
+	if isLost(c.Operation, was) && !isClean && !c.Force {
 		return out, errTakenOver
 	}
 	if was != nil && was.Operator != c.Operation.Operator {
@@ -232,6 +233,11 @@ func writeOperation(m machine.Machine, o node.Operation) error {
 var errTakenOver = errors.New("another operator has taken the cluster over since: nothing more was changed here. " +
 	"See how it stands with `slipway status`, and begin anew")
 
+// isLost reports whether o has claimed the machine, and stored is no longer its claim. stored may be nil.
+func isLost(o node.Operation, stored *node.Operation) bool {
+	return o.Claimed && (stored == nil || stored.Operator != o.Operator)
+}
+
 // checkOperation returns an error if another operator has claimed the machine, or if this operator's claim is gone.
 // Otherwise it updates the step of the stored operation.
 func checkOperation(m machine.Machine) error {
@@ -245,7 +251,7 @@ func checkOperation(m machine.Machine) error {
 	switch {
 	case err != nil:
 		return err
-	case was == nil && o.Claimed, was != nil && was.Operator != o.Operator && o.Claimed:
+	case isLost(o, was):
 		return errTakenOver
 	case was == nil:
 		return nil

@@ -89,9 +89,19 @@ func TestLostClaimStaysLost(t *testing.T) {
 	if err := inventory.Write(m, &inventory.Inventory{Cluster: "c", Node: "cp-1"}); err != nil {
 		t.Fatal(err)
 	}
-	again := node.ClaimRequest{Operation: node.Operation{Cluster: "c", Operator: "ann", Claimed: true}}
+	again := node.ClaimRequest{Operation: node.Operation{Cluster: "c", Operator: "ann", Claimed: true}, Break: true}
 	if got, err := Claim(t.Context(), m, again); got.Granted || !errors.Is(err, errTakenOver) {
-		t.Errorf("got %+v, %v", got, err)
+		t.Errorf("without a claim: got %+v, %v", got, err)
+	}
+	if err := writeOperation(m, node.Operation{Cluster: "c", Operator: "bob", Command: "apply"}); err != nil {
+		t.Fatal(err)
+	}
+	long := time.Now().Add(-2 * node.OperationTimeout)
+	if err := os.Chtimes(m.Path(node.OperationFile), long, long); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := Claim(t.Context(), m, again); got.Granted || !errors.Is(err, errTakenOver) {
+		t.Errorf("after another claim has timed out: got %+v, %v", got, err)
 	}
 }
 
