@@ -164,20 +164,18 @@ func leaseHeldError(t kube.LockInfo) error {
 		return heldError(what+", or was until just now",
 			"it may have changed what this run has looked at: run this again")
 	}
+	const patch = `{"spec":{"holderIdentity":"` + nobody + `"}}`
 	return heldError(what, "one operation at a time changes a cluster: run this again when that has ended. "+
-		"If it hangs and nobody can stop it, first run `"+takeLeaseAway+"`")
+		"If it hangs and nobody can stop it, first run "+
+		"`slipway kubectl -n kube-system patch lease "+layout.OperationLease+" -p '"+patch+"'`")
 }
 
 // nobody takes the place of an operator whose command hangs. That command stops when it sees this, unless it is a
 // revocation or a rotation.
 const nobody = "nobody"
 
-// These commands give the Lease, and the operation that a control plane stores, to [nobody].
-const (
-	takeLeaseAway = "slipway kubectl -n kube-system patch lease " + layout.OperationLease +
-		` -p '{"spec":{"holderIdentity":"` + nobody + `"}}'`
-	takeClaimAway = `sed -i 's/"operator":"/&` + nobody + `, formerly /' ` + node.OperationFile
-)
+// takeClaimAway is the command that gives the operation that a control plane stores to [nobody].
+const takeClaimAway = `sed -i 's/"operator":"/&` + nobody + `, formerly /' ` + node.OperationFile
 
 // leaseRefusal is [leaseHeldError] for a command with these options. Its remedy also says how to get past a thief.
 func leaseRefusal(options fleet.Options, t kube.LockInfo) error {
