@@ -139,4 +139,12 @@ func (c *cluster) advertiseRouter(machine string) {
 		}
 		return err
 	})
+	// This host does not forward, and would say so in a neighbor advertisement. That deletes the route (section 7.2.5).
+	bridge, err := net.InterfaceByName("lab-" + c.name)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	route := strings.Fields(c.exec(machine, "ip", "-6", "route", "show", "default")) // default via ROUTER dev DEVICE …
+	c.exec(machine, "ip", "-6", "neighbor", "replace", route[2], "dev", route[4],
+		"lladdr", bridge.HardwareAddr.String(), "router", "nud", "permanent")
 }
