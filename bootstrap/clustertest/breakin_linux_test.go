@@ -219,7 +219,9 @@ func TestColleagueHangs(t *testing.T) {
 						if claims {
 							must(t, lock.LockMachines(ctx, f))
 						}
-						breakIn(t, w, withOutage(withBreakLock(changed.apply(t, w))))
+						if err := breakIn(t, w, withOutage(withBreakLock(changed.apply(t, w)))).Err; err != nil {
+							t.Errorf("no way out of %v: %s", err, exit.Remedy(err))
+						}
 						time.Sleep(node.OperationTimeout)
 						if ctx.Err() == nil {
 							t.Error("the colleague's command still runs")
@@ -235,14 +237,72 @@ func TestColleagueHangs(t *testing.T) {
 	}
 }
 
-// breakIn runs c until it succeeds, and does what each refusal says about a command that hangs.
-func breakIn(t *testing.T, w *World, c Command) {
+// A revocation or rotation that hangs takes the Lease back. The last remedy leads past it, and it stops.
+func TestLockoutHangs(t *testing.T) {
+	t.Parallel()
+	for _, command := range []string{"certs revoke", node.ApplyCommand} { // a rotation holds the lock as an apply
+		t.Run(command, func(t *testing.T) {
+			t.Parallel()
+			own := declare("cp-1 cp-2 cp-3")
+			colleague, changed := own, own
+			colleague.operator, changed.extra = "bob", "kubelet { max_pods = 50 }"
+			Test(t, func(t *testing.T, w *World) {
+				own.create(t, w)
+				err := w.Run(colleague.command(t, w, command, func(ctx context.Context, f *fleet.Fleet) error {
+					must(t, fleet.RequireCluster(ctx, f))
+					f.LocksOut = true
+					return lock.WithCluster(ctx, f, command, nil, func(ctx context.Context) error {
+						change := withOutage(withBreakLock(changed.apply(t, w)))
+						const last = "`slipway certs revoke admin --accept break-lock`"
+						if err := w.Run(change, Fault{}).Err; !strings.Contains(exit.Remedy(err), last) {
+							t.Errorf("the apply ends with %v: %s", err, exit.Remedy(err))
+						}
+						// The simulation cannot show that the list is enforced, so the revocation does not succeed.
+						p := breakIn(t, w, withBreakLock(own.revokeAdmin(t, w)))
+						if errors.Is(p.Err, lock.ErrHeld) || !hasRequest(p, "cp-1 restart-apiserver") {
+							t.Errorf("the revocation ends with %v after %v: %s", p.Err, p.Steps, exit.Remedy(p.Err))
+						}
+						if ctx.Err() == nil {
+							t.Error("the colleague's command still runs")
+						}
+						if err := w.Run(change, Fault{}).Err; err != nil {
+							t.Errorf("after the revocation, the apply ends with %v", err)
+						}
+						return nil
+					})
+				}), Fault{}).Err
+				if !errors.Is(err, lock.ErrHeld) {
+					t.Errorf("the colleague's command ends with %v", err)
+				}
+			})
+		})
+	}
+}
+
+// A thief who is root on one of three control planes cannot stop a rotation with a note there.
+func TestThiefReplacesOneNote(t *testing.T) {
+	t.Parallel()
+	own := declare("cp-1 cp-2 cp-3")
+	Test(t, func(t *testing.T, w *World) {
+		own.create(t, w)
+		succeed(t, w, own.command(t, w, "certs rotate", func(ctx context.Context, f *fleet.Fleet) error {
+			must(t, fleet.RequireCluster(ctx, f))
+			f.LocksOut = true
+			return lock.WithCluster(ctx, f, node.ApplyCommand, nil, func(ctx context.Context) error {
+				must(t, os.WriteFile(w.named("cp-1").Path(node.OperationFile), []byte(`{"operator":"thief"}`), 0o600))
+				time.Sleep(node.OperationTimeout)
+				return context.Cause(ctx)
+			})
+		}))
+	})
+}
+
+// breakIn runs c, and does what each refusal says about a command that hangs. It returns the first run that ends otherwise.
+func breakIn(t *testing.T, w *World, c Command) (p *Process) {
 	t.Helper()
 	for range 4 {
-		err := w.Run(c, Fault{}).Err
-		switch remedy := exit.Remedy(err); {
-		case err == nil:
-			return
+		p = w.Run(c, Fault{})
+		switch remedy := exit.Remedy(p.Err); {
 		case strings.Contains(remedy, "patch lease "+layout.OperationLease+` -p '{"spec":{"holderIdentity":"nobody"}}'`):
 			w.edit("cp-1", func(*machine) {
 				w.live().put(lockKey, merge(w.live().store.objects[lockKey], object{"spec": object{"holderIdentity": "nobody"}}))
@@ -250,11 +310,10 @@ func breakIn(t *testing.T, w *World, c Command) {
 		case strings.Contains(remedy, "`sed "):
 			runSed(t, w, remedy)
 		default:
-			t.Errorf("no way out of %v: %s", err, remedy)
-			return
+			return p
 		}
 	}
-	t.Error("the remedies go round in a circle")
+	return p
 }
 
 // runSed runs the sed command of a remedy on the operation that cp-1 stores.

@@ -142,10 +142,7 @@ func acquireLease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation) (held
 	if other := overruled.Load(); other != nil {
 		held.contested = true
 		if other.Authentic {
-			select {
-			case <-ctx.Done(): // the next request reports it
-			case <-time.After(noticeTime):
-			}
+			_ = sleep(ctx, noticeTime) // the next request reports that ctx has ended
 		}
 	}
 	return held, nil

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -69,7 +70,8 @@ func GuardMachineLock(ctx context.Context, f *fleet.Fleet) error {
 	return nil
 }
 
-// breakLock takes the place of another operator's operation, whatever its command. It fails if that one still runs.
+// breakLock takes the place of another operator's operation, whatever its command. It fails if that one still runs,
+// unless this command locks a thief out.
 func breakLock(ctx context.Context, f *fleet.Fleet, other node.Operation) error {
 	if f.Operation() == nil {
 		return nil
@@ -83,6 +85,9 @@ func breakLock(ctx context.Context, f *fleet.Fleet, other node.Operation) error 
 	}
 	fleet.Warn(f.Sink, "this run takes the place of "+sanitize.Line(other.String()))
 	f.Operation().Unfinished = true
+	if f.LocksOut { // the other command may still run, and sees this one's note at its next renewal
+		return sleep(ctx, renewInterval+noticeTime)
+	}
 	return nil
 }
 
@@ -197,35 +202,55 @@ func OtherOperation(f *fleet.Fleet) *node.Operation {
 const renewInterval = node.OperationTimeout / 6
 
 // renewOnMachines renews the note on each claimed control plane until ctx ends. If one has another operator's note
-// instead, it stops the operation, unless that locks a thief out.
+// instead, it stops the operation. A thief may be root on that one, so an operation that locks a thief out goes on while
+// any control plane has its note.
 func renewOnMachines(ctx context.Context, f *fleet.Fleet) {
-	own, locksOut := f.Operation(), f.LocksOut
-	for _, m := range claimedControlPlanes(f) {
+	own, locksOut, planes := f.Operation(), f.LocksOut, claimedControlPlanes(f)
+	held := make([]atomic.Bool, len(planes))
+	for i := range held {
+		held[i].Store(true)
+	}
+	holdsAny := func() bool {
+		for i := range held {
+			if held[i].Load() {
+				return true
+			}
+		}
+		return false
+	}
+	for i, m := range planes {
 		h := m.Host
 		go func() {
 			defer exit.OnPanic()
 			wait.UntilWithContext(ctx, func(ctx context.Context) {
-				if other := renew(ctx, h, own.Operator); other != nil && !locksOut {
-					own.Stop(heldError("another operator has taken the cluster over: "+sanitize.Line(other.String()),
-						"see how it stands with `slipway status`, and begin anew"))
+				stored := renew(ctx, h, own.Operator)
+				isOwn := stored != nil && stored.Operator == own.Operator
+				held[i].Store(isOwn)
+				if stored == nil || isOwn || locksOut && holdsAny() {
+					return
 				}
+				own.Stop(heldError("another operator has taken the cluster over: "+sanitize.Line(stored.String()),
+					"see how it stands with `slipway status`, and begin anew"))
 			}, renewInterval)
 		}()
 	}
 }
 
-// renew touches the note on h. If that is not the operator's, it returns the note instead. Failures are ignored: another
-// operator may then take over, and the machine refuses this run's next change.
-func renew(ctx context.Context, h host.Host, operator string) (other *node.Operation) {
+// renew touches the note on h if it is the operator's. It returns the note, or nil if that cannot be read.
+// Failures are ignored: another operator may then take over, and the machine refuses this run's next change.
+func renew(ctx context.Context, h host.Host, operator string) *node.Operation {
 	var text host.LimitedBuffer
 	if h.Run(ctx, host.Command{Args: []string{"cat", node.OperationFile}, Stdout: &text, Root: true}) != nil {
 		return nil
 	}
-	if stored, err := node.ParseOperation(text.Bytes()); err == nil && stored.Operator != operator {
-		return stored
+	stored, err := node.ParseOperation(text.Bytes())
+	if err != nil {
+		return nil
 	}
-	_ = h.Run(ctx, host.Command{Args: []string{"touch", "-c", node.OperationFile}, Root: true})
-	return nil
+	if stored.Operator == operator {
+		_ = h.Run(ctx, host.Command{Args: []string{"touch", "-c", node.OperationFile}, Root: true})
+	}
+	return stored
 }
 
 // takeOver waits until another operator's note has timed out, and replaces it. It fails if the note is renewed.
@@ -248,10 +273,15 @@ func takeOver(ctx context.Context, f *fleet.Fleet, other node.Operation) error {
 func awaitRenewal(ctx context.Context, f *fleet.Fleet, other node.Operation) error {
 	f.Sink.Emit(event.Event{Kind: event.Waiting, Stage: "turn", Subject: "turn",
 		Message: sanitize.Line(other.String()) + " is running, or was interrupted less than a minute ago"})
+	return sleep(ctx, renewInterval)
+}
+
+// sleep waits for d. It returns the cause of ctx if that ends first.
+func sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():
 		return context.Cause(ctx)
-	case <-time.After(renewInterval):
+	case <-time.After(d):
 		return nil
 	}
 }
