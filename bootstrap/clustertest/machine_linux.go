@@ -128,11 +128,11 @@ func (m *machine) diff(s node.State) (changes []node.Change) {
 			continue
 		}
 		changed[id] = true
-		changes = append(changes, node.Change{ID: id, Action: action})
+		changes = append(changes, node.Change{ID: id, Action: action, Host: r.IsHost() || old.IsHost()})
 	}
-	for id := range m.resources {
+	for id, old := range m.resources {
 		if !wanted[id] && s.MayDelete(id) {
-			changes = append(changes, node.Change{ID: id, Action: node.Delete})
+			changes = append(changes, node.Change{ID: id, Action: node.Delete, Host: old.IsHost()})
 		}
 	}
 	return changes

@@ -22,8 +22,8 @@ import (
 
 // hostChange is a change of one setting from a host block.
 type hostChange struct {
-	id       node.ResourceID
-	from, to *node.Resource // nil if the resource is new, or is deleted
+	id node.ResourceID
+	to *node.Resource // nil if the resource is deleted
 }
 
 // hostTrials records which changes of host blocks have been tried in this run. Any of them could lock Slipway out.
@@ -60,35 +60,13 @@ func (m *Machine) Converge(ctx context.Context, s node.State, sink event.Sink) e
 }
 
 // hostChanges returns what s changes of the settings from host blocks, as of when the machine was compared.
-func (m *Machine) hostChanges(ctx context.Context, s node.State) ([]hostChange, error) {
-	var changes []hostChange
+func (m *Machine) hostChanges(s node.State) (changes []hostChange) {
 	for _, c := range m.Changes {
-		to := findResource(s, c.ID)
-		if isHost(to) || m.mayRemoveHostSetting(s, c) {
+		if to := findResource(s, c.ID); c.Host && (to != nil || s.MayDelete(c.ID)) {
 			changes = append(changes, hostChange{id: c.ID, to: to})
 		}
 	}
-	if len(changes) == 0 {
-		return nil, nil
-	}
-	last, err := m.readLastState(ctx)
-	for i, c := range changes {
-		changes[i].from = findResource(last, c.id)
-	}
-	return slices.DeleteFunc(changes, func(c hostChange) bool { return !isHost(c.from) && !isHost(c.to) }), err
-}
-
-func isHost(r *node.Resource) bool { return r != nil && r.IsHost() }
-
-// mayRemoveHostSetting reports whether s makes the change c, and that could end a setting from a host block. Only the
-// machine's last state can tell.
-func (m *Machine) mayRemoveHostSetting(s node.State, c node.Change) bool {
-	kind := c.ID.Kind()
-	if c.Action == node.Delete {
-		return s.MayDelete(c.ID) && (kind == node.KindFile || kind == node.KindSysctl || kind == node.KindModule)
-	}
-	// A host block may have replaced Slipway's own value.
-	return kind == node.KindSysctl && m.Facts.Cluster != "" && findResource(s, c.ID) != nil
+	return changes
 }
 
 // findResource returns the resource of s with that ID, or nil.
@@ -112,12 +90,9 @@ func (m *Machine) readLastState(ctx context.Context) (node.State, error) {
 
 // tryHostChanges converges the machine to s and logs in again, unless all changes of host blocks have passed such a trial.
 func (m *Machine) tryHostChanges(ctx context.Context, s node.State, sink event.Sink) error {
-	if m.Agent.IsLocal {
+	changes := m.hostChanges(s)
+	if m.Agent.IsLocal || len(changes) == 0 {
 		return nil
-	}
-	changes, err := m.hostChanges(ctx, s)
-	if err != nil || len(changes) == 0 {
-		return err
 	}
 	trials := &m.fleet.hostTrials
 	defer trials.awaitTurn()()
@@ -166,19 +141,12 @@ func (m *Machine) checkLogin(ctx context.Context) error {
 // undoHostChanges gives the machine its former host settings if it can, and returns the error of the failed trial. That
 // error does not wrap why: the machine must not be skipped as one that is merely silent.
 func (m *Machine) undoHostChanges(ctx context.Context, s node.State, changes []hostChange, why error, sink event.Sink) error {
-	former := s
-	former.Partial, former.Resources = true, nil
 	var names []string
 	for _, c := range changes {
 		names = append(names, string(c.id))
-		if c.from == nil {
-			former.Unwanted = append(former.Unwanted, c.id)
-		} else {
-			former.Resources = append(former.Resources, *c.from)
-		}
 	}
 	problem := fmt.Sprintf("no new login was possible after host blocks had changed %s: %v", strings.Join(names, ", "), why)
-	err := m.Agent.Converge(ctx, former, sink)
+	err := m.revertHostChanges(ctx, s, changes, sink)
 	if err == nil {
 		err = m.checkLogin(ctx)
 	}
@@ -188,4 +156,23 @@ func (m *Machine) undoHostChanges(ctx context.Context, s node.State, changes []h
 			"if "+m.Node.Name+" still refuses logins, undo these settings at its console. Then "+correct)
 	}
 	return exit.New(exit.Machine, problem+". It has its former settings again", correct)
+}
+
+// revertHostChanges makes the changed resources of s as they are in the machine's last complete state. It deletes those
+// that are not in that state.
+func (m *Machine) revertHostChanges(ctx context.Context, s node.State, changes []hostChange, sink event.Sink) error {
+	last, err := m.readLastState(ctx)
+	if err != nil {
+		return err
+	}
+	former := s
+	former.Partial, former.Resources = true, nil
+	for _, c := range changes {
+		if r := findResource(last, c.id); r != nil {
+			former.Resources = append(former.Resources, *r)
+		} else {
+			former.Unwanted = append(former.Unwanted, c.id)
+		}
+	}
+	return m.Agent.Converge(ctx, former, sink)
 }

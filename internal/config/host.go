@@ -278,6 +278,7 @@ func (d *draft) hostPathRefusal(name string) string {
 		{"Slipway edits it, or knows the machine by it", []string{"/etc/fstab", "/etc/machine-id"}},
 		{locksOut + ". Set up logins with the tool that installs your machines", loginPaths()},
 		{locksOut + ". Set up networks and firewalls with the tool that installs your machines", networkPaths()},
+		{locksOut + ". Set up how they boot with the tool that installs your machines", bootPaths()},
 		{"It does not last through a reboot. Use sysctls for kernel parameters",
 			[]string{"/proc", "/sys", "/dev", "/run", "/var/run"}},
 	} {
@@ -312,11 +313,22 @@ func loginPaths() []string {
 func networkPaths() []string {
 	return []string{
 		"/etc/network", "/etc/netplan", "/etc/systemd/network", "/etc/NetworkManager/system-connections",
+		"/usr/lib/systemd/network", "/lib/systemd/network", "/usr/local/lib/systemd/network",
 		"/etc/sysconfig/network", "/etc/sysconfig/network-scripts", "/etc/dhcp", "/etc/dhcpcd.conf",
 		"/etc/nftables*", "/etc/sysconfig/nftables.conf", "/etc/iptables", "/etc/sysconfig/iptables*", "/etc/sysconfig/ip6tables*",
 		"/etc/ufw", "/etc/default/ufw", "/etc/firewalld",
 		layout.Units + "/networking.*", layout.Units + "/systemd-networkd.*", layout.Units + "/NetworkManager.*",
 		layout.Units + "/nftables.*", layout.Units + "/firewalld.*", layout.Units + "/ufw.*",
+	}
+}
+
+// bootPaths returns the paths that decide whether a machine boots. The trial of a host block cannot
+// find a mistake in them. A final * stands for any ending.
+func bootPaths() []string {
+	return []string{
+		"/boot", "/efi", "/etc/crypttab", "/sbin/init", "/usr/sbin/init",
+		layout.Units + "/default.target*", layout.Units + "/sysinit.target*", layout.Units + "/basic.target*",
+		layout.Units + "/local-fs.target*", layout.Units + "/multi-user.target*",
 	}
 }
 

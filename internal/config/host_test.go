@@ -98,7 +98,8 @@ func TestHostBlockCannotLockSlipwayOut(t *testing.T) {
 		"/root/.ssh/authorized_keys", "/etc/ssh/ssh_host_rsa_key", "/etc/ssh/sshd_config", "/etc/ssh/sshd_config.d/a.conf",
 		"/etc/systemd/system/ssh.service.d/a.conf", "/etc/sudoers", "/etc/sudoers.d/a", "/etc/pam.d/sshd", "/etc/nologin",
 		"/home/ops/.bashrc", "/etc/netplan/50-a.yaml", "/etc/systemd/network/10-a.network", "/etc/network/interfaces",
-		"/etc/nftables.conf", "/etc/firewalld/zones/public.xml",
+		"/etc/nftables.conf", "/etc/firewalld/zones/public.xml", "/usr/lib/systemd/network/10-a.link",
+		"/boot/grub/grub.cfg", "/etc/crypttab", "/etc/systemd/system/default.target",
 	} {
 		refused(t, source(t, withFile(name)), LoadOptions{NoSSH: true}, "lock Slipway out")
 	}

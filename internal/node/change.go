@@ -30,6 +30,8 @@ type Change struct {
 	Blobs  []Blob `json:"blobs,omitempty"`  // must be in the machine's blob store before the change is made
 	// EndsContainers is set if containerd runs, and starts anew with an empty store.
 	EndsContainers bool `json:"endsContainers,omitempty"`
+	// Host is set if the resource comes from a host block, before or after the change.
+	Host bool `json:"host,omitempty"`
 }
 
 // EndsContainers reports whether one of changes has [Change.EndsContainers].

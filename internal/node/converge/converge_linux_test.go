@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -226,6 +227,19 @@ func TestHostResources(t *testing.T) {
 		if convergetest.Converge(t, m, stored); machine() != "sameafter3\n" {
 			t.Errorf("after a stored declaration: %q", machine())
 		}
+	}
+	// The end of a host setting is marked as such, also without the last state.
+	nodetest.Write(t, m, node.LastStateFile, "{")
+	nodetest.Write(t, m, "/etc/own", "drift")
+	changes, err := converge.Diff(t.Context(), m, own)
+	var marked []node.ResourceID
+	for _, c := range changes {
+		if c.Host {
+			marked = append(marked, c.ID)
+		}
+	}
+	if want := []node.ResourceID{host[1].ID(), host[0].ID(), host[2].ID()}; err != nil || !slices.Equal(marked, want) {
+		t.Errorf("the changes of host settings are %v, %v; want %v", marked, err, want)
 	}
 	if convergetest.Converge(t, m, own); machine() != "samebefore2\n" {
 		t.Errorf("without the host block: %q", machine())

@@ -77,7 +77,7 @@ func diff(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s no
 func orphanChanges(p *resource.Pass, s node.State) ([]node.Change, error) {
 	var changes []node.Change
 	for _, e := range p.Inventory.Orphans(s) {
-		c := node.Change{ID: e.ID, Action: node.Delete, Reason: "no longer wanted"}
+		c := node.Change{ID: e.ID, Action: node.Delete, Reason: "no longer wanted", Host: e.Host}
 		kind, name := e.ID.Kind(), e.ID.Name()
 		switch kind {
 		case node.KindDir:

@@ -157,7 +157,8 @@ func (p *Pass) Diff(ctx context.Context, s node.State) ([]node.Change, error) {
 			return nil, fmt.Errorf("%s: %w", r.ID(), err)
 		}
 		if c != nil {
-			c.ID = r.ID()
+			e := p.Inventory.Entry(r.ID())
+			c.ID, c.Host = r.ID(), r.IsHost() || e != nil && e.Host
 			p.differs[c.ID] = true
 			changes = append(changes, *c)
 		}
