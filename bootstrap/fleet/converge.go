@@ -102,6 +102,10 @@ func (m *Machine) tryHostChanges(ctx context.Context, s node.State, sink event.S
 	case trials.lockout != "":
 		return exit.New(exit.Machine, "it was left alone, because a change of host blocks has failed on "+trials.lockout, "")
 	}
+	last, err := m.readLastState(ctx)
+	if err != nil {
+		return err
+	}
 	trial := s
 	trial.Partial = true // the machine's last complete state keeps the former settings
 	for _, c := range changes {
@@ -116,7 +120,7 @@ func (m *Machine) tryHostChanges(ctx context.Context, s node.State, sink event.S
 		return context.Cause(ctx)
 	case refused != nil:
 		trials.lockout = m.Node.Name
-		return m.undoHostChanges(ctx, s, changes, errors.Join(refused, failed), sink)
+		return m.undoHostChanges(ctx, undoState(s, last, changes), changes, errors.Join(refused, failed), sink)
 	case failed == nil:
 		trials.passed = append(trials.passed, changes...)
 	}
@@ -138,15 +142,15 @@ func (m *Machine) checkLogin(ctx context.Context) error {
 	})
 }
 
-// undoHostChanges gives the machine its former host settings if it can, and returns the error of the failed trial. That
+// undoHostChanges converges the machine to former if it can, and returns the error of the failed trial. That
 // error does not wrap why: the machine must not be skipped as one that is merely silent.
-func (m *Machine) undoHostChanges(ctx context.Context, s node.State, changes []hostChange, why error, sink event.Sink) error {
+func (m *Machine) undoHostChanges(ctx context.Context, former node.State, changes []hostChange, why error, sink event.Sink) error {
 	var names []string
 	for _, c := range changes {
 		names = append(names, string(c.id))
 	}
 	problem := fmt.Sprintf("no new login was possible after host blocks had changed %s: %v", strings.Join(names, ", "), why)
-	err := m.revertHostChanges(ctx, s, changes, sink)
+	err := m.Agent.Converge(ctx, former, sink)
 	if err == nil {
 		err = m.checkLogin(ctx)
 	}
@@ -158,21 +162,16 @@ func (m *Machine) undoHostChanges(ctx context.Context, s node.State, changes []h
 	return exit.New(exit.Machine, problem+". It has its former settings again", correct)
 }
 
-// revertHostChanges makes the changed resources of s as they are in the machine's last complete state. It deletes those
-// that are not in that state.
-func (m *Machine) revertHostChanges(ctx context.Context, s node.State, changes []hostChange, sink event.Sink) error {
-	last, err := m.readLastState(ctx)
-	if err != nil {
-		return err
-	}
-	former := s
-	former.Partial, former.Resources = true, nil
+// undoState returns the partial state that takes back these changes of s. It has their resources as last has them, and
+// deletes the others.
+func undoState(s, last node.State, changes []hostChange) node.State {
+	s.Partial, s.Resources = true, nil
 	for _, c := range changes {
 		if r := findResource(last, c.id); r != nil {
-			former.Resources = append(former.Resources, *r)
+			s.Resources = append(s.Resources, *r)
 		} else {
-			former.Unwanted = append(former.Unwanted, c.id)
+			s.Unwanted = append(s.Unwanted, c.id)
 		}
 	}
-	return m.Agent.Converge(ctx, former, sink)
+	return s
 }

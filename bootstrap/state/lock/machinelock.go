@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -203,34 +203,30 @@ const renewInterval = node.OperationTimeout / 6
 
 // renewOnMachines renews the note on each claimed control plane until ctx ends. If one has another operator's note
 // instead, it stops the operation. A thief may be root on that one, so an operation that locks a thief out goes on while
-// any control plane has its note.
+// any control plane has shown its note within [node.OperationTimeout].
 func renewOnMachines(ctx context.Context, f *fleet.Fleet) {
 	own, locksOut, planes := f.Operation(), f.LocksOut, claimedControlPlanes(f)
-	held := make([]atomic.Bool, len(planes))
-	for i := range held {
-		held[i].Store(true)
-	}
-	holdsAny := func() bool {
-		for i := range held {
-			if held[i].Load() {
-				return true
-			}
-		}
-		return false
+	var mu sync.Mutex
+	seen := slices.Repeat([]time.Time{time.Now()}, len(planes)) // when each last had the note
+	see := func(i int, at time.Time) (holdsAny bool) {
+		mu.Lock()
+		defer mu.Unlock()
+		seen[i] = at
+		return slices.ContainsFunc(seen, func(at time.Time) bool { return time.Since(at) < node.OperationTimeout })
 	}
 	for i, m := range planes {
 		h := m.Host
 		go func() {
 			defer exit.OnPanic()
 			wait.UntilWithContext(ctx, func(ctx context.Context) {
-				stored := renew(ctx, h, own.Operator)
-				isOwn := stored != nil && stored.Operator == own.Operator
-				held[i].Store(isOwn)
-				if stored == nil || isOwn || locksOut && holdsAny() {
-					return
+				switch stored := renew(ctx, h, own.Operator); {
+				case stored == nil:
+				case stored.Operator == own.Operator:
+					see(i, time.Now())
+				case !locksOut || !see(i, time.Time{}):
+					own.Stop(heldError("another operator has taken the cluster over: "+sanitize.Line(stored.String()),
+						"see how it stands with `slipway status`, and begin anew"))
 				}
-				own.Stop(heldError("another operator has taken the cluster over: "+sanitize.Line(stored.String()),
-					"see how it stands with `slipway status`, and begin anew"))
 			}, renewInterval)
 		}()
 	}

@@ -124,7 +124,7 @@ func claim(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s n
 		case e.Implied:
 			e.Implied = false
 		}
-		e.Host = r.IsHost()
+		e.Host = r.IsHost() || e.Host && s.Partial // the end of a host setting is tried with a partial state
 		inv.MarkMade(m, r) // a run that was cut off may have made it
 	}
 	for _, c := range changes {

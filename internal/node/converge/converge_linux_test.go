@@ -228,7 +228,11 @@ func TestHostResources(t *testing.T) {
 			t.Errorf("after a stored declaration: %q", machine())
 		}
 	}
-	// The end of a host setting is marked as such, also without the last state.
+	// The end of a host setting is marked as such, also after a trial that was cut off, and without the last state.
+	trial := own
+	trial.Partial = true
+	convergetest.Converge(t, m, trial)
+	nodetest.Write(t, m, limit, "3\n")
 	nodetest.Write(t, m, node.LastStateFile, "{")
 	nodetest.Write(t, m, "/etc/own", "drift")
 	changes, err := converge.Diff(t.Context(), m, own)
