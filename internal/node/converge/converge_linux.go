@@ -125,7 +125,7 @@ func claim(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s n
 			e.Implied = false
 		}
 		e.Host = r.IsHost() || e.Host && s.Partial // the end of a host setting is tried with a partial state
-		inv.MarkMade(m, r) // a run that was cut off may have made it
+		inv.MarkMade(m, r)                         // a run that was cut off may have made it
 	}
 	for _, c := range changes {
 		for _, e := range inv.Entries {
