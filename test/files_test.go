@@ -123,6 +123,21 @@ component "kube-apiserver" {
 		c.must("status", "-f", file)
 		c.benchmarked("control-plane", "cp-3")
 	})
+	c.step("a reboot ends a sysctl that cuts a machine off", func(t *testing.T) {
+		declared, err := os.ReadFile(file)
+		noError(t, err)
+		wrong := filepath.Join(c.dir, "wrong.hcl")
+		const block = "host \"wrong\" {\n nodes = { \"kubernetes.io/hostname\" = \"cp-3\" }\n sysctls = { \"net.ipv4.ip_default_ttl\" = 1 }\n}\n"
+		noError(t, os.WriteFile(wrong, append(declared, block...), 0o600))
+		// The rule does what a router would.
+		c.exec("cp-3", "nft", "add table ip router; add chain ip router out { type filter hook output priority 0; }; add rule ip router out ip ttl 1 drop")
+		c.says(c.run("apply", "-f", wrong), 4, "cp-3 still refuses logins, reboot it")
+		c.lab("kill", "cp-3")
+		c.lab("start", "cp-3")
+		has("cp-3", "cat /proc/sys/net/ipv4/ip_default_ttl", "64")
+		c.must("apply", "-f", file)
+		c.want(0, "plan", "-f", file)
+	})
 	c.part("a backup can be read", func(*testing.T) {
 		path, identity := c.archive(file)
 		c.must("backup", "verify", path, "--identity", identity, "--ca-hash", c.caHash("cp-1"), "--bundle", c.bundle())

@@ -201,6 +201,28 @@ func TestColleagueHoldsTheLease(t *testing.T) {
 	})
 }
 
+// whileColleagueHangs calls do while another operator's command holds the lock of own's cluster, with the options that
+// set gives it. That command must have stopped when do returns.
+func whileColleagueHangs(t *testing.T, w *World, own file, command string, set func(*fleet.Fleet), do func(context.Context, *fleet.Fleet)) {
+	t.Helper()
+	colleague := own
+	colleague.operator = "bob"
+	err := w.Run(colleague.command(t, w, command, func(ctx context.Context, f *fleet.Fleet) error {
+		must(t, fleet.RequireCluster(ctx, f))
+		set(f)
+		return lock.WithCluster(ctx, f, command, nil, func(ctx context.Context) error {
+			do(ctx, f)
+			return nil
+		})
+	}), Fault{}).Err
+	if !errors.Is(err, lock.ErrHeld) {
+		t.Errorf("the colleague's command ends with %v", err)
+	}
+}
+
+func breaksLock(f *fleet.Fleet) { f.BreakLock = true }
+func locksOut(f *fleet.Fleet)   { f.LocksOut = true }
+
 // The remedies lead past a colleague's command that hangs, and that command stops.
 func TestColleagueHangs(t *testing.T) {
 	t.Parallel()
@@ -208,30 +230,19 @@ func TestColleagueHangs(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			own := declare("cp-1")
-			colleague, changed := own, own
-			colleague.operator, changed.extra = "bob", "kubelet { max_pods = 50 }"
+			changed := own
+			changed.extra = "kubelet { max_pods = 50 }"
 			Test(t, func(t *testing.T, w *World) {
 				own.create(t, w)
-				err := w.Run(colleague.command(t, w, "etcd defrag", func(ctx context.Context, f *fleet.Fleet) error {
-					must(t, fleet.RequireCluster(ctx, f))
-					f.BreakLock = true
-					return lock.WithCluster(ctx, f, "etcd defrag", nil, func(ctx context.Context) error {
-						if claims {
-							must(t, lock.LockMachines(ctx, f))
-						}
-						if err := breakIn(t, w, withOutage(withBreakLock(changed.apply(t, w)))).Err; err != nil {
-							t.Errorf("no way out of %v: %s", err, exit.Remedy(err))
-						}
-						time.Sleep(node.OperationTimeout)
-						if ctx.Err() == nil {
-							t.Error("the colleague's command still runs")
-						}
-						return nil
-					})
-				}), Fault{}).Err
-				if !errors.Is(err, lock.ErrHeld) {
-					t.Errorf("the colleague's command ends with %v", err)
-				}
+				whileColleagueHangs(t, w, own, "etcd defrag", breaksLock, func(ctx context.Context, f *fleet.Fleet) {
+					if claims {
+						must(t, lock.LockMachines(ctx, f))
+					}
+					if err := breakIn(t, w, withOutage(withBreakLock(changed.apply(t, w)))).Err; err != nil {
+						t.Errorf("no way out of %v: %s", err, exit.Remedy(err))
+					}
+					time.Sleep(node.OperationTimeout)
+				})
 			})
 		})
 	}
@@ -244,39 +255,59 @@ func TestLockoutHangs(t *testing.T) {
 		t.Run(command, func(t *testing.T) {
 			t.Parallel()
 			own := declare("cp-1 cp-2 cp-3")
-			colleague, changed := own, own
-			colleague.operator, changed.extra = "bob", "kubelet { max_pods = 50 }"
+			changed := own
+			changed.extra = "kubelet { max_pods = 50 }"
 			Test(t, func(t *testing.T, w *World) {
 				own.create(t, w)
-				err := w.Run(colleague.command(t, w, command, func(ctx context.Context, f *fleet.Fleet) error {
-					must(t, fleet.RequireCluster(ctx, f))
-					f.LocksOut = true
-					return lock.WithCluster(ctx, f, command, nil, func(ctx context.Context) error {
-						change := withOutage(withBreakLock(changed.apply(t, w)))
-						const last = "`slipway certs revoke admin --accept break-lock`"
-						if err := w.Run(change, Fault{}).Err; !strings.Contains(exit.Remedy(err), last) {
-							t.Errorf("the apply ends with %v: %s", err, exit.Remedy(err))
-						}
-						// The simulation cannot show that the list is enforced, so the revocation does not succeed.
-						p := breakIn(t, w, withBreakLock(own.revokeAdmin(t, w)))
-						if errors.Is(p.Err, lock.ErrHeld) || !hasRequest(p, "cp-1 restart-apiserver") {
-							t.Errorf("the revocation ends with %v after %v: %s", p.Err, p.Steps, exit.Remedy(p.Err))
-						}
-						if ctx.Err() == nil {
-							t.Error("the colleague's command still runs")
-						}
-						if err := w.Run(change, Fault{}).Err; err != nil {
-							t.Errorf("after the revocation, the apply ends with %v", err)
-						}
-						return nil
-					})
-				}), Fault{}).Err
-				if !errors.Is(err, lock.ErrHeld) {
-					t.Errorf("the colleague's command ends with %v", err)
-				}
+				whileColleagueHangs(t, w, own, command, locksOut, func(ctx context.Context, _ *fleet.Fleet) {
+					change := withOutage(withBreakLock(changed.apply(t, w)))
+					refusal := w.Run(change, Fault{}).Err
+					if !strings.Contains(exit.Remedy(refusal), "`slipway certs revoke admin --accept break-lock`") {
+						t.Errorf("the apply ends with %v: %s", refusal, exit.Remedy(refusal))
+					}
+					// The simulation cannot show that the list is enforced, so the revocation does not succeed.
+					p := breakIn(t, w, withBreakLock(own.revokeAdmin(t, w)))
+					if errors.Is(p.Err, lock.ErrHeld) || !hasRequest(p, "cp-1 restart-apiserver") {
+						t.Errorf("the revocation ends with %v after %v: %s", p.Err, p.Steps, exit.Remedy(p.Err))
+					}
+					if ctx.Err() == nil {
+						t.Error("the colleague's command still runs")
+					}
+					if err := w.Run(change, Fault{}).Err; err != nil {
+						t.Errorf("after the revocation, the apply ends with %v", err)
+					}
+				})
 			})
 		})
 	}
+}
+
+// A rotation that hangs is still connected to cp-3, which refuses new logins. The remedy for cp-3 stops it.
+func TestLockoutHangsOutOfReach(t *testing.T) {
+	t.Parallel()
+	own := declare("cp-1 cp-2 cp-3")
+	changed := own
+	changed.extra = "kubelet { max_pods = 50 }"
+	Test(t, func(t *testing.T, w *World) {
+		own.create(t, w)
+		whileColleagueHangs(t, w, own, node.ApplyCommand, locksOut, func(ctx context.Context, _ *fleet.Fleet) {
+			change := withOutage(withBreakLock(changed.apply(t, w)))
+			refusal := w.Run(change, Fault{}).Err
+			w.Restrict("cp-3", LoginRefused)
+			succeed(t, w, withBreakLock(own.command(t, w, "certs revoke", func(ctx context.Context, f *fleet.Fleet) error {
+				must(t, fleet.RequireCluster(ctx, f))
+				f.LocksOut = true
+				return lock.WithCluster(ctx, f, "certs revoke", nil, func(context.Context) error { return nil })
+			})))
+			if ctx.Err() != nil {
+				t.Error("the colleague's command has stopped, although it has cp-3")
+			}
+			runSed(t, w, "cp-3", exit.Remedy(refusal))
+			w.Restrict("cp-3", 0)
+			time.Sleep(node.OperationTimeout)
+			succeed(t, w, change)
+		})
+	})
 }
 
 // A thief who is root on one of three control planes cannot stop a rotation with a note there.
@@ -308,7 +339,7 @@ func breakIn(t *testing.T, w *World, c Command) (p *Process) {
 				w.live().put(lockKey, merge(w.live().store.objects[lockKey], object{"spec": object{"holderIdentity": "nobody"}}))
 			})
 		case strings.Contains(remedy, "`sed "):
-			runSed(t, w, remedy)
+			runSed(t, w, "cp-1", remedy)
 		default:
 			return p
 		}
@@ -316,15 +347,16 @@ func breakIn(t *testing.T, w *World, c Command) (p *Process) {
 	return p
 }
 
-// runSed runs the sed command of a remedy on the operation that cp-1 stores.
-func runSed(t *testing.T, w *World, text string) {
+// runSed runs the sed command of a remedy on the operation that a control plane stores.
+func runSed(t *testing.T, w *World, name, text string) {
 	t.Helper()
 	_, actions := remedy.Call(nil).Parse(text)
-	if len(actions.Commands) != 1 || !strings.HasPrefix(actions.Commands[0], "sed ") {
+	i := slices.IndexFunc(actions.Commands, func(c string) bool { return strings.HasPrefix(c, "sed ") })
+	if i < 0 {
 		t.Fatalf("the remedy is %q", text)
 	}
-	path := w.named("cp-1").Path(node.OperationFile)
-	must(t, exec.Command("sh", "-c", strings.Replace(actions.Commands[0], node.OperationFile, path, 1)).Run())
+	path := w.named(name).Path(node.OperationFile)
+	must(t, exec.Command("sh", "-c", strings.Replace(actions.Commands[i], node.OperationFile, path, 1)).Run())
 	must(t, os.Chtimes(path, time.Now(), time.Now())) // sed has used the real clock
 }
 

@@ -108,6 +108,7 @@ func (m *Machine) tryHostChanges(ctx context.Context, s node.State, sink event.S
 	}
 	trial := s
 	trial.Partial = true // the machine's last complete state keeps the former settings
+	trial.Trial = true   // a reboot ends a kernel setting that has cut the open connection, too
 	for _, c := range changes {
 		if c.to == nil {
 			trial.Unwanted = append(trial.Unwanted, c.id)
@@ -157,7 +158,8 @@ func (m *Machine) undoHostChanges(ctx context.Context, former node.State, change
 	const correct = "correct the host blocks, and run this again"
 	if err != nil {
 		return exit.New(exit.Machine, fmt.Sprintf("%s. The former settings did not help: %v", problem, err),
-			"if "+m.Node.Name+" still refuses logins, undo these settings at its console. Then "+correct)
+			"if "+m.Node.Name+" still refuses logins, reboot it: that ends new sysctls and modules. "+
+				"Undo other changes at its console. Then "+correct)
 	}
 	return exit.New(exit.Machine, problem+". It has its former settings again", correct)
 }

@@ -359,12 +359,7 @@ func restartAPIServer(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sin
 	if err := wait.Wait(ctx, sink, m.ReadyConditions()...); err != nil {
 		return err
 	}
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(balancerDelay):
-		return nil
-	}
+	return wait.Sleep(ctx, balancerDelay)
 }
 
 // EndGrants returns the part of a rotation that revokes the certificates of all people, and restarts the API servers,

@@ -389,12 +389,7 @@ func waitUnused(ctx context.Context, f *fleet.Fleet, patient bool) error {
 			return err
 		}
 		sink.Emit(event.Event{Kind: event.Waiting, Subject: "tokens", Message: "pods get " + tokenReload.String() + " to read their new tokens"})
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(tokenReload):
-			return nil
-		}
+		return wait.Sleep(ctx, tokenReload)
 	})
 }
 

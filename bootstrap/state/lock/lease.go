@@ -14,6 +14,7 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
@@ -142,7 +143,7 @@ func acquireLease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation) (held
 	if other := overruled.Load(); other != nil {
 		held.contested = true
 		if other.Authentic {
-			_ = sleep(ctx, noticeTime) // the next request reports that ctx has ended
+			_ = wait.Sleep(ctx, noticeTime) // the next request reports that ctx has ended
 		}
 	}
 	return held, nil

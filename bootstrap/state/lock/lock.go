@@ -193,7 +193,8 @@ func leaseRefusal(options fleet.Options, t kube.LockInfo) error {
 		return exit.Wrap(err).WithRemedy("run this again when that has ended. If it hangs, or is a thief's, add `--accept break-lock`")
 	}
 	return exit.Wrap(err).WithRemedy(exit.Remedy(err) + ", and then use " + breakLockUse +
-		". If it takes the lock back, run `slipway certs revoke admin --accept break-lock`")
+		". If it takes the lock back, run `slipway certs revoke admin --accept break-lock`. " +
+		"If that cannot log in to a control plane, run `" + takeClaimAway + "` as root there")
 }
 
 // UnfinishedError returns the [ErrHeld] for another operator's operation o, which the control planes store. It says that o is

@@ -10,12 +10,11 @@ import (
 	"sync"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/wait"
-
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -86,7 +85,7 @@ func breakLock(ctx context.Context, f *fleet.Fleet, other node.Operation) error 
 	fleet.Warn(f.Sink, "this run takes the place of "+sanitize.Line(other.String()))
 	f.Operation().Unfinished = true
 	if f.LocksOut { // the other command may still run, and sees this one's note at its next renewal
-		return sleep(ctx, renewInterval+noticeTime)
+		return wait.Sleep(ctx, renewInterval+noticeTime)
 	}
 	return nil
 }
@@ -206,30 +205,59 @@ const renewInterval = node.OperationTimeout / 6
 // any control plane has shown its note within [node.OperationTimeout].
 func renewOnMachines(ctx context.Context, f *fleet.Fleet) {
 	own, locksOut, planes := f.Operation(), f.LocksOut, claimedControlPlanes(f)
-	var mu sync.Mutex
-	seen := slices.Repeat([]time.Time{time.Now()}, len(planes)) // when each last had the note
-	see := func(i int, at time.Time) (holdsAny bool) {
-		mu.Lock()
-		defer mu.Unlock()
-		seen[i] = at
-		return slices.ContainsFunc(seen, func(at time.Time) bool { return time.Since(at) < node.OperationTimeout })
+	held := &claims{seen: map[*fleet.Machine]time.Time{}}
+	for _, m := range planes {
+		held.confirm(m)
 	}
-	for i, m := range planes {
+	for _, m := range planes {
 		h := m.Host
 		go func() {
 			defer exit.OnPanic()
-			wait.UntilWithContext(ctx, func(ctx context.Context) {
+			for err := ctx.Err(); err == nil; err = wait.Sleep(ctx, renewInterval) {
 				switch stored := renew(ctx, h, own.Operator); {
 				case stored == nil:
 				case stored.Operator == own.Operator:
-					see(i, time.Now())
-				case !locksOut || !see(i, time.Time{}):
-					own.Stop(heldError("another operator has taken the cluster over: "+sanitize.Line(stored.String()),
-						"see how it stands with `slipway status`, and begin anew"))
+					held.confirm(m)
+				default:
+					held.lose(m)
+					if !locksOut || !held.anyLeft() {
+						own.Stop(heldError("another operator has taken the cluster over: "+sanitize.Line(stored.String()),
+							"see how it stands with `slipway status`, and begin anew"))
+					}
 				}
-			}, renewInterval)
+			}
 		}()
 	}
+}
+
+// claims records when each control plane last had this operator's note. It is safe for concurrent use.
+type claims struct {
+	mu   sync.Mutex
+	seen map[*fleet.Machine]time.Time
+}
+
+func (c *claims) confirm(m *fleet.Machine) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.seen[m] = time.Now()
+}
+
+func (c *claims) lose(m *fleet.Machine) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.seen, m)
+}
+
+// anyLeft reports whether a claim was confirmed within [node.OperationTimeout], and has not been lost since.
+func (c *claims) anyLeft() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, at := range c.seen {
+		if time.Since(at) < node.OperationTimeout {
+			return true
+		}
+	}
+	return false
 }
 
 // renew touches the note on h if it is the operator's. It returns the note, or nil if that cannot be read.
@@ -269,15 +297,5 @@ func takeOver(ctx context.Context, f *fleet.Fleet, other node.Operation) error {
 func awaitRenewal(ctx context.Context, f *fleet.Fleet, other node.Operation) error {
 	f.Sink.Emit(event.Event{Kind: event.Waiting, Stage: "turn", Subject: "turn",
 		Message: sanitize.Line(other.String()) + " is running, or was interrupted less than a minute ago"})
-	return sleep(ctx, renewInterval)
-}
-
-// sleep waits for d. It returns the cause of ctx if that ends first.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
-	}
+	return wait.Sleep(ctx, renewInterval)
 }

@@ -83,6 +83,16 @@ func (c Condition) wait(ctx context.Context, sink event.Sink) error {
 	return fmt.Errorf("still waiting for %q: %w", c.Name, last)
 }
 
+// Sleep waits for d. It returns the cause of ctx if that ends first.
+func Sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(d):
+		return nil
+	}
+}
+
 // All calls the functions in parallel, waits for all of them, and returns the first error in the order of the arguments.
 func All(ctx context.Context, do ...func(context.Context) error) error {
 	failures := make([]error, len(do))

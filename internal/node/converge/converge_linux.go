@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/inventory"
 	"github.com/slipway/slipway/internal/node/lock"
@@ -145,10 +146,8 @@ const rewriteTime = time.Second
 func verify(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s node.State) error {
 	left, err := diff(ctx, m, inv, s)
 	if err == nil && len(left) > 0 {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(rewriteTime):
+		if err := wait.Sleep(ctx, rewriteTime); err != nil {
+			return err
 		}
 		left, err = diff(ctx, m, inv, s)
 	}

@@ -44,7 +44,7 @@ type Entry struct {
 	Saved   bool                       `json:"saved,omitempty"`   // a copy of the former file is in Slipway's home
 	Implied bool                       `json:"implied,omitempty"` // a parent directory that no resource names
 	Secret  bool                       `json:"secret,omitempty"`
-	Host    bool                       `json:"host,omitempty"`    // see [node.Resource.IsHost]
+	Host    bool                       `json:"host,omitempty"`    // see [node.Resource.IsHost]; only a complete state clears it
 	Before  string                     `json:"before,omitempty"`  // sysctl: the value; unit: "enabled", "active"; swap: the devices
 	Made    bool                       `json:"made,omitempty"`    // file with Once, source of a mount: it was created at some time
 	Mount   string                     `json:"mount,omitempty"`   // directory of volumes: the mount point of the disk that has its mark

@@ -68,6 +68,9 @@ func (s sysctl) diff(_ context.Context, p *Pass) (*node.Change, error) {
 	if got != kernel.NormalizeValue(s.Value) {
 		return &node.Change{Action: node.Update, Before: got, After: s.Value}, nil
 	}
+	if s.Host && p.trial {
+		return nil, nil
+	}
 	lines, err := p.readConf(sysctlConf)
 	if err != nil || slices.Contains(lines, s.line()) {
 		return nil, err
@@ -111,6 +114,9 @@ func (s sysctl) apply(_ context.Context, p *Pass) error {
 			return nil
 		}
 	}
+	if s.Host && p.trial {
+		return nil
+	}
 	return p.editConf(sysctlConf, s.line(), sameKey(s.Key))
 }
 
@@ -153,7 +159,7 @@ func (mod module) diff(_ context.Context, p *Pass) (*node.Change, error) {
 	if !k.Has(mod.Name) {
 		return &node.Change{Action: node.Create, After: "loaded"}, nil
 	}
-	if !k.Modular || k.BuiltIn(mod.Name) {
+	if !k.Modular || k.BuiltIn(mod.Name) || mod.Host && p.trial {
 		return nil, nil
 	}
 	lines, err := p.readConf(modulesConf)
@@ -176,6 +182,9 @@ func (mod module) apply(ctx context.Context, p *Pass) error {
 		if _, err := machine.Output(ctx, nil, "modprobe", "--", mod.Name); err != nil {
 			return err
 		}
+	}
+	if mod.Host && p.trial {
+		return nil
 	}
 	return p.editConf(modulesConf, mod.Name, sameModule(mod.Name))
 }

@@ -67,3 +67,31 @@ func TestAParameterThatNoModuleBrings(t *testing.T) {
 		t.Error("a parameter that is not there was set")
 	}
 }
+
+// The kernel settings of a host block take effect in a trial, and last through a reboot only afterwards.
+func TestTrialDoesNotLast(t *testing.T) {
+	const sysctlConf = "/etc/sysctl.d/99-zz-slipway.conf"
+	m := nodetest.New(t)
+	nodetest.Write(t, m, "/proc/modules", "")
+	nodetest.Write(t, m, "/sys/module/bonding/refcnt", "0")
+	nodetest.Write(t, m, modulesConf, "")
+	nodetest.Write(t, m, "/proc/sys/net/ttl", "64\n")
+	ttl := func(value string) node.Resource {
+		return node.Resource{Sysctl: &node.Sysctl{Key: "net.ttl", Value: value, Host: true}}
+	}
+	convergetest.Converge(t, m, nodetest.State(ttl("32")))
+	atBoot := func() string { return nodetest.Read(t, m, sysctlConf) + nodetest.Read(t, m, modulesConf) }
+	before := atBoot()
+
+	s := nodetest.State(node.Resource{Module: &node.Module{Name: "bonding", Host: true}}, ttl("1"))
+	trial := s
+	trial.Partial, trial.Trial = true, true
+	convergetest.Converge(t, m, trial)
+	if got := nodetest.Read(t, m, "/proc/sys/net/ttl"); got != "1\n" || atBoot() != before {
+		t.Errorf("in the trial, the value is %q, and the next boot reads %q", got, atBoot())
+	}
+	convergetest.Converge(t, m, s)
+	if got := atBoot(); !strings.Contains(got, "net.ttl = 1\n") || !strings.Contains(got, "bonding\n") {
+		t.Errorf("after the trial, the next boot reads %q", got)
+	}
+}

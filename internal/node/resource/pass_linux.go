@@ -78,6 +78,7 @@ type Pass struct {
 	differs   map[node.ResourceID]bool      // IDs found to differ
 	edited    map[node.ResourceID]bool      // files that the state leaves as they were applied, but whose content differs
 	taking    bool                          // State.TakeOver, on a machine that another tool's cluster was on
+	trial     bool                          // State.Trial
 	units     map[string]unitStatus         // nil: not asked yet
 	labels    map[labeledPath]selinux.Label // nil: not asked yet, or no SELinux
 	images    *imageList                    // nil: not asked yet
@@ -96,6 +97,7 @@ func NewPass(m machine.Machine, inv *inventory.Inventory, s node.State) *Pass {
 		Machine: m, Inventory: inv, resources: map[node.ResourceID]node.Resource{}, differs: map[node.ResourceID]bool{},
 		damage: map[string][]node.Damage{},
 		taking: s.TakeOver && (inv.Found == nil || inventory.TakenOver(m, s.Cluster)),
+		trial:  s.Trial,
 	}
 	p.digestKey, p.onlyLabelDiffers, p.edited = s.DigestKey, map[node.ResourceID]bool{}, map[node.ResourceID]bool{}
 	for _, r := range s.Resources {
