@@ -127,7 +127,11 @@ component "kube-apiserver" {
 		declared, err := os.ReadFile(file)
 		noError(t, err)
 		wrong := filepath.Join(c.dir, "wrong.hcl")
-		const block = "host \"wrong\" {\n nodes = { \"kubernetes.io/hostname\" = \"cp-3\" }\n sysctls = { \"net.ipv4.ip_default_ttl\" = 1 }\n}\n"
+		const block = `host "wrong" {
+  nodes   = { "kubernetes.io/hostname" = "cp-3" }
+  sysctls = { "net.ipv4.ip_default_ttl" = 1 }
+}
+`
 		noError(t, os.WriteFile(wrong, append(declared, block...), 0o600))
 		// The rule does what a router would.
 		c.exec("cp-3", "nft", "add table ip router; add chain ip router out { type filter hook output priority 0; }; add rule ip router out ip ttl 1 drop")

@@ -157,9 +157,9 @@ func (m *Machine) undoHostChanges(ctx context.Context, former node.State, change
 	}
 	const correct = "correct the host blocks, and run this again"
 	if err != nil {
-		return exit.New(exit.Machine, fmt.Sprintf("%s. The former settings did not help: %v", problem, err),
-			"if "+m.Node.Name+" still refuses logins, reboot it: that ends new sysctls and modules. "+
-				"Undo other changes at its console. Then "+correct)
+		problem += fmt.Sprintf(". The former settings did not help: %v. A reboot ends the new sysctls and modules", err)
+		return exit.New(exit.Machine, problem,
+			"if "+m.Node.Name+" still refuses logins, reboot it, or undo these settings at its console. Then "+correct)
 	}
 	return exit.New(exit.Machine, problem+". It has its former settings again", correct)
 }

@@ -34,6 +34,11 @@ type Change struct {
 	Host bool `json:"host,omitempty"`
 }
 
+// OnlyAtBoot reports whether c only makes a sysctl's present value last through reboots. No unit restarts for that.
+func (c Change) OnlyAtBoot() bool {
+	return c.ID.Kind() == KindSysctl && c.Action == Update && c.Before == c.After
+}
+
 // EndsContainers reports whether one of changes has [Change.EndsContainers].
 func EndsContainers(changes []Change) bool {
 	return slices.ContainsFunc(changes, func(c Change) bool { return c.EndsContainers })

@@ -130,7 +130,7 @@ func claim(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s n
 	}
 	for _, c := range changes {
 		for _, e := range inv.Entries {
-			if _, isInput := e.Inputs[c.ID]; isInput {
+			if _, isInput := e.Inputs[c.ID]; isInput && !c.OnlyAtBoot() {
 				e.Inputs[c.ID] = "" // the ID stays, so that the unit also restarts if it loses this input
 			}
 		}

@@ -95,3 +95,28 @@ func TestTrialDoesNotLast(t *testing.T) {
 		t.Errorf("after the trial, the next boot reads %q", got)
 	}
 }
+
+// A unit that depends on a sysctl restarts in the trial, and not again when the value is made to last.
+func TestTrialRestartsOnce(t *testing.T) {
+	m := nodetest.New(t)
+	nodetest.Write(t, m, "/proc/sys/vm/pages", "0\n")
+	bin := t.TempDir()
+	log := filepath.Join(bin, "log")
+	systemctl := `#!/bin/sh
+echo "$1" >>` + log + `
+printf 'Id=a.service\nLoadState=loaded\nActiveState=active\nSubState=running\nUnitFileState=enabled\n'
+`
+	if err := os.WriteFile(filepath.Join(bin, "systemctl"), []byte(systemctl), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
+	pages := node.Resource{Sysctl: &node.Sysctl{Key: "vm.pages", Value: "8", Host: true}}
+	s := nodetest.State(pages, node.Resource{Unit: &node.Unit{Name: "a.service", RestartOn: []node.ResourceID{pages.ID()}}})
+	trial := s
+	trial.Partial, trial.Trial = true, true
+	convergetest.Converge(t, m, trial)
+	convergetest.Converge(t, m, s)
+	if said, err := os.ReadFile(log); err != nil || strings.Count(string(said), "restart") != 1 {
+		t.Errorf("systemctl was called with %q, %v; want one restart", said, err)
+	}
+}

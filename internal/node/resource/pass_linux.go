@@ -161,7 +161,7 @@ func (p *Pass) Diff(ctx context.Context, s node.State) ([]node.Change, error) {
 		if c != nil {
 			e := p.Inventory.Entry(r.ID())
 			c.ID, c.Host = r.ID(), r.IsHost() || e != nil && e.Host
-			p.differs[c.ID] = true
+			p.differs[c.ID] = !c.OnlyAtBoot()
 			changes = append(changes, *c)
 		}
 	}
