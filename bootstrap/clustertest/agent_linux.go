@@ -304,9 +304,15 @@ func (m *machine) keepSnapshots() error {
 }
 
 func (m *machine) await(a node.WaitRequest) (found node.WaitResult, _ error) {
+	found.Exits = map[string]int{}
 	for name, inputs := range a.Pods {
-		if !m.works(name) || m.programs[name].settings[components.InputsAnnotation] != inputs {
+		p := m.programs[name]
+		isWanted := p.settings[components.InputsAnnotation] == inputs
+		if !m.works(name) || !isWanted {
 			found.Missing = append(found.Missing, name+" does not run as wanted")
+		}
+		if isWanted && m.broken == name+" "+p.version {
+			found.Exits[name] = 1
 		}
 	}
 	return found, nil

@@ -39,7 +39,8 @@ func TestRemoveControlPlanes(t *testing.T) {
 }
 
 func TestReplaceControlPlane(t *testing.T) {
-	sweepApply(t, declare("cp-1 cp-2 cp-3").create, declare("cp-2 cp-3 cp-4"))
+	sweepApply(t, declare("cp-1 cp-2 cp-3").create, declare("cp-2 cp-3 cp-4"),
+		Fault{Step: "cp-4 converge #2", Mode: LoseAnswer}) // the revert restarts its load balancer
 }
 
 func TestReplaceDeadControlPlane(t *testing.T) {

@@ -77,8 +77,8 @@ func findResource(s node.State, id node.ResourceID) *node.Resource {
 	return nil
 }
 
-// readLastState returns the machine's last complete state. That is empty if its file is missing or damaged.
-func (m *Machine) readLastState(ctx context.Context) (node.State, error) {
+// ReadLastState returns the machine's last complete state. That is empty if its file is missing or damaged.
+func (m *Machine) ReadLastState(ctx context.Context) (node.State, error) {
 	ctx, cancel := m.fleet.WithTimeout(ctx) // its disk may hang
 	defer cancel()
 	files, err := fetchFiles(ctx, m, []string{node.LastStateFile})
@@ -102,7 +102,7 @@ func (m *Machine) tryHostChanges(ctx context.Context, s node.State, sink event.S
 	case trials.lockout != "":
 		return exit.New(exit.Machine, "it was left alone, because a change of host blocks has failed on "+trials.lockout, "")
 	}
-	last, err := m.readLastState(ctx)
+	last, err := m.ReadLastState(ctx)
 	if err != nil {
 		return err
 	}

@@ -442,8 +442,8 @@ func commitOrRevert(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink 
 func revert(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink, why error) error {
 	sink.Emit(event.Event{Kind: event.Warning, Message: "it did not come through, and is put back: " + why.Error()})
 	back := m.Agent.Revert(ctx, sink)
-	if back == nil && m.Node.Role == config.ControlPlane {
-		back = install.WaitEtcdAndAPIServer(ctx, f, m, sink)
+	if back == nil && m.Node.Role != config.Worker {
+		back = install.WaitReverted(ctx, f, m, sink)
 	}
 	return &NodeError{m.Node.Name, why, back, f.LocalNode != ""}
 }

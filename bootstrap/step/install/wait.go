@@ -120,16 +120,47 @@ func waitStageAfter(
 	})
 }
 
-// WaitEtcdAndAPIServer waits until m's etcd member and API server are ready. Unless the operator has set a timeout, it waits at
-// least as long as a health gate, so that a reverted node gets as much time as a changed one.
+// WaitEtcdAndAPIServer waits until m's etcd member and API server are ready.
 func WaitEtcdAndAPIServer(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
-	long := f.WaitTimeout()
-	if f.Timeout == 0 {
-		long = max(long, f.Cluster.Upgrade.GateTimeout)
-	}
-	ctx, cancel := context.WithTimeout(ctx, long)
+	ctx, cancel := context.WithTimeout(ctx, restartTimeout(f))
 	defer cancel()
 	return wait.Wait(ctx, sink, m.ReadyConditions()...)
+}
+
+// WaitReverted waits until the static pods of m's last complete state have started. On a control plane it then waits
+// for the etcd member and the API server. Another pod may exit again: it may have been broken before the change.
+func WaitReverted(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
+	last, err := m.ReadLastState(ctx)
+	if err != nil {
+		return err
+	}
+	pods, err := fleet.StaticPodDigests(last)
+	if err != nil {
+		return err
+	}
+	started := func(ctx context.Context) error {
+		found, err := pollStaticPods(ctx, m, pods)
+		if err != nil || len(found.Missing) == len(found.Exits) {
+			return err
+		}
+		return found.Err()
+	}
+	within, cancel := context.WithTimeout(ctx, restartTimeout(f))
+	defer cancel()
+	err = wait.Wait(within, sink, wait.Condition{Name: "its former static pods have started", Node: m.Node.Name, Test: started})
+	if err != nil || m.Node.Role != config.ControlPlane {
+		return err
+	}
+	return WaitEtcdAndAPIServer(ctx, f, m, sink)
+}
+
+// restartTimeout is the operator's timeout. Without one it is at least that of a health gate, so that a reverted node gets
+// as much time as a changed one.
+func restartTimeout(f *fleet.Fleet) time.Duration {
+	if f.Timeout == 0 {
+		return max(f.WaitTimeout(), f.Cluster.Upgrade.GateTimeout)
+	}
+	return f.WaitTimeout()
 }
 
 // GateTimeout returns how long a changed node may take to become healthy before it is reverted.
@@ -197,8 +228,7 @@ func waitWithPods(
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	run := func(ctx context.Context) error {
-		found, err := m.Agent.WaitForStaticPods(ctx,
-			node.WaitRequest{Annotation: components.InputsAnnotation, Pods: pods, Timeout: podPollTimeout})
+		found, err := pollStaticPods(ctx, m, pods)
 		if isCrashLooping(found, m.Changes) {
 			cancel()
 		}
@@ -222,6 +252,12 @@ const tooManyCrashes = 4
 
 // podPollTimeout is how long a machine waits for its static pods before it reports the missing ones.
 const podPollTimeout = 3 * time.Second
+
+// pollStaticPods returns which of pods do not run on m after [podPollTimeout]. pods is a result of [fleet.StaticPodDigests].
+func pollStaticPods(ctx context.Context, m *fleet.Machine, pods map[string]string) (node.WaitResult, error) {
+	return m.Agent.WaitForStaticPods(ctx,
+		node.WaitRequest{Annotation: components.InputsAnnotation, Pods: pods, Timeout: podPollTimeout})
+}
 
 // isCrashLooping reports whether a changed pod has exited [tooManyCrashes] times.
 func isCrashLooping(found node.WaitResult, changes []node.Change) bool {
