@@ -202,16 +202,21 @@ func TestColleagueHoldsTheLease(t *testing.T) {
 }
 
 // whileColleagueHangs calls do while another operator's command holds the lock of own's cluster, with the options that
-// set gives it. That command must have stopped when do returns.
-func whileColleagueHangs(t *testing.T, w *World, own file, command string, set func(*fleet.Fleet), do func(context.Context, *fleet.Fleet)) {
+// set gives it. do gets that command's context and fleet, and an apply that has a change to make and breaks the lock.
+// The colleague's command must have stopped when do returns.
+func whileColleagueHangs(
+	t *testing.T, w *World, own file, command string, set func(*fleet.Fleet), do func(context.Context, *fleet.Fleet, Command),
+) {
 	t.Helper()
+	changed := own
+	changed.extra = "kubelet { max_pods = 50 }"
 	colleague := own
 	colleague.operator = "bob"
 	err := w.Run(colleague.command(t, w, command, func(ctx context.Context, f *fleet.Fleet) error {
 		must(t, fleet.RequireCluster(ctx, f))
 		set(f)
 		return lock.WithCluster(ctx, f, command, nil, func(ctx context.Context) error {
-			do(ctx, f)
+			do(ctx, f, withOutage(withBreakLock(changed.apply(t, w))))
 			return nil
 		})
 	}), Fault{}).Err
@@ -230,15 +235,13 @@ func TestColleagueHangs(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			own := declare("cp-1")
-			changed := own
-			changed.extra = "kubelet { max_pods = 50 }"
 			Test(t, func(t *testing.T, w *World) {
 				own.create(t, w)
-				whileColleagueHangs(t, w, own, "etcd defrag", breaksLock, func(ctx context.Context, f *fleet.Fleet) {
+				whileColleagueHangs(t, w, own, "etcd defrag", breaksLock, func(ctx context.Context, f *fleet.Fleet, change Command) {
 					if claims {
 						must(t, lock.LockMachines(ctx, f))
 					}
-					if err := breakIn(t, w, withOutage(withBreakLock(changed.apply(t, w)))).Err; err != nil {
+					if err := breakIn(t, w, change).Err; err != nil {
 						t.Errorf("no way out of %v: %s", err, exit.Remedy(err))
 					}
 					time.Sleep(node.OperationTimeout)
@@ -255,12 +258,9 @@ func TestLockoutHangs(t *testing.T) {
 		t.Run(command, func(t *testing.T) {
 			t.Parallel()
 			own := declare("cp-1 cp-2 cp-3")
-			changed := own
-			changed.extra = "kubelet { max_pods = 50 }"
 			Test(t, func(t *testing.T, w *World) {
 				own.create(t, w)
-				whileColleagueHangs(t, w, own, command, locksOut, func(ctx context.Context, _ *fleet.Fleet) {
-					change := withOutage(withBreakLock(changed.apply(t, w)))
+				whileColleagueHangs(t, w, own, command, locksOut, func(ctx context.Context, _ *fleet.Fleet, change Command) {
 					refusal := w.Run(change, Fault{}).Err
 					if !strings.Contains(exit.Remedy(refusal), "`slipway certs revoke admin --accept break-lock`") {
 						t.Errorf("the apply ends with %v: %s", refusal, exit.Remedy(refusal))
@@ -286,12 +286,9 @@ func TestLockoutHangs(t *testing.T) {
 func TestLockoutHangsOutOfReach(t *testing.T) {
 	t.Parallel()
 	own := declare("cp-1 cp-2 cp-3")
-	changed := own
-	changed.extra = "kubelet { max_pods = 50 }"
 	Test(t, func(t *testing.T, w *World) {
 		own.create(t, w)
-		whileColleagueHangs(t, w, own, node.ApplyCommand, locksOut, func(ctx context.Context, _ *fleet.Fleet) {
-			change := withOutage(withBreakLock(changed.apply(t, w)))
+		whileColleagueHangs(t, w, own, node.ApplyCommand, locksOut, func(ctx context.Context, _ *fleet.Fleet, change Command) {
 			refusal := w.Run(change, Fault{}).Err
 			w.Restrict("cp-3", LoginRefused)
 			succeed(t, w, withBreakLock(own.command(t, w, "certs revoke", func(ctx context.Context, f *fleet.Fleet) error {
@@ -302,7 +299,8 @@ func TestLockoutHangsOutOfReach(t *testing.T) {
 			if ctx.Err() != nil {
 				t.Error("the colleague's command has stopped, although it has cp-3")
 			}
-			runSed(t, w, "cp-3", exit.Remedy(refusal))
+			_, actions := remedy.Call(nil).Parse(exit.Remedy(refusal))
+			runSed(t, w, "cp-3", actions.Commands[len(actions.Commands)-1])
 			w.Restrict("cp-3", 0)
 			time.Sleep(node.OperationTimeout)
 			succeed(t, w, change)
@@ -339,7 +337,7 @@ func breakIn(t *testing.T, w *World, c Command) (p *Process) {
 				w.live().put(lockKey, merge(w.live().store.objects[lockKey], object{"spec": object{"holderIdentity": "nobody"}}))
 			})
 		case strings.Contains(remedy, "`sed "):
-			runSed(t, w, "cp-1", remedy)
+			runSed(t, w, "cp-1", onlyCommand(t, remedy))
 		default:
 			return p
 		}
@@ -347,16 +345,24 @@ func breakIn(t *testing.T, w *World, c Command) (p *Process) {
 	return p
 }
 
-// runSed runs the sed command of a remedy on the operation that a control plane stores.
-func runSed(t *testing.T, w *World, name, text string) {
+// onlyCommand returns the command of a remedy, which must have exactly one.
+func onlyCommand(t *testing.T, text string) string {
 	t.Helper()
 	_, actions := remedy.Call(nil).Parse(text)
-	i := slices.IndexFunc(actions.Commands, func(c string) bool { return strings.HasPrefix(c, "sed ") })
-	if i < 0 {
-		t.Fatalf("the remedy is %q", text)
+	if len(actions.Commands) != 1 {
+		t.Fatalf("the remedy is %q, want one command", text)
+	}
+	return actions.Commands[0]
+}
+
+// runSed runs a remedy's sed command on the operation that a control plane stores.
+func runSed(t *testing.T, w *World, name, command string) {
+	t.Helper()
+	if !strings.HasPrefix(command, "sed ") {
+		t.Fatalf("the remedy's command is %q, want sed", command)
 	}
 	path := w.named(name).Path(node.OperationFile)
-	must(t, exec.Command("sh", "-c", strings.Replace(actions.Commands[i], node.OperationFile, path, 1)).Run())
+	must(t, exec.Command("sh", "-c", strings.Replace(command, node.OperationFile, path, 1)).Run())
 	must(t, os.Chtimes(path, time.Now(), time.Now())) // sed has used the real clock
 }
 

@@ -143,7 +143,7 @@ func TestBreakLockOfAHungRestore(t *testing.T) {
 		w.Write("after")
 		p := w.Run(ann.restore(t, w), Fault{Step: "cp-1 halt #2", Mode: Pause, Meanwhile: func() {
 			giveUp := withOutage(withBreakLock(bob.apply(t, w)))
-			runSed(t, w, "cp-1", exit.Remedy(w.Run(giveUp, Fault{}).Err))
+			runSed(t, w, "cp-1", onlyCommand(t, exit.Remedy(w.Run(giveUp, Fault{}).Err)))
 			succeed(t, w, giveUp)
 		}})
 		fleettest.WantErrorContains(t, p.Err, "another operator has taken the cluster over")

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	kubewait "k8s.io/apimachinery/pkg/util/wait"
+
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -213,7 +215,7 @@ func renewOnMachines(ctx context.Context, f *fleet.Fleet) {
 		h := m.Host
 		go func() {
 			defer exit.OnPanic()
-			for err := ctx.Err(); err == nil; err = wait.Sleep(ctx, renewInterval) {
+			kubewait.UntilWithContext(ctx, func(ctx context.Context) {
 				switch stored := renew(ctx, h, own.Operator); {
 				case stored == nil:
 				case stored.Operator == own.Operator:
@@ -225,7 +227,7 @@ func renewOnMachines(ctx context.Context, f *fleet.Fleet) {
 							"see how it stands with `slipway status`, and begin anew"))
 					}
 				}
-			}
+			}, renewInterval)
 		}()
 	}
 }
