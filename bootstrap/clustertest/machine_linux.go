@@ -122,7 +122,8 @@ func (m *machine) diff(s node.State) (changes []node.Change) {
 		case id == node.KindFile.ID(access.ListPath) && m.hasAccess(r.File.Content),
 			id == node.KindFile.ID(layout.AdminConf) && m.hasReissuedAdmin(r.File.Content):
 			continue
-		case r.Unit != nil && (m.stale[id] || slices.ContainsFunc(r.Unit.RestartOn, func(id node.ResourceID) bool { return changed[id] })):
+		case r.Unit != nil && (m.stale[id] || slices.ContainsFunc(r.Unit.RestartOn, func(id node.ResourceID) bool { return changed[id] })),
+			r.Unit != nil && !slices.Equal(r.Unit.RestartOn, old.Unit.RestartOn):
 			action = node.Restart
 		case r.File != nil && (bytes.Equal(old.File.Content, r.File.Content) || isRenewal(old.File.Content, r.File)), reflect.DeepEqual(old, r):
 			continue

@@ -26,32 +26,85 @@ type hostChange struct {
 	to *node.Resource // nil if the resource is deleted
 }
 
-// hostTrials records which changes of host blocks have been tried in this run. Any of them could lock Slipway out.
-type hostTrials struct {
-	once    sync.Once
-	turn    chan struct{} // full during a trial; guards the fields below
-	passed  []hostChange
-	lockout string // the node on which a trial has failed, or ""
+func (c hostChange) equal(other hostChange) bool {
+	return c.id == other.id && reflect.DeepEqual(c.to, other.to)
 }
 
-// awaitTurn waits until no other trial runs. The caller must call end.
-func (t *hostTrials) awaitTurn() (end func()) {
+// hostTrials records which changes of host blocks have been tried in this run. Any of them could lock Slipway out.
+// It is safe for concurrent use.
+type hostTrials struct {
+	once sync.Once
+	turn chan struct{} // full while a change has its first trial
+
+	mu      sync.Mutex
+	passed  []passedChange
+	lockout string // a node on which a trial has failed, or ""
+}
+
+// passedChange is a change after which a node has accepted a new login.
+type passedChange struct {
+	hostChange
+	node string
+}
+
+// begin waits until a trial of changes may start. The first trial of a change holds up all that begin after it. It
+// fails after a lockout. Otherwise, the caller must call end.
+func (t *hostTrials) begin(changes []hostChange) (end func(), err error) {
 	t.once.Do(func() { t.turn = make(chan struct{}, 1) })
 	t.turn <- struct{}{}
-	return func() { <-t.turn }
+	endTurn := func() { <-t.turn }
+	if name := t.lockedOutOf(); name != "" {
+		endTurn()
+		return nil, exit.New(exit.Machine, "it keeps its host settings, because a change of host blocks has failed on "+name, "")
+	}
+	if t.havePassed(changes, anyNode) {
+		endTurn()
+		return func() {}, nil
+	}
+	return endTurn, nil
 }
 
-func (t *hostTrials) hasPassed(c hostChange) bool {
-	return slices.ContainsFunc(t.passed, func(passed hostChange) bool {
-		return c.id == passed.id && reflect.DeepEqual(c.to, passed.to)
-	})
+// anyNode stands for all nodes in [hostTrials.havePassed].
+const anyNode = ""
+
+// havePassed reports whether each of the changes has passed a trial on the node with that name.
+func (t *hostTrials) havePassed(changes []hostChange, name string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, c := range changes {
+		isTrialOfC := func(p passedChange) bool { return (name == anyNode || p.node == name) && c.equal(p.hostChange) }
+		if !slices.ContainsFunc(t.passed, isTrialOfC) {
+			return false
+		}
+	}
+	return true
+}
+
+func (t *hostTrials) recordPass(changes []hostChange, name string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, c := range changes {
+		t.passed = append(t.passed, passedChange{c, name})
+	}
+}
+
+func (t *hostTrials) recordLockout(name string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.lockout = name
+}
+
+func (t *hostTrials) lockedOutOf() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.lockout
 }
 
 // Converge changes the machine to match s. It may be called for several machines at once.
 //
-// A change of a host block goes to one machine first, and the others wait. If that machine then refuses a new login,
-// the call tries to give it its former settings through the open connection, and fails. No other machine then gets an
-// untried change.
+// A change of a host block goes to one machine first, and the others wait. Each machine must accept a new login after
+// the change. If one does not, the call tries to give it its former settings through the open connection, and fails.
+// No further machine then gets a change of host blocks.
 func (m *Machine) Converge(ctx context.Context, s node.State, sink event.Sink) error {
 	if err := m.tryHostChanges(ctx, s, sink); err != nil {
 		return err
@@ -88,27 +141,28 @@ func (m *Machine) ReadLastState(ctx context.Context) (node.State, error) {
 	return node.DecodeLastState(files[node.LastStateFile])
 }
 
-// tryHostChanges converges the machine to s and logs in again, unless all changes of host blocks have passed such a trial.
+// tryHostChanges converges the machine to s and logs in again, unless its changes of host blocks have passed such a trial.
 func (m *Machine) tryHostChanges(ctx context.Context, s node.State, sink event.Sink) error {
 	changes := m.hostChanges(s)
 	if m.Agent.IsLocal || len(changes) == 0 {
 		return nil
 	}
 	trials := &m.fleet.hostTrials
-	defer trials.awaitTurn()()
-	switch untried := slices.DeleteFunc(slices.Clone(changes), trials.hasPassed); {
-	case len(untried) == 0:
+	if trials.havePassed(changes, m.Node.Name) {
 		return nil
-	case trials.lockout != "":
-		return exit.New(exit.Machine, "it was left alone, because a change of host blocks has failed on "+trials.lockout, "")
 	}
+	end, err := trials.begin(changes)
+	if err != nil {
+		return err
+	}
+	defer end()
 	last, err := m.ReadLastState(ctx)
 	if err != nil {
 		return err
 	}
 	trial := s
 	trial.Partial = true // the machine's last complete state keeps the former settings
-	trial.Trial = true   // a reboot ends a kernel setting that has cut the open connection, too
+	trial.Trial = true   // a reboot undoes a kernel setting that has cut the open connection, too
 	for _, c := range changes {
 		if c.to == nil {
 			trial.Unwanted = append(trial.Unwanted, c.id)
@@ -120,10 +174,10 @@ func (m *Machine) tryHostChanges(ctx context.Context, s node.State, sink event.S
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case refused != nil:
-		trials.lockout = m.Node.Name
+		trials.recordLockout(m.Node.Name)
 		return m.undoHostChanges(ctx, undoState(s, last, changes), changes, errors.Join(refused, failed), sink)
 	case failed == nil:
-		trials.passed = append(trials.passed, changes...)
+		trials.recordPass(changes, m.Node.Name)
 	}
 	return failed
 }
@@ -157,9 +211,10 @@ func (m *Machine) undoHostChanges(ctx context.Context, former node.State, change
 	}
 	const correct = "correct the host blocks, and run this again"
 	if err != nil {
-		problem += fmt.Sprintf(". The former settings did not help: %v. A reboot ends the new sysctls and modules", err)
+		problem += fmt.Sprintf(". The former settings did not help: %v. A reboot brings back the former sysctls and modules", err)
 		return exit.New(exit.Machine, problem,
-			"if "+m.Node.Name+" still refuses logins, reboot it, or undo these settings at its console. Then "+correct)
+			"if "+m.Node.Name+" still refuses logins, reboot it, or undo these settings at its console. Then "+correct+
+				". If it has failed for another reason, only run this again")
 	}
 	return exit.New(exit.Machine, problem+". It has its former settings again", correct)
 }

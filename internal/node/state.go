@@ -53,7 +53,7 @@ type State struct {
 	Partial bool `json:"part,omitempty"`
 	// Unwanted lists resources that are deleted although the state is partial.
 	Unwanted []ResourceID `json:"unwanted,omitempty"`
-	// Trial means that the sysctls and modules of host blocks are not kept over a reboot.
+	// Trial means that a reboot undoes what the state changes or deletes of the sysctls and modules of host blocks.
 	Trial bool `json:"trial,omitempty"`
 	// KeepsHost means that the sender does not know the host blocks. The machine adds the resources that it has of them.
 	KeepsHost bool `json:"keepsHost,omitempty"`

@@ -191,8 +191,8 @@ func IsEtcdTool(r node.Resource) bool {
 	return r.Binary != nil && strings.HasPrefix(path.Base(r.Binary.Path), "etcd")
 }
 
-// Partial returns s marked as partial. Converging to a partial state deletes nothing, so the machine can still be
-// reverted.
+// Partial returns s marked as partial. Converging to a partial state deletes only [node.State.Unwanted], so the
+// machine can still be reverted.
 func Partial(s node.State) node.State {
 	s.Partial = true
 	return s

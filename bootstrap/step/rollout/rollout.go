@@ -236,12 +236,24 @@ func (r *Rollout) Roll(ctx context.Context, m *fleet.Machine, sink event.Sink) e
 		if m.Node.Role == config.ControlPlane {
 			return r.convergeInPhases(ctx, m, sink)
 		}
-		if err := m.Converge(ctx, install.Partial(m.State), sink); err != nil || m.Node.Role == config.Worker {
+		if err := m.Converge(ctx, revertibleState(m), sink); err != nil || m.Node.Role == config.Worker {
 			return err
 		}
 		return install.WaitStaticPods(ctx, m, timeout, sink)
 	}
 	return d.Run(ctx, sink)
+}
+
+// revertibleState returns the partial state that m has during its health gate. It deletes only the sysctls that host
+// blocks no longer have, so that a kubelet that restarts sees their former values.
+func revertibleState(m *fleet.Machine) node.State {
+	s := install.Partial(m.State)
+	for _, c := range m.Changes {
+		if c.Host && c.Action == node.Delete && c.ID.Kind() == node.KindSysctl {
+			s.Unwanted = append(s.Unwanted, c.ID)
+		}
+	}
+	return s
 }
 
 // stops returns the programs that the changes of m interrupt. Moving the shared address breaks connections, so it stays
@@ -309,12 +321,13 @@ func (r *Rollout) convergeInPhases(ctx context.Context, m *fleet.Machine, sink e
 			return err
 		}
 	}
-	steps := []node.State{install.Partial(m.State)}
+	target := revertibleState(m)
+	steps := []node.State{target}
 	switch {
 	case podsLast:
-		steps = []node.State{install.WithoutPods(m.State), install.Partial(m.State)}
+		steps = []node.State{install.WithoutPods(target), target}
 	case !r.IsRollback() && install.ChangesPods(m.Changes) && install.RestartsKubelet(m.Changes):
-		steps = []node.State{install.WithoutKubelet(m.State), install.Partial(m.State)}
+		steps = []node.State{install.WithoutKubelet(target), target}
 	}
 	for i, s := range steps {
 		if err := m.Converge(ctx, s, sink); err != nil {

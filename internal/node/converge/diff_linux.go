@@ -80,6 +80,10 @@ func orphanChanges(p *resource.Pass, s node.State) ([]node.Change, error) {
 		c := node.Change{ID: e.ID, Action: node.Delete, Reason: "no longer wanted", Host: e.Host}
 		kind, name := e.ID.Kind(), e.ID.Name()
 		switch kind {
+		case node.KindSysctl, node.KindModule:
+			if p.IsOnTrial(e.ID) { // it stays listed until it is deleted for good
+				continue
+			}
 		case node.KindDir:
 			// One that still holds something of somebody's stays.
 			if !e.Created || !p.IsEmptyDir(name) {

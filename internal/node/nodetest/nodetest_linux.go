@@ -197,17 +197,23 @@ func StartPod(t *testing.T, m machine.Machine, program string) (end func()) {
 	return end
 }
 
+// FakeProgram puts a shell script first in PATH under that name, until the test ends.
+func FakeProgram(t *testing.T, name, script string) {
+	t.Helper()
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+script+"\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+}
+
 // FakeSystemd puts fake systemd-run and systemctl programs first in PATH. The returned function gives their command
 // lines so far.
 func FakeSystemd(t *testing.T) (said func() string) {
-	dir := t.TempDir()
-	log := filepath.Join(dir, "said")
+	log := filepath.Join(t.TempDir(), "said")
 	for _, name := range []string{"systemd-run", "systemctl"} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\necho \"$0 $*\" >>"+log+"\n"), 0o700); err != nil {
-			t.Fatal(err)
-		}
+		FakeProgram(t, name, `echo "$0 $*" >>`+log)
 	}
-	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	return func() string { b, _ := os.ReadFile(log); return string(b) }
 }
 

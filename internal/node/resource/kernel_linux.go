@@ -21,6 +21,11 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
+// IsOnTrial reports whether id is a sysctl or module whose change must not last through a reboot. See [node.State.Trial].
+func (p *Pass) IsOnTrial(id node.ResourceID) bool {
+	return p.trial && p.isHost(id) && (id.Kind() == node.KindSysctl || id.Kind() == node.KindModule)
+}
+
 type sysctl struct{ *node.Sysctl }
 
 func (s sysctl) id() node.ResourceID { return node.KindSysctl.ID(s.Key) }
@@ -68,7 +73,7 @@ func (s sysctl) diff(_ context.Context, p *Pass) (*node.Change, error) {
 	if got != kernel.NormalizeValue(s.Value) {
 		return &node.Change{Action: node.Update, Before: got, After: s.Value}, nil
 	}
-	if s.Host && p.trial {
+	if p.IsOnTrial(s.id()) {
 		return nil, nil
 	}
 	lines, err := p.readConf(sysctlConf)
@@ -114,30 +119,20 @@ func (s sysctl) apply(_ context.Context, p *Pass) error {
 			return nil
 		}
 	}
-	if s.Host && p.trial {
-		return nil
-	}
-	return p.editConf(sysctlConf, s.line(), sameKey(s.Key))
-}
-
-func sameKey(key string) func(string) bool {
-	return func(line string) bool {
-		k, _, _ := strings.Cut(line, "=")
-		return strings.TrimSpace(k) == key
-	}
+	return p.editConf(sysctlConf, s.id(), s.line())
 }
 
 // releaseSysctl restores the parameter's former value. It only warns if the kernel refuses that: some parameters cannot
 // be set back, such as kernel.kexec_load_disabled and vm.dirty_bytes.
 func (p *Pass) releaseSysctl(e *inventory.Entry, key string) error {
-	if err := p.editConf(sysctlConf, "", sameKey(key)); err != nil {
+	if err := p.editConf(sysctlConf, e.ID, ""); err != nil {
 		return err
 	}
 	got, err := kernel.ReadParameter(p.Machine, key)
 	if err != nil || e.Before == "" || got == e.Before {
 		return machine.Ignore(kernel.ErrNoParameter, err)
 	}
-	if err := kernel.WriteParameter(p.Machine, key, e.Before); err != nil && e.Refused == "" {
+	if err := kernel.WriteParameter(p.Machine, key, e.Before); err != nil && e.Refused == "" && !p.IsOnTrial(e.ID) {
 		p.Emit(event.Event{
 			Kind: event.Warning, Subject: string(e.ID),
 			Message: fmt.Sprintf("stays %s until the next reboot, because the kernel refuses %s: %v", got, e.Before, err),
@@ -147,6 +142,8 @@ func (p *Pass) releaseSysctl(e *inventory.Entry, key string) error {
 }
 
 type module struct{ *node.Module }
+
+func (mod module) id() node.ResourceID { return node.KindModule.ID(mod.Name) }
 
 func (mod module) diff(_ context.Context, p *Pass) (*node.Change, error) {
 	k, err := kernel.Current(p.Machine)
@@ -159,7 +156,7 @@ func (mod module) diff(_ context.Context, p *Pass) (*node.Change, error) {
 	if !k.Has(mod.Name) {
 		return &node.Change{Action: node.Create, After: "loaded"}, nil
 	}
-	if !k.Modular || k.BuiltIn(mod.Name) || mod.Host && p.trial {
+	if !k.Modular || k.BuiltIn(mod.Name) || p.IsOnTrial(mod.id()) {
 		return nil, nil
 	}
 	lines, err := p.readConf(modulesConf)
@@ -183,19 +180,12 @@ func (mod module) apply(ctx context.Context, p *Pass) error {
 			return err
 		}
 	}
-	if mod.Host && p.trial {
-		return nil
-	}
-	return p.editConf(modulesConf, mod.Name, sameModule(mod.Name))
-}
-
-func sameModule(name string) func(string) bool {
-	return func(line string) bool { return strings.TrimSpace(line) == name }
+	return p.editConf(modulesConf, mod.id(), mod.Name)
 }
 
 // releaseModule keeps the module loaded: something else may have come to need it.
-func (p *Pass) releaseModule(name string) error {
-	return p.editConf(modulesConf, "", sameModule(name))
+func (p *Pass) releaseModule(id node.ResourceID) error {
+	return p.editConf(modulesConf, id, "")
 }
 
 // The files that keep parameters and modules over reboots. They are Slipway's alone.
@@ -223,14 +213,20 @@ func (p *Pass) readConf(name string) ([]string, error) {
 	return lines, scanner.Err()
 }
 
-// editConf removes the lines that match and adds line, unless it is empty.
-// A file without lines left is removed.
-func (p *Pass) editConf(name, line string, match func(string) bool) error {
+// editConf replaces the line of the sysctl or module id with line, which may be empty. A file without lines left is
+// removed. It does nothing for a setting that is on trial.
+func (p *Pass) editConf(name string, id node.ResourceID, line string) error {
+	if p.IsOnTrial(id) {
+		return nil
+	}
 	was, err := p.readConf(name)
 	if err != nil {
 		return err
 	}
-	lines := slices.DeleteFunc(slices.Clone(was), match)
+	lines := slices.DeleteFunc(slices.Clone(was), func(line string) bool {
+		key, _, _ := strings.Cut(line, "=")
+		return strings.TrimSpace(key) == id.Name()
+	})
 	if line != "" {
 		lines = append(lines, line)
 	}

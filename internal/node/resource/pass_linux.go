@@ -159,8 +159,7 @@ func (p *Pass) Diff(ctx context.Context, s node.State) ([]node.Change, error) {
 			return nil, fmt.Errorf("%s: %w", r.ID(), err)
 		}
 		if c != nil {
-			e := p.Inventory.Entry(r.ID())
-			c.ID, c.Host = r.ID(), r.IsHost() || e != nil && e.Host
+			c.ID, c.Host = r.ID(), p.isHost(r.ID())
 			p.differs[c.ID] = !c.OnlyAtBoot()
 			changes = append(changes, *c)
 		}
@@ -168,8 +167,14 @@ func (p *Pass) Diff(ctx context.Context, s node.State) ([]node.Change, error) {
 	return changes, nil
 }
 
+// isHost reports whether a host block sets that resource, or has set it until now.
+func (p *Pass) isHost(id node.ResourceID) bool {
+	e := p.Inventory.Entry(id)
+	return p.resources[id].IsHost() || e != nil && e.Host
+}
+
 // Remove undoes the resource of e: it deletes what Slipway created, and restores what was there before. It is
-// idempotent. gone is false if a directory stays because it is not empty.
+// idempotent. gone is false for a directory that is not empty, and for a setting that is on trial.
 func (p *Pass) Remove(ctx context.Context, e *inventory.Entry) (gone bool, err error) {
 	kind, name := e.ID.Kind(), e.ID.Name()
 	switch kind {
@@ -186,7 +191,7 @@ func (p *Pass) Remove(ctx context.Context, e *inventory.Entry) (gone bool, err e
 	case node.KindSysctl:
 		err = p.releaseSysctl(e, name)
 	case node.KindModule:
-		err = p.releaseModule(name)
+		err = p.releaseModule(e.ID)
 	case node.KindSELinuxModule:
 		err = selinux.RemoveModule(ctx, p.Machine, name)
 	case node.KindAccount:
@@ -200,5 +205,5 @@ func (p *Pass) Remove(ctx context.Context, e *inventory.Entry) (gone bool, err e
 	default:
 		err = fmt.Errorf("this slipway knows no %q", kind)
 	}
-	return err == nil, err
+	return err == nil && !p.IsOnTrial(e.ID), err
 }

@@ -2,7 +2,6 @@ package resource_test
 
 import (
 	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 
@@ -23,12 +22,7 @@ func newSELinuxMachine(t *testing.T) machine.Machine {
 		t.Skipf("this host labels files itself: %q, %v", label, err)
 	}
 	nodetest.Write(t, m, "/sys/fs/selinux/context", "")
-	dir := t.TempDir()
-	const script = "#!/bin/sh\nclass=$4; shift 4; for path; do echo system_u:object_r:${class}_t:s0; done\n"
-	if err := os.WriteFile(filepath.Join(dir, "matchpathcon"), []byte(script), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	nodetest.FakeProgram(t, "matchpathcon", "class=$4; shift 4; for path; do echo system_u:object_r:${class}_t:s0; done")
 	return m
 }
 
