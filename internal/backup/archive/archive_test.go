@@ -66,8 +66,11 @@ func contents(t testing.TB, recipients ...Recipient) Contents {
 				},
 			},
 		},
-		Spec:       []byte("cluster \"prod\" {\n  kubernetes = \"1.36.3\"\n}\n"),
-		Secrets:    map[string][]byte{"/etc/kubernetes/pki/ca.key": []byte("a very secret key"), "/etc/kubernetes/pki/ca.crt": []byte("cert")},
+		Spec: []byte("cluster \"prod\" {\n  kubernetes = \"1.36.3\"\n}\n"),
+		Secrets: map[string][]byte{ // too long to appear in a random key or a ciphertext by chance
+			"/etc/kubernetes/pki/ca.key": []byte("a very secret key"),
+			"/etc/kubernetes/pki/ca.crt": []byte("its certificate"),
+		},
 		Recipients: recipients,
 		Signer:     signer(),
 		Snapshot:   snapshotFile(t, 3),
