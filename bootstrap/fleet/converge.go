@@ -131,10 +131,13 @@ func findResource(s node.State, id node.ResourceID) *node.Resource {
 }
 
 // ReadLastState returns the machine's last complete state. That is empty if its file is missing or damaged.
+// A machine that does not answer in time is a [*host.UnreachableError].
 func (m *Machine) ReadLastState(ctx context.Context) (node.State, error) {
-	ctx, cancel := m.fleet.WithTimeout(ctx) // its disk may hang
-	defer cancel()
-	files, err := fetchFiles(ctx, m, []string{node.LastStateFile})
+	var files map[string][]byte
+	err := host.Within(ctx, m.Host, m.fleet.WaitTimeout(), func(ctx context.Context) (err error) {
+		files, err = fetchFiles(ctx, m, []string{node.LastStateFile})
+		return err
+	})
 	if err != nil || !json.Valid(files[node.LastStateFile]) {
 		return node.State{}, err
 	}

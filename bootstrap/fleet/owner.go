@@ -36,20 +36,17 @@ const ownerTimeout = 30 * time.Second
 // ReadOwner sets the cluster and the node in m.Facts. It only reads files, and sends no program to the machine.
 // A machine that does not answer in time, as with a dead disk, is a [*host.UnreachableError].
 func (m *Machine) ReadOwner(ctx context.Context) error {
-	timeout := min(ownerTimeout, m.fleet.WaitTimeout())
-	within, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	files, err := ReadFiles(within, m, []string{node.InventoryFile, layout.Copy, layout.HandedOver, pki.KeyringPath, access.ListPath})
-	if err != nil && within.Err() != nil && ctx.Err() == nil {
-		return &host.UnreachableError{Host: m.Host.String(), Phase: host.PhaseCommand,
-			Err: fmt.Errorf("no progress for %s", timeout)}
-	}
+	return host.Within(ctx, m.Host, min(ownerTimeout, m.fleet.WaitTimeout()), m.readOwner)
+}
+
+func (m *Machine) readOwner(ctx context.Context) error {
+	files, err := ReadFiles(ctx, m, []string{node.InventoryFile, layout.Copy, layout.HandedOver, pki.KeyringPath, access.ListPath})
 	if err != nil {
 		return err
 	}
 	var o node.Owner
 	if text, found := files[node.InventoryFile]; found && json.Unmarshal(text, &o) != nil {
-		copied, err := ReadFiles(within, m, []string{node.InventoryCopy})
+		copied, err := ReadFiles(ctx, m, []string{node.InventoryCopy})
 		if err != nil {
 			return err
 		}

@@ -1,9 +1,11 @@
 package fleet_test
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
@@ -26,4 +28,34 @@ func TestFetch(t *testing.T) {
 	if err != nil || len(got) != 2 || string(got[paths[0]]) != "one\n" || string(got[paths[1]]) != "two" {
 		t.Errorf("%q, %v", got, err)
 	}
+}
+
+// deadDisk is a host on which every command hangs.
+type deadDisk struct{ host.Host }
+
+func (deadDisk) String() string { return "w-1" }
+
+func (deadDisk) Run(ctx context.Context, _ host.Command) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+// A worker whose disk hangs must be unreachable, or a command would fail instead of skipping it.
+func TestReadFromDeadDisk(t *testing.T) {
+	f := fleettest.New(t)
+	m := f.NewMachine(f.Cluster.Workers()[0])
+	m.Host = deadDisk{host.NewLocal()}
+	synctest.Test(t, func(t *testing.T) {
+		if err := m.ReadOwner(t.Context()); !fleet.IsUnreachable(err) {
+			t.Errorf("ReadOwner: %v", err)
+		}
+		if _, err := m.ReadLastState(t.Context()); !fleet.IsUnreachable(err) {
+			t.Errorf("ReadLastState: %v", err)
+		}
+		interrupted, cancel := context.WithCancel(t.Context())
+		cancel()
+		if _, err := m.ReadLastState(interrupted); err == nil || fleet.IsUnreachable(err) {
+			t.Errorf("ReadLastState after an interrupt: %v", err)
+		}
+	})
 }

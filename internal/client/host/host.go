@@ -11,6 +11,7 @@ import (
 	"path"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/crypto/ssh"
 
@@ -126,6 +127,18 @@ func (e *UnreachableError) Error() string {
 func (*UnreachableError) ExitCode() int { return exit.Machine }
 
 func (e *UnreachableError) Unwrap() error { return e.Err }
+
+// Within calls do, which runs commands on h, with a context that ends after timeout. If do fails after that time, the
+// error is an [*UnreachableError]. On a machine with a dead disk, sshd still answers while everything else hangs.
+func Within(ctx context.Context, h Host, timeout time.Duration, do func(context.Context) error) error {
+	within, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	err := do(within)
+	if err != nil && within.Err() != nil && ctx.Err() == nil {
+		return &UnreachableError{Host: h.String(), Phase: PhaseCommand, Err: fmt.Errorf("no progress for %s", timeout)}
+	}
+	return err
+}
 
 // bastionError is a failure to log in to a bastion.
 type bastionError struct{ error }

@@ -48,13 +48,7 @@ func (s *SSH) PrepareRoot(ctx context.Context, timeout time.Duration) error {
 		return nil
 	}
 	err := s.sudo.verify(ctx, func(ctx context.Context, c Command) error {
-		within, cancel := context.WithTimeout(ctx, timeout)
-		defer cancel()
-		err := s.runPlain(within, c)
-		if err != nil && within.Err() != nil && ctx.Err() == nil {
-			return &UnreachableError{Host: s.name, Phase: PhaseCommand, Err: fmt.Errorf("no progress for %s", timeout)}
-		}
-		return err
+		return Within(ctx, s, timeout, func(ctx context.Context) error { return s.runPlain(ctx, c) })
 	})
 	s.sudo.mu.Lock()
 	defer s.sudo.mu.Unlock()
