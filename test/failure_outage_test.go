@@ -23,7 +23,7 @@ func TestOutageAndRemoval(t *testing.T) {
 	c.kubectl("run", "bare", "--image", "slipway.local/pause:"+c.imageTag("pause"))
 
 	c.part("a cluster that is down", func(*testing.T) {
-		c.exec("w-1", "sh", "-c", "echo '# drift' >>/var/lib/kubelet/config.yaml")
+		c.exec("w-1", "sh", "-c", "echo 'registryBurst: 11' >>/var/lib/kubelet/config.yaml")
 		c.stopControlPlane("cp-1")
 		c.writeSingle(plane + worker)
 		c.says(c.run("plan"), 2, "started at once, since they do not serve", "no API server answers", "changed, Ready again")
