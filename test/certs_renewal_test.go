@@ -91,7 +91,7 @@ certificates that last 10 minutes. Every port of a kubelet, an API server and et
 |---|---|---|---|
 | %d | %d | %d | %s |
 
-An API server closes its connections to the kubelets when it reads its new certificate. That can fail one request to a kubelet.
+An API server closes its connections to the kubelets when it reads its new certificate. A request to a kubelet can fail each time.
 `, measuredCommit(t), time.Now().Format(time.DateOnly), time.Since(began).Minutes(), requests, failed,
 		len(before), cmp.Or(strings.Join(restarted, ", "), "none")))
 }

@@ -24,7 +24,7 @@ type kill struct {
 
 // TestKilledApplies installs each maintained version of Kubernetes on fresh machines. The first install is undisturbed,
 // and shows how long one takes. The others are killed with SIGKILL, and the next apply must end in a healthy cluster with
-// the same authority. KILLS asks for more installs. The result is written to docs/results/torture.md.
+// the same CA. KILLS asks for more installs. The result is written to docs/results/torture.md.
 func TestKilledApplies(t *testing.T) {
 	var whole time.Duration
 	undisturbed := func(t *testing.T) {
@@ -114,8 +114,8 @@ All nodes were Ready, all pods of kube-system ran, and `+"`slipway status`"+` sa
 |---|---|---|---|
 `, measuredCommit(t), time.Now().Format(time.DateOnly), whole.Seconds(), len(kills))
 	for _, k := range kills {
-		fmt.Fprintf(&b, "| %.1f s | %s | %.1f s | healthy, same authority |\n", k.after.Seconds(), k.doing, k.next.Seconds())
+		fmt.Fprintf(&b, "| %.1f s | %s | %.1f s | healthy, same CA |\n", k.after.Seconds(), k.doing, k.next.Seconds())
 	}
-	fmt.Fprintf(&b, "\n%d of %d.\n", len(kills), len(kills))
+	fmt.Fprintf(&b, "\n%d of %d killed installs ended in a healthy cluster.\n", len(kills), len(kills))
 	writeResult(t, "torture", b.String(), "KILLS", "SEED")
 }

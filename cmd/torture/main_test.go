@@ -126,7 +126,7 @@ func TestRunner(t *testing.T) {
 	s.run("", time.Hour, "failed: TestPanics", "TestNew", "TestPanics", "TestRecent", "TestSkipped")
 	first := []string{
 		"# 2 of 5 torture tests have passed on the current code, version HEX",
-		"The last passes of 4 tests took 121 minutes in sum.",
+		"The last passes of 4 tests took 121 minutes in total.",
 		"| TestNew | NOW | HEX | HEX | TIME | TIME |  |",
 		"| TestOld | 2026-01-02 00:00 | 111 | aaaaaaa | 2h0m0s |  | **failed** |",
 		"| TestPanics | 2026-01-03 00:00 | 111 | aaaaaaa | 1m0s | 3m0s | **failed** |",

@@ -21,7 +21,7 @@ const overviewPath = "docs/results/torture-overview.md"
 
 const overviewHeader = `# %s
 
-` + "`make torture`" + ` writes this page. The current code is that of its last run. Dates are UTC.
+` + "`make torture`" + ` writes this page. The current code is the version that it last tested. Dates are UTC.
 A pass on another version counts only as [the fixes](qualify.md) allow. test/README.md says how to continue a run.
 
 %s
@@ -182,7 +182,7 @@ func (o *overview) sums() string {
 			measured++
 		}
 	}
-	return fmt.Sprintf("The last passes of %d tests took %.0f minutes in sum. Processor time is known for %d of them: %.0f minutes.",
+	return fmt.Sprintf("The last passes of %d tests took %.0f minutes in total. Processor time is known for %d of them: %.0f minutes.",
 		timed, took.Minutes(), measured, processor.Minutes())
 }
 
