@@ -83,6 +83,9 @@ func underLoad(ctx context.Context, f *fleet.Fleet, o Options, about report.Repo
 	if ctx.Err() == nil {
 		err = errors.Join(err, d.calm(ctx, "calm after"))
 	}
+	if err == nil {
+		err = d.settle(ctx)
+	}
 	stop()
 	requests.Wait()
 	late, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTimeout)
@@ -185,6 +188,26 @@ func (d *drilling) calm(ctx context.Context, name string) error {
 		return nil
 	}
 	return passTime(ctx, d.fleet, name, d.Baseline)
+}
+
+// settleTimeout limits how long the load goes on for the sake of waiting requests.
+const settleTimeout = time.Minute
+
+// settle keeps the load on while requests to the API wait. Only further requests show whether one API server hangs or
+// all are down. If requests still wait after [settleTimeout], that is no error: the report shows them.
+func (d *drilling) settle(ctx context.Context) error {
+	if !d.api.HasWaitingRequests() {
+		return nil
+	}
+	return d.fleet.RunStage("settle", func(event.Sink) error {
+		deadline := time.Now().Add(settleTimeout)
+		for d.api.HasWaitingRequests() && time.Now().Before(deadline) {
+			if err := wait.Sleep(ctx, 100*time.Millisecond); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // startLoad sends requests to the API and polls the canary, until ctx ends.

@@ -93,13 +93,14 @@ func (r *Report) measureRecovery() {
 	}
 	acknowledged, end := r.acknowledgements()
 	last := broken.Broke // nothing counts that was before
-	for _, at := range append(acknowledged, end) {
+	for _, at := range acknowledged {
 		if gap := rounded(at - last); gap > SlowSeconds && gap > broken.Writes {
 			broken.Writes, broken.Resumed = gap, at
 		}
 		last = max(last, at)
 	}
-	if n := len(acknowledged); broken.Writes > 0 && broken.Resumed == end && (n == 0 || acknowledged[n-1] < end) {
+	if rounded(end-last) > SlowSeconds {
+		broken.Writes = max(broken.Writes, rounded(end-last))
 		broken.Resumed, broken.Unending = 0, true
 	}
 	if r.Loss != nil && r.Loss.Writes > 0 {

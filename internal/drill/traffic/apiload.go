@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -28,6 +29,8 @@ type APILoad struct {
 	watch  *watcher
 	access Access
 
+	outstanding sync.Map // of request numbers, to when each was due
+
 	// PaddingBytes is the number of extra bytes in each written object.
 	PaddingBytes int
 }
@@ -48,12 +51,24 @@ func (a *APILoad) ExpectRestore(kept time.Time) { a.ledger.rewind(kept) }
 // Run sends rate requests per second until ctx ends, and then waits for the outstanding ones.
 func (a *APILoad) Run(ctx context.Context, rate float64) {
 	pace(ctx, rate, 0, a.rec, func(n int, due time.Time) {
+		a.outstanding.Store(n, due)
+		defer a.outstanding.Delete(n)
 		if n%2 == 0 {
 			a.rec.Add(a.write(ctx, n/2, due))
 		} else {
 			a.rec.Add(a.read(ctx, due))
 		}
 	})
+}
+
+// HasWaitingRequests reports whether a request has been outstanding for more than [report.SlowSeconds].
+func (a *APILoad) HasWaitingRequests() bool {
+	for _, due := range a.outstanding.Range {
+		if time.Since(due.(time.Time)).Seconds() > report.SlowSeconds {
+			return true
+		}
+	}
+	return false
 }
 
 func (a *APILoad) write(ctx context.Context, n int, due time.Time) report.Sample {
