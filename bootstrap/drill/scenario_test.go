@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"sync"
@@ -23,10 +24,12 @@ import (
 func TestSettle(t *testing.T) {
 	var hanging atomic.Bool
 	hanging.Store(true)
-	server := httptest.NewTLSServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for hanging.Load() && r.Context().Err() == nil {
 			time.Sleep(10 * time.Millisecond)
 		}
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprint(w, `{"apiVersion": "v1", "kind": "ConfigMap"}`)
 	}))
 	defer server.Close()
 	api, err := traffic.NewAPILoad(accessTo(t, server), report.NewRecorder())
@@ -53,7 +56,9 @@ func TestSettle(t *testing.T) {
 	}
 
 	time.AfterFunc(200*time.Millisecond, func() { hanging.Store(false) })
-	if err := d.settle(t.Context()); err != nil || hanging.Load() {
+	early, cancel := context.WithTimeout(t.Context(), settleTimeout-time.Second)
+	defer cancel()
+	if err := d.settle(early); err != nil || hanging.Load() {
 		t.Errorf("error %v, and the server still hangs: %t", err, hanging.Load())
 	}
 	stop()

@@ -17,7 +17,7 @@ type Recovery struct {
 	// a second.
 	Writes   float64 `json:"writes"`
 	Resumed  float64 `json:"resumed,omitempty"`  // when that gap ended, in seconds from the drill's start
-	Unending bool    `json:"unending,omitempty"` // writes never resumed
+	Unending bool    `json:"unending,omitempty"` // writes had stopped when the load ended
 	Moved    float64 `json:"moved,omitempty"`    // seconds from the fault until the test pod ran elsewhere; 0 for never
 	Whole    float64 `json:"whole"`              // seconds from the fault until full recovery; 0 for never
 }
@@ -91,7 +91,7 @@ func (r *Report) measureRecovery() {
 	if broken == nil {
 		return
 	}
-	acknowledged, end := r.acknowledgements()
+	acknowledged, lastDue, end := r.acknowledgements()
 	last := broken.Broke // nothing counts that was before
 	for _, at := range acknowledged {
 		if gap := rounded(at - last); gap > SlowSeconds && gap > broken.Writes {
@@ -99,7 +99,8 @@ func (r *Report) measureRecovery() {
 		}
 		last = max(last, at)
 	}
-	if rounded(end-last) > SlowSeconds {
+	// A write may give up long after the load has stopped. That time alone shows nothing.
+	if rounded(lastDue-last) > SlowSeconds {
 		broken.Writes = max(broken.Writes, rounded(end-last))
 		broken.Resumed, broken.Unending = 0, true
 	}
@@ -108,13 +109,14 @@ func (r *Report) measureRecovery() {
 	}
 }
 
-// acknowledgements returns the sorted times at which writes were acknowledged, and the time at which the last write
-// ended.
-func (r *Report) acknowledgements() (at []float64, end float64) {
+// acknowledgements returns the sorted times at which writes were acknowledged, the time at which the last write was
+// due, and the time by which all had ended.
+func (r *Report) acknowledgements() (at []float64, lastDue, end float64) {
 	for _, s := range r.Samples {
 		if s.Kind != Write {
 			continue
 		}
+		lastDue = max(lastDue, s.At)
 		fate := s.end()
 		if s.Retry != nil {
 			fate = s.At + s.Retry.Seconds
@@ -124,7 +126,7 @@ func (r *Report) acknowledgements() (at []float64, end float64) {
 		}
 	}
 	slices.Sort(at)
-	return at, end
+	return at, lastDue, end
 }
 
 // DescribeWriteGap returns a phrase for how soon writes resumed: "after 2.1 s", "never" or "never stopped".

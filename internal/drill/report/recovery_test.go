@@ -83,14 +83,15 @@ func TestWritesAgain(t *testing.T) {
 		writes, resumed float64
 		unending        bool
 	}{
-		"all the time":         {[]Sample{write(9, .1), write(10, .1), write(10.5, .1), write(11, .4)}, 0, 0, false},
-		"one waits":            {[]Sample{write(9, .1), write(10, 2), write(10.5, 1.6), write(13, .1)}, 2, 12, false},
-		"one fails, and goes":  {[]Sample{write(9, .1), failed(10.5, Retry{Seconds: 1.5}), write(12.5, .1)}, 2, 12, false},
-		"some go first":        {[]Sample{write(10, .1), write(11, .1), failed(12, Retry{Seconds: 1.1, Error: "no"}), write(15, .1), write(15.5, .1)}, 4, 15.1, false},
-		"what was before":      {[]Sample{write(1, .1), write(10, .1), write(10.5, .1)}, 0, 0, false},
-		"none any more":        {[]Sample{write(10, .1), failed(12, Retry{Seconds: 5, Error: "no"})}, 6.9, 0, true},
-		"back, and gone again": {[]Sample{write(30, .1), failed(31, Retry{Seconds: 5, Error: "no"})}, 20.1, 0, true},
-		"none at all":          {[]Sample{failed(12, Retry{Seconds: 5, Error: "no"})}, 7, 0, true},
+		"all the time":          {[]Sample{write(9, .1), write(10, .1), write(10.5, .1), write(11, .4)}, 0, 0, false},
+		"one waits":             {[]Sample{write(9, .1), write(10, 2), write(10.5, 1.6), write(13, .1)}, 2, 12, false},
+		"one fails, and goes":   {[]Sample{write(9, .1), failed(10.5, Retry{Seconds: 1.5}), write(12.5, .1)}, 2, 12, false},
+		"some go first":         {[]Sample{write(10, .1), write(11, .1), failed(12, Retry{Seconds: 1.1, Error: "no"}), write(15, .1), write(15.5, .1)}, 4, 15.1, false},
+		"what was before":       {[]Sample{write(1, .1), write(10, .1), write(10.5, .1)}, 0, 0, false},
+		"none any more":         {[]Sample{write(10, .1), failed(12, Retry{Seconds: 5, Error: "no"})}, 6.9, 0, true},
+		"back, and gone again":  {[]Sample{write(30, .1), failed(32, Retry{Seconds: 5, Error: "no"})}, 20.1, 0, true},
+		"one outlasts the load": {[]Sample{write(10, .1), failed(10.5, Retry{Seconds: 12, Error: "no"}), write(10.6, .1)}, 0, 0, false},
+		"none at all":           {[]Sample{failed(12, Retry{Seconds: 5, Error: "no"})}, 7, 0, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := &Report{Samples: c.samples, Recovery: &Recovery{Broke: 10}}
