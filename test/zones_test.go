@@ -62,7 +62,7 @@ func TestZones(t *testing.T) {
 			for other, nodes := range zones {
 				if other != zone { // its kubelet has stayed in touch through its own balancer, and reaches the DNS
 					c.asAdmin(witness, "wait", "--for=condition=Ready", "--timeout=30s", "node/"+nodes[1])
-					c.exec(nodes[1], "timeout", "5", "bash", "-c", ": </dev/tcp/10.96.0.10/53")
+					t.Logf("%s reaches the DNS reliably after %s", nodes[1], c.awaitReliableDNS(nodes[1]))
 				}
 			}
 		})
@@ -165,6 +165,19 @@ func (c *cluster) awaitSilence(witness string, nodes ...string) {
 	eventually(c.t, 3*time.Minute, "the nodes to fall silent", func() error {
 		r := c.runOn(witness, append(directKubectl(c, witness, "wait", "--for=condition=Ready=Unknown", "--timeout=30s", "node"), nodes...)...)
 		if r.code != 0 {
+			return fmt.Errorf("%s", r.stderr)
+		}
+		return nil
+	})
+}
+
+// awaitReliableDNS waits until 20 connections in a row reach the cluster's DNS from machine, and returns how long that took.
+// A node is marked as silent before kube-proxy drops its pods, and a single connection can reach a living pod by chance.
+func (c *cluster) awaitReliableDNS(machine string) time.Duration {
+	c.t.Helper()
+	const script = `for i in {1..20}; do timeout 2 bash -c ': </dev/tcp/10.96.0.10/53' || { echo connection $i has failed >&2; exit 1; }; done`
+	return eventually(c.t, 10*time.Second, machine+" to reach the DNS every time", func() error {
+		if r := c.runOn(machine, "bash", "-c", script); r.code != 0 {
 			return fmt.Errorf("%s", r.stderr)
 		}
 		return nil
