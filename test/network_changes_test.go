@@ -83,9 +83,13 @@ func TestNetworkChanges(t *testing.T) {
 
 const networkChangesPage = "# Changes of the network under load\n\nWritten by `make torture RUN=TestNetworkChanges`, commit %s, %s, on %s.\n" + `
 Two nodes with Kubernetes %s begin with VXLAN, nftables, and a NetworkPolicy that allows the load.
-A pod on one sends to a pod on the other while each change is applied:
-100 UDP packets a second, 20 new TCP connections a second each to a Service and to a host port, and 16 KiB 20 times a second on one open connection
-to the Service. The table counts what got no answer within 5 s, or within a minute on the open connection.
+While each change is applied, a pod on one node sends this load to a pod on the other:
+
+- 100 UDP packets a second
+- 20 new TCP connections a second to a Service, and 20 to a host port
+- 16 KiB, 20 times a second, on one open connection to the Service
+
+The table counts what got no answer within 5 s, or within a minute on the open connection.
 
 | change | apply | packets, pod to pod | new connections, Service | new connections, host port | open connection, Service |
 |---|---|---|---|---|---|

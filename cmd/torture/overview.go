@@ -22,7 +22,7 @@ const overviewPath = "docs/results/torture-overview.md"
 const overviewHeader = `# %s
 
 ` + "`make torture`" + ` writes this page. The current code is the version that it last tested. Dates are UTC.
-A pass on another version counts only as [the fixes](qualify.md) allow. test/README.md says how to continue a run.
+A pass on an older version counts if no [later fix](qualify.md) can affect that test. test/README.md says how to continue a run.
 
 %s
 
