@@ -12,6 +12,10 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+
 	"github.com/slipway/slipway/internal/drill/report"
 	"github.com/slipway/slipway/internal/drill/traffic"
 )
@@ -91,6 +95,7 @@ func (c *cluster) overloadRow(side string, kubeconfig []byte) string {
 	defer cancel()
 	client, err := dial(kubeconfig)
 	noError(t, err)
+	c.awaitMirrorPods(client.Typed)
 	record := report.NewRecorder()
 	load, stop := startAPILoad(t, kubeconfig, record)
 	noError(t, load.StartWatch(ctx))
@@ -114,6 +119,28 @@ func (c *cluster) overloadRow(side string, kubeconfig []byte) string {
 	}
 	return fmt.Sprintf("| %s | %.0f ms | %.0f ms | %d of %d | %s | %d | %d | %d |\n", side, 1000*busy.P50, 1000*busy.P99,
 		busy.Failed, busy.Requests, resumed, r.Watch.Redials, len(o.restarted), o.moves(r))
+}
+
+// awaitMirrorPods waits until the API has all static pods of the control planes. A mirror pod can appear a minute after
+// its pod has started. Until then, [cluster.freeCPU] misses its request, and the kubelet rejects a busy pod.
+func (c *cluster) awaitMirrorPods(client kubernetes.Interface) {
+	for _, m := range threePlanes {
+		want := len(strings.Fields(c.exec(m, "ls", "/etc/kubernetes/manifests")))
+		took := eventually(c.t, 3*time.Minute, "the mirror pods of "+m, func() error {
+			pods, err := client.CoreV1().Pods("").List(c.t.Context(), metav1.ListOptions{FieldSelector: "spec.nodeName=" + m})
+			if err != nil {
+				return err
+			}
+			mirrors := slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool {
+				return p.Annotations[corev1.MirrorPodAnnotationKey] == ""
+			})
+			if len(mirrors) != want {
+				return fmt.Errorf("the API has %d of %d", len(mirrors), want)
+			}
+			return nil
+		})
+		c.t.Logf("waited %.0f s for the %d mirror pods of %s", took.Seconds(), want, m)
+	}
 }
 
 // followHolders records once a second which control planes have the endpoint's address, until ctx ends.

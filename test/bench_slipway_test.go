@@ -88,14 +88,8 @@ func (c *cluster) timedApply(file string) slipwayRun {
 	cmd := exec.CommandContext(ctx, c.binary, "apply", "-f", file, "-o", "json", "--yes")
 	cmd.Dir, cmd.Stdout, cmd.Stderr = c.dir, &out, &said
 	start := time.Now()
-	if err := cmd.Start(); err != nil {
-		c.t.Fatal(err)
-	}
-	peak := make(chan int64)
-	go func() { peak <- peakMemory(cmd.Process.Pid) }()
-	err := cmd.Wait()
-	run.total = time.Since(start)
-	run.memory = <-peak
+	peak, err := runWithPeakMemory(cmd)
+	run.total, run.memory = time.Since(start), peak
 	decoded := event.Decode(&out, event.SinkFunc(func(e event.Event) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -109,14 +103,26 @@ func (c *cluster) timedApply(file string) slipwayRun {
 		}
 		c.t.Fatalf("slipway apply: %v\n%s", errors.Join(err, decoded), said.String())
 	}
-	if run.memory == 0 {
-		c.t.Fatal("/proc does not tell how much memory the process took")
-	}
 	return run
 }
 
-// peakMemory is the most memory that a process held, in bytes, as last seen before its end. What wait gives
-// would not do: it counts what the parent held when it forked.
+// runWithPeakMemory runs cmd, and returns its peak resident memory in bytes. It does not use the figure of wait(2),
+// which includes what the parent held when it forked.
+func runWithPeakMemory(cmd *exec.Cmd) (int64, error) {
+	if err := cmd.Start(); err != nil {
+		return 0, err
+	}
+	seen := make(chan int64)
+	go func() { seen <- peakMemory(cmd.Process.Pid) }()
+	err := cmd.Wait()
+	peak := <-seen
+	if err == nil && peak == 0 {
+		err = errors.New("/proc does not show how much memory the process took")
+	}
+	return peak, err
+}
+
+// peakMemory polls a process until it ends, and returns the last peak of its resident memory in bytes.
 func peakMemory(pid int) (peak int64) {
 	for {
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -55,14 +54,15 @@ func TestBenchThousand(t *testing.T) {
 		for range 3 {
 			s.sessions.Store(0)
 			cmd, began := exec.Command(c.binary, "apply"), time.Now()
-			cmd.Dir = c.dir
-			said, err := cmd.CombinedOutput()
+			var said bytes.Buffer
+			cmd.Dir, cmd.Stdout, cmd.Stderr = c.dir, &said, &said
+			peak, err := runWithPeakMemory(cmd)
 			const forNetworkTest = 2 * 12 // two sessions with each node of its sample
-			if err != nil || !bytes.Contains(said, []byte("No changes")) || s.sessions.Load() > int64(size-2+forNetworkTest) {
-				t.Fatalf("%v, %d sessions\n%s", err, s.sessions.Load(), said)
+			if err != nil || !strings.Contains(said.String(), "No changes") || s.sessions.Load() > int64(size-2+forNetworkTest) {
+				t.Fatalf("%v, %d sessions\n%s", err, s.sessions.Load(), &said)
 			}
 			times["apply"] = append(times["apply"], fmt.Sprintf("%.1f", time.Since(began).Seconds()))
-			memory = max(memory, cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss>>10)
+			memory = max(memory, peak>>20)
 		}
 		time.Sleep(30 * time.Second) // status does not ask the kubelets of younger nodes
 		for _, command := range slices.Repeat([]string{"status", "doctor"}, 3) {

@@ -63,12 +63,15 @@ func (k *kubeadmSide) upgradeOne(machine, verb string) error {
 			out, err := k.ssh(machine, nil, "kubeadm "+verb+" --ignore-preflight-errors=SystemVerification -v=1 2>&1")
 			return errors.Join(err, k.keep("upgrade-kubeadm-"+machine+".log", out))
 		}},
-		// What kubectl drain and kubectl uncordon do, with kubectl's own packages.
+		// What kubectl drain and kubectl uncordon do, with kubectl's own packages. Both are repeated after a failure:
+		// an API server may still restart from the machine before, and cut a request.
 		{"drain", "", func() error {
-			if err := k.client.Cordon(ctx, machine); err != nil {
-				return err
-			}
-			return k.client.Drain(ctx, machine, 5*time.Minute)
+			return until(ctx, func() error {
+				if err := k.client.Cordon(ctx, machine); err != nil {
+					return err
+				}
+				return k.client.Drain(ctx, machine, 5*time.Minute)
+			})
 		}},
 		{"new kubelet until Ready", "", func() error {
 			if _, err := k.ssh(machine, nil, "mv "+newPath+"/* /usr/local/bin/ && systemctl daemon-reload && systemctl restart kubelet"); err != nil {
@@ -76,7 +79,9 @@ func (k *kubeadmSide) upgradeOne(machine, verb string) error {
 			}
 			return until(ctx, func() error { return k.client.CheckNodeVersion(ctx, machine, k.version) })
 		}},
-		{"uncordon", "", func() error { return k.client.Uncordon(ctx, machine) }},
+		{"uncordon", "", func() error {
+			return until(ctx, func() error { return k.client.Uncordon(ctx, machine) })
+		}},
 	} {
 		start := time.Now()
 		if err := step.do(); err != nil {
