@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"syscall"
@@ -25,9 +26,10 @@ import (
 // part is a shell command that must succeed.
 type part struct{ name, command string }
 
-// parts are in their order, with the short ones first.
-func parts() []part {
-	return []part{
+// parts returns the parts in their order. Each benchmark in the source tree at root is one part, so that a failure
+// repeats only that one.
+func parts(root string) ([]part, error) {
+	all := []part{
 		{"test", ".ci/run"},
 		{"docs", "make docs"},
 		{"vulncheck", "make vulncheck"},
@@ -35,18 +37,41 @@ func parts() []part {
 		{"vm", "make test-vm"},
 		{"arm64", "make test-arm64"},
 		{"torture", "make torture"},
-		{"bench", "make bench"},
 	}
+	files, err := filepath.Glob(filepath.Join(root, "test", "bench*_test.go"))
+	if err != nil {
+		return nil, err
+	}
+	if len(files) == 0 {
+		return nil, errors.New("found no benchmarks in test/: run make qualify at the top of the source tree")
+	}
+	for _, file := range files {
+		source, err := os.ReadFile(file)
+		if err != nil {
+			return nil, err
+		}
+		for _, match := range testFunction.FindAllStringSubmatch(string(source), -1) {
+			all = append(all, part{match[1], "make bench RUN='^" + match[1] + "$$'"})
+		}
+	}
+	return all, nil
 }
 
+// testFunction matches the declaration of a test, and captures its name.
+var testFunction = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
+
 func main() {
-	r := runner{root: ".", parts: parts(), out: os.Stdout}
+	r := runner{root: ".", out: os.Stdout}
 	flag.StringVar(&r.only, "only", "", "run only the parts whose names match this regular expression")
 	flag.StringVar(&r.affects, "affects", "", "after a fix, repeat only make test, and the parts and torture tests that match this regular expression")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := r.run(ctx); err != nil {
+	var err error
+	if r.parts, err = parts(r.root); err == nil {
+		err = r.run(ctx)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "Error:", err)
 		os.Exit(1)
 	}

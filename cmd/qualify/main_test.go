@@ -7,11 +7,30 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/slipway/slipway/internal/lab/labtest"
 )
+
+func TestEachBenchmarkIsAPart(t *testing.T) {
+	all, err := parts("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []part{
+		{"TestBench", "make bench RUN='^TestBench$$'"},
+		{"TestBenchUpgrade", "make bench RUN='^TestBenchUpgrade$$'"},
+	} {
+		if !slices.Contains(all, want) {
+			t.Errorf("%v is missing from %v", want, all)
+		}
+	}
+	if _, err := parts(t.TempDir()); err == nil {
+		t.Error("a tree without benchmarks was accepted")
+	}
+}
 
 func TestRunsResume(t *testing.T) {
 	root := t.TempDir()
