@@ -170,3 +170,20 @@ func TestBudgetOfAnOperatorAllowsAnUpgrade(t *testing.T) {
 		to.check(t, w)
 	})
 }
+
+func TestDrainOutlastsACutRequest(t *testing.T) {
+	t.Parallel()
+	from, to := upgradeFiles("cp-1 w-1 w-2")
+	for _, mode := range []Mode{Fail, LoseAnswer} {
+		t.Run(string(mode), func(t *testing.T) {
+			Test(t, func(t *testing.T, w *World) {
+				from.create(t, w)
+				p := w.Run(to.apply(t, w), Fault{Step: "API eviction pods/default/app-w-1 #1", Mode: mode})
+				if !p.Struck || p.Err != nil {
+					t.Fatalf("the fault has struck: %t, and the apply has ended with: %v", p.Struck, p.Err)
+				}
+				to.check(t, w)
+			})
+		})
+	}
+}

@@ -236,7 +236,7 @@ func (d *Disruption) drain(ctx context.Context, sink event.Sink) error {
 	if d.Drain == NoDrain || d.Drain == DrainIfReady && d.Gate != nil && !d.Gate.WasReady() {
 		return nil
 	}
-	f, name := d.Fleet, d.Machine.Node.Name
+	name := d.Machine.Node.Name
 	var ready bool
 	err := d.Fleet.RetryAPI(ctx, "it is cordoned", func(ctx context.Context, client *kube.Client) error {
 		n, err := client.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
@@ -259,21 +259,51 @@ func (d *Disruption) drain(ctx context.Context, sink event.Sink) error {
 		fleet.Warn(sink, "it is not Ready, so pods that are still on it stay there")
 		return nil
 	}
-	client, err := f.AnyAPI(ctx)
-	if err != nil {
-		return err
+	return d.evict(ctx, sink)
+}
+
+const (
+	// evictAttempts is how often a drain may begin. One failed request ends it, such as one to an API server that dies.
+	evictAttempts = 3
+	// evictPause lies between the attempts. It lets etcd elect a leader.
+	evictPause = 2 * time.Second
+)
+
+// evict evicts the node's pods. If that fails before drain_timeout is over, it begins again with any API server.
+func (d *Disruption) evict(ctx context.Context, sink event.Sink) error {
+	for attempt := 1; ; attempt++ {
+		client, err := d.Fleet.AnyAPI(ctx)
+		if err == nil {
+			began := time.Now()
+			err = d.evictThrough(ctx, client, sink)
+			if err != nil && time.Since(began) >= d.Fleet.Cluster.Upgrade.DrainTimeout {
+				return d.explainDrainTimeout(ctx, client, err)
+			}
+		}
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		if attempt == evictAttempts {
+			return exit.Wrap(err).WithRemedy(remedy.AskDoctor)
+		}
+		sink.Emit(event.Event{Kind: event.Waiting, Subject: "drain", Message: "it begins again after: " + err.Error()})
+		if err := wait.Sleep(ctx, evictPause); err != nil {
+			return err
+		}
 	}
-	if err = d.evict(ctx, client, sink); err == nil {
-		return nil
-	}
-	if unready := client.CheckNodesReady(ctx, []string{name}); unready != nil && ctx.Err() == nil { // only a kubelet ends pods
+}
+
+// explainDrainTimeout adds the probable cause and a remedy to the error of a drain that ran out of time.
+func (d *Disruption) explainDrainTimeout(ctx context.Context, client *kube.Client, err error) error {
+	unready := client.CheckNodesReady(ctx, []string{d.Machine.Node.Name})
+	if unready != nil && ctx.Err() == nil { // only a kubelet ends pods
 		return exit.Errorf(exit.Failed, "%w; %w", err, unready).WithRemedy(remedy.AskDoctor)
 	}
 	return exit.Wrap(err).WithRemedy("`kubectl get pdb -A` shows budgets that allow no disruption; " +
 		"drain_timeout in the upgrade block allows more time. Then run this again")
 }
 
-func (d *Disruption) evict(ctx context.Context, client *kube.Client, sink event.Sink) error {
+func (d *Disruption) evictThrough(ctx context.Context, client *kube.Client, sink event.Sink) error {
 	m, timeout := d.Machine, d.Fleet.Cluster.Upgrade.DrainTimeout
 	leavesAsControlPlane := d.Absence == quorum.Removal && m.Node.Role == config.ControlPlane
 	switch {
