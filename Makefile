@@ -238,7 +238,7 @@ conformance: deps $(SLIPWAY)
 	$(ROOMY) go build -buildvcs=$(VCS) -o build/tools/conformance ./cmd/conformance
 	build/tools/conformance $(CLUSTER) --processes $(PROCESSES) --focus '$(FOCUS)' --skip '$(SKIP)'
 
-# Every test on one version of the code, which takes a day. A run leaves out the parts that have passed. ONLY=vm runs one, and ONLY=Bench the benchmarks.
+# Every test on one version of the code, which takes a day. A run leaves out the parts that have passed. ONLY=vm runs one, and ONLY=bench the benchmarks.
 # After a fix, AFFECTS='vm|TestRestore.*' keeps the other passes.
 qualify:
 	go run ./cmd/qualify --only '$(ONLY)' --affects '$(AFFECTS)'

@@ -58,15 +58,25 @@ func (k *kubeadmSide) upgradeOne(machine, verb string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
 	var took []string
+	// An API server may still restart from the machine before, and cut a request. Slipway's drain has as many attempts.
+	retried := func(do func() error) error {
+		err := do()
+		for attempt := 2; err != nil && attempt <= 3; attempt++ {
+			k.c.t.Logf("%s: attempt %d follows: %v", machine, attempt, err)
+			took = append(took, "a failed request")
+			time.Sleep(2 * time.Second)
+			err = do()
+		}
+		return err
+	}
 	for _, step := range []part{
 		{"kubeadm " + strings.Join(strings.Fields(verb)[:2], " "), "", func() error {
 			out, err := k.ssh(machine, nil, "kubeadm "+verb+" --ignore-preflight-errors=SystemVerification -v=1 2>&1")
 			return errors.Join(err, k.keep("upgrade-kubeadm-"+machine+".log", out))
 		}},
-		// What kubectl drain and kubectl uncordon do, with kubectl's own packages. Both are repeated after a failure:
-		// an API server may still restart from the machine before, and cut a request.
+		// What kubectl drain and kubectl uncordon do, with kubectl's own packages.
 		{"drain", "", func() error {
-			return until(ctx, func() error {
+			return retried(func() error {
 				if err := k.client.Cordon(ctx, machine); err != nil {
 					return err
 				}
@@ -80,7 +90,7 @@ func (k *kubeadmSide) upgradeOne(machine, verb string) error {
 			return until(ctx, func() error { return k.client.CheckNodeVersion(ctx, machine, k.version) })
 		}},
 		{"uncordon", "", func() error {
-			return until(ctx, func() error { return k.client.Uncordon(ctx, machine) })
+			return retried(func() error { return k.client.Uncordon(ctx, machine) })
 		}},
 	} {
 		start := time.Now()

@@ -61,7 +61,7 @@ As [its documentation](https://kubernetes.io/docs/tasks/administer-cluster/kubea
 what is new is sent to all machines and the images are imported there, on all at once and ahead of time. Then one machine after the other, the
 first with ` + "`kubeadm upgrade apply`" + `, all others with ` + "`kubeadm upgrade node`" + `: kubeadm, drain, the new kubelet, wait until the node is Ready at the new
 version, uncordon. Control planes are drained as well, as is documented. Draining and waiting are done from the outside by kubectl's packages, polling
-every 200 ms, as slipway does. kubeadm {{.To}} also made the cluster of {{.From}}, which it supports.
+every 200 ms, as slipway does. On both sides, a drain that fails is tried up to three times. kubeadm {{.To}} also made the cluster of {{.From}}, which it supports.
 
 In kubeadm's favour: etcd is of one version on both sides and is left alone by ` + "`--etcd-upgrade=false`" + `, and nobody takes a snapshot of it, as slipway does; nothing
 is waited for between machines but the node, where slipway also waits for kube-system's pods and for the cluster's DNS to answer through the node's proxy.

@@ -106,7 +106,8 @@ func (r *runner) run(ctx context.Context) error {
 	}
 	var left []string
 	for _, part := range r.parts {
-		if p.state(part) != passed && chosen.MatchString(part.name) && ctx.Err() == nil {
+		isChosen := chosen.MatchString(part.name) || chosen.MatchString(labtest.Group(part.name))
+		if p.state(part) != passed && isChosen && ctx.Err() == nil {
 			if err := r.attempt(ctx, p, part); err != nil {
 				return err
 			}

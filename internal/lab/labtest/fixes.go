@@ -77,11 +77,21 @@ func (fixes Fixes) Counts(name, version, current string) bool {
 	return version == current
 }
 
-// CanAffect reports whether the named test must run again after the fix. "torture" stands for all torture tests.
+// CanAffect reports whether the named test must run again after the fix. "torture" stands for all torture tests,
+// and "bench" for all benchmarks.
 func (f Fix) CanAffect(name string) bool {
 	whole := regexp.MustCompile(`^(?:` + f.Affects.String() + `)$`)
-	if strings.HasPrefix(name, "Test") && whole.MatchString("torture") {
-		return true
+	return name == "test" || name == "torture" || whole.MatchString(name) || whole.MatchString(Group(name))
+}
+
+// Group returns "bench" for the name of a benchmark, and "torture" for that of any other Go test. It returns other
+// names unchanged.
+func Group(name string) string {
+	switch {
+	case strings.HasPrefix(name, "TestBench"):
+		return "bench"
+	case strings.HasPrefix(name, "Test"):
+		return "torture"
 	}
-	return name == "test" || name == "torture" || whole.MatchString(name)
+	return name
 }
