@@ -182,6 +182,9 @@ func TestDrainOutlastsACutRequest(t *testing.T) {
 				if !p.Struck || p.Err != nil {
 					t.Fatalf("the fault has struck: %t, and the apply has ended with: %v", p.Struck, p.Err)
 				}
+				if !p.hasWarned("its drain begins again") {
+					t.Errorf("the apply warns of %q", p.Warnings)
+				}
 				to.check(t, w)
 			})
 		})

@@ -269,32 +269,32 @@ const (
 	evictPause = 2 * time.Second
 )
 
-// evict evicts the node's pods. If that fails before drain_timeout is over, it begins again with any API server.
+// evict evicts the node's pods within drain_timeout. If that fails earlier, it begins again with any API server.
 func (d *Disruption) evict(ctx context.Context, sink event.Sink) error {
+	deadline := time.Now().Add(d.Fleet.Cluster.Upgrade.DrainTimeout)
 	for attempt := 1; ; attempt++ {
+		isLast := attempt == evictAttempts
 		client, err := d.Fleet.AnyAPI(ctx)
 		if err == nil {
 			began := time.Now()
-			err = d.evictThrough(ctx, client, sink)
-			if err != nil && time.Since(began) >= d.Fleet.Cluster.Upgrade.DrainTimeout {
-				return d.explainDrainTimeout(ctx, client, err)
+			timeout := max(deadline.Sub(began).Round(time.Second), time.Second) // 0 would mean no limit
+			err = d.evictThrough(ctx, client, timeout, sink)
+			if err != nil && (isLast || time.Since(began) >= timeout) {
+				return d.explainDrainFailure(ctx, client, err)
 			}
 		}
-		if err == nil || ctx.Err() != nil {
+		if err == nil || isLast || ctx.Err() != nil {
 			return err
 		}
-		if attempt == evictAttempts {
-			return exit.Wrap(err).WithRemedy(remedy.AskDoctor)
-		}
-		sink.Emit(event.Event{Kind: event.Waiting, Subject: "drain", Message: "it begins again after: " + err.Error()})
+		fleet.Warn(sink, "its drain begins again after this failure: "+err.Error())
 		if err := wait.Sleep(ctx, evictPause); err != nil {
 			return err
 		}
 	}
 }
 
-// explainDrainTimeout adds the probable cause and a remedy to the error of a drain that ran out of time.
-func (d *Disruption) explainDrainTimeout(ctx context.Context, client *kube.Client, err error) error {
+// explainDrainFailure adds the probable cause and a remedy to the error of a drain that has failed for good.
+func (d *Disruption) explainDrainFailure(ctx context.Context, client *kube.Client, err error) error {
 	unready := client.CheckNodesReady(ctx, []string{d.Machine.Node.Name})
 	if unready != nil && ctx.Err() == nil { // only a kubelet ends pods
 		return exit.Errorf(exit.Failed, "%w; %w", err, unready).WithRemedy(remedy.AskDoctor)
@@ -303,8 +303,8 @@ func (d *Disruption) explainDrainTimeout(ctx context.Context, client *kube.Clien
 		"drain_timeout in the upgrade block allows more time. Then run this again")
 }
 
-func (d *Disruption) evictThrough(ctx context.Context, client *kube.Client, sink event.Sink) error {
-	m, timeout := d.Machine, d.Fleet.Cluster.Upgrade.DrainTimeout
+func (d *Disruption) evictThrough(ctx context.Context, client *kube.Client, timeout time.Duration, sink event.Sink) error {
+	m := d.Machine
 	leavesAsControlPlane := d.Absence == quorum.Removal && m.Node.Role == config.ControlPlane
 	switch {
 	case d.Fleet.KubeletAPI != nil: // a worker that upgrades itself
