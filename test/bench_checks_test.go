@@ -40,15 +40,15 @@ func TestBenchChecks(t *testing.T) {
 	text := fmt.Sprintf(`# TLS handshakes on one API server
 
 Written by `+"`make bench RUN=TestBenchChecks`"+`, commit %s, %s. The cluster has three control planes, one worker and node-local
-balancers, and is idle. nftables counted every ClientHello that reached one API server in %d seconds, also those that were no health check.
+balancers, and is idle. nftables counted every ClientHello that reached one API server in %d seconds, not only those of health checks.
 
-| from | a second |
+| from | handshakes per second |
 |---|---|
 | the worker | %.2f |
 | the three control planes | %.2f |
 | 500 nodes, computed from these | %.0f |
 
-Goal, 50 with 500 nodes: %s.
+Goal, at most 50 per second with 500 nodes: %s.
 `, measuredCommit(t), time.Now().UTC().Format(time.DateOnly), seconds, rates[0], rates[1], large, met(large <= 50))
 	t.Log("\n" + text)
 	writeResult(t, "health-checks", text)

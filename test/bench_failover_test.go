@@ -48,7 +48,7 @@ func TestBenchFailover(t *testing.T) {
 	writeResult(t, "failover", fmt.Sprintf(`# Failover of the endpoint
 
 Written by `+"`make bench RUN=TestBenchFailover`"+`, commit %s, %s. Of three control planes, the one with the endpoint's address
-falls silent. A client reads from etcd through the endpoint every %s, each time with a new connection and a timeout of %s.
+is cut off from the network. A client reads from etcd through the endpoint every %s, each time with a new connection and a timeout of %s.
 The time runs from the cut until the first answer to a request that was sent after the last failed one.
 
 | its etcd member | goal | met in | shortest | median | longest |
@@ -56,7 +56,7 @@ The time runs from the cut until the first answer to a request that was sent aft
 %s`, measuredCommit(t), time.Now().Format(time.DateOnly), probeInterval, probeTimeout, rows))
 }
 
-// cutHolder returns the outage after the endpoint's holder falls silent, and then reboots that machine. It cuts the
+// cutHolder returns the outage after the endpoint's holder is cut off, and then reboots that machine. It cuts the
 // cable first, because the lab's kernel would still close the connections of killed processes.
 func (c *cluster) cutHolder(leads bool) time.Duration {
 	holders := c.holders(threePlanes...)

@@ -64,7 +64,7 @@ func TestBenchIdle(t *testing.T) {
 		}
 		fmt.Fprintf(&text, "| %s | %.1f %% | %s |\n", program, percent[program], top)
 	}
-	text.WriteString("\nThe time of programs that ended meanwhile is that of the program which started them.\n")
+	text.WriteString("\nThe time of a program that ended during the measurement counts for its parent.\n")
 	t.Log("\n" + text.String())
 	writeResult(t, "idle", text.String(), "BENCH_MACHINES")
 }

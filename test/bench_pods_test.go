@@ -105,13 +105,13 @@ func reportPods(t *testing.T, pairs [][2]podsRunFigures) string {
 Written by `+"`make bench RUN=TestBenchPods`"+`, commit %s, %s, on %s.
 
 Each cluster has %s. Each pod has one container, which runs pause. kubeadm's cluster has the defaults of
-Kubernetes and containerd, and slipway-network without NetworkPolicies. Slipway's has Slipway's defaults, with their protections.
+Kubernetes and containerd, and slipway-network without NetworkPolicies. Slipway's cluster has its default settings, which include more protections.
 perf counts all processor time of the computer, until the last pod is ready.
 
 | processor time, slipway | kubeadm | ratio | on the clock, slipway | kubeadm |
 |---|---|---|---|---|
 %s
-The middle ratio is **%.2f**. Goal, 1.1: %s. In that run:
+The median ratio is **%.2f**. Goal, 1.1: %s. In that run:
 
 | process | slipway | kubeadm |
 |---|---|---|

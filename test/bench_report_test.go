@@ -13,18 +13,18 @@ import (
 	"github.com/slipway/slipway/internal/lab/labtest"
 )
 
-// reportText is docs/results/bench.md. Numbers are the measured ones; words hold whatever they are.
+// reportText is docs/results/bench.md. Its sentences must be true for any figures.
 const reportText = `# Benchmark: from bare machines to a cluster of {{.Shape}}
 
 Written by ` + "`make bench`" + `, commit {{.Commit}}, {{.Date}}, on {{.Machine}}.
 
-Kubernetes {{.Kubernetes}}: {{.Shape}} and a shared address, on lab machines
-that are made anew for either side. Both sides install the same executables and images, made beforehand.
-The clock runs from the first connection until every node is Ready and every DaemonSet, Deployment and pod
-of kube-system is.{{if gt .Runs 1}} The sides take turns in going first.{{end}} Before either started, the processors were at most
+The cluster has Kubernetes {{.Kubernetes}} and a shared address. The lab machines are created again for each tool.
+Both tools install the same executables and images, which are built beforehand.
+The clock runs from the first connection until every node is Ready, and every DaemonSet, Deployment and pod
+of kube-system is ready.{{if gt .Runs 1}} The tools take turns in going first.{{end}} Before a tool started, the processors were at most
 {{percent .Before}} busy with other work.
 
-Each figure is that of the run with the middle ratio, and in brackets the least and the most of all runs ({{.Runs}}).
+Each figure is from the run with the median ratio. The brackets give the range of all runs ({{.Runs}}).
 
 | | | goal |
 |---|---|---|
@@ -32,10 +32,10 @@ Each figure is that of the run with the middle ratio, and in brackets the least 
 {{end}}| a second apply, whole process | {{seconds .Again.Median}} ({{seconds .Again.Least}} to {{seconds .Again.Most}}, {{.Again.Count}} applies) | |
 | memory of slipway's process, at most | {{.Memory}} MiB | under 150 MiB: {{met .MemoryMet}} |
 
-perf counts the processor time of the whole computer. Upstream's own is that of Kubernetes, etcd and the container runtime, without
-unpacking and garbage collection. The MB are estimated from the time in SHA-256 and this processor's speed at it.
+perf counts the processor time of the whole computer. "Upstream's own" is the processor time of Kubernetes, etcd and the container
+runtime, without unpacking and garbage collection. The hashed MB are an estimate: the time spent in SHA-256, times its speed on this processor.
 
-What follows is of the run with the middle ratio.
+The rest of this page describes the run with the median ratio.
 
 ## slipway, stage by stage
 
@@ -44,13 +44,13 @@ What follows is of the run with the middle ratio.
 {{range .Pair.Slipway.Stages}}| {{.Name}} | {{seconds .Time}} | {{percent .Busy}} | {{.Note}} |
 {{end}}| **total** | **{{seconds .Pair.Slipway.Total}}** | | the whole process, from its start to its exit |
 
-The stage "machines" on {{.Slowest}}, the slowest:
+The stage "machines" was slowest on {{.Slowest}}:
 
 | what | time |
 |---|---|
 {{range .Kinds}}| {{.Name}} | {{seconds .Time}} |
 {{end}}
-When each thing that slipway waits for came true, in seconds after the start of the process:
+slipway waits for these conditions. The times count from the start of the process.
 
 | condition | at |
 |---|---|
@@ -63,17 +63,16 @@ When each thing that slipway waits for came true, in seconds after the start of 
 {{range .Pair.Kubeadm.Stages}}| {{.Name}} | {{seconds .Time}} | {{percent .Busy}} | {{.Note}} |
 {{end}}| **total** | **{{seconds .Pair.Kubeadm.Total}}** | | |
 
-kubeadm is scripted over OpenSSH with everything at once that can be: after init, all further control
-planes, all workers and the addons. Its machines get slipway's settings of containerd, slipway's
-HAProxy and keepalived (on port 8443, since kubeadm's API servers take 6443 on all addresses) and
-slipway's manifests of slipway-network and metrics-server; CoreDNS and kube-proxy are set up by kubeadm itself.
+A script runs kubeadm over OpenSSH. After init, it adds the other control planes, the workers and the addons in parallel.
+Its machines get Slipway's settings of containerd, and Slipway's manifests of slipway-network and metrics-server. They also get Slipway's
+keepalived and HAProxy, on port 8443, because kubeadm's API servers take 6443 on all addresses. kubeadm sets up CoreDNS and kube-proxy.
 
 ## What the processor time is spent on
 
 | process | slipway | kubeadm |
 |---|---|---|
 {{.Programs}}
-Of upstream's programs on Slipway's side, garbage collection took {{seconds .Collection}}, and unpacking {{seconds .Unpacking}}.
+In Slipway's cluster, upstream's programs spent {{seconds .Collection}} on garbage collection, and {{seconds .Unpacking}} on unpacking.
 `
 
 // row is one line of a table.
@@ -96,16 +95,16 @@ func sideOf(c course) side {
 	return s
 }
 
-// spread is a figure of the run with the middle ratio, beside the least and the most of all runs.
+// spread formats a figure of the run with the median ratio, and its range over all runs.
 func spread(pairs []pair, figure func(pair) float64, format string) string {
 	all := make([]float64, len(pairs))
 	for i, p := range pairs {
 		all[i] = figure(p)
 	}
-	return fmt.Sprintf(format+" ("+format+" to "+format+")", figure(middle(pairs)), slices.Min(all), slices.Max(all))
+	return fmt.Sprintf(format+" ("+format+" to "+format+")", figure(medianPair(pairs)), slices.Min(all), slices.Max(all))
 }
 
-func middle(pairs []pair) pair {
+func medianPair(pairs []pair) pair {
 	sorted := slices.SortedFunc(slices.Values(pairs), func(a, b pair) int { return cmp.Compare(a.ratio(), b.ratio()) })
 	return sorted[len(sorted)/2]
 }
@@ -130,7 +129,7 @@ func figures(pairs []pair) (rows []string) {
 	} {
 		row := f.name + " | " + spread(pairs, f.of, f.format) + " |"
 		if f.goal > 0 {
-			row += fmt.Sprintf(" %g: %s", f.goal, met(f.of(middle(pairs)) <= f.goal))
+			row += fmt.Sprintf(" %g: %s", f.goal, met(f.of(medianPair(pairs)) <= f.goal))
 		}
 		rows = append(rows, row)
 	}
@@ -155,7 +154,7 @@ func (b *bench) report(pairs []pair) (string, error) {
 		before = max(before, p.slipway.before, p.kubeadm.before)
 	}
 	slices.Sort(again)
-	p := middle(pairs)
+	p := medianPair(pairs)
 	commit, err := labtest.Commit(b.root)
 	if err != nil {
 		return "", err

@@ -46,7 +46,7 @@ func kindsOf(events []event.Event) (machine string, kinds []row) {
 			add(kind, e.Time)
 		}
 	}
-	add("comparison after it all", end)
+	add("final comparison", end)
 	for _, kind := range order {
 		kinds = append(kinds, row{Name: kind, Time: spent[kind]})
 	}

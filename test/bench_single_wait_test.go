@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"testing"
 	"text/template"
 	"time"
@@ -60,11 +59,17 @@ func (k *kubeadmSide) waitSingle() error {
 
 const singleReport = `# Benchmark: one machine, slipway init against kubeadm init
 
-Written by ` + "`make bench`" + ` (TestBenchSingle), commit {{.Commit}}, {{.Date}}, on {{.Machine}}.
+Written by ` + "`make bench RUN=TestBenchSingle`" + `, commit {{.Commit}}, {{.Date}}, on {{.Machine}}.
 
-Kubernetes {{.Kubernetes}} on one lab machine that is made anew for either side; the same executables, images and addons.
-Before either started, the processors were {{percent .Slipway.Before}} and {{percent .Kubeadm.Before}} busy with other work. The clock runs from the
-first byte that is sent to the bare machine.
+Both tools install Kubernetes {{.Kubernetes}} with the same executables, images and addons. The lab machine is created again for each tool.
+The clock runs from the first byte that is sent to the bare machine.
+
+| Ready, slipway | kubeadm | all ready, slipway | kubeadm |
+|---|---|---|---|
+{{range .Rows}}{{.}}
+{{end}}
+The rest of this page describes the run with the median ratio. Before the two tools started, the processors were
+{{percent .Slipway.Before}} and {{percent .Kubeadm.Before}} busy with other work.
 
 | until | slipway | kubeadm | ratio |
 |---|---|---|---|
@@ -73,7 +78,7 @@ first byte that is sent to the bare machine.
 
 Slipway starts the kubelet after {{seconds .Slipway.Kubelet}}, which is {{percent .Share}} of its whole time. Goal, 30 %: {{.ShareMet}}.
 
-Goal: no slower than kubeadm from bare host to Ready: {{if .Met}}met{{else}}**missed**{{end}}.{{if ne .Runs 1}} All runs, slipway and kubeadm, Ready and all ready: {{.All}}. The tables are of the run with the middle ratio.{{end}}
+Goal: no slower than kubeadm from bare host to Ready: {{if .Met}}met{{else}}**missed**{{end}}.
 {{range .Sides}}
 ## {{.Name}}
 
@@ -81,16 +86,16 @@ Goal: no slower than kubeadm from bare host to Ready: {{if .Met}}met{{else}}**mi
 |---|---|---|---|
 {{range .Stages}}| {{.Name}} | {{seconds .Time}} | {{percent .Busy}} | {{.Note}} |
 {{end}}{{end}}
-kubeadm's machine gets slipway's settings of containerd and slipway's manifests of slipway-network and metrics-server; CoreDNS and
-kube-proxy are set up by kubeadm itself.
+kubeadm's machine gets Slipway's settings of containerd, and Slipway's manifests of slipway-network and metrics-server.
+kubeadm sets up CoreDNS and kube-proxy.
 `
 
 func (b *bench) reportSingle(t *testing.T, pairs [][2]singleCourse) {
 	t.Helper()
 	ratio := func(p [2]singleCourse) float64 { return p[0].ready.Seconds() / p[1].ready.Seconds() }
-	var all []string
+	var rows []string
 	for _, p := range pairs {
-		all = append(all, fmt.Sprintf("%.1f and %.1f s, %.1f and %.1f s", p[0].ready.Seconds(), p[1].ready.Seconds(), p[0].total.Seconds(), p[1].total.Seconds()))
+		rows = append(rows, fmt.Sprintf("| %.1f s | %.1f s | %.1f s | %.1f s |", p[0].ready.Seconds(), p[1].ready.Seconds(), p[0].total.Seconds(), p[1].total.Seconds()))
 	}
 	slices.SortFunc(pairs, func(x, y [2]singleCourse) int { return int(1e6 * (ratio(x) - ratio(y))) })
 	p := pairs[len(pairs)/2]
@@ -113,7 +118,7 @@ func (b *bench) reportSingle(t *testing.T, pairs [][2]singleCourse) {
 	data := map[string]any{
 		"Share": share, "ShareMet": met(share <= 0.3),
 		"Commit": commit, "Date": time.Now().UTC().Format(time.DateOnly), "Machine": machine, "Kubernetes": kubernetesVersion(),
-		"Slipway": side(p[0]), "Kubeadm": side(p[1]), "Met": ratio(p) <= 1, "Runs": len(pairs), "All": strings.Join(all, "; "),
+		"Slipway": side(p[0]), "Kubeadm": side(p[1]), "Met": ratio(p) <= 1, "Rows": rows,
 		"Ratio": map[string]float64{"Ready": ratio(p), "Total": p[0].total.Seconds() / p[1].total.Seconds()},
 		"Sides": []stages{{"slipway, stage by stage", sideOf(p[0].course).Stages}, {"kubeadm, stage by stage", sideOf(p[1].course).Stages}},
 	}

@@ -16,24 +16,26 @@ import (
 
 const upgradeReport = `# Benchmark: an upgrade of {{.Shape}}, {{.From}} to {{.To}}
 
-Written by ` + "`make bench`" + ` (` + "`go test -tags bench -run TestBenchUpgrade ./test`" + `), commit {{.Commit}}, {{.Date}}, on {{.Machine}}.
+Written by ` + "`make bench RUN=TestBenchUpgrade`" + `, commit {{.Commit}}, {{.Date}}, on {{.Machine}}.
 
-The cluster has {{.Shape}} and a shared address, on lab machines that are made anew for either side and share the
-processors above. Both sides get the same executables and images, and of them only what is new; both have the cluster whole and at rest when
-the clock starts, and the clock stops when every node is Ready at the new version and takes pods, and every DaemonSet, Deployment and pod of
-kube-system is ready. Meanwhile clients write to and read from the API, {{.Rate}} requests a second through the shared address, each by a
-connection of its own. Before either started, the processors were {{percent .Slipway.Before}} and {{percent .Kubeadm.Before}} busy with the clusters at rest and other work.
+The cluster has a shared address. The lab machines are created again for each tool. Both tools get the same executables and images,
+and send only the new ones.
+
+The clock starts when the cluster is healthy and idle. At that time, the processors were {{percent .Slipway.Before}} busy for slipway,
+and {{percent .Kubeadm.Before}} for kubeadm. The clock stops when every node is Ready and schedulable at the new version, and every DaemonSet,
+Deployment and pod of kube-system is ready. Meanwhile, clients send {{.Rate}} reads and writes per second to the shared address.
+Each request has its own connection.
 
 | slipway | kubeadm | ratio | slowest answer, slipway | slowest answer, kubeadm |
 |---|---|---|---|---|
 {{range .Rows}}{{.}}
 {{end}}
-The rest of this page describes the run with the middle ratio.
+The rest of this page describes the run with the median ratio.
 
 | | slipway | kubeadm |
 |---|---|---|
 | time | {{seconds .Slipway.Total}} | {{seconds .Kubeadm.Total}} |
-| processor time, of all machines and of who drives and asks them | {{seconds .Slipway.Work}} | {{seconds .Kubeadm.Work}} |
+| processor time of the machines, the tool and the clients | {{seconds .Slipway.Work}} | {{seconds .Kubeadm.Work}} |
 | processors busy | {{percent .Slipway.Busy}} | {{percent .Kubeadm.Busy}} |
 | requests to the API, failed | {{.Slipway.Failed}} | {{.Kubeadm.Failed}} |
 | failed also with one retry | {{.Slipway.FailedTwice}} | {{.Kubeadm.FailedTwice}} |
@@ -49,7 +51,7 @@ Slipway's time is **{{printf "%.2f" .Ratio}}** of kubeadm's, and its processor t
 {{range .Stages}}| {{.Name}} | {{seconds .Time}} | {{percent .Busy}} | {{.Note}} |
 {{end}}| **total** | **{{seconds .Total}}** | | {{.End}} |
 {{end}}
-The longest that slipway waited, or worked at one thing, on one machine; each line ends with what came after that time:
+These were slipway's longest steps. The last column names the event that ended each step.
 
 | stage | machine | time | until |
 |---|---|---|---|
@@ -57,17 +59,22 @@ The longest that slipway waited, or worked at one thing, on one machine; each li
 {{end}}
 ## How kubeadm is driven
 
-As [its documentation](https://kubernetes.io/docs/tasks/administer-cluster/kubeadm/kubeadm-upgrade/) says, by a script over OpenSSH in which nothing sleeps:
-what is new is sent to all machines and the images are imported there, on all at once and ahead of time. Then one machine after the other, the
-first with ` + "`kubeadm upgrade apply`" + `, all others with ` + "`kubeadm upgrade node`" + `: kubeadm, drain, the new kubelet, wait until the node is Ready at the new
-version, uncordon. Control planes are drained as well, as is documented. Draining and waiting are done from the outside by kubectl's packages, polling
-every 200 ms, as slipway does. On both sides, a drain that fails is tried up to three times. kubeadm {{.To}} also made the cluster of {{.From}}, which it supports.
+A script follows [kubeadm's documentation](https://kubernetes.io/docs/tasks/administer-cluster/kubeadm/kubeadm-upgrade/) over OpenSSH.
+First it sends the new files and imports the images, on all machines in parallel. Then it upgrades one machine after the other:
 
-In kubeadm's favour: etcd is of one version on both sides and is left alone by ` + "`--etcd-upgrade=false`" + `, and nobody takes a snapshot of it, as slipway does; nothing
-is waited for between machines but the node, where slipway also waits for kube-system's pods and for the cluster's DNS to answer through the node's proxy.
+1. It runs ` + "`kubeadm upgrade apply`" + ` on the first machine, and ` + "`kubeadm upgrade node`" + ` on the others.
+2. It drains the node, also if that is a control plane.
+3. It starts the new kubelet, and waits until the node is Ready at the new version.
+4. It uncordons the node.
+
+Like slipway, the script drains with kubectl's packages, polls every 200 ms, and tries a failed drain up to three times.
+kubeadm {{.To}} also created the cluster of {{.From}}, which it supports.
+
+Three things favour kubeadm. etcd keeps its version, so ` + "`--etcd-upgrade=false`" + ` saves its restart. Only slipway takes a snapshot of etcd.
+And between machines, the script waits only for the node, while slipway also waits for the pods of kube-system and for the cluster's DNS.
 `
 
-// report is docs/results/bench-upgrade.md. Numbers are the measured ones; words hold whatever they are.
+// report is docs/results/bench-upgrade.md. Its sentences must be true for any figures.
 func (u *upgradeBench) report(pairs []upgradePair) (string, error) {
 	var rows []string
 	for _, p := range pairs {
