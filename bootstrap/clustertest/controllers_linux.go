@@ -40,7 +40,7 @@ func (w *World) runControllers(c *cluster) {
 			publishRootCA(c, string(m.file(layout.PKI+"/ca.crt")))
 		}
 		for _, name := range []string{"kube-controller-manager", "kube-scheduler"} {
-			if m.works(name) {
+			if m.works(name) && !time.Now().Before(w.electionEnds) {
 				renew(c, "leases/kube-system/"+name)
 			}
 		}

@@ -190,3 +190,42 @@ func TestDrainOutlastsACutRequest(t *testing.T) {
 		})
 	}
 }
+
+// After its leader has died, the controller manager takes no pod out of a Service until another one leads.
+func TestDrainWaitsForControllerManager(t *testing.T) {
+	t.Parallel()
+	version, _ := Versions()
+	f := file{version: version, nodes: "cp-1 w-1 w-2"}
+	for _, test := range []struct {
+		name     string
+		election time.Duration
+		waits    bool
+	}{
+		{"a Lease expires", 30 * time.Second, true},
+		{"no leader comes", time.Hour, false},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			Test(t, func(t *testing.T, w *World) {
+				f.create(t, w)
+				ends := time.Now().Add(test.election)
+				w.mu.Lock()
+				w.electionEnds = ends
+				w.mu.Unlock()
+
+				var evicted time.Time
+				eviction := Fault{Step: "API eviction pods/default/app-w-1 #1", Mode: Pause}
+				eviction.Meanwhile = func() { evicted = time.Now() }
+				p := w.Run(f.nodeOut(t, w, "w-1"), eviction)
+				if !p.Struck || p.Err != nil {
+					t.Fatalf("the pod was evicted: %t, and the command has ended with: %v", p.Struck, p.Err)
+				}
+				if waited := !evicted.Before(ends); waited != test.waits {
+					t.Errorf("the pod was evicted at %s, and the election ends at %s", evicted, ends)
+				}
+				if p.hasWarned("Services may still send connections") == test.waits {
+					t.Errorf("the command warns of %q", p.Warnings)
+				}
+			})
+		})
+	}
+}

@@ -38,6 +38,8 @@ type World struct {
 	log       []string          // of steps, for the report of a failure
 	leaser    *Process          // the last that has written the Lease
 	writers   []*Process        // processes in the order of their changes, without repetitions in a row
+
+	electionEnds time.Time // until then, no controller manager or scheduler renews its Lease
 }
 
 // state is the part of a World that a checkpoint copies.

@@ -259,7 +259,44 @@ func (d *Disruption) drain(ctx context.Context, sink event.Sink) error {
 		fleet.Warn(sink, "it is not Ready, so pods that are still on it stay there")
 		return nil
 	}
+	if err := d.waitControllerManager(ctx, sink); err != nil {
+		return err
+	}
 	return d.evict(ctx, sink)
+}
+
+// electionTimeout is how long a drain waits for a controller manager. The Lease of a dead leader lasts 30 seconds.
+const electionTimeout = 45 * time.Second
+
+// waitControllerManager waits until a controller manager renews its Lease. Without one, evicted pods stay in their
+// Services and get no replacement. After [electionTimeout] it only warns, because the change may be the repair.
+func (d *Disruption) waitControllerManager(ctx context.Context, sink event.Sink) error {
+	if d.Fleet.KubeletAPI != nil { // a kubelet may not read that Lease
+		return nil
+	}
+	var first time.Time
+	test := func(ctx context.Context, client *kube.Client) error {
+		last, err := client.LastRenewal(ctx, metav1.NamespaceSystem, layout.ControllerManager)
+		if err != nil || last.IsZero() { // zero if leader election is off
+			return err
+		}
+		if first.IsZero() {
+			first = last
+		}
+		if last.Equal(first) {
+			return errors.New("none has renewed the Lease yet")
+		}
+		return nil
+	}
+	within, cancel := context.WithTimeout(ctx, electionTimeout)
+	defer cancel()
+	err := wait.Wait(within, sink, wait.Condition{
+		Name: "a controller manager leads", Node: d.Machine.Node.Name, Test: d.Fleet.WithAPI(test),
+	})
+	if err != nil && ctx.Err() == nil {
+		fleet.Warn(sink, "Services may still send connections to its evicted pods: "+err.Error())
+	}
+	return ctx.Err()
 }
 
 const (

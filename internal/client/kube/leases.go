@@ -153,7 +153,12 @@ func (c *Client) CheckLeasesRenewed(ctx context.Context, nodes []string, after i
 
 // LastHeartbeat returns when the node's kubelet last renewed its Lease, or the zero time if it never did.
 func (c *Client) LastHeartbeat(ctx context.Context, node string) (time.Time, error) {
-	lease, err := c.Typed.CoordinationV1().Leases(corev1.NamespaceNodeLease).Get(ctx, node, metav1.GetOptions{})
+	return c.LastRenewal(ctx, corev1.NamespaceNodeLease, node)
+}
+
+// LastRenewal returns when a Lease was last renewed, by its holder's clock, or the zero time if it never was.
+func (c *Client) LastRenewal(ctx context.Context, namespace, name string) (time.Time, error) {
+	lease, err := c.Typed.CoordinationV1().Leases(namespace).Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) || err == nil && lease.Spec.RenewTime == nil {
 		return time.Time{}, nil
 	}
