@@ -130,8 +130,7 @@ func traces(t *testing.T, name, dir string) []string {
 	}
 	for _, pid := range pids {
 		status := statusOf(pid)
-		// The host's init may reap a zombie at any moment. Its state is then X, and after that it has no status.
-		if _, state, _ := strings.Cut(status, "\nState:\t"); state != "" && state[0] != 'Z' && state[0] != 'X' {
+		if !hasEnded(pid) {
 			cgroup, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 			found = append(found, fmt.Sprintf("process %d %s %s", pid, status, cgroup))
 		}

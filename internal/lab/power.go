@@ -129,8 +129,9 @@ func (m instance) powerOff() error {
 		return err
 	}
 	deadline := time.Now().Add(10 * time.Second)
+	var dying []int // a process leaves its cgroup before it has ended
 	for {
-		pids, err := m.supervisors() // first, so that no one inside sees the others go; and when not in the cgroup yet
+		supervisors, err := m.supervisors() // they may not be in the cgroup yet
 		if err != nil {
 			return err
 		}
@@ -142,22 +143,41 @@ func (m instance) powerOff() error {
 		if err != nil {
 			return err
 		}
-		pids = append(pids, inside...)
-		if len(pids) == 0 && scope == "" {
+		pids := slices.Concat(supervisors, inside) // supervisors first, so that they do not see the others go
+		dying = slices.Compact(slices.Sorted(slices.Values(append(dying, pids...))))
+		dying = slices.DeleteFunc(dying, hasEnded)
+		if len(pids) == 0 && len(dying) == 0 && scope == "" {
 			// No kernel survives a power loss, so neither do the cgroups that pods had: a kubelet that finds
 			// them after the next start looks for each one's container for seconds.
 			return errors.Join(m.cgroup().remove(), m.network().unplug())
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("power off %s: processes %v do not die", m.Name, pids)
+			return fmt.Errorf("power off %s: processes %v do not die", m.Name, dying)
 		}
-		for _, pid := range pids {
-			if err := sendSignal(pid, unix.SIGKILL); err != nil {
-				return fmt.Errorf("power off %s: kill %d: %w", m.Name, pid, err)
-			}
+		if err := killAll(pids, supervisors); err != nil {
+			return fmt.Errorf("power off %s: %w", m.Name, err)
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
+}
+
+// killAll kills the processes of a machine in their order. Commands that have entered it from the host come last, and
+// end through [killCommand].
+func killAll(pids, supervisors []int) error {
+	var commands []int
+	for _, pid := range pids {
+		if !slices.Contains(supervisors, pid) && isOnHost(pid) {
+			commands = append(commands, pid)
+		} else if err := sendSignal(pid, unix.SIGKILL); err != nil {
+			return fmt.Errorf("kill %d: %w", pid, err)
+		}
+	}
+	for _, pid := range commands {
+		if err := killCommand(pid); err != nil {
+			return fmt.Errorf("kill the command %d: %w", pid, err)
+		}
+	}
+	return nil
 }
 
 // removeRuntime removes what an nspawn that was killed leaves in /run.
@@ -297,7 +317,7 @@ func (m instance) supervisors() ([]int, error) {
 		}
 		for arg := range strings.SplitSeq(string(raw), "\x00") {
 			if arg == want { // nspawn's child looks the same until it becomes init, but has an id of its own in there
-				return strings.Contains(statusOf(pid), fmt.Sprintf("\nNSpid:\t%d\n", pid))
+				return isOnHost(pid)
 			}
 		}
 		return false
@@ -337,6 +357,23 @@ func (m instance) leader() (int, error) {
 func statusOf(pid int) string {
 	raw, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // empty for a process that is gone
 	return string(raw)
+}
+
+// stateOf returns the letter of the process's state, as in proc_pid_status(5), or "" if the process is gone.
+func stateOf(pid int) string {
+	_, state, _ := strings.Cut(statusOf(pid), "\nState:\t")
+	return state[:min(1, len(state))]
+}
+
+// hasEnded reports whether the process is gone, or only waits to be reaped.
+func hasEnded(pid int) bool {
+	state := stateOf(pid)
+	return state == "" || state == "Z" || state == "X"
+}
+
+// isOnHost reports whether the process is in the host's PID namespace.
+func isOnHost(pid int) bool {
+	return strings.Contains(statusOf(pid), fmt.Sprintf("\nNSpid:\t%d\n", pid))
 }
 
 func findProcesses(is func(pid int) bool) ([]int, error) {
@@ -389,7 +426,7 @@ func suspend(pid int) error {
 		return err
 	}
 	for deadline := time.Now().Add(2 * time.Second); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-		if _, state, _ := strings.Cut(statusOf(pid), "\nState:\t"); state == "" || state[0] == 'T' || state[0] == 'Z' {
+		if stateOf(pid) == "T" || hasEnded(pid) {
 			break
 		}
 	}

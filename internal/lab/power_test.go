@@ -20,8 +20,28 @@ func testPowerLoss(t *testing.T, l *Lab) {
 	const keep = "echo kept | tee /etc/kept /var/lib/etcd/kept >/dev/null; sync; "
 	inMachine(t, l, "a", keep+"ip link add left type bridge; ip address add 10.79.0.9/28 dev eth0; setsid sleep 1000 >/dev/null 2>&1 &")
 	key := inMachine(t, l, "a", "cat /etc/ssh/ssh_host_ed25519_key.pub /etc/ssh/ssh_host_ed25519_key /etc/machine-id 2>/dev/null | sha256sum")
+	leader, err := l.instance(0).leader()
+	if err != nil {
+		t.Fatal(err)
+	}
+	command, err := l.Command(t.Context(), "a", "sleep", "1235")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := command.Start(); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "a runs a command from the host", func() bool {
+		return strings.Contains(inMachine(t, l, "a", "ps -e -o args="), "sleep 1235")
+	})
 	if err := l.Kill("a"); err != nil {
 		t.Fatal(err)
+	}
+	if !hasEnded(leader) {
+		t.Errorf("a is off, but its init has not ended:\n%s", statusOf(leader))
+	}
+	if command.Wait() == nil {
+		t.Error("a command has outlasted the power loss")
 	}
 	if pids, err := l.instance(0).cgroup().processes(); err != nil || len(pids) > 0 {
 		t.Errorf("a is off, but runs %v, %v", pids, err)
