@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -91,5 +92,17 @@ func (in *Input) leaseFlags(program string) []string {
 			return nil
 		}
 	}
-	return []string{"--leader-elect-lease-duration=30s", "--leader-elect-renew-deadline=25s"}
+	return []string{"--leader-elect-lease-duration=" + leaseDuration.String(), "--leader-elect-renew-deadline=25s"}
+}
+
+// leaseDuration is how long the Lease of a leader lasts by default. Upstream's default is shorter.
+const leaseDuration = 30 * time.Second
+
+// ControllerManagerLease returns how long the Lease of the leading controller manager lasts at most.
+func ControllerManagerLease(c *config.Cluster) time.Duration {
+	declared, err := time.ParseDuration(c.Flags[layout.ControllerManager]["leader-elect-lease-duration"])
+	if err != nil { // the flag is not set
+		return leaseDuration
+	}
+	return declared
 }

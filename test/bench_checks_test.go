@@ -48,7 +48,7 @@ balancers, and is idle. nftables counted every ClientHello that reached one API 
 | the three control planes | %.2f |
 | 500 nodes, computed from these | %.0f |
 
-Goal, at most 50 per second with 500 nodes: %s.
+The goal is at most 50 per second with 500 nodes: %s.
 `, measuredCommit(t), time.Now().UTC().Format(time.DateOnly), seconds, rates[0], rates[1], large, met(large <= 50))
 	t.Log("\n" + text)
 	writeResult(t, "health-checks", text)

@@ -111,7 +111,7 @@ perf counts all processor time of the computer, until the last pod is ready.
 | processor time, slipway | kubeadm | ratio | on the clock, slipway | kubeadm |
 |---|---|---|---|---|
 %s
-The median ratio is **%.2f**. Goal, 1.1: %s. In that run:
+The median ratio is **%.2f**. The goal is at most 1.1: %s. In that run:
 
 | process | slipway | kubeadm |
 |---|---|---|

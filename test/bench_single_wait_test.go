@@ -76,7 +76,7 @@ The rest of this page describes the run with the median ratio. Before the two to
 | the node is Ready | {{seconds .Slipway.Ready}} | {{seconds .Kubeadm.Ready}} | {{printf "%.2f" .Ratio.Ready}} |
 | every DaemonSet, Deployment and pod of kube-system is ready | {{seconds .Slipway.Total}} | {{seconds .Kubeadm.Total}} | {{printf "%.2f" .Ratio.Total}} |
 
-Slipway starts the kubelet after {{seconds .Slipway.Kubelet}}, which is {{percent .Share}} of its whole time. Goal, 30 %: {{.ShareMet}}.
+Slipway starts the kubelet after {{seconds .Slipway.Kubelet}}, which is {{percent .Share}} of its whole time. The goal is at most 30 %: {{.ShareMet}}.
 
 Goal: no slower than kubeadm from bare host to Ready: {{if .Met}}met{{else}}**missed**{{end}}.
 {{range .Sides}}

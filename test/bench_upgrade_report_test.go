@@ -63,7 +63,7 @@ A script follows [kubeadm's documentation](https://kubernetes.io/docs/tasks/admi
 First it sends the new files and imports the images, on all machines in parallel. Then it upgrades one machine after the other:
 
 1. It runs ` + "`kubeadm upgrade apply`" + ` on the first machine, and ` + "`kubeadm upgrade node`" + ` on the others.
-2. It drains the node, also if that is a control plane.
+2. It drains the node, even if that is a control plane.
 3. It starts the new kubelet, and waits until the node is Ready at the new version.
 4. It uncordons the node.
 

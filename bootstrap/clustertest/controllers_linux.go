@@ -26,7 +26,7 @@ func (w *World) runControllers(c *cluster) {
 		reports = reports && m.programs["kubelet"].address == m.address && w.findsAPI(m)
 		n := w.reportNode(c, m, reports)
 		if reports && m.works("kubelet") {
-			renew(c, "leases/kube-node-lease/"+m.name)
+			renew(c, "leases/kube-node-lease/"+m.name, time.Time{})
 			w.runOneShots(c, m)
 			if n != nil && !m.isControlPlane() && field(n, "spec", "unschedulable") != true && c.store.objects[podKey(m)] == nil {
 				c.put(podKey(m), object{
@@ -41,7 +41,7 @@ func (w *World) runControllers(c *cluster) {
 		}
 		for _, name := range []string{"kube-controller-manager", "kube-scheduler"} {
 			if m.works(name) && !time.Now().Before(w.electionEnds) {
-				renew(c, "leases/kube-system/"+name)
+				renew(c, "leases/kube-system/"+name, w.electionEnds)
 			}
 		}
 	}
@@ -153,9 +153,9 @@ func (w *World) reportNode(c *cluster, m *machine, reports bool) object {
 }
 
 // renew renews a Lease once a second.
-func renew(c *cluster, key string) {
+func renew(c *cluster, key string, acquired time.Time) {
 	if now := time.Now().UTC().Truncate(time.Second).Format(metav1.RFC3339Micro); text(c.store.objects[key], "spec", "renewTime") != now {
-		c.put(key, object{"spec": object{"renewTime": now}})
+		c.put(key, object{"spec": object{"acquireTime": acquired.UTC().Format(metav1.RFC3339Micro), "renewTime": now}})
 	}
 }
 

@@ -40,7 +40,7 @@ const (
 type Fault struct {
 	Step      string
 	Mode      Mode
-	Meanwhile func() // for Pause, and for PlanStep
+	Meanwhile func() // for Pause and PlanStep; with Fail, it is optional and runs before the answer
 	// PlanStep is an alternative to Step and Mode: Meanwhile is called when that step of the plan begins. The first is 1.
 	PlanStep int
 }
@@ -215,6 +215,7 @@ func (p *Process) step(s Step, effect func() error) error {
 		p.kill()
 		return errKilled
 	case Fail:
+		p.paused = p.fault.Meanwhile != nil
 		return errInjected
 	}
 	checkAfter := w.checkStep(p, s)

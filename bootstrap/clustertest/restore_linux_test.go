@@ -269,7 +269,7 @@ func TestRestoreRestartsKubeletsOfControlPlanes(t *testing.T) {
 		p := w.Run(f.restore(t, w), Fault{Step: "cp-1 restart-kubelet #1", Mode: Pause, Meanwhile: func() {
 			w.Break("cp-1", "kubelet", f.version)
 		}})
-		fleettest.WantErrorContains(t, p.Err, "no heartbeat since its restart")
+		fleettest.WantErrorContains(t, p.Err, `"its kubelet is back": the Lease has not been renewed`)
 		w.Break("cp-1", "", "")
 		if p := succeed(t, w, f.restore(t, w)); hasStep(p, "w-1 restart-kubelet") {
 			t.Error("the kubelet of a worker was restarted")

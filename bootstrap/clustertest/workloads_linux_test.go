@@ -191,26 +191,26 @@ func TestDrainOutlastsACutRequest(t *testing.T) {
 	}
 }
 
-// After its leader has died, the controller manager takes no pod out of a Service until another one leads.
+// After its leader has died, the controller manager takes no pod out of a Service until another one is at work.
 func TestDrainWaitsForControllerManager(t *testing.T) {
 	t.Parallel()
+	const longLease = `component "kube-controller-manager" { flags = { "leader-elect-lease-duration" = "120s" } }`
 	version, _ := Versions()
-	f := file{version: version, nodes: "cp-1 w-1 w-2"}
 	for _, test := range []struct {
 		name     string
+		extra    string
 		election time.Duration
 		waits    bool
 	}{
-		{"a Lease expires", 30 * time.Second, true},
-		{"no leader comes", time.Hour, false},
+		{"a Lease expires", "", 30 * time.Second, true},
+		{"a long Lease expires", longLease, 120 * time.Second, true},
+		{"no leader comes", "", time.Hour, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
+			f := file{version: version, nodes: "cp-1 w-1 w-2", extra: test.extra}
 			Test(t, func(t *testing.T, w *World) {
 				f.create(t, w)
-				ends := time.Now().Add(test.election)
-				w.mu.Lock()
-				w.electionEnds = ends
-				w.mu.Unlock()
+				atWork := w.beginElection(test.election)
 
 				var evicted time.Time
 				eviction := Fault{Step: "API eviction pods/default/app-w-1 #1", Mode: Pause}
@@ -219,8 +219,8 @@ func TestDrainWaitsForControllerManager(t *testing.T) {
 				if !p.Struck || p.Err != nil {
 					t.Fatalf("the pod was evicted: %t, and the command has ended with: %v", p.Struck, p.Err)
 				}
-				if waited := !evicted.Before(ends); waited != test.waits {
-					t.Errorf("the pod was evicted at %s, and the election ends at %s", evicted, ends)
+				if waited := evicted.After(atWork); waited != test.waits {
+					t.Errorf("the pod was evicted at %s, and a new leader is at work from %s", evicted, atWork)
 				}
 				if p.hasWarned("Services may still send connections") == test.waits {
 					t.Errorf("the command warns of %q", p.Warnings)
@@ -228,4 +228,32 @@ func TestDrainWaitsForControllerManager(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The machine whose death cuts a drain may also have run the leading controller manager.
+func TestRepeatedDrainWaitsForControllerManager(t *testing.T) {
+	t.Parallel()
+	f := declare("cp-1 w-1 w-2")
+	Test(t, func(t *testing.T, w *World) {
+		f.create(t, w)
+		var atWork time.Time
+		eviction := Fault{Step: "API eviction pods/default/app-w-1 #1", Mode: Fail}
+		eviction.Meanwhile = func() { atWork = w.beginElection(30 * time.Second) }
+		p := w.Run(f.nodeOut(t, w, "w-1"), eviction)
+		if !p.Struck || p.Err != nil {
+			t.Fatalf("the fault has struck: %t, and the command has ended with: %v", p.Struck, p.Err)
+		}
+		if now := time.Now(); !now.After(atWork) {
+			t.Errorf("the drain has ended at %s, and a new leader is at work from %s", now, atWork)
+		}
+	})
+}
+
+// beginElection leaves the cluster without a controller manager for that long. It returns when the next leader has
+// started its controllers.
+func (w *World) beginElection(long time.Duration) (atWork time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.electionEnds = time.Now().Add(long)
+	return w.electionEnds.Add(5 * time.Second)
 }

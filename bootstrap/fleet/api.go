@@ -168,6 +168,11 @@ func (f *Fleet) WithAPI(do func(context.Context, *kube.Client) error) func(conte
 	}
 }
 
+// HeartbeatCondition returns the condition that the node's kubelet renews its Lease. It serves one wait.
+func (f *Fleet) HeartbeatCondition(node string) wait.Condition {
+	return wait.Condition{Name: "its kubelet is at work", Node: node, Test: f.WithAPI(kube.NewHeartbeatCheck(node))}
+}
+
 // RetryAPI repeats an idempotent request until an API server takes it, at most for the fleet's timeout.
 // what names the condition in the error.
 func (f *Fleet) RetryAPI(ctx context.Context, what string, request func(context.Context, *kube.Client) error) error {

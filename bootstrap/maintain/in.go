@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -120,7 +119,7 @@ func (p *progress) waitGate(ctx context.Context, m *fleet.Machine, boot string, 
 	defer cancel()
 	first, isNode := upConditions(f, m, boot), m.Node.Role != config.LoadBalancer
 	if isNode && !rebooted {
-		first = append(first, newHeartbeat(f, m))
+		first = append(first, f.HeartbeatCondition(m.Node.Name))
 	}
 	if err := wait.Wait(ctx, sink, first...); err != nil || !isNode {
 		return err
@@ -159,26 +158,6 @@ func checkBoot(ctx context.Context, f *fleet.Fleet, client *kube.Client, m *flee
 		return errors.New("the cloud controller has not put it back in service yet")
 	}
 	return nil
-}
-
-// newHeartbeat returns the condition that m's kubelet renews its Lease. A Node stays Ready for a while without a
-// kubelet.
-func newHeartbeat(f *fleet.Fleet, m *fleet.Machine) wait.Condition {
-	var first *time.Time
-	test := func(ctx context.Context, client *kube.Client) error {
-		last, err := client.LastHeartbeat(ctx, m.Node.Name)
-		if err != nil {
-			return err
-		}
-		if first == nil {
-			first = &last
-		}
-		if last.Equal(*first) {
-			return errors.New("it has not renewed its lease yet")
-		}
-		return nil
-	}
-	return wait.Condition{Name: "its kubelet is at work", Test: f.WithAPI(test)}
 }
 
 // release lets m hold the shared address again, uncordons it unless it was cordoned before, and removes its mark. also

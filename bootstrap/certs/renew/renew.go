@@ -2,7 +2,6 @@
 package renew
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -137,19 +136,5 @@ func knownNames(answer []string) (names []string) {
 func waitHeartbeat(ctx context.Context, f *fleet.Fleet, name string, sink event.Sink) error {
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
-	var first *time.Time
-	return wait.Wait(ctx, sink, wait.Condition{Name: "its kubelet is at work", Node: name, Test: func(ctx context.Context) error {
-		client, err := f.AnyAPI(ctx)
-		if err != nil {
-			return err
-		}
-		last, err := client.LastHeartbeat(ctx, name)
-		if err != nil {
-			return err
-		}
-		if first = cmp.Or(first, &last); !last.After(*first) {
-			return errors.New("it has not renewed its lease yet")
-		}
-		return nil
-	}})
+	return wait.Wait(ctx, sink, f.HeartbeatCondition(name))
 }

@@ -3,11 +3,9 @@ package restore
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -357,17 +355,10 @@ func refreshControlPlanes(ctx context.Context, f *fleet.Fleet, client *kube.Clie
 	return f.RunParallelStage("kubelets", planes, func(m *fleet.Machine, sink event.Sink) error {
 		ctx, cancel := f.WithTimeout(ctx)
 		defer cancel()
-		var first *time.Time // it may be from before the restart
-		return wait.Wait(ctx, sink, wait.Condition{Name: "its kubelet is back", Node: m.Node.Name,
-			Test: func(ctx context.Context) error {
-				last, err := client.LastHeartbeat(ctx, m.Node.Name)
-				if err != nil {
-					return err
-				}
-				if first = cmp.Or(first, &last); last.Equal(*first) {
-					return errors.New("it has sent no heartbeat since its restart")
-				}
-				return nil
-			}})
+		check := kube.NewHeartbeatCheck(m.Node.Name) // the last heartbeat may be from before the restart
+		return wait.Wait(ctx, sink, wait.Condition{
+			Name: "its kubelet is back", Node: m.Node.Name,
+			Test: func(ctx context.Context) error { return check(ctx, client) },
+		})
 	})
 }

@@ -259,64 +259,28 @@ func (d *Disruption) drain(ctx context.Context, sink event.Sink) error {
 		fleet.Warn(sink, "it is not Ready, so pods that are still on it stay there")
 		return nil
 	}
-	if err := d.waitControllerManager(ctx, sink); err != nil {
-		return err
-	}
 	return d.evict(ctx, sink)
 }
 
-// electionTimeout is how long a drain waits for a controller manager. The Lease of a dead leader lasts 30 seconds.
-const electionTimeout = 45 * time.Second
+// evictAttempts is how often a drain may begin. One failed request ends it, such as one to an API server that dies.
+const evictAttempts = 3
 
-// waitControllerManager waits until a controller manager renews its Lease. Without one, evicted pods stay in their
-// Services and get no replacement. After [electionTimeout] it only warns, because the change may be the repair.
-func (d *Disruption) waitControllerManager(ctx context.Context, sink event.Sink) error {
-	if d.Fleet.KubeletAPI != nil { // a kubelet may not read that Lease
-		return nil
-	}
-	var first time.Time
-	test := func(ctx context.Context, client *kube.Client) error {
-		last, err := client.LastRenewal(ctx, metav1.NamespaceSystem, layout.ControllerManager)
-		if err != nil || last.IsZero() { // zero if leader election is off
+// evict evicts the node's pods. If that fails early, it begins again with any API server. The attempts share one
+// drain_timeout, which does not count the wait for a controller manager.
+func (d *Disruption) evict(ctx context.Context, sink event.Sink) error {
+	left := d.Fleet.Cluster.Upgrade.DrainTimeout
+	for attempt := 1; ; attempt++ {
+		if err := d.waitControllerManager(ctx, sink); err != nil {
 			return err
 		}
-		if first.IsZero() {
-			first = last
-		}
-		if last.Equal(first) {
-			return errors.New("none has renewed the Lease yet")
-		}
-		return nil
-	}
-	within, cancel := context.WithTimeout(ctx, electionTimeout)
-	defer cancel()
-	err := wait.Wait(within, sink, wait.Condition{
-		Name: "a controller manager leads", Node: d.Machine.Node.Name, Test: d.Fleet.WithAPI(test),
-	})
-	if err != nil && ctx.Err() == nil {
-		fleet.Warn(sink, "Services may still send connections to its evicted pods: "+err.Error())
-	}
-	return ctx.Err()
-}
-
-const (
-	// evictAttempts is how often a drain may begin. One failed request ends it, such as one to an API server that dies.
-	evictAttempts = 3
-	// evictPause lies between the attempts. It lets etcd elect a leader.
-	evictPause = 2 * time.Second
-)
-
-// evict evicts the node's pods within drain_timeout. If that fails earlier, it begins again with any API server.
-func (d *Disruption) evict(ctx context.Context, sink event.Sink) error {
-	deadline := time.Now().Add(d.Fleet.Cluster.Upgrade.DrainTimeout)
-	for attempt := 1; ; attempt++ {
 		isLast := attempt == evictAttempts
 		client, err := d.Fleet.AnyAPI(ctx)
 		if err == nil {
 			began := time.Now()
-			timeout := max(deadline.Sub(began).Round(time.Second), time.Second) // 0 would mean no limit
+			timeout := max(left.Round(time.Second), time.Second) // 0 would mean no limit
 			err = d.evictThrough(ctx, client, timeout, sink)
-			if err != nil && (isLast || time.Since(began) >= timeout) {
+			left = timeout - time.Since(began)
+			if err != nil && (isLast || left <= 0) {
 				return d.explainDrainFailure(ctx, client, err)
 			}
 		}
@@ -324,10 +288,32 @@ func (d *Disruption) evict(ctx context.Context, sink event.Sink) error {
 			return err
 		}
 		fleet.Warn(sink, "its drain begins again after this failure: "+err.Error())
-		if err := wait.Sleep(ctx, evictPause); err != nil {
-			return err
-		}
 	}
+}
+
+const (
+	// controllerStartTime is how long a new leader is given to start its controllers and fill their caches.
+	controllerStartTime = 10 * time.Second
+	// electionTime is how long a new leader may take to be at work, once the Lease of a dead one has expired.
+	electionTime = 30 * time.Second
+)
+
+// waitControllerManager waits until a controller manager is at work. Without one, evicted pods stay in their Services
+// and get no replacement. If an election brings none, it only warns, because the change may be the repair.
+func (d *Disruption) waitControllerManager(ctx context.Context, sink event.Sink) error {
+	if d.Fleet.KubeletAPI != nil { // a kubelet may not read that Lease
+		return nil
+	}
+	within, cancel := context.WithTimeout(ctx, components.ControllerManagerLease(d.Fleet.Cluster)+electionTime)
+	defer cancel()
+	check := kube.NewRenewalCheck(metav1.NamespaceSystem, layout.ControllerManager, controllerStartTime)
+	err := wait.Wait(within, sink, wait.Condition{
+		Name: "a controller manager leads", Node: d.Machine.Node.Name, Test: d.Fleet.WithAPI(check),
+	})
+	if err != nil && ctx.Err() == nil {
+		fleet.Warn(sink, "Services may still send connections to its evicted pods: "+err.Error())
+	}
+	return ctx.Err()
 }
 
 // explainDrainFailure adds the probable cause and a remedy to the error of a drain that has failed for good.

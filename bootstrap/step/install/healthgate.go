@@ -110,11 +110,7 @@ func (g *HealthGate) Pass(ctx context.Context, timeout time.Duration, kubeletRes
 	}
 	conditions := g.Conditions()
 	if kubeletRestarted {
-		more, err := g.kubeletConditions(ctx)
-		if err != nil {
-			return err
-		}
-		conditions = append(conditions, more...)
+		conditions = append(conditions, g.kubeletConditions()...)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -152,31 +148,16 @@ func (g *HealthGate) functionConditions() []wait.Condition {
 }
 
 // kubeletConditions returns the checks for a restarted kubelet: it renews its lease, and its pods are Ready as before.
-func (g *HealthGate) kubeletConditions(ctx context.Context) ([]wait.Condition, error) {
-	client, err := g.fleet.AnyAPI(ctx)
-	if err != nil {
-		return nil, err
-	}
-	before, err := client.LastHeartbeat(ctx, g.machine.Node.Name)
-	if err != nil {
-		return nil, err
-	}
-	out := []wait.Condition{{Name: "its kubelet is at work", Node: g.machine.Node.Name,
-		Test: g.fleet.WithAPI(func(ctx context.Context, c *kube.Client) error {
-			now, err := c.LastHeartbeat(ctx, g.machine.Node.Name)
-			if err == nil && !now.After(before) {
-				err = errors.New("it has not renewed its lease yet")
-			}
-			return err
-		})}}
+func (g *HealthGate) kubeletConditions() []wait.Condition {
+	out := []wait.Condition{g.fleet.HeartbeatCondition(g.machine.Node.Name)}
 	if g.pods == nil {
-		return out, nil
+		return out
 	}
 	if changesEviction(g.machine.Changes) {
 		out = append(out, g.noNewPressure())
 	}
 	return append(out, wait.Condition{Name: "its pods are Ready as before", Node: g.machine.Node.Name,
-		Test: g.fleet.WithAPI(g.pods.CheckRecovered)}), nil
+		Test: g.fleet.WithAPI(g.pods.CheckRecovered)})
 }
 
 // checkSystemPods returns an error unless the pods of kube-system run on the node, apart from those that were broken

@@ -153,17 +153,47 @@ func (c *Client) CheckLeasesRenewed(ctx context.Context, nodes []string, after i
 
 // LastHeartbeat returns when the node's kubelet last renewed its Lease, or the zero time if it never did.
 func (c *Client) LastHeartbeat(ctx context.Context, node string) (time.Time, error) {
-	return c.LastRenewal(ctx, corev1.NamespaceNodeLease, node)
+	_, renewed, err := c.leaseTimes(ctx, corev1.NamespaceNodeLease, node)
+	return renewed, err
 }
 
-// LastRenewal returns when a Lease was last renewed, by its holder's clock, or the zero time if it never was.
-func (c *Client) LastRenewal(ctx context.Context, namespace, name string) (time.Time, error) {
+// NewHeartbeatCheck returns a [NewRenewalCheck] for the node's kubelet. A Node stays Ready for a while without one.
+func NewHeartbeatCheck(node string) func(context.Context, *Client) error {
+	return NewRenewalCheck(corev1.NamespaceNodeLease, node, 0)
+}
+
+// NewRenewalCheck returns a check to poll. It passes if the Lease has been renewed since the check first read it, by a
+// holder that has had it for at least minHeld. It does not depend on the local clock, and is not safe for concurrent use.
+func NewRenewalCheck(namespace, name string, minHeld time.Duration) func(context.Context, *Client) error {
+	var first *time.Time
+	return func(ctx context.Context, c *Client) error {
+		acquired, renewed, err := c.leaseTimes(ctx, namespace, name)
+		if err != nil {
+			return err
+		}
+		if first == nil {
+			first = &renewed
+		}
+		switch {
+		case renewed.IsZero() || renewed.Equal(*first):
+			return errors.New("the Lease has not been renewed yet")
+		case renewed.Sub(acquired).Abs() < minHeld:
+			return errors.New("its holder has only just acquired the Lease")
+		}
+		return nil
+	}
+}
+
+// leaseTimes returns when a Lease was acquired and last renewed, by its holder's clock. A time is zero if it is not
+// set, or if the Lease does not exist.
+func (c *Client) leaseTimes(ctx context.Context, namespace, name string) (acquired, renewed time.Time, err error) {
 	lease, err := c.Typed.CoordinationV1().Leases(namespace).Get(ctx, name, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) || err == nil && lease.Spec.RenewTime == nil {
-		return time.Time{}, nil
+	if apierrors.IsNotFound(err) {
+		return time.Time{}, time.Time{}, nil
 	}
 	if err != nil {
-		return time.Time{}, err
+		return time.Time{}, time.Time{}, err
 	}
-	return lease.Spec.RenewTime.Time, nil
+	var never metav1.MicroTime
+	return ptr.Deref(lease.Spec.AcquireTime, never).Time, ptr.Deref(lease.Spec.RenewTime, never).Time, nil
 }

@@ -17,7 +17,7 @@ const QualifyPage = "docs/results/qualify.md"
 const fixesHead = `
 ## Fixes during the run
 
-A pass from before a fix still counts, unless the fix can affect that part or torture test. The parts test and torture always run again.
+A pass from before a fix still counts, unless the fix can affect that part or torture test. The parts "test" and "torture" always run again.
 
 | from version | to version | commit | can affect |
 |---|---|---|---|
