@@ -203,7 +203,7 @@ func TestDrainWaitsForControllerManager(t *testing.T) {
 		waits    bool
 	}{
 		{"a Lease expires", "", 30 * time.Second, true},
-		{"a long Lease expires", longLease, 120 * time.Second, true},
+		{"a long Lease expires", longLease, 160 * time.Second, true},
 		{"no leader comes", "", time.Hour, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {

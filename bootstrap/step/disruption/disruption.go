@@ -291,12 +291,8 @@ func (d *Disruption) evict(ctx context.Context, sink event.Sink) error {
 	}
 }
 
-const (
-	// controllerStartTime is how long a new leader is given to start its controllers and fill their caches.
-	controllerStartTime = 10 * time.Second
-	// electionTime is how long a new leader may take to be at work, once the Lease of a dead one has expired.
-	electionTime = 30 * time.Second
-)
+// controllerStartTime is how long a new leader is given to start its controllers and fill their caches.
+const controllerStartTime = 10 * time.Second
 
 // waitControllerManager waits until a controller manager is at work. Without one, evicted pods stay in their Services
 // and get no replacement. If an election brings none, it only warns, because the change may be the repair.
@@ -304,7 +300,9 @@ func (d *Disruption) waitControllerManager(ctx context.Context, sink event.Sink)
 	if d.Fleet.KubeletAPI != nil { // a kubelet may not read that Lease
 		return nil
 	}
-	within, cancel := context.WithTimeout(ctx, components.ControllerManagerLease(d.Fleet.Cluster)+electionTime)
+	// The Lease of a dead leader must expire, and the others must notice that. A longer Lease is polled less often.
+	election := max(2*components.ControllerManagerLease(d.Fleet.Cluster), time.Minute)
+	within, cancel := context.WithTimeout(ctx, election)
 	defer cancel()
 	check := kube.NewRenewalCheck(metav1.NamespaceSystem, layout.ControllerManager, controllerStartTime)
 	err := wait.Wait(within, sink, wait.Condition{
