@@ -19,7 +19,6 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/registry"
 
-	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/client/helm"
 	"github.com/slipway/slipway/internal/config"
@@ -29,7 +28,7 @@ import (
 func TestChartSources(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("XDG_CACHE_HOME", dir)
-	b, err := bundle.OpenSet(bundle.Search{Kubernetes: kubernetesVersion(), Path: bundlePath(sourceTree(t), kubernetesVersion())}, event.Discard)
+	b, err := bundle.OpenSet(bundle.Search{Kubernetes: kubernetesVersion(), Path: bundlePath(sourceTree(t), kubernetesVersion())})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -30,7 +30,7 @@ func (f *Fleet) OpenBundle() (err error) {
 func (f *Fleet) openSet(version, path string) (*bundle.Set, error) {
 	return bundle.OpenSet(bundle.Search{
 		Kubernetes: version, Path: path, SpecDir: filepath.Dir(f.Cluster.File), Executable: f.Binaries.Path, Trusted: f.TrustedBundles,
-	}, f.Sink)
+	})
 }
 
 // HeldAt is [config.Cluster.HeldAt]. A command that runs on a node holds nothing back, because it changes only that node.

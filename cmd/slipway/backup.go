@@ -20,7 +20,6 @@ import (
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/backup/store"
 	"github.com/slipway/slipway/internal/backup/verify"
-	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/bundle/release"
@@ -373,7 +372,7 @@ signature without --ca-hash. They are listed.`,
 			}
 			how.Path = file
 			feed := o.StartProgress(live.Options{Title: "verify " + filepath.Base(args[0]), Query: true})
-			how.Sink, how.FindBundle = feed, bundleOf(bundlePath, trusted, feed)
+			how.Sink, how.FindBundle = feed, bundleOf(bundlePath, trusted)
 			report, err := verify.Archive(cmd.Context(), how)
 			feed.Close()
 			if errors.Is(err, archive.ErrTooLarge) {
@@ -406,7 +405,7 @@ signature without --ca-hash. They are listed.`,
 }
 
 // bundleOf opens the bundle for this computer's architecture: the one at path or beside it, or else that of the version.
-func bundleOf(path string, trusted []string, sink event.Sink) func(string) (*bundle.Bundle, error) {
+func bundleOf(path string, trusted []string) func(string) (*bundle.Bundle, error) {
 	return func(version string) (*bundle.Bundle, error) {
 		if path == "" {
 			self, err := os.Executable()
@@ -421,7 +420,7 @@ func bundleOf(path string, trusted []string, sink event.Sink) func(string) (*bun
 		if err != nil {
 			return nil, err
 		}
-		return bundle.OpenTrusted(local, trusted, sink)
+		return bundle.OpenTrusted(local, trusted)
 	}
 }
 

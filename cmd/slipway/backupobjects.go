@@ -185,7 +185,7 @@ func (f *archiveFlags) read(ctx context.Context, o *ui.Output, place string) (_ 
 	if r.Fleet != nil {
 		trusted = r.Fleet.TrustedBundles
 	}
-	r.Sink, r.FindBundle = feed, bundleOf(f.bundle, trusted, feed)
+	r.Sink, r.FindBundle = feed, bundleOf(f.bundle, trusted)
 	if r.Fleet == nil {
 		return r.Read(ctx, file)
 	}
@@ -194,9 +194,9 @@ func (f *archiveFlags) read(ctx context.Context, o *ui.Output, place string) (_ 
 	if f.bundle == "" {
 		r.FindBundle = func(written string) (*bundle.Bundle, error) {
 			if c := r.Fleet.Cluster; verify.CanRead(c.Kubernetes, written) {
-				return bundleOf(c.Bundle, trusted, feed)(c.Kubernetes)
+				return bundleOf(c.Bundle, trusted)(c.Kubernetes)
 			}
-			return bundleOf("", trusted, feed)(written)
+			return bundleOf("", trusted)(written)
 		}
 	}
 	if fleet.FileExists(file) {

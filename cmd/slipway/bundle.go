@@ -14,7 +14,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/images"
 	"github.com/slipway/slipway/internal/base/arch"
-	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/bundle/release"
@@ -89,7 +88,7 @@ func buildBundle(cmd *cobra.Command, o bundle.Options, like string, trusted []st
 	defer feed.Close()
 	if like != "" {
 		// Its modfiles choose the code that is compiled, so it needs the same trust as a bundle that is installed.
-		if o.Like, err = bundle.OpenTrusted(like, trusted, feed); err != nil {
+		if o.Like, err = bundle.OpenTrusted(like, trusted); err != nil {
 			return err
 		}
 		defer o.Like.Close()
@@ -128,7 +127,7 @@ func newBundleInspect() *cobra.Command {
 			defer b.Close()
 			shown := struct {
 				bundle.Manifest
-				Signer string `json:"signer,omitempty"` // fingerprint of the key; none for a bundle that was built locally
+				Signer string `json:"signer,omitempty"` // fingerprint of the key; none for an unsigned bundle
 			}{b.Manifest(), b.Signer()}
 			return out.Value(shown, func(w io.Writer) error {
 				if err := shown.Print(w); err != nil {
@@ -161,11 +160,10 @@ bundle unless you give --trusted-bundles.`,
 				return err
 			}
 			defer b.Close()
-			feed := out.StartProgress(live.Options{Title: "verify " + args[0], Query: true})
-			defer feed.Close()
-			if err := bundle.CheckTrust(b, trusted, feed); err != nil {
+			if err := bundle.CheckTrust(b, trusted); err != nil {
 				return err
 			}
+			feed := out.StartProgress(live.Options{Title: "verify " + args[0], Query: true})
 			err = b.Verify(cmd.Context(), feed)
 			feed.Close()
 			if err != nil {
@@ -184,33 +182,28 @@ bundle unless you give --trusted-bundles.`,
 
 // bundleOrigin is the answer of bundle verify and bundle sign.
 type bundleOrigin struct {
-	Path   string   `json:"path"`
-	Digest string   `json:"digest"`
-	Signer string   `json:"signer,omitempty"`
-	Added  []string `json:"added,omitempty"` // images that no signature covers
+	Path   string `json:"path"`
+	Digest string `json:"digest"`
+	Signer string `json:"signer,omitempty"`
 }
 
 func newBundleOrigin(b *bundle.Bundle) bundleOrigin {
-	return bundleOrigin{b.Path(), b.Manifest().Digest, b.Signer(), b.Manifest().AddedImages()}
+	return bundleOrigin{b.Path(), b.Manifest().Digest, b.Signer()}
 }
 
-// describe says who signed the bundle, and which images the signature does not cover.
-func (o bundleOrigin) describe() (text string) {
+// describe says who signed the bundle.
+func (o bundleOrigin) describe() string {
 	key, _ := release.KeyFingerprint() // one that cannot be read is told where a bundle is opened
 	switch {
 	case o.Signer == "":
-		return "Built locally: nobody has signed it."
+		return "Built or changed locally: nobody has signed it."
 	case o.Signer == key:
-		text = "Released by those who released this slipway: signed with " + o.Signer + "."
+		return "Released by those who released this slipway: signed with " + o.Signer + "."
 	case key == "":
-		text = "Signed with " + o.Signer + ". Compare that with the key of the release: this slipway was built locally and knows none."
+		return "Signed with " + o.Signer + ". Compare that with the key of the release: this slipway was built locally and knows none."
 	default:
-		text = "Signed with " + o.Signer + ", which is not the key of this slipway's release, " + key + "."
+		return "Signed with " + o.Signer + ", which is not the key of this slipway's release, " + key + "."
 	}
-	if len(o.Added) > 0 {
-		text += "\nThe signature does not cover the added images: " + strings.Join(o.Added, ", ") + "."
-	}
-	return text
 }
 
 func newBundleAddImage() *cobra.Command {
@@ -223,8 +216,8 @@ that run pods, and the kubelet never deletes them. An image that was added befor
 replaced.
 
 Each bundle needs them: one for another version of Kubernetes does not know what was added to this one.
-A signed bundle keeps its signature, which does not cover the added images. The bundle gets a new
-digest, which does.
+The bundle gets a new digest, and loses its signature. Name that digest in trusted_bundles, or sign
+the bundle with your own key.
 
 If your machines have two architectures, name both bundles. Each gets the images that fit it.
 
@@ -248,7 +241,7 @@ The files are as docker save, podman save, skopeo and ctr images export write th
 			var bundles []*bundle.Bundle
 			for _, path := range args[:count] {
 				// The user will trust the new digest, so the old contents must be trusted already.
-				b, err := bundle.OpenTrusted(path, trusted, event.SinkFunc(func(e event.Event) { o.Warn("%s", e.Message) }))
+				b, err := bundle.OpenTrusted(path, trusted)
 				if err != nil {
 					return err
 				}
@@ -288,8 +281,8 @@ func addImages(o *ui.Output, bundles []*bundle.Bundle, names []string) (err erro
 			return fmt.Errorf("add images to %s: %w", b.Path(), err)
 		}
 		o.Note("The digest of %s is now %s.", b.Path(), digest)
-		if b.Signer() != "" {
-			o.Note("The bundle keeps its signature, which does not cover the added images.")
+		if b.Signer() != "" && digest != b.Manifest().Digest {
+			o.Note("The bundle has lost its signature. Name the new digest in trusted_bundles or with --trusted-bundles, or sign the bundle with your own key.")
 		}
 	}
 	refs := archives.Refs(architectures...)
@@ -307,7 +300,7 @@ func newBundleSign() *cobra.Command {
 		Short: "Sign a bundle that you have built, with your own SSH key",
 		Long: `Sign writes the bundle again with your signature, which replaces an earlier one. Its digest stays
 the same. Name the key's fingerprint in trusted_bundles or with --trusted-bundles, and Slipway
-accepts every bundle that you sign. The signature does not cover images of bundle add-image.
+accepts every bundle that you sign.
 
 A public key, or a private key with a passphrase, signs through the ssh-agent.`,
 		Example: "  slipway bundle sign slipway-VERSION-amd64.bundle --private-key ~/.ssh/bundles",

@@ -12,8 +12,8 @@ import (
 )
 
 // AddImages writes a copy of b to path, with the user's images from files added for control planes and workers, and
-// returns the new digest. It replaces images that were added earlier under the same name. The signature stays valid,
-// but does not cover added images.
+// returns the new digest. It replaces images that were added earlier under the same name. The copy keeps the signature
+// only if the digest is unchanged.
 func AddImages(b *Bundle, path string, files ...*imagefile.File) (string, error) {
 	m := b.manifest
 	m.Images = slices.Clone(m.Images)
@@ -29,7 +29,11 @@ func AddImages(b *Bundle, path string, files ...*imagefile.File) (string, error)
 	for _, o := range m.owners() {
 		named[o.blob.Digest] = all[o.blob.Digest]
 	}
-	return sum, writeFile(path, func(w io.Writer) error { return writeArchive(w, m, b.signature, named) })
+	var signature []byte
+	if sum == b.manifest.Digest {
+		signature = b.signature
+	}
+	return sum, writeFile(path, func(w io.Writer) error { return writeArchive(w, m, signature, named) })
 }
 
 // WriteImages writes a bundle to path that holds only the images from files, so that they can be sent to machines.
@@ -64,7 +68,7 @@ func (m Manifest) AddedImages() (refs []string) {
 	return refs
 }
 
-// checkAdded refuses added images that could take the place of the bundle's own, since no signature covers them.
+// checkAdded refuses added images that could take the place of the bundle's own.
 // Components find images by Name, and containerd finds them by Ref or by ID. A full reference outside the bundle's
 // registry is none of these.
 func (m Manifest) checkAdded() error {

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -93,7 +94,7 @@ func TestImagesAreAdded(t *testing.T) {
 	}
 }
 
-func TestAddImagesKeepsTheSignature(t *testing.T) {
+func TestAddImagesNeedsNewTrust(t *testing.T) {
 	key, _ := hosttest.NewKey(t, t.TempDir(), "key", "ed25519")
 	signer, err := release.ReadSigner(key, false)
 	if err != nil {
@@ -102,23 +103,30 @@ func TestAddImagesKeepsTheSignature(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "x.bundle")
 	bundletest.Write(t, path, "1.30.3", "program")
 	open := func(trusted ...string) *bundle.Bundle {
-		b, err := bundle.OpenTrusted(path, trusted, event.Discard)
+		b, err := bundle.OpenTrusted(path, trusted)
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = b.Close() })
 		return b
 	}
-	if err := open().Sign(path, signer); err != nil {
-		t.Fatal(err)
-	}
+	before := open()
 	for _, name := range []string{"team/app:1", "team/app:2"} {
+		if err := before.Sign(path, signer); err != nil {
+			t.Fatal(err)
+		}
+		// A bundle that gets no image, such as that of another architecture, keeps its signature.
+		if _, err := bundle.AddImages(open(signer.Fingerprint()), path); err != nil {
+			t.Fatal(err)
+		}
 		sum, err := bundle.AddImages(open(signer.Fingerprint()), path, saved(t, name, name))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if b := open(sum); b.Signer() != signer.Fingerprint() {
-			t.Fatalf("with %s, the signer is %q", name, b.Signer())
+		earlier := []string{signer.Fingerprint(), before.Manifest().Digest}
+		if _, err := bundle.OpenTrusted(path, earlier); !errors.Is(err, release.ErrUntrusted) {
+			t.Fatalf("with %s, the earlier key and digest give %v, want a refusal", name, err)
 		}
+		before = open(sum)
 	}
 }

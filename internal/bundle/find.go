@@ -16,7 +16,6 @@ import (
 	"syscall"
 
 	"github.com/slipway/slipway/internal/base/arch"
-	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -170,7 +169,6 @@ type Search struct {
 // A Set is safe for concurrent use.
 type Set struct {
 	search Search
-	sink   event.Sink
 	first  *Bundle
 
 	mu     sync.Mutex
@@ -178,9 +176,9 @@ type Set struct {
 }
 
 // OpenSet opens the bundle at search.Path, or else one of any architecture. Every bundle of the set must be trusted and
-// have the Kubernetes version of search. Warnings go to sink. The caller must close the set.
-func OpenSet(search Search, sink event.Sink) (s *Set, err error) {
-	s, path := &Set{search: search, sink: sink, byArch: map[string]*Bundle{}}, search.Path
+// have the Kubernetes version of search. The caller must close the set.
+func OpenSet(search Search) (s *Set, err error) {
+	s, path := &Set{search: search, byArch: map[string]*Bundle{}}, search.Path
 	if path == "" {
 		if path, err = Find(search.SpecDir, search.Executable, search.Kubernetes, AnyArch); err != nil {
 			return nil, err
@@ -252,7 +250,7 @@ func (s *Set) find(architecture string) (string, error) {
 }
 
 func (s *Set) open(path, architecture string) (*Bundle, error) {
-	b, err := OpenTrusted(path, s.search.Trusted, s.sink)
+	b, err := OpenTrusted(path, s.search.Trusted)
 	if err != nil {
 		return nil, err
 	}

@@ -27,7 +27,7 @@ type Bundle struct {
 	index    map[string]section // by digest
 	crds     string
 
-	signature []byte // of Manifest.signedText; nil if nobody has signed it
+	signature []byte // of the manifest; nil if nobody has signed it
 	signer    string // fingerprint of the key that made it
 }
 

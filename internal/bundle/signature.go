@@ -4,10 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
-	"strings"
 
-	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/bundle/release"
 )
 
@@ -28,7 +25,7 @@ func (b *Bundle) readSignature(entry io.Reader, size int64) error {
 	if err != nil {
 		return fmt.Errorf("is cut off within %s; copy it again", signatureEntry)
 	}
-	manifest, err := b.manifest.signedText()
+	manifest, err := seal(b.manifest)
 	if err != nil {
 		return err
 	}
@@ -44,12 +41,12 @@ func (b *Bundle) readSignature(entry io.Reader, size int64) error {
 func (b *Bundle) Signer() string { return b.signer }
 
 // OpenTrusted opens a bundle whose programs are to be installed or run. It is [Open] followed by [CheckTrust].
-func OpenTrusted(path string, trusted []string, sink event.Sink) (*Bundle, error) {
+func OpenTrusted(path string, trusted []string) (*Bundle, error) {
 	b, err := Open(path)
 	if err != nil {
 		return nil, err
 	}
-	if err := CheckTrust(b, trusted, sink); err != nil {
+	if err := CheckTrust(b, trusted); err != nil {
 		_ = b.Close() // read only
 		return nil, err
 	}
@@ -57,45 +54,17 @@ func OpenTrusted(path string, trusted []string, sink event.Sink) (*Bundle, error
 }
 
 // CheckTrust returns [release.ErrUntrusted] unless b is released, or trusted names its digest or its signer: see
-// [release.Origin.Check]. It warns of added images that neither the signature nor a trusted digest covers.
+// [release.Origin.Check].
 //
 // The result holds for as long as b is open, even if the file changes: b keeps the manifest in memory, and every blob
 // is compared with its digest before it is used.
-func CheckTrust(b *Bundle, trusted []string, sink event.Sink) error {
-	if err := (release.Origin{Path: b.path, Digest: b.manifest.Digest, Signer: b.signer}).Check(trusted); err != nil {
-		return err
-	}
-	if added := b.manifest.AddedImages(); b.signer != "" && len(added) > 0 && !slices.Contains(trusted, b.manifest.Digest) {
-		for _, i := range b.manifest.Images {
-			// containerd finds an image by its name, even if the name has a digest. So this one could replace a pinned
-			// image.
-			if _, pinned, ok := strings.Cut(i.Ref, "@"); ok && i.Added && pinned != i.Manifest.Digest {
-				return fmt.Errorf("the added image %s has another digest than its name says, so the bundle counts as unsigned: %w",
-					i.Ref, release.UntrustedError(release.Origin{Path: b.path, Digest: b.manifest.Digest}))
-			}
-		}
-		sink.Emit(event.Event{Kind: event.Warning, Message: fmt.Sprintf(
-			"the signature of bundle %s does not cover its added images: %s. If you added them, name the bundle's digest in trusted_bundles or with --trusted-bundles: %s",
-			b.path, strings.Join(added, ", "), b.manifest.Digest)})
-	}
-	return nil
-}
-
-// signedText returns what a signature covers: the manifest as it was before images were added.
-func (m Manifest) signedText() ([]byte, error) {
-	all := m.Images
-	m.Images = nil
-	for _, i := range all {
-		if !i.Added {
-			m.Images = append(m.Images, i)
-		}
-	}
-	return seal(m)
+func CheckTrust(b *Bundle, trusted []string) error {
+	return release.Origin{Path: b.path, Digest: b.manifest.Digest, Signer: b.signer}.Check(trusted)
 }
 
 // Sign writes a copy of the bundle to path, signed by signer. The new signature replaces any earlier one.
 func (b *Bundle) Sign(path string, signer *release.Signer) error {
-	manifest, err := b.manifest.signedText()
+	manifest, err := seal(b.manifest)
 	if err != nil {
 		return err
 	}

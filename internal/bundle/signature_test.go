@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/bundle/release"
 	"github.com/slipway/slipway/internal/client/host/hosttest"
 )
@@ -79,41 +78,44 @@ func forge(t *testing.T, b *Bundle, change func(*Manifest)) string {
 	return path
 }
 
-func TestAddedImagesCannotReplaceSignedOnes(t *testing.T) {
+// withImage returns a change that adds the second image again, under another name and reference.
+func withImage(name, ref string) func(*Manifest) {
+	return func(m *Manifest) {
+		image := m.Images[1]
+		image.Name, image.Ref, image.Added = name, ref, true
+		m.Images = append(m.Images, image)
+	}
+}
+
+const workloadImage = "docker.io/team/app:1"
+
+// TestSignatureCoversAddedImages: nobody can add an image with the name of a workload's image to a signed bundle.
+func TestSignatureCoversAddedImages(t *testing.T) {
 	signer := newSigner(t)
 	b := open(t, signed(t, signer))
-	own, other := b.manifest.Images[0], b.manifest.Images[1]
-	add := func(name, ref string) func(*Manifest) {
-		return func(m *Manifest) {
-			m.Images = append(m.Images, Image{Name: name, Ref: ref, Roles: other.Roles, Added: true, Manifest: other.Manifest, Blobs: other.Blobs})
-		}
+	forged := forge(t, b, withImage(workloadImage, workloadImage))
+	_, err := OpenTrusted(forged, []string{signer.Fingerprint()})
+	if err == nil || !strings.Contains(err.Error(), "signature is of other contents") {
+		t.Errorf("got %v, want an error about the signature", err)
 	}
-	const app = "docker.io/team/app:1"
+}
+
+func TestAddedImagesCannotReplaceTheClustersOwn(t *testing.T) {
+	plain, _ := newTiny(t).build(sharedCache)
+	b := open(t, plain)
+	own := b.manifest.Images[0]
+	next := ImageRef(own.Name, "9.9.9")
 	for name, change := range map[string]func(*Manifest){
-		"the name of a signed image":      add(own.Name, app),
-		"the name as a reference":         add(own.Name, own.Name),
-		"the reference of a signed image": add(own.Ref, own.Ref),
-		"the image of the next version":   add(ImageRef(own.Name, "9.9.9"), ImageRef(own.Name, "9.9.9")),
-		"the ID of a signed image":        add(own.Blobs[0].Digest, own.Blobs[0].Digest),
-		"a workload's pinned image":       add("docker.io/team/app@"+own.Manifest.Digest, "docker.io/team/app@"+own.Manifest.Digest),
-		"control characters":              add(app+"\x1b[2J", app+"\x1b[2J"),
-		"a signed image marked as added":  func(m *Manifest) { m.Images[0].Name, m.Images[0].Ref, m.Images[0].Added = app, app, true },
-		"an image not marked as added":    func(m *Manifest) { add(app, app)(m); m.Images[2].Added = false },
+		"its name":                withImage(own.Name, workloadImage),
+		"its name as a reference": withImage(own.Name, own.Name),
+		"its reference":           withImage(own.Ref, own.Ref),
+		"its next version":        withImage(next, next),
+		"its ID":                  withImage(own.Blobs[0].Digest, own.Blobs[0].Digest),
+		"control characters":      withImage(workloadImage+"\x1b[2J", workloadImage+"\x1b[2J"),
 	} {
-		if _, err := OpenTrusted(forge(t, b, change), []string{signer.Fingerprint()}, event.Discard); err == nil {
+		if _, err := Open(forge(t, b, change)); err == nil {
 			t.Errorf("%s: the bundle is accepted", name)
 		}
 	}
-
-	extended := open(t, forge(t, b, add(app, app)))
-	if err := CheckTrust(extended, []string{b.manifest.Digest}, event.Discard); err == nil {
-		t.Error("the digest of the original is accepted for a bundle with another image")
-	}
-	for trusted, warns := range map[string]bool{signer.Fingerprint(): true, extended.manifest.Digest: false} {
-		var said string
-		err := CheckTrust(extended, []string{trusted}, event.SinkFunc(func(e event.Event) { said += e.Message }))
-		if err != nil || strings.Contains(said, app) != warns {
-			t.Errorf("trusting %s: error %v, warning %q", trusted, err, said)
-		}
-	}
+	open(t, forge(t, b, withImage(workloadImage, workloadImage))) // a name of its own is accepted
 }

@@ -72,7 +72,7 @@ func New(t *testing.T) *fleet.Fleet {
 	}
 	path := filepath.Join(t.TempDir(), "b.bundle")
 	bundletest.Write(t, path, c.Kubernetes, "one", "two")
-	bundles, err := bundle.OpenSet(bundle.Search{Kubernetes: c.Kubernetes, Path: path}, event.Discard)
+	bundles, err := bundle.OpenSet(bundle.Search{Kubernetes: c.Kubernetes, Path: path})
 	if err != nil {
 		t.Fatal(err)
 	}

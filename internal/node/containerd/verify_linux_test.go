@@ -83,7 +83,7 @@ func TestRepairTrustsNeitherLayerNorLinks(t *testing.T) {
 	}
 }
 
-// TestImageCannotOverwriteSnapshotOfAnother: an added image claims the diff ID of a signed layer for its own blob.
+// TestImageCannotOverwriteSnapshotOfAnother: an added image claims the diff ID of another image's layer for its own blob.
 func TestImageCannotOverwriteSnapshotOfAnother(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "kube")
 	if err := os.WriteFile(program, []byte("signed"), 0o700); err != nil {
