@@ -16,6 +16,7 @@ func TestSetbacks(t *testing.T) {
 	l.stepUnderLoad("rollback", l.rollback)
 	l.stepUnderLoad("lost quorum and recovery", l.recoverFromLostQuorum)
 	l.stepUnderLoad("the lost control planes join again", l.rejoin)
+	l.stepUnderLoad("a node that had no API server is reverted", l.downNodeIsReverted)
 	l.keepsNotes(1)
 }
 
@@ -30,6 +31,20 @@ func (l *lifecycle) failedNodeIsReverted(t *testing.T) {
 	}
 	l.allRun(kubernetesVersion())
 	l.hasSnapshot()
+}
+
+// downNodeIsReverted applies a bad flag while cp-2 has no API server. Its kubelet restarts, and so cannot replace the pod
+// that fails. The revert must do that.
+func (l *lifecycle) downNodeIsReverted(t *testing.T) {
+	before := l.manifests("cp-1", "cp-2", "cp-3")
+	l.exec("cp-2", "sh", "-c", "rm /etc/kubernetes/manifests/kube-apiserver.yaml; while pkill -KILL -f ^kube-apiserver; do sleep 1; done")
+	l.write(planes(1, 2, 3) + `component "kube-apiserver" { flags = { audit-log-format = "sideways" } }` + "\n")
+	l.says(l.run("apply", "-f", l.file), 6, "cp-2: ", "put back to what it ran before")
+	if after := l.manifests("cp-1", "cp-2", "cp-3"); after != before {
+		t.Errorf("manifests:\n%s", diff(before, after))
+	}
+	l.mustLog("apply", "-f", l.write(planes(1, 2, 3)))
+	l.becomesHealthy(l.file)
 }
 
 // rollback returns to the old version. The settings leave the file at the same time.

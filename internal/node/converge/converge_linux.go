@@ -39,7 +39,7 @@ func Converge(ctx context.Context, m machine.Machine, s node.State) error {
 	if s.Partial {
 		return converge(ctx, m, s, func() error { return beginPart(m) }, nothing)
 	}
-	return converge(ctx, m, s, nothing, func() error { return commitState(m, s) })
+	return converge(ctx, m, s, nothing, func() error { return commitState(ctx, m, s) })
 }
 
 func nothing() error { return nil }

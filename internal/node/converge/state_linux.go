@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/internal/node/inventory"
 	"github.com/slipway/slipway/internal/node/lock"
 	"github.com/slipway/slipway/internal/node/machine"
+	"github.com/slipway/slipway/internal/node/pods"
 	"github.com/slipway/slipway/internal/node/resource"
 	"github.com/slipway/slipway/pki"
 )
@@ -25,7 +26,19 @@ import (
 func lastPath(m machine.Machine) string { return m.Path(node.LastStateFile) }
 
 // commitState records s as the last complete state, and deletes what was kept for a revert.
-func commitState(m machine.Machine, s node.State) error {
+//
+// The partial states before s may have started other versions of its static pods. Those must end first: afterwards no
+// difference would show them, and a kubelet without an API server would keep them for ever.
+func commitState(ctx context.Context, m machine.Machine, s node.State) error {
+	changes, err := unfinished(m, s)
+	if err != nil {
+		return err
+	}
+	if node.IsUnfinished(changes) {
+		if err := pods.StopOutdated(ctx, m, s); err != nil {
+			return err
+		}
+	}
 	if err := writeLast(m, s); err != nil {
 		return err
 	}

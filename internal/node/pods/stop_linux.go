@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,8 +16,10 @@ import (
 	"golang.org/x/sys/unix"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
+	"sigs.k8s.io/yaml"
 
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
@@ -84,10 +87,62 @@ func StopLocked(ctx context.Context, m machine.Machine, h node.StopRequest) erro
 			return err
 		}
 	}
-	if err := stopSandboxes(ctx, m, h.Pods); err != nil {
+	ready, err := readySandboxes(ctx, m, h.Pods)
+	if err != nil {
+		return err
+	}
+	if err := stopSandboxes(ctx, m, ready); err != nil {
 		return err
 	}
 	return killProcesses(ctx, m, h.Pods)
+}
+
+// replaceGrace is how long the kubelet may take to stop a static pod whose manifest has changed. It kills a pod after 30 s.
+const replaceGrace = 40 * time.Second
+
+// StopOutdated waits until none of Slipway's static pods runs in another version than s has. The manifests of s must be
+// in place. If the kubelet keeps an outdated pod, StopOutdated restarts the kubelet, and stops the pod through containerd.
+// It does nothing if containerd is down. The caller must hold the machine's lock.
+func StopOutdated(ctx context.Context, m machine.Machine, s node.State) error {
+	uids, err := staticPodUIDs(s)
+	if err != nil || len(uids) == 0 {
+		return err
+	}
+	var outdated []*runtimeapi.PodSandbox
+	gone, err := waitGone(ctx, time.Now().Add(replaceGrace), func() ([]*runtimeapi.PodSandbox, error) {
+		ready, err := readySandboxes(ctx, m, slices.Collect(maps.Keys(uids)))
+		outdated = slices.DeleteFunc(ready, func(sandbox *runtimeapi.PodSandbox) bool {
+			return sandbox.GetMetadata().GetUid() == uids[sandbox.Labels[componentLabel]]
+		})
+		return outdated, err
+	})
+	if err != nil || gone {
+		return err
+	}
+	m.Emit(event.Event{Kind: event.Warning, Message: "its kubelet keeps outdated static pods, and is restarted"})
+	if err := restartKubelet(ctx, m); err != nil {
+		return err
+	}
+	return stopSandboxes(ctx, m, outdated)
+}
+
+// staticPodUIDs returns the UID in each of Slipway's manifests in s, by the pod's name. Each version of a pod has its own UID.
+func staticPodUIDs(s node.State) (map[string]string, error) {
+	uids := map[string]string{}
+	for _, r := range s.Resources {
+		name := r.ID().StaticPod()
+		if name == "" || r.IsHost() {
+			continue
+		}
+		var pod metav1.PartialObjectMetadata
+		if err := yaml.Unmarshal(r.File.Content, &pod); err != nil {
+			return nil, fmt.Errorf("%s: %w", r.File.Path, err)
+		}
+		if pod.UID != "" { // otherwise the kubelet chooses one
+			uids[name] = string(pod.UID)
+		}
+	}
+	return uids, nil
 }
 
 // moveManifest moves a manifest to where the kubelet does not look. The two may be on different disks.
@@ -168,6 +223,9 @@ func waitGone[T any](ctx context.Context, deadline time.Time, list func() ([]T, 
 // sandboxTimeout is how long containerd may take to list or to stop sandboxes.
 const sandboxTimeout = time.Minute
 
+// componentLabel has the name of a static pod in its manifest.
+const componentLabel = "component"
+
 // readySandboxes returns the sandboxes of the static pods that are not stopped. It returns none if containerd is down.
 func readySandboxes(ctx context.Context, m machine.Machine, pods []string) ([]*runtimeapi.PodSandbox, error) {
 	c, err := containerd.Dial(m)
@@ -185,18 +243,14 @@ func readySandboxes(ctx context.Context, m machine.Machine, pods []string) ([]*r
 		return nil, fmt.Errorf("ask containerd for its pods: %w", err)
 	}
 	return slices.DeleteFunc(list.Items, func(s *runtimeapi.PodSandbox) bool {
-		pod := s.Labels["component"] // the name alone would also match a static pod of the user's, such as etcd-backup
+		pod := s.Labels[componentLabel] // the name alone would also match a static pod of the user's, such as etcd-backup
 		ours := slices.Contains(pods, pod) && strings.HasPrefix(s.GetMetadata().GetName(), pod+"-")
 		return s.Annotations[configSource] != fromFile || !ours || s.State != runtimeapi.PodSandboxState_SANDBOX_READY
 	}), nil
 }
 
-// stopSandboxes stops the static pods through containerd, without the kubelet. It does nothing if containerd is down.
-func stopSandboxes(ctx context.Context, m machine.Machine, pods []string) error {
-	ready, err := readySandboxes(ctx, m, pods)
-	if err != nil {
-		return err
-	}
+// stopSandboxes stops pods through containerd, without the kubelet.
+func stopSandboxes(ctx context.Context, m machine.Machine, sandboxes []*runtimeapi.PodSandbox) error {
 	c, err := containerd.Dial(m)
 	if err != nil {
 		return err
@@ -204,7 +258,7 @@ func stopSandboxes(ctx context.Context, m machine.Machine, pods []string) error 
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(ctx, sandboxTimeout)
 	defer cancel()
-	for _, s := range ready {
+	for _, s := range sandboxes {
 		if _, err := c.CRI().StopPodSandbox(ctx, &runtimeapi.StopPodSandboxRequest{PodSandboxId: s.Id}); err != nil {
 			return fmt.Errorf("stop pod %s: %w", s.GetMetadata().GetName(), err)
 		}
