@@ -180,7 +180,7 @@ bundle unless you give --trusted-bundles.`,
 	return cmd
 }
 
-// bundleOrigin is the answer of bundle verify and bundle sign.
+// bundleOrigin identifies a bundle. It is the answer of bundle verify and bundle sign.
 type bundleOrigin struct {
 	Path   string `json:"path"`
 	Digest string `json:"digest"`
@@ -217,7 +217,7 @@ replaced.
 
 Each bundle needs them: one for another version of Kubernetes does not know what was added to this one.
 The bundle gets a new digest, and loses its signature. Name that digest in trusted_bundles, or sign
-the bundle with your own key.
+the bundle with your own key. To add more images later, give the digest with --trusted-bundles.
 
 If your machines have two architectures, name both bundles. Each gets the images that fit it.
 
@@ -255,6 +255,24 @@ The files are as docker save, podman save, skopeo and ctr images export write th
 	return cmd
 }
 
+// addedImages is the answer of bundle add-image.
+type addedImages struct {
+	Images  []string       `json:"images"`  // their references
+	Bundles []bundleOrigin `json:"bundles"` // as they are now
+}
+
+func (a addedImages) write(w io.Writer) error {
+	var text strings.Builder
+	for _, ref := range a.Images {
+		fmt.Fprintf(&text, "Added %s\n", ref)
+	}
+	for _, b := range a.Bundles {
+		fmt.Fprintf(&text, "The digest of %s is now %s\n", b.Path, b.Digest)
+	}
+	_, err := io.WriteString(w, text.String())
+	return err
+}
+
 // addImages rewrites each bundle with those images of the named archives that fit its architecture.
 func addImages(o *ui.Output, bundles []*bundle.Bundle, names []string) (err error) {
 	var architectures []string
@@ -268,6 +286,7 @@ func addImages(o *ui.Output, bundles []*bundle.Bundle, names []string) (err erro
 		return err
 	}
 	defer func() { err = errors.Join(err, archives.Close()) }()
+	added := addedImages{Images: archives.Refs(architectures...)}
 	for _, b := range bundles {
 		arch := b.Manifest().Arch
 		for _, ref := range archives.Unfit(arch) {
@@ -280,24 +299,22 @@ func addImages(o *ui.Output, bundles []*bundle.Bundle, names []string) (err erro
 		if err != nil {
 			return fmt.Errorf("add images to %s: %w", b.Path(), err)
 		}
-		o.Note("The digest of %s is now %s.", b.Path(), digest)
-		if b.Signer() != "" && digest != b.Manifest().Digest {
-			o.Note("The bundle has lost its signature. Name the new digest in trusted_bundles or with --trusted-bundles, or sign the bundle with your own key.")
+		origin := newBundleOrigin(b)
+		if digest != origin.Digest {
+			origin.Digest, origin.Signer = digest, ""
+			o.Note("%s has no signature now. Sign it with your own key, or name its digest in trusted_bundles or with --trusted-bundles: %s",
+				b.Path(), digest)
 		}
+		added.Bundles = append(added.Bundles, origin)
 	}
-	refs := archives.Refs(architectures...)
-	var rows [][]string
-	for _, ref := range refs {
-		rows = append(rows, []string{ref, "added"})
-	}
-	return o.Table(refs, []string{"IMAGE", ""}, rows)
+	return o.Value(added, added.write)
 }
 
 func newBundleSign() *cobra.Command {
 	var key string
 	cmd := &cobra.Command{
 		Use:   "sign FILE",
-		Short: "Sign a bundle that you have built, with your own SSH key",
+		Short: "Sign a bundle that you have built or changed, with your own SSH key",
 		Long: `Sign writes the bundle again with your signature, which replaces an earlier one. Its digest stays
 the same. Name the key's fingerprint in trusted_bundles or with --trusted-bundles, and Slipway
 accepts every bundle that you sign.

@@ -77,7 +77,7 @@ func prepareProgram(cmd *cobra.Command, flags *clusterFlags, prepare func(*fleet
 	if err != nil {
 		return nil, err
 	}
-	o.Quiet = true // but for warnings of the bundle whose program is going to run
+	o.Quiet = true // warnings are still shown
 	c, here, err := flags.which(cmd)
 	if err != nil {
 		return nil, err

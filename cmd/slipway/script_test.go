@@ -50,6 +50,8 @@ func TestScripts(t *testing.T) {
 	bundletest.Write(t, bundle, kubeversion.Default(), "one", "two")
 	kubectl := filepath.Join(t.TempDir(), "kubectl.bundle")
 	bundletest.WriteProgram(t, kubectl, kubeversion.Default(), "kube", fakeKubectl)
+	image := filepath.Join(t.TempDir(), "app.tar")
+	bundletest.WriteImageArchive(t, image, "team/app:1", "program")
 	changed := filepath.Join(t.TempDir(), "known_hosts")
 	line := knownhosts.Line([]string{knownhosts.Normalize("127.0.0.1:" + strconv.Itoa(server.Port))}, other)
 	if err := os.WriteFile(changed, []byte(line+"\n"), 0o600); err != nil {
@@ -57,7 +59,7 @@ func TestScripts(t *testing.T) {
 	}
 	vars := map[string]string{
 		"SSH_PORT": strconv.Itoa(server.Port), "SSH_KEY": server.Key, "STRANGERS_KEY": stranger, "BUNDLE": bundle, "KUBECTL_BUNDLE": kubectl,
-		"BUNDLE_DIGEST": digestOf(t, bundle), "KUBECTL_DIGEST": digestOf(t, kubectl),
+		"BUNDLE_DIGEST": digestOf(t, bundle), "KUBECTL_DIGEST": digestOf(t, kubectl), "IMAGE": image,
 		"SIGNING_KEY": signing, "SIGNING_PUBLIC": base64.StdEncoding.EncodeToString(public.Marshal()), "OTHER_KEY": otherKey,
 		"KNOWN_HOSTS": hosttest.KnownHosts(t, server), "CHANGED_HOSTS": changed,
 		"FINGERPRINT": ssh.FingerprintSHA256(server.HostKeys[0]), "OTHER_FINGERPRINT": ssh.FingerprintSHA256(other),

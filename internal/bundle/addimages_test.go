@@ -1,17 +1,10 @@
 package bundle_test
 
 import (
-	"archive/tar"
-	"bytes"
-	"compress/gzip"
-	"encoding/json"
 	"errors"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-
-	digest "github.com/opencontainers/go-digest"
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/bundle"
@@ -21,38 +14,11 @@ import (
 	"github.com/slipway/slipway/internal/client/host/hosttest"
 )
 
-// saved is an image as docker save writes it, with one layer that is compressed and one that is not.
+// saved opens an archive of [bundletest.WriteImageArchive].
 func saved(t *testing.T, name, content string) *imagefile.File {
 	t.Helper()
-	var packed, archive bytes.Buffer
-	w := gzip.NewWriter(&packed)
-	if _, err := w.Write([]byte(content)); err != nil {
-		t.Fatal(err)
-	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
-	config, err := json.Marshal(map[string]any{"os": "linux", "architecture": "amd64", "rootfs": map[string]any{
-		"type": "layers", "diff_ids": []digest.Digest{digest.FromString(content), digest.FromString("plain")}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	out := tar.NewWriter(&archive)
-	for _, e := range []struct{ name, content string }{
-		{"config", string(config)}, {"packed", packed.String()}, {"plain", "plain"},
-		{"manifest.json", `[{"Config":"config","RepoTags":["` + name + `"],"Layers":["packed","plain"]}]`},
-	} {
-		if err := out.WriteHeader(&tar.Header{Name: e.name, Size: int64(len(e.content)), Mode: 0o644}); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := out.Write([]byte(e.content)); err != nil {
-			t.Fatal(err)
-		}
-	}
 	path := filepath.Join(t.TempDir(), "image.tar")
-	if err := os.WriteFile(path, archive.Bytes(), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	bundletest.WriteImageArchive(t, path, name, content)
 	f, err := imagefile.Open(path, "amd64")
 	if err != nil {
 		t.Fatal(err)

@@ -5,6 +5,7 @@ package bundletest
 import (
 	"archive/tar"
 	"bytes"
+	"compress/gzip"
 	"encoding/json"
 	"io"
 	"maps"
@@ -180,4 +181,38 @@ func WriteImages(t testing.TB, path, kubernetes string, images map[string]v1.Ima
 		m.Images = append(m.Images, i)
 	}
 	write(t, path, m, blobs)
+}
+
+// WriteImageArchive writes an image for amd64 to path, as docker save does. It has a compressed layer with content, and
+// an uncompressed one.
+func WriteImageArchive(t testing.TB, path, name, content string) {
+	t.Helper()
+	var packed, archive bytes.Buffer
+	w := gzip.NewWriter(&packed)
+	if _, err := w.Write([]byte(content)); err != nil {
+		t.Fatal(err)
+	}
+	if err := w.Close(); err != nil {
+		t.Fatal(err)
+	}
+	config, err := json.Marshal(map[string]any{"os": "linux", "architecture": "amd64", "rootfs": map[string]any{
+		"type": "layers", "diff_ids": []digest.Digest{digest.FromString(content), digest.FromString("plain")}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	out := tar.NewWriter(&archive)
+	for _, e := range []struct{ name, content string }{
+		{"config", string(config)}, {"packed", packed.String()}, {"plain", "plain"},
+		{"manifest.json", `[{"Config":"config","RepoTags":["` + name + `"],"Layers":["packed","plain"]}]`},
+	} {
+		if err := out.WriteHeader(&tar.Header{Name: e.name, Size: int64(len(e.content)), Mode: 0o644}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := out.Write([]byte(e.content)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.WriteFile(path, archive.Bytes(), 0o644); err != nil {
+		t.Fatal(err)
+	}
 }

@@ -165,8 +165,9 @@ func UntrustedError(o Origin) error {
 	if o.Signer != "" {
 		why = "it is signed with the unknown key " + o.Signer
 	}
-	remedy := fmt.Sprintf("use a released bundle, or compare the digest with the one that its builder saw; if they are equal, add this flag:\n"+
-		"  --trusted-bundles=%[1]s\nor this line to the cluster block of the cluster file:\n  trusted_bundles = [%[1]q]", o.Digest)
-	return exit.Errorf(exit.Input, "bundle %s is %w: %s, and neither --trusted-bundles nor trusted_bundles names its digest, %s",
+	remedy := fmt.Sprintf("use a released bundle, or compare the digest with the one that `bundle build` or `bundle add-image` printed. "+
+		"If they are equal, put this flag directly after the command's name:\n  --trusted-bundles=%[1]s\n"+
+		"If the command reads a cluster file, you can add the digest to this list in the cluster block instead:\n  trusted_bundles = [%[1]q]", o.Digest)
+	return exit.Errorf(exit.Input, "bundle %s is %w: %s, and this command was not given its digest, %s",
 		o.Path, ErrUntrusted, why, o.Digest).WithRemedy(remedy)
 }
