@@ -81,7 +81,21 @@ func Revert(ctx context.Context, m machine.Machine) error {
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return Converge(ctx, m, s)
+	if s, err = keepHost(m, s); err != nil {
+		return err
+	}
+	unstarted, err := pods.HasUnstarted(ctx, m, s)
+	if err != nil {
+		return err
+	}
+	return converge(ctx, m, s, nothing, func() error {
+		if unstarted {
+			if err := pods.RestartKubelet(ctx, m); err != nil {
+				return err
+			}
+		}
+		return commitState(ctx, m, s)
+	})
 }
 
 // Amend converges the partial state s, and merges its resources into the machine's last complete state, so that

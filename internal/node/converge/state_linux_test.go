@@ -163,3 +163,22 @@ func TestPartDeletesUnwanted(t *testing.T) {
 		t.Error("the unwanted file is still there")
 	}
 }
+
+// A kubelet without an API server keeps a pod that it could not start, and then never starts the former one.
+func TestRevertRestartsKubeletForUnstartedPod(t *testing.T) {
+	const manifest = "/etc/kubernetes/manifests/etcd.yaml"
+	m, said := nodetest.New(t), nodetest.FakeSystemd(t)
+	convergetest.Converge(t, m, nodetest.State(nodetest.File(manifest, "metadata: {uid: former}")))
+	part := nodetest.State(nodetest.File(manifest, "metadata: {uid: failed}"))
+	part.Partial = true
+	convergetest.Converge(t, m, part)
+	if strings.Contains(said(), "restart kubelet") {
+		t.Fatalf("before the revert, systemd was told:\n%s", said())
+	}
+	if err := converge.Revert(t.Context(), m); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(said(), "restart kubelet") {
+		t.Errorf("systemd was told only:\n%s", said())
+	}
+}

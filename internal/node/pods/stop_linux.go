@@ -123,7 +123,33 @@ func StopOutdated(ctx context.Context, m machine.Machine, s node.State) error {
 	if err := restartKubelet(ctx, m); err != nil {
 		return err
 	}
+	if err := stopContainers(ctx, m, outdated); err != nil {
+		return err
+	}
 	return stopSandboxes(ctx, m, outdated)
+}
+
+// HasUnstarted reports whether a static pod of s has a manifest on the machine, but no sandbox of any version. Nothing
+// shows when the kubelet lets go of such a pod, so restart the kubelet after replacing it.
+func HasUnstarted(ctx context.Context, m machine.Machine, s node.State) (bool, error) {
+	uids, err := staticPodUIDs(s)
+	if err != nil {
+		return false, err
+	}
+	for name := range uids {
+		ready, err := readySandboxes(ctx, m, []string{name})
+		if err != nil {
+			return false, err
+		}
+		_, err = os.Stat(m.Path(layout.Manifests, name+".yaml"))
+		if err == nil && len(ready) == 0 {
+			return true, nil
+		}
+		if err := machine.Ignore(fs.ErrNotExist, err); err != nil {
+			return false, err
+		}
+	}
+	return false, nil
 }
 
 // staticPodUIDs returns the UID in each of Slipway's manifests in s, by the pod's name. Each version of a pod has its own UID.
@@ -249,7 +275,31 @@ func readySandboxes(ctx context.Context, m machine.Machine, pods []string) ([]*r
 	}), nil
 }
 
-// stopSandboxes stops pods through containerd, without the kubelet.
+// stopContainers gives the containers of sandboxes [TerminationGrace] to end, and then kills them.
+func stopContainers(ctx context.Context, m machine.Machine, sandboxes []*runtimeapi.PodSandbox) error {
+	c, err := containerd.Dial(m)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(ctx, sandboxTimeout)
+	defer cancel()
+	for _, s := range sandboxes {
+		list, err := c.CRI().ListContainers(ctx, &runtimeapi.ListContainersRequest{Filter: &runtimeapi.ContainerFilter{PodSandboxId: s.Id}})
+		if err != nil {
+			return fmt.Errorf("list the containers of pod %s: %w", s.GetMetadata().GetName(), err)
+		}
+		for _, container := range list.Containers {
+			request := &runtimeapi.StopContainerRequest{ContainerId: container.Id, Timeout: int64(TerminationGrace.Seconds())}
+			if _, err := c.CRI().StopContainer(ctx, request); err != nil {
+				return fmt.Errorf("stop the containers of pod %s: %w", s.GetMetadata().GetName(), err)
+			}
+		}
+	}
+	return nil
+}
+
+// stopSandboxes kills pods through containerd, without the kubelet.
 func stopSandboxes(ctx context.Context, m machine.Machine, sandboxes []*runtimeapi.PodSandbox) error {
 	c, err := containerd.Dial(m)
 	if err != nil {
