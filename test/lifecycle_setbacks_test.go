@@ -17,6 +17,8 @@ func TestSetbacks(t *testing.T) {
 	l.stepUnderLoad("lost quorum and recovery", l.recoverFromLostQuorum)
 	l.stepUnderLoad("the lost control planes join again", l.rejoin)
 	l.stepUnderLoad("a node that had no API server is reverted", l.downNodeIsReverted)
+	l.stepUnderLoad("a containerd without CRI is reverted", l.runtimeIsReverted)
+	l.stepUnderLoad("a pod without a sandbox is reverted", l.unstartedPodIsReverted)
 	l.keepsNotes(1)
 }
 
@@ -36,10 +38,40 @@ func (l *lifecycle) failedNodeIsReverted(t *testing.T) {
 // downNodeIsReverted applies a bad flag while cp-2 has no API server. Its kubelet restarts, and so cannot replace the pod
 // that fails. The revert must do that.
 func (l *lifecycle) downNodeIsReverted(t *testing.T) {
+	l.isReverted(t, "cp-2", `component "kube-apiserver" { flags = { audit-log-format = "sideways" } }`)
+}
+
+// runtimeIsReverted applies a value that only containerd's CRI plugin rejects. containerd then runs without the plugin.
+func (l *lifecycle) runtimeIsReverted(t *testing.T) {
+	l.isReverted(t, "", withRuntime(`{ runtimes = { runc = { io_type = "pipe" } } }`))
+}
+
+// unstartedPodIsReverted is like downNodeIsReverted, but the new pod does not even get a sandbox.
+func (l *lifecycle) unstartedPodIsReverted(t *testing.T) {
+	const absent = `{ default_runtime_name = "absent", runtimes = { absent = { runtime_type = "io.containerd.absent.v2" } } }`
+	l.isReverted(t, "cp-2", withRuntime(absent))
+}
+
+// withRuntime returns blocks that give containerd's CRI plugin these settings of runtimes, and change the API server's pod.
+func withRuntime(settings string) string {
+	return `containerd {
+  config = { plugins = { "io.containerd.cri.v1.runtime" = { containerd = ` + settings + ` } } }
+}
+component "kube-apiserver" { flags = { audit-log-maxage = "31" } }
+upgrade { gate_timeout = "60s" }`
+}
+
+// isReverted checks that an apply with these blocks is reverted, and that the former file then works. If down names a
+// control plane, that one loses its API server first, and must be the one that is reverted.
+func (l *lifecycle) isReverted(t *testing.T, down, blocks string) {
 	before := l.manifests("cp-1", "cp-2", "cp-3")
-	l.exec("cp-2", "sh", "-c", "rm /etc/kubernetes/manifests/kube-apiserver.yaml; while pkill -KILL -f ^kube-apiserver; do sleep 1; done")
-	l.write(planes(1, 2, 3) + `component "kube-apiserver" { flags = { audit-log-format = "sideways" } }` + "\n")
-	l.says(l.run("apply", "-f", l.file), 6, "cp-2: ", "put back to what it ran before")
+	phrases := []string{"put back to what it ran before"}
+	if down != "" {
+		l.exec(down, "sh", "-c", "rm /etc/kubernetes/manifests/kube-apiserver.yaml; while pkill -KILL -f ^kube-apiserver; do sleep 1; done")
+		phrases = append(phrases, down+": ")
+	}
+	l.write(planes(1, 2, 3) + blocks + "\n")
+	l.says(l.run("apply", "-f", l.file), 6, phrases...)
 	if after := l.manifests("cp-1", "cp-2", "cp-3"); after != before {
 		t.Errorf("manifests:\n%s", diff(before, after))
 	}

@@ -37,16 +37,19 @@ func Converge(ctx context.Context, m machine.Machine, s node.State) error {
 		return err
 	}
 	if s.Partial {
-		return converge(ctx, m, s, func() error { return beginPart(m) }, nothing)
+		return converge(ctx, m, s, hooks{before: func(*inventory.Inventory, []node.Change) error { return beginPart(m) }})
 	}
-	return converge(ctx, m, s, nothing, func() error { return commitState(ctx, m, s) })
+	return converge(ctx, m, s, hooks{after: func() error { return commitState(ctx, m, s) }})
 }
 
-func nothing() error { return nil }
+// hooks are optional steps of [converge]. They run under the machine's lock.
+type hooks struct {
+	before func(*inventory.Inventory, []node.Change) error // before the first change; it may edit the inventory
+	after  func() error                                    // once the machine matches the state
+}
 
-// converge is [Converge] with two hooks. before runs before the first change, and after runs once the machine matches
-// s.
-func converge(ctx context.Context, m machine.Machine, s node.State, before, after func() error) error {
+// converge is [Converge] with hooks.
+func converge(ctx context.Context, m machine.Machine, s node.State, h hooks) error {
 	if err := s.Validate(); err != nil {
 		return err
 	}
@@ -73,8 +76,10 @@ func converge(ctx context.Context, m machine.Machine, s node.State, before, afte
 	if err != nil {
 		return err
 	}
-	if err := before(); err != nil {
-		return err
+	if h.before != nil {
+		if err := h.before(inv, changes); err != nil {
+			return err
+		}
 	}
 	if err := claim(ctx, m, inv, s, changes); err != nil {
 		return err
@@ -85,8 +90,10 @@ func converge(ctx context.Context, m machine.Machine, s node.State, before, afte
 	if err := verify(ctx, m, inv, s); err != nil {
 		return err
 	}
-	if err := after(); err != nil {
-		return err
+	if h.after != nil {
+		if err := h.after(); err != nil {
+			return err
+		}
 	}
 	return dropBlobs(m, s)
 }

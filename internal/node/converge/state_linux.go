@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/inventory"
@@ -84,25 +85,47 @@ func Revert(ctx context.Context, m machine.Machine) error {
 	if s, err = keepHost(m, s); err != nil {
 		return err
 	}
-	unstarted, err := pods.HasUnstarted(ctx, m, s)
-	if err != nil {
-		return err
-	}
-	return converge(ctx, m, s, nothing, func() error {
-		if unstarted {
-			if err := pods.RestartKubelet(ctx, m); err != nil {
-				return err
-			}
-		}
-		return commitState(ctx, m, s)
+	return converge(ctx, m, s, hooks{
+		before: func(inv *inventory.Inventory, changes []node.Change) error {
+			scheduleKubeletRestart(ctx, m, inv, changes)
+			return nil
+		},
+		after: func() error { return commitState(ctx, m, s) },
 	})
+}
+
+// scheduleKubeletRestart makes each manifest among changes whose pod has no sandbox a changed input of the kubelet. A
+// kubelet without an API server keeps such a pod for ever, and nothing shows that. The inventory remembers the restart,
+// so it also follows an interrupted revert.
+func scheduleKubeletRestart(ctx context.Context, m machine.Machine, inv *inventory.Inventory, changes []node.Change) {
+	kubelet := inv.Entry(node.KubeletUnitID)
+	if kubelet == nil {
+		return
+	}
+	for _, c := range changes {
+		name := c.ID.StaticPod()
+		if name == "" || c.Host || c.Action == node.Create {
+			continue
+		}
+		started, err := pods.HasSandbox(ctx, m, name)
+		if err != nil { // the revert may be the repair of containerd
+			m.Emit(event.Event{Kind: event.Warning, Message: "its kubelet is restarted as a precaution: " + err.Error()})
+		}
+		if started {
+			continue
+		}
+		if kubelet.Inputs == nil {
+			kubelet.Inputs = map[node.ResourceID]string{}
+		}
+		kubelet.Inputs[c.ID] = ""
+	}
 }
 
 // Amend converges the partial state s, and merges its resources into the machine's last complete state, so that
 // [Revert] keeps them. Other resources are untouched. After an interruption, call it again.
 func Amend(ctx context.Context, m machine.Machine, s node.State) error {
 	s.Partial = true
-	return converge(ctx, m, s, nothing, func() error {
+	return converge(ctx, m, s, hooks{after: func() error {
 		last, err := readLast(m)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil // there is nothing that it could go back to
@@ -111,7 +134,7 @@ func Amend(ctx context.Context, m machine.Machine, s node.State) error {
 			return err
 		}
 		return writeLast(m, withResources(last, s.Resources))
-	})
+	}})
 }
 
 // withResources returns s with resources replacing those of the same IDs, or appended.

@@ -2,9 +2,11 @@ package converge_test
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/converge"
@@ -167,18 +169,39 @@ func TestPartDeletesUnwanted(t *testing.T) {
 // A kubelet without an API server keeps a pod that it could not start, and then never starts the former one.
 func TestRevertRestartsKubeletForUnstartedPod(t *testing.T) {
 	const manifest = "/etc/kubernetes/manifests/etcd.yaml"
-	m, said := nodetest.New(t), nodetest.FakeSystemd(t)
-	convergetest.Converge(t, m, nodetest.State(nodetest.File(manifest, "metadata: {uid: former}")))
-	part := nodetest.State(nodetest.File(manifest, "metadata: {uid: failed}"))
-	part.Partial = true
-	convergetest.Converge(t, m, part)
-	if strings.Contains(said(), "restart kubelet") {
-		t.Fatalf("before the revert, systemd was told:\n%s", said())
-	}
-	if err := converge.Revert(t.Context(), m); err != nil {
-		t.Fatal(err)
-	}
-	if !strings.Contains(said(), "restart kubelet") {
-		t.Errorf("systemd was told only:\n%s", said())
+	const systemd = `
+case $1 in
+show) printf 'LoadState=loaded\nActiveState=active\nUnitFileState=enabled\n' ;;
+restart) cat "$MANIFEST" >>"$RESTARTS" ;;
+esac`
+	for name, interrupted := range map[string]bool{"at once": false, "after an interruption": true} {
+		t.Run(name, func(t *testing.T) {
+			m := nodetest.New(t)
+			nodetest.FakeProgram(t, "systemctl", systemd)
+			t.Setenv("MANIFEST", m.Path(manifest))
+			t.Setenv("RESTARTS", m.Path("/restarts"))
+			nodetest.Write(t, m, "/restarts", "")
+			kubelet := node.Resource{Unit: &node.Unit{Name: layout.KubeletService}}
+			former := nodetest.State(nodetest.File(manifest, "metadata: {uid: former}"), kubelet)
+			failed := nodetest.State(nodetest.File(manifest, "metadata: {uid: failed}"), kubelet)
+			failed.Partial = true
+			convergetest.Converge(t, m, former)
+			convergetest.Converge(t, m, failed)
+
+			if interrupted {
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				m.Sink = event.SinkFunc(func(event.Event) { cancel() }) // the first change is that of the manifest
+				if err := converge.Revert(ctx, m); !errors.Is(err, context.Canceled) {
+					t.Fatalf("the interrupted revert returned %v", err)
+				}
+				convergetest.Converge(t, m, former)
+			} else if err := converge.Revert(t.Context(), m); err != nil {
+				t.Fatal(err)
+			}
+			if got := nodetest.Read(t, m, "/restarts"); got != "metadata: {uid: former}" {
+				t.Errorf("the kubelet restarted with the manifests %q, want once with the former one", got)
+			}
+		})
 	}
 }

@@ -129,27 +129,11 @@ func StopOutdated(ctx context.Context, m machine.Machine, s node.State) error {
 	return stopSandboxes(ctx, m, outdated)
 }
 
-// HasUnstarted reports whether a static pod of s has a manifest on the machine, but no sandbox of any version. Nothing
-// shows when the kubelet lets go of such a pod, so restart the kubelet after replacing it.
-func HasUnstarted(ctx context.Context, m machine.Machine, s node.State) (bool, error) {
-	uids, err := staticPodUIDs(s)
-	if err != nil {
-		return false, err
-	}
-	for name := range uids {
-		ready, err := readySandboxes(ctx, m, []string{name})
-		if err != nil {
-			return false, err
-		}
-		_, err = os.Stat(m.Path(layout.Manifests, name+".yaml"))
-		if err == nil && len(ready) == 0 {
-			return true, nil
-		}
-		if err := machine.Ignore(fs.ErrNotExist, err); err != nil {
-			return false, err
-		}
-	}
-	return false, nil
+// HasSandbox reports whether containerd runs a sandbox of any version of the static pod of that name. It reports false if
+// containerd is down.
+func HasSandbox(ctx context.Context, m machine.Machine, name string) (bool, error) {
+	ready, err := readySandboxes(ctx, m, []string{name})
+	return len(ready) > 0, err
 }
 
 // staticPodUIDs returns the UID in each of Slipway's manifests in s, by the pod's name. Each version of a pod has its own UID.
@@ -252,7 +236,8 @@ const sandboxTimeout = time.Minute
 // componentLabel has the name of a static pod in its manifest.
 const componentLabel = "component"
 
-// readySandboxes returns the sandboxes of the static pods that are not stopped. It returns none if containerd is down.
+// readySandboxes returns the sandboxes of the static pods that are not stopped. It returns none if containerd is down,
+// or runs without its CRI plugin, as it does after a setting that the plugin rejects.
 func readySandboxes(ctx context.Context, m machine.Machine, pods []string) ([]*runtimeapi.PodSandbox, error) {
 	c, err := containerd.Dial(m)
 	if err != nil {
@@ -262,7 +247,7 @@ func readySandboxes(ctx context.Context, m machine.Machine, pods []string) ([]*r
 	ctx, cancel := context.WithTimeout(ctx, sandboxTimeout)
 	defer cancel()
 	list, err := c.CRI().ListPodSandbox(ctx, &runtimeapi.ListPodSandboxRequest{})
-	if status.Code(err) == codes.Unavailable {
+	if code := status.Code(err); code == codes.Unavailable || code == codes.Unimplemented {
 		return nil, nil
 	}
 	if err != nil {
