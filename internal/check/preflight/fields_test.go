@@ -85,6 +85,9 @@ func TestFields(t *testing.T) {
 		{"containerd", `plugins = { "io.containerd.cri.v1.images" = { registry = { configs = { a = { auth = { auth = "x" } } } } } }`, "registry block"},
 		{"containerd", `plugins = { "io.containerd.cri.v1.images" = { image_pull_progress_timeout = "5" } }`, "no duration"},
 		{"containerd", `grpc = { tcp_address = "0.0.0.0:1" }`, "root on the node"},
+		{"containerd", `grpc = { max_send_message_size = 16 }`, "at least 16777216"},
+		{"containerd", `grpc = { max_recv_message_size = 16 }`, "at least 16777216"},
+		{"containerd", `grpc = { max_recv_message_size = 16777216 }`, ""},
 		{"containerd", `disabled_plugins = ["io.containerd.grpc.v1.cri"]`, "needs that plugin"},
 	} {
 		c := clusterWith(t, kubeversion.Default(), test.block+" {\nconfig = {\n"+test.config+"\n}\n}")

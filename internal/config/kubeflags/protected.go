@@ -419,6 +419,9 @@ func protectedFields(program string) []protectedField {
 	}[program]
 }
 
+// minMessageSize is containerd's default limit of a gRPC message, in bytes.
+const minMessageSize = 16 << 20
+
 // FieldRefusal returns a message that says why a cluster file may not set the field at path in program's configuration
 // to value, and what to do instead. It returns "" if the value is allowed. value is not a map: the caller asks about
 // each of a map's fields. FieldRefusal does not check that the field exists.
@@ -430,6 +433,10 @@ func FieldRefusal(program string, path []string, value any) string {
 				return fmt.Sprintf("%s cannot have %q: %s. Remove it.", about, item, problem)
 			}
 		}
+	}
+	if size, isInt := value.(int64); isInt && size < minMessageSize && matches("grpc.max_*", strings.ToLower(FieldName(path))) {
+		return fmt.Sprintf("%s cannot be %d: it would reject requests of the kubelet and of Slipway. Write at least %d, or remove it.",
+			about, size, minMessageSize)
 	}
 	for _, p := range protectedFields(program) {
 		covered := false
