@@ -269,8 +269,9 @@ func (d *draft) hostPathRefusal(name string) string {
 	}{
 		{"Use a component block for the files of the control plane, or " + layout.Manifests + " for a static pod",
 			[]string{layout.Kubernetes}},
-		{"Use the containerd and registry blocks",
-			[]string{layout.ContainerdConf, layout.Registries, layout.Units + "/containerd.service*"}},
+		{"Use the containerd and registry blocks", []string{
+			layout.ContainerdConf, path.Dir(layout.ContainerdDropIns), layout.Registries, layout.Units + "/containerd.service*",
+		}},
 		{"Use the kubelet block", []string{layout.KubeletConfig, layout.Units + "/kubelet.service*"}},
 		{own, append(data, layout.Kubelet, layout.Etcd, layout.Containerd, layout.Home+"*", layout.Settings,
 			layout.PodLogs,

@@ -92,6 +92,18 @@ func TestRefusedSettings(t *testing.T) {
 	}
 }
 
+// A file would get past the checks of those blocks, and take effect at some later restart.
+func TestHostBlockCannotConfigureContainerd(t *testing.T) {
+	withFile := func(name string) string { return withTwoNodes(`host { files = { "` + name + `" = "a\n" } }`) }
+	for _, name := range []string{
+		"/etc/containerd/config.toml", "/etc/containerd/conf.d/a.toml", "/etc/containerd/certs.d/a/hosts.toml",
+		"/etc/systemd/system/containerd.service.d/a.conf",
+	} {
+		refused(t, source(t, withFile(name)), LoadOptions{NoSSH: true}, "Use the containerd and registry blocks")
+	}
+	load(t, source(t, withFile("/etc/containerd/runsc.toml")), LoadOptions{NoSSH: true})
+}
+
 func TestHostBlockCannotLockSlipwayOut(t *testing.T) {
 	withFile := func(name string) string { return withTwoNodes(`host { files = { "` + name + `" = "a\n" } }`) }
 	for _, name := range []string{

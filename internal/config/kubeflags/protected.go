@@ -435,7 +435,7 @@ func FieldRefusal(program string, path []string, value any) string {
 		}
 	}
 	if size, isInt := value.(int64); isInt && size < minMessageSize && matches("grpc.max_*", strings.ToLower(FieldName(path))) {
-		return fmt.Sprintf("%s cannot be %d: it would reject requests of the kubelet and of Slipway. Write at least %d, or remove it.",
+		return fmt.Sprintf("%s cannot be %d: a low limit rejects requests of the kubelet and of Slipway. Write at least %d, or remove it.",
 			about, size, minMessageSize)
 	}
 	for _, p := range protectedFields(program) {
