@@ -97,7 +97,8 @@ func statusNodes(
 	statusSubnetLeases(o, s)
 	statusMTU(ctx, f, mode, present, s)
 	absent := slices.Collect(maps.Keys(away))
-	if err := o.CheckSystemReady(absent); err != nil {
+	now := clusterTime(f, s.Time)
+	if err := o.CheckSystemReady(absent, now); err != nil {
 		s.Problems = append(s.Problems, check.Problem{
 			Topic: check.TopicPods, What: err.Error(), Remedy: "`kubectl -n kube-system describe pod`",
 		})
@@ -106,7 +107,6 @@ func statusNodes(
 	statusAddresses(ctx, f, client, s)
 	s.Problems = append(s.Problems, checkNodeSummary(ctx, client, o)...)
 	tests.Wait()
-	now := clusterTime(f, s.Time)
 	apis, settlingAPIs := unavailableAPIs(aggregated, o, absent, now)
 	workloads, settlingWorkloads := failingWorkloads(o, absent, now)
 	s.Problems = slices.Concat(s.Problems, failed, apis, idleProvisioner(f.Cluster, o), workloads)

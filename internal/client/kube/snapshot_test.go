@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -38,7 +39,7 @@ func TestOverviewIgnoresOtherNamespaces(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := o.CheckSystemReady(nil); err != nil {
+	if err := o.CheckSystemReady(nil, time.Now()); err != nil {
 		t.Error(err)
 	}
 	if got := o.Leader("kube-scheduler"); got != "cp-1" {

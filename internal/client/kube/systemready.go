@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 	appsv1 "k8s.io/api/apps/v1"
@@ -54,8 +55,19 @@ func (c *Client) CheckSystemReadyExcept(ctx context.Context, away []string, only
 }
 
 // CheckSystemReady is like [Client.CheckSystemReadyExcept], but sends no request. It checks all workloads, and
-// a cordoned node excuses nothing.
-func (o *Overview) CheckSystemReady(away []string) error { return o.checkSystemReady(away, nil, nil) }
+// a cordoned node excuses nothing. It ignores mirror pods that are too new to have a status. now is the cluster's time.
+func (o *Overview) CheckSystemReady(away []string, now time.Time) error {
+	reported := *o
+	reported.Pods.Items = slices.DeleteFunc(inSystem(o.Pods.Items), func(p corev1.Pod) bool { return isNewMirror(&p, now) })
+	return reported.checkSystemReady(away, nil, nil)
+}
+
+// isNewMirror reports whether p is a mirror pod whose first status is still due. Such a pod is Pending, although its
+// static pod may have run for minutes: the kubelet creates it late, and fills in the status within 10 seconds.
+func isNewMirror(p *corev1.Pod, now time.Time) bool {
+	_, mirror := p.Annotations[corev1.MirrorPodAnnotationKey]
+	return mirror && len(p.Status.Conditions) == 0 && now.Sub(p.CreationTimestamp.Time) < time.Minute
+}
 
 func (o *Overview) checkSystemReady(away, cordoned, only []string) error {
 	excused := map[string]int32{} // pods that are not ready, by workload

@@ -156,6 +156,35 @@ func TestSystemReady(t *testing.T) {
 	}
 }
 
+func TestNewMirrorPodIsNoProblem(t *testing.T) {
+	now := time.Now()
+	mirror := map[string]string{corev1.MirrorPodAnnotationKey: "1"}
+	notReady := []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}}
+	for name, tc := range map[string]struct {
+		annotations map[string]string
+		age         time.Duration
+		conditions  []corev1.PodCondition
+		healthy     bool
+	}{
+		"its status is due":     {mirror, 9 * time.Second, nil, true},
+		"its status never came": {mirror, 2 * time.Minute, nil, false},
+		"it is not ready":       {mirror, time.Second, notReady, false},
+		"it is no mirror pod":   {nil, time.Second, nil, false},
+	} {
+		pod := corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{
+				Namespace: "kube-system", Name: "kube-scheduler-cp-1", Annotations: tc.annotations,
+				CreationTimestamp: metav1.NewTime(now.Add(-tc.age)),
+			},
+			Status: corev1.PodStatus{Phase: corev1.PodPending, Conditions: tc.conditions},
+		}
+		o := &Overview{Pods: corev1.PodList{Items: []corev1.Pod{pod}}}
+		if err := o.CheckSystemReady(nil, now); (err == nil) != tc.healthy {
+			t.Errorf("%s: got %v, want healthy = %v", name, err, tc.healthy)
+		}
+	}
+}
+
 // TestSystemRunsOn: a workload that is in trouble is known again by its next pod, and by that of its next template.
 func TestSystemRunsOn(t *testing.T) {
 	pod := func(name, generated, hash string) *Client {
