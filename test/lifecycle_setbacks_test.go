@@ -38,18 +38,29 @@ func (l *lifecycle) failedNodeIsReverted(t *testing.T) {
 // downNodeIsReverted applies a bad flag while cp-2 has no API server. Its kubelet restarts, and so cannot replace the pod
 // that fails. The revert must do that.
 func (l *lifecycle) downNodeIsReverted(t *testing.T) {
-	l.isReverted(t, "cp-2", `component "kube-apiserver" { flags = { audit-log-format = "sideways" } }`)
+	const blocks = `component "kube-apiserver" { flags = { audit-log-format = "sideways" } }`
+	l.isReverted(t, func() { l.loseAPIServer("cp-2") }, blocks, "cp-2: ")
 }
 
 // runtimeIsReverted applies a value that only containerd's CRI plugin rejects. containerd then runs without the plugin.
 func (l *lifecycle) runtimeIsReverted(t *testing.T) {
-	l.isReverted(t, "", withRuntime(`{ runtimes = { runc = { io_type = "pipe" } } }`))
+	l.isReverted(t, func() {}, withRuntime(`{ runtimes = { runc = { io_type = "pipe" } } }`))
 }
 
 // unstartedPodIsReverted is like downNodeIsReverted, but the new pod does not even get a sandbox.
 func (l *lifecycle) unstartedPodIsReverted(t *testing.T) {
 	const absent = `{ default_runtime_name = "absent", runtimes = { absent = { runtime_type = "io.containerd.absent.v2" } } }`
-	l.isReverted(t, "cp-2", withRuntime(absent))
+	harm := func() {
+		l.loseAPIServer("cp-2")
+		// While the Node looks Ready, apply drains it, and stops because the kubelet ends no pod.
+		l.kubectl("wait", "--for=condition=Ready=Unknown", "node/cp-2", "--timeout=3m")
+	}
+	l.isReverted(t, harm, withRuntime(absent), "cp-2: ")
+}
+
+// loseAPIServer ends the API server of a control plane, and deletes its manifest.
+func (l *lifecycle) loseAPIServer(name string) {
+	l.exec(name, "sh", "-c", "rm /etc/kubernetes/manifests/kube-apiserver.yaml; while pkill -KILL -f ^kube-apiserver; do sleep 1; done")
 }
 
 // withRuntime returns blocks that give containerd's CRI plugin these settings of runtimes, and change the API server's pod.
@@ -61,15 +72,12 @@ component "kube-apiserver" { flags = { audit-log-maxage = "31" } }
 upgrade { gate_timeout = "60s" }`
 }
 
-// isReverted checks that an apply with these blocks is reverted, and that the former file then works. If down names a
-// control plane, that one loses its API server first, and must be the one that is reverted.
-func (l *lifecycle) isReverted(t *testing.T, down, blocks string) {
+// isReverted calls harm. It then checks that an apply with these blocks is reverted and says the phrases, and that the
+// former file works.
+func (l *lifecycle) isReverted(t *testing.T, harm func(), blocks string, phrases ...string) {
 	before := l.manifests("cp-1", "cp-2", "cp-3")
-	phrases := []string{"put back to what it ran before"}
-	if down != "" {
-		l.exec(down, "sh", "-c", "rm /etc/kubernetes/manifests/kube-apiserver.yaml; while pkill -KILL -f ^kube-apiserver; do sleep 1; done")
-		phrases = append(phrases, down+": ")
-	}
+	harm()
+	phrases = append(phrases, "put back to what it ran before")
 	l.write(planes(1, 2, 3) + blocks + "\n")
 	l.says(l.run("apply", "-f", l.file), 6, phrases...)
 	if after := l.manifests("cp-1", "cp-2", "cp-3"); after != before {
