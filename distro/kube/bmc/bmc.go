@@ -3,10 +3,9 @@
 package bmc
 
 import (
+	"cmp"
 	"context"
-	"crypto/sha256"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -16,10 +15,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/stmcginnis/gofish"
-	"github.com/stmcginnis/gofish/common"
-	"github.com/stmcginnis/gofish/redfish"
 )
 
 // BMC is the way to the management controller of one machine.
@@ -63,9 +58,9 @@ func (b BMC) Read(ctx context.Context) (Machine, error) {
 		return Machine{}, explain(err)
 	}
 	switch system.PowerState {
-	case redfish.OnPowerState, redfish.OffPowerState:
-		return Machine{Power(system.PowerState), system.UUID}, nil
-	case redfish.PoweringOnPowerState, redfish.PoweringOffPowerState, redfish.PausedPowerState:
+	case On, Off:
+		return Machine{system.PowerState, system.UUID}, nil
+	case "PoweringOn", "PoweringOff", "Paused":
 		return Machine{Changing, system.UUID}, nil
 	}
 	return Machine{}, &Error{BadAnswer, fmt.Sprintf("the BMC reports the power state %.40q, expected On or Off", system.PowerState)}
@@ -77,91 +72,70 @@ func (b BMC) Switch(ctx context.Context, to Power) error {
 	defer cancel()
 	system, err := b.find(ctx)
 	switch {
-	case err != nil || Power(system.PowerState) == to: // many BMCs refuse what changes nothing
+	case err != nil || system.PowerState == to: // many BMCs refuse what changes nothing
 	case to == Off:
-		err = system.Reset(redfish.ForceOffResetType)
+		err = b.reset(ctx, system, "ForceOff") // the other ways need the help of a machine that may hang
 	default:
-		err = system.Reset(redfish.OnResetType)
+		err = b.reset(ctx, system, "On")
+		if hasStatus(err, http.StatusBadRequest) && b.reset(ctx, system, "ForceOn") == nil { // some have only that
+			err = nil
+		}
 	}
 	return explain(err)
 }
 
-// find reads the one system that is meant.
-func (b BMC) find(ctx context.Context) (_ *redfish.ComputerSystem, err error) {
-	defer func() {
-		if cause := recover(); cause != nil { // gofish panics on some answers, such as null
-			err = fmt.Errorf("%v", cause)
-		}
-	}()
-	// Without a session: a BMC has few, and one that a killed program leaves would stay.
-	client, err := gofish.ConnectContext(ctx, gofish.ClientConfig{
-		Endpoint: "https://" + b.Address, Username: b.User, Password: b.Password, BasicAuth: true, HTTPClient: b.client(),
-	})
-	if err != nil {
-		return nil, err
+// computerSystem is the part of Redfish's resource that is needed.
+type computerSystem struct {
+	PowerState Power
+	UUID       string
+	Actions    struct {
+		Reset struct{ Target string } `json:"#ComputerSystem.Reset"`
 	}
-	all, err := common.GetCollection(client, systems)
-	if err != nil {
-		return nil, err
+
+	link, etag string
+}
+
+// find reads the one system that is meant.
+func (b BMC) find(ctx context.Context) (s computerSystem, err error) {
+	var all struct {
+		Members []struct {
+			Link string `json:"@odata.id"`
+		}
+		Next string `json:"Members@odata.nextLink"`
+	}
+	if _, err := b.get(ctx, systems, &all); err != nil {
+		return s, err
 	}
 	var names []string
-	for _, link := range all.ItemLinks {
-		names = append(names, path.Base(link))
+	for _, member := range all.Members {
+		names = append(names, path.Base(member.Link))
 	}
-	more := all.MembersNextLink != ""
+	more := all.Next != ""
 	switch i := slices.Index(names, b.System); {
 	case i >= 0:
-		return redfish.GetComputerSystem(client, all.ItemLinks[i])
+		s.link = all.Members[i].Link
 	case b.System != "" && more:
-		return redfish.GetComputerSystem(client, systems+"/"+b.System)
+		s.link = systems + "/" + url.PathEscape(b.System)
 	case b.System != "":
-		return nil, &Error{UnknownSystem, fmt.Sprintf("the BMC has no system %q; it has %.200q", b.System, strings.Join(names, ", "))}
+		return s, &Error{UnknownSystem, fmt.Sprintf("the BMC has no system %q; it has %.200q", b.System, strings.Join(names, ", "))}
 	case len(names) != 1 || more:
-		return nil, &Error{UnknownSystem, fmt.Sprintf("the BMC manages the systems %.200q, expected exactly one", strings.Join(names, ", "))}
+		return s, &Error{UnknownSystem, fmt.Sprintf("the BMC manages the systems %.200q, expected exactly one", strings.Join(names, ", "))}
+	default:
+		s.link = all.Members[0].Link
 	}
-	return redfish.GetComputerSystem(client, all.ItemLinks[0])
+	s.etag, err = b.get(ctx, s.link, &s)
+	return s, err
 }
 
-const maxAnswer = 1 << 20
-
-// client talks to this BMC alone, without a proxy. It trusts only b's CA or fingerprint.
-func (b BMC) client() *http.Client {
-	config := &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
-	config.RootCAs.AppendCertsFromPEM([]byte(b.CA))
-	if b.Fingerprint != "" {
-		// Certificates from the factory name no address, so the usual check cannot pass. This one replaces it.
-		config.InsecureSkipVerify = true
-		config.VerifyConnection = func(s tls.ConnectionState) error {
-			if Fingerprint(s.PeerCertificates[0]) != b.Fingerprint {
-				return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: errors.New("it is not the declared one")}
-			}
-			return nil
-		}
+// reset runs the system's action. Some BMCs refuse an action with If-Match, and others one without it.
+func (b BMC) reset(ctx context.Context, s computerSystem, resetType string) error {
+	target := cmp.Or(s.Actions.Reset.Target, strings.TrimSuffix(s.link, "/")+"/Actions/ComputerSystem.Reset")
+	body := fmt.Sprintf(`{"ResetType":%q}`, resetType)
+	err := b.post(ctx, target, body, "")
+	if s.etag != "" && hasStatus(err, http.StatusPreconditionFailed, http.StatusPreconditionRequired) {
+		return b.post(ctx, target, body, s.etag)
 	}
-	return &http.Client{Transport: confined{b.Address, &http.Transport{
-		DialContext: (&net.Dialer{Timeout: 5 * time.Second}).DialContext, TLSClientConfig: config, TLSHandshakeTimeout: timeout,
-		DisableKeepAlives: true, MaxResponseHeaderBytes: maxAnswer,
-	}}}
-}
-
-// Fingerprint identifies a certificate: "sha256:" and 64 hexadecimal digits.
-func Fingerprint(c *x509.Certificate) string { return fmt.Sprintf("sha256:%x", sha256.Sum256(c.Raw)) }
-
-// confined keeps links and redirects from leading the password elsewhere, and bounds answers.
-type confined struct {
-	address string
-	next    http.RoundTripper
-}
-
-func (c confined) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.URL.Scheme != "https" || r.URL.Host != c.address {
-		return nil, &Error{BadAnswer, "the BMC refers to another address"}
-	}
-	answer, err := c.next.RoundTrip(r)
-	if err == nil {
-		answer.Body = http.MaxBytesReader(nil, answer.Body, maxAnswer)
-	}
-	return answer, err
+	return err
 }
 
 // Condition is set by the cloud controller on each Node with a BMC. If it is True, its reason is a Reason. If it is False, its reason is a Power.
@@ -187,7 +161,7 @@ func (r Reason) Remedy() string {
 	case UnknownCertificate:
 		return "compare the fingerprint with that on the BMC's own console, then set fingerprint or ca in the node's bmc block"
 	case LoginRefused:
-		return "check user and password_file in the node's bmc block; the user needs the role Operator"
+		return "check user and password_file in the node's bmc block; the user needs the role Operator, and the BMC must allow Basic authentication"
 	case UnknownSystem:
 		return "name the machine's system in the node's bmc block: system = \"…\""
 	case WrongMachine:
@@ -207,7 +181,7 @@ func (e *Error) Error() string { return e.What }
 // Remedy says what to do.
 func (e *Error) Remedy() string { return e.Reason.Remedy() }
 
-// explain makes err an *Error. It leaves out the body of a refusal, which may repeat the login.
+// explain makes err an *Error.
 func explain(err error) error {
 	if err == nil {
 		return nil
@@ -218,11 +192,11 @@ func explain(err error) error {
 	if e, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return &Error{UnknownCertificate, fmt.Sprintf("the BMC's certificate %s is not trusted: %.200q", Fingerprint(e.UnverifiedCertificates[0]), e.Err)}
 	}
-	if e, ok := errors.AsType[*common.Error](err); ok {
-		if code := e.HTTPReturnedStatusCode; code == http.StatusUnauthorized || code == http.StatusForbidden {
-			return &Error{LoginRefused, "the BMC refuses the user or the password"}
-		}
-		return &Error{BadAnswer, fmt.Sprintf("the BMC answers with HTTP status %d", e.HTTPReturnedStatusCode)}
+	if hasStatus(err, http.StatusUnauthorized, http.StatusForbidden) {
+		return &Error{LoginRefused, err.Error()}
+	}
+	if e, ok := errors.AsType[*refusal](err); ok {
+		return &Error{BadAnswer, e.Error()}
 	}
 	if e, ok := errors.AsType[*net.OpError](err); ok {
 		return &Error{Unreachable, "the BMC cannot be reached: " + e.Err.Error()}
