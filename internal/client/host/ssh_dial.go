@@ -159,6 +159,7 @@ func (d *dialer) login(ctx context.Context, name string, known *knownKeys, a *au
 	var refused atomic.Pointer[HostKeyError]
 	var banner tail
 	config := &ssh.ClientConfig{
+		Config:            secureAlgorithms(),
 		User:              a.target.User,
 		AuthCallback:      func(state *ssh.ClientAuthContext) (ssh.AuthMethod, error) { return a.next(ctx, state) },
 		BannerCallback:    func(text string) error { banner.add([]byte(text)); return nil },
@@ -171,11 +172,6 @@ func (d *dialer) login(ctx context.Context, name string, known *knownKeys, a *au
 			verified.Store(true)
 			return nil
 		},
-	}
-	// Hundreds of megabytes go through: the cipher that hardware helps with comes first.
-	config.Ciphers = []string{
-		ssh.CipherAES128GCM, ssh.CipherAES256GCM, ssh.CipherChaCha20Poly1305,
-		ssh.CipherAES128CTR, ssh.CipherAES256CTR,
 	}
 	c, chans, reqs, err := ssh.NewClientConn(conn, a.target.addr(), config)
 	if err == nil && !stop() {
@@ -202,14 +198,27 @@ func (d *dialer) login(ctx context.Context, name string, known *knownKeys, a *au
 	}
 }
 
+// secureAlgorithms returns all that x/crypto has without known weakness. Its defaults leave some out, such as the larger
+// Diffie-Hellman groups, which are all that some hardened servers allow.
+func secureAlgorithms() ssh.Config {
+	all := ssh.SupportedAlgorithms()
+	return ssh.Config{KeyExchanges: all.KeyExchanges, Ciphers: all.Ciphers, MACs: all.MACs}
+}
+
 // isNetworkError reports whether err is a failure of the transport, as opposed to a refusal by the server.
 func isNetworkError(err error) bool {
 	var network net.Error
 	return errors.As(err, &network) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrClosedPipe)
 }
 
-// unreachable names what was waited for. The caller's own cancelling is no fault of the machine.
+// unreachable names what was waited for. The caller's own cancelling is no fault of the machine, and a machine with other
+// algorithms has answered: neither is an [UnreachableError].
 func (d *dialer) unreachable(ctx context.Context, clock *loginClock, name string, phase Phase, err error) error {
+	if e, ok := errors.AsType[*ssh.AlgorithmNegotiationError](err); ok {
+		return exit.Errorf(exit.Machine, "%s: no common SSH algorithm for %s: the server offers %s; Slipway offers %s", name, e.What,
+			sanitize.Line(strings.Join(e.RequestedAlgorithms, ", ")), strings.Join(e.SupportedAlgorithms, ", ")).
+			WithRemedy("allow one of Slipway's in the server's sshd_config")
+	}
 	var network net.Error // a dial may see the deadline before its context does
 	late := clock.limit.Err() != nil || errors.As(err, &network) && network.Timeout()
 	switch {

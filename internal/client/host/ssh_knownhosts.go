@@ -163,7 +163,10 @@ func (k *knownKeys) algorithms() []string {
 	// An old file may have a stale key of a weaker type beside the present one.
 	preferred := slices.DeleteFunc(slices.Clone(all), func(a string) bool { return !slices.Contains(onFile, a) })
 	rest := slices.DeleteFunc(all, func(a string) bool { return slices.Contains(onFile, a) })
-	return slices.Concat(certificates, preferred, rest)
+	ordered := slices.Concat(certificates, preferred, rest)
+	// A server may show nothing but certificates. The key in one counts like any other.
+	others := slices.DeleteFunc(ssh.SupportedAlgorithms().HostKeys, func(a string) bool { return slices.Contains(ordered, a) })
+	return append(ordered, others...)
 }
 
 // check returns nil if the files vouch for key: they have the key itself, or the authority of its certificate.
@@ -484,6 +487,7 @@ func readHostKey(limit context.Context, conn net.Conn, addr string, algorithms [
 	defer stop()
 	seen := make(chan ssh.PublicKey, 1)
 	_, _, _, err := ssh.NewClientConn(conn, addr, &ssh.ClientConfig{
+		Config:            secureAlgorithms(),
 		HostKeyAlgorithms: algorithms,
 		HostKeyCallback: func(_ string, _ net.Addr, key ssh.PublicKey) error {
 			seen <- key
