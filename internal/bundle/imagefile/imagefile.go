@@ -10,8 +10,6 @@ import (
 	"io"
 	"os"
 	"path"
-	"slices"
-	"strings"
 
 	"github.com/distribution/reference"
 	digest "github.com/opencontainers/go-digest"
@@ -37,7 +35,7 @@ type File struct {
 const maxDocument = 16 << 20
 
 // Open opens an image archive in OCI or Docker format, and lists its images for linux/arch. It returns an error if an
-// image has no name. The caller must close the file.
+// image has no name. A compressed archive is unpacked into a temporary file. The caller must close the file.
 func Open(name, arch string) (_ *File, err error) {
 	file, err := os.Open(name)
 	if err != nil {
@@ -49,17 +47,21 @@ func Open(name, arch string) (_ *File, err error) {
 			err = errors.Join(fmt.Errorf("%s: %w", name, err), f.Close())
 		}
 	}()
+	if err := f.decompress(); err != nil {
+		return nil, err
+	}
 	if err := f.index(); err != nil {
 		return nil, err
 	}
 	// Newer files have both forms. Only that of OCI keeps the images' digests, but not always their names.
-	switch {
-	case f.entries["index.json"] != nil && f.named():
-		err = f.readOCI(arch)
+	switch images := f.namedImages(); {
+	case len(images) > 0:
+		err = f.readOCI(images, arch)
 	case f.entries["manifest.json"] != nil:
 		err = f.readDocker(arch)
 	default:
-		err = errors.New("there is no named image in it: expected a tar archive as docker save NAME:TAG writes it")
+		err = errors.New("it has no image, or one without a name (a tag alone is none): " +
+			"write it with docker save NAME:TAG, or with skopeo copy SOURCE oci-archive:FILE:NAME:TAG")
 	}
 	if err != nil {
 		return nil, err
@@ -134,7 +136,7 @@ func (f *File) add(manifest node.Blob, m ocispec.Manifest, config ocispec.Image,
 	if len(names) == 0 {
 		return errors.New("an image in it has no name: save it by its name, not by its ID")
 	}
-	if config.OS != "linux" || config.Architecture != arch {
+	if !fits(config.Platform, arch) {
 		return f.addForeign(sanitize.Line(config.OS+"/"+config.Architecture), names...)
 	}
 	if len(config.RootFS.DiffIDs) != len(m.Layers) || len(m.Layers) == 0 {
@@ -182,102 +184,6 @@ func (f *File) keep(text []byte, mediaType string) ocispec.Descriptor {
 	f.blobs[d.String()] = io.NewSectionReader(bytes.NewReader(text), 0, int64(len(text)))
 	return ocispec.Descriptor{MediaType: mediaType, Digest: d, Size: int64(len(text))}
 }
-
-// nameOf is the full name of an image in an index, or "". docker and ctr write it as containerd's. Others have only the
-// standard's annotation, which is often no more than a tag.
-func nameOf(d ocispec.Descriptor) string {
-	if name := d.Annotations["io.containerd.image.name"]; name != "" {
-		return name
-	}
-	if name := d.Annotations[ocispec.AnnotationRefName]; strings.Contains(name, "/") {
-		return name
-	}
-	return ""
-}
-
-// named reports whether the index names every image in it.
-func (f *File) named() bool {
-	var index ocispec.Index
-	if _, err := f.document("index.json", &index); err != nil {
-		return false
-	}
-	for _, d := range index.Manifests {
-		if nameOf(d) == "" {
-			return false
-		}
-	}
-	return len(index.Manifests) > 0
-}
-
-// readOCI reads images in the standard's layout. Their digests stay as they are.
-// https://github.com/opencontainers/image-spec/blob/v1.1.1/image-layout.md
-func (f *File) readOCI(arch string) error {
-	for name, entry := range f.entries {
-		if hex, ok := strings.CutPrefix(name, "blobs/sha256/"); ok {
-			f.blobs["sha256:"+hex] = entry
-		}
-	}
-	var index ocispec.Index
-	if _, err := f.document("index.json", &index); err != nil {
-		return err
-	}
-	for _, d := range index.Manifests {
-		if err := f.readImage(d, arch); err != nil {
-			return fmt.Errorf("%s: %w", nameOf(d), err)
-		}
-	}
-	return nil
-}
-
-// readImage adds the image that an entry of the archive's index names.
-func (f *File) readImage(entry ocispec.Descriptor, arch string) error {
-	d, err := f.forPlatform(entry, arch)
-	if errors.Is(err, errForeign) {
-		return f.addForeign("other platforms", nameOf(entry))
-	} else if err != nil {
-		return err
-	}
-	var m ocispec.Manifest
-	var config ocispec.Image
-	if _, err := f.document(blobPath(d), &m); err != nil {
-		return err
-	}
-	if _, err := f.document(blobPath(m.Config), &config); err != nil {
-		return err
-	}
-	if m.MediaType == "" {
-		return errors.New("its manifest does not say what it is (mediaType)")
-	}
-	return f.add(blobOf(d), m, config, arch, []string{nameOf(entry)})
-}
-
-// errForeign means that the archive lacks an image for the wanted platform.
-var errForeign = errors.New("it is for other platforms")
-
-// forPlatform finds the manifest for the machines where there is one for each of several platforms.
-func (f *File) forPlatform(d ocispec.Descriptor, arch string) (ocispec.Descriptor, error) {
-	var what struct {
-		Manifests json.RawMessage `json:"manifests"`
-	}
-	if _, err := f.document(blobPath(d), &what); err != nil || what.Manifests == nil {
-		return d, err
-	}
-	var each []ocispec.Descriptor
-	if err := json.Unmarshal(what.Manifests, &each); err != nil {
-		return d, err
-	}
-	each = slices.DeleteFunc(each, func(one ocispec.Descriptor) bool {
-		p := one.Platform
-		return p == nil || p.OS != "linux" || p.Architecture != arch || f.entries[blobPath(one)] == nil
-	})
-	if len(each) == 0 {
-		return d, errForeign
-	}
-	// Later variants, such as amd64/v3 and arm64/v9, do not run on every processor.
-	return slices.MinFunc(each, func(a, b ocispec.Descriptor) int { return strings.Compare(a.Platform.Variant, b.Platform.Variant) }), nil
-}
-
-func blobPath(d ocispec.Descriptor) string { return path.Join("blobs/sha256", d.Digest.Encoded()) }
 
 // readDocker reads images as docker save has always written them. They have no manifest of their own there, so they get
 // one.
@@ -327,9 +233,9 @@ func (f *File) layer(name string) (d ocispec.Descriptor, err error) {
 	}
 	d = ocispec.Descriptor{MediaType: ocispec.MediaTypeImageLayer, Size: entry.Size()}
 	switch {
-	case bytes.HasPrefix(start, []byte{0x1f, 0x8b}):
+	case bytes.HasPrefix(start, []byte(gzipMagic)):
 		d.MediaType = ocispec.MediaTypeImageLayerGzip
-	case bytes.Equal(start, []byte{0x28, 0xb5, 0x2f, 0xfd}):
+	case bytes.HasPrefix(start, []byte(zstdMagic)):
 		d.MediaType = ocispec.MediaTypeImageLayerZstd
 	}
 	hash := digest.SHA256.Digester()

@@ -157,8 +157,8 @@ func TestRefusals(t *testing.T) {
 			}
 		})
 	}
-	packed := filepath.Join(t.TempDir(), "image.tar.gz")
-	if err := os.WriteFile(packed, []byte("\x1f\x8b and so on"), 0o644); err != nil {
+	packed := filepath.Join(t.TempDir(), "image.tar.xz")
+	if err := os.WriteFile(packed, []byte("\xfd7zXZ and so on"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Open(packed, "amd64"); err == nil || !strings.Contains(err.Error(), "decompress it first") {

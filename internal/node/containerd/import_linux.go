@@ -1,6 +1,7 @@
 package containerd
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -269,7 +270,7 @@ func (c Client) createImage(ctx context.Context, i manifestInfo) error {
 	}
 	images := imagesapi.NewImagesClient(c.conn)
 	record := &imagesapi.Image{Name: i.Ref, Labels: map[string]string{pinnedLabel: pinnedValue}, Target: &types.Descriptor{
-		MediaType: i.manifest.MediaType, Digest: i.Manifest.Digest, Size: i.Manifest.Size}}
+		MediaType: cmp.Or(i.manifest.MediaType, i.Manifest.MediaType), Digest: i.Manifest.Digest, Size: i.Manifest.Size}}
 	_, err := images.Create(ctx, &imagesapi.CreateImageRequest{Image: record})
 	if status.Code(err) == codes.AlreadyExists {
 		_, err = images.Update(ctx, &imagesapi.UpdateImageRequest{Image: record,
