@@ -150,7 +150,7 @@ func (r *reading) compareKubeletFlags(n config.Node, k effective.Kubelet, file *
 }
 
 // compareUnit reports what the owner has added to the systemd unit of a program. Slipway's unit replaces the unit and
-// each drop-in that has ExecStart. Other drop-ins stay.
+// each drop-in that has ExecStart, but keeps their limits. Other drop-ins stay.
 func (r *reading) compareUnit(node, program string, u effective.Unit) {
 	const remedy = "move it to a drop-in without ExecStart: those stay"
 	if len(u.Command) > 0 && path.Base(u.Command[0]) != program {
@@ -161,6 +161,8 @@ func (r *reading) compareUnit(node, program string, u effective.Unit) {
 		switch {
 		case d.Stays:
 			r.tellOf(node, "%s stays on the machine and goes on applying to %s; new nodes do not get it", d.File, program)
+		case d.KeptIn != "":
+			r.tellOf(node, "%s keeps %s=%s, in %s; new nodes do not get it", program, d.Name, d.Value, d.KeptIn)
 		case d.Name == "Environment":
 			r.lose(node, program+".service.Environment."+d.Value, remedy, "%s sets this variable", d.File)
 		case !packaged.MatchString(d.Name + "=" + d.Value):
@@ -172,4 +174,4 @@ func (r *reading) compareUnit(node, program string, u effective.Unit) {
 // packaged matches the lines of the units that come with the kubelet and containerd. Slipway's units do the same.
 var packaged = regexp.MustCompile(`^(Type=(notify|simple|exec)|Restart=(always|on-failure)|RestartSec=\w+|` +
 	`StartLimitInterval=0|Delegate=yes|KillMode=process|OOMScoreAdjust=-999|(CPU|Memory)Accounting=true|` +
-	`(TasksMax|LimitNPROC|LimitCORE|LimitNOFILE)=(infinity|1048576)|ExecStartPre=-?(/usr)?/sbin/modprobe overlay)$`)
+	`(TasksMax|LimitNPROC|LimitCORE)=infinity|ExecStartPre=-?(/usr)?/sbin/modprobe overlay)$`)

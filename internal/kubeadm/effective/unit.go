@@ -24,7 +24,8 @@ type Unit struct {
 type Directive struct {
 	Name, Value string // the Value of Environment is only the variable's name: the rest may be secret
 	File        string
-	Stays       bool // File is a drop-in without ExecStart, which also applies to Slipway's unit
+	Stays       bool   // File is a drop-in without ExecStart, which also applies to Slipway's unit
+	KeptIn      string // for a limit that would end with File, the drop-in that keeps it: see [KeptLimits]
 }
 
 // unitDirs are the directories of systemd's units, in the order of precedence.
@@ -37,14 +38,18 @@ const (
 	maxCommandBytes = 1 << 16 // of ExecStart and the values of its variables
 )
 
-// readUnit reads the service with that name, its drop-ins and its environment files.
-// https://www.freedesktop.org/software/systemd/man/latest/systemd.service.html#Command%20lines
-func readUnit(ctx context.Context, source Source, name string) (Unit, error) {
-	var patterns []string
+// UnitPatterns returns the shell patterns for the files of the service with that name: its unit and its drop-ins.
+func UnitPatterns(name string) (patterns []string) {
 	for _, dir := range unitDirs {
 		patterns = append(patterns, dir+"/"+name, dir+"/"+name+".d/*.conf")
 	}
-	files, err := source.Glob(ctx, patterns...)
+	return patterns
+}
+
+// readUnit reads the service with that name, its drop-ins and its environment files.
+// https://www.freedesktop.org/software/systemd/man/latest/systemd.service.html#Command%20lines
+func readUnit(ctx context.Context, source Source, name string) (Unit, error) {
+	files, err := source.Glob(ctx, UnitPatterns(name)...)
 	if err != nil {
 		return Unit{}, err
 	}
@@ -150,7 +155,9 @@ func directives(files map[string][]byte, name string) (out []Directive) {
 			}
 		}
 		for _, d := range own {
-			d.Stays = stays
+			if d.Stays = stays; !stays {
+				d.KeptIn = keptIn(name, dropIn, d)
+			}
 			out = append(out, d)
 		}
 	}

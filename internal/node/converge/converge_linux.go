@@ -124,6 +124,11 @@ func claim(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s n
 					return err
 				}
 			}
+			if s.TakeOver {
+				if err := keepLimits(m, r); err != nil {
+					return err
+				}
+			}
 			e = &inventory.Entry{ID: r.ID()}
 			if err := p.SaveOriginal(ctx, r, e); err != nil {
 				return err
