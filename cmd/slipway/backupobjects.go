@@ -247,7 +247,7 @@ func (f *objectFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.endpoint, "s3-endpoint", "s3.amazonaws.com", "host of the object store, with its port if it is not the default")
 	flags.StringVar(&f.credentials, "s3-credentials", "", "file, pipe or env:NAME with the object store's credentials, in the format of AWS's shared credentials")
-	flags.StringVar(&f.region, "s3-region", "us-east-1", "region of the object store")
+	flags.StringVar(&f.region, "s3-region", "", "region of the object store (default: from its name, or from its answer)")
 	flags.StringVar(&f.ca, "s3-ca", "", "file with the object store's certificate authority, PEM (default: the system's)")
 	flags.BoolVar(&f.insecure, "s3-insecure", false, "use plain HTTP for the object store")
 	_ = cmd.MarkFlagFilename("s3-credentials") // fails only for a flag that does not exist

@@ -13,6 +13,7 @@ import (
 	"filippo.io/age"
 	"filippo.io/age/agessh"
 
+	"github.com/slipway/slipway/internal/backup/store/s3keys"
 	"github.com/slipway/slipway/internal/base/secret"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
@@ -260,17 +261,14 @@ type S3 struct {
 	Endpoint    string // host, or host:port
 	Bucket      string
 	Prefix      string // without slashes at its ends; "" for none
-	Region      string
+	Region      string // "" for that of the endpoint
 	Insecure    bool   // plain HTTP
 	Credentials string // absolute path on the operator's machine; "" in a stored declaration
 	CA          string // absolute path on the operator's machine; "" for the system's CAs
 }
 
-// defaultRegion is the region that S3 servers without regions accept.
-const defaultRegion = "us-east-1"
-
 func (d *draft) readS3(s hclfile.Section) *S3 {
-	out := &S3{Region: defaultRegion}
+	out := &S3{}
 	if text, ok := s.Text("endpoint"); ok {
 		if err := checkS3Endpoint(text); err != nil {
 			d.Errorf(s.At("endpoint"), "Bad endpoint", "%s.", err)
@@ -290,8 +288,8 @@ func (d *draft) readS3(s hclfile.Section) *S3 {
 		}
 	}
 	if text, ok := s.Text("region"); ok {
-		if !regexp.MustCompile(`^[a-z0-9-]{1,64}$`).MatchString(text) {
-			d.Errorf(s.At("region"), "Bad region", "%q is not the name of a region, such as %s.", text, defaultRegion)
+		if !regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`).MatchString(text) {
+			d.Errorf(s.At("region"), "Bad region", "%q is not the name of a region, such as us-east-1.", text)
 		}
 		out.Region = text
 	}
@@ -330,12 +328,8 @@ func s3Credentials(path string) error {
 	if err != nil {
 		return err
 	}
-	for _, key := range []string{"aws_access_key_id", "aws_secret_access_key"} {
-		if !regexp.MustCompile(`(?m)^\s*` + key + `\s*=\s*\S+`).Match(text) {
-			return fmt.Errorf("it sets no %s. Expected lines as in AWS's shared credentials: [default], aws_access_key_id = …, aws_secret_access_key = …", key)
-		}
-	}
-	return nil
+	_, err = s3keys.Parse(text)
+	return err
 }
 
 func certificateFile(path string) error {

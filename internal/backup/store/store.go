@@ -47,16 +47,21 @@ type Entry struct {
 }
 
 // PutVerified stores the file at path under name, reads it back, and compares the checksums. If they differ, it deletes the
-// stored file and returns an error.
+// stored file and returns an error. If name exists, it changes nothing, and succeeds only if the content is the same: an
+// upload whose answer was lost is repeated, and then meets itself.
 func PutVerified(ctx context.Context, s Store, name, path string) error {
-	if err := s.Put(ctx, name, path); err != nil {
-		return err
+	taken := s.Put(ctx, name, path)
+	if taken != nil && !errors.Is(taken, fs.ErrExist) {
+		return taken
 	}
 	want, err := sumOf(os.Open(path))
 	if err != nil {
 		return err
 	}
 	got, err := sumOf(s.Read(ctx, name, 0, -1))
+	if taken != nil && got != want {
+		return taken
+	}
 	if err != nil {
 		return fmt.Errorf("read %s back: %w", s.Path(name), err)
 	}
