@@ -72,8 +72,9 @@ func TestServerWithOnlyCertificates(t *testing.T) {
 		Config: fmt.Sprintf("HostKey %s\nHostCertificate %[1]s-cert.pub\nHostKeyAlgorithms %s", path, ssh.CertAlgoED25519v01)})
 	_, other := hosttest.NewKey(t, dir, "other", "ed25519")
 	server.HostKeys = []ssh.PublicKey{other}
-	refused(t, server, server.Options(t, "cp-1"))
+	wrong := server.Options(t, "cp-1")
 	server.HostKeys = []ssh.PublicKey{key}
+	refused(t, server, wrong)
 	h, err := host.Connect(t.Context(), server.Options(t, "cp-1"))
 	if err != nil {
 		t.Fatal(err)
