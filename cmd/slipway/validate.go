@@ -31,7 +31,7 @@ a file is wrong.`,
 			if err != nil {
 				return err
 			}
-			c, err := flags.load()
+			c, err := flags.loadWith(config.LoadOptions{Validate: true})
 			if err != nil {
 				return err
 			}

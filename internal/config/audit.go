@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/zclconf/go-cty/cty"
 	auditv1 "k8s.io/apiserver/pkg/apis/audit/v1"
 	"k8s.io/apiserver/pkg/audit/policy"
 	"sigs.k8s.io/yaml"
@@ -44,7 +45,7 @@ func ParseAuditPolicy(text []byte) (string, error) {
 	if !hclfile.PrintableLines(string(plain)) {
 		return "", errors.New("it holds a character that cannot be seen")
 	}
-	return string(plain), nil
+	return cty.NormalizeString(string(plain)), nil // as every text in a declaration
 }
 
 func readAudit(s hclfile.Section) (a Audit) {

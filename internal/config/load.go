@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,8 +27,10 @@ type LoadOptions struct {
 	// More are the paths of further files of the same cluster.
 	More []string
 	// SkipSecrets reads none of the secrets that the file gives to machines, nor the logins of BMCs. Only a command that
-	// installs them needs them all.
+	// installs them needs them all. Any other also works with a file whose declaration cannot be stored.
 	SkipSecrets bool
+	// Validate proves that the declaration can be stored, even with SkipSecrets.
+	Validate bool
 	// NoSSH is like SkipSecrets, and also skips the checks of SSH keys, known_hosts and sudo passwords.
 	NoSSH bool
 	// OnNode is like NoSSH, for a file on a machine of the cluster. It may lack other nodes and the paths of secrets.
@@ -52,19 +55,20 @@ type LoadOptions struct {
 // Load evaluates expressions, which can read files and the environment, so the file must be the operator's own. Use
 // [ReadStored] for any other text.
 func Load(path string, opts LoadOptions) (*Cluster, hcl.Diagnostics) {
-	r := opts.reader(path)
-	c := assemble(r, path, opts)
-	diags := r.Diagnostics()
-	if diags.HasErrors() {
-		return nil, diags
+	c, err := Read(path, opts)
+	if invalid, is := errors.AsType[*hclfile.Error](err); is {
+		return nil, invalid.Diags
 	}
-	return c, diags
+	return c, nil
 }
 
 // Read is like [Load], but returns the diagnostics as one error that prints with source snippets.
 func Read(path string, opts LoadOptions) (*Cluster, error) {
 	r := opts.reader(path)
 	c := assemble(r, path, opts)
+	if !r.Diagnostics().HasErrors() && (opts.Validate || !opts.SkipSecrets) {
+		proveStorable(r, c, opts)
+	}
 	if err := r.Err(); err != nil {
 		return nil, err
 	}
@@ -157,8 +161,8 @@ func assemble(r *hclfile.Reader, path string, opts LoadOptions) *Cluster {
 	return d.Cluster
 }
 
-// maxStored is the size limit of a stored declaration, in bytes. A ConfigMap holds no more.
-const maxStored = 1 << 20
+// maxStored is the size limit of a stored declaration, in bytes. A backup holds no more.
+const maxStored = 4 << 20
 
 // ReadStored parses and validates a declaration that [Write] made and that others may have changed, for example one
 // from an archive or the API. It accepts only literal values of the settings that Write emits, and reads no file and no

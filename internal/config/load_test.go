@@ -320,15 +320,15 @@ func TestStoredIsNotEvaluated(t *testing.T) {
 		"a comprehension":    {stored(node, node+"\ntaints = [for x in [\"hunter2\"] : x]"), "Not a literal"},
 		"a calculation":      {append(stored("", ""), "etcd { quota_gib = 1 + 1 }\n"...), "line 9, quota_gib in etcd: Not a literal"},
 		"nothing":            {stored(endpoint, "null"), "Not a literal"},
-		"a terminal's":       {stored(endpoint, `"\u001b]0;hunter2\u0007"`), "Not a literal"},
-		"hidden text":        {stored(endpoint, `"hunter2\u202e"`), "Not a literal"},
+		"a terminal's":       {stored(endpoint, `"\u001b]0;hunter2\u0007"`), "line 3, endpoint in cluster"},
+		"hidden text":        {stored(endpoint, `"hunter2\u202e"`), "line 3, endpoint in cluster"},
 		"an SSH key":         {append(stored("", ""), fmt.Appendf(nil, "ssh { private_key = %q }\n", secret)...), "line 9, ssh: Unknown block"},
 		"a node's SSH key":   {stored(node, fmt.Sprintf("%s\nssh { private_key = %q }", node, secret)), "line 6, ssh: Unknown block"},
 		"a bundle":           {stored(endpoint, fmt.Sprintf("%s\nbundle = %q", endpoint, secret)), "line 4, bundle in cluster: Unknown attribute"},
 		"a state directory":  {stored(endpoint, fmt.Sprintf("%s\nstate = %q", endpoint, secret)), "line 4, state in cluster: Unknown attribute"},
 		"a provider's CA":    {append(stored("", ""), fmt.Appendf(nil, "oidc \"a\" {\nissuer = \"https://a\"\nclient_ids = [\"b\"]\nca = %q\n}\n", secret)...), "line 12, ca in oidc: Bad path"},
 		"no HCL":             {stored(endpoint, `"hunter2`), "Not HCL"},
-		"too much":           {[]byte(strings.Repeat("#hunter2\n", maxStored/9+1)), "larger than 1024 KiB"},
+		"too much":           {[]byte(strings.Repeat("#hunter2\n", maxStored/9+1)), "larger than 4096 KiB"},
 		"nothing at all":     {nil, "line 1: No cluster block"},
 	} {
 		got, err := ReadStored("it", c.text, LoadOptions{Vars: map[string]string{"x": "hunter2"}, VarFiles: []string{secret}})

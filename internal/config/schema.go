@@ -19,12 +19,6 @@ func operatorOnly(name string, typ cty.Type) hclfile.Attribute {
 	return hclfile.Attribute{Name: name, Type: typ, OperatorOnly: true}
 }
 
-// multiline marks a as an attribute whose text may have several lines.
-func multiline(a hclfile.Attribute) hclfile.Attribute {
-	a.Multiline = true
-	return a
-}
-
 // Schema returns the schema of the cluster file. Each call builds a new one.
 func Schema() *hclfile.BlockType {
 	return &hclfile.BlockType{Name: "the file", Blocks: append([]*hclfile.BlockType{
@@ -86,7 +80,7 @@ func Schema() *hclfile.BlockType {
 		{Name: "oidc", Label: `the provider's name, such as "corp"`, Attrs: []hclfile.Attribute{
 			required("issuer", cty.String),
 			required("client_ids", cty.List(cty.String)),
-			multiline(optional("ca", cty.String)),
+			optional("ca", cty.String),
 			optional("username_claim", cty.String),
 			optional("username_prefix", cty.String),
 			optional("groups_claim", cty.String),
@@ -100,10 +94,10 @@ func Schema() *hclfile.BlockType {
 			optional("exempt_namespaces", cty.List(cty.String)),
 		}},
 		{Name: "audit", Once: true, Attrs: []hclfile.Attribute{
-			multiline(optional("policy", cty.String)),
+			optional("policy", cty.String),
 		}, Blocks: []*hclfile.BlockType{{Name: "webhook", Once: true, Attrs: []hclfile.Attribute{
 			required("url", cty.String),
-			multiline(required("ca", cty.String)),
+			required("ca", cty.String),
 		}}}},
 		groupedType("kubelet",
 			optional("max_pods", cty.Number),
@@ -139,7 +133,7 @@ func Schema() *hclfile.BlockType {
 		{Name: "metrics_server", Once: true, Attrs: []hclfile.Attribute{optional("enabled", cty.Bool)}},
 		{Name: "registry", Label: `its host as in images' names, such as "docker.io"`, Attrs: []hclfile.Attribute{
 			optional("mirrors", cty.List(cty.String)),
-			multiline(optional("ca", cty.String)),
+			optional("ca", cty.String),
 			optional("user", cty.String),
 			operatorOnly("password_file", cty.String),
 		}},

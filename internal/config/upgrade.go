@@ -99,7 +99,7 @@ type Check struct {
 func checkType() *hclfile.BlockType {
 	return &hclfile.BlockType{
 		Name: "check", Label: `its name, such as "ceph"`, OperatorOnly: true, OncePerLabel: true,
-		Attrs: []hclfile.Attribute{multiline(required("run", cty.String)), optional("timeout", cty.String)},
+		Attrs: []hclfile.Attribute{required("run", cty.String), optional("timeout", cty.String)},
 	}
 }
 

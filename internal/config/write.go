@@ -67,10 +67,14 @@ func render(c *Cluster, withPaths bool) []byte {
 	}
 	w.drill(c.Drill)
 	w.backup(c.Backup)
-	for _, n := range c.Nodes {
-		w.node(n)
+	text := f.Bytes()
+	for _, n := range c.Nodes { // each on its own, because adding to a long body takes long
+		f := hclwrite.NewEmptyFile()
+		f.Body().AppendNewline()
+		writer{f.Body()}.node(n)
+		text = append(text, f.Bytes()...)
 	}
-	return hclwrite.Format(f.Bytes())
+	return hclwrite.Format(text)
 }
 
 // WriteSSH returns the HCL text of an ssh block, to append to the output of [Write]. Relative paths are relative to the
@@ -170,7 +174,7 @@ func tokensFor(value any) hclwrite.Tokens {
 		var items []hclwrite.ObjectAttrTokens
 		for _, k := range slices.Sorted(maps.Keys(v)) {
 			key := hclwrite.TokensForIdentifier(k)
-			if !hclsyntax.ValidIdentifier(k) || k == "for" { // as the first word in a map it would begin a loop
+			if !isBareKey(k) {
 				key = tokensFor(k)
 			}
 			items = append(items, hclwrite.ObjectAttrTokens{Name: key, Value: tokensFor(v[k])})
@@ -192,6 +196,12 @@ func tokensFor(value any) hclwrite.Tokens {
 		return hclwrite.TokensForValue(cty.NumberFloatVal(v))
 	}
 	return hclwrite.TokensForValue(cty.NullVal(cty.DynamicPseudoType))
+}
+
+// isBareKey reports whether key needs no quotes. ValidIdentifier overlooks spaces and a byte order mark, and "for" as
+// the first word in a map would begin a loop.
+func isBareKey(key string) bool {
+	return hclsyntax.ValidIdentifier(key) && !strings.ContainsAny(key, " \t\ufeff") && key != "for"
 }
 
 // VersionSetting is the key of the Kubernetes version in [Settings].

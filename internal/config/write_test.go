@@ -18,7 +18,7 @@ import (
 func same() cmp.Options {
 	return cmp.Options{
 		cmpopts.IgnoreTypes(hclfile.Positions{}),
-		cmpopts.IgnoreFields(FlagFile{}, "At"),
+		cmpopts.IgnoreFields(FlagFile{}, "At", "Path"),
 		cmpopts.IgnoreUnexported(Cluster{}),
 		cmpopts.IgnoreFields(Cluster{}, "File", "Places", "StateDir", "Bundle", "SSH", "Manifests", "Charts"),
 		cmpopts.IgnoreFields(Node{}, "Range", "SSH", "BMC"),

@@ -107,7 +107,7 @@ func hugeNumber(body *hclsyntax.Body) *hclsyntax.LiteralValueExpr {
 		if !ok || found != nil || lit.Val.IsNull() || lit.Val.Type() != cty.Number {
 			return nil
 		}
-		if exp := lit.Val.AsBigFloat().MantExp(nil); exp > 1024 || exp < -1024 {
+		if exp := lit.Val.AsBigFloat().MantExp(nil); exp > 1024 || exp < -1074 {
 			found = lit
 		}
 		return nil

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/ext/tryfunc"
@@ -91,6 +92,9 @@ func fileFunc(r *Reader, dir string) function.Function {
 		if err != nil {
 			return cty.NilVal, function.NewArgErrorf(0, "%s: %s", written, Reason(err))
 		}
+		if !utf8.Valid(content) {
+			return cty.NilVal, function.NewArgErrorf(0, "%s is not UTF-8", written)
+		}
 		r.inputs.add("content", written, content)
 		return cty.StringVal(string(content)), nil
 	})
@@ -129,7 +133,7 @@ func templateFileFunc(functions map[string]function.Function) function.Function 
 			return cty.NilVal, err
 		}
 		name, text := args[0].AsString(), []byte(content.AsString())
-		if tokens, _ := hclsyntax.LexTemplate(text, name, hcl.InitialPos); tooDeep(tokens) != nil { // its errors come again when parsing
+		if tokens, _ := hclsyntax.LexTemplate(text, name, hcl.InitialPos); tooDeep(tokens, maxNesting) != nil { // its errors come again when parsing
 			return cty.NilVal, function.NewArgErrorf(0, "%s is nested too deeply", name)
 		}
 		template, diags := hclsyntax.ParseTemplate(text, name, hcl.InitialPos)

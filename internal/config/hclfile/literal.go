@@ -13,16 +13,16 @@ import (
 
 // literals reports whether every value in body is written out, and says where one is not. What passes can be evaluated
 // without functions and names: it is what it says.
-func (r *Reader) literals(body *hclsyntax.Body, t *BlockType) bool {
+func (r *Reader) literals(body *hclsyntax.Body) bool {
 	good := true
 	for _, a := range inOrder(body.Attributes) {
-		if !literal(a.Expr) && (!t.takesLines(a.Name) || !ofLines(a.Expr)) {
-			r.Errorf(a.Expr.Range(), "Not a literal", "Expected a text, a number, true, false, or a list or map of those: no functions, names, templates or calculations, and in a text no control characters.")
+		if !literal(a.Expr) {
+			r.Errorf(a.Expr.Range(), "Not a literal", "Expected a text, a number, true, false, or a list or map of those: no functions, names, templates or calculations.")
 			good = false
 		}
 	}
 	for _, b := range body.Blocks {
-		good = r.literals(b.Body, t.Block(b.Type)) && good
+		good = r.literals(b.Body) && good
 	}
 	return good
 }
@@ -32,7 +32,7 @@ func (r *Reader) literals(body *hclsyntax.Body, t *BlockType) bool {
 func literal(expr hclsyntax.Expression) bool {
 	switch e := expr.(type) {
 	case *hclsyntax.LiteralValueExpr:
-		return !e.Val.IsNull() && (e.Val.Type() != cty.String || Printable(e.Val.AsString()))
+		return !e.Val.IsNull()
 	case *hclsyntax.TemplateExpr: // a quoted text; each escaped ${ begins another part
 		return !slices.ContainsFunc(e.Parts, func(part hclsyntax.Expression) bool {
 			_, plain := part.(*hclsyntax.LiteralValueExpr)
@@ -49,24 +49,6 @@ func literal(expr hclsyntax.Expression) bool {
 		})
 	}
 	return false
-}
-
-// takesLines reports whether the attribute name may be a text of several lines.
-func (t *BlockType) takesLines(name string) bool {
-	if t == nil { // a block that there is not, which is reported later
-		return false
-	}
-	a, _ := t.Attribute(name)
-	return a.Multiline
-}
-
-// ofLines is literal for a text of several lines.
-func ofLines(expr hclsyntax.Expression) bool {
-	e, quoted := expr.(*hclsyntax.TemplateExpr)
-	return quoted && !slices.ContainsFunc(e.Parts, func(part hclsyntax.Expression) bool {
-		text, plain := part.(*hclsyntax.LiteralValueExpr)
-		return !plain || text.Val.Type() != cty.String || !PrintableLines(text.Val.AsString())
-	})
 }
 
 // literalKey is literal for the key of a map, which may be a bare word.

@@ -12,6 +12,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 
 	"github.com/hashicorp/hcl/v2"
@@ -67,9 +68,12 @@ func (r *Reader) IsData() bool { return r.data != nil }
 // the schema of [BlockType.StoredSchema]. It reads no file and no environment.
 func NewData(name string, text []byte, schema *BlockType) *Reader {
 	r := New(name, schema, Options{SkipFileChecks: true})
-	r.data = append([]byte{}, text...) // not nil when empty
+	r.data = append([]byte{}, markedKey.ReplaceAll(text, []byte(`$1"\ufeff$2" =`))...) // not nil when empty
 	return r
 }
+
+// markedKey matches a key that begins with a byte order mark. Earlier versions have stored it without quotes.
+var markedKey = regexp.MustCompile(`(?m)^( *)\x{feff} *([^\s"]+) *=`)
 
 // Read parses the file, checks it against the schema, and evaluates variables and locals. It returns the root block, or
 // nil if the file cannot be parsed. It records all errors for [Reader.Err], and omits invalid parts.
@@ -80,11 +84,10 @@ func (r *Reader) Read() *Block {
 	}
 	start := &Block{DefRange: hcl.Range{Filename: r.path, Start: hcl.InitialPos, End: hcl.InitialPos}}
 	if r.data != nil {
-		schema := r.schema.StoredSchema()
-		if !r.literals(body, schema) {
+		if !r.literals(body) {
 			return nil
 		}
-		return r.shape(body, schema, start)
+		return r.shape(body, r.schema.StoredSchema(), start)
 	}
 	file := r.shape(body, r.schema, start)
 	r.readVariables(file)
@@ -276,51 +279,4 @@ func Reason(err error) string {
 		return pe.Err.Error()
 	}
 	return err.Error()
-}
-
-// maxNesting limits the depth of brackets and templates. The parser recurses for each level, and its time doubles with
-// each level of templates, so a small file could otherwise exhaust the stack or hang.
-const maxNesting = 64
-
-// nested reports whether src is nested too deeply to be parsed, and says so.
-func (r *Reader) nested(src []byte, name string) bool {
-	tokens, _ := hclsyntax.LexConfig(src, name, hcl.InitialPos) // its errors come again when parsing
-	at := tooDeep(tokens)
-	if at != nil {
-		r.Errorf(*at, "Nested too deeply", "Expected no more than %d brackets and templates inside each other, and no expression of a thousand words. Put parts of it into locals.", maxNesting)
-	}
-	return at != nil
-}
-
-// tooDeep finds the token at which a text nests too deeply, if any: by brackets and templates, or by one
-// expression of a thousand tokens, since operators make deep trees as well (!!!x, a ? b : c ? d : e, 1+1+1).
-func tooDeep(tokens hclsyntax.Tokens) *hcl.Range {
-	var open []hclsyntax.TokenType
-	chain := 0
-	for _, tok := range tokens {
-		switch tok.Type {
-		case hclsyntax.TokenOBrace, hclsyntax.TokenOBrack, hclsyntax.TokenOParen, hclsyntax.TokenOQuote, hclsyntax.TokenOHeredoc,
-			hclsyntax.TokenTemplateInterp, hclsyntax.TokenTemplateControl:
-			open = append(open, tok.Type)
-		case hclsyntax.TokenCBrace, hclsyntax.TokenCBrack, hclsyntax.TokenCParen, hclsyntax.TokenCQuote, hclsyntax.TokenCHeredoc,
-			hclsyntax.TokenTemplateSeqEnd:
-			if len(open) > 0 {
-				open = open[:len(open)-1]
-			}
-		case hclsyntax.TokenNewline, hclsyntax.TokenComment:
-			// Between braces a newline ends the expression; between other brackets it goes on.
-			if len(open) == 0 || open[len(open)-1] == hclsyntax.TokenOBrace {
-				chain = 0
-			}
-		case hclsyntax.TokenComma:
-			chain = 0
-		}
-		if tok.Type != hclsyntax.TokenStringLit && tok.Type != hclsyntax.TokenQuotedLit {
-			chain++
-		}
-		if len(open) > maxNesting || chain > 16*maxNesting {
-			return &tok.Range
-		}
-	}
-	return nil
 }

@@ -32,7 +32,6 @@ type Attribute struct {
 	Type         cty.Type // NilType: an expression that its reader interprets itself
 	Required     bool
 	OperatorOnly bool // allowed only in the operator's own file: it is a local path, or is computed
-	Multiline    bool // the text may have several lines
 	OrList       bool // a list of Type is allowed, too; [Section.List] reads both forms
 }
 

@@ -5,6 +5,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/ext/typeexpr"
@@ -121,6 +122,11 @@ func (r variablesReader) assign(v *variable, expr hcl.Expression) {
 func (r variablesReader) assignText(v *variable, source, text string) {
 	src := []byte(text)
 	r.files.add(source, &hcl.File{Bytes: src})
+	if !utf8.ValidString(text) {
+		r.Errorf(hcl.Range{Filename: source, Start: hcl.InitialPos, End: hcl.InitialPos}, "Not UTF-8", "Expected a value in the encoding UTF-8.")
+		v.value = cty.DynamicVal
+		return
+	}
 	if v.text() {
 		end := hcl.Pos{Line: 1, Column: len(text) + 1, Byte: len(text)}
 		v.value, v.from = cty.StringVal(text), hcl.Range{Filename: source, Start: hcl.InitialPos, End: end}
