@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/migrate"
 )
 
 // Objects returns the API objects that Slipway manages, such as RBAC rules, kube-proxy, the pod network and CoreDNS, in
@@ -105,12 +106,22 @@ func fieldEnv(name, path string) corev1.EnvVar {
 	return corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{APIVersion: "v1", FieldPath: path}}}
 }
 
-// RetiredObjects returns references to the objects that an apply deletes from the API: those of [InsecureObjects], and those of
+// RetiredObjects returns references to the objects that an apply deletes from the API: those of [InsecureObjects], of earlier versions, and of
 // add-ons that the cluster file turns off. A reference without a name stands for all of Slipway's objects of that kind,
 // except those that it lists.
 func (in *Input) RetiredObjects() []*unstructured.Unstructured {
 	return slices.Concat(InsecureObjects(), in.retiredVolumes(), in.retiredAddresses(), in.retiredMetrics(), in.retiredRuntimes(), in.retiredCloud(),
-		in.retiredAddons(), in.retiredDiscovery())
+		in.retiredAddons(), in.retiredDiscovery(), formerObjects())
+}
+
+// formerObjects returns the objects that earlier versions of Slipway have applied. A user's own flannel has such names, too.
+func formerObjects() (out []*unstructured.Unstructured) {
+	for _, former := range migrate.FormerObjects() {
+		o := object(former.APIVersion, former.Kind, former.Namespace, former.Name)
+		o.Object[onlyOwnField] = true
+		out = append(out, o)
+	}
+	return out
 }
 
 // InsecureObjects returns references to objects of kubeadm that weaken the cluster's security and must be deleted.

@@ -75,7 +75,7 @@ func rebuild(nodes map[string]map[string][]byte, key func(map[string]map[string]
 	}
 	for _, node := range slices.Sorted(maps.Keys(nodes)) {
 		s.adopt(node, nodes[node])
-		s.MergeAccess(nodes[node][access.ListPath], time.Time{})
+		s.MergeAccess(accessListIn(nodes[node]), time.Time{})
 	}
 	return s, nil
 }
