@@ -297,6 +297,8 @@ func soundness(a backup.Archive) string {
 	switch {
 	case a.Error != "":
 		return "no: " + a.Error
+	case a.Flaw != "":
+		said = "with a cluster file: " + a.Flaw
 	case a.ChecksumOK:
 		said = "yes"
 	}

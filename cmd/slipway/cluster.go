@@ -221,13 +221,15 @@ func followNodes(
 
 // which is the cluster that -f names, or else the one that this machine itself keeps, and here then the machine's name in it.
 func (f *clusterFlags) which(cmd *cobra.Command) (c *config.Cluster, here string, err error) {
-	own, here, err := declaration.LoadLocal(fleet.Local{})
+	own, here, warning, err := declaration.SalvageLocal(fleet.Local{})
 	switch {
 	case cmd.Flags().Changed("file") || errors.Is(err, fs.ErrNotExist):
 		c, err = f.load()
 		return c, "", err
 	case err != nil:
 		return nil, "", err
+	case warning != "":
+		fmt.Fprintln(cmd.ErrOrStderr(), "Warning:", warning)
 	}
 	if !slices.ContainsFunc(own.ControlPlanes(), func(n config.Node) bool { return n.Name == here }) {
 		return nil, "", exit.Errorf(exit.Input, "this machine is a worker, and holds no keys of the cluster: run this on %s, or name the cluster's file with -f", own.ControlPlanes()[0].Name)

@@ -114,6 +114,9 @@ func create(ctx context.Context, f *fleet.Fleet, how Options) (_ *Result, err er
 			return nil, err
 		}
 	}
+	if err := schedule.CheckDeclaration(config.Write(f.Cluster)); err != nil {
+		return nil, fmt.Errorf("%s has the data and the keys, but %w", made.Path, err)
+	}
 	if how.Keep > 0 {
 		if made.Deleted, made.NotPruned, err = retain(ctx, f, in, filepath.Base(made.Path), m, how.Keep); err != nil {
 			return nil, fmt.Errorf("%s is made, and older backups are not deleted: %w", made.Path, err)

@@ -38,7 +38,7 @@ type ArchiveList struct {
 type Archive struct {
 	Node string `json:"node,omitempty"` // "" for the local machine and for object stores
 	schedule.ArchiveInfo
-	Foreign bool `json:"foreign,omitempty"` // signed by another CA than the cluster's
+	Foreign bool `json:"foreign,omitempty"` // not signed by the cluster's CA
 	Retired bool `json:"retired,omitempty"` // signed by a CA that a rotation has dropped
 }
 
@@ -185,11 +185,14 @@ func Fetch(ctx context.Context, f *fleet.Fleet, name string, dir *scratch.Dir) (
 	for _, u := range list.Unread {
 		fleet.Warn(f.Sink, "backups in "+u.Place+" could not be listed: "+u.Error)
 	}
-	sound := slices.DeleteFunc(list.Archives, func(a Archive) bool { return a.Error != "" || a.Foreign || a.Manifest == nil })
+	intact := slices.DeleteFunc(list.Archives, func(a Archive) bool { return a.Error != "" || a.Manifest == nil })
+	sound := slices.DeleteFunc(slices.Clone(intact), func(a Archive) bool { return a.Foreign })
 	if name == "" {
 		if name, sound, err = newest(ctx, f, sound); err != nil {
 			return "", nil, err
 		}
+	} else { // an unsigned archive counts only by its name, and after the signed ones
+		sound = append(sound, slices.DeleteFunc(intact, func(a Archive) bool { return a.Manifest.IsSigned() })...)
 	}
 	var failures []error
 	for _, a := range sound {

@@ -121,7 +121,9 @@ func (r Reader) trusted(m archive.Manifest, name string, certs *pki.Set) error {
 	r.CAHash = cmp.Or(r.CAHash, certs.CAHash())
 	called, dated := schedule.ParseArchiveTime(name)
 	switch {
-	case r.CAHash != "" && m.SignedBy() != r.CAHash:
+	case !m.IsSigned() && !r.Trust:
+		return archive.UnsignedError(name)
+	case m.IsSigned() && r.CAHash != "" && m.SignedBy() != r.CAHash:
 		return exit.New(exit.Input, name+" is of another cluster, or forged: this cluster's authority has not signed it",
 			"use another backup")
 	case r.Listed != nil && (r.Listed.Snapshot != m.Snapshot || r.Listed.Etcd.Cluster != m.Etcd.Cluster):

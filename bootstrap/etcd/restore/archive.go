@@ -51,7 +51,7 @@ type origin struct {
 	node     string          // whose etcd member gave the snapshot
 	declared []byte          // the cluster file, as HCL
 	members  []config.Node   // the etcd members
-	signedBy string          // hash of the authority that signed the archive; "" for a bare snapshot
+	signedBy string          // hash of the authority that signed the archive; "" if it is unsigned
 	keyring  archive.Keyring // zero for a bare snapshot
 	ca       string          // PEM; the authority that the pods of a bare snapshot trust
 }
@@ -197,13 +197,17 @@ func openSnapshot(f *os.File, name string, largest int64) (_ *source, err error)
 	return s, nil
 }
 
-// cluster reads the archive's cluster file as if it declared that version of Kubernetes. It is nil for a bare snapshot,
-// which has none.
-func (s *source) cluster(kubernetes string) (*config.Cluster, error) {
+// cluster reads the archive's cluster file as if it declared that version of Kubernetes. It leaves out flawed
+// settings, and then returns a warning. The cluster is nil if nothing is left, and for a bare snapshot.
+func (s *source) cluster(kubernetes string) (_ *config.Cluster, warning string) {
 	if s.declared == nil {
-		return nil, nil
+		return nil, ""
 	}
-	return declaration.ReadStoredAsVersion(s.path, s.declared, kubernetes)
+	c, err := declaration.ReadStoredAsVersion(s.path, s.declared, kubernetes)
+	if flaw, ok := errors.AsType[*config.FlawError](err); ok {
+		return flaw.Rest, flaw.Warning()
+	}
+	return c, ""
 }
 
 // guardSigned refuses an archive that the cluster's own CA has not signed: anyone who can write to the backup storage
@@ -232,10 +236,7 @@ func (r *Restore) guardSigned() error {
 			"restore another one, and find out who can write to where it lay")
 	case r.signed, options.Trust, isInside(filepath.Join(r.fleet.Dir.Path(), "snapshots"), options.Path):
 	case s.signedBy == "":
-		return exit.New(exit.Input,
-			fmt.Sprintf("nothing proves who made %s: a snapshot bears no signature. "+
-				"An attacker who can write to its folder or bucket could have forged it", s.path),
-			"restore a backup; or say that you know where this snapshot comes from, such as your own etcdctl: `--accept unproven-backup`")
+		return archive.UnsignedError(s.path)
 	default:
 		return exit.New(exit.Input,
 			fmt.Sprintf("%s is signed by an authority of which nothing but the backup itself says that it is your cluster's", s.path),

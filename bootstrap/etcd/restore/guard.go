@@ -45,12 +45,16 @@ func (r *Restore) guardInputs() error {
 func (r *Restore) guardClusterFile() error {
 	was := r.fleet.Dir.State().Applied
 	s := r.source
-	archived, err := s.cluster(r.fleet.Cluster.Kubernetes)
-	if err != nil {
-		return err
+	archived, warning := s.cluster(r.fleet.Cluster.Kubernetes)
+	r.flaws = nil
+	if warning != "" {
+		r.flaws = []string{warning}
 	}
 	if was == (statedir.Applied{}) && archived != nil {
 		was = statedir.AppliedFrom(archived)
+	}
+	if was == (statedir.Applied{}) && warning != "" {
+		r.flaws = append(r.flaws, "nothing says which address ranges, DNS domain and pod network the cluster had: the file must have the same")
 	}
 	if err := r.mode.guardSettings(r, archived); err != nil {
 		return err

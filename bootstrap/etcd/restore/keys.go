@@ -206,8 +206,8 @@ func (r *Restore) followFormer(ctx context.Context) error {
 	return keys.AdmitNodes(r.fleet, r.options.AllowReuse)
 }
 
-// followArchive gives r.fleet.Certs the keys of the archive if these are opened and newer. Only a holder of the known
-// keys can write a newer keyring: see [pki.Set.Follow]. It refuses keys that have another history.
+// followArchive gives r.fleet.Certs the keys of the archive if these are opened and newer, and its revocations. Only a
+// holder of the known keys can write a newer keyring: see [pki.Set.Follow]. It refuses keys that have another history.
 func (r *Restore) followArchive() error {
 	s, certs := r.source, r.fleet.Certs
 	if s.secrets == nil || s.id != node.OriginalID(certs.ClusterID()) {
@@ -223,6 +223,7 @@ func (r *Restore) followArchive() error {
 	if archived.Serial() == 0 && certs.Serial() == 0 {
 		if bytes.Equal(archived.EncryptionKey, certs.EncryptionKey) &&
 			bytes.Equal(archived.ServiceAccount.Key, certs.ServiceAccount.Key) {
+			certs.MergeAccess(archived.AccessFile(), time.Now())
 			return nil
 		}
 		return exit.New(exit.Input,
@@ -235,6 +236,7 @@ func (r *Restore) followArchive() error {
 			"restore another backup. This one is forged, or belongs to a copy that has changed its keys. "+
 				"If the cluster's keys came from an older backup, move the state directory aside, and reinstall the control planes")
 	}
+	certs.MergeAccess(archived.AccessFile(), time.Now())
 	return nil
 }
 

@@ -34,13 +34,14 @@ type LocalOptions struct {
 }
 
 // Cluster returns the cluster with the local machine as its only node, and the name of that node. It reads the cluster
-// from the machine, or from the archive if the machine is in no cluster. others are the remaining control planes of
+// from the machine, or from the archive if the machine is in no cluster or cannot read its own. others are the remaining control planes of
 // that cluster. It saves nothing.
 func (h LocalOptions) Cluster(ctx context.Context) (c *config.Cluster, here string, others []config.Node, err error) {
-	c, here, err = declaration.LoadLocal(h.Local)
-	switch {
+	c, here, _, err = declaration.SalvageLocal(h.Local)
+	switch _, isFlawed := errors.AsType[*config.FlawError](err); {
 	case err == nil:
 		return h.fromMachine(c, here)
+	case isFlawed:
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, "", nil, err
 	case h.Local.Has(node.InventoryFile):
@@ -73,9 +74,12 @@ func (h LocalOptions) fromMachine(c *config.Cluster, here string) (*config.Clust
 }
 
 // guardSameCluster refuses an archive whose cluster file differs from this machine's in more than nodes and version:
-// then slipway apply has looked after the cluster from elsewhere. A bare snapshot has no cluster file. Plan refuses
-// damaged archives and those of other clusters.
+// then slipway apply has looked after the cluster from elsewhere. A bare snapshot has no cluster file, and a flawed
+// one cannot be compared. Plan refuses damaged archives and those of other clusters.
 func (h LocalOptions) guardSameCluster(own *config.Cluster) error {
+	if _, _, warning, _ := declaration.SalvageLocal(h.Local); warning != "" {
+		return nil
+	}
 	path := h.Archive
 	if _, onMachine, ok := cutMachine(path); ok {
 		path = h.Local.Path(onMachine)
@@ -89,10 +93,7 @@ func (h LocalOptions) guardSameCluster(own *config.Cluster) error {
 		return err
 	}
 	archived, err := declaration.ReadStoredAsVersion(h.Archive, text, own.Kubernetes)
-	if err != nil {
-		return err
-	}
-	if archived.Name != own.Name || sharedSettings(own) == sharedSettings(archived) {
+	if isFlawed := err != nil; isFlawed || archived.Name != own.Name || sharedSettings(own) == sharedSettings(archived) {
 		return nil
 	}
 	return exit.New(exit.Input,
@@ -207,7 +208,7 @@ func (h LocalOptions) localNode(c *config.Cluster, from string) (config.Node, er
 			self.Labels, self.DataDirectory = n.Labels, n.DataDirectory
 		}
 	}
-	if own, name, err := declaration.LoadLocal(h.Local); err == nil { // the data of an installed node stays where it is
+	if own, name, _, err := declaration.SalvageLocal(h.Local); err == nil { // the data of an installed node stays where it is
 		if i := slices.IndexFunc(own.Nodes, func(n config.Node) bool { return n.Name == name }); i >= 0 {
 			if dir := own.DataDir(own.Nodes[i]); dir != c.DataDir(self) {
 				self.DataDirectory = cmp.Or(dir, layout.DataDirectory)
@@ -221,12 +222,22 @@ func (h LocalOptions) localNode(c *config.Cluster, from string) (config.Node, er
 }
 
 // readDeclaration reads the cluster file in the archive. If it is of a version that is no longer supported, the user
-// must choose another one.
-func (h LocalOptions) readDeclaration(text []byte) (*config.Cluster, error) {
+// must choose another one. It leaves out flawed settings, of which the plan warns.
+func (h LocalOptions) readDeclaration(text []byte) (c *config.Cluster, err error) {
 	if h.Kubernetes != "" {
-		return declaration.ReadStoredAsVersion(h.Archive, text, h.Kubernetes)
+		c, err = declaration.ReadStoredAsVersion(h.Archive, text, h.Kubernetes)
+	} else {
+		c, err = declaration.ReadStored(h.Archive, text, h.Bundle)
 	}
-	return declaration.ReadStored(h.Archive, text, h.Bundle)
+	flaw, isFlawed := errors.AsType[*config.FlawError](err)
+	switch {
+	case !isFlawed:
+		return c, err
+	case flaw.Rest == nil:
+		return nil, exit.Wrap(err).WithRemedy("restore with a cluster file, over SSH: `slipway backup restore -f FILE BACKUP`. " +
+			"If you have none, correct the backup's: `tar -xOf BACKUP cluster.hcl`")
+	}
+	return flaw.Rest, nil
 }
 
 // withOnlyNode returns c with self as its only node.

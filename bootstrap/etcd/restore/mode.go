@@ -22,7 +22,7 @@ type mode interface {
 	// guardReverts refuses a restore that would undo the work of other operators.
 	guardReverts(ctx context.Context, r *Restore) error
 	// pastNodes returns the nodes that the cluster is known to have had. applied are those in the state directory.
-	pastNodes(r *Restore, applied []config.Node) ([]config.Node, error)
+	pastNodes(r *Restore, applied []config.Node) []config.Node
 	// judgeFormer refuses a former machine that may still run and cannot be stopped. confirmed is whether --gone names
 	// m.
 	judgeFormer(ctx context.Context, r *Restore, m *fleet.Machine, confirmed bool) error
@@ -57,11 +57,11 @@ func (overSSH) guardReverts(_ context.Context, r *Restore) error {
 }
 
 // pastNodes adds the archive's etcd members, unless a control plane has shown that the state directory is up to date.
-func (overSSH) pastNodes(r *Restore, applied []config.Node) ([]config.Node, error) {
+func (overSSH) pastNodes(r *Restore, applied []config.Node) []config.Node {
 	if applied != nil && r.inPlace {
-		return applied, nil
+		return applied
 	}
-	return slices.Concat(applied, r.source.members), nil
+	return slices.Concat(applied, r.source.members)
 }
 
 // judgeFormer connects to m, so that the restore can stop it. If that fails, m must show no sign of life, and the user
@@ -115,6 +115,13 @@ type byHand struct{}
 // guardSettings refuses an archive that was replaced after [LocalOptions.Cluster] read it, which was before its signature
 // was checked.
 func (byHand) guardSettings(r *Restore, archived *config.Cluster) error {
+	_, _, warning, err := declaration.SalvageLocal(r.fleet.Local)
+	if warning != "" {
+		r.flaws = append(r.flaws, warning)
+	}
+	if hasOwn := err == nil; hasOwn && len(r.flaws) > 0 { // the settings are this machine's, and cannot be compared
+		return nil
+	}
 	if archived != nil && sharedSettings(r.fleet.Cluster) != sharedSettings(archived) {
 		return exit.New(exit.Input, r.source.path+" changed while it was read",
 			"copy it to where nobody else can write, and restore it from there")
@@ -133,9 +140,8 @@ func (byHand) guardReverts(ctx context.Context, r *Restore) error {
 }
 
 // pastNodes adds [Options.Others] and the archive's control planes: this machine may know nothing of the others.
-func (byHand) pastNodes(r *Restore, applied []config.Node) ([]config.Node, error) {
-	archived, err := r.archivedPlanes()
-	return slices.Concat(applied, r.options.Others, archived), err
+func (byHand) pastNodes(r *Restore, applied []config.Node) []config.Node {
+	return slices.Concat(applied, r.options.Others, r.archivedPlanes())
 }
 
 // judgeFormer can only probe the ports of m, so the user must always confirm that m is dead.
@@ -165,20 +171,19 @@ func (byHand) saveDeclaration(f *fleet.Fleet, journaled bool) error {
 }
 
 // archivedPlanes lists the control planes in the archive: its etcd members, and those that its cluster file declares.
-func (r *Restore) archivedPlanes() ([]config.Node, error) {
-	archived, err := r.source.cluster(r.fleet.Cluster.Kubernetes)
-	if err != nil || archived == nil {
-		return r.source.members, err
+func (r *Restore) archivedPlanes() []config.Node {
+	archived, _ := r.source.cluster(r.fleet.Cluster.Kubernetes)
+	if archived == nil {
+		return r.source.members
 	}
-	return slices.Concat(r.source.members, archived.ControlPlanes()), nil
+	return slices.Concat(r.source.members, archived.ControlPlanes())
 }
 
 // wasLocalMachine reports whether the control plane of that name is this machine, or had its address.
-func (r *Restore) wasLocalMachine(name string) (bool, error) {
+func (r *Restore) wasLocalMachine(name string) bool {
 	if r.fleet.Declares(name) {
-		return true, nil
+		return true
 	}
-	archived, err := r.archivedPlanes()
 	self := r.fleet.Cluster.Nodes[0].Address
-	return slices.ContainsFunc(archived, func(n config.Node) bool { return n.Name == name && n.Address == self }), err
+	return slices.ContainsFunc(r.archivedPlanes(), func(n config.Node) bool { return n.Name == name && n.Address == self })
 }

@@ -84,10 +84,7 @@ func (r *Restore) guardUnknownPlanes(ctx context.Context) error {
 // formerCandidates lists nodes that may be former machines. It knows them from the state directory, or if that is empty
 // from the archive; from etcd members that still answer; and from etcd manifests on the machines.
 func (r *Restore) formerCandidates(ctx context.Context) ([]config.Node, error) {
-	known, err := r.mode.pastNodes(r, r.fleet.Dir.State().AppliedNodes())
-	if err != nil {
-		return nil, err
-	}
+	known := r.mode.pastNodes(r, r.fleet.Dir.State().AppliedNodes())
 	var out []config.Node
 	add := func(n config.Node) {
 		at := func(o config.Node) bool { return o.Address == n.Address }
@@ -128,13 +125,9 @@ func (r *Restore) guardGone(candidates []config.Node) error {
 		if slices.ContainsFunc(candidates, func(n config.Node) bool { return n.Name == name }) {
 			continue
 		}
-		if r.fleet.LocalNode != "" {
-			if here, err := r.wasLocalMachine(name); err != nil {
-				return err
-			} else if here {
-				return exit.New(exit.Input, "`--gone "+name+"`: it was this machine, by its name or its address",
-					"leave it out of --gone: what it was ends with the restore")
-			}
+		if r.fleet.LocalNode != "" && r.wasLocalMachine(name) {
+			return exit.New(exit.Input, "`--gone "+name+"`: it was this machine, by its name or its address",
+				"leave it out of --gone: what it was ends with the restore")
 		}
 		if r.fleet.Declares(name) {
 			return exit.New(exit.Input, "`--gone "+name+"`: it is in the file, at the address that it had",

@@ -110,6 +110,7 @@ type Restore struct {
 	keysKnown  bool     // the state directory or a control plane vouches for the CA
 	oldState   string   // the state directory of a destroyed cluster, if the keys come from there
 	misnamed   string   // why the archive's name does not fit its time; "" if it does
+	flaws      []string // warnings about stored declarations that cannot be read whole
 }
 
 // Operation returns the restore that options describe. After an interruption, a restore of the same archive finishes it.
@@ -275,7 +276,7 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 	if r.misnamed != "" {
 		p.Warnings = append(p.Warnings, r.misnamed)
 	}
-	p.Warnings = append(p.Warnings, describeNewKubelets(r.fleet)...)
+	p.Warnings = slices.Concat(p.Warnings, r.flaws, describeNewKubelets(r.fleet))
 	for _, m := range r.fleet.Machines {
 		if m.Node.Role == config.ControlPlane {
 			p.Data = append(p.Data, m.Node.Name)

@@ -4,6 +4,7 @@ package firewall
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -27,6 +28,7 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/firewall"
@@ -153,12 +155,12 @@ func watchMembers(ctx context.Context, m machine.Machine, out chan<- members) er
 	if !m.Exists(layout.KubeletConf) {
 		return nil
 	}
-	config, err := clientcmd.BuildConfigFromFlags("", m.Path(layout.KubeletConf))
+	kubeconfig, err := clientcmd.BuildConfigFromFlags("", m.Path(layout.KubeletConf))
 	if err != nil {
 		return err
 	}
-	config.ContentType = runtime.ContentTypeProtobuf
-	client, err := corev1client.NewForConfig(kube.Direct(config))
+	kubeconfig.ContentType = runtime.ContentTypeProtobuf
+	client, err := corev1client.NewForConfig(kube.Direct(kubeconfig))
 	if err != nil {
 		return err
 	}
@@ -257,7 +259,9 @@ func membersOf(nodes, declarations []any) (members, error) {
 			continue
 		}
 		c, err := declaration.ReadStoredAsVersion("the API", []byte(text), kubeversion.Default())
-		if err != nil {
+		if flaw, ok := errors.AsType[*config.FlawError](err); ok && flaw.Rest != nil {
+			c = flaw.Rest // only the addresses count here
+		} else if err != nil {
 			return found, err
 		}
 		found.declared = components.FirewallGroups(c)

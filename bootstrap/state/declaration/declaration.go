@@ -21,6 +21,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -38,7 +39,36 @@ func Read(ctx context.Context, client kubernetes.Interface, bundle string) (*con
 
 // FromConfigMap parses the declaration in cm, with bundle as the path of its bundle.
 func FromConfigMap(cm *corev1.ConfigMap, bundle string) (*config.Cluster, error) {
-	return ReadStored(place, []byte(cm.Data[components.DeclarationKey]), bundle)
+	c, err := ReadStored(place, []byte(cm.Data[components.DeclarationKey]), bundle)
+	return c, withRemedy(err, "correct it with `slipway kubectl -n kube-system edit configmap "+layout.DeclarationConfigMap+"`. "+
+		"Or write a cluster file with `slipway export`: `slipway apply` then replaces the declaration")
+}
+
+// withRemedy gives a [*config.FlawError] the remedy for the place that holds the declaration.
+func withRemedy(err error, remedy string) error {
+	if _, ok := errors.AsType[*config.FlawError](err); ok {
+		return exit.Wrap(err).WithRemedy(remedy)
+	}
+	return err
+}
+
+// declaredNodes returns the nodes of the declaration in cm, for a command that replaces it. If it has a flaw, they are
+// those that can be read, and those that the state directory knows.
+func declaredNodes(f *fleet.Fleet, cm *corev1.ConfigMap) (nodes []config.Node, flaw error) {
+	c, err := ReadStoredAsVersion(place, []byte(cm.Data[components.DeclarationKey]), f.Cluster.Kubernetes)
+	if err == nil {
+		return c.Nodes, nil
+	}
+	if flaw, ok := errors.AsType[*config.FlawError](err); ok && flaw.Rest != nil {
+		nodes = flaw.Rest.Nodes
+	}
+	for _, n := range f.Dir.State().AppliedNodes() {
+		lacksAddress := f.Cluster.Network.IsDualStack() && !n.SecondaryAddress.IsValid() // no declaration could have it
+		if !lacksAddress && !slices.ContainsFunc(nodes, func(o config.Node) bool { return o.Name == n.Name }) {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes, err
 }
 
 // place names the declaration's ConfigMap in errors.
@@ -121,16 +151,16 @@ func CompleteAs(name string, c *config.Cluster, bundle string) (*config.Cluster,
 }
 
 // ReadStored parses the text of a declaration, with bundle as the path of its bundle. where names the text's source in
-// errors. The text is untrusted, so it cannot call functions or name files.
+// errors. The text is untrusted, so it cannot call functions or name files. The errors are those of [config.OpenStored].
 func ReadStored(where string, text []byte, bundle string) (*config.Cluster, error) {
-	return config.ReadStored("the declaration in "+where, text,
+	return config.OpenStored("the declaration in "+where, text,
 		config.LoadOptions{Stored: true, StateDir: StateDir, Bundle: bundle})
 }
 
 // ReadStoredAsVersion is like [ReadStored], but replaces the declaration's Kubernetes version, which may no longer be supported,
 // by the given one.
 func ReadStoredAsVersion(where string, text []byte, kubernetes string) (*config.Cluster, error) {
-	return config.ReadStored("the declaration in "+where, text,
+	return config.OpenStored("the declaration in "+where, text,
 		config.LoadOptions{Stored: true, StateDir: StateDir, Kubernetes: kubernetes, AllowUnsupported: true})
 }
 
@@ -150,10 +180,7 @@ func Update(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 	}
 	var whole *config.Cluster
 	err = editConfigMap(ctx, client.Typed, func(cm *corev1.ConfigMap) error {
-		declared, err := ReadStoredAsVersion(place, []byte(cm.Data[components.DeclarationKey]), f.Cluster.Kubernetes)
-		if err != nil {
-			return err
-		}
+		declared, _ := declaredNodes(f, cm) // a flaw ends here
 		if whole, err = withJoined(ctx, f, client, declared); err != nil {
 			return err
 		}
@@ -187,13 +214,10 @@ func AnnounceNodes(ctx context.Context, f *fleet.Fleet) error {
 		return nil // without an API server, nobody gets a certificate
 	}
 	err = editConfigMap(ctx, client.Typed, func(cm *corev1.ConfigMap) error {
-		declared, err := ReadStoredAsVersion(place, []byte(cm.Data[components.DeclarationKey]), f.Cluster.Kubernetes)
-		if err != nil {
-			return err
-		}
+		declared, _ := declaredNodes(f, cm) // Update replaces a flawed one
 		all := *f.Cluster
 		all.Nodes = slices.Clone(all.Nodes)
-		for _, n := range declared.Nodes {
+		for _, n := range declared {
 			if !f.Declares(n.Name) {
 				all.Nodes = append(all.Nodes, n)
 			}
@@ -231,6 +255,7 @@ type Status struct {
 	Open     bool     // the cluster is open for joining: there is a declaration
 	UpToDate bool     // the declaration equals f.Cluster
 	Upgrade  *Upgrade // an unfinished upgrade by hand; always nil if the cluster comes from a file
+	isFlawed bool     // the declaration cannot be read, and waits for an apply
 }
 
 // Refresh updates f.Cluster from the declaration in the API. If the command runs on a cluster node, the declaration
@@ -246,17 +271,21 @@ func Refresh(ctx context.Context, f *fleet.Fleet, client *kube.Client) (s Status
 		return s, err
 	}
 	s.Open = true
-	c, err := FromConfigMap(cm, f.Cluster.Bundle)
-	if err != nil {
-		return s, err
-	}
 	if f.LocalNode != "" {
+		c, err := FromConfigMap(cm, f.Cluster.Bundle)
+		if err != nil {
+			return s, err
+		}
 		c.StateDir = f.Cluster.StateDir
 		f.Cluster, s.UpToDate = c, true
 		s.Upgrade, err = ReadUpgrade(cm)
 		return s, errors.Join(err, FollowExtension(cm, f.Certs))
 	}
-	if f.Cluster, err = withJoined(ctx, f, client, c); err != nil {
+	declared, flaw := declaredNodes(f, cm)
+	if s.isFlawed = flaw != nil; s.isFlawed {
+		fleet.Warn(f.Sink, flaw.Error()+". `slipway apply` replaces it")
+	}
+	if f.Cluster, err = withJoined(ctx, f, client, declared); err != nil {
 		return s, err
 	}
 	s.UpToDate = cm.Data[components.DeclarationKey] == string(config.Write(f.Cluster))
@@ -266,7 +295,7 @@ func Refresh(ctx context.Context, f *fleet.Fleet, client *kube.Client) (s Status
 // withJoined returns a copy of f.Cluster plus the control planes that joined by hand: those of declared that have a
 // Node.
 func withJoined(
-	ctx context.Context, f *fleet.Fleet, client *kube.Client, declared *config.Cluster,
+	ctx context.Context, f *fleet.Fleet, client *kube.Client, declared []config.Node,
 ) (*config.Cluster, error) {
 	registered, err := client.NodeNames(ctx)
 	if err != nil {
@@ -274,9 +303,9 @@ func withJoined(
 	}
 	whole := *f.Cluster
 	whole.Nodes = slices.Clone(f.Cluster.Nodes)
-	for _, n := range declared.ControlPlanes() {
+	for _, n := range declared {
 		known := slices.ContainsFunc(whole.Nodes, func(o config.Node) bool { return o.Name == n.Name })
-		if !known && registered[n.Name] {
+		if n.Role == config.ControlPlane && !known && registered[n.Name] {
 			whole.Nodes = append(whole.Nodes, n)
 		}
 	}
@@ -287,7 +316,7 @@ func withJoined(
 // served by that node. It does nothing if the cluster is not open for joining.
 func RemoveNode(ctx context.Context, f *fleet.Fleet, api *kube.Client, name string) error {
 	s, err := Refresh(ctx, f, api)
-	if err != nil || !s.Open {
+	if err != nil || !s.Open || s.isFlawed {
 		return err
 	}
 	return Change(ctx, api.Typed, func(c *config.Cluster) error {

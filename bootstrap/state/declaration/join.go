@@ -133,8 +133,8 @@ func prepareApprover(ctx context.Context, client kubernetes.Interface, f *fleet.
 
 func hasDeclaration(cm *corev1.ConfigMap) bool { return cm.Data[components.DeclarationKey] != "" }
 
-// PlanApproverConfigMaps adds to p the creation of each ConfigMap that the approver needs and lacks. [Update] creates
-// them.
+// PlanApproverConfigMaps adds to p the creation of each ConfigMap that the approver needs and lacks, and the
+// replacement of a flawed declaration. [Update] makes those changes.
 func PlanApproverConfigMaps(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
@@ -144,7 +144,21 @@ func PlanApproverConfigMaps(ctx context.Context, f *fleet.Fleet, p *plan.Plan) e
 	for _, name := range missing {
 		p.Objects = append(p.Objects, plan.Object{ID: "ConfigMap " + metav1.NamespaceSystem + "/" + name, Action: node.Create})
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	cm, err := GetConfigMap(ctx, client.Typed)
+	if apierrors.IsNotFound(err) { // the cluster is not open for joining
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if _, flaw := declaredNodes(f, cm); flaw != nil {
+		fleet.Warn(f.Sink, flaw.Error()+". The apply replaces it")
+		p.Objects = append(p.Objects, plan.Object{ID: place, Action: node.Update})
+	}
+	return nil
 }
 
 // missingConfigMaps returns those of names that kube-system lacks. It asks for all of them in parallel.

@@ -61,13 +61,37 @@ func LoadLocal(l fleet.Local) (c *config.Cluster, local string, err error) {
 	if c, err = LoadLocalCluster(l); err != nil {
 		return nil, "", err
 	}
+	if local, err = findLocalNode(l, c); err != nil {
+		return nil, "", err
+	}
+	return c, local, nil
+}
+
+// SalvageLocal is like [LoadLocal], for a command that needs the cluster's data or keys. It leaves out flawed settings
+// if it can, and then returns a warning.
+func SalvageLocal(l fleet.Local) (c *config.Cluster, local, warning string, err error) {
+	c, local, err = LoadLocal(l)
+	flaw, ok := errors.AsType[*config.FlawError](err)
+	if !ok || flaw.Rest == nil {
+		return c, local, "", err
+	}
+	local, lacksNode := findLocalNode(l, flaw.Rest)
+	if lacksNode != nil {
+		return nil, "", "", err
+	}
+	flaw.Rest.TrustedBundles, err = LoadTrustedBundles(l)
+	return flaw.Rest, local, flaw.Warning(), err
+}
+
+// findLocalNode returns the name of the node of c that has one of this machine's addresses.
+func findLocalNode(l fleet.Local, c *config.Cluster) (string, error) {
 	addresses := l.Prefixes()
 	for _, n := range c.Nodes {
 		if slices.ContainsFunc(addresses, func(p netip.Prefix) bool { return p.Addr() == n.Address }) {
-			return c, n.Name, nil
+			return n.Name, nil
 		}
 	}
-	return nil, "", fmt.Errorf("%s names no node with an address of this machine: `slipway init` makes the cluster anew where nothing came of it, and `slipway reset` takes it off", File)
+	return "", fmt.Errorf("%s names no node with an address of this machine: `slipway init` makes the cluster anew where nothing came of it, and `slipway reset` takes it off", File)
 }
 
 // LoadLocalCluster is like [LoadLocal], but does not look for this machine's node, so it also works after the address has
@@ -77,9 +101,9 @@ func LoadLocalCluster(l fleet.Local) (*config.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := config.ReadStored(File, text, config.LoadOptions{Stored: true, StateDir: l.Path(StateDir)})
+	c, err := config.OpenStored(File, text, config.LoadOptions{Stored: true, StateDir: l.Path(StateDir)})
 	if err != nil {
-		return nil, err
+		return nil, withRemedy(err, "correct that file. Each machine that joined has a copy, and so has each backup: `tar -xOf BACKUP cluster.hcl`")
 	}
 	c.TrustedBundles, err = LoadTrustedBundles(l)
 	return c, err
@@ -148,7 +172,7 @@ func CompleteLocalNode(l fleet.Local, n config.Node, endpoint string) (config.No
 	if n.Name != "" && n.Address.IsValid() {
 		return n, nil
 	}
-	if c, local, err := LoadLocal(l); err == nil && (n.Name == "" || n.Name == local) {
+	if c, local, _, err := SalvageLocal(l); err == nil && (n.Name == "" || n.Name == local) {
 		for _, own := range c.Nodes {
 			if own.Name == local && !n.Address.IsValid() {
 				n.Address, n.SecondaryAddress = own.Address, own.SecondaryAddress

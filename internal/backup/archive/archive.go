@@ -27,7 +27,7 @@ import (
 	"github.com/slipway/slipway/internal/base/sanitize"
 )
 
-// FormatVersion is the only archive format that this program writes and reads.
+// FormatVersion is the archive format that this program writes. It also reads [migrate.UnsignedBackup].
 const FormatVersion = 2
 
 const (
@@ -107,8 +107,8 @@ func tooLargeError(path string, size, limit int64) error {
 var errFormat = errors.New("unknown format")
 
 func formatError(format int) error {
-	return exit.Errorf(exit.Input, "it is in format %d, and this slipway reads only format %d", format, FormatVersion).
-		WithRemedy("use the slipway that wrote it, or take another backup").WithKind(errFormat)
+	return exit.Errorf(exit.Input, "it is in format %d, and this slipway reads formats up to %d", format, FormatVersion).
+		WithRemedy("use the slipway that wrote it, or a later one").WithKind(errFormat)
 }
 
 // wrongKeyError returns the error about an archive that none of the given identities opens.
@@ -120,6 +120,13 @@ func wrongKeyError(path string, recipients []string, identities int) error {
 	return exit.Errorf(exit.Input, "backup %s: its keys are sealed to %s: %s",
 		path, strings.Join(sanitize.Lines(recipients, mostRecipients), ", "), tried).
 		WithRemedy("give the identity of one of these recipients with --identity")
+}
+
+// UnsignedError returns the refusal of the named archive or snapshot, which has no signature.
+func UnsignedError(name string) error {
+	return exit.New(exit.Input,
+		"nothing proves who made "+name+": it bears no signature. An attacker who can write to its folder or bucket could have forged it",
+		"use a signed backup; or say that you know where this one comes from, such as an earlier Slipway or your own etcdctl: `--accept unproven-backup`")
 }
 
 // RetiredKeyError returns the refusal of the named archive, which a retired key has signed.

@@ -55,6 +55,9 @@ func create(path string, c Contents) (m Manifest, err error) {
 	if err != nil {
 		return m, err
 	}
+	if err := checkReadable(manifest, c.Spec, keys); err != nil {
+		return m, fmt.Errorf("it could not be opened again: %w", err)
+	}
 	signature, err := sign(manifest, c.Signer)
 	if err != nil {
 		return m, fmt.Errorf("sign it: %w", err)
@@ -93,6 +96,16 @@ func (c Contents) check() error {
 		return errors.New("it is given no key to sign with: nothing would prove who made it")
 	}
 	return c.Manifest.check()
+}
+
+// checkReadable returns an error if [Open] would refuse these entries.
+func checkReadable(manifest, spec, keys []byte) error {
+	if len(manifest) > maxManifest || len(spec) > maxSpec || len(keys) > maxSecrets {
+		return fmt.Errorf("%s, %s and %s have %d, %d and %d bytes, expected at most %d, %d and %d",
+			manifestEntry, specEntry, secretsEntry, len(manifest), len(spec), len(keys), maxManifest, maxSpec, maxSecrets)
+	}
+	_, err := decodeManifest(manifest)
+	return err
 }
 
 // describe returns the completed manifest. It fails if the snapshot is damaged.

@@ -26,6 +26,9 @@ import (
 // sealed is the plaintext of secrets.age.
 type sealed struct {
 	Files map[string][]byte `json:"files"` // by their paths on a control plane
+	// An unsigned archive has the checksums of its manifest, and perhaps of its cluster file, here.
+	Manifest string `json:"manifest,omitempty"`
+	Spec     string `json:"spec,omitempty"`
 }
 
 func hexSum(text []byte) string {
@@ -78,6 +81,10 @@ func (a *Archive) DecryptKeys(identities ...Identity) (map[string][]byte, error)
 	var s sealed
 	if err := json.Unmarshal(text, &s); err != nil {
 		return nil, a.damaged("%s does not hold keys as slipway writes them", secretsEntry)
+	}
+	fits := s.Manifest == a.manifestSum && (s.Spec == "" || s.Spec == hexSum(a.spec))
+	if !a.manifest.IsSigned() && !fits {
+		return nil, a.damaged("%s is of another backup than the rest: somebody put them together", secretsEntry)
 	}
 	return s.Files, nil
 }
@@ -176,8 +183,13 @@ func shorten(text string) string {
 const maxSignature = 2 * block
 
 // SignedBy returns the hash of the public key that signed the archive, in the form of pki.Set.CAHash. The key comes from
-// the archive itself, so the caller must compare the hash with a trusted one.
-func (m Manifest) SignedBy() string { return "sha256:" + hexSum(m.Signer) }
+// the archive itself, so the caller must compare the hash with a trusted one. It is "" if the archive is unsigned.
+func (m Manifest) SignedBy() string {
+	if !m.IsSigned() {
+		return ""
+	}
+	return "sha256:" + hexSum(m.Signer)
+}
 
 // sign signs manifest.json with the CA key. A certificate begins with 0x30 and a manifest with a brace, so a signature
 // of one is never valid for the other.

@@ -81,7 +81,7 @@ func TestSoundSumAndWrongContents(t *testing.T) {
 		"empty":          {nil, "holds no manifest.json"},
 		"another order":  {append(bytes.Clone(header(specEntry, 0)), body...), "where manifest.json belongs"},
 		"newer":          {bytes.Replace(body, []byte(`"format": 2`), []byte(`"format": 7`), 1), "it is in format 7"},
-		"older":          {bytes.Replace(body, []byte(`"format": 2`), []byte(`"format": 1`), 1), "it is in format 1"},
+		"older":          {bytes.Replace(body, []byte(`"format": 2`), []byte(`"format": 1`), 1), "has fields that format 1 does not have"},
 		"no signature":   {append(bytes.Clone(body[:signatureAt]), body[len(untilSpec):]...), "where signature belongs"},
 		"unknown field":  {bytes.Replace(body, []byte(`"taken"`), []byte(`"tokan"`), 1), "tokan"},
 		"missing field":  {bytes.Replace(body, []byte(`"node": "cp-2"`), []byte(`"node": ""    `), 1), "says no node"},

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/slipway/slipway/internal/migrate"
 )
 
 // Manifest describes an archive: when and where it was taken, and the checksums of its entries. It holds no secrets.
@@ -22,9 +24,9 @@ type Manifest struct {
 	Etcd       Etcd      `json:"etcd"`
 	Snapshot   Snapshot  `json:"snapshot"`   // filled in by Create
 	Recipients []string  `json:"recipients"` // who can decrypt the keys; filled in by Create
-	Sums       Sums      `json:"sums"`
+	Sums       Sums      `json:"sums,omitzero"`
 	Keyring    Keyring   `json:"keyring,omitzero"`
-	Signer     []byte    `json:"signer"` // public signing key in PKIX form; filled in by Create
+	Signer     []byte    `json:"signer,omitempty"` // public signing key in PKIX form, if it is signed; filled in by Create
 }
 
 // Keyring says which keys a cluster had when an archive was taken. It is zero until a CA is extended or a key is rotated.
@@ -80,6 +82,9 @@ type Snapshot struct {
 	Size   int64  `json:"size"`
 	SHA256 string `json:"sha256"`
 }
+
+// IsSigned reports whether the archive has a signature. Nothing proves who made one without.
+func (m Manifest) IsSigned() bool { return m.Format != migrate.UnsignedBackup }
 
 func (m Manifest) encode() ([]byte, error) {
 	b, err := json.MarshalIndent(m, "", "  ")
@@ -150,13 +155,17 @@ func decodeManifest(text []byte) (m Manifest, err error) {
 	if err := json.Unmarshal(text, &is); err != nil {
 		return m, fmt.Errorf("%s: %w", manifestEntry, err)
 	}
-	if is.Format != FormatVersion {
+	if is.Format != FormatVersion && is.Format != migrate.UnsignedBackup {
 		return m, formatError(is.Format)
 	}
 	in := json.NewDecoder(bytes.NewReader(text))
 	in.DisallowUnknownFields()
 	if err := in.Decode(&m); err != nil {
 		return m, fmt.Errorf("%s: %w", manifestEntry, err)
+	}
+	claimsKeys := m.Signer != nil || m.Sums != (Sums{}) || m.Keyring.Serial != 0 || m.Keyring.EncryptionKeys != nil
+	if !m.IsSigned() && claimsKeys {
+		return m, fmt.Errorf("%s has fields that format %d does not have", manifestEntry, m.Format)
 	}
 	if m.Snapshot.Size < 1 || m.Snapshot.Size > maxSnapshot {
 		return m, fmt.Errorf("%s says that the snapshot has %d bytes, expected 1 to %d",

@@ -25,15 +25,16 @@ const (
 
 // Archive is an open archive whose checksum has been verified. It is safe for concurrent use.
 type Archive struct {
-	path     string
-	file     io.ReaderAt
-	size     int64
-	sum      string // of all bytes before the tail
-	close    func() error
-	manifest Manifest
-	spec     []byte
-	sealed   []byte
-	snapshot *io.SectionReader // compressed
+	path        string
+	file        io.ReaderAt
+	size        int64
+	sum         string // of all bytes before the tail
+	close       func() error
+	manifest    Manifest
+	manifestSum string
+	spec        []byte
+	sealed      []byte
+	snapshot    *io.SectionReader // compressed
 }
 
 // Open opens the archive at path, and reads the whole file to verify its checksum. It returns a [*DamagedError] if the
@@ -82,35 +83,57 @@ func read(path string, file io.ReaderAt, size int64) (*Archive, error) {
 	if err := a.checkSum(); err != nil {
 		return nil, err
 	}
-	body := &counted{r: io.NewSectionReader(file, 0, size-TrailerSize)}
-	files := tar.NewReader(body)
-	m, err := a.head(files)
+	offset, length, err := a.entries(io.NewSectionReader(file, 0, size-TrailerSize))
 	if err != nil {
 		return nil, err
 	}
-	a.manifest = m
+	a.snapshot = io.NewSectionReader(file, offset, length)
+	return a, nil
+}
+
+// Scan checks what [Open] checks while it reads the archive once from r, and returns its cluster file. sum is the
+// result of [ReadManifest].
+func Scan(path string, size int64, sum string, r io.Reader) (clusterFile []byte, err error) {
+	a, h := &Archive{path: path, size: size}, sha256.New()
+	body := &counted{r: io.TeeReader(io.LimitReader(r, size-TrailerSize), h)}
+	_, _, unfit := a.entries(body)
+	if _, err := io.CopyN(io.Discard, body, size-TrailerSize-body.n); err != nil {
+		return nil, fmt.Errorf("read %s: %w", path, err)
+	}
+	if got := hex.EncodeToString(h.Sum(nil)); got != sum {
+		return nil, a.damaged("it is damaged: its bytes have the sum %s, and at its end stands another", got)
+	}
+	return a.spec, unfit
+}
+
+// entries reads and checks the entries before the snapshot, and returns where the snapshot lies in the file.
+func (a *Archive) entries(r io.Reader) (offset, length int64, err error) {
+	body := &counted{r: r}
+	files := tar.NewReader(body)
+	if a.manifest, err = a.head(files); err != nil {
+		return 0, 0, err
+	}
 	if a.spec, err = a.entry(files, specEntry, maxSpec); err != nil {
-		return nil, err
+		return 0, 0, err
 	}
 	if a.sealed, err = a.entry(files, secretsEntry, maxSecrets); err != nil {
-		return nil, err
+		return 0, 0, err
 	}
-	if is := (Sums{Spec: hexSum(a.spec), Secrets: hexSum(a.sealed)}); is != m.Sums {
-		return nil, a.damaged("%s or %s is not the one that its manifest tells of: somebody exchanged it",
+	if is := (Sums{Spec: hexSum(a.spec), Secrets: hexSum(a.sealed)}); a.manifest.IsSigned() && is != a.manifest.Sums {
+		return 0, 0, a.damaged("%s or %s is not the one that its manifest tells of: somebody exchanged it",
 			specEntry, secretsEntry)
 	}
 	h, err := a.next(files, snapshotEntry)
 	if err != nil {
-		return nil, err
+		return 0, 0, err
 	}
-	if end := body.n + h.Size + padding(h.Size); end != size-TrailerSize {
-		return nil, a.damaged("%s does not end where the sum begins", snapshotEntry)
+	if end := body.n + h.Size + padding(h.Size); end != a.size-TrailerSize {
+		return 0, 0, a.damaged("%s does not end where the sum begins", snapshotEntry)
 	}
-	a.snapshot = io.NewSectionReader(file, body.n, h.Size)
-	return a, nil
+	return body.n, h.Size, nil
 }
 
-// head reads the manifest and verifies its signature against the key that the manifest names.
+// head reads the manifest and verifies its signature, if the format has one, against the key that the manifest names.
 func (a *Archive) head(files *tar.Reader) (m Manifest, err error) {
 	text, err := a.entry(files, manifestEntry, maxManifest)
 	if err != nil {
@@ -122,7 +145,8 @@ func (a *Archive) head(files *tar.Reader) (m Manifest, err error) {
 		}
 		return m, a.damaged("%v", err)
 	}
-	if err := a.checkSize(m); err != nil {
+	a.manifestSum = hexSum(text)
+	if err := a.checkSize(m); err != nil || !m.IsSigned() {
 		return m, err
 	}
 	signature, err := a.entry(files, signatureEntry, maxSignature)

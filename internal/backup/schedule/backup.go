@@ -148,14 +148,17 @@ func (m *Runner) takeAndStore(ctx context.Context, t *Run, h History) (err error
 		return err
 	}
 	t.Bytes, t.Revision, t.Writer = info.Size(), made.Etcd.Revision, made.Etcd.Cluster
-	errs := []error{storesErr}
+	flaw := CheckDeclaration([]byte(m.Settings.Spec)) // such an archive is kept for its data, and replaces no older one
+	errs := []error{storesErr, flaw}
 	for _, s := range stores {
 		if err := m.keep(ctx, s, t, path); err != nil {
 			errs = append(errs, err)
 			continue
 		}
 		t.Places = append(t.Places, s.Path(t.Archive))
-		m.retain(ctx, s, t, h)
+		if flaw == nil {
+			m.retain(ctx, s, t, h)
+		}
 	}
 	return errors.Join(append(errs, ctx.Err())...)
 }

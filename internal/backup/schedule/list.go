@@ -3,7 +3,6 @@ package schedule
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,7 +16,9 @@ import (
 
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/store"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
 )
@@ -29,6 +30,7 @@ type ArchiveInfo struct {
 	Bytes      int64             `json:"bytes"`
 	ChecksumOK bool              `json:"whole"`           // the whole file was read, and its checksum is correct
 	Error      string            `json:"error,omitempty"` // why the file is damaged or unreadable
+	Flaw       string            `json:"flaw,omitempty"`  // why its cluster file cannot be used; known only with ChecksumOK
 	InFuture   bool              `json:"ahead,omitempty"` // dated in the future by a wrong clock
 	Manifest   *archive.Manifest `json:"manifest,omitempty"`
 	sum        string
@@ -113,28 +115,38 @@ func inspect(ctx context.Context, s store.Store, e store.Entry, whole bool) (Arc
 		return a, err
 	}
 	a.Manifest, a.sum, a.InFuture = &m, sum, inFuture(m.Taken, time.Now())
-	if whole {
-		err = verifyChecksum(ctx, s, a)
-		a.ChecksumOK = err == nil
+	if !whole {
+		return a, nil
 	}
-	return a, err
+	spec, err := scan(ctx, s, a)
+	if err != nil {
+		return a, err
+	}
+	a.ChecksumOK = true
+	if err := CheckDeclaration(spec); err != nil {
+		a.Flaw = err.Error()
+	}
+	return a, nil
 }
 
-// verifyChecksum reads the whole archive and compares its checksum with the one at its end.
-func verifyChecksum(ctx context.Context, s store.Store, a ArchiveInfo) (err error) {
+// scan reads and checks the whole archive, and returns its cluster file.
+func scan(ctx context.Context, s store.Store, a ArchiveInfo) (_ []byte, err error) {
 	r, err := s.Read(ctx, a.Name, 0, -1)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
-	h := sha256.New()
-	if _, err := io.CopyN(h, r, a.Bytes-archive.TrailerSize); err != nil {
-		return fmt.Errorf("read %s: %w", a.Path, err)
+	return archive.Scan(a.Path, a.Bytes, a.sum, r)
+}
+
+// CheckDeclaration returns an error if a restore could not use the whole of spec, the cluster file of an archive. A
+// restore with the operator's cluster file does not need it.
+func CheckDeclaration(spec []byte) error {
+	_, err := config.OpenStored("its declaration", spec, config.LoadOptions{Stored: true})
+	if flaw, ok := errors.AsType[*config.FlawError](err); ok {
+		return exit.Wrap(flaw).WithCode(exit.Failed).WithRemedy("correct that setting, run `slipway apply`, and make another backup")
 	}
-	if got := fmt.Sprintf("%x", h.Sum(nil)); got != a.sum {
-		return &archive.DamagedError{Path: a.Path, Reason: fmt.Sprintf("it is damaged: its bytes have the sum %s, and at its end stands another", got)}
-	}
-	return nil
+	return nil // a restore can be told another version of Kubernetes
 }
 
 // Extension is the file name extension of archives.

@@ -77,7 +77,7 @@ func Prune(ctx context.Context, s store.Store, how Retention) (deleted []string,
 	if how.SkipReason != "" {
 		return nil, fmt.Sprintf("%s: no backup is deleted: %s", s.Path(""), how.SkipReason), nil
 	}
-	if err := verifyChecksum(ctx, s, own[0]); err != nil {
+	if _, err := scan(ctx, s, own[0]); err != nil {
 		return nil, "", fmt.Errorf("nothing is deleted: %w", err)
 	}
 	var errs []error

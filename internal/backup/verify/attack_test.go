@@ -36,7 +36,7 @@ func TestTokensOfTheClusterOpenNothing(t *testing.T) {
 }
 
 // TestArchivesReadNoFiles proves archives as whoever may write to the bucket would make them, to learn what lies on the machine that proves
-// them: neither the error nor an event says a word of it.
+// them: neither the report nor an event says a word of it.
 func TestArchivesReadNoFiles(t *testing.T) {
 	files, id := keysOf(t)
 	secret := filepath.Join(t.TempDir(), "ca.key")
@@ -54,10 +54,10 @@ func TestArchivesReadNoFiles(t *testing.T) {
 			var told strings.Builder
 			how.Path, how.Temp, how.Programs, how.Sink = path, t.TempDir(), t.TempDir(), event.NewEncoder(&told)
 			report, err := Archive(t.Context(), how)
-			if err == nil || !strings.Contains(err.Error(), "line 3, endpoint in cluster: Not a literal") {
+			if err != nil || !strings.Contains(fmt.Sprint(report.Unverified), "line 3, endpoint in cluster: Not a literal") {
 				t.Errorf("%s, %s: %+v, %v", name, who, report, err)
 			}
-			if text := fmt.Sprintf("%+v %s", err, &told); strings.Contains(text, "hunter2") || strings.Contains(text, "\x1b") {
+			if text := fmt.Sprintf("%+v %s", report, &told); strings.Contains(text, "hunter2") || strings.Contains(text, "\x1b") {
 				t.Errorf("%s: %s is told the secret: %s", name, who, text)
 			}
 		}

@@ -116,16 +116,24 @@ func (r *run) recordUnverified(format string, args ...any) {
 	r.report.Unverified = append(r.report.Unverified, sanitize.Line(fmt.Sprintf(format, args...)))
 }
 
-// readSpec reads the declaration as a restore would.
+// readSpec reads the declaration as a restore would. A flaw in it does not keep the data from being read.
 func (r *run) readSpec(context.Context) error {
-	began := time.Now()
-	c, err := config.ReadStored("the declaration in backup "+r.Path, r.archive.ClusterFile(),
-		config.LoadOptions{Stored: true, StateDir: r.dir.Path("state")})
-	if err != nil {
-		return err
+	began, text := time.Now(), r.archive.ClusterFile()
+	opts := config.LoadOptions{Stored: true, StateDir: r.dir.Path("state")}
+	if _, known := kubeversion.Known().Find(r.report.Manifest.Versions.Kubernetes); !known {
+		opts.Kubernetes, opts.AllowUnsupported = kubeversion.Default(), true
 	}
-	r.cluster = c
-	r.recordStep("read the declaration", fmt.Sprintf("cluster %s, %d nodes", c.Name, len(c.Nodes)), began)
+	c, err := config.OpenStored("its declaration", text, opts)
+	if err == nil {
+		r.cluster = c
+		r.recordStep("read the declaration", fmt.Sprintf("cluster %s, %d nodes", c.Name, len(c.Nodes)), began)
+		return nil
+	}
+	r.recordUnverified("that it can be restored whole without a cluster file: %v", err)
+	r.cluster = &config.Cluster{Network: config.DefaultNetwork(4)} // an API server reads its data with any ranges
+	if flaw, ok := errors.AsType[*config.FlawError](err); ok && flaw.Rest != nil {
+		r.cluster = flaw.Rest
+	}
 	return nil
 }
 
@@ -316,7 +324,8 @@ func (r *run) openKeys(context.Context) error {
 	}
 	// An archive's own keys name its signer as their CA. A machine's keys may be newer.
 	r.signer = set.CAStatuses()[m.SignedBy()]
-	if m.SignedBy() != set.CAHash() && (!r.report.UsedLocalKeys || r.signer == pki.CAUnknown) {
+	namesSigner := m.SignedBy() == set.CAHash() || (r.report.UsedLocalKeys && r.signer != pki.CAUnknown)
+	if m.IsSigned() && !namesSigner {
 		return fmt.Errorf("backup %s: %s are of another cluster than the authority that signed it, or somebody made it up", r.Path, whose)
 	}
 	if r.report.UsedLocalKeys && r.CAHash == "" {
@@ -340,6 +349,8 @@ func (r *run) openKeys(context.Context) error {
 func (r *run) checkSigner(context.Context) error {
 	began, by := time.Now(), r.report.Manifest.SignedBy()
 	switch {
+	case by == "":
+		r.recordUnverified("who made it: it bears no signature, so it could be forged")
 	case r.CAHash == "":
 		r.recordUnverified("who made it: it is signed, and no hash of your cluster's authority was given to compare the signer with")
 	case r.CAHash != by:
