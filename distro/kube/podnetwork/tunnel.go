@@ -141,7 +141,7 @@ func ensureTunnel(own subnetlease.Lease, iface string) error {
 	}
 	if v, ok := old.(*netlink.Vxlan); ok && v.VxlanId == subnetlease.VNI && v.Port == vxlanPort && !v.GBP &&
 		v.VtepDevIndex == lower.Attrs().Index && (v.SrcAddr == nil || addrOf(v.SrcAddr) == own.Address) {
-		return nil
+		return avoidChecksumOffload(name, vmxnet3Cards)
 	}
 	if old != nil {
 		klog.Warningf("replacing %s, which has other settings", name)
@@ -155,6 +155,9 @@ func ensureTunnel(own subnetlease.Lease, iface string) error {
 	})
 	if err != nil {
 		return fmt.Errorf("create %s: %w", name, err)
+	}
+	if err := avoidChecksumOffload(name, vmxnet3Cards); err != nil {
+		return err
 	}
 	// The other nodes must not become this one's routers. The file is missing if IPv6 is off.
 	if err := os.WriteFile("/proc/sys/net/ipv6/conf/"+name+"/accept_ra", []byte("0"), 0); !errors.Is(err, os.ErrNotExist) {
