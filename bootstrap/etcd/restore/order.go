@@ -6,6 +6,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/connectivity"
 	"github.com/slipway/slipway/bootstrap/step/rekey"
 	"github.com/slipway/slipway/bootstrap/step/takeover"
 	"github.com/slipway/slipway/internal/plan"
@@ -19,6 +20,8 @@ func (r *Restore) steps() []plan.Step {
 		planes = nil // only former machines are stopped: those that have come back could form the old cluster again
 	}
 	removeDead, removeLiving := r.removal.Steps(func(context.Context) error { return nil })
+	// The user's pod network may be missing from the data. By hand, DNS may have run on a machine that is gone.
+	testsNetwork := f.Cluster.Network.HasOwnPlugin() && !r.takingOver && f.LocalNode == ""
 	return slices.Concat(
 		step.If(r.takingOver, step.New("take-over", "kubeadm's control planes get etcd's tools",
 			func(ctx context.Context) error { return takeover.Claim(ctx, f) }, fleet.Names(f.ControlPlanes())...)),
@@ -45,5 +48,6 @@ func (r *Restore) steps() []plan.Step {
 		step.If(r.mayPredateRotation(), r.formerCAsStep()),
 		step.If(len(f.Former) > 0, step.New("clean", "cleaned, if they answer", r.cleanFormer, fleet.Names(f.Former)...)),
 		step.New("finish", "the restore is recorded", r.finish),
+		step.If(testsNetwork, connectivity.StepAfterRestore(f)), // last, so that a failure leaves the way to apply open
 	)
 }

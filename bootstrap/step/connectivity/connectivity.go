@@ -1,5 +1,5 @@
 // Package connectivity tests that the cluster's network does its job: DNS, Services and the paths between pods. It
-// uses pods that run already, and creates nothing. status reports the result, and apply, init and join end with it.
+// uses pods that run already, and creates nothing. status reports the result, and apply, init, join and restore end with it.
 package connectivity
 
 import (
@@ -120,8 +120,19 @@ const settleTimeout = 2 * time.Minute
 
 // Step returns the last step of an apply. It fails unless the network passes [Check] within two minutes.
 func Step(f *fleet.Fleet) []plan.Step {
+	return stepWith(f, sameCommandAgain)
+}
+
+// StepAfterRestore is [Step] for a restore that has been recorded. To repeat that would lose the writes since.
+func StepAfterRestore(f *fleet.Fleet) []plan.Step {
+	return stepWith(f, "the data is restored, so do not restore it again. `slipway doctor` looks for the cause. Then run `slipway apply`")
+}
+
+const sameCommandAgain = "`slipway doctor` looks for the cause. Then run the same command again"
+
+func stepWith(f *fleet.Fleet, remedy string) []plan.Step {
 	return step.New("test", "DNS, Services and the paths between pods are tried", func(ctx context.Context) error {
-		return waitFor(ctx, f, func(ctx context.Context) error { return Check(ctx, f) })
+		return waitFor(ctx, f, remedy, func(ctx context.Context) error { return Check(ctx, f) })
 	})
 }
 
@@ -135,6 +146,11 @@ func Check(ctx context.Context, f *fleet.Fleet) error {
 	o, err := client.ReadOverview(ctx)
 	if err != nil {
 		return err
+	}
+	for _, lease := range o.IgnoredLeases { // no test would reach such a node
+		if f.Observed(lease.Node) != nil {
+			return errors.New(lease.String())
+		}
 	}
 	nodes := slices.DeleteFunc(o.NodeNetworks(), func(n kube.NodeNetwork) bool { return f.Observed(n.Name) == nil })
 	vantages := findVantages(o, f.Cluster.Network, sample(nodes, ""), nil)
@@ -163,7 +179,7 @@ func WaitJoined(ctx context.Context, f *fleet.Fleet, client *kube.Client, name s
 	if !f.Cluster.Network.HasOwnPlugin() {
 		return nil
 	}
-	return waitFor(ctx, f, func(ctx context.Context) error {
+	return waitFor(ctx, f, sameCommandAgain, func(ctx context.Context) error {
 		nodes, err := client.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
 		if err != nil {
 			return err
@@ -182,7 +198,7 @@ func WaitJoined(ctx context.Context, f *fleet.Fleet, client *kube.Client, name s
 	})
 }
 
-func waitFor(ctx context.Context, f *fleet.Fleet, test func(context.Context) error) error {
+func waitFor(ctx context.Context, f *fleet.Fleet, remedy string, test func(context.Context) error) error {
 	return f.RunStage("test", func(sink event.Sink) error {
 		limited, cancel := context.WithTimeout(ctx, min(settleTimeout, f.WaitTimeout()))
 		defer cancel()
@@ -194,8 +210,7 @@ func waitFor(ctx context.Context, f *fleet.Fleet, test func(context.Context) err
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		return exit.Errorf(exit.Failed, "the changes are made, but the cluster's network does not work: %s", last).
-			WithRemedy("`slipway doctor` looks for the cause. Then run the same command again")
+		return exit.Errorf(exit.Failed, "the changes are made, but the cluster's network does not work: %s", last).WithRemedy(remedy)
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -157,20 +158,27 @@ const (
 	rangeLost       leaseLoss = "the Node was deleted, or has another pod range"
 	annotationsLost leaseLoss = "the Node has lost slipway-network's annotations"
 	addressLost     leaseLoss = "the Node has another secondary address"
+	addressStale    leaseLoss = "the Node announces an address that this machine does not have"
 )
 
-// lossIn returns what the Node n has lost. n is nil if the Node does not exist. It ignores annotations with wrong
-// values, because two machines with one name would overwrite each other without end. slipway status reports those.
+// lossIn returns what the Node n has lost. n is nil if the Node does not exist. A restore can bring back the
+// announcement of a former address. That counts once the kubelet has listed this machine's address in the Node, and no
+// other wrong value does: two machines with one name would overwrite each other without end. slipway status reports those.
 func (o *ownLease) lossIn(n *corev1.Node) leaseLoss {
 	if n == nil || subnetlease.ClaimOf(n).PodCIDRs != subnetlease.ClaimOf(o.node).PodCIDRs {
 		return rangeLost
 	}
 	for i, network := range o.networks {
-		if c := subnetlease.ClaimOf(n).In(network, len(o.networks) > 1); !c.Announced || c.Backend == "" || c.Data == "" || c.Address == "" {
+		c, own := subnetlease.ClaimOf(n).In(network, len(o.networks) > 1), o.leases[i].Address
+		if !c.Announced || c.Backend == "" || c.Data == "" || c.Address == "" {
 			return annotationsLost
 		}
-		if address := o.addressFor(network, n); address.IsValid() && address != o.leases[i].Address {
+		if address := o.addressFor(network, n); address.IsValid() && address != own {
 			return addressLost
+		}
+		listed := slices.ContainsFunc(n.Status.Addresses, func(a corev1.NodeAddress) bool { return a.Address == own.String() })
+		if listed && c.Address != own.String() {
+			return addressStale
 		}
 	}
 	return ""

@@ -151,6 +151,9 @@ func TestALostLeaseIsNoticed(t *testing.T) {
 	own, bare, moved, forged := nodeOf(honest(9)), nodeOf(honest(9)), nodeOf(honest(9)), nodeOf(withRandomMAC(honest(9)))
 	delete(bare.Annotations, subnetlease.DataAnnotation)
 	moved.Spec.PodCIDR = "10.244.10.0/24"
+	restored, twin := nodeOf(honest(9)), nodeOf(honest(9))
+	restored.Annotations[subnetlease.AddressAnnotation] = "10.0.0.99"
+	twin.Annotations[subnetlease.AddressAnnotation], twin.Status.Addresses[0].Address = "10.0.0.99", "10.0.0.99"
 	for name, c := range map[string]struct {
 		watched, live *corev1.Node
 		want          leaseLoss
@@ -160,6 +163,8 @@ func TestALostLeaseIsNoticed(t *testing.T) {
 		"an annotation":     {bare, bare, annotationsLost},
 		"the watch is late": {bare, own, ""},
 		"another value":     {nil, forged, ""},
+		"a former address":  {restored, restored, addressStale},
+		"another machine":   {nil, twin, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
