@@ -30,7 +30,7 @@ GOVULNCHECK_VERSION := v1.10.0
 # The program tells its version and commit, where git knows them.
 VCS        := $(if $(shell git rev-parse HEAD 2>/dev/null),true,false)
 PACKAGES   := curl gcc libc6-dev:$(HOST_ARCH) libseccomp-dev:$(HOST_ARCH) mmdebstrap systemd-container openssh-server openssh-client \
-              debian-archive-keyring e2fsprogs iproute2 iptables mount nftables openssl procps sudo xfsprogs zstd \
+              debian-archive-keyring dpkg-dev e2fsprogs ethtool iproute2 iptables mount nftables openssl procps sudo xfsprogs zstd \
               fish haproxy opendoas tcsh zsh
 CROSS_PACKAGES := gcc-$(if $(filter arm64,$(CROSS_ARCH)),aarch64,x86-64)-linux-gnu libc6-dev:$(CROSS_ARCH) libseccomp-dev:$(CROSS_ARCH)
 LAB_PACKAGES := bird2

@@ -120,6 +120,7 @@ func (l *licenses) addFolder(module, folder string) error {
 func (l *licenses) render() []byte {
 	var out bytes.Buffer
 	fmt.Fprintf(&out, "Slipway and its bundles contain the work of others, under the licences below.\nImages with Debian packages have the licences of these in /usr/share/doc.\n")
+	fmt.Fprintln(&out, "nft is compiled from Debian's source, with distro/debian/kube-proxy/nft.patch of Slipway's source.")
 	line := strings.Repeat("=", 80)
 	for _, one := range l.all {
 		fmt.Fprintf(&out, "\n%s\n%s\n%s\n\n%s\n", line, strings.Join(one.of, "\n"), line, one.text)

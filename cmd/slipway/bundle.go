@@ -43,7 +43,7 @@ func newBundleBuild() *cobra.Command {
 		Short: "Compile the distribution into a bundle",
 		Long: `Build compiles each part of the distribution, unpacks the Debian packages that some images need, and
 writes the bundle. Unchanged parts come from the cache. It needs Go, a C compiler, and Debian's
-packages libseccomp-dev and mmdebstrap. For another architecture, run make cross-deps first.
+packages dpkg-dev, libseccomp-dev and mmdebstrap. For another architecture, run make cross-deps first.
 
 It builds any patch release of a supported minor version, also one that is newer than this source
 tree. The bundle records its Go modules and their sums. With --like, build uses those of an existing

@@ -519,6 +519,7 @@ func (b *builder) imageSource(r imageRecipe) string {
 		for _, part := range l.parts {
 			text = fmt.Appendln(text, b.parts[part].Source)
 		}
+		text = append(text, b.roots[l.debian].Hook...)
 		packages := b.roots[l.debian].Versions
 		for _, name := range slices.Sorted(maps.Keys(packages)) {
 			text = fmt.Appendln(text, name, sourceVersion(packages[name]))

@@ -32,8 +32,8 @@ func TestProgramsOfPackagesRun(t *testing.T) {
 		"test-tools":   {"bash -c true", "curl --version", "dig -v", "getent passwd root", "ip -V", "iperf -v", "nc -h"},
 		"nginx":        {"nginx -v"},
 	}
-	// The cache outlives the test. Unpack uses it only while Debian has the same versions.
-	d := debian.Unpacker{Lists: "../../distro/debian", Cache: "../../build/test/debian", Arch: runtime.GOARCH}
+	// The cache is that of make bundle. Unpack uses it only while Debian has the same versions.
+	d := debian.Unpacker{Lists: "../../distro/debian", Cache: "../../build/cache/debian", Arch: runtime.GOARCH}
 	var seen []string
 	for _, image := range append(images(), testSuiteOf(t).images...) {
 		for _, l := range image.layers {
@@ -44,6 +44,9 @@ func TestProgramsOfPackagesRun(t *testing.T) {
 			t.Run(l.debian, func(t *testing.T) {
 				t.Parallel() // most of it is waiting for Debian's archive
 				root := extract(t, d, l)
+				if l.debian == "kube-proxy" {
+					checkNftBesideOthers(t, root)
+				}
 				for _, program := range programs[l.debian] {
 					out, err := runIn(root, program)
 					if err != nil && !strings.HasPrefix(out, "iperf version") { // it always says that it failed

@@ -19,7 +19,21 @@ import (
 )
 
 func main() {
+	if err := preferOwnNft(); err != nil {
+		fmt.Fprintln(os.Stderr, "slipway-cni:", err)
+		os.Exit(1)
+	}
 	skel.PluginMainFuncs(skel.CNIFuncs{Add: add, Del: del, Check: check}, version.PluginSupports("1.0.0"), "CNI plugin slipway-cni")
+}
+
+// preferOwnNft makes portmap call the nft that slipway-network has put into the folder slipway-cni.d, beside this
+// program. The machine's own nft may crash at the sets of other programs.
+func preferOwnNft() error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	return os.Setenv("PATH", self+".d:"+os.Getenv("PATH"))
 }
 
 // chain is one call of the runtime, with the list that the plugin's configuration names. The agent writes that list:

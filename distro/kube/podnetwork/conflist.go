@@ -141,11 +141,10 @@ func (l conflist) write(path string) error {
 
 // The last three paths are the same in the pod and on the machine.
 const (
-	pluginName    = "slipway-cni"
-	imagePrograms = "/usr/local/bin"
-	cniPrograms   = "/opt/cni/bin"
-	cniResults    = "/var/lib/cni/results"
-	policySocket  = "/run/flannel/policies/socket"
+	pluginName   = "slipway-cni"
+	cniPrograms  = "/opt/cni/bin"
+	cniResults   = "/var/lib/cni/results"
+	policySocket = "/run/flannel/policies/socket"
 )
 
 // withPolicies makes new pods wait for the enforcer.
@@ -168,16 +167,28 @@ func preparePolicies(o options, client kubernetes.Interface, state *health) (run
 	return enforcer.Run
 }
 
-// installPlugin copies the plugin from the image. This way a node never has a CNI configuration without its plugin, in whichever order nodes and
-// the DaemonSet are upgraded. Without the plugin, pods could neither start nor end.
-func installPlugin(from, to string) error {
-	program, err := os.ReadFile(filepath.Join(from, pluginName))
+// installPlugin copies the plugin from the image to the machine, with the nft that it gives to portmap. This way a node
+// never has a CNI configuration without its plugin, in whichever order nodes and the DaemonSet are upgraded. Without the
+// plugin, pods could neither start nor end. image is the root of the image, and to the directory of the CNI plugins.
+func installPlugin(image, to string) error {
+	if err := installProgram(filepath.Join(image, "/usr/sbin/nft"), filepath.Join(to, pluginName+".d")); err != nil {
+		return err
+	}
+	return installProgram(filepath.Join(image, "/usr/local/bin", pluginName), to)
+}
+
+// installProgram copies the executable at from into dir, whole or not at all.
+func installProgram(from, dir string) error {
+	program, err := os.ReadFile(from)
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(to, pluginName)
+	path := filepath.Join(dir, filepath.Base(from))
 	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, program) {
 		return nil
 	}
-	return renameio.WriteFile(path, program, 0o755, renameio.WithTempDir(to), renameio.IgnoreUmask())
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	return renameio.WriteFile(path, program, 0o755, renameio.WithTempDir(dir), renameio.IgnoreUmask())
 }

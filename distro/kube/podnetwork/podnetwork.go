@@ -105,7 +105,7 @@ func run(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	if err := installPlugin(imagePrograms, cniPrograms); err != nil {
+	if err := installPlugin("/", cniPrograms); err != nil {
 		return fmt.Errorf("install the CNI plugin %s: %w", pluginName, err)
 	}
 	group, ctx := errgroup.WithContext(ctx)

@@ -18,13 +18,16 @@ import (
 	"strings"
 	"time"
 
+	"github.com/slipway/slipway/internal/base/arch"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
 )
 
 // Unpacker unpacks lists of Debian packages into root file systems, and caches them.
 type Unpacker struct {
-	Lists string // directory of NAME.txt: package names, # comments
+	// Lists is the directory of NAME.txt: package names, # comments. If a folder NAME is beside it, the script hook.sh in
+	// that folder changes the unpacked packages. Its argument is their root, and CC is the C compiler for Arch.
+	Lists string
 	Cache string
 	Arch  string // GOARCH, which Debian names alike for those we support
 }
@@ -33,46 +36,49 @@ type Unpacker struct {
 type Root struct {
 	Path     string            // tar archive as mmdebstrap left it
 	Versions map[string]string // of the packages on the list and of those that they need
+	Hook     string            // digest of the files of the list's hook; "" if it has none
 	Cached   bool
 	Stale    bool // Debian's mirror was unreachable, so newer versions may exist
 }
 
 // Unpack returns a root file system with the current versions of the packages in the named list. It runs mmdebstrap
 // unless the cache has those versions. Without a network, it warns and returns the last cached result.
-func (d Unpacker) Unpack(ctx context.Context, list string, sink event.Sink) (Root, error) {
-	wanted, err := d.read(list)
+func (d Unpacker) Unpack(ctx context.Context, name string, sink event.Sink) (Root, error) {
+	l, err := d.read(name)
 	if err != nil {
 		return Root{}, err
 	}
-	versions, err := d.resolve(ctx, wanted)
+	versions, err := d.resolve(ctx, l.packages)
 	if err != nil {
-		last, lastErr := d.last(wanted)
+		last, lastErr := d.last(l)
 		if lastErr != nil || ctx.Err() != nil {
-			return Root{}, fmt.Errorf("packages of %s: %w", list, err)
+			return Root{}, fmt.Errorf("packages of %s: %w", name, err)
 		}
 		problem, _, _ := strings.Cut(err.Error(), "\n")
-		sink.Emit(event.Event{Kind: event.Warning, Subject: "packages " + list,
+		sink.Emit(event.Event{Kind: event.Warning, Subject: "packages " + name,
 			Message: "using those of an earlier build, for Debian could not be asked: " + problem})
 		return last, nil
 	}
-	base := d.base(wanted) + "-" + versionsKey(versions)
+	base := d.base(l) + "-" + versionsKey(versions)
+	root := Root{Path: base + ".tar", Versions: versions, Hook: l.hook}
 	if _, err := os.Stat(base + ".json"); err == nil {
-		return Root{Path: base + ".tar", Versions: versions, Cached: true}, nil
+		root.Cached = true
+		return root, nil
 	}
-	if err := d.bootstrap(ctx, versions, base+".tar"); err != nil {
-		return Root{}, fmt.Errorf("packages of %s: %w", list, err)
+	if err := d.bootstrap(ctx, l, versions, root.Path); err != nil {
+		return Root{}, fmt.Errorf("packages of %s: %w", name, err)
 	}
 	note, err := json.Marshal(versions)
 	if err != nil {
 		return Root{}, err
 	}
 	// Written last: the note says that the archive is whole.
-	return Root{Path: base + ".tar", Versions: versions}, durable.WriteFile(base+".json", note, 0o644)
+	return root, durable.WriteFile(base+".json", note, 0o644)
 }
 
-// last returns the newest cached root file system for wanted.
-func (d Unpacker) last(wanted []string) (Root, error) {
-	notes, err := filepath.Glob(d.base(wanted) + "-*.json")
+// last returns the newest cached root file system for l.
+func (d Unpacker) last(l list) (Root, error) {
+	notes, err := filepath.Glob(d.base(l) + "-*.json")
 	if err != nil || len(notes) == 0 {
 		return Root{}, errors.Join(err, os.ErrNotExist)
 	}
@@ -84,7 +90,7 @@ func (d Unpacker) last(wanted []string) (Root, error) {
 	if err != nil {
 		return Root{}, err
 	}
-	r := Root{Path: strings.TrimSuffix(newest, ".json") + ".tar", Cached: true, Stale: true}
+	r := Root{Path: strings.TrimSuffix(newest, ".json") + ".tar", Hook: l.hook, Cached: true, Stale: true}
 	return r, json.Unmarshal(note, &r.Versions)
 }
 
@@ -102,34 +108,9 @@ func newestOf(paths []string) (newest string, err error) {
 	return newest, nil
 }
 
-var packageName = regexp.MustCompile(`^[a-z0-9][a-z0-9+.-]+$`)
-
-// read returns the package names of the list.
-func (d Unpacker) read(list string) ([]string, error) {
-	path := filepath.Join(d.Lists, list+".txt")
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("read package list: %w", err)
-	}
-	var names []string
-	for i, line := range strings.Split(string(text), "\n") {
-		line, _, _ = strings.Cut(line, "#")
-		for _, name := range strings.Fields(line) {
-			if !packageName.MatchString(name) {
-				return nil, fmt.Errorf("%s:%d: %q is no Debian package name", path, i+1, name)
-			}
-			names = append(names, name)
-		}
-	}
-	if len(names) == 0 {
-		return nil, fmt.Errorf("%s: lists no package", path)
-	}
-	return names, nil
-}
-
-// base is where in the cache root filesystems of wanted lie, whatever their versions.
-func (d Unpacker) base(wanted []string) string {
-	sum := sha256.Sum256([]byte(Suite + " " + d.Arch + " " + strings.Join(wanted, " ")))
+// base is where in the cache root filesystems of l lie, whatever their versions.
+func (d Unpacker) base(l list) string {
+	sum := sha256.Sum256([]byte(Suite + " " + d.Arch + " " + strings.Join(l.packages, " ") + l.hook))
 	return filepath.Join(d.Cache, hex.EncodeToString(sum[:8]))
 }
 
@@ -170,7 +151,7 @@ func (d Unpacker) resolve(ctx context.Context, wanted []string) (map[string]stri
 
 // bootstrap unpacks exactly these versions into a tar archive at path. Packages are extracted, not
 // installed: no maintainer script runs, so nothing of this machine or this moment gets in.
-func (d Unpacker) bootstrap(ctx context.Context, versions map[string]string, path string) error {
+func (d Unpacker) bootstrap(ctx context.Context, l list, versions map[string]string, path string) error {
 	var include []string
 	for name, version := range versions {
 		include = append(include, name+"="+version)
@@ -179,8 +160,12 @@ func (d Unpacker) bootstrap(ctx context.Context, versions map[string]string, pat
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	unfinished := path + ".part"
-	if _, err := d.mmdebstrap(ctx, "--include="+strings.Join(include, ","), "--format=tar", Suite, unfinished); err != nil {
+	unfinished, err := filepath.Abs(path + ".part")
+	if err != nil {
+		return err
+	}
+	args := append(l.hookOptions(), "--include="+strings.Join(include, ","), "--format=tar", Suite, unfinished)
+	if _, err := d.mmdebstrap(ctx, args...); err != nil {
 		return errors.Join(err, os.RemoveAll(unfinished))
 	}
 	if err := durable.Sync(unfinished); err != nil {
@@ -194,7 +179,8 @@ func (d Unpacker) mmdebstrap(ctx context.Context, args ...string) ([]byte, error
 	// No program of a package runs, so another architecture needs no emulator.
 	args = append([]string{"--variant=extract", "--skip=check/qemu", "--architectures=" + d.Arch}, args...)
 	cmd := exec.CommandContext(ctx, "mmdebstrap", args...)
-	cmd.Env = append(os.Environ(), "SOURCE_DATE_EPOCH=0", "LC_ALL=C")
+	cmd.Dir = d.Lists
+	cmd.Env = append(os.Environ(), "SOURCE_DATE_EPOCH=0", "LC_ALL=C", "CC="+arch.Triplet(d.Arch)+"-gcc")
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // so that it sweeps up behind it
 	cmd.WaitDelay = 30 * time.Second
 	out, err := cmd.CombinedOutput()

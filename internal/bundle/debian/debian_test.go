@@ -23,7 +23,7 @@ func newDebian(t *testing.T, list string) Unpacker {
 
 func TestPackageListsAreRead(t *testing.T) {
 	got, err := newDebian(t, "# tools\nnftables\n\nlibc6 kmod # both\n").read("list")
-	if err != nil || !cmp.Equal(got, []string{"nftables", "libc6", "kmod"}) {
+	if err != nil || !cmp.Equal(got.packages, []string{"nftables", "libc6", "kmod"}) {
 		t.Errorf("%v, %v", got, err)
 	}
 	for list, want := range map[string]string{"kmod\n--hook=x\n": `list.txt:2: "--hook=x"`, "# none\n": "lists no package"} {
