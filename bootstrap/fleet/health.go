@@ -137,7 +137,7 @@ func (f *Fleet) EndpointCondition() *wait.Condition {
 		if workers := f.WithRole(config.Worker); len(workers) > 0 {
 			from = workers[0]
 		}
-		err := checkEndpoint(ctx, f, from)
+		err := from.CheckEndpoint(ctx)
 		if err != nil && kind == config.External {
 			return fmt.Errorf("your load balancer does not lead to the cluster: have it forward TCP to port 6443 "+
 				"of every control plane: %w", err)
@@ -146,11 +146,11 @@ func (f *Fleet) EndpointCondition() *wait.Condition {
 	}}
 }
 
-// checkEndpoint requests /readyz at the endpoint, over a new connection from the machine from.
-func checkEndpoint(ctx context.Context, f *Fleet, from *Machine) error {
-	dial := from.dialer() // a cancelled request may dial after the fleet is closed
+// CheckEndpoint requests /readyz at the endpoint, over a new connection from m.
+func (m *Machine) CheckEndpoint(ctx context.Context) error {
+	f, dial := m.fleet, m.dialer() // a cancelled request may dial after the fleet is closed
 	if err := checkReady(ctx, f, dial, f.input().AdminServerURL()); err != nil {
-		return fmt.Errorf("%s, asked from %s: %w", f.input().Endpoint(), from.Node.Name, err)
+		return fmt.Errorf("%s, asked from %s: %w", f.input().Endpoint(), m.Node.Name, err)
 	}
 	return nil
 }

@@ -198,6 +198,16 @@ func FlagWarnings(f *Fleet) (out []string, err error) {
 	return out, nil
 }
 
+// IsFirstApply reports whether the command creates the cluster, or tries that again: no apply has succeeded yet. It needs
+// the facts of the control planes.
+func (f *Fleet) IsFirstApply() bool {
+	if f.Dir == nil || f.Restoring || f.Dir.State().HasServed() {
+		return false
+	}
+	hasJoined := f.LocalNode != "" && len(f.Cluster.Nodes) > 1 // init declares only its own machine
+	return !hasJoined && !slices.ContainsFunc(f.Machines, func(m *Machine) bool { return m.FromKubeadm })
+}
+
 // Preflight checks the facts of the observed machines. The error lists all that forbids installing on them.
 // Each warning appears once, with the names of all machines that it is about.
 func Preflight(f *Fleet, observed []*Machine) (texts []string, err error) {
@@ -206,9 +216,10 @@ func Preflight(f *Fleet, observed []*Machine) (texts []string, err error) {
 		return nil, err
 	}
 	var machines []preflight.Machine
+	isNew := f.IsFirstApply()
 	for _, m := range observed {
 		machines = append(machines, preflight.Machine{Node: m.Node, Facts: m.Facts, Skew: m.Skew,
-			PayloadBytes: PayloadBytes(f, m), FromKubeadm: m.FromKubeadm, ByHand: f.runsOnNode()})
+			PayloadBytes: PayloadBytes(f, m), FromKubeadm: m.FromKubeadm, ByHand: f.runsOnNode(), NewCluster: isNew})
 	}
 	var unfit []error
 	var warnings []string

@@ -62,6 +62,16 @@ type Facts struct {
 	RivalTunnels []string `json:"rivalTunnels,omitempty"`
 
 	Firewall FirewallFacts `json:"firewall,omitzero"`
+	Reach    Reach         `json:"reach,omitzero"` // zero unless it was asked for
+
+	// PrivateRoot is set if the root mount is not shared.
+	PrivateRoot bool `json:"privateRoot,omitempty"`
+	// SwapServices are the installed systemd services that turn swap on.
+	SwapServices []string `json:"swapServices,omitempty"`
+	// NextKernel is the release of the kernel that the next boot starts, if that is known and is not Kernel. NextMissing are
+	// the modules of a node that only the running one has.
+	NextKernel  string   `json:"nextKernel,omitempty"`
+	NextMissing []string `json:"nextMissing,omitempty"`
 
 	// Certificates are those in the asked-for files, as DER, by path. Files that are missing or unreadable are left
 	// out.
@@ -119,6 +129,7 @@ type FactsRequest struct {
 	Certificates      []string            `json:"certificates,omitempty"`
 	CertificateReport *CertificateRequest `json:"certificateReport,omitempty"`
 	Firewall          *FirewallRequest    `json:"firewall,omitempty"` // nil asks only for FirewallFacts.Tools
+	Reach             *ReachRequest       `json:"reach,omitempty"`
 
 	// Schedules are systemd calendar expressions to validate.
 	Schedules   []string `json:"schedules,omitempty"`

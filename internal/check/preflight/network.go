@@ -65,11 +65,7 @@ func (j *judge) routes() {
 		}
 		// slipway-network adopts the interfaces that an earlier cluster has left.
 		if i := slices.IndexFunc(ranges, r.Captures); i >= 0 && r.Link != "cni0" && !layout.IsPodTunnel(r.Link) {
-			setting := name + " = … in the network block"
-			if j.machine.ByHand {
-				setting = "--" + name + " of init"
-			}
-			j.fail(fmt.Sprintf("give a new cluster another range: %s; or, if nothing needs the route: `ip route del %s`", setting, r.To),
+			j.fail(fmt.Sprintf("give a new cluster another range: %s; or, if nothing needs the route: `ip route del %s`", j.rangeSetting(name), r.To),
 				"its route to %s (%s) is inside the range of %s, %s", r.To, cmp.Or(r.Link, "a blackhole"), name, ranges[i])
 		}
 	}

@@ -23,6 +23,7 @@ type Machine struct {
 	PayloadBytes int64         // bytes of binaries and images that are still to be sent
 	FromKubeadm  bool          // it is a kubeadm node of this cluster, which is being taken over
 	ByHand       bool          // the command runs on it, so its user may have no cluster file
+	NewCluster   bool          // the cluster is being created, and has never been up
 }
 
 // Check returns the problems of all machines, including duplicate hostnames and machine IDs. A problem that is not a
@@ -30,9 +31,9 @@ type Machine struct {
 // ports and leftovers.
 func Check(c *config.Cluster, clusterID string, machines []Machine) []check.Problem {
 	var out []check.Problem
-	filtered := filtersBySource(c, machines)
+	filtered, reported := filtersBySource(c, machines), map[Overlap]bool{}
 	for _, m := range machines {
-		j := judge{machine: m, cluster: c, othersFilter: filtered, ours: m.Facts.Cluster == clusterID && clusterID != ""}
+		j := judge{machine: m, cluster: c, othersFilter: filtered, reported: reported, ours: m.Facts.Cluster == clusterID && clusterID != ""}
 		j.all()
 		out = append(out, j.findings...)
 	}
@@ -43,10 +44,10 @@ func Check(c *config.Cluster, clusterID string, machines []Machine) []check.Prob
 // between all nodes grows quadratically.
 const manyNodes = 100
 
-// FactsRequest returns the request for the facts that [Check] needs of node n: its ports, disks and backup schedules, and
-// its routes to the other nodes and to its BGP routers.
+// FactsRequest returns the request for the facts that [Check] needs of node n: its ports, disks and backup schedules, the
+// servers that it depends on, and its routes to the other nodes and to its BGP routers.
 func FactsRequest(c *config.Cluster, n config.Node) node.FactsRequest {
-	ask := node.FactsRequest{Ports: RequiredPorts(c, n), Sync: n.Role == config.ControlPlane}
+	ask := node.FactsRequest{Ports: RequiredPorts(c, n), Sync: n.Role == config.ControlPlane, Reach: ReachRequest(c, n)}
 	ask.DataDirectory, ask.Services = c.DataDir(n), c.Network.ServiceRanges()
 	if !c.Volumes.Disabled && n.Role != config.LoadBalancer {
 		ask.Volumes = c.VolumesDir(n)
@@ -85,7 +86,8 @@ type judge struct {
 	ours     bool
 	findings []check.Problem
 
-	othersFilter bool // see filtersBySource
+	othersFilter bool             // see filtersBySource
+	reported     map[Overlap]bool // of the cluster file, by the judges of all machines
 }
 
 func (j *judge) fail(remedy, what string, args ...any) {

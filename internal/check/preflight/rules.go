@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -39,6 +40,8 @@ func (j *judge) all() {
 	j.paths()
 	j.firewall()
 	j.routes()
+	j.overlaps()
+	j.endpoint()
 	j.staticPods()
 	j.schedules()
 	j.roots()
@@ -71,6 +74,9 @@ func (j *judge) platform() {
 	}
 	if !f.Systemd {
 		j.fail("use a distribution that runs systemd, such as Debian 12 or later", "systemd is not in charge of this machine")
+	}
+	if f.PrivateRoot && j.ours && j.machine.Node.Role != config.LoadBalancer { // elsewhere the kubelet is still to start
+		j.warn("on the machine: `mount --make-rshared /`", "its root mount is not shared, so pods that see the machine's mounts do not start")
 	}
 	if f.Cgroup == 1 {
 		j.warn("boot with systemd.unified_cgroup_hierarchy=1; Kubernetes keeps version 1 alive but no longer improves it", "cgroup version 1")
@@ -205,20 +211,32 @@ func (j *judge) choices() []choice {
 	}
 }
 
-func (j *judge) kernel() {
-	network := j.cluster.Network
-	choices := j.choices()
-	for _, feature := range j.machine.Facts.Missing {
-		remedy := j.kernelRemedy(feature)
-		i := slices.IndexFunc(choices, func(c choice) bool { return slices.Contains(c.features, feature) })
-		switch {
-		case packagesOf(feature) != "":
-			j.fail(packagesOf(feature), "the program %s is missing", feature)
-		case i < 0:
-			j.fail(remedy, "%s is missing", feature)
-		case j.machine.Node.Role != config.LoadBalancer && choices[i].chosen(network):
-			j.fail(remedy+choices[i].remedy, "%s is missing", feature)
+// needs reports whether the machine needs a feature of the kernel. otherwise continues a remedy with what else would do.
+func (j *judge) needs(feature string) (otherwise string, needed bool) {
+	for _, c := range j.choices() {
+		if slices.Contains(c.features, feature) {
+			return c.remedy, j.machine.Node.Role != config.LoadBalancer && c.chosen(j.cluster.Network)
 		}
+	}
+	return "", true
+}
+
+func (j *judge) kernel() {
+	f, network := j.machine.Facts, j.cluster.Network
+	for _, feature := range f.Missing {
+		if packagesOf(feature) != "" {
+			j.fail(packagesOf(feature), "the program %s is missing", feature)
+		} else if otherwise, needed := j.needs(feature); needed {
+			j.fail(j.kernelRemedy(feature, "$(uname -r)")+otherwise, "%s is missing", feature)
+		}
+	}
+	lost := slices.DeleteFunc(slices.Clone(f.NextMissing), func(feature string) bool {
+		_, needed := j.needs(feature)
+		return !needed
+	})
+	if len(lost) > 0 {
+		next := sanitize.Line(f.NextKernel)
+		j.warn(j.kernelRemedy(lost[0], sanitize.ShellWord(next)), "the kernel of the next boot, %s, lacks %s", next, sanitize.Line(strings.Join(lost, ", ")))
 	}
 	if j.machine.Node.Role != config.LoadBalancer && network.Proxy == "nftables" && older(j.machine.Facts.Kernel, nftablesKernel) {
 		j.fail("install a newer kernel, or "+j.setNetwork("proxy", "iptables"),

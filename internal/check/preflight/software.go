@@ -129,16 +129,30 @@ func (j *judge) securityModules() {
 	}
 }
 
-// kernelRemedy says how to get a missing feature of the kernel. Some distributions pack modules apart from the kernel.
-func (j *judge) kernelRemedy(feature string) string {
+// kernelRemedy says how to get a missing feature for the kernel whose release is that word of a shell command. Some
+// distributions pack modules apart from the kernel.
+func (j *judge) kernelRemedy(feature, release string) string {
 	switch {
 	case strings.HasPrefix(feature, "cgroup ") || strings.HasPrefix(feature, "CONFIG_"): // not a module
 	case j.isLike("ubuntu"):
-		return "`apt-get install linux-modules-extra-$(uname -r)`"
-	case j.isLike("rhel", "fedora"):
-		return "`dnf install kernel-modules-$(uname -r) kernel-modules-extra-$(uname -r)`"
+		return ubuntuModulesRemedy(j.machine.Facts.Kernel, release)
+	case j.isLike("rhel", "fedora"): // dnf upgrades these with the kernel
+		return "`dnf install kernel-modules-" + release + " kernel-modules-extra-" + release + "`"
 	}
 	return "install the distribution's standard kernel and its modules package"
+}
+
+// ubuntuModulesRemedy names the package with the modules of one release, and the metapackage that brings those of later
+// kernels. The latter depends on the flavour, with which the name of the running kernel ends.
+func ubuntuModulesRemedy(running, release string) string {
+	install := "`apt-get install linux-modules-extra-" + release
+	switch flavour := running[strings.LastIndex(running, "-")+1:]; flavour {
+	case "generic":
+		return install + " linux-image-generic`; with an HWE kernel, take its linux-image-generic-hwe package as the second"
+	case "aws", "azure", "gcp", "gke", "raspi":
+		return install + " linux-modules-extra-" + flavour + "`"
+	}
+	return install + "`, and again for each new kernel, unless its flavour has a metapackage that depends on it"
 }
 
 // cloudSetup warns of NetworkManager's tool for clouds, which Red Hat's cloud images enable.

@@ -7,6 +7,26 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
+func TestModulesOfLaterKernels(t *testing.T) {
+	for _, c := range []struct {
+		kernel string
+		facts  node.Facts
+		remedy string // "" for no problem
+	}{
+		{"5.15.0-1029-raspi", node.Facts{Missing: []string{"vxlan"}}, "linux-modules-extra-$(uname -r) linux-modules-extra-raspi`"},
+		{"6.8.0-57-generic", node.Facts{Missing: []string{"vxlan"}}, "linux-modules-extra-$(uname -r) linux-image-generic`"},
+		{"6.8.0-1044-aws", node.Facts{NextKernel: "6.8.0-1045-aws", NextMissing: []string{"ip_vs", "vxlan"}},
+			"linux-modules-extra-6.8.0-1045-aws linux-modules-extra-aws`"},
+		{"6.8.0-1044-aws", node.Facts{NextKernel: "6.8.0-1045-aws", NextMissing: []string{"ip_vs"}}, ""},
+	} {
+		machines := fit(cluster())[:1]
+		f := &machines[0].Facts
+		f.Distributions, f.Kernel = []string{"ubuntu"}, c.kernel
+		f.Missing, f.NextKernel, f.NextMissing = c.facts.Missing, c.facts.NextKernel, c.facts.NextMissing
+		wantProblem(t, c.kernel, Check(cluster(), ours, machines), c.remedy, c.facts.Missing == nil)
+	}
+}
+
 func TestRemediesNameTheDistributionsPackages(t *testing.T) {
 	for _, c := range []struct {
 		distributions string

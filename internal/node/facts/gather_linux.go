@@ -49,6 +49,8 @@ func Gather(ctx context.Context, m machine.Machine, ask node.FactsRequest) (node
 	}
 	f.Kernel, f.Modular = k.Release, k.Modular
 	f.Missing = append(k.Missing(), missingPrograms(m, k, ask)...)
+	f.NextKernel, f.NextMissing = k.Next()
+	f.PrivateRoot, f.SwapServices = HasPrivateRoot(m), findSwapServices(m)
 	if f.MemoryBytes, err = memory(m); err != nil {
 		return f, err
 	}
@@ -83,6 +85,11 @@ func Gather(ctx context.Context, m machine.Machine, ask node.FactsRequest) (node
 	f.UnfitResolver, f.Gauges = CheckResolver(m, f.ResolvConf), ReadKernelGauges(m)
 	if err := gatherNetwork(&f, ask.Routes); err != nil {
 		return f, err
+	}
+	if ask.Reach != nil {
+		if f.Reach, err = GatherReach(ctx, m, *ask.Reach); err != nil {
+			return f, err
+		}
 	}
 	if f.Firewall, err = firewall.Inspect(ctx, m, ask.Firewall); err != nil {
 		return f, err

@@ -119,6 +119,26 @@ func (k Kernel) Missing() []string {
 	return out
 }
 
+// Next returns the release of the newest installed kernel, and the modules of a node that it lacks and k has. It returns ""
+// if that is k, or if no link names it, as on Debian and Ubuntu.
+func (k Kernel) Next() (release string, missing []string) {
+	image, err := os.Readlink(k.m.Path("/boot/vmlinuz"))
+	if err != nil {
+		image, _ = os.Readlink(k.m.Path("/vmlinuz"))
+	}
+	next := Kernel{m: k.m, Release: strings.TrimPrefix(path.Base(image), "vmlinuz-"), Modular: true}
+	if image == "" || next.Release == k.Release || !next.hasModuleList() {
+		return "", nil
+	}
+	provides := func(k Kernel, module string) bool { return k.BuiltIn(module) || k.loadable(module) }
+	for _, module := range slices.Concat(features[:], onDemand[:]) {
+		if !provides(next, module) && provides(k, module) {
+			missing = append(missing, module)
+		}
+	}
+	return next.Release, missing
+}
+
 // Lacks reports whether the kernel is known to have no such module. That is unknown without a module list.
 func (k Kernel) Lacks(module string) bool {
 	return k.hasModuleList() && !k.Has(module) && !k.loadable(module)

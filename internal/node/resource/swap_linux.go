@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/slipway/slipway/internal/node"
@@ -99,6 +100,9 @@ func (p *Pass) releaseSwap(e *inventory.Entry) error {
 			continue
 		}
 		if _, err := os.Stat(p.Path(device)); errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if p.FirstLine("/sys/block/"+filepath.Base(device)+"/disksize") == "0" { // zram that a reboot has emptied
 			continue
 		}
 		_, err := machine.Output(context.Background(), nil, "swapon", "--", device)
