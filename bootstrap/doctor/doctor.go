@@ -162,6 +162,14 @@ func (x *Examination) examineMachines(ctx context.Context, f *fleet.Fleet) {
 		}
 		x.hosts[seen.Name] = m.Host
 		x.skip(seen.Name, m.ConnectErr)
+		if !x.Brief && m.ConnectErr == nil {
+			all.Go(func() {
+				defer exit.OnPanic()
+				var err error
+				seen.Reach, err = examineReach(ctx, f, m)
+				x.skip(seen.Name+": the endpoint, and the servers that it depends on", err)
+			})
+		}
 		all.Go(func() {
 			defer exit.OnPanic()
 			var err error

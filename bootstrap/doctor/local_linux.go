@@ -15,9 +15,11 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/check/certificates"
 	"github.com/slipway/slipway/internal/check/diagnose"
+	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node/facts"
 	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/node/vitals"
 )
@@ -36,6 +38,11 @@ func ExamineLocalNode(ctx context.Context, explained diagnose.Object) (*Examinat
 	}
 	if !fleet.FileExists(layout.KubeletConf) && fleet.FileExists(layout.Manifests+"/keepalived.yaml") {
 		x.Machines[0].Role = config.LoadBalancer
+	}
+	if c, n, err := declaration.LoadLocalNode(fleet.Local{}); err == nil { // only init and join leave a cluster file
+		reach, err := facts.GatherReach(ctx, machine.Machine{}, *preflight.ReachRequest(c, n))
+		x.Machines[0].Reach = judgeReach(c, n, reach)
+		x.skip("the servers that it depends on", err)
 	}
 	x.skip("other machines, DNS and paths between pods", errors.New("they need the cluster file"))
 	if client, err := kube.ConnectWithKubeconfig(layout.AdminConf); err != nil {

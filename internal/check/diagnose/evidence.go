@@ -63,6 +63,7 @@ type Machine struct {
 	Unregistered    string        // why the API has no Node of this machine; set only if the API's objects are not listed
 	FormerAddress   netip.Addr    // in its kubelet's certificate, if the cluster file has another one now
 	Skew            time.Duration // its clock minus that of this computer
+	Reach           Reach         `json:",omitzero"` // zero in the evidence of slipway status
 	node.Vitals
 }
 

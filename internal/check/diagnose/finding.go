@@ -169,6 +169,7 @@ const (
 	scheduler
 	haproxy
 	keepalived
+	wayToEndpoint
 	wayToAPI
 	cni
 	podNetwork
@@ -207,7 +208,7 @@ func systemWorkload(name string) part { return workload.of(metav1.NamespaceSyste
 // needs are the parts without which p fails.
 func (p part) needs() []part {
 	switch n := p.name; p.kind {
-	case containerRuntime, resolver, pressure:
+	case containerRuntime, resolver, pressure, wayToEndpoint:
 		return []part{hardware.of(n)}
 	case kubelet:
 		return []part{containerRuntime.of(n)}
@@ -220,11 +221,11 @@ func (p part) needs() []part {
 	case controllerManager, scheduler:
 		return []part{apiServer.of(n)}
 	case wayToAPI:
-		return []part{kubelet.of(n), apiServer.of(n), haproxy.of(n), api.of(""), endpoint.of("")}
+		return []part{kubelet.of(n), apiServer.of(n), haproxy.of(n), api.of(""), endpoint.of(""), wayToEndpoint.of(n)}
 	case cni, podNetwork:
-		return []part{hardware.of(n), systemWorkload("slipway-network")}
+		return []part{hardware.of(n), wayToEndpoint.of(n), systemWorkload("slipway-network")}
 	case proxy:
-		return []part{hardware.of(n), systemWorkload("kube-proxy")}
+		return []part{hardware.of(n), wayToEndpoint.of(n), systemWorkload("kube-proxy")}
 	case readiness, kubeletPort:
 		return []part{wayToAPI.of(n)}
 	}

@@ -37,7 +37,8 @@ func checkMachine(e *Evidence, m *Machine) []*finding {
 			seen("it has neither containerd nor a kubelet").fix("%s", registerRemedy(e))
 		f.waits, all = true, append(all, f)
 	} else {
-		all = slices.Concat(all, checkDamage(e, m), checkCertificates(e, m), checkDrift(e, m), checkPrograms(e, m), checkNetwork(e, m))
+		all = slices.Concat(all, checkDamage(e, m), checkCertificates(e, m), checkDrift(e, m), checkPrograms(e, m),
+			checkOverlaps(e, m), checkEndpoint(e, m), checkNetwork(e, m))
 	}
 	if m.Skew.Abs() > mostSkew {
 		all = append(all, advice(symptom.of(""), "its clock is %s off that of this computer", m.Skew.Abs().Round(time.Second)).

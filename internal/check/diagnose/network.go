@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check"
+	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
@@ -46,6 +47,8 @@ func checkNetwork(e *Evidence, m *Machine) (out []*finding) {
 	add(n.APIProxy != "", suspect(wayToAPI.of(m.Name), "the kubelet sends its requests for the API to a proxy").
 		seen("its HTTPS_PROXY is "+n.APIProxy+", and its NO_PROXY lacks the API").
 		fix("remove the variable from the kubelet's drop-ins; if systemd sets it for all services: %s", e.Repair))
+	add(m.PrivateRoot, warning(cni.of(m.Name), "its root mount is not shared, so pods that see the machine's mounts do not start").
+		fix("on the machine: `mount --make-rshared /`"))
 	add(n.CNI != "", failure(cni.of(m.Name), "new pods get no network").seen(n.CNI).fix("%s", cniRemedy(e, n.CNI)))
 	add(n.NoForwarding, failure(podNetwork.of(m.Name), "IP forwarding is off").seen("net.ipv4.ip_forward = 0").fix("on the machine: `sysctl -w net.ipv4.ip_forward=1`"))
 	noRules := ""
@@ -57,7 +60,8 @@ func checkNetwork(e *Evidence, m *Machine) (out []*finding) {
 		fix("a firewall may have flushed the ruleset; restore the rules: %s", restartOn("kube-proxy", m.Name)))
 	const useResolver = "name a working nameserver there, then: `kubectl -n kube-system rollout restart deployment coredns`"
 	add(!m.ResolverUnused && n.Resolver.Unfit != "", warning(resolver.of(m.Name), "pods cannot use its resolver").seen(n.Resolver.Unfit).fix(useResolver))
-	add(!m.ResolverUnused && n.Resolver.Silent != "", warning(remark.of(""), "names outside the cluster do not resolve").seen(n.Resolver.Silent).fix(useResolver))
+	isExplained := slices.ContainsFunc(m.Reach.Overlaps, func(o preflight.Overlap) bool { return isCutOff(m, o) && !mayBeService(e, o) })
+	add(!m.ResolverUnused && n.Resolver.Silent != "" && !isExplained, warning(remark.of(""), "names outside the cluster do not resolve").seen(n.Resolver.Silent).fix(useResolver))
 	for _, l := range n.Links {
 		add(l.Down && (layout.IsPodTunnel(l.Name) || l.Name == "cni0"), failure(podNetwork.of(m.Name), "the interface %s is down", l.Name).
 			seen("all traffic of pods passes it").

@@ -93,7 +93,11 @@ func (p podCase) images() *finding {
 func (p podCase) start() *finding {
 	for _, c := range containers(p.Pod) {
 		if w := c.State.Waiting; w != nil && strings.HasSuffix(w.Reason, "Error") {
-			return p.fails("cannot start its container %s", c.Name).seen(w.Reason+": "+w.Message, startHint(p.Pod, c)).maybeFrom(containerRuntime.of(p.Spec.NodeName))
+			f := p.fails("cannot start its container %s", c.Name).seen(w.Reason+": "+w.Message, startHint(p.Pod, c))
+			if strings.Contains(w.Message, "is not a shared") { // containerd's words about the propagation of a mount
+				f.maybeFrom(cni.of(p.Spec.NodeName))
+			}
+			return f.maybeFrom(containerRuntime.of(p.Spec.NodeName))
 		}
 	}
 	return nil

@@ -120,7 +120,7 @@ func resolverTrouble(ctx context.Context, m machine.Machine) (trouble node.Resol
 	}
 	servers, _ := facts.Nameservers(m, file)
 	for _, server := range servers[:min(3, len(servers))] {
-		if answersDNS(ctx, net.JoinHostPort(server, "53")) {
+		if answersDNS(ctx, server) {
 			return node.ResolverStatus{}, nil
 		}
 		trouble.Silent = "no nameserver of " + file + " answers: " + strings.Join(servers, ", ")
@@ -131,10 +131,7 @@ func resolverTrouble(ctx context.Context, m machine.Machine) (trouble node.Resol
 func answersDNS(ctx context.Context, server string) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	resolver := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, protocol, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, protocol, server)
-	}}
-	_, err := resolver.LookupNS(ctx, "localhost.") // every server knows this without asking another
+	_, err := facts.ResolverAt(server).LookupNS(ctx, "localhost.") // every server knows this without asking another
 	e, failed := errors.AsType[*net.DNSError](err)
 	return !failed || !e.IsTimeout && !strings.Contains(e.Err, server)
 }

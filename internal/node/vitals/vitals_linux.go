@@ -44,7 +44,7 @@ var errHung = errors.New("no result")
 func Collect(ctx context.Context, m machine.Machine, volumes string) node.Vitals {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	v := node.Vitals{Time: time.Now()}
+	v := node.Vitals{Time: time.Now(), PrivateRoot: facts.HasPrivateRoot(m)}
 	n := &v.Network
 	var member etcd.Metrics
 	var rules ruleset

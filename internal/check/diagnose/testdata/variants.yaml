@@ -1246,3 +1246,49 @@
     Deployments: *ignored
     Machines: {cp-1: {staticPods: {kube-controller-manager: {said: 'pods "x" is forbidden: exceeded quota'}}}}
   first: 'failure no controller acts on Deployment shop/web'
+
+# The endpoint, and other servers that machines depend on
+
+- name: the hosts file leads the endpoint's name to loopback
+  patch:
+    Machines:
+      w-1:
+        network: {api: connection refused}
+        Reach:
+          EndpointError: connection refused
+          Name: {Wrong: true, Lookup: "/etc/hosts resolves the endpoint's name api to 127.0.1.1", Remedy: correct it}
+  first: 'failure w-1: /etc/hosts resolves'
+  effect: the kubelet cannot use the API
+
+- name: the user's load balancer leads nowhere
+  patch:
+    Machines: {"*": {Reach: {EndpointError: connection refused, External: true}}}
+  first: 'failure .*the endpoint does not lead to the API'
+
+- name: pods have a former address of the endpoint
+  patch:
+    Machines: {w-1: {Reach: {Name: {StalePods: true, Lookup: "/etc/hosts resolves the endpoint's name api to 10.0.0.9"}}}}
+  first: 'warning w-1: its pods have an earlier copy of /etc/hosts'
+
+- name: the nameserver is inside the range of Services
+  patch:
+    Machines:
+      w-1:
+        network: {resolver: {silent: "no nameserver of /etc/resolv.conf answers: 10.96.5.5"}}
+        Reach:
+          Overlaps: [{kind: nameserver, host: 10.96.5.5, address: 10.96.5.5, source: /etc/resolv.conf, Setting: services, Range: 10.96.0.0/16}]
+  first: 'w-1: names outside the cluster do not resolve: the nameserver 10.96.5.5 .* inside the range of services, 10.96.0.0/16'
+
+- name: the nameserver is a Service
+  patch:
+    Machines:
+      w-1:
+        Reach:
+          Overlaps: [{kind: nameserver, host: 10.96.5.5, address: 10.96.5.5, source: /etc/resolv.conf, Setting: services, Range: 10.96.0.0/16}]
+    Services: {items: {web: {spec: {clusterIPs: [10.96.5.5]}}}}
+
+- name: the root mount is not shared
+  patch:
+    Machines: {w-1: {privateRoot: true, network: {cni: there is no CNI configuration in /etc/cni/net.d}}}
+  first: 'failure w-1: its root mount is not shared'
+  effect: new pods get no network

@@ -1,0 +1,41 @@
+package doctor
+
+import (
+	"context"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/check/diagnose"
+	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// examineReach finds out whether m reaches the endpoint and the other servers that it depends on.
+func examineReach(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (diagnose.Reach, error) {
+	ask := preflight.ReachRequest(f.Cluster, m.Node)
+	facts, err := m.Agent.GatherFacts(ctx, node.FactsRequest{Reach: ask})
+	if err != nil {
+		return diagnose.Reach{}, err
+	}
+	found := judgeReach(f.Cluster, m.Node, facts.Reach)
+	usesEndpoint := ask.Endpoint != "" || f.EndpointCondition() != nil
+	if usesEndpoint && f.Certs != nil && m.Node.Role != config.LoadBalancer {
+		if err := m.CheckEndpoint(ctx); err != nil {
+			found.EndpointError = err.Error()
+		}
+	}
+	return found, nil
+}
+
+// judgeReach applies the rules of preflight to what n's machine has reported.
+func judgeReach(c *config.Cluster, n config.Node, reach node.Reach) diagnose.Reach {
+	found := diagnose.Reach{Overlaps: preflight.Overlaps(c, n, reach), External: c.LoadBalancer.Kind == config.External}
+	if l := reach.Endpoint; l != nil {
+		p, isWrong := preflight.JudgeEndpointName(c, n, *l)
+		if !isWrong {
+			p.What, p.Remedy = preflight.DescribeLookup(c.EndpointName, *l), preflight.NameRemedy(c, *l)
+		}
+		found.Name = diagnose.EndpointName{Lookup: p.What, Remedy: p.Remedy, Wrong: isWrong, StalePods: l.StalePods}
+	}
+	return found
+}
