@@ -31,6 +31,9 @@ func WaitReady(ctx context.Context, f *fleet.Fleet, in *components.Input, on str
 		{Name: "every pod of kube-system runs", Test: func(ctx context.Context) error { return applyLate(ctx, f, in, on) }},
 	}
 	return f.RunStage("ready", func(sink event.Sink) error {
+		if err := RestartForEndpointName(ctx, f); err != nil {
+			return err
+		}
 		err := waitRollout(ctx, f, in, sink, append(conditions, baseConditions(f)...)...)
 		if err != nil && !f.Cluster.Network.HasOwnPlugin() {
 			return &unreadyError{err, f.Cluster.Network}
