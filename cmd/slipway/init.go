@@ -170,7 +170,7 @@ func inviteOnce(ctx context.Context, w io.Writer, c *config.Cluster, timeout tim
 		return err
 	}
 	defer r.Close()
-	several := c.LoadBalancer.Kind != config.Direct
+	several := join.TakesControlPlanes(c)
 	wanted := join.TicketOptions{Description: "printed by slipway init", Lifetime: join.DefaultTokenLifetime, ControlPlane: several} // not a message
 	p, err := join.CreateToken(wanted).Run(ctx, r, operation.Consent{})
 	if err != nil {

@@ -97,16 +97,23 @@ func (o Options) reuseGuard(c *config.Cluster, n config.Node) keys.ReuseGuard {
 	return keys.NewReuseGuard(c, c.ControlPlanes(), keys.NodeNames(n), o.AllowReuse)
 }
 
+// TakesControlPlanes reports whether further control planes can join c by hand.
+func TakesControlPlanes(c *config.Cluster) bool { return guardEndpoint(c, "") == nil }
+
 // guardEndpoint refuses a cluster whose endpoint cannot take a control plane that joins by hand. name is that of the
 // machine, or "".
 func guardEndpoint(c *config.Cluster, name string) error {
 	const export = "if the cluster has no file, write one on its control plane: `slipway export > cluster.hcl`. "
 	const apply = "a node block for each new control plane. Then run `slipway apply` where SSH reaches all machines. " +
 		"The cluster keeps its data"
+	isEndpoint := func(n config.Node) bool { return n.Name == c.EndpointName || n.Address == c.Endpoint.Addr() }
 	switch {
 	case c.LoadBalancer.Kind == config.Direct:
 		return fleet.UnfitError(name, "the cluster has no endpoint that outlives its one control plane, so a second cannot join",
 			export+"In the file, change the endpoint to a free address: `endpoint = \"ADDRESS:6443\"`. Add load_balancer \"vip\" {} and "+apply)
+	case slices.ContainsFunc(c.Nodes, isEndpoint):
+		return fleet.UnfitError(name, "the cluster's endpoint, "+c.EndpointText()+", is one of its nodes, so a second control plane cannot join",
+			export+"In the file, change the endpoint to one that outlives each node. Add "+apply)
 	case c.LoadBalancer.Kind == config.VIP && c.LoadBalancers()[0].Role == config.LoadBalancer:
 		return fleet.UnfitError(name,
 			"the cluster's endpoint is held by load-balancer nodes, which a joining machine cannot tell of a new control plane",
@@ -209,6 +216,9 @@ func (o Options) followDeclaration(ctx context.Context, f *fleet.Fleet, api *kub
 func waitControlPlane(ctx context.Context, f *fleet.Fleet, api *kube.Client, m *fleet.Machine, sink event.Sink) error {
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
+	if err := install.RestartForEndpointName(ctx, f); err != nil {
+		return err
+	}
 	all := append(m.ReadyConditions(), install.JoinedCondition(f, m.Node.Name, f.CheckNodesReady))
 	for _, want := range desired.Nodes(f) {
 		all = append(all, wait.Condition{Name: "labels and taints are set", Node: want.Name,

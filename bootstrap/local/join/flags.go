@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
@@ -63,32 +64,47 @@ func changedFlags(was, now *config.Cluster) (changes []string) {
 	return changes
 }
 
-// blameInitFlags turns the errors about the cluster c, which the flags of init have made, into errors about those flags.
-func blameInitFlags(err error, c *config.Cluster) error {
+// blameFlags turns the errors about the cluster c, which o has made, into errors about the flags of init.
+func (o InitOptions) blameFlags(err error, c *config.Cluster) error {
+	given := map[string]bool{
+		"name": o.Name != "", "kubernetes": o.Kubernetes != "", "endpoint": o.Endpoint != "", "load-balancer": o.LoadBalancer != "",
+		"node-name": o.Node != "", "address": o.Address.IsValid(), "data-directory": o.DataDirectory != "", "single": o.Single,
+		"pods": o.Pods.IsValid(), "services": o.Services.IsValid(), "proxy": o.Proxy != "", "extra-sans": len(o.ExtraSANs) > 0,
+	}
 	flags := initFlags(c)
-	return blameFlags(err, func(setting string) string {
+	return blameFlags(err, given, func(setting string) []string {
 		if i := slices.IndexFunc(flags, func(f initFlag) bool { return f.setting == setting }); i >= 0 {
-			return flags[i].name
+			return []string{flags[i].name}
 		}
-		return "pods or --services" // only their defaults can conflict with a flag
+		return []string{"pods", "services"} // only their defaults can conflict with a flag
 	})
 }
 
-// blameJoinFlags is like [blameInitFlags] for a cluster that was valid before join has added its node.
-func blameJoinFlags(err error) error {
+// blameFlags is like [InitOptions.blameFlags] for a cluster that was valid before join has added its node.
+func (o Options) blameFlags(err error) error {
+	given := map[string]bool{
+		"node-name": o.Node != "", "address": o.Address.IsValid(), "labels": o.Labels != nil, "taints": o.Taints != nil,
+		"data-directory": o.DataDirectory != "",
+	}
 	flags := map[string]string{"node": "node-name", "node.labels": "labels", "node.taints": "taints", "node.data_directory": "data-directory"}
-	return blameFlags(err, func(setting string) string { return cmp.Or(flags[setting], "address") })
+	return blameFlags(err, given, func(setting string) []string { return []string{cmp.Or(flags[setting], "address")} })
 }
 
-// blameFlags returns an error about a flag for each diagnostic in err. Other errors are returned as they are.
-func blameFlags(err error, flagOf func(setting string) string) error {
+// blameFlags returns an error for each diagnostic in err. It blames a flag of the diagnostic's setting if the user has
+// given one, and otherwise offers those flags as the remedy. Other errors are returned as they are.
+func blameFlags(err error, given map[string]bool, flagsOf func(setting string) []string) error {
 	invalid, ok := errors.AsType[*hclfile.Error](err)
 	if !ok {
 		return err
 	}
 	var all []error
 	for _, d := range invalid.Diags {
-		all = append(all, fleet.FlagErrorf(flagOf(invalid.Setting(d)), "%s. %s", d.Summary, hclfile.DetailWithoutLines(d)))
+		text, flags := d.Summary+". "+hclfile.DetailWithoutLines(d), flagsOf(invalid.Setting(d))
+		if i := slices.IndexFunc(flags, func(name string) bool { return given[name] }); i >= 0 {
+			all = append(all, fleet.FlagErrorf(flags[i], "%s", text))
+		} else {
+			all = append(all, exit.New(exit.Input, text, "replace the default with --"+strings.Join(flags, " or --")))
+		}
 	}
 	return errors.Join(all...)
 }

@@ -45,7 +45,11 @@ func completeNode(l fleet.Local, n config.Node, endpoint string) (config.Node, e
 			n.Address, n.SecondaryAddress = was.Address, was.SecondaryAddress
 		}
 	}
-	return declaration.DetectLocalNode(l, n, endpoint)
+	found, err := declaration.DetectLocalNode(l, n, endpoint)
+	if _, name, _ := config.ParseEndpoint(endpoint); name != "" && (err != nil || found.Address.IsLoopback()) {
+		return declaration.DetectLocalNode(l, n, "") // preflight judges the name
+	}
+	return found, err
 }
 
 func hasAddress(l fleet.Local, a netip.Addr) bool {

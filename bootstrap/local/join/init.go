@@ -65,7 +65,7 @@ func PrepareInit(l fleet.Local, o InitOptions) (*config.Cluster, error) {
 	c.TrustedBundles = append(c.TrustedBundles, o.TrustedBundles...)
 	completed, err := declaration.CompleteAs(fleet.FlagsFileName, c, o.Bundle)
 	if err != nil {
-		return nil, blameInitFlags(err, c)
+		return nil, o.blameFlags(err, c)
 	}
 	c = completed
 	dir, file := l.Path(declaration.Dir), l.Path(declaration.File)

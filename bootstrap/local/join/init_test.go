@@ -134,7 +134,7 @@ func TestBeginningRefused(t *testing.T) {
 		"--address: ":                                 func(b *InitOptions) { b.Address = netip.MustParseAddr("127.0.0.1") },
 		"--extra-sans: ":                              func(b *InitOptions) { b.ExtraSANs = []string{"A_b"} },
 		"--services: Range holds a node":              func(b *InitOptions) { b.Services = netip.MustParsePrefix("10.0.0.0/16") },
-		"--pods or --services: Range holds a node":    func(b *InitOptions) { b.Address = netip.MustParseAddr("10.244.0.11") },
+		"Range holds a node. pods 10.244":             func(b *InitOptions) { b.Address = netip.MustParseAddr("10.244.0.11") },
 		"--pods: Range too small":                     func(b *InitOptions) { b.Pods = netip.MustParsePrefix("10.1.0.0/28") },
 		"--pods: Mixed":                               func(b *InitOptions) { b.Pods = netip.MustParsePrefix("fd00::/56") },
 		"--endpoint: Port taken":                      func(b *InitOptions) { b.Endpoint = "10.0.0.100:2379" },
@@ -146,7 +146,7 @@ func TestBeginningRefused(t *testing.T) {
 		"Password in a cluster":                       func(b *InitOptions) { b.File = secret },
 		"nope.hcl: no such file":                      func(b *InitOptions) { b.File = "nope.hcl" },
 		"nope.bundle: no such file":                   func(b *InitOptions) { b.Bundle = "nope.bundle" },
-		"--pods or --services: Ranges overlap":        func(b *InitOptions) { b.Pods = netip.MustParsePrefix("10.96.0.0/15") },
+		"--pods: Ranges overlap":                      func(b *InitOptions) { b.Pods = netip.MustParsePrefix("10.96.0.0/15") },
 	} {
 		b := beginning(t)
 		local, home := emptyMachine(t)
@@ -157,6 +157,50 @@ func TestBeginningRefused(t *testing.T) {
 		}
 		if left, err := os.ReadDir(home); err != nil || len(left) > 0 {
 			t.Errorf("%s: %v is left behind: %v", want, left, err)
+		}
+	}
+}
+
+func TestInitBlamesNoFlagThatWasNotGiven(t *testing.T) {
+	b := beginning(t)
+	b.Address = netip.MustParseAddr("10.244.0.11")
+	local, _ := emptyMachine(t)
+	_, err := PrepareInit(local, b)
+	if err == nil || strings.Contains(err.Error(), "--pods") || !strings.Contains(exit.Remedy(err), "--pods") {
+		t.Errorf("got the error %q with the remedy %q, want --pods only in the remedy", err, exit.Remedy(err))
+	}
+}
+
+func TestNoControlPlaneIsInvitedToAnEndpointThatIsANode(t *testing.T) {
+	for endpoint, want := range map[string]bool{"cp-1": false, "10.0.0.11": false, "api.example.com": true} {
+		b := beginning(t)
+		b.Endpoint, b.LoadBalancer = endpoint, config.External
+		local, _ := emptyMachine(t)
+		c, err := PrepareInit(local, b)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = withControlPlane(c, config.Node{Name: "cp-2", Role: config.ControlPlane, Address: netip.MustParseAddr("10.0.0.12")})
+		if got := TakesControlPlanes(c); got != want || (err == nil) != want || !want && !errors.Is(err, fleet.ErrUnfit) {
+			t.Errorf("endpoint %s: invited: %t, want %t; the join ends with: %v", endpoint, got, want, err)
+		}
+	}
+}
+
+func TestSilentEndpointNamesTheHostsFile(t *testing.T) {
+	local, silent := fleet.Local{Root: t.TempDir()}, errors.New("no answer")
+	if err := os.Mkdir(local.Path("/etc"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(local.Path("/etc/hosts"), []byte("127.0.1.1 api\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for endpoint, want := range map[string]string{
+		"api:6443":   "/etc/hosts resolves the endpoint's name api to 127.0.1.1, and no answer",
+		"other:6443": "no answer",
+	} {
+		if got := blameHostsFile(local, endpoint, silent).Error(); got != want {
+			t.Errorf("%s: got %q, want %q", endpoint, got, want)
 		}
 	}
 }

@@ -8,7 +8,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
+	"os"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -20,6 +22,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -113,7 +116,7 @@ func (o Options) plan(ctx context.Context, f *fleet.Fleet, p *operation.Plan) er
 		n = c.Nodes[len(c.Nodes)-1] // with its defaults
 	}
 	if err != nil {
-		return blameJoinFlags(err)
+		return o.blameFlags(err)
 	}
 	f.Cluster, f.Certs, f.TrustedBundles = c, certs, o.TrustedBundles
 	m := f.DeclareLocal(n)
@@ -152,10 +155,26 @@ func discover(ctx context.Context, f *fleet.Fleet, o Options, sink event.Sink) (
 		}
 		return nil
 	}})
+	if errors.Is(err, kube.ErrNoAnswer) {
+		return nil, blameHostsFile(f.Local, o.Endpoint, err)
+	}
 	if err != nil {
 		return nil, err // it says more than the timeout
 	}
 	return found, waited
+}
+
+// blameHostsFile adds to the error of an endpoint that does not answer that its name is in /etc/hosts, if it is.
+func blameHostsFile(l fleet.Local, endpoint string, err error) error {
+	name, _, _ := net.SplitHostPort(endpoint)
+	hosts, _ := os.ReadFile(l.Path(node.HostsFile)) // without the file, the name comes from elsewhere
+	addresses := node.LookUpHost(hosts, name)
+	if len(addresses) == 0 {
+		return err
+	}
+	lookup := preflight.DescribeLookup(name, node.Lookup{Source: node.HostsFile, Addresses: addresses})
+	return exit.Errorf(exit.Machine, "%s, and %w", lookup, err).
+		WithRemedy("if the cluster is not there, correct that file. If it is: " + exit.Remedy(err))
 }
 
 // publicCerts returns what every machine may know of the cluster's PKI: the CA certificate and the cluster ID.

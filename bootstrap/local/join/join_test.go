@@ -195,5 +195,5 @@ func (o Options) declaration(ctx context.Context, client kubernetes.Interface) (
 		return nil, err
 	}
 	c, err = withWorker(c, n)
-	return c, blameJoinFlags(err)
+	return c, o.blameFlags(err)
 }

@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path"
 	"strings"
@@ -72,6 +73,10 @@ func createTicket(ctx context.Context, f *fleet.Fleet, client *kube.Client, o Ti
 		}
 	}
 	in := &components.Input{Cluster: f.Cluster, Certs: f.Certs}
+	endpoint, err := joinEndpoint(ctx, f)
+	if err != nil {
+		return Ticket{}, err
+	}
 	objects, err := declaration.JoinObjects(in, s.Open && s.UpToDate)
 	if err != nil {
 		return Ticket{}, err
@@ -87,7 +92,7 @@ func createTicket(ctx context.Context, f *fleet.Fleet, client *kube.Client, o Ti
 			return Ticket{}, err
 		}
 	}
-	t := Ticket{Endpoint: in.Endpoint(), CAHash: f.Certs.CAHash(), TrustedBundles: f.TrustedBundles}
+	t := Ticket{Endpoint: endpoint, CAHash: f.Certs.CAHash(), TrustedBundles: f.TrustedBundles}
 	if o.Lifetime > 0 {
 		t.Expires = time.Now().Add(o.Lifetime)
 	}
@@ -105,6 +110,33 @@ func createTicket(ctx context.Context, f *fleet.Fleet, client *kube.Client, o Ti
 		wait.Condition{Name: "the token can be used", Test: func(ctx context.Context) error {
 			return client.CheckTokenSigned(ctx, t.Token)
 		}})
+}
+
+// joinEndpoint returns the host and port at which machines join. It refuses an endpoint that does not lead to the cluster.
+func joinEndpoint(ctx context.Context, f *fleet.Fleet) (endpoint string, _ error) {
+	if f.Cluster.LoadBalancer.Kind == config.NodeLocal { // nodes do not need the endpoint, so any API server will do
+		if endpoint = f.ServingEndpoint(ctx); endpoint != "" {
+			return endpoint, nil
+		}
+		for _, m := range f.ControlPlanes() {
+			if m.CheckAPIReady(ctx) == nil {
+				return netip.AddrPortFrom(m.Node.Address, layout.APIServerPort).String(), nil
+			}
+		}
+	}
+	within, cancel := context.WithTimeout(ctx, min(discoverTimeout, f.WaitTimeout()))
+	defer cancel()
+	err := wait.Wait(within, event.Discard, wait.Condition{Name: "the endpoint answers", Test: func(ctx context.Context) error {
+		if endpoint = f.ServingEndpoint(ctx); endpoint == "" {
+			return kube.ErrNoAnswer
+		}
+		return nil
+	}})
+	if err != nil && ctx.Err() == nil {
+		return "", fleet.UnfitError("", "the endpoint "+f.Cluster.EndpointText()+" does not lead to the cluster, so no machine could join",
+			"`slipway doctor` looks for the cause")
+	}
+	return endpoint, err
 }
 
 // IsOpen reports whether the cluster is open for joining, that is, whether its API has a declaration. It refreshes
