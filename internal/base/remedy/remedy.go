@@ -71,22 +71,23 @@ func (c Call) Text(message string) string {
 	return text
 }
 
+// word matches one word of a command line, with its quotes.
+var word = regexp.MustCompile(`(?:'[^']*'|"[^"]*"|\\.|[^ ])+`)
+
 // complete adds the flags of c to each call of slipway in a pipeline.
 func (c Call) complete(pipeline string) string {
-	const pipe = " | "
-	commands := strings.Split(pipeline, pipe)
-	for i, line := range commands {
-		words := strings.Split(line, " ")
-		if c == nil || words[0] != "slipway" || len(words) < 2 {
-			continue
-		}
-		at := len(words)
-		if words[1] == "kubectl" || words[1] == "helm" { // the other arguments are those of that program
-			at = 2
-		}
-		commands[i] = strings.Join(slices.Insert(words, at, c(words[1:at])...), " ")
+	words := word.FindAllString(pipeline, -1)
+	if pipe := slices.Index(words, "|"); pipe >= 0 {
+		return c.complete(strings.Join(words[:pipe], " ")) + " | " + c.complete(strings.Join(words[pipe+1:], " "))
 	}
-	return strings.Join(commands, pipe)
+	if c == nil || len(words) < 2 || words[0] != "slipway" {
+		return pipeline
+	}
+	at := len(words)
+	if words[1] == "kubectl" || words[1] == "helm" { // the other arguments are those of that program
+		at = 2
+	}
+	return strings.Join(slices.Insert(words, at, c(words[1:at])...), " ")
 }
 
 // AskDoctor is the remedy for a failure that may have any cause.

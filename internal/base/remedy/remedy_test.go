@@ -31,6 +31,10 @@ func TestParse(t *testing.T) {
 			"add `--gone cp-2`, or write `etcd { quota_gib = 8 }`", "add --gone cp-2, or write etcd { quota_gib = 8 }",
 			Actions{Flags: []string{"--gone cp-2"}, Edits: []string{"etcd { quota_gib = 8 }"}},
 		},
+		{
+			"`slipway backup restore 'it'\\''s  a | b'`", `slipway backup restore 'it'\''s  a | b' -f prod.hcl`,
+			Actions{Commands: []string{`slipway backup restore 'it'\''s  a | b' -f prod.hcl`}},
+		},
 		{"the key `a` has one ` more", "the key `a` has one ` more", Actions{}},
 		{"look at " + sanitize.Line("`slipway destroy --yes`"), "look at 'slipway destroy --yes'", Actions{}},
 	} {

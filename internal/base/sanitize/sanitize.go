@@ -82,19 +82,3 @@ func message(line string) string {
 	})
 	return strings.Join(append([]string{entry.Msg}, reasons...), ": ")
 }
-
-// ShellWord returns text as one word for a POSIX shell, for a command that the user may paste.
-func ShellWord(text string) string {
-	if regexp.MustCompile(`^[\w/.][\w/.:@+=,-]*$`).MatchString(text) {
-		return text
-	}
-	if !IsVerbatim(text) {
-		text = Line(text)
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
-}
-
-// IsVerbatim reports whether the result of [ShellWord] stands for text exactly. Other text passes [Line] first.
-func IsVerbatim(text string) bool {
-	return len(text) <= MaxLength && !strings.ContainsFunc(text, func(r rune) bool { return r == '`' || !unicode.IsPrint(r) })
-}

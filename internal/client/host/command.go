@@ -7,11 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/slipway/slipway/internal/base/sanitize"
 )
 
 const (
@@ -186,28 +187,7 @@ func (c Command) validate() error {
 	return nil
 }
 
-// quoteAll renders args as one line that a POSIX shell splits back into exactly args.
-func quoteAll(args ...string) string {
-	words := make([]string, len(args))
-	for i, a := range args {
-		words[i] = quote(a)
-	}
-	return strings.Join(words, " ")
-}
-
-func quote(s string) string {
-	if s != "" && !slices.ContainsFunc([]byte(s), special) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
-
-// special reports whether some shell gives c a meaning; when in doubt it does.
-func special(c byte) bool {
-	plain := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' ||
-		strings.IndexByte("_-./:,@+", c) >= 0
-	return !plain
-}
+func quote(s string) string { return sanitize.ShellWord(s) }
 
 // defaultOutputLimit is the default of [LimitedBuffer.Limit], in bytes.
 const defaultOutputLimit = 64 << 20

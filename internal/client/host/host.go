@@ -16,6 +16,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/shellquote"
 )
 
 // Command is one program to run on a host, as an argument vector: no shell interprets it.
@@ -75,7 +76,7 @@ func commandName(args []string) string {
 		words[0] = "slipway"
 	}
 	for _, a := range args[1:min(len(args), 4)] {
-		if a == "-c" || quote(a) != a {
+		if a == "-c" || strings.Contains(a, "=") || shellquote.Word(a) != a {
 			break
 		}
 		words = append(words, a)

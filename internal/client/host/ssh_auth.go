@@ -315,7 +315,7 @@ func readKeyFile(path string) *keyFile {
 	}
 	if k.public != nil && strings.HasPrefix(k.public.Type(), "sk-") {
 		k.err = fmt.Errorf("%s is a security key, which Slipway can use only through ssh-agent: run `ssh-add %s`",
-			path, quote(path))
+			path, sanitize.ShellWord(path))
 	}
 	return k
 }
@@ -337,18 +337,18 @@ func readPublicKey(path string) ssh.PublicKey {
 func (k *keyFile) unlock(ctx context.Context, asker *askpass.Asker) (ssh.Signer, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	question := "Enter passphrase for key " + quote(k.path)
+	question := "Enter passphrase for key " + sanitize.ShellWord(k.path)
 	for k.signer == nil {
 		passphrase, err := asker.Passphrase(ctx, question)
 		if err != nil {
 			return nil, fmt.Errorf("private key %s is protected by a passphrase, and ssh-agent does not hold it (%w): "+
-				"run `ssh-add %s` first", k.path, err, quote(k.path))
+				"run `ssh-add %s` first", k.path, err, sanitize.ShellWord(k.path))
 		}
 		k.signer, err = ssh.ParsePrivateKeyWithPassphrase(k.pem, []byte(passphrase))
 		if passphrase == "" || errors.Is(err, x509.IncorrectPasswordError) {
 			asker.Reject(question)
 		} else if err != nil {
-			return nil, fmt.Errorf("private key %s: %w: run `ssh-add %s` first", k.path, err, quote(k.path))
+			return nil, fmt.Errorf("private key %s: %w: run `ssh-add %s` first", k.path, err, sanitize.ShellWord(k.path))
 		}
 	}
 	return k.signer, nil

@@ -15,6 +15,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/base/shellquote"
 )
 
 // Run implements [Host]. At most eight commands run at once, and further ones wait. A missing program is a [*RunError]
@@ -275,7 +276,7 @@ func (s *SSH) line(args []string, root bool, id string) string {
 	} else {
 		script += mark
 	}
-	line := `sh -c 'eval "$(printf %b "$1")"' sh '` + escapeOctal(script+"exec "+quoteAll(args...)) + "'"
+	line := `sh -c 'eval "$(printf %b "$1")"' sh '` + escapeOctal(script+"exec "+shellquote.Join(args...)) + "'"
 	if !s.restricted.Load() {
 		line = "exec " + line
 	}

@@ -226,11 +226,11 @@ func (s *sudo) refusalError(r *refusal) error {
 			WithRemedy("install sudo on the machine, or log in as root")
 	}
 	addRule := func(rule string) string { // the last matching rule counts, and files are read in order
-		return "as root on the machine, run: echo " + quote(rule) + " >> /etc/sudoers.d/zz-slipway"
+		return "as root on the machine, run: echo " + sanitize.ShellWord(rule) + " >> /etc/sudoers.d/zz-slipway"
 	}
 	permit := addRule(s.user + " ALL=(root) NOPASSWD: ALL")
 	if r.program == "doas" {
-		permit = "as root on the machine, run: echo " + quote("permit nopass "+s.user+" as root") + " >> /etc/doas.conf"
+		permit = "as root on the machine, run: echo " + sanitize.ShellWord("permit nopass "+s.user+" as root") + " >> /etc/doas.conf"
 	}
 	cause, remedy := "it failed", "make this work on the machine: "+r.program+" -n /bin/sh -c id"
 	switch {

@@ -17,6 +17,7 @@ import (
 	"go4.org/netipx"
 	"golang.org/x/sys/unix"
 
+	"github.com/slipway/slipway/internal/base/shellquote"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/node/network"
@@ -265,13 +266,7 @@ func acceptCommand(chain string, o opening, is4 bool) string {
 // formatCommands returns each command as a line for a shell.
 func formatCommands(commands [][]string) (out []string) {
 	for _, command := range commands {
-		words := slices.Clone(command)
-		for i, word := range words {
-			if strings.Contains(word, " ") {
-				words[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-			}
-		}
-		out = append(out, strings.Join(words, " "))
+		out = append(out, shellquote.Join(command...))
 	}
 	return out
 }
