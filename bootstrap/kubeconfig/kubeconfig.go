@@ -24,6 +24,7 @@ import (
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/safefile"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -133,7 +134,7 @@ func Merge(files []string, kubeconfig []byte, context string) (*MergeResult, err
 	if err != nil {
 		return nil, err
 	}
-	if err := add(config, added, context); err != nil {
+	if err := add(path, config, added, context); err != nil {
 		return nil, fmt.Errorf("%s has %w", path, err)
 	}
 	if all.CurrentContext == "" {
@@ -149,8 +150,8 @@ func Merge(files []string, kubeconfig []byte, context string) (*MergeResult, err
 	return &MergeResult{File: path, Context: context, Current: all.CurrentContext == context}, nil
 }
 
-// add puts the cluster and the user of the current context of added into config.
-func add(config, added *api.Config, context string) error {
+// add puts the cluster and the user of the current context of added into config, which is the file at path.
+func add(path string, config, added *api.Config, context string) error {
 	from := added.Contexts[added.CurrentContext]
 	name, cluster := from.Cluster, added.Clusters[from.Cluster]
 	if have := config.Clusters[name]; have == nil {
@@ -159,16 +160,16 @@ func add(config, added *api.Config, context string) error {
 		have.Server = cluster.Server // a proxy that the user has set stays
 		have.CertificateAuthorityData = cluster.CertificateAuthorityData
 	} else {
-		return takenError("cluster", name)
+		return takenError(path, "cluster", name)
 	}
 	if have := config.Contexts[context]; have == nil {
 		config.Contexts[context] = &api.Context{Cluster: name, AuthInfo: context}
 	} else if have.Cluster != name || have.AuthInfo != context { // else it stays, with the namespace that the user has set
-		return takenError("context", context)
+		return takenError(path, "context", context)
 	}
 	for other, uses := range config.Contexts {
 		if other != context && uses.AuthInfo == context {
-			return takenError("user", context)
+			return takenError(path, "user", context)
 		}
 	}
 	config.AuthInfos[context] = added.AuthInfos[from.AuthInfo]
@@ -184,10 +185,10 @@ func isSameCA(trusted, added []byte) bool {
 }
 
 // takenError returns the error about an existing entry that has the name which a new entry needs.
-func takenError(kind, name string) error {
+func takenError(path, kind, name string) error {
 	return exit.Errorf(exit.Input, "another %s of the name %q", kind, name).WithRemedy(fmt.Sprintf(
-		"if it is outdated, or of a cluster that is gone, delete it: `kubectl config delete-%s %s`; else use another file: --out FILE",
-		kind, name))
+		"if it is outdated, or of a cluster that is gone, delete it: `kubectl config delete-%s %s --kubeconfig %s`; else use another file: --out FILE",
+		kind, sanitize.ShellWord(name), sanitize.ShellWord(path)))
 }
 
 // lock keeps kubectl and others from writing the file, in kubectl's way.

@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/takeover"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/safefile"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -91,7 +92,7 @@ all and writes no file. Nothing changes in the cluster before slipway apply --ta
 	flags.add(cmd)
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 {
-			return fmt.Errorf("unexpected argument %q: export prints the file. To save it: %s > %s", args[0], cmd.CommandPath(), args[0])
+			return fmt.Errorf("unexpected argument %q: export prints the file. To save it: %s > %s", args[0], cmd.CommandPath(), sanitize.ShellWord(args[0]))
 		}
 		return nil
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/kubeconfig"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/config/hclfile"
 	"github.com/slipway/slipway/internal/ui"
 	"github.com/slipway/slipway/pki"
@@ -124,9 +125,10 @@ func (f *kubeconfigFlags) deliver(o *ui.Output, stdout io.Writer, text []byte, c
 			}
 			file := ""
 			if f.out != "" {
-				file = " --kubeconfig " + f.out
+				file = " --kubeconfig " + sanitize.ShellWord(f.out)
 			}
-			_, err := fmt.Fprintf(w, "%s has the context %s. To switch to it: kubectl config use-context %s%s\n", merged.File, merged.Context, merged.Context, file)
+			_, err := fmt.Fprintf(w, "%s has the context %s. To switch to it: kubectl config use-context %s%s\n",
+				merged.File, merged.Context, sanitize.ShellWord(merged.Context), file)
 			return err
 		})
 	case f.out != "":

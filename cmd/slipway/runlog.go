@@ -13,6 +13,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/safefile"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/ui"
 )
 
@@ -66,7 +67,7 @@ func (l *runLog) open(cmd *cobra.Command) error {
 		err = fmt.Errorf("the log %s was replaced while it was opened: name a file in a folder of your own", l.path)
 	}
 	if err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o077 != 0 {
-		err = fmt.Errorf("the log would go to %s, which others than you may read, so it is no log of Slipway's: name another file, or `chmod 600 %s`", l.path, l.path)
+		err = fmt.Errorf("the log would go to %s, which others than you may read, so it is no log of Slipway's: name another file, or `chmod 600 %s`", l.path, sanitize.ShellWord(l.path))
 	}
 	if err == nil && info.Mode().IsRegular() && info.Size() > 0 {
 		begin := make([]byte, 1)

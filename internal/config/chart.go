@@ -11,6 +11,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
@@ -123,7 +124,7 @@ func (c *Chart) readSource(s hclfile.Section) {
 	}
 	switch {
 	case c.Digest == "" && c.IsOCI():
-		s.Errorf(s.At("source"), "Missing digest", `Add digest = "sha256:…". This prints it: helm pull %s`, source)
+		s.Errorf(s.At("source"), "Missing digest", `Add digest = "sha256:…". This prints it: helm pull %s`, sanitize.ShellWord(source))
 	case c.Digest == "" && c.IsRemote():
 		s.Errorf(s.At("source"), "Missing digest",
 			`Add digest = "sha256:…". This prints it: curl -fsSL '%s' | sha256sum`, source)

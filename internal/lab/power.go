@@ -22,6 +22,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
 )
 
 // nspawnArgs is the command that is the machine.
@@ -268,7 +269,7 @@ func (m instance) consoleTail() string {
 // bootError adds a remedy to err, which says that m does not come up. Until m is removed, every Up waits for it again.
 func bootError(err error, m instance) error {
 	l := m.lab
-	which := "--dir " + l.dir + " "
+	which := "--dir " + sanitize.ShellWord(l.dir) + " "
 	if usual, err := filepath.Abs(DefaultDir(l.state.Name)); err == nil && usual == l.dir {
 		which = "--name " + l.state.Name + " "
 		if l.state.Name == DefaultName {

@@ -18,6 +18,7 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/remedy"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/diagnose"
 	"github.com/slipway/slipway/internal/check/gauge"
@@ -218,7 +219,7 @@ func findProblems(f *fleet.Fleet, q *quorum.Members, s *status.Etcd) {
 // commandLineName returns the name of the member for the command line.
 func commandLineName(e *quorum.Member) string {
 	if e.Machine != nil || e.Name != "" {
-		return e.NodeName()
+		return sanitize.ShellWord(e.NodeName())
 	}
 	return fmt.Sprintf("%x", e.ID)
 }

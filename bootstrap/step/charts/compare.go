@@ -399,9 +399,9 @@ func (ch *change) compareCRDs(ctx context.Context, client *kube.Client, r *relea
 		ref += "@" + r.Digest
 	}
 	ch.warn("the CRDs in its crds folder differ from the cluster's, and Helm neither upgrades nor rolls back those: %s. "+
-		"To apply them: `slipway helm show crds '%s' | "+
+		"To apply them: `slipway helm show crds %s | "+
 		"slipway kubectl apply --server-side --force-conflicts -f -`",
-		strings.Join(sanitize.Lines(differing, shownContents), ", "), ref)
+		strings.Join(sanitize.Lines(differing, shownContents), ", "), sanitize.ShellWord(ref))
 	return nil
 }
 

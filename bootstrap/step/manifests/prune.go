@@ -110,7 +110,7 @@ func (own *ownership) listMembers(
 
 // deleteCommand returns the kubectl command that deletes o.
 func deleteCommand(o *unstructured.Unstructured) string {
-	command := "`kubectl delete " + strings.ToLower(o.GroupVersionKind().GroupKind().String()) + " " + o.GetName()
+	command := "`kubectl delete " + strings.ToLower(o.GroupVersionKind().GroupKind().String()) + " " + sanitize.ShellWord(o.GetName())
 	if o.GetNamespace() != "" {
 		command += " -n " + o.GetNamespace()
 	}

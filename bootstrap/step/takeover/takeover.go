@@ -51,7 +51,7 @@ func Find(ctx context.Context, f *fleet.Fleet, asked bool) (takingOver bool, err
 	takesBack := asked && slices.ContainsFunc(f.Machines, func(m *fleet.Machine) bool { return m.Facts.HandedOver })
 	if takesBack && !unfinished && NotBegun(f) && f.Dir.State().HasServed() {
 		return false, exit.New(exit.Input, "the state directory describes the cluster as it was before kubeadm had it",
-			fmt.Sprintf("move it away: `mv %s %[1]s.old`", f.Cluster.StateDir))
+			fmt.Sprintf("move it away: `mv %s %[1]s.old`", sanitize.ShellWord(f.Cluster.StateDir)))
 	}
 	return unfinished || takesBack || len(kubeadmNodeNames(f)) > 0, nil
 }

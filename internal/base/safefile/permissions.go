@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
 )
 
 // mostLinks is how many links the kernel follows on the way to one file.
@@ -218,7 +219,7 @@ func unsafeRemedy(trusted string, faults []fault) string {
 		if f.foreign || f.sticky() { // /tmp is as it has to be
 			return move
 		}
-		open = append(open, f.path)
+		open = append(open, sanitize.ShellWord(f.path))
 	}
 	return fmt.Sprintf("chmod go-w %s; or, %s", strings.Join(open, " "), move)
 }

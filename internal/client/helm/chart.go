@@ -88,7 +88,7 @@ func checkFolder(dir string) error {
 		target, err := filepath.EvalSymlinks(path)
 		if err != nil || !strings.HasPrefix(target, dir+string(filepath.Separator)) {
 			return fmt.Errorf("the link %s does not point into the chart. If that is meant, "+
-				"name the archive that this writes: `slipway helm package %s`", path, dir)
+				"name the archive that this writes: `slipway helm package %s`", path, sanitize.ShellWord(dir))
 		}
 		return nil
 	})
