@@ -7,6 +7,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -87,9 +88,15 @@ func (p staticPod) uid(mark string) types.UID {
 
 func (p staticPod) pod() *corev1.Pod {
 	container := corev1.Container{
-		Name: p.name, Image: p.image.Ref, ImagePullPolicy: corev1.PullNever, Command: p.command, Env: p.env,
-		SecurityContext: p.security,
-		LivenessProbe:   probe(p.liveness, 10, 8), StartupProbe: probe(p.liveness, 1, 300), ReadinessProbe: probe(p.readiness, 2, 3),
+		Name: p.name, Image: p.image.Ref, ImagePullPolicy: corev1.PullNever, SecurityContext: p.security,
+		LivenessProbe: probe(p.liveness, 10, 8), StartupProbe: probe(p.liveness, 1, 300), ReadinessProbe: probe(p.readiness, 2, 3),
+	}
+	for _, word := range p.command {
+		container.Command = append(container.Command, unexpanded(word))
+	}
+	for _, variable := range p.env {
+		variable.Value = unexpanded(variable.Value)
+		container.Env = append(container.Env, variable)
 	}
 	if p.cpu != "" {
 		container.Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse(p.cpu)}
@@ -114,6 +121,19 @@ func (p staticPod) pod() *corev1.Pod {
 	}
 	pod.Spec.Containers = []corev1.Container{container}
 	return pod
+}
+
+// unexpanded returns what the kubelet turns into text, in a container's command or environment. It reads $$ as $, and
+// $(NAME) as a variable. It leaves any other $ alone, and so does this, so that pods with such flags do not restart.
+func unexpanded(text string) string {
+	var out strings.Builder
+	for i := range len(text) {
+		if strings.HasPrefix(text[i:], "$$") || strings.HasPrefix(text[i:], "$(") {
+			out.WriteByte('$')
+		}
+		out.WriteByte(text[i])
+	}
+	return out.String()
 }
 
 func (m mount) volume() (corev1.Volume, corev1.VolumeMount) {

@@ -116,6 +116,7 @@ func newProgram(name string, n config.Node, pod corev1.Pod, m *effective.Machine
 	p := program{name: name, node: n, pod: pod, machine: m, flags: map[string]string{}, login: loginFlags{}}
 	c := p.container()
 	for _, f := range effective.ParseFlags(slices.Concat(c.Command, c.Args)) {
+		f.Value = strings.ReplaceAll(f.Value, "$$", "$") // as the kubelet reads it
 		if option, ok := strings.CutPrefix(f.Name, "oidc-"); ok && name == layout.APIServer {
 			p.login[option] = append(p.login[option], f.Value)
 			continue

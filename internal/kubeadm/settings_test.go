@@ -52,6 +52,7 @@ func TestCustomClusters(t *testing.T) {
 		"fast failover": {edit: append(apiFlags("default-not-ready-toleration-seconds=30"), "- --cluster-name=kubernetes", "- --node-monitor-grace-period=16s"),
 			has:    []string{`default-not-ready-toleration-seconds = "30"`, `node-monitor-grace-period = "16s"`},
 			missed: "kube-apiserver.default-not-ready-toleration-seconds kube-controller-manager.node-monitor-grace-period"},
+		"a dollar sign": {edit: apiFlags("vmodule=a$$b=1"), has: []string{`vmodule = "a$b=1"`}, missed: "kube-apiserver.vmodule"},
 		"one large node": {
 			files: map[string]disk{"w-1": {layout.KubeletConfig: "maxPods: 200\nsystemReserved: {memory: 1Gi}\nserializeImagePulls: false"}},
 			has: []string{`kubelet "w-1" { nodes = { "kubernetes.io/hostname" = "w-1" } config = { maxPods = 200 serializeImagePulls = false`,
