@@ -56,8 +56,8 @@ func validNoProxy(text string) bool {
 	if _, err := netip.ParsePrefix(text); err == nil {
 		return true
 	}
-	if _, err := netip.ParseAddr(text); err == nil {
-		return true
+	if a, err := netip.ParseAddr(text); err == nil {
+		return a.Zone() == "" || validHost(text) // netip takes any text for a zone
 	}
 	return domain.MatchString(text)
 }

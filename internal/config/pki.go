@@ -45,7 +45,11 @@ func readPKI(s hclfile.Section) PKI {
 	}
 	names, _ := s.List("extra_sans")
 	for _, n := range names {
-		_, err := netip.ParseAddr(n.Value)
+		address, err := netip.ParseAddr(n.Value)
+		if address.Zone() != "" {
+			s.Errorf(n.At, "Bad certificate name", "A certificate cannot hold the zone of an address. Write %q.", address.WithZone(""))
+			continue
+		}
 		isName := !numeric(n.Value) && (len(validation.IsDNS1123Subdomain(n.Value)) == 0 || len(validation.IsWildcardDNS1123Subdomain(n.Value)) == 0)
 		if err != nil && !isName {
 			s.Errorf(n.At, "Bad certificate name", "%q is neither an IP address nor a DNS name in lower case, such as api.example.com or *.example.com.", n.Value)
