@@ -18,7 +18,6 @@ import (
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
-	"github.com/slipway/slipway/pki/access"
 )
 
 // TestSameInputSameBytes: an apply that is repeated must find nothing to change. Maps are walked in another
@@ -60,7 +59,7 @@ func TestSecretsAreMarked(t *testing.T) {
 				continue
 			}
 			secret := bytes.Contains(r.File.Content, []byte("PRIVATE KEY")) || bytes.Contains(r.File.Content, []byte("client-key-data")) ||
-				bytes.Contains(r.File.Content, []byte("Authorization")) && r.File.Path != access.AuthorizersPath || r.File.Path == pki.EncryptionPath || r.File.Path == schedule.CredentialsPath
+				r.File.Path == loginsFile || strings.HasSuffix(r.File.Path, "/hosts.toml") || r.File.Path == pki.EncryptionPath || r.File.Path == schedule.CredentialsPath
 			if secret != r.File.Secret || secret && r.File.Mode != 0o600 {
 				t.Errorf("%s: mode %o, marked secret %t, is secret %t", r.File.Path, r.File.Mode, r.File.Secret, secret)
 			}

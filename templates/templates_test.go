@@ -4,20 +4,15 @@ import (
 	"io/fs"
 	"strings"
 	"testing"
-	"text/template"
 )
 
 // Every embedded file must parse, and a missing key must be refused rather than left empty.
 func TestEveryTemplateParses(t *testing.T) {
-	err := fs.WalkDir(files, "files", func(path string, d fs.DirEntry, err error) error {
+	err := fs.WalkDir(files, "files", func(_ string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
-		text, err := files.ReadFile(path)
-		if err != nil {
-			return err
-		}
-		_, err = template.New(path).Parse(string(text))
+		_, err = load(d.Name())
 		return err
 	})
 	if err != nil {

@@ -16,27 +16,40 @@ import (
 
 const registryPassword = "a-password-of-the-registry"
 
-// serveImages compiles and starts the registry in the folder registry, which ends with the test. It gives the registry's address, and blocks of a
-// cluster file that let nodes log in there, and ask it for Docker Hub's images.
-func (c *cluster) serveImages() (address, blocks string) {
+// registryLogins is the file in which a node has the logins.
+const registryLogins = "/etc/containerd/conf.d/00-slipway-logins.toml"
+
+// buildRegistry compiles the program in the folder registry. It writes that, its certificate and the file
+// registry-password beside the cluster file.
+func (c *cluster) buildRegistry() {
 	t, host := c.t, c.net+".1"
-	address = net.JoinHostPort(host, "5443")
 	chain, key, err := cert.GenerateSelfSignedCertKey(host, []net.IP{net.ParseIP(host)}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	program, certFile, keyFile := filepath.Join(c.dir, "registry"), filepath.Join(c.dir, "registry.pem"), filepath.Join(c.dir, "registry.key")
-	for path, content := range map[string]string{certFile: string(chain), keyFile: string(key), filepath.Join(c.dir, "registry-password"): registryPassword + "\n"} {
-		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+	for name, content := range map[string]string{"registry.pem": string(chain), "registry.key": string(key), "registry-password": registryPassword + "\n"} {
+		if err := os.WriteFile(filepath.Join(c.dir, name), []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", program, ".")
+	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", filepath.Join(c.dir, "registry"), ".")
 	build.Dir, build.Env = "registry", append(os.Environ(), "CGO_ENABLED=0")
 	if said, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build the registry: %v\n%s", err, said)
 	}
-	run := exec.Command(program, "-listen", address, "-cert", certFile, "-key", keyFile, "-user", "robot", "-password", registryPassword)
+}
+
+// startRegistry starts a registry, which ends with the test. requests returns what it has printed.
+func (c *cluster) startRegistry(port string, args ...string) (address string, requests func() string) {
+	t := c.t
+	address = net.JoinHostPort(c.net+".1", port)
+	log, err := os.Create(filepath.Join(c.dir, "registry-"+port+".log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	run := exec.Command("./registry", append([]string{"-listen", address, "-cert", "registry.pem", "-key", "registry.key"}, args...)...)
+	run.Dir, run.Stdout = c.dir, log
 	if err := run.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -51,6 +64,20 @@ func (c *cluster) serveImages() (address, blocks string) {
 		}
 		return conn.Close()
 	})
+	return address, func() string {
+		text, err := os.ReadFile(log.Name())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+}
+
+// serveImages starts a registry. It gives the registry's address, and blocks of a cluster file that let nodes log in
+// there, and ask it for Docker Hub's images.
+func (c *cluster) serveImages() (address, blocks string) {
+	c.buildRegistry()
+	address, _ = c.startRegistry("5443", "robot:"+registryPassword)
 	return address, fmt.Sprintf(`
 registry "docker.io" {
   mirrors = ["https://%[1]s"]
@@ -73,7 +100,7 @@ func (c *cluster) imagesAreFetched(file string) {
 	if said := pull(address + "/team/app:1"); !strings.Contains(said, "certificate signed by unknown authority") {
 		t.Errorf("before anything is said of the registry, w-2 gets:\n%s", said)
 	}
-	started := c.exec("w-2", "systemctl", "show", "-p", "ActiveEnterTimestamp", "kubelet", "containerd")
+	started := c.exec("w-2", "systemctl", "show", "-p", "ActiveEnterTimestamp", "kubelet")
 
 	c.write(oneControlPlane() + blocks)
 	log := filepath.Join(c.dir, "registry.log")
@@ -86,7 +113,7 @@ func (c *cluster) imagesAreFetched(file string) {
 	if all := said + string(events); strings.Contains(all, registryPassword) || strings.Contains(all, encoded) {
 		t.Error("the registry's password is in the plan, in what apply says, or in its log")
 	}
-	if mode := c.exec("w-2", "stat", "-c", "%a", "/etc/containerd/certs.d/"+address+"/hosts.toml"); strings.TrimSpace(mode) != "600" {
+	if mode := c.exec("w-2", "stat", "-c", "%a", registryLogins); strings.TrimSpace(mode) != "600" {
 		t.Errorf("the mode of the file with the login is %s", mode)
 	}
 	for _, ref := range []string{address + "/team/app:1", "docker.io/team/app:1"} {
@@ -96,8 +123,8 @@ func (c *cluster) imagesAreFetched(file string) {
 		c.exec("w-2", "ctr", "-n", "k8s.io", "images", "rm", ref) // crictl would remove all names of the same content, one of which is the bundle's
 	}
 	c.want(0, "plan", "-f", file)
-	if now := c.exec("w-2", "systemctl", "show", "-p", "ActiveEnterTimestamp", "kubelet", "containerd"); now != started {
-		t.Errorf("units were restarted for a registry:\n%s%s", started, now)
+	if now := c.exec("w-2", "systemctl", "show", "-p", "ActiveEnterTimestamp", "kubelet"); now != started {
+		t.Errorf("the kubelet was restarted for a registry:\n%s%s", started, now)
 	}
 
 	c.write(oneControlPlane())

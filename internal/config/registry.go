@@ -26,6 +26,14 @@ type Registry struct {
 // dockerHub is the name of Docker Hub in image references. Its other host names never appear there.
 const dockerHub = "docker.io"
 
+// Server returns the host that answers for r. Only that host gets r's login.
+func (r Registry) Server() string {
+	if r.Host == dockerHub {
+		return "registry-1.docker.io"
+	}
+	return r.Host
+}
+
 func (d *draft) readRegistries(top hclfile.Section) {
 	if top.Block == nil {
 		return
@@ -55,25 +63,24 @@ func (d *draft) readRegistries(top hclfile.Section) {
 		}
 		d.Registries = append(d.Registries, r)
 	}
-	for _, r := range d.Registries {
-		for at, mirror := range plain {
-			if slices.Contains(r.Mirrors, mirror) && d.MirrorSettings(r, mirror).User != "" {
-				d.Errorf(at, "Login without encryption", "Anybody on the way could read the login, since this is plain HTTP. Expected https://; or give the mirror a registry block of its own, without a login.")
-				delete(plain, at)
-			}
+	for at, mirror := range plain {
+		if own, _ := d.MirrorBlock(mirror); own.User != "" {
+			d.Errorf(at, "Login without encryption", "Anybody on the way could read the login of registry %q, since this is plain HTTP. Expected https://.", own.Host)
 		}
 	}
 }
 
-// MirrorSettings returns the registry block whose CA and login apply to mirror, a URL in r.Mirrors. That is the block
-// of the mirror's host if there is one, and otherwise r.
-func (c *Cluster) MirrorSettings(r Registry, mirror string) Registry {
-	if u, err := url.Parse(mirror); err == nil {
-		if i := slices.IndexFunc(c.Registries, func(o Registry) bool { return o.Host == u.Host }); i >= 0 {
-			return c.Registries[i]
-		}
+// MirrorBlock returns the registry block of the host in the URL mirror, if there is one.
+func (c *Cluster) MirrorBlock(mirror string) (_ Registry, found bool) {
+	u, err := url.Parse(mirror)
+	if err != nil {
+		return Registry{}, false
 	}
-	return r
+	i := slices.IndexFunc(c.Registries, func(r Registry) bool { return r.Server() == u.Host })
+	if i < 0 {
+		return Registry{}, false
+	}
+	return c.Registries[i], true
 }
 
 // checkRegistry returns why name is not the host of a registry, or "" if it is.
@@ -115,7 +122,7 @@ func checkMirror(text string) (problem string) {
 	case err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http":
 		return "This is no URL of a registry: " + form
 	case u.User != nil:
-		return "A login does not belong in the URL. Set user and password_file"
+		return "A login does not belong in the URL. Set user and password_file in a registry block for the mirror's host"
 	case !validHostPort(u.Host) || u.RawQuery != "" || u.ForceQuery || strings.Contains(text, "#") || !plainPath(u):
 		return "This is no URL of a registry: " + form
 	case u.Path != "" && !slices.Contains(strings.Split(u.Path, "/"), "v2"):

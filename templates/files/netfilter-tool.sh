@@ -3,4 +3,4 @@
 root={{ .Root }}
 lib=lib/{{ .Triplet }}
 export XTABLES_LIBDIR=$root/usr/$lib/xtables
-exec $root/$lib/{{ .Loader }} --library-path $root/$lib:$root/usr/$lib $root{{ .Command }} "$@"
+exec $root/$lib/{{ .Loader }} --library-path $root/$lib:$root/usr/$lib $root{{ fields .Command }} "$@"

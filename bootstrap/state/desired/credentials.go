@@ -70,11 +70,11 @@ func registryPasswords(c *config.Cluster) (map[string]string, error) {
 			}
 			passwords[r.Host] = password
 		case r.User != "":
-			hosts, err := os.ReadFile(components.HostsFile(r.Host))
-			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			password, err := components.InstalledPassword(r, os.ReadFile)
+			if err != nil {
 				return nil, err
 			}
-			passwords[r.Host] = components.ParseRegistryPassword(hosts)
+			passwords[r.Host] = password
 		}
 	}
 	return passwords, nil
