@@ -22,6 +22,7 @@ func TestFail2ban(t *testing.T) {
 	c := newCluster(t, "fail2ban", "10.104.1", "cp-1=11", "w-1=21/debian13")
 	nodes := nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21")
 	c.installFromDebian13("w-1", "fail2ban", "nftables", "python3-systemd")
+	c.exec("w-1", "systemctl", "start", "fail2ban")
 	binary, root := c.binary, c.root
 	c.binary, c.root = filepath.Join(tree, "bin", "slipway"), tree
 	c.must("apply", "-f", c.writeSingle(nodes))
@@ -96,6 +97,6 @@ func (c *cluster) installFromDebian13(machine string, packages ...string) {
 	}
 	c.onHost("mmdebstrap", "--variant=extract", "--include="+strings.Join(packages, ","),
 		"--extract-hook=cp \"$1\"/var/cache/apt/archives/*.deb "+c.inside(machine, dir), "trixie", "/dev/null")
-	// The first run fails at the packages that need others before they are unpacked.
-	c.exec(machine, "sh", "-c", "cd "+dir+"; dpkg -i --skip-same-version *.deb; dpkg -i --skip-same-version *.deb && systemctl restart fail2ban")
+	c.exec(machine, "sh", "-c", "dpkg --unpack --force-depends --skip-same-version "+dir+"/*.deb")
+	c.exec(machine, "dpkg", "--configure", "--pending")
 }
