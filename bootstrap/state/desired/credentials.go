@@ -15,6 +15,7 @@ import (
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/distro/kube/bmc"
 	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/backup/store/s3keys"
 	"github.com/slipway/slipway/internal/base/secret"
 	"github.com/slipway/slipway/internal/config"
 )
@@ -30,9 +31,15 @@ func ReadObjectStore(c *config.Cluster) (o components.ObjectStore, err error) {
 	if b.S3.Credentials == "" {
 		return readInstalledObjectStore()
 	}
-	if o.Credentials, err = secret.Read(b.S3.Credentials); err != nil {
+	text, err := secret.Read(b.S3.Credentials)
+	var keys s3keys.Keys
+	if err == nil {
+		keys, err = s3keys.Parse(text)
+	}
+	if err != nil {
 		return o, fmt.Errorf("read the object store's credentials: %s: %w", b.S3.Credentials, err)
 	}
+	o.Credentials = keys.File() // the file's other profiles stay with the operator
 	if b.S3.CA != "" {
 		if o.CA, err = os.ReadFile(b.S3.CA); err != nil {
 			return o, fmt.Errorf("read the object store's authority: %w", err)

@@ -27,12 +27,16 @@ func TestObjectStore(t *testing.T) {
 		t.Errorf("without a block: %+v, %v", o, err)
 	}
 	credentials, ca := filepath.Join(dir, "credentials"), filepath.Join(dir, "ca.crt")
-	if err := errors.Join(os.WriteFile(credentials, []byte("hunter2"), 0o600), os.WriteFile(ca, []byte("PEM"), 0o644)); err != nil {
+	const (
+		wanted = "[default]\naws_access_key_id = \"id\"\naws_secret_access_key = \"hunter2\"\n"
+		other  = "[admin]\naws_access_key_id = a\naws_secret_access_key = b\n"
+	)
+	if err := errors.Join(os.WriteFile(credentials, []byte(other+wanted), 0o600), os.WriteFile(ca, []byte("PEM"), 0o644)); err != nil {
 		t.Fatal(err)
 	}
 	r.Cluster.Backup = &config.Backup{S3: &config.S3{Bucket: "archives", Credentials: credentials, CA: ca}}
-	if o, err := desired.ReadObjectStore(r.Cluster); err != nil || string(o.Credentials) != "hunter2" || string(o.CA) != "PEM" {
-		t.Errorf("%v", err)
+	if o, err := desired.ReadObjectStore(r.Cluster); err != nil || string(o.Credentials) != wanted || string(o.CA) != "PEM" {
+		t.Errorf("got %q, %v; want only the default profile, and the CA", o, err)
 	}
 	r.Cluster.Backup.S3.Credentials = credentials + ".gone"
 	if _, err := desired.ReadObjectStore(r.Cluster); err == nil || !strings.Contains(err.Error(), "credentials.gone") {
