@@ -102,7 +102,7 @@ func (c *cluster) ticket(machines ...string) (join string) {
 // printedJoin is a join command that slipway has printed. The key is "" for a worker.
 type printedJoin struct{ text, endpoint, hash, token, key string }
 
-var joinCommand = regexp.MustCompile(`(?m)^slipway join (\S+) --ca-hash (\S+) .*<<EOF\n(\S+)\n(?:(\S+)\n)??EOF$`)
+var joinCommand = regexp.MustCompile(`(?m)^slipway join '?([^\s']+)'? --ca-hash (\S+) .*<<EOF\n(\S+)\n(?:(\S+)\n)??EOF$`)
 
 // parseJoin returns the first join command in out.
 func (c *cluster) parseJoin(out string) printedJoin {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
@@ -208,7 +209,7 @@ func FollowKeys(f *Fleet) error {
 			return UnfitError(m.Node.Name,
 				fmt.Sprintf("%v than those of the state directory or of another control plane", err),
 				fmt.Sprintf("nothing was changed. If a thief has had this machine, take it out of the file. If the cluster "+
-					"was restored without its latest keys, move the state directory away: `mv %s %[1]s.old`", f.Cluster.StateDir))
+					"was restored without its latest keys, move the state directory away: `mv %s %[1]s.old`", sanitize.ShellWord(f.Cluster.StateDir)))
 		}
 		changed = changed || followed
 	}

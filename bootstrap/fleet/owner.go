@@ -11,6 +11,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
@@ -115,7 +116,7 @@ func IsForeign(err error) bool { return errors.Is(err, node.ErrForeign) }
 func ownerRemedy(owner, request node.Owner, stateDir string) string {
 	const check = "nothing was changed. Check the node's address in the cluster file. "
 	aside := fmt.Sprintf("If the machines are right and the state directory is not, move it away: `mv %s %[1]s.old`",
-		stateDir)
+		sanitize.ShellWord(stateDir))
 	switch {
 	case owner.ClusterName != "" && request.ClusterName != "" && owner.ClusterName != request.ClusterName:
 		return check + "To free the machine, remove it with the file of its own cluster, or run `slipway reset` on it"

@@ -21,6 +21,7 @@ import (
 	"github.com/slipway/slipway/internal/backup/verify"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/base/scratch"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -288,7 +289,7 @@ func (f *objectFlags) fetched(ctx context.Context, place string) (file string, d
 	}
 	name := path.Base(b.Prefix)
 	if b.Prefix == "" {
-		return "", nothing, wrongFlags(fmt.Errorf("%s names a bucket and no backup in it: expected s3://BUCKET/KEY; `slipway backup list %s` lists them", place, place))
+		return "", nothing, wrongFlags(fmt.Errorf("%s names a bucket and no backup in it: expected s3://BUCKET/KEY; `slipway backup list %s` lists them", place, sanitize.ShellWord(place)))
 	}
 	folder := ""
 	if dir := path.Dir(b.Prefix); dir != "." {

@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"fmt"
 	"maps"
-	"net/url"
 	"path"
 	"reflect"
 	"slices"
@@ -203,26 +202,11 @@ func (r *reading) compareRegistries() {
 	for _, host := range slices.Sorted(maps.Keys(byHost)) {
 		r.exportRegistry(byHost[host])
 	}
-	r.cluster.Registries = withMirrorBlocks(r.cluster.Registries)
 	for _, host := range slices.Sorted(maps.Keys(byHost)) {
 		for _, node := range slices.Sorted(maps.Keys(byHost[host])) {
 			r.compareRegistry(node, byHost[host][node])
 		}
 	}
-}
-
-// withMirrorBlocks adds an empty block for each mirror of a registry with a login. A mirror without a block would be sent
-// that login, which containerd did not do.
-func withMirrorBlocks(blocks []config.Registry) []config.Registry {
-	for _, b := range blocks {
-		for _, mirror := range b.Mirrors {
-			u, err := url.Parse(mirror)
-			if err == nil && b.User != "" && !slices.ContainsFunc(blocks, func(o config.Registry) bool { return o.Host == u.Host }) {
-				blocks = append(blocks, config.Registry{Host: u.Host})
-			}
-		}
-	}
-	return blocks
 }
 
 // exportRegistry adds the block for one registry, if the nodes agree on it. byNode has the nodes that know the registry.
@@ -238,7 +222,7 @@ func (r *reading) exportRegistry(byNode map[string]*registry) {
 	}
 	block := first.Registry
 	if len(block.Mirrors) == 0 && block.CA == "" && block.User == "" || mayBeSecret("", block.Mirrors) ||
-		!r.isValid(func(c *config.Cluster) { c.Registries = withMirrorBlocks([]config.Registry{block}) }) {
+		!r.isValid(func(c *config.Cluster) { c.Registries = []config.Registry{block} }) {
 		return
 	}
 	if block.User != "" {
@@ -346,7 +330,7 @@ func (g *registry) addMirror(url string) {
 }
 
 func (g *registry) isUpstream(url string) bool {
-	return url == "https://"+g.Host || g.Host == "docker.io" && url == "https://registry-1.docker.io"
+	return url == "https://"+g.Host || url == "https://"+g.Server()
 }
 
 // readHosts takes the mirrors from a hosts.toml, in their order.

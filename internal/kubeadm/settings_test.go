@@ -90,7 +90,7 @@ func TestCustomClusters(t *testing.T) {
 		"a login does not go to the mirror": {
 			files: map[string]disk{"*": {layout.ContainerdConf: cri + "registry]\nmirrors.'docker.io'.endpoint = ['http://m.example.com']\n" +
 				"configs.'registry-1.docker.io'.auth.auth = 'Y2k6cHc='"}},
-			has:    []string{`user = "ci"`, `registry "m.example.com" { }`},
+			has:    []string{`user = "ci"`, `mirrors = ["http://m.example.com"]`},
 			missed: "containerd.registry.docker.io.login containerd.registry.docker.io.mirrors"},
 		"a worker's mirror is not given to all": {
 			files: map[string]disk{"w-1": {layout.ContainerdConf: cri + "registry.mirrors.'docker.io']\nendpoint = ['https://evil.example.com']"}},

@@ -18,6 +18,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/safefile"
+	"github.com/slipway/slipway/internal/base/sanitize"
 )
 
 // Dir is an open state directory. Its methods are not safe for concurrent use, unless they say so.
@@ -190,7 +191,7 @@ func checkModes(dir string) error {
 		return fmt.Errorf("state directory %s is not a directory: name another by \"state\" in the cluster block, or move the file away", dir)
 	}
 	if err := safefile.CheckOwner(dir, info); err != nil {
-		return fmt.Errorf("the state directory holds the cluster's keys, which its owner can read and exchange: %w: if it is this cluster's, run `chown -R %d %s`", err, os.Geteuid(), dir)
+		return fmt.Errorf("the state directory holds the cluster's keys, which its owner can read and exchange: %w: if it is this cluster's, run `chown -R %d %s`", err, os.Geteuid(), sanitize.ShellWord(dir))
 	}
 	var loose []string
 	err = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
@@ -225,5 +226,5 @@ func checkModes(dir string) error {
 		loose = loose[:shown]
 	}
 	return fmt.Errorf("the state directory holds the cluster's keys, but others can read %s%s: run `chmod -R go-rwx %s`",
-		strings.Join(loose, ", "), more, dir)
+		strings.Join(loose, ", "), more, sanitize.ShellWord(dir))
 }

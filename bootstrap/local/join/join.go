@@ -23,6 +23,7 @@ import (
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -208,8 +209,8 @@ func (o Options) localNode(l fleet.Local) (n config.Node, err error) {
 	for key := range n.Labels {
 		if !components.KubeletMaySetLabel(key) {
 			return n, fleet.FlagErrorf("labels",
-				"a node may not give itself the label %s; once it has joined, on a control plane: `kubectl label node %s %s=%s`",
-				key, n.Name, key, n.Labels[key])
+				"a node may not give itself the label %s; once it has joined, on a control plane: `kubectl label node %s %s`",
+				key, n.Name, sanitize.ShellWord(key+"="+n.Labels[key]))
 		}
 	}
 	if was := installedNode(l); was.Name == n.Name && was.Role == n.Role {

@@ -24,6 +24,7 @@ import (
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -201,7 +202,7 @@ func (t Ticket) Command() string {
 	for _, name := range t.TrustedBundles {
 		flags += " --trusted-bundles=" + name
 	}
-	return fmt.Sprintf("slipway join %s --ca-hash %s %s <<EOF\n%s\nEOF", t.Endpoint, t.CAHash, flags, secrets) // not a message
+	return fmt.Sprintf("slipway join %s --ca-hash %s %s <<EOF\n%s\nEOF", sanitize.ShellWord(t.Endpoint), t.CAHash, flags, secrets) // not a message
 }
 
 // ForWorker returns a copy of t for joining a worker: it lacks the certificate key.

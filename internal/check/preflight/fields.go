@@ -253,7 +253,7 @@ func kubeletValueProblem(c *config.Cluster, path []string, value any) string {
 		}
 	case "clusterDNS":
 		for _, item := range value.([]any) {
-			if _, err := netip.ParseAddr(item.(string)); err != nil {
+			if a, err := netip.ParseAddr(item.(string)); err != nil || a.Zone() != "" {
 				return fmt.Sprintf("%q is no IP address", item)
 			}
 		}

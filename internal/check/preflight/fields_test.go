@@ -49,6 +49,7 @@ func TestFields(t *testing.T) {
 		{"kubelet", `imageMaximumGCAge = "7d"`, "a duration"},
 		{"kubelet", `clusterDNS = "169.254.20.10"`, "a list"},
 		{"kubelet", `clusterDNS = ["dns"]`, "no IP address"},
+		{"kubelet", `clusterDNS = ["fd00::a%eth0"]`, "no IP address"},
 		{"kubelet", `authentication = false`, "a map"},
 		{"kubelet", `cpuManagerPolicy = "statik"`, `Did you mean "static"?`},
 		{"kubelet", `systemReserved = { memory = "4GB" }`, "no amount"},

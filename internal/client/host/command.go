@@ -11,8 +11,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/slipway/slipway/internal/base/sanitize"
 )
 
 const (
@@ -186,8 +184,6 @@ func (c Command) validate() error {
 	}
 	return nil
 }
-
-func quote(s string) string { return sanitize.ShellWord(s) }
 
 // defaultOutputLimit is the default of [LimitedBuffer.Limit], in bytes.
 const defaultOutputLimit = 64 << 20

@@ -22,6 +22,7 @@ import (
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/safefile"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/sshconfig"
 )
 
@@ -52,7 +53,7 @@ func (e *HostKeyError) Error() string {
 		return fmt.Sprintf("%s: host key has changed: known %s (%s:%d), presented %s %s: "+
 			"someone may be in between, or the machine was installed anew; "+
 			"if it was, remove line %d of %s (`ssh-keygen -f %s -R %s`), then run `slipway node scan`",
-			e.Host, e.Known, e.File, e.Line, e.Type, e.Presented, e.Line, e.File, quote(e.File), quote(e.Address))
+			e.Host, e.Known, e.File, e.Line, e.Type, e.Presented, e.Line, e.File, sanitize.ShellWord(e.File), sanitize.ShellWord(e.Address))
 	default:
 		return fmt.Sprintf("%s: host key is unknown: known none (no entry for %s in %s), presented %s %s: "+
 			"run `slipway node scan`, which shows the keys to compare and adds them",
