@@ -17,8 +17,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
@@ -111,7 +109,7 @@ func (o Operation[P]) Prepare(ctx context.Context, f *fleet.Fleet) (P, error) {
 	}
 	planned, err := o.Plan(ctx, f)
 	if err != nil {
-		return none, withRemedy(ctx, err)
+		return none, withRemedy(ctx, f, err, false)
 	}
 	replaced, err := admit(f, rules()[o.Kind].columns(f.BreakLock))
 	if err != nil {
@@ -165,17 +163,7 @@ func (p *Plan) Run(ctx context.Context, c Consent) error {
 	if p.Close != nil {
 		err = p.Close(ctx, err)
 	}
-	return withRemedy(ctx, err)
-}
-
-// withRemedy sends the operator to doctor if a machine or the cluster has failed, and err has no remedy. Any step can
-// fail because a machine has just died, and only doctor examines the whole cluster.
-func withRemedy(ctx context.Context, err error) error {
-	code := exit.Code(err)
-	if code != exit.Failed && code != exit.Machine || exit.Remedy(err) != "" || ctx.Err() != nil || errors.Is(err, record.ErrChanged) {
-		return err
-	}
-	return exit.Wrap(err).WithRemedy(remedy.AskDoctor)
+	return withRemedy(ctx, p.fleet, err, p.kind == Restore && p.HasBegun())
 }
 
 // runLocked takes the lock, checks the plan again, and runs steps.

@@ -146,7 +146,7 @@ func extensionTests(
 		tests = append(tests, apiTest{run: webhookCheck(f, w), score: score, problem: check.Problem{
 			Topic: check.TopicWebhook, Webhook: w.Name,
 			What:   sanitize.Line("the admission webhook " + w.Name + " fails, and blocks writes"),
-			Remedy: "repair its server; if that is gone for good: `kubectl delete " + sanitize.Line(w.Object) + "`",
+			Remedy: w.DownRemedy(),
 		}})
 	}
 	listing, cancel := context.WithTimeout(ctx, definitionsTimeout)

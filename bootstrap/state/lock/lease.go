@@ -45,6 +45,14 @@ func overrules(options fleet.Options, o *fleet.Operation, other kube.LockInfo) b
 	return options.LocksOut || options.BreakLock && !o.Leased.Load()
 }
 
+// giveUpOnWebhook ends the wait for the Lease if an admission webhook keeps it from being written.
+func giveUpOnWebhook(failure error) error {
+	if kube.FailedWebhook(failure) == "" && kube.DenyingWebhook(failure) == "" {
+		return nil
+	}
+	return fmt.Errorf("nothing was changed, since the lease kube-system/%s cannot be written: %w", layout.OperationLease, failure)
+}
+
 // heldLease is the result of [acquireLease].
 type heldLease struct {
 	release func()
@@ -98,8 +106,15 @@ func acquireLease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation) (held
 					", or was cut off less than a minute ago: that is being found out"})
 			return nil
 		}}
-	if options.LocksOut || options.BreakLock { // a thief's webhook can refuse every write
-		lock.OnRefused = sync.OnceFunc(func() { close(refused) })
+	noteRefused := sync.OnceFunc(func() { close(refused) })
+	lock.OnRefused = func(failure error) error {
+		switch {
+		case options.LocksOut || options.BreakLock: // a thief's webhook can refuse every write
+			noteRefused()
+		case serves && !o.Leased.Load(): // the command has not begun
+			return giveUpOnWebhook(failure)
+		}
+		return nil
 	}
 	go func() {
 		defer exit.OnPanic()

@@ -66,9 +66,10 @@ func WithCluster(ctx context.Context, f *fleet.Fleet, command string, succeeds [
 
 // WithNodeLease calls do while the named node holds the cluster's Lease, to join, leave or upgrade by hand. It waits while
 // another node holds the Lease, and returns [ErrHeld] if an operator does. It renews the Lease through any of peers,
-// and fails if none of them answers for two minutes, or if an alarm of etcd keeps it from taking the Lease.
+// and fails if none of them answers for two minutes, or if an alarm of etcd or a webhook keeps it from taking the Lease.
 func WithNodeLease(ctx context.Context, f *fleet.Fleet, peers []*kube.Client, name string, do func(context.Context) error) error {
 	return kube.Lock{Lease: layout.OperationLease, Holder: name, Servers: peers, Keys: leaseKeys(f), MaxSilence: 2 * time.Minute,
+		OnRefused: giveUpOnWebhook,
 		OnAlarm: func(alarm error) error {
 			return heldError(alarm.Error(), alarmRemedy+". Then run this again")
 		},

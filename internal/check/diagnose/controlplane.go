@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -154,32 +155,37 @@ func checkAPIServices(e *Evidence) (out []*finding) {
 const slowWebhook = time.Second
 
 func checkWebhooks(e *Evidence) (out []*finding) {
-	for _, c := range e.Validating.Items {
-		for _, w := range c.Webhooks {
-			out = append(out, checkWebhook(e, "validatingwebhookconfiguration "+c.Name, w.Name, w.ClientConfig.Service, w.FailurePolicy)...)
-		}
-	}
-	for _, c := range e.Mutating.Items {
-		for _, w := range c.Webhooks {
-			out = append(out, checkWebhook(e, "mutatingwebhookconfiguration "+c.Name, w.Name, w.ClientConfig.Service, w.FailurePolicy)...)
-		}
+	for _, w := range kube.ListWebhooks(e.Validating.Items, e.Mutating.Items) {
+		out = append(out, checkWebhook(e, w)...)
 	}
 	return out
 }
 
-func checkWebhook(e *Evidence, object, name string, at *admissionv1.ServiceReference, policy *admissionv1.FailurePolicyType) []*finding {
-	f := failure(webhook.of(name), "the admission webhook %s fails", name).seen("it belongs to "+object).
-		fix("repair its server; if that is gone for good: `kubectl delete %s`", object)
-	if ptr.Deref(policy, admissionv1.Fail) == admissionv1.Ignore {
-		f.Warning = true
+// mayBlockRepairs reports whether w sees Kubernetes' own objects, such as Nodes and pods, and refuses them while it is down.
+func mayBlockRepairs(w kube.Webhook) bool {
+	isBasic := func(group string) bool {
+		return group == "*" || group == "" || group == "apps" || strings.HasSuffix(group, ".k8s.io")
 	}
-	if at != nil {
-		f.maybeFrom(service.of(at.Namespace+"/"+at.Name), paths.of(anyOne))
+	return w.Blocks() && slices.ContainsFunc(w.Rules, func(r admissionv1.RuleWithOperations) bool { return slices.ContainsFunc(r.APIGroups, isBasic) })
+}
+
+func checkWebhook(e *Evidence, w kube.Webhook) []*finding {
+	name, object := w.Name, w.Object
+	f := failure(webhook.of(name), "the admission webhook %s fails", name).seen("it belongs to "+object).fix("%s", w.DownRemedy())
+	if ptr.Deref(w.Policy, admissionv1.Fail) == admissionv1.Ignore {
+		f.Warning = true
+		f.fix("repair its server; if that is gone for good: `kubectl delete %s`", object)
+	}
+	if at := w.Client.Service; at != nil {
+		if !mayBlockRepairs(w) { // otherwise the remedy of a cause would hide the one that must come first
+			f.maybeFrom(service.of(at.Namespace + "/" + at.Name))
+		}
 		if s := find(e.Services.Items, at.Namespace, at.Name); s == nil {
 			return []*finding{f.seen("its Service " + at.Namespace + "/" + at.Name + " does not exist")}
 		} else if s.Spec.ExternalName == "" && !hasEndpoints(e, at.Namespace, at.Name) {
 			return []*finding{f.seen("its Service " + id(s) + " has no ready endpoint")}
 		}
+		f.maybeFrom(paths.of(anyOne))
 	}
 	for _, p := range ptr.Deref(e.Status, status.Status{}).Problems {
 		if p.Webhook == name {

@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -41,9 +40,9 @@ type Lock struct {
 	Keys LockKeys
 	// Overrule reports whether the lock is taken although other holds it. It may be nil.
 	Overrule func(other LockInfo) bool
-	// OnRefused is called when the lock is free or overruled, and several attempts to write the Lease have failed. It may
-	// be nil.
-	OnRefused func()
+	// OnRefused is called when the lock is free or overruled, and several attempts to write the Lease have failed. It gets
+	// the last failure. If it returns an error before the lock is acquired, the wait ends with that error. It may be nil.
+	OnRefused func(failure error) error
 	// OnAlarm is called with [ErrEtcdFull] or [ErrEtcdCorrupt] whenever an alarm of etcd keeps the lock from being
 	// acquired. If it returns an error, the wait ends with that error. It may be nil.
 	OnAlarm func(alarm error) error
@@ -188,30 +187,13 @@ func (l *leaseClient) ask(
 			break
 		}
 		l.server = (l.server + 1) % len(l.lock.Servers)
-		if alarm := findAlarm(err); alarm != nil && !l.acquired && l.lock.OnAlarm != nil {
+		if alarm := FindAlarm(err); alarm != nil && !l.acquired && l.lock.OnAlarm != nil {
 			if err := l.lock.OnAlarm(alarm); err != nil {
 				l.giveUp(err)
 			}
 		}
 	}
 	return lease, err
-}
-
-// The alarms during which etcd accepts no writes.
-var (
-	ErrEtcdFull    = errors.New("etcd has the alarm NOSPACE, and accepts no writes")
-	ErrEtcdCorrupt = errors.New("etcd has the alarm CORRUPT, and accepts no writes")
-)
-
-// findAlarm returns the alarm that caused an API server's error, or nil. API servers pass on only etcd's text.
-func findAlarm(err error) error {
-	switch {
-	case strings.Contains(err.Error(), "etcdserver: mvcc: database space exceeded"):
-		return ErrEtcdFull
-	case strings.Contains(err.Error(), "etcdserver: corrupt cluster"):
-		return ErrEtcdCorrupt
-	}
-	return nil
 }
 
 func (l *leaseClient) Get(ctx context.Context, name string, o metav1.GetOptions) (*coordinationv1.Lease, error) {
@@ -283,7 +265,9 @@ func (l *leaseClient) write(
 		l.failedWrites, l.acquired = 0, true
 	}
 	if l.failedWrites >= mostFailedWrites && l.lock.OnRefused != nil {
-		l.lock.OnRefused()
+		if final := l.lock.OnRefused(err); final != nil && !l.acquired {
+			l.giveUp(final)
+		}
 	}
 	return written, err
 }

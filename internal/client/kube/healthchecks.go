@@ -12,7 +12,6 @@ import (
 	"net/url"
 	"regexp"
 	"strconv"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -71,7 +70,7 @@ func (c *Client) CheckPodAdmission(ctx context.Context) error {
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("no answer in time: %w", err)
 	}
-	if strings.Contains(fmt.Sprint(err), "failed calling webhook") {
+	if FailedWebhook(err) != "" {
 		return err
 	}
 	return nil
@@ -105,17 +104,6 @@ func (c *Client) getProxied(ctx context.Context, at *url.URL) error {
 		return refusal
 	}
 	return fmt.Errorf("%s: %s", answer.Status, text)
-}
-
-var failedWebhook = regexp.MustCompile(`failed calling webhook "([^"]+)"`)
-
-// FailedWebhook returns the name of the admission webhook that the API server failed to call, or "" if err names none.
-// The API server gives that name only in its message. err must not be nil.
-func FailedWebhook(err error) string {
-	if match := failedWebhook.FindStringSubmatch(err.Error()); match != nil {
-		return match[1]
-	}
-	return ""
 }
 
 // AcceptsHostPath reports whether the namespace accepts a pod that mounts the files of its machine. It creates one as a

@@ -14,6 +14,7 @@ import (
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
@@ -25,37 +26,83 @@ type Webhook struct {
 	Object     string // the kind and the name of its configuration, as kubectl takes them
 	Client     admissionv1.WebhookClientConfig
 	Namespaces *metav1.LabelSelector // whose objects it gets; nil for all
+
+	// Only an admission webhook has these.
+	Objects    *metav1.LabelSelector // nil for all
+	Rules      []admissionv1.RuleWithOperations
+	Conditions []admissionv1.MatchCondition
+	Policy     *admissionv1.FailurePolicyType
 }
 
-// BlockingWebhooks returns the admission webhooks that refuse requests while they are down.
-func (c *Client) BlockingWebhooks(ctx context.Context) (out []Webhook, _ error) {
+// AdmissionWebhooks returns the validating and the mutating webhooks.
+func (c *Client) AdmissionWebhooks(ctx context.Context) ([]Webhook, error) {
 	api := c.Typed.AdmissionregistrationV1()
-	add := func(w Webhook, policy *admissionv1.FailurePolicyType, rules []admissionv1.RuleWithOperations) {
-		if ptr.Deref(policy, admissionv1.Fail) == admissionv1.Fail && len(rules) > 0 {
-			out = append(out, w)
-		}
-	}
 	validating, err := api.ValidatingWebhookConfigurations().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("list validating webhooks: %w", err)
-	}
-	for _, config := range validating.Items {
-		for _, w := range config.Webhooks {
-			add(Webhook{w.Name, "validatingwebhookconfiguration " + config.Name, w.ClientConfig, w.NamespaceSelector},
-				w.FailurePolicy, w.Rules)
-		}
 	}
 	mutating, err := api.MutatingWebhookConfigurations().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("list mutating webhooks: %w", err)
 	}
-	for _, config := range mutating.Items {
+	return ListWebhooks(validating.Items, mutating.Items), nil
+}
+
+// ListWebhooks returns the webhooks of these configurations.
+func ListWebhooks(
+	validating []admissionv1.ValidatingWebhookConfiguration, mutating []admissionv1.MutatingWebhookConfiguration,
+) (out []Webhook) {
+	for _, config := range validating {
 		for _, w := range config.Webhooks {
-			add(Webhook{w.Name, "mutatingwebhookconfiguration " + config.Name, w.ClientConfig, w.NamespaceSelector},
-				w.FailurePolicy, w.Rules)
+			out = append(out, Webhook{w.Name, "validatingwebhookconfiguration " + config.Name, w.ClientConfig,
+				w.NamespaceSelector, w.ObjectSelector, w.Rules, w.MatchConditions, w.FailurePolicy})
 		}
 	}
-	return out, nil
+	for _, config := range mutating {
+		for _, w := range config.Webhooks {
+			out = append(out, Webhook{w.Name, "mutatingwebhookconfiguration " + config.Name, w.ClientConfig,
+				w.NamespaceSelector, w.ObjectSelector, w.Rules, w.MatchConditions, w.FailurePolicy})
+		}
+	}
+	return out
+}
+
+// Blocks reports whether the admission webhook refuses requests while it is down.
+func (w Webhook) Blocks() bool {
+	return ptr.Deref(w.Policy, admissionv1.Fail) == admissionv1.Fail && len(w.Rules) > 0
+}
+
+// BlockingWebhooks returns the admission webhooks that refuse requests while they are down.
+func (c *Client) BlockingWebhooks(ctx context.Context) ([]Webhook, error) {
+	all, err := c.AdmissionWebhooks(ctx)
+	return slices.DeleteFunc(all, func(w Webhook) bool { return !w.Blocks() }), err
+}
+
+// WebhookEndpoints returns the endpoints of w's Service, ready or not. There are none if w has a URL.
+func (c *Client) WebhookEndpoints(ctx context.Context, w Webhook) (endpoints []discoveryv1.Endpoint, _ error) {
+	s := w.Client.Service
+	if s == nil {
+		return nil, nil
+	}
+	list, err := c.Typed.DiscoveryV1().EndpointSlices(s.Namespace).List(ctx,
+		metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=" + s.Name})
+	if err != nil {
+		return nil, fmt.Errorf("list the endpoints of the webhook at %s/%s: %w", s.Namespace, s.Name, err)
+	}
+	for _, slice := range list.Items {
+		endpoints = append(endpoints, slice.Endpoints...)
+	}
+	return endpoints, nil
+}
+
+// LacksPods reports whether w is served by pods, and certainly has none, not even one that starts.
+func (c *Client) LacksPods(ctx context.Context, w Webhook) bool {
+	endpoints, err := c.WebhookEndpoints(ctx, w)
+	if err != nil || len(endpoints) > 0 || w.Client.Service == nil {
+		return false
+	}
+	s, err := c.Typed.CoreV1().Services(w.Client.Service.Namespace).Get(ctx, w.Client.Service.Name, metav1.GetOptions{})
+	return apierrors.IsNotFound(err) || (err == nil && s.Spec.Type != corev1.ServiceTypeExternalName)
 }
 
 // CheckWebhook returns nil if w's server accepts a connection from dial, and has a certificate that an API server would

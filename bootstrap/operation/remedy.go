@@ -1,0 +1,104 @@
+package operation
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/remedy"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// withRemedy adds the way on to the error of a plan or of its steps. Any write can be refused by a webhook or by etcd. And
+// any step can fail because a machine has just died: only doctor examines the whole cluster.
+//
+// With restored, it also names the blocking webhooks that have no pods. A backup may hold such, and they also refuse the
+// writes of kubelets and controllers, whose errors Slipway does not see.
+func withRemedy(ctx context.Context, f *fleet.Fleet, err error, restored bool) error {
+	if err == nil || ctx.Err() != nil || errors.Is(err, record.ErrChanged) {
+		return err
+	}
+	code, hasRemedy := exit.Code(err), exit.Remedy(err) != ""
+	var causes []error
+	named := cmp.Or(kube.FailedWebhook(err), kube.DenyingWebhook(err))
+	if named != "" {
+		if cause := explainWebhook(ctx, f, named, kube.FailedWebhook(err) != ""); hasRemedy {
+			causes = append(causes, cause.WithCode(code))
+		} else {
+			err, hasRemedy = exit.Wrap(err).WithRemedy(cause.Remedy()), true
+		}
+	}
+	switch {
+	case hasRemedy:
+	case errors.Is(kube.FindAlarm(err), kube.ErrEtcdFull):
+		err = exit.Wrap(err).WithRemedy(FullRemedy(f))
+	case code == exit.Failed, code == exit.Machine:
+		err = exit.Wrap(err).WithRemedy(remedy.AskDoctor)
+	}
+	var suspects []error
+	if restored {
+		suspects = findPodless(ctx, f, named)
+	}
+	if len(causes)+len(suspects) == 0 {
+		return err
+	}
+	return errors.Join(slices.Concat(causes, []error{err}, suspects)...)
+}
+
+const runAgain = ". Then run the same command again"
+
+// explainWebhook returns an error with the way past the named admission webhook, which is down or has denied a request.
+func explainWebhook(ctx context.Context, f *fleet.Fleet, name string, isDown bool) *exit.Error {
+	what := fmt.Sprintf("the admission webhook %s has refused a write", sanitize.Line(name))
+	_, all := listWebhooks(ctx, f)
+	i := slices.IndexFunc(all, func(w kube.Webhook) bool { return w.Name == name && (w.Blocks() || !isDown) })
+	switch {
+	case i < 0:
+		return exit.New(exit.Failed, what, "run `slipway doctor` on a control plane, or with the cluster file")
+	case isDown:
+		return exit.New(exit.Failed, what+", since it does not answer", all[i].DownRemedy()+runAgain)
+	}
+	return exit.New(exit.Failed, what, all[i].DeniedRemedy()+runAgain)
+}
+
+// findPodless returns an error for each blocking webhook that has no pods, except the named one.
+func findPodless(ctx context.Context, f *fleet.Fleet, except string) (found []error) {
+	client, all := listWebhooks(ctx, f)
+	for _, w := range all {
+		if w.Name != except && w.Blocks() && client.LacksPods(ctx, w) {
+			what := fmt.Sprintf("the admission webhook %s has no pods, and refuses the writes that it sees", sanitize.Line(w.Name))
+			found = append(found, exit.New(exit.Failed, what, w.DownRemedy()+runAgain))
+		}
+	}
+	return found
+}
+
+// listWebhooks returns the cluster's admission webhooks, or none if they cannot be read. A worker may not read them.
+func listWebhooks(ctx context.Context, f *fleet.Fleet) (*kube.Client, []kube.Webhook) {
+	if f.KubeletAPI != nil || f.Certs == nil {
+		return nil, nil
+	}
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return nil, nil
+	}
+	all, _ := client.AdmissionWebhooks(ctx) // the caller has an error to report already
+	return client, all
+}
+
+// FullRemedy returns what to do while etcd has the alarm NOSPACE.
+func FullRemedy(f *fleet.Fleet) string {
+	const compact = "`slipway etcd defrag --compact` makes room, and ends the alarm"
+	if f.LocalNode != "" || f.Cluster.EtcdQuota() >= config.MaxEtcdQuota {
+		return compact
+	}
+	return fmt.Sprintf("%s. If current data fills the database, write `etcd { quota_gib = %d }` into the cluster file, "+
+		"and run `slipway apply` without other changes", compact, config.MaxEtcdQuota>>30)
+}
