@@ -5,6 +5,7 @@ package apply
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -23,6 +24,8 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/readdress"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
@@ -66,6 +69,7 @@ type Apply struct {
 	takingOver      bool                    // a takeover from kubeadm begins, or is unfinished
 	kubeadmObjects  []plan.Object           // those that the takeover deletes
 	down            error                   // why no API server answers; nil if one does, or if none ever has
+	alarm           error                   // the alarm that keeps etcd from writing, until its step begins; nil for none
 	nodes           rollout.Nodes
 	desired         *components.Input
 	members         *membership.Changes
@@ -152,10 +156,28 @@ func (a *Apply) plan(ctx context.Context) (*Plan, error) {
 	case len(changes.Members) > 0:
 		p.Close = snapshots.PruneAfter(a.fleet, snapshots.BeforeMembers)
 	}
+	p.Close = a.closeAfterWrite(p.Close)
 	if a.options.DryRun {
 		return p, nil
 	}
 	return p, cmp.Or(a.guardReverts(changes), a.guardUnsavedKeys())
+}
+
+// closeAfterWrite returns a function for [operation.Plan.Close]. It fails the apply unless the API takes a write, and then
+// calls next, which may be nil.
+func (a *Apply) closeAfterWrite(next func(context.Context, error) error) func(context.Context, error) error {
+	return func(ctx context.Context, failed error) error {
+		switch {
+		case failed == nil:
+			failed = a.requireWrite(ctx)
+		case errors.Is(a.alarm, kube.ErrEtcdFull) && ctx.Err() == nil: // no kubelet can report, so health gates fail
+			failed = errors.Join(failed, exit.Wrap(a.alarm).WithRemedy(operation.FullRemedy(a.fleet)))
+		}
+		if next == nil {
+			return failed
+		}
+		return next(ctx, failed)
+	}
 }
 
 // begin runs after the lock was taken, and before the first step.

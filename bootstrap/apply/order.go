@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/bootstrap/step/rekey"
 	"github.com/slipway/slipway/bootstrap/step/takeover"
+	"github.com/slipway/slipway/bootstrap/step/writes"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
@@ -22,10 +23,13 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 	f := a.fleet
 	ready := step.New("ready", "every node, kube-system and the endpoint are waited for",
 		func(ctx context.Context) error { return install.WaitReady(ctx, f, a.desired, "") })
-	if a.onlyWaits(p) {
-		return append(ready, connectivity.Step(f)...), nil
+	if a.alarm != nil {
+		p.Warnings = append(p.Warnings, a.alarm.Error())
 	}
-	if a.isIdle(p) && !a.nodes.NeedFinish() && a.history.log.Matches(a.history.inputs) && a.isHealthy(ctx) {
+	if a.onlyWaits(p) {
+		return slices.Concat(a.alarmStep(), ready, connectivity.Step(f)), nil
+	}
+	if a.isIdle(p) && a.alarm == nil && !a.nodes.NeedFinish() && a.history.log.Matches(a.history.inputs) && a.isHealthy(ctx) {
 		return nil, nil
 	}
 
@@ -143,6 +147,7 @@ func (a *Apply) machineSteps(
 		earlyWorkers,
 		step.If(a.down == nil && slices.ContainsFunc(serving, roll.RestartsEtcd), a.members.VoteSteps(in)),
 		planes,
+		a.alarmStep(), // all members have their quota by now, and the rest needs writes
 		step.If(a.down == nil, a.moves.ReleaseStep()),
 		step.If(!joinsLate, join),
 		a.network.Step(f, in),
@@ -153,6 +158,20 @@ func (a *Apply) machineSteps(
 			func(ctx context.Context) error { return install.WaitSystem(ctx, f, in) })),
 		workers,
 	), nil
+}
+
+// alarmStep returns the step that ends the alarm which the plan has found, or fails.
+func (a *Apply) alarmStep() []plan.Step {
+	return step.If(a.alarm != nil, step.New("writes", "the alarm NOSPACE is cleared if etcd's data fits the quota, and a write is tried",
+		func(ctx context.Context) error {
+			a.alarm = nil // the error of this step explains it
+			return a.requireWrite(ctx)
+		}))
+}
+
+// requireWrite fails unless the API takes a write.
+func (a *Apply) requireWrite(ctx context.Context) error {
+	return fleet.Overrule(ctx, a.fleet, writes.Require(ctx, a.fleet))
 }
 
 // snapshotWaits reports whether the snapshot of a change of version can be taken only after an outage has ended.

@@ -24,6 +24,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/bootstrap/step/takeover"
 	"github.com/slipway/slipway/bootstrap/step/workload"
+	"github.com/slipway/slipway/bootstrap/step/writes"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -166,6 +167,7 @@ func (a *Apply) observe(ctx context.Context) (err error) {
 	if a.down = rollout.FindOutage(ctx, f); ctx.Err() != nil {
 		return ctx.Err()
 	}
+	a.alarm = writes.FindAlarm(ctx, f)
 	if err := a.mode.recall(ctx, a); err != nil {
 		return err
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
@@ -22,8 +21,8 @@ import (
 )
 
 const (
-	nospace = "NOSPACE"
-	corrupt = "CORRUPT"
+	nospace = etcd.NoSpace
+	corrupt = etcd.Corrupt
 )
 
 // alarmRemedy returns what the user should do about an alarm of that kind.
@@ -45,7 +44,7 @@ func readAlarms(ctx context.Context, q *quorum.Members) ([]etcd.Alarm, error) {
 	var out []etcd.Alarm
 	for _, e := range q.All {
 		for _, kind := range []string{nospace, corrupt} {
-			if strings.Contains(strings.Join(e.Seen.Alarms, "\n"), "alarm:"+kind) {
+			if e.Seen.HasAlarm(kind) {
 				out = append(out, etcd.Alarm{Member: e.ID, Kind: kind})
 			}
 		}
@@ -239,7 +238,8 @@ func compact(ctx context.Context, q *quorum.Members, sink event.Sink) error {
 // fullError returns the error about a member whose database fills its quota even after defragmentation.
 func fullError(name, what string) error {
 	return exit.New(exit.Failed, name+": "+what,
-		"run `slipway etcd alarm disarm`, delete objects through the API, and run `slipway etcd defrag --compact` again").WithNode(name)
+		"raise quota_gib in the cluster file, and run `slipway apply`. Or run `slipway etcd alarm disarm`, "+
+			"delete objects through the API, and run `slipway etcd defrag --compact` again").WithNode(name)
 }
 
 // checkBelowQuota returns an error for each member that is still full: its alarm would be raised again at the next

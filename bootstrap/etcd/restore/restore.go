@@ -20,6 +20,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/bootstrap/step/takeover"
+	"github.com/slipway/slipway/bootstrap/step/writes"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -121,7 +122,10 @@ func (r *Restore) start(ctx context.Context) error {
 	}
 	changed := fleet.WithChanges(r.fleet.Machines)
 	if !r.takingOver {
-		return install.Install(ctx, r.fleet, r.desired, changed)
+		if err := install.Install(ctx, r.fleet, r.desired, changed); err != nil {
+			return err
+		}
+		return writes.Require(ctx, r.fleet) // a snapshot also holds etcd's alarms
 	}
 	if err := install.SendBlobs(ctx, r.fleet, changed); err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -26,6 +27,11 @@ type Status struct {
 	DBSize, DBSizeInUse   int64  // bytes
 	Quota                 int64  // database size in bytes at which writes are refused
 	Alarms                []string
+}
+
+// HasAlarm reports whether the member knows of an alarm of that kind, whichever member has raised it.
+func (s Status) HasAlarm(kind string) bool {
+	return strings.Contains(strings.Join(s.Alarms, "\n"), "alarm:"+kind)
 }
 
 // Status returns the member's status. It needs no quorum.
@@ -105,10 +111,16 @@ func (c *Client) CheckWritable(ctx context.Context) error {
 	return nil
 }
 
+// The kinds of [Alarm].
+const (
+	NoSpace = "NOSPACE"
+	Corrupt = "CORRUPT"
+)
+
 // Alarm is an alarm that one member has raised. It affects the whole cluster.
 type Alarm struct {
 	Member uint64 // the member's ID
-	Kind   string // NOSPACE, CORRUPT
+	Kind   string // [NoSpace] or [Corrupt]
 }
 
 // Alarms returns the active alarms of all members. It needs quorum.
