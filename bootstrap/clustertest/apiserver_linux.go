@@ -40,6 +40,10 @@ const (
 	serviceIP = "10.96.0.99" // of every Service that asks for an address
 	// denyingWebhook is the key of an object that makes the API refuse every write.
 	denyingWebhook = "validatingwebhookconfigurations//deny"
+	// deadWebhook is the key of a configuration whose webhook dead.example.com sees every write, and does not answer.
+	deadWebhook = "mutatingwebhookconfigurations//dead"
+	// trialKey is the Lease by which commands try a write.
+	trialKey = "leases/kube-system/slipway-status"
 )
 
 func (s apiServer) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -128,6 +132,10 @@ func (s apiServer) serve(r *http.Request, body object) (any, error) {
 		return nil, apierrors.NewBadRequest("the simulation has no watch")
 	case r.Method != http.MethodGet && c.store.objects[denyingWebhook] != nil:
 		return nil, apierrors.NewForbidden(kind, name, errors.New("an admission webhook denied the request"))
+	case r.Method != http.MethodGet && c.store.objects[deadWebhook] != nil:
+		return nil, apierrors.NewInternalError(errors.New(`failed calling webhook "dead.example.com": no endpoints available`))
+	case r.Method != http.MethodGet && r.Method != http.MethodDelete && !r.URL.Query().Has("dryRun") && !c.hasRoom(s.m):
+		return nil, apierrors.NewInternalError(errors.New("etcdserver: mvcc: database space exceeded"))
 	case resource == "subjectaccessreviews":
 		return nil, apierrors.NewServiceUnavailable("the simulation has no authorizer")
 	case name == "" && r.Method == http.MethodGet && listKinds()[resource] != nil:
@@ -159,7 +167,9 @@ func (s apiServer) serve(r *http.Request, body object) (any, error) {
 		return nil, apierrors.NewNotFound(kind, name)
 	case r.Method == http.MethodGet:
 		return old, nil
-	case subresource == "eviction" && s.w.named(text(old, "spec", "nodeName")).off: // no kubelet ends the pod
+	case subresource == "eviction" && countBudgets(c.store, namespace) > 1:
+		return nil, apierrors.NewInternalError(errors.New("this pod has more than one PodDisruptionBudget"))
+	case subresource == "eviction" && (r.URL.Query().Has("dryRun") || s.w.named(text(old, "spec", "nodeName")).off): // no kubelet ends the pod
 		return object{"kind": "Status", "apiVersion": "v1", "status": "Success"}, nil
 	case r.Method == http.MethodDelete || subresource == "eviction":
 		_, err := s.write(c, cmp.Or(subresource, "delete"), key, nil)
@@ -172,12 +182,14 @@ func (s apiServer) serve(r *http.Request, body object) (any, error) {
 	return s.write(c, "patch", key, merge(old, body))
 }
 
-// write stores o, or deletes the key if o is nil. That is no step if it changes nothing, or only renews the lock.
+// write stores o, or deletes the key if o is nil. That is no step if it changes nothing, or only renews a Lease.
 func (s apiServer) write(c *cluster, verb, key string, o object) (stored object, err error) {
 	old := c.store.objects[key]
 	switch {
 	case reflect.DeepEqual(old, o):
 		return old, nil
+	case key == trialKey:
+		return c.put(key, o), nil
 	case key == lockKey && old != nil && holder(old) == holder(o):
 		s.w.leaser = s.Process
 		return c.put(key, o), nil
@@ -190,6 +202,11 @@ func (s apiServer) write(c *cluster, verb, key string, o object) (stored object,
 		return nil
 	})
 	return stored, err
+}
+
+// countBudgets counts the disruption budgets of a namespace. Each is taken to cover all its pods.
+func countBudgets(s *store, namespace string) int {
+	return len(list(s, "poddisruptionbudgets", namespace, "")["items"].([]object))
 }
 
 func holder(lease object) string { return text(lease, "spec", "holderIdentity") }

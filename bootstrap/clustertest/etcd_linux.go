@@ -12,6 +12,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"go.etcd.io/bbolt"
@@ -39,6 +40,22 @@ type cluster struct {
 	store   *store
 	// recovered is the token of the cluster that a recovery has made of this one, by removing all members but one.
 	recovered string
+	size      int64 // of the database, in bytes
+	noSpace   bool  // the alarm
+}
+
+// hasRoom reports whether the member on m takes a write. As in etcd, it raises the alarm if not, and nothing else clears that.
+func (c *cluster) hasRoom(m *machine) bool {
+	if quota := m.etcdQuota(); quota > 0 && c.size >= quota {
+		c.noSpace = true
+	}
+	return !c.noSpace
+}
+
+// etcdQuota returns the quota of the member on m, or 0 if it has no such flag.
+func (m *machine) etcdQuota() int64 {
+	quota, _ := strconv.ParseInt(m.programs["etcd"].settings["--quota-backend-bytes"], 10, 64)
+	return quota
 }
 
 type member struct {
@@ -338,6 +355,10 @@ func (s etcdServer) unary(ctx context.Context, method string, in, out any, _ *gr
 		switch out := out.(type) { // these need no quorum
 		case *pb.StatusResponse:
 			out.Header, out.Leader, out.IsLearner, out.Version = header, c.leader, self.learner, "3.6.0"
+			out.DbSize, out.DbSizeQuota = c.size, s.m.etcdQuota()
+			if c.noSpace {
+				out.Errors = []string{"memberID:1 alarm:NOSPACE "}
+			}
 			if s.m.cutOff {
 				out.Leader = 0
 			}
@@ -372,7 +393,15 @@ func (s etcdServer) change(c *cluster, method string, in, out any) error {
 		target = *e
 	}
 	switch in := in.(type) {
-	case *pb.RangeRequest, *pb.MemberListRequest, *pb.AlarmRequest:
+	case *pb.RangeRequest, *pb.MemberListRequest:
+		return nil
+	case *pb.AlarmRequest:
+		if in.Action == pb.AlarmRequest_DEACTIVATE {
+			return s.step(Step{Name: "etcd AlarmDisarm"}, func() error { c.noSpace = false; return nil })
+		}
+		if c.noSpace {
+			out.(*pb.AlarmResponse).Alarms = []*pb.AlarmMember{{MemberID: c.members[0].id, Alarm: pb.AlarmType_NOSPACE}}
+		}
 		return nil
 	case *pb.MoveLeaderRequest:
 		if target = *c.find(withID(in.TargetID)); !s.w.runs(c, target) {

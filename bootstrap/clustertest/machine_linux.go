@@ -201,7 +201,7 @@ func (m *machine) converge(s node.State) error {
 }
 
 var (
-	podSetting = regexp.MustCompile(`(--initial-cluster[a-z-]*|` + components.InputsAnnotation + `)(?:=|: )"?([^"\n]*)`)
+	podSetting = regexp.MustCompile(`(--initial-cluster[a-z-]*|--quota-backend-bytes|` + components.InputsAnnotation + `)(?:=|: )"?([^"\n]*)`)
 	podVersion = regexp.MustCompile(`image: .*:v(.*)`)
 )
 

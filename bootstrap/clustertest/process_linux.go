@@ -75,7 +75,7 @@ type Process struct {
 	cancel     context.CancelFunc
 	here       *machine // that it runs on; nil for the operator's computer
 	restore    func()   // takes its files back to the moment at which it was killed
-	needsLease bool     // an API server served when it began, and it does not stop them
+	needsLease bool     // an API server took writes when it began, and it does not stop them
 	dead       bool
 	paused     bool
 }
@@ -92,7 +92,7 @@ func (w *World) Run(c Command, fault Fault) *Process {
 	p := &Process{w: w, command: c, fault: fault, seen: map[string]int{}, cancel: cancel}
 	w.mu.Lock()
 	w.settle()
-	p.needsLease = !c.Outage && slices.ContainsFunc(w.machines, w.servesAPI)
+	p.needsLease = !c.Outage && slices.ContainsFunc(w.machines, w.servesAPI) && !w.live().noSpace
 	if c.On != "" {
 		p.here = w.named(c.On)
 	}

@@ -42,7 +42,12 @@ func planIn(ctx context.Context, f *fleet.Fleet, name string, force bool) (*Plan
 		return nil, err
 	}
 	m, out := chosen[0], &Plan{Plan: operation.Plan{Recheck: p.guardUnchanged}}
-	_, away := p.absence(m)
+	a, away := p.absence(m)
+	if away && uncordons(f, m, a) {
+		if err := workload.GuardUncordon(ctx, f, name); err != nil {
+			return nil, err
+		}
+	}
 	if away && !force {
 		err := f.RunParallelStageStrict("machine", chosen, func(m *fleet.Machine, sink event.Sink) error {
 			_, err := waitUp(ctx, f, m, node.MaintenanceRequest{}, sink)
@@ -160,12 +165,16 @@ func checkBoot(ctx context.Context, f *fleet.Fleet, client *kube.Client, m *flee
 	return nil
 }
 
+// uncordons reports whether m, which has the mark a, is uncordoned when it returns.
+func uncordons(f *fleet.Fleet, m *fleet.Machine, a maintenance.Absence) bool {
+	return (drains(f, m) || a.Stopped) && !a.WasCordoned
+}
+
 // release lets m hold the shared address again, uncordons it unless it was cordoned before, and removes its mark. also
 // changes the record in the same write, and may be nil.
 func (p *progress) release(ctx context.Context, m *fleet.Machine, also func(maintenance.Record)) error {
 	a, _ := p.absence(m)
-	uncordons := (drains(p.fleet, m) || a.Stopped) && !a.WasCordoned
-	if err := disruptionOf(p.fleet, m).Return(ctx, uncordons); err != nil {
+	if err := disruptionOf(p.fleet, m).Return(ctx, uncordons(p.fleet, m, a)); err != nil {
 		return err
 	}
 	return p.update(ctx, func(r maintenance.Record) {

@@ -246,7 +246,7 @@ func (t *task) runBatch(ctx context.Context, batch []*fleet.Machine, stayOut boo
 		left = slices.DeleteFunc(passed, func(m *fleet.Machine) bool { return m == nil })
 	}
 	stage("drain", func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-		if err := t.takeOut(ctx, m, false, sink); err != nil {
+		if err := t.takeOut(ctx, m, fleet.Names(batch), false, sink); err != nil {
 			return err
 		}
 		return t.beginWork(ctx, m, sink)

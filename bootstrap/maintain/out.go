@@ -57,7 +57,7 @@ func planOut(ctx context.Context, f *fleet.Fleet, name string) (*Plan, error) {
 			}
 		}
 		return f.RunParallelStageStrict("drain", chosen, func(m *fleet.Machine, sink event.Sink) error {
-			err := p.takeOut(ctx, m, true, sink)
+			err := p.takeOut(ctx, m, nil, true, sink)
 			if a, _ := p.absence(m); err == nil && m.Host != nil && a.Work.Job != "" {
 				_, err = waitIdle(ctx, f, m, "", sink) // nobody must switch it off in the middle of a patch
 			}
@@ -89,10 +89,11 @@ func describeOut(f *fleet.Fleet, m *fleet.Machine) string {
 
 // takeOut marks m as away, drains it, and hands over the endpoint and etcd's leadership. With manual, the mark stays
 // until slipway node in. It is idempotent. If it fails for a machine that had no mark, it puts that one back in
-// service.
-func (p *progress) takeOut(ctx context.Context, m *fleet.Machine, manual bool, sink event.Sink) error {
+// service. batch has the machines that go out at the same time.
+func (p *progress) takeOut(ctx context.Context, m *fleet.Machine, batch []string, manual bool, sink event.Sink) error {
 	a, away := p.absence(m)
 	d := disruptionOf(p.fleet, m)
+	d.Batch = batch
 	marked := false
 	d.Mark = func(ctx context.Context) (err error) {
 		if !away {
@@ -155,6 +156,7 @@ func notReadyError(f *fleet.Fleet, m *fleet.Machine, why error) error {
 func (p *progress) assess(ctx context.Context, batches [][]*fleet.Machine, goDown bool) (risks []plan.Risk, err error) {
 	f := p.fleet
 	var drained [][]string
+	var returning []string // an earlier run has left them out
 	first := map[config.Role]*fleet.Machine{}
 	for _, batch := range batches {
 		m := batch[0]
@@ -164,8 +166,11 @@ func (p *progress) assess(ctx context.Context, batches [][]*fleet.Machine, goDow
 		if !isDispensable(f, m) && goDown {
 			risks = append(risks, plan.Outage.Each(describeOutage(f, m))...)
 		}
-		if _, away := p.absence(m); drains(f, m) && !away {
+		switch a, away := p.absence(m); {
+		case drains(f, m) && !away:
 			drained = append(drained, fleet.Names(batch))
+		case away && !a.Manual:
+			returning = append(returning, fleet.Names(batch)...)
 		}
 	}
 	for _, role := range []config.Role{config.ControlPlane, config.LoadBalancer} {
@@ -175,7 +180,11 @@ func (p *progress) assess(ctx context.Context, batches [][]*fleet.Machine, goDow
 			}
 		}
 	}
-	if err := rollout.GuardBarePods(ctx, f, slices.Concat(drained...)); err != nil {
+	if len(drained) == 0 {
+		return risks, nil
+	}
+	all := workload.Drains{Fleet: f, Purpose: workload.ForMaintenance, Batches: drained, Spare: returning}
+	if err := rollout.RunChecks(ctx, f, all.Check); err != nil {
 		return nil, err
 	}
 	outages, err := workload.Outages(ctx, f, drained)

@@ -45,6 +45,7 @@ func planFinish(ctx context.Context, f *fleet.Fleet, p *Plan) error {
 	if !apiReady {
 		return errors.New("no API server is ready: `slipway upgrade apply` or node, run again on this machine, goes on with it first")
 	}
+	p.Close = operation.OnSuccess(u.requireWrite)
 	if err := u.chooseTarget(""); err != nil {
 		return err
 	}

@@ -28,6 +28,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/bootstrap/step/workload"
+	"github.com/slipway/slipway/bootstrap/step/writes"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -123,6 +124,7 @@ func (u *Upgrade) planApply(ctx context.Context, to string, p *Plan) error {
 	if err != nil {
 		return err
 	}
+	p.Close = operation.OnSuccess(u.requireWrite)
 	if c := u.declared; c != nil && c.To == to && c.By != u.fleet.LocalNode {
 		return exit.New(exit.Input, c.String(), "on this machine, go on with: `slipway upgrade node`")
 	}
@@ -148,6 +150,7 @@ func (u *Upgrade) planControlPlane(ctx context.Context, p *Plan) error {
 	if err != nil {
 		return err
 	}
+	p.Close = operation.OnSuccess(u.requireWrite)
 	if err := u.chooseTarget(""); err != nil {
 		return err
 	}
@@ -168,6 +171,9 @@ func (u *Upgrade) planControlPlane(ctx context.Context, p *Plan) error {
 	r := u.rollout()
 	return rollout.RunChecks(ctx, u.fleet, r.CheckMembers, r.CheckVersionSkew, r.CheckCertificates, r.CheckDiskSpace)
 }
+
+// requireWrite ends each command on a control plane, also one that changes nothing.
+func (u *Upgrade) requireWrite(ctx context.Context) error { return writes.Require(ctx, u.fleet) }
 
 // prepare opens the bundle, computes the changes of this control plane, and tells p how to lock. Before the machine
 // changes, its certificates and etcd's entries are saved in the state directory, because they could otherwise be lost.
@@ -396,7 +402,7 @@ func (u *Upgrade) planWorker(ctx context.Context, p *Plan) error {
 	if !progress.Changed {
 		return nil
 	}
-	return rollout.RunChecks(ctx, f, u.rollout().CheckDiskSpace, u.rollout().CheckBarePods)
+	return rollout.RunChecks(ctx, f, u.rollout().CheckDiskSpace, u.rollout().CheckPods)
 }
 
 // workerSteps upgrade m as slipway apply would. A worker that fails is reverted. A kubelet may not take the lock.

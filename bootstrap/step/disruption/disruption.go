@@ -15,6 +15,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/bootstrap/step/workload"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -60,6 +61,7 @@ type Disruption struct {
 	Stops   Parts
 	Absence quorum.Absence
 	Drain   Drain
+	Batch   []string // the nodes that are drained at the same time; it may lack this one
 	Joining []string // control planes that cannot hold the shared address yet
 
 	// Do makes the change, and waits until the programs that it has restarted run.
@@ -127,6 +129,9 @@ func (d *Disruption) Out(ctx context.Context, sink event.Sink) error {
 
 // vacate is the part of [Disruption.Out] that changes something.
 func (d *Disruption) vacate(ctx context.Context, sink event.Sink) error {
+	if err := d.guardDrain(ctx); err != nil {
+		return err
+	}
 	if d.Mark != nil {
 		if err := d.Mark(ctx); err != nil {
 			return err
@@ -137,7 +142,7 @@ func (d *Disruption) vacate(ctx context.Context, sink event.Sink) error {
 		err = d.handOver(ctx, sink)
 	}
 	if err != nil && d.Mark == nil && d.cordoned {
-		return errors.Join(err, d.uncordon(context.WithoutCancel(ctx)))
+		return errors.Join(err, d.Fleet.WithAPI(d.uncordon)(context.WithoutCancel(ctx)))
 	}
 	return err
 }
@@ -149,7 +154,8 @@ func (d *Disruption) in(ctx context.Context) error {
 		return err
 	}
 	if d.cordoned || d.Reverts && d.Machine.Node.Role == config.Worker {
-		return fleet.Overrule(ctx, d.Fleet, d.uncordon(ctx))
+		// A webhook that sees Nodes may still be starting on another node.
+		return fleet.Overrule(ctx, d.Fleet, d.Fleet.RetryAPI(ctx, "it is uncordoned", d.uncordon))
 	}
 	return nil
 }
@@ -231,9 +237,30 @@ func (d *Disruption) checkAnyOther(ctx context.Context, problem string, check fu
 	return errors.Join(failures...)
 }
 
+// drains reports whether the node is cordoned, and its pods may be evicted.
+func (d *Disruption) drains() bool {
+	wasReady := d.Gate == nil || d.Gate.WasReady()
+	return d.Drain == DrainAlways || (d.Drain == DrainIfReady && wasReady)
+}
+
+// guardDrain refuses a drain that must not begin. The plan has checked that, but pods move, and hours may have passed.
+func (d *Disruption) guardDrain(ctx context.Context) error {
+	if !d.drains() {
+		return nil
+	}
+	purpose := workload.ForChange
+	switch {
+	case d.Absence == quorum.Removal:
+		purpose = workload.ForRemoval
+	case d.Mark != nil:
+		purpose = workload.ForMaintenance
+	}
+	return workload.GuardDrain(ctx, d.Fleet, purpose, d.Machine.Node.Name, d.Batch)
+}
+
 // drain cordons the node and evicts its pods. The cordon also keeps the cloud controller from fencing the machine.
 func (d *Disruption) drain(ctx context.Context, sink event.Sink) error {
-	if d.Drain == NoDrain || d.Drain == DrainIfReady && d.Gate != nil && !d.Gate.WasReady() {
+	if !d.drains() {
 		return nil
 	}
 	name := d.Machine.Node.Name
@@ -265,6 +292,9 @@ func (d *Disruption) drain(ctx context.Context, sink event.Sink) error {
 // evictAttempts is how often a drain may begin. One failed request ends it, such as one to an API server that dies.
 const evictAttempts = 3
 
+// webhookPause is the time between two attempts while an admission webhook is down. They do not count among [evictAttempts].
+const webhookPause = 3 * time.Second
+
 // evict evicts the node's pods. If that fails early, it begins again with any API server. The attempts share one
 // drain_timeout, which does not count the wait for a controller manager.
 func (d *Disruption) evict(ctx context.Context, sink event.Sink) error {
@@ -279,6 +309,10 @@ func (d *Disruption) evict(ctx context.Context, sink event.Sink) error {
 			began := time.Now()
 			timeout := max(left.Round(time.Second), time.Second) // 0 would mean no limit
 			err = d.evictThrough(ctx, client, timeout, sink)
+			// A webhook that sees evictions is down while its own pods move.
+			for kube.FailedWebhook(err) != "" && timeout-time.Since(began) > 2*webhookPause && wait.Sleep(ctx, webhookPause) == nil {
+				err = d.evictThrough(ctx, client, max(timeout-time.Since(began), time.Second), sink)
+			}
 			left = timeout - time.Since(began)
 			if err != nil && (isLast || left <= 0) {
 				return d.explainDrainFailure(ctx, client, err)
@@ -320,7 +354,10 @@ func (d *Disruption) explainDrainFailure(ctx context.Context, client *kube.Clien
 	if unready != nil && ctx.Err() == nil { // only a kubelet ends pods
 		return exit.Errorf(exit.Failed, "%w; %w", err, unready).WithRemedy(remedy.AskDoctor)
 	}
-	return exit.Wrap(err).WithRemedy("`kubectl get pdb -A` shows budgets that allow no disruption; " +
+	if kube.FailedWebhook(err) != "" || kube.DenyingWebhook(err) != "" { // the operation adds the remedy
+		return err
+	}
+	return exit.Wrap(err).WithRemedy("`slipway kubectl get pdb -A` shows budgets that allow no disruption; " +
 		"drain_timeout in the upgrade block allows more time. Then run this again")
 }
 
@@ -340,11 +377,7 @@ func (d *Disruption) evictThrough(ctx context.Context, client *kube.Client, time
 }
 
 // uncordon lifts a cordon that Slipway has set, and no other.
-func (d *Disruption) uncordon(ctx context.Context) error {
-	client, err := d.Fleet.AnyAPI(ctx)
-	if err != nil {
-		return err
-	}
+func (d *Disruption) uncordon(ctx context.Context, client *kube.Client) error {
 	return client.Uncordon(ctx, d.Machine.Node.Name)
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -78,7 +77,8 @@ func (r *Removal) PlanGone(p *plan.Plan) {
 	}
 }
 
-// FindLosses adds to each removed node of p the claims that it strands and the pods that nothing creates again.
+// FindLosses adds to each removed node of p the claims that it strands and the pods that nothing creates again. It
+// refuses drains of these nodes that must not begin.
 func FindLosses(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 	var leaving []string
 	for _, n := range p.Nodes {
@@ -97,20 +97,25 @@ func FindLosses(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 	if err != nil {
 		return err
 	}
+	var drained []string
 	for i, n := range p.Nodes {
 		if !n.Removed || f.Declares(n.Name) {
 			continue
 		}
-		pods, err := client.BarePods(ctx, map[string]bool{n.Name: true})
+		pods, err := client.BarePods(ctx, n.Name)
 		if err != nil {
 			return err
 		}
-		for j := range pods {
-			pods[j] = strings.TrimSuffix(pods[j], " on "+n.Name)
-		}
 		p.Nodes[i].StrandedClaims, p.Nodes[i].LostPods = claims[n.Name], pods
+		if !n.Unreachable {
+			drained = append(drained, n.Name)
+		}
 	}
-	return nil
+	drains := workload.Drains{Fleet: f, Purpose: workload.ForRemoval, Batches: [][]string{drained}}
+	for _, m := range fleet.WithChanges(f.WithRole(config.Worker)) {
+		drains.Spare = append(drains.Spare, m.Node.Name)
+	}
+	return drains.Guard(ctx, client)
 }
 
 // AddUncleaned adds to Gone the machines that left the cluster and were not cleaned, unless they are declared again.
@@ -343,7 +348,8 @@ func (r *Removal) removeNode(ctx context.Context, client *kube.Client, m *fleet.
 	if _, revoked := r.fleet.Certs.Access.FindDenial(access.NodePrefix + m.Node.Name); revoked && m.FormerClusterID == "" {
 		return r.removeRevoked(ctx, client, m, sink)
 	}
-	leaving := &disruption.Disruption{Fleet: r.fleet, Machine: m, Absence: quorum.Removal, Drain: disruption.DrainAlways}
+	leaving := &disruption.Disruption{Fleet: r.fleet, Machine: m, Absence: quorum.Removal, Drain: disruption.DrainAlways,
+		Batch: slices.DeleteFunc(fleet.Names(r.Gone), r.fleet.Declares)}
 	if err := leaving.Out(ctx, sink); err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step/workload"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
@@ -65,7 +66,7 @@ func (r *Rollout) repairFirst() string {
 // Checks returns the checks that must pass before a change of version begins.
 func (r *Rollout) Checks() []Check {
 	return []Check{r.CheckMembers, r.checkNodesReady, r.CheckVersionSkew, r.CheckCertificates, r.CheckDiskSpace,
-		r.CheckBarePods, r.checkRemovedAPIs, r.checkStoredVersions}
+		r.CheckPods, r.checkRemovedAPIs, r.checkStoredVersions}
 }
 
 // Check is a check before a change of version. It calls refuse for each obstacle, with the name of the node or object.
@@ -149,50 +150,28 @@ func (r *Rollout) CheckVersionSkew(ctx context.Context, client *kube.Client, ref
 	return nil
 }
 
-// CheckBarePods is a [Check] that refuses pods without a controller on the workers that are drained, unless the cluster
-// file allows their deletion.
-func (r *Rollout) CheckBarePods(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
-	if r.Fleet.Cluster.Upgrade.DeleteBarePods {
-		return nil
-	}
-	workers, err := workersToDrain(ctx, r.Fleet, client)
-	if err != nil {
-		return err
-	}
-	return refuseBarePods(ctx, client, workers, refuse)
-}
-
-// refuseBarePods calls refuse for each pod without a controller on the nodes.
-func refuseBarePods(ctx context.Context, client *kube.Client, nodes map[string]bool, refuse func(name, what, remedy string)) error {
-	bare, err := client.BarePods(ctx, nodes)
-	for _, p := range bare {
-		refuse("", "pod "+p+" has no controller, so that draining would delete it for good",
-			"let a Deployment or a Job make it, delete it, or allow it by `upgrade { delete_bare_pods = true }`")
-	}
-	return err
-}
-
-// workersToDrain returns the names of the workers that a change of version drains. On a control plane that upgrades
-// itself, they come from the API, because workers that joined by themselves are not declared. A worker that upgrades
-// itself knows of no other.
-func workersToDrain(ctx context.Context, f *fleet.Fleet, client *kube.Client) (map[string]bool, error) {
-	workers := map[string]bool{}
-	for _, n := range f.Cluster.Workers() {
-		if f.HeldAt(n) == "" {
-			workers[n.Name] = true
+// CheckPods is a [Check] that refuses the drains of the rollout which must not begin: see [workload.Drains].
+func (r *Rollout) CheckPods(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) (err error) {
+	drains := workload.Drains{Fleet: r.Fleet, Purpose: workload.ForChange, Batches: r.drainBatches(), Spare: r.spareNodes()}
+	if r.Fleet.LocalNode != "" && r.Change != nil {
+		if drains.Batches, err = drainsByHand(ctx, r.Fleet, client); err != nil {
+			return err
 		}
 	}
-	for _, name := range fleet.SkipDisconnected(f) {
-		delete(workers, name)
-	}
-	if f.LocalNode == "" || f.KubeletAPI != nil {
-		return workers, nil
+	return drains.Check(ctx, client, refuse)
+}
+
+// drainsByHand returns the workers that an upgrade by hand drains, one in each batch. A control plane takes them from the
+// API, because workers that joined by themselves are not declared. A worker knows of no other.
+func drainsByHand(ctx context.Context, f *fleet.Fleet, client *kube.Client) ([][]string, error) {
+	if f.KubeletAPI != nil {
+		return [][]string{{f.LocalNode}}, nil
 	}
 	nodes, err := client.NodeNames(ctx)
 	for _, n := range f.Cluster.ControlPlanes() {
 		delete(nodes, n.Name)
 	}
-	return nodes, err
+	return slices.Collect(slices.Chunk(slices.Sorted(maps.Keys(nodes)), 1)), err
 }
 
 // checkRemovedAPIs is a [Check] that refuses if clients still use an API that the new version has removed.

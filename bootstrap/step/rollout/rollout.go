@@ -221,6 +221,11 @@ func holdsSharedAddress(f *fleet.Fleet, m *fleet.Machine) int {
 // Roll changes a serving machine to m.State, as a [disruption.Disruption]. If m fails its health gate, it is reverted, and
 // the error is a [*disruption.NodeError].
 func (r *Rollout) Roll(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+	return r.rollAmong(ctx, m, nil, sink)
+}
+
+// rollAmong is [Rollout.Roll] while the named nodes are drained, too.
+func (r *Rollout) rollAmong(ctx context.Context, m *fleet.Machine, drained []string, sink event.Sink) error {
 	timeout := install.GateTimeout(r.Fleet)
 	if m.Node.Role != config.Worker && !install.NeedsRollout(m.Changes) {
 		if err := m.Converge(ctx, m.State, sink); err != nil || m.Node.Role == config.LoadBalancer {
@@ -228,7 +233,8 @@ func (r *Rollout) Roll(ctx context.Context, m *fleet.Machine, sink event.Sink) e
 		}
 		return install.WaitControlPlane(ctx, m, timeout, sink)
 	}
-	d := &disruption.Disruption{Fleet: r.Fleet, Machine: m, Stops: r.stops(m), Drain: r.drainOf(m), Joining: r.Joining, Reverts: true}
+	d := &disruption.Disruption{Fleet: r.Fleet, Machine: m, Stops: r.stops(m), Drain: r.drainOf(m), Batch: drained,
+		Joining: r.Joining, Reverts: true}
 	if r.isHalfChanged(m) {
 		d.Gate = install.NewStrictHealthGate(r.Fleet, m)
 	}
@@ -479,13 +485,14 @@ func (r *Rollout) rollBatch(ctx context.Context, batch []*fleet.Machine, first b
 	if gate, err = r.overruleGate(ctx, gate, err); err != nil {
 		return err
 	}
+	drained := fleet.Names(slices.DeleteFunc(slices.Clone(batch), r.keepsPods))
 	return r.withWorkloadGate(ctx, gate, func(ctx context.Context) error {
 		// A worker that dies of its change is not skipped, or the next batch would get that change, too.
 		return r.Fleet.RunParallelStageStrict(workersStep, batch, func(m *fleet.Machine, sink event.Sink) error {
 			if !registered[m.Node.Name] { // it has no Node to drain or to check
 				return m.Converge(ctx, m.State, sink)
 			}
-			return r.Roll(ctx, m, sink)
+			return r.rollAmong(ctx, m, drained, sink)
 		})
 	})
 }

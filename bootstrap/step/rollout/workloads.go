@@ -160,8 +160,8 @@ func (r *Rollout) drainsForSettings(m *fleet.Machine) bool {
 		len(c.ControlPlanes())+len(c.Workers())-len(r.Joining) > 1
 }
 
-// CheckDrains refuses drains that would delete pods without a controller. It leaves those of an upgrade that has not begun
-// to [Rollout.Checks]. It also checks the workers that catch up.
+// CheckDrains refuses drains that must not begin. It leaves those of an upgrade that has not begun to [Rollout.Checks]. It
+// also checks the workers that catch up.
 func (r *Rollout) CheckDrains(ctx context.Context) error {
 	if !fleet.HasServed(r.Fleet) {
 		return nil
@@ -171,12 +171,29 @@ func (r *Rollout) CheckDrains(ctx context.Context) error {
 			return err
 		}
 	}
-	drains := r.drains
-	if r.beginsUpgrade() {
-		drains = r.drainsIfReady
+	if r.beginsUpgrade() || !slices.ContainsFunc(r.Fleet.Machines, r.drains) {
+		return nil
 	}
-	drained := slices.DeleteFunc(slices.Clone(r.Fleet.Machines), func(m *fleet.Machine) bool { return !drains(m) })
-	return GuardBarePods(ctx, r.Fleet, fleet.Names(drained))
+	return RunChecks(ctx, r.Fleet, r.CheckPods)
+}
+
+// drainBatches returns the names of the nodes that are drained, batch by batch.
+func (r *Rollout) drainBatches() (names [][]string) {
+	workers, others := splitWorkers(slices.DeleteFunc(slices.Clone(r.Fleet.Machines), r.keepsPods))
+	for _, batch := range slices.Concat(slices.Collect(slices.Chunk(others, 1)), r.batches(workers)) {
+		names = append(names, fleet.Names(batch))
+	}
+	return names
+}
+
+// keepsPods is the opposite of [Rollout.drains].
+func (r *Rollout) keepsPods(m *fleet.Machine) bool { return !r.drains(m) }
+
+// spareNodes returns the nodes that take no pods now, and that the rollout installs, repairs or uncordons.
+func (r *Rollout) spareNodes() []string {
+	workers, _ := splitWorkers(fleet.WithChanges(r.Fleet.Machines))
+	_, notReady := partition(workers, r.Nodes.Ready)
+	return append(fleet.Names(notReady), r.Nodes.Cordoned...)
 }
 
 // checkDrainable is a [Check] that refuses another minor version for a worker that is not Ready, since its pods cannot end.
@@ -198,21 +215,6 @@ func (r *Rollout) checkDrainable(ctx context.Context, client *kube.Client, refus
 		}
 	}
 	return ctx.Err()
-}
-
-// GuardBarePods refuses to drain the named nodes if that would delete pods without a controller, unless the cluster file
-// allows it.
-func GuardBarePods(ctx context.Context, f *fleet.Fleet, names []string) error {
-	if len(names) == 0 || f.Cluster.Upgrade.DeleteBarePods {
-		return nil
-	}
-	nodes := map[string]bool{}
-	for _, name := range names {
-		nodes[name] = true
-	}
-	return RunChecks(ctx, f, func(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
-		return refuseBarePods(ctx, client, nodes, refuse)
-	})
 }
 
 func (r *Rollout) drainOf(m *fleet.Machine) disruption.Drain {

@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
-	discoveryv1 "k8s.io/api/discovery/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -86,24 +85,15 @@ func findWebhookPods(ctx context.Context, client *kube.Client) (map[types.UID]bo
 	if err != nil {
 		return nil, err
 	}
-	services := map[types.NamespacedName]bool{}
-	for _, w := range webhooks {
-		if s := w.Client.Service; s != nil {
-			services[types.NamespacedName{Namespace: s.Namespace, Name: s.Name}] = true
-		}
-	}
 	pods := map[types.UID]bool{}
-	for s := range services {
-		list, err := client.Typed.DiscoveryV1().EndpointSlices(s.Namespace).List(ctx,
-			metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=" + s.Name})
+	for _, w := range webhooks {
+		endpoints, err := client.WebhookEndpoints(ctx, w)
 		if err != nil {
-			return nil, fmt.Errorf("list the endpoints of the webhook at %s: %w", s, err)
+			return nil, err
 		}
-		for _, slice := range list.Items {
-			for _, e := range slice.Endpoints {
-				if e.TargetRef != nil {
-					pods[e.TargetRef.UID] = true
-				}
+		for _, e := range endpoints {
+			if e.TargetRef != nil {
+				pods[e.TargetRef.UID] = true
 			}
 		}
 	}

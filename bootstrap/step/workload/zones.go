@@ -9,9 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	scheduling "k8s.io/component-helpers/scheduling/corev1"
-	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
-	"k8s.io/klog/v2"
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
@@ -127,15 +124,9 @@ type placement struct {
 
 // findConfined returns the workloads whose Ready pods are all in one zone. It leaves out DaemonSets.
 func (s *site) findConfined(ctx context.Context, client *kube.Client) (map[workload]placement, error) {
-	list, err := client.Typed.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
+	volumes, err := readVolumeAffinities(ctx, client)
 	if err != nil {
-		return nil, fmt.Errorf("list volumes: %w", err)
-	}
-	volumes := volumeAffinities{}
-	for _, v := range list.Items {
-		if claim, affinity := v.Spec.ClaimRef, v.Spec.NodeAffinity; claim != nil && affinity != nil && v.Status.Phase == corev1.VolumeBound {
-			volumes[[2]string{claim.Namespace, claim.Name}] = affinity.Required
-		}
+		return nil, err
 	}
 	all := map[workload]placement{}
 	err = eachPod(ctx, client, metav1.NamespaceAll, metav1.ListOptions{}, func(pod *corev1.Pod) {
@@ -159,35 +150,7 @@ func (s *site) findConfined(ctx context.Context, client *kube.Client) (map[workl
 	return all, nil
 }
 
-// volumeAffinities selects the nodes that can use a volume, by the namespace and the name of its claim.
-type volumeAffinities map[[2]string]*corev1.NodeSelector
-
-// canLeave reports whether a node outside zone fits the volumes of pod, its node affinity and its tolerations. It does not
-// ask whether there is room.
+// canLeave reports whether pod fits a node outside zone.
 func (s *site) canLeave(zone string, pod *corev1.Pod, volumes volumeAffinities) bool {
-	selectors := []interface {
-		Match(*corev1.Node) (bool, error)
-	}{nodeaffinity.GetRequiredNodeAffinity(pod)}
-	for _, v := range pod.Spec.Volumes {
-		if v.PersistentVolumeClaim == nil {
-			continue
-		}
-		if required := volumes[[2]string{pod.Namespace, v.PersistentVolumeClaim.ClaimName}]; required != nil {
-			selectors = append(selectors, nodeaffinity.NewLazyErrorNodeSelector(required))
-		}
-	}
-	repels := func(t *corev1.Taint) bool { return t.Effect != corev1.TaintEffectPreferNoSchedule }
-	for i := range s.registered {
-		n := &s.registered[i]
-		_, isRepelled := scheduling.FindMatchingUntoleratedTaint(klog.Logger{}, n.Spec.Taints, pod.Spec.Tolerations, repels, true)
-		fits := s.survives(zone, n.Name) && !isRepelled
-		for _, selector := range selectors {
-			matches, _ := selector.Match(n) // an invalid term matches no node, as in the scheduler
-			fits = fits && matches
-		}
-		if fits {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.registered, func(n corev1.Node) bool { return s.survives(zone, n.Name) && fits(pod, &n, volumes) })
 }

@@ -16,7 +16,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
@@ -103,29 +102,6 @@ func (c *Client) finalizeNode(ctx context.Context, name string) error {
 func lastLine(s string) string {
 	lines := strings.Split(strings.TrimSpace(s), "\n")
 	return lines[len(lines)-1]
-}
-
-// BarePods returns the running or pending pods on the given nodes that no controller would recreate, each as
-// "namespace/name on node". It omits static pods.
-func (c *Client) BarePods(ctx context.Context, nodes map[string]bool) (bare []string, err error) {
-	var which metav1.ListOptions
-	for name := range nodes {
-		if len(nodes) == 1 { // of which its own kubelet may ask, too
-			which.FieldSelector = "spec.nodeName=" + name
-		}
-	}
-	pods, err := c.Typed.CoreV1().Pods(metav1.NamespaceAll).List(ctx, which)
-	if err != nil {
-		return nil, fmt.Errorf("list pods: %w", err)
-	}
-	for _, p := range pods.Items {
-		ended := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed || p.DeletionTimestamp != nil
-		_, static := p.Annotations[corev1.MirrorPodAnnotationKey]
-		if nodes[p.Spec.NodeName] && !ended && !static && metav1.GetControllerOf(&p) == nil {
-			bare = append(bare, p.Namespace+"/"+p.Name+" on "+p.Spec.NodeName)
-		}
-	}
-	return bare, nil
 }
 
 // evictionRetryInterval is the wait before a refused eviction is tried again, as in kubectl drain.
@@ -284,18 +260,6 @@ func (c *Client) patchCordon(ctx context.Context, name string, unschedulable boo
 		return fmt.Errorf("cordon or uncordon %s: %w", name, err)
 	}
 	return nil
-}
-
-// StuckBudgetReason returns why b allows no eviction even if all its pods are healthy, or "". An operator may still
-// change b or its pods when their node is cordoned.
-func StuckBudgetReason(b policyv1.PodDisruptionBudget) string {
-	switch s := b.Status; {
-	case s.ExpectedPods == 0 || s.DisruptionsAllowed > 0:
-		return ""
-	case s.DesiredHealthy >= s.ExpectedPods:
-		return fmt.Sprintf("it wants %d healthy pods of %d, and so lets none go", s.DesiredHealthy, s.ExpectedPods)
-	}
-	return ""
 }
 
 // ForceDeletePods deletes all pods of the named node without a grace period, and returns how many. It skips terminating pods
@@ -483,13 +447,4 @@ func (c *Client) StrandedClaims(ctx context.Context, leaving []string) (map[stri
 		slices.Sort(claims)
 	}
 	return stranded, nil
-}
-
-// BudgetCovers reports whether the budget covers p. An invalid selector covers nothing, as in the eviction API.
-func BudgetCovers(b *policyv1.PodDisruptionBudget, p *corev1.Pod) bool {
-	if b.Namespace != p.Namespace {
-		return false
-	}
-	selector, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
-	return err == nil && selector.Matches(labels.Set(p.Labels))
 }
