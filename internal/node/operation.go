@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/migrate"
 )
 
 // OperationFile is the path at which a control plane stores the [Operation] that has claimed it.
@@ -47,6 +48,7 @@ func ParseOperation(text []byte) (*Operation, error) {
 	if err := json.Unmarshal(text, o); err != nil {
 		return nil, fmt.Errorf("%s is damaged: %w; if nobody is changing this cluster, delete the file", OperationFile, err)
 	}
+	o.Command = migrate.LockCommand(o.Command)
 	return o, nil
 }
 

@@ -15,13 +15,14 @@ import (
 	"github.com/slipway/slipway/distro/kube/netdump"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/format"
+	"github.com/slipway/slipway/internal/migrate"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/kernel"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// inventoryVersion is the only format version that this binary writes and reads.
+// inventoryVersion is the format version that this binary writes. It also reads the earlier ones.
 const inventoryVersion = 4
 
 // Inventory is the machine's list of the resources that Slipway manages, with their former state and cached digests. A
@@ -60,7 +61,7 @@ type Entry struct {
 func inventoryPath(m machine.Machine) string { return m.Path(node.InventoryFile) }
 
 // Read returns the machine's inventory, or an empty one if there is no file. It reads the copy if the file is
-// damaged. It fails if both are, or if the file has another version.
+// damaged. It fails if both are, or if the file has a later version.
 func Read(m machine.Machine) (*Inventory, error) {
 	path := inventoryPath(m)
 	b, err := os.ReadFile(path)
@@ -75,12 +76,18 @@ func Read(m machine.Machine) (*Inventory, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read inventory: %w", err)
 	}
+	b = migrate.Inventory(b)
 	if err := format.Check(b, "version", inventoryVersion); err != nil {
 		return nil, fmt.Errorf("%s %w: use the slipway that wrote it", path, err)
 	}
 	inv := new(Inventory)
 	if err := json.Unmarshal(b, inv); err != nil {
 		return nil, fmt.Errorf("%s is damaged: %w; restore it, or remove it to have everything found there taken for Slipway's own", path, err)
+	}
+	if inv.Found != nil {
+		for place, state := range inv.Found.Places {
+			inv.Found.Places[place] = migrate.PathState(state)
+		}
 	}
 	return inv, nil
 }

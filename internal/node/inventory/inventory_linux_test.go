@@ -34,7 +34,7 @@ func TestSparedStays(t *testing.T) {
 
 // TestReadPathStates checks the spellings that machines have stored. They are literals, so that no rename changes them.
 func TestReadPathStates(t *testing.T) {
-	for stored, want := range map[string]string{"absent": Absent, "empty": Empty, "used": Used} {
+	for stored, want := range map[string]string{"absent": Absent, "Absent": Absent, "empty": Empty, "used": Used} {
 		m := nodetest.New(t)
 		nodetest.Write(t, m, node.InventoryFile, `{"version": 4, "found": {"places": {"/etc/cni": "`+stored+`"}}}`)
 		inv, err := Read(m)
@@ -48,7 +48,7 @@ func TestReadPathStates(t *testing.T) {
 }
 
 func TestOtherVersionsAreRefused(t *testing.T) {
-	for _, version := range []int{inventoryVersion - 1, inventoryVersion + 1} {
+	for _, version := range []int{0, inventoryVersion + 1} {
 		m := nodetest.New(t)
 		nodetest.Write(t, m, node.InventoryFile, fmt.Sprintf(`{"version": %d, "entries": {}}`, version))
 		if _, err := Read(m); err == nil || !strings.Contains(err.Error(), "use the slipway that wrote it") {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/migrate"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/etcddata"
 	"github.com/slipway/slipway/internal/node/files"
@@ -104,7 +105,15 @@ func holdsEntries(path string) bool {
 // that mark, it may be on another disk, and belong to the machine's owner or to another cluster.
 func IsMarkedSource(m machine.Machine, inv *inventory.Inventory, source string) bool {
 	info, err := os.Lstat(m.Path(source))
-	return err == nil && info.IsDir() && inv.DataMark != "" && m.FirstLine(layout.DataMark(source)) == inv.DataMark
+	if err != nil || !info.IsDir() {
+		return false
+	}
+	line := m.FirstLine(layout.DataMark(source))
+	if inv.DataMark != "" {
+		return line == inv.DataMark
+	}
+	isMade := slices.ContainsFunc(inv.Entries, func(e *inventory.Entry) bool { return e.Made && e.Source == source })
+	return isMade && m.Exists(layout.DataMark(source)) && migrate.IsUnnamedDataMark(line, source)
 }
 
 // HoldsForeignData reports whether the source of b, which Slipway has not made yet, holds the files of others.
