@@ -32,11 +32,12 @@ type Dir struct {
 	state    atomic.Pointer[State]
 	updating sync.Mutex // guards stored
 	stored   []byte     // the content of stateFile
+	earlier  string     // see storedState.Earlier
 }
 
 // Open opens and locks the state directory at path, and creates it with mode 0700 if needed. It completes an
 // interrupted [Dir.Save]. It fails if other users can access the directory, if another process holds the lock, or if
-// the directory has another format. The caller must call [Dir.Close].
+// the directory has an unknown format. The caller must call [Dir.Close].
 func Open(path string) (*Dir, error) {
 	path = filepath.Clean(path)
 	if err := durable.MkdirAll(path, 0o700); err != nil {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/base/format"
+	"github.com/slipway/slipway/internal/migrate"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
 )
@@ -25,13 +26,14 @@ var ErrEmpty = errors.New("the state directory holds no cluster")
 // its authorities is damaged, not empty.
 const markerFile = "cluster.json"
 
-// dirFormat is the only version of the directory's files that this program writes and reads.
+// dirFormat is the version of the directory's files that this program writes. It also reads those from before the first
+// number, whose marker has none.
 const dirFormat = 1
 
 type marker struct {
 	Format  int       `json:"format"`
 	ID      string    `json:"id"`
-	CAHash  string    `json:"caHash"` // as pki.Set.CAHash
+	CAHash  string    `json:"caHash"` // as pki.Set.CAHash; without it, ID is a hash of the CA certificate
 	Created time.Time `json:"created"`
 	Saves   int       `json:"saves"` // tells a reader that what it read was replaced meanwhile
 }
@@ -75,7 +77,11 @@ func (d *Dir) decode(m marker, files map[string][]byte) (*pki.Set, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the state of cluster %s in %s is damaged: %w\n%s", m.ID, d.path, err, remedy)
 	}
-	if m.CAHash != set.CAHash() {
+	isSame := m.CAHash == set.CAHash()
+	if m.CAHash == "" {
+		isSame = set.SetOrDeriveClusterID("") == nil && set.ClusterID() == m.ID
+	}
+	if !isSame {
 		return nil, fmt.Errorf("%s is of cluster %s, but the authority in it is of another cluster: %s", d.path, m.ID, remedy)
 	}
 	if err := set.SetClusterID(m.ID); err != nil {
@@ -129,9 +135,9 @@ func (d *Dir) difference(set *pki.Set) (commit, map[string][]byte, error) {
 		return commit{}, nil, nil
 	}
 	if m.ID == "" {
-		m = marker{Format: dirFormat, Created: time.Now().UTC().Truncate(time.Second)}
+		m = marker{Created: time.Now().UTC().Truncate(time.Second)}
 	}
-	m.ID, m.CAHash = id, set.CAHash()
+	m.Format, m.ID, m.CAHash = dirFormat, id, set.CAHash()
 	m.Saves++
 	if files[markerFile], err = json.Marshal(m); err != nil {
 		return commit{}, nil, err
@@ -156,7 +162,7 @@ func (d *Dir) readMarker() (marker, error) {
 	return m, nil
 }
 
-// checkFormat refuses a directory whose keys were saved in another format. The other files may differ then, too.
+// checkFormat refuses a directory whose keys were saved in an unknown format. The other files may differ then, too.
 func (d *Dir) checkFormat() error {
 	text, err := os.ReadFile(d.at(markerFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -164,6 +170,9 @@ func (d *Dir) checkFormat() error {
 	}
 	if err != nil {
 		return fmt.Errorf("read the state directory: %w", err)
+	}
+	if migrate.HasNoFormat(text) {
+		return nil
 	}
 	if err := format.Check(text, "format", dirFormat); err != nil {
 		return fmt.Errorf("%s %w: use the slipway that wrote it", d.at(markerFile), err)

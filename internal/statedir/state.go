@@ -205,7 +205,7 @@ func (d *Dir) Update(change func(*State)) error {
 	defer d.updating.Unlock()
 	s := d.State()
 	change(s)
-	text, err := json.MarshalIndent(s, "", "  ")
+	text, err := json.MarshalIndent(storedState{s, d.earlier}, "", "  ")
 	if err != nil || bytes.Equal(text, d.stored) {
 		return err
 	}
@@ -217,18 +217,31 @@ func (d *Dir) Update(change func(*State)) error {
 	return nil
 }
 
+// storedState is the content of stateFile.
+type storedState struct {
+	*State
+	// Earlier is the digest of the [migrate.StateFiles] that the State descends from, or "" if there are none.
+	Earlier string `json:"earlier,omitempty"`
+}
+
 // readState loads the [State]. A missing file is the empty State.
 func (d *Dir) readState() (err error) {
-	s := new(State)
-	d.state.Store(s)
-	if d.stored, err = os.ReadFile(d.at(stateFile)); errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
+	stored := storedState{State: new(State)}
+	d.stored, err = os.ReadFile(d.at(stateFile))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
 		return fmt.Errorf("read the cluster's state: %w", err)
+	default:
+		if err := json.Unmarshal(d.stored, &stored); err != nil {
+			return fmt.Errorf("%s is damaged: %w: move it away, and Slipway reads the state from the control planes",
+				d.at(stateFile), err)
+		}
 	}
-	if err := json.Unmarshal(d.stored, s); err != nil {
-		return fmt.Errorf("%s is damaged: %w: move it away, and Slipway reads the state from the control planes",
-			d.at(stateFile), err)
+	if stored, err = d.followEarlierFiles(stored); err != nil {
+		return err
 	}
+	d.earlier = stored.Earlier
+	d.state.Store(stored.State)
 	return nil
 }

@@ -23,13 +23,14 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/migrate"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
 
-// recordFormat is the version of Record that this program reads and writes.
-const recordFormat = 1
+// recordFormat is the version of Record that this program writes. It also reads the earlier one.
+const recordFormat = 2
 
 // historyLength is how many earlier entries a Record keeps.
 const historyLength = 100
@@ -102,10 +103,10 @@ func encode(r *Record, keys *pki.Set) ([]byte, error) {
 	return json.Marshal(envelope{text, keys.MAC(macPurpose, text)})
 }
 
-// errFormat says that a holder of the cluster's keys has written a Record of another format.
+// errFormat says that a holder of the cluster's keys has written a Record of an unknown format.
 var errFormat = errors.New("the record has another format")
 
-// decode parses a stored Record. It refuses one that was not written with these keys. For one of another format, the
+// decode parses a stored Record. It refuses one that was not written with these keys. For one of an unknown format, the
 // error is [errFormat].
 func decode(text []byte, keys *pki.Set) (*Record, error) {
 	var e envelope
@@ -115,12 +116,16 @@ func decode(text []byte, keys *pki.Set) (*Record, error) {
 	if !keys.CheckMAC(macPurpose, e.Record, e.MAC) {
 		return nil, errors.New("it was not written with the keys of this cluster")
 	}
-	if err := format.Check(e.Record, "format", recordFormat); err != nil {
+	current, err := migrate.Record(e.Record)
+	if err == nil {
+		err = format.Check(current, "format", recordFormat)
+	}
+	if err != nil {
 		return nil, exit.Errorf(exit.Machine, "the cluster's record %w", err).WithKind(errFormat).
 			WithRemedy("use the slipway that wrote it; nothing was changed")
 	}
 	r := new(Record)
-	if err := json.Unmarshal(e.Record, r); err != nil {
+	if err := json.Unmarshal(current, r); err != nil {
 		return nil, err
 	}
 	return r, nil
