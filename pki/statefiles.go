@@ -61,7 +61,7 @@ func FromFiles(files map[string][]byte) (*Set, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.Access, err = access.Decode(files[accessName], s.AccessKeys()); err != nil {
+	if s.Access, err = access.Decode(SignEarlyAccess(files[accessName], s.AccessKeys()), s.AccessKeys()); err != nil {
 		return nil, fmt.Errorf("%s: %w", accessName, err)
 	}
 	return s, nil

@@ -42,6 +42,7 @@ type Machine struct {
 	inSyncDigest string        // from the last [Machine.Observe]; the next Diff clears it
 
 	FromKubeadm     bool   // kubeadm made the node, and Slipway has not taken it over yet
+	Prerelease      bool   // a Slipway from before the first release has installed the machine
 	HoldsLock       bool   // the machine stores this command's [Operation], and refuses other operators
 	FormerClusterID string // ID of the cluster that the node has left, until the machine is cleaned
 	TornDown        bool   // this command has stopped the machine's pods already

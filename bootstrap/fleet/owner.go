@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/migrate"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
 	"github.com/slipway/slipway/pki/access"
@@ -46,17 +47,18 @@ func (m *Machine) readOwner(ctx context.Context) error {
 		return err
 	}
 	var o node.Owner
-	if text, found := files[node.InventoryFile]; found && json.Unmarshal(text, &o) != nil {
+	inventory, found := files[node.InventoryFile]
+	if found && json.Unmarshal(inventory, &o) != nil {
 		copied, err := ReadFiles(ctx, m, []string{node.InventoryCopy})
 		if err != nil {
 			return err
 		}
-		if json.Unmarshal(copied[node.InventoryCopy], &o) != nil {
+		if inventory = copied[node.InventoryCopy]; json.Unmarshal(inventory, &o) != nil {
 			return node.ErrInventoryLost
 		}
 	}
 	m.Facts.Copy, m.keyring = files[layout.Copy] != nil, files[pki.KeyringPath]
-	m.accessList = files[access.ListPath]
+	m.accessList, m.Prerelease = files[access.ListPath], migrate.IsPrerelease(inventory)
 	_, m.Facts.HandedOver = files[layout.HandedOver]
 	m.Facts.Cluster, m.Facts.ClusterName, m.Facts.Node = o.Cluster, o.ClusterName, o.Node
 	return nil

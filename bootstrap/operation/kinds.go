@@ -93,61 +93,62 @@ type rule struct {
 	lock                                           lockPolicy
 	restore, recovery, version, rotation, takeover verdict
 	otherApply                                     verdict // which the control planes have noted
+	prerelease                                     verdict // a cluster from before the first release; allow or refuse
 }
 
 // rules returns the table. version is an upgrade or a rollback.
 func rules() map[Kind]rule {
 	return map[Kind]rule{
-		// lock, restore, recovery, version, rotation, takeover, another operator's apply
-		Apply:           {asApply, refuse, refuse, resume, allow, resume, resume},
-		Rollback:        {asApply, refuse, refuse, resume, allow, allow, resume},
-		ReplaceOriginal: {asApply, refuse, refuse, allow, allow, allow, resume},
-		Destroy:         {asOperator, replace, replace, replace, replace, replace, replace},
-		HandOver:        {asOperator, refuse, refuse, refuse, refuse, refuse, refuse},
+		// lock, restore, recovery, version, rotation, takeover, another operator's apply, prerelease
+		Apply:           {asApply, refuse, refuse, resume, allow, resume, resume, refuse},
+		Rollback:        {asApply, refuse, refuse, resume, allow, allow, resume, refuse},
+		ReplaceOriginal: {asApply, refuse, refuse, allow, allow, allow, resume, refuse},
+		Destroy:         {asOperator, replace, replace, replace, replace, replace, replace, allow},
+		HandOver:        {asOperator, refuse, refuse, refuse, refuse, refuse, refuse, refuse},
 
-		Rotate: {asApply, refuse, refuse, refuse, resume, refuse, resume},
+		Rotate: {asApply, refuse, refuse, refuse, resume, refuse, resume, refuse},
 		// An expired CA stops an upgrade or a takeover. The plan of an extension then finishes them, and refuses otherwise.
-		Extend: {asApply, refuse, refuse, resume, refuse, resume, resume},
+		Extend: {asApply, refuse, refuse, resume, refuse, resume, resume, refuse},
 		// A recovery may need certificates that have expired. A thief must be locked out at any time.
-		Renew:  {asOperator, refuse, allow, allow, allow, allow, refuse},
-		Revoke: {asOperator, allow, allow, allow, allow, allow, refuse},
-		Grant:  {unlocked, allow, allow, allow, allow, allow, allow},
+		Renew:  {asOperator, refuse, allow, allow, allow, allow, refuse, refuse},
+		Revoke: {asOperator, allow, allow, allow, allow, allow, refuse, allow},
+		Grant:  {unlocked, allow, allow, allow, allow, allow, allow, allow},
 
-		Restore:         {asOperator, resume, replace, replace, allow, allow, replace},
-		Recover:         {asOperator, refuse, resume, allow, allow, allow, replace},
-		AbandonRecovery: {asOperator, refuse, resume, allow, allow, allow, refuse},
+		Restore:         {asOperator, resume, replace, replace, allow, allow, replace, refuse},
+		Recover:         {asOperator, refuse, resume, allow, allow, allow, replace, refuse},
+		AbandonRecovery: {asOperator, refuse, resume, allow, allow, allow, refuse, refuse},
 
-		Defragment: {asOperator, refuse, refuse, allow, allow, allow, refuse},
+		Defragment: {asOperator, refuse, refuse, allow, allow, allow, refuse, allow},
 		// A restore or a recovery cannot finish while etcd is full.
-		RecoverSpace:  {asOperator, allow, allow, allow, allow, allow, refuse},
-		Disarm:        {unlocked, allow, allow, allow, allow, allow, allow},
-		RemoveMember:  {asEither, refuse, refuse, allow, allow, allow, refuse},
-		AdoptArchives: {asOperator, refuse, refuse, allow, allow, allow, refuse},
-		Backup:        {unlocked, allow, allow, allow, allow, allow, allow},
-		Undelete:      {asOperator, refuse, refuse, allow, allow, allow, refuse},
+		RecoverSpace:  {asOperator, allow, allow, allow, allow, allow, refuse, allow},
+		Disarm:        {unlocked, allow, allow, allow, allow, allow, allow, allow},
+		RemoveMember:  {asEither, refuse, refuse, allow, allow, allow, refuse, refuse},
+		AdoptArchives: {asOperator, refuse, refuse, allow, allow, allow, refuse, allow},
+		Backup:        {unlocked, allow, allow, allow, allow, allow, allow, allow},
+		Undelete:      {asOperator, refuse, refuse, allow, allow, allow, refuse, allow},
 
-		Maintain: {asOperator, refuse, refuse, allow, allow, allow, refuse},
-		NodeOut:  {asOperator, refuse, refuse, allow, allow, allow, refuse},
-		NodeIn:   {asOperator, refuse, refuse, allow, allow, allow, refuse},
+		Maintain: {asOperator, refuse, refuse, allow, allow, allow, refuse, refuse},
+		NodeOut:  {asOperator, refuse, refuse, allow, allow, allow, refuse, refuse},
+		NodeIn:   {asOperator, refuse, refuse, allow, allow, allow, refuse, allow},
 		// A power cut waits for no operation.
-		Stop: {asOperator, allow, allow, allow, allow, allow, refuse},
+		Stop: {asOperator, allow, allow, allow, allow, allow, refuse, allow},
 		// The control planes that a recovery has given up would serve beside the survivor.
-		Start:    {asOperator, allow, refuse, allow, allow, allow, refuse},
-		NodeLost: {unlocked, allow, allow, allow, allow, allow, allow},
-		Power:    {unlocked, allow, allow, allow, allow, allow, allow},
-		Images:   {unlocked, allow, allow, allow, allow, allow, allow},
-		Load:     {unlocked, allow, allow, allow, allow, allow, allow},
-		Drill:    {asOperator, refuse, refuse, refuse, allow, refuse, refuse},
+		Start:    {asOperator, allow, refuse, allow, allow, allow, refuse, allow},
+		NodeLost: {unlocked, allow, allow, allow, allow, allow, allow, allow},
+		Power:    {unlocked, allow, allow, allow, allow, allow, allow, allow},
+		Images:   {unlocked, allow, allow, allow, allow, allow, allow, allow},
+		Load:     {unlocked, allow, allow, allow, allow, allow, allow, allow},
+		Drill:    {asOperator, refuse, refuse, refuse, allow, refuse, refuse, refuse},
 
 		// A machine that joined during a restore or a recovery would learn of control planes that are gone.
-		CreateToken: {unlocked, refuse, refuse, allow, allow, allow, allow},
-		DeleteToken: {unlocked, allow, allow, allow, allow, allow, allow},
+		CreateToken: {unlocked, refuse, refuse, allow, allow, allow, allow, refuse},
+		DeleteToken: {unlocked, allow, allow, allow, allow, allow, allow, allow},
 
-		Init:         {asApply, refuse, refuse, resume, allow, allow, resume},
-		Join:         {asNode, allow, allow, allow, allow, allow, allow},
-		Reset:        {asNode, allow, allow, allow, allow, allow, allow},
-		Upgrade:      {asNode, refuse, refuse, resume, allow, allow, allow},
-		ExtendByHand: {asNode, refuse, refuse, allow, allow, allow, allow},
+		Init:         {asApply, refuse, refuse, resume, allow, allow, resume, refuse},
+		Join:         {asNode, allow, allow, allow, allow, allow, allow, allow},
+		Reset:        {asNode, allow, allow, allow, allow, allow, allow, allow},
+		Upgrade:      {asNode, refuse, refuse, resume, allow, allow, allow, refuse},
+		ExtendByHand: {asNode, refuse, refuse, allow, allow, allow, allow, refuse},
 	}
 }
 
@@ -206,8 +207,11 @@ func (r rule) columns(breakLock bool) []column {
 	return append(r.dataColumns(breakLock),
 		column{"version", r.version, guardVersion},
 		column{"rotation", r.rotation, guardRotation},
-		column{"takeover", r.takeover, GuardTakeover})
+		column{"takeover", r.takeover, GuardTakeover},
+		r.prereleaseColumn())
 }
+
+func (r rule) prereleaseColumn() column { return column{"prerelease", r.prerelease, guardPrerelease} }
 
 // Admit returns an error if the table refuses k because of an unfinished restore or recovery. It connects only if the
 // state directory lists one, because another operator may have ended that. It also refuses a command that works on
@@ -219,6 +223,9 @@ func (k Kind) Admit(ctx context.Context, f *fleet.Fleet) error {
 	}
 	if (r.lock == asNode || f.LocalNode != "") && f.Local.Has(layout.HandedOver) {
 		return fleet.HandedOverError()
+	}
+	if _, err := admit(f, []column{r.prereleaseColumn()}); err != nil { // an apply calls this again once it has connected
+		return err
 	}
 	_, refusal := admit(f, r.dataColumns(f.BreakLock))
 	s := f.Dir.State()

@@ -61,6 +61,8 @@ func leaveUnfinished(t *testing.T, name string) *fleet.Fleet {
 		err = f.Dir.Save(fleettest.Rotated(t, f.Certs, 1, pki.KeyEncryption))
 	case "takeover":
 		err = f.Dir.Update(func(s *statedir.State) { s.Unfinished.Takeover = true })
+	case "prerelease":
+		f.Machines[0].Prerelease = true
 	default:
 		t.Fatalf("the test does not know the column %s", name)
 	}

@@ -1,0 +1,32 @@
+package operation
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/statedir"
+)
+
+// guardPrerelease refuses the connected machines that a Slipway from before the first release has installed. Their pod
+// network, certificates and units cannot be changed into today's while they run.
+func guardPrerelease(f *fleet.Fleet, _ *statedir.State) error {
+	found := slices.DeleteFunc(slices.Clone(f.Machines), func(m *fleet.Machine) bool { return !m.Prerelease })
+	if len(found) == 0 {
+		return nil
+	}
+	steps := "run `slipway backup create cluster.slipway --recipients KEY`, and check the backup with " +
+		"`slipway backup verify cluster.slipway --identity FILE`. Then run `slipway destroy`, and " +
+		"`slipway backup restore cluster.slipway --accept replace-original --accept old-keys`. " +
+		"If the other machines have come forward already, run `slipway reset` on these"
+	if f.LocalNode != "" {
+		steps = "make a backup, run `slipway reset` on every machine, restore the backup on one, and let the others join"
+	}
+	return exit.New(exit.Machine,
+		"a Slipway from before release 1.0 has installed "+strings.Join(sanitize.Lines(fleet.Names(found), 20), ", ")+
+			", and this one cannot change such a cluster in place",
+		"nothing was changed. Go on with that Slipway, or bring the cluster forward: "+steps+
+			". See docs/compatibility.md#clusters-from-before-10")
+}
