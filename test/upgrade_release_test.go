@@ -123,9 +123,13 @@ func (c *cluster) applyKeepsQuorum(file string) {
 	}
 }
 
-// lastRelease returns the highest release tag before this commit. It skips the test if there is none.
+// firstRelease is the commit that counts as released, although it has no tag.
+const firstRelease = "6789d7ff"
+
+// lastRelease returns the highest release tag between [firstRelease] and this commit, or else firstRelease.
 func lastRelease(t *testing.T) string {
-	out, err := exec.Command("git", "tag", "--list", "v[0-9]*", "--merged=HEAD", "--no-contains=HEAD", "--sort=-version:refname").Output()
+	out, err := exec.Command("git", "tag", "--list", "v[0-9]*", "--contains="+firstRelease, "--merged=HEAD", "--no-contains=HEAD",
+		"--sort=-version:refname").Output()
 	if err != nil {
 		t.Fatalf("list the tags: %v", err)
 	}
@@ -134,11 +138,10 @@ func lastRelease(t *testing.T) string {
 			return tag
 		}
 	}
-	t.Skip("there is no earlier release: this test waits for the first tag, such as v1.0.0")
-	return ""
+	return firstRelease
 }
 
-// buildRelease returns a source tree of that tag, with its program and a bundle: of that version, or of its default for "".
+// buildRelease returns a source tree of that tag or commit, with its program and a bundle: of that version, or of its default for "".
 func buildRelease(t *testing.T, tag, version string) string {
 	tree := t.TempDir()
 	const script = `git -C .. archive "$1" | tar -x -C "$2" && MAKEFLAGS= make -C "$2" bundle ${3:+KUBERNETES=$3}`
