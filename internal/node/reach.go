@@ -71,6 +71,8 @@ type Lookup struct {
 	Accepts   bool         `json:"accepts,omitempty"`  // one of Addresses accepts connections at the endpoint's port
 	// CloudInit is set if cloud-init writes [HostsFile] anew at each boot.
 	CloudInit bool `json:"cloudInit,omitempty"`
+	// Changed is set if the machine's kube-proxy uses another endpoint so far.
+	Changed bool `json:"changed,omitempty"`
 	// StalePods is set if kube-proxy or slipway-network has an earlier copy of [HostsFile], with other addresses for the name.
 	StalePods bool `json:"stalePods,omitempty"`
 }

@@ -31,7 +31,9 @@ func checkEndpoint(e *Evidence, m *Machine) []*finding {
 	r, own := m.Reach, wayToEndpoint.of(m.Name)
 	switch {
 	case r.Name.Wrong:
-		return []*finding{failure(own, "%s", r.Name.Lookup).seen(r.EndpointError).fix("%s. Then: %s", r.Name.Remedy, e.Repair)}
+		return []*finding{failure(own, "%s", r.Name.Lookup).seen(r.EndpointError).
+			maybeFrom(api.of("")). // it would accept connections at an address that a router forwards
+			fix("%s. Then: %s", r.Name.Remedy, e.Repair)}
 	case r.EndpointError != "":
 		f := failure(own, "the endpoint does not lead to the API").seen(r.EndpointError, r.Name.Lookup).
 			maybeFrom(api.of(""), endpoint.of(""), firewall.of(m.Name)).

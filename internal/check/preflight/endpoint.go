@@ -13,7 +13,7 @@ import (
 )
 
 // endpoint refuses a machine on which the endpoint's name cannot lead to the API. A member of a cluster that has run only
-// gets a warning, because the apply may be the repair of something else, such as its nameserver.
+// gets a warning about the name that it has, because the apply may be the repair of something else, such as its nameserver.
 func (j *judge) endpoint() {
 	m := j.machine
 	l := m.Facts.Reach.Endpoint
@@ -27,7 +27,7 @@ func (j *judge) endpoint() {
 	p, found := JudgeEndpointName(j.cluster, m.Node, lookup)
 	switch {
 	case !found:
-	case m.NewCluster:
+	case m.NewCluster, l.Changed:
 		j.fail(p.Remedy, "%s", p.What)
 	default:
 		j.failNew(p.Remedy, "%s", p.What)

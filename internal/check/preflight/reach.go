@@ -157,7 +157,7 @@ func (o Overlap) Remedy() string {
 	if o.Setting == PoolRange {
 		return fmt.Sprintf("take %s out of the address_pool, which may give it to any Service", o.Address)
 	}
-	return fmt.Sprintf("the range of a cluster cannot change: use a %s with an address outside it", o.Kind)
+	return fmt.Sprintf("the range of a cluster cannot change: give the %s an address outside it, or use another", o.Kind)
 }
 
 // overlaps reports the servers that the cluster would cut the machine off from. A cluster that exists cannot get other
@@ -180,7 +180,7 @@ func (j *judge) overlaps() {
 		switch {
 		case isNew && o.Kind.MayBeService() && o.Setting != PodRange:
 			j.fail(remedy+". If it is meant to be a Service of this cluster, name it once the cluster is up", "%s", o)
-		case isNew:
+		case isNew, o.Kind == node.APIEndpoint && m.Facts.Reach.Endpoint.Changed:
 			j.fail(remedy, "%s", o)
 		case o.Setting == PoolRange && !o.Kind.MayBeService() && !m.ByHand:
 			j.fail(remedy, "%s", o)

@@ -72,7 +72,7 @@ func TestServersInsideTheRanges(t *testing.T) {
 		"the cluster's DNS, alone":          {founder, node.Nameserver, "10.96.0.10 127.0.0.53", file, "inside the range of services", false},
 		"a member can be repaired":          {member, node.Nameserver, "10.96.5.5", file, "cannot change", true},
 		"a member's pool can change":        {member, node.Gateway, "10.0.0.254", "ip route", "out of the address_pool", false},
-		"a new machine would lose it":       {newcomer, node.Nameserver, "10.96.5.5", file, "use a nameserver with an address outside", false},
+		"a new machine would lose it":       {newcomer, node.Nameserver, "10.96.5.5", file, "give the nameserver an address outside", false},
 		"a new machine is not to blame":     {newcomer, node.Registry, "10.96.5.5", declared, "fine if it is a Service", true},
 		"the operator is a pod":             {newcomer, node.SSHClient, "10.244.9.9", "this session", "range of pods", true},
 	} {
@@ -122,6 +122,8 @@ func TestEndpointName(t *testing.T) {
 	}
 	loopback, unknown := hosts("127.0.1.1"), node.Lookup{Source: node.ResolvConf, Error: "the nameserver 192.0.2.53 does not know it"}
 	balanced, rewritten, unrouted, foreign := loopback, loopback, hosts("fd00::1"), hosts("10.0.0.99")
+	changed, changedToService := unknown, hosts("10.96.1.1")
+	changed.Changed, changedToService.Changed = true, true
 	balanced.Accepts, rewritten.CloudInit, unrouted.Unrouted, foreign.Accepts = true, true, unrouted.Addresses, true
 	for name, c := range map[string]struct {
 		standing standing
@@ -146,6 +148,8 @@ func TestEndpointName(t *testing.T) {
 		"a router that forwards":               {newcomer, config.Direct, foreign, "", false},
 		"not corrected after a first attempt":  {secondAttempt, config.External, loopback, "a loopback", false},
 		"a member can be repaired":             {member, config.External, unknown, "does not resolve", true},
+		"a member would lose its endpoint":     {member, config.External, changed, "does not resolve", false},
+		"a member would lose it to a range":    {member, config.External, changedToService, "inside the range of services", false},
 	} {
 		cluster := clusterWithRanges()
 		cluster.EndpointName, cluster.LoadBalancer.Kind = "api", c.kind

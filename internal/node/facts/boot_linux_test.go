@@ -22,6 +22,7 @@ func TestPrivateRoot(t *testing.T) {
 	const shared, run = "22 1 8:1 / / rw shared:1 - ext4 /dev/sda1 rw\n", "23 22 0:5 / /run rw shared:2 - tmpfs tmpfs rw\n"
 	for mounts, want := range map[string]bool{
 		shared + run: false,
+		shared + "23 22 0:5 / /run rw - tmpfs tmpfs rw\n":      true,
 		"22 1 8:1 / / rw - ext4 /dev/sda1 rw\n" + run:          true,
 		"22 1 8:1 / / rw master:1 - ext4 /dev/sda1 rw\n" + run: true,
 		"1 1 0:2 / / rw - rootfs rootfs rw\n" + shared:         false,

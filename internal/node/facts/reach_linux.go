@@ -245,8 +245,16 @@ func (s settings) examineEndpoint(ctx context.Context, endpoint string) (*node.L
 		}
 	}
 	found.CloudInit = bytes.Contains(s.read(node.HostsFile), []byte("manage_etc_hosts"))
-	found.StalePods = s.hasStalePods(name)
+	found.Changed, found.StalePods = s.usesOtherEndpoint(endpoint), s.hasStalePods(name)
 	return &found, nil
+}
+
+// usesOtherEndpoint looks at the kubeconfig that the kubelet has written for kube-proxy.
+func (s settings) usesOtherEndpoint(endpoint string) bool {
+	paths := s.expand(layout.Kubelet + "/pods/*/volumes/kubernetes.io~configmap/*/kubeconfig.conf")
+	return len(paths) > 0 && !slices.ContainsFunc(paths, func(path string) bool {
+		return bytes.Contains(s.read(path), []byte("https://"+endpoint+"\n"))
+	})
 }
 
 // hasStalePods compares the hosts file with the copies that the kubelet makes when it starts a container.

@@ -99,3 +99,17 @@ func TestEndpointInHostsFile(t *testing.T) {
 		}
 	}
 }
+
+func TestChangedEndpoint(t *testing.T) {
+	m := nodetest.New(t)
+	s := newSettings(m, nil)
+	if s.usesOtherEndpoint("api:6443") {
+		t.Error("a machine without kube-proxy has another endpoint")
+	}
+	nodetest.Write(t, m, "/var/lib/kubelet/pods/1/volumes/kubernetes.io~configmap/config/kubeconfig.conf", "    server: https://api:6443\n")
+	for endpoint, want := range map[string]bool{"api:6443": false, "api:644": true, "other:6443": true} {
+		if got := s.usesOtherEndpoint(endpoint); got != want {
+			t.Errorf("%s: got %t, want %t", endpoint, got, want)
+		}
+	}
+}
