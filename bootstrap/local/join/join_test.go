@@ -21,6 +21,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -149,9 +150,12 @@ func TestTheDeclarationReadsNoFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		for who, use := range map[string]func(*fleet.Fleet) error{
-			"slipway token create -f": func(r *fleet.Fleet) error {
-				_, err := declaration.Refresh(t.Context(), r, &kube.Client{Typed: client})
-				return err
+			"slipway token create -f": func(r *fleet.Fleet) (warning error) { // it has a file, which replaces the declaration
+				r.Sink = event.SinkFunc(func(e event.Event) { warning = exit.New(exit.Input, e.Message, "") })
+				if s, err := declaration.Refresh(t.Context(), r, &kube.Client{Typed: client}); err != nil || s.UpToDate {
+					t.Errorf("%s: got %+v and the error %v, want a declaration that is out of date", name, s, err)
+				}
+				return warning
 			},
 			"slipway token create": func(r *fleet.Fleet) error {
 				r.LocalNode = "cp-1"
