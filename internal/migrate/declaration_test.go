@@ -78,6 +78,7 @@ func TestEarlierDeclarations(t *testing.T) {
 			gone:  slices.Concat([]string{`external_ips = false`}, none, []string{`reserve = true`}), // today's defaults
 			added: []string{`enabled = false`, `enforce = "privileged"`, `plugin = false`, `pods = false`, `proxy = false`},
 		},
+		"6789d7ff.slipway": {},
 	} {
 		t.Run(name, func(t *testing.T) {
 			stored := storedDeclaration(t, name)

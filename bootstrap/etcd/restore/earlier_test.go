@@ -26,7 +26,7 @@ const earlierBackups = "../../../internal/migrate/testdata/backup/"
 // On new machines, a backup of each earlier commit gives the cluster its settings, its keys and its revocations.
 func TestEarlierBackups(t *testing.T) {
 	for commit, want := range map[string]struct{ isSigned, hasAccessList bool }{
-		"a5a858c1": {}, "276d713e": {isSigned: true}, "d679b15b": {true, true},
+		"a5a858c1": {}, "276d713e": {isSigned: true}, "d679b15b": {true, true}, "6789d7ff": {true, true},
 	} {
 		t.Run(commit, func(t *testing.T) {
 			path := earlierBackups + commit + ".slipway"
