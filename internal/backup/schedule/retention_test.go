@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/store"
 	"github.com/slipway/slipway/internal/backup/store/storetest"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -52,12 +53,21 @@ func putBy(t *testing.T, path, cluster, writer string, key crypto.Signer, hours 
 			Taken: time.Date(2026, 1, 1, hours, 0, 0, 0, time.UTC), Cluster: archive.Cluster{Name: "prod", ID: cluster}, Node: "cp-1",
 			Versions: archive.Versions{Kubernetes: "1.30.3", Etcd: "3.6.16"}, Etcd: archive.Etcd{Cluster: writer, Revision: 1, Members: []archive.Member{{Name: "cp-1"}}},
 		},
-		Spec: []byte("cluster"), Secrets: map[string][]byte{"a": []byte("b")}, Recipients: []archive.Recipient{recipient}, Signer: key, Snapshot: snapshot,
+		Spec: []byte(declaration), Secrets: map[string][]byte{"a": []byte("b")}, Recipients: []archive.Recipient{recipient}, Signer: key, Snapshot: snapshot,
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 }
+
+var declaration = `cluster "prod" {
+  kubernetes = "` + kubeversion.Default() + `"
+}
+node "cp-1" {
+  role    = "control-plane"
+  address = "10.0.0.11"
+}
+`
 
 // TestOnlyOwnGoodOnesCountAndGo: names and times of files say nothing, contents do.
 func TestOnlyOwnGoodOnesCountAndGo(t *testing.T) {

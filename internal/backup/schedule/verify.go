@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/store"
 	"github.com/slipway/slipway/pki"
 )
@@ -71,10 +72,22 @@ func (m *Runner) check(ctx context.Context, t *Run, h History, owner Owner) (err
 	if err := store.Fetch(ctx, s, newest.Name, path, newest.Bytes); err != nil {
 		return err
 	}
+	if err := checkDeclarationIn(path); err != nil {
+		return err
+	}
 	proof, err := m.VerifyArchive(ctx, path, m.Files, quota)
 	t.Verified, t.Unverified = proof.Verified, proof.Unverified
 	t.BadArchive = err != nil && !errors.Is(err, ErrNotVerified)
 	return err
+}
+
+// checkDeclarationIn calls [CheckDeclaration] for the archive at path.
+func checkDeclarationIn(path string) error {
+	a, err := archive.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(CheckDeclaration(a.ClusterFile()), a.Close())
 }
 
 // quota returns etcd's quota in bytes, or the size of the database if that is larger. A negative value means no quota.

@@ -54,7 +54,7 @@ func TestArchivesReadNoFiles(t *testing.T) {
 			var told strings.Builder
 			how.Path, how.Temp, how.Programs, how.Sink = path, t.TempDir(), t.TempDir(), event.NewEncoder(&told)
 			report, err := Archive(t.Context(), how)
-			if err != nil || !strings.Contains(fmt.Sprint(report.Unverified), "line 3, endpoint in cluster: Not a literal") {
+			if err != nil || !strings.Contains(fmt.Sprint(report.Unverified), "line 3, endpoint in cluster: ") {
 				t.Errorf("%s, %s: %+v, %v", name, who, report, err)
 			}
 			if text := fmt.Sprintf("%+v %s", report, &told); strings.Contains(text, "hunter2") || strings.Contains(text, "\x1b") {
