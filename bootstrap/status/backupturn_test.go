@@ -41,7 +41,7 @@ func maker(l *fleettest.EtcdLab, n config.Node, server *storetest.Server) *sched
 			Node: n.Name, Cluster: archive.Cluster{Name: l.Cluster.Name, ID: l.Certs.ClusterID()}, Schedule: "hourly",
 			Verify: "hourly", Retain: 2,
 			Recipients: []string{fleettest.Recipient}, Directory: filepath.Join(dir, "archives"), Bucket: &server.Bucket,
-			Spec: string(config.Write(l.Cluster)),
+			Spec: string(config.Write(fleettest.New(l.T).Cluster)), // no declaration may have the lab's loopback addresses
 		},
 		Member: member, Files: fleettest.IrreplaceableFiles(l.Certs), Kubernetes: "1.30.3", Slipway: "test",
 		Credentials: server.Credentials, History: filepath.Join(dir, "state", "last.json"),
