@@ -52,7 +52,7 @@ func withRemedy(ctx context.Context, f *fleet.Fleet, err error, restored bool) e
 	return errors.Join(slices.Concat(causes, []error{err}, suspects)...)
 }
 
-const runAgain = ". Then run the same command again"
+const runAgain = "\nthen run the same command again"
 
 // explainWebhook returns an error with the way past the named admission webhook, which is down or has denied a request.
 func explainWebhook(ctx context.Context, f *fleet.Fleet, name string, isDown bool) *exit.Error {

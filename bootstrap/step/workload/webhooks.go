@@ -174,9 +174,9 @@ func (c *webhookCheck) refuseBatch(ctx context.Context, servers []*server, batch
 		if !canMove(s) {
 			what, remedy = what+", which fit on no other node", "let it run on another node, too"
 		}
-		remedy += ", or exempt that request. Or first do this: " + s.FailOpenRemedy()
+		remedy += ", or exempt that request. Or " + s.FailOpenRemedy()
 		if b := c.keeper(s); b != nil {
-			remedy += ". The PodDisruptionBudget " + word(b.Namespace) + "/" + word(b.Name) + " must then let the last pod go"
+			remedy += "\nthe PodDisruptionBudget " + word(b.Namespace) + "/" + word(b.Name) + " must then let the last pod go"
 		}
 		refuse("", what+". While it is down, it refuses "+blocked, remedy)
 		refused = true
@@ -268,7 +268,7 @@ func GuardUncordon(ctx context.Context, f *fleet.Fleet, name string) error {
 		seesUncordon := admission{}.firstSeen(ctx, w, []request{uncordonRequest(nodes[name])}) != "" // a Node has no namespace
 		if seesUncordon && client.LacksPods(ctx, w) {
 			found.add(name, describeWebhook(w)+" has no pods, and so refuses the uncordon",
-				w.FailOpenRemedy()+". In between, run the same command again")
+				w.FailOpenRemedy()+"\nin between, run the same command again")
 		}
 	}
 	return errors.Join(found...)

@@ -57,21 +57,22 @@ func (w Webhook) forShell() (object, name string) {
 }
 
 // FailOpenRemedy says how to let requests pass while the server of w is down. No webhook is asked about that change.
+// It ends with the command, which has quotes, so put nothing after it on that line.
 func (w Webhook) FailOpenRemedy() string {
 	object, name := w.forShell()
-	return fmt.Sprintf("`slipway kubectl patch %s -p '{\"webhooks\":[{\"name\":%q,\"failurePolicy\":\"Ignore\"}]}'` "+
-		"lets requests pass unchecked while it is down; afterwards, run that with Fail", object, name)
+	return fmt.Sprintf("let requests pass unchecked while it is down, and set its failurePolicy back to Fail afterwards: "+
+		"`slipway kubectl patch %s -p '{\"webhooks\":[{\"name\":%q,\"failurePolicy\":\"Ignore\"}]}'`", object, name)
 }
 
 // DownRemedy says what to do about an admission webhook that does not answer, and so blocks writes.
 func (w Webhook) DownRemedy() string {
 	object, _ := w.forShell()
-	return "repair its server. " + w.FailOpenRemedy() + ". If it is gone for good: `slipway kubectl delete " + object + "`"
+	return "repair its server, or " + w.FailOpenRemedy() + "\nif it is gone for good: `slipway kubectl delete " + object + "`"
 }
 
 // DeniedRemedy says what to do about an admission webhook that has denied a request.
 func (w Webhook) DeniedRemedy() string {
 	object, _ := w.forShell()
-	return "change what it objects to, or exempt the request: `slipway kubectl edit " + object + "`. " +
-		"To do without its checks: `slipway kubectl delete " + object + "`"
+	return "change what it objects to, or exempt the request: `slipway kubectl edit " + object + "`\n" +
+		"to do without its checks: `slipway kubectl delete " + object + "`"
 }
