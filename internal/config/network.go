@@ -264,6 +264,7 @@ func parsePrefix(s hclfile.Section, it hclfile.Item, example netip.Prefix) netip
 func (d *draft) checkRanges() {
 	d.checkRangesOfFamily(d.Network.Pods, d.Network.Services)
 	d.checkRangesOfFamily(d.Network.SecondaryPods, d.Network.SecondaryServices)
+	d.checkRangeSizes()
 	d.checkFamilies()
 }
 
@@ -278,8 +279,6 @@ func (d *draft) checkRangesOfFamily(pods, services netip.Prefix) {
 	}
 	d.checkRange(pods, "pods", d.podsAt)
 	d.checkRange(services, "services", d.servicesAt)
-	d.checkPodsSize(pods)
-	d.checkServicesSize(services)
 }
 
 func (d *draft) checkRange(p netip.Prefix, name string, at hcl.Range) {
@@ -302,52 +301,6 @@ func (d *draft) checkRange(p netip.Prefix, name string, at hcl.Range) {
 			d.Errorf(at, "Range holds a node", "%s %s holds the ssh_address %s of node %q (%s). %s", name, p, a, n.Name, d.Line(d.nodes[i].head), remedy)
 			return
 		}
-	}
-}
-
-// checkPodsSize: the controller manager cuts the range into one part per node, /24 or /64, and refuses
-// more than 16 bits of parts.
-func (d *draft) checkPodsSize(p netip.Prefix) {
-	if !p.IsValid() {
-		return
-	}
-	part := 24
-	if p.Addr().Is6() {
-		part = 64
-	}
-	need := 0
-	for _, n := range d.Nodes {
-		if n.Role != LoadBalancer {
-			need++
-		}
-	}
-	switch bits := part - p.Bits(); {
-	case bits > 16:
-		d.Errorf(d.podsAt, "Range too large", "Each node gets a /%d out of the pods' range, and Kubernetes cuts at most 65536 of them. Use a /%d or smaller.", part, part-16)
-	case bits < 0 || 1<<bits < need:
-		d.Errorf(d.podsAt, "Range too small", "Each node gets a /%d out of the pods' range, and %s has room for %d; the cluster has %d. Use a shorter prefix, such as a /%d.",
-			part, p, room(bits), need, part-8)
-	}
-}
-
-func room(bits int) int {
-	if bits < 0 {
-		return 0
-	}
-	return 1 << bits
-}
-
-// checkServicesSize: the API server takes at most 20 bits, and the cluster's DNS is the tenth address.
-func (d *draft) checkServicesSize(p netip.Prefix) {
-	if !p.IsValid() {
-		return
-	}
-	total := p.Addr().BitLen()
-	switch bits := total - p.Bits(); {
-	case bits > 20:
-		d.Errorf(d.servicesAt, "Range too large", "The API server takes a services range of at most 20 bits. Use a /%d or smaller, such as a /%d.", total-20, total-16)
-	case bits < 4:
-		d.Errorf(d.servicesAt, "Range too small", "%s has %d addresses, and the cluster's own services already need more. Use at least a /%d; a /%d leaves room to grow.", p, 1<<bits, total-4, total-16)
 	}
 }
 
@@ -489,10 +442,6 @@ func (d *draft) checkFamilies() {
 	}
 	check(d.Network.Pods.Addr(), d.Network.SecondaryPods.Addr(), "The range of pods", dualStack, d.podsAt)
 	check(d.Network.Services.Addr(), d.Network.SecondaryServices.Addr(), "The range of services", dualStack, d.servicesAt)
-	if dualStack && d.Flags[layout.ControllerManager]["node-cidr-mask-size"] != "" {
-		d.Errorf(d.podsAt, "One mask for two IP families",
-			"With dual-stack, kube-controller-manager refuses node-cidr-mask-size. Write node-cidr-mask-size-ipv4 or node-cidr-mask-size-ipv6.")
-	}
 	if d.LoadBalancer.Kind == VIP {
 		check(d.Endpoint.Addr(), netip.Addr{}, "The endpoint", false, d.endpointAt)
 	}

@@ -3,11 +3,11 @@ cluster "prod" {
 }
 
 network {
-  pods     = "32.0.0.0/7"
-  services = "16.0.0.0/8"
+  pods     = "fd00::/47"
+  services = "fd01::/63"
 }
 
 node "cp-1" {
   role    = "control-plane"
-  address = "10.0.0.11"
+  address = "fd02::11"
 }
