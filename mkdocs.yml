@@ -73,6 +73,7 @@ nav:
       - reference/commands.md
       - reference/risks.md
       - reference/exit-codes.md
+      - manual/limits.md
       - manual/distributions.md
       - manual/differences.md
       - compatibility.md

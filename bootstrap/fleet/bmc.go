@@ -2,10 +2,11 @@ package fleet
 
 import (
 	"fmt"
-	"os"
 
 	"github.com/slipway/slipway/distro/kube/bmc"
+	"github.com/slipway/slipway/internal/base/textfile"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
 // ReadBMCLogin returns the address and the login of n's BMC. It reads the password and the CA certificate from the operator's
@@ -19,7 +20,7 @@ func ReadBMCLogin(n config.Node) (b bmc.BMC, err error) {
 	if n.BMC.CA == "" {
 		return b, nil
 	}
-	ca, err := os.ReadFile(n.BMC.CA)
+	ca, err := textfile.Read(n.BMC.CA, hclfile.MaxFile)
 	if err != nil {
 		return b, fmt.Errorf("authority of the BMC of %s: %w", n.Name, err)
 	}

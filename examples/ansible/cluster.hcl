@@ -1,9 +1,16 @@
 # The nodes come from an Ansible inventory in YAML, with Kubespray's groups. Hosts in neither group are left alone.
 
 locals {
-  inventory      = yamldecode(file("inventory.yaml")).all
-  control_planes = keys(local.inventory.children.kube_control_plane.hosts)
-  workers        = keys(local.inventory.children.kube_node.hosts)
+  inventory = yamldecode(file("inventory.yaml"))
+  groups    = merge(local.inventory, try(local.inventory.all.children, {}))
+
+  # A host's own variables win over those of its group, and these over those of all. Any of them may be missing.
+  hosts = { for group in ["kube_control_plane", "kube_node"] : group => {
+    for name, vars in merge(local.groups[group].hosts) : name => merge(
+      try(local.groups.all.vars, {}), try(local.groups[group].vars, {}), try(local.groups.all.hosts[name], {}), vars,
+    )
+  } }
+  control_planes = keys(local.hosts.kube_control_plane)
 }
 
 cluster "prod" {
@@ -14,20 +21,20 @@ cluster "prod" {
 load_balancer "vip" {}
 
 ssh {
-  user        = local.inventory.vars.ansible_user
   private_key = "~/.ssh/id_ed25519"
   known_hosts = "known_hosts"
 }
 
 node "host" {
-  for_each    = { for name in setunion(local.control_planes, local.workers) : name => local.inventory.hosts[name] }
+  for_each    = merge(local.hosts.kube_node, local.hosts.kube_control_plane)
   name        = each.key
   role        = contains(local.control_planes, each.key) ? "control-plane" : "worker"
-  address     = lookup(each.value, "ip", each.value.ansible_host)
-  ssh_address = each.value.ansible_host
+  address     = try(each.value.ip, each.value.ansible_host)
+  ssh_address = lookup(each.value, "ansible_host", null)
   labels      = lookup(each.value, "node_labels", null)
 
   ssh {
+    user = lookup(each.value, "ansible_user", null)
     port = lookup(each.value, "ansible_port", null)
   }
 }

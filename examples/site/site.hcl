@@ -7,7 +7,9 @@
 # with sops exec-env secrets.yaml 'slipway apply -f site.hcl -f production.hcl'.
 
 locals {
-  machines = { for row in csvdecode(file(local.inventory)) : row.name => row }
+  # Spaces around a cell, and capitals in the name of a column, mean nothing.
+  rows     = [for row in csvdecode(file(local.inventory)) : { for column, cell in row : lower(trimspace(column)) => trimspace(cell) }]
+  machines = { for row in local.rows : row.name => row }
 }
 
 load_balancer "vip" {}

@@ -65,9 +65,15 @@ func Load(path string, opts LoadOptions) (*Cluster, hcl.Diagnostics) {
 // Read is like [Load], but returns the diagnostics as one error that prints with source snippets.
 func Read(path string, opts LoadOptions) (*Cluster, error) {
 	r := opts.reader(path)
-	c := assemble(r, path, opts)
-	if !r.Diagnostics().HasErrors() && (opts.Validate || !opts.SkipSecrets) {
-		proveStorable(r, c, opts)
+	var c *Cluster
+	err := r.Watch(func() {
+		c = assemble(r, path, opts)
+		if !r.Diagnostics().HasErrors() && (opts.Validate || !opts.SkipSecrets) {
+			proveStorable(r, c, opts)
+		}
+	})
+	if err != nil {
+		return nil, err
 	}
 	if err := r.Err(); err != nil {
 		return nil, err

@@ -254,25 +254,23 @@ func TestSupportedVersions(t *testing.T) {
 	refused(t, file("1.27.4"), opts, "of 1.28, 1.29 or 1.30,")
 }
 
-// maxFile is the size of the largest file that is read.
-const maxFile = 256 << 10
-
 func TestUnreadableFile(t *testing.T) {
 	dir := t.TempDir()
 	refused(t, filepath.Join(dir, "none.hcl"), LoadOptions{}, "Cluster file not readable", "no such file")
 	refused(t, dir, LoadOptions{}, "is a folder")
 	refused(t, "/dev/zero", LoadOptions{}, "not a regular file")
-	refused(t, source(t, strings.Repeat("#\n", maxFile)), LoadOptions{}, "larger than 256 KiB")
+	refused(t, source(t, strings.Repeat("#\n", 1<<20+1)), LoadOptions{}, "larger than 2 MiB")
 }
 
-// TestDeepNesting: the parser recurses, so the deepest file that is read must not exhaust the stack.
+// TestDeepNesting: the parser recurses, so a deep file must not reach it.
 func TestDeepNesting(t *testing.T) {
-	for _, open := range []string{"[", "(", "{a=", "!", "-", `"${`, `"%{if `, "f(", "1?1:", "1+", "a {"} {
+	const maxFile = 64 << 10
+	for _, open := range []string{"[", "(", "{a=", "!", "-", `"${`, `"%{if `, "f(", "1?1:", "1?[1,1]:", "1+", "a {"} {
 		text := "locals { a = " + strings.Repeat(open, (maxFile-20)/len(open))
 		if open == "a {" {
 			text = strings.Repeat("a {\n", (maxFile-20)/4)
 		}
-		refused(t, source(t, text), LoadOptions{})
+		refused(t, source(t, text), LoadOptions{}, "Nested too deeply")
 	}
 }
 

@@ -57,10 +57,20 @@ type instance struct {
 	each map[string]cty.Value // nil without for_each
 }
 
+// maxNodes is twice what Kubernetes supports.
+const maxNodes = 10000
+
 // readNodes reads every node block, in the file's order and for_each in the order of its keys.
 func (d *draft) readNodes() {
+	count := 0
 	for _, b := range d.file.All("node") {
-		for _, in := range d.instances(b) {
+		instances := d.instances(b)
+		if count += len(instances); count > maxNodes && !d.IsData() {
+			d.Errorf(b.DefRange, "Too many nodes", "A file may declare %d nodes, and with this block there are %d.", maxNodes, count)
+			d.partial = true
+			return
+		}
+		for _, in := range instances {
 			d.About(func() string {
 				before := len(d.Nodes)
 				if d.readNode(b, in); in.each == nil {
@@ -278,6 +288,11 @@ func (d *draft) checkCounts() {
 		for i, n := range slices.Backward(d.Nodes) {
 			if n.Role == ControlPlane {
 				return d.nodes[i].head
+			}
+		}
+		for _, b := range d.file.All("node") { // an inventory may be empty
+			if s := d.Section(b, nil); s.Has("for_each") {
+				return s.At("for_each")
 			}
 		}
 		return d.clusterAt

@@ -163,3 +163,18 @@ func TestEarlierDeclarationsAreRead(t *testing.T) {
 		t.Errorf("got %q and %q, want the texts as they were written", got.ClientIDs, got.RequiredClaims)
 	}
 }
+
+func TestLimitsAreDocumented(t *testing.T) {
+	doc := string(read(t, "../../docs/manual/limits.md"))
+	for _, want := range []string{
+		fmt.Sprintf("| Nodes | %d.", maxNodes),
+		fmt.Sprintf("addresses | %d KiB", maxDeclaration>>10),
+		fmt.Sprintf("in a backup | %d MiB", maxStored>>20),
+		fmt.Sprintf("`known_hosts` | %d MiB", maxKnownHosts>>20),
+		fmt.Sprintf("`oidc` blocks | %d |", maxProviders),
+	} {
+		if !strings.Contains(doc, want) {
+			t.Errorf("docs/manual/limits.md lacks %q", want)
+		}
+	}
+}

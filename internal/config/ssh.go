@@ -14,6 +14,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/slipway/slipway/internal/base/secret"
+	"github.com/slipway/slipway/internal/base/textfile"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
@@ -168,8 +169,11 @@ func passwordFile(path string) error {
 	return err
 }
 
+// maxKnownHosts has room for three keys of each node.
+const maxKnownHosts = 16 << 20
+
 func knownHosts(path string) error {
-	if _, err := hclfile.ReadFile(path); err != nil {
+	if _, err := textfile.ReadBytes(path, maxKnownHosts); err != nil {
 		return fmt.Errorf("%s. Every machine's host key is checked against this file. To collect the keys, run "+
 			"`slipway node scan`", hclfile.Reason(err))
 	}

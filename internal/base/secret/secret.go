@@ -15,6 +15,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/base/textfile"
 )
 
 const (
@@ -96,10 +97,13 @@ func readAll(path string) ([]byte, error) {
 	}
 	defer file.Close()
 	content, err := io.ReadAll(io.LimitReader(file, maxSize+1))
-	if err == nil && len(content) > maxSize {
+	if err != nil {
+		return nil, err
+	}
+	if len(content) > maxSize {
 		return nil, errors.New("it is larger than 256 KiB")
 	}
-	return content, err
+	return textfile.Decode(content)
 }
 
 // withoutPath returns the cause of an [fs.PathError], and any other error as it is.

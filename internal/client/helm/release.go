@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"reflect"
 	"regexp"
 	"slices"
@@ -350,7 +349,7 @@ type Values map[string]any
 func ReadValues(c config.Chart) (Values, error) {
 	merged := map[string]any{}
 	for _, file := range c.ValuesFiles {
-		text, err := os.ReadFile(file.Path)
+		text, err := hclfile.ReadText(file.Path)
 		if err != nil {
 			return nil, fmt.Errorf("%s cannot be read: %s", file.Path, hclfile.Reason(err))
 		}

@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/textfile"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
@@ -165,7 +166,7 @@ var clusterCertificate = regexp.MustCompile(`^` + layout.PKI +
 // reference starts at the referring file's directory. An absolute one stands for the file of the same base name in that
 // directory, unless it names one of the cluster's own certificates.
 func Read(program, flag, name string) (File, error) {
-	return ReadWith(program, flag, name, hclfile.ReadFile)
+	return ReadWith(program, flag, name, func(name string) ([]byte, error) { return textfile.Read(name, hclfile.MaxFile) })
 }
 
 // ReadWith is like [Read], but gets the content of each file from readFile.

@@ -43,6 +43,7 @@ func (r *Reader) ErrorAbout(rng hcl.Range, summary Headline, name, detail string
 
 // About calls read, which reads one instance of a block with for_each. Its diagnostics get the name that it returns.
 func (r *Reader) About(read func() (name string)) {
+	r.progress.allowed.Add(int64(instanceTime))
 	before := len(r.diags)
 	name := read()
 	for _, d := range r.diags[before:] {
@@ -50,9 +51,15 @@ func (r *Reader) About(read func() (name string)) {
 	}
 }
 
+// mostDiagnostics is how many are shown of an operator's file. Showing one takes as long as reading the file.
+const mostDiagnostics = 100
+
 // Diagnostics returns the recorded diagnostics in source order. Equal ones of several instances become one.
 func (r *Reader) Diagnostics() hcl.Diagnostics {
 	diags := slices.Clone(r.diags)
+	if e := r.budget.excess; e != nil { // the others may only follow from it
+		diags = hcl.Diagnostics{{Severity: hcl.DiagError, Summary: string(e.headline), Detail: e.detail, Subject: r.budget.at}}
+	}
 	slices.SortStableFunc(diags, func(a, b *hcl.Diagnostic) int {
 		ra, rb := Subject(a), Subject(b)
 		return cmp.Or(
@@ -66,6 +73,10 @@ func (r *Reader) Diagnostics() hcl.Diagnostics {
 	var merged hcl.Diagnostics
 	for len(diags) > 0 {
 		first := *diags[0]
+		if len(merged) == mostDiagnostics && !r.IsData() {
+			first.Summary, first.Detail = "Too many errors", "The errors from here on are not shown. Correct those above first."
+			return append(merged, &first)
+		}
 		var names []string
 		for len(diags) > 0 && Subject(diags[0]) == Subject(&first) && diags[0].Summary == first.Summary && diags[0].Detail == first.Detail {
 			if name := r.subjects[diags[0]]; name != "" && !slices.Contains(names, name) {
@@ -76,6 +87,7 @@ func (r *Reader) Diagnostics() hcl.Diagnostics {
 		if len(names) > 0 {
 			first.Summary += " (" + strings.Join(sanitize.Abbreviate(names, 3), ", ") + ")"
 		}
+		first.Detail += r.provenance.sentence(Subject(&first))
 		merged = append(merged, &first)
 	}
 	return merged
@@ -97,8 +109,7 @@ func (r *Reader) Err() error {
 	return nil
 }
 
-// hugeNumber finds a literal like 1e99999999, which is short to write and a hundred megabytes long
-// once something turns it into text.
+// hugeNumber finds a literal that is not [inRange].
 func hugeNumber(body *hclsyntax.Body) *hclsyntax.LiteralValueExpr {
 	var found *hclsyntax.LiteralValueExpr
 	// The visitor never returns diagnostics.
@@ -107,7 +118,7 @@ func hugeNumber(body *hclsyntax.Body) *hclsyntax.LiteralValueExpr {
 		if !ok || found != nil || lit.Val.IsNull() || lit.Val.Type() != cty.Number {
 			return nil
 		}
-		if exp := lit.Val.AsBigFloat().MantExp(nil); exp > 1024 || exp < -1074 {
+		if !inRange(lit.Val) {
 			found = lit
 		}
 		return nil

@@ -13,10 +13,11 @@ import (
 
 // scope is what an expression may refer to.
 type scope struct {
-	ctx    *hcl.EvalContext
-	dir    string // absolute; relative paths begin here
-	each   bool   // each.key and each.value exist
-	static bool   // nothing may be referred to: defaults and values of variables
+	ctx     *hcl.EvalContext
+	dir     string    // absolute; relative paths begin here
+	each    bool      // each.key and each.value exist
+	forEach hcl.Range // the expression that gives them
+	static  bool      // nothing may be referred to: defaults and values of variables
 }
 
 // scope gives the names known so far, and each where key is given.
@@ -44,7 +45,16 @@ func (r *Reader) eval(expr hcl.Expression, s scope) (v cty.Value, ok bool) {
 	if !r.references(expr, s) {
 		return cty.DynamicVal, false
 	}
-	v, diags := expr.Value(s.ctx)
+	if r.IsData() { // only literals
+		v, diags := expr.Value(s.ctx)
+		r.diags = append(r.diags, diags...)
+		return v, !diags.HasErrors()
+	}
+	r.reach(expr.Range())
+	v, diags := r.budget.value(expr, s.ctx)
+	if r.provenance.note(expr, s); r.budget.excess != nil {
+		return cty.DynamicVal, false
+	}
 	if diags.HasErrors() {
 		if v != cty.NilVal && !v.IsWhollyKnown() && r.restsOnFailed(expr, s) {
 			return cty.DynamicVal, false
@@ -53,6 +63,7 @@ func (r *Reader) eval(expr hcl.Expression, s scope) (v cty.Value, ok bool) {
 			if d.Subject == nil {
 				d.Subject = expr.Range().Ptr()
 			}
+			d.Detail += presentKeys(d, expr, s.ctx)
 		}
 		r.diags = append(r.diags, diags...)
 		return cty.DynamicVal, false
@@ -147,7 +158,7 @@ func (r *Reader) readLocals(file *Block) {
 					"It is set on %s already. Rename or remove one of the two.", r.Line(before.NameRange))
 				continue
 			}
-			attrs[a.Name] = a
+			attrs[a.Name], r.provenance.locals[a.Name] = a, a.Expr.Range()
 			r.locals[a.Name] = cty.DynamicVal
 		}
 	}

@@ -14,12 +14,16 @@ import (
 )
 
 // Format reports whether the HCL file at path differs from the standard layout. If write is true, it also rewrites the
-// file in that layout. A syntax error is an error. It writes through no link: the author of a folder could point one
+// file in that layout, as UTF-8. A syntax error is an error. It writes through no link: the author of a folder could point one
 // at any file of the user.
 func Format(path string, write bool) (differs bool, err error) {
-	text, err := ReadFile(path)
+	text, err := ReadText(path)
 	if err != nil {
 		return false, fmt.Errorf("%s: %s", path, Reason(err))
+	}
+	r := New(path, nil, Options{})
+	if r.files.add(path, &hcl.File{Bytes: text}); r.nested(text, path) {
+		return false, r.Err()
 	}
 	if f, diags := hclsyntax.ParseConfig(text, path, hcl.InitialPos); diags.HasErrors() {
 		return false, NewError(syntaxErrors(text, path, diags), map[string]*hcl.File{path: {Bytes: text, Nav: nav(f)}})

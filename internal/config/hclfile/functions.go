@@ -1,6 +1,7 @@
 package hclfile
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -25,6 +26,9 @@ import (
 // functions returns what expressions may call. Each gives the same values as in Terraform. None reads the clock or the
 // network, and none is random. Relative paths begin at dir.
 func functions(r *Reader, dir string) map[string]function.Function {
+	if all := r.functionsByDir[dir]; all != nil {
+		return all
+	}
 	all := map[string]function.Function{
 		"abs": stdlib.AbsoluteFunc, "ceil": stdlib.CeilFunc, "floor": stdlib.FloorFunc,
 		"max": stdlib.MaxFunc, "min": stdlib.MinFunc, "parseint": stdlib.ParseIntFunc, "signum": stdlib.SignumFunc,
@@ -52,7 +56,7 @@ func functions(r *Reader, dir string) map[string]function.Function {
 		"toset": stdlib.MakeToFunc(cty.Set(cty.DynamicPseudoType)), "tostring": stdlib.MakeToFunc(cty.String),
 		"can": tryfunc.CanFunc, "try": tryfunc.TryFunc,
 
-		"csvdecode": stdlib.CSVDecodeFunc, "jsondecode": stdlib.JSONDecodeFunc, "jsonencode": stdlib.JSONEncodeFunc,
+		"csvdecode": csvDecodeFunc(), "jsondecode": stdlib.JSONDecodeFunc, "jsonencode": stdlib.JSONEncodeFunc,
 		"yamldecode": ctyyaml.YAMLDecodeFunc, "yamlencode": ctyyaml.YAMLEncodeFunc,
 
 		"cidrhost": cidrHostFunc(), "cidrnetmask": cidrNetmaskFunc(),
@@ -60,7 +64,9 @@ func functions(r *Reader, dir string) map[string]function.Function {
 		"file": fileFunc(r, dir), "fileexists": fileExistsFunc(r, dir), "pathexpand": textFunc(expandHome),
 		"basename": textFunc(infallible(filepath.Base)), "dirname": textFunc(infallible(filepath.Dir)),
 	}
-	all["templatefile"] = templateFileFunc(maps.Clone(all)) // a template cannot call it
+	r.budget.limitGrowth(all)
+	all["templatefile"] = templateFileFunc(&r.budget, maps.Clone(all)) // a template cannot call it
+	r.functionsByDir[dir] = all
 	return all
 }
 
@@ -88,13 +94,17 @@ func pathFunc(r *Reader, dir, description string, returns cty.Type, do func(writ
 
 func fileFunc(r *Reader, dir string) function.Function {
 	return pathFunc(r, dir, "The content of a file.", cty.String, func(written, path string) (cty.Value, error) {
-		content, err := ReadFile(path)
+		content, err := ReadText(path)
 		if err != nil {
 			return cty.NilVal, function.NewArgErrorf(0, "%s: %s", written, Reason(err))
 		}
-		if !utf8.Valid(content) {
-			return cty.NilVal, function.NewArgErrorf(0, "%s is not UTF-8", written)
+		number := 0
+		for line := range bytes.Lines(content) {
+			if number++; !utf8.Valid(line) || bytes.IndexByte(line, 0) >= 0 {
+				return cty.NilVal, function.NewArgErrorf(0, "line %d of %s is not text in UTF-8. Save the file with that encoding", number, written)
+			}
 		}
+		r.provenance.current = append(r.provenance.current, written)
 		r.inputs.add("content", written, content)
 		return cty.StringVal(string(content)), nil
 	})
@@ -123,7 +133,7 @@ func b2i(b bool) byte {
 }
 
 // templateFileFunc is templatefile(path, variables). The template may call the given functions.
-func templateFileFunc(functions map[string]function.Function) function.Function {
+func templateFileFunc(b *budget, functions map[string]function.Function) function.Function {
 	return dynamicFunc(append(oneString("path"), anyValue("variables")), nil, func(args []cty.Value) (cty.Value, error) {
 		if !isMap(args[1].Type()) {
 			return cty.NilVal, function.NewArgErrorf(1, "expected a map")
@@ -140,6 +150,7 @@ func templateFileFunc(functions map[string]function.Function) function.Function 
 		if diags.HasErrors() {
 			return cty.NilVal, diags
 		}
+		b.meter(template)
 		result, diags := template.Value(&hcl.EvalContext{Variables: args[1].AsValueMap(), Functions: functions})
 		if diags.HasErrors() {
 			return cty.NilVal, diags

@@ -11,10 +11,12 @@ const (
 	maxStoredNesting = 1000          // the same in a stored declaration, which spells out what was computed
 	maxChain         = 1024          // words of one expression, apart from those in brackets
 	maxChains        = 16 * maxChain // words of all expressions around a word
+	maxPieces        = 32 * maxChain // of one text, which the parser joins slowly: each line, $ and % begins one
 )
 
 // nested reports whether src is nested too deeply to be parsed, and says so.
 func (r *Reader) nested(src []byte, name string) bool {
+	r.reach(hcl.Range{Filename: name, Start: hcl.InitialPos, End: hcl.InitialPos})
 	limit := maxNesting
 	if r.IsData() {
 		limit = maxStoredNesting
@@ -22,7 +24,7 @@ func (r *Reader) nested(src []byte, name string) bool {
 	tokens, _ := hclsyntax.LexConfig(src, name, hcl.InitialPos) // its errors come again when parsing
 	at := tooDeep(tokens, limit)
 	if at != nil {
-		r.Errorf(*at, "Nested too deeply", "Expected no more than %d brackets and templates inside each other, and no expression of a thousand words. Put parts of it into locals.", limit)
+		r.Errorf(*at, "Nested too deeply", "Expected no more than %d brackets and templates inside each other, no expression of a thousand words, and no text with %d lines or signs $ and %%. Put parts of it into locals.", limit, maxPieces)
 	}
 	return at != nil
 }
@@ -33,6 +35,7 @@ func tooDeep(tokens hclsyntax.Tokens, limit int) *hcl.Range {
 	type level struct {
 		opener hclsyntax.TokenType
 		chain  int
+		pieces int
 	}
 	open := []level{{opener: hclsyntax.TokenOBrace}}
 	chains := 0 // of all levels
@@ -40,6 +43,7 @@ func tooDeep(tokens hclsyntax.Tokens, limit int) *hcl.Range {
 		inner := &open[len(open)-1]
 		switch tok.Type {
 		case hclsyntax.TokenStringLit, hclsyntax.TokenQuotedLit:
+			inner.pieces++
 		case hclsyntax.TokenCBrace, hclsyntax.TokenCBrack, hclsyntax.TokenCParen, hclsyntax.TokenCQuote, hclsyntax.TokenCHeredoc,
 			hclsyntax.TokenTemplateSeqEnd:
 			if len(open) > 1 {
@@ -61,7 +65,7 @@ func tooDeep(tokens hclsyntax.Tokens, limit int) *hcl.Range {
 			inner.chain++
 			chains++
 		}
-		if len(open)-1 > limit || chains > maxChains || inner.chain > maxChain {
+		if len(open)-1 > limit || chains > maxChains || inner.chain > maxChain || inner.pieces > maxPieces {
 			return &tok.Range
 		}
 	}

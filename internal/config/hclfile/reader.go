@@ -3,7 +3,6 @@
 package hclfile
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -14,10 +13,14 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/zclconf/go-cty/cty"
+	"github.com/zclconf/go-cty/cty/function"
+
+	"github.com/slipway/slipway/internal/base/textfile"
 )
 
 // Options are the options of [New].
@@ -50,15 +53,25 @@ type Reader struct {
 	locals   map[string]cty.Value
 	subjects map[*hcl.Diagnostic]string // see [Reader.About]
 	seen     map[string]string          // files that were checked: path and kind → what is wrong with it
+
+	functionsByDir map[string]map[string]function.Function
+	budget         budget
+	progress       progress
+	provenance     provenance
 }
 
 // New returns a Reader for the operator's own file at path. The Reader evaluates expressions, which can read files and
 // the environment.
 func New(path string, schema *BlockType, opts Options) *Reader {
-	return &Reader{
+	r := &Reader{
 		path: path, schema: schema, opts: opts, files: sources{map[string]*hcl.File{}, map[string]int{}},
 		subjects: map[*hcl.Diagnostic]string{}, seen: map[string]string{},
+		functionsByDir: map[string]map[string]function.Function{},
+		provenance:     provenance{files: map[hcl.Range][]string{}, locals: map[string]hcl.Range{}},
 	}
+	r.progress.allowed.Store(int64(maxTime))
+	r.progress.maxMemory = maxMemory
+	return r
 }
 
 // IsData reports whether r reads untrusted text, that is, whether [NewData] made it.
@@ -168,8 +181,11 @@ func (r *Reader) parseFile(path string, src []byte) *hclsyntax.Body {
 	body := f.Body.(*hclsyntax.Body)
 	if n := hugeNumber(body); n != nil {
 		r.body = body // for [Reader.SettingAt]
-		r.Errorf(n.SrcRange, "Number out of range", "Nothing in a cluster is counted in numbers as large or as small as this.")
+		r.Errorf(n.SrcRange, errOutOfRange.headline, "%s", errOutOfRange)
 		return nil
+	}
+	if !r.IsData() {
+		r.budget.meter(body)
 	}
 	return body
 }
@@ -183,7 +199,7 @@ func nav(f *hcl.File) any {
 
 // readSource reads a file given on the command line and records it as an input.
 func (r *Reader) readSource(path string, what Headline) ([]byte, bool) {
-	src, err := ReadFile(path)
+	src, err := ReadText(path)
 	if err != nil {
 		r.files.add(path, &hcl.File{Bytes: []byte{}})
 		remedy := "Expected a file with lines such as name = \"value\"."
@@ -197,7 +213,8 @@ func (r *Reader) readSource(path string, what Headline) ([]byte, bool) {
 		return nil, false
 	}
 	r.inputs.add("file", path, src)
-	return bytes.TrimPrefix(append([]byte{}, src...), []byte("\xef\xbb\xbf")), true
+	// With the line ends of Windows, a text of several lines would bring them to the machines.
+	return []byte(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(src))), true
 }
 
 func readRemedy(path string, err error) string {
@@ -252,24 +269,17 @@ func (in *inputs) digest() string {
 	return "sha256:" + hex.EncodeToString(h.Sum(nil))
 }
 
-// maxFile bounds every file that is read, which also bounds how deep the parser can nest.
-const maxFile = 256 << 10
+// The limits of the size of files, in bytes.
+const (
+	maxText = 2 << 20   // what is parsed or evaluated: it may list thousands of nodes
+	MaxFile = 256 << 10 // what is passed on to machines
+)
 
-// ReadFile returns the content of the file at path. It fails unless that is a regular file of at most 256 KiB.
-func ReadFile(path string) ([]byte, error) {
-	info, err := os.Stat(path)
-	switch {
-	case err != nil:
-		return nil, err
-	case info.IsDir():
-		return nil, errors.New("is a folder, not a file")
-	case !info.Mode().IsRegular():
-		return nil, errors.New("is not a regular file")
-	case info.Size() > maxFile:
-		return nil, errors.New("is larger than 256 KiB")
-	}
-	return os.ReadFile(path)
-}
+// ReadText returns the text of a file that is parsed or evaluated: see [textfile.Read].
+func ReadText(path string) ([]byte, error) { return textfile.Read(path, maxText) }
+
+// ReadFile returns the bytes of a file that is passed on to machines: see [textfile.ReadBytes].
+func ReadFile(path string) ([]byte, error) { return textfile.ReadBytes(path, MaxFile) }
 
 // Reason returns the message of err without the operation and path of an [fs.PathError], so that the caller can name
 // the path as the user wrote it.

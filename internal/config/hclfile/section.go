@@ -19,6 +19,7 @@ import (
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/slipway/slipway/internal/base/secret"
+	"github.com/slipway/slipway/internal/base/textfile"
 )
 
 // Section reads the attributes of one [Block]. Its methods return ok = false for an attribute that is absent, null or
@@ -32,7 +33,9 @@ type Section struct {
 // Section returns the Section that reads block b. each holds the values of each.key and each.value, and is nil outside
 // of for_each.
 func (r *Reader) Section(b *Block, each map[string]cty.Value) Section {
-	return Section{r, b, r.scope(each, r.dirOf(b.DefRange))}
+	s := Section{r, b, r.scope(each, r.dirOf(b.DefRange))}
+	s.scope.forEach = s.At("for_each")
+	return s
 }
 
 // Sub returns the Section of the child block called name. If there is no such block, the result's Block is nil and all
@@ -318,7 +321,7 @@ func (s Section) Object(name string) (map[string]any, Positions, bool) {
 
 func (s Section) positions(expr hclsyntax.Expression, at hcl.Range) Positions {
 	p := Positions{at: at, entries: map[string]Positions{}}
-	object, ok := expr.(*hclsyntax.ObjectConsExpr)
+	object, ok := hcl.UnwrapExpression(expr).(*hclsyntax.ObjectConsExpr)
 	if !ok {
 		return p
 	}
@@ -485,7 +488,7 @@ func (s Section) Content(name, kind string) (text, from string, ok bool) {
 		s.Errorf(s.At(name), Headline(fmt.Sprintf("Bad path in %q", name)), "Expected the path of a %s, but %s.", kind, err)
 		return "", "", false
 	}
-	content, err := ReadFile(path)
+	content, err := textfile.Read(path, MaxFile)
 	if err != nil {
 		s.Errorf(s.At(name), Headline("Unusable "+kind), "%s: %s.", text, Reason(err))
 		return "", "", false

@@ -79,15 +79,23 @@ func replaceFunc() function.Function {
 	params := append(oneString("text"), append(oneString("old"), oneString("new")...)...)
 	return dynamicFunc(params, nil, func(args []cty.Value) (cty.Value, error) {
 		text, old, with := args[0].AsString(), args[1].AsString(), args[2].AsString()
-		if len(old) < 2 || !strings.HasPrefix(old, "/") || !strings.HasSuffix(old, "/") {
-			return cty.StringVal(strings.ReplaceAll(text, old, with)), nil
-		}
-		pattern, err := regexp.Compile(old[1 : len(old)-1])
+		pattern, err := replacedPattern(old)
 		if err != nil {
 			return cty.NilVal, function.NewArgError(1, err)
 		}
+		if pattern == nil {
+			return cty.StringVal(strings.ReplaceAll(text, old, with)), nil
+		}
 		return cty.StringVal(pattern.ReplaceAllString(text, with)), nil
 	})
+}
+
+// replacedPattern returns the regular expression between the slashes of old, or nil if old is plain text.
+func replacedPattern(old string) (*regexp.Regexp, error) {
+	if len(old) < 2 || !strings.HasPrefix(old, "/") || !strings.HasSuffix(old, "/") {
+		return nil, nil
+	}
+	return regexp.Compile(old[1 : len(old)-1])
 }
 
 func isList(t cty.Type) bool { return t.IsListType() || t.IsTupleType() }

@@ -132,7 +132,7 @@ func (r variablesReader) assignText(v *variable, source, text string) {
 		v.value, v.from = cty.StringVal(text), hcl.Range{Filename: source, Start: hcl.InitialPos, End: end}
 		return
 	}
-	if len(src) > maxFile {
+	if len(src) > maxText {
 		r.Errorf(hcl.Range{Filename: source, Start: hcl.InitialPos, End: hcl.InitialPos}, "Value too long", "Put values of this size into a file and name it with --var-file.")
 		v.value = cty.DynamicVal
 		return
@@ -147,6 +147,7 @@ func (r variablesReader) assignText(v *variable, source, text string) {
 		v.value = cty.DynamicVal
 		return
 	}
+	r.budget.meter(expr)
 	r.assign(v, expr)
 }
 
@@ -156,15 +157,19 @@ func (r variablesReader) readVarFile(path string) {
 		return
 	}
 	r.files.add(path, &hcl.File{Bytes: src})
-	if r.nested(src, path) {
-		return
-	}
 	var f *hcl.File
 	var diags hcl.Diagnostics
-	if strings.HasSuffix(path, ".json") {
+	switch isJSON := strings.HasSuffix(path, ".json"); {
+	case isJSON && checkJSON(string(src)) != nil:
+		r.Errorf(hcl.Range{Filename: path, Start: hcl.InitialPos, End: hcl.InitialPos}, errTooDeep.headline, "%s", errTooDeep)
+		return
+	case r.nested(src, path):
+		return
+	case isJSON:
 		f, diags = hcljson.Parse(src, path)
-	} else {
+	default:
 		f, diags = hclsyntax.ParseConfig(src, path, hcl.InitialPos)
+		r.budget.meter(f.Body.(*hclsyntax.Body))
 	}
 	r.files.add(path, &hcl.File{Bytes: src, Nav: nav(f)})
 	if !diags.HasErrors() {

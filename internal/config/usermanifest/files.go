@@ -13,6 +13,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/yaml"
+
+	"github.com/slipway/slipway/internal/base/textfile"
 )
 
 // maxFile bounds a file. The manifests of large operators have a few megabytes.
@@ -65,7 +67,7 @@ func (r *reader) file(path string, info fs.FileInfo) {
 		r.refuse(at, "Unusable manifest", "It is larger than %d MiB. Split it.", maxFile>>20)
 		return
 	}
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path, maxFile)
 	if err != nil {
 		r.refuse(at, "Unusable manifest", "It cannot be read: %s.", reason(err))
 		return
@@ -107,7 +109,7 @@ type document struct {
 func documents(file string, text []byte) (all []document) {
 	d := document{file: file, line: 1}
 	number := 0
-	for line := range bytes.Lines(bytes.TrimPrefix(text, []byte("\xef\xbb\xbf"))) {
+	for line := range bytes.Lines(text) {
 		number++
 		if rest, ends := separated(line); ends {
 			all = append(all, d)

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"sigs.k8s.io/kustomize/api/konfig"
 	"sigs.k8s.io/kustomize/api/krusty"
@@ -56,6 +57,10 @@ func (r *reader) inspectResource(path string, info fs.FileInfo) {
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {
+		return
+	}
+	if !utf8.Valid(text) { // of UTF-16, kustomize reads only the first object
+		r.refuse(Place{File: r.shown(path)}, "Not UTF-8", "Kustomize needs that encoding. Save the file with it.")
 		return
 	}
 	if objects, err := resource.NewFactory(nil).SliceFromBytes(text); err == nil && len(objects) == 0 {
