@@ -81,7 +81,7 @@ func updateBalancer(
 	once := kube.OneShot{
 		Name: "slipway-balancer-" + name, Node: name, Image: bundle.ImageRef("kube", version),
 		Command: []string{"node", "balancer", name, "--root", kube.HostMount},
-		Env:     map[string]string{DeclarationVariable: string(config.Write(f.Cluster))},
+		Env:     map[string]string{DeclarationVariable: declarationFor(f.Cluster, name)},
 	}
 	output, err := RunOnce(ctx, api, f.Binaries, once, "its balancer is told of the control planes", sink)
 	if errors.Is(err, kube.ErrRunning) {
@@ -114,6 +114,20 @@ func updateBalancer(
 // DeclarationVariable is the environment variable that passes the declaration to the pod that updates a node's load
 // balancer. It holds no secret.
 const DeclarationVariable = "SLIPWAY_DECLARATION"
+
+// maxVariable is below the 128 KiB that Linux allows for one variable of the environment.
+const maxVariable = 120 << 10
+
+// declarationFor returns the value of [DeclarationVariable] for the named node. If the whole declaration is too long
+// for that, it lacks the other workers, which a load balancer does not need.
+func declarationFor(c *config.Cluster, name string) string {
+	if whole := config.Write(c); len(whole) <= maxVariable {
+		return string(whole)
+	}
+	short := *c
+	short.Nodes = slices.DeleteFunc(slices.Clone(c.Nodes), func(n config.Node) bool { return n.Role == config.Worker && n.Name != name })
+	return string(config.Write(&short))
+}
 
 // BalancerFacts holds the facts that [BalancerState] needs from the machine whose load balancer is updated.
 type BalancerFacts struct {
