@@ -28,25 +28,33 @@ func TestFail2ban(t *testing.T) {
 	c.must("apply", "-f", c.writeSingle(nodes))
 	c.binary, c.root = binary, root
 
+	c.kubectl("label", "namespace", "default", "pod-security.kubernetes.io/enforce=privileged") // for host ports
+	newerNft := func(commands string) { c.inNetworkOf("cp-1", "chroot", c.inside("w-1", "/"), "nft", commands) }
+
 	const banned = "192.0.2.7"
 	c.step("a ban breaks the earlier images", func(t *testing.T) {
 		c.exec("w-1", "fail2ban-client", "set", "sshd", "banip", banned)
-		c.kubectl("create", "service", "clusterip", "unserved", "--tcp=80")
-		c.kubectl("run", "stuck", "--image=slipway.local/pause:v1.0.0")
-		eventually(t, 2*time.Minute, "kube-proxy's nft to crash", func() error {
-			log := c.exec("w-1", "sh", "-c", "cat /var/log/pods/kube-system_kube-proxy-*/*/*.log")
-			if !strings.Contains(log, "segmentation fault") {
-				return fmt.Errorf("its log is\n%s", log)
-			}
-			return nil
-		})
+		newerNft("add table ip other; add set ip other s { type ipv4_addr; }")
+		c.kubectl("create", "deployment", "stuck", "--image=slipway.local/pause:v1.0.0")
+		c.kubectl("expose", "deployment", "stuck", "--port=80")
+		for _, machine := range []string{"cp-1", "w-1"} {
+			eventually(t, 2*time.Minute, "kube-proxy's nft to crash on "+machine, func() error {
+				log := c.exec(machine, "sh", "-c", "cat /var/log/pods/kube-system_kube-proxy-*/*/*.log")
+				if !strings.Contains(log, "segmentation fault") {
+					return fmt.Errorf("its log is\n%s", log)
+				}
+				return nil
+			})
+		}
 	})
-	c.step("apply repairs the node", func(t *testing.T) {
+	c.step("apply repairs the nodes", func(*testing.T) {
 		file := c.writeSingle(nodes)
-		t.Log(c.must("apply", "-f", file))
+		c.must("apply", "-f", file)
 		c.becomesHealthy(file)
-		c.kubectl("delete", "pod", "stuck", "--ignore-not-found")
+		c.kubectl("rollout", "status", "deployment/stuck", "--timeout=3m")
 		c.servesNewPod("w-1")
+		c.servesNewPod("cp-1") // its own nft still crashes
+		c.want(0, "plan")
 	})
 	c.step("the machines' own nft reads our tables", func(t *testing.T) {
 		c.exec("w-1", "fail2ban-client", "set", "sshd", "banip", "192.0.2.8")
@@ -55,12 +63,8 @@ func TestFail2ban(t *testing.T) {
 				t.Errorf("w-1 lacks %q:\n%s", want, rules)
 			}
 		}
+		newerNft("delete table ip other")
 		c.inNetworkOf("cp-1", "nft", "list ruleset") // this computer's is Debian 12's
-	})
-	c.step("a newer nft writes a set on Debian 12", func(*testing.T) {
-		c.inNetworkOf("cp-1", "chroot", c.inside("w-1", "/"), "nft", "add table ip other; add set ip other s { type ipv4_addr; }")
-		c.servesNewPod("cp-1")
-		c.want(0, "plan")
 		c.doctorFindsNothing()
 	})
 	c.step("destroy leaves fail2ban's table", func(t *testing.T) {
