@@ -19,7 +19,7 @@ func guardPrerelease(f *fleet.Fleet, _ *statedir.State) error {
 	}
 	steps := "run `slipway backup create cluster.slipway --recipients KEY`, and check the backup with " +
 		"`slipway backup verify cluster.slipway --identity FILE --ca-hash HASH`. Then run `slipway destroy`, and " +
-		"`slipway backup restore cluster.slipway --accept replace-original`. " +
+		"`slipway backup restore cluster.slipway --identity FILE --ca-hash HASH --accept replace-original`. " +
 		"If the other machines have come forward already, run `slipway reset` on these"
 	if f.LocalNode != "" {
 		steps = "make a backup, run `slipway reset` on every machine, restore the backup on one, and let the others join"

@@ -1,4 +1,4 @@
-// Package format checks the version of a stored JSON document. Slipway writes and reads one version of each kind.
+// Package format checks the version of a stored JSON document. Package migrate converts the earlier ones first.
 package format
 
 import (
