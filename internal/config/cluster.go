@@ -5,12 +5,11 @@
 package config
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"net/netip"
-	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 
 	"github.com/hashicorp/hcl/v2"
@@ -177,18 +176,23 @@ func (d *draft) readVersion(s hclfile.Section) {
 // version there is an expression and not a quoted version. It does not change c.
 func (c *Cluster) WriteVersion(to string) error {
 	at := c.Places.Kubernetes
-	text, err := os.ReadFile(c.File)
+	text, err := hclfile.ReadText(c.File)
 	if err != nil {
-		return err
+		return fmt.Errorf("%s: %s", c.File, hclfile.Reason(err))
 	}
-	if at.Filename != c.File || at.End.Byte > len(text) || at.Start.Byte > at.End.Byte {
+	var was []byte
+	if source := c.sources[c.File]; source != nil && at.Filename == c.File {
+		was = at.SliceBytes(source.Bytes)
+	}
+	lines := bytes.SplitAfter(text, []byte("\n")) // offsets would not count the line ends of Windows
+	if len(was) == 0 || at.End.Line > len(lines) || !bytes.Contains(bytes.Join(lines[at.Start.Line-1:at.End.Line], nil), was) {
 		return fmt.Errorf("%s: the version is not where it was when the file was read", c.File)
 	}
-	was := text[at.Start.Byte:at.End.Byte]
 	if v, err := strconv.Unquote(string(was)); err != nil || !kubeversion.Valid(v) {
 		return fmt.Errorf("%s line %d: kubernetes = %s is computed: change what it is made of, so that it becomes %q", c.File, at.Start.Line, was, to)
 	}
-	return safefile.Edit(c.File, slices.Concat(text[:at.Start.Byte], []byte(`"`+to+`"`), text[at.End.Byte:]))
+	lines[at.Start.Line-1] = bytes.Replace(lines[at.Start.Line-1], was, []byte(strconv.Quote(to)), 1)
+	return safefile.Edit(c.File, bytes.Join(lines, nil))
 }
 
 func readTrustedBundles(s hclfile.Section) (names []string) {

@@ -98,3 +98,14 @@ func TestWriteVersionOfAnEditedFile(t *testing.T) {
 		t.Errorf("the file is now\n%s", read(t, path))
 	}
 }
+
+func TestWriteVersionInAFileOfWindows(t *testing.T) {
+	text := strings.ReplaceAll(one, "\n", "\r\n")
+	path := source(t, "\ufeff"+text)
+	if err := load(t, path, LoadOptions{NoSSH: true}).WriteVersion(versiontest.Previous()); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := string(read(t, path)), strings.Replace(text, kubeversion.Default(), versiontest.Previous(), 1); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
