@@ -16,9 +16,9 @@ linters:
         leaves:
           files: ["**/internal/base/event/*.go", "**/templates/*.go", "**/internal/base/blob/*.go", "**/internal/check/*.go", "!$test"]
           list-mode: lax
-          allow: [github.com/slipway/slipway/internal/base/durable, github.com/slipway/slipway/internal/base/remedy, github.com/slipway/slipway/internal/check$]
+          allow: [github.com/slipway/slipway/internal/base/durable, github.com/slipway/slipway/internal/base/remedy, github.com/slipway/slipway/internal/base/shellquote, github.com/slipway/slipway/internal/check$]
           deny:
-            - {pkg: github.com/slipway/slipway, desc: these packages import nothing of ours but internal/base/durable, remedy and internal/check}
+            - {pkg: github.com/slipway/slipway, desc: these packages import nothing of ours but internal/base/durable, remedy, shellquote and internal/check}
         status:
           files: ["**/internal/check/status/*.go", "!$test"]
           list-mode: lax

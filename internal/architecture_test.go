@@ -169,7 +169,7 @@ func TestOnePackageKnows(t *testing.T) {
 		"github.com/minio/minio-go":        {"internal/backup/store", "internal/backup/store/storetest"},
 		"github.com/containerd/containerd": {"internal/node/containerd"},
 		"github.com/spf13/cobra":           {"cmd/release", "cmd/slipway", "cmd/conformance"},
-		"testing":                          {"internal/base/needtest", "internal/client/host/hosttest", "internal/lab/labtest", "internal/bundle/bundletest", "internal/backup/store/storetest", "bootstrap/fleet/fleettest", "bootstrap/clustertest", "internal/node/nodetest", "internal/node/converge/convergetest"},
+		"testing":                          {"internal/base/needtest", "internal/migrate/migratetest", "internal/client/host/hosttest", "internal/lab/labtest", "internal/bundle/bundletest", "internal/backup/store/storetest", "bootstrap/fleet/fleettest", "bootstrap/clustertest", "internal/node/nodetest", "internal/node/converge/convergetest"},
 	} {
 		users := map[string]bool{}
 		for name, imports := range found(t) {

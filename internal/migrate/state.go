@@ -2,7 +2,6 @@ package migrate
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"time"
 )
@@ -79,7 +78,10 @@ func State(files map[string][]byte, byHand bool) ([]byte, error) {
 	old.move("operator.json", local, "operator")
 	old.move("timings.json", local, "timings")
 	unfinished.set("takeover", takeover.Unfinished)
-	if err := errors.Join(moveUpgrade(state, unfinished), respellApplied(state)); err != nil {
+	if err := moveUpgrade(state, unfinished); err != nil {
+		return nil, err
+	}
+	if err := respellApplied(state); err != nil {
 		return nil, err
 	}
 
