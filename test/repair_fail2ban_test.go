@@ -52,6 +52,7 @@ func TestFail2ban(t *testing.T) {
 		c.must("apply", "-f", file)
 		c.becomesHealthy(file)
 		c.kubectl("rollout", "status", "deployment/stuck", "--timeout=3m")
+		c.kubectl("delete", "service", "stuck") // nothing listens behind it, which doctor would report
 		c.servesNewPod("w-1")
 		c.servesNewPod("cp-1") // its own nft still crashes
 		c.want(0, "plan")
