@@ -74,9 +74,6 @@ func (in *Input) registryHosts(r config.Registry) registryHost {
 	return own
 }
 
-// loginsFile is a drop-in, because everybody may read config.toml.
-const loginsFile = "/etc/containerd/conf.d/00-slipway-logins.toml"
-
 // registryLogins returns the file with the logins whose passwords are known, if there are any. containerd reads it at
 // its start. It uses a login when that host asks for one, unless the pod has a pull secret for the image.
 //
@@ -94,12 +91,12 @@ func (in *Input) registryLogins(n config.Node) ([]node.Resource, error) {
 		return nil, nil
 	}
 	text, err := templates.Render("logins.toml", logins)
-	return []node.Resource{secretFile(loginsFile, text)}, err
+	return []node.Resource{secretFile(layout.RegistryLogins, text)}, err
 }
 
 // InstalledPassword returns the password of r that an apply has left in the files of a machine, or "" if there is none.
 func InstalledPassword(r config.Registry, readFile func(path string) ([]byte, error)) (string, error) {
-	login, err := readSetting(readFile, loginsFile, "plugins", "io.containerd.cri.v1.images", "registry", "configs", r.Server(), "auth", "auth")
+	login, err := readSetting(readFile, layout.RegistryLogins, "plugins", "io.containerd.cri.v1.images", "registry", "configs", r.Server(), "auth", "auth")
 	if err != nil {
 		return "", err
 	}

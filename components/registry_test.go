@@ -10,6 +10,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -43,7 +44,7 @@ func TestLoginIsOnlyForItsHost(t *testing.T) {
 			}
 		}
 	}
-	if err := toml.Unmarshal(in.file(t, "w-1", loginsFile), &file); err != nil {
+	if err := toml.Unmarshal(in.file(t, "w-1", layout.RegistryLogins), &file); err != nil {
 		t.Fatal(err)
 	}
 	got := map[string]string{}
@@ -57,7 +58,7 @@ func TestLoginIsOnlyForItsHost(t *testing.T) {
 }
 
 func TestLoginsAreASecretInputOfContainerd(t *testing.T) {
-	in, id := withLogins(t, "balancer-nodes"), node.KindFile.ID(loginsFile)
+	in, id := withLogins(t, "balancer-nodes"), node.KindFile.ID(layout.RegistryLogins)
 	state := in.state(t, "w-1")
 	if f := state[string(id)].File; f == nil || !f.Secret || f.Mode != 0o600 {
 		t.Errorf("got %+v, want a secret file of mode 0600", f)
@@ -77,7 +78,7 @@ func TestPasswordIsFoundAgain(t *testing.T) {
 	}
 	const mirror = "[host.\"https://own.example.com:5000\".header]\n"
 	for name, files := range map[string]map[string]string{
-		"logins": {loginsFile: string(in.file(t, "w-1", loginsFile))},
+		"logins": {layout.RegistryLogins: string(in.file(t, "w-1", layout.RegistryLogins))},
 		"earlier version": {
 			"/etc/containerd/certs.d/docker.io/hosts.toml":            "[header]\n" + header("ann:"+oddPassword) + mirror + header("bob:hunter2"),
 			"/etc/containerd/certs.d/own.example.com:5000/hosts.toml": "[header]\n" + header("bob:hunter2"),

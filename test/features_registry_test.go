@@ -12,12 +12,11 @@ import (
 	"time"
 
 	"k8s.io/client-go/util/cert"
+
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 const registryPassword = "a-password-of-the-registry"
-
-// registryLogins is the file in which a node has the logins.
-const registryLogins = "/etc/containerd/conf.d/00-slipway-logins.toml"
 
 // buildRegistry compiles the program in the folder registry. It writes that, its certificate and the file
 // registry-password beside the cluster file.
@@ -113,7 +112,7 @@ func (c *cluster) imagesAreFetched(file string) {
 	if all := said + string(events); strings.Contains(all, registryPassword) || strings.Contains(all, encoded) {
 		t.Error("the registry's password is in the plan, in what apply says, or in its log")
 	}
-	if mode := c.exec("w-2", "stat", "-c", "%a", registryLogins); strings.TrimSpace(mode) != "600" {
+	if mode := c.exec("w-2", "stat", "-c", "%a", layout.RegistryLogins); strings.TrimSpace(mode) != "600" {
 		t.Errorf("the mode of the file with the login is %s", mode)
 	}
 	for _, ref := range []string{address + "/team/app:1", "docker.io/team/app:1"} {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/templates"
 )
 
@@ -16,14 +17,15 @@ import (
 // is written.
 func TestLoginsAndText(t *testing.T) {
 	const robot, tenant = "robot:" + registryPassword, "tenant:a-pull-secret"
-	const flag = "a$$b$(KUBERNETES_SERVICE_HOST)$c=1"
+	const flag = "a$$b$(HOME)$c=1"
 	c := newCluster(t, "logins", "10.167.0", "cp-1=11")
 	c.buildRegistry()
 	tokens, tokensSaw := c.startRegistry("5443", "-bearer", robot, tenant)
-	basic, _ := c.startRegistry("5444", robot)
+	basic, basicSaw := c.startRegistry("5444", robot)
 	stranger, strangerSaw := c.startRegistry("5445", "somebody:else")
 	away := c.net + ".1:5446" // nothing listens there
 	machine := nodeBlock("cp-1", "control-plane", "11") + fmt.Sprintf(`
+load_balancer "vip" {}
 proxy {
   https_proxy = "http://127.0.0.1:9"
   no_proxy    = ["fe80::1%%eth0", "%s.0/24"]
@@ -70,7 +72,7 @@ registry %[4]q {
 		if saw := strangerSaw(); !strings.Contains(saw, "/team/app/") || strings.Contains(saw, "robot") {
 			t.Errorf("the mirror without a block got these requests, want some, and none with a login:\n%s", saw)
 		}
-		if mode := strings.TrimSpace(c.exec("cp-1", "stat", "-c", "%a", registryLogins)); mode != "600" {
+		if mode := strings.TrimSpace(c.exec("cp-1", "stat", "-c", "%a", layout.RegistryLogins)); mode != "600" {
 			t.Errorf("the logins have the mode %s, want 600", mode)
 		}
 		shown := c.exec("cp-1", "sh", "-c", "crictl info; journalctl -u containerd")
@@ -101,7 +103,7 @@ registry %[4]q {
 	c.part("a login is taken away", func(t *testing.T) {
 		c.must("apply", "-f", c.write(machine+registries("")))
 		if said := pull(basic); !strings.Contains(said, "no basic auth credentials") {
-			t.Errorf("a pull without a login gives %q, want a refusal", said)
+			t.Errorf("a pull without a login gives %q, want a refusal. The registry got:\n%s", said, basicSaw())
 		}
 	})
 }

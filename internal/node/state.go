@@ -74,10 +74,13 @@ func (s State) Owner() Owner {
 
 // MayDelete reports whether a machine deletes its resource with that ID if s does not have it.
 func (s State) MayDelete(id ResourceID) bool {
-	if s.Partial {
-		return slices.Contains(s.Unwanted, id)
+	if !s.Partial {
+		return !slices.Contains(s.Spared, id)
 	}
-	return !slices.Contains(s.Spared, id)
+	if id == KindFile.ID(layout.RegistryLogins) { // containerd restarts for their end, and would read them again
+		return slices.ContainsFunc(s.Resources, func(r Resource) bool { return r.ID() == ContainerdUnitID })
+	}
+	return slices.Contains(s.Unwanted, id)
 }
 
 // WithFile returns s with f in the place of the file at the same path. If there is none, f comes first.

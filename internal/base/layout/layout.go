@@ -92,6 +92,10 @@ var plainPath = regexp.MustCompile(`^(/[A-Za-z0-9._+-]+)+$`)
 // IsPlainPath reports whether path is absolute, and needs no quoting in a shell or in a systemd unit.
 func IsPlainPath(path string) bool { return plainPath.MatchString(path) }
 
+// RegistryLogins is the file in which containerd has the logins of registries. It is a drop-in, because everybody may
+// read [ContainerdConf].
+const RegistryLogins = "/etc/containerd/conf.d/00-slipway-logins.toml"
+
 // DataMark returns the file beside source, a directory in a data directory, which shows that Slipway has made it. Its one
 // line names the node and the cluster.
 func DataMark(source string) string { return source + ".slipway" }
