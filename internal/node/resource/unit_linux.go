@@ -285,6 +285,7 @@ type unitStatus struct {
 	Enabled string // enabled, disabled, static …
 	Stale   bool   // its file has changed since systemd read it
 	Path    string // of its file
+	DropIns string // the paths of those that systemd has read, separated by spaces
 }
 
 func (s unitStatus) String() string {
@@ -307,7 +308,7 @@ func unitStatuses(ctx context.Context, names []string) (map[string]unitStatus, e
 	if len(names) == 0 {
 		return out, nil
 	}
-	argv := append([]string{"systemctl", "show", "--property=Id,LoadState,ActiveState,SubState,UnitFileState,NeedDaemonReload,FragmentPath", "--"}, names...)
+	argv := append([]string{"systemctl", "show", "--property=Id,LoadState,ActiveState,SubState,UnitFileState,NeedDaemonReload,FragmentPath,DropInPaths", "--"}, names...)
 	text, err := machine.Output(ctx, nil, argv...)
 	if err != nil {
 		return nil, fmt.Errorf("ask systemd, which must be this machine's init: %w", err)
@@ -340,6 +341,8 @@ func parseUnitStatus(paragraph string) (s unitStatus) {
 			s.Stale = s.Stale || value == "yes"
 		case "FragmentPath":
 			s.Path = value
+		case "DropInPaths":
+			s.DropIns = value
 		}
 	}
 	return s
@@ -357,12 +360,25 @@ func (p *Pass) status(ctx context.Context, name string) (unitStatus, error) {
 			if _, ours := p.resources[node.KindFile.ID(layout.Units+"/"+name)]; ours && s.Load == "loaded" &&
 				s.Path != "" && s.Path != layout.Units+"/"+name {
 				s.Stale = true
-				units[name] = s
 			}
+			s.Stale = s.Stale || p.hasUnreadDropIn(name, s)
+			units[name] = s
 		}
 		p.units = units
 	}
 	return p.units[name], nil
+}
+
+// hasUnreadDropIn reports whether Slipway has written a drop-in of its own for the unit, which systemd has not read. If the
+// directory is new, systemd asks for a reload only later, when it happens to list its directories again.
+func (p *Pass) hasUnreadDropIn(name string, s unitStatus) bool {
+	for id, r := range p.resources {
+		isOwn := id.IsFileWithPrefix(layout.Units+"/"+name+".d/") && !r.IsHost()
+		if isOwn && s.Load == "loaded" && p.Exists(id.Name()) && !slices.Contains(strings.Fields(s.DropIns), id.Name()) {
+			return true
+		}
+	}
+	return false
 }
 
 // ReloadUnits runs systemctl daemon-reload, and drops the cached status of units.
