@@ -20,6 +20,7 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/migrate"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 )
@@ -39,7 +40,16 @@ func JoinObjects(in *components.Input, declared bool) ([]*unstructured.Unstructu
 // GuardJoin returns an error if the kubelet of a control plane other than self is older than c.Kubernetes. An upgrade
 // is then in progress, and the joining node self would be newer than that control plane. It also refuses a new node
 // until an upgrade by hand is finished: the cluster's own pods need the old images, which that node does not get.
+// No node can join a cluster from before the first release.
 func GuardJoin(ctx context.Context, client kubernetes.Interface, c *config.Cluster, self string) error {
+	cm, err := GetConfigMap(ctx, client)
+	if err != nil {
+		return err
+	}
+	if text := cm.Data[components.DeclarationKey]; string(migrate.Declaration([]byte(text))) != text {
+		return fleet.UnfitError(self, "a Slipway from before release 1.0 has made the cluster, whose pod network would not run on this node",
+			"join with that Slipway, or bring the cluster forward first: see docs/compatibility.md#clusters-from-before-10")
+	}
 	var behind []string
 	for _, n := range c.ControlPlanes() {
 		live, err := client.CoreV1().Nodes().Get(ctx, n.Name, metav1.GetOptions{})
@@ -54,7 +64,7 @@ func GuardJoin(ctx context.Context, client kubernetes.Interface, c *config.Clust
 		}
 	}
 	if len(behind) == 0 {
-		return guardUpgradeFinished(ctx, client, self)
+		return guardUpgradeFinished(ctx, client, cm, self)
 	}
 	slices.Sort(behind)
 	return fleet.UnfitError(self, fmt.Sprintf("the cluster is on its way to Kubernetes %s, and of its control planes %s are not there yet", c.Kubernetes, fleet.JoinWithAnd(behind)),
@@ -62,11 +72,7 @@ func GuardJoin(ctx context.Context, client kubernetes.Interface, c *config.Clust
 }
 
 // guardUpgradeFinished refuses self during an unfinished [Upgrade], unless it has a Node from an interrupted join.
-func guardUpgradeFinished(ctx context.Context, client kubernetes.Interface, self string) error {
-	cm, err := GetConfigMap(ctx, client)
-	if err != nil {
-		return err
-	}
+func guardUpgradeFinished(ctx context.Context, client kubernetes.Interface, cm *corev1.ConfigMap, self string) error {
 	upgrade, err := ReadUpgrade(cm)
 	if err != nil || upgrade == nil {
 		return err
