@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -85,7 +86,7 @@ func link(all []*finding) {
 		if i := slices.Index(same, f); i >= 0 {
 			same = same[:i]
 		}
-		candidates := slices.Clone(same)
+		candidates := slices.Concat(byPart[quotedWebhook(f)], same)
 		queue, seen := slices.Concat(f.needs, f.part.needs()), map[part]bool{f.part: true}
 		for ; len(queue) > 0; queue = queue[1:] {
 			if p := queue[0]; !seen[p] {
@@ -101,6 +102,11 @@ func link(all []*finding) {
 			f.cause = candidates[max(0, slices.IndexFunc(candidates, func(c *finding) bool { return !c.harmless }))]
 		}
 	}
+}
+
+// quotedWebhook returns the admission webhook whose failure the evidence of f quotes. Any request that writes can end so.
+func quotedWebhook(f *finding) part {
+	return webhook.of(kube.FailedWebhook(errors.New(strings.Join(f.Evidence, "\n"))))
 }
 
 func (f *finding) root() *finding {

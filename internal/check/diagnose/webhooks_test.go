@@ -29,3 +29,21 @@ func TestWebhookThatBlocksItsRepair(t *testing.T) {
 		t.Errorf("got%s\nwant a first finding whose remedy has %s", describe("", d), want)
 	}
 }
+
+// The requests for a kubelet's logs and for a token pass admission, too.
+func TestWebhookExplainsWhatQuotesIt(t *testing.T) {
+	const gone = `{
+		"Validating": {"items": [{"metadata": {"name": "guard"}, "webhooks": [{
+			"name": "guard.test", "clientConfig": {"service": {"namespace": "shop", "name": "gone"}},
+			"rules": [{"operations": ["*"], "apiGroups": ["*"], "apiVersions": ["*"], "resources": ["*/*"]}]}]}]},
+		"Kubelets": {"w-1": "Internal error occurred: failed calling webhook \"guard.test\": service \"gone\" not found"}
+	}`
+	text, err := json.Marshal(patch(t, patch(t, decode(t, readRecordings(t)["healthy"]), settled), gone))
+	must(t, err)
+	e, err := diagnosetest.Unmarshal(text)
+	must(t, err)
+	d := diagnose.Cluster(e)
+	if len(d.Findings) != 1 || !strings.Contains(d.Findings[0].What, "guard.test") {
+		t.Errorf("got%s\nwant the webhook as the only finding", describe("", d))
+	}
+}

@@ -198,7 +198,7 @@ func (c *Client) CheckTokens(ctx context.Context, issuer string, publicKeys []by
 		return ErrUntested
 	}
 	if err != nil {
-		return fmt.Errorf("request a token: %w", err)
+		return fmt.Errorf("a token cannot be requested: %w", err)
 	}
 	if err := verifyToken(issued.Status.Token, issuer, publicKeys); err != nil {
 		return err
