@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"time"
 
 	"github.com/slipway/slipway/internal/base/exit"
@@ -90,6 +91,8 @@ func (p *program) alive() error {
 	}
 }
 
+var panicReason = regexp.MustCompile(`(?m)^panic: .*`)
+
 // lastLogLine returns the last line of the program's log.
 func (p *program) lastLogLine() string {
 	text, err := os.ReadFile(p.log)
@@ -99,7 +102,11 @@ func (p *program) lastLogLine() string {
 	return lastLine(text)
 }
 
+// lastLine returns the last line of a program's output, or the reason of its panic in place of the stack trace.
 func lastLine(text []byte) string {
+	if reason := panicReason.Find(text); reason != nil {
+		return sanitize.Line(string(reason))
+	}
 	lines := bytes.Split(bytes.TrimSpace(text), []byte("\n"))
 	return sanitize.Line(string(lines[len(lines)-1]))
 }

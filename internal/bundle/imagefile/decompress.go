@@ -58,7 +58,7 @@ func (f *File) replaceWith(content io.Reader) error {
 		return err
 	}
 	if _, err := io.Copy(plain, content); err != nil {
-		return fmt.Errorf("decompress it into %s (TMPDIR): %w", os.TempDir(), err)
+		return fmt.Errorf("it cannot be decompressed into %s (TMPDIR): %w", os.TempDir(), err)
 	}
 	_, err = plain.Seek(0, io.SeekStart)
 	return err
