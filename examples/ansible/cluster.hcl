@@ -4,12 +4,21 @@ locals {
   inventory = yamldecode(file("inventory.yaml"))
   groups    = merge(local.inventory, try(local.inventory.all.children, {}))
 
-  # A host's own variables win over those of its group, and these over those of all. Any of them may be missing.
-  hosts = { for group in ["kube_control_plane", "kube_node"] : group => {
-    for name, vars in merge(local.groups[group].hosts) : name => merge(
-      try(local.groups.all.vars, {}), try(local.groups[group].vars, {}), try(local.groups.all.hosts[name], {}), vars,
+  # Each of the two groups, followed by its children. A child may be defined in place, or among the other groups.
+  parts = { for group in ["kube_control_plane", "kube_node"] : group => concat([local.groups[group]], flatten([
+    for name, child in merge(try(local.groups[group].children, {})) : [child, try(local.groups[name], null)]
+  ])) }
+  # Deeper groups are an error, because their hosts would silently leave the cluster.
+  deeper = [for part in flatten([for parts in local.parts : slice(parts, 1, length(parts))]) :
+    tonumber("List the hosts of ${join(", ", keys(part.children))} one group further up") if length(try(keys(part.children), [])) > 0
+  ]
+
+  # A host's own variables win over those of its groups, and these over those of all. Any of them may be missing.
+  hosts = { for group, parts in local.parts : group => merge([for part in parts : {
+    for name, vars in merge(try(part.hosts, {})) : name => merge(
+      try(local.groups.all.vars, {}), try(parts[0].vars, {}), try(part.vars, {}), try(local.groups.all.hosts[name], {}), vars,
     )
-  } }
+  }]...) }
   control_planes = keys(local.hosts.kube_control_plane)
 }
 

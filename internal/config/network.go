@@ -250,6 +250,8 @@ func parsePrefix(s hclfile.Section, it hclfile.Item, example netip.Prefix) netip
 		s.Errorf(it.At, "Bad range", "%q is not a range in CIDR form, such as %q.", it.Value, example.String())
 	case p != p.Masked():
 		s.Errorf(it.At, "Bad range", "%s has bits set beyond its /%d. Did you mean %q?", p, p.Bits(), p.Masked().String())
+	case p.Addr().Is4() && (p.Addr().IsLoopback() || p.Addr().IsMulticast()):
+		s.Errorf(it.At, "Bad range", "%s is loopback or multicast, and cannot be routed. Choose a private range, such as %q.", p, example.String())
 	case p.Addr().Is6() && !p.Addr().IsGlobalUnicast():
 		s.Errorf(it.At, "Bad range", "%s is link-local, multicast or reserved, and cannot be routed. Choose a range in fd00::/8, or in your own prefix.", p)
 	default:

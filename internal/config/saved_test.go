@@ -78,6 +78,9 @@ func TestExamplesAsPeopleSaveThem(t *testing.T) {
 	checkSameExample(t, "ansible/inventory.yaml", map[string]change{
 		"no vars":           replacing("  vars:\n    ansible_user: debian\n", ""),
 		"empty vars":        replacing("    ansible_user: debian\n", ""),
+		"a child group":     replacing("        node5:\n", "      children: {gpu: {hosts: {node5: }}}\n"),
+		"a child by name":   replacing("        node5:\n", "      children: {gpu: }\n    gpu: {hosts: {node5: }}\n"),
+		"only children":     replacing("      hosts:\n        node4:\n        node5:\n", "      children: {gpu: {hosts: {node4: , node5: }}}\n"),
 		"groups at the top": replacing("  children:\n", "", "    kube_", "kube_"),
 		"host in its group": replacing("    node5: {ansible_host: 10.0.0.22, ansible_port: 2222}\n", "", "node5:\n", "node5: {ansible_host: 10.0.0.22}\n"),
 	})
@@ -111,6 +114,7 @@ func TestErrorsNameTheInventoryAndTheCause(t *testing.T) {
 		{csv, func(string) string { return "name,role\n" }, "No control plane"},
 		{yaml, replacing("kube_node", "workers"), "kube_node"},
 		{yaml, replacing("{ansible_host: 10.0.0.22, ansible_port: 2222}", ""), "ansible_host"},
+		{yaml, replacing("        node5:\n", "      children: {gpu: {children: {a100: {hosts: {node5: }}}}}\n"), "List the hosts of a100"},
 		{yaml, replacing("  hosts:", "\thosts:"), "line 4"},
 	} {
 		_, err := example(t, c.file, c.edit)
@@ -177,4 +181,17 @@ func TestTooManyNodes(t *testing.T) {
   role     = "worker"
   address  = cidrhost("10.1.0.0/16", each.value)
 }`), LoadOptions{NoSSH: true}, "Too many nodes", "10000")
+}
+
+func TestValuesThatCannotWork(t *testing.T) {
+	for text, want := range map[string]string{
+		`locals { a = pow(-1, 0.5) }`:           "no result for these numbers",
+		`locals { a = log(-1, 2) }`:             "no result for these numbers",
+		`locals { a = indent(-1, "a\nb") }`:     "no result for these numbers",
+		`network { pods = "127.0.0.0/16" }`:     "loopback or multicast",
+		`network { services = "224.0.0.0/16" }`: "loopback or multicast",
+		`volumes { directory = "/srv/a$$b" }`:   "turns $$ into $",
+	} {
+		refused(t, source(t, one+text), LoadOptions{NoSSH: true}, want)
+	}
 }

@@ -186,6 +186,8 @@ func TestSecretsStayHidden(t *testing.T) {
 		one + `ssh { sudo_password = "hunter2`,
 		one + `ssh { user = "a" sudo_password = "hunter2" }`,
 		one + `ssh { user = 3 ; "Password": hunter2 }`,
+		one + `proxy { https_proxy = "bob:hunter2@proxy.test:3128" }`,
+		one + `proxy { https_proxy = "http://bob:a/b@hunter2@proxy.test:3128" }`,
 		one + `locals { api_token = "hunter2" + 1 }`,
 		one + "ssh {\n private_key = \"-----BEGIN PRIVATE KEY-----\\nhunter2\\n-----END PRIVATE KEY-----\\n\"\n}",
 		one + "ssh {\n private_key = \"-----BEGIN PRIVATE KEY-----\\nhunter2",

@@ -3,6 +3,7 @@ package config
 import (
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
@@ -33,6 +34,8 @@ func volumesDirectory(s hclfile.Section, name string) string {
 	}
 	if problem := checkDirectory(dir, "volumes", defaultVolumes); problem != "" {
 		s.Errorf(s.At(name), "Bad directory", "%s.", problem)
+	} else if strings.Contains(dir, "$$") {
+		s.Errorf(s.At(name), "Bad directory", "The provisioner of volumes gives this path to the kubelet, which turns $$ into $. Name a directory without it.")
 	} else if slices.Contains(shared(), path.Clean(dir)) {
 		s.Errorf(s.At(name), "Bad directory", "Slipway closes the directory to all users but root, and others need %s. Name one that is for volumes alone, such as %s.", dir, path.Join(dir, "volumes"))
 	}

@@ -187,6 +187,10 @@ func redact(f *hcl.File) *hcl.File {
 	for _, m := range regexp.MustCompile(`://[^\s"/@:]*:([^\s"/@]+)@`).FindAllSubmatchIndex(src, -1) { // passwords in URLs
 		star(src[m[2]:m[3]])
 	}
+	proxy := regexp.MustCompile(`_proxy[ \t]*=[ \t]*"(?:\w+://)?[^":\n]*:([^"\n]+)@`) // also where the URL is malformed
+	for _, m := range proxy.FindAllSubmatchIndex(src, -1) {
+		star(src[m[2]:m[3]])
+	}
 	for _, m := range regexp.MustCompile(`\buser[ \t]*=[ \t]*"[^":\n]*:([^"\n]+)"`).FindAllSubmatchIndex(src, -1) { // a login as curl takes it
 		star(src[m[2]:m[3]])
 	}

@@ -32,11 +32,11 @@ func functions(r *Reader, dir string) map[string]function.Function {
 	all := map[string]function.Function{
 		"abs": stdlib.AbsoluteFunc, "ceil": stdlib.CeilFunc, "floor": stdlib.FloorFunc,
 		"max": stdlib.MaxFunc, "min": stdlib.MinFunc, "parseint": stdlib.ParseIntFunc, "signum": stdlib.SignumFunc,
-		"log": stdlib.LogFunc, "pow": stdlib.PowFunc, "sum": elementsFunc(sum),
+		"log": partial(stdlib.LogFunc), "pow": partial(stdlib.PowFunc), "sum": elementsFunc(sum),
 
 		"chomp": stdlib.ChompFunc, "format": stdlib.FormatFunc, "formatlist": stdlib.FormatListFunc,
 		"join": stdlib.JoinFunc, "lower": stdlib.LowerFunc, "regex": stdlib.RegexFunc, "regexall": stdlib.RegexAllFunc,
-		"replace": replaceFunc(), "split": stdlib.SplitFunc, "indent": stdlib.IndentFunc, "substr": stdlib.SubstrFunc,
+		"replace": replaceFunc(), "split": stdlib.SplitFunc, "indent": partial(stdlib.IndentFunc), "substr": stdlib.SubstrFunc,
 		"strrev": stdlib.ReverseFunc, "title": stdlib.TitleFunc, "trim": stdlib.TrimFunc, "trimprefix": stdlib.TrimPrefixFunc,
 		"trimspace": stdlib.TrimSpaceFunc, "trimsuffix": stdlib.TrimSuffixFunc, "upper": stdlib.UpperFunc,
 		"startswith": searchFunc(strings.HasPrefix), "endswith": searchFunc(strings.HasSuffix), "strcontains": searchFunc(strings.Contains),
@@ -68,6 +68,17 @@ func functions(r *Reader, dir string) map[string]function.Function {
 	all["templatefile"] = templateFileFunc(&r.budget, maps.Clone(all)) // a template cannot call it
 	r.functionsByDir[dir] = all
 	return all
+}
+
+// partial wraps a function that panics where it has no result, as pow(-1, 0.5) does. The error would be a stack trace.
+func partial(f function.Function) function.Function {
+	return dynamicFunc(f.Params(), nil, func(args []cty.Value) (cty.Value, error) {
+		result, err := f.Call(args)
+		if errors.As(err, new(function.PanicError)) {
+			return cty.NilVal, errors.New("it has no result for these numbers")
+		}
+		return result, err
+	})
 }
 
 // oneString is the parameter list of a function of one text.
