@@ -5,7 +5,22 @@ import (
 	"testing"
 
 	"github.com/slipway/slipway/distro/kube/subnetlease"
+	"github.com/slipway/slipway/internal/base/exit"
 )
+
+func announceWrongAddress(w *World, name string) {
+	w.edit(name, func(m *machine) {
+		c := w.live()
+		c.put(nodeKey(m), merge(c.store.objects[nodeKey(m)], object{
+			"spec": object{"podCIDR": "10.244.1.0/24"},
+			"metadata": object{"annotations": object{
+				subnetlease.ManagedAnnotation: "true",
+				subnetlease.BackendAnnotation: subnetlease.HostGW,
+				subnetlease.AddressAnnotation: "192.0.2.99",
+			}},
+		}))
+	})
+}
 
 // A node whose lease the others ignore is cut off from their pods, though it is Ready.
 func TestIgnoredLeaseFailsTheApply(t *testing.T) {
@@ -13,20 +28,29 @@ func TestIgnoredLeaseFailsTheApply(t *testing.T) {
 	own := declare("cp-1 w-1")
 	Test(t, func(t *testing.T, w *World) {
 		own.create(t, w)
-		w.edit("w-1", func(m *machine) {
-			c := w.live()
-			c.put(nodeKey(m), merge(c.store.objects[nodeKey(m)], object{
-				"spec": object{"podCIDR": "10.244.1.0/24"},
-				"metadata": object{"annotations": object{
-					subnetlease.ManagedAnnotation: "true",
-					subnetlease.BackendAnnotation: subnetlease.HostGW,
-					subnetlease.AddressAnnotation: "192.0.2.99",
-				}},
-			}))
-		})
+		announceWrongAddress(w, "w-1")
 		const want = "ignores the lease of node w-1: its address 192.0.2.99"
 		if p := w.Run(own.apply(t, w), Fault{}); p.Err == nil || !strings.Contains(p.Err.Error(), want) {
 			t.Errorf("the apply ends with %v, want %q", p.Err, want)
+		}
+	})
+}
+
+// The test of the network fails after the restore is recorded. To restore again would lose the writes since.
+func TestRecordedRestoreIsNotRepeated(t *testing.T) {
+	t.Parallel()
+	own := declare("cp-1 w-1")
+	Test(t, func(t *testing.T, w *World) {
+		own.create(t, w)
+		announceWrongAddress(w, "w-1")
+		const webhook = "mutatingwebhookconfigurations//policy"
+		putAll(w, map[string]object{webhook: webhookOnWorker()[webhook]})
+		succeed(t, w, own.backup(t, w))
+		failure := refuse(t, w, own.restore(t, w), "check.example.com has no pods")
+		for _, part := range failure.(interface{ Unwrap() []error }).Unwrap() { //nolint:errorlint // the parts of this error
+			if got := exit.Remedy(part); strings.Contains(got, "same command again") {
+				t.Errorf("the remedy is %q, want none that repeats the restore", got)
+			}
 		}
 	})
 }
