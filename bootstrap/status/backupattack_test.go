@@ -46,7 +46,7 @@ func TestTheBucketReadsNoKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	name := schedule.ArchiveName(l.Cluster.Name, time.Now().Add(time.Second), "")
+	name := schedule.ArchiveName(l.Cluster.Name, time.Now().Add(time.Second))
 	if err := objects.Put(t.Context(), name, evil); err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +58,7 @@ func TestTheBucketReadsNoKeys(t *testing.T) {
 		c.Manifest.Taken, c.Manifest.Etcd.Cluster = time.Now().Add(time.Minute), made.Writer
 		c.Signer = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	})
-	if err := objects.Put(t.Context(), schedule.ArchiveName(l.Cluster.Name, time.Now().Add(time.Minute), ""),
+	if err := objects.Put(t.Context(), schedule.ArchiveName(l.Cluster.Name, time.Now().Add(time.Minute)),
 		forged); err != nil {
 		t.Fatal(err)
 	}

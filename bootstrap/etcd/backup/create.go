@@ -82,7 +82,7 @@ func Create(ctx context.Context, f *fleet.Fleet, how Options) (*Result, error) {
 // create is [Create] for a fleet that is connected.
 func create(ctx context.Context, f *fleet.Fleet, how Options) (_ *Result, err error) {
 	began := time.Now()
-	name := schedule.ArchiveName(f.Cluster.Name, began, "")
+	name := schedule.ArchiveName(f.Cluster.Name, began)
 	path, done, err := backupPath(f, how, name)
 	if err != nil {
 		return nil, err

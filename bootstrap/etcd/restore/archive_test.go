@@ -128,7 +128,7 @@ func TestRestoreOfAnotherTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.options.CAHash = r.fleet.Certs.CAHash()
-	r.source.path = schedule.ArchiveName(r.fleet.Cluster.Name, time.Now().AddDate(0, 0, 1), "")
+	r.source.path = schedule.ArchiveName(r.fleet.Cluster.Name, time.Now().AddDate(0, 0, 1))
 	if err := r.findCerts(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -132,9 +132,7 @@ func (m *Runner) takeAndStore(ctx context.Context, t *Run, h History) (err error
 	if err := m.roomToTake(ctx); err != nil {
 		return err
 	}
-	if err := m.name(ctx, t, h); err != nil {
-		return err
-	}
+	t.Archive = ArchiveName(m.Settings.Cluster.Name, t.Began)
 	path := dir.Path(t.Archive)
 	made, err := CreateArchive(ctx, Source{
 		Node: m.Settings.Node, Member: m.Member, Cluster: m.Settings.Cluster, Kubernetes: m.Kubernetes, Slipway: m.Slipway,
@@ -184,31 +182,6 @@ func (m *Runner) retain(ctx context.Context, s store.Store, t *Run, h History) {
 	}
 	if err != nil {
 		t.NotPruned = append(t.NotPruned, fmt.Sprintf("%s: not all backups that were to go are deleted: %v", s.Path(""), err))
-	}
-}
-
-// name sets t.Archive. Names have a resolution of one second, so it waits if the previous run used the same name.
-func (m *Runner) name(ctx context.Context, t *Run, h History) error {
-	own, err := readHistoryFile(m.History) // what the cluster remembers may have been lost
-	if err != nil {
-		return err
-	}
-	status, err := m.Member.Status(ctx)
-	if err != nil {
-		return err
-	}
-	for {
-		t.Archive = ArchiveName(m.Settings.Cluster.Name, t.Began, hex(status.ClusterID))
-		if !h.named(t.Archive) && !own.named(t.Archive) {
-			return nil
-		}
-		next := t.Began.Truncate(time.Second).Add(time.Second)
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(time.Until(next)):
-			t.Began = time.Now().UTC()
-		}
 	}
 }
 

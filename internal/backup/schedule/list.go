@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math/rand/v2"
 	"net/url"
 	"path"
 	"regexp"
@@ -152,13 +153,10 @@ func CheckDeclaration(spec []byte) error {
 // Extension is the file name extension of archives.
 const Extension = ".slipway"
 
-// ArchiveName returns the file name for an archive of cluster that was taken at the given time. writer is the etcd cluster
-// ID, or "". It keeps the names of a cluster and a restored copy apart in a shared store.
-func ArchiveName(cluster string, taken time.Time, writer string) string {
-	if writer != "" {
-		writer = "-" + writer
-	}
-	return cluster + "-" + taken.UTC().Format(stamp) + writer + Extension
+// ArchiveName returns a new file name for an archive of cluster that was taken at the given time. Its random part keeps
+// writers apart that share a store and a second: not every store can refuse to replace a file.
+func ArchiveName(cluster string, taken time.Time) string {
+	return fmt.Sprintf("%s-%s-%016x%s", cluster, taken.UTC().Format(stamp), rand.Uint64(), Extension)
 }
 
 // ParseArchiveTime returns the time in a file name from [ArchiveName]. It returns false for any other name.

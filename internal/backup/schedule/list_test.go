@@ -134,3 +134,15 @@ func TestWhatWasJustMadeStays(t *testing.T) {
 		t.Errorf("%+v is to be proven, %v", newest, err)
 	}
 }
+
+// A store without conditional uploads lets the later of two writers replace a file, and the earlier one then delete it.
+func TestArchiveNamesOfOneSecondDiffer(t *testing.T) {
+	taken := time.Date(2026, 11, 29, 2, 0, 0, 0, time.UTC)
+	one, other := ArchiveName("prod", taken), ArchiveName("prod", taken)
+	if one == other {
+		t.Errorf("two archives are named %s, want two names", one)
+	}
+	if got, ok := ParseArchiveTime(one); !ok || !got.Equal(taken) {
+		t.Errorf("the time in %s is %v, want %v", one, got, taken)
+	}
+}

@@ -48,7 +48,7 @@ type Entry struct {
 
 // PutVerified stores the file at path under name, reads it back, and compares the checksums. If they differ, it deletes the
 // stored file and returns an error. If name exists, it changes nothing, and succeeds only if the content is the same: an
-// upload whose answer was lost is repeated, and then meets itself.
+// upload whose answer was lost is repeated, and then meets itself. No other writer may use the name.
 func PutVerified(ctx context.Context, s Store, name, path string) error {
 	taken := s.Put(ctx, name, path)
 	if taken != nil && !errors.Is(taken, fs.ErrExist) {
