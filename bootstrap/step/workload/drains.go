@@ -10,10 +10,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/base/shellquote"
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
@@ -155,7 +155,7 @@ func checkBudgets(
 		var names []string
 		kept := 0 // an apply would create Slipway's own budget again
 		for i, b := range found {
-			names = append(names, word(b.Name))
+			names = append(names, shellquote.Name(b.Name))
 			if slices.ContainsFunc(b.ManagedFields, func(e metav1.ManagedFieldsEntry) bool { return e.Manager == kube.FieldManager }) {
 				kept = i
 			}
@@ -174,7 +174,7 @@ func checkBudgets(
 		named[p.Namespace+"/"+list] = true
 		refuse("", describePod(p)+" cannot be evicted, since the PodDisruptionBudgets "+list+" select it, and the API supports only one",
 			fmt.Sprintf("change their selectors so that no pod has two, or keep only one: `slipway kubectl -n %s delete pdb %s`",
-				word(p.Namespace), strings.Join(slices.Delete(names, kept, kept+1), " ")))
+				shellquote.Name(p.Namespace), strings.Join(slices.Delete(names, kept, kept+1), " ")))
 	}
 	return nil
 }
@@ -185,15 +185,7 @@ func checkOwnBudgets(ctx context.Context, client *kube.Client, pods []*corev1.Po
 		if client.HasSeveralBudgets(ctx, p) {
 			refuse("", describePod(p)+" cannot be evicted, since several PodDisruptionBudgets select it, and the API supports only one",
 				"change their selectors, or keep only one. On a control plane, this shows them: "+
-					"`slipway kubectl -n "+word(p.Namespace)+" describe pdb`")
+					"`slipway kubectl -n "+shellquote.Name(p.Namespace)+" describe pdb`")
 		}
 	}
-}
-
-// word returns the name of an object for a command, or a placeholder. A budget's name may have almost any character.
-func word(name string) string {
-	if len(validation.IsDNS1123Subdomain(strings.ToLower(name))) > 0 {
-		return "NAME"
-	}
-	return name
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/base/shellquote"
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
@@ -176,7 +177,7 @@ func (c *webhookCheck) refuseBatch(ctx context.Context, servers []*server, batch
 		}
 		remedy += ", or exempt that request. Or " + s.FailOpenRemedy()
 		if b := c.keeper(s); b != nil {
-			remedy += "\nthe PodDisruptionBudget " + word(b.Namespace) + "/" + word(b.Name) + " must then let the last pod go"
+			remedy += "\nthe PodDisruptionBudget " + shellquote.Name(b.Namespace) + "/" + shellquote.Name(b.Name) + " must then let the last pod go"
 		}
 		refuse("", what+". While it is down, it refuses "+blocked, remedy)
 		refused = true

@@ -25,3 +25,14 @@ func Join(args ...string) string {
 	}
 	return strings.Join(words, " ")
 }
+
+var plainName = regexp.MustCompile(`^[\w/][\w./:-]*$`)
+
+// Name returns the name of an object for a command that the user may paste. It returns "NAME" for one that a shell would
+// change, or that a program would take for an option.
+func Name(name string) string {
+	if plainName.MatchString(name) {
+		return name
+	}
+	return "NAME"
+}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/remedy"
+	"github.com/slipway/slipway/internal/base/shellquote"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -119,12 +120,12 @@ func brokenEtcd(e *Evidence, f *finding, p node.ProgramStatus) *finding {
 		}
 	case p.PID != 0 && p.Stall == "":
 		f.fix("restart it. If it hangs again while the other members are healthy, replace it with "+
-			"`slipway etcd remove %s` and `slipway apply`. To restart it, on the machine: `kill -KILL %d`", word(f.Node), p.PID)
+			"`slipway etcd remove %s` and `slipway apply`. To restart it, on the machine: `kill -KILL %d`", shellquote.Name(f.Node), p.PID)
 	case p.PID == 0 && e.HasFile && runningMember(e) != nil:
 		f.fix("%s. If its member has been removed, `slipway apply` lets it join again", f.Remedy)
 	case p.PID == 0 && !e.HasFile:
 		if other := runningMember(e); other != nil {
-			f.fix("%s. `slipway doctor` on %s says whether it is still a member", f.Remedy, word(other.Name))
+			f.fix("%s. `slipway doctor` on %s says whether it is still a member", f.Remedy, shellquote.Name(other.Name))
 		}
 	}
 	return f
@@ -139,7 +140,7 @@ func checkAPIServices(e *Evidence) (out []*finding) {
 		at := a.Spec.Service
 		f := failure(apiService.of(a.Metadata.Name), "APIService %s is unavailable", a.Metadata.Name).seen(c.Reason+": "+c.Message).
 			since(c.LastTransitionTime.Time).maybeFrom(service.of(at.Namespace+"/"+at.Name), paths.of(anyOne)).
-			fix("`slipway doctor service %s -n %s`; if it is gone for good: `kubectl delete apiservice %s`", word(at.Name), word(at.Namespace), a.Metadata.Name)
+			fix("`slipway doctor service %s -n %s`; if it is gone for good: `kubectl delete apiservice %s`", shellquote.Name(at.Name), shellquote.Name(at.Namespace), a.Metadata.Name)
 		if s := find(e.Services.Items, at.Namespace, at.Name); s != nil {
 			f.maybeFrom(configOf(s)...)
 			for _, p := range newServiceCase(e, s).all {

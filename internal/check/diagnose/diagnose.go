@@ -2,7 +2,6 @@ package diagnose
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -106,7 +105,7 @@ func link(all []*finding) {
 
 // quotedWebhook returns the admission webhook whose failure the evidence of f quotes. Any request that writes can end so.
 func quotedWebhook(f *finding) part {
-	return webhook.of(kube.FailedWebhook(errors.New(strings.Join(f.Evidence, "\n"))))
+	return webhook.of(kube.FailedWebhookIn(strings.Join(f.Evidence, "\n")))
 }
 
 func (f *finding) root() *finding {

@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/value"
 
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/shellquote"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -78,11 +79,11 @@ var (
 // Slipway's kubectl, because the operator's own may lead to another cluster.
 func deleteCommand(id string) string {
 	kind, name, _ := strings.Cut(id, " ")
-	kind = word(strings.ToLower(kind))
+	kind = shellquote.Name(strings.ToLower(kind))
 	if namespace, rest, ok := strings.Cut(name, "/"); ok {
-		return fmt.Sprintf("`slipway kubectl -n %s delete %s %s`", word(namespace), kind, word(rest))
+		return fmt.Sprintf("`slipway kubectl -n %s delete %s %s`", shellquote.Name(namespace), kind, shellquote.Name(rest))
 	}
-	return fmt.Sprintf("`slipway kubectl delete %s %s`", kind, word(name))
+	return fmt.Sprintf("`slipway kubectl delete %s %s`", kind, shellquote.Name(name))
 }
 
 // addonOf tells by its name which of Slipway's add-ons an object belongs to. For others it is the name itself.

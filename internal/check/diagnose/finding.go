@@ -2,7 +2,6 @@ package diagnose
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -132,16 +131,6 @@ func followAll[T any](e *Evidence, items []T, steps func(*Evidence, *T) []step) 
 		out = append(out, found...)
 	}
 	return out
-}
-
-var plainWord = regexp.MustCompile(`^[\w/][\w./:-]*$`)
-
-// word returns name if it is safe in a shell command that the user may paste, and otherwise "NAME".
-func word(name string) string {
-	if plainWord.MatchString(name) {
-		return name
-	}
-	return "NAME"
 }
 
 // part is something that can fail: the kubelet of w-1, the Service shop/web, the quorum.

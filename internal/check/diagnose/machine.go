@@ -9,6 +9,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/remedy"
+	"github.com/slipway/slipway/internal/base/shellquote"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/gauge"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -97,11 +98,11 @@ func isBare(m *Machine) bool {
 func checkGauges(m *Machine) (out []*finding) {
 	for _, g := range m.Gauges {
 		if g.Path != "" {
-			g.Path = word(g.Path)
+			g.Path = shellquote.Name(g.Path)
 		}
 		if g.ReadOnly {
 			out = append(out, failure(hardware.of(m.Name), "the file system of %s is read-only", g.Path).seen(m.Kernel...).
-				fix("`journalctl -k` shows whether the disk fails; if it is sound: `mount -o remount,rw %s`", word(g.Path)))
+				fix("`journalctl -k` shows whether the disk fails; if it is sound: `mount -o remount,rw %s`", shellquote.Name(g.Path)))
 		}
 		p, low := gauge.Judge(g)
 		if !low {
@@ -157,7 +158,7 @@ func serviceRemedy(p node.ProgramStatus) string {
 		return fmt.Sprintf("pods that have CPUs or memory of their own must be restarted afterwards; on the machine: "+
 			"`mv %s/%s %[1]s/%[2]s.damaged && systemctl restart kubelet`", layout.Kubelet, match[1])
 	}
-	return fmt.Sprintf("`journalctl -u %s -n 50` shows its log; on the machine: `systemctl restart %[1]s`", word(p.Name))
+	return fmt.Sprintf("`journalctl -u %s -n 50` shows its log; on the machine: `systemctl restart %[1]s`", shellquote.Name(p.Name))
 }
 
 // manifestPath matches a file in the directory of static pods whose name is safe between single quotes.
@@ -181,7 +182,7 @@ func checkPrograms(e *Evidence, m *Machine) (out []*finding) {
 		}
 	}
 	for _, p := range m.StaticPods {
-		logs := "on the machine: tail /var/log/pods/*_" + word(p.Name) + "-*/*/*.log, and look at its file in " + layout.Manifests
+		logs := "on the machine: tail /var/log/pods/*_" + shellquote.Name(p.Name) + "-*/*/*.log, and look at its file in " + layout.Manifests
 		switch {
 		case p.Trouble == node.TwoManifests:
 			out = append(out, broken(m, p, copyRemedy(p.Copy)))
@@ -219,7 +220,7 @@ func broken(m *Machine, p node.ProgramStatus, remedy string) *finding {
 	case node.WaitsForCPU:
 		f.What += ": it gets almost no CPU time"
 		return f.fix("on the machine: stop or limit the programs that `systemd-cgtop --order=cpu` shows first; "+
-			"if the machine is idle, remove the CPU limit of %s", word(p.Name))
+			"if the machine is idle, remove the CPU limit of %s", shellquote.Name(p.Name))
 	}
 	return f.seen(labelled("log", p.LastError)).fix("%s", remedy)
 }

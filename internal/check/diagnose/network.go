@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/base/shellquote"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -65,7 +66,7 @@ func checkNetwork(e *Evidence, m *Machine) (out []*finding) {
 	for _, l := range n.Links {
 		add(l.Down && (layout.IsPodTunnel(l.Name) || l.Name == "cni0"), failure(podNetwork.of(m.Name), "the interface %s is down", l.Name).
 			seen("all traffic of pods passes it").
-			fix("run `ip link set %s up` on the machine, and then: %s", word(l.Name), restartOn("slipway-network", m.Name)))
+			fix("run `ip link set %s up` on the machine, and then: %s", shellquote.Name(l.Name), restartOn("slipway-network", m.Name)))
 	}
 	return slices.Concat(out, checkRoutes(e, m), checkPolicyRoutes(e, m))
 }
@@ -200,7 +201,7 @@ func foreignRoutes(m *Machine, first *corev1.Node, peers []*corev1.Node) *findin
 func checkSubnetLeases(e *Evidence) (out []*finding) {
 	for _, r := range e.IgnoredLeases {
 		f := failure(symptom.of(""), "slipway-network ignores the lease of %s", r.Node).seen(r.Reason)
-		f.Remedy = strings.ReplaceAll(r.Remedy, r.Node, word(r.Node))
+		f.Remedy = strings.ReplaceAll(r.Remedy, r.Node, shellquote.Name(r.Node))
 		f.Node = r.Node
 		out = append(out, f)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/distro/kube/lost"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/remedy"
+	"github.com/slipway/slipway/internal/base/shellquote"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -56,7 +57,7 @@ func notReady(e *Evidence, n *corev1.Node) *finding {
 		}
 	case e.HasFile:
 		f.fix("it is not in the cluster file. If it was, `slipway apply` removes it. If it has joined by hand, run `slipway doctor` on it, "+
-			"or `slipway kubectl delete node %s` if it is gone for good", word(n.Name))
+			"or `slipway kubectl delete node %s` if it is gone for good", shellquote.Name(n.Name))
 	case e.Remedies.ByHand:
 		f.fix("%s", remedy.LossByHand(n.Name, isControlPlane))
 	}
@@ -166,7 +167,7 @@ func addressConflict(m *Machine, owners map[string]string) []*finding {
 				hasOwn = true
 			default:
 				conflict = failure(hardware.of(m.Name), "address conflict: it also has %s, the address of %s", a.Addr(), owner).
-					seen(fmt.Sprintf("its interface %s has %s", l.Name, a)).fix("on the machine: `ip address del %s dev %s`", a, word(l.Name))
+					seen(fmt.Sprintf("its interface %s has %s", l.Name, a)).fix("on the machine: `ip address del %s dev %s`", a, shellquote.Name(l.Name))
 			}
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/base/shellquote"
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
@@ -115,11 +116,11 @@ func (p podCase) crash() *finding {
 			continue
 		}
 		f := p.fails("crashes").seen(lastExit(c), startHint(p.Pod, c), p.e.lastWarning(p, "FailedPostStartHook"), p.log(c)).
-			fix("`kubectl -n %s logs %s -c %s --previous`", p.Namespace, p.Name, word(c.Name))
+			fix("`kubectl -n %s logs %s -c %s --previous`", p.Namespace, p.Name, shellquote.Name(c.Name))
 		switch probe := p.e.lastWarning(p, "Unhealthy"); {
 		case last.Reason == "OOMKilled":
 			f.What = "pod " + id(p) + " runs out of memory"
-			return f.fix("raise the memory limit of its container %s", word(c.Name))
+			return f.fix("raise the memory limit of its container %s", shellquote.Name(c.Name))
 		case strings.Contains(probe, "Liveness") || strings.Contains(probe, "Startup"):
 			f.seen(probe)
 			// A container that the kubelet stops exits cleanly, or dies of SIGKILL or SIGTERM.

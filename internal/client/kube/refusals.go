@@ -33,13 +33,16 @@ var (
 )
 
 // FailedWebhook returns the name of the admission webhook that the API server failed to call, or "". err may be nil.
-func FailedWebhook(err error) string { return findName(failedWebhook, err) }
+func FailedWebhook(err error) string { return FailedWebhookIn(fmt.Sprint(err)) }
+
+// FailedWebhookIn is [FailedWebhook] for a text that quotes an error.
+func FailedWebhookIn(text string) string { return findName(failedWebhook, text) }
 
 // DenyingWebhook returns the name of the admission webhook that has denied a request, or "". err may be nil.
-func DenyingWebhook(err error) string { return findName(denyingWebhook, err) }
+func DenyingWebhook(err error) string { return findName(denyingWebhook, fmt.Sprint(err)) }
 
-func findName(pattern *regexp.Regexp, err error) string {
-	if match := pattern.FindStringSubmatch(fmt.Sprint(err)); match != nil {
+func findName(pattern *regexp.Regexp, text string) string {
+	if match := pattern.FindStringSubmatch(text); match != nil {
 		return match[1]
 	}
 	return ""
