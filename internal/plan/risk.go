@@ -26,7 +26,9 @@ const (
 	ChangeChart       RiskName = "change-chart"        // a Helm release loses objects or data
 	ChangeNetwork     RiskName = "change-network"      // the pod network or kube-proxy changes
 	ChangePolicies    RiskName = "change-policies"     // policies gain or lose their effect
+	ClosePorts        RiskName = "close-ports"         // pods and the cluster's own ports are closed to other machines
 	CutPower          RiskName = "cut-power"           // a machine is switched off at once
+	DeleteEmptyDirs   RiskName = "delete-empty-dirs"   // a drain deletes what pods keep in emptyDir volumes on disk
 	DeleteImages      RiskName = "delete-images"       // the user's images leave the nodes
 	DeleteObjects     RiskName = "delete-objects"      // objects are deleted, with all that they own
 	DeletePods        RiskName = "delete-pods"         // pods end that no controller creates again
