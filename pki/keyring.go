@@ -21,8 +21,12 @@ import (
 // files, which a killed command may leave half replaced.
 const KeyringPath = layout.PKI + "/keyring.json"
 
-// keyringFormat is the version of the keyring file that this program reads and writes.
-const keyringFormat = 1
+// The versions of the keyring file. The second adds history.BackupSeeds. A keyring without them keeps the first, so that
+// its file stays as it is.
+const (
+	firstKeyringFormat = 1
+	keyringFormat      = 2
+)
 
 // Key names one of the five keys that cannot be issued again.
 type Key string
@@ -71,6 +75,8 @@ type history struct {
 	Cross [][]byte `json:"cross,omitempty"`
 	// ReadsRetired is set by [Set.SetReadsRetired].
 	ReadsRetired bool `json:"readsRetired,omitempty"`
+	// BackupSeeds holds the [Set.backupSeed] before each rotation, oldest first. They open older backups.
+	BackupSeeds [][]byte `json:"backupSeeds,omitempty"`
 }
 
 type keyringFile struct {
@@ -132,6 +138,9 @@ func (s *Set) Keyring() Secret {
 		return nil
 	}
 	file := keyringFile{Format: keyringFormat, Active: map[Key]version{}, history: s.history}
+	if len(s.history.BackupSeeds) == 0 {
+		file.Format = firstKeyringFormat
+	}
 	for _, key := range Keys() {
 		file.Active[key] = s.active(key)
 	}
@@ -142,7 +151,7 @@ func (s *Set) Keyring() Secret {
 // FromKeyring returns the Set of the content of a [KeyringPath]. It has no leaves and no cluster ID. Errors never quote
 // text.
 func FromKeyring(text []byte) (*Set, error) {
-	if err := format.Check(text, "format", keyringFormat); err != nil {
+	if err := format.Check(text, "format", keyringFormat); err != nil && format.Check(text, "format", firstKeyringFormat) != nil {
 		return nil, fmt.Errorf("the keyring %w: use the slipway that wrote it", err)
 	}
 	var file keyringFile

@@ -50,8 +50,8 @@ func (s *Set) Rotation() Rotation {
 	})}
 }
 
-// BeginRotation creates a successor for each of keys, and enters the phase [Trusting]. A new Kubernetes CA ends
-// all grants of s.Access. On error the Set is unchanged.
+// BeginRotation creates a successor for each of keys, and enters the phase [Trusting]. That replaces the backup key.
+// A new Kubernetes CA ends all grants of s.Access. On error the Set is unchanged.
 func (s *Set) BeginRotation(keys []Key, settings config.PKI, now time.Time) error {
 	if s.history.Phase != NotRotating || len(keys) == 0 {
 		return errors.New("a rotation needs a key, and the former rotation must have finished")
@@ -74,6 +74,7 @@ func (s *Set) BeginRotation(keys []Key, settings config.PKI, now time.Time) erro
 		standby[key] = v
 	}
 	s.changeKeys(func() {
+		s.history.BackupSeeds = append(slices.Clip(s.history.BackupSeeds), s.backupSeed())
 		s.enter(Trusting, now)
 		s.history.Standby = standby
 	})

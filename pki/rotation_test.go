@@ -311,7 +311,7 @@ func TestAccessListFollowsTheCA(t *testing.T) {
 }
 
 func TestKeyringsOfOtherFormatsAreRefused(t *testing.T) {
-	for _, format := range []int{keyringFormat - 1, keyringFormat + 1} {
+	for _, format := range []int{firstKeyringFormat - 1, keyringFormat + 1} {
 		_, err := FromKeyring(fmt.Appendf(nil, `{"format": %d}`, format))
 		if err == nil || !strings.Contains(err.Error(), "use the slipway that wrote it") {
 			t.Errorf("format %d: %v", format, err)
