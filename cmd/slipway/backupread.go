@@ -1,0 +1,70 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"os"
+
+	"github.com/slipway/slipway/bootstrap/etcd/backup"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/backup/verify"
+	"github.com/slipway/slipway/internal/base/scratch"
+	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/ui"
+	"github.com/slipway/slipway/internal/ui/live"
+)
+
+// read takes a file, s3://BUCKET/KEY, the name of one of the cluster's backups, or "" for the best of those.
+func (f *archiveFlags) read(ctx context.Context, o *ui.Output, place string) (_ *backup.ArchivedObjects, err error) {
+	feed, r := o.StartProgress(live.Options{Title: "read the backup", Query: true}), f.reader
+	defer feed.Close()
+	file, done, err := f.objects.fetched(ctx, place)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, done()) }()
+	trusted := []string(f.trusted)
+	if r.Fleet != nil {
+		trusted = r.Fleet.TrustedBundles
+	}
+	r.Sink, r.FindBundle = feed, bundleOf(f.bundle, trusted)
+	if r.Fleet == nil {
+		return r.Read(ctx, file)
+	}
+	f.events.Attach(feed)
+	defer f.events.Detach()
+	if f.bundle == "" {
+		r.FindBundle = func(written string) (*bundle.Bundle, error) {
+			if c := r.Fleet.Cluster; verify.CanRead(c.Kubernetes, written) {
+				return bundleOf(c.Bundle, trusted)(c.Kubernetes)
+			}
+			return bundleOf("", trusted)(written)
+		}
+	}
+	if fleet.FileExists(file) {
+		return r.Read(ctx, file)
+	}
+	dir, err := scratch.New(os.TempDir(), "slipway-fetch-")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, dir.Remove()) }()
+	if file, r.Listed, err = backup.Fetch(ctx, r.Fleet, place, dir); err != nil {
+		return nil, err
+	}
+	return r.Read(ctx, file)
+}
+
+// readLive reads what the cluster holds now, to compare it with past.
+func (f *archiveFlags) readLive(ctx context.Context, past *backup.ArchivedObjects) (*kube.Client, []kube.Collection, error) {
+	if err := backup.ConnectControlPlanes(ctx, f.reader.Fleet); err != nil {
+		return nil, nil, err
+	}
+	client, err := f.reader.Fleet.AnyAPI(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	now, err := client.ListAll(ctx, kube.ListAllOptions{Namespace: f.reader.Namespace, SameVersionsAs: past.Contents})
+	return client, now, err
+}
