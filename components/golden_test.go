@@ -145,6 +145,8 @@ func (in *Input) hide() func(string) string {
 		pair(in.Certs.CA(a.Name), a.Name+" authority's")
 	}
 	pair(in.Certs.ServiceAccount, "service accounts'")
+	metricsServer, _, _ := in.Certs.MetricsServer() // the objects could not have been made with an error
+	pair(metricsServer, "metrics-server's")
 	pair(in.Certs.SharedLeaf(pki.Admin), "admin's")
 	pair(in.Certs.SharedLeaf(pki.SuperAdmin), "super-admin's")
 	for _, n := range in.Cluster.Nodes {

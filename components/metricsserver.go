@@ -1,6 +1,7 @@
 package components
 
 import (
+	"encoding/base64"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
@@ -15,10 +16,17 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 )
 
+// metricsServerSecret has the serving certificate of metrics-server.
+const metricsServerSecret = "slipway-metrics-server"
+
 // metricsServer answers "kubectl top" and the autoscalers.
 func (in *Input) metricsServer() ([]runtime.Object, error) {
 	if in.Cluster.NoMetricsServer {
 		return nil, nil
+	}
+	serving, trusted, err := in.Certs.MetricsServer()
+	if err != nil {
+		return nil, err
 	}
 	const name = "metrics-server"
 	labels := map[string]string{"k8s-app": name}
@@ -42,8 +50,12 @@ func (in *Input) metricsServer() ([]runtime.Object, error) {
 				Name: "https", Port: 443, Protocol: "TCP", TargetPort: intstr.FromInt32(layout.MetricsServerPort),
 			}}},
 		},
-		in.addon(name, labels, in.metricsServerPod(), nil, 1),
-		metricsAPI(name),
+		&corev1.Secret{
+			TypeMeta: typeMeta("v1", "Secret"), ObjectMeta: meta(metav1.NamespaceSystem, metricsServerSecret, nil),
+			Type: corev1.SecretTypeTLS, Data: map[string][]byte{corev1.TLSCertKey: serving.Cert, corev1.TLSPrivateKeyKey: serving.Key},
+		},
+		in.addon(name, labels, in.metricsServerPod(), map[string]string{corev1.TLSCertKey: string(serving.Cert)}, 1),
+		metricsAPI(name, trusted),
 	}, nil
 }
 
@@ -56,7 +68,8 @@ func (in *Input) metricsServerPod() corev1.PodSpec {
 		Containers: []corev1.Container{{
 			Name: "metrics-server", Image: in.ref("metrics-server"), ImagePullPolicy: corev1.PullNever,
 			Command: []string{
-				"/usr/local/bin/metrics-server", fmt.Sprintf("--secure-port=%d", layout.MetricsServerPort), "--cert-dir=/tmp", "--metric-resolution=10s",
+				"/usr/local/bin/metrics-server", fmt.Sprintf("--secure-port=%d", layout.MetricsServerPort), "--metric-resolution=10s",
+				"--tls-cert-file=/etc/tls/" + corev1.TLSCertKey, "--tls-private-key-file=/etc/tls/" + corev1.TLSPrivateKeyKey,
 				"--kubelet-request-timeout=5s", // it insists on less than the resolution
 				"--kubelet-preferred-address-types=InternalIP",
 				// The kubelets' serving certificates are signed by the cluster's CA, so they are checked.
@@ -66,30 +79,30 @@ func (in *Input) metricsServerPod() corev1.PodSpec {
 				corev1.ResourceCPU: resource.MustParse("50m"), corev1.ResourceMemory: resource.MustParse("100Mi"),
 			}},
 			ReadinessProbe: ready, LivenessProbe: alive,
-			VolumeMounts: []corev1.VolumeMount{{Name: "tmp", MountPath: "/tmp"}},
+			VolumeMounts: []corev1.VolumeMount{{Name: "tls", MountPath: "/etc/tls", ReadOnly: true}},
 			SecurityContext: &corev1.SecurityContext{
 				AllowPrivilegeEscalation: ptr.To(false), ReadOnlyRootFilesystem: ptr.To(true),
 				RunAsNonRoot: ptr.To(true), RunAsUser: ptr.To(int64(1000)),
 				Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 			},
 		}},
-		// In memory: on a disk, a power cut can leave its certificate empty, and it would never start again.
-		Volumes: []corev1.Volume{{Name: "tmp", VolumeSource: corev1.VolumeSource{
-			EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory},
+		Volumes: []corev1.Volume{{Name: "tls", VolumeSource: corev1.VolumeSource{
+			Secret: &corev1.SecretVolumeSource{SecretName: metricsServerSecret},
 		}}},
 	}
 }
 
 // metricsAPI is written as a map: the typed form lives in a module that would be needed for nothing else.
-func metricsAPI(service string) *unstructured.Unstructured {
+func metricsAPI(service string, trusted []byte) *unstructured.Unstructured {
 	return &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService",
 		"metadata": map[string]any{"name": "v1beta1.metrics.k8s.io"},
 		"spec": map[string]any{
 			"group": "metrics.k8s.io", "version": "v1beta1", "groupPriorityMinimum": int64(100), "versionPriority": int64(100),
-			"service": map[string]any{"name": service, "namespace": metav1.NamespaceSystem},
-			// Its serving certificate is of its own making; the path from the API server to the pod is the pod network.
-			"insecureSkipTLSVerify": true,
+			"service":  map[string]any{"name": service, "namespace": metav1.NamespaceSystem},
+			"caBundle": base64.StdEncoding.EncodeToString(trusted),
+			// Upstream's manifest sets this, which the API refuses beside a caBundle. A takeover must overwrite it.
+			"insecureSkipTLSVerify": false,
 		},
 	}}
 }

@@ -168,7 +168,7 @@ func (in *Input) retiredAddons() (out []*unstructured.Unstructured) {
 	}
 	if in.Cluster.NoMetricsServer {
 		common("metrics-server")
-		out = append(out, object("v1", "Service", system, "metrics-server"),
+		out = append(out, object("v1", "Service", system, "metrics-server"), object("v1", "Secret", system, metricsServerSecret),
 			object(rbac, "ClusterRoleBinding", "", "metrics-server:system:auth-delegator"),
 			object(rbac, "RoleBinding", system, "metrics-server-auth-reader"),
 			object("apiregistration.k8s.io/v1", "APIService", "", "v1beta1.metrics.k8s.io"))
