@@ -184,8 +184,8 @@ func CompleteLocalNode(l fleet.Local, n config.Node, endpoint string) (config.No
 }
 
 // DetectLocalNode returns this machine's node n with the host name in place of a missing name. A missing address becomes
-// the source address of the route to endpoint, or of the default route if endpoint is "". That address is wrong if the
-// default route goes through a virtual machine's NAT.
+// the source address of the route to endpoint, or of the default route if endpoint is "". If that is behind a virtual
+// machine's NAT, and the machine is in one other network, it becomes the address there.
 func DetectLocalNode(l fleet.Local, n config.Node, endpoint string) (_ config.Node, err error) {
 	if n.Name == "" {
 		if n.Name, err = HostName(); err != nil {
@@ -194,8 +194,24 @@ func DetectLocalNode(l fleet.Local, n config.Node, endpoint string) (_ config.No
 	}
 	if !n.Address.IsValid() {
 		n.Address, err = addressTowards(l, endpoint)
+		n.Address = besideNAT(l, n.Address)
 	}
 	return n, err
+}
+
+// natGuest is the address that VirtualBox and QEMU give to every guest behind their NAT. No other machine reaches it.
+const natGuest = "10.0.2.15"
+
+// besideNAT returns the machine's only other address if taken is [natGuest], and otherwise taken. It skips the first
+// address of a network, which the bridges of Docker and libvirt have.
+func besideNAT(l fleet.Local, taken netip.Addr) netip.Addr {
+	others := slices.DeleteFunc(OtherAddresses(l, taken), func(a netip.Addr) bool {
+		return slices.ContainsFunc(l.Prefixes(), func(p netip.Prefix) bool { return p.Masked().Addr().Next() == a })
+	})
+	if taken.String() == natGuest && len(others) == 1 {
+		return others[0]
+	}
+	return taken
 }
 
 // FitIPFamilies returns this machine's node n with its addresses in the order of network's IP families. If n lacks a

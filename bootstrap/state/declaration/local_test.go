@@ -108,3 +108,21 @@ func TestOtherAddresses(t *testing.T) {
 		}
 	}
 }
+
+func TestBesideNAT(t *testing.T) {
+	for _, c := range []struct{ addresses, want string }{
+		{"10.0.2.15/24 192.168.56.11/24", "192.168.56.11"},
+		{"10.0.2.15/24 172.17.0.1/16 192.168.56.11/24 192.168.56.100/32", "192.168.56.11"},
+		{"10.0.2.15/24 172.17.0.1/16", "10.0.2.15"},
+		{"10.0.2.15/24 192.168.56.11/24 192.168.57.11/24", "10.0.2.15"},
+		{"10.0.0.15/24 192.168.56.11/24", "10.0.0.15"},
+	} {
+		var l fleet.Local
+		for text := range strings.FieldsSeq(c.addresses) {
+			l.Addresses = append(l.Addresses, netip.MustParsePrefix(text))
+		}
+		if got := besideNAT(l, l.Addresses[0].Addr()); got.String() != c.want {
+			t.Errorf("of %s, got %s, want %s", c.addresses, got, c.want)
+		}
+	}
+}
