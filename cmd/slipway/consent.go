@@ -46,6 +46,7 @@ var (
 	drillOnce       = risk{"drill", "CLUSTER", "run this drill although the cluster file does not allow it"}
 	emptyVolumes    = risk{"empty-volumes", "", "claims whose data is gone get empty volumes, and their workloads start on those"}
 	healthyMember   = risk{"healthy-member", "", "remove the member although it is healthy"}
+	noBackup        = risk{"no-backup", "", "delete namespaces, claims or CRDs although the backup before it fails"}
 	noSnapshot      = risk{"no-snapshot", "", "take no snapshot of etcd first"}
 	olderBackup     = risk{"older-backup", "", "use this backup although a snapshot or a former control plane has later data"}
 	otherCluster    = risk{"other-cluster", "ID", "also clean declared machines that belong to the cluster with this ID or name"}
