@@ -16,7 +16,7 @@ import (
 func (in *Input) certificates(n config.Node) ([]node.Resource, error) {
 	out := []node.Resource{dir(layout.PKI, 0o755)}
 	if n.Role == config.ControlPlane {
-		out = append(out, in.KeyringFile()...) // first: it counts if a run is killed among the other files
+		out = append(out, in.KeyringFiles()...) // first: the keyring counts if a run is killed among the other files
 	}
 	out = append(out, in.caFile())
 	if n.Role == config.ControlPlane {
@@ -165,8 +165,16 @@ const KubeletClientCurrent = pki.KubeletClientCurrent
 // file with several.
 const signingCAPath = layout.PKI + "/signing-ca.crt"
 
-// KeyringFile returns the file [pki.KeyringPath] of a control plane, or nothing if the keys have never changed.
-func (in *Input) KeyringFile() []node.Resource {
+// KeyringFiles returns the files [pki.KeyringPaths] of a control plane. The backup keys come first, because the machine
+// encrypts its backups to them as soon as it has the keyring.
+func (in *Input) KeyringFiles() []node.Resource {
+	classic, postQuantum := in.Certs.BackupKeyFiles()
+	backupKeys := []node.Resource{secretFile(pki.BackupKeyPath, classic), secretFile(pki.PostQuantumBackupKeyPath, postQuantum)}
+	return append(backupKeys, in.keyringFile()...)
+}
+
+// keyringFile returns the file [pki.KeyringPath] of a control plane, or nothing if the keys have never changed.
+func (in *Input) keyringFile() []node.Resource {
 	if keyring := in.Certs.Keyring(); keyring != nil {
 		return []node.Resource{secretFile(pki.KeyringPath, keyring)}
 	}
@@ -197,7 +205,7 @@ func (in *Input) ControlPlaneSecrets() (map[string][]byte, error) {
 		return nil, fmt.Errorf("%s: %w", pki.EncryptionPath, err)
 	}
 	out := map[string][]byte{pki.EncryptionPath: encryption, access.ListPath: in.Certs.AccessFile()}
-	for _, r := range append(slices.Concat(in.KeyringFile(), in.authorityFiles()), in.caFile()) {
+	for _, r := range append(slices.Concat(in.keyringFile(), in.authorityFiles()), in.caFile()) {
 		out[r.File.Path] = r.File.Content
 	}
 	return out, nil

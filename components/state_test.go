@@ -59,6 +59,7 @@ func TestSecretsAreMarked(t *testing.T) {
 				continue
 			}
 			secret := bytes.Contains(r.File.Content, []byte("PRIVATE KEY")) || bytes.Contains(r.File.Content, []byte("client-key-data")) ||
+				bytes.Contains(r.File.Content, []byte("AGE-SECRET-KEY-")) ||
 				r.File.Path == layout.RegistryLogins || strings.HasSuffix(r.File.Path, "/hosts.toml") || r.File.Path == pki.EncryptionPath || r.File.Path == schedule.CredentialsPath
 			if secret != r.File.Secret || secret && r.File.Mode != 0o600 {
 				t.Errorf("%s: mode %o, marked secret %t, is secret %t", r.File.Path, r.File.Mode, r.File.Secret, secret)

@@ -110,3 +110,13 @@ func TestPublicKeysGiveNoBackupKey(t *testing.T) {
 		}
 	}
 }
+
+func TestStateDirectoryHasTheBackupKeys(t *testing.T) {
+	s := create(t, testCluster())
+	classic, postQuantum := s.BackupKeyFiles()
+	for name, want := range map[string]Secret{"pki/backup.key": classic, "pki/backup-pq.key": postQuantum} {
+		if !bytes.Equal(s.Files()[name], want) {
+			t.Errorf("%s does not have the keys", name)
+		}
+	}
+}

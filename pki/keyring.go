@@ -21,6 +21,9 @@ import (
 // files, which a killed command may leave half replaced.
 const KeyringPath = layout.PKI + "/keyring.json"
 
+// KeyringPaths returns the files on a control plane that change together when the keys do, ahead of all others.
+func KeyringPaths() []string { return []string{KeyringPath, BackupKeyPath, PostQuantumBackupKeyPath} }
+
 // The versions of the keyring file. The second adds history.BackupSeeds. A keyring without them keeps the first, so that
 // its file stays as it is.
 const (

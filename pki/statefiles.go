@@ -34,11 +34,12 @@ func (s *Set) Files() map[string][]byte {
 	}
 	for _, a := range Authorities() {
 		if kp, ok := s.authorities[a.Name]; ok {
-			pair(authorityFile(a), ".crt", kp)
+			pair(stateFile(a.Path), ".crt", kp)
 		}
 	}
 	pair(sharedDir+"/sa", ".pub", s.ServiceAccount)
 	out[encryptionFile] = []byte(base64.StdEncoding.EncodeToString(s.EncryptionKey) + "\n")
+	out[stateFile(BackupKeyPath)], out[stateFile(PostQuantumBackupKeyPath)] = s.BackupKeyFiles()
 	if keyring := s.Keyring(); keyring != nil {
 		out[keyringName] = keyring
 	}
@@ -78,7 +79,7 @@ func keysFromFiles(files map[string][]byte) (*Set, error) {
 	}
 	s := newSet()
 	for _, a := range Authorities() {
-		at := authorityFile(a)
+		at := stateFile(a.Path)
 		s.authorities[a.Name] = KeyPair{Cert: files[at+".crt"], Key: files[at+".key"]}
 	}
 	s.ServiceAccount = KeyPair{Cert: files[sharedDir+"/sa.pub"], Key: files[sharedDir+"/sa.key"]}
@@ -108,9 +109,9 @@ func (s *Set) putLeaves(files map[string][]byte) {
 	}
 }
 
-// authorityFile is the authority's path on a node, moved below the operator's directory.
-func authorityFile(a Authority) string {
-	return path.Join(sharedDir, strings.TrimPrefix(a.Path, layout.PKI+"/"))
+// stateFile returns the path of a control plane's file, moved below the operator's directory.
+func stateFile(onMachine string) string {
+	return path.Join(sharedDir, strings.TrimPrefix(onMachine, layout.PKI+"/"))
 }
 
 func leafFile(node, name string) string {

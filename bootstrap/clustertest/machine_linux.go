@@ -262,10 +262,13 @@ func (m *machine) revert() error {
 	if m.last == nil {
 		return errors.New("the machine was never whole")
 	}
-	if keyring := m.resources[node.KindFile.ID(pki.KeyringPath)].File; keyring != nil {
-		return m.converge(m.last.WithFile(*keyring))
+	last := *m.last
+	for _, path := range pki.KeyringPaths() {
+		if keys := m.resources[node.KindFile.ID(path)].File; keys != nil {
+			last = last.WithFile(*keys)
+		}
 	}
-	return m.converge(*m.last)
+	return m.converge(last)
 }
 
 func (m *machine) arch() string {

@@ -42,13 +42,13 @@ func PublishStep(f *fleet.Fleet, in *components.Input) []plan.Step {
 	if phase := f.Certs.Rotation().Phase; phase != pki.NotRotating {
 		does += " of the phase " + string(phase)
 	}
-	return step.If(len(lacking) > 0 && in.KeyringFile() != nil, step.New("keys", does, func(ctx context.Context) error {
+	return step.If(len(lacking) > 0 && in.Certs.Keyring() != nil, step.New("keys", does, func(ctx context.Context) error {
 		if err := fleet.Overrule(ctx, f, withdrawOfferedKeys(ctx, f)); err != nil {
 			return err
 		}
 		if err := f.RunParallelStage("keys", lacking, func(m *fleet.Machine, sink event.Sink) error {
 			only := m.State
-			only.Partial, only.Resources = true, in.KeyringFile()
+			only.Partial, only.Resources = true, in.KeyringFiles()
 			return m.Converge(ctx, only, sink)
 		}); err != nil {
 			return err

@@ -76,11 +76,13 @@ func Revert(ctx context.Context, m machine.Machine) error {
 	if err != nil {
 		return err
 	}
-	keyring, err := os.ReadFile(m.Path(pki.KeyringPath))
-	if err == nil {
-		s = s.WithFile(node.File{Path: pki.KeyringPath, Mode: 0o600, Content: keyring, Secret: true})
-	} else if !errors.Is(err, fs.ErrNotExist) {
-		return err
+	for _, path := range pki.KeyringPaths() {
+		keys, err := os.ReadFile(m.Path(path))
+		if err == nil {
+			s = s.WithFile(node.File{Path: path, Mode: 0o600, Content: keys, Secret: true})
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
 	}
 	if s, err = keepHost(m, s); err != nil {
 		return err

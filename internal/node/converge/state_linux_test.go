@@ -118,14 +118,16 @@ func TestRevertKeepsTheKeyring(t *testing.T) {
 	m := nodetest.New(t)
 	convergetest.Converge(t, m, nodetest.State(nodetest.File("/etc/one", "1")))
 	for _, keyring := range []string{"first", "second"} {
-		part := nodetest.State(nodetest.File(pki.KeyringPath, keyring))
+		part := nodetest.State(nodetest.File(pki.KeyringPath, keyring), nodetest.File(pki.BackupKeyPath, keyring))
 		part.Partial = true
 		convergetest.Converge(t, m, part)
 		if err := converge.Revert(context.Background(), m); err != nil {
 			t.Fatal(err)
 		}
-		if got := nodetest.Read(t, m, pki.KeyringPath); got != keyring {
-			t.Errorf("the keyring is %q, want %q", got, keyring)
+		for _, path := range []string{pki.KeyringPath, pki.BackupKeyPath} {
+			if got := nodetest.Read(t, m, path); got != keyring {
+				t.Errorf("%s is %q, want %q", path, got, keyring)
+			}
 		}
 	}
 }
