@@ -163,14 +163,14 @@ func (c *cluster) upgradesWorker() {
 		}
 		return nil
 	})
-	c.t.Log(c.by("w-1", 1, "a disruption budget keeps it", "upgrade node"))
+	c.t.Log(c.by("w-1", 1, "a disruption budget keeps it", "upgrade node --yes"))
 	if out := c.kubectl("get", "node", "w-1", "--no-headers"); strings.Contains(out, "SchedulingDisabled") || !strings.Contains(out, "v"+previousVersion) {
 		c.t.Errorf("a worker that could not be drained: %s", out)
 	}
 	c.kubectl("delete", "poddisruptionbudget", "web")
-	c.killedAfter("w-1", 1500*time.Millisecond, "upgrade node")
+	c.killedAfter("w-1", 1500*time.Millisecond, "upgrade node --yes")
 	start := time.Now()
-	c.t.Log(c.by("w-1", 0, "slipway upgrade finish", "upgrade node"))
+	c.t.Log(c.by("w-1", 0, "slipway upgrade finish", "upgrade node --yes"))
 	c.t.Logf("w-1 in %.0f s", time.Since(start).Seconds())
 	c.by("w-1", 0, "No changes", "upgrade node")
 	if out := c.kubectl("get", "pods", "-o", "wide", "--field-selector=spec.nodeName=w-1,status.phase=Running", "--no-headers"); strings.Contains(out, "web") {

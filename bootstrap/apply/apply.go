@@ -85,6 +85,7 @@ type Apply struct {
 	unpublishedKeys bool // the keys have changed, and no control plane has them yet
 	caExpired       bool // a CA had expired before the keys were changed
 	outageWarnings  []string
+	drainRisks      []plan.Risk
 	leavesObjects   bool // a forced rotation does not apply the cluster's objects
 }
 

@@ -44,7 +44,7 @@ type Options struct {
 type Plan = operation.Result[*report.Report]
 
 // Upgrade returns the drill that upgrades the cluster to the declared Kubernetes version under load. Its plan fails
-// if there is nothing to upgrade, or if the plan has other risks.
+// if there is nothing to upgrade, or if the plan has risks other than restarts and drains.
 func Upgrade(o Options) operation.Operation[*Plan] {
 	return operation.Returning(operation.Load, o.planUpgrade)
 }
@@ -68,6 +68,7 @@ func (o Options) planUpgrade(ctx context.Context, f *fleet.Fleet, p *Plan) error
 		return fmt.Errorf("the drill would do more than upgrade, so nothing was changed: %s. Apply these changes first",
 			strings.Join(risks, "; "))
 	}
+	p.Risks = upgrade.DrainRisks()
 	about := report.Report{Drill: "upgrade", From: changes.From, To: changes.Kubernetes}
 	p.Steps = drillStep(f, o, about, p, scenario{run: func(ctx context.Context, _ *drilling) error {
 		return upgrade.Run(ctx, operation.Consent{Yes: true})

@@ -151,12 +151,13 @@ func notReadyError(f *fleet.Fleet, m *fleet.Machine, why error) error {
 		"Then `slipway maintain` leaves it alone, unless you name it", "`slipway node out "+m.Node.Name+"`"))
 }
 
-// assess refuses batches that must not go out one after the other, and returns the outages that they would cause.
+// assess refuses batches that must not go out one after the other, and returns the risks of taking them out.
 // goDown says that the machines may stop, beyond being drained.
 func (p *progress) assess(ctx context.Context, batches [][]*fleet.Machine, goDown bool) (risks []plan.Risk, err error) {
 	f := p.fleet
 	var drained [][]string
-	var returning []string // an earlier run has left them out
+	ended := workload.Drains{Fleet: f, Purpose: workload.ForMaintenance} // a machine that is out may still have pods
+	var returning []string                                               // an earlier run has left them out
 	first := map[config.Role]*fleet.Machine{}
 	for _, batch := range batches {
 		m := batch[0]
@@ -165,6 +166,12 @@ func (p *progress) assess(ctx context.Context, batches [][]*fleet.Machine, goDow
 		}
 		if !isDispensable(f, m) && goDown {
 			risks = append(risks, plan.Outage.Each(describeOutage(f, m))...)
+		}
+		switch {
+		case drains(f, m):
+			ended.Batches = append(ended.Batches, fleet.Names(batch))
+		case goDown && m.Node.Role != config.LoadBalancer: // the kubelet of the only node ends its pods at a shutdown
+			ended.Purpose, ended.Batches = workload.ForShutdown, [][]string{fleet.Names(batch)}
 		}
 		switch a, away := p.absence(m); {
 		case drains(f, m) && !away:
@@ -180,15 +187,15 @@ func (p *progress) assess(ctx context.Context, batches [][]*fleet.Machine, goDow
 			}
 		}
 	}
-	if len(drained) == 0 {
-		return risks, nil
+	if len(drained) > 0 {
+		all := workload.Drains{Fleet: f, Purpose: workload.ForMaintenance, Batches: drained, Spare: returning}
+		if err := rollout.RunChecks(ctx, f, all.Check); err != nil {
+			return nil, err
+		}
 	}
-	all := workload.Drains{Fleet: f, Purpose: workload.ForMaintenance, Batches: drained, Spare: returning}
-	if err := rollout.RunChecks(ctx, f, all.Check); err != nil {
-		return nil, err
-	}
-	outages, err := workload.Outages(ctx, f, drained)
-	return append(risks, plan.Outage.Each(outages...)...), err
+	harm, err := ended.Assess(ctx)
+	// Nobody knows how long maintenance takes, so to wait for a node is an outage, too.
+	return slices.Concat(risks, harm.Risks, plan.Outage.Each(harm.Delays...)), err
 }
 
 // guardOthers refuses to take out m unless the other machines of its role serve. all are the machines of the plan, and

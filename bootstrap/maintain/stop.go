@@ -159,12 +159,19 @@ func (s *shutdown) planCluster(ctx context.Context, client *kube.Client, out *St
 	if err != nil {
 		return nil, fmt.Errorf("list the nodes: %w", err)
 	}
+	var names []string
 	for _, n := range nodes.Items {
+		names = append(names, n.Name)
 		if !s.fleet.Declares(n.Name) {
 			out.Risks = append(out.Risks, plan.LeaveRunning.Each(fmt.Sprintf("The node %s is not in %s. Its workloads end, and its machine stays on",
 				sanitize.Line(n.Name), s.fleet.Cluster.File))...)
 		}
 	}
+	harm, err := workload.Drains{Fleet: s.fleet, Purpose: workload.ForShutdown, Batches: [][]string{names}}.AssessWith(ctx, client)
+	if err != nil && !s.Force { // in an emergency, the backup matters more than the names of pods
+		return nil, err
+	}
+	out.Risks = append(out.Risks, harm.Risks...)
 	out.Recheck = s.load
 	// A backup from after the cordons would restore a stopped cluster.
 	isIn := func(n config.Node) bool { _, away := s.record.Away[n.Name]; return !away }

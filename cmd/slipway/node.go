@@ -121,7 +121,8 @@ you may switch the machine off. Until slipway node in, the node stays cordoned a
 status reports it as out for maintenance, and apply goes on without it.
 
 Only one control plane can be out. With three or more, the others must keep etcd's quorum. Out asks
-first if the API or a workload will have an outage. A single node is not drained or cordoned.`,
+first if the API or a workload will have an outage, or if pods lose the data in emptyDir volumes. A
+single node is not drained or cordoned.`,
 		Example: "  slipway node out w-1 -f cluster.hcl",
 		Args:    asUsed, ValidArgsFunction: declaredNames(&flags),
 		RunE: func(cmd *cobra.Command, args []string) error {

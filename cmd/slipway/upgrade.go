@@ -119,6 +119,7 @@ Control planes are upgraded one at a time. Workers follow when all control plane
 cordons and drains itself, respecting PodDisruptionBudgets, is upgraded, and accepts pods again. You
 need to run nothing elsewhere. A node that you cordoned yourself stays cordoned. If the drain does
 not finish within the cluster's drain_timeout, five minutes by default, it keeps its old version.
+It asks first if the drain deletes data in emptyDir volumes, or may end a workload's last replica.
 
 A machine that is not healthy afterwards is rolled back (exit code 6). If it is interrupted, run it
 again.`,

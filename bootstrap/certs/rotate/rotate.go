@@ -96,7 +96,7 @@ func (o Options) plan(ctx context.Context, f *fleet.Fleet) (*Plan, error) {
 			p.Notes = append(p.Notes, d.String())
 		}
 	}
-	p.Risks = plan.ReplaceKeys.Each("This replaces " + operation.JoinKeys(r.Keys))
+	p.Risks = slices.Concat(plan.ReplaceKeys.Each("This replaces "+operation.JoinKeys(r.Keys)), current.DrainRisks())
 	p.Steps = step.Unlocked(slices.Concat(
 		step.If(r.Phase == pki.Trusting, step.New("trust", trusting, func(ctx context.Context) (err error) {
 			if err := endGrants(ctx, f, ended); err != nil {
@@ -309,13 +309,14 @@ func (o Options) planFinish(ctx context.Context, f *fleet.Fleet, p *operation.Pl
 		return err
 	}
 	r := before.fleet.Certs.Rotation()
+	p.Risks = before.DrainRisks() // a worker that has missed an upgrade catches up
 	p.Steps = step.Unlocked(step.New("complete", "machines that lack the newest keys get them", before.run))
 	if r.Phase == pki.NotRotating {
 		p.Close = operation.OnSuccess(func(context.Context) error { return before.skippedError() })
 		return nil
 	}
 	var notEncrypted error
-	p.Risks = plan.DropKeys.Each("This drops the old " + operation.JoinKeys(r.Keys))
+	p.Risks = slices.Concat(plan.DropKeys.Each("This drops the old "+operation.JoinKeys(r.Keys)), p.Risks)
 	p.Steps = step.Unlocked(slices.Concat(p.Steps,
 		step.New("dependents", "Secrets and tokens get the new keys, and nothing may need the old ones", func(ctx context.Context) error {
 			err := replaceUses(ctx, before.fleet)

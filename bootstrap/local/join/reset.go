@@ -100,6 +100,7 @@ func (o ResetOptions) plan(ctx context.Context, f *fleet.Fleet, p *operation.Pla
 		return err
 	}
 	p.Risks = plan.RemoveNodes.Says("This machine, "+p.Subject+", leaves its cluster, and is cleaned", p.Subject, m.Facts.Cluster)
+	p.Risks = append(p.Risks, r.podRisks(ctx)...)
 	p.Peers = func(context.Context) ([]*kube.Client, error) { return r.peers, nil }
 	p.LockFailed = func(err error) error { return r.lockFailed(ctx, err) }
 	p.Steps = slices.Concat(

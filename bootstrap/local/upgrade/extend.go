@@ -110,7 +110,10 @@ func (u *Upgrade) planExtension(ctx context.Context, lifetime time.Duration, sig
 		step.New("publish", "the other machines are offered the certificates", func(ctx context.Context) error {
 			return u.finishExtension(ctx, down != nil, result)
 		}))
-	return nil
+	if down != nil {
+		return nil
+	}
+	return u.assessDrain(ctx, &p.Plan)
 }
 
 // finishExtension publishes the CAs that this machine has. If no API server was ready before, none need be ready now.
@@ -266,7 +269,7 @@ func (u *Upgrade) planWorkerExtension(ctx context.Context, p *operation.Result[E
 			return markExtended(ctx, f.KubeletAPI, m.Node.Name, published.Serial)
 		}),
 	))
-	return nil
+	return u.assessDrain(ctx, &p.Plan)
 }
 
 // extendedAnnotation is on the Node of a machine that has extended CAs. Its value is the serial of the extension.

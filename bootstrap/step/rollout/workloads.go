@@ -104,22 +104,31 @@ func (r *Rollout) ChecksStep(steps []plan.Step) []plan.Step {
 	repairs := slices.ContainsFunc(fleet.WithChanges(r.Fleet.Machines), func(m *fleet.Machine) bool {
 		return m.Node.Role != config.LoadBalancer && !slices.Contains(r.Nodes.Ready, m.Node.Name)
 	})
-	gated := len(r.selectBatches(steps, r.gatesWorkloads)) > 0
+	isGated := func(m *fleet.Machine) bool { return slices.Contains(r.Nodes.Ready, m.Node.Name) && r.gatesWorkloads(m) }
+	gated := len(r.selectBatches(steps, isGated)) > 0
 	return step.If(gated && !repairs && !r.IsRollback() && len(r.Nodes.Unfinished) == 0, workload.ChecksStep(r.Fleet))
 }
 
-// Outages returns the warnings of [workload.Outages] for the drains among steps.
+// Outages returns the harm of the drains among steps, as sentences.
 func (r *Rollout) Outages(ctx context.Context, steps []plan.Step) ([]string, error) {
-	return workload.Outages(ctx, r.Fleet, r.selectBatches(steps, r.drains))
+	if len(r.Nodes.Ready) == 0 {
+		return nil, nil
+	}
+	harm, err := r.Drains(steps).Assess(ctx)
+	return append(plan.Texts(harm.Risks), harm.Delays...), err
 }
 
-// selectBatches returns, for each of steps that takes nodes down, the Ready ones for which keep is true. It leaves out
+// Drains returns the drains among steps.
+func (r *Rollout) Drains(steps []plan.Step) workload.Drains {
+	return workload.Drains{Fleet: r.Fleet, Purpose: workload.ForChange, Batches: r.selectBatches(steps, r.drains)}
+}
+
+// selectBatches returns, for each of steps that takes nodes down, those for which keep is true. It leaves out
 // steps without any.
 func (r *Rollout) selectBatches(steps []plan.Step, keep func(*fleet.Machine) bool) (batches [][]string) {
-	ready, _ := partition(r.Fleet.Machines, r.Nodes.Ready)
-	ready = slices.DeleteFunc(ready, func(m *fleet.Machine) bool { return !keep(m) })
+	kept := slices.DeleteFunc(slices.Clone(r.Fleet.Machines), func(m *fleet.Machine) bool { return !keep(m) })
 	for _, s := range steps {
-		batch, _ := partition(ready, s.Nodes)
+		batch, _ := partition(kept, s.Nodes)
 		if len(batch) > 0 && (s.Name == workersStep || s.Name == controlPlanesStep) {
 			batches = append(batches, fleet.Names(batch))
 		}

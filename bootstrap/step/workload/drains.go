@@ -27,10 +27,12 @@ const (
 	ForMaintenance
 	// ForRemoval is followed by the deletion of the Node. The operator has agreed to the loss of pods without a controller.
 	ForRemoval
+	// ForShutdown is no drain, but ends the same pods. The operator agrees to the outage itself, so only data is assessed.
+	ForShutdown
 )
 
-// Drains are the drains of one command. Its plan checks them, and [GuardDrain] checks each again when its turn has come.
-// Three things refuse a drain:
+// Drains are the drains of one command. Its plan checks them, and asks for what [Drains.Assess] finds. [GuardDrain] checks
+// each again when its turn has come. Three things refuse a drain:
 //
 //   - a pod without a controller, unless the cluster file allows its deletion;
 //   - a pod that several disruption budgets cover, because the API never evicts it;

@@ -12,6 +12,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/plan"
 )
 
 func TestBatchesFollowZones(t *testing.T) {
@@ -89,20 +90,20 @@ func TestOutages(t *testing.T) {
 		"a budget allows it":     {append(database(), budget(1, nil)), ""},
 		"a budget of other pods": {append(database(), budget(0, map[string]string{"app": "other"})), ""},
 		"the user's own add-on": {objects{replica("1", inSystem("example.com/dns:1"))},
-			"StatefulSet kube-system/app will have an outage: its only Ready pod is on w-1"},
+			"StatefulSet kube-system/app will have an outage: its only Ready pod is on w-1 (kube-system/app-1)"},
 		"one Ready replica": {objects{replica("1"), replica("2", notReady)},
-			"StatefulSet shop/app will have an outage: its only Ready pod is on w-1"},
+			"StatefulSet shop/app will have an outage: its only Ready pod is on w-1 (shop/app-1)"},
 		"all in one batch": {objects{replica("2"), replica("3")},
-			"StatefulSet shop/app may have an outage: all its 2 Ready pods are drained at once, from w-2 and w-3"},
+			"StatefulSet shop/app may have an outage: all its 2 Ready pods are drained at once, from w-2 and w-3 (shop/app-2, shop/app-3)"},
 		"a tied pod": {append(database(), tiedReplica()...),
 			"pod shop/app-1 will be down until w-1 is back: a local volume ties it there"},
 		"a budget": {append(database(), budget(0, nil)),
 			"PodDisruptionBudget shop/keep blocks the drain of w-1: it wants 3 healthy pods, and has 3. " +
 				"Unless an operator frees the pod after the cordon, the run stops there"},
 	} {
-		got, err := Outages(t.Context(), newCluster(t, c.objects...).Fleet, [][]string{{"w-1"}, {"w-2", "w-3"}})
-		if err != nil || fmt.Sprint(got) != "["+c.want+"]" {
-			t.Errorf("%s: %q, %v", name, got, err)
+		harm := newCluster(t, c.objects...).assess(ForChange, "w-1", "w-2 w-3")
+		if got := append(plan.Texts(harm.Risks), harm.Delays...); fmt.Sprint(got) != "["+c.want+"]" {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
 }

@@ -1,5 +1,5 @@
 // Package workload protects the user's workloads while nodes go down one batch after the other. [Batches] forms the
-// batches, [Drains] refuses those that must not begin, [Outages] says beforehand which workloads will suffer, and a [Gate]
+// batches, [Drains] refuses those that must not begin and says beforehand which workloads will suffer, and a [Gate]
 // holds the next batch back until the workloads have recovered and the user's checks pass.
 // [ZoneLosses] says what would fail with a whole zone.
 package workload

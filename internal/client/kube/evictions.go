@@ -14,10 +14,11 @@ import (
 // IsBare reports whether p runs or is pending, and no controller would create it again. A static pod is not bare.
 func IsBare(p *corev1.Pod) bool {
 	_, static := p.Annotations[corev1.MirrorPodAnnotationKey]
-	return !hasEnded(p) && !static && metav1.GetControllerOf(p) == nil
+	return !HasEnded(p) && !static && metav1.GetControllerOf(p) == nil
 }
 
-func hasEnded(p *corev1.Pod) bool {
+// HasEnded reports whether p has finished, or is being deleted.
+func HasEnded(p *corev1.Pod) bool {
 	return p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed || p.DeletionTimestamp != nil
 }
 
@@ -38,7 +39,7 @@ func (c *Client) BarePods(ctx context.Context, node string) (bare []string, err 
 // BudgetsApply reports whether a drain evicts p, and the eviction API looks at its disruption budgets.
 // https://github.com/kubernetes/kubernetes/blob/v1.37.3/pkg/registry/core/pod/storage/eviction.go
 func BudgetsApply(p *corev1.Pod) bool {
-	return !SurvivesDrain(p) && !hasEnded(p) && p.Status.Phase != corev1.PodPending
+	return !SurvivesDrain(p) && !HasEnded(p) && p.Status.Phase != corev1.PodPending
 }
 
 // HasSeveralBudgets reports whether the eviction API refuses p because several disruption budgets cover it. It evicts p

@@ -1,0 +1,47 @@
+package apply
+
+import (
+	"context"
+	"slices"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step/workload"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// assessDrains adds to p what the drains of its steps do to the user's workloads.
+func (a *Apply) assessDrains(ctx context.Context, p *plan.Plan) error {
+	if !fleet.HasServed(a.fleet) {
+		return nil
+	}
+	var leaving []string
+	for _, n := range p.Nodes {
+		if n.Removed && !n.Unreachable && n.Role != string(config.LoadBalancer) && !a.fleet.Declares(n.Name) {
+			leaving = append(leaving, n.Name)
+		}
+	}
+	removal := workload.Drains{Fleet: a.fleet, Purpose: workload.ForRemoval, Batches: [][]string{leaving}}
+	rollout := a.rollout().Drains(p.Steps)
+	var delays []string
+	if a.down != nil {
+		// The control planes come first, and are not drained. Their repair alone must not need consent.
+		isPlane := func(name string) bool { return slices.Contains(fleet.Names(a.fleet.ControlPlanes()), name) }
+		workers := slices.DeleteFunc(slices.Concat(rollout.Batches...), isPlane)
+		a.drainRisks = workload.UnknownHarm(slices.Concat(workers, leaving))
+	} else {
+		for _, drains := range []workload.Drains{rollout, removal} {
+			harm, err := drains.Assess(ctx)
+			if err := fleet.Overrule(ctx, a.fleet, err); err != nil {
+				return err
+			}
+			a.drainRisks, delays = append(a.drainRisks, harm.Risks...), append(delays, harm.Delays...)
+		}
+	}
+	p.Risks = append(p.Risks, a.drainRisks...)
+	p.Warnings = slices.Concat(p.Warnings, plan.Texts(a.drainRisks), delays)
+	return nil
+}
+
+// DrainRisks returns the risks that the drains cause. A command that runs the apply as one of its steps must ask for them.
+func (a *Apply) DrainRisks() []plan.Risk { return a.drainRisks }

@@ -1,0 +1,34 @@
+package join
+
+import (
+	"context"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/step/workload"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// podsTimeout limits the look at the pods of a machine whose cluster may be gone.
+const podsTimeout = 5 * time.Second
+
+// podRisks returns what the end of this machine's pods does to the user's workloads, as far as the cluster can tell.
+// A reset asks in any case, and must work without a cluster.
+func (r *reset) podRisks(ctx context.Context) []plan.Risk {
+	if r.self.Facts.Cluster == "" || r.fleet.Certs == nil || r.alone {
+		return nil
+	}
+	ended := workload.Drains{Fleet: r.fleet, Purpose: workload.ForRemoval, Batches: [][]string{{r.self.Node.Name}}}
+	client, err := r.self.KubeletClient()
+	switch {
+	case len(r.peers) > 0:
+		client = r.peers[0]
+	case err != nil:
+		return nil
+	case !r.fleet.IsLocalWorker(): // its kubelet may not count the replicas elsewhere
+		ended.Purpose = workload.ForShutdown
+	}
+	ctx, cancel := context.WithTimeout(ctx, podsTimeout)
+	defer cancel()
+	harm, _ := ended.AssessWith(ctx, client)
+	return harm.Risks
+}
