@@ -176,6 +176,9 @@ func (s apiServer) serve(r *http.Request, body object) (any, error) {
 		return object{"kind": "Status", "apiVersion": "v1", "status": "Success"}, err
 	case version != "" && version != text(old, "metadata", "resourceVersion"):
 		return nil, apierrors.NewConflict(kind, name, errors.New("the object has been modified"))
+	case old[inClear] != nil:
+		c.keepsPlaintext = true
+		return s.write(c, "encrypt", key, merge(old, object{inClear: nil}))
 	case r.Method == http.MethodPut:
 		return s.write(c, "update", key, body)
 	}

@@ -42,6 +42,8 @@ type cluster struct {
 	recovered string
 	size      int64 // of the database, in bytes
 	noSpace   bool  // the alarm
+	// keepsPlaintext says that a Secret was encrypted since the last compaction.
+	keepsPlaintext bool
 }
 
 // hasRoom reports whether the member on m takes a write. As in etcd, it raises the alarm if not, and nothing else clears that.
@@ -188,6 +190,7 @@ type etcdData struct {
 
 	damaged      bool // etcd cannot start from it
 	unexaminable bool // the check of it fails
+	hasPlaintext bool // of Secrets, perhaps only in former revisions or in free pages
 }
 
 var errDamaged = errors.New("etcd ends and says: the database is damaged")
@@ -373,6 +376,7 @@ func (s etcdServer) unary(ctx context.Context, method string, in, out any, _ *gr
 			}
 		case *pb.RangeResponse:
 			out.Header, out.Count = header, int64(len(c.store.objects))
+			out.Kvs = c.store.storedAt(string(in.(*pb.RangeRequest).Key))
 		}
 		if !s.w.votes(s.m) {
 			return errors.New("etcdserver: no leader, or the member is a learner")
@@ -395,6 +399,8 @@ func (s etcdServer) change(c *cluster, method string, in, out any) error {
 	switch in := in.(type) {
 	case *pb.RangeRequest, *pb.MemberListRequest:
 		return nil
+	case *pb.TxnRequest, *pb.PutRequest, *pb.DeleteRangeRequest, *pb.CompactionRequest, *pb.DefragmentRequest:
+		return s.changeData(c, in, out)
 	case *pb.AlarmRequest:
 		if in.Action == pb.AlarmRequest_DEACTIVATE {
 			return s.step(Step{Name: "etcd AlarmDisarm"}, func() error { c.noSpace = false; return nil })

@@ -222,13 +222,15 @@ func reclaimSteps(f *fleet.Fleet, q *quorum.Members, freed *Freed) []plan.Step {
 // compact deletes all but the newest revision of each key. Clients of the API servers that watch from an older revision
 // start again, as after every regular compaction.
 func compact(ctx context.Context, q *quorum.Members, sink event.Sink) error {
-	client := q.HealthyVoters()[0].Conn
-	seen, err := client.Status(ctx)
+	seen, err := q.HealthyVoters()[0].Conn.Status(ctx)
 	if err != nil {
 		return err
 	}
-	if err := client.Compact(ctx, seen.Revision); err != nil {
-		return err
+	// Each member deletes in the background, and answers when it is done. An earlier defragmentation would copy the rest.
+	for _, e := range q.HealthyVoters() {
+		if err := e.Conn.Compact(ctx, seen.Revision); err != nil {
+			return err
+		}
 	}
 	sink.Emit(event.Event{Kind: event.Changed, Subject: "history",
 		Message: fmt.Sprintf("forgotten before revision %d", seen.Revision)})

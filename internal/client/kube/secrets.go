@@ -67,6 +67,11 @@ func (c *Client) RewriteSecrets(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
+	return c.RewriteNamedSecrets(ctx, names)
+}
+
+// RewriteNamedSecrets is like [Client.RewriteSecrets] for the named ones. A missing one is no error.
+func (c *Client) RewriteNamedSecrets(ctx context.Context, names []types.NamespacedName) error {
 	failures := make([]error, len(names))
 	var group errgroup.Group
 	group.SetLimit(8)
