@@ -89,6 +89,9 @@ func TestKubeadmIsTakenOver(t *testing.T) {
 	timed("apply", func() { t.Log(c.want(0, "apply", "-f", file)) }) // begun, it needs no more asking
 	timed("plan again", func() { c.want(0, "plan", "-f", file) })
 	c.becomesReady(machines...)
+	for _, m := range controlPlanesOf(c, machines) {
+		c.wantInDatabase(m, "marzipan", false)
+	}
 	life.asBefore()
 	c.sameObjects(before, c.everyObject(c.adminClient()))
 	timed("the settings are kept", c.settingsAreKept)

@@ -56,6 +56,8 @@ type Options struct {
 	Manifests       bool
 	SkipUnreachable bool // continue without unreachable machines; the caller must check [Apply.Incomplete]
 	DryRun          bool // only plan: another operator's lock causes a warning, not an error
+	NoBackup        bool // delete what holds data although the backup before it fails
+	CopyBackup      bool // end by copying the newest backup to the state directory, if anything changes
 }
 
 // Apply holds what one apply has observed and decided.
