@@ -57,7 +57,8 @@ type Cluster struct {
 	Runtimes      []Runtime // container runtimes in addition to runc, in the file's order
 	Upgrade       Upgrade
 	Drill         Drill
-	Backup        *Backup        // nil without scheduled backups
+	Backup        *Backup        // nil with NoBackup; in a cluster built in code, nil means the defaults
+	NoBackup      bool           // backup { enabled = false }
 	Manifests     []ManifestPath // in the file's order
 	Charts        []Chart        // in the file's order
 	Nodes         []Node         // in the file's order
