@@ -153,7 +153,7 @@ func Schema() *hclfile.BlockType {
 			optional("allow", cty.List(cty.String)),
 		}},
 		{Name: "backup", Once: true, Attrs: []hclfile.Attribute{
-			operatorOnly("enabled", cty.Bool),
+			optional("enabled", cty.Bool),
 			optional("schedule", cty.String),
 			optional("recipients", cty.List(cty.String)),
 			optional("retain", cty.Number),
