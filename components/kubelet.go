@@ -131,7 +131,7 @@ const (
 // over them. It returns an error if the cluster file sets a protected field.
 func (in *Input) KubeletConfig(n config.Node) (map[string]any, error) {
 	own, overlay := in.ownKubeletConfig(n), in.kubeletOverlay(n)
-	if overlay["evictionHard"] != nil && len(own.EvictionHard) == 0 { // the kubelet would drop its other thresholds
+	if overlay["evictionHard"] != nil || len(own.EvictionHard) > 0 { // the kubelet would drop its other thresholds
 		own.MergeDefaultEvictionSettings = ptr.To(true)
 	}
 	gates, _ := overlay["featureGates"].(map[string]any)

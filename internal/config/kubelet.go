@@ -16,7 +16,7 @@ import (
 // override them.
 type Kubelet struct {
 	MaxPods                     int               // 0: the kubelet's default
-	EvictionHard                map[string]string // nil: the kubelet's default
+	EvictionHard                map[string]string // by signal; the others keep the kubelet's defaults
 	ImageGCHighThresholdPercent int               // 0: the kubelet's default
 	ImageGCLowThresholdPercent  int
 	PodPidsLimit                int      // processes and threads of one pod; 0: Slipway's default

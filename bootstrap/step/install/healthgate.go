@@ -212,7 +212,10 @@ const pressureDelay = 23 * time.Second
 
 // changesEviction reports whether changes alter the kubelet's eviction thresholds or reservations.
 func changesEviction(changes []node.Change) bool {
-	type limits struct{ EvictionHard, EvictionSoft, SystemReserved, KubeReserved map[string]any }
+	type limits struct {
+		EvictionHard, EvictionSoft, SystemReserved, KubeReserved map[string]any
+		MergeDefaultEvictionSettings                             bool
+	}
 	return slices.ContainsFunc(changes, func(c node.Change) bool {
 		var before, after limits
 		return c.ID == node.KindFile.ID(layout.KubeletConfig) && (yaml.Unmarshal([]byte(c.Before), &before) != nil ||

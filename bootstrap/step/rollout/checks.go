@@ -33,6 +33,9 @@ const minCertificateLifetime = 24 * time.Hour
 // Preflight returns an error if a change of version, a rollback or other drains must not begin. It lets an
 // unfinished upgrade continue, because this run may be the repair. down is the result of [FindOutage].
 func (r *Rollout) Preflight(ctx context.Context, down error) error {
+	if err := CheckEviction(r.Fleet.Machines); err != nil && !r.IsRollback() {
+		return err
+	}
 	if down == nil {
 		if err := r.CheckDrains(ctx); err != nil {
 			return err

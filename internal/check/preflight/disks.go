@@ -288,7 +288,7 @@ func (j *judge) gauges() {
 
 // eviction warns of a new node whose kubelet would report disk pressure from its start.
 func (j *judge) eviction() {
-	f, thresholds := j.machine.Facts, j.evictionThresholds()
+	f, thresholds := j.machine.Facts, j.cluster.Kubelet.HardEviction(j.machine.Node)
 	for _, disk := range [][2]string{{"imagefs.available", layout.Containerd}, {"nodefs.available", layout.Kubelet}} {
 		signal, dir := disk[0], disk[1]
 		text, isShare := strings.CutSuffix(thresholds[signal], "%")

@@ -37,7 +37,7 @@ func (j *judge) kubeletSettings() {
 	} else if !online.IsEmpty() && cpu >= float64(online.Size()) {
 		j.fail("reserve less"+block, "the kubelet would reserve %g of the machine's %d CPUs, so no pod would fit", cpu, online.Size())
 	}
-	threshold := cmp.Or(j.evictionThresholds()["memory.available"], "0")
+	threshold := cmp.Or(j.cluster.Kubelet.HardEviction(j.machine.Node)["memory.available"], "0")
 	memory := total(f.MemoryBytes, k.SystemReserved["memory"], k.KubeReserved["memory"], threshold)
 	if f.MemoryBytes > 0 && memory >= float64(f.MemoryBytes) && len(j.cluster.Kubelet.Overlays)+len(j.cluster.Kubelet.EvictionHard) > 0 {
 		j.fail("reserve less, or lower the threshold"+block, "the kubelet's reservations and its eviction threshold take %.0f MiB, "+
@@ -74,25 +74,6 @@ func (j *judge) kubeletSettings() {
 			j.warn("lower maxPods"+block, "maxPods is %d, and the node has addresses for about %d pods", k.MaxPods, room)
 		}
 	}
-}
-
-// evictionThresholds returns the hard eviction thresholds of the machine's kubelet for memory and disk space, by signal.
-// It omits those that are turned off.
-func (j *judge) evictionThresholds() map[string]string {
-	thresholds := maps.Clone(j.cluster.Kubelet.EvictionHard)
-	overlay := j.cluster.Kubelet.OverlayFor(j.machine.Node, 0, 0)
-	given, _ := overlay["evictionHard"].(map[string]any)
-	if len(thresholds) == 0 { // the kubelet's defaults
-		thresholds = map[string]string{"memory.available": "100Mi", "nodefs.available": "10%", "imagefs.available": "15%"}
-		if given != nil && overlay["mergeDefaultEvictionSettings"] == false {
-			clear(thresholds)
-		}
-	}
-	for signal, value := range given {
-		thresholds[signal] = fmt.Sprint(value)
-	}
-	maps.DeleteFunc(thresholds, func(_, value string) bool { return value == "100%" })
-	return thresholds
 }
 
 // total returns the sum of quantities and of percentages of capacity. It ignores other texts.
