@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -18,6 +19,7 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
+	"sigs.k8s.io/yaml"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
@@ -53,6 +55,55 @@ func way(f *fleet.Fleet) (*pki.Set, string, error) {
 	return certs, in.AdminServerURL(), nil
 }
 
+// Output returns the kind of file that [Save] and [Merge] write.
+func Output() safefile.Output {
+	return safefile.Output{Name: "kubeconfig", Is: isKubeconfig, MakesFolder: true}
+}
+
+// largestKubeconfig is far more than the contexts of a thousand clusters take.
+const largestKubeconfig = 64 << 20
+
+// isKubeconfig is stricter than clientcmd, which reads any YAML or JSON object without a kind as an empty kubeconfig.
+func isKubeconfig(content *io.SectionReader) bool {
+	if content.Size() > largestKubeconfig {
+		return false
+	}
+	text, err := io.ReadAll(content)
+	var fields map[string]any
+	if err != nil || yaml.Unmarshal(text, &fields) != nil {
+		return false
+	}
+	if kind, has := fields["kind"]; has {
+		return kind == "Config"
+	}
+	for _, known := range []string{"apiVersion", "clusters", "contexts", "current-context", "extensions", "preferences", "users"} {
+		delete(fields, known)
+	}
+	isComments := fields == nil && len(bytes.TrimSpace(text)) > 0
+	return len(fields) == 0 && !isComments
+}
+
+// CheckSave returns the error that [Save] would return about the file at path, for a kubeconfig with that context.
+func CheckSave(path, context string) error {
+	if err := Output().Check(path); err != nil {
+		return err
+	}
+	have, err := clientcmd.LoadFromFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return exit.Errorf(exit.Input, "%s was not changed: %w", path, err)
+	}
+	for _, name := range slices.Sorted(maps.Keys(have.Contexts)) {
+		if name != context {
+			return exit.New(exit.Input, fmt.Sprintf("%s was not changed: it also has the context %q, which would be lost", path, name),
+				"name another file with --out, or add --merge to add the cluster to a kubeconfig that is there")
+		}
+	}
+	return nil
+}
+
 // Save writes kubeconfig to path with mode 0600. It refuses to overwrite a file that is not a kubeconfig, or that has
 // other contexts.
 func Save(path string, kubeconfig []byte) error {
@@ -60,30 +111,13 @@ func Save(path string, kubeconfig []byte) error {
 	if err != nil {
 		return err
 	}
-	have, err := clientcmd.LoadFromFile(path)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		have = api.NewConfig()
-	case errors.Is(err, fs.ErrPermission):
+	if err := CheckSave(path, saved.CurrentContext); err != nil {
 		return err
-	case err != nil:
-		return overwriteError(path, "it is no kubeconfig")
-	}
-	for _, name := range slices.Sorted(maps.Keys(have.Contexts)) {
-		if saved.Contexts[name] == nil {
-			return overwriteError(path, fmt.Sprintf("it also has the context %q, which would be lost", name))
-		}
 	}
 	if err := durable.MkdirAll(filepath.Dir(path), 0o700); err != nil { // ~/.kube, as kubectl makes it
 		return err
 	}
 	return safefile.WriteSecret(path, kubeconfig, 0o600)
-}
-
-// overwriteError returns the error about a file that holds more than its replacement would.
-func overwriteError(path, why string) error {
-	return exit.New(exit.Input, path+" was not changed: "+why,
-		"name another file with --out, or add --merge to add the cluster to a kubeconfig that is there")
 }
 
 // MergeResult describes the context that [Merge] wrote.

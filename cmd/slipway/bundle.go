@@ -63,6 +63,9 @@ bundle again.`,
 			if o.Output == "" {
 				o.Output = filepath.Join("build", bundle.FileName(o.Kubernetes, o.Arch))
 			}
+			if err := bundleOutput().Check(o.Output); err != nil {
+				return err
+			}
 			out, err := output(cmd)
 			if err != nil {
 				return err

@@ -14,7 +14,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/doctor"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/layout"
-	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/check/diagnose"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/ui"
@@ -106,6 +105,11 @@ func (f *doctorFlags) run(cmd *cobra.Command, object diagnose.Object) error {
 	if fleet.FileExists(f.pack) {
 		return wrongFlags(fmt.Errorf("--out: %s exists already: name a new file for the support bundle", f.pack))
 	}
+	if f.pack != "" {
+		if err := supportBundleOutput().Check(f.pack); err != nil {
+			return err
+		}
+	}
 	answer := func(x *doctor.Examination, err error) error {
 		if err != nil {
 			return err
@@ -143,7 +147,7 @@ func (f *doctorFlags) writeBundle(ctx context.Context, o *ui.Output, x *doctor.E
 	}
 	packed, err := x.BuildSupportBundle(ctx, thisVersion(kubeversion.Known().Names()).String())
 	if err == nil {
-		err = safefile.WriteSecret(f.pack, packed, 0o600)
+		err = supportBundleOutput().Write(f.pack, packed, 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("write the support bundle: %w", err)

@@ -16,10 +16,8 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/drill"
 	"github.com/slipway/slipway/bootstrap/operation"
-	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -86,12 +84,9 @@ func (f *drillFlags) check() error {
 		wrong = append(wrong, fmt.Sprintf("--baseline %s is not between 0s and 1h", f.how.Baseline))
 	}
 	for _, path := range f.reports {
-		t, err := durable.Create(path, 0o600)
-		if err != nil {
-			wrong = append(wrong, fmt.Sprintf("the report cannot be written to %s: %v", path, err))
-			continue
+		if err := reportOutput().Check(path); err != nil {
+			return err
 		}
-		_ = t.Discard() // it was only to see whether it can be made
 	}
 	if len(wrong) > 0 {
 		return exit.New(exit.Input, strings.Join(wrong, "; "), "")
@@ -149,7 +144,7 @@ func writeReport(path string, r *report.Report) error {
 	if err := write(&text); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
-	return safefile.Write(path, text.Bytes())
+	return reportOutput().Write(path, text.Bytes(), 0)
 }
 
 func newDrillUpgrade() *cobra.Command {

@@ -143,6 +143,9 @@ made by hand, it reads only this machine's files.`,
 			if len(args) > 0 {
 				how.Path = args[0]
 			}
+			if err := checkFileOrFolder(snapshotOutput(), how.Path); err != nil {
+				return err
+			}
 			return viewEtcd(cmd, &flags, "snapshot",
 				func(r *fleet.Fleet) (*status.Snapshot, error) { return snapshots.Save(cmd.Context(), r, how) },
 				(*ui.Output).EtcdSnapshot)

@@ -9,8 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
-
-	"github.com/slipway/slipway/internal/base/safefile"
 )
 
 // addManPages lets the command help write the man pages.
@@ -40,7 +38,7 @@ func writeManPages(cmd *cobra.Command, dir string) error {
 	}
 	undated := bytes.Replace(page.Bytes(), []byte(`"Jan 0001"`), []byte(`""`), 1)
 	name := strings.ReplaceAll(cmd.CommandPath(), " ", "-") + ".1"
-	if err := safefile.Write(filepath.Join(dir, name), undated); err != nil {
+	if err := manPageOutput().Write(filepath.Join(dir, name), undated, 0); err != nil {
 		return err
 	}
 	for _, child := range cmd.Commands() {

@@ -58,6 +58,11 @@ stays. The context becomes the current one only if there is none yet.`,
 			if err := flags.check(cmd); err != nil {
 				return exit.Wrap(err).WithCode(exit.Input)
 			}
+			if files := flags.destinations(); files != nil {
+				if err := kubeconfig.Output().Check(files[0]); err != nil {
+					return err
+				}
+			}
 			warnings := event.SinkFunc(func(e event.Event) {
 				if e.Kind == event.Warning {
 					o.Note("Warning: %s", e.Message)
@@ -106,15 +111,23 @@ func (f *kubeconfigFlags) check(cmd *cobra.Command) error {
 	return f.person.Validate()
 }
 
+// destinations returns the kubeconfig files that the flags name, of which the first is written. It returns nil for
+// standard output.
+func (f *kubeconfigFlags) destinations() []string {
+	switch {
+	case f.out != "":
+		return []string{f.out}
+	case f.merge:
+		return kubeconfig.DefaultPaths()
+	}
+	return nil
+}
+
 // deliver puts the kubeconfig where the flags say.
 func (f *kubeconfigFlags) deliver(o *ui.Output, stdout io.Writer, text []byte, context string) error {
 	switch {
 	case f.merge:
-		files := kubeconfig.DefaultPaths()
-		if f.out != "" {
-			files = []string{f.out}
-		}
-		merged, err := kubeconfig.Merge(files, text, context)
+		merged, err := kubeconfig.Merge(f.destinations(), text, context)
 		if err != nil {
 			return err
 		}
@@ -140,7 +153,12 @@ func (f *kubeconfigFlags) deliver(o *ui.Output, stdout io.Writer, text []byte, c
 
 // grant gives the person access, delivers the kubeconfig, and says how the access ends.
 func (f *kubeconfigFlags) grant(cmd *cobra.Command, o *ui.Output, r *fleet.Fleet) error {
-	p := f.person
+	p, context := f.person, f.person.Name+"@"+r.Cluster.Name
+	if f.out != "" && !f.merge {
+		if err := kubeconfig.CheckSave(f.out, context); err != nil {
+			return err
+		}
+	}
 	pair, grant, err := pki.IssueUser(p, r.Cluster.PKI.Algorithm, f.lifetime, time.Now())
 	if err != nil {
 		return err
@@ -152,7 +170,7 @@ func (f *kubeconfigFlags) grant(cmd *cobra.Command, o *ui.Output, r *fleet.Fleet
 	if err != nil {
 		return err
 	}
-	if err := f.deliver(o, cmd.OutOrStdout(), text, p.Name+"@"+r.Cluster.Name); err != nil {
+	if err := f.deliver(o, cmd.OutOrStdout(), text, context); err != nil {
 		return err
 	}
 	who := p.Name

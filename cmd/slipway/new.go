@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -83,15 +81,11 @@ func vacant(path string, overwrite bool) error {
 	if path == "-" {
 		return nil
 	}
-	_, err := os.Lstat(path)
-	if err == nil && !overwrite {
+	if err := clusterFileOutput().Check(path); err != nil {
+		return err
+	}
+	if _, err := os.Lstat(path); err == nil && !overwrite {
 		return exit.Errorf(exit.Input, "%s exists already, and was not changed: name another file, or replace it with `--accept replace-file`", path)
-	}
-	if errors.Is(err, fs.ErrNotExist) {
-		_, err = os.Stat(filepath.Dir(path))
-	}
-	if err != nil {
-		return exit.Errorf(exit.Input, "%s: %w", path, err)
 	}
 	return nil
 }

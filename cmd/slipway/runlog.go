@@ -50,6 +50,9 @@ func (l *runLog) open(cmd *cobra.Command) error {
 	if l.path == "" {
 		return nil
 	}
+	if err := checkLog(l.path); err != nil {
+		return err
+	}
 	_, existing, err := safefile.Destination(l.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // OpenFile names a missing folder better
 		return fmt.Errorf("the log: %w", err)
@@ -67,13 +70,7 @@ func (l *runLog) open(cmd *cobra.Command) error {
 		err = fmt.Errorf("the log %s was replaced while it was opened: name a file in a folder of your own", l.path)
 	}
 	if err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o077 != 0 {
-		err = fmt.Errorf("the log would go to %s, which others than you may read, so it is no log of Slipway's: name another file, or `chmod 600 %s`", l.path, sanitize.ShellWord(l.path))
-	}
-	if err == nil && info.Mode().IsRegular() && info.Size() > 0 {
-		begin := make([]byte, 1)
-		if _, err = file.ReadAt(begin, 0); err == nil && begin[0] != '{' {
-			err = fmt.Errorf("the log would go to %s, which is no log of Slipway's: name another file", l.path)
-		}
+		err = fmt.Errorf("the log would go to %s, which others than you may read: name another file, or `chmod 600 %s`", l.path, sanitize.ShellWord(l.path))
 	}
 	if err != nil {
 		return errors.Join(err, file.Close())
@@ -84,6 +81,18 @@ func (l *runLog) open(cmd *cobra.Command) error {
 	cmd.Flags().Visit(func(f *pflag.Flag) { flags += " --" + f.Name })
 	l.sink.Emit(event.Event{Kind: event.Started, Subject: l.verb, Message: cmd.Root().Version + "\n" + flags})
 	return nil
+}
+
+// checkLog refuses a file that is no log, and a disk. A log may go to a terminal, a pipe or /dev/null.
+func checkLog(path string) error {
+	info, err := os.Stat(path)
+	switch {
+	case err != nil: // to open it says why, or creates it
+		return nil
+	case info.Mode()&(fs.ModeCharDevice|fs.ModeNamedPipe) != 0:
+		return nil
+	}
+	return logOutput().CheckKind(path)
 }
 
 // orDiscard is for work that shows no course.

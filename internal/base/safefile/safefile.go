@@ -95,17 +95,25 @@ func write(path string, text []byte, mode fs.FileMode, resolve func(string) (str
 	}
 	if was == nil { // what appears there meanwhile is replaced, never followed
 		if _, err := os.Readlink(path); err == nil {
-			return fmt.Errorf("%s is a link to a file that is not there: make the file, or delete the link", path)
+			return danglingError(path)
 		}
 		return replace(target, text, mode, nil)
 	}
 	if !was.Mode().IsRegular() {
-		return fmt.Errorf("%s is not a regular file, and was not changed: name another file", path)
+		return irregularError(path)
 	}
 	if mode == 0 {
 		mode = was.Mode().Perm()
 	}
 	return replace(target, text, mode, was)
+}
+
+func danglingError(path string) error {
+	return fmt.Errorf("%s is a link to a file that is not there: make the file, or delete the link", path)
+}
+
+func irregularError(path string) error {
+	return fmt.Errorf("%s is not a regular file, and was not changed: name another file", path)
 }
 
 // replace gives the file exactly mode. For a new file, 0 means 0644 less the umask.
