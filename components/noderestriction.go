@@ -85,7 +85,7 @@ func confineMirrorPods() admissionPolicy {
 	return admissionPolicy{
 		name: "slipway-mirror-pods", resources: []string{"pods"}, operations: []admission.OperationType{admission.Create}, appliesIf: fromKubelet,
 		rules: []admission.Validation{require(
-			"a static pod with labels could take the traffic of a Service. To allow it: kubectl label namespace NAMESPACE "+staticPodsLabel+"=allowed",
+			"a static pod with labels could take the traffic of a Service. To allow it: slipway kubectl label namespace NAMESPACE "+staticPodsLabel+"=allowed",
 			`namespaceObject.metadata.?labels[?"`+staticPodsLabel+`"].orValue("") == "allowed" ||`+
 				` object.metadata.?labels.orValue({}).all(k, request.namespace == "kube-system" && k in ["component", "tier"])`)},
 	}

@@ -72,7 +72,7 @@ func (c *cluster) convertEtcd(file string) {
 		return
 	}
 	out := strings.Join(strings.Fields(c.want(4, "plan", "-f", file, "--take-over")), " ")
-	remedy := regexp.MustCompile(`kubectl (-n .* downgrade enable [0-9.]*[0-9])`).FindStringSubmatch(out)
+	remedy := regexp.MustCompile(`kubectl --kubeconfig /etc/kubernetes/admin.conf (-n .* downgrade enable [0-9.]*[0-9])`).FindStringSubmatch(out)
 	if remedy == nil {
 		c.t.Fatalf("the refusal has no remedy:\n%s", out)
 	}

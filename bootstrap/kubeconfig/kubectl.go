@@ -20,6 +20,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/bundle"
@@ -76,8 +77,20 @@ func Helm(ctx context.Context, f *fleet.Fleet, args ...string) (*exec.Cmd, error
 }
 
 // writeAdminKubeconfig writes the administrator's kubeconfig into the user's cache directory, and returns its path.
+// With keys that [FetchMissing] has fetched, the file is in memory.
 func writeAdminKubeconfig(f *fleet.Fleet) (string, error) {
 	certs, server, err := way(f)
+	if errors.Is(err, statedir.ErrEmpty) && f.Certs != nil {
+		text, failed := ForUser(f, "admin", f.Certs.SharedLeaf(pki.Admin))
+		if failed != nil {
+			return "", failed
+		}
+		path, failed := keepInMemory(text)
+		if failed != nil {
+			return "", errors.Join(err, failed)
+		}
+		return path, nil
+	}
 	if err != nil {
 		return "", err
 	}
@@ -144,6 +157,23 @@ func openBundle(f *fleet.Fleet) (*bundle.Bundle, error) {
 		return nil, err
 	}
 	return f.Bundles.For(runtime.GOARCH)
+}
+
+// FetchMissing sets f.Certs to the keys of the control planes if the state directory has none, as after --keys-in-memory
+// or on a colleague's machine. It saves nothing. If no control plane gives them, f.Certs stays nil.
+func FetchMissing(ctx context.Context, f *fleet.Fleet) error {
+	if _, err := f.ReadStoredCerts(); !errors.Is(err, statedir.ErrEmpty) {
+		return nil
+	}
+	err := fleet.ReachControlPlanes(ctx, f)
+	switch {
+	case errors.Is(err, statedir.ErrEmpty):
+		return nil
+	case errors.Is(err, fleet.ErrTakeOver):
+		return exit.Wrap(err).WithRemedy("until it is taken over, give the same arguments on one of these machines to " +
+			"`kubectl --kubeconfig " + layout.AdminConf + "`")
+	}
+	return err
 }
 
 // probeTimeout limits the question whether the administrator's certificate still works. Without an answer it is used as

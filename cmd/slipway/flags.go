@@ -145,6 +145,9 @@ func callOf(cmd *cobra.Command) remedy.Call {
 				words = append(words, flag, sanitize.ShellWord(value))
 			}
 		}
+		if foreign := foreignClusterFlags(cmd, target); foreign != nil {
+			return foreign
+		}
 		add("-f", f.files...)
 		add("--var-file", f.varFiles...)
 		for _, name := range slices.Sorted(maps.Keys(f.vars)) {

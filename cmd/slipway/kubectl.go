@@ -86,6 +86,12 @@ func prepareProgram(cmd *cobra.Command, flags *clusterFlags, prepare func(*fleet
 		if here == "" { // a control plane uses its admin.conf
 			kubeconfig.Follow(cmd.Context(), r)
 		}
+		needsCluster := cmd.Name() == "kubectl" || r.Dir.State().HasServed() // helm can pull and package without one
+		if here == "" && needsCluster {
+			if err := kubeconfig.FetchMissing(cmd.Context(), r); err != nil {
+				return err
+			}
+		}
 		run, err = prepare(r)
 		return err
 	})

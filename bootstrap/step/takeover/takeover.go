@@ -320,8 +320,8 @@ func guardEtcd(ctx context.Context, m *fleet.Machine, bundled string) error {
 	return fleet.UnfitError(m.Node.Name,
 		fmt.Sprintf("its etcd keeps data in the format of %s, which the bundle's etcd %s cannot read",
 			kubeversion.MinorOf(status.Storage), bundled),
-		fmt.Sprintf("let etcd convert its data while it runs, once for the cluster: "+
-			"`kubectl -n kube-system exec etcd-%s -- etcdctl --endpoints '%[4]s' "+
+		fmt.Sprintf("let etcd convert its data while it runs, once for the cluster. On %[1]s: "+
+			"`kubectl --kubeconfig "+layout.AdminConf+" -n kube-system exec etcd-%[1]s -- etcdctl --endpoints '%[4]s' "+
 			"--cacert %[2]s/etcd/ca.crt --cert %[2]s/etcd/healthcheck-client.crt --key "+
 			"%[2]s/etcd/healthcheck-client.key downgrade enable %[3]s`",
 			m.Node.Name, layout.PKI, kubeversion.MinorOf(bundled), fleet.EtcdClientURL(m.Node.Address)))

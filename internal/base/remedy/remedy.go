@@ -29,7 +29,7 @@ type Actions struct {
 }
 
 // Call returns the flags, quoted for a shell, that make slipway with these arguments use the same cluster as the
-// operator's call. A nil Call adds none.
+// operator's call. A nil Call adds none. For kubectl, flags that begin with --kubeconfig name the cluster without slipway.
 type Call func(args []string) (flags []string)
 
 // programs are the words with which a command in a remedy can begin.
@@ -42,7 +42,7 @@ var (
 	edit    = regexp.MustCompile(`^[a-z_]+ [={]|^(delete|declare) node "`)
 )
 
-// Parse returns message without its backquotes, and its actions. The commands of slipway are complete in both.
+// Parse returns message without its backquotes, and its actions. The commands of slipway and kubectl name the cluster in both.
 // Other text between backquotes stays as it is.
 func (c Call) Parse(message string) (text string, a Actions) {
 	add := func(list *[]string, action string) string {
@@ -69,25 +69,6 @@ func (c Call) Parse(message string) (text string, a Actions) {
 func (c Call) Text(message string) string {
 	text, _ := c.Parse(message)
 	return text
-}
-
-// word matches one word of a command line, with its quotes.
-var word = regexp.MustCompile(`(?:'[^']*'|"[^"]*"|\\.|[^ ])+`)
-
-// complete adds the flags of c to each call of slipway in a pipeline.
-func (c Call) complete(pipeline string) string {
-	words := word.FindAllString(pipeline, -1)
-	if pipe := slices.Index(words, "|"); pipe >= 0 {
-		return c.complete(strings.Join(words[:pipe], " ")) + " | " + c.complete(strings.Join(words[pipe+1:], " "))
-	}
-	if c == nil || len(words) < 2 || words[0] != "slipway" {
-		return pipeline
-	}
-	at := len(words)
-	if words[1] == "kubectl" || words[1] == "helm" { // the other arguments are those of that program
-		at = 2
-	}
-	return strings.Join(slices.Insert(words, at, c(words[1:at])...), " ")
 }
 
 // AskDoctor is the remedy for a failure that may have any cause.

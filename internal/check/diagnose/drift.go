@@ -54,10 +54,10 @@ func checkObjectDrift(e *Evidence) (out []*finding) {
 		f := warning(cfg.of(addonOf(c.ID)), "%s differs from the cluster file", c.ID).fix("`slipway plan` shows all differences; put it back: %s", e.Repair)
 		switch {
 		case c.Refusal != "":
-			f.seen(c.Refusal).fix("undo the change with kubectl edit")
+			f.seen(c.Refusal).fix("undo the change: %s", objectCommand("edit", c.ID))
 			if holdsNoData.MatchString(c.ID) && immutableField.MatchString(c.Refusal) {
 				f.fix("the field cannot change, so create the object again; it is missing until the apply ends: %s && %s",
-					deleteCommand(c.ID), e.Repair)
+					objectCommand("delete", c.ID), e.Repair)
 			}
 		case c.Create:
 			f.What = c.ID + " is missing"
@@ -75,15 +75,14 @@ var (
 	immutableField = regexp.MustCompile(`immutable|may not change|cannot change`)
 )
 
-// deleteCommand returns the command that deletes an object, given its ID: "Service kube-system/kube-dns". It uses
-// Slipway's kubectl, because the operator's own may lead to another cluster.
-func deleteCommand(id string) string {
+// objectCommand returns the command that applies a verb of kubectl to an object, given its ID: "Service kube-system/kube-dns".
+func objectCommand(verb, id string) string {
 	kind, name, _ := strings.Cut(id, " ")
 	kind = shellquote.Name(strings.ToLower(kind))
 	if namespace, rest, ok := strings.Cut(name, "/"); ok {
-		return fmt.Sprintf("`slipway kubectl -n %s delete %s %s`", shellquote.Name(namespace), kind, shellquote.Name(rest))
+		return fmt.Sprintf("`slipway kubectl -n %s %s %s %s`", shellquote.Name(namespace), verb, kind, shellquote.Name(rest))
 	}
-	return fmt.Sprintf("`slipway kubectl delete %s %s`", kind, shellquote.Name(name))
+	return fmt.Sprintf("`slipway kubectl %s %s %s`", verb, kind, shellquote.Name(name))
 }
 
 // addonOf tells by its name which of Slipway's add-ons an object belongs to. For others it is the name itself.

@@ -131,7 +131,7 @@ var deniedScheduler = regexp.MustCompile(`User \\*"system:kube-scheduler\\*" can
 
 // restoreRoles is the remedy for a missing permission of one of Kubernetes' own programs.
 const restoreRoles = "an API server restores Kubernetes' own roles and bindings when it starts; restart one, " +
-	"which interrupts the API if it is the only one: `crictl stop --timeout 30 $(crictl ps -q --namespace '^kube-system$' --name '^kube-apiserver$')`"
+	"which interrupts the API if it is the only one. On a control plane: `crictl stop --timeout 30 $(crictl ps -q --namespace '^kube-system$' --name '^kube-apiserver$')`"
 
 // damagedCheckpoint matches the kubelet's error about a file in which it keeps the CPUs or the memory of its pods.
 var damagedCheckpoint = regexp.MustCompile(`could not restore state from checkpoint.*/((?:cpu|memory)_manager_state)`)

@@ -85,7 +85,7 @@ func notReady(e *Evidence, n *corev1.Node) *finding {
 func registerRemedy(e *Evidence) string {
 	switch {
 	case e.Remedies.Kubeadm:
-		return "a kubelet registers when it starts: `systemctl restart kubelet`"
+		return "a kubelet registers when it starts; on the machine: `systemctl restart kubelet`"
 	case e.Remedies.ByHand:
 		return "join again, with the command that `slipway token create --print-join-command` prints on a control plane"
 	}

@@ -40,7 +40,7 @@ func Judge(g node.Gauge) (p check.Problem, low bool) {
 		node.Inodes:    "find the many files, on the machine: `du -x --inodes " + sanitize.ShellWord(g.Path) + " | sort -n | tail`",
 		node.Memory:    "find what takes it, on the machine: `ps -eo rss,comm --sort=-rss | head`",
 		node.PIDs:      "find what takes them, on the machine: `ps -eo nlwp,comm --sort=-nlwp | head`",
-		node.Conntrack: fmt.Sprintf("`sysctl -w net.netfilter.nf_conntrack_max=%d`", 2*g.Total),
+		node.Conntrack: fmt.Sprintf("on the machine: `sysctl -w net.netfilter.nf_conntrack_max=%d`", 2*g.Total),
 		node.EtcdQuota: "`slipway etcd defrag` frees space, and `etcd { quota_gib = … }` in the cluster file allows more; " +
 			"if it is full already: `slipway etcd defrag --compact`",
 	}[g.Kind]
