@@ -157,6 +157,9 @@ func (in *Input) hide() func(string) string {
 		}
 	}
 	add(in.Certs.EncryptionKey, "encryption key")
+	classic, postQuantum := in.Certs.BackupKeyFiles()
+	add(classic, "backup keys")
+	add(postQuantum, "post-quantum backup keys")
 	if in.Cluster.Backup != nil {
 		for _, r := range in.Cluster.Backup.Recipients {
 			add([]byte(r), "recipient")
