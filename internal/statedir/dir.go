@@ -57,22 +57,13 @@ func Open(path string) (*Dir, error) {
 	if err := d.recover(); err != nil {
 		return nil, errors.Join(fmt.Errorf("complete what was being saved in %s: %w", path, err), d.Close())
 	}
-	if err := d.ignoreInGit(); err != nil {
+	if err := safefile.IgnoreInGit(path); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
 	if err := d.readState(); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
 	return d, nil
-}
-
-// ignoreInGit gives the directory a .gitignore that excludes all of it, unless it has one.
-func (d *Dir) ignoreInGit() error {
-	path := d.at(".gitignore")
-	if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	return durable.WriteFile(path, []byte("# This directory holds the keys of a cluster.\n*\n"), 0o600)
 }
 
 // OpenReadOnly opens the state directory at path for reading, without the lock, so another process may be using it. Reads never

@@ -69,7 +69,7 @@ func Export(ctx context.Context, o ExportOptions) (text []byte, warnings []strin
 		warnings = append(warnings, "some settings cannot be kept: the comments at the top of the file list them")
 	}
 	if len(export.Files) > 0 {
-		warnings = append(warnings, filepath.Join(filepath.Dir(o.Out), dir)+" may hold secrets: do not commit it")
+		warnings = append(warnings, filepath.Join(filepath.Dir(o.Out), dir)+" may hold secrets, so git ignores it: keep a copy in a safe place")
 	}
 	return text, warnings, nil
 }
@@ -168,8 +168,8 @@ func localNode(c *config.Cluster, onNode bool) string {
 	return ""
 }
 
-// saveFiles writes files, whose paths start at base and lie in dir, so that only the user can read them. Unless overwrite
-// is set, it replaces no file that has another content.
+// saveFiles writes files, whose paths start at base and lie in dir, so that only the user can read them, and git ignores
+// them. Unless overwrite is set, it replaces no file that has another content.
 func saveFiles(base, dir string, files map[string][]byte, overwrite bool) error {
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		if !filepath.IsLocal(name) || !strings.HasPrefix(filepath.Clean(name), dir+string(filepath.Separator)) {
@@ -180,6 +180,9 @@ func saveFiles(base, dir string, files map[string][]byte, overwrite bool) error 
 			return exit.New(exit.Input, file+" exists already, with another content", "move it away, or replace it with `--accept replace-file`")
 		}
 		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+			return err
+		}
+		if err := safefile.IgnoreInGit(filepath.Join(base, dir)); err != nil {
 			return err
 		}
 		if err := safefile.WriteSecret(file, files[name], 0o600); err != nil {

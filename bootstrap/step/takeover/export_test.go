@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -49,6 +50,9 @@ func TestSaveFiles(t *testing.T) {
 	}
 	if info, err := os.Stat(base + "/x.files/a/b"); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v, %v", info, err)
+	}
+	if text, err := os.ReadFile(base + "/x.files/.gitignore"); err != nil || !strings.HasSuffix(string(text), "\n*\n") {
+		t.Errorf("got the .gitignore %q, %v; want one that excludes all", text, err)
 	}
 	if save("x.files/a/b", "2", false) == nil || save("x.files/a/b", "2", true) != nil {
 		t.Error("only --overwrite may replace a file")
