@@ -40,8 +40,8 @@ itself. By default the node has the host's name and the address of the default r
 newest Kubernetes version for which it finds a bundle.
 
 Without --single, it then prints the commands with which other machines join. They are valid for a
-day, those for control planes for two hours. For new ones, run slipway token create
---print-join-command.
+day. That for control planes is valid for two hours, and is printed only on a terminal, because its
+key opens the cluster's CAs. Scripts run slipway token create --print-join-command --control-plane.
 
 If more control planes are to join, give an endpoint from the start: a free address that no machine
 has (--endpoint 10.0.0.100:6443). They share it. Later, only export and apply can add one.
@@ -98,7 +98,7 @@ run slipway reset.`,
 			if alone || b.Single {
 				return nil
 			}
-			return o.Text(func(w io.Writer) error { return inviteOnce(cmd.Context(), w, c, timeout) })
+			return o.Text(func(w io.Writer) error { return inviteOnce(cmd.Context(), w, o.IsTerminal(), c, timeout) })
 		},
 	}
 	flags := cmd.Flags()
@@ -154,8 +154,8 @@ func warnOfAddresses(o *ui.Output, n config.Node) {
 }
 
 // inviteOnce prints how other machines join the cluster that was begun on this one, unless that was done before: what it
-// printed then is still good.
-func inviteOnce(ctx context.Context, w io.Writer, c *config.Cluster, timeout time.Duration) error {
+// printed then is still good. Unless w is a terminal, it makes no certificate key, which would end up in a log.
+func inviteOnce(ctx context.Context, w io.Writer, isTerminal bool, c *config.Cluster, timeout time.Duration) error {
 	here := fleet.Options{LocalNode: c.Nodes[0].Name, ReadOnly: true, Timeout: timeout}
 	asked, err := fleet.Open(c, event.Discard, here)
 	if err != nil {
@@ -171,15 +171,20 @@ func inviteOnce(ctx context.Context, w io.Writer, c *config.Cluster, timeout tim
 	}
 	defer r.Close()
 	several := join.TakesControlPlanes(c)
-	wanted := join.TicketOptions{Description: "printed by slipway init", Lifetime: join.DefaultTokenLifetime, ControlPlane: several} // not a message
+	wanted := join.TicketOptions{Description: "printed by slipway init", Lifetime: join.DefaultTokenLifetime, ControlPlane: several && isTerminal} // not a message
 	p, err := join.CreateToken(wanted).Run(ctx, r, operation.Consent{})
 	if err != nil {
 		return fmt.Errorf("the control plane is up, but no token could be made: %w; `slipway token create --print-join-command` tries it again", err)
 	}
 	t := p.Value
 	_, err = fmt.Fprintf(w, "\nAnother worker joins, within a day, with this, run as root beside the bundle:\n\n%s\n", t.ForWorker().Command())
-	if err == nil && several {
+	switch {
+	case err != nil || !several:
+	case wanted.ControlPlane:
 		_, err = fmt.Fprintf(w, "\nAnother control plane, within two hours; the key in it is the cluster's authority, so keep it as secret as that:\n\n%s\n", t.Command())
+	default:
+		_, err = fmt.Fprint(w, "\nThe command for another control plane has a key to the cluster's authority. This prints it:\n\n"+ // not a message
+			"slipway token create --print-join-command --control-plane\n")
 	}
 	return err
 }

@@ -64,6 +64,9 @@ func New(stdout, stderr io.Writer, format Format) *Output {
 	return &Output{format: format, out: look.NewStream(stdout, os.Getenv), err: look.NewStream(stderr, os.Getenv)}
 }
 
+// IsTerminal reports whether stdout is a terminal, and not a file or a pipe.
+func (o *Output) IsTerminal() bool { return o.out.Terminal != nil }
+
 // Value prints a result to stdout. For JSON output it encodes v, and for text output it calls text.
 func (o *Output) Value(v any, text func(io.Writer) error) error {
 	if o.format == JSON {
