@@ -41,16 +41,17 @@ const timeout = 30 * time.Second
 // not own those connections: they must stay open while it is used.
 type Examination struct {
 	diagnose.Evidence
-	api   *kube.Client         // nil if none answers
-	hosts map[string]host.Host // of the machines that answer, by node
-	mu    sync.Mutex           // guards what is collected in parallel
+	api       *kube.Client         // nil if none answers
+	hosts     map[string]host.Host // of the machines that answer, by node
+	sensitive []string             // what the cluster file marks so
+	mu        sync.Mutex           // guards what is collected in parallel
 }
 
 // ExamineCluster collects evidence from the machines of f and from the cluster's API, and runs the checks of "slipway
 // status". explained is the object that the user asked about; the zero value means the whole cluster. What cannot be
 // reached is recorded in the evidence. The only error is that of ctx.
 func ExamineCluster(ctx context.Context, f *fleet.Fleet, explained diagnose.Object) (*Examination, error) {
-	x := new(Examination)
+	x := &Examination{sensitive: f.Cluster.Sensitive()}
 	x.skip("DNS, Services, paths between pods and backups", status.FindKeys(ctx, f))
 	x.collect(ctx, f)
 	x.readZones(ctx, f.Cluster, explained)

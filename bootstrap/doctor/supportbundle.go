@@ -37,11 +37,11 @@ func machineFiles() map[string]string {
 }
 
 // BuildSupportBundle returns a support bundle: a tar.gz with the findings, the cluster's objects, system logs that it reads from
-// the machines, and Slipway's version. It reads the cluster's Secrets to redact their values from every file.
+// the machines, and Slipway's version. It reads the cluster's Secrets to redact their values from every file, as it does the sensitive values of the cluster file.
 func (x *Examination) BuildSupportBundle(ctx context.Context, version string) ([]byte, error) {
 	secrets, err := x.secrets(ctx)
 	x.skip("the support bundle against the cluster's Secrets", err)
-	filter, e := redact.New(secrets), x.Evidence
+	filter, e := redact.New(slices.Concat(secrets, x.sensitive)), x.Evidence
 	e.Logs = nil // applications log what they like
 	documents := map[string]any{
 		"findings.yaml": diagnose.Cluster(&e), "status.yaml": e.Status, "version.yaml": version, "events.yaml": e.Warnings.Items,

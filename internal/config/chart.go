@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/zclconf/go-cty/cty"
+	"github.com/zclconf/go-cty/cty/convert"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/slipway/slipway/internal/base/sanitize"
@@ -24,10 +25,15 @@ type Chart struct {
 	Digest      string         // "sha256:…" of the archive, or of the OCI manifest; "" for a local chart without one
 	ValuesFiles []ManifestPath // a later file overrides an earlier one
 	Values      map[string]any // override the files; nil removes a default of the chart
-	PodSecurity string         // the level that the namespace enforces; "" leaves it alone
-	Wait        bool           // apply waits until the release's objects are ready
-	Timeout     time.Duration  // of each wait and hook; 0 for that of the command
-	At          hcl.Range      // the head of the block
+	// Sensitive are the sensitive texts and numbers in Values.
+	Sensitive []string
+	// IsOpaque is set if Values has a sensitive part that is no plain text, such as a number or a map. Nothing could find
+	// that in the chart's objects, so plans show none of their fields.
+	IsOpaque    bool
+	PodSecurity string        // the level that the namespace enforces; "" leaves it alone
+	Wait        bool          // apply waits until the release's objects are ready
+	Timeout     time.Duration // of each wait and hook; 0 for that of the command
+	At          hcl.Range     // the head of the block
 }
 
 // IsRemote reports whether the chart must be downloaded.
@@ -83,7 +89,7 @@ func readCharts(top hclfile.Section) (charts []Chart) {
 			}
 			c.ValuesFiles = append(c.ValuesFiles, ManifestPath{path, file.At})
 		}
-		c.Values, _, _ = s.Object("values")
+		c.readValues(s)
 		if wait, ok := s.Bool("wait"); ok {
 			c.Wait = wait
 		}
@@ -91,6 +97,16 @@ func readCharts(top hclfile.Section) (charts []Chart) {
 		charts = append(charts, c)
 	}
 	return charts
+}
+
+func (c *Chart) readValues(s hclfile.Section) {
+	var secrecy hclfile.Secrecy
+	c.Values, _, secrecy = s.SecretObject("values")
+	c.Sensitive = secrecy.Texts()
+	c.IsOpaque = slices.ContainsFunc(secrecy.Parts(), func(v cty.Value) bool {
+		_, notNumber := convert.Convert(v, cty.Number) // a template can write a text without quotes
+		return v.Type() != cty.String || notNumber == nil
+	})
 }
 
 // hasOtherLevel reports whether both charts set the level of the same namespace, and differ.

@@ -66,6 +66,8 @@ type Cluster struct {
 	Places        Places         // source positions, for error messages
 	digest        string
 	sources       map[string]*hcl.File // for the snippets in error messages
+	hasVariables  bool
+	sensitive     []string
 
 	NoCoreDNS       bool // dns { enabled = false }
 	NoMetricsServer bool // metrics_server { enabled = false }
@@ -86,6 +88,13 @@ const CISProfile = "cis"
 // Digest returns a "sha256:…" hash of all inputs of the cluster: the file, variables, variable files, and the results
 // of file() and fileexists(). A saved plan records it to detect that the inputs have changed.
 func (c *Cluster) Digest() string { return c.digest }
+
+// UsesVariables reports whether the cluster file declares variables, whose values any setting may then hold.
+func (c *Cluster) UsesVariables() bool { return c.hasVariables }
+
+// Sensitive returns the texts that the cluster file marks as sensitive. Only the files of host blocks and the values of
+// charts can hold them.
+func (c *Cluster) Sensitive() []string { return c.sensitive }
 
 // ControlPlanes lists the control-plane nodes in the file's order.
 func (c *Cluster) ControlPlanes() []Node { return c.withRole(ControlPlane) }

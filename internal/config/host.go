@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -30,7 +31,11 @@ type HostFile struct {
 	Mode    uint32
 }
 
-const defaultHostFileMode = 0o644
+// The modes of a file whose entry names none.
+const (
+	publicHostFileMode  = 0o644
+	privateHostFileMode = 0o600 // if its content is sensitive, or comes from a file that not every user may read
+)
 
 // HostOf merges the host blocks that apply to n. A later block overrides an earlier one.
 func (c *Cluster) HostOf(n Node) Host {
@@ -122,13 +127,18 @@ func readModules(s hclfile.Section) (modules []string) {
 // readHostFiles reads the files attribute, and the operator's files that it names. No error quotes a content.
 func (d *draft) readHostFiles(s hclfile.Section) map[string]HostFile {
 	files := map[string]HostFile{}
-	entries, positions, _ := s.Object("files")
+	entries, positions, secrecy := s.SecretObject("files")
+	if secrecy.IsWhollySensitive() {
+		d.Errorf(s.At("files"), "Sensitive paths", "Plans show the paths of files, so only their contents can be sensitive. "+
+			"To name files after the keys of a sensitive map, loop over nonsensitive(keys(…)).")
+		return files
+	}
 	for _, path := range slices.Sorted(maps.Keys(entries)) {
 		at := positions.At(path)
 		at.End = at.Start // the snippet then has only the first line
 		if problem := d.hostPathRefusal(path); problem != "" {
 			d.Errorf(at, "Protected path", "%s", problem)
-		} else if f, problem := readHostFile(s, entries[path]); problem != "" {
+		} else if f, problem := readHostFile(s, entries[path], secrecy.Of(path)); problem != "" {
 			d.Errorf(at, "Bad file", "%s: %s.", path, problem)
 		} else {
 			files[path] = f
@@ -139,7 +149,7 @@ func (d *draft) readHostFiles(s hclfile.Section) map[string]HostFile {
 
 // readHostFile reads one entry of the files attribute: { source or content, mode }. A text is short for content if it has
 // a line break, and otherwise for source.
-func readHostFile(s hclfile.Section, entry any) (f HostFile, problem string) {
+func readHostFile(s hclfile.Section, entry any, secrecy hclfile.Secrecy) (f HostFile, problem string) {
 	const form = `expected { source = "PATH" } or { content = "TEXT" }, with an optional mode = "0600"`
 	fields, _ := entry.(map[string]any)
 	if text, ok := entry.(string); ok && strings.Contains(text, "\n") {
@@ -160,7 +170,25 @@ func readHostFile(s hclfile.Section, entry any) (f HostFile, problem string) {
 	if hasSource == hasContent {
 		return f, form
 	}
-	f = HostFile{Content: []byte(content), Mode: defaultHostFileMode}
+	f.Content = []byte(content)
+	isPrivate := secrecy.IsPrivate()
+	if hasSource {
+		name, err := s.Path(source)
+		if err == nil {
+			f.Content, err = hclfile.ReadFile(name)
+		}
+		if err != nil && secrecy.IsSensitive() {
+			err = errors.New("the sensitive value names no readable file")
+		}
+		if err != nil {
+			return f, "its source cannot be read: " + hclfile.Reason(err) + `. For a text of one line, write { content = "TEXT" }`
+		}
+		isPrivate = hclfile.IsPrivateFile(name)
+	}
+	f.Mode = publicHostFileMode
+	if isPrivate || secrecy.IsSensitive() {
+		f.Mode = privateHostFileMode
+	}
 	if text, ok := texts["mode"]; ok {
 		mode, err := strconv.ParseUint(text, 8, 9)
 		if err != nil {
@@ -169,17 +197,10 @@ func readHostFile(s hclfile.Section, entry any) (f HostFile, problem string) {
 		if mode&0o002 != 0 {
 			return f, `mode lets every user of the machine change a file of root's. Use one such as "0644" or "0755"`
 		}
+		if mode&0o004 != 0 && secrecy.IsSensitive() {
+			return f, "mode lets every user of the machine read a sensitive value. Remove mode, or write nonsensitive(…) around the content"
+		}
 		f.Mode = uint32(mode)
-	}
-	if !hasSource {
-		return f, ""
-	}
-	name, err := s.Path(source)
-	if err == nil {
-		f.Content, err = hclfile.ReadFile(name)
-	}
-	if err != nil {
-		return f, "its source cannot be read: " + hclfile.Reason(err) + `. For a text of one line, write { content = "TEXT" }`
 	}
 	return f, ""
 }

@@ -22,6 +22,8 @@ type LoadOptions struct {
 	// VarFiles are paths of files of "name = value" lines (HCL, or JSON when the name ends in .json),
 	// relative to the working directory.
 	VarFiles []string
+	// FromEnvironment is told of each variable that gets its value from the environment. It may be nil.
+	FromEnvironment func(name, text string)
 	// Minors are the minor versions of Kubernetes that the file may ask for; nil for all that this program knows.
 	Minors kubeversion.List
 	// More are the paths of further files of the same cluster.
@@ -84,6 +86,7 @@ func Read(path string, opts LoadOptions) (*Cluster, error) {
 func (o LoadOptions) reader(path string) *hclfile.Reader {
 	return hclfile.New(path, Schema(), hclfile.Options{
 		Vars: o.Vars, VarFiles: o.VarFiles, More: o.More, SkipFileChecks: o.NoSSH || o.OnNode, Text: o.Text,
+		FromEnvironment: o.FromEnvironment,
 	})
 }
 
@@ -164,6 +167,7 @@ func assemble(r *hclfile.Reader, path string, opts LoadOptions) *Cluster {
 	d.checkListeners()
 	d.checkFlagFiles()
 	d.digest, d.sources = r.Digest(), r.Sources()
+	d.hasVariables, d.sensitive = r.HasVariables(), r.SensitiveTexts()
 	return d.Cluster
 }
 

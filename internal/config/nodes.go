@@ -91,7 +91,7 @@ func (d *draft) instances(b *hclfile.Block) []instance {
 	if !s.Has("for_each") {
 		return []instance{{name: b.Label}}
 	}
-	v, ok := s.Value("for_each")
+	v, ok := s.Collection("for_each")
 	if !ok {
 		if s.IsNull("for_each") {
 			d.Errorf(s.At("for_each"), "Nothing to repeat over", "for_each is null. Use an empty map, {}, for no node at all.")

@@ -32,7 +32,8 @@ func TestEveryAttributeIsRead(t *testing.T) {
 		for _, a := range b.Attrs {
 			where := strings.Join(path, ".") + "." + a.Name
 			// Types of variables are keywords, and their values refer to nothing.
-			want := map[string]string{"variable.type": "Invalid type", "variable.default": "Reference in a fixed", "variable.description": "Reference in a fixed"}[where]
+			want := map[string]string{"variable.type": "Invalid type", "variable.default": "Reference in a fixed", "variable.description": "Reference in a fixed",
+				"variable.sensitive": "Reference in a fixed"}[where]
 			if want == "" {
 				want = `Unknown variable "nowhere"`
 			}

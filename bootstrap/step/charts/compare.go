@@ -194,6 +194,7 @@ func (c *Charts) compareObjects(ctx context.Context, client *kube.Client, r *rel
 		return err
 	}
 	ch.redactor = helm.NewRedactor(r.archive, r.values, ch.history, r.Name, r.Namespace)
+	ch.redactor.Hide(r.Sensitive...)
 	if r.archive != nil {
 		if err := c.renderDeclared(ctx, client, r); err != nil {
 			return err
@@ -225,6 +226,12 @@ func (c *Charts) renderDeclared(ctx context.Context, client *kube.Client, r *rel
 		ch.refused, ch.isConflict = ch.redactor.Message(refused.Error()), isConflict(refused)
 	}
 	ch.after = rendering
+	for _, o := range slices.Concat(rendering.Objects, rendering.Hooks) {
+		if ch.redactor.Reveals(o.GetNamespace()+"/"+o.GetName(), r.Sensitive) {
+			return c.fleet.Cluster.Refuse(r.objection("Sensitive name", "The chart names a "+sanitize.Line(o.GetKind())+
+				" after a sensitive value, and plans, events and lists show names. If the value may be seen, write nonsensitive(…) around it"))
+		}
+	}
 	isOwn, err := (&components.Input{Cluster: c.fleet.Cluster}).ManagedObjectFilter()
 	if err != nil {
 		return err
@@ -302,6 +309,13 @@ func (ch *change) describe(r *release) (out plan.Chart, err error) {
 				continue
 			}
 			shown.Action = node.Update
+		}
+		if r.IsOpaque {
+			shown.Reason = "its fields may hold sensitive values"
+			out.Objects = append(out.Objects, shown)
+			continue
+		}
+		if old != nil {
 			if shown.Before, err = ch.redactor.Object(old, nil); err != nil {
 				return out, err
 			}

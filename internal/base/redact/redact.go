@@ -34,7 +34,7 @@ var (
 		regexp.MustCompile(`(?s)()-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*-----|$)`),
 		regexp.MustCompile(`()eyJ[\w-]{8,}\.[\w.-]+`),
 		regexp.MustCompile(`()\b[a-z0-9]{6}\.[a-z0-9]{16}\b`), // a bootstrap token
-		regexp.MustCompile(`()AGE-SECRET-KEY-\w+`),
+		regexp.MustCompile(`()AGE-SECRET-KEY-[\w-]+`),
 		regexp.MustCompile(`()[A-Za-z0-9+/]{43}=`), // 32 bytes, such as the key of Secrets
 		regexp.MustCompile(`(://)[^\s/]+@`),
 		regexp.MustCompile(`(/[^\s"?]*\?)[^\s"]+`),

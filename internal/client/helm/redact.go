@@ -74,9 +74,25 @@ func NewRedactor(chart *Archive, values Values, history History, public ...strin
 			}
 		}
 	}
+	r.Hide()
+	return r
+}
+
+// Hide hides further texts, as if they stood in the values.
+func (r *Redactor) Hide(texts ...string) {
+	for _, text := range texts {
+		r.addValues(text)
+	}
 	slices.SortFunc(r.secrets, func(a, b string) int { return cmp.Or(len(b)-len(a), cmp.Compare(a, b)) })
 	r.secrets = slices.Compact(r.secrets)
-	return r
+}
+
+// Reveals reports whether name has one of the secret texts in it, which the chart's own files do not explain.
+func (r *Redactor) Reveals(name string, secrets []string) bool {
+	return slices.ContainsFunc(secrets, func(text string) bool {
+		isKnown := !slices.ContainsFunc(splitWords(text), func(word string) bool { return !r.words[word] })
+		return len(text) >= minSubstring && !isKnown && strings.Contains(strings.ToLower(name), strings.ToLower(text))
+	})
 }
 
 func splitWords(text string) []string {

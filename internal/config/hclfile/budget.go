@@ -62,6 +62,7 @@ func (b *budget) value(expr hcl.Expression, ctx *hcl.EvalContext) (cty.Value, hc
 // add counts v, which lies at depth in another value, as used. It stops at the first limit that it passes.
 func (b *budget) add(v cty.Value, depth int) *excess {
 	b.used += valueSize
+	v, _ = v.Unmark()
 	switch {
 	case depth > maxDepth:
 		return errTooDeep

@@ -87,6 +87,9 @@ func (r *Reader) Diagnostics() hcl.Diagnostics {
 		if len(names) > 0 {
 			first.Summary += " (" + strings.Join(sanitize.Abbreviate(names, 3), ", ") + ")"
 		}
+		if r.isConcealed(&first) {
+			withhold(&first)
+		}
 		first.Detail += r.provenance.sentence(Subject(&first))
 		merged = append(merged, &first)
 	}

@@ -169,7 +169,7 @@ func secretName(name string) bool {
 // and the bodies of private keys are starred out. Length and lines stay, so that ranges still fit. It works on text,
 // since a file may well fail to parse on just that line.
 func redact(f *hcl.File) *hcl.File {
-	if f == nil {
+	if f == nil || f.Bytes == nil {
 		return nil
 	}
 	src := append([]byte{}, f.Bytes...) // not nil when empty: nil means "no source" to the writer

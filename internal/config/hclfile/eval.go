@@ -51,6 +51,7 @@ func (r *Reader) eval(expr hcl.Expression, s scope) (v cty.Value, ok bool) {
 		return v, !diags.HasErrors()
 	}
 	r.reach(expr.Range())
+	r.metSensitive = false
 	v, diags := r.budget.value(expr, s.ctx)
 	if r.provenance.note(expr, s); r.budget.excess != nil {
 		return cty.DynamicVal, false
@@ -59,11 +60,17 @@ func (r *Reader) eval(expr hcl.Expression, s scope) (v cty.Value, ok bool) {
 		if v != cty.NilVal && !v.IsWhollyKnown() && r.restsOnFailed(expr, s) {
 			return cty.DynamicVal, false
 		}
+		isSensitive := r.metSensitive || refersToSensitive(expr, s)
 		for _, d := range diags {
 			if d.Subject == nil {
 				d.Subject = expr.Range().Ptr()
 			}
 			d.Detail += presentKeys(d, expr, s.ctx)
+			if isSensitive && isAboutCall(d) {
+				d.EvalContext = nil
+			} else if isSensitive {
+				withhold(d)
+			}
 		}
 		r.diags = append(r.diags, diags...)
 		return cty.DynamicVal, false

@@ -55,6 +55,7 @@ func functions(r *Reader, dir string) map[string]function.Function {
 		"tomap": stdlib.MakeToFunc(cty.Map(cty.DynamicPseudoType)), "tonumber": stdlib.MakeToFunc(cty.Number),
 		"toset": stdlib.MakeToFunc(cty.Set(cty.DynamicPseudoType)), "tostring": stdlib.MakeToFunc(cty.String),
 		"can": tryfunc.CanFunc, "try": tryfunc.TryFunc,
+		"sensitive": markedFunc(r.markSensitive), "nonsensitive": markedFunc(unmarked),
 
 		"csvdecode": csvDecodeFunc(), "jsondecode": stdlib.JSONDecodeFunc, "jsonencode": stdlib.JSONEncodeFunc,
 		"yamldecode": ctyyaml.YAMLDecodeFunc, "yamlencode": ctyyaml.YAMLEncodeFunc,
@@ -117,6 +118,9 @@ func fileFunc(r *Reader, dir string) function.Function {
 		}
 		r.provenance.current = append(r.provenance.current, written)
 		r.inputs.add("content", written, content)
+		if IsPrivateFile(path) {
+			return cty.StringVal(string(content)).Mark(private), nil
+		}
 		return cty.StringVal(string(content)), nil
 	})
 }
@@ -153,6 +157,7 @@ func templateFileFunc(b *budget, functions map[string]function.Function) functio
 		if err != nil {
 			return cty.NilVal, err
 		}
+		content, marks := content.Unmark()
 		name, text := args[0].AsString(), []byte(content.AsString())
 		if tokens, _ := hclsyntax.LexTemplate(text, name, hcl.InitialPos); tooDeep(tokens, maxNesting) != nil { // its errors come again when parsing
 			return cty.NilVal, function.NewArgErrorf(0, "%s is nested too deeply", name)
@@ -166,7 +171,7 @@ func templateFileFunc(b *budget, functions map[string]function.Function) functio
 		if diags.HasErrors() {
 			return cty.NilVal, diags
 		}
-		return result, nil
+		return result.WithMarks(marks), nil
 	})
 }
 

@@ -64,7 +64,7 @@ func TestFunctionsAgreeWithTofu(t *testing.T) {
 			t.Fatal(diags)
 		}
 		got, diags := expression.Value(&hcl.EvalContext{Functions: ours})
-		if diags.HasErrors() || got.AsString() != answers[i] {
+		if diags.HasErrors() || unmarked(got).AsString() != answers[i] {
 			t.Errorf("%s: got %#v, want %s; %v", expressions[i], got, answers[i], diags)
 		}
 	}
@@ -83,7 +83,7 @@ func askTofu(t *testing.T, expressions []string) (values []string) {
 	t.Helper()
 	console := exec.Command(*tofu, "console")
 	console.Dir = "testdata"
-	console.Stdin = strings.NewReader("base64encode(jsonencode([" + strings.Join(expressions, ", ") + "]))")
+	console.Stdin = strings.NewReader("nonsensitive(base64encode(jsonencode([" + strings.Join(expressions, ", ") + "])))")
 	out, err := console.Output()
 	if failed, is := errors.AsType[*exec.ExitError](err); is {
 		t.Fatalf("%v: %s", err, failed.Stderr)

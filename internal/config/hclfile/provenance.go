@@ -61,7 +61,7 @@ func presentKeys(d *hcl.Diagnostic, expr hcl.Expression, ctx *hcl.EvalContext) s
 		if failed.HasErrors() {
 			continue
 		}
-		if !v.Type().IsObjectType() || v.LengthInt() == 0 {
+		if !v.Type().IsObjectType() || len(v.Type().AttributeTypes()) == 0 {
 			break
 		}
 		var keys []string

@@ -31,6 +31,8 @@ type Options struct {
 	// VarFiles are paths of files of "name = value" lines (HCL, or JSON when the name ends in .json),
 	// relative to the working directory.
 	VarFiles []string
+	// FromEnvironment is told of each variable that gets its value from the environment. It may be nil.
+	FromEnvironment func(name, text string)
 	// SkipFileChecks makes [Section.File] accept paths without checking the files.
 	SkipFileChecks bool
 	// More are the paths of further files, whose blocks follow those of the first.
@@ -54,6 +56,10 @@ type Reader struct {
 	subjects map[*hcl.Diagnostic]string // see [Reader.About]
 	seen     map[string]string          // files that were checked: path and kind → what is wrong with it
 
+	sensitiveTexts map[string]bool
+	metSensitive   bool        // the expression that is being evaluated has called sensitive()
+	concealed      []hcl.Range // where sensitive values may stand
+
 	functionsByDir map[string]map[string]function.Function
 	budget         budget
 	progress       progress
@@ -65,7 +71,7 @@ type Reader struct {
 func New(path string, schema *BlockType, opts Options) *Reader {
 	r := &Reader{
 		path: path, schema: schema, opts: opts, files: sources{map[string]*hcl.File{}, map[string]int{}},
-		subjects: map[*hcl.Diagnostic]string{}, seen: map[string]string{},
+		subjects: map[*hcl.Diagnostic]string{}, seen: map[string]string{}, sensitiveTexts: map[string]bool{},
 		functionsByDir: map[string]map[string]function.Function{},
 		provenance:     provenance{files: map[hcl.Range][]string{}, locals: map[string]hcl.Range{}},
 	}
@@ -129,6 +135,9 @@ func (r *Reader) Line(rng hcl.Range) string {
 // Digest returns a "sha256:…" hash of all inputs so far: the file, variables, variable files, and the results of file()
 // and fileexists().
 func (r *Reader) Digest() string { return r.inputs.digest() }
+
+// HasVariables reports whether the file declares any variable.
+func (r *Reader) HasVariables() bool { return len(r.vars) > 0 }
 
 // Sources returns the source files that diagnostics can point at, by file name.
 func (r *Reader) Sources() map[string]*hcl.File { return r.files.byName }

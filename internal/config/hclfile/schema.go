@@ -39,7 +39,7 @@ type Attribute struct {
 func LanguageBlocks() []*BlockType {
 	return []*BlockType{
 		{Name: "variable", OperatorOnly: true, Label: "the variable's name", Attrs: []Attribute{
-			{Name: "type"}, {Name: "default"}, {Name: "description", Type: cty.String},
+			{Name: "type"}, {Name: "default"}, {Name: "description", Type: cty.String}, {Name: "sensitive", Type: cty.Bool},
 		}},
 		{Name: "locals", OperatorOnly: true, Open: true},
 	}

@@ -92,8 +92,32 @@ func (s Section) IsNull(name string) bool {
 	return !diags.HasErrors() && v.IsNull()
 }
 
-// Value evaluates the attribute name, and converts it to the type in the schema.
+// Value evaluates the attribute name, and converts it to the type in the schema. It refuses a sensitive value.
 func (s Section) Value(name string) (cty.Value, bool) {
+	v, ok := s.marked(name)
+	if ok && v.HasMarkDeep(sensitive) {
+		s.refuseSensitive(name)
+		ok = false
+	}
+	if !ok {
+		return cty.NilVal, false
+	}
+	return unmarked(v), true
+}
+
+// Collection is like [Section.Value], but the elements of a map may be sensitive, and stay so.
+func (s Section) Collection(name string) (cty.Value, bool) {
+	v, ok := s.marked(name)
+	if ok && v.HasMark(sensitive) {
+		s.refuseSensitive(name)
+		return cty.NilVal, false
+	}
+	v, _ = v.Unmark()
+	return v, ok
+}
+
+// marked is [Section.Value] with the marks of the value.
+func (s Section) marked(name string) (cty.Value, bool) {
 	if !s.Has(name) {
 		return cty.NilVal, false
 	}
@@ -257,7 +281,7 @@ func (s Section) Pairs(name string) ([]Item, bool) {
 	if obj, literal := expr.(*hclsyntax.ObjectConsExpr); literal {
 		for _, it := range obj.Items {
 			if k, diags := it.KeyExpr.Value(s.scope.ctx); !diags.HasErrors() && k.Type() == cty.String && k.IsKnown() && !k.IsNull() {
-				places[k.AsString()] = hcl.RangeBetween(it.KeyExpr.Range(), it.ValueExpr.Range())
+				places[unmarked(k).AsString()] = hcl.RangeBetween(it.KeyExpr.Range(), it.ValueExpr.Range())
 			}
 		}
 	}
@@ -302,6 +326,21 @@ func (s Section) Object(name string) (map[string]any, Positions, bool) {
 	if !ok {
 		return nil, Positions{}, false
 	}
+	return s.object(name, v)
+}
+
+// SecretObject is like [Section.Object], but accepts sensitive values. The caller must keep them secret.
+func (s Section) SecretObject(name string) (map[string]any, Positions, Secrecy) {
+	v, ok := s.marked(name)
+	if !ok {
+		return nil, Positions{}, Secrecy{cty.EmptyObjectVal}
+	}
+	s.noteSensitive(v)
+	object, positions, _ := s.object(name, unmarked(v))
+	return object, positions, Secrecy{v}
+}
+
+func (s Section) object(name string, v cty.Value) (map[string]any, Positions, bool) {
 	if t := v.Type(); !t.IsObjectType() && !t.IsMapType() {
 		s.Errorf(s.At(name), Headline(fmt.Sprintf("Wrong type for %q", name)),
 			`It must be a map, such as { key = "…" }, and this is %s. To read a file, write yamldecode(file("…")).`, DescribeType(t))
@@ -327,9 +366,10 @@ func (s Section) positions(expr hclsyntax.Expression, at hcl.Range) Positions {
 	}
 	for _, item := range object.Items {
 		key, diags := item.KeyExpr.Value(s.scope.ctx)
-		if diags.HasErrors() || key.Type() != cty.String || !key.IsKnown() || key.IsNull() {
+		if diags.HasErrors() || key.Type() != cty.String || !key.IsKnown() || key.IsNull() || key.HasMark(sensitive) {
 			continue
 		}
+		key = unmarked(key)
 		if first, again := p.entries[key.AsString()]; again { // HCL would keep the last one silently
 			s.Errorf(item.KeyExpr.Range(), "Key given twice", "%q is set on %s already. Merge the two.", key.AsString(), s.Line(first.at))
 		}
@@ -429,27 +469,39 @@ func expandHome(p string) (string, error) {
 }
 
 // Secret is like [Section.File] for the source of a secret: see [secret.Read]. It returns "env:NAME" as it stands.
+//
+// Errors name the source. So it accepts a sensitive value only if that is a source, and thus not the secret itself.
 func (s Section) Secret(name, kind string, check func(source string) error) (string, bool) {
-	return s.source(name, kind, check, func(written string) (string, error) {
-		if secret.IsEnv(written) && !s.IsData() {
-			return written, nil
+	v, ok := s.marked(name)
+	if !ok {
+		return "", false
+	}
+	written := unmarked(v).AsString()
+	source, err := s.Path(written)
+	if secret.IsEnv(written) && !s.IsData() {
+		source, err = written, nil
+	} else if v.HasMark(sensitive) {
+		if _, missing := os.Stat(source); missing != nil {
+			s.Errorf(s.At(name), Headline("Unusable "+kind),
+				`%s takes the path of a file or of a pipe, or "env:NAME", and not the secret itself. This sensitive value names no file.`, name)
+			return "", false
 		}
-		return s.Path(written)
-	})
+	}
+	return s.source(name, kind, check, written, func(string) (string, error) { return source, err })
 }
 
 // File reads the attribute name as a file path, and returns the absolute path. kind names the file in errors, such as
 // "private key". check validates the file, once for each attribute name and path. It is skipped if it is nil or
 // [Options.SkipFileChecks] is set.
 func (s Section) File(name, kind string, check func(path string) error) (string, bool) {
-	return s.source(name, kind, check, s.Path)
-}
-
-func (s Section) source(name, kind string, check func(string) error, resolve func(string) (string, error)) (string, bool) {
 	written, ok := s.Text(name)
 	if !ok {
 		return "", false
 	}
+	return s.source(name, kind, check, written, s.Path)
+}
+
+func (s Section) source(name, kind string, check func(string) error, written string, resolve func(string) (string, error)) (string, bool) {
 	if strings.Contains(written, "PRIVATE KEY-----") {
 		s.Errorf(s.At(name), "Secret in the file",
 			"%s takes the path of a file, and this is a private key itself. Keep the key in a file of its own with mode 0600 and name that.", name)

@@ -24,8 +24,15 @@ func anyValue(name string) function.Parameter {
 	return function.Parameter{Name: name, Type: cty.DynamicPseudoType, AllowDynamicType: true}
 }
 
-// dynamicFunc returns a function whose result may have any type. rest describes further arguments, unless it is nil.
+// dynamicFunc returns a function whose result may have any type. rest describes further arguments, unless it is nil. do
+// gets the arguments without marks, and its result gets all of them.
 func dynamicFunc(params []function.Parameter, rest *function.Parameter, do func(args []cty.Value) (cty.Value, error)) function.Function {
+	for i := range params {
+		params[i].AllowMarked = false
+	}
+	if rest != nil {
+		rest.AllowMarked = false
+	}
 	return function.New(&function.Spec{
 		Params: params, VarParam: rest, Type: function.StaticReturnType(cty.DynamicPseudoType),
 		Impl: func(args []cty.Value, _ cty.Type) (cty.Value, error) {

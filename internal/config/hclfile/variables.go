@@ -1,6 +1,7 @@
 package hclfile
 
 import (
+	"errors"
 	"maps"
 	"os"
 	"slices"
@@ -15,6 +16,9 @@ import (
 	"github.com/zclconf/go-cty/cty/convert"
 )
 
+// VariablePrefix begins the name under which the environment gives a variable its value.
+const VariablePrefix = "SLIPWAY_VAR_"
+
 // variable is one declared variable.
 type variable struct {
 	name     string
@@ -23,6 +27,8 @@ type variable struct {
 	defaults *typeexpr.Defaults
 	value    cty.Value // NilVal until there is one
 	from     hcl.Range // where value stands
+
+	isSensitive bool
 }
 
 // text reports whether a value from the command line or the environment is taken as it stands
@@ -47,9 +53,8 @@ func (r *Reader) readVariables(file *Block) {
 	}
 	names := slices.Sorted(maps.Keys(values.byName))
 	for _, name := range names {
-		if text, set := os.LookupEnv("SLIPWAY_VAR_" + name); set {
-			r.inputs.add("env", name, []byte(text))
-			values.assignText(values.byName[name], "SLIPWAY_VAR_"+name, text)
+		if text, set := os.LookupEnv(VariablePrefix + name); set {
+			values.assignText(values.byName[name], VariablePrefix+name, text)
 		}
 	}
 	for _, path := range r.opts.VarFiles {
@@ -62,13 +67,29 @@ func (r *Reader) readVariables(file *Block) {
 			values.assignText(v, "--var "+name, text)
 			continue
 		}
-		src := name + "=" + text
+		src := name + "=…" // the value may be meant for a sensitive variable
 		r.files.add("--var "+name, &hcl.File{Bytes: []byte(src)})
 		at := hcl.Range{Filename: "--var " + name, Start: hcl.InitialPos, End: hcl.Pos{Line: 1, Column: len(name) + 1, Byte: len(name)}}
 		values.undeclared(at, name)
 	}
 	for _, name := range names {
-		r.vars[name] = values.settle(values.byName[name])
+		v := values.byName[name]
+		if v.from.Filename == VariablePrefix+name {
+			r.noteEnvironment(name)
+		}
+		if r.vars[name] = values.settle(v); v.isSensitive {
+			r.vars[name] = r.markSensitive(r.vars[name])
+		}
+	}
+}
+
+// noteEnvironment records that a variable has its value from the environment. In the digest, that counts as --var, which
+// a remedy or a saved plan may use in its place.
+func (r *Reader) noteEnvironment(name string) {
+	text := os.Getenv(VariablePrefix + name)
+	r.inputs.add("var", name, []byte(text))
+	if r.opts.FromEnvironment != nil {
+		r.opts.FromEnvironment(name, text)
 	}
 }
 
@@ -102,8 +123,14 @@ func (r variablesReader) declare(b *Block) *variable {
 		}
 		v.typ, v.defaults = typ, defaults
 	}
-	Section{r.Reader, b, scope{ctx: &hcl.EvalContext{}, static: true}}.Text("description")
+	s := Section{r.Reader, b, scope{ctx: &hcl.EvalContext{}, static: true}}
+	s.Text("description")
+	isSensitive, ok := s.Bool("sensitive")
+	v.isSensitive = isSensitive || (s.Has("sensitive") && !ok && !s.IsNull("sensitive")) // a mistake reveals nothing
 	if a := b.attrs["default"]; a != nil {
+		if v.isSensitive {
+			r.conceal(a.Expr.Range())
+		}
 		r.assign(v, a.Expr)
 	}
 	return v
@@ -121,7 +148,7 @@ func (r variablesReader) assign(v *variable, expr hcl.Expression) {
 // assignText takes a value given outside of any file: as it stands for a text, else as an expression.
 func (r variablesReader) assignText(v *variable, source, text string) {
 	src := []byte(text)
-	r.files.add(source, &hcl.File{Bytes: src})
+	r.addSource(source, src, v.isSensitive)
 	if !utf8.ValidString(text) {
 		r.Errorf(hcl.Range{Filename: source, Start: hcl.InitialPos, End: hcl.InitialPos}, "Not UTF-8", "Expected a value in the encoding UTF-8.")
 		v.value = cty.DynamicVal
@@ -156,7 +183,9 @@ func (r variablesReader) readVarFile(path string) {
 	if !ok {
 		return
 	}
-	r.files.add(path, &hcl.File{Bytes: src})
+	// A line with a mistake may be meant for any variable.
+	isSensitive := slices.ContainsFunc(slices.Collect(maps.Values(r.byName)), func(v *variable) bool { return v.isSensitive })
+	r.addSource(path, src, isSensitive)
 	var f *hcl.File
 	var diags hcl.Diagnostics
 	switch isJSON := strings.HasSuffix(path, ".json"); {
@@ -171,21 +200,23 @@ func (r variablesReader) readVarFile(path string) {
 		f, diags = hclsyntax.ParseConfig(src, path, hcl.InitialPos)
 		r.budget.meter(f.Body.(*hclsyntax.Body))
 	}
-	r.files.add(path, &hcl.File{Bytes: src, Nav: nav(f)})
+	r.files.byName[path].Nav = nav(f)
 	if !diags.HasErrors() {
 		var attrs hcl.Attributes
 		attrs, diags = f.Body.JustAttributes()
 		if !diags.HasErrors() {
-			r.assignAll(attrs)
+			r.assignAll(attrs, IsPrivateFile(path))
 		}
 	}
 	r.diags = append(r.diags, diags...)
 }
 
-func (r variablesReader) assignAll(attrs hcl.Attributes) {
+func (r variablesReader) assignAll(attrs hcl.Attributes, isPrivate bool) {
 	for _, name := range slices.Sorted(maps.Keys(attrs)) {
 		if v := r.byName[name]; v != nil {
-			r.assign(v, attrs[name].Expr)
+			if r.assign(v, attrs[name].Expr); isPrivate {
+				v.value = v.value.Mark(private)
+			}
 			continue
 		}
 		r.undeclared(attrs[name].NameRange, name)
@@ -207,6 +238,9 @@ func (r variablesReader) settle(v *variable) cty.Value {
 		val = v.defaults.Apply(val)
 	}
 	val, err := convert.Convert(val, v.typ)
+	if err != nil && v.isSensitive { // err may quote keys
+		err = errors.New("the value, which is sensitive, does not fit")
+	}
 	if err != nil {
 		r.ErrorAbout(v.from, "Wrong type for variable", v.name, "It is declared as %s: %s.", typeexpr.TypeString(v.typ), err)
 		return cty.DynamicVal
