@@ -24,10 +24,8 @@ import (
 
 // ensureCerts chooses every node's certificates. It prefers those on the machines, then those of a saved plan.
 func (a *Apply) ensureCerts(ctx context.Context) error {
-	if a.options.Leaves != nil {
-		if err := a.fleet.Certs.OpenLeaves(a.options.Leaves); err != nil {
-			return fmt.Errorf("the saved plan cannot be applied: %w: plan again", err)
-		}
+	if err := a.openSaved(); err != nil {
+		return fmt.Errorf("the saved plan cannot be applied: %w: plan again", err)
 	}
 	return keys.Ensure(ctx, a.fleet)
 }

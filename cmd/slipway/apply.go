@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,7 +21,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/format"
-	"github.com/slipway/slipway/internal/base/safefile"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/ui"
 )
@@ -47,22 +46,28 @@ this state directory last did, plan says who and when, and what the file would u
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			klog.SetLogger(klog.Logger{}) // client-go writes to stderr otherwise, about kinds that the API cannot tell
+			if out != "" {
+				if err := planOutput().Check(out); err != nil {
+					return err
+				}
+			}
 			r, err := flags.runnerOfFile(cmd)
 			if err != nil {
 				return err
 			}
 			options := apply.Options{
 				Forget: forget, TakeOver: takeOver, DataLost: dataLost, AllowReuse: allowReuse, Manifests: true, SkipUnreachable: true,
+				CopyBackup: true,
 			}
 			return showPlan(r, options, full, func(p *apply.Plan) error {
 				if out == "" {
 					return nil
 				}
-				leaves, err := p.SealLeaves()
+				s, err := newStoredPlan(&flags, r.cluster, options, p)
 				if err != nil {
 					return err
 				}
-				return writePlan(out, storedPlan{flags.paths(), flags.vars, flags.varFiles, takeOver, forget, dataLost, allowReuse, leaves, p.Changes})
+				return writePlan(out, s)
 			})
 		},
 	}
@@ -100,21 +105,36 @@ func takeOverFlag(cmd *cobra.Command, into *bool) {
 
 // storedPlan is a plan with what is needed to make it again and compare.
 type storedPlan struct {
-	Files      []string          `json:"files"`
-	Vars       map[string]string `json:"vars,omitempty"`
-	VarFiles   []string          `json:"varFiles,omitempty"`
-	TakeOver   bool              `json:"takeOver,omitempty"`
-	Gone       []string          `json:"gone,omitempty"`
-	DataLost   []string          `json:"dataLost,omitempty"`
-	AllowReuse []string          `json:"allowReuse,omitempty"`
-	Leaves     []byte            `json:"certificates,omitempty"` // encrypted with the cluster's keys
-	Plan       *plan.Plan        `json:"plan"`
+	Files []string `json:"files"`
+	savedVariables
+	VarFiles   []string   `json:"varFiles,omitempty"`
+	TakeOver   bool       `json:"takeOver,omitempty"`
+	Gone       []string   `json:"gone,omitempty"`
+	DataLost   []string   `json:"dataLost,omitempty"`
+	AllowReuse []string   `json:"allowReuse,omitempty"`
+	Leaves     []byte     `json:"certificates,omitempty"` // encrypted with the cluster's keys
+	Plan       *plan.Plan `json:"plan"`
 }
 
-// checkFlags refuses files and variables on the command line that are not those of the plan, which would win.
+// newStoredPlan returns p, which was made for the cluster c with these flags and options, as it is saved.
+func newStoredPlan(flags *clusterFlags, c *config.Cluster, o apply.Options, p *apply.Plan) (s storedPlan, err error) {
+	s = storedPlan{
+		Files: flags.paths(), VarFiles: flags.varFiles, TakeOver: o.TakeOver, Gone: o.Forget, DataLost: o.DataLost, AllowReuse: o.AllowReuse,
+	}
+	if s.savedVariables, err = flags.saveVariables(c); err != nil {
+		return s, err
+	}
+	if s.Leaves, err = p.SealLeaves(); err != nil {
+		return s, err
+	}
+	s.Plan, err = p.ChangesToSave()
+	return s, err
+}
+
+// checkFlags refuses files on the command line that are not those of the plan, which would win.
 func (s storedPlan) checkFlags(cmd *cobra.Command, flags *clusterFlags) error {
 	for name, same := range map[string]bool{
-		"file": slices.Equal(flags.files, s.Files), "var": maps.Equal(flags.vars, s.Vars), "var-file": slices.Equal(flags.varFiles, s.VarFiles),
+		"file": slices.Equal(flags.files, s.Files), "var-file": slices.Equal(flags.varFiles, s.VarFiles),
 	} {
 		if !same && given(cmd.Flags().Lookup(name)) {
 			return exit.New(exit.Input, "the plan was saved with other values of --"+name, "leave the flag out, or plan again")
@@ -128,7 +148,7 @@ func writePlan(path string, s storedPlan) error {
 	if err != nil {
 		return err
 	}
-	return safefile.WriteSecret(path, append(text, '\n'), 0o600)
+	return planOutput().Write(path, append(text, '\n'), 0o600)
 }
 
 func readPlan(path string) (storedPlan, error) {
@@ -153,7 +173,7 @@ func newApply() *cobra.Command {
 	flags := clusterFlags{installsSecrets: true}
 	var forget, dataLost, allowReuse []string
 	var overrule string
-	var takeOver, full bool
+	var takeOver, full, withoutBackup bool
 	cmd := &cobra.Command{
 		Use:   "apply [PLAN]",
 		Short: "Create, change, grow, shrink or upgrade the cluster, so that it matches the file",
@@ -174,8 +194,11 @@ and deletes objects that are no longer there. If one fails, the cluster itself i
 same.
 
 Before a node leaves, a running control plane gets another version or other flags, or an object, an
-add-on or an image of yours is deleted, apply shows the plan and asks for the cluster's name. Without
-a terminal, such an apply needs --yes or a saved PLAN.
+add-on or an image of yours is deleted, apply shows the plan and asks for the cluster's name. It also
+asks before a drain deletes data in emptyDir volumes or ends a workload's last replica. Without
+a terminal, such an apply needs --yes or a saved PLAN. A control plane makes a backup before
+namespaces, claims or CRDs are deleted. An apply that changes something copies the newest backup to
+the state directory, except with --keys-in-memory.
 
 Control planes are added and removed one at a time: dead ones leave first, then new ones join, then
 live ones leave. Plan shows the order and how many may fail at each step. If etcd has lost its
@@ -197,7 +220,7 @@ or a machine has changed since, or if somebody has applied since.`,
 			klog.SetLogger(klog.Logger{}) // client-go writes to stderr otherwise, about kinds that the API cannot tell
 			options := apply.Options{
 				Forget: forget, TakeOver: takeOver, DataLost: dataLost, AllowReuse: allowReuse, Overrule: overrule,
-				Manifests: true, SkipUnreachable: true,
+				Manifests: true, SkipUnreachable: true, CopyBackup: true, NoBackup: withoutBackup,
 			}
 			if len(args) == 1 {
 				if flags.replacesOriginal {
@@ -211,7 +234,10 @@ or a machine has changed since, or if somebody has applied since.`,
 				if err := s.checkFlags(cmd, &flags); err != nil {
 					return err
 				}
-				flags.files, flags.vars, flags.varFiles, options.Saved = s.Files, s.Vars, s.VarFiles, s.Plan
+				if flags.vars, err = s.restore(flags.vars); err != nil {
+					return err
+				}
+				flags.files, flags.varFiles, options.Saved = s.Files, s.VarFiles, s.Plan
 				options.TakeOver, options.DataLost = takeOver || s.TakeOver, append(dataLost, s.DataLost...)
 				options.Forget, options.AllowReuse = append(forget, s.Gone...), append(allowReuse, s.AllowReuse...)
 				options.Overrule, options.Leaves = strconv.FormatInt(s.Plan.Serial, 10), s.Leaves
@@ -256,6 +282,7 @@ or a machine has changed since, or if somebody has applied since.`,
 	dataLoss.collects(cmd, &dataLost)
 	breakLock.sets(cmd, &flags.breakLock)
 	replaceOriginal.sets(cmd, &flags.replacesOriginal)
+	noBackup.sets(cmd, &withoutBackup)
 	revert.stores(cmd, &overrule)
 	flags.addKeysInMemory(cmd)
 	cmd.Flags().BoolVar(&full, "full", false, "show every change of the plan before asking")
@@ -363,8 +390,8 @@ func newDestroy() *cobra.Command {
 It restores the files that it had replaced. Kernel modules stay loaded until the next boot.
 
 Two things cannot be recreated, so they are moved aside and not deleted: etcd's data on each
-machine, and the state directory. Destroy prints where they are. --purge deletes etcd's data. The
-data of volumes stays in any case.
+machine with its default backups, and the state directory. Destroy prints where they are. --purge
+deletes the former. The data of volumes stays in any case, and so do backups for your own recipients.
 
 Destroy first asks every machine which cluster and node it is. If one is not what the file says,
 nothing is changed, also with --yes. To clean a machine of another cluster, or of one that nobody
@@ -390,7 +417,7 @@ network: they still have their certificates, and start their old programs again.
 	flags.addChange(cmd)
 	breakLock.sets(cmd, &flags.breakLock)
 	flags.addKeysInMemory(cmd)
-	cmd.Flags().BoolVar(&how.Purge, "purge", false, "delete etcd's data, and the snapshots and backups in /var/lib/slipway, instead of moving them aside")
+	cmd.Flags().BoolVar(&how.Purge, "purge", false, "delete etcd's data, its snapshots, and the default backups, instead of moving them aside")
 	skipMachines.sets(cmd, &how.SkipUnreachable)
 	otherCluster.stores(cmd, &how.Owner)
 	return cmd

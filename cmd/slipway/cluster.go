@@ -31,6 +31,7 @@ type clusterFlags struct {
 	files            []string    // none for [defaultFile]
 	named            func() bool // the files stand on the command line
 	vars             varsFlag
+	environment      map[string]string // the variables that the last load has taken from there
 	varFiles         []string
 	trusted          trustFlag
 	timeout          time.Duration
@@ -170,7 +171,13 @@ func (f *clusterFlags) loadWith(options config.LoadOptions) (*config.Cluster, er
 	if err := f.safe(); err != nil {
 		return nil, exit.Wrap(err).WithCode(exit.Input)
 	}
-	options.Vars, options.VarFiles, options.More = f.vars, f.varFiles, f.paths()[1:]
+	vars, err := f.vars.opened()
+	if err != nil {
+		return nil, err
+	}
+	f.environment = map[string]string{}
+	options.FromEnvironment = func(name, text string) { f.environment[name] = text }
+	options.Vars, options.VarFiles, options.More = vars, f.varFiles, f.paths()[1:]
 	options.NoSSH, options.SkipSecrets = f.noSSHFiles, !f.installsSecrets
 	c, err := config.Read(f.paths()[0], options)
 	if err != nil {

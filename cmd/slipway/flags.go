@@ -3,7 +3,6 @@ package main
 import (
 	"encoding"
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -150,13 +149,7 @@ func callOf(cmd *cobra.Command) remedy.Call {
 		}
 		add("-f", f.files...)
 		add("--var-file", f.varFiles...)
-		for _, name := range slices.Sorted(maps.Keys(f.vars)) {
-			value := f.vars[name]
-			if !sanitize.IsVerbatim(name + "=" + value) {
-				value = "VALUE"
-			}
-			add("--var", name+"="+value)
-		}
+		words = append(words, f.sealedVars()...)
 		add("--trusted-bundles", f.trusted...)
 		if f.keysInMemory && target.Flags().Lookup("keys-in-memory") != nil {
 			words = append(words, "--keys-in-memory")

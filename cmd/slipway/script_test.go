@@ -74,6 +74,7 @@ func TestScripts(t *testing.T) {
 			for _, v := range versiontest.Variables() {
 				env.Setenv(v.Name, v.Value)
 			}
+			env.Setenv("XDG_CONFIG_HOME", filepath.Join(env.WorkDir, ".config"))
 			return expandVersions(env.WorkDir)
 		},
 		Condition: condition,

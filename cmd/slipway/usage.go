@@ -47,6 +47,9 @@ func oneDash(cmd *cobra.Command, arg string) error {
 	if !dash || len(name) < 2 {
 		return nil
 	}
+	if slices.Contains([]string{"var", "token", "certificate-key"}, name) { // their values may be secret
+		arg = "-" + name
+	}
 	if cmd.Flags().Lookup(name) != nil {
 		return usageError(fmt.Errorf("%s: flags of more than one letter begin with two dashes", arg), "type -"+arg)
 	}

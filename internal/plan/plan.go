@@ -44,6 +44,9 @@ type Plan struct {
 
 	Held  []Held           `json:"held,omitempty"`  // workers that stay at older versions
 	Zones []check.ZoneLoss `json:"zones,omitempty"` // only slipway plan looks for these
+
+	// Sealed is set only in a saved plan. It is the whole plan, encrypted, and the other fields only name the cluster.
+	Sealed string `json:"sealed,omitempty"`
 }
 
 // Held lists the workers that upgrade blocks hold at one version.
