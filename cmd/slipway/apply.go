@@ -225,7 +225,7 @@ or a machine has changed since, or if somebody has applied since.`,
 			if len(args) == 1 {
 				if flags.replacesOriginal {
 					return exit.New(exit.Input, "a saved plan does not show what `--accept replace-original` changes",
-						"name the cluster file instead: `slipway apply --accept replace-original -f FILE`")
+						"name the cluster file and its variables instead: `slipway apply --accept replace-original -f FILE`")
 				}
 				s, err := readPlan(args[0])
 				if err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/redact"
 	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/ui"
@@ -32,6 +33,7 @@ type clusterFlags struct {
 	named            func() bool // the files stand on the command line
 	vars             varsFlag
 	environment      map[string]string // the variables that the last load has taken from there
+	sensitive        *redact.Filter    // of the last load
 	varFiles         []string
 	trusted          trustFlag
 	timeout          time.Duration
@@ -183,7 +185,7 @@ func (f *clusterFlags) loadWith(options config.LoadOptions) (*config.Cluster, er
 	if err != nil {
 		return nil, exit.Wrap(err).WithCode(exit.Input)
 	}
-	c.TrustedBundles = f.trusted.plus(c.TrustedBundles)
+	c.TrustedBundles, f.sensitive = f.trusted.plus(c.TrustedBundles), redact.New(c.Sensitive())
 	return c, nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/ui"
@@ -197,7 +198,16 @@ func prepare(cmd *cobra.Command) error {
 	if _, err := output(cmd); err != nil {
 		return err
 	}
-	return logOf(cmd).open(cmd)
+	log := logOf(cmd)
+	if err := log.open(cmd); err != nil || log.sink == nil {
+		return err
+	}
+	lines, hide := log.sink, hideOf(cmd)
+	log.sink = event.SinkFunc(func(e event.Event) {
+		e.Message = hide(e.Message)
+		lines.Emit(e)
+	})
+	return nil
 }
 
 // output is where the verb writes, as the global flags want it.
@@ -214,7 +224,7 @@ func output(cmd *cobra.Command) (*ui.Output, error) {
 	if o.Quiet, err = cmd.Flags().GetBool("quiet"); err != nil {
 		return nil, err
 	}
-	o.Log, o.Call = logOf(cmd).sink, callOf(cmd)
+	o.Log, o.Call, o.Hide = logOf(cmd).sink, callOf(cmd), hideOf(cmd)
 	return o, nil
 }
 
@@ -297,7 +307,7 @@ func reportError(cmd *cobra.Command, begun bool, err error) {
 		format = ui.Text
 	}
 	o := ui.New(os.Stdout, os.Stderr, format)
-	o.Call = callOf(cmd)
+	o.Call, o.Hide = callOf(cmd), hideOf(cmd)
 	o.AdaptRemedy = func(advice string) string { return referToApply(cmd, advice) }
 	o.Error(err)
 }

@@ -1,11 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
@@ -79,6 +82,13 @@ func (f *clusterFlags) sealedVars() (words []string) {
 		}
 	}
 	return words
+}
+
+// hideOf returns a function that redacts the sensitive values of the cluster file, once cmd has loaded that. Slipway itself
+// prints none, but it quotes the logs and events of programs that were given one.
+func hideOf(cmd *cobra.Command) func(string) string {
+	f := cmp.Or(clusterFlagsOf(cmd), new(clusterFlags))
+	return func(text string) string { return f.sensitive.Known(text) }
 }
 
 // savedVariables are the variables of a saved plan. The plan's digest proves that the apply has the same values.

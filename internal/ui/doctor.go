@@ -36,9 +36,21 @@ func (o *Output) diagnosis(d *status.Diagnosis) *status.Diagnosis {
 	out.Findings, out.Unchecked = slices.Clone(d.Findings), o.texts(d.Unchecked)
 	for i := range out.Findings {
 		f := &out.Findings[i]
+		f.What, f.Evidence, f.Consequences = o.hide(f.What), o.hideAll(f.Evidence), o.hideAll(f.Consequences)
 		f.Remedy, f.Actions = o.Call.Parse(f.Remedy)
 	}
+	out.Path = slices.Clone(d.Path)
+	for i, step := range out.Path {
+		out.Path[i].Failed = o.hide(step.Failed)
+	}
 	return &out
+}
+
+func (o *Output) hideAll(lines []string) (hidden []string) {
+	for _, line := range lines {
+		hidden = append(hidden, o.hide(line))
+	}
+	return hidden
 }
 
 func (s statusText) steps(path []status.Step) (text string) {

@@ -47,7 +47,7 @@ func (o *Output) Error(err error) {
 		if o.AdaptRemedy != nil {
 			f.Remedy = o.AdaptRemedy(f.Remedy)
 		}
-		failures[i].Error = o.Call.Text(f.Error)
+		failures[i].Error = o.Call.Text(o.hide(f.Error))
 		failures[i].Remedy, actions[i] = o.Call.Parse(f.Remedy)
 	}
 	// Failing to write is ignored: stderr is gone, and with it the only place to say so.

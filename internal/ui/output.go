@@ -48,6 +48,8 @@ type Output struct {
 	Quiet bool        // print only results, warnings and errors
 	Log   event.Sink  // receives every event of a feed, even if it is not shown; may be nil
 	Call  remedy.Call // completes the commands in all messages
+	// Hide redacts sensitive values in what may quote machines and pods: errors, events and findings. It may be nil.
+	Hide func(string) string
 	// AdaptRemedy fits the remedy of an error to the running command. It may be nil.
 	AdaptRemedy func(string) string
 
@@ -116,9 +118,9 @@ func (o *Output) StartProgress(c live.Options) live.Feed {
 		if c.Query {
 			w = o.err.W
 		}
-		return logged{live.NewJSON(w, c), o.Log, o.Call}
+		return logged{live.NewJSON(w, c), o.Log, o.Call, o.hide}
 	}
-	return logged{live.New(o.err, c), o.Log, o.Call}
+	return logged{live.New(o.err, c), o.Log, o.Call, o.hide}
 }
 
 // Events returns a sink that writes events to stdout as lines of JSON. It returns nil if the format is text.
@@ -137,11 +139,18 @@ func (o *Output) Times(times []live.StageTime, elapsed time.Duration) {
 	fmt.Fprint(o.err.W, "\n"+live.TimeTable(o.err, times, elapsed))
 }
 
+func (o *Output) hide(text string) string {
+	if o.Hide == nil {
+		return text
+	}
+	return o.Hide(text)
+}
+
 // texts returns messages as they are printed.
 func (o *Output) texts(messages []string) []string {
 	out := slices.Clone(messages)
 	for i, message := range out {
-		out[i] = o.Call.Text(message)
+		out[i] = o.Call.Text(o.hide(message))
 	}
 	return out
 }
@@ -151,7 +160,7 @@ func (o *Output) problems(problems []check.Problem) []check.Problem {
 	out := slices.Clone(problems)
 	for i := range out {
 		p := &out[i]
-		p.What, p.Evidence = o.Call.Text(p.What), o.texts(p.Evidence)
+		p.What, p.Evidence = o.Call.Text(o.hide(p.What)), o.texts(p.Evidence)
 		p.Remedy, p.Actions = o.Call.Parse(p.Remedy)
 	}
 	return out
@@ -184,13 +193,14 @@ type logged struct {
 	live.Feed
 	log  event.Sink // nil for none
 	call remedy.Call
+	hide func(string) string
 }
 
 func (l logged) Emit(e event.Event) {
 	if e.Time.IsZero() {
 		e.Time = time.Now()
 	}
-	if e.Kind != event.Ran {
+	if e.Message = l.hide(e.Message); e.Kind != event.Ran {
 		e.Message = l.call.Text(e.Message)
 	}
 	if l.log != nil {

@@ -71,6 +71,14 @@ func New(secrets []string) *Filter {
 	return &Filter{strings.NewReplacer(pairs...)}
 }
 
+// Known returns text with only the known secrets redacted. A nil Filter knows none.
+func (f *Filter) Known(text string) string {
+	if f == nil {
+		return text
+	}
+	return f.known.Replace(text)
+}
+
 // Text returns text with the known secrets, the output of probes and the matches of [LikelySecrets] redacted.
 func (f *Filter) Text(text string) string {
 	return LikelySecrets(output.ReplaceAllString(f.known.Replace(text), "${1}"+mark))

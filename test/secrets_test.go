@@ -1,0 +1,88 @@
+//go:build torture
+
+package test
+
+import (
+	"encoding/base64"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// TestSensitiveVariable brings a password to a machine's file through a saved plan, and looks for it everywhere else.
+func TestSensitiveVariable(t *testing.T) {
+	const password = "planted-hunter2"
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	c := newCluster(t, "sensitive", "10.249.0", "cp-1=11")
+	file := c.writeSingle(nodeBlock("cp-1", "control-plane", "11") + `
+variable "password" { sensitive = true }
+host {
+  files = {
+    "/etc/sensitive.conf" = { content = var.password }
+    "/etc/private.conf"   = "private.conf"
+    "/etc/public.conf"    = "public\n"
+  }
+}
+`)
+	at := func(name string) string { return filepath.Join(c.dir, name) }
+	noError(t, os.WriteFile(at("private.conf"), []byte("private\n"), 0o600))
+	named := []string{"-f", file, "--var", "password=" + password, "--log", at("run.log")}
+	shown := map[string]string{}
+	c.step("the saved plan is applied without the variable", func(t *testing.T) {
+		shown["plan"] = c.want(2, append([]string{"plan", "--full", "--out", at("saved.plan")}, named...)...)
+		shown["apply"] = c.must("apply", at("saved.plan"), "--log", at("run.log"))
+		got := c.exec("cp-1", "bash", "-c", "cd /etc; stat -c %a sensitive.conf private.conf public.conf; cat sensitive.conf")
+		if want := "600\n600\n644\n" + password; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+	c.step("the value is nowhere else", func(t *testing.T) {
+		c.exec("cp-1", "bash", "-c", "echo 'etcd says "+password+"' >>$(ls /var/log/pods/kube-system_etcd-*/etcd/*.log | head -1)")
+		doctor := c.run(append([]string{"doctor", "--out", at("doctor.tar.gz")}, named...)...)
+		shown["doctor"] = doctor.stdout + doctor.stderr
+		bundle, err := exec.CommandContext(t.Context(), "tar", "-xzOf", at("doctor.tar.gz")).Output()
+		noError(t, err)
+		shown["support bundle"] = string(bundle)
+		if !strings.Contains(shown["support bundle"], "etcd says [redacted]") {
+			t.Error("the support bundle lacks the line of the log, want it redacted")
+		}
+		for _, name := range []string{"saved.plan", "run.log"} {
+			text, err := os.ReadFile(at(name))
+			noError(t, err)
+			shown[name] = string(text)
+		}
+		shown["API"] = c.exec("cp-1", "bash", "-c", "kubectl --kubeconfig /etc/kubernetes/admin.conf get -A -o json configmaps,secrets,pods,nodes,events,leases")
+		for name, text := range shown {
+			if strings.Contains(text, password) || strings.Contains(text, base64.StdEncoding.EncodeToString([]byte(password))) {
+				t.Errorf("the %s has the password", name)
+			}
+		}
+		search := "find /etc /var/lib/slipway -type f -perm -004 -size -1000k -exec grep -lF -e " + password +
+			" -e " + base64.StdEncoding.EncodeToString([]byte(password)) + " {} + || true"
+		if files := c.exec("cp-1", "bash", "-c", search); files != "" {
+			t.Errorf("every user can read the password in:\n%s", files)
+		}
+	})
+}
+
+// TestCertificateKeyStaysOutOfLogs: init prints the key that opens the CAs on a terminal, and a script has to ask for it.
+func TestCertificateKeyStaysOutOfLogs(t *testing.T) {
+	const begin = "init -q -f /opt/node.hcl --bundle /opt/slipway.bundle --log /opt/init.log"
+	c := newCluster(t, "certkey", "10.250.0", "cp-1=11")
+	c.bring("cp-1")
+	said := c.by("cp-1", 0, "slipway token create --print-join-command --control-plane", begin)
+	if c.parseJoin(said).key != "" || strings.Contains(said, "--certificate-key") {
+		t.Errorf("got a certificate key without a terminal:\n%s", said)
+	}
+	key := c.parseJoin(c.by("cp-1", 0, "--certificate-key", "token create --print-join-command --control-plane --log /opt/init.log")).key
+	if log := c.exec("cp-1", "cat", "/opt/init.log"); key == "" || strings.Contains(log, key) {
+		t.Errorf("got the key %q, want one that is not in the log:\n%s", key, log)
+	}
+	c.by("cp-1", 0, "as it was found", "reset --yes --purge")
+	said = c.exec("cp-1", "bash", "-c", "cd /opt; TERM=xterm script -qec './slipway "+begin+"' /dev/null </dev/null")
+	if !strings.Contains(said, "--control-plane --certificate-key-file") {
+		t.Errorf("got no command for a control plane on a terminal:\n%s", said)
+	}
+}
