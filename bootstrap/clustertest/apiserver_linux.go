@@ -107,7 +107,8 @@ func (s apiServer) serve(r *http.Request, body object) (any, error) {
 	case "/api/v1":
 		eviction := object{"name": "pods/eviction", "kind": "Eviction", "group": "policy", "version": "v1"}
 		configMaps := object{"name": "configmaps", "kind": "ConfigMap", "namespaced": true}
-		return object{"groupVersion": "v1", "resources": []object{eviction, configMaps}}, nil
+		claims := object{"name": "persistentvolumeclaims", "kind": "PersistentVolumeClaim", "namespaced": true}
+		return object{"groupVersion": "v1", "resources": []object{eviction, configMaps, claims}}, nil
 	}
 	if s.command.Examines && (r.Method != http.MethodGet || strings.Count(r.URL.Path, "/") < 4 && !strings.HasPrefix(r.URL.Path, "/api/v1/")) {
 		return nil, apierrors.NewBadRequest("the simulation has no functional tests")
