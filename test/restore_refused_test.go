@@ -4,6 +4,7 @@ package test
 
 import (
 	"bytes"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -29,19 +30,16 @@ func (c *cluster) ofVersions(path, identity, kubernetes, etcd string) string {
 	if err != nil {
 		c.t.Fatal(err)
 	}
+	secrets, err := a.Unlock(keys...)
+	if err != nil {
+		c.t.Fatal(err)
+	}
 	m := a.Manifest()
 	recipient, err := archive.ParseRecipient(m.Recipients[0])
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	secrets, err := a.DecryptKeys(keys...)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	snapshot := filepath.Join(c.dir, "snapshot.db")
-	if err := a.ExtractSnapshot(snapshot, 1<<30); err != nil {
-		c.t.Fatal(err)
-	}
+	snapshot := func(w io.Writer, _ *archive.Manifest) error { return a.WriteSnapshot(w, 1<<30) }
 	m.Versions.Kubernetes, m.Versions.Etcd = kubernetes, etcd
 	set, err := pki.Rebuild(map[string]map[string][]byte{m.Node: secrets})
 	if err != nil {

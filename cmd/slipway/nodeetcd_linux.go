@@ -12,7 +12,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/etcd/backup"
 	"github.com/slipway/slipway/internal/backup/schedule"
-	"github.com/slipway/slipway/internal/backup/store"
 	"github.com/slipway/slipway/internal/backup/verify"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
@@ -38,8 +37,8 @@ func newNodeVerify() *cobra.Command {
 	})
 }
 
-// proveHere proves an archive with the programs that the machine runs itself, and reads its Secrets with the machine's own keys: those in
-// the archive are sealed to others. It unpacks beside the archive, in a folder that is gone with it.
+// proveHere proves an archive with the programs that the machine runs itself, and opens it with the machine's own keys.
+// It unpacks beside the archive, in a folder that is gone with it.
 func proveHere(ctx context.Context, path string, keys map[string][]byte, quota int64) (schedule.Verification, error) {
 	report, err := verify.Archive(ctx, verify.Options{Path: path, Keys: keys, Programs: layout.FindPrograms(""), Temp: filepath.Dir(path), Quota: quota})
 	if err != nil {
@@ -74,7 +73,7 @@ func turnVerb(use, short string, work func(context.Context) (*schedule.Run, erro
 
 func newNodeArchives() *cobra.Command {
 	return nodeQuestion("archives", "List the backups in a folder of this machine", "a folder", func(ctx context.Context, _ machine.Machine, folder string) ([]schedule.ArchiveInfo, error) {
-		return schedule.ListArchives(ctx, store.Dir(folder), true)
+		return backup.ListHere(ctx, folder)
 	})
 }
 

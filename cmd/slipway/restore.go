@@ -27,7 +27,7 @@ func newRestore() *cobra.Command {
 	var objects objectFlags
 	var here hereFlags
 	cmd := &cobra.Command{
-		Use:   "restore BACKUP",
+		Use:   "restore [BACKUP]",
 		Short: "Restore a cluster from a backup, on the same machines or new ones",
 		Long: `Restore brings the cluster back to the state in a backup. Use it if data is damaged or lost, or if
 the control planes are gone. In the second case, declare new machines in the cluster file.
@@ -41,9 +41,10 @@ are in the backup; others are stopped. Clients need no restart.
 You can interrupt it at any moment. Run it again with the same backup to finish; until then,
 nothing else can be applied.
 
-BACKUP is a file, NODE:/PATH or s3://BUCKET/KEY. A snapshot of etcd, such as those that upgrades
-save, also works if the keys of the cluster are available. The keys come from the state directory,
-from control planes that still have them, or from the backup, opened with --identity.
+BACKUP is a file, NODE:/PATH or s3://BUCKET/KEY. If no control plane is left, the default is the
+newest backup in the state directory. A snapshot of etcd also works if the keys of the cluster are
+available. The keys come from the state directory or from control planes that still have them, and
+open the backup. If both are lost, open it with --identity.
 
 BACKUP can also be etcd's data that Slipway has moved aside: NODE:/PATH on a machine, or a copy of
 that folder or of its file snap/db. After destroy or reset, the keys that were moved aside are used.
@@ -74,6 +75,7 @@ the only control plane. If no control plane is left, use --here and --identity o
 in no cluster. The other control planes must be off or reset, and confirmed with --gone; afterwards
 they join again. Workers reconnect if the endpoint stays the same.`,
 		Example: `  slipway backup restore -f cluster.hcl prod-20261129T120000Z.slipway
+  slipway backup restore -f cluster.hcl --accept replace-original
   slipway backup restore -f cluster.hcl BACKUP --identity key.txt --ca-hash sha256:1234… --gone cp-1,cp-2,cp-3 --accept replace-original
 
   # in a cluster made by hand: on a control plane, or on a new machine
@@ -86,14 +88,18 @@ they join again. Workers reconnect if the endpoint stays the same.`,
 			if err != nil {
 				return err
 			}
-			file, done, err := objects.fetched(cmd.Context(), args[0])
-			if err != nil {
-				return err
-			}
-			defer func() { err = errors.Join(err, done()) }()
-			from.Path = file
-			if file != args[0] {
-				from.Name = args[0]
+			if len(args) > 0 {
+				if args[0] == "" { // as with a shell variable that is not set
+					return exit.Errorf(exit.Input, "BACKUP is empty: expected a file, NODE:/PATH or s3://BUCKET/KEY")
+				}
+				file, done, unfetched := objects.fetched(cmd.Context(), args[0])
+				if unfetched != nil {
+					return unfetched
+				}
+				defer func() { err = errors.Join(err, done()) }()
+				if from.Path = file; file != args[0] {
+					from.Name = args[0]
+				}
 			}
 			c, name, err := here.target(cmd, &flags, &from)
 			if err != nil {
@@ -239,6 +245,9 @@ func (h *hereFlags) target(cmd *cobra.Command, file *clusterFlags, from *restore
 		}
 		return c, "", err
 	}
+	if from.Path == "" {
+		return nil, "", exit.New(exit.Input, "BACKUP is missing: a restore on this very machine needs its name", "`slipway backup list` shows the backups")
+	}
 	if err := needRoot("restore"); err != nil {
 		return nil, "", err
 	}
@@ -246,7 +255,7 @@ func (h *hereFlags) target(cmd *cobra.Command, file *clusterFlags, from *restore
 	if h.Bundle, err = absolute(h.Bundle); err != nil {
 		return nil, "", err
 	}
-	h.Archive = from.Path
+	h.Archive, h.Identities = from.Path, from.Identities
 	c, here, others, err := h.Cluster(cmd.Context())
 	if err != nil {
 		return nil, "", err

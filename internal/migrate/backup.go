@@ -6,6 +6,10 @@ import "encoding/json"
 // file and the keys. Instead, the encrypted keys hold the checksum of the manifest.
 const UnsignedBackup = 1
 
+// ClearBackup is the second format of backups. As in the first, only the keys are encrypted: the cluster file, the
+// snapshot and the whole manifest are in clear.
+const ClearBackup = 2
+
 // AccessList reports whether text is an access list from before lists had a MAC, and returns it with today's fields. It
 // still lacks the MAC.
 func AccessList(text []byte) (_ []byte, isEarly bool) {

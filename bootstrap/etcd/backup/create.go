@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
@@ -34,7 +36,7 @@ import (
 // Options configures [Create].
 type Options struct {
 	Path       string              // output file or directory; "" for "backups" in the state directory
-	Recipients []archive.Recipient // who can decrypt the cluster's keys in the archive
+	Recipients []archive.Recipient // who can decrypt the archive, besides the holders of the cluster's keys
 	Slipway    string              // version of this program
 	Force      bool                // overwrite an existing file
 	Keep       int                 // how many of the cluster's archives to keep at the destination; 0 keeps all
@@ -51,10 +53,10 @@ type Result struct {
 	Manifest  archive.Manifest `json:"manifest"`
 }
 
-// Operation returns [Create] as an operation.
+// Operation returns [Create] as an operation. It refuses a backup that only the control planes could open.
 func Operation(how Options) operation.Operation[*operation.Result[*Result]] {
 	return operation.Returning(operation.Backup, func(ctx context.Context, f *fleet.Fleet, p *operation.Result[*Result]) error {
-		does := "etcd's data and the encrypted keys are saved"
+		does := "etcd's data and the keys are saved, encrypted"
 		if how.Keep > 0 {
 			does += fmt.Sprintf(", and all but the newest %d backups there are deleted", how.Keep)
 		}
@@ -62,11 +64,18 @@ func Operation(how Options) operation.Operation[*operation.Result[*Result]] {
 			p.Value, err = create(ctx, f, how)
 			return err
 		})
-		if err := fleet.RequireCluster(ctx, f); err != nil || f.LocalNode == "" {
+		if err := fleet.RequireCluster(ctx, f); err != nil {
 			return err
 		}
-		// The backup would have the machine's cluster file and recipients. It must not depend on the API.
-		return declaration.GuardNotManagedByFile(ctx, f, nil, "back up with that file: `slipway backup create -f FILE`")
+		if f.LocalNode != "" { // The backup would have the machine's cluster file and recipients. It must not depend on the API.
+			if err := declaration.GuardNotManagedByFile(ctx, f, nil, "back up with that file: `slipway backup create -f FILE`"); err != nil {
+				return err
+			}
+		}
+		if len(how.Recipients) > 0 {
+			return nil
+		}
+		return guardReadable(f)
 	})
 }
 
@@ -188,7 +197,17 @@ func backupOf(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, path string
 	return schedule.CreateArchive(ctx, schedule.Source{
 		Node: m.Node.Name, Member: client, Cluster: archive.Cluster{Name: f.Cluster.Name, ID: node.OriginalID(f.Certs.ClusterID())}, Certs: f.Certs,
 		Kubernetes: version, Slipway: how.Slipway, Spec: config.Write(f.Cluster), Files: files, Recipients: how.Recipients,
+		Temp: privateDir(f),
 	}, path)
+}
+
+// privateDir returns the directory for a snapshot's unencrypted copy. That must not touch the storage of backups, which
+// others may read.
+func privateDir(f *fleet.Fleet) string {
+	if unix.Access(f.Dir.Path(), unix.W_OK) != nil {
+		return os.TempDir()
+	}
+	return f.Dir.Path()
 }
 
 // givers returns the control planes that were reached, followers before the leader.

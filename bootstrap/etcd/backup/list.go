@@ -75,7 +75,7 @@ func List(ctx context.Context, f *fleet.Fleet, whole bool) (*ArchiveList, error)
 	}
 	list.signers = f.Certs.CAStatuses()
 	own := store.Dir(filepath.Join(f.Dir.Path(), "backups"))
-	found, err := schedule.ListArchives(ctx, own, whole)
+	found, err := schedule.ListArchives(ctx, own, whole, f.Certs.BackupIdentities()...)
 	list.Add("", own.Path(""), found, err)
 	if b == nil {
 		return list, nil
@@ -112,7 +112,7 @@ func (l *ArchiveList) addObjects(ctx context.Context, f *fleet.Fleet, whole bool
 		l.Add("", place, nil, err)
 		return
 	}
-	found, err := schedule.ListArchives(ctx, objects, whole)
+	found, err := schedule.ListArchives(ctx, objects, whole, f.Certs.BackupIdentities()...)
 	l.Add("", place, found, err)
 }
 

@@ -49,18 +49,9 @@ func (r Reader) Read(ctx context.Context, file string) (_ *ArchivedObjects, err 
 	if err != nil {
 		return nil, err
 	}
-	m, query := a.Manifest(), verify.Query{Namespace: r.Namespace, Sum: a.Sum()}
-	if err := a.Close(); err != nil {
-		return nil, err
-	}
-	var certs *pki.Set
-	if r.Fleet != nil {
-		if query.Encryption, err = readEncryption(ctx, r.Fleet, m); err != nil {
-			return nil, err
-		}
-		certs = r.Fleet.Certs
-	}
-	if err := r.trusted(m, filepath.Base(file), certs); err != nil {
+	query, err := r.prepare(ctx, a)
+	m := a.Manifest()
+	if err := errors.Join(err, a.Close()); err != nil {
 		return nil, err
 	}
 	past := &ArchivedObjects{Archive: filepath.Base(file), Manifest: m}
@@ -77,9 +68,41 @@ func (r Reader) Read(ctx context.Context, file string) (_ *ArchivedObjects, err 
 	if err := ConnectControlPlanes(ctx, r.Fleet); err != nil {
 		return nil, err
 	}
+	if m.IsEncrypted() {
+		query.Keyring = r.Fleet.Certs.Keyring()
+	}
 	return past, r.Fleet.RunParallelStage("read", r.Fleet.Machines[:1], func(on *fleet.Machine, _ event.Sink) error {
 		return on.Agent.ReadArchive(ctx, query, file, &past.Contents)
 	})
+}
+
+// prepare finds the keys that read a, refuses it unless it can be trusted, and returns the query for its objects.
+func (r *Reader) prepare(ctx context.Context, a *archive.Archive) (query verify.Query, err error) {
+	query = verify.Query{Namespace: r.Namespace, Sum: a.Sum()}
+	switch {
+	case r.Fleet != nil && !a.IsLocked():
+		query.Encryption, err = readEncryption(ctx, r.Fleet, a.Manifest())
+	case r.Fleet != nil && len(r.Identities) == 0:
+		err = findKeys(ctx, r.Fleet, a)
+	case r.Fleet != nil:
+		err = loadKeys(ctx, r.Fleet)
+	}
+	if err == nil && a.IsLocked() {
+		_, err = a.Unlock(r.Identities...)
+	}
+	if err != nil {
+		return query, err
+	}
+	if r.Fleet != nil {
+		r.Certs = r.Fleet.Certs
+	}
+	return query, r.trusted(a.Manifest(), filepath.Base(a.Path()), r.Certs)
+}
+
+// isListed reports whether m is the manifest that a listing gave, which may have been that of a locked archive.
+func isListed(m, listed archive.Manifest) bool {
+	sameData := m.IsEncrypted() || m.Snapshot == listed.Snapshot
+	return sameData && m.Sums == listed.Sums && m.Etcd.Cluster == listed.Etcd.Cluster
 }
 
 // Spare exempts the archive from retention for good, because an interrupted undelete needs it again. Call
@@ -126,7 +149,7 @@ func (r Reader) trusted(m archive.Manifest, name string, certs *pki.Set) error {
 	case m.IsSigned() && r.CAHash != "" && m.SignedBy() != r.CAHash:
 		return exit.New(exit.Input, name+" is of another cluster, or forged: this cluster's authority has not signed it",
 			"use another backup")
-	case r.Listed != nil && (r.Listed.Snapshot != m.Snapshot || r.Listed.Etcd.Cluster != m.Etcd.Cluster):
+	case r.Listed != nil && !isListed(m, *r.Listed):
 		return exit.New(exit.Input, name+" is not the backup that its store has listed",
 			"find out who can write there")
 	case status == pki.CARetired && !r.TrustRetired:

@@ -29,7 +29,9 @@ type source struct {
 	fileSum string // SHA-256 of everything in the file, in hex
 	snapshot
 	origin
-	secrets map[string][]byte // the node's keys, by path; nil if they were not opened
+	secrets      map[string][]byte // the node's keys, by path; nil if they were not opened
+	archive      *archive.Archive  // nil for a bare snapshot
+	byClusterKey bool              // the cluster's own backup key has opened the archive, and no identity of the user's
 
 	write func(io.Writer) error // writes the snapshot
 	close func() error
@@ -60,7 +62,7 @@ type origin struct {
 const archiveMagic = "manifest.json\x00"
 
 // openSource opens an archive or a bare snapshot. It checks that the file is undamaged, and that the snapshot has at
-// most largest bytes. identities are files with keys that open the archive's secrets.
+// most largest bytes. identities are files with keys that open the archive. Without any, it may stay locked.
 func openSource(path string, identities []string, largest int64) (*source, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -96,45 +98,45 @@ func openArchive(path string, identities []string, largest int64) (_ *source, er
 			err = errors.Join(err, a.Close())
 		}
 	}()
-	m := a.Manifest()
 	s := &source{
-		path: path, fileSum: a.Sum(),
-		snapshot: snapshot{
-			sum: m.Snapshot.SHA256, size: m.Snapshot.Size, taken: m.Taken, revision: m.Etcd.Revision,
-			kubernetes: m.Versions.Kubernetes, etcd: m.Versions.Etcd,
-		},
-		origin: origin{name: m.Cluster.Name, id: m.Cluster.ID, node: m.Node, declared: a.ClusterFile(),
-			signedBy: m.SignedBy(), keyring: m.Keyring},
-		close: a.Close,
+		path: path, fileSum: a.Sum(), archive: a, close: a.Close,
 		write: func(w io.Writer) error { return a.WriteSnapshot(w, largest) },
 	}
-	if s.size > largest {
-		return nil, tooLargeError(path, s.size, largest)
+	if size := a.Manifest().Snapshot.Size; size > largest {
+		return nil, tooLargeError(path, size, largest)
 	}
-	for _, member := range m.Etcd.Members {
-		if n, ok := quorum.MemberNode(member.Name, member.Peer); ok {
-			s.members = append(s.members, n)
-		}
+	if len(identities) == 0 {
+		return s, s.readArchive()
 	}
-	if len(identities) > 0 {
-		if s.secrets, err = openKeys(a, identities); err != nil {
-			return nil, err
-		}
-	}
-	return s, s.write(io.Discard) // the checksum of the file does not prove that it unpacks to the declared size
-}
-
-// openKeys decrypts the cluster's keys in a with the identity files at paths.
-func openKeys(a *archive.Archive, paths []string) (map[string][]byte, error) {
 	var keys []archive.Identity
-	for _, path := range paths {
+	for _, path := range identities {
 		found, err := archive.ReadIdentities(path)
 		if err != nil {
 			return nil, exit.New(exit.Input, err.Error(), "name a file of identities with --identity")
 		}
 		keys = append(keys, found...)
 	}
-	return a.DecryptKeys(keys...)
+	return s, s.unlock(keys)
+}
+
+// readArchive fills s with what its archive shows. Unless that is locked, it checks the snapshot.
+func (s *source) readArchive() error {
+	m := s.archive.Manifest()
+	s.snapshot = snapshot{
+		sum: m.Snapshot.SHA256, size: m.Snapshot.Size, taken: m.Taken, revision: m.Etcd.Revision,
+		kubernetes: m.Versions.Kubernetes, etcd: m.Versions.Etcd,
+	}
+	s.origin = origin{name: m.Cluster.Name, id: m.Cluster.ID, node: m.Node, declared: s.archive.ClusterFile(),
+		signedBy: m.SignedBy(), keyring: m.Keyring}
+	for _, member := range m.Etcd.Members {
+		if n, ok := quorum.MemberNode(member.Name, member.Peer); ok {
+			s.members = append(s.members, n)
+		}
+	}
+	if s.isLocked() {
+		return nil
+	}
+	return s.write(io.Discard) // the checksum of the file does not prove that it unpacks to the declared size
 }
 
 // tooLargeError refuses a snapshot above the quota: etcd would accept no more writes with it. It may also be forged, to
@@ -226,15 +228,16 @@ func (r *Restore) guardSigned() error {
 	signer := cas[s.signedBy]
 	r.signed = signer != pki.CAUnknown && (r.keysKnown || options.CAHash != "")
 	r.journal.RetiredKey = signer == pki.CARetired
+	isOwnSnapshot := isInside(filepath.Join(r.fleet.Dir.Path(), "snapshots"), options.Path)
 	switch {
-	case signer == pki.CARetired && !options.TrustRetired:
+	case signer == pki.CARetired && !options.TrustRetired && !isOwnSnapshot:
 		return archive.RetiredKeyError(s.path)
 	case s.signedBy != "" && signer == pki.CAUnknown && r.hasSealedNewerKeys():
 		return r.sealedNewerKeysError()
 	case s.signedBy != "" && signer == pki.CAUnknown:
 		return exit.New(exit.Input, s.path+" is signed, and not by the authority of its cluster: somebody made it up",
 			"restore another one, and find out who can write to where it lay")
-	case r.signed, options.Trust, isInside(filepath.Join(r.fleet.Dir.Path(), "snapshots"), options.Path):
+	case r.signed, options.Trust, isOwnSnapshot:
 	case s.signedBy == "":
 		return archive.UnsignedError(s.path)
 	default:

@@ -168,12 +168,8 @@ func (w *boundedWriter) Write(p []byte) (int, error) {
 }
 
 // findKeptState returns the newest state directory that destroy or reset has moved aside, and whose keys have the
-// authority ca, in PEM. stateDir is the place of the cluster's own. It returns nil if there is none.
+// authority with the hash ca. stateDir is the place of the cluster's own. It returns nil if there is none.
 func findKeptState(local fleet.Local, stateDir, ca string) (path string, keys *pki.Set, err error) {
-	trusted, err := pki.FromCACertificate([]byte(ca))
-	if err != nil {
-		return "", nil, nil //nolint:nilerr // no keys fit data without an authority
-	}
 	parent, prefix, inside := filepath.Dir(stateDir), filepath.Base(stateDir)+statedir.DestroyedSuffix, ""
 	if stateDir == local.Path(layout.LocalState) {
 		parent, prefix, inside = local.Path(layout.Removed), "", "state"
@@ -188,7 +184,7 @@ func findKeptState(local fleet.Local, stateDir, ca string) (path string, keys *p
 		}
 		path := filepath.Join(parent, e.Name(), inside)
 		// What cannot be read may be of any cluster, and must not keep this one from being restored.
-		if keys, err := loadKeys(path); err == nil && keys.CAStatuses()[trusted.CAHash()] != pki.CAUnknown {
+		if keys, err := loadKeys(path); err == nil && keys.CAStatuses()[ca] != pki.CAUnknown {
 			return path, keys, nil
 		}
 	}

@@ -37,11 +37,11 @@ func TestKeptStateIsFoundByItsAuthority(t *testing.T) {
 	if err := errors.Join(dir.Save(own.Certs), dir.Close()); err != nil {
 		t.Fatal(err)
 	}
-	path, keys, err := findKeptState(fleet.Local{}, stateDir, string(own.Certs.CA(pki.KubernetesCA).Cert))
+	path, keys, err := findKeptState(fleet.Local{}, stateDir, own.Certs.CAHash())
 	if err != nil || path != want || keys.CAHash() != own.Certs.CAHash() {
 		t.Errorf("found %q, %v; want %s", path, err, want)
 	}
-	if path, _, err := findKeptState(fleet.Local{}, stateDir, string(other.CA(pki.KubernetesCA).Cert)); path != "" || err != nil {
+	if path, _, err := findKeptState(fleet.Local{}, stateDir, other.CAHash()); path != "" || err != nil {
 		t.Errorf("for another authority: found %q, %v", path, err)
 	}
 }
@@ -57,7 +57,7 @@ func TestKeptKeysWithoutAClusterFile(t *testing.T) {
 	if err := errors.Join(kept.Save(certs), kept.Close()); err != nil {
 		t.Fatal(err)
 	}
-	_, err = LocalOptions{Local: local}.readKeptDeclaration(string(certs.CA(pki.KubernetesCA).Cert))
+	_, err = LocalOptions{Local: local}.readKeptDeclaration(certs.CAHash())
 	fleettest.WantErrorContains(t, err, "no cluster file")
 	if want := "tar -C " + layout.Removed + "/20260101T000000Z/state "; !strings.Contains(exit.Remedy(err), want) {
 		t.Errorf("the remedy %q lacks %q", exit.Remedy(err), want)

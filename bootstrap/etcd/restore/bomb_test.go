@@ -2,9 +2,6 @@ package restore
 
 import (
 	"context"
-	"crypto/sha256"
-	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
@@ -17,14 +14,8 @@ import (
 // TestRestoreRefusesBombs: what an archive unpacks to is bounded by the quota in the cluster's own file.
 func TestRestoreRefusesBombs(t *testing.T) {
 	r := fleettest.New(t)
-	db := make([]byte, 16<<20)
-	sum := sha256.Sum256(db)
-	snapshot := filepath.Join(t.TempDir(), "zeros.db")
-	if err := os.WriteFile(snapshot, append(db, sum[:]...), 0o600); err != nil {
-		t.Fatal(err)
-	}
 	path, _ := fleettest.NewArchive(t, r, func(c *archive.Contents) {
-		c.Snapshot = snapshot
+		c.Snapshot = fleettest.EmptySnapshot(16 << 20)
 		c.Spec = []byte("component \"etcd\" {\n  flags = { \"quota-backend-bytes\" = \"-1\" }\n}\n" + string(c.Spec))
 	})
 	r.Cluster.Flags = map[string]map[string]string{"etcd": {"quota-backend-bytes": "8388608"}}

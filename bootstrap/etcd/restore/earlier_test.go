@@ -26,11 +26,11 @@ const earlierBackups = "../../../internal/migrate/testdata/backup/"
 // On new machines, a backup of each earlier commit gives the cluster its settings, its keys and its revocations.
 func TestEarlierBackups(t *testing.T) {
 	for commit, want := range map[string]struct{ isSigned, hasAccessList bool }{
-		"a5a858c1": {}, "276d713e": {isSigned: true}, "d679b15b": {true, true}, "6789d7ff": {true, true},
+		"a5a858c1": {}, "276d713e": {isSigned: true}, "d679b15b": {true, true}, "6789d7ff": {true, true}, "format-3": {true, true},
 	} {
 		t.Run(commit, func(t *testing.T) {
 			path := earlierBackups + commit + ".slipway"
-			here := LocalOptions{Local: fleet.Local{Root: t.TempDir()}, Archive: path, Node: "cp-1",
+			here := LocalOptions{Local: fleet.Local{Root: t.TempDir()}, Archive: path, Identities: []string{earlierBackups + "identity"}, Node: "cp-1",
 				Address: netip.MustParseAddr("10.0.0.11"), Kubernetes: kubeversion.Default()}
 			c, _, _, err := here.Cluster(t.Context())
 			if err != nil {
@@ -115,7 +115,7 @@ func TestFlawedDeclarationsByHand(t *testing.T) {
 		"a ruined file on the machine":        {own: ruined, archived: sound},
 	} {
 		t.Run(name, func(t *testing.T) {
-			path, _ := fleettest.NewArchive(t, f, func(c *archive.Contents) { c.Spec = []byte(given.archived) })
+			path, identity := fleettest.NewArchive(t, f, func(c *archive.Contents) { c.Spec = []byte(given.archived) })
 			local := fleet.Local{Root: t.TempDir(), Addresses: []netip.Prefix{netip.PrefixFrom(self.Address, 24)}}
 			if given.own != "" {
 				if err := os.MkdirAll(local.Path(declaration.Dir), 0o700); err != nil {
@@ -125,7 +125,7 @@ func TestFlawedDeclarationsByHand(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			got, _, _, err := LocalOptions{Local: local, Archive: path, Node: self.Name, Address: self.Address}.Cluster(t.Context())
+			got, _, _, err := LocalOptions{Local: local, Archive: path, Identities: []string{identity}, Node: self.Name, Address: self.Address}.Cluster(t.Context())
 			if given.refusal != "" {
 				if !strings.Contains(exit.Remedy(err), given.refusal) {
 					t.Errorf("got %v with the remedy %q, want %q", err, exit.Remedy(err), given.refusal)

@@ -29,6 +29,9 @@ import (
 // identity opens it; else on control planes that still have them, or in a state directory that was moved aside.
 // If one of these places has newer keys, those are used. It issues what new machines lack, and saves nothing yet.
 func (r *Restore) findCerts(ctx context.Context) error {
+	if err := r.unlock(ctx); err != nil {
+		return err
+	}
 	certs, err := r.fleet.ReadStoredCerts()
 	r.keysKnown = err == nil
 	if errors.Is(err, statedir.ErrEmpty) {
@@ -94,15 +97,15 @@ func (r *Restore) extendExpiredCAs() (err error) {
 func (r *Restore) recoverCerts(ctx context.Context) (certs *pki.Set, known bool, err error) {
 	s := r.source
 	found, err := fleet.FetchKeys(ctx, r.fleet, false)
-	if found == nil && err == nil {
+	if found == nil && err == nil && !s.hasGivenKeys() {
 		var kept string
-		if kept, found, err = findKeptState(r.fleet.Local, r.fleet.Dir.Path(), s.ca); found != nil && s.secrets == nil {
+		if kept, found, err = findKeptState(r.fleet.Local, r.fleet.Dir.Path(), s.authority()); found != nil {
 			r.oldState = kept
 			fleet.Warn(r.fleet.Sink, "the cluster's keys are taken from "+kept)
 		}
 	}
 	switch {
-	case s.secrets != nil: // damaged keys on the machines are replaced
+	case s.hasGivenKeys(): // damaged keys on the machines are replaced
 		if certs, err = pki.Rebuild(map[string]map[string][]byte{s.node: s.secrets}); err != nil {
 			return nil, false, err
 		}
@@ -282,9 +285,7 @@ func (r *Restore) describeKeys() (notes []string) {
 			"since: accounts, role bindings, and Secrets that a thief may have read. "+
 			"Token Secrets of a retired service-account key come back, and do not work: create them again.")
 	}
-	if !slices.ContainsFunc(slices.Concat(f.ControlPlanes(), f.Former), func(m *fleet.Machine) bool {
-		return m.Host != nil && node.OriginalID(m.Facts.Cluster) == node.OriginalID(f.Certs.ClusterID())
-	}) {
+	if !r.hasControlPlaneLeft() {
 		notes = append(notes, "No control plane is left to confirm that these keys are the newest. If keys were rotated "+
 			"later, the cluster has the retired ones again: old credentials work, and newer ones do not. "+
 			"Run `slipway certs rotate` in that case.")

@@ -93,13 +93,12 @@ func TestRestoreAcrossRotations(t *testing.T) {
 				}
 			}
 			path, identity := fleettest.NewArchive(t, r.fleet, fleettest.MadeWith(t, c.archived))
-			identities := []string{identity}
-			if c.sealed {
-				identities = nil
-			}
 			var err error
-			if r.source, err = openSource(path, identities, maxSnapshotSize(r.fleet)); err != nil {
+			if r.source, err = openSource(path, []string{identity}, maxSnapshotSize(r.fleet)); err != nil {
 				t.Fatal(err)
+			}
+			if c.sealed { // as in format 2, whose data can be read without its keys
+				r.source.secrets = nil
 			}
 			former := r.fleet.Former
 			r.options.Path, r.fleet.Certs, r.fleet.Former = path, nil, nil

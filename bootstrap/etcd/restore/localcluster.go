@@ -17,7 +17,6 @@ import (
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
-	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -26,6 +25,7 @@ import (
 type LocalOptions struct {
 	Local            fleet.Local
 	Archive          string     // path of the archive
+	Identities       []string   // as in [Options]
 	Node             string     // node name; "" for the current name, or else the host name
 	Address          netip.Addr // zero for the current address, or else that of [declaration.CompleteLocalNode]
 	SecondaryAddress netip.Addr // for dual-stack; the zero value detects it
@@ -40,7 +40,7 @@ func (h LocalOptions) Cluster(ctx context.Context) (c *config.Cluster, here stri
 	c, here, _, err = declaration.SalvageLocal(h.Local)
 	switch _, isFlawed := errors.AsType[*config.FlawError](err); {
 	case err == nil:
-		return h.fromMachine(c, here)
+		return h.fromMachine(ctx, c, here)
 	case isFlawed:
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, "", nil, err
@@ -53,7 +53,7 @@ func (h LocalOptions) Cluster(ctx context.Context) (c *config.Cluster, here stri
 }
 
 // fromMachine implements [LocalOptions.Cluster] for a machine that is the node called here in c.
-func (h LocalOptions) fromMachine(c *config.Cluster, here string) (*config.Cluster, string, []config.Node, error) {
+func (h LocalOptions) fromMachine(ctx context.Context, c *config.Cluster, here string) (*config.Cluster, string, []config.Node, error) {
 	self := c.Nodes[slices.IndexFunc(c.Nodes, func(n config.Node) bool { return n.Name == here })]
 	switch {
 	case self.Role != config.ControlPlane:
@@ -65,7 +65,7 @@ func (h LocalOptions) fromMachine(c *config.Cluster, here string) (*config.Clust
 		h.SecondaryAddress.IsValid() && !slices.Contains(self.Addresses(), h.SecondaryAddress):
 		return nil, "", nil, fleet.FlagErrorf("address", "this machine has the address %s in its cluster", config.CommaList(self.Addresses()))
 	}
-	if err := h.guardSameCluster(c); err != nil {
+	if err := h.guardSameCluster(ctx, c); err != nil {
 		return nil, "", nil, err
 	}
 	others := slices.DeleteFunc(c.ControlPlanes(), func(n config.Node) bool { return n.Name == here })
@@ -76,7 +76,7 @@ func (h LocalOptions) fromMachine(c *config.Cluster, here string) (*config.Clust
 // guardSameCluster refuses an archive whose cluster file differs from this machine's in more than nodes and version:
 // then slipway apply has looked after the cluster from elsewhere. A bare snapshot has no cluster file, and a flawed
 // one cannot be compared. Plan refuses damaged archives and those of other clusters.
-func (h LocalOptions) guardSameCluster(own *config.Cluster) error {
+func (h LocalOptions) guardSameCluster(ctx context.Context, own *config.Cluster) error {
 	if _, _, warning, _ := declaration.SalvageLocal(h.Local); warning != "" {
 		return nil
 	}
@@ -84,15 +84,17 @@ func (h LocalOptions) guardSameCluster(own *config.Cluster) error {
 	if _, onMachine, ok := cutMachine(path); ok {
 		path = h.Local.Path(onMachine)
 	}
-	a, err := archive.Open(path)
+	if isMemberData(path) {
+		return nil
+	}
+	s, err := h.open(ctx, path)
 	if err != nil {
 		return nil //nolint:nilerr // see above
 	}
-	text := a.ClusterFile()
-	if err := a.Close(); err != nil {
+	if err := s.close(); err != nil || s.declared == nil {
 		return err
 	}
-	archived, err := declaration.ReadStoredAsVersion(h.Archive, text, own.Kubernetes)
+	archived, err := declaration.ReadStoredAsVersion(h.Archive, s.declared, own.Kubernetes)
 	if isFlawed := err != nil; isFlawed || archived.Name != own.Name || sharedSettings(own) == sharedSettings(archived) {
 		return nil
 	}
@@ -156,18 +158,21 @@ func (h LocalOptions) findDeclaration(ctx context.Context) (from string, text []
 	if _, err := os.Stat(path); err != nil {
 		return "", nil, exit.New(exit.Input, err.Error(), "name a backup")
 	}
-	s, err := openLocal(ctx, path, nil, etcd.MaxSnapshotSize(config.MaxEtcdQuota))
+	s, err := h.open(ctx, path)
 	if err != nil {
 		return "", nil, err
 	}
 	if err := s.close(); err != nil || s.declared != nil {
 		return s.node, s.declared, err
 	}
-	text, err = h.readKeptDeclaration(s.ca)
+	if s.isLocked() {
+		return "", nil, archive.LockedError(h.Archive, s.archive.Manifest(), "this machine has none of these keys")
+	}
+	text, err = h.readKeptDeclaration(s.authority())
 	return from, text, err
 }
 
-// readKeptDeclaration returns the cluster file that reset has kept beside the keys of the authority ca, which is PEM.
+// readKeptDeclaration returns the cluster file that reset has kept beside the keys of the authority with the hash ca.
 func (h LocalOptions) readKeptDeclaration(ca string) ([]byte, error) {
 	kept, keys, err := findKeptState(h.Local, h.Local.Path(layout.LocalState), ca)
 	if err != nil {
@@ -235,7 +240,7 @@ func (h LocalOptions) readDeclaration(text []byte) (c *config.Cluster, err error
 		return c, err
 	case flaw.Rest == nil:
 		return nil, exit.Wrap(err).WithRemedy("restore with a cluster file, over SSH: `slipway backup restore -f FILE BACKUP`. " +
-			"If you have none, correct the backup's: `tar -xOf BACKUP cluster.hcl`")
+			"If you have none, correct the backup's: " + archive.ExtractDeclaration)
 	}
 	return flaw.Rest, nil
 }

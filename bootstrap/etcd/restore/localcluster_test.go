@@ -33,12 +33,12 @@ import (
 // TestRestoreHere: what a machine that is in no cluster becomes part of stands in the archive, and it is all there is of it.
 func TestRestoreHere(t *testing.T) {
 	r := fleettest.New(t)
-	path, _ := fleettest.NewArchive(t, r, nil)
-	_, _, _, err := LocalOptions{Archive: path, Node: "cp-9", Address: netip.MustParseAddr("10.0.0.19")}.Cluster(t.Context())
+	path, identity := fleettest.NewArchive(t, r, nil)
+	_, _, _, err := LocalOptions{Archive: path, Identities: []string{identity}, Node: "cp-9", Address: netip.MustParseAddr("10.0.0.19")}.Cluster(t.Context())
 	fleettest.WantErrorContains(t, err, "hold the endpoint (lb-1)")
 	r.Cluster.Nodes = r.Cluster.Nodes[:2]
 	r.Cluster.Nodes[0].Taints = nil // as a file with workers may leave it
-	path, _ = fleettest.NewArchive(t, r, nil)
+	path, identity = fleettest.NewArchive(t, r, nil)
 	was := r.Cluster.ControlPlanes()
 	for name, c := range map[string]struct {
 		here   LocalOptions
@@ -50,7 +50,7 @@ func TestRestoreHere(t *testing.T) {
 		"one of that name, where it was":    {LocalOptions{Node: was[0].Name, Address: was[0].Address}, len(was) - 1, true},
 		"a new one at the place of another": {LocalOptions{Node: "cp-9", Address: was[0].Address}, len(was) - 1, false},
 	} {
-		c.here.Archive = path
+		c.here.Archive, c.here.Identities = path, []string{identity}
 		got, here, others, err := c.here.Cluster(t.Context())
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -75,17 +75,17 @@ func TestRestoreHere(t *testing.T) {
 // TestRestoreHereWithoutBalancer: the endpoint is the machine's own address, whichever that is.
 func TestRestoreHereWithoutBalancer(t *testing.T) {
 	r := fleettest.New(t)
-	path, _ := fleettest.NewArchive(t, r, func(c *archive.Contents) {
+	path, identity := fleettest.NewArchive(t, r, func(c *archive.Contents) {
 		c.Spec = []byte("cluster \"prod\" {\n  kubernetes = \"" + kubeversion.Default() + "\"\n  endpoint = \"10.0.0.11:6443\"\n}\nnode \"cp-1\" {\n  role = \"control-plane\"\n  address = \"10.0.0.11\"\n}\n")
 	})
-	got, _, others, err := LocalOptions{Archive: path, Node: "cp-2", Address: netip.MustParseAddr("10.0.0.12")}.Cluster(t.Context())
+	got, _, others, err := LocalOptions{Archive: path, Identities: []string{identity}, Node: "cp-2", Address: netip.MustParseAddr("10.0.0.12")}.Cluster(t.Context())
 	if err != nil || got.Endpoint.String() != "10.0.0.12:6443" || len(others) != 1 {
 		t.Errorf("%+v, %+v, %v", got, others, err)
 	}
-	path, _ = fleettest.NewArchive(t, r, func(c *archive.Contents) {
+	path, identity = fleettest.NewArchive(t, r, func(c *archive.Contents) {
 		c.Spec = []byte("cluster \"prod\" {\n  kubernetes = \"1.20.0\"\n  endpoint = \"api.example.com:6443\"\n}\nnode \"cp-1\" {\n  role = \"control-plane\"\n  address = \"10.0.0.11\"\n}\n")
 	})
-	named := LocalOptions{Archive: path, Node: "cp-2", Address: netip.MustParseAddr("10.0.0.12")}
+	named := LocalOptions{Archive: path, Identities: []string{identity}, Node: "cp-2", Address: netip.MustParseAddr("10.0.0.12")}
 	_, _, _, err = named.Cluster(t.Context())
 	fleettest.WantErrorContains(t, err, `Unsupported Kubernetes version, expected a patch release of `+kubeversion.Known().String())
 	if told := new(exit.Error); !errors.As(err, &told) || !strings.Contains(told.Error(), " cannot be used: ") || !strings.Contains(told.Remedy(), "--kubernetes") {
@@ -131,17 +131,17 @@ func TestRestoreHereRefused(t *testing.T) {
 		"this machine is cp-1 in its cluster":                   {Node: "cp-7"},
 		"this machine has the address 10.0.0.11 in its cluster": {Address: netip.MustParseAddr("10.0.0.99")},
 	} {
-		_, _, _, err := h.fromMachine(&c, "cp-1")
+		_, _, _, err := h.fromMachine(t.Context(), &c, "cp-1")
 		fleettest.WantErrorContains(t, err, want)
 	}
-	path, _ := fleettest.NewArchive(t, r, nil)
-	other, _ := fleettest.NewArchive(t, r, func(of *archive.Contents) {
+	path, identity := fleettest.NewArchive(t, r, nil)
+	other, otherIdentity := fleettest.NewArchive(t, r, func(of *archive.Contents) {
 		c := *r.Cluster
 		c.PKI.ExtraSANs = []string{"api.example.com"}
 		of.Spec = config.Write(&c)
 	})
 	for path, want := range map[string]string{path: "", other: "differ in more than nodes and version", filepath.Join(home, "inventory.json"): ""} {
-		got, here, others, err := LocalOptions{Archive: path, Kubernetes: versiontest.Previous()}.fromMachine(&c, "cp-1")
+		got, here, others, err := LocalOptions{Archive: path, Identities: []string{identity, otherIdentity}, Kubernetes: versiontest.Previous()}.fromMachine(t.Context(), &c, "cp-1")
 		if want != "" {
 			fleettest.WantErrorContains(t, err, want)
 		} else if err != nil || here != "cp-1" || len(got.Nodes) != 1 || len(others) != 0 || got.Kubernetes != versiontest.Previous() {
@@ -149,7 +149,7 @@ func TestRestoreHereRefused(t *testing.T) {
 		}
 	}
 	c.Nodes = append([]config.Node{{Name: "w-9", Role: config.Worker, Address: netip.MustParseAddr("10.0.0.29")}}, c.Nodes...)
-	_, _, _, err = LocalOptions{}.fromMachine(&c, "w-9")
+	_, _, _, err = LocalOptions{}.fromMachine(t.Context(), &c, "w-9")
 	fleettest.WantErrorContains(t, err, "is a worker")
 }
 
@@ -157,19 +157,19 @@ func TestRestoreHereRefused(t *testing.T) {
 func TestRestoreHereAgain(t *testing.T) {
 	r := fleettest.New(t)
 	r.Cluster.Nodes, r.Cluster.LoadBalancer.Interface = r.Cluster.Nodes[:2], "eth-of-another"
-	path, _ := fleettest.NewArchive(t, r, nil)
-	h := LocalOptions{Archive: path, Node: "cp-9", Address: netip.MustParseAddr("10.0.0.19")}
+	path, identity := fleettest.NewArchive(t, r, nil)
+	h := LocalOptions{Archive: path, Identities: []string{identity}, Node: "cp-9", Address: netip.MustParseAddr("10.0.0.19")}
 	kept, here, _, err := h.Cluster(t.Context())
 	if err != nil || kept.LoadBalancer.Interface != "" {
 		t.Fatalf("%+v, %v", kept, err)
 	}
-	if _, _, _, err := h.fromMachine(kept, here); err != nil {
+	if _, _, _, err := h.fromMachine(t.Context(), kept, here); err != nil {
 		t.Error(err)
 	}
 	// Of another cluster it is told where that is looked at, and not how to make this machine part of that.
 	r.Cluster.Name = "staging"
-	h.Archive, _ = fleettest.NewArchive(t, r, nil)
-	if _, _, _, err := h.fromMachine(kept, here); err != nil {
+	h.Archive, h.Identities[0] = fleettest.NewArchive(t, r, nil)
+	if _, _, _, err := h.fromMachine(t.Context(), kept, here); err != nil {
 		t.Error(err)
 	}
 }
@@ -218,17 +218,17 @@ func TestJudgeHere(t *testing.T) {
 func TestRestoreHereExchanged(t *testing.T) {
 	r := fleettest.New(t)
 	r.Cluster.Nodes = r.Cluster.Nodes[:2]
-	path, _ := fleettest.NewArchive(t, r, nil)
-	other, _ := fleettest.NewArchive(t, r, func(c *archive.Contents) {
+	path, identity := fleettest.NewArchive(t, r, nil)
+	other, otherIdentity := fleettest.NewArchive(t, r, func(c *archive.Contents) {
 		c.Spec = append(c.Spec, "backup {\n  schedule   = \"daily\"\n  recipients = [\""+fleettest.Recipient+"\"]\n}\n"...)
 	})
 	for archive, want := range map[string]string{path: "", other: "changed while it was read"} {
-		h := LocalOptions{Archive: path, Node: "cp-9", Address: netip.MustParseAddr("10.0.0.19")}
+		h := LocalOptions{Archive: path, Identities: []string{identity}, Node: "cp-9", Address: netip.MustParseAddr("10.0.0.19")}
 		c, here, _, err := h.Cluster(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, err := openSource(archive, nil, maxSnapshotSize(r))
+		s, err := openSource(archive, []string{identity, otherIdentity}, maxSnapshotSize(r))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -136,7 +137,7 @@ func (byHand) guardReverts(ctx context.Context, r *Restore) error {
 		client, _ = r.fleet.AnyAPI(ctx) // a broken cluster has none
 	}
 	return declaration.GuardNotManagedByFile(ctx, r.fleet, client, "restore with that file: `slipway backup restore -f FILE BACKUP`. "+
-		"If it is lost, the backup has one: `tar -xOf BACKUP cluster.hcl`")
+		"If it is lost, the backup has one: "+archive.ExtractDeclaration)
 }
 
 // pastNodes adds [Options.Others] and the archive's control planes: this machine may know nothing of the others.

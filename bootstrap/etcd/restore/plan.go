@@ -37,9 +37,9 @@ import (
 
 // Options names the archive to restore, and holds what the user has confirmed about it and about unreachable machines.
 type Options struct {
-	Path         string        // an archive, a snapshot of etcd, or a member's data; NODE:/PATH for an archive or data on a machine
+	Path         string        // an archive, a snapshot of etcd, or a member's data; NODE:/PATH for an archive or data on a machine; "" for the newest in the state directory
 	Name         string        // name for messages and the journal, such as an s3:// URL; "" for Path
-	Identities   []string      // age or SSH key files that decrypt the cluster's keys in the archive
+	Identities   []string      // age or SSH key files that decrypt the archive; without any, the cluster's key is looked for
 	CAHash       string        // expected hash of the cluster's CA, as "sha256:…"; may be empty
 	SignedCAs    string        // PEM file with new certificates of intermediate CAs, read if a CA has expired; may be empty
 	Trust        bool          // accept an archive whose origin cannot be verified
@@ -103,6 +103,7 @@ type Restore struct {
 	journal    statedir.Restore
 	history    history
 	expired    *pki.Set // the keys before this run has extended their CAs; nil if it has not
+	unnamed    bool     // the user has named no backup
 	takingOver bool     // a takeover from kubeadm is unfinished
 	inPlace    bool     // the file declares control planes of the cluster
 	copyOf     string   // ID of the original if this run makes a new copy; else ""
@@ -129,6 +130,11 @@ func newRestore(f *fleet.Fleet, options Options) *Restore {
 // plan checks the archive and the machines, and returns what the restore would do. It refuses a restore that would
 // fail. It changes nothing on the machines, except that it copies Slipway's agent there.
 func (r *Restore) plan(ctx context.Context) (_ *Plan, err error) {
+	if r.unnamed = r.options.Path == ""; r.unnamed {
+		if r.options.Path, err = findNewest(ctx, r.fleet); err != nil {
+			return nil, err
+		}
+	}
 	if r.source, err = r.open(ctx); err != nil {
 		return nil, err
 	}
@@ -236,6 +242,9 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 		return nil, err
 	}
 	if err := errors.Join(guardRestoredData(ctx, r.fleet, j), r.findFormer(ctx)); err != nil {
+		return nil, err
+	}
+	if err := r.guardUnnamed(); err != nil {
 		return nil, err
 	}
 	if err := r.followFormer(ctx); err != nil {

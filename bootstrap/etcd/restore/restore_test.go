@@ -73,7 +73,7 @@ func TestRestoreKeys(t *testing.T) {
 
 	_, identity := fleettest.NewArchive(t, fleettest.New(t), nil)
 	_, err = openSource(r.options.Path, []string{identity}, 1<<20)
-	if exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "its keys are sealed to") {
+	if exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "it is encrypted to") {
 		t.Errorf("opened with another's key: %v", err)
 	}
 

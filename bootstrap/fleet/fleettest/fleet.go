@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -348,8 +349,18 @@ func IrreplaceableFiles(certs *pki.Set) map[string][]byte {
 	return files
 }
 
+// EmptySnapshot returns an [archive.Contents.Snapshot] that writes size zeros and their checksum.
+func EmptySnapshot(size int) func(io.Writer, *archive.Manifest) error {
+	return func(w io.Writer, _ *archive.Manifest) error {
+		db := make([]byte, size)
+		sum := sha256.Sum256(db)
+		_, err := w.Write(append(db, sum[:]...))
+		return err
+	}
+}
+
 // NewArchive writes a backup archive of r's cluster, and returns its path and the path of the age identity that
-// decrypts it. change may edit the contents first, or be nil.
+// decrypts it, as the cluster's key does. change may edit the contents first, or be nil.
 func NewArchive(t *testing.T, r *fleet.Fleet, change func(*archive.Contents)) (path, identity string) {
 	t.Helper()
 	key, err := age.GenerateX25519Identity()
@@ -361,12 +372,8 @@ func NewArchive(t *testing.T, r *fleet.Fleet, change func(*archive.Contents)) (p
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	page := make([]byte, 4096)
-	sum := sha256.Sum256(page)
-	snapshot := filepath.Join(dir, "snapshot.db")
 	identity = filepath.Join(dir, "key.txt")
-	if err := errors.Join(os.WriteFile(snapshot, append(page, sum[:]...), 0o600),
-		os.WriteFile(identity, []byte(key.String()+"\n"), 0o600)); err != nil {
+	if err := os.WriteFile(identity, []byte(key.String()+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	c := archive.Contents{
@@ -378,7 +385,7 @@ func NewArchive(t *testing.T, r *fleet.Fleet, change func(*archive.Contents)) (p
 				{Name: "cp-0", Peer: "https://10.0.0.10:2380"}, {Name: "cp-1", Peer: "https://10.0.0.11:2380"},
 			}},
 		},
-		Spec: config.Write(r.Cluster), Secrets: IrreplaceableFiles(r.Certs), Snapshot: snapshot,
+		Spec: config.Write(r.Cluster), Secrets: IrreplaceableFiles(r.Certs), Snapshot: EmptySnapshot(4096),
 		Recipients: []archive.Recipient{recipient},
 	}
 	if c.Signer, err = r.Certs.CASigner(); err != nil {
@@ -386,6 +393,11 @@ func NewArchive(t *testing.T, r *fleet.Fleet, change func(*archive.Contents)) (p
 	}
 	if change != nil {
 		change(&c)
+	}
+	if keys, err := pki.Rebuild(map[string]map[string][]byte{"cp-1": c.Secrets}); err == nil { // a test may spoil them
+		if c.Recipients, err = schedule.WithClusterKey(c.Recipients, keys); err != nil {
+			t.Fatal(err)
+		}
 	}
 	path = filepath.Join(dir, "prod.slipway")
 	if _, err := archive.Create(path, c); err != nil {

@@ -1,15 +1,17 @@
 // Package archive reads and writes backup archives. An archive holds all that a restore needs: an etcd snapshot, the
-// cluster file, and the cluster's keys, encrypted with age. It is a tar file, so it can be opened without Slipway:
+// cluster file, and the cluster's keys, each encrypted with age. It is a tar file, so it can be opened without Slipway:
 //
-//	manifest.json     origin of the archive, and checksums of the cluster file, the keys and the snapshot
-//	signature         signature of manifest.json by the cluster's CA key
-//	cluster.hcl       the cluster file, without secrets
-//	secrets.age       the CAs, the service account key pair and the encryption key of Secrets
-//	snapshot.db.zst   the compressed etcd snapshot, including etcd's own checksum
-//	sha256            checksum of all bytes before this entry
+//	manifest.json         what listing and retention need, and the checksums of the encrypted entries
+//	signature             signature of manifest.json by the cluster's CA key
+//	cluster.hcl.age       the cluster file
+//	secrets.age           the CAs, the service account key pair, the encryption key of Secrets, and the whole manifest
+//	snapshot.db.zst.age   the compressed etcd snapshot, including etcd's own checksum
+//	sha256                checksum of all bytes before this entry
 //
 // An archive together with a recipient's identity gives full access to the cluster. The signature covers everything
-// that is restored, through the checksums in the manifest.
+// that is restored, through the checksums in the manifest, and can be checked without an identity.
+//
+// Formats 1 and 2 have cluster.hcl, snapshot.db.zst and the whole manifest in clear.
 package archive
 
 import (
@@ -20,15 +22,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/base/sanitize"
 )
 
-// FormatVersion is the archive format that this program writes. It also reads [migrate.UnsignedBackup].
-const FormatVersion = 2
+// FormatVersion is the archive format that this program writes. It also reads all earlier ones.
+const FormatVersion = 3
 
 const (
 	manifestEntry  = "manifest.json"
@@ -37,7 +37,12 @@ const (
 	secretsEntry   = "secrets.age"
 	snapshotEntry  = "snapshot.db.zst"
 	sumEntry       = "sha256"
+
+	encrypted = ".age" // ends the names of specEntry and snapshotEntry since format 3
 )
+
+// ExtractDeclaration is the end of a remedy that says how to get the cluster file out of an archive.
+const ExtractDeclaration = "`tar -xOf BACKUP cluster.hcl.age | age -d -i IDENTITY`, or in formats 1 and 2 `tar -xOf BACKUP cluster.hcl`"
 
 // block is the tar block size in bytes.
 const block = 512
@@ -73,9 +78,6 @@ func sumOf(r io.ReaderAt, size int64) ([]byte, error) {
 	return h.Sum(nil), err
 }
 
-// mostRecipients is how many are named in an error.
-const mostRecipients = 10
-
 // DamagedError is a file that is not what was written, or was never an archive.
 type DamagedError struct {
 	Path   string
@@ -109,17 +111,6 @@ var errFormat = errors.New("unknown format")
 func formatError(format int) error {
 	return exit.Errorf(exit.Input, "it is in format %d, and this slipway reads formats up to %d", format, FormatVersion).
 		WithRemedy("use the slipway that wrote it, or a later one").WithKind(errFormat)
-}
-
-// wrongKeyError returns the error about an archive that none of the given identities opens.
-func wrongKeyError(path string, recipients []string, identities int) error {
-	tried := "the identity that was given is none of them"
-	if identities != 1 {
-		tried = fmt.Sprintf("none of the %d identities that were given is among them", identities)
-	}
-	return exit.Errorf(exit.Input, "backup %s: its keys are sealed to %s: %s",
-		path, strings.Join(sanitize.Lines(recipients, mostRecipients), ", "), tried).
-		WithRemedy("give the identity of one of these recipients with --identity")
 }
 
 // UnsignedError returns the refusal of the named archive or snapshot, which has no signature.

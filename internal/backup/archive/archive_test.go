@@ -3,10 +3,14 @@ package archive
 import (
 	"bytes"
 	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,20 +22,22 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/needtest"
 )
 
 var update = flag.Bool("update", false, "write golden files")
 
-// snapshotFile is a file as etcd gives it: whole pages, and their sum behind them.
-func snapshotFile(t testing.TB, pages int) string {
-	t.Helper()
-	db := bytes.Repeat([]byte("a page of a database, compressible "), pages*4096/34+1)[:pages*4096]
-	sum := sha256.Sum256(db)
-	path := filepath.Join(t.TempDir(), "etcd.db")
-	if err := os.WriteFile(path, append(db, sum[:]...), 0o600); err != nil {
-		t.Fatal(err)
+// database is compressible, and has that many pages.
+func database(pages int) []byte {
+	const text = "a page of a database, compressible "
+	return bytes.Repeat([]byte(text), pages*4096/len(text)+2)[:pages*4096+sha256.Size]
+}
+
+func snapshotOf(db []byte) func(io.Writer, *Manifest) error {
+	return func(w io.Writer, _ *Manifest) error {
+		_, err := w.Write(db)
+		return err
 	}
-	return path
 }
 
 func identity(t testing.TB) (Identity, Recipient) {
@@ -73,7 +79,7 @@ func contents(t testing.TB, recipients ...Recipient) Contents {
 		},
 		Recipients: recipients,
 		Signer:     signer(),
-		Snapshot:   snapshotFile(t, 3),
+		Snapshot:   snapshotOf(database(3)),
 	}
 }
 
@@ -109,20 +115,23 @@ func TestWhatGoesInComesOut(t *testing.T) {
 		t.Errorf("mode %v, %v", info.Mode(), err)
 	}
 	a := open(t, path)
-	if !bytes.Equal(a.ClusterFile(), c.Spec) {
-		t.Errorf("spec: %s", a.ClusterFile())
+	if err := a.WriteSnapshot(io.Discard, 1<<20); !a.IsLocked() || a.ClusterFile() != nil || !errors.Is(err, ErrLocked) {
+		t.Errorf("without a key: got the cluster file %q and %v, want none and ErrLocked", a.ClusterFile(), err)
 	}
-	secrets, err := a.DecryptKeys(key)
+	secrets, err := a.Unlock(key)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(c.Secrets, secrets); diff != "" {
 		t.Error(diff)
 	}
-	want, err := os.ReadFile(c.Snapshot)
-	if err != nil {
-		t.Fatal(err)
+	if !bytes.Equal(a.ClusterFile(), c.Spec) {
+		t.Errorf("spec: %s", a.ClusterFile())
 	}
+	if diff := cmp.Diff(c.Manifest.Etcd, a.Manifest().Etcd); diff != "" {
+		t.Error(diff)
+	}
+	want := database(3)
 	for range 2 { // an archive can be read more than once
 		to := filepath.Join(t.TempDir(), "out.db")
 		if err := a.ExtractSnapshot(to, 1<<20); err != nil {
@@ -146,17 +155,24 @@ func TestWhatGoesInComesOut(t *testing.T) {
 }
 
 func TestManifestIsWrittenAsEver(t *testing.T) {
-	recipient, err := ParseRecipient("age1t7rxyev2z3rw82stdlrrepyc39nvn86l5078zqkf5uasdy86jp6svpy7pa")
-	if err != nil {
+	key, recipient := identity(t)
+	a := open(t, write(t, contents(t, recipient)))
+	public := a.Manifest()
+	if _, err := a.Unlock(key); err != nil {
 		t.Fatal(err)
 	}
-	m := open(t, write(t, contents(t, recipient))).Manifest()
-	m.Sums.Secrets = "" // which are encrypted anew each time
+	wantGolden(t, "public.json", public)
+	wantGolden(t, "manifest.json", a.Manifest())
+}
+
+func wantGolden(t *testing.T, name string, m Manifest) {
+	t.Helper()
+	m.Recipients, m.Sums = []string{"age1"}, Sums{EncryptedSpec: "a", Secrets: "b", Snapshot: "c"} // new each time
 	got, err := m.encode()
 	if err != nil {
 		t.Fatal(err)
 	}
-	golden := filepath.Join("testdata", "manifest.json")
+	golden := filepath.Join("testdata", name)
 	if *update {
 		if err := os.WriteFile(golden, got, 0o644); err != nil {
 			t.Fatal(err)
@@ -171,16 +187,75 @@ func TestManifestIsWrittenAsEver(t *testing.T) {
 	}
 }
 
-// TestTarReadsIt: an archive must open where there is no slipway.
-func TestTarReadsIt(t *testing.T) {
-	_, recipient := identity(t)
-	path := write(t, contents(t, recipient))
-	out, err := exec.Command("tar", "-tf", path).CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v: %s", err, out)
+// An archive must open where there is no slipway, with the commands of the manual, and only with a key.
+func TestTarAgeAndZstdOpenIt(t *testing.T) {
+	needtest.Program(t, "age", "age")
+	needtest.Program(t, "zstd", "zstd")
+	key, recipient := identity(t)
+	c := contents(t, recipient)
+	dir := filepath.Dir(write(t, c))
+	if err := os.WriteFile(filepath.Join(dir, "backup.key"), fmt.Appendln(nil, key), 0o600); err != nil {
+		t.Fatal(err)
 	}
-	if diff := cmp.Diff("manifest.json\nsignature\ncluster.hcl\nsecrets.age\nsnapshot.db.zst\nsha256\n", string(out)); diff != "" {
+	run := func(command string) string {
+		t.Helper()
+		cmd := exec.Command("bash", "-o", "pipefail", "-c", command)
+		cmd.Dir = dir
+		out, err := cmd.Output()
+		if err != nil {
+			t.Fatalf("%s: %v", command, err)
+		}
+		return string(out)
+	}
+	for command, want := range map[string]string{
+		"tar -tf a.slipway": "manifest.json\nsignature\ncluster.hcl.age\nsecrets.age\nsnapshot.db.zst.age\nsha256\n",
+		"tar -xOf a.slipway cluster.hcl.age | age -d -i backup.key":               string(c.Spec),
+		"tar -xOf a.slipway snapshot.db.zst.age | age -d -i backup.key | zstd -d": string(database(3)),
+		"head -c -2048 a.slipway | sha256sum | cut -c -64":                        run("tar -xOf a.slipway sha256"),
+	} {
+		if got := run(command); got != want {
+			t.Errorf("%s: got %.100q, want %.100q", command, got, want)
+		}
+	}
+	var s sealed
+	if err := json.Unmarshal([]byte(run("tar -xOf a.slipway secrets.age | age -d -i backup.key")), &s); err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(c.Secrets, s.Files); diff != "" {
 		t.Error(diff)
+	}
+}
+
+func TestNothingStandsInClear(t *testing.T) {
+	_, recipient := identity(t)
+	c := contents(t, recipient)
+	db := make([]byte, 1<<18) // what cannot be compressed is stored as it is
+	rand.Read(db)
+	c.Snapshot, c.Spec = snapshotOf(db), []byte("password = \"planted-in-the-declaration\"")
+	whole := bytesOf(t, write(t, c))
+	for _, planted := range []string{string(db[1000:1032]), hexSum(db), "planted-in-the", hexSum(c.Spec), "10.0.0.12", `"cp-2"`, "3141592653"} {
+		if bytes.Contains(whole, []byte(planted)) {
+			t.Errorf("%q stands in clear", planted)
+		}
+	}
+}
+
+// The entries before the snapshot are written last, and must fill their room exactly, wherever a block ends.
+func TestHeadFitsItsRoom(t *testing.T) {
+	key, recipient := identity(t)
+	for length := 0; length < block; length += 37 {
+		c := contents(t, recipient)
+		c.Secrets["more"] = make([]byte, length)
+		c.Manifest.Cluster.Name = strings.Repeat("n", 1+length/3)
+		c.Manifest.Etcd.Revision = 0
+		c.Snapshot = func(w io.Writer, m *Manifest) error {
+			m.Etcd.Revision = 7
+			return snapshotOf(database(1))(w, m)
+		}
+		a := open(t, write(t, c))
+		if _, err := a.Unlock(key); err != nil || a.Manifest().Etcd.Revision != 7 {
+			t.Fatalf("length %d: got revision %d, %v, want 7", length, a.Manifest().Etcd.Revision, err)
+		}
 	}
 }
 
@@ -189,9 +264,12 @@ func TestWrongKey(t *testing.T) {
 	stranger, _ := identity(t)
 	a := open(t, write(t, contents(t, recipient)))
 	for _, identities := range [][]Identity{nil, {stranger}, {stranger, stranger}} {
-		_, err := a.DecryptKeys(identities...)
+		_, err := a.Unlock(identities...)
 		tried := fmt.Sprintf("none of the %d identities", len(identities))
-		if len(identities) == 1 {
+		switch len(identities) {
+		case 0:
+			tried = "no key was found"
+		case 1:
 			tried = "the identity that was given"
 		}
 		if exit.Code(err) != exit.Input || !strings.Contains(err.Error(), tried) || !strings.Contains(err.Error(), recipient.String()) {
@@ -233,20 +311,9 @@ func TestCreateRefuses(t *testing.T) {
 		"declaration":  func(c *Contents) { c.Spec = nil },
 		"who made it":  func(c *Contents) { c.Signer = nil },
 		"cluster.id":   func(c *Contents) { c.Manifest.Cluster.ID = "" },
-		"no such file": func(c *Contents) { c.Snapshot += ".gone" },
-		"damaged": func(c *Contents) {
-			b, err := os.ReadFile(c.Snapshot)
-			if err != nil {
-				t.Fatal(err)
-			}
-			b[5000] ^= 1
-			if err := os.WriteFile(c.Snapshot, b, 0o600); err != nil {
-				t.Fatal(err)
-			}
-		},
-		"no database": func(c *Contents) {
-			if err := os.Truncate(c.Snapshot, 5000); err != nil {
-				t.Fatal(err)
+		"cut off": func(c *Contents) {
+			c.Snapshot = func(w io.Writer, m *Manifest) error {
+				return errors.Join(snapshotOf(database(100))(w, m), errors.New("cut off"))
 			}
 		},
 	} {

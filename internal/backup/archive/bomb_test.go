@@ -12,37 +12,21 @@ import (
 	"testing"
 )
 
-// zeros is a file as etcd gives it that is all zeros but for its sum. It takes no room, neither here nor compressed.
-func zeros(t testing.TB, size int64) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "etcd.db")
-	f, err := os.Create(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	if err := f.Truncate(size); err != nil {
-		t.Fatal(err)
-	}
-	h := sha256.New()
-	if _, err := io.Copy(h, f); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := f.Write(h.Sum(nil)); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
 // TestBomb: some KiB that unpack to far more than there is room for are refused before the first byte of it is written.
 func TestBomb(t *testing.T) {
-	_, recipient := identity(t)
+	key, recipient := identity(t)
 	c := contents(t, recipient)
-	c.Snapshot = zeros(t, 300<<20)
+	c.Snapshot = func(w io.Writer, _ *Manifest) error {
+		_, err := io.CopyN(w, zeros{}, 300<<20+sha256.Size)
+		return err
+	}
 	path := write(t, c)
 	a := open(t, path)
 	if a.Size() > 100<<10 {
 		t.Fatalf("this is no bomb: it has %d bytes", a.Size())
+	}
+	if _, err := a.Unlock(key); err != nil {
+		t.Fatal(err)
 	}
 	dir := t.TempDir()
 	if err := a.ExtractSnapshot(filepath.Join(dir, "etcd.db"), 100<<20); !errors.Is(err, ErrTooLarge) || !strings.Contains(err.Error(), "unpacks to 300 MiB") {
@@ -60,16 +44,44 @@ func TestBomb(t *testing.T) {
 	}
 
 	// One that says to be small ends where it said it would.
-	body := bytesOf(t, path)
-	b := resum(t, resigned(body[:len(body)-TrailerSize], `"size": 314572832`, `"size": 100000032`))
-	liar, err := read("a", bytes.NewReader(b), int64(len(b)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	liar := withSize(t, c, key, path, 100000032)
 	out = 0
 	if err := liar.WriteSnapshot(&out, 100<<20); err == nil || out > 100000032+1 {
 		t.Errorf("%d bytes were written, %v", out, err)
 	}
+}
+
+// withSize returns the unlocked archive at path, as a forger would write it to claim another size of its snapshot.
+func withSize(t *testing.T, c Contents, key Identity, path string, size int64) *Archive {
+	t.Helper()
+	a := open(t, path)
+	if _, err := a.Unlock(key); err != nil {
+		t.Fatal(err)
+	}
+	m := a.Manifest()
+	m.Snapshot.Size = size
+	_, head, err := c.head(m, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	liar, err := forged(t, path, func(body []byte) []byte {
+		from, _ := entryAt(body, snapshotEntry+encrypted)
+		return append(head, body[from:]...)
+	})
+	if err == nil {
+		_, err = liar.Unlock(key)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return liar
+}
+
+type zeros struct{}
+
+func (zeros) Read(p []byte) (int, error) {
+	clear(p)
+	return len(p), nil
 }
 
 type counter int64

@@ -10,7 +10,6 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -23,32 +22,29 @@ import (
 	"github.com/slipway/slipway/internal/base/secret"
 )
 
-// sealed is the plaintext of secrets.age.
-type sealed struct {
-	Files map[string][]byte `json:"files"` // by their paths on a control plane
-	// An unsigned archive has the checksums of its manifest, and perhaps of its cluster file, here.
-	Manifest string `json:"manifest,omitempty"`
-	Spec     string `json:"spec,omitempty"`
-}
-
 func hexSum(text []byte) string {
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:])
 }
 
-func seal(s sealed, recipients []Recipient) ([]byte, error) {
+// newEncrypter returns a writer that encrypts into out. The caller must close it.
+func newEncrypter(out io.Writer, recipients []Recipient) (io.WriteCloser, error) {
 	var keys []age.Recipient
 	for _, r := range recipients {
 		keys = append(keys, r.key)
 	}
-	text, err := json.Marshal(s)
+	w, err := age.Encrypt(out, keys...)
+	if err != nil {
+		return nil, fmt.Errorf("encrypt it: %w", err)
+	}
+	return w, nil
+}
+
+func encrypt(text []byte, recipients []Recipient) ([]byte, error) {
+	var out bytes.Buffer
+	w, err := newEncrypter(&out, recipients)
 	if err != nil {
 		return nil, err
-	}
-	var out bytes.Buffer
-	w, err := age.Encrypt(&out, keys...)
-	if err != nil {
-		return nil, fmt.Errorf("encrypt the keys: %w", err)
 	}
 	if _, err := w.Write(text); err != nil {
 		return nil, err
@@ -59,37 +55,7 @@ func seal(s sealed, recipients []Recipient) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// DecryptKeys decrypts the cluster's key files and returns them by their path on a control plane, as pki.Rebuild takes
-// them. It returns an input error if no identity matches a recipient.
-func (a *Archive) DecryptKeys(identities ...Identity) (map[string][]byte, error) {
-	wrong := wrongKeyError(a.path, a.manifest.Recipients, len(identities))
-	if len(identities) == 0 {
-		return nil, wrong
-	}
-	r, err := age.Decrypt(bytes.NewReader(a.sealed), identities...)
-	var none *age.NoIdentityMatchError
-	if errors.As(err, &none) {
-		return nil, wrong
-	}
-	if err != nil {
-		return nil, a.damaged("decrypt %s: %v", secretsEntry, err)
-	}
-	text, err := io.ReadAll(io.LimitReader(r, maxSecrets+1))
-	if err != nil {
-		return nil, a.damaged("decrypt %s: %v", secretsEntry, err)
-	}
-	var s sealed
-	if err := json.Unmarshal(text, &s); err != nil {
-		return nil, a.damaged("%s does not hold keys as slipway writes them", secretsEntry)
-	}
-	fits := s.Manifest == a.manifestSum && (s.Spec == "" || s.Spec == hexSum(a.spec))
-	if !a.manifest.IsSigned() && !fits {
-		return nil, a.damaged("%s is of another backup than the rest: somebody put them together", secretsEntry)
-	}
-	return s.Files, nil
-}
-
-// Recipient is an age or SSH public key for which the cluster's keys in an archive are encrypted.
+// Recipient is an age or SSH public key for which an archive is encrypted.
 type Recipient struct {
 	name string
 	key  age.Recipient
@@ -98,7 +64,13 @@ type Recipient struct {
 // String returns the recipient as the manifest lists it: the whole age key, or the type and fingerprint of an SSH key.
 func (r Recipient) String() string { return r.name }
 
-// Identity is the private key of a [Recipient]. It decrypts the cluster's keys in an archive.
+// IsPostQuantum reports whether r is a hybrid key. age does not mix those with others.
+func (r Recipient) IsPostQuantum() bool {
+	_, is := r.key.(*age.HybridRecipient)
+	return is
+}
+
+// Identity is the private key of a [Recipient]. It decrypts an archive.
 type Identity = age.Identity
 
 // ParseRecipient parses an age recipient (age1…) or an SSH public key (ssh-ed25519 … or ssh-rsa …).

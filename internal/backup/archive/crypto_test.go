@@ -60,7 +60,7 @@ func TestKeysOfEachKind(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := open(t, write(t, contents(t, recipients...))).DecryptKeys(identities...); err != nil {
+			if _, err := open(t, write(t, contents(t, recipients...))).Unlock(identities...); err != nil {
 				t.Error(err)
 			}
 		})
@@ -188,7 +188,7 @@ func forged(t *testing.T, path string, change func(body []byte) []byte) (*Archiv
 func entryAt(body []byte, name string) (from, to int) {
 	from = bytes.Index(body, append([]byte(name), 0))
 	to = len(body)
-	for _, next := range []string{manifestEntry, signatureEntry, specEntry, secretsEntry, snapshotEntry} {
+	for _, next := range []string{manifestEntry, signatureEntry, specEntry + encrypted, secretsEntry, snapshotEntry + encrypted} {
 		if at := bytes.Index(body, append([]byte(next), 0)); at > from && at < to {
 			to = at
 		}
@@ -196,24 +196,21 @@ func entryAt(body []byte, name string) (from, to int) {
 	return from, to
 }
 
-// TestForged: whatever is put into a signed archive in the place of something else, by one who has no key of the authority, is noticed; he can only sign with a
+// TestForged: whatever is put into a signed archive in the place of something else, by one who has no key of the authority, is noticed without a key; he can only sign with a
 // key of his own.
 func TestForged(t *testing.T) {
 	_, recipient := identity(t)
 	one, two := contents(t, recipient), contents(t, recipient)
-	two.Snapshot, two.Manifest.Etcd.Revision = snapshotFile(t, 4), 9000
+	two.Snapshot, two.Manifest.Etcd.Revision = snapshotOf(database(4)), 9000
 	two.Spec = append([]byte("# the attacker's recipients\n"), two.Spec...)
 	a, other := write(t, one), bytesOf(t, write(t, two))
 	other = other[:len(other)-TrailerSize]
-	for _, name := range []string{manifestEntry, signatureEntry, specEntry, secretsEntry, snapshotEntry} {
-		got, err := forged(t, a, func(body []byte) []byte {
+	for _, name := range []string{manifestEntry, signatureEntry, specEntry + encrypted, secretsEntry, snapshotEntry + encrypted} {
+		_, err := forged(t, a, func(body []byte) []byte {
 			from, to := entryAt(body, name)
 			his, end := entryAt(other, name)
 			return bytes.Join([][]byte{body[:from], other[his:end], body[to:]}, nil)
 		})
-		if err == nil {
-			err = got.WriteSnapshot(&bytes.Buffer{}, 1<<20)
-		}
 		if damaged := new(DamagedError); !errors.As(err, &damaged) {
 			t.Errorf("%s of another backup: %v", name, err)
 		}

@@ -68,25 +68,27 @@ func resigned(body []byte, old, other string) []byte {
 
 // TestSoundSumAndWrongContents: somebody who can compute a sum gets no further than to an error.
 func TestSoundSumAndWrongContents(t *testing.T) {
-	_, recipient := identity(t)
+	key, recipient := identity(t)
 	c := contents(t, recipient)
-	whole := bytesOf(t, write(t, c))
+	path := write(t, c)
+	whole := bytesOf(t, path)
 	body := whole[:len(whole)-TrailerSize]
 	signatureAt, _ := entryAt(body, signatureEntry)
-	untilSpec := body[:bytes.Index(body, header(specEntry, int64(len(c.Spec))))]
+	specAt, _ := entryAt(body, specEntry+encrypted)
+	untilSpec := body[:specAt]
 	for name, c := range map[string]struct {
 		body []byte
 		want string
 	}{
 		"empty":          {nil, "holds no manifest.json"},
 		"another order":  {append(bytes.Clone(header(specEntry, 0)), body...), "where manifest.json belongs"},
-		"newer":          {bytes.Replace(body, []byte(`"format": 2`), []byte(`"format": 7`), 1), "it is in format 7"},
-		"older":          {bytes.Replace(body, []byte(`"format": 2`), []byte(`"format": 1`), 1), "has fields that format 1 does not have"},
+		"newer":          {bytes.Replace(body, []byte(`"format": 3`), []byte(`"format": 7`), 1), "it is in format 7"},
+		"older":          {bytes.Replace(body, []byte(`"format": 3`), []byte(`"format": 1`), 1), "has fields that format 1 does not have"},
 		"no signature":   {append(bytes.Clone(body[:signatureAt]), body[len(untilSpec):]...), "where signature belongs"},
 		"unknown field":  {bytes.Replace(body, []byte(`"taken"`), []byte(`"tokan"`), 1), "tokan"},
-		"missing field":  {bytes.Replace(body, []byte(`"node": "cp-2"`), []byte(`"node": ""    `), 1), "says no node"},
+		"missing field":  {bytes.Replace(body, []byte(`"name": "prod"`), []byte(`"name": ""    `), 1), "says no cluster.name"},
 		"something more": {append(bytes.Clone(body), make([]byte, block)...), "does not end where"},
-		"huge spec":      {append(bytes.Clone(untilSpec), header(specEntry, 1<<40)...), "cluster.hcl has"},
+		"huge spec":      {append(bytes.Clone(untilSpec), header(specEntry+encrypted, 1<<40)...), "cluster.hcl.age has"},
 	} {
 		b := resum(t, c.body)
 		if _, err := read("a", bytes.NewReader(b), int64(len(b))); err == nil || !strings.Contains(err.Error(), c.want) {
@@ -98,6 +100,10 @@ func TestSoundSumAndWrongContents(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if _, err := a.Unlock(key); err == nil || !strings.Contains(err.Error(), "tells of another backup") {
+		t.Errorf("got %v, want that the two manifests differ", err)
+	}
+	a = withSize(t, c, key, path, 12321)
 	to := filepath.Join(t.TempDir(), "etcd.db")
 	if err := a.ExtractSnapshot(to, 1<<20); err == nil || !strings.Contains(err.Error(), "not the snapshot") {
 		t.Errorf("a snapshot of another size: %v", err)
@@ -120,7 +126,7 @@ func FuzzOpen(f *testing.F) {
 			return
 		}
 		// What opens must be told of truly, or not at all.
-		if secrets, err := a.DecryptKeys(key); err == nil && len(secrets) == 0 {
+		if secrets, err := a.Unlock(key); err == nil && len(secrets) == 0 {
 			t.Error("no keys, and no error")
 		}
 		var snapshot bytes.Buffer

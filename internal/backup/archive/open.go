@@ -10,6 +10,8 @@ import (
 	"io"
 	"os"
 
+	"filippo.io/age"
+
 	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/sanitize"
@@ -26,19 +28,19 @@ const (
 // Archive is an open archive whose checksum has been verified. It is safe for concurrent use.
 type Archive struct {
 	path        string
-	file        io.ReaderAt
 	size        int64
 	sum         string // of all bytes before the tail
 	close       func() error
 	manifest    Manifest
 	manifestSum string
-	spec        []byte
+	spec        []byte // encrypted while the archive is locked
 	sealed      []byte
-	snapshot    *io.SectionReader // compressed
+	snapshot    *io.SectionReader // as it is stored
+	identities  []Identity        // that have unlocked it
 }
 
 // Open opens the archive at path, and reads the whole file to verify its checksum. It returns a [*DamagedError] if the
-// file was changed or truncated. The caller must close the archive.
+// file was changed or truncated. That needs no key, but reading does: see [Archive.Unlock]. The caller must close the archive.
 func Open(path string) (*Archive, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -62,11 +64,19 @@ func Open(path string) (*Archive, error) {
 // Close releases the file.
 func (a *Archive) Close() error { return a.close() }
 
+// Path returns the path that the archive was opened with.
+func (a *Archive) Path() string { return a.path }
+
 // Manifest returns the archive's manifest.
 func (a *Archive) Manifest() Manifest { return a.manifest }
 
-// ClusterFile returns a copy of the cluster file in the archive, in HCL.
-func (a *Archive) ClusterFile() []byte { return bytes.Clone(a.spec) }
+// ClusterFile returns a copy of the cluster file in the archive, in HCL. It is nil if the archive is locked.
+func (a *Archive) ClusterFile() []byte {
+	if a.IsLocked() {
+		return nil
+	}
+	return bytes.Clone(a.spec)
+}
 
 // Sum returns the SHA-256 checksum of the file without its trailer, in hex.
 func (a *Archive) Sum() string { return a.sum }
@@ -78,12 +88,15 @@ func (a *Archive) damaged(format string, args ...any) error {
 	return &DamagedError{Path: a.path, Reason: sanitize.Line(fmt.Sprintf(format, args...))} // which may quote the file
 }
 
-func read(path string, file io.ReaderAt, size int64) (*Archive, error) {
-	a := &Archive{path: path, file: file, size: size}
-	if err := a.checkSum(); err != nil {
+func read(path string, file io.ReaderAt, size int64) (_ *Archive, err error) {
+	a := &Archive{path: path, size: size}
+	a.sum, err = a.readTrailer(func(offset, length int64) ([]byte, error) {
+		return io.ReadAll(io.NewSectionReader(file, offset, length))
+	})
+	if err != nil {
 		return nil, err
 	}
-	offset, length, err := a.entries(io.NewSectionReader(file, 0, size-TrailerSize))
+	offset, length, err := a.scan(io.NewSectionReader(file, 0, size))
 	if err != nil {
 		return nil, err
 	}
@@ -91,46 +104,70 @@ func read(path string, file io.ReaderAt, size int64) (*Archive, error) {
 	return a, nil
 }
 
-// Scan checks what [Open] checks while it reads the archive once from r, and returns its cluster file. sum is the
-// result of [ReadManifest].
-func Scan(path string, size int64, sum string, r io.Reader) (clusterFile []byte, err error) {
-	a, h := &Archive{path: path, size: size}, sha256.New()
-	body := &counted{r: io.TeeReader(io.LimitReader(r, size-TrailerSize), h)}
-	_, _, unfit := a.entries(body)
-	if _, err := io.CopyN(io.Discard, body, size-TrailerSize-body.n); err != nil {
-		return nil, fmt.Errorf("read %s: %w", path, err)
+// Scan checks what [Open] checks while it reads the archive once from r. sum is the result of [ReadManifest]. It returns
+// the manifest and the cluster file, as far as they are in clear or one of the identities opens them.
+func Scan(path string, size int64, sum string, r io.Reader, identities ...Identity) (m Manifest, clusterFile []byte, err error) {
+	a := &Archive{path: path, size: size, sum: sum}
+	if _, _, err := a.scan(r); err != nil {
+		return m, nil, err
 	}
-	if got := hex.EncodeToString(h.Sum(nil)); got != sum {
-		return nil, a.damaged("it is damaged: its bytes have the sum %s, and at its end stands another", got)
+	if a.IsLocked() {
+		if _, err := a.Unlock(identities...); err != nil && !errors.Is(err, ErrLocked) {
+			return m, nil, err
+		}
 	}
-	return a.spec, unfit
+	return a.manifest, a.ClusterFile(), nil
 }
 
-// entries reads and checks the entries before the snapshot, and returns where the snapshot lies in the file.
-func (a *Archive) entries(r io.Reader) (offset, length int64, err error) {
-	body := &counted{r: r}
-	files := tar.NewReader(body)
+// scan reads and checks all before the trailer, and returns where the snapshot lies in the file.
+func (a *Archive) scan(r io.Reader) (offset, length int64, err error) {
+	read := newDigest()
+	body := io.TeeReader(io.LimitReader(r, a.size-TrailerSize), read)
+	offset, length, unfit := a.entries(tar.NewReader(body), read)
+	if _, err := io.CopyN(io.Discard, body, a.size-TrailerSize-read.size); err != nil {
+		return 0, 0, fmt.Errorf("read %s: %w", a.path, err)
+	}
+	if read.String() != a.sum {
+		return 0, 0, a.damaged("it is damaged: its bytes have the sum %s, and at its end stands another", read)
+	}
+	return offset, length, unfit
+}
+
+// entries implements [Archive.scan] but for the file's checksum. read has what files has consumed.
+func (a *Archive) entries(files *tar.Reader, read *digest) (offset, length int64, err error) {
 	if a.manifest, err = a.head(files); err != nil {
 		return 0, 0, err
 	}
-	if a.spec, err = a.entry(files, specEntry, maxSpec); err != nil {
+	suffix := ""
+	if a.manifest.IsEncrypted() {
+		suffix = encrypted
+	}
+	if a.spec, err = a.entry(files, specEntry+suffix, maxSpec); err != nil {
 		return 0, 0, err
 	}
 	if a.sealed, err = a.entry(files, secretsEntry, maxSecrets); err != nil {
 		return 0, 0, err
 	}
-	if is := (Sums{Spec: hexSum(a.spec), Secrets: hexSum(a.sealed)}); a.manifest.IsSigned() && is != a.manifest.Sums {
-		return 0, 0, a.damaged("%s or %s is not the one that its manifest tells of: somebody exchanged it",
-			specEntry, secretsEntry)
-	}
-	h, err := a.next(files, snapshotEntry)
+	h, err := a.next(files, snapshotEntry+suffix)
 	if err != nil {
 		return 0, 0, err
 	}
-	if end := body.n + h.Size + padding(h.Size); end != a.size-TrailerSize {
-		return 0, 0, a.damaged("%s does not end where the sum begins", snapshotEntry)
+	offset = read.size
+	if end := offset + h.Size + padding(h.Size); end != a.size-TrailerSize {
+		return 0, 0, a.damaged("%s does not end where the sum begins", h.Name)
 	}
-	return body.n, h.Size, nil
+	sums := Sums{Spec: hexSum(a.spec), Secrets: hexSum(a.sealed)}
+	if a.manifest.IsEncrypted() {
+		snapshot := newDigest()
+		if _, err := io.Copy(snapshot, files); err != nil {
+			return 0, 0, fmt.Errorf("read %s: %w", a.path, err)
+		}
+		sums = Sums{EncryptedSpec: sums.Spec, Secrets: sums.Secrets, Snapshot: snapshot.String()}
+	}
+	if a.manifest.IsSigned() && sums != a.manifest.Sums {
+		return 0, 0, a.damaged("an entry is not the one that its manifest tells of: somebody exchanged it")
+	}
+	return offset, h.Size, nil
 }
 
 // head reads the manifest and verifies its signature, if the format has one, against the key that the manifest names.
@@ -159,27 +196,23 @@ func (a *Archive) head(files *tar.Reader) (m Manifest, err error) {
 	return m, nil
 }
 
-// checkSum compares the file's last bytes with what they must be.
-func (a *Archive) checkSum() error {
+// readTrailer returns the checksum at the end of the file, in hex. read is as for [ReadManifest].
+func (a *Archive) readTrailer(read func(offset, length int64) ([]byte, error)) (string, error) {
 	if a.size < TrailerSize || a.size%block != 0 {
-		return a.damaged("it is cut off, or no backup: %d bytes are no whole blocks", a.size)
+		return "", a.damaged("it is cut off, or no backup: %d bytes are no whole blocks", a.size)
 	}
-	sum, err := sumOf(a.file, a.size-TrailerSize)
+	end, err := read(a.size-TrailerSize, TrailerSize)
 	if err != nil {
-		return err
+		return "", err
 	}
-	have := make([]byte, TrailerSize)
-	if _, err := a.file.ReadAt(have, a.size-TrailerSize); err != nil {
-		return err
+	sum := make([]byte, sha256.Size)
+	if len(end) == TrailerSize {
+		_, err = hex.Decode(sum, end[block:block+2*sha256.Size])
 	}
-	switch {
-	case bytes.Equal(have, trailer(sum)):
-		a.sum = hex.EncodeToString(sum)
-		return nil
-	case !bytes.HasPrefix(have, header(sumEntry, int64(hex.EncodedLen(sha256.Size)+1))):
-		return a.damaged("it is cut off, or no backup: it does not end with its sum")
+	if err != nil || !bytes.Equal(end, trailer(sum)) {
+		return "", a.damaged("it is cut off, or no backup: it does not end with its sum")
 	}
-	return a.damaged("it is damaged: its bytes have the sum %x, and at its end stands another", sum)
+	return hex.EncodeToString(sum), nil
 }
 
 // checkSize rejects a file that is larger than its manifest allows, which limits the size of downloads.
@@ -219,30 +252,28 @@ func (a *Archive) entry(files *tar.Reader, name string, most int64) ([]byte, err
 	return content, nil
 }
 
-// counted counts the bytes read. It hides Seek, so that the count is the tar reader's position.
-type counted struct {
-	r io.Reader
-	n int64
-}
-
-func (c *counted) Read(p []byte) (int, error) {
-	n, err := c.r.Read(p)
-	c.n += int64(n)
-	return n, err
-}
-
-// WriteSnapshot decompresses the etcd snapshot to w and verifies its checksum. If the snapshot is larger than most
+// WriteSnapshot decrypts and decompresses the etcd snapshot to w and verifies its checksum. If the snapshot is larger than most
 // bytes, WriteSnapshot writes nothing and returns [ErrTooLarge]. The output is valid only if the error is nil.
 func (a *Archive) WriteSnapshot(w io.Writer, most int64) error {
 	if size := a.manifest.Snapshot.Size; size > most {
 		return tooLargeError(a.path, size, most)
 	}
-	unpacked, err := blob.Decompress(io.NewSectionReader(a.snapshot, 0, a.snapshot.Size()))
+	if a.IsLocked() {
+		return LockedError(a.path, a.manifest, "no key was found")
+	}
+	var packed io.Reader = io.NewSectionReader(a.snapshot, 0, a.snapshot.Size())
+	if a.manifest.IsEncrypted() {
+		var err error
+		if packed, err = age.Decrypt(packed, a.identities...); err != nil {
+			return a.damaged("decrypt %s: %v", snapshotEntry+encrypted, err)
+		}
+	}
+	unpacked, err := blob.Decompress(packed)
 	if err != nil {
 		return a.damaged("%s: %v", snapshotEntry, err)
 	}
 	defer unpacked.Close()
-	h := sha256.New()
+	h := newDigest()
 	out := &failing{w: w}
 	n, err := io.Copy(io.MultiWriter(out, h), io.LimitReader(unpacked, a.manifest.Snapshot.Size+1))
 	if out.err != nil {
@@ -251,7 +282,7 @@ func (a *Archive) WriteSnapshot(w io.Writer, most int64) error {
 	if err != nil {
 		return a.damaged("%s: %v", snapshotEntry, err)
 	}
-	if got := hex.EncodeToString(h.Sum(nil)); n != a.manifest.Snapshot.Size || got != a.manifest.Snapshot.SHA256 {
+	if got := h.String(); n != a.manifest.Snapshot.Size || got != a.manifest.Snapshot.SHA256 {
 		return a.damaged("%s is not the snapshot that the manifest tells of: sha256 %s, expected %s",
 			snapshotEntry, got, a.manifest.Snapshot.SHA256)
 	}
@@ -289,19 +320,11 @@ func (a *Archive) ExtractSnapshot(path string, most int64) (err error) {
 // [*DamagedError] if the file is truncated or is not an archive.
 func ReadManifest(path string, size int64, read func(offset, length int64) ([]byte, error)) (m Manifest, sum string, err error) {
 	a := &Archive{path: path, size: size}
-	if size < TrailerSize+2*block || size%block != 0 {
-		return m, "", a.damaged("it is cut off, or no backup: %d bytes are no whole blocks", size)
-	}
-	end, err := read(size-TrailerSize, TrailerSize)
-	if err != nil {
+	if sum, err = a.readTrailer(read); err != nil {
 		return m, "", err
 	}
-	hash := make([]byte, sha256.Size)
-	if len(end) == TrailerSize {
-		_, err = hex.Decode(hash, end[block:block+2*sha256.Size])
-	}
-	if err != nil || !bytes.Equal(end, trailer(hash)) {
-		return m, "", a.damaged("it is cut off, or no backup: it does not end with its sum")
+	if size < TrailerSize+2*block {
+		return m, "", a.damaged("it holds no %s", manifestEntry)
 	}
 	head, err := read(0, block)
 	if err != nil {
@@ -321,5 +344,5 @@ func ReadManifest(path string, size int64, read func(offset, length int64) ([]by
 	if m, err = a.head(tar.NewReader(io.MultiReader(bytes.NewReader(head), bytes.NewReader(rest)))); err != nil {
 		return m, "", err
 	}
-	return m, hex.EncodeToString(hash), nil
+	return m, sum, nil
 }

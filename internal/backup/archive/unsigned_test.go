@@ -29,7 +29,7 @@ func TestChangedUnsignedArchive(t *testing.T) {
 		changed := append(body, trailer(sum[:])...)
 		a, err := read("it", bytes.NewReader(changed), int64(len(changed)))
 		if err == nil {
-			_, err = a.DecryptKeys(identities...)
+			_, err = a.Unlock(identities...)
 		}
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("with %s: got %v, want %q", c.new, err, c.want)

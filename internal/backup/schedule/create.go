@@ -1,15 +1,17 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/slipway/slipway/internal/backup/archive"
-	"github.com/slipway/slipway/internal/base/scratch"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/pki"
 )
@@ -19,63 +21,129 @@ type Source struct {
 	Node       string
 	Member     *etcd.Client
 	Cluster    archive.Cluster
-	Certs      *pki.Set          // the cluster's keys, which Files are checked against; nil skips the check
-	Kubernetes string            // version of the cluster
-	Slipway    string            // version of this program
-	Spec       []byte            // the cluster file
-	Files      map[string][]byte // contents of pki.ArchivedPaths on the machine
-	Recipients []archive.Recipient
+	Certs      *pki.Set            // the cluster's keys, which Files are checked against; nil skips the check
+	Kubernetes string              // version of the cluster
+	Slipway    string              // version of this program
+	Spec       []byte              // the cluster file
+	Files      map[string][]byte   // contents of pki.ArchivedPaths on the machine
+	Recipients []archive.Recipient // who can decrypt the archive, besides the holders of the cluster's backup key
+
+	Temp          string            // directory for the copy that [etcd.PassSnapshot] needs; "" for that of the archive
+	Progress      func(bytes int64) // gets the size of the snapshot so far; optional
+	WithoutQuorum bool              // Member's data is wanted, even if it may be stale
+	// Uncompared, if set, accepts a snapshot that no attempt could compare with Member's data, and gets the reason.
+	Uncompared func(why error)
+	// FromFiles, if set, writes the snapshot in the place of Member. Members are then etcd's members, if they are known.
+	FromFiles func(io.Writer) error
+	Members   []archive.Member
 }
 
 // scratchPrefix starts the names of the temporary directories in which archives are made.
 const scratchPrefix = ".slipway-backup-"
 
-// CreateArchive takes an etcd snapshot from the source, atomically writes an archive to path, and returns its manifest. It fails
-// if the member has no quorum, because its data could be stale.
+// snapshotAttempts is how many snapshots are tried if the member compacts meanwhile. Kubernetes compacts every five
+// minutes.
+const snapshotAttempts = 3
+
+// CreateArchive streams an etcd snapshot from the source into an archive, atomically writes that to path, and returns its
+// whole manifest. It is encrypted to the recipients and to the cluster's backup key. It fails if the member has no
+// quorum, because its data could be stale.
 func CreateArchive(ctx context.Context, from Source, path string) (m archive.Manifest, err error) {
 	keys, err := from.rebuildKeys()
 	if err != nil {
 		return m, err
 	}
-	signer, err := keys.CASigner()
+	c := archive.Contents{Spec: from.Spec, Secrets: from.Files}
+	if c.Signer, err = keys.CASigner(); err != nil {
+		return m, err
+	}
+	if c.Recipients, err = WithClusterKey(from.Recipients, keys); err != nil {
+		return m, err
+	}
+	from.Temp = cmp.Or(from.Temp, filepath.Dir(path))
+	for attempt := 1; ; attempt++ {
+		if c.Manifest, err = from.describe(ctx, keys); err != nil {
+			return m, err
+		}
+		isLast := attempt == snapshotAttempts
+		c.Snapshot = func(to io.Writer, m *archive.Manifest) error {
+			found, err := from.snapshot(ctx, to)
+			m.Etcd.Revision, m.Etcd.CompactRevision, m.Etcd.HashKV = found.Revision, found.Compacted, found.Sum
+			if isLast && from.Uncompared != nil && errors.Is(err, etcd.ErrCompacted) {
+				from.Uncompared(err)
+				return nil
+			}
+			return err
+		}
+		if m, err = archive.Create(path, c); isLast || !errors.Is(err, etcd.ErrCompacted) {
+			return m, err
+		}
+	}
+}
+
+// WithClusterKey returns the recipients, and the cluster's backup key of the same kind.
+func WithClusterKey(recipients []archive.Recipient, keys *pki.Set) ([]archive.Recipient, error) {
+	text, err := keys.BackupRecipient(slices.ContainsFunc(recipients, archive.Recipient.IsPostQuantum))
 	if err != nil {
-		return m, err
+		return nil, err
 	}
-	if err := from.Member.CheckHealthy(ctx); err != nil {
-		return m, err
+	own, err := archive.ParseRecipient(text)
+	return append(slices.Clip(recipients), own), err
+}
+
+// describe returns the manifest, as far as it is known before the snapshot.
+func (from Source) describe(ctx context.Context, keys *pki.Set) (archive.Manifest, error) {
+	m := archive.Manifest{
+		Taken: time.Now().UTC().Truncate(time.Second), Cluster: from.Cluster, Node: from.Node, Keyring: DescribeKeyring(keys),
+		Versions: archive.Versions{Kubernetes: from.Kubernetes, Slipway: from.Slipway}, Etcd: archive.Etcd{Members: from.Members},
 	}
-	dir, err := scratch.New(filepath.Dir(path), scratchPrefix)
-	if err != nil {
-		return m, err
+	if from.FromFiles != nil {
+		return m, nil
 	}
-	defer func() { err = errors.Join(err, dir.Remove()) }()
+	listMembers := from.Member.KnownMembers
+	if !from.WithoutQuorum {
+		if err := from.Member.CheckHealthy(ctx); err != nil {
+			return m, err
+		}
+		listMembers = from.Member.Members
+	}
 	status, err := from.Member.Status(ctx)
 	if err != nil {
 		return m, err
 	}
-	members, err := from.Member.Members(ctx)
+	members, err := listMembers(ctx)
 	if err != nil {
 		return m, err
 	}
-	now := time.Now().UTC().Truncate(time.Second)
-	snapshot := dir.Path("etcd.db")
-	taken, err := from.Member.SnapshotVerified(ctx, snapshot)
-	if err != nil {
-		return m, err
-	}
-	m = archive.Manifest{
-		Taken: now, Cluster: from.Cluster, Node: from.Node, Keyring: DescribeKeyring(keys),
-		Versions: archive.Versions{Kubernetes: from.Kubernetes, Etcd: status.Version, Slipway: from.Slipway},
-		Etcd: archive.Etcd{
-			Cluster: hex(status.ClusterID), Member: hex(status.ID),
-			Revision: taken.Revision, CompactRevision: taken.Compacted, HashKV: taken.Hash,
-		},
-	}
+	m.Versions.Etcd, m.Etcd = status.Version, archive.Etcd{Cluster: hex(status.ClusterID), Member: hex(status.ID)}
 	for _, e := range members {
 		m.Etcd.Members = append(m.Etcd.Members,
 			archive.Member{ID: hex(e.ID), Name: e.Name, Peer: e.Peer, Client: e.Client, Learner: e.Learner})
 	}
-	return archive.Create(path, archive.Contents{Manifest: m, Spec: from.Spec, Secrets: from.Files, Recipients: from.Recipients, Signer: signer, Snapshot: snapshot})
+	return m, nil
+}
+
+// snapshot writes a checked snapshot into to, and returns the hash of its data.
+func (from Source) snapshot(ctx context.Context, to io.Writer) (etcd.Hash, error) {
+	if from.Progress != nil {
+		to = io.MultiWriter(to, &progress{report: from.Progress})
+	}
+	if from.FromFiles != nil {
+		return etcd.PassSnapshot(to, from.Temp, from.FromFiles)
+	}
+	return from.Member.StreamSnapshot(ctx, to, from.Temp)
+}
+
+// progress reports how many bytes were written so far.
+type progress struct {
+	bytes  int64
+	report func(int64)
+}
+
+func (p *progress) Write(b []byte) (int, error) {
+	p.bytes += int64(len(b))
+	p.report(p.bytes)
+	return len(b), nil
 }
 
 // rebuildKeys returns the keys in from.Files. It returns an error if they are incomplete, belong to another cluster,

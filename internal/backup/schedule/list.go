@@ -31,7 +31,7 @@ type ArchiveInfo struct {
 	Bytes      int64             `json:"bytes"`
 	ChecksumOK bool              `json:"whole"`           // the whole file was read, and its checksum is correct
 	Error      string            `json:"error,omitempty"` // why the file is damaged or unreadable
-	Flaw       string            `json:"flaw,omitempty"`  // why its cluster file cannot be used; known only with ChecksumOK
+	Flaw       string            `json:"flaw,omitempty"`  // why its cluster file cannot be used; known only with ChecksumOK and a key
 	InFuture   bool              `json:"ahead,omitempty"` // dated in the future by a wrong clock
 	Manifest   *archive.Manifest `json:"manifest,omitempty"`
 	sum        string
@@ -39,9 +39,10 @@ type ArchiveInfo struct {
 
 // ListArchives lists the archives in s, sorted by [NewestFirst]. It verifies the checksums of archives in a directory. In
 // an object store it does so only if whole is set, and otherwise reads just the start and end of each archive.
+// Of those that it reads whole and that an identity opens, it checks the cluster file and gives the whole manifest.
 //
 // A damaged or unreadable archive is listed with [ArchiveInfo.Error] set. An error means that the store itself failed.
-func ListArchives(ctx context.Context, s store.Store, whole bool) ([]ArchiveInfo, error) {
+func ListArchives(ctx context.Context, s store.Store, whole bool, identities ...archive.Identity) ([]ArchiveInfo, error) {
 	entries, err := s.List(ctx)
 	if err != nil {
 		return nil, err
@@ -51,7 +52,7 @@ func ListArchives(ctx context.Context, s store.Store, whole bool) ([]ArchiveInfo
 		if path.Ext(e.Name) != Extension {
 			continue
 		}
-		a, err := inspect(ctx, s, e, whole || store.IsLocal(s))
+		a, err := inspect(ctx, s, e, whole || store.IsLocal(s), identities)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue // deleted meanwhile
 		}
@@ -102,7 +103,7 @@ func (a ArchiveInfo) rank() int {
 	return 0
 }
 
-func inspect(ctx context.Context, s store.Store, e store.Entry, whole bool) (ArchiveInfo, error) {
+func inspect(ctx context.Context, s store.Store, e store.Entry, whole bool, identities []archive.Identity) (ArchiveInfo, error) {
 	a := ArchiveInfo{Path: s.Path(e.Name), Name: e.Name, Bytes: e.Size}
 	m, sum, err := archive.ReadManifest(a.Path, e.Size, func(offset, length int64) ([]byte, error) {
 		r, err := s.Read(ctx, e.Name, offset, length)
@@ -119,25 +120,32 @@ func inspect(ctx context.Context, s store.Store, e store.Entry, whole bool) (Arc
 	if !whole {
 		return a, nil
 	}
-	spec, err := scan(ctx, s, a)
+	spec, err := scan(ctx, s, a, identities...)
 	if err != nil {
 		return a, err
 	}
 	a.ChecksumOK = true
+	if spec == nil {
+		return a, nil
+	}
 	if err := CheckDeclaration(spec); err != nil {
 		a.Flaw = err.Error()
 	}
 	return a, nil
 }
 
-// scan reads and checks the whole archive, and returns its cluster file.
-func scan(ctx context.Context, s store.Store, a ArchiveInfo) (_ []byte, err error) {
+// scan reads and checks the whole archive. Unless it stays locked, scan completes a.Manifest and returns the cluster file.
+func scan(ctx context.Context, s store.Store, a ArchiveInfo, identities ...archive.Identity) (_ []byte, err error) {
 	r, err := s.Read(ctx, a.Name, 0, -1)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
-	return archive.Scan(a.Path, a.Bytes, a.sum, r)
+	m, spec, err := archive.Scan(a.Path, a.Bytes, a.sum, r, identities...)
+	if err == nil {
+		*a.Manifest = m
+	}
+	return spec, err
 }
 
 // CheckDeclaration returns an error if a restore could not use the whole of spec, the cluster file of an archive. A

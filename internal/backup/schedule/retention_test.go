@@ -6,6 +6,7 @@ import (
 	"crypto/ed25519"
 	"crypto/sha256"
 	"crypto/x509"
+	"io"
 	"os"
 	"path/filepath"
 	"testing"
@@ -44,9 +45,9 @@ func putBy(t *testing.T, path, cluster, writer string, key crypto.Signer, hours 
 	}
 	db := bytes.Repeat([]byte("page"), 1024)
 	sum := sha256.Sum256(db)
-	snapshot := filepath.Join(t.TempDir(), "db")
-	if err := os.WriteFile(snapshot, append(db, sum[:]...), 0o600); err != nil {
-		t.Fatal(err)
+	snapshot := func(w io.Writer, _ *archive.Manifest) error {
+		_, err := w.Write(append(db, sum[:]...))
+		return err
 	}
 	_, err = archive.Create(path, archive.Contents{
 		Manifest: archive.Manifest{

@@ -65,6 +65,10 @@ func (m *Runner) check(ctx context.Context, t *Run, h History, owner Owner) (err
 	if err != nil {
 		return err
 	}
+	keys, err := pki.Rebuild(map[string]map[string][]byte{m.Settings.Node: m.Files})
+	if err != nil {
+		return fmt.Errorf("the keys on %s: %w", m.Settings.Node, err)
+	}
 	t.Archive, t.Places, t.Bytes, t.Revision = newest.Name, []string{newest.Path}, newest.Bytes, newest.Manifest.Etcd.Revision
 	t.Sums = newest.Manifest.Sums
 	path := dir.Path(newest.Name)
@@ -72,7 +76,8 @@ func (m *Runner) check(ctx context.Context, t *Run, h History, owner Owner) (err
 	if err := store.Fetch(ctx, s, newest.Name, path, newest.Bytes); err != nil {
 		return err
 	}
-	if err := checkDeclarationIn(path); err != nil {
+	if err := checkDeclarationIn(path, keys); err != nil {
+		t.BadArchive = !errors.Is(err, archive.ErrLocked) // this machine may have missed a rotation
 		return err
 	}
 	proof, err := m.VerifyArchive(ctx, path, m.Files, quota)
@@ -82,12 +87,18 @@ func (m *Runner) check(ctx context.Context, t *Run, h History, owner Owner) (err
 }
 
 // checkDeclarationIn calls [CheckDeclaration] for the archive at path.
-func checkDeclarationIn(path string) error {
+func checkDeclarationIn(path string, keys *pki.Set) (err error) {
 	a, err := archive.Open(path)
 	if err != nil {
 		return err
 	}
-	return errors.Join(CheckDeclaration(a.ClusterFile()), a.Close())
+	defer func() { err = errors.Join(err, a.Close()) }()
+	if a.IsLocked() {
+		if _, err := a.Unlock(keys.BackupIdentities()...); err != nil {
+			return err
+		}
+	}
+	return CheckDeclaration(a.ClusterFile())
 }
 
 // quota returns etcd's quota in bytes, or the size of the database if that is larger. A negative value means no quota.

@@ -18,6 +18,14 @@ import (
 func TestKeysAfterRotation(t *testing.T) {
 	files, id := keysOf(t)
 	path, _ := archiveOf(t, files, id, declaration)
+	readsAfterRotation(t, path, files)
+	const format2 = "../../migrate/testdata/backup/276d713e.slipway"
+	files, _ = keysIn(t, format2)
+	readsAfterRotation(t, format2, files)
+}
+
+func readsAfterRotation(t *testing.T, path string, files map[string][]byte) {
+	t.Helper()
 	a, err := archive.Open(path)
 	if err != nil {
 		t.Fatal(err)
@@ -37,7 +45,7 @@ func TestKeysAfterRotation(t *testing.T) {
 	if err := errors.Join(r.openKeys(t.Context()), r.checkSigner(t.Context())); err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(string(r.encryption), oldKey) || !strings.Contains(fmt.Sprint(r.report.Unverified), "retired key") {
+	if !strings.Contains(string(r.encryption)+string(r.keys[pki.EncryptionPath]), oldKey) || !strings.Contains(fmt.Sprint(r.report.Unverified), "retired key") {
 		t.Errorf("the old key is missing, or its signature counts: %q", r.report.Unverified)
 	}
 	theirs := base64.StdEncoding.EncodeToString(make([]byte, 32))

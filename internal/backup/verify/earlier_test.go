@@ -38,7 +38,7 @@ func TestEarlierBackups(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for commit, want := range map[string][]string{"a5a858c1": {"who made it"}, "276d713e": nil, "d679b15b": nil, "6789d7ff": nil} {
+	for commit, want := range map[string][]string{"a5a858c1": {"who made it"}, "276d713e": nil, "d679b15b": nil, "6789d7ff": nil, "format-3": nil} {
 		t.Run(commit, func(t *testing.T) {
 			if got := openChecks(t, dir+commit+".slipway", identities...); !slices.Equal(got, want) {
 				t.Errorf("not verified: got %q, want %q", got, want)

@@ -35,6 +35,7 @@ type Query struct {
 	Sum        string `json:"sum"`        // checksum that the archive must have; "" for any
 	Namespace  string `json:"namespace"`  // as in kube.ListAllOptions
 	Encryption []byte `json:"encryption"` // the API server's encryption configuration; nil for the keys in Options
+	Keyring    []byte `json:"keyring"`    // pki.Set.Keyring, which takes the place of Options.Certs in [ReadObjectsFrom]; optional
 }
 
 // ReadObjects restores the archive into a temporary etcd and API server, and returns the Kubernetes objects that q selects.
@@ -98,7 +99,13 @@ func ReadObjectsFrom(ctx context.Context, in io.Reader) (_ []kube.Collection, er
 	if err := dir.Receive("archive", io.MultiReader(decoder.Buffered(), in)); err != nil {
 		return nil, err
 	}
-	return ReadObjects(ctx, Options{Path: dir.Path("archive"), Programs: layout.FindPrograms(""), Temp: layout.Home, Quota: config.MaxEtcdQuota}, q)
+	o := Options{Path: dir.Path("archive"), Programs: layout.FindPrograms(""), Temp: layout.Home, Quota: config.MaxEtcdQuota}
+	if q.Keyring != nil {
+		if o.Certs, err = pki.FromKeyring(q.Keyring); err != nil {
+			return nil, err
+		}
+	}
+	return ReadObjects(ctx, o, q)
 }
 
 // pageSize is how many objects are asked for at once.

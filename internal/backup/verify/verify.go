@@ -29,11 +29,15 @@ import (
 // Options configures [Archive] and [ReadObjects].
 type Options struct {
 	Path       string             // the archive
-	Identities []archive.Identity // decrypt the archive's keys; optional
-	// Keys holds the contents of pki.ArchivedPaths on this machine. They decrypt Secrets if Identities is empty.
+	Identities []archive.Identity // open the archive; optional
+	// Certs are the keys of the cluster that the archive may be of; optional. They know its signer, and open it if
+	// Identities is empty.
+	Certs *pki.Set
+	// Keys holds the contents of pki.ArchivedPaths on this machine. They take the place of Certs, and the archive must be
+	// of their cluster. Without Identities, they also decrypt the Secrets of an archive that is not encrypted whole.
 	Keys map[string][]byte
-	// CAHash is the pki.Set.CAHash of the CA that must have signed the archive. If it is empty and Keys is used, the CA
-	// in Keys is expected. Otherwise the signer stays unverified.
+	// CAHash is the pki.Set.CAHash of the CA that must have signed the archive. If it is empty, any CA that Certs or Keys
+	// know will do. Without those, the signer stays unverified.
 	CAHash string
 	// FindBundle opens the bundle that provides etcd and the API server for a Kubernetes version.
 	FindBundle func(kubernetes string) (*bundle.Bundle, error)
@@ -118,6 +122,9 @@ func (r *run) recordUnverified(format string, args ...any) {
 
 // readSpec reads the declaration as a restore would. A flaw in it does not keep the data from being read.
 func (r *run) readSpec(context.Context) error {
+	if r.archive.IsLocked() {
+		return nil
+	}
 	began, text := time.Now(), r.archive.ClusterFile()
 	opts := config.LoadOptions{Stored: true, StateDir: r.dir.Path("state")}
 	if _, known := kubeversion.Known().Find(r.report.Manifest.Versions.Kubernetes); !known {
@@ -139,6 +146,9 @@ func (r *run) readSpec(context.Context) error {
 
 // restore unpacks the snapshot and the programs, runs them, and reads everything back.
 func (r *run) restore(ctx context.Context) (err error) {
+	if r.archive.IsLocked() {
+		return nil
+	}
 	began := time.Now()
 	if err := r.room(); err != nil {
 		return err
@@ -297,69 +307,4 @@ type SecretStats struct {
 	Sealed  int `json:"sealed"` // values in etcd that are encrypted
 	Values  int `json:"values"` // entries in the data of all Secrets
 	Bytes   int `json:"bytes"`
-}
-
-// openKeys decrypts the archive's keys and rebuilds the PKI, as a restore would. Without an identity it uses
-// [Options.Keys], if set.
-func (r *run) openKeys(context.Context) error {
-	began, files, whose := time.Now(), r.Keys, "the keys that were given"
-	switch {
-	case len(r.Identities) > 0:
-		var err error
-		if files, err = r.archive.DecryptKeys(r.Identities...); err != nil {
-			return err
-		}
-		whose = "its keys"
-	case files == nil:
-		r.recordUnverified("that its keys can be read: no identity was given")
-		return nil
-	default:
-		r.report.UsedLocalKeys = true
-		r.recordUnverified("that its sealed keys can be opened: that was not tried, for want of an identity")
-	}
-	m := r.report.Manifest
-	set, err := pki.Rebuild(map[string]map[string][]byte{m.Node: files})
-	if err != nil {
-		return fmt.Errorf("backup %s: %s: %w", r.Path, whose, err)
-	}
-	// An archive's own keys name its signer as their CA. A machine's keys may be newer.
-	r.signer = set.CAStatuses()[m.SignedBy()]
-	namesSigner := m.SignedBy() == set.CAHash() || (r.report.UsedLocalKeys && r.signer != pki.CAUnknown)
-	if m.IsSigned() && !namesSigner {
-		return fmt.Errorf("backup %s: %s are of another cluster than the authority that signed it, or somebody made it up", r.Path, whose)
-	}
-	if r.report.UsedLocalKeys && r.CAHash == "" {
-		r.CAHash = m.SignedBy()
-	}
-	r.keys = files
-	if set.Serial() > 0 {
-		if r.encryption, err = encryptionOfFiles(set, files); err != nil {
-			return err
-		}
-	}
-	did := "decrypt the keys"
-	if r.report.UsedLocalKeys {
-		did = "take this machine's keys"
-	}
-	r.recordStep(did, fmt.Sprintf("%d files; all authorities, the service-account pair and the key of Secrets are there", len(files)), began)
-	return nil
-}
-
-// checkSigner compares the archive's signer with the expected CA.
-func (r *run) checkSigner(context.Context) error {
-	began, by := time.Now(), r.report.Manifest.SignedBy()
-	switch {
-	case by == "":
-		r.recordUnverified("who made it: it bears no signature, so it could be forged")
-	case r.CAHash == "":
-		r.recordUnverified("who made it: it is signed, and no hash of your cluster's authority was given to compare the signer with")
-	case r.CAHash != by:
-		return fmt.Errorf("backup %s: it is signed by another authority than the one that was given: it is of another cluster, or somebody made it up. "+
-			"If the CA was rotated, give the hash that it had when the backup was taken", r.Path)
-	case r.signer == pki.CARetired:
-		r.recordUnverified("who made it: a retired key has signed it, and a thief of that key could forge a backup")
-	default:
-		r.recordStep("check the signature", "the cluster's authority has signed all of it", began)
-	}
-	return nil
 }

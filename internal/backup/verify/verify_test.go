@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"errors"
+	"io"
 	"maps"
 	"net/netip"
 	"os"
@@ -18,6 +19,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/bundle/release"
@@ -70,9 +72,9 @@ func archiveOver(t *testing.T, files map[string][]byte, id, declared string, db 
 		t.Fatal(err)
 	}
 	sum := sha256.Sum256(db)
-	snapshot := filepath.Join(dir, "db")
-	if err := os.WriteFile(snapshot, append(db, sum[:]...), 0o600); err != nil {
-		t.Fatal(err)
+	snapshot := func(w io.Writer, _ *archive.Manifest) error {
+		_, err := w.Write(append(db, sum[:]...))
+		return err
 	}
 	set, err := pki.Rebuild(map[string]map[string][]byte{"cp-1": files})
 	if err != nil {
@@ -82,13 +84,17 @@ func archiveOver(t *testing.T, files map[string][]byte, id, declared string, db 
 	if err != nil {
 		t.Fatal(err)
 	}
+	recipients, err := schedule.WithClusterKey([]archive.Recipient{to}, set)
+	if err != nil {
+		t.Fatal(err)
+	}
 	path = filepath.Join(dir, "a.slipway")
 	_, err = archive.Create(path, archive.Contents{
 		Manifest: archive.Manifest{
 			Taken: time.Now(), Cluster: archive.Cluster{Name: "prod", ID: id}, Node: "cp-1",
 			Versions: archive.Versions{Kubernetes: kubeversion.Default(), Etcd: "3.6.16"}, Etcd: archive.Etcd{Revision: 1, Members: []archive.Member{{Name: "cp-1"}}},
 		},
-		Spec: []byte(declared), Secrets: files, Recipients: []archive.Recipient{to}, Signer: signer, Snapshot: snapshot,
+		Spec: []byte(declared), Secrets: files, Recipients: recipients, Signer: signer, Snapshot: snapshot,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -107,12 +113,12 @@ node "cp-1" {
 }
 `
 
-// TestKeysOfTheMachine: without an identity Secrets are read with the machine's keys, and all that is left open is that those in the archive
+// TestKeysOfTheMachine: without an identity, Secrets in an archive of format 2 are read with the machine's keys, and all that is left open is that those in the archive
 // can be opened. Keys of another cluster, or not all of them, are no keys.
 func TestKeysOfTheMachine(t *testing.T) {
-	files, id := keysOf(t)
+	const path = "../../migrate/testdata/backup/276d713e.slipway"
+	files, identity := keysIn(t, path)
 	others, _ := keysOf(t)
-	path, identity := archiveOf(t, files, id, declaration)
 	some := maps.Clone(files)
 	delete(some, pki.EncryptionPath)
 	for name, c := range map[string]struct {
@@ -218,7 +224,7 @@ func TestProgramsOfAnotherVersionProveNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if report.Restored || report.Complete || report.Summary() != "" || len(report.Unverified) != 2 || !strings.Contains(report.Unverified[1], "are of Kubernetes "+versiontest.Previous()+", and the backup of "+kubeversion.Default()) {
+	if report.Restored || report.Complete || report.Summary() != "" || len(report.Unverified) != 1 || !strings.Contains(report.Unverified[0], "are of Kubernetes "+versiontest.Previous()+", and the backup of "+kubeversion.Default()) {
 		t.Errorf("%+v", report)
 	}
 }

@@ -34,7 +34,7 @@ func BumpRevision(path string, to int64) (err error) {
 			err = fmt.Errorf("raise the revision of %s: %v", path, why)
 		}
 	}()
-	last, _, err := readRevisions(path)
+	last, err := ReadRevision(path)
 	if err != nil {
 		return fmt.Errorf("raise the revision of %s: %w", path, err)
 	}
@@ -87,7 +87,20 @@ func DropKeys(path, prefix string) (err error) {
 // ReadRevision returns the last revision in the database file at path. No member may use the file. A damaged file
 // causes an error, not a crash.
 func ReadRevision(path string) (last int64, err error) {
-	last, _, err = readRevisions(path)
+	err = boltfile.View(path, func(tx *bbolt.Tx) error {
+		keys := tx.Bucket(schema.Key.Name())
+		if keys == nil {
+			return errors.New("it is no database of etcd's: it has no keys")
+		}
+		key, _ := keys.Cursor().Last()
+		if len(key) >= revisionSize {
+			last = int64(binary.BigEndian.Uint64(key))
+		}
+		if last == 0 {
+			return errors.New("it has no revision")
+		}
+		return nil
+	})
 	return last, err
 }
 

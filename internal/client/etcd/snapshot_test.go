@@ -3,12 +3,15 @@ package etcd
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"io"
 	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -80,20 +83,75 @@ func TestTakeCompares(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	path := filepath.Join(t.TempDir(), "db")
-	first, err := c.SnapshotVerified(t.Context(), path)
-	if err != nil || first.Revision != 21 || first.Compacted != neverCompacted || first.Hash == 0 {
+	temp := t.TempDir()
+	first, err := c.StreamSnapshot(t.Context(), io.Discard, temp)
+	if err != nil || first.Revision != 21 || first.Compacted != -1 || first.Sum == 0 {
 		t.Fatalf("%+v, %v", first, err)
 	}
 	if _, err := c.api.Compact(t.Context(), 10, clientv3.WithCompactPhysical()); err != nil {
 		t.Fatal(err)
 	}
-	if taken, err := c.SnapshotVerified(t.Context(), path); err != nil || taken.Compacted != 10 {
+	if taken, err := c.StreamSnapshot(t.Context(), io.Discard, temp); err != nil || taken.Compacted != 10 {
 		t.Fatalf("%+v, %v", taken, err)
 	}
 	c.api.Maintenance = otherwise{c.api.Maintenance}
-	if taken, err := c.SnapshotVerified(t.Context(), path); err == nil || !strings.Contains(err.Error(), "is not what the member holds") {
+	if taken, err := c.StreamSnapshot(t.Context(), io.Discard, temp); err == nil || !strings.Contains(err.Error(), "is not what the member holds") {
 		t.Errorf("%+v, %v", taken, err)
+	}
+}
+
+// watcher calls itself with what is written to it.
+type watcher func([]byte)
+
+func (w watcher) Write(p []byte) (int, error) {
+	w(p)
+	return len(p), nil
+}
+
+func TestStreamedSnapshotLeavesNoFile(t *testing.T) {
+	c, temp := alone(t), t.TempDir()
+	if _, err := c.api.Put(t.Context(), "/registry/a", "b"); err != nil {
+		t.Fatal(err)
+	}
+	var snapshot []byte
+	_, err := c.StreamSnapshot(t.Context(), watcher(func(p []byte) {
+		if files, err := os.ReadDir(temp); err != nil || len(files) > 0 {
+			t.Errorf("while it is taken: got the files %v, %v, want none", files, err)
+		}
+		snapshot = append(snapshot, p...)
+	}), temp)
+	if err != nil {
+		t.Fatal(err)
+	}
+	flipped := slices.Clone(snapshot)
+	flipped[5000] ^= 1
+	for want, content := range map[string][]byte{"": snapshot, "it is damaged": flipped, "no database": snapshot[:5000]} {
+		_, err := PassSnapshot(io.Discard, temp, func(w io.Writer) error {
+			_, err := w.Write(content)
+			return err
+		})
+		if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+// A member that compacts meanwhile cannot be compared with its snapshot, which is whole all the same.
+func TestCompactionDuringASnapshot(t *testing.T) {
+	c := alone(t)
+	for range 5 {
+		if _, err := c.api.Put(t.Context(), "/registry/a", "b"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	compact := sync.OnceFunc(func() {
+		if _, err := c.api.Compact(t.Context(), 3); err != nil {
+			t.Error(err)
+		}
+	})
+	found, err := c.StreamSnapshot(t.Context(), watcher(func([]byte) { compact() }), t.TempDir())
+	if !errors.Is(err, ErrCompacted) || found.Revision != 6 {
+		t.Errorf("got revision %d, %v, want 6 and ErrCompacted", found.Revision, err)
 	}
 }
 

@@ -63,16 +63,8 @@ func Check(ctx context.Context, m machine.Machine) (s node.EtcdCheck, err error)
 // needs neither quorum nor a running member.
 func Snapshot(ctx context.Context, m machine.Machine, to io.Writer) error {
 	return withTrial(ctx, m, 3, func(t *trial) error {
-		path := filepath.Join(t.dir, "snapshot.db")
-		if _, err := t.client.SnapshotVerified(ctx, path); err != nil {
-			return err
-		}
-		f, err := os.Open(path)
-		if err != nil {
-			return err
-		}
-		_, err = io.Copy(to, f)
-		return errors.Join(err, f.Close())
+		_, err := t.client.StreamSnapshot(ctx, to, t.dir)
+		return err
 	}, nil)
 }
 

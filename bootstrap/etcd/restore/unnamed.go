@@ -1,0 +1,77 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/backup/store"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/statedir"
+	"github.com/slipway/slipway/pki"
+)
+
+// Without a name, a restore takes the copy in the state directory. It does so only where that is all that is left: an
+// empty variable in a script must not set a cluster back.
+
+const nameOne = "name a backup: `slipway backup list` shows them"
+
+// findNewest returns the path of the newest intact backup of the cluster in its state directory. It prefers one that no
+// retired key has signed, because a thief of that key can choose any date.
+func findNewest(ctx context.Context, f *fleet.Fleet) (string, error) {
+	if f.Cluster.Backup != nil && f.Cluster.Backup.S3 != nil {
+		return "", exit.New(exit.Input, "BACKUP is missing, and the object store may have a newer one than the state directory", nameOne)
+	}
+	certs, err := f.ReadStoredCerts()
+	if err != nil && !errors.Is(err, statedir.ErrEmpty) {
+		return "", err
+	}
+	folder := filepath.Join(f.Dir.Path(), "backups")
+	all, err := schedule.ListArchives(ctx, store.Dir(folder), true)
+	if err != nil {
+		return "", err
+	}
+	signers, retired := certs.CAStatuses(), ""
+	for _, a := range all { // newest first
+		if a.Error != "" {
+			fleet.Warn(f.Sink, a.Path+" is passed over: "+a.Error)
+			continue
+		}
+		switch signer := signers[a.Manifest.SignedBy()]; {
+		case a.InFuture, signer == pki.CAUnknown, a.Manifest.Cluster.ID != node.OriginalID(certs.ClusterID()):
+		case signer == pki.CARetired:
+			retired = cmp.Or(retired, a.Path)
+		default:
+			return a.Path, nil
+		}
+	}
+	if retired == "" {
+		return "", exit.New(exit.Input, "BACKUP is missing, and "+folder+" has no sound backup of the cluster", nameOne)
+	}
+	return retired, nil
+}
+
+// guardUnnamed refuses a backup that [findNewest] has chosen if a control plane of the cluster is left, unless this
+// restore has made it.
+func (r *Restore) guardUnnamed() error {
+	if !r.unnamed || !r.journal.Begun.IsZero() || !r.hasControlPlaneLeft() {
+		return nil
+	}
+	return exit.New(exit.Input, "BACKUP is missing, and a control plane of the cluster is left, which may have a newer one than the state directory",
+		nameOne+". For the newest in the state directory: "+r.commandFor(r.options.Path))
+}
+
+// hasControlPlaneLeft reports whether a declared or former control plane answers, and belongs to the cluster or to a copy.
+func (r *Restore) hasControlPlaneLeft() bool {
+	f := r.fleet
+	return slices.ContainsFunc(slices.Concat(f.ControlPlanes(), f.Former), func(m *fleet.Machine) bool {
+		isOwn := m.Host != nil && node.OriginalID(m.Facts.Cluster) == node.OriginalID(f.Certs.ClusterID())
+		return isOwn && m.Node.Role == config.ControlPlane
+	})
+}
