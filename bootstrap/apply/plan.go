@@ -111,11 +111,9 @@ func (a *Apply) compare(ctx context.Context) (_ *plan.Plan, err error) {
 	if p.Steps, err = a.steps(ctx, p); err != nil {
 		return nil, err
 	}
-	outages, err := a.rollout().Outages(ctx, p.Steps)
-	if err != nil {
+	if err := a.assessDrains(ctx, p); err != nil {
 		return nil, err
 	}
-	p.Warnings = append(p.Warnings, outages...)
 	p.Warnings = append(p.Warnings, a.outageWarnings...)
 	if text := a.describeEven(); text != "" {
 		p.Warnings = append(p.Warnings, text)
@@ -429,9 +427,10 @@ func (a *Apply) comparePolicies(ctx context.Context, p *plan.Plan) error {
 	return nil
 }
 
-// RisksBeyondRestarts returns the texts of p's risks, except that control planes restart.
+// RisksBeyondRestarts returns the texts of p's risks, except that control planes restart and that nodes are drained.
 func RisksBeyondRestarts(p *plan.Plan) []string {
-	return plan.Texts(slices.DeleteFunc(slices.Clone(p.Risks), func(r plan.Risk) bool { return r.Name == plan.RestartPrograms }))
+	usual := []plan.RiskName{plan.RestartPrograms, plan.DeleteEmptyDirs, plan.Outage}
+	return plan.Texts(slices.DeleteFunc(slices.Clone(p.Risks), func(r plan.Risk) bool { return slices.Contains(usual, r.Name) }))
 }
 
 // risks returns what the operator must agree to before p is applied: nodes that leave, control planes that restart

@@ -139,6 +139,11 @@ func (u *Upgrade) planApply(ctx context.Context, to string, p *Plan) error {
 		return err
 	}
 	p.Steps = u.applySteps(apiReady, &p.Value)
+	if apiReady {
+		if err := u.assessDrain(ctx, &p.Plan); err != nil {
+			return err
+		}
+	}
 	if u.change.Begun.IsZero() {
 		return rollout.RunChecks(ctx, u.fleet, append(u.rollout().Checks(), u.guardSameVersion)...)
 	}
@@ -163,6 +168,11 @@ func (u *Upgrade) planControlPlane(ctx context.Context, p *Plan) error {
 	}
 	before := u.fleet.Dir.State().VersionChange()
 	p.Steps = u.nodeSteps(&p.Value)
+	if apiReady {
+		if err := u.assessDrain(ctx, &p.Plan); err != nil {
+			return err
+		}
+	}
 	// An interrupted upgrade of this machine may continue without checks: they could fail on what it is about to repair.
 	resumes := before.Unfinished() && before.To == u.change.To
 	if !apiReady || resumes || len(u.fleet.Machines[0].Changes) == 0 {
@@ -401,6 +411,9 @@ func (u *Upgrade) planWorker(ctx context.Context, p *Plan) error {
 	p.Steps = u.workerSteps(m, progress)
 	if !progress.Changed {
 		return nil
+	}
+	if err := u.assessDrain(ctx, &p.Plan); err != nil {
+		return err
 	}
 	return rollout.RunChecks(ctx, f, u.rollout().CheckDiskSpace, u.rollout().CheckPods)
 }
