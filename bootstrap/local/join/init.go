@@ -180,7 +180,7 @@ func (o InitOptions) load(l fleet.Local) (*config.Cluster, error) {
 		if len(c.Manifests) > 0 {
 			refused = append(refused,
 				config.Objection{At: c.Manifests[0].At, Summary: "Manifests of a cluster made by hand",
-					Detail: "Only `slipway apply` keeps a cluster's manifests, from the operator's machine. Remove manifests here, and use kubectl apply when the cluster is up."})
+					Detail: "Only `slipway apply` keeps a cluster's manifests, from the operator's machine. Remove manifests here, and run `slipway kubectl apply -f FILE` when the cluster is up."})
 		}
 		if len(c.Charts) > 0 {
 			refused = append(refused, config.Objection{At: c.Charts[0].At, Summary: "Charts of a cluster made by hand",

@@ -262,7 +262,7 @@ func (u *Upgrade) guardSameVersion(ctx context.Context, client *kube.Client, ref
 	}
 	for _, name := range append(progress.ControlPlanes, progress.Workers...) {
 		refuse(name, fmt.Sprintf("it does not run Kubernetes %s, which the cluster is of", u.change.From),
-			"`slipway upgrade node` on it, with the bundle of that version; or take it out: `slipway reset`")
+			"`slipway upgrade node` on it, with the bundle of that version; or take it out, with `slipway reset` on it")
 	}
 	return nil
 }

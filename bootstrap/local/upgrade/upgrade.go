@@ -6,6 +6,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -298,7 +299,7 @@ func compareSelf(ctx context.Context, f *fleet.Fleet) (in *components.Input, war
 	return in, warnings, f.RunParallelStage("diff", self, func(*fleet.Machine, event.Sink) error {
 		err := desired.Compare(ctx, in, m)
 		spareImages(m)
-		return err
+		return cmp.Or(err, rollout.CheckEviction(self))
 	})
 }
 
