@@ -16,18 +16,23 @@ import (
 // FirewallRules returns the connections that cluster c needs, for the machine of n. Tool is not set.
 // docs/manual/firewalls.md lists them.
 func FirewallRules(c *config.Cluster, n config.Node) node.Firewall {
-	groups := FirewallGroups(c)
-	groups[node.Services] = c.Network.ServiceRanges()
-	if c.Network.Pods.IsValid() {
-		groups[node.Pods] = c.Network.PodRanges()
+	f := node.Firewall{Address: n.Address, SecondaryAddress: n.SecondaryAddress, Groups: FirewallGroups(c), Flows: flows(c),
+		DirectRoutes: c.Network.Backend != "vxlan" && n.Role != config.LoadBalancer}
+	if c.Network.Backend == "vxlan" {
+		f.PodLinks = []string{"cni0", "flannel.1", "flannel-v6.1"}
 	}
-	for _, pods := range groups[node.Pods] {
-		if !slices.Contains(c.Network.RoutedRanges(), pods) {
-			groups[node.PrivatePods] = append(groups[node.PrivatePods], pods)
+	if !c.Network.Pods.IsValid() { // any address may be that of a pod
+		return f
+	}
+	f.Groups[node.Pods], f.Groups[node.Services] = c.Network.PodRanges(), c.Network.ServiceRanges()
+	for _, pods := range f.Groups[node.Pods] {
+		// What replaces kube-proxy may translate a NodePort before netfilter sees it, as Cilium does. Its clients would
+		// then look like strangers that call a pod.
+		if c.Network.HasProxy() && !slices.Contains(c.Network.RoutedRanges(), pods) {
+			f.Groups[node.PrivatePods] = append(f.Groups[node.PrivatePods], pods)
 		}
 	}
-	return node.Firewall{Address: n.Address, SecondaryAddress: n.SecondaryAddress, Groups: groups, Flows: flows(c),
-		DirectRoutes: c.Network.Backend == "host-gw" && n.Role != config.LoadBalancer}
+	return f
 }
 
 // FirewallGroups returns the addresses of the declared machines of c, and of its endpoint.
@@ -63,7 +68,7 @@ func flows(c *config.Cluster) []node.Flow {
 	}
 	restricted := func(name, protocol string, ports []int, to node.Group, from ...node.Group) node.Flow {
 		flow := open(name, protocol, ports, to, from...)
-		flow.Restricted = true
+		flow.Restricted = c.Network.Pods.IsValid() || !slices.Contains(from, node.Pods)
 		return flow
 	}
 	relay := restricted("relay", "tcp", []int{layout.RelayPort}, node.Machines, node.Machines)
@@ -118,7 +123,7 @@ func flows(c *config.Cluster) []node.Flow {
 
 // firewallTools lists the packet filters that get rules on the machine of n.
 func (in *Input) firewallTools(n config.Node) (tools []node.FirewallTool) {
-	if in.Cluster.Firewall.Restrict { // first, so that no port is open to all for a moment
+	if in.Cluster.Firewall.Restrict != config.Unrestricted { // first, so that no port is open to all for a moment
 		tools = append(tools, node.RestrictTable)
 	}
 	for _, tool := range []node.FirewallTool{node.UFW, node.Firewalld} {
@@ -129,14 +134,22 @@ func (in *Input) firewallTools(n config.Node) (tools []node.FirewallTool) {
 	return tools
 }
 
-// firewall returns the rules for the machine's packet filters, and the service that keeps them up to date. A machine
-// without a firewall gets neither, unless the file asks for restrict.
-func (in *Input) firewall(n config.Node) (out []node.Resource, err error) {
+// FirewallResources returns the rules for each packet filter that Slipway manages on the machine of n. It needs only
+// in.Cluster and the machine's facts.
+func (in *Input) FirewallResources(n config.Node) (out []node.Resource) {
 	for _, tool := range in.firewallTools(n) {
 		rules := FirewallRules(in.Cluster, n)
 		rules.Tool, rules.Provisional = tool, in.ByHand
+		rules.Waits = tool == node.RestrictTable && (in.TakingOver || in.Cluster.Firewall.Restrict == config.RestrictedLater)
 		out = append(out, node.Resource{Firewall: &rules})
 	}
+	return out
+}
+
+// firewall returns the rules for the machine's packet filters, and the service that keeps them up to date. With
+// restrict = false, a machine without a firewall gets neither.
+func (in *Input) firewall(n config.Node) ([]node.Resource, error) {
+	out := in.FirewallResources(n)
 	needsService := len(out) > 0
 	for _, tool := range []node.FirewallTool{node.UFW, node.Firewalld} {
 		if in.Cluster.Firewall.Unmanaged && slices.Contains(in.Facts[n.Name].Firewall.Tools, tool) {
@@ -146,9 +159,17 @@ func (in *Input) firewall(n config.Node) (out []node.Resource, err error) {
 	if !needsService {
 		return out, nil
 	}
-	unit, err := service(layout.FirewallService, map[string]any{"Program": in.agentCommand(n)},
-		[]node.ResourceID{node.KindFile.ID(layout.Units + "/" + layout.FirewallService)})
+	unit, err := service(layout.FirewallService, map[string]any{"Program": in.agentCommand(n)}, []node.ResourceID{firewallUnitFile()})
 	return append(out, unit...), err
+}
+
+func firewallUnitFile() node.ResourceID {
+	return node.KindFile.ID(layout.Units + "/" + layout.FirewallService)
+}
+
+// FirewallServiceIDs returns the resources of the firewall service.
+func FirewallServiceIDs() []node.ResourceID {
+	return []node.ResourceID{firewallUnitFile(), node.KindUnit.ID(layout.FirewallService)}
 }
 
 // firewallAccess lets the firewall services read the members, if any machine runs one.

@@ -9,17 +9,19 @@ import (
 )
 
 func TestFirewallResources(t *testing.T) {
-	const service = "unit slipway-firewall.service"
+	const table, service = "firewall slipway-restrict", "unit slipway-firewall.service"
+	open := config.Firewall{Restrict: config.Unrestricted}
 	for name, c := range map[string]struct {
 		settings config.Firewall
 		found    []node.FirewallTool
 		want     []string
 	}{
-		"no firewall":  {},
-		"ufw":          {found: []node.FirewallTool{node.UFW}, want: []string{"firewall ufw", service}},
-		"restrict":     {settings: config.Firewall{Restrict: true}, want: []string{"firewall slipway-restrict", service}},
-		"a false name": {found: []node.FirewallTool{"../../etc/passwd", node.RestrictTable}},
-		"unmanaged": {settings: config.Firewall{Unmanaged: true}, found: []node.FirewallTool{node.Firewalld},
+		"the default":  {want: []string{table, service}},
+		"open":         {settings: open},
+		"ufw":          {found: []node.FirewallTool{node.UFW}, want: []string{table, "firewall ufw", service}},
+		"only ufw":     {settings: open, found: []node.FirewallTool{node.UFW}, want: []string{"firewall ufw", service}},
+		"a false name": {settings: open, found: []node.FirewallTool{"../../etc/passwd", node.RestrictTable}},
+		"unmanaged": {settings: config.Firewall{Unmanaged: true, Restrict: config.Unrestricted}, found: []node.FirewallTool{node.Firewalld},
 			want: []string{"firewall firewalld unmanaged"}},
 	} {
 		in := load(t, "vip")

@@ -13,10 +13,12 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/kubeadm"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
@@ -53,11 +55,17 @@ func HandOver(acceptsRevoked bool) operation.Operation[*operation.Result[[]byte]
 				func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 					state := install.Partial(m.State)
 					state.Resources = files.Resources(m.Node)
+					state.Unwanted = restriction() // it would keep out the control planes that kubeadm joins
 					return m.Converge(ctx, state, sink)
 				}),
 		)
 		return nil
 	})
+}
+
+// restriction returns the resources that close a machine's ports.
+func restriction() []node.ResourceID {
+	return append(components.FirewallServiceIDs(), node.RestrictTableID)
 }
 
 // guardSettled refuses a cluster that differs from its file. kubeadm would get settings that have never run. If the
@@ -71,7 +79,7 @@ func guardSettled(ctx context.Context, f *fleet.Fleet, changes *plan.Plan, hasBe
 	}
 	return fleet.ForEach(f.Machines, func(m *fleet.Machine) error {
 		for _, c := range m.Changes {
-			if c.Action != node.Delete && c.ID != node.UnfinishedID {
+			if c.Action != node.Delete && c.ID != node.UnfinishedID && !slices.Contains(restriction(), c.ID) {
 				return exit.New(exit.Input, fmt.Sprintf("its %s differs from the cluster file, and the hand-over has begun", c.ID),
 					"use the file with which it began, or undo it with `slipway apply --take-over`")
 			}
@@ -106,6 +114,9 @@ func handOverRisks(f *fleet.Fleet, acceptsRevoked bool) []plan.Risk {
 		f.Certs.Access.Denied(time.Now()))
 	if len(revoked) > 0 && !acceptsRevoked {
 		revoked[0].Remedy = "end them for good with `slipway certs rotate`, and finish that rotation. Or add `--accept revoked-access`"
+	}
+	if f.Cluster.Firewall.Restrict == config.Restricted {
+		text += ". Its pods, etcd and the kubelets are no longer closed to other machines"
 	}
 	if len(people) > 0 {
 		text += ". The kubeconfigs of these people stop working: " + strings.Join(sanitize.Lines(people, len(people)), ", ")

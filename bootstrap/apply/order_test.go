@@ -206,7 +206,8 @@ func TestThePlanShowsWhatLeavingTakes(t *testing.T) {
 			t.Errorf("%+v", s)
 		}
 	}
-	checkOrder(t, steps, "snapshot", "record", "objects", "remove cp-3", "diff", "balancers lb-1", "objects", "ready", "finish", "test")
+	checkOrder(t, steps, "snapshot", "record", "objects", "remove cp-3", "diff", "control-planes cp-1", "balancers lb-1", "objects",
+		"machines w-1", "ready", "finish", "test")
 }
 
 // compareUnchanged gives r a complete bundle, and compares its machines, which report no difference.

@@ -46,7 +46,7 @@ func TestRepairComesBeforeRollout(t *testing.T) {
 		w.Kill("cp-3")
 		to.nodes = "cp-1 cp-2 cp-4 w-1"
 		// The run is killed when the spare votes, and has no API server yet.
-		first := w.Run(to.apply(t, w), Fault{Step: "cp-1 converge #2", Mode: KillBefore})
+		first := w.Run(to.apply(t, w), Fault{Step: "cp-1 converge #3", Mode: KillBefore})
 		wantOrder(t, first, "members cp-3", "remove cp-3", "vote cp-4", "control-planes cp-1")
 		wantOrder(t, to.applyAsPlanned(t, w), "control-planes cp-1", "control-planes cp-2", "objects", "join cp-4", "workers w-1")
 		w.CheckDeclared(to.version, strings.Fields(to.nodes)...)

@@ -164,7 +164,7 @@ func TestMoveNeedsMostOfTheData(t *testing.T) {
 		refuses(t, w, declare("cp-1").moved("cp-1=10.0.1.11"), "only 1 of etcd's 3 voters")
 		// Neither the new cp-4 nor, after the rebuild, the dead cp-3 may count as a voter without data.
 		killAt(t, w, to, "cp-1 record #1")
-		killAt(t, w, to, "cp-2 converge #1")
+		killAt(t, w, to, "cp-2 converge #2")
 		succeed(t, w, to.apply(t, w))
 		if to.check(t, w); !w.Has("late") {
 			t.Error("an acknowledged write is lost")

@@ -62,7 +62,7 @@ func newNodeFirewall() *cobra.Command {
 				service.Follow(cmd.Context(), toldMachine())
 				return nil
 			}
-			return firewall.Restore(cmd.Context(), toldMachine())
+			return new(firewall.Keeper).Restore(toldMachine())
 		},
 	}
 	cmd.Flags().BoolVar(&follow, "follow", false, "keep running, and admit the machines that join")

@@ -13,6 +13,10 @@
     hcl: pod_security { enforce = "privileged" }
     undo: Or for [one chart](charts.md#privileged-pods)
     keys: ['kube-apiserver --admission-control-config-file', 'kube-apiserver container.volumeMounts\[.*/admission.yaml\]', 'kube-apiserver metadata.annotations.slipway.dev/inputs']
+  - what: Only the cluster's machines reach pods, ClusterIPs, etcd and the kubelets. Kubelets may list Nodes
+    why: A neighbour with two routes would reach every pod
+    hcl: firewall { restrict = false }
+    keys: ['\w+ (kube-system/)?slipway:firewall']
   - what: Services get no `externalIPs`
     why: A tenant could take the traffic to any address
     hcl: network { external_ips = true }

@@ -26,9 +26,42 @@ func TestOtherNetworkReadsBackEqual(t *testing.T) {
 	}
 }
 
-func TestRestrictWithoutPodRange(t *testing.T) {
-	text := string(withNetwork(`plugin = false; pods = false`)) + "firewall {\nrestrict = true\n}\n"
-	refused(t, source(t, text), LoadOptions{}, "Unknown range of pods", "In a new cluster", "remove restrict")
+func TestRestrictIsTheDefault(t *testing.T) {
+	for settings, want := range map[string]Restriction{
+		"":                              Restricted,
+		"firewall { manage = false }":   Restricted,
+		"firewall { restrict = true }":  Restricted,
+		"firewall { restrict = false }": Unrestricted,
+	} {
+		for _, network := range []string{"", "plugin = false; pods = false"} {
+			c := load(t, "cluster.hcl", LoadOptions{Text: append(withNetwork(network), settings+"\n"...), NoSSH: true})
+			stored, err := OpenStored("it", Write(c), LoadOptions{Stored: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if c.Firewall.Restrict != want || stored.Firewall != c.Firewall {
+				t.Errorf("%q, %q: got %+v, and %+v once stored; want restriction %d", settings, network, c.Firewall, stored.Firewall, want)
+			}
+		}
+	}
+}
+
+// Such a cluster is open, and stays so whoever rewrites its declaration. A file that is exported from it closes it.
+func TestStoredDeclarationWithoutRestrict(t *testing.T) {
+	text := withNetwork("")
+	for range 2 {
+		c, err := OpenStored("it", text, LoadOptions{Stored: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if c.Firewall.Restrict != RestrictedLater {
+			t.Errorf("got restriction %d, want RestrictedLater, from:\n%s", c.Firewall.Restrict, text)
+		}
+		text = Write(c)
+	}
+	if got := load(t, "cluster.hcl", LoadOptions{Text: text, NoSSH: true}).Firewall.Restrict; got != Restricted {
+		t.Errorf("as a cluster file it has restriction %d, want Restricted", got)
+	}
 }
 
 func TestSettingsMustSuitThePlugin(t *testing.T) {

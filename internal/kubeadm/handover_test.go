@@ -82,11 +82,21 @@ func TestHandOver(t *testing.T) {
 	}
 }
 
+func TestManagedFirewallCannotLeave(t *testing.T) {
+	in := leaving(t, vip)
+	facts := in.Facts["w-1"]
+	facts.Firewall.Tools = []node.FirewallTool{node.UFW}
+	in.Facts["w-1"] = facts
+	const want = "w-1: Slipway's service keeps its firewall open"
+	if _, err := HandOver(in, time.Now()); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want an error with %q", err, want)
+	}
+}
+
 func TestLayoutsThatCannotLeave(t *testing.T) {
 	for blocks, want := range map[string]string{
-		`load_balancer "node_local" {}`:      "give it an endpoint",
-		vip + "metrics {}":                   "remove the metrics block",
-		vip + "firewall { restrict = true }": "cp-1, w-1: Slipway's service keeps its firewall open",
+		`load_balancer "node_local" {}`: "give it an endpoint",
+		vip + "metrics {}":              "remove the metrics block",
 		vip + "node \"w-2\" {\n role = \"worker\"\n address = \"10.0.0.22\"\n data_directory = \"/data\"\n}": "w-2: Slipway's units mount",
 	} {
 		if _, err := HandOver(leaving(t, blocks), time.Now()); err == nil || !strings.Contains(err.Error(), want) {

@@ -46,8 +46,8 @@ func refuseHandOver(in *components.Input) error {
 				refuse("Slipway's units make "+m.Path+" executable", "mount it without noexec")
 			case m != nil:
 				refuse("Slipway's units mount its data directory", "replace the node with one that has no data_directory, and its disk at /var/lib")
-			case resource.ID() == node.KindUnit.ID(layout.FirewallService):
-				refuse("Slipway's service keeps its firewall open", "write firewall { manage = false }, without restrict, and open the ports that plan lists")
+			case resource.Firewall != nil && resource.Firewall.Tool != node.RestrictTable && !resource.Firewall.Unmanaged:
+				refuse("Slipway's service keeps its firewall open", "write firewall { manage = false }, and open the ports that plan lists")
 			}
 		}
 	}
@@ -98,6 +98,7 @@ func describeHandOver(in *components.Input, now time.Time) (text []byte) {
 	item(len(in.Certs.Access.Accepted()) > 0, "the kubeconfigs of people. `kubeadm kubeconfig user` makes new ones, which cannot be revoked")
 	item(true, "the renewal of the control plane's certificates. Run `kubeadm upgrade` or `kubeadm certs renew` within a year")
 	item(c.Backup != nil, "its scheduled backups")
+	item(c.Firewall.Restrict == config.Restricted, "the table that closes its pods, etcd and the kubelets to other machines")
 	item(c.Network.HasOwnPlugin() && c.Network.EnforcesPolicies(), "the enforcement of NetworkPolicies")
 	item(len(c.Network.RoutedRanges()) > 0, "the pods' own addresses in connections to %s: flannel translates them", config.CommaList(c.Network.RoutedRanges()))
 	item(c.Network.HasOwnPlugin() && c.Network.MTU != 0, "the pods' MTU of %d: flannel detects one", c.Network.MTU)

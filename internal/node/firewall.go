@@ -12,6 +12,9 @@ const (
 	RestrictTable FirewallTool = "slipway-restrict" // the name of a table of nftables
 )
 
+// RestrictTableID is the resource of [RestrictTable].
+var RestrictTableID = KindFirewall.ID(string(RestrictTable))
+
 // Firewall is a resource for the cluster's rules in one packet filter.
 type Firewall struct {
 	Tool    FirewallTool  `json:"tool"`
@@ -22,8 +25,15 @@ type Firewall struct {
 	// SecondaryAddress is that of the other IP family in a dual-stack cluster.
 	SecondaryAddress netip.Addr `json:"secondaryAddress,omitzero"`
 
-	// DirectRoutes means that the routes to the pods of other nodes lead to those nodes, and through no tunnel.
+	// DirectRoutes means that the routes to the pods of other nodes may lead to those nodes, and through no tunnel.
 	DirectRoutes bool `json:"directRoutes,omitempty"`
+
+	// PodLinks are the only interfaces on which packets from and to pods arrive. There are none if any may have them.
+	PodLinks []string `json:"podLinks,omitempty"`
+
+	// Waits means that [RestrictTable] closes nothing yet, because other machines may lack the rules that make them
+	// send from their declared addresses. It does not open a machine that is closed.
+	Waits bool `json:"waits,omitempty"`
 
 	// Provisional means that no apply keeps Groups up to date. A group that is read from the API then replaces the
 	// one in Groups.
@@ -58,7 +68,7 @@ const (
 	Balancers     Group = "load balancers" // the machines that can hold the endpoint's address
 	Endpoint      Group = "endpoint"
 	Pods          Group = "pods"
-	PrivatePods   Group = "private pods" // the ranges of Pods that the owner does not route from outside
+	PrivatePods   Group = "private pods" // the ranges of Pods that only nodes and pods may reach
 	Services      Group = "services"
 )
 

@@ -42,6 +42,10 @@ const (
 	// retryInterval is the least time between two attempts to reach the API, or to change a firewall.
 	retryInterval = 3 * time.Second
 
+	// pausePerNode lengthens the pauses of a large cluster. Its machines then list the Nodes at most a hundred times a
+	// second together, which an API server that has just come back can answer.
+	pausePerNode = 10 * time.Millisecond
+
 	// leaveGrace is how long a machine stays admitted after it has left the API. A control plane that resets itself
 	// leaves first, and stops its keepalived then. If the others did not hear that one, two would hold the endpoint.
 	leaveGrace = time.Minute
@@ -58,37 +62,54 @@ func Follow(ctx context.Context, m machine.Machine) {
 	read := make(chan members)
 	go func() {
 		defer exit.OnPanic()
-		repeat(ctx, m, retryInterval, func() error { return watchMembers(ctx, m, read) })
+		w := watcher{m: m, out: read}
+		repeat(ctx, m, retryInterval, func() error { return w.watch(ctx) })
 	}()
 	go func() {
 		defer exit.OnPanic()
-		repeat(ctx, m, restoreInterval, func() error { return firewall.Restore(ctx, m) })
+		var table firewall.Keeper
+		repeat(ctx, m, restoreInterval, func() error { return table.Restore(m) })
 	}()
-	admit(ctx, m, read, func(groups node.AddressGroups) error { return firewall.Admit(ctx, m, groups) })
+	admit(ctx, m, read, func(a admission) error {
+		if err := firewall.Admit(ctx, m, a.groups); err != nil || !a.restricted {
+			return err
+		}
+		return firewall.StopWaiting(ctx, m)
+	})
 }
 
-// admit passes the addresses of the members from read to write whenever they change, until ctx ends.
-func admit(ctx context.Context, m machine.Machine, read <-chan members, write func(node.AddressGroups) error) {
-	var current members
-	var written node.AddressGroups
+// admission is what the API says about the machine's rules.
+type admission struct {
+	groups     node.AddressGroups
+	restricted bool
+}
+
+// admit passes the members from read to write whenever they change, until ctx ends.
+func admit(ctx context.Context, m machine.Machine, read <-chan members, write func(admission) error) {
+	var current members // before the first answer, the saved members stay
+	var written admission
+	var changed time.Time
+	var again <-chan time.Time
 	known := history{lastSeen: map[groupMember]time.Time{}, held: map[string]heldAddress{}}
-	ticker := time.NewTicker(retryInterval)
-	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case current = <-read:
-		case <-ticker.C:
+		case next := <-read:
+			known.update(current, time.Now()) // they were members until now
+			current, changed = next, time.Now()
+		case <-again:
 		}
-		wanted := known.update(current, time.Now())
-		if current.nodes == nil || reflect.DeepEqual(wanted, written) { // before the first answer, the saved members stay
-			continue
+		if wanted := (admission{known.update(current, time.Now()), current.restricted}); !reflect.DeepEqual(wanted, written) {
+			written, changed = wanted, time.Now()
+			if err := write(wanted); err != nil {
+				m.Emit(event.Event{Kind: event.Warning, Message: err.Error()})
+				written = admission{}
+			}
 		}
-		written = wanted
-		if err := write(wanted); err != nil {
-			m.Emit(event.Event{Kind: event.Warning, Message: err.Error()})
-			written = nil
+		again = nil
+		if time.Since(changed) <= max(addressHold, leaveGrace)+retryInterval { // later, no grace or hold can end
+			again = time.After(retryInterval)
 		}
 	}
 }
@@ -149,13 +170,32 @@ func repeat(ctx context.Context, m machine.Machine, pause time.Duration, do func
 	}, pause, 0.5, true)
 }
 
-// watchMembers sends the members' addresses to out whenever they may have changed, until ctx ends or a request fails.
+// watcher reads the members from the API.
+type watcher struct {
+	m   machine.Machine
+	out chan<- members
+
+	nodes    int     // how many there were last
+	text     string  // the last declaration
+	declared members // what text says
+}
+
+// pause waits for a time that grows with the cluster, or until ctx ends.
+func (w *watcher) pause(ctx context.Context, perNode time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(wait.Jitter(time.Duration(w.nodes)*perNode, 1)):
+	}
+}
+
+// watch sends the members to w.out whenever they may have changed, until ctx ends or a request fails.
 // It returns nil at once on a machine without a kubeconfig, such as a load balancer.
-func watchMembers(ctx context.Context, m machine.Machine, out chan<- members) error {
-	if !m.Exists(layout.KubeletConf) {
+func (w *watcher) watch(ctx context.Context) error {
+	if !w.m.Exists(layout.KubeletConf) {
 		return nil
 	}
-	kubeconfig, err := clientcmd.BuildConfigFromFlags("", m.Path(layout.KubeletConf))
+	w.pause(ctx, pausePerNode)
+	kubeconfig, err := clientcmd.BuildConfigFromFlags("", w.m.Path(layout.KubeletConf))
 	if err != nil {
 		return err
 	}
@@ -184,14 +224,15 @@ func watchMembers(ctx context.Context, m machine.Machine, out chan<- members) er
 		return context.Cause(ctx)
 	}
 	for {
-		found, err := membersOf(nodes.GetStore().List(), declarations.GetStore().List())
+		found, err := w.membersOf(nodes.GetStore().List(), declarations.GetStore().List())
 		if err != nil {
 			return err
 		}
 		select {
-		case out <- found:
+		case w.out <- found:
 		case <-ctx.Done():
 		}
+		w.pause(ctx, pausePerNode/10) // many that join at once are admitted together
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -244,29 +285,27 @@ func keepAddresses(object any) (any, error) {
 
 // members are the machines that the API knows.
 type members struct {
-	declared node.AddressGroups    // from the declaration, if there is one
-	nodes    map[string]netip.Addr // by the name of the Node, with "/secondary" for its second address
+	restricted bool                  // the declaration says so, which an upgrade by hand writes when all machines have the table
+	declared   node.AddressGroups    // from the declaration, if there is one
+	nodes      map[string]netip.Addr // by the name of the Node, with "/secondary" for its second address
 }
 
 // membersOf reads the objects of the two watches. A kubelet can write anything into its Node. So each Node counts with
 // one address of each IP family, and only the declaration names control planes.
-func membersOf(nodes, declarations []any) (members, error) {
-	found := members{nodes: map[string]netip.Addr{}}
+func (w *watcher) membersOf(nodes, declarations []any) (members, error) {
+	text := "" // the cluster is not open for joining
 	for _, object := range declarations {
-		// The declaration may already name a version that this program does not know.
-		text := object.(*corev1.ConfigMap).Data[components.DeclarationKey]
-		if text == "" { // the cluster is not open for joining
-			continue
-		}
-		c, err := declaration.ReadStoredAsVersion("the API", []byte(text), kubeversion.Default())
-		if flaw, ok := errors.AsType[*config.FlawError](err); ok && flaw.Rest != nil {
-			c = flaw.Rest // only the addresses count here
-		} else if err != nil {
-			return found, err
-		}
-		found.declared = components.FirewallGroups(c)
-		delete(found.declared, node.Endpoint)
+		text = object.(*corev1.ConfigMap).Data[components.DeclarationKey]
 	}
+	if text != w.text {
+		declared, err := declaredIn(text)
+		if err != nil {
+			return members{}, err
+		}
+		w.text, w.declared = text, declared
+	}
+	found := w.declared
+	found.nodes, w.nodes = map[string]netip.Addr{}, len(nodes)
 	for _, object := range nodes {
 		n := object.(*corev1.Node)
 		for i, address := range kube.InternalAddresses(n) {
@@ -274,4 +313,21 @@ func membersOf(nodes, declarations []any) (members, error) {
 		}
 	}
 	return found, nil
+}
+
+// declaredIn returns the members that the text of a declaration names.
+func declaredIn(text string) (members, error) {
+	if text == "" {
+		return members{}, nil
+	}
+	// The declaration may already name a version that this program does not know.
+	c, err := declaration.ReadStoredAsVersion("the API", []byte(text), kubeversion.Default())
+	if flaw, ok := errors.AsType[*config.FlawError](err); ok && flaw.Rest != nil {
+		c = flaw.Rest // only the addresses count here
+	} else if err != nil {
+		return members{}, err
+	}
+	groups := components.FirewallGroups(c)
+	delete(groups, node.Endpoint)
+	return members{declared: groups, restricted: c.Firewall.Restrict == config.Restricted}, nil
 }

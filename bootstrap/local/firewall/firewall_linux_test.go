@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
@@ -29,10 +30,10 @@ func TestMembersAreAdmittedAtOnceAndRemovedLater(t *testing.T) {
 		var mu sync.Mutex
 		var written []string
 		fail := errors.New("ufw is busy")
-		go admit(t.Context(), machine.Machine{}, read, func(g node.AddressGroups) (err error) {
+		go admit(t.Context(), machine.Machine{}, read, func(a admission) (err error) {
 			mu.Lock()
 			defer mu.Unlock()
-			written = append(written, fmt.Sprint(g[node.Nodes]))
+			written = append(written, fmt.Sprint(a.groups[node.Nodes]))
 			err, fail = fail, nil
 			return err
 		})
@@ -58,6 +59,7 @@ func TestMembersAreAdmittedAtOnceAndRemovedLater(t *testing.T) {
 			read <- oneNode("w-2", "10.0.0."+string(last))
 		}
 		after(addressHold/2, "[10.0.0.2/32 10.0.0.3/32]")
+		after(time.Hour, "[10.0.0.3/32 10.0.0.5/32]", "[10.0.0.5/32]")
 	})
 }
 
@@ -70,12 +72,23 @@ func TestANodeAdmitsOneAddressAndNoControlPlane(t *testing.T) {
 		}
 		return n
 	}
-	got, err := membersOf([]any{
+	got, err := new(watcher).membersOf([]any{
 		withAddresses("10.0.0.1", "10.0.0.2"), withAddresses(), withAddresses("0.0.0.0"), withAddresses("0.0.0.0/0"),
 		withAddresses("any; reboot"),
 	}, nil)
 	want := oneNode("[10.0.0.1 10.0.0.2]", "10.0.0.1")
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, %v; want %v", got, err, want)
+	}
+}
+
+func TestDeclarationEndsTheWait(t *testing.T) {
+	const cluster = "cluster \"a\" { kubernetes = \"1.30.3\" }\nnode \"cp\" {\nrole = \"control-plane\"\naddress = \"10.0.0.1\"\n}\n"
+	var w watcher
+	for settings, want := range map[string]bool{"": false, "firewall { restrict = false }": false, "firewall { restrict = true }": true} {
+		got, err := w.membersOf(nil, []any{&corev1.ConfigMap{Data: map[string]string{components.DeclarationKey: cluster + settings}}})
+		if err != nil || got.restricted != want || len(got.declared[node.ControlPlanes]) != 1 {
+			t.Errorf("%q: got %+v, %v; want one control plane, and restricted: %t", settings, got, err, want)
+		}
 	}
 }

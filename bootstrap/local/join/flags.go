@@ -48,6 +48,7 @@ func initFlags(c *config.Cluster) []initFlag {
 		{"pods", "network.pods", config.CommaList(c.Network.PodRanges())},
 		{"services", "network.services", config.CommaList(c.Network.ServiceRanges())},
 		{"proxy", "network.proxy", c.Network.Proxy},
+		{"restrict", "firewall.restrict", strconv.FormatBool(c.Firewall.Restrict != config.Unrestricted)},
 		{"extra-sans", "pki.extra_sans", strings.Join(c.PKI.ExtraSANs, ",")},
 	}
 }

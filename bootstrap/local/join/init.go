@@ -49,6 +49,7 @@ type InitOptions struct {
 	ExtraSANs         []string
 	DataDirectory     string // of this node; "" for the default
 	Single            bool   // workloads run on this control plane, too
+	Unrestricted      bool   // restrict = false
 
 	TrustedBundles []string // digests of bundles and fingerprints of keys, besides those in File
 }
@@ -74,6 +75,10 @@ func PrepareInit(l fleet.Local, o InitOptions) (*config.Cluster, error) {
 		return nil, err
 	}
 	installed, hasState := l.Has(node.InventoryFile), l.Has(declaration.StateDir)
+	was, err := declaration.ReadStored(file, before, c.Bundle)
+	if err == nil && installed && was.Firewall.Restrict == config.RestrictedLater && c.Firewall.Restrict == config.Restricted {
+		c.Firewall.Restrict = config.RestrictedLater // an earlier Slipway has begun it with these flags
+	}
 	text := config.Write(c) // with all defaults, so that init -f with this file gives the same cluster
 	switch same := bytes.Equal(before, text); {
 	case installed && hasState && !same && guardNotGrown(before, c) != nil:
@@ -225,6 +230,9 @@ func (o InitOptions) fromFlags(l fleet.Local) (c *config.Cluster, err error) {
 			Pods: o.Pods, SecondaryPods: o.SecondaryPods, Services: o.Services, SecondaryServices: o.SecondaryServices, Proxy: o.Proxy,
 		},
 		PKI: config.PKI{ExtraSANs: o.ExtraSANs},
+	}
+	if o.Unrestricted {
+		c.Firewall.Restrict = config.Unrestricted
 	}
 	c.LoadBalancer.Kind = cmp.Or(o.LoadBalancer, config.Direct)
 	if o.Endpoint != "" {

@@ -31,6 +31,7 @@ func (u *Upgrade) readDeclaration(ctx context.Context, client *kube.Client) erro
 	}
 	cm, err := declaration.GetConfigMap(ctx, client.Typed)
 	if apierrors.IsNotFound(err) { // the cluster is not open for joining
+		u.alone = true
 		return nil
 	}
 	if err != nil {
@@ -89,7 +90,9 @@ func (u *Upgrade) endUpgrade(ctx context.Context, client *kube.Client, version s
 		return nil
 	}
 	return declaration.Edit(ctx, client.Typed, func(c *config.Cluster, cm *corev1.ConfigMap) error {
-		c.Kubernetes = version
+		if c.Kubernetes = version; version == u.change.To {
+			restrict(c)
+		}
 		delete(cm.Data, declaration.UpgradeKey)
 		return nil
 	})

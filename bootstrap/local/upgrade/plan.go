@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
@@ -49,6 +50,9 @@ func (u *Upgrade) Describe(ctx context.Context, to string) (p *plan.Plan, err er
 		return nil, err
 	}
 	p.Warnings = warnings
+	if p.Risks, err = u.closingRisks(ctx); err != nil {
+		return nil, err
+	}
 	p.Nodes[0].Changes = m.Changes
 	if u.change.Begun.IsZero() {
 		if err := rollout.RunChecks(ctx, u.fleet, append(u.rollout().Checks(), u.guardSameVersion)...); err != nil {
@@ -237,5 +241,9 @@ func (u *Upgrade) chooseTarget(to string) error {
 func (u *Upgrade) useTargetVersion() {
 	c := *u.fleet.Cluster
 	c.Kubernetes = u.change.To
+	u.closes = c.Firewall.Restrict == config.RestrictedLater
+	if u.alone { // there is no machine to wait for
+		restrict(&c)
+	}
 	u.fleet.Cluster = &c
 }

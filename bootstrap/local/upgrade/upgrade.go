@@ -47,6 +47,8 @@ type Upgrade struct {
 	change         *statedir.VersionChange // nil if there is nothing to upgrade
 	declared       *declaration.Upgrade    // the cluster's unfinished upgrade, from the API; nil if there is none
 	openForJoining bool                    // the cluster is open for joining: the API holds its declaration
+	alone          bool                    // the API has answered that it is not
+	closes         bool                    // the upgrade closes the cluster's ports
 }
 
 // New returns an [Upgrade] for the machine f.LocalNode. It does no I/O.
@@ -139,6 +141,11 @@ func (u *Upgrade) planApply(ctx context.Context, to string, p *Plan) error {
 	if err := u.prepare(ctx, &p.Plan); err != nil {
 		return err
 	}
+	closing, err := u.closingRisks(ctx)
+	if err != nil {
+		return err
+	}
+	p.Risks = append(p.Risks, closing...)
 	p.Steps = u.applySteps(apiReady, &p.Value)
 	if apiReady {
 		if err := u.assessDrain(ctx, &p.Plan); err != nil {

@@ -348,6 +348,7 @@ func FinishSteps(f *fleet.Fleet, in *components.Input) []plan.Step {
 			}
 			return nil
 		}, fleet.Names(f.ControlPlanes())...),
+		install.StopWaitingStep(f),
 		step.New("take-over", "kubeadm's ConfigMap is deleted", func(ctx context.Context) error {
 			return finish(ctx, f, in)
 		}),

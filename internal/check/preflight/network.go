@@ -147,12 +147,16 @@ func (j *judge) firewall() {
 		}
 		report(fmt.Sprintf("give the node the address %s, or give the machine's routes to the others src %s", facts.Source, declared),
 			"it reaches the other machines from %s, and %s only %s", facts.Source, admit, declared)
+	} else if facts.Source.IsValid() && c.Firewall.Restrict == config.Restricted && !c.Network.HasOwnPlugin() && c.Network.Pods.IsValid() {
+		j.warn(fmt.Sprintf("give the machine's routes to the others src %s, or write firewall { restrict = false }", declared),
+			"it reaches the other machines from %s, which their pods do not admit if your pod network leads through a router", facts.Source)
 	}
 }
 
-// filtersBySource reports whether any machine admits only the declared addresses to the cluster's ports.
+// filtersBySource reports whether ufw or firewalld on any machine admits only the declared addresses to the cluster's
+// ports. The table of restrict does so, too, but also makes its machine send from that address.
 func filtersBySource(c *config.Cluster, machines []Machine) bool {
-	return c.Firewall.Restrict || !c.Firewall.Unmanaged &&
+	return !c.Firewall.Unmanaged &&
 		slices.ContainsFunc(machines, func(m Machine) bool { return len(m.Facts.Firewall.Tools) > 0 })
 }
 

@@ -88,8 +88,9 @@ func TestFirewall(t *testing.T) {
 		"unmanaged, perhaps open":            {facts: unmanaged, want: "\n    ufw allow 6443/tcp", warning: true},
 		"a reload would close SSH":           {facts: node.FirewallFacts{Unsaved: []string{"2222/tcp in zone public"}}, want: "2222/tcp"},
 		"another source is harmless":         {facts: otherSource},
-		"another source is dropped": {facts: otherSource, want: "from 10.0.0.5",
-			change: func(c *config.Cluster, _ *Machine) { c.Firewall.Restrict = true }},
+		"ufw drops another source":           {facts: node.FirewallFacts{Source: otherSource.Source, Tools: unmanaged.Tools}, want: "from 10.0.0.5"},
+		"another source in another pod network": {facts: otherSource, want: "from 10.0.0.5", warning: true,
+			change: func(c *config.Cluster, _ *Machine) { c.Network.Plugin = config.Off }},
 		"pods = false cannot change": {facts: node.FirewallFacts{Tools: unmanaged.Tools}, want: "add your own rules", warning: true,
 			change: func(c *config.Cluster, _ *Machine) { c.Network.Plugin, c.Network.Pods = config.Off, netip.Prefix{} }},
 	} {

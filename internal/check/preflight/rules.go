@@ -213,10 +213,19 @@ func (j *judge) choices() []choice {
 
 // needs reports whether the machine needs a feature of the kernel. otherwise continues a remedy with what else would do.
 func (j *judge) needs(feature string) (otherwise string, needed bool) {
+	closesPorts := j.cluster.Firewall.Restrict != config.Unrestricted && (feature == "nft_ct" || feature == "nft_chain_nat")
 	for _, c := range j.choices() {
-		if slices.Contains(c.features, feature) {
-			return c.remedy, j.machine.Node.Role != config.LoadBalancer && c.chosen(j.cluster.Network)
+		if !slices.Contains(c.features, feature) {
+			continue
 		}
+		isChosen := j.machine.Node.Role != config.LoadBalancer && c.chosen(j.cluster.Network)
+		switch {
+		case closesPorts && isChosen:
+			return c.remedy + "; then also write firewall { restrict = false }", true
+		case closesPorts:
+			return ", or write firewall { restrict = false }", true
+		}
+		return c.remedy, isChosen
 	}
 	return "", true
 }

@@ -26,6 +26,10 @@ network {
   external_ips = true
 }
 
+firewall {
+  restrict = false
+}
+
 pki {
   algorithm  = "rsa-4096"
   extra_sans = ["kube.example.com"]

@@ -24,6 +24,10 @@ network {
   external_ips = true
 }
 
+firewall {
+  restrict = false
+}
+
 pki {
   extra_sans = ["kube.example.com"]
 }

@@ -19,6 +19,10 @@ network {
   external_ips = true
 }
 
+firewall {
+  restrict = false
+}
+
 pki {
   extra_sans = ["kube.example.com"]
 }

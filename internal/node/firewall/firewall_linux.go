@@ -89,7 +89,7 @@ func Diff(ctx context.Context, m machine.Machine, f node.Firewall) (*node.Change
 		return nil, err
 	}
 	members := readMembers(m)
-	f.Joined = nil
+	f.Joined, f.Waits = nil, stillWaits(saved, f)
 	var u update
 	if f.Tool == node.RestrictTable {
 		u, err = compareTable(m, withMembers(saved, members), withMembers(f, members))
@@ -100,7 +100,7 @@ func Diff(ctx context.Context, m machine.Machine, f node.Firewall) (*node.Change
 	switch {
 	case err != nil:
 		return nil, err
-	case saved.Tool == "":
+	case saved.Tool == "", saved.Waits && !f.Waits:
 		c.Action = node.Create
 	case c.Before != c.After:
 	case len(u.commands) > 0:
@@ -113,9 +113,14 @@ func Diff(ctx context.Context, m machine.Machine, f node.Firewall) (*node.Change
 	return c, nil
 }
 
+// stillWaits returns [node.Firewall.Waits] for wanted, on a machine that has saved.
+func stillWaits(saved, wanted node.Firewall) bool {
+	return wanted.Waits && (saved.Tool == "" || saved.Waits)
+}
+
 func lines(rules []string) string { return strings.Join(slices.Concat(rules, []string{""}), "\n") }
 
-// Apply changes f.Tool to have the rules of f, now and after a reboot. It saves f for [Admit] and [Restore]. It is
+// Apply changes f.Tool to have the rules of f, now and after a reboot. It saves f for [Admit] and [Keeper]. It is
 // idempotent, and leaves all rules of the machine's owner alone.
 func Apply(ctx context.Context, m machine.Machine, f node.Firewall) error {
 	if err := durable.MkdirAll(m.Path(dir), 0o700); err != nil {
@@ -137,7 +142,11 @@ func Apply(ctx context.Context, m machine.Machine, f node.Firewall) error {
 			return err
 		}
 	}
-	f.Joined = nil
+	var saved node.Firewall
+	if err := read(m, string(f.Tool), &saved); err != nil {
+		return err
+	}
+	f.Joined, f.Waits = nil, stillWaits(saved, f)
 	if err := write(m, string(f.Tool), f); err != nil {
 		return err
 	}
@@ -197,17 +206,22 @@ func Admit(ctx context.Context, m machine.Machine, members node.AddressGroups) e
 	return errors.Join(errs...)
 }
 
-// Restore loads [node.RestrictTable] again if it was applied, and a reboot or another program has removed it.
-func Restore(ctx context.Context, m machine.Machine) error {
+// StopWaiting closes a machine whose [node.RestrictTable] was applied with [node.Firewall.Waits].
+func StopWaiting(ctx context.Context, m machine.Machine) error {
 	unlock, err := lock(m)
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	if !slices.Contains(applied(m), node.RestrictTable) {
-		return nil
+	var f node.Firewall
+	if err := read(m, string(node.RestrictTable), &f); err != nil || !f.Waits {
+		return err
 	}
-	return load(ctx, m, node.RestrictTable)
+	f.Waits = false
+	if err := write(m, string(f.Tool), f); err != nil {
+		return err
+	}
+	return load(ctx, m, f.Tool)
 }
 
 // applied lists the tools that have a saved [node.Firewall].
@@ -228,7 +242,8 @@ func load(ctx context.Context, m machine.Machine, tool node.FirewallTool) error 
 // change gives f.Tool exactly the rules of f.
 func change(ctx context.Context, m machine.Machine, f node.Firewall) error {
 	if f.Tool == node.RestrictTable {
-		return loadTable(m, f)
+		_, err := loadTable(m, f)
+		return err
 	}
 	u, err := compareHost(ctx, m, f)
 	if err != nil || len(u.commands) == 0 {
@@ -370,8 +385,8 @@ func protocolNumber(name string) byte {
 }
 
 // without returns the elements of all that are not in others.
-func without(all, others []string) []string {
-	return slices.DeleteFunc(slices.Clone(all), func(s string) bool { return slices.Contains(others, s) })
+func without[T comparable](all, others []T) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(e T) bool { return slices.Contains(others, e) })
 }
 
 // lock keeps an apply and the firewall service from changing the rules at the same time. There is nothing to lock

@@ -13,14 +13,19 @@ import (
 	"github.com/google/nftables/expr"
 	"github.com/google/nftables/userdata"
 	"github.com/mdlayher/netlink"
+	"go4.org/netipx"
 	"golang.org/x/sys/unix"
 
+	"github.com/slipway/slipway/distro/kube/netdump"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
 // describeTable returns one line for each flow that f restricts, and one for the ranges of pods and Services.
 func describeTable(f node.Firewall) (out []string) {
+	if f.Waits {
+		return []string{"closes nothing until all machines have it"}
+	}
 	for _, flow := range restrictedFlows(f) {
 		to := strings.Join(formatPrefixes(f.Groups[flow.To]), " ")
 		if flow.AnyAddress {
@@ -50,7 +55,7 @@ func sourcesOf(f node.Firewall, flow node.Flow) (out []netip.Prefix) {
 // compareTable returns what the kernel has, if that is wanted or saved, and what is wanted.
 func compareTable(m machine.Machine, saved, wanted node.Firewall) (u update, err error) {
 	u.want = describeTable(wanted)
-	for _, f := range []node.Firewall{wanted, saved} {
+	for _, f := range []node.Firewall{wanted, withoutPodLinks(wanted), saved, withoutPodLinks(saved)} {
 		if loaded, err := newTable(f).isLoaded(m); loaded || err != nil {
 			u.have = describeTable(f)
 			return u, err
@@ -59,13 +64,49 @@ func compareTable(m machine.Machine, saved, wanted node.Firewall) (u update, err
 	return u, nil
 }
 
+// withRoutes returns f without PodLinks while the machine has a direct route to the pods of another node. That node
+// has one, too, and sends on any interface. This lasts until both have followed a change of the backend to VXLAN.
+func withRoutes(f node.Firewall) (node.Firewall, error) {
+	if len(f.PodLinks) == 0 {
+		return f, nil
+	}
+	routes, err := netdump.Routes(unix.AF_UNSPEC)
+	nodes := setOf(f.Groups[node.Nodes])
+	for _, r := range routes {
+		gateway, _ := netipx.FromStdIP(r.Gw)
+		if !nodes.Contains(gateway) || r.Dst == nil {
+			continue
+		}
+		if to, _ := netipx.FromStdIP(r.Dst.IP); contains(f.Groups[node.Pods], to) {
+			return withoutPodLinks(f), nil
+		}
+	}
+	return f, err
+}
+
+func withoutPodLinks(f node.Firewall) node.Firewall {
+	f.PodLinks = nil
+	return f
+}
+
 // transactionBytes is enough for the table of a cluster of 5,000 machines, of which no two are neighbors.
 const transactionBytes = 8 << 20
 
 // loadTable replaces [node.RestrictTable] in one transaction, unless it is as wanted. It deletes the table if f
 // restricts nothing. It needs no program of the machine's.
-func loadTable(m machine.Machine, f node.Firewall) error {
+func loadTable(m machine.Machine, f node.Firewall) (*table, error) {
+	f, err := withRoutes(f)
+	if err != nil {
+		return nil, fmt.Errorf("list the routes: %w", err)
+	}
 	t := newTable(f)
+	if err := t.load(m); err != nil {
+		return nil, fmt.Errorf("load the nftables table %s: %w; a cluster with firewall { restrict = false } does without it", t.Name, err)
+	}
+	return t, nil
+}
+
+func (t *table) load(m machine.Machine) error {
 	if loaded, err := t.isLoaded(m); loaded || err != nil {
 		return err
 	}
@@ -84,10 +125,7 @@ func loadTable(m machine.Machine, f node.Firewall) error {
 			return err
 		}
 	}
-	if err := c.Flush(); err != nil {
-		return fmt.Errorf("load the nftables table %s: %w", t.Name, err)
-	}
-	return nil
+	return c.Flush()
 }
 
 // table is the wanted content of [node.RestrictTable].
@@ -100,13 +138,17 @@ type table struct {
 }
 
 func newTable(f node.Firewall) *table {
-	digest := sha256.Sum256(fmt.Append(nil, describeTable(f), f.Groups[node.Pods], f.Address, f.SecondaryAddress, f.DirectRoutes))
+	digest := sha256.Sum256(fmt.Append(nil, restrictedFlows(f), f.Groups, addressesOf(f), f.DirectRoutes, f.PodLinks, f.Waits))
 	t := &table{
 		Table:   &nftables.Table{Family: nftables.TableFamilyINet, Name: string(node.RestrictTable)},
 		comment: userdata.AppendString(nil, userdata.TypeComment, fmt.Sprintf("%x", digest[:4])),
 		sets:    map[*nftables.Set][]nftables.SetElement{},
 	}
 	if len(restrictedFlows(f)) == 0 {
+		return t
+	}
+	t.sendFromDeclaredAddress(f)
+	if f.Waits {
 		return t
 	}
 	// Pods need the forward hook: what they send to another node leaves with the address of their own.
@@ -116,9 +158,7 @@ func newTable(f node.Firewall) *table {
 		t.restrict(in, routed, f, flow)
 	}
 	t.closeRanges(f)
-	if f.DirectRoutes {
-		t.sendFromDeclaredAddress(f)
-	}
+	t.dropForgedPods(routed, f) // they would leave with the address of this node
 	return t
 }
 
@@ -144,27 +184,18 @@ func (t *table) baseChain(name string, hook *nftables.ChainHook, priority nftabl
 func (t *table) restrict(in, routed *nftables.Chain, f node.Firewall, flow node.Flow) {
 	own := t.chain(strings.ToLower(flow.Name) + "-" + flow.Protocol)
 	jump := func(from *nftables.Chain, addresses []expr.Any) {
-		match := slices.Concat(addresses, []expr.Any{
-			&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, equals(protocolNumber(flow.Protocol)),
-		})
-		verdict := &expr.Verdict{Kind: expr.VerdictJump, Chain: own.Name}
-		if len(flow.Ports) == 0 {
-			t.rule(from, append(match, verdict)...)
+		for _, port := range matchPorts(flow) {
+			t.rule(from, slices.Concat(addresses, port, []expr.Any{&expr.Verdict{Kind: expr.VerdictJump, Chain: own.Name}})...)
 		}
-		for _, ports := range flow.Ports {
-			t.rule(from, slices.Concat(match, []expr.Any{
-				&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2},
-				&expr.Range{Op: expr.CmpOpEq, Register: 1, FromData: binaryutil.BigEndian.PutUint16(uint16(ports[0])),
-					ToData: binaryutil.BigEndian.PutUint16(uint16(ports[1]))},
-				verdict,
-			})...)
-		}
+	}
+	if slices.Contains(flow.From, node.Pods) {
+		t.keepConnections(own)
+		t.dropForgedPods(own, f)
 	}
 	// A server may listen on every address of its machine: a second one, a link-local one, or the endpoint's.
 	switch isServer := flow.AnyAddress || contains(f.Groups[flow.To], f.Address); {
 	case isServer && flow.Protocol == "vrrp": // Slipway's keepalived uses no multicast, and one of the owner's may
-		jump(in, []expr.Any{&expr.Meta{Key: expr.MetaKeyPKTTYPE, Register: 1},
-			&expr.Cmp{Op: expr.CmpOpNeq, Register: 1, Data: []byte{unix.PACKET_MULTICAST}}})
+		jump(in, []expr.Any{&expr.Meta{Key: expr.MetaKeyPKTTYPE, Register: 1}, differs(unix.PACKET_MULTICAST)})
 	case isServer:
 		jump(in, nil)
 	}
@@ -179,7 +210,59 @@ func (t *table) restrict(in, routed *nftables.Chain, f node.Firewall, flow node.
 		jump(in, servers)
 		jump(routed, servers)
 	}
-	t.rule(own, &expr.Counter{}, &expr.Verdict{Kind: expr.VerdictDrop})
+	t.rule(own, countAndDrop()...)
+}
+
+// matchPorts returns the expressions that match the protocol of flow, once for each range of its ports.
+func matchPorts(flow node.Flow) (matches [][]expr.Any) {
+	protocol := []expr.Any{&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, equals(protocolNumber(flow.Protocol))}
+	if len(flow.Ports) == 0 {
+		return [][]expr.Any{protocol}
+	}
+	for _, ports := range flow.Ports {
+		matches = append(matches, slices.Concat(protocol, []expr.Any{
+			&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2},
+			&expr.Range{Op: expr.CmpOpEq, Register: 1, FromData: binaryutil.BigEndian.PutUint16(uint16(ports[0])),
+				ToData: binaryutil.BigEndian.PutUint16(uint16(ports[1]))},
+		}))
+	}
+	return matches
+}
+
+// keepConnections lets TCP connections go on that are older than the table. A member may have opened them from
+// another address than its declared one, and no translation changes that any more.
+func (t *table) keepConnections(c *nftables.Chain) {
+	t.rule(c, slices.Concat(
+		[]expr.Any{&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, equals(unix.IPPROTO_TCP)},
+		hasBit(&expr.Ct{Key: expr.CtKeySTATE, Register: 1}, expr.CtStateBitESTABLISHED),
+		[]expr.Any{&expr.Verdict{Kind: expr.VerdictAccept}},
+	)...)
+}
+
+// dropForgedPods drops what has the address of a pod, and has not arrived from the pod network.
+func (t *table) dropForgedPods(c *nftables.Chain, f node.Firewall) {
+	if len(f.PodLinks) == 0 {
+		return
+	}
+	for _, address := range addressesOf(f) {
+		fromPods := t.lookup(c.Name+"-pods"+suffixOf(f, address), address.Is4(), source, f.Groups[node.Pods], false)
+		t.rule(c, slices.Concat(fromPods, arrivesElsewhere(f.PodLinks), countAndDrop())...)
+	}
+}
+
+// arrivesElsewhere returns the expressions that match a packet which has arrived on none of links.
+func arrivesElsewhere(links []string) []expr.Any {
+	var match []expr.Any
+	for _, link := range links {
+		name := make([]byte, unix.IFNAMSIZ)
+		copy(name, link)
+		match = append(match, &expr.Meta{Key: expr.MetaKeyIIFNAME, Register: 1}, differs(name...))
+	}
+	return match
+}
+
+func countAndDrop() []expr.Any {
+	return []expr.Any{&expr.Counter{}, &expr.Verdict{Kind: expr.VerdictDrop}}
 }
 
 // The two addresses in an IP header, in their order.
@@ -228,6 +311,8 @@ func (t *table) addressSet(name string, is4 bool, prefixes []netip.Prefix) *nfta
 
 func equals(data ...byte) expr.Any { return &expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: data} }
 
+func differs(data ...byte) expr.Any { return &expr.Cmp{Op: expr.CmpOpNeq, Register: 1, Data: data} }
+
 func (t *table) chain(name string) *nftables.Chain {
 	t.chains = append(t.chains, &nftables.Chain{Table: t.Table, Name: name})
 	return t.chains[len(t.chains)-1]
@@ -264,7 +349,7 @@ func (t *table) add(c *nftables.Conn) error {
 
 // isLoaded reports whether the kernel has all rules of t in its table, and no others.
 func (t *table) isLoaded(m machine.Machine) (bool, error) {
-	rules, err := readRuleset(m)
+	rules, err := readChains(m, t.Family)
 	if err != nil {
 		return false, err
 	}
@@ -292,6 +377,10 @@ func (t *table) closeRanges(f node.Firewall) {
 	arriving, own := t.baseChain("prerouting", nftables.ChainHookPrerouting, beforeDNAT), t.chain("pods-and-services")
 	accept, jump := &expr.Verdict{Kind: expr.VerdictAccept}, &expr.Verdict{Kind: expr.VerdictJump, Chain: own.Name}
 	members := slices.Concat(f.Groups[node.Nodes], f.Groups[node.Pods])
+	t.keepConnections(own)
+	if len(f.PodLinks) > 0 { // nodes use the tunnel, too, so any source would be forged
+		t.rule(own, slices.Concat(arrivesElsewhere(f.PodLinks), countAndDrop())...)
+	}
 	for _, address := range addressesOf(f) {
 		is4, suffix := address.Is4(), suffixOf(f, address)
 		t.rule(arriving, append(t.lookup("services"+suffix, is4, destination, f.Groups[node.Services], false), jump)...)
@@ -307,34 +396,7 @@ func (t *table) closeRanges(f node.Firewall) {
 		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Len: 1},
 		&expr.Range{Op: expr.CmpOpEq, Register: 1, FromData: []byte{solicitation}, ToData: []byte{advertisement}},
 		accept)...)
-	t.rule(own, &expr.Counter{}, &expr.Verdict{Kind: expr.VerdictDrop})
-}
-
-// sendFromDeclaredAddress gives the machine's declared address to what it sends or masquerades to the pods of other
-// nodes. The kernel could choose another address of the interface, which those nodes would drop.
-func (t *table) sendFromDeclaredAddress(f node.Firewall) {
-	const kubeProxyMark = 0x4000 // on packets that kube-proxy is going to masquerade
-	leaving := t.chain("postrouting")
-	leaving.Type, leaving.Hooknum = nftables.ChainTypeNAT, nftables.ChainHookPostrouting
-	leaving.Priority = nftables.ChainPriorityRef(beforeMasquerade)
-	for _, address := range addressesOf(f) {
-		is4, suffix, nextHop := address.Is4(), suffixOf(f, address), expr.RtNexthop6
-		if is4 {
-			nextHop = expr.RtNexthop4
-		}
-		toPods := t.lookup("to-pods"+suffix, is4, destination, f.Groups[node.PrivatePods], false)
-		nodes := t.addressSet("next-hops"+suffix, is4, f.Groups[node.Nodes])
-		for _, sender := range [][]expr.Any{
-			t.lookup("from-pods"+suffix, is4, source, f.Groups[node.Pods], true),
-			hasBit(&expr.Meta{Key: expr.MetaKeyMARK, Register: 1}, kubeProxyMark),
-		} {
-			t.rule(leaving, slices.Concat(toPods, sender, []expr.Any{
-				&expr.Rt{Key: nextHop, Register: 1}, &expr.Lookup{SourceRegister: 1, SetName: nodes.Name, SetID: nodes.ID},
-				&expr.Immediate{Register: 1, Data: address.AsSlice()},
-				&expr.NAT{Type: expr.NATTypeSourceNAT, Family: uint32(familyNumber(is4)), RegAddrMin: 1, FullyRandom: true},
-			})...)
-		}
-	}
+	t.rule(own, countAndDrop()...)
 }
 
 // hasBit returns the expressions that match if bit is set in the number that load reads.

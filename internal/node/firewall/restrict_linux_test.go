@@ -98,13 +98,14 @@ func TestRestrict(t *testing.T) {
 		{"tcp", "10.9.0.11:22", []string{plane, worker, stranger, pod}},
 		{"tcp", "10.9.0.11:6443", []string{plane, worker, stranger, pod}},
 		{"tcp", "10.9.0.11:2379", []string{plane}},
-		{"tcp", "10.9.0.11:10250", []string{plane, worker, pod}},
+		{"tcp", "10.9.0.11:10250", []string{plane, worker}},                // no pod is on this link
 		{"tcp", "10.9.0.100:6443", []string{plane, worker, stranger, pod}}, // the endpoint
 		{"tcp", "10.9.0.100:2379", []string{plane}},
-		{"tcp", "10.9.0.100:10250", []string{plane, worker, pod}},
+		{"tcp", "10.9.0.100:10250", []string{plane, worker}},
 		{"tcp", "10.9.0.100:10270", []string{plane, worker}},
 		{"udp", "10.9.0.11:8472", []string{plane, worker}},
-		{"udp", "10.244.1.1:8472", []string{plane, worker}}, // the gateway of its pods
+		{"udp", "10.9.0.100:8472", []string{plane, worker}},
+		{"udp", "10.244.1.1:8472", nil}, // the gateway of its pods
 	} {
 		got := slices.DeleteFunc([]string{plane, worker, stranger, pod}, func(from string) bool { return !reaches(from, c.network, c.server) })
 		if !slices.Equal(got, c.want) {
@@ -121,11 +122,13 @@ func TestRestrict(t *testing.T) {
 		t.Error("a machine that has joined must reach VXLAN and not etcd, and must be no difference")
 	}
 
+	var keeper Keeper
+	must(t, keeper.Restore(m))
 	shell(t, "nft flush ruleset")
 	if !differs() {
 		t.Error("no difference after a flush")
 	}
-	must(t, Restore(ctx, m))
+	must(t, keeper.Restore(m))
 	if reaches(stranger, "tcp", "10.9.0.11:10250") || !reaches(joiner, "tcp", "10.9.0.11:10250") {
 		t.Error("Restore has not brought the rules back")
 	}
@@ -133,7 +136,7 @@ func TestRestrict(t *testing.T) {
 	for range 2 {
 		must(t, Remove(ctx, m, f.Tool))
 	}
-	must(t, errors.Join(Restore(ctx, m), Admit(ctx, m, members)))
+	must(t, errors.Join(keeper.Restore(m), Admit(ctx, m, members)))
 	if left, _ := filepath.Glob(m.Path(dir, "*")); !reaches(stranger, "tcp", "10.9.0.11:2379") || len(left) > 0 {
 		t.Errorf("after Remove the port is closed, or files are left: %v", left)
 	}
@@ -154,9 +157,18 @@ func TestTableChangesWhenServerListensEverywhere(t *testing.T) {
 type routedNode struct {
 	t               *testing.T
 	here, link, pod netns.NsHandle
+	rules           node.Firewall
+	machine         machine.Machine
 }
 
+// newRoutedNode returns a closed node. It has direct routes to the pods of w-1, as if its backend were about to change.
 func newRoutedNode(t *testing.T, network string) *routedNode {
+	n := newOpenNode(t, network)
+	n.apply()
+	return n
+}
+
+func newOpenNode(t *testing.T, network string) *routedNode {
 	needtest.Program(t, "nft", "nftables")
 	nodetest.UnshareNetwork(t)
 	n := &routedNode{t: t}
@@ -209,13 +221,17 @@ func newRoutedNode(t *testing.T, network string) *routedNode {
 		}
 		`, kubeversion.Known().Default(), network), config.LoadOptions{})
 	must(t, err)
-	f, m := components.FirewallRules(c, c.Nodes[0]), machine.Machine{Root: t.TempDir()}
-	f.Tool = node.RestrictTable
-	must(t, Apply(t.Context(), m, f))
-	if change, err := Diff(t.Context(), m, f); change != nil || err != nil {
-		t.Errorf("after Apply: %+v, %v", change, err)
-	}
+	n.rules, n.machine = components.FirewallRules(c, c.Nodes[0]), machine.Machine{Root: t.TempDir()}
+	n.rules.Tool = node.RestrictTable
 	return n
+}
+
+func (n *routedNode) apply() {
+	n.t.Helper()
+	must(n.t, Apply(n.t.Context(), n.machine, n.rules))
+	if change, err := Diff(n.t.Context(), n.machine, n.rules); change != nil || err != nil {
+		n.t.Errorf("after Apply: got %+v, %v; want no difference", change, err)
+	}
 }
 
 func (n *routedNode) inside(namespace netns.NsHandle, do func()) {
@@ -311,5 +327,119 @@ func TestNodeReachesPodsFromItsDeclaredAddress(t *testing.T) {
 			t.Errorf("a connection to %s comes from %s, want %s", c.to, got, c.want)
 		}
 		must(t, errors.Join(client.Close(), server.Close()))
+	}
+}
+
+// With VXLAN, all that is meant for pods arrives through the tunnel. A neighbor can forge a source, but not that.
+func TestRestrictDropsForgedSources(t *testing.T) {
+	n := newRoutedNode(t, "")
+	n.expect(true, n.link, "10.244.2.5", "10.244.1.5:80") // w-1 has not changed its backend yet
+	shell(t, "ip route delete 10.244.2.0/24; ip route delete fd00:10:244:2::/64")
+	must(t, new(Keeper).Restore(n.machine))
+	for from, closed := range map[string][]string{
+		"10.244.2.5":       {"10.244.1.5:80", "10.96.0.10:53", "10.9.0.11:10250", "10.9.0.11:30080"},
+		"10.9.0.21":        {"10.244.1.5:80", "10.96.0.10:53"},
+		"fd00:10:244:2::5": {"[fd00:10:244:1::5]:80", "[fd00:10:96::10]:53", "[fd00:9::11]:10250"},
+		"fd00:9::21":       {"[fd00:10:244:1::5]:80"},
+	} {
+		for _, to := range closed {
+			n.expect(false, n.link, from, to)
+		}
+	}
+	n.expect(true, n.link, "10.9.0.21", "10.9.0.11:10250")
+	n.expect(true, n.link, "10.9.0.66", "10.9.0.11:30080")
+	n.expect(true, n.link, "fd00:9::66", "[2001:db8::1]:80")
+	for _, to := range []string{"10.9.0.11:10250", "10.244.1.1:80", "10.9.0.66:80", "[fd00:9::11]:10250", "[fd00:10:244:1::1]:80"} {
+		n.expect(true, n.pod, "", to)
+	}
+	shell(t, "ip link set eth0 down; ip link set eth0 name flannel.1 up")
+	n.expect(true, n.link, "10.9.0.21", "10.244.1.5:80")
+	n.expect(false, n.link, "10.9.0.66", "10.244.1.5:80")
+}
+
+// sourceAt returns the address from which a connection out of namespace arrives at to, an address on the link.
+func (n *routedNode) sourceAt(namespace netns.NsHandle, to string) string {
+	client, server := n.connect(namespace, n.link, "", to)
+	must(n.t, errors.Join(client.Close(), server.Close()))
+	return server.RemoteAddr().(*net.TCPAddr).IP.String()
+}
+
+// connect returns both ends of a connection between two namespaces.
+func (n *routedNode) connect(clients, servers netns.NsHandle, from, to string) (client, server net.Conn) {
+	var listener net.Listener
+	var err error
+	n.inside(servers, func() { listener, err = net.Listen("tcp", to) })
+	must(n.t, err)
+	defer listener.Close()
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Timeout: 20 * time.Second}
+	n.inside(clients, func() { client, err = dialer.Dial("tcp", to) })
+	must(n.t, err)
+	server, err = listener.Accept()
+	must(n.t, err)
+	return client, server
+}
+
+// The routes of cp-1 prefer another address, as with a second card. It must be admitted also while its table waits.
+func TestNodeReachesClosedPortsFromItsDeclaredAddress(t *testing.T) {
+	n := newOpenNode(t, "")
+	shell(t, `ip address add 10.9.0.77/24 dev eth0; ip route add 10.9.0.21 dev eth0 src 10.9.0.77
+		ip address add fd00:9::77/64 dev eth0 nodad; ip route add fd00:9::21 dev eth0 src fd00:9::77`)
+	for _, n.rules.Waits = range []bool{true, false} {
+		n.apply()
+		for _, c := range []struct {
+			namespace netns.NsHandle
+			to, want  string
+		}{
+			{n.here, "10.9.0.21:10250", "10.9.0.11"},
+			{n.here, "10.9.0.21:10270", "10.9.0.11"},
+			{n.pod, "10.9.0.21:10250", "10.9.0.11"},
+			{n.here, "[fd00:9::21]:10250", "fd00:9::11"},
+			{n.here, "10.9.0.21:2049", "10.9.0.77"}, // the owner's own traffic
+		} {
+			if got := n.sourceAt(c.namespace, c.to); got != c.want {
+				t.Errorf("waiting: %t: a connection to %s comes from %s, want %s", n.rules.Waits, c.to, got, c.want)
+			}
+		}
+	}
+}
+
+func TestWaitingTableClosesOnce(t *testing.T) {
+	n := newOpenNode(t, "")
+	n.rules.Waits = true
+	n.apply()
+	n.expect(true, n.link, "10.9.0.66", "10.244.1.5:80")
+	client, server := n.connect(n.link, n.here, "10.9.0.66", "10.9.0.11:10250")
+	closed := n.rules
+	closed.Waits = false
+	if change, err := Diff(t.Context(), n.machine, closed); err != nil || change == nil || change.Action != node.Create {
+		t.Errorf("closing is the change %+v, %v; want a creation, which needs consent", change, err)
+	}
+
+	must(t, StopWaiting(t.Context(), n.machine))
+	n.apply() // as a command with an older declaration would
+	n.expect(false, n.link, "10.9.0.66", "10.244.1.5:80")
+	n.expect(false, n.link, "10.9.0.66", "10.9.0.11:10250")
+	_, err := client.Write([]byte("x"))
+	must(t, errors.Join(err, server.SetDeadline(time.Now().Add(20*time.Second))))
+	if _, err := server.Read(make([]byte, 1)); err != nil {
+		t.Errorf("a connection from before: got %v, want it to go on", err)
+	}
+	must(t, errors.Join(client.Close(), server.Close()))
+}
+
+func TestRestrictClosesWhatItCanOfAnotherNetwork(t *testing.T) {
+	for network, open := range map[string][]string{
+		"plugin = false":                {},
+		"plugin = false\nproxy = false": {"10.244.1.5:80"},
+		"plugin = false\npods = false":  {"10.244.1.5:80", "10.96.0.10:53", "10.9.0.11:10250"},
+	} {
+		t.Run(network, func(t *testing.T) {
+			n := newRoutedNode(t, network)
+			for _, to := range []string{"10.244.1.5:80", "10.96.0.10:53", "10.9.0.11:10250", "10.9.0.11:2379", "10.9.0.11:10270"} {
+				n.expect(slices.Contains(open, to), n.link, "10.9.0.66", to)
+			}
+			n.expect(true, n.pod, "", "10.9.0.11:10250")
+			n.expect(true, n.link, "10.244.2.5", "10.96.0.10:53")
+		})
 	}
 }

@@ -309,15 +309,19 @@ type ruleset struct {
 	elements map[string][]nftables.SetElement // by family, table and name of the set
 }
 
-// readRuleset lists the chains. There are none while the kernel has not loaded nftables.
 func readRuleset(m machine.Machine) (*ruleset, error) {
+	return readChains(m, nftables.TableFamilyUnspecified)
+}
+
+// readChains lists the chains of a family of tables. There are none while the kernel has not loaded nftables.
+func readChains(m machine.Machine, family nftables.TableFamily) (*ruleset, error) {
 	r := &ruleset{rules: map[*nftables.Chain][]*nftables.Rule{}, elements: map[string][]nftables.SetElement{}}
 	k, err := kernel.Current(m)
 	if err != nil || k.Modular && !k.Has("nf_tables") {
 		return r, err
 	}
 	if r.conn, err = nftables.New(); err == nil {
-		r.chains, err = r.conn.ListChains()
+		r.chains, err = r.conn.ListChainsOfTableFamily(family)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("list the chains of nftables: %w", err)

@@ -5,7 +5,9 @@ import (
 	"bufio"
 	"bytes"
 	"compress/gzip"
+	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -248,12 +250,23 @@ func worksInNewNetNS(try func() error) bool {
 	return <-result
 }
 
-// askNftables asks for the generation of the rule set, which any nf_tables can tell.
-func askNftables() error {
-	const getGeneration = unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_GETGEN
-	request := nl.NewNetlinkRequest(getGeneration, unix.NLM_F_ACK)
+// NftablesGeneration returns a number that changes with each change of the machine's nftables rules.
+func NftablesGeneration() (uint32, error) {
+	request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_GETGEN, 0)
 	request.AddData(&nl.Nfgenmsg{NfgenFamily: unix.AF_UNSPEC, Version: nl.NFNETLINK_V0})
-	_, err := request.Execute(unix.NETLINK_NETFILTER, 0)
+	replies, err := request.Execute(unix.NETLINK_NETFILTER, 0)
+	if err != nil {
+		return 0, fmt.Errorf("ask nftables for its generation: %w", err)
+	}
+	attributes, err := nl.ParseRouteAttrAsMap(replies[0][nl.SizeofNfgenmsg:])
+	if err != nil {
+		return 0, err
+	}
+	return binary.BigEndian.Uint32(attributes[unix.NFTA_GEN_ID].Value), nil
+}
+
+func askNftables() error {
+	_, err := NftablesGeneration()
 	return err
 }
 

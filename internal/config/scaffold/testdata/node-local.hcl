@@ -23,11 +23,6 @@ pod_security {
   enforce = "baseline"
 }
 
-# Only the cluster's own machines reach etcd, the kubelets and the pod network's tunnel. SSH and the API stay open.
-firewall {
-  restrict = true
-}
-
 # slipway node scan writes the machines' host keys into known_hosts, beside this file.
 # If sudo asks for a password, write it into a file with mode 0600, and add sudo_password_file = "PATH".
 ssh {

@@ -13,11 +13,6 @@ pod_security {
   enforce = "baseline"
 }
 
-# Only the cluster's own machines reach etcd, the kubelets and the pod network's tunnel. SSH and the API stay open.
-firewall {
-  restrict = true
-}
-
 # slipway node scan writes the machines' host keys into known_hosts, beside this file.
 # The ssh-agent has the key. To use a file, add private_key = "PATH".
 ssh {

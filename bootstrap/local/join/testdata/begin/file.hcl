@@ -14,6 +14,10 @@ network {
   policies   = true
 }
 
+firewall {
+  restrict = true
+}
+
 pki {
   algorithm   = "ecdsa-p256"
   ca_lifetime = "3650d"
