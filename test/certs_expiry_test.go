@@ -3,6 +3,7 @@
 package test
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
@@ -169,9 +170,12 @@ func (c *cluster) servedCertificates(machines ...string) map[string]*x509.Certif
 				served[address] = s.PeerCertificates[0]
 				return nil
 			}}
-			if conn, err := tls.DialWithDialer(&net.Dialer{Timeout: 3 * time.Second}, "tcp", address, settings); err == nil {
+			ctx, cancel := context.WithTimeout(c.t.Context(), 3*time.Second)
+			if conn, err := c.dialFrom(m)(ctx, "tcp", address); err == nil {
+				_ = tls.Client(conn, settings).HandshakeContext(ctx) // it fails after the certificate, for want of ours
 				_ = conn.Close()
 			}
+			cancel()
 		}
 	}
 	return served

@@ -38,6 +38,7 @@ func (c *cluster) storedKeys() *pki.Set {
 
 // probe is a GET request with credentials.
 type probe struct {
+	dial   dialFunc // nil to send it from this host
 	url    string
 	ca     []byte          // verifies the server
 	cert   tls.Certificate // may be empty
@@ -60,7 +61,7 @@ func (p probe) send() error {
 		return err
 	}
 	maps.Copy(request.Header, p.header)
-	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: config}}
+	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: config, DialContext: p.dial}}
 	answer, err := client.Do(request)
 	if err != nil {
 		// crypto/tls does not export the alerts of a peer.
@@ -154,8 +155,8 @@ func (c *cluster) oldKeysAreUseless(old *pki.Set, oldToken http.Header) {
 		api := host + ":6443/api"
 		tryLeaf(pki.SuperAdmin, probe{url: api, ca: ca})
 		tryLeaf(pki.FrontProxyClient, probe{url: api, ca: ca, header: http.Header{"X-Remote-User": {"thief"}}})
-		tryLeaf(pki.APIServerEtcdClient, probe{url: host + ":2379/version", ca: etcdCA})
-		tryLeaf(pki.EtcdPeer, probe{url: host + ":2380/version", ca: etcdCA})
+		tryLeaf(pki.APIServerEtcdClient, probe{url: host + ":2379/version", ca: etcdCA, dial: c.dialFrom(m)})
+		tryLeaf(pki.EtcdPeer, probe{url: host + ":2380/version", ca: etcdCA, dial: c.dialFrom(m)})
 		c.acceptsOnlyNew("token", probe{url: api, ca: ca, header: oldToken}, c.withToken(probe{url: api, ca: ca}))
 		if key := c.findEncrypted(m, old); key != "" {
 			c.t.Errorf("on %s, the old key encrypts %s", m, key)
@@ -165,7 +166,7 @@ func (c *cluster) oldKeysAreUseless(old *pki.Set, oldToken http.Header) {
 		}
 	}
 	for _, m := range append([]string{"w-1", "w-2"}, threePlanes...) {
-		tryLeaf(pki.APIServerKubeletClient, probe{url: "https://" + c.at(m) + ":10250/healthz", ca: ca})
+		tryLeaf(pki.APIServerKubeletClient, probe{url: "https://" + c.at(m) + ":10250/healthz", ca: ca, dial: c.dialFrom(m)})
 	}
 }
 
@@ -174,8 +175,8 @@ func (c *cluster) findEncrypted(machine string, keys *pki.Set) string {
 	c.t.Helper()
 	read := func(name string) []byte { return c.readInside(machine, "/etc/kubernetes/pki/etcd/"+name) }
 	client, err := etcd.Connect(etcd.Access{
-		Endpoint: "https://" + c.at(machine) + ":2379",
-		CA:       read("ca.crt"), Cert: read("healthcheck-client.crt"), Key: read("healthcheck-client.key"),
+		Endpoint: "https://" + c.at(machine) + ":2379", Dial: c.dialFrom(machine),
+		CA: read("ca.crt"), Cert: read("healthcheck-client.crt"), Key: read("healthcheck-client.key"),
 	})
 	noError(c.t, err)
 	defer client.Close()

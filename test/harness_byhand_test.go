@@ -21,7 +21,6 @@ func (c *cluster) bring(machines ...string) {
   endpoint   = "%s.100:6443"
 }
 load_balancer "vip" {}
-firewall { restrict = true }
 # The machines share one disk, so each sees the whole of what all use.
 kubelet {
   eviction_hard = { "memory.available" = "100Mi", "nodefs.available" = "2%%", "imagefs.available" = "2%%" }

@@ -53,7 +53,6 @@ func (c *cluster) addressesCannotBeTaken(node string) {
 }
 
 // strangerReachesOnlyNodePorts lets the machine "stranger" route the ranges of pods and Services through each node.
-// The cluster must have restrict = true.
 func (c *cluster) strangerReachesOnlyNodePorts() {
 	dns := strings.Fields(c.kubectl("-n", "kube-system", "create", "service", "nodeport", "open-dns", "--tcp=53",
 		"-o", "jsonpath={.spec.clusterIP} {.spec.ports[0].nodePort}"))

@@ -14,8 +14,7 @@ func TestVariants(t *testing.T) {
 		"mkdir -p /data/kubelet && ln -s /data/kubelet /var/lib/kubelet")
 	before := map[string]string{"cp-1": c.inventory("cp-1"), "w-1": c.inventory("w-1")}
 	file := c.writeSingle("load_balancer \"node_local\" {}\nnetwork {\n  proxy = \"iptables\"\n  backend = \"host-gw\"\n}\n" +
-		nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21") + logs.block() +
-		"firewall { restrict = true }\n")
+		nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21") + logs.block())
 	c.replaceIn(file, "{\n", "{\nprofile = \"cis\"\n")
 	c.comesUp(file, []string{"cp-1", "w-1"})
 	c.startClaim("data", "w-1")

@@ -92,7 +92,6 @@ func TestOtherNetworkByHand(t *testing.T) {
 }
 etcd { allow_slow_disk = true }
 kubelet {`)
-	c.replaceIn(c.inside("cp-1", "opt/node.hcl"), "firewall { restrict = true }", "") // it needs the range of pods
 	const begin = "init -f node.hcl --bundle slipway.bundle"
 	c.by("cp-1", 1, noNetwork, begin)
 	t.Log(c.by("w-1", 0, "your pod network", c.ticket("w-1")))

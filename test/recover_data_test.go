@@ -3,10 +3,12 @@
 package test
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"path/filepath"
 	"strings"
 	"time"
@@ -14,6 +16,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
 
 	"github.com/slipway/slipway/internal/client/etcd"
 )
@@ -58,6 +61,9 @@ func (c *cluster) writes(machine, address string, revisions int) (last int64) {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(read("ca.crt"))
 	client, err := clientv3.New(clientv3.Config{Endpoints: []string{"https://" + address + ":2379"}, Logger: zap.NewNop(),
+		DialOptions: []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, to string) (net.Conn, error) {
+			return c.dialFrom(machine)(ctx, "tcp", to)
+		})},
 		TLS: &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: roots, MinVersion: tls.VersionTLS12}})
 	if err != nil {
 		c.t.Fatal(err)

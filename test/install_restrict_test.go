@@ -1,0 +1,54 @@
+//go:build torture
+
+package test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// TestClosingACluster closes a running cluster by the default. Its machines reach each other from other addresses than
+// the declared ones, and share the address of a card that has the default route, as in Vagrant.
+func TestClosingACluster(t *testing.T) {
+	c := newCluster(t, "closing", "10.58.0", "cp-1=11", "w-1=21", "stranger=66")
+	for m, peer := range map[string]string{"cp-1": "w-1", "w-1": "cp-1"} {
+		c.exec(m, "sh", "-ec", fmt.Sprintf(`ip address add %[1]s.1%[2]s/24 dev eth0; ip route add %[3]s dev eth0 src %[1]s.1%[2]s
+			ip link add nat0 up type veth peer nat1; ip link set nat1 up; ip address add 10.0.2.15/24 dev nat0
+			ip route replace default via 10.0.2.2`, c.net, lastOctet(m), c.at(peer)))
+	}
+	const open = "firewall { restrict = false }\n"
+	file := c.writeSingle(nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21") + open)
+	c.must("apply", "-f", file)
+	connects := func(machine, address, port string) bool {
+		return c.runOn(machine, "timeout", "2", "bash", "-c", "</dev/tcp/"+address+"/"+port).code == 0
+	}
+	pod := strings.TrimSpace(c.kubectl("-n", "kube-system", "get", "pods", "-l", "k8s-app=kube-dns", "-o", "jsonpath={.items[0].status.podIP}"))
+	c.exec("stranger", "ip", "route", "add", pod, "via", c.at("w-1"))
+	if !connects("stranger", pod, "53") || !connects("stranger", c.at("cp-1"), "2379") {
+		t.Error("with restrict = false, the stranger must reach a pod and etcd")
+	}
+
+	c.replaceIn(file, open, "")
+	c.says(c.run("plan", "-f", file), 2, "no longer reach pods (10.244.0.0/16)")
+	t.Log(c.must("apply", "-f", file, "--yes"))
+	c.strangerReachesOnlyNodePorts()
+	for _, port := range []string{"2379", "2380", "10250"} {
+		if connects("stranger", c.at("cp-1"), port) {
+			t.Errorf("the stranger reaches port %s", port)
+		}
+	}
+	if !connects("w-1", c.at("cp-1"), "10250") || !connects("cp-1", c.at("w-1"), "10250") {
+		t.Error("the nodes must reach each other's kubelets")
+	}
+	c.want(0, "plan", "-f", file)
+
+	c.inNetworkOf("w-1", "nft", "delete table inet slipway-restrict")
+	eventually(t, time.Minute, "the table to be back", func() error { return isClosed(c.at("w-1") + ":10250") })
+	c.inNetworkOf("w-1", "nft", "list table inet slipway-restrict")
+	c.must("destroy", "-f", file, "--yes")
+	if left := c.inNetworkOf("w-1", "nft", "list", "tables"); strings.Contains(left, "slipway") {
+		t.Errorf("tables are left:\n%s", left)
+	}
+}
