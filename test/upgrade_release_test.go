@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -102,7 +101,7 @@ func (c *cluster) applyKeepsQuorum(file string) {
 		for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
 			down := 0
 			for _, m := range planeNames(1, 2, 3) {
-				conn, err := net.DialTimeout("tcp", c.at(m)+":2379", 5*time.Second)
+				conn, err := c.dialFrom(m)(t.Context(), "tcp", c.at(m)+":2379")
 				if err != nil {
 					down, wasDown[m] = down+1, true
 				} else {

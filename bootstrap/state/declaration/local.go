@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
@@ -103,7 +104,7 @@ func LoadLocalCluster(l fleet.Local) (*config.Cluster, error) {
 	}
 	c, err := config.OpenStored(File, text, config.LoadOptions{Stored: true, StateDir: l.Path(StateDir)})
 	if err != nil {
-		return nil, withRemedy(err, "correct that file. Each machine that joined has a copy, and so has each backup: `tar -xOf BACKUP cluster.hcl`")
+		return nil, withRemedy(err, "correct that file. Each machine that joined has a copy, and so has each backup: "+archive.ExtractDeclaration)
 	}
 	c.TrustedBundles, err = LoadTrustedBundles(l)
 	return c, err
