@@ -99,7 +99,7 @@ func (c *cluster) fill(n int) {
 	}
 }
 
-// refuses tries the archive without a key, with the wrong one, damaged, and cut off.
+// refuses tries the archive with the cluster's key, with the wrong one, damaged, and cut off.
 func (c *cluster) refuses(path, identity string) {
 	c.t.Helper()
 	wants := func(code int, want string, args ...string) {
@@ -108,10 +108,9 @@ func (c *cluster) refuses(path, identity string) {
 			c.t.Errorf("%q does not say %q:\n%s", args, want, said)
 		}
 	}
-	wants(2, "Not proven: that its keys can be read: no identity was given", path)
-	wants(2, "Not proven: who made it: it is signed, and no hash", path)
+	wants(0, "decrypt every Secret", path) // the state directory has the key
+	wants(2, "Not proven: who made it: it is signed, and no hash", path, "--identity", identity)
 	wants(1, "it is signed by another authority", path, "--ca-hash", "sha256:"+strings.Repeat("0", 64))
-	wants(2, "Secrets can be read: they are encrypted", path)
 	other, _ := c.key("other")
 	wants(1, "the identity that was given is none of them", path, "--identity", other)
 

@@ -81,7 +81,7 @@ func (c *cluster) restoreRefuses(file, a, key, body string) {
 	if err := os.WriteFile(wrong, []byte(stranger.String()+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c.says(c.run("backup", "restore", "-f", file, a, "--identity", wrong, "--yes"), 3, "its keys are sealed to")
+	c.says(c.run("backup", "restore", "-f", file, a, "--identity", wrong, "--yes"), 3, "the identity that was given is none of them")
 	v := kubernetesVersion()
 	c.says(c.run("backup", "restore", "-f", file, c.ofVersions(a, key, "1.30.9", "3.5.21"), "--yes"), 3, "is of Kubernetes 1.30.9, and the file says "+v)
 	c.says(c.run("backup", "restore", "-f", file, c.ofVersions(a, key, v, "3.9.0"), "--yes"), 3, "is of etcd 3.9.0, whose form")

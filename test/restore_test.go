@@ -76,7 +76,7 @@ func (c *cluster) restoresElsewhere(t *testing.T, a, key string, archived, pods 
 		t.Fatal(err)
 	}
 	file := c.write(body("14", "15", "16"))
-	c.says(c.run("backup", "restore", "-f", file, a, "--yes"), 3, "the state directory is empty", "--identity")
+	c.says(c.run("backup", "restore", "-f", file, a, "--yes"), 3, "neither the state directory nor a control plane has", "--identity")
 	c.says(c.run("backup", "restore", "-f", file, a, "--identity", key, "--yes"), 3, "nothing but the backup itself says", "--ca-hash")
 	c.says(c.run("backup", "restore", "-f", file, a, "--identity", key, "--ca-hash", hash, "--accept=replace-original", "--yes"), 4, "cp-1", "does not answer", "--gone cp-1")
 	restore := []string{"backup", "restore", "-f", file, a, "--identity", key, "--ca-hash", hash, "--gone", "cp-1,cp-2,cp-3", "--yes"}

@@ -11,13 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"filippo.io/age"
-
 	"github.com/slipway/slipway/bootstrap/etcd/backup"
-	"github.com/slipway/slipway/bootstrap/etcd/restore"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/operation"
-	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -83,34 +78,19 @@ func TestNewEncryptionKey(t *testing.T) {
 func TestEncryptionKeysAreKept(t *testing.T) {
 	t.Parallel()
 	plain := declare("cp-1")
-	identity, err := age.GenerateX25519Identity()
-	must(t, err)
-	recipient, err := archive.ParseRecipient(identity.Recipient().String())
-	must(t, err)
-	identityFile := filepath.Join(t.TempDir(), "identity")
-	must(t, os.WriteFile(identityFile, []byte(identity.String()+"\n"), 0o600))
 	first, second, installed := plain.withKey(t, "first"), plain.withKey(t, "second"), plain.withKey(t, "")
 	Test(t, func(t *testing.T, w *World) {
 		first.create(t, w)
 		succeed(t, w, second.apply(t, w))
 		succeed(t, w, second.command(t, w, "backup", func(ctx context.Context, f *fleet.Fleet) error {
-			_, err := backup.Create(ctx, f, backup.Options{Path: archivePath(w), Recipients: []archive.Recipient{recipient}})
+			_, err := backup.Create(ctx, f, backup.Options{Path: archivePath(w)})
 			return err
 		}))
 		if p := w.Run(plain.apply(t, w), Fault{}); p.Err == nil || !strings.Contains(p.Err.Error(), "may be encrypted with its keys") {
 			t.Errorf("an apply without the file: %v", p.Err)
 		}
 		w.Reinstall("cp-1", node.Owner{})
-		if p := w.Run(second.restore(t, w), Fault{}); p.Err == nil || !strings.Contains(p.Err.Error(), "sealed") {
-			t.Errorf("a restore without an identity: %v", p.Err)
-		}
-		succeed(t, w, withOutage(installed.command(t, w, "restore", func(ctx context.Context, f *fleet.Fleet) error {
-			p, err := restore.Operation(restore.Options{Path: archivePath(w), Identities: []string{identityFile}}).Prepare(ctx, f)
-			if err != nil {
-				return err
-			}
-			return p.Run(ctx, operation.Consent{Yes: true})
-		})))
+		succeed(t, w, installed.restore(t, w))
 		if keys := keysOf(w, "cp-1"); keys[0] != "second" || !slices.Contains(keys, "first") {
 			t.Errorf("after the restore, the keys are %v", keys)
 		}

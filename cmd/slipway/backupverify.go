@@ -128,6 +128,7 @@ signer without the cluster or --ca-hash. They are listed.`,
 // without them, so only a cluster file that is named and cannot be read is an error.
 func keysOfBackup(cmd *cobra.Command, flags *clusterFlags, file string) (keys *pki.Set, _ error) {
 	var unfound error
+	flags.noSSHFiles = true // the state directory may be enough
 	err := onCluster(cmd, flags, func(f *fleet.Fleet) error {
 		unfound = backup.FindKeys(cmd.Context(), f, file)
 		keys = f.Certs

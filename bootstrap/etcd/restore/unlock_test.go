@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/flagfile"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
@@ -144,4 +145,14 @@ func TestRestoreWithoutAName(t *testing.T) {
 	f.Cluster.Backup = &config.Backup{S3: &config.S3{}}
 	_, err = findNewest(t.Context(), f)
 	fleettest.WantErrorContains(t, err, "the object store may have a newer one")
+}
+
+// Format 2 can be restored without opening its keys, but not if only they have the operator's key for Secrets.
+func TestSealedKeysOfTheOperator(t *testing.T) {
+	r, err := opened(t, nil)
+	must(t, err)
+	r.source.declared = []byte(flagfile.Encryption + ` = "(installed)"`)
+	must(t, r.guardEncryptionKeys(t.Context()))
+	r.source.secrets = nil
+	fleettest.WantErrorContains(t, r.guardEncryptionKeys(t.Context()), "those in the backup are sealed")
 }
