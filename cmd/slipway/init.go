@@ -30,7 +30,7 @@ import (
 func newInit() *cobra.Command {
 	var b join.InitOptions
 	var balancer string
-	var alone bool
+	var alone, restrict bool
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "init",
@@ -67,6 +67,7 @@ run slipway reset.`,
 			if err := needRoot("init"); err != nil {
 				return err
 			}
+			b.Unrestricted = !restrict
 			b.LoadBalancer, err = balancerKind(balancer)
 			if err != nil {
 				return err
@@ -118,10 +119,11 @@ run slipway reset.`,
 	flags.StringSliceVar(&b.ExtraSANs, "extra-sans", nil, "additional name or address for the API server's certificate")
 	flags.StringVar(&b.DataDirectory, "data-directory", "", "directory for this node's data of containerd, the kubelet and etcd (default /var/lib)")
 	flags.BoolVar(&b.Single, "single", false, "also run workloads on this node: a cluster of one machine")
+	flags.BoolVar(&restrict, "restrict", true, "close pods, ClusterIPs, etcd and the kubelets to machines outside the cluster")
 	flags.BoolVar(&alone, "skip-join-commands", false, "do not create a token or print join commands")
 	timeoutFlag(flags, &timeout)
 	changeFlags(cmd)
-	for _, described := range []string{"name", "kubernetes", "node-name", "address", "endpoint", "load-balancer", "pods", "services", "proxy", "extra-sans", "data-directory", "single"} {
+	for _, described := range []string{"name", "kubernetes", "node-name", "address", "endpoint", "load-balancer", "pods", "services", "proxy", "extra-sans", "data-directory", "single", "restrict"} {
 		cmd.MarkFlagsMutuallyExclusive("file", described)
 	}
 	return cmd
