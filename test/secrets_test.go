@@ -4,16 +4,20 @@ package test
 
 import (
 	"encoding/base64"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 )
 
 // TestSensitiveVariable brings a password to a machine's file through a saved plan, and looks for it everywhere else.
 func TestSensitiveVariable(t *testing.T) {
 	const password = "planted-hunter2"
+	encoded := base64.StdEncoding.EncodeToString([]byte(password))
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	c := newCluster(t, "sensitive", "10.249.0", "cp-1=11")
 	file := c.writeSingle(nodeBlock("cp-1", "control-plane", "11") + `
@@ -55,14 +59,34 @@ host {
 		}
 		shown["API"] = c.exec("cp-1", "bash", "-c", "kubectl --kubeconfig /etc/kubernetes/admin.conf get -A -o json configmaps,secrets,pods,nodes,events,leases")
 		for name, text := range shown {
-			if strings.Contains(text, password) || strings.Contains(text, base64.StdEncoding.EncodeToString([]byte(password))) {
+			if strings.Contains(text, password) || strings.Contains(text, encoded) {
 				t.Errorf("the %s has the password", name)
 			}
 		}
 		search := "find /etc /var/lib/slipway -type f -perm -004 -size -1000k -exec grep -lF -e " + password +
-			" -e " + base64.StdEncoding.EncodeToString([]byte(password)) + " {} + || true"
+			" -e " + encoded + " {} + || true"
 		if files := c.exec("cp-1", "bash", "-c", search); files != "" {
 			t.Errorf("every user can read the password in:\n%s", files)
+		}
+	})
+	c.step("the plan of a chart hides it", func(t *testing.T) {
+		noError(t, os.CopyFS(at("db"), fstest.MapFS{
+			"Chart.yaml": {Data: []byte("{apiVersion: v2, name: db, version: 1.0.0}")},
+			"templates/a.yaml": {Data: []byte(`{apiVersion: v1, kind: ConfigMap, metadata: {name: {{ .Values.name }}},
+  data: {a: {{ .Values.a | quote }}, b: {{ .Values.a | toString | b64enc | quote }}}}`)},
+		}))
+		for values, code := range map[string]int{
+			`{ name = "db", a = var.password }`: 2, `{ name = "db", a = sensitive(47110) }`: 2, `{ name = var.password, a = 1 }`: 3,
+		} {
+			chart := fmt.Sprintf("chart \"db\" {\nsource = \"db\"\nnamespace = \"db\"\nvalues = %s\n}\n", values)
+			noError(t, os.WriteFile(at("chart.hcl"), []byte(chart), 0o600))
+			for _, format := range []string{"text", "json"} {
+				said := c.want(code, append([]string{"plan", "--full", "-o", format, "-f", at("chart.hcl")}, named...)...)
+				reveals := func(text string) bool { return strings.Contains(said, text) }
+				if !reveals("ConfigMap") || slices.ContainsFunc([]string{password, encoded, "47110"}, reveals) {
+					t.Errorf("with %s, got\n%s\nwant the ConfigMap without the value", values, said)
+				}
+			}
 		}
 	})
 }
