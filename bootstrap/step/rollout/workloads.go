@@ -109,15 +109,6 @@ func (r *Rollout) ChecksStep(steps []plan.Step) []plan.Step {
 	return step.If(gated && !repairs && !r.IsRollback() && len(r.Nodes.Unfinished) == 0, workload.ChecksStep(r.Fleet))
 }
 
-// Outages returns the harm of the drains among steps, as sentences.
-func (r *Rollout) Outages(ctx context.Context, steps []plan.Step) ([]string, error) {
-	if len(r.Nodes.Ready) == 0 {
-		return nil, nil
-	}
-	harm, err := r.Drains(steps).Assess(ctx)
-	return append(plan.Texts(harm.Risks), harm.Delays...), err
-}
-
 // Drains returns the drains among steps.
 func (r *Rollout) Drains(steps []plan.Step) workload.Drains {
 	return workload.Drains{Fleet: r.Fleet, Purpose: workload.ForChange, Batches: r.selectBatches(steps, r.drains)}
