@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // customizeKubeadm gives the cluster the settings that people commonly add to kubeadm's configuration.
@@ -80,7 +82,7 @@ func (c *cluster) settingsAreKept() {
 	for node, own := range map[string][]string{"cp-1": {`"maxPods":100`}, "w-1": {`"maxPods":77`, `"systemReserved":{"memory":"64Mi"}`}} {
 		got := c.kubectl("get", "--raw", "/api/v1/nodes/"+node+"/proxy/configz") +
 			c.exec(node, "cat", "/etc/containerd/config.toml", "/etc/containerd/certs.d/docker.io/hosts.toml",
-				"/etc/containerd/certs.d/registry.example.com/hosts.toml")
+				layout.RegistryLogins)
 		for _, want := range append(own, `"serializeImagePulls":false`, `"podPidsLimit":-1`, `"seccompDefault":false`,
 			"max_concurrent_downloads = 7", "https://mirror.example.com", base64.StdEncoding.EncodeToString([]byte("ci:marzipan"))) {
 			if !strings.Contains(got, want) {
