@@ -21,6 +21,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/bootstrap/step/takeover"
 	"github.com/slipway/slipway/components"
@@ -348,6 +349,9 @@ func (r *Restore) findTakeover(ctx context.Context) (err error) {
 func (r *Restore) risks() []plan.Risk {
 	risks := plan.RestoreData.Says(fmt.Sprintf("The data of the cluster %q is replaced by that of %s",
 		r.fleet.Cluster.Name, r.source.path), r.source.fileSum)
+	if install.ClosesPorts(r.fleet) {
+		risks = append(risks, install.ClosePortsRisk(r.fleet.Cluster, "the cluster file")...)
+	}
 	if r.oldState != "" {
 		risks = append(risks, plan.OldKeys.Each("The keys come from "+r.oldState+". Keys and credentials that were replaced or revoked "+
 			"after it was moved aside work again")...)
