@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/slipway/slipway/internal/backup/store"
 	"github.com/slipway/slipway/internal/base/durable"
@@ -17,22 +18,62 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// takeAndStore creates an archive and writes it to every store, even if some stores fail.
-func (m *Runner) takeAndStore(ctx context.Context, t *Run, h History) (err error) {
-	recipients, err := m.Settings.recipients()
+// BackupNow creates an archive in the machine's directory, for a command that needs one. It writes nothing to etcd and
+// does not use the object store, so it waits for neither. It does not count as a scheduled backup.
+func (m *Runner) BackupNow(ctx context.Context) (*Run, error) {
+	h, err := m.readHistory(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
+	t := &Run{Node: m.Settings.Node, Began: time.Now().UTC()}
+	err = m.take(ctx, t, h, func(path string) error { return m.keep(ctx, store.Dir(m.Settings.Directory), t, h, path) })
+	if t.finish(err); err != nil {
+		return nil, err
+	}
+	return t, updateHistoryFile(m.History, History{Requested: t})
+}
+
+// takeAndStore creates an archive and writes it to every store, even if some stores fail.
+func (m *Runner) takeAndStore(ctx context.Context, t *Run, h History) error {
 	stores, storesErr := m.Settings.Stores(m.Credentials)
 	if storesErr != nil { // the directory does not depend on it
 		stores = []store.Store{store.Dir(m.Settings.Directory)}
+	}
+	return m.take(ctx, t, h, func(path string) error {
+		flaw := CheckDeclaration([]byte(m.Settings.Spec)) // such an archive is kept for its data, and replaces no older one
+		errs := []error{storesErr, flaw}
+		for _, s := range stores {
+			if err := m.keep(ctx, s, t, h, path); err != nil {
+				errs = append(errs, err)
+				continue
+			}
+			if store.IsLocal(s) {
+				m.deleteRetried(ctx, s, t, h)
+			}
+			if flaw == nil {
+				m.retain(ctx, s, t, h)
+			}
+		}
+		return errors.Join(append(errs, ctx.Err())...)
+	})
+}
+
+// take creates an archive in a temporary file, describes it in t, and calls save with its path.
+func (m *Runner) take(ctx context.Context, t *Run, h History, save func(path string) error) (err error) {
+	recipients, err := m.Settings.recipients()
+	if err != nil {
+		return err
 	}
 	dir, err := m.scratch()
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, dir.Remove()) }()
-	if err := m.roomToTake(ctx); err != nil {
+	status, err := m.Member.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if err := m.makeRoom(ctx, t, h, m.folder(), "a backup", 2*status.DBSize); err != nil { // the snapshot, and the archive
 		return err
 	}
 	t.Archive = ArchiveName(m.Settings.Cluster.Name, t.Began)
@@ -49,35 +90,47 @@ func (m *Runner) takeAndStore(ctx context.Context, t *Run, h History) (err error
 		return err
 	}
 	t.Bytes, t.Revision, t.Writer = info.Size(), made.Etcd.Revision, made.Etcd.Cluster
-	flaw := CheckDeclaration([]byte(m.Settings.Spec)) // such an archive is kept for its data, and replaces no older one
-	errs := []error{storesErr, flaw}
-	for _, s := range stores {
-		if err := m.keep(ctx, s, t, path); err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		t.Places = append(t.Places, s.Path(t.Archive))
-		if flaw == nil {
-			m.retain(ctx, s, t, h)
+	return save(path)
+}
+
+// deleteRetried deletes the archive that a failed run has left in s for the same turn of the schedule, which t replaces.
+// While the object store is away, the hourly attempts would otherwise push out the backups of earlier days.
+func (m *Runner) deleteRetried(ctx context.Context, s store.Store, t *Run, h History) {
+	failed := m.failedSince(h.Backup)
+	if failed == nil || len(failed.Places) == 0 {
+		return
+	}
+	if due, err := m.due(ctx, m.Settings.Schedule, failed); err != nil || due {
+		return
+	}
+	for _, a := range m.expendable(ctx, h) {
+		if a.Name == failed.Archive && s.Delete(ctx, a.Name) == nil {
+			t.Deleted = append(t.Deleted, a.Path)
 		}
 	}
-	return errors.Join(append(errs, ctx.Err())...)
+}
+
+// retention returns the policy that keeps the archive called made, and the newest keep.
+func (m *Runner) retention(ctx context.Context, h History, made string, keep int) (Retention, error) {
+	owner, err := m.owner(ctx)
+	if err != nil {
+		return Retention{}, fmt.Errorf("it is not known which are this cluster's own: %w", err)
+	}
+	operation, err := os.ReadFile(m.Operation)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return Retention{}, err
+	}
+	return h.Retention(owner, made, keep, m.Settings.Verify != "").During(operation), nil
 }
 
 // retain prunes old archives in s. It notes failures in t without failing the run: the next control plane would only
 // make another archive.
 func (m *Runner) retain(ctx context.Context, s store.Store, t *Run, h History) {
-	owner, err := m.owner(ctx)
+	policy, err := m.retention(ctx, h, t.Archive, m.Settings.Retain)
 	if err != nil {
-		t.NotPruned = append(t.NotPruned, fmt.Sprintf("%s: no backup is deleted, since it is not known which are this cluster's own: %v", s.Path(""), err))
-		return
-	}
-	operation, err := os.ReadFile(m.Operation)
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		t.NotPruned = append(t.NotPruned, fmt.Sprintf("%s: no backup is deleted: %v", s.Path(""), err))
 		return
 	}
-	policy := h.Retention(owner, t.Archive, m.Settings.Retain, m.Settings.Verify != "").During(operation)
 	deleted, withheld, err := Prune(ctx, s, policy)
 	t.Deleted = append(t.Deleted, deleted...)
 	if withheld != "" {
@@ -88,14 +141,18 @@ func (m *Runner) retain(ctx context.Context, s store.Store, t *Run, h History) {
 	}
 }
 
-// keep writes the archive at path to s. For a directory, it checks the free space first.
-func (m *Runner) keep(ctx context.Context, s store.Store, t *Run, path string) error {
+// keep writes the archive at path to s, and adds that place to t. In a directory, it makes room first.
+func (m *Runner) keep(ctx context.Context, s store.Store, t *Run, h History, path string) error {
 	if store.IsLocal(s) {
-		if err := m.room(s.Path(""), "the backup", t.Bytes); err != nil {
+		if err := m.makeRoom(ctx, t, h, s.Path(""), "the backup", t.Bytes); err != nil {
 			return err
 		}
 	}
-	return store.PutVerified(ctx, s, t.Archive, path)
+	if err := store.PutVerified(ctx, s, t.Archive, path); err != nil {
+		return err
+	}
+	t.Places = append(t.Places, s.Path(t.Archive))
+	return nil
 }
 
 // scratch creates a temporary directory, and deletes those that killed runs have left.
@@ -122,17 +179,3 @@ func (m *Runner) owner(ctx context.Context) (Owner, error) {
 }
 
 func (m *Runner) folder() string { return filepath.Dir(m.History) }
-
-// roomToTake checks that there is space for the snapshot and for one copy of it.
-func (m *Runner) roomToTake(ctx context.Context) error {
-	status, err := m.Member.Status(ctx)
-	if err != nil {
-		return err
-	}
-	return m.room(m.folder(), "a backup", 2*status.DBSize)
-}
-
-// room checks that the file system of path has the given bytes free, plus a reserve. path need not exist.
-func (m *Runner) room(path, what string, bytes int64) error {
-	return scratch.CheckFreeSpace(path, what, bytes, m.Free)
-}

@@ -60,11 +60,11 @@ func TestNoRoomIsFoundOutBefore(t *testing.T) {
 	}
 	path := filepath.Join(t.TempDir(), "b.slipway")
 	put(t, path, "ours", 2)
-	if err := m.keep(t.Context(), store.Dir(m.Settings.Directory), turn, path); err == nil || !strings.Contains(err.Error(), "no room for the backup") {
+	if err := m.keep(t.Context(), store.Dir(m.Settings.Directory), turn, History{}, path); err == nil || !strings.Contains(err.Error(), "no room for the backup") {
 		t.Error(err)
 	}
 	elsewhere := troubled{Store: store.Dir(t.TempDir())}
-	if err := m.keep(t.Context(), elsewhere, turn, path); err != nil {
+	if err := m.keep(t.Context(), elsewhere, turn, History{}, path); err != nil {
 		t.Error(err)
 	}
 	if got := left(t, m.Settings.Directory); len(got) != 1 {

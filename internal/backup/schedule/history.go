@@ -49,7 +49,8 @@ func (t *Run) sanitize() {
 type History struct {
 	Backup             *Run  `json:"made,omitempty"` // the last successful backup
 	FailedBackup       *Run  `json:"makeFailed,omitempty"`
-	Verification       *Run  `json:"proven,omitempty"` // the last successful verification
+	Requested          *Run  `json:"requested,omitempty"` // the last backup that a command has asked this machine for
+	Verification       *Run  `json:"proven,omitempty"`    // the last successful verification
 	FailedVerification *Run  `json:"proofFailed,omitempty"`
 	BadVerification    *Run  `json:"badArchive,omitempty"` // the last verification that found a bad archive
 	lost               error // why the stored history could not be decoded
@@ -57,7 +58,7 @@ type History struct {
 
 // runs returns the fields of h that hold runs.
 func (h *History) runs() []**Run {
-	return []**Run{&h.Backup, &h.FailedBackup, &h.Verification, &h.FailedVerification, &h.BadVerification}
+	return []**Run{&h.Backup, &h.FailedBackup, &h.Requested, &h.Verification, &h.FailedVerification, &h.BadVerification}
 }
 
 // Merge replaces each run in h with the one from other, if that is newer. A run dated in the future counts as older
@@ -69,6 +70,17 @@ func (h *History) Merge(other History) {
 			*ours = run
 		}
 	}
+}
+
+// Newest returns the last run that has stored an archive, or nil. That may be one whose upload has failed.
+func (h History) Newest() (newest *Run) {
+	for _, run := range []*Run{h.Backup, h.Requested, h.FailedBackup} {
+		stored := run != nil && (run.Error == "" || len(run.Places) > 0)
+		if stored && run.newer(newest, time.Now()) {
+			newest = run
+		}
+	}
+	return newest
 }
 
 // UnresolvedBadArchive returns the last verification that found a bad archive, or nil if one has passed since. A

@@ -14,9 +14,12 @@ import (
 
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/store"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/format"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // Runner runs the scheduled backups and verifications on one control plane.
@@ -47,8 +50,29 @@ type Runner struct {
 // Backup creates an archive, writes it to every store, and prunes old archives. It returns nil, nil if no backup is due,
 // for example because another control plane has made it. A failed run is returned together with its error. The run is
 // recorded on this machine and, if it got the lock, in etcd.
+//
+// Whether a backup is due or not, it deletes old archives if the disk nears the kubelet's eviction threshold.
 func (m *Runner) Backup(ctx context.Context) (*Run, error) {
+	h, err := m.awaitHistory(ctx)
+	if ctx.Err() != nil { // the timer was stopped, or the machine shuts down
+		return nil, nil //nolint:nilerr // nothing has failed
+	}
+	if err == nil {
+		_ = m.makeRoom(ctx, new(Run), h, m.Settings.Directory, "", 0) // a backup that is due reports a lack of room
+	}
 	return m.runIfDue(ctx, KindBackup, m.Settings.Schedule, m.takeAndStore)
+}
+
+// awaitHistory reads the cluster's history, and waits up to quorumTimeout for etcd. At boot, the timer catches up before
+// etcd runs.
+func (m *Runner) awaitHistory(ctx context.Context) (h History, err error) {
+	ctx, cancel := context.WithTimeout(ctx, quorumTimeout)
+	defer cancel()
+	err = wait.Wait(ctx, event.Discard, wait.Condition{Name: "etcd has a quorum", Test: func(ctx context.Context) (err error) {
+		h, err = m.readHistory(ctx)
+		return err
+	}})
+	return h, err
 }
 
 // runIfDue takes the lock in etcd, calls work if the schedule has elapsed, and records the result.
@@ -66,7 +90,8 @@ func (m *Runner) runIfDue(ctx context.Context, kind Kind, schedule string, work 
 			if err != nil {
 				return err
 			}
-			if done = !due; done {
+			retries := kind == KindBackup && m.failedSince(h.Backup) != nil
+			if done = !due && !retries; done {
 				return nil
 			}
 			if m.ReadFiles != nil {
@@ -94,6 +119,15 @@ func (m *Runner) due(ctx context.Context, schedule string, before *Run) (bool, e
 		return true, nil
 	}
 	return m.Due(ctx, schedule, before.Began)
+}
+
+// failedSince returns this machine's last failed backup, or nil if there is none that began after good.
+func (m *Runner) failedSince(good *Run) *Run {
+	own, _ := readHistoryFile(m.History) // the run fails when it writes that file
+	if failed := own.FailedBackup; failed != nil && failed.newer(good, time.Now()) {
+		return failed
+	}
+	return nil
 }
 
 func (t *Run) finish(err error) {
@@ -129,13 +163,17 @@ func (m *Runner) yield(ctx context.Context) error {
 const (
 	// defaultLeaderDelay is the default of [Runner.LeaderDelay].
 	defaultLeaderDelay = 5 * time.Second
+	// FirstRunDelay is the time from the start of the timer to its first run, which makes the backup that is missing.
+	FirstRunDelay = 10 * time.Minute
+	// quorumTimeout limits the wait for etcd before a backup.
+	quorumTimeout = 5 * time.Minute
 	// RunTimeout limits one backup or verification, counted from when it gets the lock.
 	RunTimeout = 2 * time.Hour
 	// lockTimeout limits the wait for the lock. All timers fire at once, so it must outlast two runs that hang.
 	lockTimeout = 2*RunTimeout + time.Hour
 	grace       = 5 * time.Minute
 	// ServiceTimeout limits the whole process: the wait for the lock, the run, and the cleanup.
-	ServiceTimeout = lockTimeout + RunTimeout + 2*grace
+	ServiceTimeout = quorumTimeout + lockTimeout + RunTimeout + 2*grace
 )
 
 // Kind is the kind of a scheduled run: backup or verification.
@@ -202,6 +240,8 @@ type Settings struct {
 	Directory  string          `json:"directory"`
 	Bucket     *store.Bucket   `json:"s3,omitempty"`
 	Spec       string          `json:"spec"` // the cluster file
+	// Eviction has the kubelet's thresholds, by a directory on the file system that each applies to.
+	Eviction map[string]config.DiskThreshold `json:"eviction,omitempty"`
 }
 
 // Encode returns s as JSON for [ReadSettings]. Equal settings give equal bytes.
