@@ -29,7 +29,7 @@ func (a *Apply) guardFile() error {
 	if err != nil {
 		return err
 	}
-	return refuseInvalid(a.fleet, was, version)
+	return cmp.Or(refuseInvalid(a.fleet, was, version), a.guardBackupKey())
 }
 
 // guardSettings refuses values with which a kubelet or kube-proxy of the bundles would not start.

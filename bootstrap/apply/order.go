@@ -7,6 +7,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/backups"
 	"github.com/slipway/slipway/bootstrap/step/connectivity"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/bootstrap/step/rekey"
@@ -26,6 +27,7 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 	if a.alarm != nil {
 		p.Warnings = append(p.Warnings, a.alarm.Error())
 	}
+	encryptOld := a.oldSecretsSteps(ctx, p)
 	if a.onlyWaits(p) {
 		return slices.Concat(a.alarmStep(), ready, connectivity.Step(f)), nil
 	}
@@ -46,7 +48,7 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 	}
 	registered, deleteOldImages := a.nodeNames(ctx), install.SpareOldImages(f)
 	removeDead, removeLiving := a.removal.Steps(a.guardRemoval)
-	machines, err := a.machineSteps(ctx, interim, registered, removeDead)
+	machines, err := a.machineSteps(ctx, interim, registered, removeDead, step.If(retiresData(p), a.backupStep()))
 	if err != nil {
 		return nil, err
 	}
@@ -63,6 +65,7 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 		step.If(registered == nil, rejoinStep(f, nil)),
 		removeLiving,
 		forget,
+		step.If(a.charts.LosesData() || a.manifests.LosesData(), a.backupStep()),
 		step.If(!f.Cluster.Network.HasOwnPlugin(),
 			a.overrulable(step.New("pod-network", "your manifests or charts bring the pod network", a.installUserNetwork))),
 		step.If(!a.leavesObjects, a.overrulable(ready)),
@@ -75,14 +78,16 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 		a.manifestsStep(p),
 		a.uninstallStep(),
 		a.overrulable(connectivity.Step(f)),
+		encryptOld, // last, because a webhook may refuse it, and the user's steps may be its repair
+		step.If(a.options.CopyBackup, backups.CopyStep(f)),
 	), nil
 }
 
 // machineSteps returns the steps that give the machines their state, and apply the cluster's objects. Only a cluster
 // that has never served is installed all at once. registered has the names of the Nodes, or is nil if those are
-// unknown. removeDead comes as soon as the API serves: repair comes before rollout.
+// unknown. removeDead comes as soon as the API serves: repair comes before rollout. backup precedes the objects.
 func (a *Apply) machineSteps(
-	ctx context.Context, in *components.Input, registered map[string]bool, removeDead []plan.Step,
+	ctx context.Context, in *components.Input, registered map[string]bool, removeDead, backup []plan.Step,
 ) ([]plan.Step, error) {
 	f, roll, changed := a.fleet, a.rollout(), fleet.WithChanges(a.fleet.Machines)
 	if a.takingOver {
@@ -150,6 +155,7 @@ func (a *Apply) machineSteps(
 		a.alarmStep(), // all members have their quota by now, and the rest needs writes
 		step.If(a.down == nil, a.moves.ReleaseStep()),
 		step.If(!joinsLate, join),
+		backup,
 		a.network.Step(f, in),
 		step.If(!a.leavesObjects, a.overrulable(roll.ObjectsStep(in))),
 		step.If(joinsLate, join),

@@ -93,6 +93,12 @@ func (s *session) run(ctx context.Context, args []string, in []byte) (out []byte
 		return nil, err
 	}
 	switch m := s.m; {
+	case slices.Contains(args, "systemd-analyze"): // no timer fires
+		out = []byte("Next elapse: never\n")
+	case args[0] == "systemctl" && args[1] == "is-active":
+		out = m.unitStates(args[2:])
+	case args[0] == "stat": // the file is new
+		out = fmt.Appendln(nil, time.Now().Unix())
 	case args[0] == "env":
 		return s.runAgent(ctx, args, in)
 	case args[0] == "test": // every machine has the program
@@ -118,6 +124,18 @@ func (s *session) run(ctx context.Context, args []string, in []byte) (out []byte
 		err = s.w.unknown(args)
 	}
 	return out, err
+}
+
+// unitStates answers "systemctl is-active".
+func (m *machine) unitStates(names []string) (out []byte) {
+	for _, name := range names {
+		state := "inactive"
+		if m.resources[node.KindUnit.ID(name)].Unit != nil {
+			state = "active"
+		}
+		out = fmt.Appendln(out, state)
+	}
+	return out
 }
 
 // touchOperation gives the machine's note the virtual time.
@@ -167,7 +185,7 @@ func (s *session) runAgent(ctx context.Context, args []string, in []byte) ([]byt
 	case "vitals":
 		answer = s.w.vitals(m)
 	default:
-		if !slices.Contains([]string{"claim", "release", "record", "merge-access", "restart-apiserver"}, verb) { // on all control planes
+		if !slices.Contains([]string{"claim", "release", "record", "merge-access", "restart-apiserver", "backup-now"}, verb) { // on all control planes
 			s.checkPlanned(m.name, verb)
 		}
 		// The lock could not be released after the control planes have powered off.
@@ -225,6 +243,8 @@ func (s *session) change(ctx context.Context, verb string, env map[string]string
 		return decode(in, func(o node.Operation) (any, error) { return nil, lock.Release(ctx, here, o) })
 	case "record":
 		return nil, lock.WriteRecord(ctx, here, in)
+	case "backup-now": // only its place among the steps is simulated
+		return struct{}{}, nil
 	case "merge-access":
 		return nil, m.mergeAccess(in)
 	}

@@ -55,7 +55,7 @@ func agentVerbs() []*cobra.Command {
 			newNodeStore(), newNodeFetch(), newNodeLoadImages(), newNodeRemoveImages(), newNodeDeleteImages(),
 			newNodeMergeAccess(), newNodeRestartAPIServer(),
 			newNodeKill(), newNodeSever(), newNodeFill(), newNodeMend(), newNodeRenew(),
-			newNodeStartJob(), newNodeMaintenance(), newNodeReboot(),
+			newNodeStartJob(), newNodeMaintenance(), newNodeReboot(), newNodeBackupNow(),
 		),
 	)
 }

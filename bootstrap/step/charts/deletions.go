@@ -9,7 +9,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/helm"
@@ -50,17 +49,11 @@ func definedKind(crd *unstructured.Unstructured) (kind schema.GroupKind) {
 	return kind
 }
 
-// holdsData reports whether deleting o may destroy data that the chart cannot create again.
-func holdsData(o *unstructured.Unstructured) bool {
-	switch kind := o.GroupVersionKind().GroupKind(); kind.String() {
-	case "PersistentVolumeClaim", "PersistentVolume", "Namespace":
-		return true
-	case "StatefulSet.apps":
-		policy, _, _ := unstructured.NestedString(o.Object, "spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted")
-		return policy == "Delete"
-	default: // CRDs and custom objects
-		return kind.Group != "apiregistration.k8s.io" && !scheme.Scheme.IsGroupRegistered(kind.Group)
-	}
+// LosesData reports whether a planned change, or its rollback, deletes objects that hold data. c may be nil.
+func (c *Charts) LosesData() bool {
+	return c != nil && slices.ContainsFunc(slices.Concat(c.declared, c.leaving), func(r *release) bool {
+		return r.change != nil && r.isPending() && len(r.change.losses)+len(r.change.rollbackLosses) > 0
+	})
 }
 
 // selectLive returns the live versions of those objects that exist, and for which wanted is true.
@@ -85,7 +78,7 @@ func selectLive(ctx context.Context, client *kube.Client, objects []*unstructure
 // describeLosses returns a loss for each of the deleted objects that holds data.
 func describeLosses(ctx context.Context, client *kube.Client, deleted []*unstructured.Unstructured) (losses []loss, err error) {
 	for _, o := range deleted {
-		if !holdsData(o) {
+		if !usermanifest.HoldsData(o) {
 			continue
 		}
 		contents, err := listContents(ctx, client, o)
@@ -168,7 +161,7 @@ func (ch *change) findLosses(ctx context.Context, client *kube.Client) error {
 		return err
 	}
 	// Helm deletes the object of a hook before or after it runs the hook, unless it is a CRD.
-	isLost := func(o *unstructured.Unstructured) bool { return holdsData(o) && !isCRD(o) }
+	isLost := func(o *unstructured.Unstructured) bool { return usermanifest.HoldsData(o) && !isCRD(o) }
 	replaced, err := selectLive(ctx, client, ch.hooks(), isLost)
 	if err != nil {
 		return err

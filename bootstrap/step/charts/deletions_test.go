@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/slipway/slipway/internal/client/helm"
+	"github.com/slipway/slipway/internal/config/usermanifest"
 )
 
 func parseObjects(t *testing.T, text string) []*unstructured.Unstructured {
@@ -32,7 +33,7 @@ func TestScaleDownIsALoss(t *testing.T) {
 	}
 }
 
-// holdsData depends on client-go's global scheme, to which any imported package could add groups.
+// HoldsData depends on client-go's global scheme, to which any imported package could add groups.
 func TestHoldsData(t *testing.T) {
 	for text, want := range map[string]bool{
 		"{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition}": true,
@@ -40,7 +41,7 @@ func TestHoldsData(t *testing.T) {
 		"{apiVersion: v1, kind: PersistentVolumeClaim}":                         true,
 		"{apiVersion: apps/v1, kind: StatefulSet}":                              false,
 	} {
-		if holdsData(parseObjects(t, text)[0]) != want {
+		if usermanifest.HoldsData(parseObjects(t, text)[0]) != want {
 			t.Errorf("%s: want %t", text, want)
 		}
 	}

@@ -222,6 +222,19 @@ func (m *Manifests) Deletions() (ids []string) {
 	return ids
 }
 
+// LosesData reports whether objects that hold data are deleted, or a StatefulSet changes that deletes claims when it
+// shrinks. m may be nil.
+func (m *Manifests) LosesData() bool {
+	deleted := func(l removedObject) bool {
+		return l.whyKept == "" && l.GetDeletionTimestamp() == nil && usermanifest.HoldsData(l.Unstructured)
+	}
+	mayShrink := func(o usermanifest.Object) bool {
+		policy, _, _ := unstructured.NestedString(o.Object, "spec", "persistentVolumeClaimRetentionPolicy", "whenScaled")
+		return policy == "Delete"
+	}
+	return m != nil && (slices.ContainsFunc(m.removed, deleted) || slices.ContainsFunc(m.changed, mayShrink))
+}
+
 // deleteRemoved deletes the objects that left the manifests. Custom objects come first, and then their definitions. It
 // waits for both, because the controller that finalizes them may be deleted next. Namespaces come last. An object that
 // fails, or is held back by a failure, is marked as late.

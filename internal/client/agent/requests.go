@@ -259,6 +259,11 @@ func (a *Agent) ListArchives(ctx context.Context, folder string, out any) error 
 	return a.request(ctx, folder, out, "archives")
 }
 
+// BackupNow makes a backup in the directory of a control plane, and decodes the JSON record of that run into out.
+func (a *Agent) BackupNow(ctx context.Context, out any) error {
+	return a.request(ctx, struct{}{}, out, "backup-now")
+}
+
 // StartJob starts the operator's command on the machine, apart from the connection. A job with the same ID never runs
 // twice.
 func (a *Agent) StartJob(ctx context.Context, job node.JobRequest) error {

@@ -1,0 +1,37 @@
+package apply
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/bootstrap/step/backups"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// backupStep returns the step that precedes a deletion of data. Only an apply stops if it fails: the other commands
+// delete nothing of the user's manifests or charts, and have no flag to go on.
+func (a *Apply) backupStep() []plan.Step {
+	return backups.BeforeDeletionStep(a.fleet, a.options.NoBackup || a.options.kind() != operation.Apply)
+}
+
+// retiresData reports whether p deletes a namespace, a claim or a CRD that came with an add-on.
+func retiresData(p *plan.Plan) bool {
+	return slices.ContainsFunc(p.Objects, func(o plan.Object) bool {
+		kind, _, _ := strings.Cut(o.ID, " ")
+		return o.Action == node.Delete && slices.Contains([]string{"Namespace", "PersistentVolumeClaim", "CustomResourceDefinition"}, kind)
+	})
+}
+
+// guardBackupKey refuses an object store whose backups nobody could open once the control planes are lost.
+func (a *Apply) guardBackupKey() error {
+	b := a.fleet.Cluster.Backup
+	savesKey := !a.fleet.Dir.KeysInMemory && a.fleet.LocalNode == ""
+	if b == nil || b.S3 == nil || len(b.Recipients) > 0 || savesKey {
+		return nil
+	}
+	return exit.New(exit.Input, "the backup block has s3 and no recipients, and only the control planes would have the key to those backups",
+		"make a key with `age-keygen -o backup.key`, and write its public key into recipients")
+}

@@ -1,0 +1,16 @@
+package backup
+
+import (
+	"context"
+
+	"github.com/slipway/slipway/internal/backup/schedule"
+)
+
+// CreateRequested makes a backup on the local control plane at once: see [schedule.Runner.BackupNow]. slipway is this
+// program's version.
+func CreateRequested(ctx context.Context, slipway string) (*schedule.Run, error) {
+	return turnFilesHere().inTurn(ctx, schedule.KindBackup, func(m *schedule.Runner) (*schedule.Run, error) {
+		m.Slipway = slipway
+		return m.BackupNow(ctx)
+	})
+}

@@ -1,0 +1,241 @@
+package backups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/backup/store"
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/scratch"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/pki"
+)
+
+const (
+	// Folder holds the backups in the state directory.
+	Folder = "backups"
+	// listFile, in the state directory, names the copies in Folder, oldest first. The other files there are the user's.
+	listFile   = "backup-copies"
+	keptCopies = 3
+	// trialTime is how long a copy runs before its speed is judged.
+	trialTime = 15 * time.Second
+)
+
+// CopyStep returns the step that copies the newest backup to the state directory. If the cluster has none yet, the step
+// makes the first. It needs no lock, and never fails. There is no step if backups are off, or if the state directory
+// does not get the key.
+func CopyStep(f *fleet.Fleet) []plan.Step {
+	run := func(ctx context.Context, sink event.Sink) error {
+		if err := copyNewest(ctx, f, sink); err != nil {
+			fleet.Warn(sink, "the newest backup was not copied to the state directory: "+err.Error()+". `slipway backup create` makes one there")
+		}
+		return nil
+	}
+	return step.If(f.Cluster.Backup != nil && !f.Dir.KeysInMemory,
+		step.Unlocked(step.Stage(f, "backup-copy", "the newest backup is copied to the state directory", run)))
+}
+
+func copyNewest(ctx context.Context, f *fleet.Fleet, sink event.Sink) (err error) {
+	found := newestOfEach(ctx, f)
+	if len(found) == 0 {
+		first, err := create(ctx, f, sink)
+		if err != nil {
+			return fmt.Errorf("there is none yet, and %w", err)
+		}
+		found = []made{first}
+	}
+	ctx, cancel := f.WithTimeout(ctx)
+	defer cancel()
+	var failures []error
+	for _, backup := range found { // an older one is better than none
+		err := copyOne(ctx, f, backup, sink)
+		if err == nil {
+			break
+		}
+		if failures = append(failures, fleet.NodeError(backup.on.Node.Name, err)); ctx.Err() != nil || errors.Is(err, errTooSlow) {
+			break
+		}
+	}
+	return errors.Join(failures...)
+}
+
+// newestOfEach returns the last backup of each control plane that answers, newest first. It reads their histories,
+// because a list of a directory reads every archive in it.
+func newestOfEach(ctx context.Context, f *fleet.Fleet) (found []made) {
+	ctx, cancel := f.WithTimeout(ctx)
+	defer cancel()
+	for _, m := range reached(f) {
+		files, err := fleet.ReadFiles(ctx, m, []string{schedule.HistoryPath})
+		if err != nil {
+			continue
+		}
+		if h, err := schedule.DecodeHistory(files[schedule.HistoryPath]); err == nil && h.Newest() != nil && !h.Newest().InFuture(time.Now()) {
+			found = append(found, made{h.Newest(), m})
+		}
+	}
+	slices.SortFunc(found, func(a, b made) int { return b.Began.Compare(a.Began) })
+	return found
+}
+
+// copyOne copies the backup, unless the state directory has it.
+func copyOne(ctx context.Context, f *fleet.Fleet, backup made, sink event.Sink) (err error) {
+	name := backup.Archive
+	if !isArchiveName(name) || len(backup.Places) == 0 || !path.IsAbs(backup.Places[0]) || backup.Bytes <= 0 {
+		return fmt.Errorf("%.100q is no backup on that machine", name)
+	}
+	folder := filepath.Join(f.Dir.Path(), Folder)
+	if _, err := os.Lstat(filepath.Join(folder, name)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := scratch.CheckFreeSpace(folder, "the backup", backup.Bytes, scratch.FreeBytes); err != nil {
+		return err
+	}
+	if err := durable.MkdirAll(folder, 0o700); err != nil {
+		return err
+	}
+	draft, err := scratch.New(folder, ".slipway-copy-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, draft.Remove()) }()
+	if err := download(ctx, backup, draft.Path(name), sink); err != nil {
+		return err
+	}
+	if err := verify(ctx, f.Certs, store.Dir(draft.Path(""))); err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	if err := keep(f.Dir.Path(), draft.Path(name)); err != nil {
+		return err
+	}
+	sink.Emit(event.Event{Kind: event.Changed, Node: backup.on.Node.Name, Subject: "backup", Message: "copied to " + filepath.Join(folder, name)})
+	return nil
+}
+
+func isArchiveName(name string) bool {
+	_, dated := schedule.ParseArchiveTime(name)
+	return dated && name == filepath.Base(name)
+}
+
+// download writes the backup to the file at to. ctx must have a deadline.
+func download(ctx context.Context, backup made, to string, sink event.Sink) (err error) {
+	file, err := durable.Create(to, 0o600)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, file.Discard()) }()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	deadline, _ := ctx.Deadline()
+	w := &transfer{to: file, size: backup.Bytes, began: time.Now(), deadline: deadline, abort: cancel, sink: sink}
+	err = backup.on.Host.Run(ctx, host.Command{Args: []string{"cat", "--", backup.Places[0]}, Stdout: w, Root: true})
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return file.Commit()
+}
+
+var errTooSlow = errors.New("the connection is too slow")
+
+// transfer is a writer that reports its progress. It aborts if it gets more than size bytes, or would miss the deadline.
+type transfer struct {
+	to                        io.Writer
+	size, done                int64
+	began, reported, deadline time.Time
+	abort                     func(cause error)
+	sink                      event.Sink
+}
+
+func (t *transfer) Write(p []byte) (n int, err error) {
+	t.done += int64(len(p))
+	took := time.Since(t.began)
+	needs := took.Seconds() * float64(t.size) / float64(max(t.done, 1))
+	switch {
+	case t.done > t.size:
+		err = fmt.Errorf("the machine sends more than the %d bytes that it has announced", t.size)
+	case took > trialTime && needs > t.deadline.Sub(t.began).Seconds():
+		err = fmt.Errorf("%w: %d MB would take %.0f minutes, which is more than --timeout", errTooSlow, t.size>>20, needs/60)
+	default:
+		n, err = t.to.Write(p)
+	}
+	if err != nil {
+		t.abort(err)
+	} else if time.Since(t.reported) > time.Second {
+		t.reported = time.Now()
+		t.sink.Emit(event.Event{Kind: event.Progress, Subject: "backup", Done: t.done, Total: t.size})
+	}
+	return n, err
+}
+
+// verify returns an error unless dir holds one archive, which is whole, and which the cluster has signed at the time
+// that its name says.
+func verify(ctx context.Context, certs *pki.Set, dir store.Store) error {
+	found, err := schedule.ListArchives(ctx, dir, true)
+	if err != nil {
+		return err
+	}
+	if len(found) != 1 {
+		return errors.New("that is no name of a backup")
+	}
+	a, owner := found[0], schedule.Owner{Cluster: node.OriginalID(certs.ClusterID()), CAs: certs.CAStatuses()}
+	named, _ := schedule.ParseArchiveTime(a.Name)
+	switch {
+	case a.Error != "":
+		return fmt.Errorf("it is damaged: %s", a.Error)
+	case !owner.SameCluster(a.Manifest):
+		return errors.New("this cluster has not signed it")
+	case a.Manifest.Taken.Sub(named).Abs() > schedule.RunTimeout:
+		return errors.New("it was taken at another time than its name says")
+	}
+	return nil
+}
+
+// keep moves the archive at draft into the Folder of the state directory, and deletes all but the newest keptCopies of
+// the archives that came that way.
+func keep(stateDir, draft string) error {
+	list, folder := filepath.Join(stateDir, listFile), filepath.Join(stateDir, Folder)
+	text, err := os.ReadFile(list)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	name := filepath.Base(draft)
+	copies := slices.DeleteFunc(strings.Fields(string(text)), func(listed string) bool {
+		_, err := os.Lstat(filepath.Join(folder, listed))
+		return !isArchiveName(listed) || err != nil
+	})
+	copies = append(copies, name)
+	slices.SortStableFunc(copies, func(a, b string) int {
+		one, _ := schedule.ParseArchiveTime(a)
+		other, _ := schedule.ParseArchiveTime(b)
+		return one.Compare(other)
+	})
+	if err := durable.WriteFile(list, []byte(strings.Join(copies, "\n")+"\n"), 0o600); err != nil {
+		return err
+	}
+	if err := durable.Rename(draft, filepath.Join(folder, name)); err != nil {
+		return err
+	}
+	for _, old := range copies[:max(0, len(copies)-keptCopies)] {
+		if err := durable.Remove(filepath.Join(folder, old)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
