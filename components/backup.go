@@ -29,7 +29,8 @@ func (in *Input) backup(n config.Node) ([]node.Resource, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := []node.Resource{dir(layout.Settings, 0o755), textFile(schedule.SettingsPath, 0o600, settings)}
+	// The settings hold the whole declaration, which no plan should print.
+	out := []node.Resource{dir(layout.Settings, 0o755), secretFile(schedule.SettingsPath, settings)}
 	if b.S3 != nil && in.ObjectStore.Credentials != nil {
 		out = append(out, secretFile(schedule.CredentialsPath, in.ObjectStore.Credentials))
 	}
@@ -42,6 +43,7 @@ func (in *Input) backup(n config.Node) ([]node.Resource, error) {
 		}
 		resources, err := in.timed("slipway-backup", t.name, map[string]any{
 			"Name": t.name, "Schedule": t.schedule, "Command": in.agentCommand(n) + " node " + t.verb, "Description": t.description, "Within": int(schedule.ServiceTimeout.Seconds()),
+			"CatchesUp": t.name == layout.BackupUnit, "FirstAfter": int(schedule.FirstRunDelay.Seconds()),
 		})
 		if err != nil {
 			return nil, err
@@ -76,6 +78,8 @@ func (in *Input) backupSettings(n config.Node) schedule.Settings {
 		Cluster: archive.Cluster{Name: in.Cluster.Name, ID: node.OriginalID(in.Certs.ClusterID())}, Kubernetes: in.Cluster.Kubernetes,
 		Schedule: b.Schedule, Verify: b.Verify, Retain: b.Retain, Recipients: b.Recipients, Directory: b.Directory, Spec: string(config.Write(&spec)),
 	}
+	eviction := in.Cluster.Kubelet.DiskEviction(n)
+	s.Eviction = map[string]config.DiskThreshold{layout.Kubelet: eviction.NodeFS, layout.Containerd: eviction.ImageFS}
 	if b.S3 != nil {
 		s.Bucket = &store.Bucket{
 			Endpoint: b.S3.Endpoint, Name: b.S3.Bucket, Prefix: b.S3.Prefix, Region: b.S3.Region, Insecure: b.S3.Insecure, CA: in.ObjectStore.CA,

@@ -13,7 +13,7 @@ backup {
   retain   = 14               # backups in each place
   verify   = "Sun 04:00"
 
-  # Whom the keys in backups are sealed to. What opens them, the identities, belongs neither here nor on the machines.
+  # Who can open backups, besides the cluster. Their identities belong neither here nor on the machines.
   recipients = ["age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"]
 
   s3 {

@@ -22,11 +22,12 @@ import (
 
 // statusBackups reports the scheduled backups. Their history is in etcd, and each machine also keeps its own, for when
 // etcd did not answer.
-func statusBackups(ctx context.Context, f *fleet.Fleet, s *status.Status) {
+func statusBackups(ctx context.Context, f *fleet.Fleet, mode mode, s *status.Status) {
 	if f.Cluster.Backup == nil {
 		return
 	}
-	seen := backupsSeen{block: *f.Cluster.Backup, now: clusterTime(f, time.Now())}
+	seen := backupsSeen{block: *f.Cluster.Backup, now: clusterTime(f, time.Now()), repair: mode.repairRemedy("puts it there and starts it")}
+	answered := false
 	var mu sync.Mutex
 	// Machines and members that do not answer are already reported.
 	_ = fleet.ForEach(f.ControlPlanes(), func(m *fleet.Machine) error {
@@ -36,6 +37,7 @@ func statusBackups(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 		onDisk, diskErr := historyOn(ctx, m)
 		mu.Lock()
 		defer mu.Unlock()
+		answered = answered || asked || etcdErr == nil
 		if asked {
 			seen.units = append(seen.units, nodeUnits{m.Node.Name, units})
 		}
@@ -48,8 +50,12 @@ func statusBackups(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 		}
 		return nil
 	})
+	if !answered { // "none yet" would be a guess
+		return
+	}
 	seen.next = func(schedule string, since time.Time) (time.Time, error) { return nextDue(ctx, f, schedule, since) }
 	s.Backups = seen.status()
+	addCopies(f, s.Backups)
 	s.Problems = append(s.Problems, seen.problems()...)
 }
 
@@ -141,6 +147,7 @@ type backupsSeen struct {
 	units   []nodeUnits
 	since   time.Time // when the machines were last told what to do
 	now     time.Time
+	repair  string                                                    // the remedy for a timer that does not run
 	next    func(schedule string, since time.Time) (time.Time, error) // when a schedule comes round after a time, zero for never
 }
 
@@ -174,7 +181,7 @@ func (s *backupsSeen) status() *status.Backups {
 	h := s.history
 	return &status.Backups{
 		Schedule: s.block.Schedule, Verify: s.block.Verify,
-		Made: s.turn(h.Backup), MakeFailed: s.turn(h.FailedBackup), Proven: s.turn(h.Verification),
+		Made: s.turn(h.Newest()), MakeFailed: s.turn(h.FailedBackup), Proven: s.turn(h.Verification),
 		ProofFailed: s.turn(h.FailedVerification),
 	}
 }
@@ -193,8 +200,9 @@ func (s *backupsSeen) turn(t *schedule.Run) *status.BackupRun {
 // problems returns what needs a human.
 func (s *backupsSeen) problems() (out []check.Problem) {
 	b := s.status()
+	scheduled := s.turn(s.history.Backup) // one that an apply has made does not show that the timers work
 	for _, u := range turnUnits(s.block) {
-		good, failed := b.Made, b.MakeFailed
+		good, failed := scheduled, b.MakeFailed
 		if u.proofs {
 			good, failed = b.Proven, b.ProofFailed
 		}
@@ -211,10 +219,10 @@ func (s *backupsSeen) problems() (out []check.Problem) {
 			out = append(out, *late)
 		}
 	}
-	if b.Made != nil {
-		for _, kept := range b.Made.Kept {
+	if scheduled != nil {
+		for _, kept := range scheduled.Kept {
 			out = append(out, check.Problem{
-				Node: b.Made.Node, What: "the last backup left more backups than are to be kept", Evidence: []string{kept},
+				Node: scheduled.Node, What: "the last backup left more backups than are to be kept", Evidence: []string{kept},
 				Remedy: "backups gather meanwhile: see to it that there is room for them",
 			})
 		}
@@ -251,7 +259,7 @@ func (s *backupsSeen) stopped(u turnUnit, told string) (out []check.Problem) {
 		if n.states[u.unit+".timer"] != "active" {
 			out = append(out, check.Problem{
 				Node: n.node, What: fmt.Sprintf("its timer %s.timer does not run", u.unit), Evidence: []string{u.without},
-				Remedy: "`slipway apply` puts it there and starts it",
+				Remedy: s.repair,
 			})
 		}
 		if n.states[u.unit+".service"] == "failed" && n.node != told {
@@ -279,7 +287,11 @@ func (s *backupsSeen) overdue(u turnUnit, good, failed *status.BackupRun) *check
 	if u.proofs && s.history.Backup == nil {
 		return nil
 	}
-	since, last := s.since, "there is no "+u.what+" yet"
+	var since time.Time
+	last := "there is no " + u.what + " yet"
+	if !u.proofs && s.history.Requested != nil {
+		last = "the schedule has made no backup yet"
+	}
 	for _, t := range []*status.BackupRun{good, failed} {
 		if t == nil || t.Ahead {
 			continue
@@ -289,12 +301,8 @@ func (s *backupsSeen) overdue(u turnUnit, good, failed *status.BackupRun) *check
 			last = fmt.Sprintf("the last %s is of %s", u.what, t.Began.Local().Format(time.DateTime))
 		}
 	}
-	if since.IsZero() {
-		return nil
-	}
-	next, err := s.next(u.schedule, since)
-	// Machines that cannot be asked are already reported.
-	if err != nil || next.IsZero() || s.now.Before(next.Add(schedule.RunTimeout)) {
+	next := s.dueAfter(u, since)
+	if next.IsZero() || s.now.Before(next.Add(schedule.RunTimeout)) {
 		return nil
 	}
 	return &check.Problem{
@@ -302,6 +310,24 @@ func (s *backupsSeen) overdue(u turnUnit, good, failed *status.BackupRun) *check
 		Remedy: fmt.Sprintf("`systemctl start %[1]s.service` on %[2]s makes one at once; "+
 			"`journalctl -u %[1]s` on each control plane says what became of its turn", u.unit, s.runner(u)),
 	}
+}
+
+// dueAfter returns when u was first due after its last run, which is zero if there was none. It returns zero for never,
+// and if no machine can tell: those are reported already.
+func (s *backupsSeen) dueAfter(u turnUnit, lastRun time.Time) (next time.Time) {
+	if u.proofs { // a new timer waits for its schedule
+		lastRun = later(lastRun, s.since)
+	}
+	if !lastRun.IsZero() {
+		var err error
+		if next, err = s.next(u.schedule, lastRun); err != nil || next.IsZero() {
+			return time.Time{}
+		}
+	}
+	if !u.proofs && !s.since.IsZero() { // a new timer soon makes the backup that is missing
+		return later(next, s.since.Add(schedule.FirstRunDelay))
+	}
+	return next
 }
 
 func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }

@@ -47,6 +47,18 @@ func TestStatusOfBackups(t *testing.T) {
 		"the first is overdue": {
 			units: well, since: 40, want: []string{"there is no backup yet, and it was time for one at"},
 		},
+		"the first does not wait for the schedule": {units: well, since: 3, want: []string{"there is no backup yet"}},
+		"only an apply has made one": {
+			history: schedule.History{Requested: ago(3)}, units: well, since: 3, want: []string{"the schedule has made no backup yet"},
+		},
+		"an apply does not excuse a day": {
+			history: schedule.History{Backup: ago(900), Verification: ago(901)}, units: well, since: 3,
+			want: []string{"the last backup is of"},
+		},
+		"an apply's backup hides no failure": {
+			history: schedule.History{Backup: ago(10), Verification: ago(20), FailedBackup: failed(9, false), Requested: ago(1)},
+			units:   well, want: []string{"the last backup failed"},
+		},
 		"the schedule is new": {
 			history: schedule.History{Backup: ago(900), Verification: ago(901)}, units: well, since: 1,
 		},
@@ -118,7 +130,7 @@ func TestStatusOfBackups(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := backupsSeen{
-				block: config.Backup{Schedule: "daily", Verify: "daily"}, history: c.history, now: now,
+				block: config.Backup{Schedule: "daily", Verify: "daily"}, history: c.history, now: now, repair: "apply",
 				units: []nodeUnits{{"cp-2", c.units}},
 				next:  func(_ string, since time.Time) (time.Time, error) { return since.Add(24 * time.Hour), nil },
 			}

@@ -4,7 +4,9 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -13,6 +15,7 @@ import (
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/backup/store/storetest"
 	"github.com/slipway/slipway/internal/base/scratch"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -113,6 +116,12 @@ func fails(l *fleettest.EtcdLab, makers []*schedule.Runner, server *storetest.Se
 		!strings.Contains(s.Problems[0].Message(), "the last backup failed") {
 		t.Errorf("%+v, %+v", s.Backups, s.Problems)
 	}
+	// An attempt replaces the archive of the one before, so that attempts do not push out other backups.
+	first := turns[slices.IndexFunc(turns, func(turn *schedule.Run) bool { return turn.Node == makers[0].Settings.Node })]
+	makers[0].Credentials = "/missing" // which fails at once
+	if again, err := makeOne(makers[0]); err == nil || !slices.Equal(again.Deleted, first.Places) {
+		t.Errorf("the second attempt: got %+v and %v, want a failure that deletes only %s", again, err, first.Places)
+	}
 	// The machine itself keeps it, too: etcd may be what is wrong.
 	text, err := os.ReadFile(makers[0].History)
 	if err != nil {
@@ -123,13 +132,43 @@ func fails(l *fleettest.EtcdLab, makers []*schedule.Runner, server *storetest.Se
 		t.Errorf("%+v, %v", h, err)
 	}
 	for _, m := range makers {
-		m.Settings.Bucket = &server.Bucket
+		m.Settings.Bucket, m.Credentials = &server.Bucket, server.Credentials
 	}
 	if turns, err = round(t, makers, makeOne); err != nil || len(turns) != 1 {
 		t.Fatalf("%+v, %v", turns, err)
 	}
 	if s := toldOfBackups(l); len(s.Problems) > 0 {
 		t.Errorf("%+v", s.Problems)
+	}
+}
+
+// makesOnRequest: a backup that a command asks for is made although none is due, and does not count as a scheduled one.
+func makesOnRequest(l *fleettest.EtcdLab, m *schedule.Runner) {
+	t := l.T
+	m.Settings.Recipients = nil
+	run, err := m.BackupNow(t.Context())
+	if err != nil || len(run.Places) != 1 || len(run.Deleted) > 0 {
+		t.Fatalf("got %+v and %v, want an archive in the directory, and none deleted", run, err)
+	}
+	text, err := os.ReadFile(m.History)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if h, err := schedule.DecodeHistory(text); err != nil || h.Newest().Archive != run.Archive || h.Backup.Archive == run.Archive {
+		t.Errorf("got the history %s and %v, want %s as the newest, but not as the scheduled backup", text, err, run.Archive)
+	}
+}
+
+// givesWay: on a disk that others have filled, a run deletes old archives although no backup is due. The last good one stays.
+func givesWay(l *fleettest.EtcdLab, m *schedule.Runner) {
+	t := l.T
+	before, _ := filepath.Glob(m.Settings.Directory + "/*" + schedule.Extension)
+	m.Due = func(context.Context, string, time.Time) (bool, error) { return false, nil }
+	m.Settings.Eviction = map[string]config.DiskThreshold{m.Settings.Directory: {Bytes: config.Threshold{Amount: 1 << 60}}}
+	run, err := m.Backup(t.Context())
+	after, _ := filepath.Glob(m.Settings.Directory + "/*" + schedule.Extension)
+	if run != nil || err != nil || len(after) == 0 || len(after) >= len(before) {
+		t.Errorf("got %+v and %v, and of %q are left %q; want no run, and fewer archives", run, err, before, after)
 	}
 }
 

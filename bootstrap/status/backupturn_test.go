@@ -129,6 +129,8 @@ func TestBackupsInTurn(t *testing.T) {
 	forgets(l, makers[0])
 	sparesForRestore(l, makers[0])
 	fails(l, makers, server)
+	makesOnRequest(l, makers[0])
+	givesWay(l, makers[0])
 }
 
 // withoutTimers is a machine on which no unit of systemd is active.
@@ -151,7 +153,7 @@ func toldOfBackups(l *fleettest.EtcdLab) *status.Status {
 	r.Machines[0].Host = withoutTimers{
 		fleettest.DirHost{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: l.T.TempDir()},
 	}
-	statusBackups(context.Background(), r, s)
+	statusBackups(context.Background(), r, overSSH{r}, s)
 	stopped := func(p check.Problem) bool { return strings.HasPrefix(p.Message(), "its timer slipway-") }
 	if told := slices.DeleteFunc(slices.Clone(s.Problems), func(p check.Problem) bool { return !stopped(p) }); len(told) != 2 {
 		l.T.Errorf("this machine has neither timer, and that is not told: %+v", s.Problems)

@@ -118,7 +118,7 @@ func (r *Reading) Status(ctx context.Context) *status.Status {
 	})
 	all.Go(func() {
 		defer exit.OnPanic()
-		statusBackups(ctx, f, &kept)
+		statusBackups(ctx, f, mode, &kept)
 		statusCharts(ctx, f, &kept)
 	})
 	away := statusNodes(ctx, f, mode, r.Overview, s)

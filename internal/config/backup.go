@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -14,6 +15,7 @@ import (
 	"filippo.io/age/agessh"
 
 	"github.com/slipway/slipway/internal/backup/store/s3keys"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/secret"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
@@ -23,37 +25,36 @@ type Backup struct {
 	Schedule   string   // when to back up, as a systemd OnCalendar expression
 	Verify     string   // when to verify a backup, in the same form; "" for never
 	Retain     int      // number of archives to keep in each store
-	Recipients []string // public keys to encrypt to: age1… or SSH public key lines
+	Recipients []string // public keys to encrypt to, besides the cluster's: age1… or SSH public key lines
 	Directory  string   // on the control planes, absolute
 	S3         *S3      // nil to keep archives in Directory only
 }
 
 // Defaults of the backup block.
 const (
-	defaultRetain    = 14
-	defaultDirectory = "/var/backups/slipway"
+	DefaultBackupSchedule  = "daily"
+	DefaultBackupDirectory = "/var/backups/slipway"
+	defaultRetain          = 14
 )
 
 const maxRetain = 10000
 
+// readBackup returns nil only if the block turns backups off. Without a block, the defaults apply. That also holds for
+// declarations that were stored before backups were the default.
 func (d *draft) readBackup(s hclfile.Section) *Backup {
-	if s.Block == nil || isDisabled(s) {
+	if d.NoBackup = isDisabled(s); d.NoBackup {
 		return nil
 	}
-	for _, name := range []string{"schedule", "recipients"} {
-		if !s.Has(name) || s.IsNull(name) {
-			d.Errorf(s.At(name), hclfile.Headline(fmt.Sprintf("Missing attribute %q", name)), "A backup block must set %s.", name)
-		}
+	b := &Backup{Retain: defaultRetain, Directory: DefaultBackupDirectory}
+	if s.Block == nil {
+		b.Schedule = DefaultBackupSchedule
+		return b
 	}
-	b := &Backup{Retain: defaultRetain, Directory: defaultDirectory}
-	b.Schedule, b.Verify = schedule(s, "schedule"), schedule(s, "verify")
+	b.Schedule, b.Verify = cmp.Or(schedule(s, "schedule"), DefaultBackupSchedule), schedule(s, "verify")
 	if n, ok := s.Int("retain", 1, maxRetain, "The number of backups that are kept"); ok {
 		b.Retain = n
 	}
-	items, ok := s.List("recipients")
-	if ok && len(items) == 0 {
-		d.Errorf(s.At("recipients"), "No recipient", "A backup holds the cluster's keys, sealed to its recipients. Name at least one: age1…, made by age-keygen, or a line of an SSH public key.")
-	}
+	items, _ := s.List("recipients")
 	for _, it := range items {
 		if problem := checkRecipient(it.Value); problem != "" {
 			d.Errorf(it.At, "Bad recipient", "%s.", problem)
@@ -62,10 +63,14 @@ func (d *draft) readBackup(s hclfile.Section) *Backup {
 		b.Recipients = append(b.Recipients, strings.TrimSpace(it.Value))
 	}
 	if dir, ok := s.Text("directory"); ok {
-		if problem := checkDirectory(dir, "backups", defaultDirectory); problem != "" {
+		if problem := checkDirectory(dir, "backups", DefaultBackupDirectory); problem != "" {
 			d.Errorf(s.At("directory"), "Bad directory", "%s.", problem)
 		}
 		b.Directory = path.Clean(dir)
+		if slices.ContainsFunc([]string{layout.PKI, layout.Home}, func(keys string) bool { return strings.HasPrefix(keys, b.Directory+"/") }) {
+			d.Errorf(s.At("directory"), "Bad directory", "%s holds the key that opens the backups, so a copy of it would give them away. Name another, such as %s.",
+				b.Directory, DefaultBackupDirectory)
+		}
 	}
 	if s.Block.Only("s3") != nil {
 		b.S3 = d.readS3(s.Sub("s3"))
@@ -116,20 +121,30 @@ func checkRecipient(text string) (problem string) {
 }
 
 // backup writes the backup block without the paths of the operator's files. The control planes have the contents.
-func (w writer) backup(k *Backup) {
-	if k == nil {
-		return
+func (w writer) backup(c *Cluster) {
+	w.settings("backup", func(b writer) {
+		if b.disabled(c.NoBackup); !c.NoBackup && c.Backup != nil {
+			b.backupSettings(*c.Backup)
+		}
+	})
+}
+
+func (w writer) backupSettings(k Backup) {
+	if k.Schedule != DefaultBackupSchedule {
+		w.text("schedule", k.Schedule)
 	}
-	b := w.block("backup")
-	b.text("schedule", k.Schedule)
-	b.number("retain", k.Retain)
-	b.texts("recipients", k.Recipients)
-	b.text("directory", k.Directory)
-	b.text("verify", k.Verify)
+	if k.Retain != defaultRetain {
+		w.number("retain", k.Retain)
+	}
+	w.texts("recipients", k.Recipients)
+	if k.Directory != DefaultBackupDirectory {
+		w.text("directory", k.Directory)
+	}
+	w.text("verify", k.Verify)
 	if k.S3 == nil {
 		return
 	}
-	s := b.block("s3")
+	s := w.block("s3")
 	s.text("endpoint", k.S3.Endpoint)
 	s.text("bucket", k.S3.Bucket)
 	s.text("prefix", k.S3.Prefix)

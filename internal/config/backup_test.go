@@ -2,6 +2,7 @@ package config
 
 import (
 	"os/exec"
+	"reflect"
 	"testing"
 
 	"github.com/slipway/slipway/internal/base/needtest"
@@ -29,4 +30,33 @@ func TestSchedulesAreSystemds(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestBackupsAreTheDefault(t *testing.T) {
+	daily := Backup{Schedule: "daily", Retain: 14, Directory: "/var/backups/slipway"}
+	fewer := daily
+	fewer.Retain = 3
+	for block, want := range map[string]*Backup{
+		"":                           &daily,
+		"backup {}":                  &daily,
+		"backup { recipients = [] }": &daily,
+		"backup { retain = 3 }":      &fewer,
+		"backup { enabled = false }": nil,
+	} {
+		c := load(t, source(t, withTwoNodes(block)), LoadOptions{NoSSH: true})
+		stored, err := ReadStored("the declaration", Write(c), LoadOptions{Stored: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !reflect.DeepEqual(c.Backup, want) || !reflect.DeepEqual(stored.Backup, want) {
+			t.Errorf("%q: got %+v, and %+v once it is stored; want %+v", block, c.Backup, stored.Backup, want)
+		}
+	}
+
+	// slipway init and export build their clusters in code.
+	c := load(t, source(t, withTwoNodes("")), LoadOptions{NoSSH: true})
+	c.Backup = nil
+	if c, err := Complete("flags", c, LoadOptions{Stored: true}); err != nil || !reflect.DeepEqual(c.Backup, &daily) {
+		t.Errorf("got %+v and %v, want %+v", c, err, daily)
+	}
 }

@@ -15,8 +15,8 @@ func TestExamplesWithInventories(t *testing.T) {
 	}{
 		"site/site.hcl site/production.hcl": {40, true},
 		"site/staging.hcl site/site.hcl":    {6, false},
-		"terraform/cluster.hcl":             {5, false},
-		"ansible/cluster.hcl":               {5, false},
+		"terraform/cluster.hcl":             {5, true},
+		"ansible/cluster.hcl":               {5, true},
 	} {
 		var paths []string
 		for file := range strings.FieldsSeq(files) {
@@ -69,7 +69,7 @@ node "cp-1" {
 func TestValidateSeesWhatPlanSees(t *testing.T) {
 	load(t, source(t, withTwoNodes("backup { enabled = false }")), LoadOptions{NoSSH: true})
 	for block, want := range map[string]string{
-		`backup { enabled = true }`:                  `Missing attribute "schedule"`,
+		`backup { directory = "/etc" }`:              "holds the key that opens the backups",
 		`kubelet "gpu" { nodes = { gpu = "true" } }`: "No node has these labels",
 		`registry "docker.io" { user = "ann" }`:      "User without a password",
 	} {

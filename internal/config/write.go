@@ -66,7 +66,7 @@ func render(c *Cluster, withPaths bool) []byte {
 		w.runtime(r)
 	}
 	w.drill(c.Drill)
-	w.backup(c.Backup)
+	w.backup(c)
 	text := f.Bytes()
 	for _, n := range c.Nodes { // each on its own, because adding to a long body takes long
 		f := hclwrite.NewEmptyFile()

@@ -30,6 +30,11 @@ func (o *Output) Status(s *status.Status) error {
 func (o *Output) status(s *status.Status) *status.Status {
 	out := *s
 	out.Problems, out.Operation = o.problems(s.Problems), o.Call.Text(s.Operation)
+	if s.Backups != nil {
+		backups := *s.Backups
+		backups.CopyAdvice = o.Call.Text(backups.CopyAdvice)
+		out.Backups = &backups
+	}
 	return &out
 }
 
@@ -302,11 +307,20 @@ func (s statusText) charts(charts []status.Chart) string {
 	return fmt.Sprintf("%s%s\n", s.Dim.Render(fmt.Sprintf("%-14s", "CHARTS")), strings.Join(items, ", "))
 }
 
-// backups is one line for archives, one for proofs where there are to be any, and a word on one that failed since.
+// backups is one line for archives, one for each copy, one for proofs where there are to be any, and a word on one that failed since.
 func (s statusText) backups(b *status.Backups, now time.Time) string {
 	var out strings.Builder
 	line := func(title, text string) { fmt.Fprintf(&out, "%s%s\n", s.Dim.Render(fmt.Sprintf("%-14s", title)), text) }
 	line("LAST BACKUP", s.lastTurn(b.Made, b.MakeFailed, now))
+	title := "COPIES"
+	for _, c := range b.Copies {
+		place := strings.TrimPrefix(c.Node+":", ":") + c.Path
+		line(title, look.Clean(place)+s.Dim.Render(" ("+ago(c.Taken, now)+")"))
+		title = ""
+	}
+	if b.CopyAdvice != "" {
+		line(title, look.Clean(b.CopyAdvice))
+	}
 	if b.Verify != "" || b.Proven != nil || b.ProofFailed != nil {
 		line("LAST PROVEN", s.lastTurn(b.Proven, b.ProofFailed, now))
 	}

@@ -46,6 +46,11 @@ func healthy() *status.Status {
 		Made: &status.BackupRun{Node: "cp-2", Began: noon.Add(-10 * time.Hour), Seconds: 3.5, Archive: "prod-20260314T020000Z.slipway", Bytes: 21_307_392, Revision: 48211},
 		Proven: &status.BackupRun{Node: "cp-3", Began: noon.Add(-6 * day), Bytes: 20_900_000, Revision: 41007,
 			Found: "its data and every Secret (104), with this machine's key", Open: []string{"that its sealed keys can be opened: that was not tried, for want of an identity"}},
+		Copies: []status.BackupCopy{
+			{Node: "cp-2", Path: "/var/backups/slipway/prod-20260314T020000Z.slipway", Taken: noon.Add(-10 * time.Hour)},
+			{Path: "/srv/.slipway/prod/backups/prod-20260311T020000Z.slipway", Taken: noon.Add(-82 * time.Hour)},
+		},
+		CopyAdvice: "for a new one that outlives the machines: slipway backup create",
 	}
 	return st
 }

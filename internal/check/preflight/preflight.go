@@ -54,7 +54,7 @@ func FactsRequest(c *config.Cluster, n config.Node) node.FactsRequest {
 	}
 	if c.Backup != nil && n.Role == config.ControlPlane {
 		for _, s := range []string{c.Backup.Schedule, c.Backup.Verify} {
-			if s != "" {
+			if s != "" && s != config.DefaultBackupSchedule {
 				ask.Schedules = append(ask.Schedules, s)
 			}
 		}

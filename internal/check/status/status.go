@@ -25,7 +25,7 @@ type Status struct {
 	Certificates []Certificate  `json:"certificates"`
 	TestResults
 	Charts    []Chart  `json:"charts,omitempty"`    // in the file's order
-	Backups   *Backups `json:"backups,omitempty"`   // nil if the cluster file has no backup block
+	Backups   *Backups `json:"backups,omitempty"`   // nil if backups are off, or no control plane has answered
 	Operation string   `json:"operation,omitempty"` // describes the command that holds the cluster's lock; "" if none
 	// EndOfLife says that the oldest version in the cluster gets no more fixes, and what to upgrade to. It does not affect Health.
 	EndOfLife string          `json:"endOfLife,omitempty"`
@@ -114,6 +114,17 @@ type Backups struct {
 	MakeFailed  *BackupRun `json:"makeFailed,omitempty"`  // the last failed backup
 	Proven      *BackupRun `json:"proven,omitempty"`      // the last successful verification
 	ProofFailed *BackupRun `json:"proofFailed,omitempty"` // the last failed verification
+	// Copies are the places of the last backup, and the newest backup in the operator's state directory.
+	Copies []BackupCopy `json:"copies,omitempty"`
+	// CopyAdvice says how to make a backup that outlives the machines. It is "" if the last one is in an object store.
+	CopyAdvice string `json:"copyAdvice,omitempty"`
+}
+
+// BackupCopy is one place of a backup.
+type BackupCopy struct {
+	Node  string    `json:"node,omitempty"` // "" for an object store, and for the state directory
+	Path  string    `json:"path"`
+	Taken time.Time `json:"taken"`
 }
 
 // BackupRun is the result of one scheduled backup or verification on one control plane.
