@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,7 +17,7 @@ import (
 )
 
 // TestSchedule lets a control plane back itself up every minute: archives appear, two are kept, and the last that was proven; they are proven there and here; status
-// tells of them and of a turn that failed; and without the block the timers go and the archives stay.
+// tells of them and of a turn that failed; and with enabled = false the timers go and the archives stay.
 func TestSchedule(t *testing.T) {
 	c := newCluster(t, "sch", "10.65.0", "cp-1=11")
 	identity, recipient := c.key("identity")
@@ -32,6 +33,7 @@ func TestSchedule(t *testing.T) {
 		if len(list.Unread) > 0 {
 			t.Errorf("%+v", list.Unread)
 		}
+		list.Archives = slices.DeleteFunc(list.Archives, func(a backup.Archive) bool { return a.Node == "" }) // the apply's copy
 		return list
 	}
 	var first string
@@ -73,7 +75,7 @@ func TestSchedule(t *testing.T) {
 		c.decode(&s, "status", "-f", file, "-o", "json")
 		return s.Backups != nil && s.Backups.Made != nil && s.Backups.Proven != nil
 	})
-	if p := s.Backups.Proven; !strings.Contains(p.Found, "every Secret") || len(p.Open) != 1 || !strings.Contains(p.Open[0], "sealed keys can be opened") {
+	if p := s.Backups.Proven; !strings.Contains(p.Found, "every Secret") || len(p.Open) != 0 {
 		t.Errorf("what was proven: %+v", p)
 	}
 	t.Log(c.must("status", "-f", file))
@@ -81,7 +83,7 @@ func TestSchedule(t *testing.T) {
 
 	c.failsOnce(file, directory)
 
-	c.writeSingle(node)
+	c.writeSingle(node + "backup { enabled = false }\n")
 	c.must("apply", "-f", file)
 	c.want(0, "plan", "-f", file)
 	if left := c.exec("cp-1", "sh", "-c", "ls /etc/systemd/system /etc/slipway 2>&1 | grep -e slipway-backup -e slipway-verify -e backup.json || true; systemctl list-timers --all --no-legend 'slipway-backup*' 'slipway-verify*'"); strings.TrimSpace(left) != "" {

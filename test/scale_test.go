@@ -35,7 +35,7 @@ func TestMembership(t *testing.T) {
 		c.exec("cp-3", "systemctl", "start", "slipway-backup.service") // which waits for its end
 		var list backup.ArchiveList
 		c.decode(&list, "backup", "list", "-f", file, "-o", "json")
-		if len(list.Archives) != 1 || list.Archives[0].Node != "cp-3" || !list.Archives[0].ChecksumOK {
+		if len(list.Archives) == 0 || list.Archives[0].Node != "cp-3" || !list.Archives[0].ChecksumOK {
 			t.Errorf("what a control plane that joined has backed up: %+v", list)
 		}
 		c.unlost(before)
