@@ -105,12 +105,8 @@ func (a *Apply) compare(ctx context.Context) (_ *plan.Plan, err error) {
 		plan.SummarizePrograms(p)
 	}
 	p.Risks = a.risks(p)
-	if install.ClosesPorts(f) {
-		const file = "the cluster file"
-		if err := install.GuardPodRange(ctx, f, file); err != nil {
-			return nil, err
-		}
-		p.Risks = append(p.Risks, install.ClosePortsRisk(f.Cluster, file)...)
+	if err := a.assessClosing(ctx, p); err != nil {
+		return nil, err
 	}
 	if err := a.guardOnlyKeys(p); err != nil {
 		return nil, err

@@ -144,3 +144,16 @@ func TestUpgradeByHandClosesASingleMachine(t *testing.T) {
 		wantTables(t, w, "closed", "cp-1")
 	})
 }
+
+func TestRotationLeavesAnOldClusterOpen(t *testing.T) {
+	t.Parallel()
+	f := declare("cp-1 w-1")
+	Test(t, func(t *testing.T, w *World) {
+		f.create(t, w)
+		for _, name := range []string{"cp-1", "w-1"} {
+			w.edit(name, func(m *machine) { delete(m.resources, node.RestrictTableID) })
+		}
+		succeed(t, w, f.rotateKeys(t, w))
+		wantTables(t, w, "waits", "cp-1", "w-1")
+	})
+}

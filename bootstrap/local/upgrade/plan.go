@@ -49,10 +49,10 @@ func (u *Upgrade) Describe(ctx context.Context, to string) (p *plan.Plan, err er
 	if err != nil {
 		return nil, err
 	}
-	p.Warnings = warnings
 	if p.Risks, err = u.closingRisks(ctx); err != nil {
 		return nil, err
 	}
+	p.Warnings = append(warnings, plan.Texts(p.Risks)...)
 	p.Nodes[0].Changes = m.Changes
 	if u.change.Begun.IsZero() {
 		if err := rollout.RunChecks(ctx, u.fleet, append(u.rollout().Checks(), u.guardSameVersion)...); err != nil {
