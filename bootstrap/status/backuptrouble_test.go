@@ -142,20 +142,33 @@ func fails(l *fleettest.EtcdLab, makers []*schedule.Runner, server *storetest.Se
 	}
 }
 
-// makesOnRequest: a backup that a command asks for is made although none is due, and does not count as a scheduled one.
+// makesOnRequest: a backup that a command asks for is made although none is due, and neither counts as a scheduled one nor replaces it.
 func makesOnRequest(l *fleettest.EtcdLab, m *schedule.Runner) {
 	t := l.T
-	m.Settings.Recipients = nil
-	run, err := m.BackupNow(t.Context())
-	if err != nil || len(run.Places) != 1 || len(run.Deleted) > 0 {
-		t.Fatalf("got %+v and %v, want an archive in the directory, and none deleted", run, err)
+	m.Settings.Recipients, m.Due = nil, sinceNow()
+	if _, err := makeOne(m); err != nil {
+		t.Fatal(err)
+	}
+	var run *schedule.Run
+	for range m.Settings.Retain + 1 {
+		err := l.Write(1) // archives of one second are ordered by revision
+		if err != nil {
+			t.Fatal(err)
+		}
+		if run, err = m.BackupNow(t.Context()); err != nil || len(run.Places) != 1 {
+			t.Fatalf("got %+v and %v, want an archive in the directory", run, err)
+		}
 	}
 	text, err := os.ReadFile(m.History)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if h, err := schedule.DecodeHistory(text); err != nil || h.Newest().Archive != run.Archive || h.Backup.Archive == run.Archive {
-		t.Errorf("got the history %s and %v, want %s as the newest, but not as the scheduled backup", text, err, run.Archive)
+	h, err := schedule.DecodeHistory(text)
+	if err != nil || h.Newest().Archive != run.Archive || h.Backup.Archive == run.Archive {
+		t.Fatalf("got the history %s and %v, want %s as the newest, but not as the scheduled backup", text, err, run.Archive)
+	}
+	if _, err := os.Stat(h.Backup.Places[0]); err != nil || len(run.Deleted) != 1 {
+		t.Errorf("got %q deleted, and %v; want one deleted, and the scheduled backup kept", run.Deleted, err)
 	}
 }
 

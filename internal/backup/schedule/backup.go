@@ -26,10 +26,14 @@ func (m *Runner) BackupNow(ctx context.Context) (*Run, error) {
 		return nil, err
 	}
 	t := &Run{Node: m.Settings.Node, Began: time.Now().UTC()}
-	err = m.take(ctx, t, h, func(path string) error { return m.keep(ctx, store.Dir(m.Settings.Directory), t, h, path) })
-	if t.finish(err); err != nil {
+	dir := store.Dir(m.Settings.Directory)
+	if err := m.take(ctx, t, h, func(path string) error { return m.keep(ctx, dir, t, h, path) }); err != nil {
 		return nil, err
 	}
+	if CheckDeclaration([]byte(m.Settings.Spec)) == nil { // this machine may never get a scheduled turn that prunes
+		m.retain(ctx, dir, t, h, m.lastScheduled())
+	}
+	t.finish(nil)
 	return t, updateHistoryFile(m.History, History{Requested: t})
 }
 
@@ -51,7 +55,7 @@ func (m *Runner) takeAndStore(ctx context.Context, t *Run, h History) error {
 				m.deleteRetried(ctx, s, t, h)
 			}
 			if flaw == nil {
-				m.retain(ctx, s, t, h)
+				m.retain(ctx, s, t, h, t.Archive)
 			}
 		}
 		return errors.Join(append(errs, ctx.Err())...)
@@ -110,6 +114,14 @@ func (m *Runner) deleteRetried(ctx context.Context, s store.Store, t *Run, h His
 	}
 }
 
+// lastScheduled returns the name of this machine's last successful scheduled backup, or "".
+func (m *Runner) lastScheduled() string {
+	if own, _ := readHistoryFile(m.History); own.Backup != nil {
+		return own.Backup.Archive
+	}
+	return ""
+}
+
 // retention returns the policy that keeps the archive called made, and the newest keep.
 func (m *Runner) retention(ctx context.Context, h History, made string, keep int) (Retention, error) {
 	owner, err := m.owner(ctx)
@@ -123,10 +135,10 @@ func (m *Runner) retention(ctx context.Context, h History, made string, keep int
 	return h.Retention(owner, made, keep, m.Settings.Verify != "").During(operation), nil
 }
 
-// retain prunes old archives in s. It notes failures in t without failing the run: the next control plane would only
-// make another archive.
-func (m *Runner) retain(ctx context.Context, s store.Store, t *Run, h History) {
-	policy, err := m.retention(ctx, h, t.Archive, m.Settings.Retain)
+// retain prunes old archives in s, except the one called spared. It notes failures in t without failing the run: the
+// next control plane would only make another archive.
+func (m *Runner) retain(ctx context.Context, s store.Store, t *Run, h History, spared string) {
+	policy, err := m.retention(ctx, h, spared, m.Settings.Retain)
 	if err != nil {
 		t.NotPruned = append(t.NotPruned, fmt.Sprintf("%s: no backup is deleted: %v", s.Path(""), err))
 		return

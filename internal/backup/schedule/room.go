@@ -13,6 +13,7 @@ import (
 
 	"github.com/slipway/slipway/internal/backup/store"
 	"github.com/slipway/slipway/internal/base/scratch"
+	"github.com/slipway/slipway/internal/node"
 )
 
 // spareInodes is how many inodes a backup needs above the kubelet's threshold, with a margin.
@@ -120,11 +121,10 @@ func (m *Runner) sharesDisk(path, other string) bool {
 // expendable returns the archives in the machine's directory that may be deleted before their time, oldest first. There
 // are none if it cannot tell.
 func (m *Runner) expendable(ctx context.Context, h History) []ArchiveInfo {
-	lastGood := "" // a newer archive may have a flaw
-	if own, _ := readHistoryFile(m.History); own.Backup != nil {
-		lastGood = own.Backup.Archive
+	if _, err := os.Lstat(node.BallastFile); err == nil { // a drill has filled the disk, and frees it again
+		return nil
 	}
-	policy, err := m.retention(ctx, h, lastGood, 1)
+	policy, err := m.retention(ctx, h, m.lastScheduled(), 1) // a newer archive may have a flaw
 	if err != nil {
 		return nil
 	}
