@@ -390,8 +390,9 @@ func newDestroy() *cobra.Command {
 It restores the files that it had replaced. Kernel modules stay loaded until the next boot.
 
 Two things cannot be recreated, so they are moved aside and not deleted: etcd's data on each
-machine with its default backups, and the state directory. Destroy prints where they are. --purge
-deletes the former. The data of volumes stays in any case, and so do backups for your own recipients.
+machine, and the state directory. Destroy prints where they are. Backups stay in their directory.
+--purge deletes etcd's data, and the backups in /var/backups/slipway that have no recipient of yours.
+The data of volumes stays in any case.
 
 Destroy first asks every machine which cluster and node it is. If one is not what the file says,
 nothing is changed, also with --yes. To clean a machine of another cluster, or of one that nobody
@@ -417,7 +418,7 @@ network: they still have their certificates, and start their old programs again.
 	flags.addChange(cmd)
 	breakLock.sets(cmd, &flags.breakLock)
 	flags.addKeysInMemory(cmd)
-	cmd.Flags().BoolVar(&how.Purge, "purge", false, "delete etcd's data, its snapshots, and the default backups, instead of moving them aside")
+	cmd.Flags().BoolVar(&how.Purge, "purge", false, "delete etcd's data, its snapshots, and the default backups")
 	skipMachines.sets(cmd, &how.SkipUnreachable)
 	otherCluster.stores(cmd, &how.Owner)
 	return cmd
