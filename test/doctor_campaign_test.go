@@ -130,7 +130,7 @@ var repairCommand = regexp.MustCompile(`^(slipway (apply|etcd alarm|etcd defrag)
 	`(crictl|for|ip|kill|mv|sysctl|systemctl) |mount -|\w+=)`)
 
 // runRemedy runs the command at the end of a finding's remedy, and reports whether there is one that repairs. slipway runs
-// here, kubectl on cp-1, and any other program on the finding's machine.
+// here, and any other program on the finding's machine.
 func (c *cluster) runRemedy(f status.Finding) bool {
 	var command string
 	for first := range slices.Backward(f.Commands) {
@@ -147,7 +147,7 @@ func (c *cluster) runRemedy(f status.Finding) bool {
 		for one := range strings.SplitSeq(command, " && ") {
 			c.must(strings.Fields(one)[1:]...)
 		}
-	case strings.HasPrefix(command, "kubectl ") || len(f.Nodes) == 0:
+	case len(f.Nodes) == 0:
 		c.exec("cp-1", "sh", "-ec", faultTools+command)
 	default:
 		c.exec(f.Nodes[0], "sh", "-ec", faultTools+command)

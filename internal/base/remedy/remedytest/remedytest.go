@@ -144,7 +144,7 @@ func (o *Operator) follow(failed []string, problems []Problem) (next []string, _
 }
 
 // firstAction returns the flag or the command that the remedy names first, or "", and the machine to run it on. It leaves
-// out commands of other programs.
+// out commands of other programs, and those of kubectl unless they delete a Node.
 //
 // A command on a machine cannot see whether the others are dead, so its remedy has a branch for each case. There the
 // operator also leaves out what needs a machine that is gone, or gives up one that lives.
@@ -153,6 +153,9 @@ func (o *Operator) firstAction(p Problem) (action, at string) {
 	slices.SortFunc(actions, func(a, b string) int { return strings.Index(p.Remedy, a) - strings.Index(p.Remedy, b) })
 	for _, action := range actions {
 		if !strings.HasPrefix(action, "slipway ") && !strings.HasPrefix(action, "--") && !movesState.MatchString(action) {
+			continue
+		}
+		if strings.HasPrefix(action, "slipway kubectl ") && !strings.Contains(action, " delete node ") {
 			continue
 		}
 		if o.At != "" && o.wronglyGivenUp(action) != "" {
