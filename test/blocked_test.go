@@ -5,7 +5,6 @@ package test
 import (
 	"encoding/base64"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -162,9 +161,5 @@ func (c *cluster) pasteKubectl(r result, verb string) {
 	if line == "" {
 		c.t.Fatalf("got\n%s\nwant a command slipway kubectl %s", r.stderr, verb)
 	}
-	shell := exec.Command("sh", "-c", line)
-	shell.Dir, shell.Env = c.dir, append(os.Environ(), "PATH="+filepath.Dir(c.binary)+":"+os.Getenv("PATH"))
-	if said, err := shell.CombinedOutput(); err != nil {
-		c.t.Fatalf("%s: %v\n%s", line, err, said)
-	}
+	c.paste(line)
 }
