@@ -30,7 +30,7 @@ func BeforeDeletionStep(f *fleet.Fleet, mayFail bool) []plan.Step {
 			return nil
 		}
 		return exit.Wrap(fmt.Errorf("the backup before the deletions failed, so they were not made: %w", err)).WithCode(exit.Failed).
-			WithRemedy("fix the cause, and run the same command again. To delete without a backup, add `--accept " + string(plan.NoBackup) + "`")
+			WithRemedy("fix the cause, and run the same command again. To delete without a backup, add `--accept no-backup`")
 	}
 	return step.If(f.Cluster.Backup != nil, step.Stage(f, "backup", "a control plane makes a backup, because data is deleted", run))
 }

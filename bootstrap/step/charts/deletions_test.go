@@ -46,3 +46,21 @@ func TestHoldsData(t *testing.T) {
 		}
 	}
 }
+
+func TestLosesData(t *testing.T) {
+	claim := []loss{{key: "PersistentVolumeClaim data"}}
+	for name, c := range map[string]struct {
+		charts *Charts
+		want   bool
+	}{
+		"no charts":          {nil, false},
+		"not compared":       {&Charts{declared: []*release{{}}}, false},
+		"a harmless upgrade": {&Charts{declared: []*release{{change: &change{action: upgrade}}}}, false},
+		"an upgrade":         {&Charts{declared: []*release{{change: &change{action: upgrade, losses: claim}}}}, true},
+		"an uninstall":       {&Charts{leaving: []*release{{change: &change{action: uninstall, losses: claim}}}}, true},
+	} {
+		if got := c.charts.LosesData(); got != c.want {
+			t.Errorf("%s: got %t, want %t", name, got, c.want)
+		}
+	}
+}
