@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -68,8 +69,9 @@ func (r Reader) Read(ctx context.Context, file string) (_ *ArchivedObjects, err 
 	if err := ConnectControlPlanes(ctx, r.Fleet); err != nil {
 		return nil, err
 	}
-	if m.IsEncrypted() {
-		query.Keyring = r.Fleet.Certs.Keyring()
+	if m.IsEncrypted() { // the user's identities never leave this computer
+		classic, postQuantum := r.Fleet.Certs.BackupKeyFiles()
+		query.Identities = slices.Concat(classic, postQuantum)
 	}
 	return past, r.Fleet.RunParallelStage("read", r.Fleet.Machines[:1], func(on *fleet.Machine, _ event.Sink) error {
 		return on.Agent.ReadArchive(ctx, query, file, &past.Contents)

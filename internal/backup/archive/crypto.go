@@ -135,9 +135,18 @@ func ReadIdentities(path string) ([]Identity, error) {
 		}
 		return []Identity{key}, nil
 	}
+	keys, err := ParseIdentities(text)
+	if err != nil {
+		return nil, fmt.Errorf("identity %s: %w, or an SSH private key", path, err)
+	}
+	return keys, nil
+}
+
+// ParseIdentities parses age identities, one per line. Errors never quote text.
+func ParseIdentities(text []byte) ([]Identity, error) {
 	keys, err := age.ParseIdentities(bytes.NewReader(text))
 	if err != nil {
-		return nil, fmt.Errorf("identity %s: expected lines AGE-SECRET-KEY-1…, as age-keygen writes them, or an SSH private key", path)
+		return nil, errors.New("expected lines AGE-SECRET-KEY-1…, as age-keygen writes them")
 	}
 	return keys, nil
 }

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/discovery"
 
+	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/base/scratch"
@@ -35,7 +36,7 @@ type Query struct {
 	Sum        string `json:"sum"`        // checksum that the archive must have; "" for any
 	Namespace  string `json:"namespace"`  // as in kube.ListAllOptions
 	Encryption []byte `json:"encryption"` // the API server's encryption configuration; nil for the keys in Options
-	Keyring    []byte `json:"keyring"`    // pki.Set.Keyring, which takes the place of Options.Certs in [ReadObjectsFrom]; optional
+	Identities []byte `json:"identities"` // age identities, one per line, with which [ReadObjectsFrom] opens the archive; optional
 }
 
 // ReadObjects restores the archive into a temporary etcd and API server, and returns the Kubernetes objects that q selects.
@@ -100,8 +101,8 @@ func ReadObjectsFrom(ctx context.Context, in io.Reader) (_ []kube.Collection, er
 		return nil, err
 	}
 	o := Options{Path: dir.Path("archive"), Programs: layout.FindPrograms(""), Temp: layout.Home, Quota: config.MaxEtcdQuota}
-	if q.Keyring != nil {
-		if o.Certs, err = pki.FromKeyring(q.Keyring); err != nil {
+	if q.Identities != nil {
+		if o.Identities, err = archive.ParseIdentities(q.Identities); err != nil {
 			return nil, err
 		}
 	}
