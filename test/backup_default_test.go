@@ -38,11 +38,10 @@ func TestDefaultBackups(t *testing.T) {
 
 	save(filepath.Join(c.dir, "shop.yaml"), "{apiVersion: v1, kind: Namespace, metadata: {name: shop}}")
 	save(file, strings.Replace(string(plain), "  bundle ", "  manifests = [\"shop.yaml\"]\n  bundle ", 1))
-	t.Log(c.must("apply", "-f", file))
+	c.must("apply", "-f", file)
 	wantCopyOfNewest(1)
 	c.want(0, "plan", "-f", file)
 	c.says(c.run("status", "-f", file), 0, "LAST BACKUP", "cp-1:"+directory, "/backups/"+c.name, "slipway backup create")
-	t.Log(c.exec("cp-1", "systemctl", "list-timers", "slipway-backup.timer"))
 
 	c.exec("cp-1", "systemctl", "start", "slipway-backup.service")
 	c.exec("cp-1", "systemctl", "start", "slipway-backup.service") // none is due
@@ -53,7 +52,7 @@ func TestDefaultBackups(t *testing.T) {
 	c.says(c.run("apply", "-f", file, "--yes"), 1, "--accept no-backup")
 	c.kubectl("get", "namespace", "shop")
 	c.exec("cp-1", "sh", "-c", "rm "+directory+" && mv "+directory+".away "+directory)
-	t.Log(c.must("apply", "-f", file, "--yes"))
+	c.must("apply", "-f", file, "--yes")
 	wantCopyOfNewest(3)
 
 	// Only the timer's settings get a threshold that the disk is below, so that the kubelet evicts nothing.
@@ -70,6 +69,6 @@ func TestDefaultBackups(t *testing.T) {
 		t.Errorf("got %s with %+v, want healthy with %s", s.Health, s.Backups.Made, before[2])
 	}
 
-	t.Log(c.must("destroy", "-f", file, "--yes", "--purge"))
+	c.must("destroy", "-f", file, "--yes", "--purge")
 	c.exec("cp-1", "test", "!", "-e", directory)
 }
