@@ -88,6 +88,7 @@ type Apply struct {
 	caExpired       bool // a CA had expired before the keys were changed
 	outageWarnings  []string
 	drainRisks      []plan.Risk
+	encryptsOld     bool // etcd holds Secrets in clear
 	leavesObjects   bool // a forced rotation does not apply the cluster's objects
 }
 

@@ -10,24 +10,32 @@ import (
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/rekey"
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// oldSecretsSteps returns the steps that encrypt the Secrets which kubeadm has left in clear, and adds that change to p.
-// etcd itself says whether any are left, so the steps also follow an interruption, or the restore of an old backup. They
-// wait for an apply that reaches every control plane.
-func (a *Apply) oldSecretsSteps(ctx context.Context, p *plan.Plan) []plan.Step {
+// findOldSecrets adds to p the encryption of the Secrets that kubeadm has left in clear. etcd itself says whether any are
+// left, so that also follows an interruption, or the restore of an old backup. It waits for an apply that reaches every
+// control plane.
+func (a *Apply) findOldSecrets(ctx context.Context, p *plan.Plan) {
 	f := a.fleet
 	if a.options.kind() != operation.Apply || len(f.ControlPlanes()) < len(f.Cluster.ControlPlanes()) {
+		return
+	}
+	if a.encryptsOld = a.takingOver || a.hasOldSecrets(ctx, p); a.encryptsOld {
+		p.Objects = append(p.Objects, plan.Object{ID: "Secrets in etcd", Action: node.Update, Reason: "encrypted"})
+	}
+}
+
+// oldSecretsSteps returns the steps for what [Apply.findOldSecrets] has found.
+func (a *Apply) oldSecretsSteps() []plan.Step {
+	if !a.encryptsOld {
 		return nil
 	}
-	if !a.takingOver && !a.hasOldSecrets(ctx, p) {
-		return nil
-	}
-	p.Objects = append(p.Objects, plan.Object{ID: "Secrets in etcd", Action: node.Update, Reason: "encrypted"})
+	f := a.fleet
 	encrypt := func(ctx context.Context, _ event.Sink) error {
 		return withMember(f.ControlPlanes()[0], func(member *etcd.Client) error {
 			if err := member.MarkOldSecrets(ctx, true); err != nil {
@@ -48,13 +56,14 @@ func (a *Apply) oldSecretsSteps(ctx context.Context, p *plan.Plan) []plan.Step {
 	)
 }
 
-// hasOldSecrets asks a member of etcd. If none can tell, it adds a warning to p: this apply may be their repair.
+// hasOldSecrets asks a healthy member of etcd. If none can tell, it adds a warning to p: this apply may be their repair.
 func (a *Apply) hasOldSecrets(ctx context.Context, p *plan.Plan) (has bool) {
 	if a.down != nil || !fleet.HasServed(a.fleet) {
 		return false
 	}
+	isSilent := func(m *fleet.Machine) bool { return !a.members.Healthy[components.PeerURL(m.Node)] }
 	var err error
-	for _, m := range slices.DeleteFunc(a.fleet.ControlPlanes(), a.members.Joins) {
+	for _, m := range slices.DeleteFunc(a.fleet.ControlPlanes(), isSilent) {
 		err = withMember(m, func(member *etcd.Client) (err error) {
 			has, err = member.HasOldSecrets(ctx)
 			return err

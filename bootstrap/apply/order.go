@@ -27,7 +27,6 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 	if a.alarm != nil {
 		p.Warnings = append(p.Warnings, a.alarm.Error())
 	}
-	encryptOld := a.oldSecretsSteps(ctx, p)
 	if a.onlyWaits(p) {
 		return slices.Concat(a.alarmStep(), ready, connectivity.Step(f)), nil
 	}
@@ -78,7 +77,7 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 		a.manifestsStep(p),
 		a.uninstallStep(),
 		a.overrulable(connectivity.Step(f)),
-		encryptOld, // last, because a webhook may refuse it, and the user's steps may be its repair
+		a.oldSecretsSteps(), // last, because a webhook may refuse it, and the user's steps may be its repair
 		step.If(a.options.CopyBackup, backups.CopyStep(f)),
 	), nil
 }

@@ -104,6 +104,7 @@ func (a *Apply) compare(ctx context.Context) (_ *plan.Plan, err error) {
 	if fleet.HasServed(f) && !a.takingOver {
 		plan.SummarizePrograms(p)
 	}
+	a.findOldSecrets(ctx, p)
 	p.Risks = a.risks(p)
 	if err := a.assessClosing(ctx, p); err != nil {
 		return nil, err
