@@ -48,7 +48,7 @@ func (a *approver) judgeUnregistered(ctx context.Context, name string) error {
 	// Asked of the API server, not of the cache: the Node may have been registered a moment ago.
 	_, err := a.client.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 	if err == nil {
-		return refuse("there is a Node %s already. Join under another name; or, if that machine is gone or has lost its certificate: kubectl delete node %s, then join again", name, name)
+		return refuse("there is a Node %s already. Join under another name; or, if that machine is gone or has lost its certificate: slipway kubectl delete node %s, then join again", name, name)
 	}
 	if !apierrors.IsNotFound(err) {
 		return fmt.Errorf("ask whether there is a Node %s: %w", name, err)

@@ -122,7 +122,7 @@ const ConfigMap = "slipway-issued"
 const (
 	listKey     = "certificates"
 	sinceKey    = "since" // when an approver began to record; missing if none has
-	editCommand = "kubectl -n kube-system edit configmap " + ConfigMap
+	editCommand = "slipway kubectl -n kube-system edit configmap " + ConfigMap
 )
 
 // Limits of the list, in bytes. A ConfigMap holds 1 MiB. A name that has joined can add one more entry, for its serving certificate,
