@@ -15,6 +15,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/desired"
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
@@ -60,7 +61,7 @@ func TestObjects(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, o := range objects {
-			if o.GetKind() == "Secret" {
+			if o.GetKind() == "Secret" && o.GetNamespace() == components.MetalLBNamespace {
 				password, _, err := unstructured.NestedString(o.Object, "data", "password")
 				if err != nil {
 					t.Error(err)
