@@ -27,11 +27,11 @@ func (m *Runner) BackupNow(ctx context.Context) (*Run, error) {
 	}
 	t := &Run{Node: m.Settings.Node, Began: time.Now().UTC()}
 	dir := store.Dir(m.Settings.Directory)
-	if err := m.take(ctx, t, h, func(path string) error { return m.keep(ctx, dir, t, h, path) }); err != nil {
+	if err := m.take(ctx, t, h, requestedMark, func(path string) error { return m.keep(ctx, dir, t, h, path) }); err != nil {
 		return nil, err
 	}
 	if CheckDeclaration([]byte(m.Settings.Spec)) == nil { // this machine may never get a scheduled turn that prunes
-		m.retain(ctx, dir, t, h, m.lastScheduled())
+		m.retain(ctx, dir, t, h)
 	}
 	t.finish(nil)
 	return t, updateHistoryFile(m.History, History{Requested: t})
@@ -43,7 +43,7 @@ func (m *Runner) takeAndStore(ctx context.Context, t *Run, h History) error {
 	if storesErr != nil { // the directory does not depend on it
 		stores = []store.Store{store.Dir(m.Settings.Directory)}
 	}
-	return m.take(ctx, t, h, func(path string) error {
+	return m.take(ctx, t, h, "", func(path string) error {
 		flaw := CheckDeclaration([]byte(m.Settings.Spec)) // such an archive is kept for its data, and replaces no older one
 		errs := []error{storesErr, flaw}
 		for _, s := range stores {
@@ -55,15 +55,16 @@ func (m *Runner) takeAndStore(ctx context.Context, t *Run, h History) error {
 				m.deleteRetried(ctx, s, t, h)
 			}
 			if flaw == nil {
-				m.retain(ctx, s, t, h, t.Archive)
+				m.retain(ctx, s, t, h)
 			}
 		}
 		return errors.Join(append(errs, ctx.Err())...)
 	})
 }
 
-// take creates an archive in a temporary file, describes it in t, and calls save with its path.
-func (m *Runner) take(ctx context.Context, t *Run, h History, save func(path string) error) (err error) {
+// take creates an archive in a temporary file, describes it in t, and calls save with its path. mark follows the
+// cluster's name in that of the archive.
+func (m *Runner) take(ctx context.Context, t *Run, h History, mark string, save func(path string) error) (err error) {
 	recipients, err := m.Settings.recipients()
 	if err != nil {
 		return err
@@ -80,7 +81,7 @@ func (m *Runner) take(ctx context.Context, t *Run, h History, save func(path str
 	if err := m.makeRoom(ctx, t, h, m.folder(), "a backup", 2*status.DBSize); err != nil { // the snapshot, and the archive
 		return err
 	}
-	t.Archive = ArchiveName(m.Settings.Cluster.Name, t.Began)
+	t.Archive = ArchiveName(m.Settings.Cluster.Name+mark, t.Began)
 	path := dir.Path(t.Archive)
 	made, err := CreateArchive(ctx, Source{
 		Node: m.Settings.Node, Member: m.Member, Cluster: m.Settings.Cluster, Kubernetes: m.Kubernetes, Slipway: m.Slipway,
@@ -135,10 +136,10 @@ func (m *Runner) retention(ctx context.Context, h History, made string, keep int
 	return h.Retention(owner, made, keep, m.Settings.Verify != "").During(operation), nil
 }
 
-// retain prunes old archives in s, except the one called spared. It notes failures in t without failing the run: the
-// next control plane would only make another archive.
-func (m *Runner) retain(ctx context.Context, s store.Store, t *Run, h History, spared string) {
-	policy, err := m.retention(ctx, h, spared, m.Settings.Retain)
+// retain prunes old archives in s. It notes failures in t without failing the run: the next control plane would only
+// make another archive.
+func (m *Runner) retain(ctx context.Context, s store.Store, t *Run, h History) {
+	policy, err := m.retention(ctx, h, t.Archive, m.Settings.Retain)
 	if err != nil {
 		t.NotPruned = append(t.NotPruned, fmt.Sprintf("%s: no backup is deleted: %v", s.Path(""), err))
 		return

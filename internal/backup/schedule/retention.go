@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/slipway/slipway/internal/backup/archive"
@@ -107,8 +108,27 @@ func (how Retention) sort(all []ArchiveInfo) (own, old []ArchiveInfo) {
 	if len(own) < how.Keep {
 		return own, nil
 	}
-	old = slices.DeleteFunc(slices.Concat(own[how.Keep:], former), func(a ArchiveInfo) bool {
+	old = slices.DeleteFunc(slices.Concat(how.surplus(own), former), func(a ArchiveInfo) bool {
 		return a.Name == how.JustCreated || a.Manifest.Sums == how.LastVerified || how.spares(a.Manifest)
 	})
 	return own, old
+}
+
+// requestedMark is in the names of the archives of [Runner.BackupNow]. No cluster's name has an underscore.
+const requestedMark = "_apply"
+
+// surplus returns those of own, newest first, that have [Retention.Keep] newer ones. Archives that a command has asked
+// for push out only each other, so that a busy day leaves those of earlier days.
+func (how Retention) surplus(own []ArchiveInfo) (old []ArchiveInfo) {
+	regular := 0
+	for i, a := range own {
+		isRequested := strings.Contains(a.Name, requestedMark+"-")
+		if regular >= how.Keep || (isRequested && i-regular >= how.Keep) {
+			old = append(old, a)
+		}
+		if !isRequested {
+			regular++
+		}
+	}
+	return old
 }

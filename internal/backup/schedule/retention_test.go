@@ -159,3 +159,22 @@ func TestObjectsAreReadBeforeOthersGo(t *testing.T) {
 		t.Error(diff, err)
 	}
 }
+
+func TestBackupsOfAppliesLeaveEarlierDays(t *testing.T) {
+	dir := t.TempDir()
+	names := []string{"a_apply-0", "a-1", "a-2", "a-3", "a_apply-4", "a_apply-5", "a_apply-6"}
+	for hours, name := range names {
+		put(t, filepath.Join(dir, name+Extension), "ours", hours)
+	}
+	deleted, _, err := Prune(t.Context(), store.Dir(dir), Retention{Owner: ours(), Keep: 2})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var want []string
+	for _, name := range []string{"a_apply-4", "a-1", "a_apply-0"} {
+		want = append(want, filepath.Join(dir, name+Extension))
+	}
+	if diff := cmp.Diff(want, deleted); diff != "" {
+		t.Errorf("deleted (-want +got):\n%s", diff)
+	}
+}
