@@ -121,7 +121,7 @@ func TestUnitsRestartOnWhatIsThere(t *testing.T) {
 			if r.Unit == nil {
 				continue
 			}
-			if !strings.HasSuffix(r.Unit.Name, ".timer") && r.Unit.Name != layout.AccessService {
+			if !strings.HasSuffix(r.Unit.Name, ".timer") && r.Unit.Name != layout.AccessService && r.Unit.Name != layout.FirewallService {
 				units++
 			}
 			for _, id := range append([]string{"file /etc/systemd/system/" + r.Unit.Name}, idTexts(r.Unit.RestartOn)...) {
