@@ -172,7 +172,7 @@ test -z "$(pgrep -x 'containerd|kubelet')$(ls /data)"`)
 	c.step("destroy", func(t *testing.T) {
 		c.must("destroy", "-f", file, "--yes")
 		sh("cp-1", `test -f /data/precious; ls /data/etcd/removed-*/wal; test "$(ls /data | xargs)" = "etcd precious"
-rm -r /data/etcd /root/.kube`)
+rm -r /data/etcd /root/.kube /var/backups/slipway`)
 		for _, m := range both {
 			if after := c.inventory(m); after != before[m] {
 				t.Errorf("%s is not as it was:\n%s", m, diff(before[m], after))

@@ -13,11 +13,21 @@ import (
 // Clean removes the cluster and all that Slipway installed from m. It moves etcd's data aside, or deletes it if purge
 // is set. The machine refuses if it belongs to another cluster by now.
 func (m *Machine) Clean(ctx context.Context, purge bool, sink event.Sink) error {
+	return m.clean(ctx, node.CleanRequest{Purge: purge}, sink)
+}
+
+// PurgeLastKey is [Machine.Clean] with purge, for a cluster of whose keys no copy stays. It also deletes the scheduled
+// backups that only those keys open.
+func (m *Machine) PurgeLastKey(ctx context.Context, sink event.Sink) error {
+	return m.clean(ctx, node.CleanRequest{Purge: true, LastKey: true}, sink)
+}
+
+func (m *Machine) clean(ctx context.Context, cleaning node.CleanRequest, sink event.Sink) error {
 	program, err := m.Agent.BinaryPath(ctx)
 	if err != nil {
 		return err
 	}
-	cleaning := node.CleanRequest{Owner: m.expectedOwner(), Purge: purge, Binary: program}
+	cleaning.Owner, cleaning.Binary = m.expectedOwner(), program
 	if m.fleet.Cluster.LoadBalancer.Kind == config.VIP {
 		cleaning.Addresses = []string{m.fleet.Cluster.Endpoint.Addr().String()}
 	}

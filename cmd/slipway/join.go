@@ -207,7 +207,7 @@ Resetting the last control plane destroys the cluster.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&how.Purge, "purge", false, "delete etcd's data, and the snapshots and backups in /var/lib/slipway, instead of moving them aside")
+	flags.BoolVar(&how.Purge, "purge", false, "delete etcd's data, its snapshots, and the default backups")
 	changeFlags(cmd)
 	staleNode.sets(cmd, &how.Force)
 	breakLock.sets(cmd, &how.BreakLock)

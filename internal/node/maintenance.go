@@ -73,6 +73,7 @@ type RebootRequest struct {
 type CleanRequest struct {
 	Owner     Owner    `json:"owner"`               // a machine of another cluster or node is refused
 	Purge     bool     `json:"purge,omitempty"`     // delete etcd's data instead of moving it aside
+	LastKey   bool     `json:"lastKey,omitempty"`   // no copy of the cluster's keys stays, so delete the backups that need them
 	Force     bool     `json:"force,omitempty"`     // clean even if the inventory is lost
 	Addresses []string `json:"addresses,omitempty"` // virtual IP addresses to remove from the interfaces
 	Binary    string   `json:"binary,omitempty"`    // path of another slipway binary to delete at the end, or ""

@@ -46,6 +46,11 @@ func Clean(ctx context.Context, m machine.Machine, c node.CleanRequest) error {
 	if err := inv.Owner().Admit(c.Owner); err != nil {
 		return err
 	}
+	if c.Purge {
+		if err := purgeBackups(ctx, m, inv.Cluster, c.LastKey); err != nil { // it must not keep the cluster on the machine
+			m.Emit(event.Event{Kind: event.Warning, Subject: "backups", Message: "are not deleted: " + err.Error()})
+		}
+	}
 	if inv.Cluster != "" || len(inv.Entries) > 0 || c.Force {
 		if inv.Found == nil {
 			inv.Found = &inventory.Baseline{}
