@@ -60,7 +60,8 @@ func TestSecretsAreMarked(t *testing.T) {
 			}
 			secret := bytes.Contains(r.File.Content, []byte("PRIVATE KEY")) || bytes.Contains(r.File.Content, []byte("client-key-data")) ||
 				bytes.Contains(r.File.Content, []byte("AGE-SECRET-KEY-")) ||
-				r.File.Path == layout.RegistryLogins || strings.HasSuffix(r.File.Path, "/hosts.toml") || r.File.Path == pki.EncryptionPath || r.File.Path == schedule.CredentialsPath
+				r.File.Path == layout.RegistryLogins || strings.HasSuffix(r.File.Path, "/hosts.toml") || r.File.Path == pki.EncryptionPath || r.File.Path == schedule.CredentialsPath ||
+				r.File.Path == schedule.SettingsPath
 			if secret != r.File.Secret || secret && r.File.Mode != 0o600 {
 				t.Errorf("%s: mode %o, marked secret %t, is secret %t", r.File.Path, r.File.Mode, r.File.Secret, secret)
 			}

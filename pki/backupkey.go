@@ -32,7 +32,7 @@ const (
 // begins: from then on, backups hold new keys that a thief of the old ones must not read.
 func (s *Set) backupSeed() []byte {
 	h := sha256.New()
-	fmt.Fprintln(h, "slipway backup key")
+	fmt.Fprintln(h, "slipway backup key") // not a message
 	for _, key := range Keys() {
 		secret := s.active(key).Secret
 		if next, rotates := s.history.Standby[key]; rotates && s.history.Phase == Trusting {

@@ -77,6 +77,8 @@ func (c *cluster) wantField(object, path, want string) {
 func (c *cluster) deleteShop() {
 	wiped := c.field("pvc/data-db-1", ".spec.volumeName")
 	c.kubectl("delete", "namespace/shop", "crd/carts.example.com", "--timeout=3m")
+	c.kubectl("wait", "--for=jsonpath={.status.phase}=Released", "pv/"+wiped, "--timeout=1m")
+	c.kubectl("annotate", "pv", wiped, "slipway.dev/erase=now")
 	c.kubectl("wait", "--for=delete", "pv/"+wiped, "--timeout=3m")
 }
 
@@ -151,7 +153,7 @@ func (c *cluster) readsArchive(t *testing.T) {
 	name := list.Backups[0].Name
 	c.inShop("patch", "secret", "db", "-p", `{"stringData":{"password":"other"}}`)
 	c.says(c.run("backup", "diff", name), 2, "created Service default/later", "changed ConfigMap shop/c0", "+ a: new", "- password: (hash ")
-	c.says(c.run("backup", "undelete", "-n", "shop", "cm/c0", "--overwrite", "--yes", "--from", name), 0, "- a: new", " 1 object brought back", "-before-undelete.db")
+	c.says(c.run("backup", "undelete", "-n", "shop", "cm/c0", "--overwrite", "--yes", "--from", name), 0, "- a: new", " 1 object brought back", "-before-undelete.slipway")
 	c.wantField("configmap/c0", ".data.a", "old")
 	c.says(c.run("backup", "undelete", "-n", "kube-system", "cm/coredns", "--overwrite", "--yes", "--from", name), 1, "belongs to Slipway")
 	// Without a bundle here, a control plane reads it.

@@ -51,7 +51,7 @@ func TestOutageAndRemoval(t *testing.T) {
 		change("new")
 		r := c.run("backup", "undelete", "-n", "kube-system", "--overwrite", "--yes", "--from", "old.slipway")
 		t.Log(r.stdout, r.stderr)
-		c.says(r, 0, "-before-undelete.db", " 1 object brought back")
+		c.says(r, 0, "-before-undelete.slipway", " 1 object brought back")
 		if old := c.kubectl("get", "cm", "-n", "kube-system", "-l", "v=old", "-o", "name"); strings.TrimSpace(old) != "configmap/mine" {
 			t.Errorf("overwritten: %s", old)
 		}

@@ -66,11 +66,11 @@ func (l *lifecycle) upgrade(t *testing.T) {
 func (l *lifecycle) hasSnapshot() {
 	t := l.t
 	t.Helper()
-	snapshots, err := filepath.Glob(filepath.Join(l.dir, ".slipway", l.name, "snapshots", "*"+l.nextVersion+"*.db"))
+	snapshots, err := filepath.Glob(filepath.Join(l.dir, ".slipway", l.name, "snapshots", "*"+l.nextVersion+"*.slipway"))
 	if err != nil || len(snapshots) == 0 {
 		t.Fatalf("snapshots before the upgrade: %q, %v", snapshots, err)
 	}
-	if held, err := etcd.InspectSnapshot(snapshots[0]); err != nil || held.Revision < l.firstWrite {
+	if held, err := etcd.InspectSnapshot(l.plainSnapshot(snapshots[0])); err != nil || held.Revision < l.firstWrite {
 		t.Errorf("the snapshot has revision %d (%v), and %d was written before the upgrade", held.Revision, err, l.firstWrite)
 	}
 }

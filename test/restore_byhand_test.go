@@ -44,7 +44,7 @@ func TestRestoreByHand(t *testing.T) {
 	if n := c.voters("cp-1"); n != 2 {
 		t.Errorf("%d voters, want 2", n)
 	}
-	if out := c.exec("cp-2", "ls", "/var/lib/slipway/cluster/state/snapshots"); !strings.Contains(out, "-before-members.db") {
+	if out := c.exec("cp-2", "ls", "/var/lib/slipway/cluster/state/snapshots"); !strings.Contains(out, "-before-members.slipway") {
 		t.Errorf("it has kept no snapshot before it joined: %s", out)
 	}
 

@@ -58,12 +58,12 @@ func (c *cluster) twoOperators(t *testing.T, file, archive string, archived map[
 	if err := same(archived, c.contents()); err != nil {
 		t.Error(err)
 	}
-	snapshots, err := filepath.Glob(filepath.Join(c.dir, ".slipway", c.name, "snapshots", "*-before-restore.db"))
+	snapshots, err := filepath.Glob(filepath.Join(c.dir, ".slipway", c.name, "snapshots", "*-before-restore.slipway"))
 	if err != nil || len(snapshots) == 0 {
 		t.Fatalf("the restore has saved no snapshot: %v", err)
 	}
 	kept := slices.Max(snapshots)
-	snapshot, err := os.ReadFile(kept)
+	snapshot, err := os.ReadFile(c.plainSnapshot(kept))
 	if err != nil {
 		t.Fatal(err)
 	}

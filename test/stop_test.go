@@ -70,7 +70,7 @@ func TestStopAndStart(t *testing.T) {
 	for _, name := range machines {
 		c.says(power, 0, name+" off")
 	}
-	if saved, _ := filepath.Glob(c.dir + "/.slipway/stop/snapshots/*stop*.db"); len(saved) != 1 {
+	if saved, _ := filepath.Glob(c.dir + "/.slipway/stop/snapshots/*stop*.slipway"); len(saved) != 1 {
 		t.Errorf("the snapshots are %q", saved)
 	}
 	c.says(c.run("stop", "--yes"), 0, "nothing to shut down")

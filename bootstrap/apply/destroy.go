@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/record"
@@ -55,6 +56,9 @@ func Destroy(how DestroyOptions) operation.Operation[*operation.Result[string]] 
 			return fleet.FlagErrorf("keys-in-memory", "destroy keeps etcd's data, and must save the keys that it needs. "+
 				"Run it without this flag and SLIPWAY_KEYS_IN_MEMORY, or delete the data with `--purge`")
 		}
+		_, stored := f.Dir.Load()
+		keepsNoKeys := f.Dir.KeysInMemory && errors.Is(stored, statedir.ErrEmpty)
+		lastKey := how.Purge && keepsNoKeys && how.Owner == "" && len(skipped) == 0
 		names := fleet.Names(reached)
 		p.Risks = plan.DestroyCluster.Says(fmt.Sprintf("The cluster %q is destroyed on %s", f.Cluster.Name,
 			strings.Join(sanitize.Lines(names, 20), ", ")), names...)
@@ -66,9 +70,15 @@ func Destroy(how DestroyOptions) operation.Operation[*operation.Result[string]] 
 		}
 		p.Steps = step.StoppingAPI(step.OnMachines(f, "destroy", "the cluster is taken off the machines", reached,
 			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+				if lastKey {
+					return m.PurgeLastKey(ctx, sink)
+				}
 				return m.Clean(ctx, how.Purge, sink)
 			}))
-		p.Close = operation.OnSuccess(func(context.Context) (err error) {
+		p.Close = operation.OnSuccess(func(ctx context.Context) (err error) {
+			if lastKey {
+				snapshots.PurgeLastKey(ctx, f)
+			}
 			if !f.Cluster.Network.HasOwnPlugin() {
 				fleet.Warn(f.Sink, "interfaces, routes and rules of your own pod network may be left: "+
 					"reboot the machines before you use them again")

@@ -1,18 +1,23 @@
 package clustertest
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
-	"os"
+	"math"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"filippo.io/age"
+
+	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/lock"
+	"github.com/slipway/slipway/pki"
 )
 
 // violate fails the test, once for each message.
@@ -86,7 +91,7 @@ func (w *World) checkStep(p *Process, s Step) (after func()) {
 		}
 		for i, m := range w.machines {
 			was := before.machines[i]
-			if was.data.member != 0 && m.data.member != was.data.member && len(m.aside) == len(was.aside) {
+			if was.data.member != 0 && m.data.member != was.data.member && len(m.aside) == len(was.aside) && !p.command.Purges {
 				w.violate("%s deletes etcd's data", s.Name)
 			}
 			if p.command.Outage {
@@ -231,22 +236,48 @@ const lateWrite = "late"
 
 // requireSnapshot fails the test unless a state directory has a snapshot with all that the user has written.
 func (w *World) requireSnapshot(when string) {
-	paths, err := filepath.Glob(filepath.Join(w.Dir, "*", "snapshots", "*.db"))
-	onMachines, machinesErr := filepath.Glob(filepath.Join(w.Dir, "machines", "*", layout.LocalState, "snapshots", "*.db"))
-	aside, asideErr := filepath.Glob(filepath.Join(w.Dir, "machines", "*", layout.Removed, "*", "snapshots", "*.db"))
+	paths, err := filepath.Glob(filepath.Join(w.Dir, "*", "snapshots", "*.slipway"))
+	onMachines, machinesErr := filepath.Glob(filepath.Join(w.Dir, "machines", "*", layout.LocalState, "snapshots", "*.slipway"))
+	aside, asideErr := filepath.Glob(filepath.Join(w.Dir, "machines", "*", layout.Removed, "*", "snapshots", "*.slipway"))
 	w.assert(errors.Join(err, machinesErr, asideErr))
 	written := func(s *store) int {
 		isLate := func(o object) bool { return text(o, "metadata", "name") == lateWrite }
 		return len(slices.DeleteFunc(list(s, "configmaps", "default", "")["items"].([]object), isLate))
 	}
 	for _, path := range slices.Concat(paths, onMachines, aside) {
-		content, err := os.ReadFile(path)
-		w.assert(err)
-		if s := w.snapshots[node.Hash(content)]; s != nil && written(s) == written(w.clusters[w.serving].store) {
+		if s := w.snapshots[w.snapshotIn(path)]; s != nil && written(s) == written(w.clusters[w.serving].store) {
 			return
 		}
 	}
 	w.violate("%s without a snapshot", when)
+}
+
+// snapshotIn returns the hash of the snapshot in the archive at path, or "" if no key that a state directory or a machine
+// has opens it.
+func (w *World) snapshotIn(path string) string {
+	var identities []archive.Identity
+	for _, dir := range []string{"*", "machines/*" + layout.LocalState, "machines/*" + layout.Removed + "/*/state"} {
+		files, err := filepath.Glob(filepath.Join(w.Dir, dir, "pki", "backup.key"))
+		w.assert(err)
+		for _, file := range files {
+			found, err := archive.ReadIdentities(file)
+			w.assert(err)
+			identities = append(identities, found...)
+		}
+	}
+	for _, m := range w.machines {
+		found, _ := age.ParseIdentities(bytes.NewReader(m.file(pki.BackupKeyPath))) // only control planes have any
+		identities = append(identities, found...)
+	}
+	a, err := archive.Open(path)
+	w.assert(err)
+	defer a.Close()
+	if _, err := a.Unlock(identities...); err != nil {
+		return ""
+	}
+	var content bytes.Buffer
+	w.assert(a.WriteSnapshot(&content, math.MaxInt64))
+	return node.Hash(content.Bytes())
 }
 
 // CheckDeclared fails the test unless the cluster consists of exactly these healthy nodes at that version, and is at rest:

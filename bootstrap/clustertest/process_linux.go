@@ -54,6 +54,7 @@ type Command struct {
 	// Load reads the cluster from that machine. It is nil for a command that begins without one.
 	Load     func(fleet.Local) (*config.Cluster, error)
 	Outage   bool // it may stop the whole cluster
+	Purges   bool // it may delete etcd's data
 	Unlocked bool // it needs no lock
 	Examines bool // it is doctor, whose tests of the API the simulation refuses
 	Options  fleet.Options

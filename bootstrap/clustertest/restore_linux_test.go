@@ -72,7 +72,7 @@ func TestRestore(t *testing.T) {
 			if w.Has("new") {
 				t.Error("the cluster has data from after the backup")
 			}
-			if found, err := filepath.Glob(filepath.Join(w.Dir, "state*", "snapshots", "*-before-restore.db")); len(found) == 0 {
+			if found, err := filepath.Glob(filepath.Join(w.Dir, "state*", "snapshots", "*-before-restore.slipway")); len(found) == 0 {
 				t.Errorf("there is no snapshot of the data that was replaced: %v", err)
 			}
 		},

@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/etcd/backup"
 	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/maintain"
@@ -42,7 +41,7 @@ interruption, run it again to finish, or run slipway start to bring the cluster 
 			r.options.ReadOnlyIfInUse = force
 			var saved string
 			options := maintain.StopOptions{Force: force, Backup: func(ctx context.Context, f *fleet.Fleet) (err error) {
-				saved, err = saveBeforeStop(ctx, f)
+				saved, err = snapshots.Require(ctx, f, snapshots.BeforeStop)
 				return err
 			}}
 			p, err := operate(r, maintain.Stop(options), func(p *maintain.StopPlan) error { return showMaintenance(r.out, &p.Plan) })
@@ -64,23 +63,6 @@ interruption, run it again to finish, or run slipway start to bring the cluster 
 	breakLock.sets(cmd, &flags.breakLock)
 	uncleanStop.sets(cmd, &force)
 	return cmd
-}
-
-// saveBeforeStop writes an archive to the state directory, and returns its path. Without a backup block, which names
-// the recipients, it writes a snapshot of etcd.
-func saveBeforeStop(ctx context.Context, f *fleet.Fleet) (path string, err error) {
-	if f.Cluster.Backup == nil {
-		return snapshots.Require(ctx, f, snapshots.BeforeStop)
-	}
-	how := backup.Options{Slipway: thisVersion(nil).Version}
-	if how.Recipients, err = declaredRecipients(f.Cluster); err != nil {
-		return "", err
-	}
-	made, err := backup.Create(ctx, f, how)
-	if err != nil {
-		return "", err
-	}
-	return made.Path, nil
 }
 
 func newStart() *cobra.Command {

@@ -19,6 +19,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/client/etcd"
 )
 
 // TestEtcdVerbs goes through the verbs on a real etcd of three members, on the machine of one of them.
@@ -57,6 +58,9 @@ func TestEtcdVerbs(t *testing.T) {
 	}
 	if again, err := snapshots.Save(ctx, l.LocalFleet(), snapshots.Options{Path: taken.Path, Force: true}); err != nil || !again.Compared {
 		t.Errorf("%+v, %v", again, err)
+	}
+	if plain, err := etcd.InspectSnapshot(taken.Path); err != nil || plain.Revision < taken.Revision {
+		t.Errorf("the export is no database with revision %d: %+v, %v", taken.Revision, plain, err)
 	}
 	if left, _ := filepath.Glob(filepath.Join(filepath.Dir(taken.Path), ".*")); len(left) > 0 {
 		t.Errorf("left behind: %v", left)

@@ -2,6 +2,8 @@ package admin
 
 import (
 	"context"
+	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"testing"
@@ -9,13 +11,13 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/etcd/snapshots"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/client/etcd"
 )
 
 // takenBefore are the snapshots that were taken before that.
 func takenBefore(l *fleettest.EtcdLab, what string) []string {
-	found, err := filepath.Glob(filepath.Join(l.Cluster.StateDir, "snapshots", "*-before-"+what+".db"))
+	found, err := filepath.Glob(filepath.Join(l.Cluster.StateDir, "snapshots", "*-before-"+what+".slipway"))
 	if err != nil {
 		l.T.Fatal(err)
 	}
@@ -29,12 +31,18 @@ func keptOne(l *fleettest.EtcdLab, what string) string {
 	if len(found) != 1 {
 		l.T.Fatalf("taken before %s: %v", what, found)
 	}
-	content, err := os.Open(found[0])
-	if err == nil {
-		defer content.Close()
-		_, err = etcd.CheckSnapshot(content)
-	}
+	a, err := archive.Open(found[0])
 	if err != nil {
+		l.T.Fatal(err)
+	}
+	defer a.Close()
+	if !a.IsLocked() {
+		l.T.Errorf("%s opens without a key", found[0])
+	}
+	if _, err := a.Unlock(l.Certs.BackupIdentities()...); err != nil {
+		l.T.Fatal(err)
+	}
+	if err := a.WriteSnapshot(io.Discard, math.MaxInt64); err != nil {
 		l.T.Error(err)
 	}
 	file, err := os.Stat(found[0])

@@ -243,7 +243,7 @@ func snapshotSurvivor(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *
 		if err != nil {
 			return err
 		}
-		taken, err := snapshots.FromDisk(ctx, m, path)
+		taken, err := snapshots.FromDisk(ctx, f, m, path)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}

@@ -15,6 +15,8 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
+	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/backup/store"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/statedir"
@@ -30,10 +32,16 @@ const (
 // snapshotsDir is the folder of snapshots in the state directory.
 const snapshotsDir = "snapshots"
 
-// Name returns the file name of an automatic snapshot, such as "20261129T120000Z-before-restore.db". before
+// plainExtension ends the names of plain databases: exports, and the snapshots of earlier versions.
+const plainExtension = ".db"
+
+// timeName returns how the name of a snapshot of that time begins.
+func timeName(at time.Time) string { return at.UTC().Format("20060102T150405Z") }
+
+// Name returns the file name of an automatic snapshot, such as "20261129T120000Z-before-restore.slipway". before
 // names the change.
 func Name(at time.Time, before string) string {
-	return fmt.Sprintf("%s-before-%s.db", at.UTC().Format("20060102T150405Z"), before)
+	return timeName(at) + "-before-" + before + schedule.Extension
 }
 
 // NewPath returns an unused path in the state directory for an automatic snapshot, and creates its folder. If the
@@ -100,6 +108,18 @@ func PruneAfter(f *fleet.Fleet, before string) func(context.Context, error) erro
 	})
 }
 
+// PurgeLastKey deletes the snapshots that only the cluster's keys open. Call it when the last copy of those is deleted. A
+// failure is only a warning.
+func PurgeLastKey(ctx context.Context, f *fleet.Fleet) {
+	deleted, err := schedule.DeleteWithoutRecipient(ctx, store.Dir(snapshotPath(f, "")), f.Certs.ClusterID())
+	for _, path := range deleted {
+		f.Sink.Emit(event.Event{Kind: event.Changed, Subject: "snapshot", Message: path + " is deleted with its only key"})
+	}
+	if err != nil {
+		fleet.Warn(f.Sink, "snapshots stay, although their key is deleted: "+err.Error())
+	}
+}
+
 func prune(f *fleet.Fleet, before string, now time.Time) error {
 	names, err := listSnapshots(f, regexp.QuoteMeta(before))
 	if err != nil || len(names) == 0 {
@@ -116,7 +136,7 @@ func prune(f *fleet.Fleet, before string, now time.Time) error {
 		}
 		switch {
 		case complete < keepSnapshots:
-			if isIntact(path) {
+			if isIntact(f, path) {
 				complete++
 			}
 		case !use.Restored && now.Sub(use.Succeeded) >= keepSnapshotsFor:
@@ -159,7 +179,7 @@ func listSnapshots(f *fleet.Fleet, kind string) ([]string, error) {
 func SinceRestore(f *fleet.Fleet) (paths []string, _ error) {
 	names, err := listNames(f, "(-before-.+)?")
 	for _, name := range names {
-		if strings.HasSuffix(name, "-before-"+BeforeRestore+".db") {
+		if strings.Contains(name, "-before-"+BeforeRestore+".") {
 			break
 		}
 		paths = append(paths, snapshotPath(f, name))
@@ -169,7 +189,7 @@ func SinceRestore(f *fleet.Fleet) (paths []string, _ error) {
 
 // listNames returns the names of the snapshots in which the regular expression follows the time, newest first.
 func listNames(f *fleet.Fleet, suffix string) (names []string, err error) {
-	pattern := regexp.MustCompile(`^[0-9]{8}T[0-9]{6}Z` + suffix + `\.db$`)
+	pattern := regexp.MustCompile(`^[0-9]{8}T[0-9]{6}Z` + suffix + `\.(slipway|db)$`)
 	list, err := os.ReadDir(snapshotPath(f, ""))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -183,13 +203,17 @@ func listNames(f *fleet.Fleet, suffix string) (names []string, err error) {
 	return names, err
 }
 
-// isIntact reports whether the file is a snapshot with a correct checksum.
-func isIntact(path string) bool {
-	f, err := os.Open(path)
+// isIntact reports whether the file is a snapshot with a correct checksum, and one that the cluster's keys open.
+func isIntact(f *fleet.Fleet, path string) bool {
+	if filepath.Ext(path) != plainExtension {
+		a, err := openArchive(f, path)
+		return err == nil && a.Close() == nil
+	}
+	plain, err := os.Open(path)
 	if err != nil {
 		return false
 	}
-	defer f.Close() // read only
-	_, err = etcd.CheckSnapshot(f)
+	defer plain.Close() // read only
+	_, err = etcd.CheckSnapshot(plain)
 	return err == nil
 }

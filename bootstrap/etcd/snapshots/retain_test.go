@@ -6,32 +6,53 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/pki"
 )
 
 func day(n int) time.Time { return time.Date(2026, 1, n, 12, 0, 0, 0, time.UTC) }
 
-// writeSnapshot writes a snapshot for that time, with a wrong checksum if damaged is set, and returns its path.
+// writeSnapshot writes a snapshot for that time, with a wrong checksum if damaged is set, and returns its path. On odd
+// days it is a plain one, as earlier versions wrote them.
 func writeSnapshot(t *testing.T, f *fleet.Fleet, at time.Time, before string, damaged bool) string {
 	t.Helper()
-	data := bytes.Repeat([]byte("slipway "), 64)
-	sum := sha256.Sum256(data)
-	if data = append(data, sum[:]...); damaged {
-		data[7]++
-	}
 	path, err := NewPath(f, at, before)
 	if err != nil {
 		t.Fatal(err)
+	}
+	data := bytes.Repeat([]byte("slipway "), 64)
+	sum := sha256.Sum256(data)
+	data = append(data, sum[:]...)
+	if at.Day()%2 == 1 {
+		path = strings.TrimSuffix(path, schedule.Extension) + plainExtension
+	} else {
+		data = archiveFor(t, f)
+	}
+	if damaged {
+		data[len(data)/2]++
 	}
 	if err := os.WriteFile(path, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return path
+}
+
+// archiveFor returns the content of an archive that the keys of f open.
+func archiveFor(t *testing.T, f *fleet.Fleet) []byte {
+	t.Helper()
+	path, _ := fleettest.NewArchive(t, f, fleettest.MadeWith(t, f.Certs))
+	data, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return data
 }
 
 // expectPruned prunes the snapshots before a defragmentation. Exactly those in want must be deleted, each with an event.
@@ -61,7 +82,7 @@ func TestPruneCountsCompleteOnesOfOneKind(t *testing.T) {
 	f := fleettest.New(t)
 	writeSnapshot(t, f, day(1), "1.30.3", false)
 	writeSnapshot(t, f, day(1), BeforeMembers, false)
-	for _, name := range []string{manualSnapshotName(day(1)), "mine-before-defrag.db"} {
+	for _, name := range []string{timeName(day(1)) + schedule.Extension, "mine-before-defrag.db"} {
 		if err := os.Rename(writeSnapshot(t, f, day(1), BeforeDefrag, false), snapshotPath(f, name)); err != nil {
 			t.Fatal(err)
 		}
@@ -95,8 +116,21 @@ func TestFirstSnapshotOutlivesRetries(t *testing.T) {
 
 func TestRetryReplacesNoSnapshot(t *testing.T) {
 	f := fleettest.New(t)
-	first := writeSnapshot(t, f, day(1), BeforeRestore, false)
-	if second := writeSnapshot(t, f, day(1), BeforeRestore, false); second <= first {
+	first := writeSnapshot(t, f, day(2), BeforeRestore, false)
+	if second := writeSnapshot(t, f, day(2), BeforeRestore, false); second <= first {
 		t.Errorf("%s came after %s", second, first)
 	}
+}
+
+func TestSnapshotsThatNoKeyOpensMakeNoRoom(t *testing.T) {
+	f := fleettest.New(t)
+	writeSnapshot(t, f, day(2), BeforeDefrag, false)
+	own := f.Certs
+	f.Certs = fleettest.Rotated(t, own, 1, pki.KeyEtcdCA)
+	for n := range keepSnapshots {
+		writeSnapshot(t, f, day(4+2*n), BeforeDefrag, false)
+	}
+	f.Certs = own
+	expectPruned(t, f, day(30))
+	expectPruned(t, f, day(300))
 }

@@ -1,4 +1,5 @@
-// Package snapshots takes verified snapshots of etcd, on demand and before risky changes, and prunes the automatic ones.
+// Package snapshots saves etcd's data on demand and before risky changes, and prunes the automatic snapshots. A snapshot in
+// the state directory is a backup archive. Only an export to a path of the user's is a plain database.
 package snapshots
 
 import (
@@ -6,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,19 +14,16 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/check/status"
-	"github.com/slipway/slipway/internal/client/etcd"
 )
 
 // Options says where [Save] writes its file.
 type Options struct {
-	Path  string // "" for a file in the state directory that is named after the time
+	Path  string // of a plain database; "" for an archive in the state directory that is named after the time
 	Force bool   // overwrite an existing file
 }
-
-// snapshotTries is how often a snapshot is taken if the member is compacted before its data can be compared.
-const snapshotTries = 3
 
 // Save writes a snapshot of etcd to a file of mode 0600, which appears only when it is complete. It asks a healthy
 // follower first, since the leader has more to do. Without quorum it reads the files of the member with the latest
@@ -37,21 +34,27 @@ func Save(ctx context.Context, f *fleet.Fleet, opts Options) (*status.Snapshot, 
 	if err != nil {
 		return nil, err
 	}
-	path, err := fleet.PrepareOutputPath(f, opts.Path, snapshotsDir, manualSnapshotName(began), opts.Force)
+	name := timeName(began) + schedule.Extension
+	if opts.Path != "" {
+		name = timeName(began) + plainExtension
+	}
+	path, err := fleet.PrepareOutputPath(f, opts.Path, snapshotsDir, name, opts.Force)
 	if err != nil {
 		return nil, err
 	}
 	var taken *status.Snapshot
 	err = f.RunStage("snapshot", func(sink event.Sink) error {
-		if q.HasQuorum() {
-			taken, err = Take(ctx, q.HealthyVoters(), path, sink)
-			return err
+		take := func(path string) (*status.Snapshot, error) {
+			if q.HasQuorum() {
+				return Take(ctx, f, q.HealthyVoters(), path, sink)
+			}
+			return snapshotLatest(ctx, f, q, path, sink)
 		}
-		fleet.Warn(sink, "etcd has no quorum: what only members that do not answer had written is not in the snapshot")
-		if f.LocalNode != "" {
-			fleet.Warn(sink, "only this machine's files are read: another control plane may have later data, so take a snapshot on each")
+		if opts.Path == "" {
+			taken, err = take(path)
+		} else {
+			taken, err = export(f, path, take)
 		}
-		taken, err = snapshotLatest(ctx, f, q, path, sink)
 		return err
 	})
 	if err != nil {
@@ -61,12 +64,12 @@ func Save(ctx context.Context, f *fleet.Fleet, opts Options) (*status.Snapshot, 
 	return taken, nil
 }
 
-// Take writes a verified snapshot of etcd to path. It tries the members in their order until one succeeds, and
-// otherwise returns the errors of all.
-func Take(ctx context.Context, from []*quorum.Member, path string, sink event.Sink) (*status.Snapshot, error) {
+// Take writes an archive with a verified snapshot of etcd to path. It tries the members in their order until one
+// succeeds, and otherwise returns the errors of all.
+func Take(ctx context.Context, f *fleet.Fleet, from []*quorum.Member, path string, sink event.Sink) (*status.Snapshot, error) {
 	var reasons []error
 	for _, e := range from {
-		taken, err := snapshotOf(ctx, e, path, sink)
+		taken, err := fromMember(ctx, f, e, path, sink)
 		if err == nil {
 			return taken, nil
 		}
@@ -78,72 +81,6 @@ func Take(ctx context.Context, from []*quorum.Member, path string, sink event.Si
 	return nil, errors.Join(reasons...)
 }
 
-// snapshotOf takes one from this member and compares its data. If the member was compacted meanwhile, they cannot be
-// compared, and the snapshot is taken again.
-func snapshotOf(ctx context.Context, e *quorum.Member, path string, sink event.Sink) (*status.Snapshot, error) {
-	out := &status.Snapshot{Path: path, Member: e.NodeName()}
-	for try := 1; ; try++ {
-		var stale error
-		var reported time.Time
-		progress := func(bytes int64) {
-			if time.Since(reported) > 200*time.Millisecond {
-				reported = time.Now()
-				sink.Emit(event.Event{Kind: event.Progress, Node: e.NodeName(), Subject: "snapshot", Done: bytes,
-					Total: max(bytes, e.Seen.DBSize)})
-			}
-		}
-		size, err := e.Conn.SnapshotChecked(ctx, path, progress, func(draft string) error {
-			found, err := etcd.HashFile(draft)
-			if err != nil {
-				return err
-			}
-			out.Revision, out.Compacted, out.Hash = found.Revision, found.Compacted, found.String()
-			out.Compared, stale, err = compareSnapshotOf(ctx, e, found)
-			if stale != nil && try < snapshotTries {
-				return stale
-			}
-			return err
-		})
-		if err != nil && stale != nil && errors.Is(err, stale) {
-			sink.Emit(event.Event{Kind: event.Waiting, Node: e.NodeName(), Subject: "snapshot",
-				Message: "taken again: " + stale.Error()})
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		if stale != nil {
-			sink.Emit(event.Event{Kind: event.Warning, Node: e.NodeName(),
-				Message: "the snapshot is whole by its sum; its data could not be compared with the member's: " +
-					stale.Error()})
-		}
-		out.Bytes = size
-		return out, nil
-	}
-}
-
-// compareSnapshotOf compares a snapshot's data with the member's at the same revision. stale says why that is impossible:
-// the member was compacted since.
-func compareSnapshotOf(ctx context.Context, e *quorum.Member, found etcd.Hash) (compared bool, stale, err error) {
-	own, err := e.Conn.HashKV(ctx, found.Revision)
-	switch {
-	case errors.Is(err, etcd.ErrCompacted):
-		return false, err, nil
-	case err != nil:
-		return false, nil, err
-	case !own.Comparable(found):
-		return false, fmt.Errorf("the member is compacted at revision %d, the snapshot at %d", own.Compacted,
-			found.Compacted), nil
-	case own.Sum != found.Sum:
-		return false, nil, fmt.Errorf("the snapshot's data is not what the member holds at revision %d: hash %s, "+
-			"and the member's is %s", found.Revision, found.String(), own.String())
-	}
-	return true, nil, nil
-}
-
-// manualSnapshotName returns the file name of a snapshot that a user asked for.
-func manualSnapshotName(at time.Time) string { return at.UTC().Format("20060102T150405Z") + ".db" }
-
 // The changes before which a snapshot is taken automatically. The value becomes part of the file name, and is the
 // snapshot's kind for [Prune].
 const (
@@ -153,7 +90,7 @@ const (
 	BeforeDefrag   = "defrag"
 	BeforeRestore  = "restore"  // a restore replaces the data of a running cluster
 	BeforeRecover  = "recover"  // slipway etcd recover
-	BeforeStop     = "stop"     // slipway stop, in a cluster without a backup block
+	BeforeStop     = "stop"     // slipway stop
 	BeforeUndelete = "undelete" // an undelete overwrites objects
 )
 
@@ -210,7 +147,7 @@ func TakeBeforeFrom(ctx context.Context, f *fleet.Fleet, q *quorum.Members, befo
 		if err != nil {
 			return err
 		}
-		taken, err := Take(ctx, q.HealthyVoters(), path, sink)
+		taken, err := Take(ctx, f, q.HealthyVoters(), path, sink)
 		if err != nil {
 			return &Error{filepath.Dir(path), err, skip}
 		}
@@ -228,6 +165,10 @@ func TakeBeforeFrom(ctx context.Context, f *fleet.Fleet, q *quorum.Members, befo
 func snapshotLatest(
 	ctx context.Context, f *fleet.Fleet, q *quorum.Members, path string, sink event.Sink,
 ) (*status.Snapshot, error) {
+	fleet.Warn(sink, "etcd has no quorum: what only members that do not answer had written is not in the snapshot")
+	if f.LocalNode != "" {
+		fleet.Warn(sink, "only this machine's files are read: another control plane may have later data, so take a snapshot on each")
+	}
 	reached := slices.DeleteFunc(slices.Clone(f.Machines), func(m *fleet.Machine) bool { return m.Host == nil })
 	reasons := []error{fleet.ForEach(reached, func(m *fleet.Machine) error {
 		if err := m.GatherFacts(ctx); err != nil || m.Facts.Cluster != f.Certs.ClusterID() {
@@ -250,11 +191,11 @@ func snapshotLatest(
 	if len(members) > 0 {
 		m := WithLatestData(members)
 		sink.Emit(event.Event{Kind: event.Progress, Node: m.Node.Name, Subject: "snapshot", Message: "taken from its files"})
-		return FromDisk(ctx, m, path)
+		return FromDisk(ctx, f, m, path)
 	}
 	for _, e := range q.All {
 		if e.Answers() && !e.Learner && e.ID != 0 {
-			taken, err := snapshotOf(ctx, e, path, sink)
+			taken, err := fromMember(ctx, f, e, path, sink)
 			if err == nil {
 				return taken, nil
 			}
@@ -262,24 +203,6 @@ func snapshotLatest(
 		}
 	}
 	return nil, errors.Join(append([]error{q.NoQuorumError("take a snapshot")}, reasons...)...)
-}
-
-// FromDisk writes a snapshot to path that m makes from the data files of its etcd member. It needs neither a
-// running member nor a quorum. The machine checks the snapshot against what etcd reads from the same files.
-func FromDisk(ctx context.Context, m *fleet.Machine, path string) (*status.Snapshot, error) {
-	out := &status.Snapshot{Path: path, Member: m.Node.Name, Compared: true}
-	var err error
-	out.Bytes, err = etcd.SaveSnapshot(path, func(to io.Writer) error {
-		return m.Agent.SnapshotEtcd(ctx, to)
-	}, func(draft string) error {
-		found, err := etcd.HashFile(draft)
-		out.Revision, out.Compacted, out.Hash = found.Revision, found.Compacted, found.String()
-		return err
-	})
-	if err != nil {
-		return nil, fmt.Errorf("snapshot of the files of %s: %w", m.Node.Name, err)
-	}
-	return out, nil
 }
 
 // WithLatestData returns the machine whose etcd member has the newest Raft log, by term and then index. members must not be

@@ -315,7 +315,7 @@ func (r *rebuild) confirmSurvivor(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	taken, err := snapshots.FromDisk(ctx, r.survivor, path)
+	taken, err := snapshots.FromDisk(ctx, r.fleet, r.survivor, path)
 	if err != nil {
 		return err
 	}

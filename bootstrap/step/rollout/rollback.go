@@ -51,7 +51,7 @@ func (r *Rollout) snapshotVersion(ctx context.Context) error {
 		if len(q.HealthyVoters()) == 0 {
 			return fmt.Errorf("no member of etcd votes, and nothing was changed: %w", why)
 		}
-		taken, err := snapshots.Take(ctx, q.HealthyVoters(), path, sink)
+		taken, err := snapshots.Take(ctx, r.Fleet, q.HealthyVoters(), path, sink)
 		if err != nil {
 			return &snapshots.Error{Dir: filepath.Dir(path), Err: err, Skip: ""}
 		}

@@ -33,9 +33,11 @@ type Source struct {
 	WithoutQuorum bool              // Member's data is wanted, even if it may be stale
 	// Uncompared, if set, accepts a snapshot that no attempt could compare with Member's data, and gets the reason.
 	Uncompared func(why error)
-	// FromFiles, if set, writes the snapshot in the place of Member. Members are then etcd's members, if they are known.
+	// FromFiles, if set, writes the snapshot in the place of Member.
 	FromFiles func(io.Writer) error
-	Members   []archive.Member
+	// DataMayBeOlder says that the data may be from before Files and Kubernetes. The manifest then has the versions that
+	// the data tells, and no keyring, so that a restore reads the data with every retired key.
+	DataMayBeOlder bool
 }
 
 // scratchPrefix starts the names of the temporary directories in which archives are made.
@@ -67,7 +69,7 @@ func CreateArchive(ctx context.Context, from Source, path string) (m archive.Man
 		}
 		isLast := attempt == snapshotAttempts
 		c.Snapshot = func(to io.Writer, m *archive.Manifest) error {
-			found, err := from.snapshot(ctx, to)
+			found, err := from.snapshot(ctx, to, &m.Versions)
 			m.Etcd.Revision, m.Etcd.CompactRevision, m.Etcd.HashKV = found.Revision, found.Compacted, found.Sum
 			if isLast && from.Uncompared != nil && errors.Is(err, etcd.ErrCompacted) {
 				from.Uncompared(err)
@@ -94,8 +96,11 @@ func WithClusterKey(recipients []archive.Recipient, keys *pki.Set) ([]archive.Re
 // describe returns the manifest, as far as it is known before the snapshot.
 func (from Source) describe(ctx context.Context, keys *pki.Set) (archive.Manifest, error) {
 	m := archive.Manifest{
-		Taken: time.Now().UTC().Truncate(time.Second), Cluster: from.Cluster, Node: from.Node, Keyring: DescribeKeyring(keys),
-		Versions: archive.Versions{Kubernetes: from.Kubernetes, Slipway: from.Slipway}, Etcd: archive.Etcd{Members: from.Members},
+		Taken: time.Now().UTC().Truncate(time.Second), Cluster: from.Cluster, Node: from.Node,
+		Versions: archive.Versions{Kubernetes: from.Kubernetes, Slipway: from.Slipway},
+	}
+	if !from.DataMayBeOlder {
+		m.Keyring = DescribeKeyring(keys)
 	}
 	if from.FromFiles != nil {
 		return m, nil
@@ -123,15 +128,21 @@ func (from Source) describe(ctx context.Context, keys *pki.Set) (archive.Manifes
 	return m, nil
 }
 
-// snapshot writes a checked snapshot into to, and returns the hash of its data.
-func (from Source) snapshot(ctx context.Context, to io.Writer) (etcd.Hash, error) {
+// snapshot writes a checked snapshot into to, and returns the hash of its data. It corrects versions.
+func (from Source) snapshot(ctx context.Context, to io.Writer, versions *archive.Versions) (etcd.Hash, error) {
+	readVersions := func(path string) {
+		if from.DataMayBeOlder {
+			found, _ := etcd.InspectSnapshot(path) // data with an unreadable Node is worth keeping, too
+			versions.Kubernetes, versions.Etcd = cmp.Or(found.Kubernetes(), versions.Kubernetes), cmp.Or(versions.Etcd, found.Storage)
+		}
+	}
 	if from.Progress != nil {
 		to = io.MultiWriter(to, &progress{report: from.Progress})
 	}
 	if from.FromFiles != nil {
-		return etcd.PassSnapshot(to, from.Temp, from.FromFiles)
+		return etcd.PassSnapshot(to, from.Temp, from.FromFiles, readVersions)
 	}
-	return from.Member.StreamSnapshot(ctx, to, from.Temp)
+	return from.Member.StreamSnapshot(ctx, to, from.Temp, readVersions)
 }
 
 // progress reports how many bytes were written so far.

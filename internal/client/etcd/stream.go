@@ -10,11 +10,11 @@ import (
 
 // StreamSnapshot writes a snapshot of the member's database into to, and returns the hash of its data. It verifies the
 // checksum, which only proves that the transfer was intact, and compares the hash with the member's own at the same
-// revision. The output is valid only if the error is nil. temp is as for [PassSnapshot].
+// revision. The output is valid only if the error is nil. temp and readers are as for [PassSnapshot].
 //
 // If the member has compacted meanwhile, the hashes cannot be compared. The error then wraps [ErrCompacted], and the
 // hash is returned with it.
-func (c *Client) StreamSnapshot(ctx context.Context, to io.Writer, temp string) (found Hash, err error) {
+func (c *Client) StreamSnapshot(ctx context.Context, to io.Writer, temp string, readers ...func(path string)) (found Hash, err error) {
 	stream, err := c.api.Snapshot(ctx)
 	if err != nil {
 		return found, fmt.Errorf("etcd %s: snapshot: %w", c.endpoint, err)
@@ -23,7 +23,7 @@ func (c *Client) StreamSnapshot(ctx context.Context, to io.Writer, temp string) 
 	found, err = PassSnapshot(to, temp, func(w io.Writer) error {
 		_, err := io.Copy(w, stream)
 		return err
-	})
+	}, readers...)
 	if err != nil {
 		return found, fmt.Errorf("etcd %s: snapshot: %w", c.endpoint, err)
 	}
@@ -44,8 +44,8 @@ func (c *Client) StreamSnapshot(ctx context.Context, to io.Writer, temp string) 
 // data. The output is valid only if the error is nil.
 //
 // etcd's code can hash only a file, so the directory temp needs room for one copy. That file has no name: nobody finds
-// it, and it is gone when the process ends, even by a kill.
-func PassSnapshot(to io.Writer, temp string, write func(io.Writer) error) (_ Hash, err error) {
+// it, and it is gone when the process ends, even by a kill. readers get its path before it is hashed.
+func PassSnapshot(to io.Writer, temp string, write func(io.Writer) error, readers ...func(path string)) (_ Hash, err error) {
 	f, err := os.CreateTemp(temp, ".slipway-snapshot-")
 	if err != nil {
 		return Hash{}, err
@@ -60,5 +60,9 @@ func PassSnapshot(to io.Writer, temp string, write func(io.Writer) error) (_ Has
 	if _, err := CheckSnapshot(f); err != nil {
 		return Hash{}, fmt.Errorf("%w: try again", err)
 	}
-	return hashDatabase(fmt.Sprintf("/dev/fd/%d", f.Fd()))
+	path := fmt.Sprintf("/dev/fd/%d", f.Fd())
+	for _, read := range readers {
+		read(path)
+	}
+	return hashDatabase(path)
 }

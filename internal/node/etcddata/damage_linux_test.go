@@ -2,11 +2,9 @@ package etcddata
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -117,10 +115,8 @@ func TestSalvage(t *testing.T) {
 		if err := etcd.Salvage(t.Context(), e.Path(path), t.TempDir(), &out); err != nil {
 			return nil, h, err
 		}
-		file := filepath.Join(t.TempDir(), "db")
-		_, err = etcd.SaveSnapshot(file, func(w io.Writer) error { _, err := w.Write(out.Bytes()); return err }, nil)
-		h, unhashed := etcd.HashFile(file)
-		return out.Bytes(), h, errors.Join(err, unhashed)
+		h, err = etcd.PassSnapshot(io.Discard, t.TempDir(), func(w io.Writer) error { _, err := w.Write(out.Bytes()); return err })
+		return out.Bytes(), h, err
 	}
 	first, _, _ := salvage(layout.EtcdMember)
 	for _, path := range []string{layout.EtcdMember, layout.Etcd} {
