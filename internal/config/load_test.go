@@ -87,6 +87,7 @@ func TestDefaults(t *testing.T) {
 		Etcd:    Etcd{QuotaBytes: 8 << 30},
 		Volumes: Volumes{Directory: "/var/lib/volumes"},
 		Cloud:   OwnCloud,
+		Backup:  &Backup{Schedule: "daily", Retain: 14, Directory: "/var/backups/slipway"},
 		Upgrade: Upgrade{MaxUnavailable: "10%", DrainTimeout: 5 * time.Minute, GateTimeout: 3 * time.Minute},
 		Nodes:   []Node{{Name: "cp-1", Role: ControlPlane, Address: netip.MustParseAddr("10.0.0.11"), SSH: withAlias(ssh, "cp-1")}},
 	}
@@ -189,6 +190,7 @@ node "w" {
 			ImageGCHighThresholdPercent: 99, ImageGCLowThresholdPercent: 98},
 		Volumes: Volumes{Directory: "/var/lib/volumes"},
 		Cloud:   OwnCloud,
+		Backup:  &Backup{Schedule: "daily", Retain: 14, Directory: "/var/backups/slipway"},
 		Upgrade: Upgrade{MaxUnavailable: "25%", DrainTimeout: 90 * time.Second, GateTimeout: 4 * time.Minute, DeleteBarePods: true},
 		Nodes: []Node{
 			{Name: "a.cp", Role: ControlPlane, Address: netip.MustParseAddr("fd00:1::11"), SSHAddress: "cp.example.com", SSH: own, Labels: map[string]string{"zone": "a"}, Taints: []Taint{}},
