@@ -34,6 +34,9 @@ const (
 	// volumesHelper runs on the volume's node, and has no rights in the cluster.
 	volumesHelper     = "local-path-helper"
 	volumesHelperPath = "/usr/local/bin/" + volumesHelper
+	// volumesEraserPath is the helper under another name. A provisioner that cannot keep deleted volumes lacks it, and
+	// so erases none.
+	volumesEraserPath = "/usr/local/bin/local-path-eraser"
 )
 
 // volumesDirectory is closed to other users of the machine: the directories in it are open to all, since any user may run in a pod.
@@ -80,7 +83,7 @@ func (in *Input) volumes() ([]runtime.Object, error) {
 	}
 	own := []rbacv1.PolicyRule{rule("", []string{"pods"}, "get", "list", "watch", "create", "delete"), rule("", []string{"pods/log"}, "get"), rule("", []string{"configmaps"}, "get", "list", "watch")}
 	out = append(out, grant(VolumesNamespace, provisioner, own, subject)...)
-	return append(append(out, in.confineProvisioner()...), deployment, volumesClass()), nil
+	return slices.Concat(out, in.confineProvisioner(), keepClaimsOffErasedVolumes().objects(), []runtime.Object{deployment, volumesClass()}), nil
 }
 
 // retiredVolumes are what makes new volumes, where the file turns that off. Volumes that exist stay, with their data.
@@ -133,7 +136,7 @@ func (in *Input) volumesConfig() (map[string]string, error) {
 	}
 	// The helper, distro/addons/volume.go, wants layout.VolumesMark in these.
 	env := []corev1.EnvVar{{Name: "SLIPWAY_MARKED_DIRECTORIES", Value: strings.Join(in.volumesDirectories(), "\n")}}
-	config, err := json.MarshalIndent(map[string]any{"nodePathMap": places, "setupCommand": volumesHelperPath, "teardownCommand": volumesHelperPath}, "", "  ")
+	config, err := json.MarshalIndent(map[string]any{"nodePathMap": places, "setupCommand": volumesHelperPath, "teardownCommand": volumesEraserPath}, "", "  ")
 	if err != nil {
 		return nil, err
 	}
@@ -145,16 +148,35 @@ func (in *Input) volumesConfig() (map[string]string, error) {
 		"containers": []any{map[string]any{"name": "helper-pod", "image": in.ref(provisioner), "imagePullPolicy": "Never", "env": env}},
 	}
 	pod, err := yaml.Marshal(map[string]any{"apiVersion": "v1", "kind": "Pod", "metadata": map[string]any{"name": "helper-pod"}, "spec": spec})
-	return map[string]string{"config.json": string(config), "helperPod.yaml": string(pod)}, err
+	if err != nil {
+		return nil, err
+	}
+	keeper, err := in.keeperConfig()
+	return map[string]string{"config.json": string(config), "helperPod.yaml": string(pod), "keeper.json": string(keeper)}, err
+}
+
+// keeperConfig tells distro/addons/keeper how long deleted volumes stay, and when a kubelet would evict pods.
+func (in *Input) keeperConfig() ([]byte, error) {
+	usual, others := in.Cluster.Kubelet.DiskEviction(config.Node{Role: config.Worker}), map[string]config.Eviction{}
+	for _, n := range in.Cluster.Nodes {
+		if own := in.Cluster.Kubelet.DiskEviction(n); n.Role != config.LoadBalancer && own != usual {
+			others[n.Name] = own
+		}
+	}
+	return json.Marshal(map[string]any{"keep": in.Cluster.Volumes.TimeKept().String(), "eviction": usual, "nodes": others})
 }
 
 func (in *Input) provisionerPod() corev1.PodSpec {
+	own := func(name, field string) corev1.EnvVar {
+		return corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{FieldPath: field}}}
+	}
 	return corev1.PodSpec{
 		ServiceAccountName: provisioner,
 		Containers: []corev1.Container{{
 			Name: provisioner, Image: in.ref(provisioner), ImagePullPolicy: corev1.PullNever,
 			Command: []string{"/usr/local/bin/" + provisioner, "start", "--config=/etc/volumes/config.json", "--helper-pod-file=/etc/volumes/helperPod.yaml",
 				"--namespace=" + VolumesNamespace, "--service-account-name=" + volumesHelper, "--provisioner-name=" + layout.LocalProvisioner},
+			Env:           []corev1.EnvVar{own("POD_NAMESPACE", "metadata.namespace"), own("POD_NAME", "metadata.name"), own("POD_UID", "metadata.uid")},
 			Resources:     requests("10m", "40Mi"),
 			LivenessProbe: podProbe("/health", 8080, 10, 5), ReadinessProbe: podProbe("/health", 8080, 1, 3),
 			VolumeMounts: []corev1.VolumeMount{{Name: "config", MountPath: "/etc/volumes", ReadOnly: true}},
@@ -174,8 +196,8 @@ func (in *Input) confineProvisioner() []runtime.Object {
 	return slices.Concat(in.confineHelperPods().objects(), in.confineVolumes().objects(), in.keepVolumesOffControlPlanes().objects())
 }
 
-// confineHelperPods accepts only the pod that upstream's createHelperPod makes from volumesConfig. It mounts one of the
-// directories itself, and nothing below: pods can put symbolic links there.
+// confineHelperPods accepts only the pod that upstream's createHelperPod and the keeper make from volumesConfig. It mounts
+// one of the directories itself, and nothing below: pods can put symbolic links there.
 func (in *Input) confineHelperPods() admissionPolicy {
 	return admissionPolicy{
 		name: layout.VolumeHelperPolicy, resources: []string{"pods"}, operations: []admission.OperationType{admission.Create},
@@ -184,16 +206,16 @@ func (in *Input) confineHelperPods() admissionPolicy {
 			{Name: "directories", Expression: celList(in.volumesDirectories())},
 			{Name: "formerDirectories", Expression: "[]"}, // kube.Client fills it in from the existing volumes
 			{Name: "c", Expression: `object.spec.containers[0]`},
-			{Name: "allowed", Expression: `variables.directories + (variables.c.args[7] == "delete" ? variables.formerDirectories : [])`},
+			{Name: "allowed", Expression: `variables.directories + (variables.c.args[7] == "create" ? [] : variables.formerDirectories)`},
 		},
 		rules: []admission.Validation{
 			require("the provisioner may create only its helper pod",
 				`size(object.spec.containers) == 1 && !has(object.spec.initContainers) && !has(object.spec.resourceClaims)`,
 				`!has(object.spec.hostNetwork) && !has(object.spec.hostPID) && !has(object.spec.hostIPC)`,
 				`object.spec.serviceAccountName == "`+volumesHelper+`" && object.spec.?nodeName.orValue("") != ""`,
-				`variables.c.image == `+strconv.Quote(in.ref(provisioner))+` && variables.c.command == ["`+volumesHelperPath+`"]`,
+				`variables.c.image == `+strconv.Quote(in.ref(provisioner))+` && variables.c.command in [["`+volumesHelperPath+`"], ["`+volumesEraserPath+`"]]`,
 				`size(variables.c.args) == 8 && [0, 2, 4, 6].map(i, variables.c.args[i]) == ["-p", "-s", "-m", "-a"]`,
-				`variables.c.args[7] in ["create", "delete"]`,
+				`variables.c.args[7] in ["create", "delete", "watch"]`,
 				`!has(variables.c.securityContext) && !has(variables.c.lifecycle) && !has(variables.c.ports)`,
 				`!has(variables.c.livenessProbe) && !has(variables.c.readinessProbe) && !has(variables.c.startupProbe)`),
 			require("the helper pod may mount only the directory of volumes",
@@ -223,6 +245,16 @@ func (in *Input) confineVolumes() admissionPolicy {
 	}
 }
 
+// keepClaimsOffErasedVolumes refuses to bind a deleted volume again that a helper may be erasing, whoever asks.
+func keepClaimsOffErasedVolumes() admissionPolicy {
+	return admissionPolicy{
+		name: "slipway-volume-erasure", resources: []string{"persistentvolumes"}, operations: []admission.OperationType{admission.Update},
+		appliesIf: `oldObject.metadata.?annotations[?"` + layout.EraseAnnotation + `"].hasValue()`,
+		rules: []admission.Validation{require("the volume is being erased. To keep what is left, set its policy to Retain, and try again",
+			`object.spec.?claimRef.?uid == oldObject.spec.?claimRef.?uid`)},
+	}
+}
+
 // keepVolumesOffControlPlanes refuses new volumes on a control plane with the usual taint, unless its block names a
 // directory. Volumes have no size limit, so one could fill the disk of etcd. Existing volumes can be used and deleted.
 func (in *Input) keepVolumesOffControlPlanes() admissionPolicy {
@@ -237,7 +269,7 @@ func (in *Input) keepVolumesOffControlPlanes() admissionPolicy {
 		namespace: VolumesNamespace, appliesIf: fromServiceAccount(VolumesNamespace, provisioner),
 		variables: []admission.Variable{
 			{Name: "node", Expression: `object.spec.?nodeName.orValue("")`},
-			{Name: "exempt", Expression: `variables.node in ` + celList(asked) + ` || object.spec.containers[0].?args[?7].orValue("") == "delete"`},
+			{Name: "exempt", Expression: `variables.node in ` + celList(asked) + ` || object.spec.containers[0].?args[?7].orValue("") in ["delete", "watch"]`},
 		},
 		rules: []admission.Validation{
 			require(`a volume on a control plane could fill the disk of etcd. To allow it, write volumes = "DIRECTORY" in the node's block of the cluster file`,

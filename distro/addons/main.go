@@ -25,8 +25,9 @@ func main() {
 	case "metrics-server":
 		os.Exit(metricsServer())
 	case "local-path-provisioner":
+		go keepVolumes()
 		upstream.Run("github.com/rancher/local-path-provisioner")
-	case "local-path-helper":
+	case "local-path-helper", "local-path-eraser":
 		os.Exit(volumeHelper(os.Args[1:]))
 	case "metallb-controller":
 		upstream.Run("go.universe.tf/metallb/controller")

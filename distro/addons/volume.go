@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -9,14 +11,22 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/distro/addons/keeper"
 	"github.com/slipway/slipway/distro/addons/rmtree"
 )
 
-// volumeHelper makes or removes the folder of one volume. The provisioner starts it in a pod on the volume's node, with the action as -a
+// keepVolumes runs beside the provisioner, which still makes volumes without it, but erases none.
+func keepVolumes() {
+	if err := keeper.Run(context.Background(), "/etc/volumes"); err != nil {
+		fmt.Fprintln(os.Stderr, "no deleted volume will be erased:", err)
+	}
+}
+
+// volumeHelper makes or removes the folder of one volume, or watches its disk. The provisioner starts it in a pod on the volume's node, with the action as -a
 // and the folder as -p.
 func volumeHelper(args []string) int {
 	flags := flag.NewFlagSet("local-path-helper", flag.ContinueOnError)
-	path, action := flags.String("p", "", "the volume's folder"), flags.String("a", "", "create or delete")
+	path, action := flags.String("p", "", "the volume's folder"), flags.String("a", "", "create, delete or watch")
 	flags.String("s", "", "size in bytes, which nothing enforces")
 	flags.String("m", "", "volume mode")
 	if flags.Parse(args) != nil {
@@ -48,8 +58,14 @@ func changeVolume(action, path string) error {
 		return errors.Join(sync(path), sync(filepath.Dir(path)))
 	case "delete":
 		return rmtree.RemoveAll(path)
+	case "watch":
+		var task keeper.Task
+		if err := json.Unmarshal([]byte(os.Getenv(keeper.TaskVariable)), &task); err != nil {
+			return fmt.Errorf("%s: %w", keeper.TaskVariable, err)
+		}
+		return keeper.Watch(filepath.Dir(path), task)
 	}
-	return fmt.Errorf("action %q is neither create nor delete", action)
+	return fmt.Errorf("action %q is not create, delete or watch", action)
 }
 
 // checkDisk fails if the volume at path does not exist, and the disk that it belongs on is not mounted. A new volume

@@ -245,7 +245,7 @@ func addonParts(v programVersions) []compile.Part {
 			Upstream: "go.universe.tf/metallb/slipway", // distro/addons/upstream
 			// Upstream's own Makefile uses client-go's variables for metrics-server's version.
 			LDFlags: []string{"-X k8s.io/client-go/pkg/version.gitVersion=v" + v["metrics-server"]},
-			Output:  "coredns", Links: []string{"metrics-server", "local-path-provisioner", "local-path-helper", "metallb-controller", "metallb-speaker"},
+			Output:  "coredns", Links: []string{"metrics-server", "local-path-provisioner", "local-path-helper", "local-path-eraser", "metallb-controller", "metallb-speaker"},
 			Holds: map[string]string{"metrics-server": v["metrics-server"], "local-path-provisioner": v["local-path-provisioner"], "metallb": v["metallb"]}},
 		{Name: "pause", Version: pauseVersion, Dir: "pause", Package: ".", Output: "pause",
 			LDFlags: []string{"-X main.version=" + pauseVersion}},

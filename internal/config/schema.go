@@ -113,6 +113,7 @@ func Schema() *hclfile.BlockType {
 		{Name: "volumes", Once: true, Attrs: []hclfile.Attribute{
 			optional("enabled", cty.Bool),
 			optional("directory", cty.String),
+			optional("keep_deleted", cty.String),
 		}},
 		{Name: "cloud", Once: true, Attrs: []hclfile.Attribute{
 			optional("enabled", cty.Bool),

@@ -4,6 +4,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
@@ -12,16 +13,30 @@ import (
 type Volumes struct {
 	Disabled  bool   // the cluster has no StorageClass for local volumes
 	Directory string // absolute path of the data on each node; [Node.Volumes] overrides it
+
+	// KeepDeleted is nil for the default. See [Volumes.TimeKept].
+	KeepDeleted *time.Duration
 }
 
 // defaultVolumes is the default directory of local volumes. It is outside of Slipway's own directory, because volumes
 // outlive the cluster.
 const defaultVolumes = "/var/lib/volumes"
 
+// TimeKept returns how long the data of a deleted claim stays. With 0 it is erased at once.
+func (v Volumes) TimeKept() time.Duration {
+	if v.KeepDeleted == nil {
+		return 7 * 24 * time.Hour
+	}
+	return *v.KeepDeleted
+}
+
 func readVolumes(s hclfile.Section) Volumes {
 	v := Volumes{Disabled: isDisabled(s), Directory: defaultVolumes}
 	if dir := volumesDirectory(s, "directory"); dir != "" {
 		v.Directory = dir
+	}
+	if keep, ok := s.Duration("keep_deleted", 0, 10*year); ok {
+		v.KeepDeleted = &keep
 	}
 	return v
 }
@@ -59,5 +74,8 @@ func (w writer) volumes(v Volumes) {
 	w.settings("volumes", func(b writer) {
 		b.disabled(v.Disabled)
 		b.text("directory", v.Directory)
+		if v.KeepDeleted != nil {
+			b.text("keep_deleted", hclfile.FormatDuration(*v.KeepDeleted))
+		}
 	})
 }

@@ -204,8 +204,9 @@ kubelet {
   pod_pids_limit                  = 2000
 }
 volumes {
-  enabled   = false
-  directory = "/data/volumes"
+  enabled      = false
+  directory    = "/data/volumes"
+  keep_deleted = "0s"
 }
 address_pool "public" {
   addresses = ["10.0.0.200-10.0.0.220", "10.0.1.0/28", "10.0.2.7"]

@@ -179,6 +179,10 @@ const (
 	LocalProvisioner = "slipway.dev/local"
 	// VolumeHelperPolicy is the admission policy that restricts the provisioner's helper pods.
 	VolumeHelperPolicy = "slipway-volume-helper"
+	// KeptAnnotation is on a volume whose claim was deleted, while the provisioner keeps its data.
+	KeptAnnotation = "slipway.dev/kept"
+	// EraseAnnotation is on such a volume once the provisioner may erase its data.
+	EraseAnnotation = "slipway.dev/erase"
 )
 
 // IsOwnNamespace reports whether Slipway's own pods run in the namespace of this name.
