@@ -31,7 +31,7 @@ func TestUndeleteAfterUpgrade(t *testing.T) {
 	apply(defaultVersion)
 	c.must("backup", "create", "--recipients", strings.TrimSpace(string(recipient)), "new.slipway")
 
-	c.says(c.run("backup", "undelete", "-n", "shop", "--from", "new.slipway"), 3, "the backup has no namespace shop", "use an older one")
+	c.says(c.run("backup", "undelete", "-n", "shop", "--from", "new.slipway"), 3, "the backup has no namespace shop", "use another backup")
 	c.says(c.run("backup", "undelete", "-n", "shop", "--from", "old.slipway", "--yes"), 0, "runs again", "6 objects brought back")
 	c.putFile("cp-1", "shop.yaml", c.webShop(2))
 	c.kubectl("apply", "--server-side", "-n", "shop", "-f", "/opt/shop.yaml") // its fields are still kubectl's

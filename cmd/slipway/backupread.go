@@ -15,7 +15,7 @@ import (
 	"github.com/slipway/slipway/internal/ui/live"
 )
 
-// read takes a file, s3://BUCKET/KEY, the name of one of the cluster's backups, or "" for the best of those.
+// read takes a file, s3://BUCKET/KEY, or the name of one of the cluster's backups.
 func (f *archiveFlags) read(ctx context.Context, o *ui.Output, place string) (_ *backup.ArchivedObjects, err error) {
 	feed, r := o.StartProgress(live.Options{Title: "read the backup", Query: true}), f.reader
 	defer feed.Close()

@@ -41,11 +41,11 @@ func newUndelete() *cobra.Command {
 		Use:   "undelete [KIND/NAME…]",
 		Short: "Bring back a namespace or single objects from a backup",
 		Long: `Undelete compares a backup with the running cluster, shows what is missing, and asks before it
-creates that again. Everything else stays as it is. Claims get their old volumes back if these were
-retained. If it is interrupted, run it again with the same backup.
+creates that again. Everything else stays as it is. Claims get their deleted volumes back, also
+those that are younger than the backup. If it is interrupted, run it again with the same backup.
 
-Without --from it takes the backup that the schedule verified last, or else the newest. Without -n
-and without names it looks at the whole cluster, and also offers what was deleted on purpose.
+Without --from it takes the newest backup that has the objects. Without -n and without names it
+looks at the whole cluster, and also offers what was deleted on purpose.
 
 With --overwrite it takes the cluster's lock and a snapshot of etcd first. Slipway's own objects are
 never written: slipway apply repairs them.
@@ -119,8 +119,9 @@ func (f *undeleteFlags) plan(ctx context.Context, o *ui.Output, names []string, 
 	if err := backup.ConnectControlPlanes(ctx, r); fleet.IsForeign(err) { // readLive reports other errors
 		return err
 	}
+	selected := undelete.Selection{Namespace: f.reader.Namespace, Names: names}
 	if f.past == nil { // a newer archive may be written while the question is open
-		if f.past, err = f.read(ctx, o, f.from); err != nil {
+		if f.past, err = f.choose(ctx, o, selected); err != nil {
 			return err
 		}
 	}
@@ -133,18 +134,22 @@ func (f *undeleteFlags) plan(ctx context.Context, o *ui.Output, names []string, 
 	if err != nil {
 		return err
 	}
-	selected := undelete.Selection{Namespace: f.reader.Namespace, Names: names}
 	objects, err := undelete.NewPlan(archived, undelete.NewSet(now), selected, undelete.Options{Overwrite: f.overwrite, Reserved: reserved})
 	if err != nil {
 		return fmt.Errorf("%s: %w", f.past.Archive, err)
 	}
 	p.Value = plan.Undelete{Archive: f.past.Archive, Taken: f.past.Manifest.Taken, Objects: objects.Steps(), Unread: archived.Unread()}
+	p.Value.DeletedVolumes = objects.DeletedVolumes()
 	if p.Risks = undeleteRisks(p.Value.Objects, f.acceptsEmpty); len(p.Risks) == 0 {
 		return nil
 	}
+	again := "run it again" // the next backup may hold the half-finished state
+	if f.past.Archive != "" {
+		again += " with --from " + sanitize.ShellWord(cmp.Or(f.from, f.past.Archive))
+	}
 	p.Steps = step.New("undelete", "the objects are written", func(ctx context.Context) error {
-		if err := objects.Apply(ctx, client, r.Sink); err != nil { // the next backup may hold the half-finished state
-			return fmt.Errorf("%w: to finish, run it again with --from %s", err, sanitize.ShellWord(cmp.Or(f.from, f.past.Archive)))
+		if err := objects.Apply(ctx, client, r.Sink); err != nil {
+			return fmt.Errorf("%w: to finish, %s", err, again)
 		}
 		p.Value.Objects, p.Value.Applied = objects.Steps(), true
 		return nil
@@ -152,11 +157,13 @@ func (f *undeleteFlags) plan(ctx context.Context, o *ui.Output, names []string, 
 	if f.dryRun {
 		return nil
 	}
-	if err := f.past.Spare(ctx, r); err != nil { // before the question, which may stay open for long
-		o.Warn("%v", err)
-	}
-	if f.from == "" {
-		p.Warnings = []string{"If you have to run this again, add: --from " + f.past.Archive}
+	if f.past.Archive != "" {
+		if err := f.past.Spare(ctx, r); err != nil { // before the question, which may stay open for long
+			o.Warn("%v", err)
+		}
+		if f.from == "" {
+			p.Warnings = []string{"If you have to run this again, add: --from " + f.past.Archive}
+		}
 	}
 	if !f.overwrite {
 		step.Unlocked(p.Steps)

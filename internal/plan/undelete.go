@@ -7,11 +7,20 @@ import (
 
 // Undelete lists the objects that slipway backup undelete restores from an archive. The command prints it with -o json.
 type Undelete struct {
-	Archive string     `json:"backup"`
-	Taken   time.Time  `json:"taken"`
+	Archive string     `json:"backup"` // "" if no backup has the objects
+	Taken   time.Time  `json:"taken,omitzero"`
 	Applied bool       `json:"applied"`
 	Objects []Recovery `json:"objects"`
 	Unread  []string   `json:"unread,omitempty"` // kinds of the archive that could not be read
+
+	DeletedVolumes []DeletedVolume `json:"deletedVolumes,omitempty"` // those that are not bound again
+}
+
+// DeletedVolume is a local volume that still has the data of a deleted claim.
+type DeletedVolume struct {
+	Name      string `json:"name"`
+	Namespace string `json:"namespace"`
+	Claim     string `json:"claim"`
 }
 
 // Recovery is what an undelete does to one object.

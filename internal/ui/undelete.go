@@ -2,8 +2,10 @@ package ui
 
 import (
 	"io"
+	"slices"
 	"time"
 
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/ui/look"
@@ -12,8 +14,16 @@ import (
 // Undelete prints the objects that an undelete would restore from a backup or, if u.Applied is set, a summary of the
 // result. For JSON output it encodes u.
 func (o *Output) Undelete(u *plan.Undelete) error {
+	complete := *u
+	complete.Objects = slices.Clone(u.Objects)
+	for i, r := range u.Objects {
+		complete.Objects[i].Refused = o.Call.Text(r.Refused)
+	}
+	u = &complete
 	return o.objects(u, func(w *planWriter) {
-		if !u.Applied {
+		if !u.Applied && u.Archive == "" {
+			w.printf("No backup has these objects. The cluster has kept their volumes:\n\n")
+		} else if !u.Applied {
 			w.printf("From %s, taken %s:\n\n", w.Bold.Render(u.Archive), u.Taken.Local().Format(time.DateTime))
 		}
 		var written, kept, refused, empty int
@@ -21,7 +31,7 @@ func (o *Output) Undelete(u *plan.Undelete) error {
 			switch {
 			case r.Refused != "":
 				refused++
-				w.printf("  %s %s: %s\n", w.Bad.Render(w.Pad("refused", 9)), look.OneLine(r.ID), o.Call.Text(r.Refused))
+				w.printf("  %s %s: %s\n", w.Bad.Render(w.Pad("refused", 9)), look.OneLine(r.ID), r.Refused)
 				continue
 			case r.Writes():
 				written++
@@ -41,6 +51,13 @@ func (o *Output) Undelete(u *plan.Undelete) error {
 		}
 		if empty > 0 {
 			w.printf("%s\n", w.Bad.Render("The data of "+look.Plural(empty, "claim")+" is gone. Restore it with the application's own tools."))
+		}
+		if len(u.DeletedVolumes) > 0 {
+			w.printf("\nThe data of these deleted claims is still there. To get one back:\n")
+		}
+		for _, v := range u.DeletedVolumes {
+			command := "`slipway backup undelete -n " + sanitize.ShellWord(v.Namespace) + " " + sanitize.ShellWord("pv/"+v.Name) + "`"
+			w.printf("  %s: %s\n", look.OneLine(v.Claim), o.Call.Text(command))
 		}
 		for _, kind := range u.Unread {
 			w.printf("%s %s\n", w.Bad.Render("Not read from the backup:"), kind)

@@ -20,62 +20,72 @@ import (
 	"github.com/slipway/slipway/internal/client/host"
 )
 
-// newest leaves out the archives of the cluster's copies, which have the same keys.
-func newest(ctx context.Context, f *fleet.Fleet, archives []Archive) (name string, own []Archive, _ error) {
-	var history schedule.History
-	if f.Cluster.Backup != nil {
-		err := owned(ctx, f, func(owner schedule.Owner, member *etcd.Client) (err error) {
-			archives = slices.DeleteFunc(slices.Clone(archives), func(a Archive) bool { return !owner.Owns(a.Manifest) || a.InFuture })
-			history, err = schedule.ReadHistory(ctx, member)
-			return err
-		})
-		if err != nil {
-			return "", nil, err
-		}
+// Candidates returns the names of the backups that an undelete may choose, newest first. It leaves out those of the
+// cluster's copies, which have the same keys.
+func Candidates(ctx context.Context, f *fleet.Fleet) ([]string, error) {
+	f, archives, err := listIntact(ctx, f)
+	if err != nil {
+		return nil, err
 	}
-	if len(archives) == 0 {
-		return "", nil, exit.New(exit.Input, "no backup of this cluster was found", "name a backup with --from")
-	}
-	retired := func(a Archive) bool { return a.Retired }
-	if current := slices.DeleteFunc(slices.Clone(archives), retired); len(current) > 0 {
-		archives = current // a thief of a retired key could choose any date and any name
-	}
-	latest := archives[0].Name
-	if p := history.Verification; p != nil && slices.ContainsFunc(archives, func(a Archive) bool { return a.Name == p.Archive }) {
-		if p.Archive != latest {
-			fleet.Warn(f.Sink, "a newer backup is not proven yet; to use it: --from "+latest)
-		}
-		return p.Archive, archives, nil
-	}
-	fleet.Warn(f.Sink, "no backup has been proven, so the newest is used")
-	return latest, archives, nil
+	defer f.Disconnect()
+	return candidates(ctx, f, archives)
 }
 
-// Fetch finds the named archive among those that [List] returns, and downloads it into dir unless it is a local file.
-// It returns the local path and the manifest from the listing. With an empty name, Fetch chooses the last verified
-// archive, or else the newest.
-func Fetch(ctx context.Context, f *fleet.Fleet, name string, dir *scratch.Dir) (file string, listed *archive.Manifest, err error) {
+func candidates(ctx context.Context, f *fleet.Fleet, archives []Archive) (names []string, _ error) {
+	archives = slices.DeleteFunc(slices.Clone(archives), func(a Archive) bool { return a.Foreign })
+	if f.Cluster.Backup != nil && len(archives) > 0 {
+		err := owned(ctx, f, func(owner schedule.Owner, _ *etcd.Client) error {
+			archives = slices.DeleteFunc(archives, func(a Archive) bool { return !owner.Owns(a.Manifest) || a.InFuture })
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	if current := slices.DeleteFunc(slices.Clone(archives), func(a Archive) bool { return a.Retired }); len(current) > 0 {
+		archives = current // a thief of a retired key could choose any date and any name
+	}
+	for _, a := range archives {
+		if !slices.Contains(names, a.Name) {
+			names = append(names, a.Name)
+		}
+	}
+	return names, nil
+}
+
+// listIntact returns the undamaged archives, and a fork of f that reaches them. The caller disconnects it.
+func listIntact(ctx context.Context, f *fleet.Fleet) (*fleet.Fleet, []Archive, error) {
 	if err := loadKeys(ctx, f); err != nil {
-		return "", nil, err
+		return nil, nil, err
 	}
 	f = f.ForkWithCerts()
-	defer f.Disconnect()
 	list, err := List(ctx, f, false)
 	if err != nil {
-		return "", nil, err
+		f.Disconnect()
+		return nil, nil, err
 	}
 	for _, u := range list.Unread {
 		fleet.Warn(f.Sink, "backups in "+u.Place+" could not be listed: "+u.Error)
 	}
-	intact := slices.DeleteFunc(list.Archives, func(a Archive) bool { return a.Error != "" || a.Manifest == nil })
-	sound := slices.DeleteFunc(slices.Clone(intact), func(a Archive) bool { return a.Foreign })
-	if name == "" {
-		if name, sound, err = newest(ctx, f, sound); err != nil {
-			return "", nil, err
-		}
-	} else { // an unsigned archive counts only by its name, and after the signed ones
-		sound = append(sound, slices.DeleteFunc(intact, func(a Archive) bool { return a.Manifest.IsSigned() })...)
+	return f, slices.DeleteFunc(list.Archives, func(a Archive) bool { return a.Error != "" || a.Manifest == nil }), nil
+}
+
+// Fetch finds the named archive among those that [List] returns, and downloads it into dir unless it is a local file.
+// It returns the local path and the manifest from the listing.
+func Fetch(ctx context.Context, f *fleet.Fleet, name string, dir *scratch.Dir) (file string, listed *archive.Manifest, err error) {
+	f, intact, err := listIntact(ctx, f)
+	if err != nil {
+		return "", nil, err
 	}
+	defer f.Disconnect()
+	// Of archives with one name, those of a retired key come after the others, and unsigned ones last.
+	only := func(keep func(Archive) bool) []Archive {
+		return slices.DeleteFunc(slices.Clone(intact), func(a Archive) bool { return !keep(a) })
+	}
+	sound := slices.Concat(
+		only(func(a Archive) bool { return !a.Foreign && !a.Retired }),
+		only(func(a Archive) bool { return a.Retired }),
+		only(func(a Archive) bool { return !a.Manifest.IsSigned() }))
 	var failures []error
 	for _, a := range sound {
 		if name == a.Name || name == a.Node+":"+a.Path {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/plan"
@@ -51,6 +52,11 @@ func (p *Plan) Apply(ctx context.Context, client *kube.Client, sink event.Sink) 
 		})
 	}
 	for _, s := range p.steps {
+		if s.Action == plan.Rebind && s.claim.Refused != "" {
+			if err := s.release(ctx, client); err != nil {
+				s.Refused = "it stays reserved for the next claim of this name: " + sanitize.Line(err.Error())
+			}
+		}
 		if s.is != nil {
 			p.live.byKey[s.is.key()] = s.is
 		}
@@ -85,11 +91,52 @@ func (s *step) write(ctx context.Context, api dynamic.ResourceInterface) error {
 		return s.create(ctx, api)
 	case plan.Overwrite:
 		return s.replace(ctx, api, func(now *Object) bool { return same(declared(now), declared(s.is)) })
-	case plan.Rebind: // its resourceVersion makes sure that nobody else has taken it
-		_, err := api.Update(ctx, s.want.Unstructured, metav1.UpdateOptions{FieldManager: manager})
-		return err
+	case plan.Rebind:
+		return s.reserve(ctx, api)
 	}
 	return nil
+}
+
+// reserve lets the volume wait for a claim of the old one's name. The provisioner counts the time on a kept volume, so
+// that may have changed. Its resourceVersion makes sure that nobody has taken it, or has begun to erase it.
+func (s *step) reserve(ctx context.Context, api dynamic.ResourceInterface) error {
+	return retry.RetryOnConflict(retry.DefaultBackoff, func() error {
+		now, err := api.Get(ctx, s.was.GetName(), metav1.GetOptions{})
+		if err != nil {
+			return err
+		}
+		v := &Object{now, s.was.of}
+		if !same(declared(v), declared(s.was)) || holderUID(v) != holderUID(s.was) {
+			return errors.New("it has been changed, taken or marked for erasing since the plan was made")
+		}
+		drop(v.table("metadata", "annotations"), layout.KeptAnnotation)
+		v.table("spec")["claimRef"] = map[string]any{"apiVersion": "v1", "kind": claimKind, "namespace": s.claim.was.GetNamespace(), "name": s.claim.was.GetName()}
+		_, err = api.Update(ctx, now, metav1.UpdateOptions{FieldManager: manager})
+		return err
+	})
+}
+
+// release takes back [step.reserve] if the claim was not created, also after an interruption. Whoever took the claim's
+// name next would get the data.
+func (s *step) release(ctx context.Context, client *kube.Client) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+	defer cancel()
+	volumes, claims := client.Resource(s.was.of.Resource, ""), client.Resource(s.claim.was.of.Resource, s.claim.was.GetNamespace())
+	claim, err := claims.Get(ctx, s.claim.was.GetName(), metav1.GetOptions{})
+	if err == nil && (&Object{Unstructured: claim}).text("spec", "volumeName") == s.was.GetName() { // only the answer was lost
+		return nil
+	}
+	return retry.RetryOnConflict(retry.DefaultBackoff, func() error {
+		now, err := volumes.Get(ctx, s.was.GetName(), metav1.GetOptions{})
+		if v := (&Object{now, s.was.of}); err == nil && holderUID(v) == "" {
+			v.table("spec")["claimRef"] = s.was.get("spec", "claimRef")
+			_, err = volumes.Update(ctx, now, metav1.UpdateOptions{FieldManager: manager})
+		}
+		if apierrors.IsNotFound(err) {
+			return nil
+		}
+		return err
+	})
 }
 
 func (s *step) create(ctx context.Context, api dynamic.ResourceInterface) error {

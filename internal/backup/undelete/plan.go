@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/plan"
 )
@@ -25,6 +26,7 @@ type Plan struct {
 	past, live *Set
 	secrets    *Redactor
 	options    Options
+	namespace  string // "" for all
 }
 
 // step is the planned action for one object.
@@ -35,6 +37,7 @@ type step struct {
 	is    *Object // in the cluster; nil while it is missing
 	wave  int
 	needs []*step // it is held back if one of them fails
+	claim *step   // for which a volume is reserved
 }
 
 func (s *step) note(format string, args ...any) {
@@ -52,13 +55,14 @@ type Options struct {
 
 // NewPlan compares the selected objects in past (the archive) with live (the cluster), and returns the steps that bring
 // them back, together with their dependents and prerequisites. It changes nothing. It fails if sel names something that
-// past lacks.
+// past lacks. Claims that are younger than past come back, too, if their volumes are kept.
 func NewPlan(past, live *Set, sel Selection, options Options) (*Plan, error) {
+	past, sel = sel.withDeletedVolumes(past, live)
 	chosen, err := sel.Filter(past)
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{byKey: map[key]*step{}, past: past, live: live, secrets: NewRedactor(), options: options}
+	p := &Plan{byKey: map[key]*step{}, past: past, live: live, secrets: NewRedactor(), options: options, namespace: sel.Namespace}
 	for _, o := range sel.withDependents(past, chosen) {
 		switch own := p.slipwaysOwn(o); {
 		case own && len(sel.Names) > 0 && sel.has(o) && o.kind() != namespaceKind:
@@ -152,6 +156,8 @@ func (p *Plan) prepare(s *step) {
 	switch kind := s.was.kind(); {
 	case kind == volumeKind:
 		p.checkVolume(s)
+	case s.was.isInvented():
+		s.note("the backup does not have it, so it comes back without its labels and annotations")
 	case kind == "Job.batch":
 		s.note("it had not finished at the time of the backup, and runs again")
 	case isToken(s.was):
@@ -233,7 +239,7 @@ func (p *Plan) Steps() []plan.Recovery {
 // other objects, come last.
 func wave(o *Object) int {
 	waves := [][]string{
-		{definitionKind, namespaceKind, "StorageClass.storage.k8s.io", "PriorityClass.scheduling.k8s.io", "RuntimeClass.node.k8s.io", "IngressClass.networking.k8s.io"},
+		{definitionKind, namespaceKind, classKind, "PriorityClass.scheduling.k8s.io", "RuntimeClass.node.k8s.io", "IngressClass.networking.k8s.io"},
 		{"ServiceAccount", "LimitRange", "NetworkPolicy.networking.k8s.io", "rbac.authorization.k8s.io", volumeKind},
 		{"ConfigMap", "Secret", claimKind, "Service"},
 		{"Pod", "apps", "batch"},
@@ -287,7 +293,7 @@ func declared(o *Object) *Object {
 	drop(o.Object, "status")
 	drop(o.table("metadata"), "uid", "resourceVersion", "generation", "creationTimestamp", "managedFields",
 		"ownerReferences", "finalizers")
-	drop(notes, unfinished, "deployment.kubernetes.io/revision",
+	drop(notes, unfinished, layout.KeptAnnotation, "deployment.kubernetes.io/revision",
 		appsv1.DeprecatedTemplateGeneration, "pv.kubernetes.io/bind-completed", "pv.kubernetes.io/bound-by-controller")
 	switch o.kind() {
 	case volumeKind:

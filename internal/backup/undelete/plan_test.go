@@ -23,7 +23,7 @@ func set(t *testing.T, objects ...string) *Set {
 			t.Fatal(text, err)
 		}
 		name := strings.ToLower(o.GetKind())
-		all = append(all, kube.Collection{Resource: o.GroupVersionKind().GroupVersion().WithResource(name + "s"), Names: []string{name}, Objects: []*unstructured.Unstructured{o}})
+		all = append(all, kube.Collection{Resource: o.GroupVersionKind().GroupVersion().WithResource(name + "s"), Kind: o.GetKind(), Names: []string{name}, Objects: []*unstructured.Unstructured{o}})
 	}
 	return NewSet(all)
 }

@@ -15,12 +15,34 @@ import (
 type Selection struct {
 	Namespace string
 	Names     []string // KIND/NAME, or KIND for all objects of a kind
+
+	claims []key // those of the deleted volumes among Names
 }
 
 // notFoundError returns the error about something that was named and is not in the archive.
 func notFoundError(what string) error {
-	return exit.New(exit.Input, "the backup has no "+what, "check the name and -n; "+
-		"if the backup was taken after the deletion, use an older one: `slipway backup list` lists them")
+	return exit.New(exit.Input, "the backup has no "+what, "check the name and -n, or use another backup: `slipway backup list` lists them")
+}
+
+// Lacks returns the first thing that sel names and past cannot bring back, or "". An object that was being deleted
+// does not count.
+func (sel Selection) Lacks(past, live *Set) string {
+	isWhole := func(o *Object) bool {
+		if o == nil || o.GetDeletionTimestamp() != nil {
+			return false
+		}
+		return !slices.ContainsFunc(containers(o), func(k key) bool { return past.byKey[k] != nil && past.byKey[k].GetDeletionTimestamp() != nil })
+	}
+	if sel.Namespace != "" && !isWhole(past.byKey[key{namespaceKind, "", sel.Namespace}]) {
+		return "namespace " + sel.Namespace
+	}
+	all, _ := sel.withDeletedVolumes(past, live)
+	for _, name := range sel.Names {
+		if !slices.ContainsFunc(all.all, func(o *Object) bool { return sel.matches(name, o) && isWhole(o) }) {
+			return name
+		}
+	}
+	return ""
 }
 
 // Filter returns the objects in s that sel selects. It returns an error if the namespace or a name matches nothing.
@@ -38,7 +60,7 @@ func (sel Selection) Filter(s *Set) ([]*Object, error) {
 
 func (sel Selection) has(o *Object) bool {
 	if len(sel.Names) > 0 {
-		return slices.ContainsFunc(sel.Names, func(name string) bool { return sel.matches(name, o) })
+		return slices.Contains(sel.claims, o.key()) || slices.ContainsFunc(sel.Names, func(name string) bool { return sel.matches(name, o) })
 	}
 	return sel.Namespace == "" || o.GetNamespace() == sel.Namespace || o.key() == key{namespaceKind, "", sel.Namespace}
 }

@@ -27,6 +27,7 @@ const (
 	namespaceKind  = "Namespace"
 	claimKind      = "PersistentVolumeClaim"
 	volumeKind     = "PersistentVolume"
+	classKind      = "StorageClass.storage.k8s.io"
 	statefulKind   = "StatefulSet.apps"
 	definitionKind = "CustomResourceDefinition.apiextensions.k8s.io"
 )
@@ -79,21 +80,41 @@ type Set struct {
 	byKey  map[key]*Object
 	byKind map[string][]*Object
 	unread map[string]string // why, by kind
+	kinds  map[string]*kube.Collection
 }
 
 // NewSet returns a [Set] of the objects in collections.
 func NewSet(collections []kube.Collection) *Set {
-	s := &Set{byKey: map[key]*Object{}, byKind: map[string][]*Object{}, unread: map[string]string{}}
+	s := &Set{byKey: map[key]*Object{}, byKind: map[string][]*Object{}, unread: map[string]string{}, kinds: map[string]*kube.Collection{}}
 	for i, c := range collections {
-		if c.ListError != "" {
-			s.unread[schema.GroupKind{Group: c.Resource.Group, Kind: c.Kind}.String()] = sanitize.Line(c.ListError)
+		kind := schema.GroupKind{Group: c.Resource.Group, Kind: c.Kind}.String()
+		if s.kinds[kind] = &collections[i]; c.ListError != "" {
+			s.unread[kind] = sanitize.Line(c.ListError)
 		}
 		for _, u := range c.Objects {
-			o := &Object{u, &collections[i]}
-			s.all, s.byKey[o.key()], s.byKind[o.kind()] = append(s.all, o), o, append(s.byKind[o.kind()], o)
+			s.add(&Object{u, &collections[i]})
 		}
 	}
 	return s
+}
+
+func (s *Set) add(o *Object) {
+	s.all, s.byKey[o.key()], s.byKind[o.kind()] = append(s.all, o), o, append(s.byKind[o.kind()], o)
+}
+
+// with returns a copy of s with objects. They replace those of the same names.
+func (s *Set) with(objects map[key]*Object) *Set {
+	out := NewSet(nil)
+	out.unread, out.kinds = s.unread, s.kinds
+	for _, o := range s.all {
+		if objects[o.key()] == nil {
+			out.add(o)
+		}
+	}
+	for _, o := range objects {
+		out.add(o)
+	}
+	return out
 }
 
 // Unread returns a line "kind: reason" for each kind that could not be read, sorted by kind.

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/plan"
 )
 
@@ -91,9 +92,12 @@ func holder(volume *Object) key {
 	return key{claimKind, volume.text("spec", "claimRef", "namespace"), volume.text("spec", "claimRef", "name")}
 }
 
+// holderUID is "" if volume has no claim, or waits for any claim of a name.
+func holderUID(volume *Object) string { return volume.text("spec", "claimRef", "uid") }
+
 // isReservedFor reports whether volume is bound to claim, or waits for a claim of its name.
 func isReservedFor(volume, claim *Object) bool {
-	uid := volume.text("spec", "claimRef", "uid")
+	uid := holderUID(volume)
 	return holder(volume) == claim.key() && (uid == "" || uid == string(claim.GetUID()))
 }
 
@@ -103,20 +107,26 @@ func (p *Plan) rebind(claim *step, volume *Object) {
 	case by.name != "" && by != claim.was.key():
 		claim.Refused = fmt.Sprintf("its volume %s now belongs to the claim %s/%s", name, by.namespace, by.name)
 		return
-	case volume.GetDeletionTimestamp() != nil || !retained(volume) && volume.text("spec", "claimRef", "uid") != "":
+	case retained(volume) && isBeingErased(volume):
+		claim.Refused = fmt.Sprintf("the provisioner has not stopped erasing its volume yet: run this again. If volumes are turned off, "+
+			"run first: `kubectl annotate pv %s %s-`", name, layout.EraseAnnotation)
+		return
+	case volume.GetDeletionTimestamp() != nil || !p.keepsData(volume):
 		claim.Refused = fmt.Sprintf("its volume is being deleted. To keep what is left: `kubectl patch pv %s -p '%s'`",
 			name, `{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`)
 		return
 	}
 	claim.want.table("spec")["volumeName"] = name
 	claim.note("it is bound to its volume %s again, with the data that is there", name)
+	if node := volume.GetAnnotations()["local.path.provisioner/selected-node"]; node != "" && p.live.byKey[key{"Node", "", node}] == nil {
+		claim.note("ITS PODS WAIT for the node %s, which is not in the cluster", node)
+	}
 	s := p.byKey[volume.key()]
 	if s == nil {
 		s = new(step)
 		p.steps, p.byKey[volume.key()] = append(p.steps, s), s
 	}
-	*s = step{Recovery: plan.Recovery{ID: volume.ID(), Action: plan.Rebind}, was: volume, is: volume, want: volume.copy(), wave: wave(volume)}
-	s.want.table("spec")["claimRef"] = map[string]any{"apiVersion": "v1", "kind": claimKind, "namespace": claim.was.GetNamespace(), "name": claim.was.GetName()}
+	*s = step{Recovery: plan.Recovery{ID: volume.ID(), Action: plan.Rebind}, was: volume, is: volume, wave: wave(volume), claim: claim}
 	claim.needs = append(claim.needs, s)
 }
 

@@ -1,0 +1,68 @@
+package main
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/yaml"
+
+	"github.com/slipway/slipway/bootstrap/etcd/backup"
+	"github.com/slipway/slipway/internal/backup/undelete"
+	"github.com/slipway/slipway/internal/client/kube"
+)
+
+func TestUndeleteTakesTheNewestBackupWithTheObjects(t *testing.T) {
+	collections := func(objects ...string) (all []kube.Collection) {
+		for _, text := range objects {
+			o := new(unstructured.Unstructured)
+			if err := yaml.Unmarshal([]byte("{apiVersion: v1, "+text+"}"), o); err != nil {
+				t.Fatal(err)
+			}
+			all = append(all, kube.Collection{Kind: o.GetKind(), Names: []string{strings.ToLower(o.GetKind())}, Objects: []*unstructured.Unstructured{o}})
+		}
+		return all
+	}
+	const (
+		shop   = "kind: Namespace, metadata: {name: shop}"
+		ending = "kind: Namespace, metadata: {name: shop, deletionTimestamp: '2026-01-01T00:00:00Z'}"
+		secret = "kind: Secret, metadata: {namespace: shop, name: db}"
+		volume = "kind: PersistentVolume, metadata: {name: v, annotations: {pv.kubernetes.io/provisioned-by: slipway.dev/local}}, " +
+			"spec: {claimRef: {namespace: shop, name: data, uid: u}}"
+	)
+	backups := map[string][]string{"whole": {shop, secret}, "older": {shop, secret}, "no-secret": {shop}, "ending": {ending, secret}, "empty": nil}
+	read := func(name string) (*backup.ArchivedObjects, error) {
+		if name == "damaged" {
+			return nil, errors.New("it is damaged")
+		}
+		return &backup.ArchivedObjects{Archive: name, Contents: collections(backups[name]...)}, nil
+	}
+	for _, c := range []struct {
+		backups, names string
+		live           []string
+		want           string // a backup, or an error
+	}{
+		{"whole older", "secret/db", nil, "whole"},
+		{"no-secret whole older", "secret/db", nil, "whole"},
+		{"no-secret whole", "", nil, "no-secret"},
+		{"empty ending damaged whole older", "", nil, "whole"},
+		{"empty no-secret", "secret/db", nil, "no backup has secret/db"},
+		{"empty", "", nil, "no backup has the namespace shop"},
+		{"", "", nil, "no backup of this cluster was found"},
+		{"empty", "", []string{volume}, ""},
+		{"", "", []string{volume}, ""},
+		{"damaged", "", []string{volume}, "it is damaged"},
+		{"damaged", "persistentvolume/v", []string{volume}, ""},
+	} {
+		live := collections(append(c.live, "kind: Namespace, metadata: {name: other}", "kind: PersistentVolumeClaim, metadata: {namespace: other, name: a}")...)
+		selected := undelete.Selection{Namespace: "shop", Names: strings.Fields(c.names)}
+		past, err := newestWith(t.Context(), selected, undelete.NewSet(live), strings.Fields(c.backups), read, t.Logf)
+		if err != nil && (c.want == "" || !strings.Contains(err.Error(), c.want)) {
+			t.Errorf("%q from %q: %v, want %q", c.names, c.backups, err, c.want)
+		}
+		if err == nil && past.Archive != c.want {
+			t.Errorf("%q from %q: got %q, want %q", c.names, c.backups, past.Archive, c.want)
+		}
+	}
+}
