@@ -80,6 +80,7 @@ func TestAttacks(t *testing.T) {
 		c.startClaim("old", "w-1")
 		c.kubectl("wait", "--for=condition=Ready", "pod/old", "--timeout=2m")
 		c.kubectl("delete", "pod,pvc", "old")
+		c.eraseDeletedVolumes()
 		if !soon(func() bool { return !c.claimHasFile("old", "w-1") }) {
 			t.Error("the data is still there")
 		}

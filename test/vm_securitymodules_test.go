@@ -109,5 +109,7 @@ func (v *singleVM) useVolume(confinement string) {
 		v.t.Errorf("the pod runs as %q, want %q", context, confinement)
 	}
 	v.ssh("kubectl delete --wait=false pod/writer pvc/writer")
+	v.await(5*time.Minute, "kubectl get pods -n slipway-volumes | grep 'local-path-watcher.*Running'")
+	v.ssh("kubectl annotate pv --all slipway.dev/erase=now")
 	v.await(5*time.Minute, "! ls -d /var/lib/volumes/*_writer")
 }
