@@ -46,6 +46,9 @@ func (o *Output) Undelete(u *plan.Undelete) error {
 			}
 		}
 		w.printf("\n%s %s, %d refused.\n", look.Plural(written, "object"), map[bool]string{false: "to bring back", true: "brought back"}[u.Applied], refused)
+		if len(u.Objects) == 0 {
+			w.printf("For what was deleted before this backup, name the objects, or an older backup with --from.\n")
+		}
 		if kept > 0 && !u.Applied {
 			w.printf("%d changed since the backup, and will stay so. --overwrite takes changes back.\n", kept)
 		}
