@@ -42,7 +42,7 @@ func TestEncryptedSnapshots(t *testing.T) {
 	}
 	wantPlanted(running.Path)
 	c.must("backup", "restore", running.Path, "--yes")
-	if got := c.field("configmap/kept", ".data.a"); got != planted {
+	if got := c.kubectl("get", "configmap/kept", "-o", "jsonpath={.data.a}"); got != planted {
 		t.Errorf("the restore has brought back %q, want %q", got, planted)
 	}
 
