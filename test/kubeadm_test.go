@@ -128,7 +128,7 @@ func TestTakeoverSurvivesLosses(t *testing.T) {
 				c.says(c.run("apply", "--yes", "--gone", "cp-3"), exit.Quorum, "slipway etcd recover --gone cp-3")
 				c.must("etcd", "recover", "--gone", "cp-3", "--yes")
 			} else {
-				snapshots, err := filepath.Glob(filepath.Join(c.dir, ".slipway", "*", "snapshots", "*.db"))
+				snapshots, err := filepath.Glob(filepath.Join(c.dir, ".slipway", "*", "snapshots", "*.slipway"))
 				if err != nil || len(snapshots) != 1 {
 					t.Fatalf("the takeover has left the snapshots %q (%v), want one", snapshots, err)
 				}

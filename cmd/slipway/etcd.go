@@ -119,10 +119,11 @@ func newEtcdSnapshot() *cobra.Command {
 	var how snapshots.Options
 	cmd := &cobra.Command{
 		Use:   "snapshot [PATH]",
-		Short: "Save a snapshot of etcd alone, as etcdctl does; slipway backup create also saves the keys",
+		Short: "Save a snapshot of etcd, even without quorum; with a PATH, as etcdctl does",
 		Long: `Snapshot copies etcd's data from a healthy follower, or from the leader if there is none. It writes
-to PATH, or to snapshots/ in the state directory. The file has mode 0600, because it holds every
-Secret (encrypted, if the cluster encrypts them). It is written completely or not at all.
+an encrypted backup to snapshots/ in the state directory. With PATH, it writes a plain database for
+etcdutl, in which only Secrets are encrypted. The file has mode 0600, and is written completely or
+not at all.
 
 Snapshot verifies the file with etcd's checksum, and compares the hash of its data with that of the
 member. This briefly needs as much disk space again as the file.

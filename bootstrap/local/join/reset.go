@@ -188,6 +188,10 @@ func (r *reset) clean(ctx context.Context, m *fleet.Machine, sink event.Sink) er
 		}
 	}
 	r.cleaned = true
+	isLast := mayBeLast && !r.alone
+	if r.Purge && isLast && f.Local.Has(declaration.File) { // a cluster made by hand has no state directory elsewhere
+		return m.PurgeLastKey(ctx, sink)
+	}
 	return m.Clean(ctx, r.Purge, sink)
 }
 
