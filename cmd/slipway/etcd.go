@@ -122,8 +122,8 @@ func newEtcdSnapshot() *cobra.Command {
 		Short: "Save a snapshot of etcd, even without quorum; with a PATH, as etcdctl does",
 		Long: `Snapshot copies etcd's data from a healthy follower, or from the leader if there is none. It writes
 an encrypted backup to snapshots/ in the state directory. With PATH, it writes a plain database for
-etcdutl, in which only Secrets are encrypted. The file has mode 0600, and is written completely or
-not at all.
+etcdutl, in which only Secrets are encrypted. The file has mode 0600. It is written
+completely or not at all.
 
 Snapshot verifies the file with etcd's checksum, and compares the hash of its data with that of the
 member. This briefly needs as much disk space again as the file.

@@ -22,7 +22,7 @@ func TestNextSteps(t *testing.T) {
 		"done before": {upgrade.Progress{Workers: []string{"w-1"}},
 			[]string{"No changes: cp-1 is at Kubernetes 1.30.3 already.", "Then, on w-1: slipway upgrade node", finish}},
 		"a worker that was cordoned": {upgrade.Progress{Changed: true, Cordoned: true},
-			[]string{"cp-1 is at Kubernetes 1.30.3.", "It was cordoned before, and still is. On a control plane: kubectl uncordon cp-1", finish}},
+			[]string{"cp-1 is at Kubernetes 1.30.3.", "It was cordoned before, and still is. On a control plane: slipway kubectl uncordon cp-1", finish}},
 		"the end": {upgrade.Progress{Changed: true, Finished: true}, []string{"The cluster is at Kubernetes 1.30.3, on every machine."}},
 		"nothing at all": {upgrade.Progress{Finished: true},
 			[]string{"No changes: the cluster is at Kubernetes 1.30.3, and no change of version is under way. slipway upgrade plan, on a control plane, shows what is possible.",
