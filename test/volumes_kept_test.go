@@ -32,22 +32,21 @@ func TestDeletedVolumesStay(t *testing.T) {
 			c.exec("cp-1", "sh", "-c", "cd /var/lib/volumes/$0_*; echo $0 >mine; head -c 20M /dev/zero >data", volumes[name])
 		}
 	}
-	backUp := func(password string) {
-		c.kubectl("create", "secret", "generic", "db", "--from-literal=password="+password)
-		c.exec("cp-1", "systemctl", "start", "slipway-backup.service")
-	}
+	_, recipient := c.key("identity")
+	backUp := func() { c.by("cp-1", 0, ".slipway", "backup create --recipients "+recipient+" /var/backups/slipway") }
 	awaitKept := func(name string) {
 		c.kubectl("wait", `--for=jsonpath={.metadata.annotations.slipway\.dev/kept}`, "pv/"+volumes[name], "--timeout=1m")
 	}
 
 	c.step("a namespace comes back from the newest backup that has it", func(t *testing.T) {
 		claim("a", "b")
-		backUp("old")
-		c.kubectl("delete", "secret", "db")
-		backUp("new")
+		c.kubectl("create", "secret", "generic", "db", "--from-literal=password=old")
+		c.exec("cp-1", "systemctl", "start", "slipway-backup.service")
+		c.kubectl("patch", "secret", "db", "-p", `{"stringData":{"password":"new"}}`)
+		backUp()
 		claim("young")
 		c.kubectl("delete", "namespace", "shop", "--timeout=2m")
-		c.exec("cp-1", "systemctl", "start", "slipway-backup.service")
+		backUp()
 		c.kubectl("delete", "pv", volumes["b"])
 		c.awaitOutput("cp-1", "The volume is back", strings.Join(adminEnvironment, " ")+" kubectl get events -n default")
 		awaitKept("b")
