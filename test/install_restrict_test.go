@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// TestClosingACluster closes a running cluster by the default. Its machines reach each other from other addresses than
+// TestClosingACluster closes a running dual-stack cluster by the default. Its machines reach each other from other addresses than
 // the declared ones, and share the address of a card that has the default route, as in Vagrant.
 func TestClosingACluster(t *testing.T) {
 	c := newCluster(t, "closing", "10.58.0", "cp-1=11", "w-1=21", "stranger=66")
@@ -19,21 +19,26 @@ func TestClosingACluster(t *testing.T) {
 			ip route replace default via 10.0.2.2`, c.net, lastOctet(m), c.at(peer)))
 	}
 	const open = "firewall { restrict = false }\n"
-	file := c.writeSingle(nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21") + open)
+	nodes := nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21")
+	file := c.writeSingle(labAddress.ReplaceAllString(nodes, `[$0, "`+c.prefix6()+`NET.$1"]`) + open)
 	c.must("apply", "-f", file)
 	connects := func(machine, address, port string) bool {
 		return c.runOn(machine, "timeout", "2", "bash", "-c", "</dev/tcp/"+address+"/"+port).code == 0
 	}
-	pod := strings.TrimSpace(c.kubectl("-n", "kube-system", "get", "pods", "-l", "k8s-app=kube-dns", "-o", "jsonpath={.items[0].status.podIP}"))
-	c.exec("stranger", "ip", "route", "add", pod, "via", c.at("w-1"))
+	pod := strings.TrimSpace(c.kubectl("-n", "kube-system", "get", "pods", "-l", "k8s-app=kube-dns", "-o", "jsonpath={.items[0].status.podIPs[1].ip}"))
+	host := strings.TrimSpace(c.kubectl("-n", "kube-system", "get", "pods", "-l", "k8s-app=kube-dns", "-o", "jsonpath={.items[0].spec.nodeName}"))
+	c.exec("stranger", "ip", "route", "add", pod, "via", c.address6(lastOctet(host)))
 	if !connects("stranger", pod, "53") || !connects("stranger", c.at("cp-1"), "2379") {
 		t.Error("with restrict = false, the stranger must reach a pod and etcd")
 	}
 
 	c.replaceIn(file, open, "")
-	c.says(c.run("plan", "-f", file), 2, "no longer reach pods (10.244.0.0/16)")
+	c.says(c.run("plan", "-f", file), 2, "no longer reach pods (10.244.0.0/16")
 	t.Log(c.must("apply", "-f", file, "--yes"))
 	c.strangerReachesOnlyNodePorts()
+	if connects("stranger", pod, "53") || !connects("cp-1", pod, "53") || !connects("w-1", pod, "53") {
+		t.Errorf("both nodes must reach the pod %s, and the stranger must not", pod)
+	}
 	for _, port := range []string{"2379", "2380", "10250"} {
 		if connects("stranger", c.at("cp-1"), port) {
 			t.Errorf("the stranger reaches port %s", port)
