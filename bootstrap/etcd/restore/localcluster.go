@@ -112,6 +112,9 @@ func sharedSettings(c *config.Cluster) string {
 	if whole.LoadBalancer.Kind == config.Direct {
 		whole.Endpoint = netip.AddrPort{}
 	}
+	if whole.Firewall.Restrict == config.RestrictedLater { // an upgrade by hand changes it
+		whole.Firewall.Restrict = config.Restricted
+	}
 	return string(config.Write(&whole))
 }
 
