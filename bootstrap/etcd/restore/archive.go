@@ -19,7 +19,6 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -183,19 +182,13 @@ func openSnapshot(f *os.File, name string, largest int64) (_ *source, err error)
 	s := &source{
 		path: name, fileSum: sum,
 		snapshot: snapshot{
-			sum: sum, size: size, taken: cmp.Or(found.Written, info.ModTime()), revision: found.Revision, etcd: found.Storage,
+			sum: sum, size: size, taken: cmp.Or(found.Written, info.ModTime()), revision: found.Revision,
+			kubernetes: found.Kubernetes(), etcd: found.Storage,
 		},
 		origin: origin{ca: found.CA},
 		close:  f.Close,
 		write:  func(w io.Writer) error { _, err := io.Copy(w, io.NewSectionReader(f, 0, size)); return err },
 	}
-	// In an unfinished upgrade take the newest: older versions cannot read everything that it has written.
-	for _, v := range found.Kubelets {
-		if s.kubernetes == "" || kubeversion.Older(s.kubernetes, v) {
-			s.kubernetes = v
-		}
-	}
-	s.kubernetes = kubeversion.FromGitVersion(s.kubernetes)
 	return s, nil
 }
 
