@@ -20,8 +20,9 @@ func TestUnsignedBackup(t *testing.T) {
 		folder.Put(t.Context(), "old.slipway", "../../../internal/migrate/testdata/backup/a5a858c1.slipway")); err != nil {
 		t.Fatal(err)
 	}
-	_, _, err := Fetch(t.Context(), f, "", nil)
-	fleettest.WantErrorContains(t, err, "no backup of this cluster was found")
+	if names, err := Candidates(t.Context(), f); err != nil || len(names) > 0 {
+		t.Errorf("candidates: got %q, %v, want none", names, err)
+	}
 	_, listed, err := Fetch(t.Context(), f, "old.slipway", nil)
 	if err != nil {
 		t.Fatal(err)
