@@ -25,7 +25,7 @@ const mostRecipients = 10
 func LockedError(name string, m Manifest, why string) error {
 	return exit.Errorf(exit.Input, "backup %s: it is encrypted to %s: %s",
 		name, strings.Join(sanitize.Lines(m.Recipients, mostRecipients), ", "), why).
-		WithRemedy("give the identity of one of these recipients with --identity. The cluster's own are in " +
+		WithRemedy("give the identity of one of these recipients with `--identity FILE`. The cluster's own are in " +
 			"pki/backup.key below its state directory, if that has seen the last rotation, and below /etc/kubernetes on each control plane").
 		WithKind(ErrLocked)
 }
