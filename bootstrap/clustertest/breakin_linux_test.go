@@ -390,6 +390,7 @@ func TestTwoRotationsAndAThief(t *testing.T) {
 func TestThiefBlocksTheAPI(t *testing.T) {
 	t.Parallel()
 	own := declare("cp-1 w-1")
+	own.extra = "metrics_server { enabled = false }" // with its Secret, the old encryption key would have to stay
 	Test(t, func(t *testing.T, w *World) {
 		own.create(t, w)
 		old := publicKeysOf(w, "w-1", layout.PKI+"/ca.crt")[0]
