@@ -5,6 +5,7 @@ package test
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -199,7 +200,13 @@ func (c *cluster) upgradedByHand(machines []string) {
 	if out := c.asAdmin("cp-2", "-n", "kube-system", "get", "configmap", "slipway", "-o", "jsonpath={.data}"); !strings.Contains(out, defaultVersion) || strings.Contains(out, "upgrade.json") {
 		c.t.Errorf("the declaration:\n%s", out)
 	}
-	c.exec("cp-1", "bash", "-c", "set -e; for s in /var/lib/slipway/cluster/state/snapshots/*.slipway; do tar -tf $s snapshot.db.zst.age; done")
+	c.exec("cp-1", "bash", "-c", "set -e; ls /var/lib/slipway/cluster/state/snapshots/*.slipway")
+	snapshots, err := filepath.Glob(c.inside("cp-1", "var/lib/slipway/cluster/state/snapshots/*.slipway"))
+	noError(c.t, err)
+	for _, path := range snapshots {
+		noError(c.t, copyFile(c.plainSnapshot(path), c.inside("cp-1", "opt/snapshot.db")))
+		c.exec("cp-1", "etcdutl", "snapshot", "status", "/opt/snapshot.db")
+	}
 }
 
 // polls asks the API at the endpoint from a machine, each time with a new connection, until stop, which tells how that went.
