@@ -117,7 +117,7 @@ func (m *machine) diff(s node.State) (changes []node.Change) {
 			if action = node.Create; m.data.mark == r.File.Path {
 				continue
 			}
-		case !there:
+		case !there, r.Firewall != nil && old.Firewall.Waits && !r.Firewall.Waits:
 			action = node.Create
 		case id == node.KindFile.ID(access.ListPath) && m.hasAccess(r.File.Content),
 			id == node.KindFile.ID(layout.AdminConf) && m.hasReissuedAdmin(r.File.Content):
