@@ -31,7 +31,7 @@ GOVULNCHECK_VERSION := v1.10.0
 VCS        := $(if $(shell git rev-parse HEAD 2>/dev/null),true,false)
 PACKAGES   := curl gcc libc6-dev:$(HOST_ARCH) libseccomp-dev:$(HOST_ARCH) mmdebstrap systemd-container openssh-server openssh-client \
               debian-archive-keyring dpkg-dev e2fsprogs ethtool iproute2 iptables mount nftables openssl procps sudo xfsprogs zstd \
-              fish haproxy opendoas skopeo tcsh zsh
+              age fish haproxy opendoas skopeo tcsh zsh
 CROSS_PACKAGES := gcc-$(if $(filter arm64,$(CROSS_ARCH)),aarch64,x86-64)-linux-gnu libc6-dev:$(CROSS_ARCH) libseccomp-dev:$(CROSS_ARCH)
 LAB_PACKAGES := bird2
 VM_PACKAGES := vagrant vagrant-libvirt qemu-system-x86 qemu-utils libvirt-daemon libvirt-daemon-driver-qemu dnsmasq-base iptables \
