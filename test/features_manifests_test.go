@@ -95,8 +95,8 @@ func (c *cluster) manifestsFollow(file, body string) {
 		kubectl --kubeconfig /etc/kubernetes/admin.conf --cache-dir /tmp/kube apply -n default --server-side --field-manager another -f -`)
 
 	c.write(body)
-	c.says(c.run("apply", "-f", file, "--yes=false"), 3, "nothing was changed", "deleted for good", "Namespace shop", "needs --yes",
-		"another has applied it", "kubectl label namespace default slipway.dev/hand-over=allowed")
+	c.says(c.run("apply", "-f", file, "--yes=false"), 3, "nothing was changed", "They are deleted, with everything", "Namespace shop", "needs --yes",
+		"another has applied it", "label namespace default slipway.dev/hand-over=allowed")
 	if got := get("jsonpath={.status.availableReplicas}", "deployment", "shop"); got != "1" {
 		t.Errorf("after an apply that was refused, %q pods are available", got)
 	}

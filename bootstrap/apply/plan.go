@@ -505,8 +505,8 @@ func (a *Apply) risks(p *plan.Plan) []plan.Risk {
 		return risks
 	}
 	return slices.Concat(risks, plan.ChangeChart.Each(a.chartRisks...), plan.OverwriteObjects.Each(a.manifests.Disputes.Risks()...),
-		plan.DeleteObjects.Lists("These objects left your manifests. They are deleted for good, with everything that is in them "+
-			"or belongs to them", a.manifests.Deletions()),
+		plan.DeleteObjects.Lists("These objects left your manifests. They are deleted, with everything that is in them "+
+			"or belongs to them. Only `slipway backup undelete` brings them back", a.manifests.Deletions()),
 		plan.RerunJobs.Lists("These Jobs are deleted with their pods, and run again", a.manifests.ReplacedJobs()),
 	)
 }
