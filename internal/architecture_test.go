@@ -163,7 +163,7 @@ func TestOnePackageKnows(t *testing.T) {
 		"github.com/hashicorp/hcl":         {"internal/config/hclfile", "internal/config"},
 		"github.com/zclconf/go-cty":        {"internal/config/hclfile", "internal/config"},
 		"github.com/cloudflare/cfssl":      {"pki"},
-		"filippo.io/age":                   {"pki", "internal/backup/archive", "internal/config", "bootstrap/fleet/fleettest"},
+		"filippo.io/age":                   {"pki", "internal/backup/archive", "internal/config", "bootstrap/fleet/fleettest", "bootstrap/clustertest"},
 		"golang.org/x/crypto/ssh":          {"internal/backup/archive", "internal/client/host", "internal/client/host/hosttest", "internal/lab", "internal/bundle/release", "internal/config"},
 		"go.etcd.io/etcd":                  {"internal/client/etcd", "bootstrap/fleet/fleettest", "bootstrap/clustertest"},
 		"github.com/minio/minio-go":        {"internal/backup/store", "internal/backup/store/storetest"},
