@@ -15,7 +15,7 @@ func (a *Apply) changesKey() seal.Key { return a.fleet.Certs.MAC(changesLabel, n
 // ChangesToSave returns p.Changes for [Options.Saved]. Any part of them may hold the value of a variable, so if the cluster
 // file has variables, they are encrypted with the cluster's keys.
 func (p *Plan) ChangesToSave() (*plan.Plan, error) {
-	if !p.Apply.fleet.Cluster.UsesVariables() {
+	if !p.fleet.Cluster.UsesVariables() {
 		return p.Changes, nil
 	}
 	text, err := json.Marshal(p.Changes)

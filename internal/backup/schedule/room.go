@@ -41,7 +41,7 @@ func (m *Runner) disk(path string) (d disk, err error) {
 	if err := unix.Statfs(path, &stat); err != nil {
 		return d, fmt.Errorf("%s: %w", path, err)
 	}
-	d = disk{size: int64(stat.Blocks) * int64(stat.Bsize), inodes: int64(stat.Files), freeInodes: int64(stat.Ffree)}
+	d = disk{size: int64(stat.Blocks) * int64(stat.Bsize), inodes: int64(stat.Files), freeInodes: int64(stat.Ffree)} //nolint:unconvert // macOS has another type
 	d.free, err = m.Free(path)
 	return d, err
 }
