@@ -103,6 +103,7 @@ func (s *session) run(ctx context.Context, args []string, in []byte) (out []byte
 		return s.runAgent(ctx, args, in)
 	case args[0] == "test": // every machine has the program
 	case slices.Contains(args, "slipway-tokens"): // no pod has a token
+	case slices.Contains(args, "slipway-volumes"): // no machine has a volume
 	case args[0] == "uname":
 		out = m.uname()
 	case args[0] == "true":

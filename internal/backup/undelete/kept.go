@@ -19,6 +19,9 @@ func isLocal(volume *Object) bool {
 
 func isBeingErased(volume *Object) bool { return volume.GetAnnotations()[layout.EraseAnnotation] != "" }
 
+// foundOn returns the node on which a restore has found volume, or "". Only that node says whose volume it is.
+func foundOn(volume *Object) string { return volume.GetAnnotations()[layout.FoundAnnotation] }
+
 // keepsData reports whether nothing erases the data of volume while its object stays as it is.
 func (p *Plan) keepsData(volume *Object) bool {
 	if retained(volume) || holderUID(volume) == "" {
@@ -47,12 +50,18 @@ func deletedVolumes(live *Set, namespace string) (out []*Object) {
 // sel names, and for each whose claim is younger than past. The new selection has the claims of the named ones.
 func (sel Selection) withDeletedVolumes(past, live *Set) (*Set, Selection) {
 	added, named := map[key]*Object{}, map[key]bool{}
-	for _, v := range deletedVolumes(live, sel.Namespace) {
+	deleted, count := deletedVolumes(live, sel.Namespace), map[key]int{}
+	for _, v := range deleted {
+		count[holder(v)]++
+	}
+	for _, v := range deleted {
 		k, namespace := holder(v), key{namespaceKind, "", holder(v).namespace}
 		isNamed := slices.ContainsFunc(sel.Names, func(name string) bool { return strings.Contains(name, "/") && sel.matches(name, v) })
 		// A namespace of the same name may be somebody else's.
 		isHandedOn := live.byKey[namespace] != nil && live.byKey[namespace].GetCreationTimestamp().After(v.GetCreationTimestamp().Time)
-		isYoung := cmp.Or(past.byKey[v.key()], past.byKey[k], live.byKey[k]) == nil && !isHandedOn
+		// The date of a found volume does not tell which of several is the newest, and Slipway's own pods trust no node.
+		needsName := foundOn(v) != "" && (count[k] > 1 || layout.IsOwnNamespace(k.namespace))
+		isYoung := cmp.Or(past.byKey[v.key()], past.byKey[k], live.byKey[k]) == nil && !isHandedOn && !needsName
 		if !isNamed && (!isYoung || named[k]) {
 			continue
 		}

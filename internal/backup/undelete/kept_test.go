@@ -28,6 +28,9 @@ func TestKeptVolumes(t *testing.T) {
 		onlyClaim = "rebind PersistentVolume v; create PersistentVolumeClaim shop/data"
 	)
 	v := localVolume("v", kept)
+	found := func(name string) string {
+		return strings.Replace(localVolume(name, "slipway.dev/found-on: w-1"), "Policy: Delete", "Policy: Retain", 1)
+	}
 	whole := []string{shop, shopClaim, v}
 	for name, c := range map[string]struct {
 		past, live, names []string
@@ -45,6 +48,9 @@ func TestKeptVolumes(t *testing.T) {
 		"not for the next namespace":   {[]string{newShop}, []string{newShop, v}, nil, "left v"},
 		"not for a new claim":          {[]string{shop}, []string{shop, newClaim, v}, nil, "left v"},
 		"named, but its name is taken": {[]string{shop}, []string{shop, newClaim, v}, []string{"persistentvolume/v"}, "refused PersistentVolumeClaim shop/data; left v"},
+		"found by a restore":           {[]string{shop}, []string{localClass, shop, found("v")}, nil, onlyClaim},
+		"found, and in a later backup": {[]string{shop, found("v")}, []string{localClass, shop, found("v")}, []string{"persistentvolume/v"}, onlyClaim},
+		"two found for one claim":      {[]string{shop}, []string{localClass, shop, found("v"), found("w")}, nil, "left v; left w"},
 		"the other of two":             {[]string{shop, newClaim}, []string{shop, v, localVolume("w", kept)}, []string{"persistentvolume/v"}, onlyClaim + "; left w"},
 	} {
 		live := set(t, append(c.live, "kind: Namespace, metadata: {name: other}", "kind: PersistentVolumeClaim, metadata: {namespace: other, name: a}")...)

@@ -118,6 +118,9 @@ func (p *Plan) rebind(claim *step, volume *Object) {
 	}
 	claim.want.table("spec")["volumeName"] = name
 	claim.note("it is bound to its volume %s again, with the data that is there", name)
+	if node := foundOn(volume); node != "" {
+		claim.note("CHECK THAT IT WAS ON %s: a restore found the volume there, and knows only the name of its directory, not its size", node)
+	}
 	if node := volume.GetAnnotations()["local.path.provisioner/selected-node"]; node != "" && p.live.byKey[key{"Node", "", node}] == nil {
 		claim.note("ITS PODS WAIT for the node %s, which is not in the cluster", node)
 	}

@@ -183,6 +183,8 @@ const (
 	KeptAnnotation = "slipway.dev/kept"
 	// EraseAnnotation is on such a volume once the provisioner may erase its data.
 	EraseAnnotation = "slipway.dev/erase"
+	// FoundAnnotation is on a volume that a restore has made for a directory. Its value is the node.
+	FoundAnnotation = "slipway.dev/found-on"
 )
 
 // IsOwnNamespace reports whether Slipway's own pods run in the namespace of this name.
