@@ -22,6 +22,7 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/base/scratch"
+	"github.com/slipway/slipway/internal/config/hclfile"
 	"github.com/slipway/slipway/internal/ui"
 )
 
@@ -163,10 +164,16 @@ func (f *archiveFlags) with(cmd *cobra.Command, needsCluster bool, work func(*ui
 		return work(o)
 	}
 	f.events.Default = logOf(cmd).orDiscard()
-	return onClusterWith(cmd, &f.clusterFlags, !f.exclusive, &f.events, func(r *fleet.Fleet) error {
+	err = onClusterWith(cmd, &f.clusterFlags, !f.exclusive, &f.events, func(r *fleet.Fleet) error {
 		f.reader.Fleet = r
 		return work(o)
 	})
+	lacksFile := errors.As(err, new(*hclfile.Error)) && len(f.files) == 0 && !fleet.FileExists(defaultFile)
+	if lacksFile && !needsCluster {
+		return exit.New(exit.Input, defaultFile+" is not here, so there is no key that opens the backup",
+			"name the cluster's file with -f, or a recipient's key with --identity")
+	}
+	return err
 }
 
 func readIdentities(paths []string) (all []archive.Identity, err error) {

@@ -197,6 +197,6 @@ func undeleteRisks(objects []plan.Recovery, acceptsEmpty bool) []plan.Risk {
 	if len(empty) > 0 && !acceptsEmpty {
 		empty[0].Remedy = "create these claims from your backups of their volumes first. Or add `--accept empty-volumes`"
 	}
-	text := "The backup's state of " + look.Plural(len(writes), "object") + " is brought back"
+	text := "This would bring back " + look.Plural(len(writes), "object")
 	return slices.Concat(plan.RecreateObjects.Says(text, writes...), empty)
 }

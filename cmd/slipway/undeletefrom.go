@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/etcd/backup"
@@ -23,46 +24,62 @@ func (f *undeleteFlags) choose(ctx context.Context, o *ui.Output, selected undel
 	}
 	feed := o.StartProgress(live.Options{Title: "list the backups", Query: true})
 	f.events.Attach(feed)
-	names, err := backup.Candidates(ctx, f.reader.Fleet)
+	backups, err := backup.Candidates(ctx, f.reader.Fleet, f.reader.TrustRetired)
 	f.events.Detach()
 	feed.Close()
 	if err != nil {
 		return nil, err
 	}
 	read := func(name string) (*backup.ArchivedObjects, error) { return f.read(ctx, o, name) }
-	return newestWith(ctx, selected, undelete.NewSet(now), names, read, o.Warn)
+	return newestWith(ctx, selected, undelete.NewSet(now), backups, read, o.Warn)
 }
 
-// newestWith reads the backups of names, newest first, until one has the selected objects. If none has, but the cluster
+// newestWith reads the backups in order, until one has the selected objects. If none has, but the cluster
 // has kept volumes for them, the result is empty.
-func newestWith(ctx context.Context, selected undelete.Selection, live *undelete.Set, names []string,
+func newestWith(ctx context.Context, selected undelete.Selection, live *undelete.Set, backups []backup.Candidate,
 	read func(name string) (*backup.ArchivedObjects, error), warn func(format string, args ...any),
 ) (*backup.ArchivedObjects, error) {
-	var unread error
-	for _, name := range names {
-		past, err := read(name)
+	var unread []error
+	defer func() {
+		for _, err := range unread {
+			warn("%v", err)
+		}
+	}()
+	said := map[string]bool{}
+	for _, b := range backups {
+		if b.LeftOut != "" {
+			if !said[b.LeftOut] {
+				warn("%s and older ones like it are left out: %s. To use one, name it with --from", b.Name, b.LeftOut)
+			}
+			said[b.LeftOut] = true
+			continue
+		}
+		past, err := read(b.Name)
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
 		if err != nil {
-			unread = cmp.Or(unread, err)
-			warn("%s cannot be read: %v", name, err)
+			if !strings.Contains(err.Error(), b.Name) {
+				err = fmt.Errorf("%s cannot be read: %w", b.Name, err)
+			}
+			unread = append(unread, err)
 			continue
 		}
 		lacks := selected.Lacks(undelete.NewSet(past.Contents), live)
 		if lacks == "" {
 			return past, nil
 		}
-		warn("%s has no %s", name, lacks)
+		warn("%s has no %s", b.Name, lacks)
 	}
 	// A backup that cannot be read may have much more than the claims, so then the user must name them.
 	p, err := undelete.NewPlan(undelete.NewSet(nil), live, selected, undelete.Options{})
-	switch mayOffer := unread == nil || len(selected.Names) > 0; {
+	switch mayOffer := len(unread) == 0 || len(selected.Names) > 0; {
 	case mayOffer && err == nil && len(p.Steps()) > 0:
 		return new(backup.ArchivedObjects), nil
-	case unread != nil:
-		return nil, unread
-	case len(names) == 0:
+	case len(unread) > 0:
+		err, unread = unread[0], unread[1:] // it is no warning too
+		return nil, err
+	case len(backups) == 0:
 		return nil, exit.New(exit.Input, "no backup of this cluster was found", "name a backup with --from")
 	case len(selected.Names) > 1:
 		return nil, exit.New(exit.Input, "no backup has all of "+strings.Join(selected.Names, ", "), "check the names and -n, or undelete them one by one")

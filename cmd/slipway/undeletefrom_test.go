@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -45,6 +46,7 @@ func TestUndeleteTakesTheNewestBackupWithTheObjects(t *testing.T) {
 	}{
 		{"whole older", "secret/db", nil, "whole"},
 		{"no-secret whole older", "secret/db", nil, "whole"},
+		{"whole:copy no-secret:copy older", "secret/db", nil, "older"},
 		{"no-secret whole", "", nil, "no-secret"},
 		{"empty ending damaged whole older", "", nil, "whole"},
 		{"empty no-secret", "secret/db", nil, "no backup has secret/db"},
@@ -57,7 +59,19 @@ func TestUndeleteTakesTheNewestBackupWithTheObjects(t *testing.T) {
 	} {
 		live := collections(append(c.live, "kind: Namespace, metadata: {name: other}", "kind: PersistentVolumeClaim, metadata: {namespace: other, name: a}")...)
 		selected := undelete.Selection{Namespace: "shop", Names: strings.Fields(c.names)}
-		past, err := newestWith(t.Context(), selected, undelete.NewSet(live), strings.Fields(c.backups), read, t.Logf)
+		var candidates []backup.Candidate
+		for _, name := range strings.Fields(c.backups) {
+			name, reason, _ := strings.Cut(name, ":")
+			candidates = append(candidates, backup.Candidate{Name: name, LeftOut: reason})
+		}
+		var said string
+		warn := func(format string, args ...any) { said += fmt.Sprintf(format, args...) }
+		past, err := newestWith(t.Context(), selected, undelete.NewSet(live), candidates, read, warn)
+		for mark, text := range map[string]string{"damaged": "it is damaged", ":copy": "copy. To use one, name it with --from"} {
+			if all := fmt.Sprint(said, err); strings.Contains(c.backups, mark) && strings.Count(all, text) != 1 {
+				t.Errorf("%q from %q: got %q, want %q once", c.names, c.backups, all, text)
+			}
+		}
 		if err != nil && (c.want == "" || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%q from %q: %v, want %q", c.names, c.backups, err, c.want)
 		}

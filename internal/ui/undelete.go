@@ -22,7 +22,7 @@ func (o *Output) Undelete(u *plan.Undelete) error {
 	u = &complete
 	return o.objects(u, func(w *planWriter) {
 		if !u.Applied && u.Archive == "" {
-			w.printf("No backup has these objects. The cluster has kept their volumes:\n\n")
+			w.printf("No backup that was read has these objects. The cluster has kept their volumes:\n\n")
 		} else if !u.Applied {
 			w.printf("From %s, taken %s:\n\n", w.Bold.Render(u.Archive), u.Taken.Local().Format(time.DateTime))
 		}

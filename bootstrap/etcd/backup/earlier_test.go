@@ -20,8 +20,8 @@ func TestUnsignedBackup(t *testing.T) {
 		folder.Put(t.Context(), "old.slipway", "../../../internal/migrate/testdata/backup/a5a858c1.slipway")); err != nil {
 		t.Fatal(err)
 	}
-	if names, err := Candidates(t.Context(), f); err != nil || len(names) > 0 {
-		t.Errorf("candidates: got %q, %v, want none", names, err)
+	if got, err := Candidates(t.Context(), f, false); err != nil || len(got) != 1 || got[0].LeftOut == "" {
+		t.Errorf("candidates: got %q, %v, want it left out", got, err)
 	}
 	_, listed, err := Fetch(t.Context(), f, "old.slipway", nil)
 	if err != nil {

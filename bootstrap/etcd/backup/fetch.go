@@ -12,46 +12,11 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/backup/archive"
-	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/backup/store"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/scratch"
-	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/host"
 )
-
-// Candidates returns the names of the backups that an undelete may choose, newest first. It leaves out those of the
-// cluster's copies, which have the same keys.
-func Candidates(ctx context.Context, f *fleet.Fleet) ([]string, error) {
-	f, archives, err := listIntact(ctx, f)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Disconnect()
-	return candidates(ctx, f, archives)
-}
-
-func candidates(ctx context.Context, f *fleet.Fleet, archives []Archive) (names []string, _ error) {
-	archives = slices.DeleteFunc(slices.Clone(archives), func(a Archive) bool { return a.Foreign })
-	if f.Cluster.Backup != nil && len(archives) > 0 {
-		err := owned(ctx, f, func(owner schedule.Owner, _ *etcd.Client) error {
-			archives = slices.DeleteFunc(archives, func(a Archive) bool { return !owner.Owns(a.Manifest) || a.InFuture })
-			return nil
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	if current := slices.DeleteFunc(slices.Clone(archives), func(a Archive) bool { return a.Retired }); len(current) > 0 {
-		archives = current // a thief of a retired key could choose any date and any name
-	}
-	for _, a := range archives {
-		if !slices.Contains(names, a.Name) {
-			names = append(names, a.Name)
-		}
-	}
-	return names, nil
-}
 
 // listIntact returns the undamaged archives, and a fork of f that reaches them. The caller disconnects it.
 func listIntact(ctx context.Context, f *fleet.Fleet) (*fleet.Fleet, []Archive, error) {

@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"errors"
-	"path/filepath"
 	"slices"
 	"sync"
 
@@ -58,7 +57,7 @@ func (l *ArchiveList) Add(node, place string, found []schedule.ArchiveInfo, err 
 	slices.SortStableFunc(l.Archives, func(a, b Archive) int { return schedule.NewestFirst(a.ArchiveInfo, b.ArchiveInfo) })
 }
 
-// List finds the archives in the state directory, in the backup block's directory on every control plane, and in its object store. A
+// List finds the archives in [fleet.Fleet.BackupFolders], in the backup block's directory on every control plane, and in its object store. A
 // place that cannot be read is part of the list. It fails only if ctx ends, or a control plane belongs to another cluster. Archives in the
 // object store are read to their end only if whole is set.
 func List(ctx context.Context, f *fleet.Fleet, whole bool) (*ArchiveList, error) {
@@ -73,10 +72,15 @@ func List(ctx context.Context, f *fleet.Fleet, whole bool) (*ArchiveList, error)
 	if err != nil && !errors.Is(err, statedir.ErrEmpty) {
 		list.Add("", f.Cluster.StateDir, nil, err)
 	}
-	list.signers = f.Certs.CAStatuses()
-	own := store.Dir(filepath.Join(f.Dir.Path(), "backups"))
-	found, err := schedule.ListArchives(ctx, own, whole, f.Certs.BackupIdentities()...)
-	list.Add("", own.Path(""), found, err)
+	folders, keys, err := f.BackupFolders(f.Certs)
+	if err != nil {
+		list.Add("", "state directories that were moved aside", nil, err)
+	}
+	list.signers = keys.CAStatuses()
+	for _, folder := range folders {
+		found, err := schedule.ListArchives(ctx, store.Dir(folder), whole, keys.BackupIdentities()...)
+		list.Add("", folder, found, err)
+	}
 	if b == nil {
 		return list, nil
 	}
@@ -94,9 +98,9 @@ func List(ctx context.Context, f *fleet.Fleet, whole bool) (*ArchiveList, error)
 		return nil
 	})
 	if b.S3 != nil {
-		list.addObjects(ctx, f, whole)
+		list.addObjects(ctx, f, keys, whole)
 	}
-	if len(list.Archives) > 0 {
+	if len(list.Archives) > 0 && f.Certs != nil {
 		if err := list.others(ctx, f); err != nil {
 			list.Add("", "etcd", nil, err)
 		}
@@ -104,7 +108,7 @@ func List(ctx context.Context, f *fleet.Fleet, whole bool) (*ArchiveList, error)
 	return list, ctx.Err()
 }
 
-func (l *ArchiveList) addObjects(ctx context.Context, f *fleet.Fleet, whole bool) {
+func (l *ArchiveList) addObjects(ctx context.Context, f *fleet.Fleet, keys *pki.Set, whole bool) {
 	s3 := f.Cluster.Backup.S3
 	place := "s3://" + s3.Bucket + "/" + s3.Prefix
 	objects, err := bucket(f)
@@ -112,7 +116,7 @@ func (l *ArchiveList) addObjects(ctx context.Context, f *fleet.Fleet, whole bool
 		l.Add("", place, nil, err)
 		return
 	}
-	found, err := schedule.ListArchives(ctx, objects, whole, f.Certs.BackupIdentities()...)
+	found, err := schedule.ListArchives(ctx, objects, whole, keys.BackupIdentities()...)
 	l.Add("", place, found, err)
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/store"
+	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -39,8 +40,20 @@ func TestArchiveOfRetiredKey(t *testing.T) {
 			t.Errorf("%s with --accept retired-key: %v", a.Name, err)
 		}
 	}
-	if name, _, err := newest(t.Context(), f, list.Archives); name != "new.slipway" {
-		t.Errorf("%q is chosen: %v", name, err)
+	if got, err := Candidates(t.Context(), f, false); len(got) != 2 || got[0] != (Candidate{Name: "new.slipway"}) || got[1].LeftOut == "" {
+		t.Errorf("got the candidates %q and %v, want new.slipway, and the other left out", got, err)
+	}
+
+	// After a destroy, the keys that were moved aside judge the backups beside them.
+	if err := f.Dir.MoveAside(f.Dir.Path() + statedir.DestroyedSuffix + "20260101T000000Z"); err != nil {
+		t.Fatal(err)
+	}
+	if f.Dir, err = statedir.OpenReadOnly(filepath.Dir(folder.Path(""))); err != nil {
+		t.Fatal(err)
+	}
+	f.Certs = nil
+	if list, err = List(t.Context(), f, false); err != nil || len(list.Archives) != 2 || !list.Archives[0].Retired || list.Archives[1].Retired {
+		t.Errorf("after a destroy: got %+v and %v, want both backups, the first of a retired key", list, err)
 	}
 }
 

@@ -170,22 +170,10 @@ func (w *boundedWriter) Write(p []byte) (int, error) {
 // findKeptState returns the newest state directory that destroy or reset has moved aside, and whose keys have the
 // authority with the hash ca. stateDir is the place of the cluster's own. It returns nil if there is none.
 func findKeptState(local fleet.Local, stateDir, ca string) (path string, keys *pki.Set, err error) {
-	parent, prefix, inside := filepath.Dir(stateDir), filepath.Base(stateDir)+statedir.DestroyedSuffix, ""
-	if stateDir == local.Path(layout.LocalState) {
-		parent, prefix, inside = local.Path(layout.Removed), "", "state"
-	}
-	list, err := os.ReadDir(parent)
-	if errors.Is(err, os.ErrNotExist) {
-		return "", nil, nil
-	}
-	for _, e := range slices.Backward(list) { // the names end with the time
-		if !strings.HasPrefix(e.Name(), prefix) {
-			continue
-		}
-		path := filepath.Join(parent, e.Name(), inside)
-		// What cannot be read may be of any cluster, and must not keep this one from being restored.
-		if keys, err := loadKeys(path); err == nil && keys.CAStatuses()[ca] != pki.CAUnknown {
-			return path, keys, nil
+	kept, err := local.KeptStates(stateDir)
+	for _, k := range kept {
+		if k.Keys.CAStatuses()[ca] != pki.CAUnknown {
+			return k.Path, k.Keys, nil
 		}
 	}
 	return "", nil, err
@@ -207,13 +195,4 @@ func (r *Restore) keptKeysRemedy() string {
 	}
 	return ". If `slipway reset` has kept the keys on the last control plane, in " + layout.Removed + "/TIME/state, " +
 		"copy them to this computer, and restore again: " + copyKeptCommand(stateDir, "TIME")
-}
-
-func loadKeys(stateDir string) (*pki.Set, error) {
-	dir, err := statedir.OpenReadOnly(stateDir)
-	if err != nil {
-		return nil, err
-	}
-	defer dir.Close()
-	return dir.Load()
 }

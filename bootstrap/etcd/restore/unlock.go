@@ -106,7 +106,7 @@ func (h LocalOptions) open(ctx context.Context, path string) (*source, error) {
 		return nil, err
 	}
 	stateDir := h.Local.Path(layout.LocalState)
-	stored, _ := loadKeys(stateDir) // the plan reports a damaged state directory
+	stored, _ := fleet.ReadKeysIn(stateDir) // the plan reports a damaged state directory
 	if err := cmp.Or(s.tryKeys(stored), s.tryKeptKeys(h.Local, stateDir)); err != nil {
 		return nil, errors.Join(err, s.close())
 	}

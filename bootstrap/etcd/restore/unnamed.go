@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/backup/schedule"
@@ -22,8 +22,8 @@ import (
 
 const nameOne = "name a backup: `slipway backup list` shows them"
 
-// findNewest returns the path of the newest intact backup of the cluster in its state directory. It prefers one that no
-// retired key has signed, because a thief of that key can choose any date.
+// findNewest returns the path of the newest intact backup of the cluster in its state directory, or in one that was moved
+// aside. It prefers one that no retired key has signed, because a thief of that key can choose any date.
 func findNewest(ctx context.Context, f *fleet.Fleet) (string, error) {
 	if f.Cluster.Backup != nil && f.Cluster.Backup.S3 != nil {
 		return "", exit.New(exit.Input, "BACKUP is missing, and the object store may have a newer one than the state directory", nameOne)
@@ -32,11 +32,19 @@ func findNewest(ctx context.Context, f *fleet.Fleet) (string, error) {
 	if err != nil && !errors.Is(err, statedir.ErrEmpty) {
 		return "", err
 	}
-	folder := filepath.Join(f.Dir.Path(), "backups")
-	all, err := schedule.ListArchives(ctx, store.Dir(folder), true)
+	folders, certs, err := f.BackupFolders(certs)
 	if err != nil {
 		return "", err
 	}
+	var all []schedule.ArchiveInfo
+	for _, folder := range folders {
+		found, err := schedule.ListArchives(ctx, store.Dir(folder), true)
+		if err != nil {
+			return "", err
+		}
+		all = append(all, found...)
+	}
+	slices.SortStableFunc(all, schedule.NewestFirst)
 	signers, retired := certs.CAStatuses(), ""
 	for _, a := range all { // newest first
 		if a.Error != "" {
@@ -52,7 +60,7 @@ func findNewest(ctx context.Context, f *fleet.Fleet) (string, error) {
 		}
 	}
 	if retired == "" {
-		return "", exit.New(exit.Input, "BACKUP is missing, and "+folder+" has no sound backup of the cluster", nameOne)
+		return "", exit.New(exit.Input, "BACKUP is missing, and "+strings.Join(folders, " or ")+" has no sound backup of the cluster", nameOne)
 	}
 	return retired, nil
 }
