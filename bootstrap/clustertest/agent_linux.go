@@ -183,6 +183,8 @@ func (s *session) runAgent(ctx context.Context, args []string, in []byte) ([]byt
 			return nil, errDamaged
 		}
 		return s.w.snapshot(m.data.store)
+	case "archives": // only the state directory holds backups
+		answer = []struct{}{}
 	case "vitals":
 		answer = s.w.vitals(m)
 	default:
