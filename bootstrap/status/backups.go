@@ -23,7 +23,7 @@ import (
 // statusBackups reports the scheduled backups. Their history is in etcd, and each machine also keeps its own, for when
 // etcd did not answer.
 func statusBackups(ctx context.Context, f *fleet.Fleet, mode mode, s *status.Status) {
-	if f.Cluster.Backup == nil {
+	if s.BackupsOff = f.Cluster.Backup == nil; s.BackupsOff {
 		return
 	}
 	seen := backupsSeen{block: *f.Cluster.Backup, now: clusterTime(f, time.Now()), repair: mode.repairRemedy("puts it there and starts it")}

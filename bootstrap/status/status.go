@@ -125,6 +125,7 @@ func (r *Reading) Status(ctx context.Context) *status.Status {
 	statusVolumes(f, s)
 	all.Wait()
 	s.Etcd, s.ControlPlane, s.Backups, s.Charts = parts.Etcd, parts.ControlPlane, kept.Backups, kept.Charts
+	s.BackupsOff = kept.BackupsOff
 	s.Problems = slices.Concat(s.Problems, parts.Problems, kept.Problems, strayEndpoints(f.Cluster, f.Machines))
 	statusCertificates(f, s)
 	state, upgrade, err := mode.unfinished(ctx, s.Nodes)

@@ -72,6 +72,8 @@ func (s statusText) dashboard(st *status.Status) string {
 	}
 	if st.Backups != nil {
 		parts = append(parts, s.backups(st.Backups, st.Time))
+	} else if st.BackupsOff {
+		parts = append(parts, s.Dim.Render(fmt.Sprintf("%-14s", "BACKUPS"))+"off\n")
 	}
 	if problems := append(slices.Clone(st.Problems), untold(st)...); len(problems) > 0 {
 		parts = append(parts, problemList(s.Stream, problems))
@@ -311,8 +313,12 @@ func (s statusText) charts(charts []status.Chart) string {
 func (s statusText) backups(b *status.Backups, now time.Time) string {
 	var out strings.Builder
 	line := func(title, text string) { fmt.Fprintf(&out, "%s%s\n", s.Dim.Render(fmt.Sprintf("%-14s", title)), text) }
-	line("LAST BACKUP", s.lastTurn(b.Made, b.MakeFailed, now))
+	line("LAST BACKUP", s.lastBackup(b, now))
 	title := "COPIES"
+	if len(b.Copies) == 0 {
+		line(title, s.Dim.Render("none"))
+		title = ""
+	}
 	for _, c := range b.Copies {
 		place := strings.TrimPrefix(c.Node+":", ":") + c.Path
 		line(title, look.Clean(place)+s.Dim.Render(" ("+ago(c.Taken, now)+")"))
@@ -325,6 +331,18 @@ func (s statusText) backups(b *status.Backups, now time.Time) string {
 		line("LAST PROVEN", s.lastTurn(b.Proven, b.ProofFailed, now))
 	}
 	return out.String()
+}
+
+// lastBackup tells of the newest backup. The control planes do not know the one in the state directory if it was made by
+// hand, or by a machine that is lost.
+func (s statusText) lastBackup(b *status.Backups, now time.Time) string {
+	for _, c := range b.Copies {
+		isNewest := b.Made == nil || c.Taken.After(b.Made.Began)
+		if isNewest && !c.Taken.After(now) {
+			return ago(c.Taken, now) + ", in the state directory" + s.failedSince(&status.BackupRun{Began: c.Taken}, b.MakeFailed, now)
+		}
+	}
+	return s.lastTurn(b.Made, b.MakeFailed, now)
 }
 
 // lastTurn tells of the last one that went well, and of one that failed since.
@@ -343,10 +361,15 @@ func (s statusText) lastTurn(good, failed *status.BackupRun, now time.Time) stri
 			text += s.Dim.Render(" (but for: " + look.Clean(strings.Join(good.Open, "; ")) + ")")
 		}
 	}
-	if failed.IsNewerThan(good) {
-		text += "; " + s.Bad.Render(fmt.Sprintf("failed %s on %s", ago(failed.Began, now), look.Clean(failed.Node)))
+	return text + s.failedSince(good, failed, now)
+}
+
+// failedSince is the end of a line about good. It is "" unless failed is newer.
+func (s statusText) failedSince(good, failed *status.BackupRun, now time.Time) string {
+	if !failed.IsNewerThan(good) {
+		return ""
 	}
-	return text
+	return "; " + s.Bad.Render(fmt.Sprintf("failed %s on %s", ago(failed.Began, now), look.Clean(failed.Node)))
 }
 
 // ago is a time in the past as people say it.

@@ -132,3 +132,24 @@ func TestABackupInTheFutureIsNotOfNow(t *testing.T) {
 		t.Error(line)
 	}
 }
+
+func TestBackupLines(t *testing.T) {
+	copied := func(at time.Time) func(*status.Status) {
+		return func(st *status.Status) {
+			st.Backups.Copies = append(st.Backups.Copies, status.BackupCopy{Path: "prod.slipway", Taken: at})
+		}
+	}
+	for want, change := range map[string]func(*status.Status){
+		"BACKUPS       off\n":  func(st *status.Status) { st.Backups, st.BackupsOff = nil, true },
+		"COPIES        none\n": func(st *status.Status) { st.Backups.Made, st.Backups.Copies = nil, nil },
+		"LAST BACKUP   5 minutes ago, in the state directory\n": copied(noon.Add(-5 * time.Minute)),
+		"LAST BACKUP   10 hours ago by cp-2":                    copied(noon.Add(time.Hour)),
+	} {
+		st := healthy()
+		change(st)
+		o, stdout, _ := output(Text)
+		if err := o.Status(st); err != nil || !strings.Contains(stdout.String(), want) {
+			t.Errorf("got %v and\n%s\nwant %q", err, stdout, want)
+		}
+	}
+}

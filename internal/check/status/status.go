@@ -24,9 +24,10 @@ type Status struct {
 	Etcd         []EtcdMember   `json:"etcd"`
 	Certificates []Certificate  `json:"certificates"`
 	TestResults
-	Charts    []Chart  `json:"charts,omitempty"`    // in the file's order
-	Backups   *Backups `json:"backups,omitempty"`   // nil if backups are off, or no control plane has answered
-	Operation string   `json:"operation,omitempty"` // describes the command that holds the cluster's lock; "" if none
+	Charts     []Chart  `json:"charts,omitempty"`  // in the file's order
+	Backups    *Backups `json:"backups,omitempty"` // nil if backups are off, or no control plane has answered
+	BackupsOff bool     `json:"backupsOff,omitempty"`
+	Operation  string   `json:"operation,omitempty"` // describes the command that holds the cluster's lock; "" if none
 	// EndOfLife says that the oldest version in the cluster gets no more fixes, and what to upgrade to. It does not affect Health.
 	EndOfLife string          `json:"endOfLife,omitempty"`
 	Problems  []check.Problem `json:"problems,omitempty"`
