@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/slipway/slipway/bootstrap/apply"
+	"github.com/slipway/slipway/bootstrap/etcd/backup"
+	"github.com/slipway/slipway/bootstrap/etcd/restore"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/exit"
 )
@@ -66,5 +68,28 @@ func TestObjectStoreNeedsAKeyOffTheMachines(t *testing.T) {
 		c := f.apply(t, w)
 		c.Options.KeysInMemory = true
 		refusesUnchanged(t, w, c, "s3 and no recipients")
+	})
+}
+
+// A rotation and a restore end with a backup, and succeed without it.
+func TestRotationAndRestoreEndWithABackup(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		f := declare("cp-1")
+		f.create(t, w)
+		succeed(t, w, f.rotateKeys(t, w))
+		finish := f.finishRotation(t, w)
+		endsWithBackup := func(c Command) {
+			if p := succeed(t, w, c); p.Steps[len(p.Steps)-1].Name != "cp-1 backup-now #1" {
+				t.Errorf("%s: got the steps %v, want a backup last", c.Name, p.Steps)
+			}
+			if p := strike(t, w, c, Fault{Step: "cp-1 backup-now #1", Mode: Fail}); p.Err != nil {
+				t.Errorf("%s: got %v, want success without the backup", c.Name, p.Err)
+			}
+		}
+		endsWithBackup(finish)
+		path := filepath.Join(w.Dir, "prod.slipway")
+		succeed(t, w, f.command(t, w, "backup", agreed(backup.Operation(backup.Options{Path: path}))))
+		endsWithBackup(withOutage(f.command(t, w, "restore", agreed(restore.Operation(restore.Options{Path: path})))))
 	})
 }

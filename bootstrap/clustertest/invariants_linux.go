@@ -66,7 +66,8 @@ func (w *World) checkClusters() {
 
 // checkStep notes how the world is before a step. The function that it returns judges the step after it has had its effect.
 func (w *World) checkStep(p *Process, s Step) (after func()) {
-	if !w.guarded || s.Lock || strings.HasPrefix(s.Name, snapshotStep) {
+	onlySaves := strings.HasPrefix(s.Name, snapshotStep) || strings.Contains(s.Name, " backup-now ")
+	if !w.guarded || s.Lock || onlySaves {
 		return func() {}
 	}
 	locked, live := w.holdsLock(p) || p.command.Unlocked, w.live()

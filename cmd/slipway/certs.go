@@ -21,7 +21,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/certs/rotate"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/local/upgrade"
-	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
@@ -382,14 +381,14 @@ func finishRotation(r runner, options rotate.Options) error {
 		_, err = operate(r, rotate.Finish(options), nil)
 		return err
 	}
-	_, err := operate(r, rotate.Finish(options), func(*operation.Plan) error {
+	p, err := operate(r, rotate.Finish(options), func(*rotate.FinishPlan) error {
 		_, err := showDependents(r, options.Force)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	r.out.Note("The old keys are no longer accepted. Make a new backup, and store its CA hash: `slipway backup create`")
+	r.out.Note("The old keys are no longer accepted. Keep the CA hash of new backups beside your identity: %s", p.CAHash)
 	return nil
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/backups"
 	"github.com/slipway/slipway/bootstrap/step/rekey"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -292,30 +293,39 @@ const tokenLifetime = 2 * time.Hour
 // ErrDependents matches the error of a [Finish] that found something which needs the old keys.
 var ErrDependents = errors.New("the old keys are still needed, so they stay valid")
 
+// FinishPlan is the plan of [Finish].
+type FinishPlan struct {
+	operation.Plan
+	CAHash string `json:"-"` // of the CA that signs backups from now on
+}
+
 // Finish returns the last phase of a rotation: the machines stop accepting the old keys. It first completes the phase
 // before, and fails with [ErrDependents] if something still needs them, unless o.Force is set. If no rotation is
-// unfinished, it completes a last phase that was interrupted.
+// unfinished, it completes a last phase that was interrupted. It ends with a backup.
 //
 // If Secrets cannot be written, o.Force still drops the other old keys, since a thief may need those to refuse the
 // writes. The old encryption key then stays, and the run ends with an error.
-func Finish(o Options) operation.Operation[*operation.Plan] {
-	return operation.New(operation.Rotate, o.planFinish)
+func Finish(o Options) operation.Operation[*FinishPlan] {
+	return operation.Operation[*FinishPlan]{Kind: operation.Rotate, Plan: o.planFinish}
 }
 
-func (o Options) planFinish(ctx context.Context, f *fleet.Fleet, p *operation.Plan) error {
+func (o Options) planFinish(ctx context.Context, f *fleet.Fleet) (*FinishPlan, error) {
 	o.takePrecedence(f)
 	before, err := planPhase(ctx, f, func(keys *pki.Set) error { return guardFinish(keys, f.Cluster) })
 	if err != nil {
-		return err
+		return nil, err
 	}
 	r := before.fleet.Certs.Rotation()
+	p := &FinishPlan{CAHash: before.fleet.Certs.CAHash()}
 	p.Risks = before.DrainRisks() // a worker that has missed an upgrade catches up
 	p.Steps = step.Unlocked(step.New("complete", "machines that lack the newest keys get them", before.run))
-	if r.Phase == pki.NotRotating {
-		p.Close = operation.OnSuccess(func(context.Context) error { return before.skippedError() })
-		return nil
-	}
+	last, backup := before, backups.AfterRotationStep(before.fleet)
 	var notEncrypted error
+	p.Close = operation.OnSuccess(func(context.Context) error { return last.leftUndone(notEncrypted) }) // after the backup
+	if r.Phase == pki.NotRotating {
+		p.Steps = append(p.Steps, backup...)
+		return p, nil
+	}
 	p.Risks = slices.Concat(plan.DropKeys.Each("This drops the old "+operation.JoinKeys(r.Keys)), p.Risks)
 	p.Steps = step.Unlocked(slices.Concat(p.Steps,
 		step.New("dependents", "Secrets and tokens get the new keys, and nothing may need the old ones", func(ctx context.Context) error {
@@ -329,31 +339,36 @@ func (o Options) planFinish(ctx context.Context, f *fleet.Fleet, p *operation.Pl
 			}
 			return waitUnused(ctx, before.fleet, o.Wait)
 		}),
-		step.New("retire", "the machines stop accepting the old keys", func(ctx context.Context) error {
-			return retire(ctx, f, before.fleet.Certs, notEncrypted)
+		step.New("retire", "the machines stop accepting the old keys", func(ctx context.Context) (err error) {
+			last, err = retire(ctx, f, before.fleet.Certs, notEncrypted)
+			return err
 		}),
+		backup,
 	))
-	return nil
+	return p, nil
 }
 
-// retire drops the old keys of issuing. If notEncrypted is set, the old encryption key stays, and the result is an error.
-func retire(ctx context.Context, f *fleet.Fleet, issuing *pki.Set, notEncrypted error) error {
+// retire drops the old keys of issuing, and returns the phase that has done so. If notEncrypted is set, the old
+// encryption key stays.
+func retire(ctx context.Context, f *fleet.Fleet, issuing *pki.Set, notEncrypted error) (phase, error) {
 	drop := (*pki.Set).FinishRotation
 	if notEncrypted != nil {
 		drop = (*pki.Set).FinishExceptEncryption
 	}
 	last, err := planPhase(ctx, f, after(issuing, func(keys *pki.Set) error { return drop(keys, time.Now()) }))
 	if err != nil {
-		return err
+		return last, err
 	}
-	if err := last.run(ctx); err != nil {
-		return err
-	}
+	return last, last.run(ctx)
+}
+
+// leftUndone returns an error if the last phase has skipped machines, or has kept the old encryption key.
+func (p phase) leftUndone(notEncrypted error) error {
 	if notEncrypted == nil {
-		return last.skippedError()
+		return p.skippedError()
 	}
-	if err := last.skippedError(); err != nil {
-		fleet.Warn(f.Sink, err.Error()+": "+exit.Remedy(err))
+	if err := p.skippedError(); err != nil {
+		fleet.Warn(p.fleet.Sink, err.Error()+": "+exit.Remedy(err))
 	}
 	return exit.New(exit.Failed, "the machines that answer have dropped all other old keys, but "+notEncrypted.Error(),
 		"`slipway certs rotate --finish` drops that one, or names what refuses Secrets")

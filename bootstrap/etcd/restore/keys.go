@@ -277,8 +277,8 @@ func (r *Restore) describeKeys() (notes []string) {
 	f := r.fleet
 	if r.expired != nil {
 		notes = append(notes, "A CA has expired. The restore signs the CAs again with the same keys, until "+
-			f.Certs.CAsEnd().Format(time.DateOnly)+". Afterwards, print all kubeconfigs again, restart your pods that "+
-			"use the API, and make a new backup. Workers that joined by hand must join again.")
+			f.Certs.CAsEnd().Format(time.DateOnly)+". Afterwards, print all kubeconfigs again, and restart your pods that "+
+			"use the API. Workers that joined by hand must join again.")
 	}
 	if r.mayPredateRotation() {
 		notes = append(notes, "Retired keys stay retired. But data from before a rotation brings back all that was deleted "+

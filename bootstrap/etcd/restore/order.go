@@ -6,6 +6,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/backups"
 	"github.com/slipway/slipway/bootstrap/step/connectivity"
 	"github.com/slipway/slipway/bootstrap/step/rekey"
 	"github.com/slipway/slipway/bootstrap/step/takeover"
@@ -48,6 +49,7 @@ func (r *Restore) steps() []plan.Step {
 		step.If(r.mayPredateRotation(), r.formerCAsStep()),
 		step.If(len(f.Former) > 0, step.New("clean", "cleaned, if they answer", r.cleanFormer, fleet.Names(f.Former)...)),
 		step.New("finish", "the restore is recorded", r.finish),
-		step.If(testsNetwork, connectivity.StepAfterRestore(f)), // last, so that a failure leaves the way to apply open
+		step.If(testsNetwork, connectivity.StepAfterRestore(f)), // late, so that a failure leaves the way to apply open
+		step.If(!r.takingOver, backups.AfterRestoreStep(f)),     // the apply that ends a takeover sets backups up
 	)
 }

@@ -1,11 +1,12 @@
-// Package backups has the steps of an apply that make a backup on a control plane, and that copy the newest one to the
-// state directory.
+// Package backups has the steps that make a backup on a control plane, and that copy the newest one to the state
+// directory.
 package backups
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -33,6 +34,33 @@ func BeforeDeletionStep(f *fleet.Fleet, mayFail bool) []plan.Step {
 			WithRemedy("fix the cause, and run the same command again. To delete without a backup, add `--accept no-backup`")
 	}
 	return step.If(f.Cluster.Backup != nil, step.Stage(f, "backup", "a control plane makes a backup, because data is deleted", run))
+}
+
+// AfterRotationStep returns the step that makes a backup with the new keys, and copies it to the state directory.
+func AfterRotationStep(f *fleet.Fleet) []plan.Step { return closingStep(f, keptCopies) }
+
+// AfterRestoreStep is like [AfterRotationStep], but deletes no older copy: one may be the restored file, and the others
+// may have later data.
+func AfterRestoreStep(f *fleet.Fleet) []plan.Step { return closingStep(f, math.MaxInt) }
+
+// closingStep returns a step that makes a backup, and copies it if the state directory has the key and is not on a
+// control plane. The newest kept copies stay. It needs no lock, and never fails. There is no step if backups are off.
+func closingStep(f *fleet.Fleet, kept int) []plan.Step {
+	copies := !f.Dir.KeysInMemory && f.LocalNode == ""
+	does := "a control plane makes a new backup"
+	if copies {
+		does += ", which is copied to the state directory"
+	}
+	run := func(ctx context.Context, sink event.Sink) error {
+		backup, err := create(ctx, f, sink)
+		if err != nil {
+			fleet.Warn(sink, "there is no new backup: "+err.Error()+". `slipway backup create` makes one")
+		} else if copies {
+			warnUncopied(sink, copyFirst(ctx, f, []made{backup}, kept, sink))
+		}
+		return nil
+	}
+	return step.If(f.Cluster.Backup != nil, step.Unlocked(step.Stage(f, "backup", does, run)))
 }
 
 // made is a backup, as the control plane that stores it describes it. Nothing in Run is verified.

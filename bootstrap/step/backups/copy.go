@@ -36,34 +36,52 @@ const (
 	trialTime = 15 * time.Second
 )
 
-// CopyStep returns the step that copies the newest backup to the state directory. If the cluster has none yet, the step
-// makes the first. It needs no lock, and never fails. There is no step if backups are off, or if the state directory
-// does not get the key.
+// CopyStep returns the step that copies the newest backup to the state directory. If the cluster has none since it last
+// retired a key, the step makes one. It needs no lock, and never fails. There is no step if backups are off, or if the
+// state directory does not get the key.
 func CopyStep(f *fleet.Fleet) []plan.Step {
 	run := func(ctx context.Context, sink event.Sink) error {
-		if err := copyNewest(ctx, f, sink); err != nil {
-			fleet.Warn(sink, "the newest backup was not copied to the state directory: "+err.Error()+". `slipway backup create` makes one there")
-		}
+		warnUncopied(sink, copyNewest(ctx, f, sink))
 		return nil
 	}
 	return step.If(f.Cluster.Backup != nil && !f.Dir.KeysInMemory,
 		step.Unlocked(step.Stage(f, "backup-copy", "the newest backup is copied to the state directory", run)))
 }
 
-func copyNewest(ctx context.Context, f *fleet.Fleet, sink event.Sink) (err error) {
-	found := newestOfEach(ctx, f)
-	if len(found) == 0 {
-		first, err := create(ctx, f, sink)
-		if err != nil {
-			return fmt.Errorf("there is none yet, and %w", err)
-		}
-		found = []made{first}
+// warnUncopied warns of err, unless it is nil.
+func warnUncopied(sink event.Sink, err error) {
+	if err != nil {
+		fleet.Warn(sink, "the newest backup was not copied to the state directory: "+err.Error()+". `slipway backup create` makes one there")
 	}
+}
+
+func copyNewest(ctx context.Context, f *fleet.Fleet, sink event.Sink) error {
+	found := newestOfEach(ctx, f)
+	if len(found) == 0 || retiredSince(f.Certs, found[0].Began) {
+		switch backup, err := create(ctx, f, sink); {
+		case err == nil:
+			found = slices.Insert(found, 0, backup)
+		case len(found) == 0:
+			return fmt.Errorf("there is none yet, and %w", err)
+		default:
+			fleet.Warn(sink, "there is no backup since the rotation of keys: "+err.Error()+". `slipway backup create` makes one")
+		}
+	}
+	return copyFirst(ctx, f, found, keptCopies, sink)
+}
+
+// retiredSince reports whether the cluster has retired a key after that time.
+func retiredSince(certs *pki.Set, at time.Time) bool {
+	return certs != nil && slices.ContainsFunc(certs.Retired(), func(key pki.RetiredKey) bool { return key.At.After(at) })
+}
+
+// copyFirst copies the first of found that can be copied. The newest kept copies stay.
+func copyFirst(ctx context.Context, f *fleet.Fleet, found []made, kept int, sink event.Sink) error {
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	var failures []error
 	for _, backup := range found { // an older one is better than none
-		err := copyOne(ctx, f, backup, sink)
+		err := copyOne(ctx, f, backup, kept, sink)
 		if err == nil {
 			break
 		}
@@ -93,7 +111,7 @@ func newestOfEach(ctx context.Context, f *fleet.Fleet) (found []made) {
 }
 
 // copyOne copies the backup, unless the state directory has it.
-func copyOne(ctx context.Context, f *fleet.Fleet, backup made, sink event.Sink) (err error) {
+func copyOne(ctx context.Context, f *fleet.Fleet, backup made, kept int, sink event.Sink) (err error) {
 	name := backup.Archive
 	if !isArchiveName(name) || len(backup.Places) == 0 || !path.IsAbs(backup.Places[0]) || backup.Bytes <= 0 {
 		return fmt.Errorf("%.100q is no backup on that machine", name)
@@ -119,7 +137,7 @@ func copyOne(ctx context.Context, f *fleet.Fleet, backup made, sink event.Sink) 
 	if err := verify(ctx, f.Certs, store.Dir(draft.Path(""))); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	if err := keep(f.Dir.Path(), draft.Path(name)); err != nil {
+	if err := keep(f.Dir.Path(), draft.Path(name), kept); err != nil {
 		return err
 	}
 	sink.Emit(event.Event{Kind: event.Changed, Node: backup.on.Node.Name, Subject: "backup", Message: "copied to " + filepath.Join(folder, name)})
@@ -207,9 +225,9 @@ func verify(ctx context.Context, certs *pki.Set, dir store.Store) error {
 	return nil
 }
 
-// keep moves the archive at draft into the Folder of the state directory, and deletes all but the newest keptCopies of
+// keep moves the archive at draft into the Folder of the state directory, and deletes all but the newest kept of
 // the archives that came that way.
-func keep(stateDir, draft string) error {
+func keep(stateDir, draft string, kept int) error {
 	list, folder := filepath.Join(stateDir, listFile), filepath.Join(stateDir, Folder)
 	text, err := os.ReadFile(list)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -232,7 +250,7 @@ func keep(stateDir, draft string) error {
 	if err := durable.Rename(draft, filepath.Join(folder, name)); err != nil {
 		return err
 	}
-	for _, old := range copies[:max(0, len(copies)-keptCopies)] {
+	for _, old := range copies[:max(0, len(copies)-kept)] {
 		if err := durable.Remove(filepath.Join(folder, old)); err != nil {
 			return err
 		}

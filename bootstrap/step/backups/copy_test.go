@@ -18,6 +18,7 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/plan"
 )
 
 // site is a cluster whose first control plane is a folder.
@@ -59,17 +60,19 @@ func (s site) backUp(of *fleet.Fleet, daysAgo int, change func(run *schedule.Run
 	return name
 }
 
-// copy runs the step, and returns its warnings and the names in the state directory's folder.
-func (s site) copy() (warnings string, names []string) {
+func (s site) copy() (warnings string, names []string) { return s.run(CopyStep(s.fleet)) }
+
+// run runs the steps, and returns their warnings and the names in the state directory's folder.
+func (s site) run(steps []plan.Step) (warnings string, names []string) {
 	s.Helper()
 	s.fleet.Sink = event.SinkFunc(func(e event.Event) {
 		if e.Kind == event.Warning {
 			warnings += e.Message
 		}
 	})
-	for _, step := range CopyStep(s.fleet) {
+	for _, step := range steps {
 		if err := step.Run(s.Context()); err != nil {
-			s.Fatalf("a copy must not fail the apply: %v", err)
+			s.Fatalf("a copy must not fail the command: %v", err)
 		}
 	}
 	entries, _ := os.ReadDir(filepath.Join(s.fleet.Dir.Path(), Folder))
