@@ -47,6 +47,7 @@ func (r *Restore) steps() []plan.Step {
 		step.New("ready", "all components are waited for until they use the restored data", r.waitReady),
 		r.reencryptSteps(),
 		step.If(r.mayPredateRotation(), r.formerCAsStep()),
+		r.volumesStep(),
 		step.If(len(f.Former) > 0, step.New("clean", "cleaned, if they answer", r.cleanFormer, fleet.Names(f.Former)...)),
 		step.New("finish", "the restore is recorded", r.finish),
 		step.If(testsNetwork, connectivity.StepAfterRestore(f)), // late, so that a failure leaves the way to apply open
