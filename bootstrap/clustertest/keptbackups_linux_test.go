@@ -1,15 +1,18 @@
 package clustertest
 
 import (
+	"context"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/etcd/backup"
 	"github.com/slipway/slipway/bootstrap/etcd/restore"
+	"github.com/slipway/slipway/bootstrap/fleet"
 )
 
-// The backups in the state directory that destroy has moved aside serve a restore without a name.
+// The backups in the state directory that destroy has moved aside serve a restore without a name, and an undelete after it.
 func TestBackupsOfADestroyedCluster(t *testing.T) {
 	t.Parallel()
 	f := declare("cp-1")
@@ -18,6 +21,14 @@ func TestBackupsOfADestroyedCluster(t *testing.T) {
 		time.Sleep(time.Minute)
 		w.Write("kept")
 		succeed(t, w, f.command(t, w, "backup", agreed(backup.Operation(backup.Options{}))))
+		var before, after []backup.Candidate
+		choose := func(into *[]backup.Candidate) {
+			succeed(t, w, f.command(t, w, "undelete", func(ctx context.Context, r *fleet.Fleet) (err error) {
+				*into, err = backup.Candidates(ctx, r, false)
+				return err
+			}))
+		}
+		choose(&before)
 		time.Sleep(time.Minute)
 		succeed(t, w, withOutage(f.command(t, w, "destroy", agreed(apply.Destroy(apply.DestroyOptions{})))))
 
@@ -29,6 +40,10 @@ func TestBackupsOfADestroyedCluster(t *testing.T) {
 		succeed(t, w, unnamed)
 		if !w.Has("kept") {
 			t.Error("got a cluster without the write before the newest backup, want it")
+		}
+		choose(&after)
+		if len(before) == 0 || before[0].LeftOut != "" || !slices.Contains(after, before[0]) {
+			t.Errorf("an undelete chooses from %q, want also the first of %q", after, before)
 		}
 	})
 }
