@@ -168,3 +168,10 @@ func eventually(t *testing.T, within time.Duration, what string, do func() error
 		time.Sleep(200 * time.Millisecond)
 	}
 }
+
+func noError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
