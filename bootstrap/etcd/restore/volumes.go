@@ -152,7 +152,7 @@ func createVolumes(ctx context.Context, client kubernetes.Interface, dirs []volu
 	var namespaces []string
 	tried, left := map[string]int{}, map[string][]volumeDir{}
 	for _, d := range dirs {
-		why := ""
+		var why string
 		switch {
 		case d.claim.UID == "":
 			why = "the name is not that of a volume"
