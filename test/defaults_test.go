@@ -39,7 +39,7 @@ func TestDefaults(t *testing.T) {
 		c.replaceIn(filepath.Join(c.dir, "cluster.hcl"), `role    = "worker"`, `role = "worker"`+"\n"+`labels = { rack = "a" }`)
 		c.must("apply", "--yes=false")
 		c.hidesPlantedValue(backups)
-		if got, _ := filepath.Glob(filepath.Join(backups, "prod-*.slipway")); len(got) != 1 {
+		if got, _ := filepath.Glob(filepath.Join(backups, "prod-*[0-9a-f][0-9a-f].slipway")); len(got) != 1 {
 			t.Errorf("the state directory has the scheduled backups %q, want one", got)
 		}
 		c.says(c.run("status"), 0, "healthy", "/var/backups/slipway", "slipway backup create")
@@ -198,7 +198,7 @@ func (c *cluster) letBackupTimerElapse(machine string) {
 		printf '[Timer]\nOnActiveSec=1s\nRandomizedDelaySec=0\n' >$d/now.conf
 		systemctl daemon-reload; systemctl restart slipway-backup.timer`)
 	eventually(c.t, 2*time.Minute, "a backup on "+machine, func() error {
-		const done = "ls /var/backups/slipway | grep -v _apply | grep 'slipway$' && ! systemctl is-active slipway-backup.service | grep activating"
+		const done = "ls /var/backups/slipway | grep -v apply | grep 'slipway$' && ! systemctl is-active slipway-backup.service | grep activating"
 		if c.runOn(machine, "sh", "-c", done).code != 0 {
 			return errors.New(c.exec(machine, "journalctl", "-u", "slipway-backup", "-n", "20"))
 		}

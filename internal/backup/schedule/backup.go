@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/slipway/slipway/internal/backup/store"
@@ -62,8 +63,8 @@ func (m *Runner) takeAndStore(ctx context.Context, t *Run, h History) error {
 	})
 }
 
-// take creates an archive in a temporary file, describes it in t, and calls save with its path. mark follows the
-// cluster's name in that of the archive.
+// take creates an archive in a temporary file, describes it in t, and calls save with its path. mark ends the
+// archive's name, so that names sort by time.
 func (m *Runner) take(ctx context.Context, t *Run, h History, mark string, save func(path string) error) (err error) {
 	recipients, err := m.Settings.recipients()
 	if err != nil {
@@ -81,7 +82,7 @@ func (m *Runner) take(ctx context.Context, t *Run, h History, mark string, save 
 	if err := m.makeRoom(ctx, t, h, m.folder(), "a backup", 2*status.DBSize); err != nil { // the snapshot, and the archive
 		return err
 	}
-	t.Archive = ArchiveName(m.Settings.Cluster.Name+mark, t.Began)
+	t.Archive = strings.TrimSuffix(ArchiveName(m.Settings.Cluster.Name, t.Began), Extension) + mark + Extension
 	path := dir.Path(t.Archive)
 	made, err := CreateArchive(ctx, Source{
 		Node: m.Settings.Node, Member: m.Member, Cluster: m.Settings.Cluster, Kubernetes: m.Kubernetes, Slipway: m.Slipway,

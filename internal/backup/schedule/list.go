@@ -177,7 +177,7 @@ func ParseArchiveTime(name string) (time.Time, bool) {
 	return at, err == nil
 }
 
-var named = regexp.MustCompile(`-(\d{8}T\d{6}Z)(-[0-9a-f]+)?\` + Extension + `$`)
+var named = regexp.MustCompile(`-(\d{8}T\d{6}Z)(-[0-9a-f]+)?(` + requestedMark + `)?\` + Extension + `$`)
 
 const stamp = "20060102T150405Z"
 

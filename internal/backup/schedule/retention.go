@@ -114,15 +114,15 @@ func (how Retention) sort(all []ArchiveInfo) (own, old []ArchiveInfo) {
 	return own, old
 }
 
-// requestedMark is in the names of the archives of [Runner.BackupNow]. No cluster's name has an underscore.
-const requestedMark = "_apply"
+// requestedMark ends the names of the archives of [Runner.BackupNow].
+const requestedMark = "-apply"
 
 // surplus returns those of own, newest first, that have [Retention.Keep] newer ones. Archives that a command has asked
 // for push out only each other, so that a busy day leaves those of earlier days.
 func (how Retention) surplus(own []ArchiveInfo) (old []ArchiveInfo) {
 	regular := 0
 	for i, a := range own {
-		isRequested := strings.Contains(a.Name, requestedMark+"-")
+		isRequested := strings.HasSuffix(a.Name, requestedMark+Extension)
 		if regular >= how.Keep || (isRequested && i-regular >= how.Keep) {
 			old = append(old, a)
 		}

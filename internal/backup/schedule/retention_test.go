@@ -162,7 +162,7 @@ func TestObjectsAreReadBeforeOthersGo(t *testing.T) {
 
 func TestBackupsOfAppliesLeaveEarlierDays(t *testing.T) {
 	dir := t.TempDir()
-	names := []string{"a_apply-0", "a-1", "a-2", "a-3", "a_apply-4", "a_apply-5", "a_apply-6"}
+	names := []string{"a-0-apply", "a-1", "a-2", "a-3", "a-4-apply", "a-5-apply", "a-6-apply"}
 	for hours, name := range names {
 		put(t, filepath.Join(dir, name+Extension), "ours", hours)
 	}
@@ -171,7 +171,7 @@ func TestBackupsOfAppliesLeaveEarlierDays(t *testing.T) {
 		t.Fatal(err)
 	}
 	var want []string
-	for _, name := range []string{"a_apply-4", "a-1", "a_apply-0"} {
+	for _, name := range []string{"a-4-apply", "a-1", "a-0-apply"} {
 		want = append(want, filepath.Join(dir, name+Extension))
 	}
 	if diff := cmp.Diff(want, deleted); diff != "" {
