@@ -118,16 +118,31 @@ func (w *World) signClusterInfo(c *cluster) {
 		}
 	}
 	for key, token := range c.store.objects {
-		id, secret := text(token, "stringData", bootstrapapi.BootstrapTokenIDKey), text(token, "stringData", bootstrapapi.BootstrapTokenSecretKey)
-		if !strings.HasPrefix(key, "secrets/") || secret == "" {
+		if !strings.HasPrefix(key, "secrets/kube-system/"+bootstrapapi.BootstrapTokenSecretPrefix) {
 			continue
 		}
-		signature, err := jws.ComputeDetachedSignature(text(info, "data", bootstrapapi.KubeConfigKey), id, secret)
-		w.assert(err)
+		id, secret := text(token, "stringData", bootstrapapi.BootstrapTokenIDKey), text(token, "stringData", bootstrapapi.BootstrapTokenSecretKey)
+		if secret == "" {
+			continue
+		}
+		signature := w.sign(signing{text(info, "data", bootstrapapi.KubeConfigKey), id, secret})
 		if name := bootstrapapi.JWSSignatureKeyPrefix + id; text(info, "data", name) != signature {
 			info = c.put(clusterInfoKey, merge(info, object{"data": object{name: signature}}))
 		}
 	}
+}
+
+// signing is what the signature of cluster-info depends on.
+type signing struct{ kubeconfig, tokenID, tokenSecret string }
+
+// sign returns the signature for s. It remembers it, because the controllers run before each request.
+func (w *World) sign(s signing) string {
+	if w.signatures[s] == "" {
+		signature, err := jws.ComputeDetachedSignature(s.kubeconfig, s.tokenID, s.tokenSecret)
+		w.assert(err)
+		w.signatures[s] = signature
+	}
+	return w.signatures[s]
 }
 
 // issue returns a certificate signing request with the certificate that the CA has issued for it, or with its denial.

@@ -33,11 +33,12 @@ type World struct {
 	mu sync.Mutex // never held while time passes
 	t  *testing.T
 	state
-	snapshots map[string]*store // all that etcd has ever given, by SHA-256
-	lastHash  etcd.Hash         // of the last snapshot
-	log       []string          // of steps, for the report of a failure
-	leaser    *Process          // the last that has written the Lease
-	writers   []*Process        // processes in the order of their changes, without repetitions in a row
+	snapshots  map[string]*store // all that etcd has ever given, by SHA-256
+	signatures map[signing]string
+	lastHash   etcd.Hash  // of the last snapshot
+	log        []string   // of steps, for the report of a failure
+	leaser     *Process   // the last that has written the Lease
+	writers    []*Process // processes in the order of their changes, without repetitions in a row
 
 	faultyDir    string    // the state directory whose disk has a fault
 	electionEnds time.Time // until then, no controller manager or scheduler renews its Lease
@@ -80,7 +81,7 @@ func newWorld(t *testing.T) *World {
 		dir = t.TempDir()
 	}
 	t.Cleanup(func() { must(t, rmtree.RemoveAll(dir)) })
-	w := &World{Dir: dir, snapshots: map[string]*store{}, state: state{clusters: map[string]*cluster{}}}
+	w := &World{Dir: dir, snapshots: map[string]*store{}, signatures: map[signing]string{}, state: state{clusters: map[string]*cluster{}}}
 	for _, name := range []string{"cp-1", "cp-2", "cp-3", "cp-4", "cp-5", "cp-6", "w-1", "w-2"} {
 		m := &machine{name: name, address: Address(name).String(), disk: emptyDisk()}
 		m.Root = filepath.Join(dir, "machines", name)
