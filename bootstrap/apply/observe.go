@@ -42,10 +42,10 @@ func (a *Apply) observe(ctx context.Context) (err error) {
 	if err := a.ensureCerts(ctx); err != nil {
 		return err
 	}
-	if a.down = rollout.FindOutage(ctx, via); ctx.Err() != nil {
+	alarm := wait.Start(func() error { return writes.FindAlarm(ctx, via) })
+	if a.down, a.alarm = rollout.FindOutage(ctx, via), alarm(); ctx.Err() != nil {
 		return ctx.Err()
 	}
-	a.alarm = writes.FindAlarm(ctx, via)
 	if err := a.recall(ctx); err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (a *Apply) observe(ctx context.Context) (err error) {
 	case a.takingOver && via.View().IsUnclaimed() && !via.View().IsNew():
 		a.members, err = membership.NoChanges(via, entries), takeover.GuardControlPlanes(via)
 	default:
-		a.members, err = membership.Compare(ctx, via, entries)
+		a.members, err = membership.Compare(ctx, via, entries, !down && via.View().HasServed())
 	}
 	if err != nil {
 		return err

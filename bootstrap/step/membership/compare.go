@@ -25,13 +25,13 @@ import (
 
 // Compare connects to the former control planes, and compares etcd's members with the declared ones: which join,
 // which leave, which have moved, and which have lost their data. It adds to entries those that the changes need, and
-// changes no machine. It returns an error if etcd has lost its quorum.
-func Compare(ctx context.Context, via *reach.Reach, entries Entries) (*Changes, error) {
+// changes no machine. It returns an error if etcd has lost its quorum. serves says that an API server has just been ready.
+func Compare(ctx context.Context, via *reach.Reach, entries Entries, serves bool) (*Changes, error) {
 	c := NoChanges(via, entries)
-	return c, c.compare(ctx)
+	return c, c.compare(ctx, serves)
 }
 
-func (c *Changes) compare(ctx context.Context) error {
+func (c *Changes) compare(ctx context.Context, serves bool) error {
 	if err := reach.Former(ctx, c.via); err != nil {
 		return err
 	}
@@ -41,8 +41,10 @@ func (c *Changes) compare(ctx context.Context) error {
 	if c.via.View().IsNew() {
 		return nil
 	}
-	if err := quorum.Guard(ctx, c.via); err != nil {
-		return err
+	if !serves {
+		if err := quorum.Guard(ctx, c.via); err != nil {
+			return err
+		}
 	}
 	client, members, err := votingClient(ctx, c.via)
 	if err != nil {
@@ -50,6 +52,9 @@ func (c *Changes) compare(ctx context.Context) error {
 	}
 	c.Members, c.moved = withDeclaredPeers(c.via, members)
 	if err := client.Close(); err != nil {
+		return err
+	}
+	if err := c.followMovedFormer(ctx); err != nil {
 		return err
 	}
 	if err := c.guardUnknownVoters(); err != nil {
@@ -98,6 +103,24 @@ func (c *Changes) allReplacedError(ctx context.Context) error {
 	return exit.Unfit(running[0].Name,
 		"it is out of the file, and no control plane in the file is part of this cluster: all of its data would be left behind",
 		remedy.Declare(running[0].Name)+", and run `slipway apply`. Take it out when the others have joined")
+}
+
+// followMovedFormer looks for a former control plane that does not answer at the address of its member. A move tells
+// etcd the new address first, and records it last.
+func (c *Changes) followMovedFormer(ctx context.Context) error {
+	var moved []*reach.Machine
+	for _, member := range c.Members {
+		n, ok := quorum.MemberNode(member.Name, member.Peer)
+		i := slices.IndexFunc(c.via.Former, func(m *reach.Machine) bool { return m.Node.Name == n.Name && m.Host == nil })
+		if !ok || i < 0 || quorum.MachineOf(c.via, n) != nil {
+			continue
+		}
+		former := c.via.Former[i].Node
+		former.Address = n.Address
+		c.via.Former[i] = c.via.NewMachine(former)
+		moved = append(moved, c.via.Former[i])
+	}
+	return reach.AndGatherFacts(ctx, c.via, moved)
 }
 
 // guardUnknownVoters refuses a voter that neither the file nor the record knows. The load balancers would not know its
