@@ -102,6 +102,17 @@ func undertakings() []undertaking {
 	}
 }
 
+// hardCases has, by undertaking, the case that the default search tries in place of a random one.
+var hardCases = map[string]string{
+	"upgrade":                 "before,cp-1 dies,cp-2 is cut off,doctor",
+	"replacement":             "before,cp-1 dies,cp-2 drops SSH,doctor",
+	"recovery":                "stop #1,killed,cp-1 has a new host key",
+	"join of a control plane": "before,cp-1 is damaged,cp-2 is damaged",
+	"reset":                   "leave #1,killed,cp-2 dies,doctor",
+	"restore by hand":         "data #1,killed,cp-1 is damaged",
+	"recovery by hand":        "journal #1,killed,cp-1 is damaged,doctor",
+}
+
 func stopAndPowerOn(o *operator) {
 	o.succeed("stop")
 	powerOn(o.t, o.w, o.file().nodes)
@@ -459,6 +470,11 @@ func (u undertaking) search(t *testing.T, report func(misfortune, int)) {
 	})
 	all = sampled(all, len(all)/max(u.sample, 1))
 	t.Logf("%d cases", len(all))
+	if hard, has := hardCases[u.name]; has && *disasterSample == 1 {
+		if all = slices.DeleteFunc(all, func(c misfortune) bool { return c.String() != hard }); len(all) == 0 {
+			t.Fatalf("there is no case %q", hard)
+		}
+	}
 	all = sampled(all, *disasterSample)
 	if u.stumbles {
 		all = append(all, misfortune{stepName: "no disaster"})

@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/internal/backup/recoveryplan"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/host"
@@ -107,10 +108,21 @@ func ControlPlanes(ctx context.Context, via *Reach, lost ...string) error {
 // ConnectErrors returns the joined connection errors of via.Machines, or nil if no connection has failed. The error of a
 // silent machine says how to replace all silent ones, if the cluster has served.
 func ConnectErrors(via *Reach) error {
-	silent := Names(slices.DeleteFunc(slices.Clone(via.Machines), func(m *Machine) bool { return !IsUnreachable(m.ConnectErr) }))
+	var silent, refusing []string
+	for _, m := range via.Machines {
+		if IsUnreachable(m.ConnectErr) {
+			silent = append(silent, m.Node.Name)
+		} else if m.ConnectErr != nil {
+			refusing = append(refusing, m.Node.Name)
+		}
+	}
+	way := recoveryplan.Loss(via.Dir.State(), silent...)
+	if len(refusing) > 0 { // that command would be refused
+		way = "first repair the SSH login of " + sanitize.JoinWithAnd(refusing) + ". Then " + way
+	}
 	return ForEach(via.Machines, func(m *Machine) error {
 		if IsUnreachable(m.ConnectErr) && via.Dir.State().HasServed() {
-			return exit.Wrap(m.ConnectErr).WithRemedy(recoveryplan.Loss(via.Dir.State(), silent...))
+			return exit.Wrap(m.ConnectErr).WithRemedy(way)
 		}
 		return m.ConnectErr
 	})

@@ -6,12 +6,13 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/reach"
+	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/statedir"
 )
@@ -81,8 +82,10 @@ func connectByHand(ctx context.Context, via *reach.Reach, kept *statedir.Recover
 		}
 		others, err := listMemberNodes(ctx, via, kept)
 		if err == nil && len(others) == 0 {
-			err = operation.RecoveryError(exit.Failed, "this machine has no data from which etcd can start",
-				"recover on another control plane. If none has data, "+remedy.Restore+" makes the cluster again from a backup")
+			via.DeclareFormer(lock.OtherControlPlanes(via, self.Node.Name))
+			command, does := quorum.See(ctx, via, via.AllControlPlanes()).Restore()
+			return operation.RecoveryError(exit.Failed, "this machine has no data from which etcd can start",
+				"recover on another control plane. If none has data, "+command+" "+does)
 		}
 		via.DeclareFormer(slices.DeleteFunc(others, func(n config.Node) bool { return n.Address == self.Node.Address }))
 		return err

@@ -103,7 +103,7 @@ func explainNoRecovery(ctx context.Context, via *reach.Reach, absent []*reach.Ma
 	return operation.RecoveryError(exit.Failed,
 		"etcd has no leader, but a majority of its members have data that they can start from, on machines that answer",
 		"they come to a quorum by themselves once they run and reach each other: "+
-			"see to ports 2379 and 2380 between them, and `slipway apply` starts what does not run. "+
+			"see to ports 2379 and 2380 between them. `slipway doctor` says why one does not run. "+
 			"A member whose data is lost all the same is named with `--accept data-loss`")
 }
 

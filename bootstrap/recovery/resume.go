@@ -61,6 +61,10 @@ func guardResume(ctx context.Context, via *reach.Reach, p *statedir.Recovery, fr
 			"leave --survivor out")
 	}
 	m := controlPlaneNamed(via, p.Survivor)
+	if m != nil && m.ConnectErr != nil && !reach.IsUnreachable(m.ConnectErr) && !reach.IsForeign(m.ConnectErr) {
+		return operation.RecoveryError(exit.Quorum, "the recovery was begun from "+p.Survivor+": "+m.ConnectErr.Error(),
+			"repair the SSH login, and run this again. If its data is lost, "+quorum.RestoreRemedy(ctx, via))
+	}
 	if m == nil || m.Host == nil {
 		return operation.RecoveryError(exit.Quorum, "the recovery was begun from "+p.Survivor+", which does not answer",
 			quorum.RestoreRemedy(ctx, via))

@@ -82,7 +82,7 @@ func (r *Restore) judgeFormer(ctx context.Context, m *reach.Machine) error {
 	case seen.Runs() && isOutOfReach:
 		return exit.Unfit(m.Node.Name, "it "+seen.Seen,
 			"it may be the cluster: where it serves, nothing need be restored, "+
-				"and two clusters must not run side by side. Else switch it off, or `slipway reset` on it")
+				"and two clusters must not run side by side. Else switch it off, or run `slipway reset --accept stale-node` on "+m.Node.Name)
 	case seen.Runs():
 		return exit.Unfit(m.Node.Name, "it "+seen.Seen+", and cannot be stopped",
 			"two clusters must not run side by side: "+seen.Remedy)

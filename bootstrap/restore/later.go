@@ -58,7 +58,7 @@ func (r *Restore) laterDataRisks(ctx context.Context) (risks []plan.Risk, _ erro
 		if isIntact || err != nil { // data that cannot be examined may be intact
 			risks = append(risks, plan.Risk{Name: plan.OlderBackup, Subjects: []string{m.Node.Name},
 				Text:   nameAndAddress(m.Node) + " is not in the file, and still has the cluster's data. What was written after the backup is lost",
-				Remedy: "to keep that data, " + remedy.Declare(m.Node.Name) + ", and run `slipway apply`" + anyway})
+				Remedy: "to keep that data, " + remedy.Declare(m.Node.Name) + "; then `slipway doctor` says how to go on" + anyway})
 		}
 	}
 	later, err := r.findLaterSnapshot()

@@ -196,7 +196,8 @@ func (r *Reading) readDeclared() {
 	}
 	for _, m := range via.Machines {
 		n := diagnose.DeclaredNode{
-			Name: m.Node.Name, Role: m.Node.Role, Addresses: m.Node.Addresses(), IsBalancer: isBalancer(c, m), HasBMC: m.Node.BMC != nil,
+			Name: m.Node.Name, Role: m.Node.Role, Kubernetes: c.VersionOf(m.Node), Addresses: m.Node.Addresses(),
+			IsBalancer: isBalancer(c, m), HasBMC: m.Node.BMC != nil,
 			VolumesDir: c.VolumesDir(m.Node), Facts: m.Facts, Error: diagnose.ErrorOf(m.ConnectErr),
 		}
 		for _, p := range config.Peers(c.AddressPools) {
@@ -225,13 +226,13 @@ func (r *Reading) askBackups(ctx context.Context) {
 // readUnfinished notes the operations that have begun and not ended.
 func (r *Reading) readUnfinished(ctx context.Context) {
 	via, state := r.via, r.via.Dir.State()
-	if via.LocalNode == "" { // a cluster that was made by hand has no record
-		if log, err := record.Read(ctx, via); err != nil {
-			r.note(fmt.Errorf("it is not known whether an operation is unfinished: %w", err))
-		} else {
-			state = log.State()
-			r.seen.Version = state.VersionChange()
-		}
+	if log, err := record.Read(ctx, via); err != nil {
+		r.note(fmt.Errorf("it is not known whether an operation is unfinished: %w", err))
+	} else {
+		state = log.State()
+	}
+	if via.LocalNode == "" { // an upgrade by hand is in the declaration
+		r.seen.Version = state.VersionChange()
 	}
 	if len(r.seen.Planes.Planes) > 0 {
 		r.seen.Planes.State = state // the state directory may be behind

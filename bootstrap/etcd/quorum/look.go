@@ -84,7 +84,7 @@ func lookThoroughly(ctx context.Context, via *reach.Reach, givenUp []string) (v 
 func See(ctx context.Context, via *reach.Reach, machines []*reach.Machine) recoveryplan.View {
 	state := via.Dir.State()
 	v := recoveryplan.View{Remedies: via.Remedies(), Survivor: survivorOf(state), Snapshot: findSafetySnapshot(via),
-		IsCopy: node.IsCopyID(via.Certs.ClusterID()), State: state}
+		IsCopy: node.IsCopyID(via.Certs.ClusterID()), State: state, Kubernetes: via.Cluster.Kubernetes}
 	for _, m := range machines {
 		isDeclared := slices.ContainsFunc(via.Cluster.Nodes, func(n config.Node) bool {
 			return n.Name == m.Node.Name && n.Address == m.Node.Address

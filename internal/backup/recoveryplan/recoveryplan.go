@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/slipway/slipway/internal/backup/restoreplan"
 	"github.com/slipway/slipway/internal/base/layout"
@@ -14,6 +15,7 @@ import (
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check/life"
 	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -22,9 +24,10 @@ type View struct {
 	Planes         []Plane
 	EndpointServes bool // an API server is ready at the endpoint
 
-	Remedies remedy.Table
-	Survivor string // whose data an unfinished recovery or move continues from; "" if there is none
-	Snapshot string // path of the snapshot that an unfinished change has saved; "" if there is none
+	Remedies   remedy.Table
+	Kubernetes string // as it is declared
+	Survivor   string // whose data an unfinished recovery or move continues from; "" if there is none
+	Snapshot   string // path of the snapshot that an unfinished change has saved; "" if there is none
 	// MovedData is the control plane with the latest data while addresses change and no member runs, or "". A recovery
 	// would start its member at the former address.
 	MovedData string
@@ -118,6 +121,9 @@ func (v View) Remedy() string {
 	if v.MovedData != "" {
 		return v.giveUp(v.RestoreFrom(v.MovedData), "makes a cluster of what is left")
 	}
+	if v.IsLeftElsewhere() {
+		return "go on with `slipway doctor` on " + sanitize.ShellWord(v.Left()[0]) + ", which has the data that is left"
+	}
 	text := v.giveUp(v.Needs(Command{}).String(), "makes a cluster of what is left")
 	if undeclared := v.names(func(p Plane) bool { return p.counts() && p.Connected && !p.Declared }); len(undeclared) > 0 {
 		text += ". Before that, " + remedy.Declare(undeclared[0]) + ": it may have the latest data"
@@ -126,6 +132,12 @@ func (v View) Remedy() string {
 		text = fmt.Sprintf("%s, and a recovery could not stop its etcd: %s. As for the others, %s", p.describe(), p.Life.Remedy, text)
 	}
 	return text
+}
+
+// IsLeftElsewhere reports whether the command runs on a node, and only other machines have voters that count.
+func (v View) IsLeftElsewhere() bool {
+	isHere := func(p Plane) bool { return p.Connected && p.counts() }
+	return v.Remedies == remedy.OnNode && len(v.Left()) > 0 && !slices.ContainsFunc(v.Planes, isHere)
 }
 
 // RestoreRemedy returns the way on if no voter has data to continue from.
@@ -140,10 +152,25 @@ func (v View) Restore() (command, does string) {
 	if v.Snapshot != "" {
 		source = "the snapshot that the unfinished change has saved. If you have a newer backup, name that"
 	}
-	if c := cmp.Or(v.State, new(statedir.State)).VersionChange(); c.Unfinished() && !c.Back {
-		source += ". It is from before the upgrade, so " + v.Remedies.RestoreVersion(c.From)
+	return v.restore(v.Snapshot, false), "makes the cluster again from " + source + v.versionAdvice()
+}
+
+// versionAdvice returns a sentence about data that may be of an earlier minor version than the declared one, or "".
+func (v View) versionAdvice() string {
+	s := cmp.Or(v.State, new(statedir.State))
+	isEarlier := func(version string) bool {
+		return version != "" && v.Kubernetes != "" && kubeversion.Older(version, v.Kubernetes) && !kubeversion.SameMinor(version, v.Kubernetes)
 	}
-	return v.restore(v.Snapshot, false), "makes the cluster again from " + source
+	const isBefore = ". It is from before the upgrade, so "
+	switch c := s.VersionChange(); {
+	case c.Unfinished() && !c.Back:
+		return isBefore + v.Remedies.RestoreVersion(c.From)
+	case isEarlier(s.Applied.Kubernetes): // the upgrade is only declared
+		return isBefore + v.Remedies.RestoreVersion(s.Applied.Kubernetes)
+	case v.Snapshot == "" && !c.Unfinished() && isEarlier(c.From):
+		return ". If that is from before the upgrade of " + c.Begun.Format(time.DateOnly) + ", " + v.Remedies.RestoreVersion(c.From)
+	}
+	return ""
 }
 
 // RestoreFrom returns the command that makes the cluster again from the etcd data on the named control plane.
@@ -173,6 +200,15 @@ func (v View) MustStartOver() bool {
 	j := cmp.Or(v.State, new(statedir.State)).Unfinished.Restore
 	return j != nil && j.HasData && !j.HasMajority(v.staying())
 }
+
+// HasUnfitSurvivor reports whether the member from which an unfinished recovery continues cannot start any more.
+func (v View) HasUnfitSurvivor() bool {
+	r := cmp.Or(v.State, new(statedir.State)).Unfinished.Recovery
+	return r != nil && slices.ContainsFunc(v.Planes, func(p Plane) bool { return p.Name == r.Survivor && p.Unfit != "" })
+}
+
+// Unexamined names the control planes that run, and that the command has not logged in to.
+func (v View) Unexamined() []string { return v.names(func(p Plane) bool { return p.Life.Runs() }) }
 
 // giveUp returns a remedy that first offers to bring back what is lost. Otherwise the dead machines leave the cluster
 // file, and command has the effect does.

@@ -137,3 +137,31 @@ func TestLoss(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreNamesTheVersionOfTheData(t *testing.T) {
+	upgrade := statedir.VersionChange{From: "1.36.8", To: "1.37.3", Begun: time.Date(2027, 1, 5, 0, 0, 0, 0, time.UTC)}
+	finished := upgrade
+	finished.Finished = upgrade.Begun
+	applied := func(version string) statedir.Applied { return statedir.Applied{Kubernetes: version} }
+	for name, c := range map[string]struct {
+		state statedir.State
+		want  string // "" for no advice
+	}{
+		"no upgrade":       {statedir.State{Applied: applied("1.37.3")}, ""},
+		"a declared patch": {statedir.State{Applied: applied("1.37.2")}, ""},
+		"a declared one":   {statedir.State{Applied: applied("1.36.8")}, "so write `kubernetes = \"1.36.8\"`"},
+		"an unfinished one": {
+			statedir.State{Applied: applied("1.36.8"), Unfinished: statedir.Unfinished{Upgrade: upgrade}},
+			"so write `kubernetes = \"1.36.8\"`",
+		},
+		"a finished one": {
+			statedir.State{Applied: applied("1.37.3"), Upgraded: finished},
+			"If that is from before the upgrade of 2027-01-05, write `kubernetes = \"1.36.8\"`",
+		},
+	} {
+		_, got := View{Kubernetes: "1.37.3", State: &c.state}.Restore()
+		if !strings.Contains(got, c.want) || c.want == "" && strings.Contains(got, "kubernetes") {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}

@@ -92,7 +92,11 @@ func checkEtcd(e *Evidence) (out []*finding) {
 			out = append(out, adopt(p, etcdVote.of(p.Node)))
 		case !isAboutQuorum(p):
 			out = append(out, adopt(p, symptom.of("")))
-		case !e.Survey.Planes.IsLost() && !e.servesElsewhere():
+		case e.Survey.Planes.IsLost(), e.servesElsewhere():
+		case majorityAnswers(e): // the commands that repair or remove the other members need a quorum
+			f := adopt(p, quorum.of(""))
+			f.turn, out = repair, append(out, f)
+		default:
 			out = append(out, adopt(p, quorum.of("")).maybeFrom(ofControlPlanes(e, etcdProcess)...).fix("%s%s", askOthers(e), p.Remedy))
 		}
 	}
@@ -102,29 +106,45 @@ func checkEtcd(e *Evidence) (out []*finding) {
 	return out
 }
 
-// askOthers begins the remedy for a lost quorum, if control planes do not answer whose machines this command cannot examine.
+// majorityAnswers reports whether enough of etcd's voters answer to elect a leader.
+func majorityAnswers(e *Evidence) bool {
+	voters := slices.DeleteFunc(slices.Clone(e.Status.Etcd), func(m status.EtcdMember) bool { return m.ID == "" || m.Learner })
+	answering := slices.DeleteFunc(slices.Clone(voters), func(m status.EtcdMember) bool { return !m.Answers })
+	return len(voters) > 0 && status.NewMajority(len(voters), len(answering)).HasQuorum()
+}
+
+// askOthers begins the remedy for a lost quorum, if the command runs on a node, and other control planes do not answer.
 func askOthers(e *Evidence) (text string) {
-	isExamined := func(name string) bool {
-		return slices.ContainsFunc(e.Machines, func(m Machine) bool { return m.Name == name })
+	if e.HasFile || e.Survey.Planes.IsLeftElsewhere() {
+		return ""
 	}
 	var unseen []string
 	for _, member := range e.Status.Etcd {
-		if member.Node != "" && member.ID != "" && !member.Answers && !isExamined(member.Node) {
+		if member.Node != "" && member.ID != "" && !member.Answers && !e.isExamined(member.Node) {
 			unseen = append(unseen, member.Node)
 		}
 	}
 	if len(unseen) > 0 {
 		text = "`slipway doctor` on " + sanitize.JoinWithAnd(unseen) + " says what is wrong with a machine that runs. "
 	}
-	for _, name := range e.Survey.Planes.Needs(recoveryplan.Command{}).Gone {
-		if !isExamined(name) && !slices.Contains(unseen, name) { // it is declared, and no member
-			text += "If the join of " + name + " has failed, `slipway reset --accept stale-node` on " + name + " ends it. "
-		}
-	}
-	if text == "" {
+	if text += endFailedJoins(e, unseen); text == "" {
 		return ""
 	}
 	return text + "Otherwise: "
+}
+
+// endFailedJoins returns a sentence for each declared control plane that is silent, and not among the known members.
+func endFailedJoins(e *Evidence, members []string) (text string) {
+	for _, name := range e.Survey.Planes.Needs(recoveryplan.Command{}).Gone {
+		if !e.isExamined(name) && !slices.Contains(members, name) {
+			text += "If the join of " + name + " has failed, `slipway reset --accept stale-node` on " + name + " ends it. "
+		}
+	}
+	return text
+}
+
+func (e *Evidence) isExamined(name string) bool {
+	return slices.ContainsFunc(e.Machines, func(m Machine) bool { return m.Name == name })
 }
 
 // lostQuorum returns the finding about a quorum that does not come back by itself. Its only causes are those that have
@@ -170,18 +190,29 @@ func damagedEtcd(e *Evidence, m *Machine) *finding {
 	case way != "":
 		f.turn = wayBack
 		return f.fix("%s", way)
-	case !e.HasFile && runningMember(e) != nil && slices.ContainsFunc(e.Survey.Etcd, isAboutQuorum):
-		return f.fix("`slipway reset --accept stale-node` on %s moves the data aside. etcd has no quorum, so go on with `slipway doctor` on %s",
-			m.Name, shellquote.Name(runningMember(e).Name))
-	case !e.HasFile && runningMember(e) != nil:
-		return f.fix("`slipway reset` on %s moves the data aside. Then join again", m.Name)
 	case !e.HasFile:
-		return f.fix("bring the other control planes back, if there are any. If %s", restore)
+		return f.fix("%s", damageRemedyOnNode(e, m.Name, restore))
 	case !slices.ContainsFunc(controlPlanes(e), func(o Machine) bool { return o.DamagedData == "" }):
 		f.turn = wayBack
 		return f.fix("%s", restore)
 	}
 	return f.fix("`slipway apply` moves the data aside, and lets the member join as a new one")
+}
+
+// damageRemedyOnNode returns the way on for the damaged member on this machine. The data on the others cannot be seen from here.
+func damageRemedyOnNode(e *Evidence, self, restore string) string {
+	running := e.Survey.Planes.Unexamined()
+	if member := runningMember(e); member != nil {
+		if !slices.ContainsFunc(e.Survey.Etcd, isAboutQuorum) {
+			return "`slipway reset` on " + self + " moves the data aside. Then join again"
+		}
+		running = []string{member.Name}
+	}
+	if len(running) > 0 {
+		return "`slipway reset --accept stale-node` on " + self + " moves the data aside. " +
+			"etcd has no quorum, so go on with `slipway doctor` on " + shellquote.Name(running[0])
+	}
+	return "bring the other control planes back, if there are any. " + endFailedJoins(e, nil) + "If " + restore
 }
 
 // runningMember returns the first member of etcd that is known to answer, or nil.

@@ -126,7 +126,7 @@ func (f *finding) rank() int {
 		return -1
 	case f.turn == late:
 		return int(operation)
-	case f.part.kind == login: // most remedies need it
+	case f.part.kind == login && f.turn == byKind: // most remedies need it
 		return -3
 	case f.turn == repair, f.part.kind == hardware:
 		return -2

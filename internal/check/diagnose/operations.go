@@ -49,7 +49,7 @@ func dataRemedy(e *Evidence) string {
 	case s.Restore != nil && e.HasFile && v.HasDead():
 		v.Snapshot = "" // the operator has chosen a backup since
 		return v.RestoreRemedy()
-	case s.Restore != nil && e.HasFile && v.MustStartOver():
+	case s.Restore != nil && v.MustStartOver():
 		v.Snapshot = ""
 		command, _ := v.Restore()
 		return command + " replaces the data once more"
@@ -57,6 +57,8 @@ func dataRemedy(e *Evidence) string {
 		return s.Restore.Remedy
 	case v.IsLost():
 		return v.Remedy()
+	case s.Recovery != nil && v.HasUnfitSurvivor():
+		return v.RestoreRemedy()
 	case s.Recovery != nil && v.HasDead():
 		return "finish the recovery: " + v.Needs(recoveryplan.Command{}).String()
 	case s.Recovery != nil:
@@ -65,10 +67,10 @@ func dataRemedy(e *Evidence) string {
 	return ""
 }
 
-// withDamage returns the view of the control planes. During a restore, it adds the damage that only doctor has found.
+// withDamage returns the view of the control planes. During a restore or a recovery, it adds the damage that only doctor has found.
 func withDamage(e *Evidence) recoveryplan.View {
 	v := e.Survey.Planes
-	if e.Survey.Restore == nil {
+	if e.Survey.Restore == nil && e.Survey.Recovery == nil {
 		return v
 	}
 	v.Planes = slices.Clone(v.Planes)
@@ -99,6 +101,25 @@ func followVersionChange(e *Evidence, all []*finding) {
 			f.Remedy = repairCommand(e, apply) + rest
 		}
 	}
+}
+
+// checkLeftBehind finds the Ready nodes that the last upgrade has skipped. They may lack the images of the cluster's own pods.
+func checkLeftBehind(e *Evidence) (out []*finding) {
+	c := e.Survey.Version
+	if c.To == "" || c.Unfinished() || c.Back {
+		return nil
+	}
+	for _, n := range e.Status.Nodes {
+		isDue := func(d DeclaredNode) bool { return d.Name == n.Name && d.Kubernetes == c.To }
+		if !n.Ready || n.Version != c.From || !slices.ContainsFunc(e.Survey.Nodes, isDue) {
+			continue
+		}
+		f := advice(containerRuntime.of(n.Name), "still has Kubernetes %s, although the cluster has %s", c.From, c.To).
+			fix("`slipway apply` upgrades it")
+		f.Warning = len(unreadySystem(e)) == 0
+		out = append(out, f)
+	}
+	return out
 }
 
 // nextUpgrade returns the remedy that names the next command of an upgrade by hand to that version.

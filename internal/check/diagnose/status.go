@@ -48,7 +48,7 @@ func checkSurvey(e *Evidence) (out []*finding) {
 		checkOperations, checkEtcd, checkComponents, checkSharedAddress, checkVolumeDisks, checkBackups, checkErrors,
 	}
 	if e.hasObjects() {
-		checks = append(checks, checkJoined, checkNodeAddresses, checkMachineLoss, checkPodStarts, checkMTU,
+		checks = append(checks, checkJoined, checkLeftBehind, checkNodeAddresses, checkMachineLoss, checkPodStarts, checkMTU,
 			checkPolicies, checkRouters, checkConnectivity, checkTests, checkNodeSummary, checkCharts)
 	}
 	return runListed(e, checks)

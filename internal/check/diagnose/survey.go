@@ -64,6 +64,7 @@ type Declared struct {
 type DeclaredNode struct {
 	Name       string
 	Role       config.Role
+	Kubernetes string
 	Addresses  []netip.Addr
 	IsBalancer bool
 	HasBMC     bool

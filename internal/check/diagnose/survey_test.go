@@ -120,7 +120,7 @@ func TestFirstRemedyOnANode(t *testing.T) {
 	const (
 		noQuorum = `noAPI: refused, survey: {etcd: [{topic: quorum, what: no quorum, remedy: bring it back}]}`
 		damaged  = `machines: [{Name: cp-1, role: control-plane, damagedData: x, staticPods: [{name: etcd}]}],
-  status: {etcd: [{name: cp-2, node: cp-2, id: "2", answers: true}]}`
+  status: {etcd: [{name: cp-1, node: cp-1, id: "1"}, {name: cp-2, node: cp-2, id: "2", answers: true}]}`
 	)
 	for text, want := range map[string]string{
 		`machines: [{Name: cp-1}], status: {etcd: [{node: cp-1, id: "1", answers: true}, {node: cp-2, id: "2"}]}, ` + noQuorum: "`slipway doctor` on cp-2 says",

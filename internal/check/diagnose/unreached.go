@@ -34,7 +34,8 @@ func unreached(e *Evidence, m *Machine) *finding {
 		f.What += ", although it runs"
 		return f.seen("it " + verdict.Seen)
 	case m.Role == config.ControlPlane && verdict.Liveness == life.Silent && e.ServingEndpoint != "":
-		return f.seen(e.ServingEndpoint + ", so it may only be cut off")
+		f.turn = repair // after the machines that are known to run
+		return f.seen("an API server is ready at " + e.ServingEndpoint + ", so it may only be cut off")
 	case !verdict.MayBeGivenUp():
 		return f
 	case m.LoginRemedy != "": // another machine answers at its address, or this one with a new identity

@@ -120,7 +120,7 @@ func Judge(s Signs) Verdict {
 func (s Signs) judgeOthers() (each []Verdict) {
 	remedy := RepairLogin
 	if s.Login.Result == OutOfReach {
-		remedy = "repair that machine, switch it off, or run `slipway reset` on it; then run this again"
+		remedy = "repair that machine, switch it off, or run `slipway reset --accept stale-node` on " + sanitize.Line(s.Node) + "; then run this again"
 	}
 	if s.Power.Asked {
 		each = append(each, s.Power.judge(s.Node))

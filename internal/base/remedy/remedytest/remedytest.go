@@ -120,12 +120,13 @@ func (o *Operator) Reach(goal string, args []string, problems []Problem) (err er
 }
 
 // wasOutOfSight reports whether the command advisedBy on the machine advisedAt could not know of p. By hand, it does not
-// see the disk of another machine. Only doctor looks for dead webhooks before it writes. And only a start can tell a dead
-// machine from one that a stop has switched off.
+// see the disk of another machine. Only doctor looks for dead webhooks before it writes. Only a start can tell a dead
+// machine from one that a stop has switched off. And only a restore reads the backup that the operator has chosen.
 func (o *Operator) wasOutOfSight(p Problem, advisedAt, advisedBy string) bool {
 	isOtherDisk := o.At != advisedAt && asksForDisk.MatchString(p.Remedy)
 	isWebhook := advisedBy != "doctor" && strings.Contains(p.Remedy, "webhookconfiguration")
-	return isOtherDisk || isWebhook || strings.Contains(p.Remedy, "--min-workers")
+	isOlderBackup := advisedBy != "backup" && strings.Contains(p.Remedy, "--accept older-backup")
+	return isOtherDisk || isWebhook || isOlderBackup || strings.Contains(p.Remedy, "--min-workers")
 }
 
 var (
@@ -246,7 +247,7 @@ func (o *Operator) repair(problems []Problem) (repaired bool) {
 			repaired, o.Story = true, append(o.Story, cmp.Or(name, "the operator's computer")+" is repaired")
 		}
 	}
-	if asksForDisk.MatchString(advice) && o.At == "" && len(p.Nodes) == 0 {
+	if asksForDisk.MatchString(advice) && o.At == "" && (len(p.Nodes) == 0 || strings.Contains(advice, "the disk that holds /")) {
 		try("", Disk)
 	}
 	for _, name := range names {
