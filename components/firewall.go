@@ -56,6 +56,8 @@ func FirewallGroups(c *config.Cluster) node.AddressGroups {
 	return groups
 }
 
+const etcdFlow = "etcd"
+
 func flows(c *config.Cluster) []node.Flow {
 	open := func(name, protocol string, ports []int, to node.Group, from ...node.Group) node.Flow {
 		flow := node.Flow{Name: name, Protocol: protocol, To: to, From: from}
@@ -74,7 +76,7 @@ func flows(c *config.Cluster) []node.Flow {
 	// The API names the machines beside anyone, so that they pass even where the owner closes its port to others.
 	out := []node.Flow{
 		open("API", "tcp", []int{layout.APIServerPort}, node.ControlPlanes, node.Anyone, node.Machines, node.Pods),
-		restricted("etcd", "tcp", []int{layout.EtcdClientPort, layout.EtcdPeerPort}, node.ControlPlanes, node.ControlPlanes),
+		restricted(etcdFlow, "tcp", []int{layout.EtcdClientPort, layout.EtcdPeerPort}, node.ControlPlanes, node.ControlPlanes),
 		restricted("kubelet", "tcp", []int{layout.KubeletPort}, node.Nodes, node.Nodes, node.Pods),
 		relay,
 		open("pods to their node", "", nil, node.Nodes, node.Pods),
@@ -137,11 +139,26 @@ func (in *Input) firewallTools(n config.Node) (tools []node.FirewallTool) {
 func (in *Input) FirewallResources(n config.Node) (out []node.Resource) {
 	for _, tool := range in.firewallTools(n) {
 		rules := FirewallRules(in.Cluster, n)
+		in.admitGivenUp(&rules)
 		rules.Tool, rules.Provisional = tool, in.ByHand
 		rules.Waits = tool == node.RestrictTable && (in.TakingOver || in.Cluster.Firewall.Restrict == config.RestrictedLater)
 		out = append(out, node.Resource{Firewall: &rules})
 	}
 	return out
+}
+
+// admitGivenUp lets the members that a recovery has removed reach etcd, which stops them. Otherwise they would form a
+// second cluster when they return together.
+func (in *Input) admitGivenUp(rules *node.Firewall) {
+	for _, address := range in.GivenUp {
+		if !slices.ContainsFunc(in.Cluster.Nodes, func(n config.Node) bool { return n.Address == address }) {
+			rules.Groups.Add(address, node.GivenUp)
+		}
+	}
+	if len(rules.Groups[node.GivenUp]) > 0 {
+		etcd := &rules.Flows[slices.IndexFunc(rules.Flows, func(f node.Flow) bool { return f.Name == etcdFlow })]
+		etcd.From = append(etcd.From, node.GivenUp)
+	}
 }
 
 // firewall returns the rules for the machine's packet filters, and the service that keeps them up to date. With

@@ -34,6 +34,8 @@ type Input struct {
 
 	// ByHand is set for a command that runs on the machine itself. No apply tells that machine of later members.
 	ByHand bool
+	// GivenUp has the addresses of the control planes that recoveries have left behind.
+	GivenUp []netip.Addr
 
 	// WritesPlaintext makes API servers write Secrets unencrypted, while other API servers do not have the key yet. They can
 	// still read encrypted Secrets.

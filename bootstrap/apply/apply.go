@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -231,7 +232,12 @@ func (a *Apply) markApplied(ctx context.Context) error {
 	if a.options.Init { // the declaration in the API may know more than this machine
 		return nil
 	}
-	if err := a.via.Dir.Update(func(s *statedir.State) { s.Served = time.Now().UTC().Truncate(time.Second) }); err != nil {
+	isDeclared := func(address netip.Addr) bool {
+		return slices.ContainsFunc(a.via.Machines, func(m *reach.Machine) bool { return m.Node.Address == address })
+	}
+	if err := a.via.Dir.Update(func(s *statedir.State) {
+		s.Served, s.GivenUp = time.Now().UTC().Truncate(time.Second), slices.DeleteFunc(s.GivenUp, isDeclared)
+	}); err != nil {
 		return err
 	}
 	return declaration.Update(ctx, a.via, a.desired)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
 	"path"
 	"path/filepath"
@@ -95,7 +96,7 @@ func (w *World) memberOn(m *machine) *member {
 	}
 	c := w.clusters[m.data.token]
 	for token := c.recovered; token != "" && !m.cutOff; token = w.clusters[token].recovered {
-		if w.clusters[token].leader != 0 { // it tells the member that it was removed
+		if w.clusters[token].leader != 0 && w.isAdmitted(m, token) { // it tells the member that it was removed
 			return nil
 		}
 	}
@@ -216,6 +217,18 @@ func (d etcdData) revision() int64 {
 		return 0
 	}
 	return d.store.revision
+}
+
+// isAdmitted reports whether the firewall of a machine with data of the cluster token lets m reach its etcd.
+func (w *World) isAdmitted(m *machine, token string) bool {
+	return slices.ContainsFunc(w.machines, func(peer *machine) bool {
+		rules := peer.resources[node.RestrictTableID].Firewall
+		if peer.data.token != token || rules == nil {
+			return peer.data.token == token
+		}
+		return slices.ContainsFunc(slices.Concat(rules.Groups[node.ControlPlanes], rules.Groups[node.GivenUp]),
+			func(p netip.Prefix) bool { return p.Addr().String() == m.address })
+	})
 }
 
 // wantedMark returns the path of the mark without which m's etcd does not start.

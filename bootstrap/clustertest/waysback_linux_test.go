@@ -154,3 +154,24 @@ func TestRestoreFindsAControlPlaneInTheBackup(t *testing.T) {
 		})
 	}
 }
+
+// The firewall must not keep the news of their removal from the members that return.
+func TestGivenUpMembersFormNoSecondCluster(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		o := undertaking{nodes: "cp-1 cp-2 cp-3 w-1"}.begin(t, w)
+		o.kill("cp-2")
+		o.kill("cp-3")
+		o.Nodes = []string{"cp-1", "w-1"}
+		o.succeed("etcd recover --gone cp-2,cp-3")
+		o.succeed("apply")
+		powerOn(t, w, "cp-2 cp-3")
+		for _, name := range []string{"cp-2", "cp-3"} {
+			w.edit(name, func(m *machine) {
+				if w.memberOn(m) != nil {
+					t.Errorf("the member on %s runs", name)
+				}
+			})
+		}
+	})
+}

@@ -238,7 +238,16 @@ func waitSingleMember(ctx context.Context, via *reach.Reach, m *reach.Machine, s
 // finishRecovery deletes the entries of the other members, which will join as new ones, and ends the recovery. With
 // needsApply, it leaves what the operator has confirmed to the next apply.
 func finishRecovery(ctx context.Context, via *reach.Reach, p *statedir.Recovery, needsApply bool) error {
+	others, err := p.OtherNodes()
+	if err != nil {
+		return err
+	}
 	return endRecovery(ctx, via, operation.Recover, func(s *statedir.State) {
+		for _, n := range others {
+			if slices.Contains(p.Silent(), n.Name) && !slices.Contains(s.GivenUp, n.Address) {
+				s.GivenUp = append(s.GivenUp, n.Address)
+			}
+		}
 		kept := membership.Entries{}
 		if entry, known := s.Members[p.Survivor]; known {
 			kept[p.Survivor] = entry

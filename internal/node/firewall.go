@@ -65,6 +65,7 @@ const (
 	Machines      Group = "machines" // all machines of the cluster
 	Nodes         Group = "nodes"    // control planes and workers
 	ControlPlanes Group = "control planes"
+	GivenUp       Group = "given up"       // former control planes that may return
 	Balancers     Group = "load balancers" // the machines that can hold the endpoint's address
 	Endpoint      Group = "endpoint"
 	Pods          Group = "pods"

@@ -26,9 +26,9 @@ var ErrEmpty = errors.New("the state directory holds no cluster")
 // its authorities is damaged, not empty.
 const markerFile = "cluster.json"
 
-// dirFormat is the version of the directory's files that this program writes. It also reads those from before the first
-// number, whose marker has none.
-const dirFormat = 1
+// dirFormat is the version of the directory's files that this program writes. It also reads format 1, whose [State] has
+// fewer fields, and the files from before the first number, whose marker has none.
+const dirFormat = 2
 
 type marker struct {
 	Format  int       `json:"format"`
@@ -131,7 +131,7 @@ func (d *Dir) difference(set *pki.Set) (commit, map[string][]byte, error) {
 		}
 	}
 	maps.DeleteFunc(files, func(name string, content []byte) bool { return bytes.Equal(old[name], content) })
-	if len(files) == 0 && len(gone) == 0 && m.ID == id {
+	if len(files) == 0 && len(gone) == 0 && m.ID == id && m.Format == dirFormat {
 		return commit{}, nil, nil
 	}
 	if m.ID == "" {
@@ -171,7 +171,7 @@ func (d *Dir) checkFormat() error {
 	if err != nil {
 		return fmt.Errorf("read the state directory: %w", err)
 	}
-	if migrate.HasNoFormat(text) {
+	if migrate.HasNoFormat(text) || format.Check(text, "format", 1) == nil {
 		return nil
 	}
 	if err := format.Check(text, "format", dirFormat); err != nil {

@@ -30,6 +30,9 @@ type State struct {
 	Members  map[string]components.EtcdEntry `json:"members,omitzero"`
 	Served   time.Time                       `json:"served,omitzero"`   // when the cluster was last healthy after an apply
 	Upgraded VersionChange                   `json:"upgraded,omitzero"` // the last change of version, once it is finished
+	// GivenUp has the addresses of the control planes that recoveries have left behind. etcd's port stays open to them, so
+	// that a member which returns learns of its removal.
+	GivenUp []netip.Addr `json:"givenUp,omitempty"`
 	// Epoch rises whenever a restore or a recovery begins. It is an etcd revision, and the next restore begins above it.
 	Epoch      int64      `json:"epoch,omitzero"`
 	Unfinished Unfinished `json:"unfinished,omitzero"`

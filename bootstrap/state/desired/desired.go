@@ -29,7 +29,7 @@ func Input(via *reach.Reach, entries map[string]components.EtcdEntry) *component
 	in := &components.Input{
 		Cluster: via.Cluster, Certs: via.Certs, Payload: Payload(via.Bundle.Manifest()), Members: entries,
 		Facts: map[string]node.Facts{}, Copy: reach.IsCopy(via), Unreachable: reach.SkipDisconnected(via),
-		ByHand: via.LocalNode != "",
+		ByHand: via.LocalNode != "", GivenUp: via.Dir.State().GivenUp,
 		// API servers that kubeadm still manages could not read encrypted Secrets.
 		WritesPlaintext: len(planes) > 1 &&
 			slices.ContainsFunc(planes, func(m *reach.Machine) bool { return m.FromKubeadm }),
