@@ -3,6 +3,7 @@ package apply
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -42,6 +43,10 @@ func Follow(via *reach.Reach, p *operation.Plan) []plan.Step {
 		}
 		if missing, is := errors.AsType[*operation.ConsentError](err); is {
 			return exit.Errorf(exit.Input, "%w. It needs your consent: %s", unfinished, strings.Join(plan.Texts(missing.Risks), "; "))
+		}
+		if undoing, is := errors.AsType[*RevertError](err); is {
+			return exit.Errorf(exit.Input, "%s. %s", unfinished, strings.Join(undoing.Plan.Reverts, ". ")).
+				WithRemedy(fmt.Sprintf("update the cluster file, and apply. If you mean to undo that work: `slipway apply --accept revert=%d`", undoing.Plan.Serial))
 		}
 		event.Warn(via.Sink, unfinished.Error()+": "+exit.Remedy(unfinished))
 		return err

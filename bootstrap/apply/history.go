@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,8 +17,10 @@ import (
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/bundle/release"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // history is how an apply relates to the cluster's record.
@@ -81,7 +84,7 @@ func (a *Apply) compareRecord(p *plan.Plan) (err error) {
 // compareOperators adds to p who has applied since this state directory last did, and what p undoes of their work.
 func (a *Apply) compareOperators(p *plan.Plan) error {
 	h := &a.history
-	if since := h.log.UnseenEntries(); len(since) > 0 {
+	if since := h.log.OthersEntries(); len(since) > 0 {
 		text := "the cluster was changed from another state directory: " + since[len(since)-1].String()
 		if len(since) > 1 {
 			text += fmt.Sprintf(", after %d other changes", len(since)-1)
@@ -92,7 +95,7 @@ func (a *Apply) compareOperators(p *plan.Plan) error {
 		p.Warnings = append(p.Warnings,
 			fmt.Sprintf("the apply with serial %d is unfinished: it is running, has failed, or was interrupted", p.Serial))
 	}
-	h.reverts = slices.Concat(h.log.DescribeReverts(h.inputs, a.options.Rollback), a.unknownRemovals(p))
+	h.reverts = slices.Concat(h.log.DescribeReverts(h.inputs, a.meantSettings()...), a.unknownRemovals(p))
 	if !p.Empty() || a.change != nil || len(a.options.Forget) > 0 || h.log.Unfinished() {
 		p.Reverts = h.reverts
 		p.Warnings = append(p.Warnings, h.reverts...)
@@ -111,6 +114,20 @@ func (a *Apply) compareOperators(p *plan.Plan) error {
 		}
 	}
 	return nil
+}
+
+// meantSettings returns the keys of the settings that the operator has said to change, whoever has set them: the version in
+// a rollback, and the nodes that are gone.
+func (a *Apply) meantSettings() (keys []string) {
+	if a.options.Rollback {
+		keys = append(keys, config.VersionSetting)
+	}
+	for _, name := range slices.Concat(a.options.Forget, cmp.Or(a.aftermath, new(statedir.Aftermath)).Gone) {
+		if !a.via.Cluster.Declares(name) {
+			keys = append(keys, config.NodeSetting(name))
+		}
+	}
+	return keys
 }
 
 // unknownRemovals returns a sentence if p deletes objects of manifests or address pools from a cluster without a record.

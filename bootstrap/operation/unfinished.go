@@ -22,9 +22,12 @@ func GuardRestore(via *reach.Reach, s *statedir.State) error {
 	if r == nil {
 		return nil
 	}
-	return exit.New(exit.Input,
-		fmt.Sprintf("a restore of %s, begun %s, is unfinished", sanitize.Line(r.File), r.Begun.Local().Format(time.DateTime)),
-		restoreCommand(via, s, r)+" finishes it")
+	what := fmt.Sprintf("a restore of %s, begun %s, is unfinished", sanitize.Line(r.File), r.Begun.Local().Format(time.DateTime))
+	if r.IsFileAway() {
+		return exit.New(exit.Input, what, "this computer does not have that file, so "+restoreCommand(via, s, r)+
+			" replaces the data once more. `slipway backup list` shows the backups")
+	}
+	return exit.New(exit.Input, what, restoreCommand(via, s, r)+" finishes it")
 }
 
 // restoreCommand returns the command that finishes r. A restore remembers what the operator has confirmed. But that of an
@@ -32,6 +35,9 @@ func GuardRestore(via *reach.Reach, s *statedir.State) error {
 // A control plane that has left the file since r began counts as dead.
 func restoreCommand(via *reach.Reach, s *statedir.State, r *statedir.Restore) string {
 	v := restoreplan.View{Backup: r.File, InPlace: true, IsCopy: r.Copy, State: s, Dead: slices.DeleteFunc(r.MemberNames(), via.Cluster.Declares)}
+	if v.IsFileAway = s.Unfinished.Restore.IsFileAway(); v.IsFileAway {
+		v.Backup = ""
+	}
 	for _, n := range via.Cluster.ControlPlanes() {
 		v.Staying = append(v.Staying, n.Name)
 	}

@@ -67,7 +67,7 @@ const archiveMagic = "manifest.json\x00"
 func openSource(path string, identities []string, largest int64) (*source, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, exit.New(exit.Input, err.Error(), "name a backup, or a snapshot of etcd")
+		return nil, exit.New(exit.Input, err.Error(), "name a backup, or a snapshot of etcd. `slipway backup list` shows the cluster's backups")
 	}
 	begin := make([]byte, len(archiveMagic))
 	_, err = io.ReadFull(f, begin)

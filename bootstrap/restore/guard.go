@@ -19,6 +19,7 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
@@ -96,7 +97,7 @@ func (r *Restore) guardUndoing(ctx context.Context) error {
 	if isOnNode(via) {
 		return guardNotManagedByFile(ctx, via)
 	}
-	reverts, serial := h.log.DescribeReverts(h.inputs, true), strconv.FormatInt(h.log.Last().Serial, 10)
+	reverts, serial := h.log.DescribeReverts(h.inputs, config.VersionSetting), strconv.FormatInt(h.log.Last().Serial, 10)
 	if len(reverts) == 0 || r.options.Overrule == serial {
 		return nil
 	}

@@ -91,8 +91,11 @@ func (r *Restore) recallTrust(j *statedir.Restore) {
 // needStartOver notes that the unfinished restore cannot go on. why ends the sentence that it is unfinished.
 func (r *Restore) needStartOver(why string) {
 	unfinished := operation.GuardRestore(r.via, r.via.Dir.State())
-	r.missing.addRisk(restoreplan.StartOver, unfinished.Error()+", "+why,
-		"start-over gives that restore up, and replaces the data anew. With the backup and the machines as they were, "+exit.Remedy(unfinished))
+	advice := "start-over gives that restore up, and replaces the data anew"
+	if !r.via.Dir.State().Unfinished.Restore.IsFileAway() {
+		advice += ". With the backup and the machines as they were, " + exit.Remedy(unfinished)
+	}
+	r.missing.addRisk(restoreplan.StartOver, unfinished.Error()+", "+why, advice)
 }
 
 // isRestoredAlready reports whether an earlier run has restored the same data, which still serves or can serve, and only

@@ -235,7 +235,7 @@ func (r *Reading) readUnfinished(ctx context.Context) {
 		r.seen.Version = state.VersionChange()
 	}
 	if len(r.seen.Planes.Planes) > 0 {
-		r.seen.Planes.State = state // the state directory may be behind
+		r.seen.Planes.State, r.seen.Planes.IsFileAway = state, state.Unfinished.Restore.IsFileAway() // the state directory may be behind
 	}
 	r.noteRefusals(state)
 }

@@ -2,10 +2,12 @@ package statedir
 
 import (
 	"net/netip"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -203,6 +205,11 @@ func (j *Restore) HasMajority(names []string) bool {
 		}
 	}
 	return status.NewMajority(len(all), found).HasQuorum()
+}
+
+// IsFileAway reports whether the backup is a file that this computer does not have.
+func (r *Restore) IsFileAway() bool {
+	return r != nil && filepath.IsAbs(r.File) && !safefile.Exists(r.File)
 }
 
 // FormerNode is a machine that was part of the cluster before a restore.

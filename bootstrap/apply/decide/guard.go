@@ -70,7 +70,7 @@ func (in Input) GuardEmpty() error {
 	}
 	for _, n := range in.File.ControlPlanes() {
 		if slices.Contains(in.Seen.Skipped, n.Name) {
-			return exit.Unfit(n.Name, "it does not answer, and no other control plane has the cluster's data", recoveryplan.Loss(in.State, in.Seen.Skipped...))
+			return exit.Unfit(n.Name, "it does not answer, and no other control plane has the cluster's data", recoveryplan.TooFewAnswer)
 		}
 	}
 	return exit.Unfit(sanitize.JoinWithAnd(in.Seen.ControlPlanes().Names()),

@@ -84,7 +84,8 @@ func lookThoroughly(ctx context.Context, via *reach.Reach, givenUp []string) (v 
 func See(ctx context.Context, via *reach.Reach, machines []*reach.Machine) recoveryplan.View {
 	state := via.Dir.State()
 	v := recoveryplan.View{Remedies: via.Remedies(), Survivor: survivorOf(state), Snapshot: findSafetySnapshot(via),
-		IsCopy: node.IsCopyID(via.Certs.ClusterID()), State: state, Kubernetes: via.Cluster.Kubernetes}
+		IsCopy: node.IsCopyID(via.Certs.ClusterID()), State: state, Kubernetes: via.Cluster.Kubernetes,
+		IsFileAway: state.Unfinished.Restore.IsFileAway()}
 	for _, m := range machines {
 		isDeclared := slices.ContainsFunc(via.Cluster.Nodes, func(n config.Node) bool {
 			return n.Name == m.Node.Name && n.Address == m.Node.Address
@@ -94,6 +95,7 @@ func See(ctx context.Context, via *reach.Reach, machines []*reach.Machine) recov
 			p.Life = m.Probe(ctx)
 		} else {
 			p.InCluster = m.Facts.Cluster == via.Certs.ClusterID()
+			p.IsEmpty = m.Facts.Hostname != "" && (m.Facts.EtcdData == node.NoEtcdData || m.Facts.EtcdData == node.EtcdDataAside)
 			p.DataMissing = p.InCluster && m.Facts.EtcdData == node.EtcdDataMissing
 			source := layout.DataSource(via.Cluster.DataDir(m.Node), layout.Etcd)
 			if m.Facts.Cluster == "" && slices.Contains(m.Facts.Layout.ForeignData, source) {

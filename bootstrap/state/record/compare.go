@@ -43,6 +43,13 @@ func (l *Log) UnseenEntries() []Entry {
 	return slices.DeleteFunc(l.last.entries(), func(e Entry) bool { return e.Serial <= base })
 }
 
+// OthersEntries returns those of [Log.UnseenEntries] that other operators have made.
+func (l *Log) OthersEntries() []Entry { return slices.DeleteFunc(l.UnseenEntries(), l.isOwn) }
+
+// isOwn reports whether e comes from this state directory. Such an entry is unseen if its command was killed while it was
+// stored, or has not compared the manifests with earlier entries of others.
+func (l *Log) isOwn(e Entry) bool { return e.Operator == lock.Operator(l.via) }
+
 // AppliedOverSSH returns the entry that has last applied the cluster's settings, if that command ran over SSH, and
 // otherwise nil. It reads the record on the connected control planes, and needs no API server.
 func AppliedOverSSH(ctx context.Context, via *reach.Reach) (*Entry, error) {
@@ -65,24 +72,24 @@ func (l *Log) Matches(in Inputs) bool {
 // exist: see [Log.HasState].
 func (l *Log) ChangedSettings(in Inputs) []string { return in.changed(l.last) }
 
-// DescribeReverts returns, as sentences, what applying in would undo of the entries of [Log.UnseenEntries]. It does not compare the
-// Kubernetes version if rollback is set.
+// DescribeReverts returns, as sentences, what applying in would undo of the entries of [Log.UnseenEntries]. It leaves out what this
+// operator has changed, and the settings whose keys are in meant.
 //
 // A setting is undone if in has one of its earlier values. If this state directory has applied before, any other
 // value than the recorded one counts, too: the file may have been edited without the other operator's change.
-func (l *Log) DescribeReverts(in Inputs, rollback bool) (out []string) {
+func (l *Log) DescribeReverts(in Inputs, meant ...string) (out []string) {
 	since := l.UnseenEntries()
 	base, known := l.base()
 	// This operator's apply was killed after it had stored its entry, and before it had noted that in the state directory.
-	isOwn := len(since) == 1 && known && l.Unfinished() && since[0].Operator == lock.Operator(l.via)
-	if len(since) == 0 || isOwn {
+	if len(since) == 0 || len(since) == 1 && known && l.Unfinished() && l.isOwn(since[0]) {
 		return nil
 	}
 	undone := map[int64][]string{}
 	for _, key := range in.changed(l.last) {
 		s, isVersion := l.last.Settings[key], key == config.VersionSetting
+		isOwn := slices.ContainsFunc(since, func(e Entry) bool { return e.Serial == s.Serial && l.isOwn(e) })
 		switch {
-		case s.Serial <= base, isVersion && rollback:
+		case s.Serial <= base, isOwn, slices.Contains(meant, key):
 		case slices.Contains(s.Past, in.values[key]), known && !isVersion:
 			undone[s.Serial] = append(undone[s.Serial], strings.TrimPrefix(key, objectPrefix))
 		}

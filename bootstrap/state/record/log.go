@@ -156,8 +156,7 @@ func (l *Log) saveCursor() error {
 // advance moves the last entry to the history, and starts the next one.
 func (l *Log) advance(command string) {
 	via, operator := l.via, lock.Operator(l.via)
-	// An entry of this operator is unseen if its command was killed while it was stored.
-	l.informed = !slices.ContainsFunc(l.UnseenEntries(), func(e Entry) bool { return e.Operator != operator })
+	l.informed = len(l.OthersEntries()) == 0
 	serial := max(l.Last().Serial, l.cursor.Serial) // the cursor is ahead if the machines were lost, or reset to snapshots
 	if l.last == nil {
 		l.last = new(Record)
@@ -217,7 +216,7 @@ type Amendment struct {
 	Joined     *config.Node                    // a control plane that has joined
 	Removed    string                          // the name of a node that has left
 	Kubernetes string                          // the version after an upgrade
-	Members    map[string]components.EtcdEntry // replaces the entries of etcd's members, unless it is nil
+	Members    map[string]components.EtcdEntry // after a recovery, the entries of etcd's members; otherwise nil
 }
 
 // Amend adds an entry for a command that applies no cluster file, such as join or etcd recover. The caller must hold
@@ -262,7 +261,7 @@ func (a Amendment) applyTo(r *Record, via *reach.Reach) error {
 		r.set(config.VersionSetting, in.values[config.VersionSetting], false)
 	}
 	if a.Members != nil {
-		s.Members = a.Members
+		s.Members, s.GivenUp = a.Members, via.Dir.State().GivenUp
 	}
 	r.State = s.Shared()
 	return nil

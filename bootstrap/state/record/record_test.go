@@ -97,7 +97,7 @@ func (o *operator) apply() {
 func (o *operator) reverts() string {
 	o.t.Helper()
 	l, in := o.plan()
-	return strings.Join(l.DescribeReverts(in, false), "\n")
+	return strings.Join(l.DescribeReverts(in), "\n")
 }
 
 func addName(name string) func(*operator) {
@@ -185,6 +185,26 @@ func TestOwnKilledApplyCanBeUndone(t *testing.T) {
 	clear(o.objects)
 	if got := o.reverts(); got != "" {
 		t.Errorf("got %q, want no revert", got)
+	}
+}
+
+// TestOwnRecoveryCanBeUndone: its apply has left the manifests alone, so the entries of others are still unseen.
+func TestOwnRecoveryCanBeUndone(t *testing.T) {
+	tm := newTeam(t)
+	alice, bob := tm.operator(), tm.operator()
+	alice.apply()
+	nodes := slices.Clone(bob.via.Cluster.Nodes)
+	dropWorker(bob)
+	l, _ := bob.plan()
+	in, err := NewInputs(bob.via, "", nil)
+	tm.must(err)
+	tm.must(l.Add(t.Context(), "apply", in))
+	bob.via.Cluster.Nodes = nodes
+	if got := bob.reverts(); strings.Contains(got, `node "w-1"`) {
+		t.Errorf("got %q, want no revert of the node", got)
+	}
+	if l, _ := bob.plan(); len(l.OthersEntries()) != 1 {
+		t.Errorf("got %v, want only the entry of the other operator", l.OthersEntries())
 	}
 }
 

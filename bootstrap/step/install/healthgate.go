@@ -179,12 +179,14 @@ func CheckServices(ctx context.Context, via *reach.Reach, m *reach.Machine) erro
 		}
 		return conn.Close()
 	}
+	server := net.JoinHostPort((&components.Input{Cluster: via.Cluster}).DNSAddress().String(), "53")
 	resolver := net.Resolver{PreferGo: true, StrictErrors: true,
-		Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return h.Dial(ctx, "tcp", net.JoinHostPort((&components.Input{Cluster: via.Cluster}).DNSAddress().String(), "53"))
-		}}
+		Dial: func(ctx context.Context, _, _ string) (net.Conn, error) { return h.Dial(ctx, "tcp", server) }}
 	name := "kubernetes.default.svc." + via.Cluster.Network.DNS + "."
 	if _, err := resolver.LookupNetIP(ctx, "ip", name); err != nil {
+		if e, is := errors.AsType[*net.DNSError](err); is {
+			e.Server = server // it names that of resolv.conf
+		}
 		return fmt.Errorf("the cluster's DNS does not answer from it: %w", err)
 	}
 	return nil

@@ -12,13 +12,16 @@ import (
 // BeginAgain is the way on for a cluster that has lost most control planes before etcd has started.
 const BeginAgain = "`slipway destroy --accept skip-machines`, and then `slipway apply`"
 
+// TooFewAnswer is the way on if the control planes that answer cannot have a quorum.
+const TooFewAnswer = "too few control planes answer: check their power, their network and their sshd. If they are gone for good, " +
+	"`slipway doctor` says how the cluster comes back"
+
 // Loss returns the way on without the silent machines, as far as the state tells it. An apply removes them only while
 // etcd has a quorum, and no rollback is unfinished.
 func Loss(s *statedir.State, silent ...string) string {
 	switch {
 	case LacksMajority(s, silent):
-		return "too few control planes answer: check their power, their network and their sshd. If they are gone for good, " +
-			"`slipway doctor` says how the cluster comes back"
+		return TooFewAnswer
 	case s.VersionChange().Unfinished() && s.VersionChange().Back:
 		return remedy.LossThen("run `slipway rollback`", silent...)
 	}

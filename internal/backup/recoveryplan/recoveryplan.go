@@ -30,10 +30,11 @@ type View struct {
 	Snapshot   string // path of the snapshot that an unfinished change has saved; "" if there is none
 	// MovedData is the control plane with the latest data while addresses change and no member runs, or "". A recovery
 	// would start its member at the former address.
-	MovedData string
-	IsCopy    bool // the cluster has the ID of a restored copy
-	LacksKeys bool // neither the state directory nor a control plane has the cluster's keys
-	State     *statedir.State
+	MovedData  string
+	IsCopy     bool // the cluster has the ID of a restored copy
+	LacksKeys  bool // neither the state directory nor a control plane has the cluster's keys
+	IsFileAway bool // this computer does not have the backup of the unfinished restore
+	State      *statedir.State
 }
 
 // Plane is what was seen of one control plane.
@@ -47,6 +48,7 @@ type Plane struct {
 
 	// The rest is known only of a connected one.
 	InCluster   bool
+	IsEmpty     bool   // it has never had data, or that was moved aside
 	Learns      bool   // its member has data, but no vote
 	Unfit       string // why its member cannot start, such as "has no data"; "" if it can
 	DataMissing bool   // its data may be on a disk that is not mounted
@@ -179,14 +181,15 @@ func (v View) RestoreFrom(name string) string { return v.restore(name+":"+layout
 // restore returns the whole command that restores backup. unproven says that nothing proves who made it.
 func (v View) restore(backup string, unproven bool) string {
 	return restoreplan.Needs(restoreplan.View{
-		Backup:    backup,
-		Unproven:  unproven,
-		Staying:   v.staying(),
-		Dead:      v.names(Plane.isDead),
-		InPlace:   slices.ContainsFunc(v.Planes, func(p Plane) bool { return p.InCluster }),
-		IsCopy:    v.IsCopy,
-		State:     v.State,
-		LacksKeys: v.LacksKeys,
+		Backup:     backup,
+		Unproven:   unproven,
+		Staying:    v.staying(),
+		Dead:       v.names(Plane.isDead),
+		InPlace:    slices.ContainsFunc(v.Planes, func(p Plane) bool { return p.InCluster }),
+		IsCopy:     v.IsCopy,
+		State:      v.State,
+		LacksKeys:  v.LacksKeys,
+		IsFileAway: v.IsFileAway,
 	}).String()
 }
 
@@ -205,6 +208,11 @@ func (v View) MustStartOver() bool {
 func (v View) HasUnfitSurvivor() bool {
 	r := cmp.Or(v.State, new(statedir.State)).Unfinished.Recovery
 	return r != nil && slices.ContainsFunc(v.Planes, func(p Plane) bool { return p.Name == r.Survivor && p.Unfit != "" })
+}
+
+// IsEmpty reports whether the named control plane is known to have no data.
+func (v View) IsEmpty(name string) bool {
+	return slices.ContainsFunc(v.Planes, func(p Plane) bool { return p.Name == name && p.IsEmpty })
 }
 
 // Unexamined names the control planes that run, and that the command has not logged in to.

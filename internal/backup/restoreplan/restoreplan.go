@@ -19,6 +19,8 @@ type View struct {
 	RetiredKey bool   // a retired key has signed it
 	LacksKeys  bool   // only the operator can open it, and say which CA must have signed it
 
+	IsFileAway bool // this computer does not have the backup of the unfinished restore
+
 	Staying []string // declared control planes that answer
 	Dead    []string // control planes that are silent, declared or not; the operator must delete them from the file
 	InPlace bool     // one of Staying belongs to the cluster
@@ -48,8 +50,10 @@ func Needs(v View) Command {
 	unfinished := cmp.Or(v.State, new(statedir.State)).Unfinished
 	c := Command{Backup: v.Backup, Gone: v.Dead}
 	if j := unfinished.Restore; j != nil {
-		isSameData := v.Backup == "" || v.SHA256 == j.SHA256 || (v.SHA256 == "" && v.Backup == j.File)
-		c.Backup = cmp.Or(v.Backup, j.File)
+		if !v.IsFileAway {
+			c.Backup = cmp.Or(v.Backup, j.File)
+		}
+		isSameData := v.SHA256 == j.SHA256 || (v.SHA256 == "" && c.Backup == j.File)
 		c.AcceptIf(!isSameData || (j.HasData && !j.HasMajority(v.Staying)), StartOver)
 	}
 	if v.LacksKeys {

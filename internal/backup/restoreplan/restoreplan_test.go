@@ -30,6 +30,7 @@ func TestNeeds(t *testing.T) {
 		"unfinished":                   {View{Staying: three, InPlace: true, State: unfinished(true)}, "/a.slipway"},
 		"unfinished, by another name":  {View{Backup: "b", SHA256: "aa", Staying: three, InPlace: true, State: unfinished(true)}, "b"},
 		"unfinished, with other data":  {View{Backup: "b", Staying: three, InPlace: true, State: unfinished(false)}, "b --accept start-over"},
+		"unfinished, without its file": {View{IsFileAway: true, Staying: three, InPlace: true, State: unfinished(true)}, "BACKUP --accept start-over"},
 		"unfinished, and a rehearsal":  {View{Staying: three, State: rehearsal}, "/a.slipway"},
 		"a majority has the data":      {View{Staying: two, Dead: []string{"cp-3"}, InPlace: true, State: unfinished(true)}, "/a.slipway --gone cp-3 --accept replace-original"},
 		"a minority has the data":      {View{Staying: one, Dead: three[1:], InPlace: true, State: unfinished(true)}, "/a.slipway --gone cp-2,cp-3 --accept replace-original --accept start-over"},

@@ -96,6 +96,8 @@ func checkEtcd(e *Evidence) (out []*finding) {
 		case majorityAnswers(e): // the commands that repair or remove the other members need a quorum
 			f := adopt(p, quorum.of(""))
 			f.turn, out = repair, append(out, f)
+		case e.Survey.Restore != nil, e.Survey.Recovery != nil: // it has stopped the members
+			out = append(out, adopt(p, quorum.of("")).maybeFrom(operation.of("")))
 		default:
 			out = append(out, adopt(p, quorum.of("")).maybeFrom(ofControlPlanes(e, etcdProcess)...).fix("%s%s", askOthers(e), p.Remedy))
 		}
@@ -192,7 +194,7 @@ func damagedEtcd(e *Evidence, m *Machine) *finding {
 		return f.fix("%s", way)
 	case !e.HasFile:
 		return f.fix("%s", damageRemedyOnNode(e, m.Name, restore))
-	case !slices.ContainsFunc(controlPlanes(e), func(o Machine) bool { return o.DamagedData == "" }):
+	case !slices.ContainsFunc(controlPlanes(e), func(o Machine) bool { return o.DamagedData == "" && !e.Survey.Planes.IsEmpty(o.Name) }):
 		f.turn = wayBack
 		return f.fix("%s", restore)
 	}

@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -41,6 +42,10 @@ func checkEndpoint(e *Evidence, m *Machine) []*finding {
 			fix("check the route to it, and the firewalls on the way")
 		if r.External {
 			f.fix("have your load balancer forward TCP to port 6443 of every control plane, and check the route to it")
+		}
+		if strings.HasSuffix(r.EndpointError, "500 Internal Server Error") {
+			f.What = "the endpoint leads to an API server that is not ready"
+			return []*finding{f.maybeFrom(ofControlPlanes(e, apiServer)...).fix("if that lasts, `slipway status` shows which one; look at its load")}
 		}
 		if r.Name.Lookup != "" {
 			f.fix("%s. If the address is wrong: %s. Then: %s", f.Remedy, r.Name.Remedy, e.Repair)
