@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,6 +61,11 @@ func findAftermath(s *statedir.State) *statedir.Aftermath {
 		s.EndRestore(j)
 	}
 	return s.Unfinished.Aftermath
+}
+
+// gone names the nodes that the operator has declared dead, for this run or for the restore or recovery before it.
+func (a *Apply) gone() []string {
+	return slices.Concat(a.options.Forget, cmp.Or(a.aftermath, new(statedir.Aftermath)).Gone)
 }
 
 // isRestored reports whether this run follows a restore.

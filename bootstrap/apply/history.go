@@ -1,7 +1,6 @@
 package apply
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +19,6 @@ import (
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
-	"github.com/slipway/slipway/internal/statedir"
 )
 
 // history is how an apply relates to the cluster's record.
@@ -122,7 +120,7 @@ func (a *Apply) meantSettings() (keys []string) {
 	if a.options.Rollback {
 		keys = append(keys, config.VersionSetting)
 	}
-	for _, name := range slices.Concat(a.options.Forget, cmp.Or(a.aftermath, new(statedir.Aftermath)).Gone) {
+	for _, name := range a.gone() {
 		if !a.via.Cluster.Declares(name) {
 			keys = append(keys, config.NodeSetting(name))
 		}

@@ -66,6 +66,8 @@ func (a *Apply) recallNodes(ctx context.Context, client *kube.Client, known []co
 		case !kube.IsManaged(&l) && !a.takingOver: // a takeover makes all nodes Slipway's
 		case i >= 0:
 			known = append(known, asRegistered(via.Cluster.Nodes[i], &l))
+		case slices.Contains(a.gone(), l.Name):
+			known = append(known, asRegistered(config.Node{Name: l.Name, SSH: via.Cluster.SSH}, &l))
 		case !a.takingOver || !via.View().IsUnclaimed(): // a new takeover has its own refusal
 			undeclared = append(undeclared, config.Objection{At: via.Cluster.Places.Cluster, Summary: "Undeclared node",
 				Detail: fmt.Sprintf("%s (%s) is a node of the cluster, and no record says who added it. "+

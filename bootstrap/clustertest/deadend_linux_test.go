@@ -216,6 +216,7 @@ type disaster struct {
 const (
 	dies       = "dies"
 	isDamaged  = "is damaged"
+	isWiped    = "loses its data"
 	dropsSSH   = "drops SSH"
 	refusesSSH = "refuses SSH"
 	isCutOff   = "is cut off"
@@ -239,6 +240,9 @@ func (d disaster) strike(o *operator) {
 		o.kill(d.node)
 	case isDamaged:
 		o.w.DamageData(d.node)
+	case isWiped:
+		o.w.DeleteData(d.node)
+		o.LostDisks = append(slices.Clone(o.LostDisks), d.node)
 	case dropsSSH:
 		o.w.Restrict(d.node, SSHDropped)
 	case refusesSSH:

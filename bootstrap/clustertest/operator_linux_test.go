@@ -252,7 +252,9 @@ func examine(ctx context.Context, via *reach.Reach) (problems []remedytest.Probl
 		}
 		x.Survey.Etcd = slices.DeleteFunc(x.Survey.Etcd, func(p check.Problem) bool { return p.Topic == "" })
 		for _, n := range s.Nodes {
-			x.Survey.Nodes = append(x.Survey.Nodes, diagnose.DeclaredNode{Name: n.Name, Kubernetes: n.Kubernetes, Error: n.Error})
+			x.Survey.Nodes = append(x.Survey.Nodes, diagnose.DeclaredNode{
+				Name: n.Name, Kubernetes: n.Kubernetes, Facts: node.Facts{EtcdData: n.Facts.EtcdData}, Error: n.Error,
+			})
 		}
 	}
 	for _, found := range withWebhook(diagnose.Cluster(&x.Evidence).Findings, x.Evidence) {

@@ -62,6 +62,11 @@ func TestWaysBack(t *testing.T) {
 		"another survivor has later writes":         {behind, nil},
 		"a takeover has not claimed all machines":   {halfClaimed, []disaster{{dies, "cp-3"}}},
 		"the lost return together after a recovery": {returned, nil},
+		"one member's data is deleted":              {undertaking{nodes: three}, []disaster{{isWiped, "cp-1"}}},
+		"two members' data is deleted":              {undertaking{nodes: three}, []disaster{{isWiped, "cp-1"}, {isWiped, "cp-2"}}},
+		"all data is deleted":                       {undertaking{nodes: three}, []disaster{{isWiped, "cp-1"}, {isWiped, "cp-2"}, {isWiped, "cp-3"}}},
+		"the only member's data is deleted by hand": {undertaking{nodes: "cp-1 w-1", on: "cp-1"}, []disaster{{isWiped, "cp-1"}}},
+		"one member's data is deleted by hand":      {undertaking{nodes: three, on: "cp-1"}, []disaster{{isWiped, "cp-1"}}},
 		"a removed control plane returns":           {removed, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -71,6 +76,11 @@ func TestWaysBack(t *testing.T) {
 				o.Cluster = &o
 				defer func() { t.Log("the way back:\n" + strings.Join(o.Story, "\n")) }()
 				c.survive(&o, misfortune{disasters: c.disasters, spare: true})
+				for _, command := range o.Refused {
+					if !strings.Contains(command, "has one of these keys") { // only the restore reads the chosen backup
+						t.Error("REFUSED:", command)
+					}
+				}
 			})
 		})
 	}

@@ -162,6 +162,9 @@ func (w *World) DamageData(name string) {
 	w.edit(name, func(m *machine) { m.data.damaged = m.data.member != 0 })
 }
 
+// DeleteData deletes the data of a machine's etcd member.
+func (w *World) DeleteData(name string) { w.edit(name, func(m *machine) { m.data = etcdData{} }) }
+
 // Access is a set of ways in which a running machine keeps Slipway out.
 type Access int
 

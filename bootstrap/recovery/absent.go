@@ -15,9 +15,7 @@ import (
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/check/life"
-	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/node/call"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -69,20 +67,6 @@ func listMemberNodes(ctx context.Context, via *reach.Reach, kept *statedir.Recov
 	return out, nil
 }
 
-// isAhead reports whether the member on other answers with a higher revision than the data of a connected control plane has.
-func isAhead(ctx context.Context, via *reach.Reach, other *reach.Machine) bool {
-	client, err := other.Etcd()
-	if err != nil {
-		return false
-	}
-	defer client.Close()
-	theirs, err := client.Status(ctx)
-	return err == nil && slices.ContainsFunc(quorum.Reached(via), func(m *reach.Machine) bool {
-		own, err := agent.Ask(ctx, m.Agent, call.CheckEtcd, call.None{})
-		return err == nil && own.Untried == "" && own.Revision < theirs.Revision
-	})
-}
-
 // guardNames refuses those of a flag's names that are no control plane, or whose member runs on a connected machine.
 func guardNames(ctx context.Context, via *reach.Reach, absent []*reach.Machine, flag string, names []string) error {
 	known := slices.Compact(slices.Sorted(slices.Values(reach.Names(slices.Concat(via.AllControlPlanes(), absent)))))
@@ -125,7 +109,7 @@ func guardNoLife(
 				servingRemedy(via, code))
 		case seen.Runs() && isReplacement(via, m, applied):
 			return replacementError(via, seen, code)
-		case seen.Runs() && !via.Reaches(m.Node) && isAhead(ctx, via, m):
+		case seen.Runs() && !via.Reaches(m.Node) && quorum.IsAhead(ctx, via, m):
 			return operation.RecoveryError(code, "its etcd has later writes than this machine's",
 				"run `slipway etcd recover` on "+m.Node.Name+" instead")
 		case seen.Runs():

@@ -14,9 +14,11 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/call"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -71,6 +73,7 @@ func lookThoroughly(ctx context.Context, via *reach.Reach, givenUp []string) (v 
 	for i, m := range machines {
 		p := &v.Planes[i]
 		p.Votes = slices.Contains(voters, m)
+		p.IsAhead = p.Votes && p.Life.Runs() && !via.Reaches(m.Node) && IsAhead(ctx, via, m)
 		if m.Host != nil {
 			member, _ := FindMember(members, m.Node)
 			p.Unfit, p.Learns = why[m], member.Learner && member.Client != "" && via.Cluster.Declares(p.Name)
@@ -239,4 +242,18 @@ func findSafetySnapshot(via *reach.Reach) string {
 		return c.Snapshot
 	}
 	return ""
+}
+
+// IsAhead reports whether the member on other answers with a higher revision than the data of a connected control plane has.
+func IsAhead(ctx context.Context, via *reach.Reach, other *reach.Machine) bool {
+	client, err := other.Etcd()
+	if err != nil {
+		return false
+	}
+	defer client.Close()
+	theirs, err := client.Status(ctx)
+	return err == nil && slices.ContainsFunc(Reached(via), func(m *reach.Machine) bool {
+		own, err := agent.Ask(ctx, m.Agent, call.CheckEtcd, call.None{})
+		return err == nil && own.Untried == "" && own.Revision < theirs.Revision
+	})
 }

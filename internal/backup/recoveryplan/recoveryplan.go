@@ -46,6 +46,7 @@ type Plane struct {
 	Connected bool         // the command has logged in
 	Life      life.Verdict // of one that is not connected
 
+	IsAhead bool // the command cannot log in to it, and it has later data than this machine
 	// The rest is known only of a connected one.
 	InCluster   bool
 	IsEmpty     bool   // it has never had data, or that was moved aside
@@ -123,8 +124,8 @@ func (v View) Remedy() string {
 	if v.MovedData != "" {
 		return v.giveUp(v.RestoreFrom(v.MovedData), "makes a cluster of what is left")
 	}
-	if v.IsLeftElsewhere() {
-		return "go on with `slipway doctor` on " + sanitize.ShellWord(v.Left()[0]) + ", which has the data that is left"
+	if name := v.LatestElsewhere(); name != "" {
+		return "go on with `slipway doctor` on " + sanitize.ShellWord(name) + ", which has later data than this machine"
 	}
 	text := v.giveUp(v.Needs(Command{}).String(), "makes a cluster of what is left")
 	if undeclared := v.names(func(p Plane) bool { return p.counts() && p.Connected && !p.Declared }); len(undeclared) > 0 {
@@ -136,10 +137,14 @@ func (v View) Remedy() string {
 	return text
 }
 
-// IsLeftElsewhere reports whether the command runs on a node, and only other machines have voters that count.
-func (v View) IsLeftElsewhere() bool {
-	isHere := func(p Plane) bool { return p.Connected && p.counts() }
-	return v.Remedies == remedy.OnNode && len(v.Left()) > 0 && !slices.ContainsFunc(v.Planes, isHere)
+// LatestElsewhere names a voter with later data than that of the node on which the command runs, or returns "".
+func (v View) LatestElsewhere() string {
+	hasNone := !slices.ContainsFunc(v.Planes, func(p Plane) bool { return p.Connected && p.counts() })
+	later := v.names(func(p Plane) bool { return p.counts() && (p.IsAhead || hasNone) })
+	if v.Remedies == remedy.WithFile || len(later) == 0 {
+		return ""
+	}
+	return later[0]
 }
 
 // RestoreRemedy returns the way on if no voter has data to continue from.

@@ -117,7 +117,7 @@ func majorityAnswers(e *Evidence) bool {
 
 // askOthers begins the remedy for a lost quorum, if the command runs on a node, and other control planes do not answer.
 func askOthers(e *Evidence) (text string) {
-	if e.HasFile || e.Survey.Planes.IsLeftElsewhere() {
+	if e.HasFile || e.Survey.Planes.LatestElsewhere() != "" {
 		return ""
 	}
 	var unseen []string
@@ -178,43 +178,6 @@ func countVoters(e *Evidence) (voters int) {
 // controlPlanes returns the machines that are known to be control planes.
 func controlPlanes(e *Evidence) []Machine {
 	return slices.DeleteFunc(slices.Clone(e.Machines), func(m Machine) bool { return m.Role != config.ControlPlane })
-}
-
-// damagedEtcd returns the finding about a member that cannot start from its data.
-func damagedEtcd(e *Evidence, m *Machine) *finding {
-	f := failure(etcdProcess.of(m.Name), "etcd's data is damaged").seen(m.DamagedData)
-	command, does := remedy.Restore, "makes the cluster again from a backup"
-	if len(e.Survey.Planes.Planes) > 0 {
-		command, does = e.Survey.Planes.Restore()
-	}
-	restore := "no member has intact data: " + command + " " + does
-	switch way := dataRemedy(e); {
-	case way != "":
-		f.turn = wayBack
-		return f.fix("%s", way)
-	case !e.HasFile:
-		return f.fix("%s", damageRemedyOnNode(e, m.Name, restore))
-	case !slices.ContainsFunc(controlPlanes(e), func(o Machine) bool { return o.DamagedData == "" && !e.Survey.Planes.IsEmpty(o.Name) }):
-		f.turn = wayBack
-		return f.fix("%s", restore)
-	}
-	return f.fix("`slipway apply` moves the data aside, and lets the member join as a new one")
-}
-
-// damageRemedyOnNode returns the way on for the damaged member on this machine. The data on the others cannot be seen from here.
-func damageRemedyOnNode(e *Evidence, self, restore string) string {
-	running := e.Survey.Planes.Unexamined()
-	if member := runningMember(e); member != nil {
-		if !slices.ContainsFunc(e.Survey.Etcd, isAboutQuorum) {
-			return "`slipway reset` on " + self + " moves the data aside. Then join again"
-		}
-		running = []string{member.Name}
-	}
-	if len(running) > 0 {
-		return "`slipway reset --accept stale-node` on " + self + " moves the data aside. " +
-			"etcd has no quorum, so go on with `slipway doctor` on " + shellquote.Name(running[0])
-	}
-	return "bring the other control planes back, if there are any. " + endFailedJoins(e, nil) + "If " + restore
 }
 
 // runningMember returns the first member of etcd that is known to answer, or nil.

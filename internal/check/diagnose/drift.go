@@ -23,6 +23,9 @@ import (
 
 // checkDrift reports what others have changed on a machine. It is the likeliest cause if the program that reads it fails.
 func checkDrift(e *Evidence, m *Machine) (out []*finding) {
+	if lacksEtcdData(e, m) {
+		out = append(out, missingEtcdData(e, m))
+	}
 	for _, c := range m.Drift {
 		f := warning(readerOf(string(c.ID)).of(m.Name), "%s", c.DescribeAsDrift()).fix("put it back: %s", e.Repair)
 		if c.Action == node.Create {
@@ -32,8 +35,7 @@ func checkDrift(e *Evidence, m *Machine) (out []*finding) {
 		}
 		switch {
 		case c.ID.IsFileWithPrefix(layout.EtcdMark):
-			f.Warning, f.What = false, "etcd's data is missing from "+layout.Etcd
-			f.fix("mount the disk that holds it; `slipway apply` says what to do if it is lost")
+			continue
 		case c.ID.Kind() == node.KindMount:
 			f.Warning = false
 			f.fix("if the disk of the data directory is missing, mount it; or else: %s", e.Repair)
