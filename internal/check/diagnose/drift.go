@@ -26,6 +26,7 @@ func checkDrift(e *Evidence, m *Machine) (out []*finding) {
 	if lacksEtcdData(e, m) {
 		out = append(out, missingEtcdData(e, m))
 	}
+	var missing []*finding
 	for _, c := range m.Drift {
 		f := warning(readerOf(string(c.ID)).of(m.Name), "%s", c.DescribeAsDrift()).fix("put it back: %s", e.Repair)
 		if c.Action == node.Create {
@@ -44,10 +45,27 @@ func checkDrift(e *Evidence, m *Machine) (out []*finding) {
 		case c.Action == node.Create && c.ID.IsFileWithPrefix(layout.Manifests):
 			f.Warning = false
 			f.maybeFrom(operation.of("")) // a restore and a recovery stop pods in that way
+		case c.Action == node.Create:
+			missing = append(missing, f)
+			continue
 		}
 		out = append(out, f)
 	}
-	return out
+	return append(joinMany(missing), out...)
+}
+
+// joinMany returns one finding in place of many about missing files, as after a folder was deleted. It is about the part
+// that the others stand on.
+func joinMany(missing []*finding) []*finding {
+	if len(missing) <= mostEvidence {
+		return missing
+	}
+	lowest := slices.MinFunc(missing, func(a, b *finding) int { return cmp.Compare(a.part.kind, b.part.kind) })
+	all := warning(lowest.part, "many of Slipway's files are missing").on(lowest.Node).fix("%s", lowest.Remedy)
+	for _, f := range missing {
+		all.seen(f.What)
+	}
+	return []*finding{all}
 }
 
 // checkObjectDrift does the same for Slipway's objects in the API.

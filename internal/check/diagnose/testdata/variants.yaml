@@ -136,6 +136,22 @@
     Machines: {cp-1: {drift: [{id: file /var/lib/etcd/member/slipway-0123456789abcdef, action: create}]}}
   first: 'failure cp-1: etcd''s data is missing'
 
+- name: a folder is gone
+  patch:
+    Machines:
+      cp-1:
+        drift:
+          - {id: file /etc/kubernetes/admin.conf, action: create}
+          - {id: file /etc/kubernetes/kubelet.conf, action: create}
+          - {id: file /etc/kubernetes/scheduler.conf, action: create}
+          - {id: file /etc/kubernetes/pki/ca.crt, action: create}
+          - {id: file /etc/kubernetes/pki/ca.key, action: create}
+          - {id: file /etc/kubernetes/pki/sa.key, action: create}
+          - {id: file /etc/kubernetes/pki/apiserver.crt, action: create}
+          - {id: file /etc/kubernetes/pki/apiserver.key, action: create}
+          - {id: file /etc/kubernetes/pki/etcd/ca.crt, action: create}
+  first: 'warning cp-1: many of Slipway''s files are missing'
+
 - name: a manifest is gone
   patch:
     Machines: {cp-1: {drift: [{id: file /etc/kubernetes/manifests/kube-scheduler.yaml, action: create}]}}
