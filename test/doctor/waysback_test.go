@@ -29,6 +29,8 @@ func TestWaysBack(t *testing.T) {
 	t.Run("a recovery on a full disk", recoveryOnFullDisk)
 	t.Run("a backup with a removed worker", backupWithRemovedWorker)
 	t.Run("deaths are noticed", deathsAreNoticed)
+	t.Run("given-up machines return", givenUpReturn)
+	t.Run("all data is deleted", allDataIsDeleted)
 }
 
 // withThreePlanes returns the operator of a running cluster, which has the ConfigMap old.
@@ -54,6 +56,16 @@ func (o *labOperator) comesBack(args []string, problems []remedytest.Problem) {
 		t.Errorf("the way back has the commands %q, of which %q were refused; want at most two, and no refusal", commands, o.Refused)
 	}
 	o.c.Want(0, "plan")
+}
+
+// followsDoctor follows the remedies for what doctor finds, which must be something.
+func (o *labOperator) followsDoctor() {
+	args := []string{"doctor"}
+	problems := o.Run(o.File, args)
+	if len(problems) == 0 {
+		o.c.T.Fatal("doctor finds nothing")
+	}
+	o.comesBack(args, problems)
 }
 
 // survives runs a command line, lets the disasters strike when the step at begins, and follows the remedies.
@@ -241,4 +253,31 @@ func deathsAreNoticed(t *testing.T) {
 	if out := o.c.Run("doctor").Stdout; strings.Contains(out, "although it runs") {
 		t.Errorf("doctor takes a dead machine for a living one:\n%s", out)
 	}
+}
+
+// givenUpReturn starts two control planes that a recovery has removed. Together they would have a quorum.
+func givenUpReturn(t *testing.T) {
+	o := withThreePlanes(t)
+	all := o.Nodes
+	o.c.Lab("kill", "cp-1", "cp-2")
+	o.Nodes = []string{"cp-3", "w-1"}
+	o.must("etcd", "recover", "--gone", "cp-1,cp-2")
+	writeMark(o.c, "new")
+	o.c.Lab("start", "cp-1", "cp-2")
+	for _, name := range []string{"cp-1", "cp-2"} {
+		o.c.AwaitOutput(name, "told", "grep -qs 'permanently removed' /var/log/pods/*_etcd-*/*/*.log && echo told")
+	}
+	o.c.Must("kubectl", "get", "configmap", "new")
+	o.Nodes = all
+	o.followsDoctor()
+	o.c.Must("kubectl", "get", "configmap", "new")
+}
+
+func allDataIsDeleted(t *testing.T) {
+	o := running(t, "cp-1", "w-1")
+	backup, _ := o.c.Archive("cluster.hcl")
+	o.Placeholders = strings.NewReplacer("BACKUP", backup)
+	o.c.Exec("cp-1", "sh", "-ec", "rm -r /var/lib/etcd/member; pkill -KILL -x etcd")
+	o.followsDoctor()
+	o.c.Must("kubectl", "get", "configmap", "old")
 }
