@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
@@ -69,7 +70,11 @@ func (a *Apply) changeKeys(ctx context.Context) error {
 	}
 	a.caExpired = time.Now().After(via.Certs.CAsEnd())
 	if err := reach.ConnectErrors(via); err != nil && !a.caExpired {
-		return exit.Errorf(exit.Machine, "keys change only while every control plane answers: %w", err)
+		const refusal = "keys change only while every control plane answers: "
+		if reach.IsUnreachable(err) { // its own remedy knows nothing of the workers and of etcd
+			return exit.New(exit.Machine, refusal+err.Error(), remedy.BringBack)
+		}
+		return exit.Errorf(exit.Machine, refusal+"%w", err)
 	}
 	change := a.options.Keys.Change
 	if change == nil {

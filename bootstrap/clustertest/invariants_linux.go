@@ -156,10 +156,10 @@ func (w *World) isJoining(m *machine) bool {
 	return e != nil && e.learner || m.last == nil && !m.has(layout.APIServer) && w.votes(m)
 }
 
-// cordoned returns the workers that are on, and take no pods.
+// cordoned returns the workers that answer, and take no pods.
 func (w *World) cordoned() (names []string) {
 	for _, m := range w.machines {
-		if !m.isControlPlane() && !m.off && field(w.clusters[w.serving].store.objects[nodeKey(m)], "spec", "unschedulable") == true {
+		if !m.isControlPlane() && !m.off && !m.hangs && field(w.clusters[w.serving].store.objects[nodeKey(m)], "spec", "unschedulable") == true {
 			names = append(names, m.name)
 		}
 	}
@@ -194,7 +194,7 @@ func (w *World) holdsLock(p *Process) bool {
 			if !p.is(o.Operator) {
 				return false
 			}
-			held = held || !p.needsLease || leaseHolder == thief
+			held = held || !p.needsLease || leaseHolder == thief || leaseHolder == "" && w.clusters[w.serving].hasDeadWebhook()
 		}
 		if m.isControlPlane() && m.has("kubelet") {
 			members++
@@ -214,7 +214,7 @@ func (w *World) checkVersions(p *Process, s Step, was, m *machine) {
 	if was.has("kubelet") && was.programs["kubelet"].version != kubelet && c.store.objects[podKey(m)] != nil && !w.denies(m) {
 		w.violate("%s stops or replaces the kubelet of a node that is not drained", s.Name)
 	}
-	isLeftBehind := m.off || p.hasWarned("kubelets are newer")
+	isLeftBehind := m.off || m.hangs || p.hasWarned("kubelets are newer")
 	if m.missed = (m.missed || isLeftBehind && !m.isControlPlane()) && was.programs["kubelet"].version == kubelet; m.missed {
 		return
 	}

@@ -129,7 +129,7 @@ func (w *World) checkStopped(m *machine) {
 		w.violate("%s powers off, and still has a pod", m.name)
 	}
 	for _, o := range w.machines {
-		if m.isControlPlane() && !o.isControlPlane() && o.last != nil && !o.off && o.access != SSHDropped {
+		if m.isControlPlane() && !o.isControlPlane() && o.last != nil && !o.off && !o.hangs && o.access != SSHDropped {
 			w.violate("%s powers off before %s", m.name, o.name)
 		}
 	}

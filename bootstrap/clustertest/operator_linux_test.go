@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -330,7 +331,7 @@ func (o *operator) Fingerprint() string {
 			fmt.Fprint(&b, dir.State().Unfinished.Aftermath != nil)
 		}
 		fmt.Fprintln(&b, m.off, m.faults(), m.network.isUp, m.partial, m.fromKubeadm, len(m.resources), len(m.aside), m.data.member, m.data.damaged, m.boots,
-			len(m.jobs), m.Exists(node.OperationFile), node.Hash(m.file(pki.KeyringPath)))
+			len(m.jobs), m.Exists(node.OperationFile), bytes.Contains(m.file(node.RecordFile), []byte(`"takeover":true`)), node.Hash(m.file(pki.KeyringPath)))
 		for _, name := range slices.Sorted(maps.Keys(m.programs)) {
 			fmt.Fprint(&b, name, m.programs[name].version, m.programs[name].settings)
 		}

@@ -162,6 +162,6 @@ func explainSilence(via *reach.Reach, m *reach.Machine, err error) error {
 	if err == nil || exit.Remedy(err) != "" {
 		return err
 	}
-	return exit.Wrap(err).WithCode(exit.Machine).WithRemedy(remedy.Loss(m.Node.Name) +
+	return exit.Wrap(err).WithCode(exit.Machine).WithRemedy(remedy.BringBack +
 		". --timeout allows it more time. To go on without it for now: `slipway node out " + m.Node.Name + "`")
 }

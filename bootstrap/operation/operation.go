@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
@@ -183,6 +184,9 @@ func (p *Plan) Run(ctx context.Context, c Consent) error {
 	}
 	if p.handedOn { // the error is that of the next operation, and has its remedy
 		return err
+	}
+	if err != nil && exit.DiskRemedy(err) == "" { // the command of any remedy needs the state directory
+		return errors.Join(withRemedy(ctx, p.via, err), p.via.Dir.CheckWritable())
 	}
 	return withRemedy(ctx, p.via, err)
 }

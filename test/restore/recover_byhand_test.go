@@ -23,7 +23,7 @@ func TestRecoverByHand(t *testing.T) {
 	before := c.Kubectl("get", "namespaces", "-o", "name")
 	time.Sleep(2 * time.Second) // the last write has reached all
 	c.Lab("kill", "cp-2", "cp-3")
-	if out := c.Said("cp-1", "status"); !strings.Contains(out, "etcd has no quorum") || !strings.Contains(out, "slipway etcd recover --gone cp-2,cp-3") || strings.Contains(out, "slipway apply") {
+	if out := c.Said("cp-1", "status"); !strings.Contains(out, "etcd has lost its quorum") || !strings.Contains(out, "slipway etcd recover --gone cp-2,cp-3") || strings.Contains(out, "slipway apply") {
 		t.Errorf("status does not say what to do:\n%s", out)
 	}
 	c.By("cp-1", 1, "cannot be told from here", "etcd recover --yes --gone cp-2")

@@ -94,7 +94,7 @@ func (in Input) Rollback(isResumed bool) (*statedir.VersionChange, error) {
 		// The change may be finished already, because the last steps of a rollback come after that.
 	case j.Back && !j.Finished.IsZero():
 		return nil, exit.Wrap(nothingToRollBack(fmt.Sprintf("the change from %s to %s was taken back already", j.From, j.To))).
-			WithRemedy(fmt.Sprintf("write `kubernetes = %q` into the file, and run `slipway apply`", j.From))
+			WithRemedy(fmt.Sprintf("write `kubernetes = %q` into the file. `slipway doctor` says whether anything is left to do", j.From))
 	case !j.Unfinished() && was != j.To:
 		return nil, nothingToRollBack(fmt.Sprintf("the cluster runs %s, and the last change was from %s to %s", was, j.From, j.To))
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/rekey"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/config"
@@ -225,12 +226,15 @@ func reencrypt(ctx context.Context, via *reach.Reach) error {
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	remedy := cmp.Or(exit.Remedy(err), "run the command again")
-	if !via.Certs.Rotation().OnlyEncryption() {
-		remedy = "if a thief causes this, drop all other old keys first: `slipway certs rotate --finish --accept broken-workloads`" +
-			"\nOtherwise " + remedy
+	way := cmp.Or(exit.Remedy(err), "run the command again")
+	switch {
+	case via.API().CheckServing(ctx) != nil:
+		way = remedy.AskDoctor
+	case !via.Certs.Rotation().OnlyEncryption():
+		way = "if a thief causes this, drop all other old keys first: `slipway certs rotate --finish --accept broken-workloads`" +
+			"\nOtherwise " + way
 	}
-	return exit.Wrap(fmt.Errorf("%w: %w", errNotEncrypted, err)).WithRemedy(remedy)
+	return exit.Wrap(fmt.Errorf("%w: %w", errNotEncrypted, err)).WithRemedy(way)
 }
 
 // phase is one apply of a rotation. It has a reach of its own, because what a reach knows of its

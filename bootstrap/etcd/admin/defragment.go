@@ -14,6 +14,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/plan"
@@ -43,7 +44,7 @@ func (d DefragmentOptions) selects(size, used int64) bool {
 // unhealthyError returns the error about a member that must be healthy and is not.
 func unhealthyError(name string, err error) error {
 	return exit.Errorf(exit.Failed, "%s: etcd's member is not healthy: %w", name, err).WithNode(name).WithRemedy(
-		"a member does not answer while it is defragmented, so the others must be well: `slipway etcd status` shows more")
+		"a member does not answer while it is defragmented, so the others must be well: " + remedy.AskDoctor)
 }
 
 // Freed is the result of [Defragment] and [RecoverSpace].

@@ -150,7 +150,8 @@ func findProblems(via *reach.Reach, q *quorum.Members, s *status.Etcd) {
 	}
 	if len(q.HealthyVoters()) == 0 { // one that reads through its leader proves a quorum, even if the others are out of reach
 		s.Problems = append(s.Problems, check.Problem{Topic: check.TopicQuorum,
-			What: q.DescribeLoss() + "; it takes no writes, and the API servers do not answer", Remedy: q.LostRemedy()})
+			What:   q.DescribeLoss() + "; it takes no writes, and the API servers do not answer",
+			Remedy: q.LostRemedy("`slipway etcd recover` continues from the data that is left")})
 	}
 	versions := map[string][]string{}
 	for i, e := range q.All {

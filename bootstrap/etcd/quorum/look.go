@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/call"
@@ -96,6 +98,9 @@ func See(ctx context.Context, via *reach.Reach, machines []*reach.Machine) recov
 		p := recoveryplan.Plane{Name: m.Node.Name, Declared: isDeclared, Connected: m.Host != nil}
 		if m.Host == nil {
 			p.Life = m.Probe(ctx)
+			if key, is := errors.AsType[*host.HostKeyError](m.ConnectErr); is && !p.Life.Runs() {
+				p.NewKey = key.Advice()
+			}
 		} else {
 			p.InCluster = m.Facts.Cluster == via.Certs.ClusterID()
 			p.IsEmpty = m.Facts.Hostname != "" && (m.Facts.EtcdData == node.NoEtcdData || m.Facts.EtcdData == node.EtcdDataAside)

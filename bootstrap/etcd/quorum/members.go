@@ -122,7 +122,7 @@ func (q *Members) HealthyVoters() (out []*Member) {
 
 // NoQuorumError returns the error of an action that needs a quorum while q has none.
 func (q *Members) NoQuorumError(action string) error {
-	return exit.New(exit.Quorum, action+": "+q.DescribeLoss(), q.LostRemedy())
+	return exit.New(exit.Quorum, action+": "+q.DescribeLoss(), q.LostRemedy("`slipway doctor` says how the cluster comes back"))
 }
 
 // DescribeLoss returns a message that says how many voters answer, and how many a quorum needs.
@@ -132,8 +132,8 @@ func (q *Members) DescribeLoss() string {
 	return fmt.Sprintf("etcd has lost its quorum: %d of %d members answer, and %d must", answering, is.Voters, is.Quorum)
 }
 
-// LostRemedy returns what the user should do about a lost quorum.
-func (q *Members) LostRemedy() string {
+// LostRemedy returns what the user should do about a lost quorum. otherwise is the way on without the silent members.
+func (q *Members) LostRemedy(otherwise string) string {
 	silent, answering := q.UnreachableVoters()
 	missing := q.Majority().Quorum - answering
 	who := strings.Join(silent, ", ")
@@ -145,8 +145,7 @@ func (q *Members) LostRemedy() string {
 		who = fmt.Sprintf("%d of %s", missing, who)
 	}
 	return "bring back " + who +
-		": etcd goes on by itself then, and nothing is lost. Only if that cannot be: " +
-		"`slipway etcd recover` continues from the data that is left"
+		": etcd goes on by itself then, and nothing is lost. Only if that cannot be: " + otherwise
 }
 
 // UnreachableVoters names the voters that do not answer, and counts those that do.

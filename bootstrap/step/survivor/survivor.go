@@ -67,7 +67,8 @@ func ExplainLoss(ctx context.Context, via *reach.Reach, survivor *reach.Machine,
 		return err
 	}
 	if survivor.Node.Name != via.LocalNode && !survivor.ProbeAgain(ctx).Runs() {
-		return exit.Wrap(err).WithRemedy(quorum.RestoreRemedy(ctx, via, survivor))
+		died := slices.DeleteFunc(quorum.Reached(via), func(m *reach.Machine) bool { return m == survivor || m.ProbeAgain(ctx).Runs() })
+		return exit.Wrap(err).WithRemedy(quorum.RestoreRemedy(ctx, via, append(died, survivor)...))
 	}
 	if found, _ := agent.Ask(ctx, survivor.Agent, call.CheckEtcd, call.None{}); found.Broken != "" { // if it cannot tell, err stands
 		return exit.Wrap(err).WithRemedy(quorum.RestoreRemedy(ctx, via))

@@ -46,7 +46,8 @@ type Plane struct {
 	Connected bool         // the command has logged in
 	Life      life.Verdict // of one that is not connected
 
-	IsAhead bool // the command cannot log in to it, and it has later data than this machine
+	IsAhead bool   // the command cannot log in to it, and it has later data than this machine
+	NewKey  string // how to accept the other host key at its address; "" if there is none
 	// The rest is known only of a connected one.
 	InCluster   bool
 	IsEmpty     bool   // it has never had data, or that was moved aside
@@ -226,11 +227,14 @@ func (v View) Unexamined() []string { return v.names(func(p Plane) bool { return
 // giveUp returns a remedy that first offers to bring back what is lost. Otherwise the dead machines leave the cluster
 // file, and command has the effect does.
 func (v View) giveUp(command, does string) string {
-	var mount string
+	var first string
 	if missing := v.names(func(p Plane) bool { return p.DataMissing }); len(missing) > 0 {
-		mount = "if " + sanitize.JoinWithAnd(missing) + " can get back the disk that belongs at " + layout.Etcd + ", mount it. Otherwise: "
+		first = "if " + sanitize.JoinWithAnd(missing) + " can get back the disk that belongs at " + layout.Etcd + ", mount it. Otherwise: "
 	}
-	return mount + v.Remedies.GiveUp(command, does, v.names(func(p Plane) bool { return p.Declared && p.isDead() }))
+	for _, p := range v.where(func(p Plane) bool { return p.NewKey != "" }) {
+		first += p.Name + " has another host key: " + p.NewKey + ". Otherwise: "
+	}
+	return first + v.Remedies.GiveUp(command, does, v.names(func(p Plane) bool { return p.Declared && p.isDead() }))
 }
 
 // Command is a call of slipway etcd recover.

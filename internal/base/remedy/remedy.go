@@ -125,6 +125,9 @@ func Deletions(nodes ...string) string {
 // that of strangers.
 const MatchPodRange = "give your pod network the range of pods in the network block, such as with Calico's IPPool or Cilium's ipam.mode=kubernetes"
 
+// BringBack is the remedy of a command that finds a machine silent, and has not seen enough of the others to replace it.
+const BringBack = "bring it back: check its power, its network and its sshd. If it is gone for good, `slipway doctor` says how to go on"
+
 // CheckPeers is the remedy for members of etcd that have their data, and do not come to a quorum.
 const CheckPeers = "check port 2380 between the control planes. If that is open, " + AskDoctor
 

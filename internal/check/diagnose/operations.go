@@ -114,10 +114,8 @@ func checkLeftBehind(e *Evidence) (out []*finding) {
 		if !n.Ready || n.Version != c.From || !slices.ContainsFunc(e.Survey.Nodes, isDue) {
 			continue
 		}
-		f := advice(containerRuntime.of(n.Name), "still has Kubernetes %s, although the cluster has %s", c.From, c.To).
-			fix("`slipway apply` upgrades it")
-		f.Warning = len(unreadySystem(e)) == 0
-		out = append(out, f)
+		out = append(out, advice(containerRuntime.of(n.Name), "still has Kubernetes %s, although the cluster has %s", c.From, c.To).
+			fix("`slipway apply` upgrades it"))
 	}
 	return out
 }

@@ -88,7 +88,11 @@ func endingCertificates(e *Evidence) (out []*finding) {
 // without them until a machine fails.
 func unreadySystem(e *Evidence) (out []*finding) {
 	if err := e.overview().CheckSystemReady(e.awayNodes(), e.clusterNow()); err != nil {
-		out = append(out, failure(symptom.of(""), "%s", err).fix("`kubectl -n kube-system describe pod`"))
+		f := failure(symptom.of(""), "%s", err).fix("`kubectl -n kube-system describe pod`")
+		if c := e.Survey.Version; c.To != "" && !c.Unfinished() {
+			f.fix("if a change of version has skipped its node, `slipway apply` brings the image. Otherwise: %s", f.Remedy)
+		}
+		out = append(out, f)
 	}
 	for _, why := range e.Survey.MetalLB {
 		out = append(out, failure(symptom.of(""), "LoadBalancer addresses: %s", why).
