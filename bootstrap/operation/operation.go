@@ -186,7 +186,9 @@ func (p *Plan) Run(ctx context.Context, c Consent) error {
 		return err
 	}
 	if err != nil && exit.DiskRemedy(err) == "" { // the command of any remedy needs the state directory
-		return errors.Join(withRemedy(ctx, p.via, err), p.via.Dir.CheckWritable())
+		if unwritable := p.via.Dir.CheckWritable(); unwritable != nil {
+			return errors.Join(withRemedy(ctx, p.via, err), unwritable)
+		}
 	}
 	return withRemedy(ctx, p.via, err)
 }

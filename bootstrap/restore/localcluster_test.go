@@ -213,9 +213,13 @@ func TestJudgeHere(t *testing.T) {
 	reachtest.WantErrorContains(t, judge(), "another cluster takes connections at 127.0.0.94, port 6443")
 	shows.Store(&tls.Config{Certificates: []tls.Certificate{own}})
 	reachtest.WantErrorContains(t, judge("cp-2"), "it takes connections at 127.0.0.94, port 6443")
-	j := &statedir.Restore{File: "/a;b.slipway", Kubernetes: "1.29.4", Former: []statedir.FormerNode{{Name: "cp-2"}, {Name: "cp-3"}}}
+	file := filepath.Join(t.TempDir(), "a;b.slipway")
+	if err := os.WriteFile(file, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	j := &statedir.Restore{File: file, Kubernetes: "1.29.4", Former: []statedir.FormerNode{{Name: "cp-2"}, {Name: "cp-3"}}}
 	s := &statedir.State{Unfinished: statedir.Unfinished{Restore: j}}
-	if got := exit.Remedy(operation.GuardRestore(via, s)); got != "`slipway backup restore '/a;b.slipway' --kubernetes 1.29.4 --gone cp-2,cp-3` finishes it" {
+	if got := exit.Remedy(operation.GuardRestore(via, s)); got != "`slipway backup restore '"+file+"' --kubernetes 1.29.4 --gone cp-2,cp-3` finishes it" {
 		t.Error(got)
 	}
 }
