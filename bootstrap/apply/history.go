@@ -93,7 +93,7 @@ func (a *Apply) compareOperators(p *plan.Plan) error {
 		p.Warnings = append(p.Warnings,
 			fmt.Sprintf("the apply with serial %d is unfinished: it is running, has failed, or was interrupted", p.Serial))
 	}
-	h.reverts = slices.Concat(h.log.DescribeReverts(h.inputs, a.meantSettings()...), a.unknownRemovals(p))
+	h.reverts = slices.Concat(h.log.DescribeReverts(h.inputs, a.confirmedSettings()...), a.unknownRemovals(p))
 	if !p.Empty() || a.change != nil || len(a.options.Forget) > 0 || h.log.Unfinished() {
 		p.Reverts = h.reverts
 		p.Warnings = append(p.Warnings, h.reverts...)
@@ -114,9 +114,9 @@ func (a *Apply) compareOperators(p *plan.Plan) error {
 	return nil
 }
 
-// meantSettings returns the keys of the settings that the operator has said to change, whoever has set them: the version in
-// a rollback, and the nodes that are gone.
-func (a *Apply) meantSettings() (keys []string) {
+// confirmedSettings returns the keys of the settings whose change the operator has confirmed: the version in a rollback,
+// and the nodes that are gone. Such a change does not count as a revert.
+func (a *Apply) confirmedSettings() (keys []string) {
 	if a.options.Rollback {
 		keys = append(keys, config.VersionSetting)
 	}

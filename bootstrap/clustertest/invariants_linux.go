@@ -179,6 +179,11 @@ func (w *World) healthy(m *machine) bool {
 // thief is a holder of the Lease that is no operator.
 const thief = "thief"
 
+// refusesLease reports whether the Lease is free, and a dead webhook keeps every command from taking it.
+func (w *World) refusesLease(holder string) bool {
+	return holder == "" && w.clusters[w.serving].hasDeadWebhook()
+}
+
 // holdsLock reports whether p has the Lease, or may do without and the control planes keep its operation. They must keep no other.
 func (w *World) holdsLock(p *Process) bool {
 	var leaseHolder string
@@ -194,7 +199,7 @@ func (w *World) holdsLock(p *Process) bool {
 			if !p.is(o.Operator) {
 				return false
 			}
-			held = held || !p.needsLease || leaseHolder == thief || leaseHolder == "" && w.clusters[w.serving].hasDeadWebhook()
+			held = held || !p.needsLease || leaseHolder == thief || w.refusesLease(leaseHolder)
 		}
 		if m.isControlPlane() && m.has("kubelet") {
 			members++

@@ -132,7 +132,7 @@ func (q *Members) DescribeLoss() string {
 	return fmt.Sprintf("etcd has lost its quorum: %d of %d members answer, and %d must", answering, is.Voters, is.Quorum)
 }
 
-// LostRemedy returns what the user should do about a lost quorum. otherwise is the way on without the silent members.
+// LostRemedy returns what the user should do about a lost quorum. otherwise is the remedy if the members cannot come back.
 func (q *Members) LostRemedy(otherwise string) string {
 	silent, answering := q.UnreachableVoters()
 	missing := q.Majority().Quorum - answering

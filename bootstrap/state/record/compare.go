@@ -73,15 +73,16 @@ func (l *Log) Matches(in Inputs) bool {
 func (l *Log) ChangedSettings(in Inputs) []string { return in.changed(l.last) }
 
 // DescribeReverts returns, as sentences, what applying in would undo of the entries of [Log.UnseenEntries]. It leaves out what this
-// operator has changed, and the settings whose keys are in meant.
+// operator has changed, and the settings whose keys are in confirmed.
 //
 // A setting is undone if in has one of its earlier values. If this state directory has applied before, any other
 // value than the recorded one counts, too: the file may have been edited without the other operator's change.
-func (l *Log) DescribeReverts(in Inputs, meant ...string) (out []string) {
+func (l *Log) DescribeReverts(in Inputs, confirmed ...string) (out []string) {
 	since := l.UnseenEntries()
 	base, known := l.base()
 	// This operator's apply was killed after it had stored its entry, and before it had noted that in the state directory.
-	if len(since) == 0 || len(since) == 1 && known && l.Unfinished() && l.isOwn(since[0]) {
+	wasKilled := len(since) == 1 && known && l.Unfinished() && l.isOwn(since[0])
+	if len(since) == 0 || wasKilled {
 		return nil
 	}
 	undone := map[int64][]string{}
@@ -89,7 +90,7 @@ func (l *Log) DescribeReverts(in Inputs, meant ...string) (out []string) {
 		s, isVersion := l.last.Settings[key], key == config.VersionSetting
 		isOwn := slices.ContainsFunc(since, func(e Entry) bool { return e.Serial == s.Serial && l.isOwn(e) })
 		switch {
-		case s.Serial <= base, isOwn, slices.Contains(meant, key):
+		case s.Serial <= base, isOwn, slices.Contains(confirmed, key):
 		case slices.Contains(s.Past, in.values[key]), known && !isVersion:
 			undone[s.Serial] = append(undone[s.Serial], strings.TrimPrefix(key, objectPrefix))
 		}

@@ -12,7 +12,7 @@ import (
 // BeginAgain is the way on for a cluster that has lost most control planes before etcd has started.
 const BeginAgain = "`slipway destroy --accept skip-machines`, and then `slipway apply`"
 
-// TooFewAnswer is the way on if the control planes that answer cannot have a quorum.
+// TooFewAnswer is the remedy if the control planes that answer cannot have a quorum.
 const TooFewAnswer = "too few control planes answer: check their power, their network and their sshd. If they are gone for good, " +
 	"`slipway doctor` says how the cluster comes back"
 

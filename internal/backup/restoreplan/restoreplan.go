@@ -53,7 +53,10 @@ func Needs(v View) Command {
 		if !v.IsFileAway {
 			c.Backup = cmp.Or(v.Backup, j.File)
 		}
-		isSameData := v.SHA256 != "" && v.SHA256 == j.SHA256 || v.SHA256 == "" && c.Backup == j.File
+		isSameData := c.Backup == j.File
+		if v.SHA256 != "" {
+			isSameData = v.SHA256 == j.SHA256
+		}
 		c.AcceptIf(!isSameData || (j.HasData && !j.HasMajority(v.Staying)), StartOver)
 	}
 	if v.LacksKeys {

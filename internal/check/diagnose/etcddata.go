@@ -53,7 +53,8 @@ func withWayToData(e *Evidence, f *finding, first, replace string) *finding {
 	return f.fix("%s%s", first, replace)
 }
 
-// damageRemedyOnNode returns the way on for the member on this machine, which has no usable data. The data on the others cannot be seen from here.
+// damageRemedyOnNode returns the remedy for the member on this machine, which has no usable data. A command on a node
+// cannot see the data of the other members.
 func damageRemedyOnNode(e *Evidence, self, restore string) string {
 	if !isDown(e) {
 		return "`slipway reset` on " + self + " moves the data aside. Then join again"
