@@ -111,6 +111,8 @@ var hardCases = map[string]string{
 	"reset":                   "leave #1,killed,cp-2 dies,doctor",
 	"restore by hand":         "data #1,killed,cp-1 is damaged",
 	"recovery by hand":        "journal #1,killed,cp-1 is damaged,doctor",
+	"destruction":             "before,cp-1 dies,cp-2 is full,doctor",
+	"move of everything":      "move #1,killed,cp-2 dies,cp-3 dies,the state is lost,doctor",
 }
 
 func stopAndPowerOn(o *operator) {

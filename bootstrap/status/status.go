@@ -104,6 +104,7 @@ func Begin(ctx context.Context, via *reach.Reach) *Reading {
 	if via.Certs == nil {
 		return r
 	}
+	r.readRecord(ctx)
 	if _, err := r.API(); err != nil || via.Dir.State().Unfinished.ReplacesData() {
 		_ = reach.Former(ctx, via) // the way back depends on them, and each keeps its error
 	}
@@ -163,7 +164,6 @@ func connectionFailed(m *reach.Machine) bool { return m.Host == nil && m.Connect
 func (r *Reading) Collect(ctx context.Context) (*status.Status, diagnose.Survey) {
 	r.readDeclared()
 	inParallel(ctx, r.askControlPlanes, r.askAPI, r.askBackups)
-	r.readUnfinished(ctx)
 	r.tables.Certificates = listCertificates(r.via.Machines)
 	r.tables.EndOfLife = endOfLife(kubeversion.Known(), r.tables)
 	return r.tables, r.seen
@@ -223,19 +223,18 @@ func (r *Reading) askBackups(ctx context.Context) {
 	}
 }
 
-// readUnfinished notes the operations that have begun and not ended.
-func (r *Reading) readUnfinished(ctx context.Context) {
+// readRecord notes the operations that have begun and not ended. The state directory may be behind, or lost, so all later
+// tests get the state of the cluster's record, as a plan does.
+func (r *Reading) readRecord(ctx context.Context) {
 	via, state := r.via, r.via.Dir.State()
 	if log, err := record.Read(ctx, via); err != nil {
 		r.note(fmt.Errorf("it is not known whether an operation is unfinished: %w", err))
 	} else {
 		state = log.State()
+		r.note(log.UpdateCache())
 	}
 	if via.LocalNode == "" { // an upgrade by hand is in the declaration
 		r.seen.Version = state.VersionChange()
-	}
-	if len(r.seen.Planes.Planes) > 0 {
-		r.seen.Planes.State, r.seen.Planes.IsFileAway = state, state.Unfinished.Restore.IsFileAway() // the state directory may be behind
 	}
 	r.noteRefusals(state)
 }

@@ -220,6 +220,17 @@ func (d *Dir) Update(change func(*State)) error {
 	return nil
 }
 
+// Cache is [Dir.Update] for a change that can be read from the cluster again. A read-only directory keeps it in memory.
+func (d *Dir) Cache(change func(*State)) error {
+	if d.lock != nil {
+		return d.Update(change)
+	}
+	s := d.State()
+	change(s)
+	d.state.Store(s.clone())
+	return nil
+}
+
 // storedState is the content of stateFile.
 type storedState struct {
 	*State

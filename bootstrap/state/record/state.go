@@ -31,7 +31,7 @@ func (l *Log) UpdateCache() error {
 		return nil
 	}
 	l.cursor.Copied = l.last.version()
-	return via.Dir.Update(func(s *statedir.State) {
+	return via.Dir.Cache(func(s *statedir.State) {
 		recorded := l.last.State.Shared()
 		if recorded.Nodes != nil && via.LocalNode == "" {
 			recorded.Nodes, recorded.Local = withOwnAccess(via, recorded.Nodes, s.Nodes), s.Local
