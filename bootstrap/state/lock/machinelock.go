@@ -144,6 +144,9 @@ func LockMachines(ctx context.Context, via *reach.Reach) error {
 		if claimed.Other != nil {
 			err = UnfinishedError(*claimed.Other)
 		}
+		if claim.Operation.Command == destroy && host.IsDiskFull(err) { // it makes room, and no other command could lock the machine
+			return nil
+		}
 		return err
 	})
 	if err != nil {

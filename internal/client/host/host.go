@@ -66,12 +66,22 @@ func (e *RunError) Remedy() string { return DiskRemedy(e.Host, e.Stderr) }
 func DiskRemedy(host, said string) string {
 	const again = " Then run the same command again"
 	switch said = strings.ToLower(said); {
-	case strings.Contains(said, "no space left on device"), strings.Contains(said, "disk quota exceeded"):
+	case saysFull(said):
 		return "free some space on " + host + ": `df -h` and `df -i` there show which disk is full." + again
 	case strings.Contains(said, "read-only file system"):
 		return "`journalctl -k` on " + host + " shows whether the disk fails. If it is sound, mount it read-write." + again
 	}
 	return ""
+}
+
+// IsDiskFull reports whether err is that of a program which has found a disk full.
+func IsDiskFull(err error) bool {
+	failed, is := errors.AsType[*RunError](err)
+	return is && saysFull(strings.ToLower(failed.Stderr))
+}
+
+func saysFull(said string) bool {
+	return strings.Contains(said, "no space left on device") || strings.Contains(said, "disk quota exceeded")
 }
 
 // commandName returns a short name of a command for messages, such as "slipway node facts". It leaves out the
