@@ -82,7 +82,7 @@ func (o Options) plan(ctx context.Context, via *reach.Reach, p *operation.Plan) 
 	if p.Subject, err = os.Hostname(); err != nil {
 		return err
 	}
-	p.Risks = plan.RemoveNodes.Says("This machine, "+p.Subject+", leaves its cluster, and is cleaned", p.Subject, m.Facts.Cluster)
+	p.Risks = plan.RemoveNodes.Says(r.describe(p.Subject), p.Subject, m.Facts.Cluster)
 	p.Risks = append(p.Risks, r.podRisks(ctx)...)
 	p.Peers = func(context.Context) (*kube.Client, error) { return r.peers, nil }
 	p.LockFailed = func(err error) error { return r.lockFailed(ctx, err) }
@@ -108,6 +108,18 @@ type reset struct {
 	mayHaveLastCopy bool // of etcd's data: it is intact here, and no other voter runs
 	cleaned         bool
 	skipsBalancers  bool // the lock could not be taken for them
+}
+
+// describe returns what the operator must confirm about the machine named host.
+func (r *reset) describe(host string) string {
+	text := "This machine, " + host + ", leaves its cluster, and is cleaned"
+	switch {
+	case !r.mayHaveLastCopy || r.undeclared:
+		return text
+	case r.Purge:
+		return text + ". It may have the last intact copy of etcd's data, which is deleted"
+	}
+	return text + ". It may have the last intact copy of etcd's data, which is moved aside"
 }
 
 // tolerate returns nil in place of an error that Force passes over. Otherwise it adds the remedy.

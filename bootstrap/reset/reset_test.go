@@ -85,6 +85,9 @@ func TestResetKeepsAStoppedMember(t *testing.T) {
 	if err := r.guardLostQuorum(t.Context()); err != nil || !r.mayHaveLastCopy {
 		t.Errorf("no other member runs: got %v, and last copy %t", err, r.mayHaveLastCopy)
 	}
+	if asked := r.describe("cp-1"); !strings.Contains(asked, "last intact copy") {
+		t.Errorf("the operator confirms only this: %s", asked)
+	}
 }
 
 func TestResetKeepsTheKeys(t *testing.T) {

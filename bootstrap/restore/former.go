@@ -81,8 +81,8 @@ func (r *Restore) judgeFormer(ctx context.Context, m *reach.Machine) error {
 	switch {
 	case seen.Runs() && isOutOfReach:
 		return exit.Unfit(m.Node.Name, "it "+seen.Seen,
-			"it may be the cluster: where it serves, nothing need be restored, "+
-				"and two clusters must not run side by side. Else switch it off, or run `slipway reset --accept stale-node` on "+m.Node.Name)
+			"it may be the cluster, or have later data than the backup, and two clusters must not run side by side. "+
+				"To give its data up, switch it off, or run `slipway reset --accept stale-node` on "+m.Node.Name)
 	case seen.Runs():
 		return exit.Unfit(m.Node.Name, "it "+seen.Seen+", and cannot be stopped",
 			"two clusters must not run side by side: "+seen.Remedy)
