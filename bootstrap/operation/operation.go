@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/reach"
@@ -185,12 +186,16 @@ func (p *Plan) Run(ctx context.Context, c Consent) error {
 	if p.handedOn { // the error is that of the next operation, and has its remedy
 		return err
 	}
-	if err != nil && exit.DiskRemedy(err) == "" { // the command of any remedy needs the state directory
-		if unwritable := p.via.Dir.CheckWritable(); unwritable != nil {
-			return errors.Join(withRemedy(ctx, p.via, err), unwritable)
-		}
+	if err = withRemedy(ctx, p.via, err); err == nil {
+		return nil
 	}
-	return withRemedy(ctx, p.via, err)
+	if disk := exit.DiskRemedy(err); disk != "" && strings.Contains(exit.Remedy(err), disk) {
+		return err
+	}
+	if unwritable := p.via.Dir.CheckWritable(); unwritable != nil { // the command of any other remedy needs the state directory
+		return errors.Join(err, unwritable)
+	}
+	return err
 }
 
 // runLocked takes the lock, checks the plan again, and runs steps.

@@ -19,8 +19,8 @@ func (d *Dir) CheckWritable() error {
 	return withDiskRemedy(d.path, checkDisk(d.path))
 }
 
-// leastFreeBlocks is about what a copy of the keys takes, at one block for each file.
-const leastFreeBlocks = 256
+// leastFree is about what a copy of the keys takes, in bytes.
+const leastFree = 1 << 20
 
 // checkDisk returns what a write into dir would fail with because of its disk. Other faults show when they strike.
 func checkDisk(dir string) error {
@@ -36,7 +36,7 @@ func checkDisk(dir string) error {
 	switch {
 	case unix.Access(dir, unix.W_OK) == unix.EROFS: //nolint:errorlint // the call returns a bare Errno
 		failure.Err = unix.EROFS
-	case disk.Blocks > 0 && free < leastFreeBlocks: // some network file systems report no size
+	case disk.Blocks > 0 && free*uint64(disk.Bsize) < leastFree: // some network file systems report no size
 		failure.Err = unix.ENOSPC
 	default:
 		return nil

@@ -51,7 +51,7 @@ func Find(ctx context.Context, via *reach.Reach) (Moves, error) {
 			return v, exit.Unfit(n.Name,
 				fmt.Sprintf("it was applied as %s, and does not answer at its new address %s", was.Address, n.Address),
 				fmt.Sprintf("nothing was changed. Give the machine that address, or write address = %q. If it has that address, %s",
-					was.Address, remedy.Loss(n.Name)))
+					was.Address, remedy.BringBack))
 		}
 	}
 	return v, via.RunParallelStageStrict("addresses", v.Machines(), func(m *reach.Machine, sink event.Sink) error {

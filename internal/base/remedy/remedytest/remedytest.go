@@ -122,11 +122,13 @@ func (o *Operator) Reach(goal string, args []string, problems []Problem) (err er
 // wasOutOfSight reports whether the command advisedBy on the machine advisedAt could not know of p. By hand, it does not
 // see the disk of another machine. Only doctor looks for dead webhooks before it writes. Only a start can tell a dead
 // machine from one that a stop has switched off. And only a restore reads the backup that the operator has chosen.
+// Only a plan compares the file with the record, and no remedy accepts a revert for the operator.
 func (o *Operator) wasOutOfSight(p Problem, advisedAt, advisedBy string) bool {
 	isOtherDisk := o.At != advisedAt && asksForDisk.MatchString(p.Remedy)
 	isWebhook := advisedBy != "doctor" && strings.Contains(p.Remedy, "webhookconfiguration")
 	isOlderBackup := advisedBy != "backup" && strings.Contains(p.Remedy, "--accept older-backup")
-	return isOtherDisk || isWebhook || isOlderBackup || strings.Contains(p.Remedy, "--min-workers")
+	isRevert := advisedBy == "doctor" && strings.Contains(p.Remedy, "--accept revert=")
+	return isOtherDisk || isWebhook || isOlderBackup || isRevert || strings.Contains(p.Remedy, "--min-workers")
 }
 
 var (
