@@ -66,7 +66,8 @@ func (a *Apply) compareRecord(p *plan.Plan) (err error) {
 		maps.Copy(objects, releases)
 	}
 	digest := p.Spec
-	if a.options.Keys != nil { // it applies no new file
+	followsNewData := a.aftermath != nil && !a.options.Manifests
+	if a.options.Keys != nil || followsNewData { // it applies no new file, or not a whole one
 		digest = ""
 	}
 	if h.inputs, err = record.NewInputs(a.via, digest, objects); err != nil {

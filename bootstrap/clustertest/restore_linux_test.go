@@ -76,6 +76,7 @@ func TestRestore(t *testing.T) {
 				t.Errorf("there is no snapshot of the data that was replaced: %v", err)
 			}
 		},
+		Always: []Fault{{Step: "cp-1 halt #1", Mode: KillAfter}}, // a colleague finishes it
 	})
 }
 
