@@ -128,7 +128,7 @@ func (b *budget) meter(root hclsyntax.Node) {
 	wrap := func(parts ...*hclsyntax.Expression) {
 		for _, part := range parts {
 			if _, literal := (*part).(*hclsyntax.LiteralValueExpr); *part != nil && !literal {
-				*part = metered{&hclsyntax.ParenthesesExpr{Expression: *part, SrcRange: (*part).Range()}, b}
+				*part = metered{parenthesize(*part), b}
 			}
 		}
 	}
@@ -155,7 +155,12 @@ func (b *budget) meter(root hclsyntax.Node) {
 		case *hclsyntax.TupleConsExpr:
 			wrapAll(e.Exprs)
 		case *hclsyntax.FunctionCallExpr:
-			wrapAll(e.Args)
+			if isLookup(e) {
+				wrapAll(e.Args[1:])
+				narrowLookup(e)
+			} else {
+				wrapAll(e.Args)
+			}
 		case *hclsyntax.TemplateExpr:
 			wrapAll(e.Parts)
 		}
