@@ -10,6 +10,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
@@ -38,9 +39,32 @@ func machineFiles() map[string]string {
 // BuildSupportBundle returns a support bundle: a tar.gz with the findings, the cluster's objects, system logs that it reads from
 // the machines, and Slipway's version. It reads the cluster's Secrets to redact their values from every file, as it does the sensitive values of the cluster file.
 func (x *Examination) BuildSupportBundle(ctx context.Context, version string) ([]byte, error) {
-	secrets, err := x.secrets(ctx)
-	x.skip("the support bundle against the cluster's Secrets", err)
-	filter, e := redact.New(slices.Concat(secrets, x.sensitive)), x.Evidence
+	contents := x.readMachines(ctx)
+	sieve := redact.NewSieve()
+	for _, text := range contents {
+		sieve.AddText(text)
+	}
+	if err := sieve.AddYAML(x.documents(version)); err != nil {
+		return nil, err
+	}
+	x.skip("the support bundle against the cluster's Secrets", x.addSecrets(ctx, sieve))
+	filter := sieve.Filter()
+	for name, text := range contents {
+		contents[name] = filter.Text(text)
+	}
+	for name, document := range x.documents(version) { // which now tell if the Secrets could not be read
+		var err error
+		if contents[name], err = filter.YAML(document); err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	archive, err := pack(contents, x.Now)
+	return archive, errors.Join(err, ctx.Err())
+}
+
+// documents returns the files of a support bundle that are made of the evidence, by name.
+func (x *Examination) documents(version string) map[string]any {
+	e := x.Evidence
 	e.Logs = nil // applications log what they like
 	documents := map[string]any{
 		"findings.yaml": diagnose.Cluster(&e), "status.yaml": e.Status, "version.yaml": version, "events.yaml": e.Warnings.Items,
@@ -50,17 +74,16 @@ func (x *Examination) BuildSupportBundle(ctx context.Context, version string) ([
 		m.Drift = nil // whole files; the findings have the lines that differ
 		documents["machines/"+m.Name+"/vitals.yaml"] = m
 	}
-	contents := x.readMachines(ctx, filter)
-	for name, document := range documents {
-		if contents[name], err = filter.YAML(document); err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
-		}
-	}
+	return documents
+}
+
+// pack returns a tar.gz of the files.
+func pack(contents map[string]string, written time.Time) ([]byte, error) {
 	var out bytes.Buffer
 	packed := gzip.NewWriter(&out)
 	w := tar.NewWriter(packed)
 	for _, name := range slices.Sorted(maps.Keys(contents)) {
-		header := &tar.Header{Name: "doctor/" + name, Mode: 0o600, Size: int64(len(contents[name])), ModTime: e.Now}
+		header := &tar.Header{Name: "doctor/" + name, Mode: 0o600, Size: int64(len(contents[name])), ModTime: written}
 		if err := w.WriteHeader(header); err != nil {
 			return nil, err
 		}
@@ -68,11 +91,12 @@ func (x *Examination) BuildSupportBundle(ctx context.Context, version string) ([
 			return nil, err
 		}
 	}
-	err = errors.Join(w.Close(), packed.Close(), ctx.Err())
+	err := errors.Join(w.Close(), packed.Close())
 	return out.Bytes(), err
 }
 
-func (x *Examination) readMachines(ctx context.Context, filter *redact.Filter) map[string]string {
+// readMachines returns the machines' files by name. They are not redacted yet.
+func (x *Examination) readMachines(ctx context.Context) map[string]string {
 	contents := map[string]string{}
 	var all errgroup.Group
 	all.SetLimit(32)
@@ -88,7 +112,6 @@ func (x *Examination) readMachines(ctx context.Context, filter *redact.Filter) m
 				if err != nil {
 					text += "\nincomplete: " + err.Error() + "\n"
 				}
-				text = filter.Text(text)
 				x.mu.Lock()
 				defer x.mu.Unlock()
 				contents["machines/"+name+"/"+file] = text
@@ -100,27 +123,30 @@ func (x *Examination) readMachines(ctx context.Context, filter *redact.Filter) m
 	return contents
 }
 
-// secrets are the values of all Secrets, and of the pods' variables that are named like one.
-func (x *Examination) secrets(ctx context.Context) (values []string, err error) {
+// addSecrets adds the sensitive values of the cluster file, those of all Secrets, and those of the pods' variables that are
+// named like one.
+func (x *Examination) addSecrets(ctx context.Context, sieve *redact.Sieve) error {
+	for _, value := range x.sensitive {
+		sieve.AddSecret(value)
+	}
 	if x.api == nil {
-		return nil, errors.New("they cannot be read without the API; read the bundle before you pass it on")
+		return errors.New("they cannot be read without the API; read the bundle before you pass it on")
 	}
 	for _, p := range x.Pods.Items {
 		for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
 			for _, v := range c.Env {
 				if redact.Sensitive(v.Name) {
-					values = append(values, v.Value)
+					sieve.AddSecret(v.Value)
 				}
 			}
 		}
 	}
-	err = x.api.EachSecret(ctx, func(s *corev1.Secret) error {
+	return x.api.EachSecret(ctx, func(s *corev1.Secret) error {
 		for key, value := range s.Data {
 			if key != corev1.ServiceAccountNamespaceKey {
-				values = append(values, string(value))
+				sieve.AddSecret(string(value))
 			}
 		}
 		return nil
 	})
-	return values, err
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
+	"iter"
 	"net/url"
 	"regexp"
 	"slices"
@@ -53,18 +54,36 @@ func Sensitive(name string) bool { return sensitive.MatchString(name) }
 type Filter struct{ known *strings.Replacer }
 
 // New returns a Filter that redacts the given secrets: whole or line by line, and plain, quoted, URL-escaped or in
-// base64. It ignores values below 6 bytes and above 8 KiB.
+// base64. It ignores values below 6 bytes and above 8 KiB. For many secrets, use a [Sieve].
 func New(secrets []string) *Filter {
-	var forms, pairs []string
+	var all []string
 	for _, secret := range secrets {
+		all = slices.AppendSeq(all, forms(secret))
+	}
+	return newFilter(all)
+}
+
+// forms yields the ways in which a text may quote secret.
+func forms(secret string) iter.Seq[string] {
+	return func(yield func(string) bool) {
 		for _, s := range append(strings.Split(secret, "\n"), secret) {
-			if plain := strings.TrimSpace(s); len(plain) >= shortest && len(plain) <= longest && !strings.HasPrefix(plain, "-----") {
-				quoted := strconv.Quote(plain)
-				forms = append(forms, plain, quoted[1:len(quoted)-1], url.QueryEscape(plain), base64.RawStdEncoding.EncodeToString([]byte(s)))
+			plain := strings.TrimSpace(s)
+			if len(plain) < shortest || len(plain) > longest || strings.HasPrefix(plain, "-----") {
+				continue
+			}
+			quoted := strconv.Quote(plain)
+			for _, form := range []string{plain, quoted[1 : len(quoted)-1], url.QueryEscape(plain), base64.RawStdEncoding.EncodeToString([]byte(s))} {
+				if !yield(form) {
+					return
+				}
 			}
 		}
 	}
+}
+
+func newFilter(forms []string) *Filter {
 	slices.SortFunc(forms, func(a, b string) int { return cmp.Or(len(b)-len(a), cmp.Compare(a, b)) }) // one may begin with another
+	var pairs []string
 	for _, form := range slices.Compact(forms) {
 		pairs = append(pairs, form, mark)
 	}
@@ -106,25 +125,33 @@ func Tail(output []byte, n int) string {
 // YAML returns v as YAML with all strings redacted. It drops the fields of Kubernetes objects that often hold secrets,
 // such as env, args and annotations.
 func (f *Filter) YAML(v any) (string, error) {
-	text, err := json.Marshal(v)
+	tree, err := mapStrings(v, f.Text)
 	if err != nil {
 		return "", err
 	}
-	var tree any
-	if err := json.Unmarshal(text, &tree); err != nil {
-		return "", err
-	}
-	text, err = yaml.Marshal(f.walk(tree))
+	text, err := yaml.Marshal(tree)
 	return string(text), err
 }
 
-func (f *Filter) walk(v any) any {
+// mapStrings returns v as a tree of JSON without the fields that [Filter.YAML] drops. change replaces its strings.
+func mapStrings(v any, change func(string) string) (tree any, _ error) {
+	text, err := json.Marshal(v)
+	if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal(text, &tree); err != nil {
+		return nil, err
+	}
+	return walk(tree, change), nil
+}
+
+func walk(v any, change func(string) string) any {
 	switch v := v.(type) {
 	case string:
-		return f.Text(strings.ReplaceAll(v, "\n", " ")) // so that what is cut goes with all its lines
+		return change(strings.ReplaceAll(v, "\n", " ")) // so that what is cut goes with all its lines
 	case []any:
 		for i := range v {
-			v[i] = f.walk(v[i])
+			v[i] = walk(v[i], change)
 		}
 	case map[string]any:
 		for _, key := range []string{"annotations", "managedFields", "env", "args", "command", "httpHeaders", "volumeAttributes", "options"} {
@@ -134,7 +161,7 @@ func (f *Filter) walk(v any) any {
 			delete(v, "message") // an application's last words
 		}
 		for key := range v {
-			v[key] = f.walk(v[key])
+			v[key] = walk(v[key], change)
 		}
 	}
 	return v
