@@ -30,9 +30,11 @@ const (
 	ready    = "ok"
 	unready  = "[-]etcd-readiness failed"
 	stopping = "[-]shutdown failed"
-	slow     = ""     // none
-	busy     = "busy" // ready and unready in turn, and always unready for the slow check
-	late     = "late" // ready, but after the timeout of the first check
+	loading  = "[-]informer-sync failed"
+	refusing = "forbidden" // it has not read its roles yet
+	slow     = ""          // none
+	busy     = "busy"      // ready and unready in turn, and always unready for the slow check
+	late     = "late"      // ready, but after the timeout of the first check
 )
 
 func TestUnreadyServerKeepsItsSessions(t *testing.T) {
@@ -103,6 +105,20 @@ func TestAllServersAreUnready(t *testing.T) {
 	b.requireOpen(during, "a")
 }
 
+func TestStartingServersGetNoClients(t *testing.T) {
+	for name, isWorker := range map[string]bool{"control plane": false, "worker": true} {
+		t.Run(name, func(t *testing.T) {
+			b := startBalancerWith(t, time.Hour, isWorker)
+			b.set(unready, "a")
+			b.set(loading, "b")
+			b.set(refusing, "c")
+			time.Sleep(3 * time.Second) // until none is ready
+			b.awaitOffered("a")
+			b.awaitHealth(http.StatusOK)
+		})
+	}
+}
+
 func TestIsolatedBalancerGivesUpTheAddress(t *testing.T) {
 	b := startBalancer(t, time.Hour)
 	sessions := b.awaitOffered("a", "b", "c")
@@ -170,6 +186,8 @@ func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch answer := s.readyz.Load().(string); {
 	case r.URL.Path != "/readyz":
 		fmt.Fprint(w, s.Name)
+	case answer == refusing:
+		http.Error(w, answer, http.StatusForbidden)
 	case answer == slow:
 		<-r.Context().Done()
 	case answer == late:

@@ -39,6 +39,24 @@ local function admit(name, server, twin)
   end
 end
 
+-- A server has started once a check gets past its roles and its caches. A check that times out changes nothing.
+local started = {}
+
+local function offer(name, server, standby)
+  local stats = server:get_stats()
+  local result, code = stats.check_status or "", stats.check_code
+  if result:find("L7RSP") or result:find("L4CON") or code == 401 or code == 403 or code == 503 then
+    started[name] = false
+  elseif code == 200 or code == 500 then
+    started[name] = true
+  end
+  if started[name] then
+    standby:set_ready()
+  else
+    standby:set_drain()
+  end
+end
+
 core.register_task(function()
   local ready, alive = core.backends.apiservers, core.backends.alive
   local slow = core.backends.slow_checks
@@ -49,7 +67,9 @@ core.register_task(function()
     for name, server in pairs(ready.servers) do
       local unready, twin = is_down(server), alive.servers[name]
       local checked = core.backends.checks.servers[name]
+      local standby = core.backends.started.servers[name]
       admit(name, checked, twin)
+      offer(name, checked, standby)
 {{- if .Reuse }}
       -- A check on an open connection is slow to notice a dead server.
       if is_down(twin) then
@@ -64,7 +84,7 @@ core.register_task(function()
       local reason = dead_ms[name] > redispatch_ms and "dead" or overdue and "still unready"
       if reason then
         cut(name, server, reason)
-        cut(name, twin, reason)
+        cut(name, standby, reason)
       end
     end
   end
