@@ -39,6 +39,7 @@ type Event struct {
 	Message string    `json:"message,omitempty"`
 	Done    int64     `json:"done,omitempty"`
 	Total   int64     `json:"total,omitempty"`
+	Items   bool      `json:"items,omitempty"`   // Done and Total count things, however many, and not bytes
 	Seconds float64   `json:"seconds,omitempty"` // duration of the command, for [Ran]
 }
 

@@ -200,6 +200,9 @@ func (f *lineFeed) text(e event.Event, s *stage, now time.Time) string {
 		if !f.due(key, every, now) {
 			return ""
 		}
+		if e.Items && e.Total == 0 {
+			return soFar(subject, e.Done)
+		}
 		return strings.TrimSpace(cmp.Or(subject, message) + "  " + told(&s.progress, now))
 	case event.Waiting:
 		if !f.due(key+subject+message, waitingEvery, now) {
@@ -249,8 +252,8 @@ func told(p *progress, now time.Time) string {
 	if total <= 0 {
 		return ""
 	}
-	text := fmt.Sprintf("%d%%  %s", min(done, total)*100/total, look.Amount(done, total))
-	if rate := p.rate(now); look.IsBytes(total) && rate > 0 {
+	text := fmt.Sprintf("%d%%  %s", min(done, total)*100/total, p.amount(done, total))
+	if rate := p.rate(now); p.isBytes(total) && rate > 0 {
 		text += "  " + look.Bytes(rate) + "/s"
 	}
 	return text

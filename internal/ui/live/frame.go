@@ -244,6 +244,9 @@ func (v view) detail(s *stage, width int) string {
 	if done, total := s.sum(); total > 0 && done < total {
 		return v.gauge(s, done, total, width)
 	}
+	if open := s.subjects[s.subject]; s.items && open.total == 0 && open.done > 0 {
+		return v.Trim(soFar(s.subject, open.done), width)
+	}
 	return v.Dim.Render(v.Trim(s.subject, width))
 }
 
@@ -341,6 +344,7 @@ type progress struct {
 	subjects map[string]extent // "" is the stage itself
 	since    time.Time         // when bytes were first told of
 	moved    int64             // bytes since then
+	items    bool              // the last event has counted things
 }
 
 type extent struct{ done, total int64 }
@@ -349,7 +353,7 @@ func (p *progress) take(e event.Event, now time.Time) {
 	if p.subjects == nil {
 		p.subjects = map[string]extent{}
 	}
-	if look.IsBytes(e.Total) {
+	if p.items = e.Items; p.isBytes(e.Total) {
 		if p.since.IsZero() {
 			p.since, p.moved = now, -e.Done // what was there before counts for nothing
 		}
@@ -358,13 +362,23 @@ func (p *progress) take(e event.Event, now time.Time) {
 	p.subjects[e.Subject] = extent{e.Done, e.Total}
 }
 
+func (p *progress) isBytes(total int64) bool { return !p.items && look.IsBytes(total) }
+
+// amount is like [look.Amount], but knows large numbers of things.
+func (p *progress) amount(done, total int64) string {
+	if p.items {
+		return fmt.Sprintf("%d/%d", done, total)
+	}
+	return look.Amount(done, total)
+}
+
 func (p *progress) finish(subject string) { delete(p.subjects, subject) }
 
 // sum is what to show; total is 0 when there is nothing to show. Bytes of the stage as a whole come
 // first, then its subjects under way, then a count of the whole.
 func (p *progress) sum() (done, total int64) {
 	whole := p.subjects[""]
-	if look.IsBytes(whole.total) {
+	if p.isBytes(whole.total) {
 		return whole.done, whole.total
 	}
 	for name, s := range p.subjects {
@@ -386,15 +400,20 @@ func (p *progress) rate(now time.Time) int64 {
 	return 0
 }
 
+// soFar describes a count without a known end.
+func soFar(subject string, done int64) string {
+	return strings.TrimSpace(fmt.Sprintf("%s  %d so far", subject, done))
+}
+
 // figures is the width of the numbers beside a progress bar, so that the bars of all rows align.
 const figures = 30
 
 // gauge returns a progress bar with its numbers, and the subject if there is room.
 func (v view) gauge(s *stage, done, total int64, width int) string {
 	room, longest := figures, 24
-	numbers := fmt.Sprintf("%3d%%  %s", min(done, total)*100/total, look.Amount(done, total))
-	if !look.IsBytes(total) { // what is counted says more by its subject than by a bar
-		numbers, longest = look.Amount(done, total), 8
+	numbers := fmt.Sprintf("%3d%%  %s", min(done, total)*100/total, s.progress.amount(done, total))
+	if !s.progress.isBytes(total) { // what is counted says more by its subject than by a bar
+		numbers, longest = s.progress.amount(done, total), 8
 		room = 2*len(fmt.Sprint(total)) + 1
 	} else if rate := s.rate(v.now); rate > 0 {
 		numbers += "  " + look.Bytes(rate) + "/s"

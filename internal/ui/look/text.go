@@ -111,7 +111,7 @@ func Amount(done, total int64) string {
 	return d + "/" + t
 }
 
-// IsBytes guesses whether the total of a progress event counts bytes and not items. Events have no unit, so it reports
+// IsBytes guesses whether the total of a progress event counts bytes and not items. Most events have no unit, so it reports
 // true from 10,000 on.
 func IsBytes(total int64) bool { return total >= 10_000 }
 
