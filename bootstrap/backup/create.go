@@ -100,10 +100,10 @@ func create(ctx context.Context, via *reach.Reach, how Options) (_ *Result, err 
 	}
 	defer func() { err = errors.Join(err, done()) }()
 	var m archive.Manifest
-	err = via.RunStage("backup", func(event.Sink) error {
+	err = via.RunStage("backup", func(sink event.Sink) error {
 		var reasons []error
 		for _, from := range givers(ctx, via) {
-			if m, err = backupOf(ctx, via, from, path, how); err == nil || ctx.Err() != nil {
+			if m, err = backupOf(ctx, via, from, path, how, sink); err == nil || ctx.Err() != nil {
 				return err
 			}
 			reasons = append(reasons, exit.OnNode(from.Node.Name, err))
@@ -179,7 +179,7 @@ func backupPath(via *reach.Reach, how Options, name string) (path string, done f
 	return dir.Path(name), dir.Remove, nil
 }
 
-func backupOf(ctx context.Context, via *reach.Reach, m *reach.Machine, path string, how Options) (_ archive.Manifest, err error) {
+func backupOf(ctx context.Context, via *reach.Reach, m *reach.Machine, path string, how Options, sink event.Sink) (_ archive.Manifest, err error) {
 	files, err := reach.ReadFiles(ctx, m, pki.ArchivedPaths())
 	if err != nil {
 		return archive.Manifest{}, err
@@ -199,7 +199,7 @@ func backupOf(ctx context.Context, via *reach.Reach, m *reach.Machine, path stri
 	return schedule.CreateArchive(ctx, schedule.Source{
 		Node: m.Node.Name, Member: client, Cluster: archive.Cluster{Name: via.Cluster.Name, ID: node.OriginalID(via.Certs.ClusterID())}, Certs: via.Certs,
 		Kubernetes: version, Slipway: how.Slipway, Spec: config.Write(via.Cluster), Files: files, Recipients: how.Recipients,
-		Temp: privateDir(via),
+		Temp: privateDir(via), Sink: sink,
 	}, path)
 }
 

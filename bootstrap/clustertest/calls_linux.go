@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/call"
@@ -43,6 +44,7 @@ func (s *session) handlers() []server.Handler {
 
 		ignored(call.YieldAddress),        // the endpoint answers while any balancer runs
 		ignored(call.EndFaults),           // no drill has left a fault
+		ignored(call.DiscardPreparedEtcd), // it only frees space
 		ignored(call.RestoreEtcdManifest), // no takeover has moved it
 
 		// These go to all control planes, so no step of a plan names the machine.
@@ -64,7 +66,8 @@ func (s *session) handlers() []server.Handler {
 		change(s, call.DeleteSparedImages, always(m.deleteSpared)),
 		change(s, call.AdoptNetwork, always(func() {})), // no machine has another pod network
 		change(s, call.StartJob, func(r node.JobRequest) error { return w.startJob(m, r) }),
-		change(s, call.RestoreEtcd, func(u call.Upload[node.EtcdRestoreRequest]) error { return w.restoreData(m, u.Request, u.Data) }),
+		change(s, call.PrepareEtcd, m.prepareData),
+		change(s, call.RestoreEtcd, func(r node.EtcdRestoreRequest) error { return w.restoreData(m, r) }),
 		change(s, call.RecoverEtcd, func(r node.EtcdRecoverRequest) error { return w.recoverData(m, r) }),
 		server.Query(call.MoveEtcdDataAside, s.moveDataAside),
 		server.Task(call.Reboot, s.reboot),
@@ -111,10 +114,10 @@ func snapshot[In any](s *session, c call.Stream[In]) server.Handler {
 			return errDamaged
 		}
 		data, err := s.w.snapshot(s.m.data.store)
-		if err == nil {
-			_, err = out.Write(data)
+		if err != nil {
+			return err
 		}
-		return err
+		return blob.Compress(out, blob.Copier(bytes.NewReader(data)))
 	})
 }
 

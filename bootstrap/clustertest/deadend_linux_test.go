@@ -474,13 +474,14 @@ func (u undertaking) search(t *testing.T, report func(misfortune, int)) {
 			all = slices.DeleteFunc(all, func(c misfortune) bool { return c.needsOperator() || c.spare })
 		}
 	})
-	all = sampled(all, len(all)/max(u.sample, 1))
-	t.Logf("%d cases", len(all))
 	if hard, has := hardCases[u.name]; has && *disasterSample == 1 {
 		if all = slices.DeleteFunc(all, func(c misfortune) bool { return c.String() != hard }); len(all) == 0 {
 			t.Fatalf("there is no case %q", hard)
 		}
+	} else {
+		all = sampled(all, len(all)/max(u.sample, 1))
 	}
+	t.Logf("%d cases", len(all))
 	all = sampled(all, *disasterSample)
 	if u.stumbles {
 		all = append(all, misfortune{stepName: "no disaster"})

@@ -262,19 +262,23 @@ func (m *machine) replaceData(next etcdData) {
 
 var errEtcdRuns = errors.New("etcd runs: its data cannot be exchanged under it")
 
-// restoreData models etcddata.Restore. in is the request, followed by the snapshot.
-func (w *World) restoreData(m *machine, r node.EtcdRestoreRequest, snapshot io.Reader) error {
-	data, err := io.ReadAll(snapshot)
-	if err != nil || m.data.origin == r.ID {
-		return err
+// prepareData models etcddata.Prepare.
+func (m *machine) prepareData(r node.EtcdRestoreRequest) error {
+	m.prepared = r.ID
+	return nil
+}
+
+// restoreData models etcddata.Restore.
+func (w *World) restoreData(m *machine, r node.EtcdRestoreRequest) error {
+	if m.data.origin == r.ID {
+		return nil
 	}
 	if m.has("etcd") {
 		return errEtcdRuns
 	}
-	sum := node.Hash(data)
-	taken, known := w.snapshots[sum]
-	if !known || sum != "sha256:"+r.SHA256 {
-		return errors.New("the snapshot arrived damaged")
+	taken, known := w.snapshots["sha256:"+r.SHA256]
+	if !known || m.prepared != r.ID {
+		return errors.New("the snapshot was not prepared")
 	}
 	s, c := &store{taken.revision + r.Revision, taken.objects}, w.clusters[r.Token]
 	if c == nil {

@@ -43,6 +43,7 @@ type machine struct {
 
 // disk is what Slipway has put on a machine, and what runs because of it.
 type disk struct {
+	prepared    string                            // the ID of the restore whose data lies ready
 	resources   map[node.ResourceID]node.Resource // by ID
 	stale       map[node.ResourceID]bool          // units whose inputs have changed since they started
 	last        *node.State                       // that it last converged to as a whole

@@ -71,6 +71,7 @@ func (c connector) API(a kube.Access) (*kube.Client, error) {
 
 func (c connector) Etcd(a etcd.Access) (*etcd.Client, error) {
 	s := etcdServer{c.Process, c.w.at(a.Endpoint)}
+	a.Nearby = nil // it would make the same requests
 	return etcd.Connect(a, grpc.WithChainUnaryInterceptor(s.unary), grpc.WithChainStreamInterceptor(s.stream))
 }
 

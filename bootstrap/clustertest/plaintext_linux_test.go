@@ -8,7 +8,10 @@ import (
 
 // storeInClear adds Secrets as kubeadm's API servers store them.
 func storeInClear(w *World, planes string) {
-	putAll(w, map[string]object{"secrets/shop/a": {inClear: true}, "secrets/shop/b": {inClear: true}})
+	putAll(w, map[string]object{
+		"secrets/shop/a": {"apiVersion": "v1", "kind": "Secret", inClear: true},
+		"secrets/shop/b": {"apiVersion": "v1", "kind": "Secret", inClear: true},
+	})
 	for name := range strings.FieldsSeq(planes) {
 		w.edit(name, func(m *machine) { m.data.hasPlaintext = true })
 	}

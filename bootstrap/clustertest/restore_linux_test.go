@@ -89,7 +89,7 @@ func TestColleagueEndsARestore(t *testing.T) {
 		ann.create(t, w)
 		succeed(t, w, ann.backup(t, w))
 		interrupt := func() {
-			if p := w.Run(ann.restore(t, w), Fault{Step: "cp-1 halt #2", Mode: KillAfter}); !p.Struck {
+			if p := w.Run(ann.restore(t, w), Fault{Step: "cp-1 halt #1", Mode: KillAfter}); !p.Struck {
 				t.Fatalf("the restore ends with %v after %v", p.Err, p.Steps)
 			}
 			reachtest.WantErrorContains(t, w.Run(bob.apply(t, w), Fault{}).Err, "is unfinished")
@@ -119,7 +119,7 @@ func TestBreakLockSparesRunningRestore(t *testing.T) {
 	Test(t, func(t *testing.T, w *World) {
 		ann.create(t, w)
 		succeed(t, w, ann.backup(t, w))
-		p := w.Run(ann.restore(t, w), Fault{Step: "cp-1 halt #2", Mode: Pause, Meanwhile: func() {
+		p := w.Run(ann.restore(t, w), Fault{Step: "cp-1 halt #1", Mode: Pause, Meanwhile: func() {
 			resetHere := Command{Name: "reset", On: "cp-1", Do: agreed(reset.Operation(reset.Options{Force: true, BreakLock: true}))}
 			for _, c := range []Command{withBreakLock(bob.apply(t, w)), resetHere} {
 				reachtest.WantErrorContains(t, w.Run(withOutage(c), Fault{}).Err, "only an interrupted operation can be given up")
@@ -142,7 +142,7 @@ func TestBreakLockOfAHungRestore(t *testing.T) {
 		ann.create(t, w)
 		succeed(t, w, ann.backup(t, w))
 		w.Write("after")
-		p := w.Run(ann.restore(t, w), Fault{Step: "cp-1 halt #2", Mode: Pause, Meanwhile: func() {
+		p := w.Run(ann.restore(t, w), Fault{Step: "cp-1 halt #1", Mode: Pause, Meanwhile: func() {
 			giveUp := withOutage(withBreakLock(bob.apply(t, w)))
 			runSed(t, w, "cp-1", onlyCommand(t, exit.Remedy(w.Run(giveUp, Fault{}).Err)))
 			succeed(t, w, giveUp)
@@ -162,7 +162,7 @@ func TestLostLockEndsTheCommand(t *testing.T) {
 	Test(t, func(t *testing.T, w *World) {
 		ann.create(t, w)
 		succeed(t, w, ann.backup(t, w))
-		p := w.Run(ann.restore(t, w), Fault{Step: "cp-1 halt #2", Mode: Pause, Meanwhile: func() {
+		p := w.Run(ann.restore(t, w), Fault{Step: "cp-1 halt #1", Mode: Pause, Meanwhile: func() {
 			must(t, os.WriteFile(w.named("cp-1").Path(node.OperationFile), []byte(`{"command":"apply","operator":"bob"}`), 0o600))
 			time.Sleep(node.OperationTimeout)
 		}})
@@ -197,7 +197,7 @@ func TestResumedRestoreRefusesAnOldFile(t *testing.T) {
 		old.create(t, w)
 		succeed(t, w, ann.apply(t, w))
 		succeed(t, w, ann.backup(t, w))
-		w.Run(ann.restore(t, w), Fault{Step: "cp-1 halt #2", Mode: KillAfter})
+		w.Run(ann.restore(t, w), Fault{Step: "cp-1 halt #1", Mode: KillAfter})
 		reachtest.WantErrorContains(t, w.Run(bob.restore(t, w), Fault{}).Err, `undoes these changes: node "w-1"`)
 	})
 }

@@ -338,7 +338,7 @@ func restoreSnapshot(ctx context.Context, d *drilling) error {
 		case e.Node != "" || e.Subject != "":
 		case e.Stage == "stop" && e.Kind == event.Started:
 			d.rec.RecordFault("etcd went back to a snapshot", false, reach.Names(d.via.ControlPlanes())...)
-		case e.Stage == "stop-etcd" && e.Kind == event.Done:
+		case e.Stage == "stop" && e.Kind == event.Done:
 			d.api.ExpectRestore(kept) // no API server answers now
 		}
 		d.via.Sink.Emit(e)

@@ -147,7 +147,9 @@ func (m *Machine) EtcdAccess() etcd.Access {
 	if a.Cert == nil { // m is no longer declared and has no certificates; those of any control plane work
 		a = m.via.EtcdAccess(a.Endpoint, m.via.Cluster.ControlPlanes()[0].Name)
 	}
-	a.Dial = m.dialer()
+	if a.Dial = m.dialer(); m.Host != nil && m.via.LocalNode == "" {
+		a.Nearby = m.Agent.Etcd(a)
+	}
 	return a
 }
 

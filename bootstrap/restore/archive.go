@@ -3,8 +3,6 @@ package restore
 import (
 	"bytes"
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -12,14 +10,18 @@ import (
 	"path/filepath"
 	"time"
 
+	digest "github.com/opencontainers/go-digest"
+
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/restoreplan"
 	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -34,7 +36,7 @@ type source struct {
 	isOfMember   bool              // it was made from a member's data, which the restore itself may replace
 	byClusterKey bool              // the cluster's own backup key has opened the archive, and no identity of the user's
 
-	write func(io.Writer) error // writes the snapshot
+	write func(io.Writer) error // writes the snapshot, packed with zstd
 	close func() error
 }
 
@@ -42,6 +44,7 @@ type source struct {
 type snapshot struct {
 	sum        string    // SHA-256 in hex: an interrupted restore goes on only with the same data
 	size       int64     // bytes
+	packed     node.Blob // describes what source.write produces
 	taken      time.Time // of a bare snapshot, the last write in it, or else to its file
 	revision   int64
 	kubernetes string // version; "" if a bare snapshot does not tell
@@ -101,7 +104,13 @@ func openArchive(path string, identities []string, largest int64) (_ *source, er
 	}()
 	s := &source{
 		path: path, fileSum: a.Sum(), archive: a, close: a.Close,
-		write: func(w io.Writer) error { return a.WriteSnapshot(w, largest) },
+		write: func(w io.Writer) error {
+			packed, err := a.PackedSnapshot()
+			if err != nil {
+				return err
+			}
+			return blob.Copier(packed)(w)
+		},
 	}
 	if size := a.Manifest().Snapshot.Size; size > largest {
 		return nil, tooLargeError(path, size, largest)
@@ -137,7 +146,16 @@ func (s *source) readArchive() error {
 	if s.isLocked() {
 		return nil
 	}
-	return s.write(io.Discard) // the checksum of the file does not prove that it unpacks to the declared size
+	// The checksum of the file does not prove that it unpacks to the declared size.
+	return s.measure(func(packed io.Writer) error { return s.archive.CheckSnapshot(packed, s.size) })
+}
+
+// measure sets s.packed to the digest and the size of what write produces.
+func (s *source) measure(write func(io.Writer) error) error {
+	sum := digest.SHA256.Digester()
+	err := write(io.MultiWriter(sum.Hash(), blob.Counter(func(size int64) { s.packed.Size = size })))
+	s.packed.Digest = sum.Digest().String()
+	return err
 }
 
 // tooLargeError refuses a snapshot above the quota: etcd would accept no more writes with it. It may also be forged, to
@@ -161,7 +179,13 @@ func openSnapshot(f *os.File, name string, largest int64) (_ *source, err error)
 		return exit.New(exit.Input, fmt.Sprintf("snapshot %s: %v", name, err),
 			"take another one: nothing of a damaged one can be relied upon")
 	}
-	size, err := etcd.CheckSnapshot(f)
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	size := info.Size()
+	content := func(w io.Writer) error { return blob.Copier(io.NewSectionReader(f, 0, size))(w) }
+	checked, err := etcd.CheckSnapshot(content)
 	if err != nil {
 		return nil, damaged(err)
 	}
@@ -172,26 +196,17 @@ func openSnapshot(f *os.File, name string, largest int64) (_ *source, err error)
 	if err != nil {
 		return nil, damaged(err)
 	}
-	info, err := f.Stat()
-	if err != nil {
-		return nil, err
-	}
-	h := sha256.New()
-	if _, err := io.Copy(h, io.NewSectionReader(f, 0, size)); err != nil {
-		return nil, err
-	}
-	sum := hex.EncodeToString(h.Sum(nil))
 	s := &source{
-		path: name, fileSum: sum,
+		path: name, fileSum: checked.SHA256,
 		snapshot: snapshot{
-			sum: sum, size: size, taken: cmp.Or(found.Written, info.ModTime()), revision: found.Revision,
+			sum: checked.SHA256, size: size, taken: cmp.Or(found.Written, info.ModTime()), revision: found.Revision,
 			kubernetes: found.Kubernetes(), etcd: found.Storage,
 		},
 		origin: origin{ca: found.CA},
 		close:  f.Close,
-		write:  func(w io.Writer) error { _, err := io.Copy(w, io.NewSectionReader(f, 0, size)); return err },
+		write:  func(w io.Writer) error { return blob.Compress(w, content) },
 	}
-	return s, nil
+	return s, s.measure(s.write)
 }
 
 // cluster reads the archive's cluster file as if it declared that version of Kubernetes. It leaves out flawed

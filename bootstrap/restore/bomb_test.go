@@ -6,6 +6,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/reach/reachtest"
 	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/backup/archive/archivetest"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
@@ -15,7 +16,7 @@ import (
 func TestRestoreRefusesBombs(t *testing.T) {
 	via := reachtest.New(t)
 	path, _ := reachtest.NewArchive(t, via, func(c *archive.Contents) {
-		c.Snapshot = reachtest.EmptySnapshot(16 << 20)
+		c.Snapshot = archivetest.Snapshot(make([]byte, 16<<20))
 		c.Spec = []byte("component \"etcd\" {\n  flags = { \"quota-backend-bytes\" = \"-1\" }\n}\n" + string(c.Spec))
 	})
 	via.Cluster.Flags = map[string]map[string]string{"etcd": {"quota-backend-bytes": "8388608"}}

@@ -1,7 +1,8 @@
 // Package restore gives etcd the data of an archive or a snapshot, on the same machines or on new ones. A restore ends
 // when etcd serves that data. All the rest is the ordinary apply, which it then runs.
 //
-// This file has the restore from top to bottom. The others have the checks of its plan.
+// This file has the restore from top to bottom. data.go brings the data to the members, and the others have the
+// checks of its plan.
 package restore
 
 import (
@@ -116,7 +117,7 @@ func (r *Restore) plan(ctx context.Context) (*Plan, error) {
 	if !r.journal.HasData { // otherwise an API server that comes up meanwhile shows the backup's record
 		p.Recheck = r.history.log.GuardUnchanged
 	}
-	p.Begin, p.Steps, p.Close = r.begin, r.steps(p), snapshots.PruneAfter(r.via, snapshots.BeforeRestore)
+	p.Begin, p.Steps, p.End, p.Close = r.begin, r.steps(p), r.discardUnused, snapshots.PruneAfter(r.via, snapshots.BeforeRestore)
 	return p, nil
 }
 
@@ -142,10 +143,13 @@ func (r *Restore) steps(p *Plan) []plan.Step {
 		step.If(r.takingOver, step.New("take-over", "kubeadm's control planes get etcd's tools",
 			func(ctx context.Context) error { return takeover.Claim(ctx, via) }, reach.Names(via.ControlPlanes())...)),
 		step.If(needsData, preloadSteps(via, reach.WithChanges(starting))),
+		step.If(needsData, step.New("prepare", "the backup's data is sent, and made ready beside the present data",
+			r.prepareData, reach.Names(r.members)...)),
 		step.If(needsData, step.New("snapshot", "etcd's present data goes to the state directory", r.snapshotBefore)),
 		step.StoppingAPI(step.New("journal", "the restore is noted; other commands are refused until etcd serves", r.beginJournal)),
-		r.stopStep("stop", "API servers, controllers and schedulers stop", stopping, clientPods, balancerPods),
-		r.stopStep("stop-etcd", "etcd stops", stopping, etcdPod, nil),
+		step.New("compare", "the machines get what they still lack for their start",
+			func(ctx context.Context) error { return r.prepareStart(ctx, starting) }, reach.Names(starting)...),
+		r.stopStep(stopping),
 		step.If(needsData, step.New("data", "etcd's data is moved aside and replaced", r.replaceData, reach.Names(r.members)...)),
 		step.New("start", "etcd, API servers and load balancers start",
 			func(ctx context.Context) error { return r.start(ctx, starting) }, reach.Names(starting)...),
@@ -248,68 +252,9 @@ func (r *Restore) beginJournal(ctx context.Context) error {
 	return r.saveDeclaration()
 }
 
-// stopGrace is how long a kubelet may take to end static pods. API servers finish open requests for up to half a
-// minute.
-const stopGrace = 45 * time.Second
-
-// Pods are stopped in this order, each group on all machines before the next one: no member may serve old data while
-// another has the new. Load balancers keep running, except on machines that are no longer part of the cluster.
-var (
-	clientPods   = []string{layout.APIServer, layout.ControllerManager, layout.Scheduler}
-	etcdPod      = []string{"etcd"}
-	balancerPods = []string{"keepalived", "haproxy"}
-)
-
-// stopStep returns the step that stops static pods on these control planes and on former machines. On former machines
-// it also stops formerOnly and the kubelet, which would go on as a node that another machine may be by now.
-func (r *Restore) stopStep(name, does string, planes []*reach.Machine, pods, formerOnly []string) []plan.Step {
-	former := answering(r.via.Former)
-	return step.OnMachines(r.via, name, does, slices.Concat(planes, former),
-		func(ctx context.Context, m *reach.Machine, sink event.Sink) error {
-			h := node.StopRequest{Pods: pods, AsideDir: "restore-" + r.journal.ID, Grace: stopGrace}
-			if slices.Contains(former, m) {
-				h.Pods, h.StopKubelet = slices.Concat(pods, formerOnly), true
-			}
-			return agent.Run(ctx, m.Agent, call.StopStaticPods, h, sink)
-		})
-}
-
-// replaceData restores the snapshot on every control plane, and notes that in the journal.
-func (r *Restore) replaceData(ctx context.Context) error {
-	err := r.via.RunParallelStage("data", r.members, func(m *reach.Machine, sink event.Sink) error {
-		return r.restoreData(ctx, m, sink)
-	})
-	if err != nil {
-		return err
-	}
-	r.journal.HasData = true
-	return record.Decide(ctx, r.via, func(s *statedir.State) {
-		s.Unfinished.Restore, s.Members = &r.journal, r.desired.Members
-	})
-}
-
-// restoreData restores the snapshot into m's etcd, unless this restore has done so already.
-func (r *Restore) restoreData(ctx context.Context, m *reach.Machine, sink event.Sink) error {
-	j, s := &r.journal, r.source
-	has, err := agent.Ask(ctx, m.Agent, call.EtcdOrigin, call.None{})
-	if err != nil || has.ID == j.ID {
-		return err
-	}
-	membership := r.desired.Members[m.Node.Name]
-	return m.Agent.RestoreEtcd(ctx, node.EtcdRestoreRequest{
-		ID: j.ID, SHA256: s.sum, Size: s.size, Member: m.Node.Name, PeerURL: components.PeerURL(m.Node),
-		InitialCluster: membership.Initial, Token: membership.Token, Revision: j.Bump,
-		Mark: components.EtcdMarkFile(membership.Token, m.Node.Name),
-	}, s.write, sink)
-}
-
-// start gives machines their state, and waits for the members. It writes nothing to the API, where a restored
-// webhook or alarm may refuse that.
-func (r *Restore) start(ctx context.Context, machines []*reach.Machine) error {
+// prepareStart computes the state of the machines, and sends what that needs. It comes before the stop, to shorten the outage.
+func (r *Restore) prepareStart(ctx context.Context, machines []*reach.Machine) error {
 	via := r.via
-	for _, m := range via.Machines {
-		m.Kube = nil // its connections lead to a server that was stopped
-	}
 	if via.Certs.SetReadsRetired(r.needsRetiredKeys()) { // until the apply has rewritten the Secrets
 		if err := cmp.Or(via.Dir.Save(via.Certs), r.readDesired(ctx)); err != nil {
 			return err
@@ -321,10 +266,39 @@ func (r *Restore) start(ctx context.Context, machines []*reach.Machine) error {
 	if err != nil {
 		return err
 	}
-	if err := install.SendBlobs(ctx, via, reach.WithChanges(machines)); err != nil {
-		return err
+	return install.SendBlobs(ctx, via, reach.WithChanges(machines))
+}
+
+// stopGrace is how long a kubelet may take to let go of static pods whose programs are killed.
+const stopGrace = 10 * time.Second
+
+// stopStep returns the step that stops these control planes, and the former machines. All stop before any gets the data:
+// no member may serve old data while another has the new. They are killed, since what they still write is replaced anyway.
+//
+// Load balancers keep running, except on former machines. There the kubelet stops too, which would go on as a node that
+// another machine may be by now.
+func (r *Restore) stopStep(planes []*reach.Machine) []plan.Step {
+	former := answering(r.via.Former)
+	return step.OnMachines(r.via, "stop", "etcd, API servers, controllers and schedulers stop", slices.Concat(planes, former),
+		func(ctx context.Context, m *reach.Machine, sink event.Sink) error {
+			h := node.StopRequest{
+				Pods:     []string{layout.APIServer, layout.ControllerManager, layout.Scheduler, "etcd"},
+				AsideDir: "restore-" + r.journal.ID, Kill: true, Grace: stopGrace,
+			}
+			if slices.Contains(former, m) { // keepalived must have the time to give up its address
+				h.Pods, h.StopKubelet, h.Kill = append(h.Pods, "keepalived", "haproxy"), true, false
+			}
+			return agent.Run(ctx, m.Agent, call.StopStaticPods, h, sink)
+		})
+}
+
+// start gives machines their state, and waits for the members. It writes nothing to the API, where a restored
+// webhook or alarm may refuse that.
+func (r *Restore) start(ctx context.Context, machines []*reach.Machine) error {
+	for _, m := range r.via.Machines {
+		m.Kube = nil // its connections lead to a server that was stopped
 	}
-	if err := install.Converge(ctx, via, reach.WithChanges(machines)); err != nil {
+	if err := install.Converge(ctx, r.via, machines); err != nil {
 		return err
 	}
 	return r.waitServing(ctx)

@@ -33,6 +33,8 @@ func main() {
 				fmt.Fprintln(os.Stderr, "etcd does not start:", err)
 				os.Exit(1)
 			}
+			args = skipFirstCheck(args, mark)
+			os.Args = args // etcd reads its flags there
 		}
 		if err := neverWaitForLog(); err != nil {
 			fmt.Fprintln(os.Stderr, "etcd stands still whenever nobody reads its log:", err)

@@ -21,10 +21,10 @@ const (
 	EtcdDataForeign EtcdDataState = "other"   // the data is another member's, or from an unfinished restore
 )
 
-// EtcdRestoreRequest asks a machine to replace its etcd data with a snapshot, as a member of a new etcd cluster. The snapshot
-// follows the request on the same stream.
+// EtcdRestoreRequest asks a machine to replace its etcd data with a snapshot, as a member of a new etcd cluster.
 type EtcdRestoreRequest struct {
 	ID             string `json:"id"`       // of the restore; repeating a request with the same ID changes nothing
+	Packed         Blob   `json:"packed"`   // the snapshot, packed with zstd, among the machine's blobs
 	SHA256         string `json:"sha256"`   // of the snapshot, in hex
 	Size           int64  `json:"size"`     // of the snapshot, in bytes
 	Member         string `json:"member"`   // the member's name

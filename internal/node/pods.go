@@ -35,6 +35,8 @@ type StopRequest struct {
 	StopKubelet bool `json:"kubelet,omitempty"`
 	// RestartKubelet restarts the kubelet, so that it forgets the pods and can start others of the same names.
 	RestartKubelet bool `json:"afresh,omitempty"`
+	// Kill ends their programs at once, without a chance to finish requests.
+	Kill bool `json:"kill,omitempty"`
 	// Grace is how long the kubelet may take to stop the pods. Then they are stopped without it.
 	Grace time.Duration `json:"grace"`
 }

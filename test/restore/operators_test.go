@@ -26,7 +26,7 @@ import (
 // operator finishes, saves what the cluster has stored meanwhile.
 func twoOperators(c *harness.Cluster, t *testing.T, file, archive string, archived map[string]string) {
 	other := secondOperator(c, file)
-	c.KilledAt(`cluster +stop-etcd +done`, "backup", "restore", "-f", file, archive, "--yes")
+	c.KilledAt(`cluster +stop +done`, "backup", "restore", "-f", file, archive, "--yes")
 	for _, verb := range []string{"plan", "status"} {
 		r := c.Run(verb, "-f", other)
 		if text := r.Stdout + r.Stderr; !strings.Contains(text, "a restore of "+archive) {

@@ -40,7 +40,7 @@ func ofVersions(c *harness.Cluster, path, identity, kubernetes, etcd string) str
 	if err != nil {
 		c.T.Fatal(err)
 	}
-	snapshot := func(w io.Writer, _ *archive.Manifest) error { return a.WriteSnapshot(w, 1<<30) }
+	snapshot := func(w io.Writer, _ *archive.Manifest) error { return a.CheckSnapshot(w, 1<<30) }
 	m.Versions.Kubernetes, m.Versions.Etcd = kubernetes, etcd
 	set, err := pki.Rebuild(map[string]map[string][]byte{m.Node: secrets})
 	if err != nil {

@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/reach"
@@ -29,21 +28,11 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// progressInterval is the least time between two reports of a snapshot's progress.
-const progressInterval = 200 * time.Millisecond
-
 // fromMember writes an archive with the data of a running member to path. The caller has judged its quorum.
 func fromMember(ctx context.Context, via *reach.Reach, e *quorum.Member, path string, sink event.Sink) (*status.Snapshot, error) {
 	name, compared := e.NodeName(), true
-	var reported time.Time
 	taken, err := create(ctx, via, path, schedule.Source{
-		Node: name, Member: e.Conn, WithoutQuorum: true,
-		Progress: func(bytes int64) {
-			if time.Since(reported) > progressInterval {
-				reported = time.Now()
-				sink.Emit(event.Event{Kind: event.Progress, Node: name, Subject: "snapshot", Done: bytes, Total: max(bytes, e.Seen.DBSize)})
-			}
-		},
+		Node: name, Member: e.Conn, WithoutQuorum: true, Sink: sink,
 		Uncompared: func(why error) {
 			compared = false
 			sink.Emit(event.Event{Kind: event.Warning, Node: name,
@@ -61,7 +50,8 @@ func fromMember(ctx context.Context, via *reach.Reach, e *quorum.Member, path st
 // neither a running member nor a quorum. The machine checks the snapshot against what etcd reads from the same files.
 func FromDisk(ctx context.Context, via *reach.Reach, m *reach.Machine, path string) (*status.Snapshot, error) {
 	taken, err := create(ctx, via, path, schedule.Source{
-		Node: m.Node.Name, FromFiles: func(to io.Writer) error { return agent.Download(ctx, m.Agent, call.SnapshotEtcd, call.None{}, to) },
+		Node: m.Node.Name, Sink: event.On(via.Sink, "", "snapshot"),
+		FromFiles: func(to io.Writer) error { return agent.Download(ctx, m.Agent, call.SnapshotEtcd, call.None{}, to) },
 	})
 	if err != nil {
 		return nil, fmt.Errorf("snapshot of the files of %s: %w", m.Node.Name, err)

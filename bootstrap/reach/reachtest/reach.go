@@ -4,13 +4,11 @@ package reachtest
 
 import (
 	"context"
-	"crypto/sha256"
 	"crypto/tls"
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
-	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -31,6 +29,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/reach"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/backup/archive/archivetest"
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
@@ -349,16 +348,6 @@ func IrreplaceableFiles(certs *pki.Set) map[string][]byte {
 	return files
 }
 
-// EmptySnapshot returns an [archive.Contents.Snapshot] that writes size zeros and their checksum.
-func EmptySnapshot(size int) func(io.Writer, *archive.Manifest) error {
-	return func(w io.Writer, _ *archive.Manifest) error {
-		db := make([]byte, size)
-		sum := sha256.Sum256(db)
-		_, err := w.Write(append(db, sum[:]...))
-		return err
-	}
-}
-
 // NewArchive writes a backup archive of r's cluster, and returns its path and the path of the age identity that
 // decrypts it, as the cluster's key does. change may edit the contents first, or be nil.
 func NewArchive(t *testing.T, via *reach.Reach, change func(*archive.Contents)) (path, identity string) {
@@ -385,7 +374,7 @@ func NewArchive(t *testing.T, via *reach.Reach, change func(*archive.Contents)) 
 				{Name: "cp-0", Peer: "https://10.0.0.10:2380"}, {Name: "cp-1", Peer: "https://10.0.0.11:2380"},
 			}},
 		},
-		Spec: config.Write(via.Cluster), Secrets: IrreplaceableFiles(via.Certs), Snapshot: EmptySnapshot(4096),
+		Spec: config.Write(via.Cluster), Secrets: IrreplaceableFiles(via.Certs), Snapshot: archivetest.Snapshot(make([]byte, 4096)),
 		Recipients: []archive.Recipient{recipient},
 	}
 	if c.Signer, err = via.Certs.CASigner(); err != nil {

@@ -8,10 +8,8 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/version"
 	"k8s.io/client-go/kubernetes/scheme"
 
@@ -243,12 +241,10 @@ func (r *Rollout) checkStoredVersions(ctx context.Context, _ *kube.Client, refus
 	if err != nil {
 		return err
 	}
-	for _, kind := range slices.SortedFunc(maps.Keys(stored), func(a, b schema.GroupVersionKind) int {
-		return strings.Compare(a.String(), b.String())
-	}) {
+	for _, kind := range stored {
 		if scheme.Scheme.IsGroupRegistered(kind.Group) && releases[target].Removed(kind.GroupVersion().String(), kind.Kind) {
 			refuse("", fmt.Sprintf("etcd holds %d objects as %s %s, which Kubernetes %s does not know any more",
-				stored[kind], kind.GroupVersion(), kind.Kind, r.Change.To),
+				kind.Objects, kind.GroupVersion(), kind.Kind, r.Change.To),
 				"write them anew with the version that runs, such as with `kubectl get --all-namespaces -o json | "+
 					"kubectl replace -f -`")
 		}

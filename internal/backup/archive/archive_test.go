@@ -21,6 +21,7 @@ import (
 	"filippo.io/age"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/needtest"
 )
@@ -34,9 +35,9 @@ func database(pages int) []byte {
 }
 
 func snapshotOf(db []byte) func(io.Writer, *Manifest) error {
-	return func(w io.Writer, _ *Manifest) error {
-		_, err := w.Write(db)
-		return err
+	return func(w io.Writer, m *Manifest) error {
+		m.Snapshot = Snapshot{Size: int64(len(db)), SHA256: hexSum(db)}
+		return blob.Compress(w, blob.Copier(bytes.NewReader(db)))
 	}
 }
 

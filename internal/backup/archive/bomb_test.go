@@ -10,14 +10,19 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/slipway/slipway/internal/base/blob"
 )
 
 // TestBomb: some KiB that unpack to far more than there is room for are refused before the first byte of it is written.
 func TestBomb(t *testing.T) {
 	key, recipient := identity(t)
 	c := contents(t, recipient)
-	c.Snapshot = func(w io.Writer, _ *Manifest) error {
-		_, err := io.CopyN(w, zeros{}, 300<<20+sha256.Size)
+	c.Snapshot = func(w io.Writer, m *Manifest) error {
+		const size = 300<<20 + sha256.Size
+		plain := newDigest()
+		err := blob.Compress(w, blob.Copier(io.TeeReader(io.LimitReader(zeros{}, size), plain)))
+		m.Snapshot = Snapshot{Size: size, SHA256: plain.String()}
 		return err
 	}
 	path := write(t, c)

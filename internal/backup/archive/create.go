@@ -2,7 +2,6 @@ package archive
 
 import (
 	"bytes"
-	"cmp"
 	"crypto"
 	"crypto/sha256"
 	"crypto/x509"
@@ -17,8 +16,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klauspost/compress/zstd"
-
 	"github.com/slipway/slipway/internal/base/durable"
 )
 
@@ -29,13 +26,13 @@ type Contents struct {
 	Secrets    map[string][]byte // key files by their path on a control plane, as pki.Rebuild takes them
 	Recipients []Recipient       // who can decrypt the archive; at least one
 	Signer     crypto.Signer     // the cluster's CA key
-	// Snapshot writes etcd's snapshot, and checks it. It may complete the manifest with what only the snapshot tells: the
-	// revisions, the hash and the versions.
-	Snapshot func(io.Writer, *Manifest) error
+	// Snapshot writes etcd's snapshot, packed with zstd, and checks it. It sets [Manifest.Snapshot], and may complete the
+	// manifest with what else only the snapshot tells: the revisions, the hash and the versions.
+	Snapshot func(packed io.Writer, m *Manifest) error
 }
 
 // Create atomically writes a signed and encrypted archive to path, with mode 0600, and returns its whole manifest. It
-// replaces an existing file. The snapshot is compressed and encrypted as it arrives.
+// replaces an existing file. The snapshot is encrypted as it arrives.
 func Create(path string, c Contents) (Manifest, error) {
 	m, err := create(path, c)
 	if err != nil {
@@ -171,19 +168,13 @@ func (c Contents) writeSnapshot(out io.Writer, m *Manifest) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	packer, err := zstd.NewWriter(encrypter)
-	if err != nil {
-		return 0, err
-	}
-	plain := newDigest()
-	err = c.Snapshot(io.MultiWriter(packer, plain), m)
-	if err := cmp.Or(err, packer.Close()); err != nil {
+	if err := c.Snapshot(encrypter, m); err != nil {
 		return 0, err
 	}
 	if err := encrypter.Close(); err != nil {
 		return 0, err
 	}
-	m.Snapshot, m.Sums.Snapshot = Snapshot{Size: plain.size, SHA256: plain.String()}, stored.String()
+	m.Sums.Snapshot = stored.String()
 	_, err = out.Write(make([]byte, padding(stored.size)))
 	return stored.size, err
 }

@@ -255,20 +255,39 @@ func (a *Archive) entry(files *tar.Reader, name string, most int64) ([]byte, err
 // WriteSnapshot decrypts and decompresses the etcd snapshot to w and verifies its checksum. If the snapshot is larger than most
 // bytes, WriteSnapshot writes nothing and returns [ErrTooLarge]. The output is valid only if the error is nil.
 func (a *Archive) WriteSnapshot(w io.Writer, most int64) error {
+	return a.writeSnapshot(w, io.Discard, most)
+}
+
+// CheckSnapshot is like [Archive.WriteSnapshot], but writes the snapshot as [Archive.PackedSnapshot] returns it.
+func (a *Archive) CheckSnapshot(packed io.Writer, most int64) error {
+	return a.writeSnapshot(io.Discard, packed, most)
+}
+
+// PackedSnapshot returns the decrypted snapshot, still packed with zstd. It does not check it.
+func (a *Archive) PackedSnapshot() (io.Reader, error) {
+	stored := io.NewSectionReader(a.snapshot, 0, a.snapshot.Size())
+	switch {
+	case a.IsLocked():
+		return nil, LockedError(a.path, a.manifest, "no key was found")
+	case !a.manifest.IsEncrypted():
+		return stored, nil
+	}
+	packed, err := age.Decrypt(stored, a.identities...)
+	if err != nil {
+		return nil, a.damaged("decrypt %s: %v", snapshotEntry+encrypted, err)
+	}
+	return packed, nil
+}
+
+func (a *Archive) writeSnapshot(w, packedCopy io.Writer, most int64) error {
 	if size := a.manifest.Snapshot.Size; size > most {
 		return tooLargeError(a.path, size, most)
 	}
-	if a.IsLocked() {
-		return LockedError(a.path, a.manifest, "no key was found")
+	packed, err := a.PackedSnapshot()
+	if err != nil {
+		return err
 	}
-	var packed io.Reader = io.NewSectionReader(a.snapshot, 0, a.snapshot.Size())
-	if a.manifest.IsEncrypted() {
-		var err error
-		if packed, err = age.Decrypt(packed, a.identities...); err != nil {
-			return a.damaged("decrypt %s: %v", snapshotEntry+encrypted, err)
-		}
-	}
-	unpacked, err := blob.Decompress(packed)
+	unpacked, err := blob.Decompress(io.TeeReader(packed, packedCopy))
 	if err != nil {
 		return a.damaged("%s: %v", snapshotEntry, err)
 	}

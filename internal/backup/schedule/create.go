@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/pki"
 )
@@ -28,12 +29,12 @@ type Source struct {
 	Files      map[string][]byte   // contents of pki.ArchivedPaths on the machine
 	Recipients []archive.Recipient // who can decrypt the archive, besides the holders of the cluster's backup key
 
-	Temp          string            // directory for the copy that [etcd.PassSnapshot] needs; "" for that of the archive
-	Progress      func(bytes int64) // gets the size of the snapshot so far; optional
-	WithoutQuorum bool              // Member's data is wanted, even if it may be stale
+	Temp          string     // directory for the copy that [etcd.PassSnapshot] needs; "" for that of the archive
+	Sink          event.Sink // gets the progress; optional
+	WithoutQuorum bool       // Member's data is wanted, even if it may be stale
 	// Uncompared, if set, accepts a snapshot that no attempt could compare with Member's data, and gets the reason.
 	Uncompared func(why error)
-	// FromFiles, if set, writes the snapshot in the place of Member.
+	// FromFiles, if set, writes the packed snapshot in the place of Member.
 	FromFiles func(io.Writer) error
 	// DataMayBeOlder says that the data may be from before Files and Kubernetes. The manifest then has the versions that
 	// the data tells, and no keyring, so that a restore reads the data with every retired key.
@@ -64,13 +65,15 @@ func CreateArchive(ctx context.Context, from Source, path string) (m archive.Man
 	}
 	from.Temp = cmp.Or(from.Temp, filepath.Dir(path))
 	for attempt := 1; ; attempt++ {
-		if c.Manifest, err = from.describe(ctx, keys); err != nil {
+		var size int64
+		if c.Manifest, size, err = from.describe(ctx, keys); err != nil {
 			return m, err
 		}
 		isLast := attempt == snapshotAttempts
 		c.Snapshot = func(to io.Writer, m *archive.Manifest) error {
-			found, err := from.snapshot(ctx, to, &m.Versions)
+			found, err := from.snapshot(ctx, to, size, &m.Versions)
 			m.Etcd.Revision, m.Etcd.CompactRevision, m.Etcd.HashKV = found.Revision, found.Compacted, found.Sum
+			m.Snapshot = archive.Snapshot(found.Checksum)
 			if isLast && from.Uncompared != nil && errors.Is(err, etcd.ErrCompacted) {
 				from.Uncompared(err)
 				return nil
@@ -93,8 +96,8 @@ func WithClusterKey(recipients []archive.Recipient, keys *pki.Set) ([]archive.Re
 	return append(slices.Clip(recipients), own), err
 }
 
-// describe returns the fields of the manifest that are known before the snapshot.
-func (from Source) describe(ctx context.Context, keys *pki.Set) (archive.Manifest, error) {
+// describe returns the fields of the manifest that are known before the snapshot, and the size of the member's database.
+func (from Source) describe(ctx context.Context, keys *pki.Set) (_ archive.Manifest, size int64, _ error) {
 	m := archive.Manifest{
 		Taken: time.Now().UTC().Truncate(time.Second), Cluster: from.Cluster, Node: from.Node,
 		Versions: archive.Versions{Kubernetes: from.Kubernetes, Slipway: from.Slipway},
@@ -103,58 +106,47 @@ func (from Source) describe(ctx context.Context, keys *pki.Set) (archive.Manifes
 		m.Keyring = DescribeKeyring(keys)
 	}
 	if from.FromFiles != nil {
-		return m, nil
+		return m, 0, nil
 	}
 	listMembers := from.Member.KnownMembers
 	if !from.WithoutQuorum {
 		if err := from.Member.CheckHealthy(ctx); err != nil {
-			return m, err
+			return m, 0, err
 		}
 		listMembers = from.Member.Members
 	}
 	status, err := from.Member.Status(ctx)
 	if err != nil {
-		return m, err
+		return m, 0, err
 	}
 	members, err := listMembers(ctx)
 	if err != nil {
-		return m, err
+		return m, 0, err
 	}
 	m.Versions.Etcd, m.Etcd = status.Version, archive.Etcd{Cluster: hex(status.ClusterID), Member: hex(status.ID)}
 	for _, e := range members {
 		m.Etcd.Members = append(m.Etcd.Members,
 			archive.Member{ID: hex(e.ID), Name: e.Name, Peer: e.Peer, Client: e.Client, Learner: e.Learner})
 	}
-	return m, nil
+	return m, status.DBSize, nil
 }
 
-// snapshot writes a checked snapshot into to, and returns the hash of its data. It corrects versions.
-func (from Source) snapshot(ctx context.Context, to io.Writer, versions *archive.Versions) (etcd.Hash, error) {
-	readVersions := func(path string) {
-		if from.DataMayBeOlder {
+// snapshot writes a checked and packed snapshot into to. size is about its unpacked size, or 0. It corrects versions.
+func (from Source) snapshot(ctx context.Context, to io.Writer, size int64, versions *archive.Versions) (etcd.Passed, error) {
+	p := etcd.Passage{To: to, Temp: from.Temp}
+	if from.Sink != nil {
+		p.Progress = event.Meter(event.On(from.Sink, from.Node, ""), "snapshot", size)
+	}
+	if from.DataMayBeOlder {
+		p.Read = func(path string) {
 			found, _ := etcd.InspectSnapshot(path) // data with an unreadable Node is worth keeping, too
 			versions.Kubernetes, versions.Etcd = cmp.Or(found.Kubernetes(), versions.Kubernetes), cmp.Or(versions.Etcd, found.Storage)
 		}
 	}
-	if from.Progress != nil {
-		to = io.MultiWriter(to, &progress{report: from.Progress})
-	}
 	if from.FromFiles != nil {
-		return etcd.PassSnapshot(to, from.Temp, from.FromFiles, readVersions)
+		return etcd.PassSnapshot(p, from.FromFiles)
 	}
-	return from.Member.StreamSnapshot(ctx, to, from.Temp, readVersions)
-}
-
-// progress reports how many bytes were written so far.
-type progress struct {
-	bytes  int64
-	report func(int64)
-}
-
-func (p *progress) Write(b []byte) (int, error) {
-	p.bytes += int64(len(b))
-	p.report(p.bytes)
-	return len(b), nil
+	return from.Member.StreamSnapshot(ctx, p)
 }
 
 // rebuildKeys returns the keys in from.Files. It returns an error if they are incomplete, belong to another cluster,

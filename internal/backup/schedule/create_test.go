@@ -50,7 +50,7 @@ func TestClusterKeyFitsTheRecipients(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "a"+Extension)
 		_, err = archive.Create(path, archive.Contents{
 			Manifest: frozen.Manifest(), Spec: frozen.ClusterFile(), Secrets: files, Recipients: recipients, Signer: signer,
-			Snapshot: func(w io.Writer, _ *archive.Manifest) error { return frozen.WriteSnapshot(w, 1<<20) },
+			Snapshot: func(w io.Writer, _ *archive.Manifest) error { return frozen.CheckSnapshot(w, 1<<20) },
 		})
 		must(err)
 		unlock(path, keys.BackupIdentities()...)

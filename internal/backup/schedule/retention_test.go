@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"crypto"
 	"crypto/ed25519"
-	"crypto/sha256"
 	"crypto/x509"
-	"io"
 	"os"
 	"path/filepath"
 	"testing"
@@ -15,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/backup/archive/archivetest"
 	"github.com/slipway/slipway/internal/backup/store"
 	"github.com/slipway/slipway/internal/backup/store/storetest"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -44,11 +43,7 @@ func putBy(t *testing.T, path, cluster, writer string, key crypto.Signer, hours 
 		t.Fatal(err)
 	}
 	db := bytes.Repeat([]byte("page"), 1024)
-	sum := sha256.Sum256(db)
-	snapshot := func(w io.Writer, _ *archive.Manifest) error {
-		_, err := w.Write(append(db, sum[:]...))
-		return err
-	}
+	snapshot := archivetest.Snapshot(db)
 	_, err = archive.Create(path, archive.Contents{
 		Manifest: archive.Manifest{
 			Taken: time.Date(2026, 1, 1, hours, 0, 0, 0, time.UTC), Cluster: archive.Cluster{Name: "prod", ID: cluster}, Node: "cp-1",

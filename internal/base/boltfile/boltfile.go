@@ -94,3 +94,32 @@ func walk(b *bbolt.Bucket) error {
 		return nil
 	})
 }
+
+// window is how many bytes of values [Each] reads before it maps the file again.
+const window = 32 << 20
+
+// Each calls visit for the keys of a bucket in their order, and fails like [View]. The bucket must exist, and nothing may
+// write to the file. The slices are valid only during the call. The process holds only a part of the file in memory.
+func Each(path string, bucket []byte, visit func(key, value []byte) error) error {
+	for from := []byte{}; from != nil; {
+		err := View(path, func(tx *bbolt.Tx) error {
+			cursor := tx.Bucket(bucket).Cursor()
+			key, value := cursor.Seek(from)
+			for read := 0; key != nil && read < window; key, value = cursor.Next() {
+				if err := visit(key, value); err != nil {
+					return err
+				}
+				read += len(key) + len(value)
+			}
+			if key != nil && bytes.Compare(key, from) <= 0 {
+				return &DamagedError{"its keys are out of order"}
+			}
+			from = bytes.Clone(key)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

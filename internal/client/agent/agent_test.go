@@ -45,13 +45,10 @@ func scripted(t *testing.T, script string) *Agent {
 
 func TestNeeded(t *testing.T) {
 	a, b, c := bundletest.Blob(t, "a"), bundletest.Blob(t, "bb"), bundletest.Blob(t, "ccc")
-	digests, sizes := needed([]node.Change{
+	got := needed([]node.Change{
 		{ID: "binary a", Blobs: []node.Blob{b}}, {ID: "swap"}, {ID: "image x", Blobs: []node.Blob{c, a}}, {ID: "image y", Blobs: []node.Blob{c, b}},
 	})
-	if diff := cmp.Diff([]string{b.Digest, c.Digest, a.Digest}, digests); diff != "" {
-		t.Error(diff)
-	}
-	if diff := cmp.Diff(map[string]int64{a.Digest: a.Size, b.Digest: b.Size, c.Digest: c.Size}, sizes); diff != "" {
+	if diff := cmp.Diff([]node.Blob{b, c, a}, got); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -168,7 +165,11 @@ esac`)
 	}
 	defer stream.Close()
 	store := blob.Store{Dir: filepath.Join(dir, "blobs")}
-	if err := store.Receive(stream); err != nil {
+	upload, err := call.Decode[call.Upload[call.BlobStream]](stream)
+	if err != nil || upload.Request.Packed {
+		t.Fatalf("got %+v, %v, want a plain stream of blobs that are packed already", upload.Request, err)
+	}
+	if err := store.Receive(upload.Data); err != nil {
 		t.Fatal(err)
 	}
 	if left, err := store.Missing([]string{one.Digest, three.Digest}); err != nil || len(left) != 1 || left[0] != one.Digest {

@@ -105,30 +105,3 @@ func (a *Agent) Observe(ctx context.Context, request node.FactsRequest) (seen no
 	}
 	return seen, err
 }
-
-// RestoreEtcd runs [call.RestoreEtcd] with the snapshot that write produces.
-func (a *Agent) RestoreEtcd(ctx context.Context, s node.EtcdRestoreRequest, write func(io.Writer) error, sink event.Sink) error {
-	return pipe(write, func(snapshot io.Reader) error {
-		return Run(ctx, a, call.RestoreEtcd, call.Upload[node.EtcdRestoreRequest]{Request: s, Data: snapshot}, sink)
-	})
-}
-
-// pipe lets upload read what write produces. The error of write comes first: it says why the machine got no more.
-func pipe(write func(io.Writer) error, upload func(io.Reader) error) error {
-	r, w := io.Pipe()
-	written := make(chan error, 1)
-	go func() {
-		defer exit.OnPanic()
-		err := write(w)
-		w.CloseWithError(err)
-		written <- err
-	}()
-	err := upload(r)
-	r.CloseWithError(errStopped)
-	if failed := <-written; failed != nil && !errors.Is(failed, errStopped) {
-		return failed
-	}
-	return err
-}
-
-var errStopped = errors.New("the machine stopped reading")

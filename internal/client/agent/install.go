@@ -5,18 +5,13 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
-	"slices"
 	"strings"
-	"sync/atomic"
 
 	"github.com/slipway/slipway/internal/base/arch"
-	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
-	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/client/host"
-	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/call"
 	"github.com/slipway/slipway/internal/node/relay"
 )
@@ -237,58 +232,4 @@ func (a *Agent) uploadProgram(ctx context.Context, path string) error {
 	}
 	defer program.Close()
 	return a.install(ctx, path, "sh", unpack, program)
-}
-
-// SendBlobs transfers the blobs that changes need and the machine lacks, by upload or from another machine. One of the
-// bundles must have each. It reports progress in bytes to sink.
-func (a *Agent) SendBlobs(ctx context.Context, changes []node.Change, sink event.Sink, bundles ...*bundle.Bundle) error {
-	wanted, sizes := needed(changes)
-	if len(wanted) == 0 {
-		return nil
-	}
-	var total int64
-	var done atomic.Int64
-	progress := func(n int64) {
-		sink.Emit(event.Event{Kind: event.Progress, Subject: "payload", Done: done.Add(n), Total: total})
-	}
-	return a.share(ctx, false, relay.Member{
-		Missing: func() (missing []string, err error) {
-			missing, err = Ask(ctx, a, call.MissingBlobs, wanted)
-			missing = slices.DeleteFunc(wanted, func(d string) bool { return !slices.Contains(missing, d) })
-			for _, digest := range missing {
-				total += sizes[digest]
-			}
-			return missing, err
-		},
-		Upload: func(digests []string) error {
-			write := func(w io.Writer) error { return bundle.WriteTar(w, digests, progress, bundles...) }
-			return pipe(write, func(tar io.Reader) error {
-				return Do(ctx, a, call.StoreBlobs, call.Upload[call.None]{Data: tar})
-			})
-		},
-	}, func(keys relay.Keys, from netip.AddrPort, digests []string) error {
-		order, size := relay.FetchRequest{Keys: keys, From: from}, int64(0)
-		for _, d := range digests {
-			order.Blobs, size = append(order.Blobs, node.Blob{Digest: d, Size: sizes[d]}), size+sizes[d]
-		}
-		err := Do(ctx, a, call.FetchBlobs, order)
-		if err == nil {
-			progress(size)
-		}
-		return err
-	})
-}
-
-// needed lists the blobs of changes once each, in order, with their sizes.
-func needed(changes []node.Change) (digests []string, sizes map[string]int64) {
-	sizes = map[string]int64{}
-	for _, c := range changes {
-		for _, b := range c.Blobs {
-			if _, seen := sizes[b.Digest]; !seen {
-				sizes[b.Digest] = b.Size
-				digests = append(digests, b.Digest)
-			}
-		}
-	}
-	return digests, sizes
 }

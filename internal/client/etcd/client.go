@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/url"
 	"strings"
@@ -24,7 +25,16 @@ type Access struct {
 	Endpoint      string // https://10.0.0.11:2379
 	CA, Cert, Key []byte // PEM
 	// Dial opens the connections. If it is nil, they are made directly from this machine.
-	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	Dial func(ctx context.Context, network, address string) (net.Conn, error) `json:"-"`
+	// Nearby, if set, takes over the requests that read the whole database.
+	Nearby Nearby `json:"-"`
+}
+
+// Nearby is a client on the member's own machine. Only its results cross the line to the operator.
+type Nearby interface {
+	WriteSnapshot(ctx context.Context, to io.Writer) error
+	StoredKinds(ctx context.Context) ([]StoredKind, error)
+	FindEncrypted(ctx context.Context, provider string) (string, error)
 }
 
 // tlsConfig returns the TLS configuration for connections to the member.
@@ -59,6 +69,7 @@ type Client struct {
 	api      *clientv3.Client
 	endpoint string
 	borrowed bool
+	nearby   Nearby // nil for none
 	dial     func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
@@ -82,7 +93,7 @@ func Connect(a Access, options ...grpc.DialOption) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("etcd client of %s: %w", a.Endpoint, err)
 	}
-	return &Client{api: api, endpoint: a.Endpoint, dial: a.Dial}, nil
+	return &Client{api: api, endpoint: a.Endpoint, dial: a.Dial, nearby: a.Nearby}, nil
 }
 
 // hostPort returns the host and port of a URL, or endpoint itself if that is not a URL.

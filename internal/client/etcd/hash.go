@@ -4,16 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
-	"path/filepath"
+	"hash/crc32"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"go.etcd.io/etcd/server/v3/lease"
-	"go.etcd.io/etcd/server/v3/storage/backend"
-	"go.etcd.io/etcd/server/v3/storage/mvcc"
-	"go.uber.org/zap"
+	"go.etcd.io/etcd/server/v3/storage/schema"
 )
 
 // Hash is a checksum of a member's keys and values up to a revision. If two hashes are [Hash.Comparable] and their sums
@@ -54,44 +49,32 @@ func (c *Client) HashKV(ctx context.Context, revision int64) (Hash, error) {
 	return Hash{Sum: h.Hash, Revision: h.HashRevision, Compacted: h.CompactRevision}, nil
 }
 
-// HashFile returns the hash of the data in a database or snapshot file, as [Client.HashKV] computes it. etcd's code
-// writes to the file that it opens, so HashFile works on a temporary copy in the same directory.
-func HashFile(path string) (h Hash, err error) {
-	in, err := os.Open(path)
-	if err != nil {
-		return Hash{}, err
-	}
-	defer in.Close()
-	out, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".look-*") // of mode 0600
-	if err != nil {
-		return Hash{}, err
-	}
-	defer os.Remove(out.Name())
-	_, err = io.Copy(out, in)
-	if err = errors.Join(err, out.Close()); err != nil {
-		return Hash{}, fmt.Errorf("copy %s to look into it: %w", path, err)
-	}
-	return hashDatabase(out.Name())
-}
-
-// hashDatabase hashes as etcdutl does. etcd's code panics on a damaged database, and on keys with a lease unless it has
-// a lessor, so it gets a fake one.
-// https://github.com/etcd-io/etcd/blob/v3.6.0/etcdutl/etcdutl/hashkv_command.go
-func hashDatabase(path string) (h Hash, err error) {
-	defer func() {
-		if why := recover(); why != nil {
-			err = fmt.Errorf("the database is damaged: %v", why)
-		}
-	}()
-	config := backend.DefaultBackendConfig(zap.NewNop())
-	config.Path = path
-	b := backend.New(config)
-	defer func() { err = errors.Join(err, b.Close()) }()
-	store := mvcc.NewStore(zap.NewNop(), b, &lease.FakeLessor{}, mvcc.StoreConfig{})
-	defer func() { err = errors.Join(err, store.Close()) }()
-	found, _, err := mvcc.NewHashStorage(zap.NewNop(), store).HashByRev(0)
+// HashFile returns the hash of the data in a database or snapshot file, as [Client.HashKV] computes it for the last revision.
+func HashFile(path string) (Hash, error) {
+	x, err := readIndex(path)
 	if err != nil {
 		return Hash{}, fmt.Errorf("hash of the database: %w", err)
 	}
-	return Hash{Sum: found.Hash, Revision: found.Revision, Compacted: found.CompactRevision}, nil
+	return x.hash()
 }
+
+// hash covers all entries since the compaction, and of the earlier ones those that are live. Without any live one, etcd
+// covers all.
+// https://github.com/etcd-io/etcd/blob/v3.7.5/server/storage/mvcc/hash.go
+func (x *index) hash() (Hash, error) {
+	sum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+	sum.Write(schema.Key.Name())
+	err := x.each(func(e entry) error {
+		isCompacted := e.main() <= x.compacted && len(x.live) > 0 && !x.isLive(e)
+		isLastDeletion := e.main() == x.compacted && e.isDeletion()
+		if !isCompacted && !isLastDeletion {
+			sum.Write(e.revision)
+			sum.Write(e.stored)
+		}
+		return nil
+	})
+	return Hash{Sum: sum.Sum32(), Revision: x.revision(), Compacted: x.compacted}, err
+}
+
+// revision returns the revision that a member has when it starts from the file.
+func (x *index) revision() int64 { return max(1, x.last, x.compacted) }

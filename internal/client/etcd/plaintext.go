@@ -88,6 +88,6 @@ func (c *Client) HasOldSecrets(ctx context.Context) (bool, error) {
 	for _, err := range c.PlaintextSecrets(ctx) {
 		return err == nil, err
 	}
-	mark, err := c.page(ctx, oldSecretsKey, oldSecretsKey+"\x00")
+	mark, err := c.page(ctx, oldSecretsKey, oldSecretsKey+"\x00", 1)
 	return err == nil && len(mark.Kvs) > 0, err
 }

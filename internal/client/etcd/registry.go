@@ -5,8 +5,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"slices"
+	"strings"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -23,32 +26,60 @@ const (
 // https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/runtime/serializer/protobuf/protobuf.go
 var protobufPrefix = []byte("k8s\x00")
 
-// StoredKinds counts the Kubernetes objects in etcd by the group, version and kind that they are stored as. It skips
-// encrypted objects.
-func (c *Client) StoredKinds(ctx context.Context) (map[schema.GroupVersionKind]int, error) {
+// StoredKind is how many objects etcd holds as one group, version and kind.
+type StoredKind struct {
+	schema.GroupVersionKind
+	Objects int
+}
+
+// StoredKinds counts the Kubernetes objects in etcd by what they are stored as. It skips encrypted objects. The result is sorted.
+func (c *Client) StoredKinds(ctx context.Context) (all []StoredKind, _ error) {
+	if c.nearby != nil {
+		return c.nearby.StoredKinds(ctx)
+	}
 	found := map[schema.GroupVersionKind]int{}
-	end := clientv3.GetPrefixRangeEnd(registry)
-	for from := registry; ; {
-		got, err := c.page(ctx, from, end)
+	for kv, err := range c.objects(ctx) {
 		if err != nil {
 			return nil, err
 		}
-		for _, kv := range got.Kvs {
-			if kind, ok := storedKind(kv.Value); ok {
-				found[kind]++
+		if kind, ok := storedKind(kv.Value); ok {
+			found[kind]++
+		}
+	}
+	for kind, objects := range found {
+		all = append(all, StoredKind{kind, objects})
+	}
+	slices.SortFunc(all, func(a, b StoredKind) int { return strings.Compare(a.String(), b.String()) })
+	return all, nil
+}
+
+// objects yields all that Kubernetes stores, and ends after an error.
+func (c *Client) objects(ctx context.Context) iter.Seq2[*mvccpb.KeyValue, error] {
+	return func(yield func(*mvccpb.KeyValue, error) bool) {
+		for from, limit := registry, int64(page); ; {
+			got, err := c.page(ctx, from, clientv3.GetPrefixRangeEnd(registry), limit)
+			if err != nil {
+				yield(nil, err)
+				return
 			}
+			for _, kv := range got.Kvs {
+				if !yield(kv, nil) {
+					return
+				}
+			}
+			if !got.More || len(got.Kvs) == 0 {
+				return
+			}
+			from = string(got.Kvs[len(got.Kvs)-1].Key) + "\x00"
+			limit = max(page, got.Count/page) // etcd counts the rest for each page, so many objects need larger pages
 		}
-		if !got.More || len(got.Kvs) == 0 {
-			return found, nil
-		}
-		from = string(got.Kvs[len(got.Kvs)-1].Key) + "\x00"
 	}
 }
 
-func (c *Client) page(ctx context.Context, from, end string) (*clientv3.GetResponse, error) {
+func (c *Client) page(ctx context.Context, from, end string, limit int64) (*clientv3.GetResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	got, err := c.api.Get(ctx, from, clientv3.WithRange(end), clientv3.WithLimit(page), clientv3.WithSerializable())
+	got, err := c.api.Get(ctx, from, clientv3.WithRange(end), clientv3.WithLimit(limit), clientv3.WithSerializable())
 	if err != nil {
 		return nil, fmt.Errorf("etcd %s: read: %w", c.endpoint, err)
 	}
@@ -74,6 +105,21 @@ func storedKind(value []byte) (schema.GroupVersionKind, bool) {
 // https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/server/options/encryptionconfig/config.go
 var encryptedPrefix = []byte("k8s:enc:")
 
+// FindEncrypted returns the key of an object that provider has encrypted, or "" if there is none. provider is what follows
+// "k8s:enc:" in the stored value, such as "kms:v2:vault:".
+func (c *Client) FindEncrypted(ctx context.Context, provider string) (string, error) {
+	if c.nearby != nil {
+		return c.nearby.FindEncrypted(ctx, provider)
+	}
+	prefix := slices.Concat(encryptedPrefix, []byte(provider))
+	for kv, err := range c.objects(ctx) {
+		if err != nil || bytes.HasPrefix(kv.GetValue(), prefix) {
+			return string(kv.GetKey()), err
+		}
+	}
+	return "", nil
+}
+
 // RegistryKeys lists the keys of the Kubernetes objects in etcd.
 type RegistryKeys struct {
 	Keys      []string // without the prefix /registry/
@@ -96,27 +142,6 @@ func (c *Client) ListRegistry(ctx context.Context, revision int64) (s RegistryKe
 		}
 		if !got.More || len(got.Kvs) == 0 {
 			return s, nil
-		}
-		from = string(got.Kvs[len(got.Kvs)-1].Key) + "\x00"
-	}
-}
-
-// FindEncrypted returns the key of an object that provider has encrypted, or "" if there is none. provider is what follows
-// "k8s:enc:" in the stored value, such as "kms:v2:vault:".
-func (c *Client) FindEncrypted(ctx context.Context, provider string) (string, error) {
-	prefix, end := slices.Concat(encryptedPrefix, []byte(provider)), clientv3.GetPrefixRangeEnd(registry)
-	for from := registry; ; {
-		got, err := c.page(ctx, from, end)
-		if err != nil {
-			return "", err
-		}
-		for _, kv := range got.Kvs {
-			if bytes.HasPrefix(kv.Value, prefix) {
-				return string(kv.Key), nil
-			}
-		}
-		if !got.More || len(got.Kvs) == 0 {
-			return "", nil
 		}
 		from = string(got.Kvs[len(got.Kvs)-1].Key) + "\x00"
 	}

@@ -5,25 +5,21 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/binary"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
 	"math"
-	"os"
 	"strings"
 	"time"
 
-	"go.etcd.io/bbolt"
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"google.golang.org/protobuf/proto"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/slipway/slipway/internal/base/boltfile"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
@@ -31,28 +27,41 @@ import (
 // BlockSize divides the size of every database, in bytes. A snapshot is longer by its checksum.
 const BlockSize = 512
 
-// CheckSnapshot verifies the SHA-256 checksum at the end of a snapshot file, and returns the size of the file in bytes.
-func CheckSnapshot(f *os.File) (size int64, err error) {
-	info, err := f.Stat()
-	if err != nil {
-		return 0, err
+// Checksum describes the bytes of a snapshot.
+type Checksum struct {
+	Size   int64
+	SHA256 string // of all of them, in hex
+}
+
+// CheckSnapshot verifies the SHA-256 checksum at the end of the snapshot that write produces.
+func CheckSnapshot(write func(io.Writer) error) (Checksum, error) {
+	s := &summer{hash: sha256.New()}
+	switch err := write(s); {
+	case err != nil:
+		return Checksum{}, err
+	case s.size%BlockSize != sha256.Size:
+		return Checksum{}, fmt.Errorf("%d bytes are no database with its sum", s.size)
+	case !bytes.Equal(s.tail, s.hash.Sum(nil)):
+		return Checksum{}, errors.New("it is damaged, by the sum at its end")
 	}
-	size = info.Size()
-	if size%BlockSize != sha256.Size {
-		return 0, fmt.Errorf("%d bytes are no database with its sum", size)
+	s.hash.Write(s.tail)
+	return Checksum{s.size, hex.EncodeToString(s.hash.Sum(nil))}, nil
+}
+
+// summer hashes all but the last bytes, which may be the checksum.
+type summer struct {
+	hash hash.Hash
+	tail []byte
+	size int64
+}
+
+func (s *summer) Write(p []byte) (int, error) {
+	s.size, s.tail = s.size+int64(len(p)), append(s.tail, p...)
+	if n := len(s.tail) - sha256.Size; n > 0 {
+		s.hash.Write(s.tail[:n])
+		s.tail = append(s.tail[:0], s.tail[n:]...)
 	}
-	h := sha256.New()
-	if _, err := io.Copy(h, io.NewSectionReader(f, 0, size-sha256.Size)); err != nil {
-		return 0, err
-	}
-	want := make([]byte, sha256.Size)
-	if _, err := f.ReadAt(want, size-sha256.Size); err != nil {
-		return 0, err
-	}
-	if !bytes.Equal(want, h.Sum(nil)) {
-		return 0, errors.New("it is damaged, by the sum at its end")
-	}
-	return size, nil
+	return len(p), nil
 }
 
 // defaultQuota is the quota in bytes that etcd uses if it is given 0.
@@ -99,9 +108,6 @@ const (
 	rootCA    = registry + "configmaps/kube-system/kube-root-ca.crt"
 	nodes     = registry + "minions/" // what the API calls nodes
 	leaseKeys = registry + "leases/"
-	// A revision is its main part, a mark and its sub part; one more byte says that the key was deleted there.
-	// https://github.com/etcd-io/etcd/blob/v3.6.0/server/storage/mvcc/revision.go
-	revisionSize = 8 + 1 + 8
 )
 
 // IsUsed reports whether a member has ever applied an entry to the database at path. It returns false if the database
@@ -115,46 +121,25 @@ func IsUsed(path string) bool {
 // checksum: [CheckSnapshot] does.
 func InspectSnapshot(path string) (SnapshotInfo, error) {
 	out := SnapshotInfo{Kubelets: map[string]string{}}
-	last := map[string][]byte{} // values of the keys that are looked at below, nil of all others
-	err := boltfile.View(path, func(tx *bbolt.Tx) error {
-		if meta := tx.Bucket([]byte("meta")); meta != nil {
-			out.Storage = string(meta.Get([]byte("storageVersion")))
-		}
-		keys := tx.Bucket([]byte("key"))
-		if keys == nil {
-			return errors.New("it is no database of etcd's: it has no keys")
-		}
-		return keys.ForEach(func(revision, value []byte) error {
-			if len(revision) < revisionSize {
-				return errors.New("a revision in it cannot be read")
-			}
-			out.Revision = int64(binary.BigEndian.Uint64(revision))
-			var kv mvccpb.KeyValue
-			if err := proto.Unmarshal(value, &kv); err != nil {
-				return fmt.Errorf("a value in it cannot be read: %w", err)
-			}
-			if bytes.HasPrefix(kv.Key, []byte(leaseKeys)) {
-				out.Written = cmp.Or(renewTime(kv.Value), out.Written)
-			}
-			switch key := string(kv.Key); {
-			case len(revision) > revisionSize:
-				delete(last, key)
-			case key == rootCA || strings.HasPrefix(key, nodes):
-				last[key] = kv.Value
-			default:
-				last[key] = nil
-			}
-			return nil
-		})
-	})
+	x, err := readIndex(path)
 	if err != nil {
 		return out, fmt.Errorf("snapshot %s: %w", path, err)
 	}
-	out.Keys = len(last)
-	for key, value := range last {
-		if err := out.learn(key, value); err != nil {
-			return out, fmt.Errorf("snapshot %s: %s: %w", path, key, err)
+	out.Revision, out.Keys, out.Storage = x.last, len(x.live), x.storage
+	err = x.each(func(e entry) error {
+		switch key := string(e.key); {
+		case strings.HasPrefix(key, leaseKeys):
+			out.Written = cmp.Or(renewTime(e.value), out.Written)
+		case key != rootCA && !strings.HasPrefix(key, nodes):
+		case x.isLive(e):
+			if err := out.learn(key, e.value); err != nil {
+				return fmt.Errorf("%s: %w", key, err)
+			}
 		}
+		return nil
+	})
+	if err != nil {
+		return out, fmt.Errorf("snapshot %s: %w", path, err)
 	}
 	return out, nil
 }
@@ -162,7 +147,7 @@ func InspectSnapshot(path string) (SnapshotInfo, error) {
 func (i *SnapshotInfo) learn(key string, value []byte) error {
 	text, ok := strings.CutPrefix(string(value), string(protobufPrefix))
 	if !ok {
-		return nil // one of the others, or stored in another form
+		return nil // it is stored in another form
 	}
 	var u runtime.Unknown
 	if err := u.Unmarshal([]byte(text)); err != nil {

@@ -1,11 +1,13 @@
 package etcd
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -25,6 +27,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/boltfile"
 )
 
@@ -84,19 +87,47 @@ func TestTakeCompares(t *testing.T) {
 		}
 	}
 	temp := t.TempDir()
-	first, err := c.StreamSnapshot(t.Context(), io.Discard, temp)
+	first, err := c.StreamSnapshot(t.Context(), Passage{To: io.Discard, Temp: temp})
 	if err != nil || first.Revision != 21 || first.Compacted != -1 || first.Sum == 0 {
 		t.Fatalf("%+v, %v", first, err)
 	}
 	if _, err := c.api.Compact(t.Context(), 10, clientv3.WithCompactPhysical()); err != nil {
 		t.Fatal(err)
 	}
-	if taken, err := c.StreamSnapshot(t.Context(), io.Discard, temp); err != nil || taken.Compacted != 10 {
+	if taken, err := c.StreamSnapshot(t.Context(), Passage{To: io.Discard, Temp: temp}); err != nil || taken.Compacted != 10 {
 		t.Fatalf("%+v, %v", taken, err)
 	}
 	c.api.Maintenance = otherwise{c.api.Maintenance}
-	if taken, err := c.StreamSnapshot(t.Context(), io.Discard, temp); err == nil || !strings.Contains(err.Error(), "is not what the member holds") {
+	if taken, err := c.StreamSnapshot(t.Context(), Passage{To: io.Discard, Temp: temp}); err == nil || !strings.Contains(err.Error(), "is not what the member holds") {
 		t.Errorf("%+v, %v", taken, err)
+	}
+}
+
+// A snapshot is taken only if its hash is the member's. So this compares our hash with etcd's, over many histories.
+func TestHashIsThatOfEtcd(t *testing.T) {
+	c, random, temp := alone(t), rand.New(rand.NewPCG(1, 2)), t.TempDir()
+	var compacted int64
+	for step := range 120 {
+		key := fmt.Sprint("/registry/", random.IntN(4))
+		op := []clientv3.Op{
+			clientv3.OpPut(key, fmt.Sprint(step)), clientv3.OpPut(key, ""), clientv3.OpDelete(key), clientv3.OpDelete("/", clientv3.WithPrefix()),
+		}[random.IntN(4)]
+		done, err := c.api.Txn(t.Context()).Then(op).Commit()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if at := done.Header.Revision - random.Int64N(3); at > compacted && random.IntN(4) == 0 {
+			if _, err := c.api.Compact(t.Context(), at, clientv3.WithCompactPhysical()); err != nil {
+				t.Fatal(err)
+			}
+			compacted = at
+		}
+		if compacted == done.Header.Revision { // etcd answers with the hash that it had before that compaction
+			continue
+		}
+		if _, err := c.StreamSnapshot(t.Context(), Passage{To: io.Discard, Temp: temp}); err != nil {
+			t.Fatalf("after step %d: %v", step, err)
+		}
 	}
 }
 
@@ -113,22 +144,22 @@ func TestStreamedSnapshotLeavesNoFile(t *testing.T) {
 	if _, err := c.api.Put(t.Context(), "/registry/a", "b"); err != nil {
 		t.Fatal(err)
 	}
-	var snapshot []byte
-	_, err := c.StreamSnapshot(t.Context(), watcher(func(p []byte) {
+	var packed, unpacked bytes.Buffer
+	_, err := c.StreamSnapshot(t.Context(), Passage{Temp: temp, To: watcher(func(p []byte) {
 		if files, err := os.ReadDir(temp); err != nil || len(files) > 0 {
 			t.Errorf("while it is taken: got the files %v, %v, want none", files, err)
 		}
-		snapshot = append(snapshot, p...)
-	}), temp)
-	if err != nil {
+		packed.Write(p)
+	})})
+	if err := errors.Join(err, blob.Unpack(&unpacked, blob.Copier(&packed))); err != nil {
 		t.Fatal(err)
 	}
+	snapshot := unpacked.Bytes()
 	flipped := slices.Clone(snapshot)
 	flipped[5000] ^= 1
 	for want, content := range map[string][]byte{"": snapshot, "it is damaged": flipped, "no database": snapshot[:5000]} {
-		_, err := PassSnapshot(io.Discard, temp, func(w io.Writer) error {
-			_, err := w.Write(content)
-			return err
+		_, err := PassSnapshot(Passage{To: io.Discard, Temp: temp}, func(w io.Writer) error {
+			return blob.Compress(w, blob.Copier(bytes.NewReader(content)))
 		})
 		if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %q", err, want)
@@ -149,7 +180,7 @@ func TestCompactionDuringASnapshot(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	found, err := c.StreamSnapshot(t.Context(), watcher(func([]byte) { compact() }), t.TempDir())
+	found, err := c.StreamSnapshot(t.Context(), Passage{To: watcher(func([]byte) { compact() }), Temp: t.TempDir()})
 	if !errors.Is(err, ErrCompacted) || found.Revision != 6 {
 		t.Errorf("got revision %d, %v, want 6 and ErrCompacted", found.Revision, err)
 	}

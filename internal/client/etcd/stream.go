@@ -6,24 +6,46 @@ import (
 	"fmt"
 	"io"
 	"os"
+
+	"github.com/slipway/slipway/internal/base/blob"
 )
 
-// StreamSnapshot writes a snapshot of the member's database into to, and returns the hash of its data. It verifies the
-// checksum, which only proves that the transfer was intact, and compares the hash with the member's own at the same
-// revision. The output is valid only if the error is nil. temp and readers are as for [PassSnapshot].
-//
-// If the member has compacted meanwhile, the hashes cannot be compared. The error then wraps [ErrCompacted], and the
-// hash is returned with it.
-func (c *Client) StreamSnapshot(ctx context.Context, to io.Writer, temp string, readers ...func(path string)) (found Hash, err error) {
+// Passed describes a snapshot that was checked on its way.
+type Passed struct {
+	Hash
+	Checksum
+}
+
+// Passage says what happens to a snapshot on its way.
+type Passage struct {
+	To io.Writer // gets it packed with zstd; the output is valid only if no error is returned
+	// Temp is a directory with room for one unpacked copy, because only a file can be hashed. That file has no name: nobody
+	// finds it, and it is gone when the process ends, even by a kill.
+	Temp     string
+	Progress func(bytes int64) // gets the unpacked size so far; optional
+	Read     func(path string) // gets the path of the copy; optional
+}
+
+// WriteSnapshot writes a snapshot of the member's database into to, packed with zstd. It checks nothing.
+func (c *Client) WriteSnapshot(ctx context.Context, to io.Writer) error {
+	if c.nearby != nil {
+		return c.nearby.WriteSnapshot(ctx, to)
+	}
 	stream, err := c.api.Snapshot(ctx)
 	if err != nil {
-		return found, fmt.Errorf("etcd %s: snapshot: %w", c.endpoint, err)
+		return err
 	}
 	defer stream.Close()
-	found, err = PassSnapshot(to, temp, func(w io.Writer) error {
-		_, err := io.Copy(w, stream)
-		return err
-	}, readers...)
+	return blob.Compress(to, blob.Copier(stream))
+}
+
+// StreamSnapshot is [PassSnapshot] for the member's database. The checksum only proves that the transfer was intact, so it
+// also compares the hash with the member's own at the same revision.
+//
+// If the member has compacted meanwhile, the hashes cannot be compared. The error then wraps [ErrCompacted], and the
+// result is returned with it.
+func (c *Client) StreamSnapshot(ctx context.Context, p Passage) (Passed, error) {
+	found, err := PassSnapshot(p, func(w io.Writer) error { return c.WriteSnapshot(ctx, w) })
 	if err != nil {
 		return found, fmt.Errorf("etcd %s: snapshot: %w", c.endpoint, err)
 	}
@@ -31,38 +53,36 @@ func (c *Client) StreamSnapshot(ctx context.Context, to io.Writer, temp string, 
 	switch {
 	case err != nil:
 		return found, err
-	case !own.Comparable(found):
+	case !own.Comparable(found.Hash):
 		return found, fmt.Errorf("etcd %s: since it gave a snapshot, %w", c.endpoint, ErrCompacted)
 	case own.Sum != found.Sum:
 		return found, fmt.Errorf("etcd %s: the snapshot's data is not what the member holds: it has the hash %s at revision %d, and the member's is %s: "+
-			"its disk or memory may be failing; `slipway etcd status` says whether the members agree", c.endpoint, found, found.Revision, own)
+			"its disk or memory may be failing; `slipway etcd status` says whether the members agree", c.endpoint, found.Hash, found.Revision, own)
 	}
 	return found, nil
 }
 
-// PassSnapshot passes the snapshot that write produces on into to, verifies its checksum, and returns the hash of its
-// data. The output is valid only if the error is nil.
-//
-// etcd's code can hash only a file, so the directory temp needs room for one copy. That file has no name: nobody finds
-// it, and it is gone when the process ends, even by a kill. readers get its path before it is hashed.
-func PassSnapshot(to io.Writer, temp string, write func(io.Writer) error, readers ...func(path string)) (_ Hash, err error) {
-	f, err := os.CreateTemp(temp, ".slipway-snapshot-")
+// PassSnapshot passes on the packed snapshot that write produces. It verifies that it unpacks, and its checksum.
+func PassSnapshot(p Passage, write func(packed io.Writer) error) (found Passed, err error) {
+	f, err := os.CreateTemp(p.Temp, ".slipway-snapshot-")
 	if err != nil {
-		return Hash{}, err
+		return found, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	if err := os.Remove(f.Name()); err != nil {
-		return Hash{}, err
+		return found, err
 	}
-	if err := write(io.MultiWriter(f, to)); err != nil {
-		return Hash{}, err
-	}
-	if _, err := CheckSnapshot(f); err != nil {
-		return Hash{}, fmt.Errorf("%w: try again", err)
+	found.Checksum, err = CheckSnapshot(func(sum io.Writer) error {
+		unpacked := io.MultiWriter(f, sum, blob.Counter(p.Progress))
+		return blob.Unpack(unpacked, func(packed io.Writer) error { return write(io.MultiWriter(packed, p.To)) })
+	})
+	if err != nil {
+		return found, err
 	}
 	path := fmt.Sprintf("/dev/fd/%d", f.Fd())
-	for _, read := range readers {
-		read(path)
+	if p.Read != nil {
+		p.Read(path)
 	}
-	return hashDatabase(path)
+	found.Hash, err = HashFile(path)
+	return found, err
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/backup/verify"
+	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/relay"
@@ -81,7 +82,7 @@ var (
 	// MissingBlobs returns those of the digests whose blobs the machine lacks, or has damaged.
 	MissingBlobs = Query[[]string, []string]{Name: "missing", AnyOwner: true}
 	// StoreBlobs keeps the blobs of a tar stream.
-	StoreBlobs = Task[Upload[None]]{Name: "store"}
+	StoreBlobs = Task[Upload[BlobStream]]{Name: "store"}
 	// FetchBlobs gets blobs from a machine that runs [ServeRelay].
 	FetchBlobs = Task[relay.FetchRequest]{Name: "fetch"}
 	// ServeRelay prints a port, and serves files to other machines there until the upload ends.
@@ -113,18 +114,40 @@ var (
 	EtcdDisk = Query[None, node.EtcdDisk]{Name: "disk", AnyOwner: true}
 	// CheckEtcd starts etcd from a copy of the data, and reports whether that works and how recent the data is.
 	CheckEtcd = Query[None, node.EtcdCheck]{Name: "etcd-check"}
-	// SnapshotEtcd streams a snapshot. It works on a copy of the data, so it needs neither quorum nor a running member.
+	// SnapshotEtcd streams a packed snapshot. It works on a copy of the data, so it needs neither quorum nor a running member.
 	SnapshotEtcd = Stream[None]{Name: "etcd-snapshot"}
-	// SalvageEtcd streams a snapshot of the data at a path, such as data that was moved aside.
+	// SalvageEtcd streams a packed snapshot of the data at a path, such as data that was moved aside.
 	SalvageEtcd = Stream[string]{Name: "etcd-salvage", AnyOwner: true}
-	// RestoreEtcd replaces the data with the uploaded snapshot, and moves the old data aside. etcd must be stopped.
-	RestoreEtcd = Task[Upload[node.EtcdRestoreRequest]]{Name: "etcd-restore"}
+	// PrepareEtcd makes new data from a snapshot among the machine's blobs, beside the data that is in use. etcd may run.
+	PrepareEtcd = Task[node.EtcdRestoreRequest]{Name: "etcd-prepare"}
+	// DiscardPreparedEtcd deletes what [PrepareEtcd] has made, and that blob.
+	DiscardPreparedEtcd = Task[node.Blob]{Name: "etcd-discard"}
+	// RestoreEtcd replaces the data with what [PrepareEtcd] has made, and moves the old data aside. etcd must be stopped.
+	RestoreEtcd = Task[node.EtcdRestoreRequest]{Name: "etcd-restore"}
 	// RecoverEtcd rewrites the data so that its member is the only one of the cluster. etcd must be stopped.
 	RecoverEtcd = Task[node.EtcdRecoverRequest]{Name: "etcd-recover"}
 	// MoveEtcdDataAside renames the member's data directory, and returns the new path, or "" if there is no data. etcd
 	// must be stopped.
 	MoveEtcdDataAside = Query[None, string]{Name: "etcd-move-aside"}
 )
+
+// Calls that read the whole database of a running member. They do what the methods of [etcd.Nearby] do.
+var (
+	WriteEtcdSnapshot = Stream[etcd.Access]{Name: "etcd-write-snapshot"}
+	CountStoredKinds  = Query[etcd.Access, []etcd.StoredKind]{Name: "etcd-kinds"}
+	FindEncrypted     = Query[EncryptedRequest, string]{Name: "etcd-encrypted"}
+)
+
+// BlobStream is the request of [StoreBlobs].
+type BlobStream struct {
+	Packed bool `json:"packed"` // with zstd
+}
+
+// EncryptedRequest is the request of [FindEncrypted].
+type EncryptedRequest struct {
+	Member   etcd.Access `json:"member"`
+	Provider string      `json:"provider"`
+}
 
 // Calls about the backups on a control plane.
 var (

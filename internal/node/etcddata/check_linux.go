@@ -59,11 +59,11 @@ func Check(ctx context.Context, m machine.Machine) (s node.EtcdCheck, err error)
 	return s, ctx.Err()
 }
 
-// Snapshot writes a snapshot of the member's data into to. It starts a temporary etcd from a copy of the data, so it
+// Snapshot writes a packed snapshot of the member's data into to. It starts a temporary etcd from a copy of the data, so it
 // needs neither quorum nor a running member.
 func Snapshot(ctx context.Context, m machine.Machine, to io.Writer) error {
 	return withTrial(ctx, m, 3, func(t *trial) error {
-		_, err := t.client.StreamSnapshot(ctx, to, t.dir)
+		_, err := t.client.StreamSnapshot(ctx, etcd.Passage{To: to, Temp: t.dir})
 		return err
 	}, nil)
 }

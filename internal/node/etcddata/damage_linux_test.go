@@ -10,6 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/needtest"
 	"github.com/slipway/slipway/internal/client/etcd"
@@ -115,8 +116,10 @@ func TestSalvage(t *testing.T) {
 		if err := etcd.Salvage(t.Context(), e.Path(path), t.TempDir(), &out); err != nil {
 			return nil, h, err
 		}
-		h, err = etcd.PassSnapshot(io.Discard, t.TempDir(), func(w io.Writer) error { _, err := w.Write(out.Bytes()); return err })
-		return out.Bytes(), h, err
+		passed, err := etcd.PassSnapshot(etcd.Passage{To: io.Discard, Temp: t.TempDir()}, func(w io.Writer) error {
+			return blob.Compress(w, blob.Copier(bytes.NewReader(out.Bytes())))
+		})
+		return out.Bytes(), passed.Hash, err
 	}
 	first, _, _ := salvage(layout.EtcdMember)
 	for _, path := range []string{layout.EtcdMember, layout.Etcd} {

@@ -2,11 +2,11 @@ package etcddata
 
 import (
 	"bytes"
-	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -18,6 +18,7 @@ import (
 	"go.etcd.io/bbolt"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/needtest"
 	"github.com/slipway/slipway/internal/client/etcd"
@@ -59,6 +60,29 @@ func restoreOf(id, snapshot string) node.EtcdRestoreRequest {
 		Mark: &node.File{Path: layout.EtcdMember + "/of-cp-1", Content: []byte("cp-1")}}
 }
 
+// prepare gives m the packed snapshot, and calls [Prepare].
+func prepare(t *testing.T, m machine.Machine, r node.EtcdRestoreRequest, snapshot string) error {
+	t.Helper()
+	var packed bytes.Buffer
+	if err := blob.Compress(&packed, blob.Copier(strings.NewReader(snapshot))); err != nil {
+		t.Fatal(err)
+	}
+	r.Packed = node.Blob{Digest: node.Hash(packed.Bytes()), Size: int64(packed.Len())}
+	if err := m.Blobs().Put(r.Packed.Digest, &packed); err != nil {
+		t.Fatal(err)
+	}
+	return Prepare(t.Context(), m, r)
+}
+
+// seed makes both calls of a restore.
+func seed(t *testing.T, m machine.Machine, r node.EtcdRestoreRequest, snapshot string) error {
+	t.Helper()
+	if err := prepare(t, m, r, snapshot); err != nil {
+		return err
+	}
+	return Restore(t.Context(), m, r)
+}
+
 func origin(t *testing.T, m machine.Machine) node.EtcdOrigin {
 	t.Helper()
 	got, err := Origin(m)
@@ -86,13 +110,13 @@ func movedAside(t *testing.T, m machine.Machine, name string) (out []string) {
 }
 
 func TestSeed(t *testing.T) {
-	m, ctx := nodetest.New(t), context.Background()
+	m := nodetest.New(t)
 	withEtcdutl(t, m, "")
 	if got := origin(t, m); got != (node.EtcdOrigin{}) {
 		t.Errorf("a bare machine has %+v", got)
 	}
 	nodetest.Write(t, m, "/var/lib/etcd/member/snap/content", "old")
-	if err := Restore(ctx, m, restoreOf("a", "new"), strings.NewReader("new")); err != nil {
+	if err := seed(t, m, restoreOf("a", "new"), "new"); err != nil {
 		t.Fatal(err)
 	}
 	if got := origin(t, m); got != (node.EtcdOrigin{ID: "a", HasData: true}) {
@@ -108,13 +132,13 @@ func TestSeed(t *testing.T) {
 
 	// Since then it has served: the same restore leaves it, and another moves it aside.
 	nodetest.Write(t, m, "/var/lib/etcd/member/snap/content", "served")
-	if err := Restore(ctx, m, restoreOf("a", "new"), strings.NewReader("new")); err != nil {
+	if err := seed(t, m, restoreOf("a", "new"), "new"); err != nil {
 		t.Fatal(err)
 	}
 	if got := nodetest.Read(t, m, "/var/lib/etcd/member/snap/content"); got != "served" {
 		t.Errorf("restored on top of data that has served: %q", got)
 	}
-	if err := Restore(ctx, m, restoreOf("b", "newer"), strings.NewReader("newer")); err != nil {
+	if err := seed(t, m, restoreOf("b", "newer"), "newer"); err != nil {
 		t.Fatal(err)
 	}
 	if d := cmp.Diff([]string{"old", "served"}, movedAside(t, m, "content")); d != "" {
@@ -126,27 +150,32 @@ func TestSeed(t *testing.T) {
 	}
 }
 
-// TestSeedKeepsEtcdOut: whoever owns the directory could exchange what root makes in it.
-func TestSeedKeepsEtcdOut(t *testing.T) {
+// etcd runs while the data is prepared. It keeps its directory, and could exchange what root makes in it.
+func TestPreparedDataIsOutOfEtcdsReach(t *testing.T) {
 	needtest.Root(t, "give files away")
-	m := nodetest.New(t)
+	m, r := nodetest.New(t), restoreOf("a", "new")
 	nodetest.Write(t, m, "/var/lib/etcd/member/snap/content", "old")
 	if err := os.Chown(m.Path(layout.Etcd), 379, 379); err != nil {
 		t.Fatal(err)
 	}
-	withEtcdutl(t, m, `test "$(stat -c %u `+m.Path(layout.Etcd)+`)" = 0`)
-	if err := Restore(t.Context(), m, restoreOf("a", "new"), strings.NewReader("new")); err != nil {
-		t.Error(err)
+	beside, elsewhere := m.Path(layout.Etcd, "restore-a"), t.TempDir()
+	withEtcdutl(t, m, `test "$(stat -c %u `+m.Path(layout.Etcd)+`)" = 379; mv `+beside+` `+beside+`.moved; ln -s `+elsewhere+` `+beside)
+	if err := prepare(t, m, r, "new"); err != nil {
+		t.Fatal(err)
+	}
+	if written, err := os.ReadDir(elsewhere); err != nil || len(written) > 0 {
+		t.Errorf("root has written %v through the link, %v", written, err)
+	}
+	if err := errors.Join(os.Remove(beside), os.Rename(beside+".moved", beside), os.Chown(beside, 379, 379)); err != nil {
+		t.Fatal(err)
+	}
+	if err := Restore(t.Context(), m, r); err == nil || !strings.Contains(err.Error(), "is not the folder") {
+		t.Errorf("with a folder of etcd's user: got %v, want a refusal", err)
 	}
 }
 
-// endless is a snapshot that never ends.
-type endless struct{}
-
-func (endless) Read(p []byte) (int, error) { return len(p), nil }
-
 func TestSeedRefuses(t *testing.T) {
-	m, ctx := nodetest.New(t), context.Background()
+	m := nodetest.New(t)
 	withEtcdutl(t, m, "")
 	nodetest.Write(t, m, "/var/lib/etcd/member/snap/content", "old")
 	wants := func(err error, part string) {
@@ -158,23 +187,23 @@ func TestSeedRefuses(t *testing.T) {
 			t.Errorf("the data is %q, aside %q", got, movedAside(t, m, "content"))
 		}
 	}
-	wants(Restore(ctx, m, restoreOf("a", "new"), strings.NewReader("ne")), "arrived damaged")
-	wants(Restore(ctx, m, restoreOf("a", "new"), endless{}), "more of it than the 3 bytes")
+	wants(seed(t, m, restoreOf("a", "new"), "ne"), "arrived damaged")
+	wants(seed(t, m, restoreOf("a", "new"), "new and more"), "more of it than the 3 bytes")
 	huge := restoreOf("a", "new")
 	huge.Size = 1 << 60
-	wants(Restore(ctx, m, huge, endless{}), "free some space")
-	wants(Restore(ctx, m, restoreOf("../a", "new"), strings.NewReader("new")), "no name of a restore")
+	wants(seed(t, m, huge, "new"), "free some space")
+	wants(seed(t, m, restoreOf("../a", "new"), "new"), "no name of a restore")
 	withEtcdutl(t, m, "echo no space left >&2; exit 1")
-	wants(Restore(ctx, m, restoreOf("a", "new"), strings.NewReader("new")), "no space left")
+	wants(seed(t, m, restoreOf("a", "new"), "new"), "no space left")
 
+	withEtcdutl(t, m, "")
 	etcd := nodetest.StartPod(t, m, "etcd")
-	wants(Restore(ctx, m, restoreOf("a", "new"), strings.NewReader("new")), "etcd runs")
+	wants(seed(t, m, restoreOf("a", "new"), "new"), "etcd runs")
 	if got := origin(t, m); !got.Running || got.ID != "" {
 		t.Errorf("it has %+v", got)
 	}
 	etcd()
-	withEtcdutl(t, m, "")
-	if err := Restore(ctx, m, restoreOf("a", "new"), strings.NewReader("new")); err != nil { // over what was cut off
+	if err := seed(t, m, restoreOf("a", "new"), "new"); err != nil { // over what was cut off
 		t.Error(err)
 	}
 }
@@ -234,7 +263,7 @@ func TestRevive(t *testing.T) {
 		t.Errorf("%s has revision %d, and %d was acknowledged", best.name, newest.Revision, revision)
 	}
 	var snapshot bytes.Buffer
-	if err := Snapshot(t.Context(), best.Machine, &snapshot); err != nil {
+	if err := blob.Unpack(&snapshot, func(w io.Writer) error { return Snapshot(t.Context(), best.Machine, w) }); err != nil {
 		t.Fatal(err)
 	}
 	path := filepath.Join(t.TempDir(), "db")

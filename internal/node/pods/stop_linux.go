@@ -64,6 +64,11 @@ func StopLocked(ctx context.Context, m machine.Machine, h node.StopRequest) erro
 			return err
 		}
 	}
+	if h.Kill {
+		if err := killProcesses(ctx, m, h.Pods, syscall.SIGKILL); err != nil {
+			return err
+		}
+	}
 	grace := h.Grace
 	if !kubeletWorks(ctx, m) {
 		grace = 0
@@ -94,7 +99,7 @@ func StopLocked(ctx context.Context, m machine.Machine, h node.StopRequest) erro
 	if err := stopSandboxes(ctx, m, ready); err != nil {
 		return err
 	}
-	return killProcesses(ctx, m, h.Pods)
+	return killProcesses(ctx, m, h.Pods, syscall.SIGTERM, syscall.SIGKILL)
 }
 
 // replaceGrace is how long the kubelet may take to stop a static pod whose manifest has changed. It kills a pod after 30 s.
@@ -301,10 +306,10 @@ func stopSandboxes(ctx context.Context, m machine.Machine, sandboxes []*runtimea
 	return nil
 }
 
-// killProcesses sends SIGTERM and then SIGKILL to the remaining processes of the pods.
-func killProcesses(ctx context.Context, m machine.Machine, pods []string) error {
+// killProcesses sends one signal after the other to the processes of the pods, until they are gone.
+func killProcesses(ctx context.Context, m machine.Machine, pods []string, signals ...syscall.Signal) error {
 	processes := func() ([]int, error) { return StaticPodProcesses(m, pods) }
-	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
+	for _, signal := range signals {
 		left, err := processes()
 		if err != nil {
 			return err

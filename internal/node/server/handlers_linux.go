@@ -8,6 +8,7 @@ import (
 
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/backup/verify"
+	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -76,9 +77,15 @@ func Handlers(backups Backups) []Handler {
 		plainQuery(call.CheckEtcd, etcddata.Check),
 		Stream(call.SnapshotEtcd, snapshotEtcd),
 		Stream(call.SalvageEtcd, salvageEtcd),
-		Task(call.RestoreEtcd, restoreEtcd),
+		Task(call.PrepareEtcd, etcddata.Prepare),
+		Task(call.DiscardPreparedEtcd, etcddata.DiscardPrepared),
+		Task(call.RestoreEtcd, etcddata.Restore),
 		Task(call.RecoverEtcd, etcddata.Recover),
 		locked(plainQuery(call.MoveEtcdDataAside, etcddata.MoveMemberAside)),
+
+		Stream(call.WriteEtcdSnapshot, writeEtcdSnapshot),
+		Query(call.CountStoredKinds, countStoredKinds),
+		Query(call.FindEncrypted, findEncrypted),
 
 		Query(call.ListArchives, backups.list),
 		Query(call.ReadArchive, readArchive),
@@ -136,10 +143,6 @@ func (b Backups) create(ctx context.Context, _ machine.Machine) (schedule.Run, e
 	return *run, nil
 }
 
-func readArchive(ctx context.Context, _ machine.Machine, u call.Upload[verify.Query]) ([]kube.Collection, error) {
-	return verify.ReadObjectsFrom(ctx, u.Request, u.Data)
-}
-
 func gatherFacts(ctx context.Context, m machine.Machine, r node.FactsRequest) (node.Facts, error) {
 	found, err := facts.Gather(ctx, m, r)
 	vitals.AddFacts(ctx, m, r, &found)
@@ -158,8 +161,16 @@ func missingBlobs(_ context.Context, m machine.Machine, digests []string) ([]str
 	return blobs.Missing(digests)
 }
 
-func storeBlobs(_ context.Context, m machine.Machine, u call.Upload[call.None]) error {
-	return m.Blobs().Receive(u.Data)
+func storeBlobs(_ context.Context, m machine.Machine, u call.Upload[call.BlobStream]) error {
+	if !u.Request.Packed {
+		return m.Blobs().Receive(u.Data)
+	}
+	unpacked, err := blob.Decompress(u.Data)
+	if err != nil {
+		return err
+	}
+	defer unpacked.Close()
+	return m.Blobs().Receive(unpacked)
 }
 
 func fetchBlobs(ctx context.Context, m machine.Machine, r relay.FetchRequest) error {
@@ -187,11 +198,34 @@ func snapshotEtcd(ctx context.Context, m machine.Machine, _ call.None, out io.Wr
 }
 
 func salvageEtcd(ctx context.Context, _ machine.Machine, path string, out io.Writer) error {
-	return etcd.Salvage(ctx, path, layout.Home, out)
+	return blob.Compress(out, func(w io.Writer) error { return etcd.Salvage(ctx, path, layout.Home, w) })
 }
 
-func restoreEtcd(ctx context.Context, m machine.Machine, u call.Upload[node.EtcdRestoreRequest]) error {
-	return etcddata.Restore(ctx, m, u.Request, u.Data)
+func writeEtcdSnapshot(ctx context.Context, _ machine.Machine, member etcd.Access, out io.Writer) error {
+	client, err := etcd.Connect(member)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	return client.WriteSnapshot(ctx, out)
+}
+
+func countStoredKinds(ctx context.Context, _ machine.Machine, member etcd.Access) ([]etcd.StoredKind, error) {
+	client, err := etcd.Connect(member)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	return client.StoredKinds(ctx)
+}
+
+func findEncrypted(ctx context.Context, _ machine.Machine, r call.EncryptedRequest) (string, error) {
+	client, err := etcd.Connect(r.Member)
+	if err != nil {
+		return "", err
+	}
+	defer client.Close()
+	return client.FindEncrypted(ctx, r.Provider)
 }
 
 func killPrograms(_ context.Context, m machine.Machine, r node.KillRequest) error {
@@ -204,4 +238,8 @@ func isolate(_ context.Context, m machine.Machine, r node.IsolateRequest) error 
 
 func endFaults(ctx context.Context, m machine.Machine) error {
 	return errors.Join(fault.Reconnect(m), fault.FreeDisk(ctx, m))
+}
+
+func readArchive(ctx context.Context, _ machine.Machine, u call.Upload[verify.Query]) ([]kube.Collection, error) {
+	return verify.ReadObjectsFrom(ctx, u.Request, u.Data)
 }
