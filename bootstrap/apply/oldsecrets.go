@@ -36,12 +36,12 @@ func (a *Apply) oldSecretsSteps() []plan.Step {
 		return nil
 	}
 	via := a.via
-	encrypt := func(ctx context.Context, _ event.Sink) error {
+	encrypt := func(ctx context.Context, sink event.Sink) error {
 		return withMember(via.ControlPlanes()[0], func(member *etcd.Client) error {
 			if err := member.MarkOldSecrets(ctx, true); err != nil {
 				return err
 			}
-			return rekey.EncryptPlaintext(ctx, via, member)
+			return rekey.EncryptPlaintext(ctx, via, member, sink)
 		})
 	}
 	erase := func(ctx context.Context) error {

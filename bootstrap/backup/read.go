@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -19,12 +18,9 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/bundle/release"
-	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/etcd"
-	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/flagfile"
-	"github.com/slipway/slipway/internal/node/call"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
@@ -32,23 +28,15 @@ import (
 // Reader reads the Kubernetes objects in an archive, after checking who signed the archive.
 type Reader struct {
 	verify.Options
-	Namespace    string            // limits what is read, as in kube.ListAllOptions
 	Listed       *archive.Manifest // by which the archive was chosen; nil if the user named the file
 	Trust        bool              // the archive needs no known signature
 	TrustRetired bool              // the archive may be signed by a retired key
 	Via          *reach.Reach      // gives the keys, and a control plane to read on; nil for none
 }
 
-// ArchivedObjects holds the Kubernetes objects that were read from an archive.
-type ArchivedObjects struct {
-	Archive  string // file name
-	Manifest archive.Manifest
-	Contents []kube.Collection
-}
-
-// Read returns the Kubernetes objects in the archive at file. It starts a temporary etcd and API server on this machine
-// if it runs Linux and has a suitable bundle, and otherwise on a control plane.
-func (r Reader) Read(ctx context.Context, file string) (_ *ArchivedObjects, err error) {
+// Open starts a temporary etcd and API server with the archive at file: on this machine if it runs Linux and has a
+// suitable bundle, and otherwise on a control plane. The file is not needed afterwards. The caller must close the result.
+func (r Reader) Open(ctx context.Context, file string) (_ *ArchivedObjects, err error) {
 	a, err := archive.Open(file)
 	if err != nil {
 		return nil, err
@@ -60,7 +48,13 @@ func (r Reader) Read(ctx context.Context, file string) (_ *ArchivedObjects, err 
 	}
 	past := &ArchivedObjects{Archive: filepath.Base(file), Manifest: m}
 	r.Path, r.Quota = file, config.MaxEtcdQuota
-	past.Contents, err = verify.ReadObjects(ctx, r.Options, query)
+	err = past.start(ctx, nil, func(announce func(verify.Server), stopped <-chan struct{}) error {
+		return verify.Serve(ctx, r.Options, query, func(s verify.Server) error {
+			announce(s)
+			<-stopped
+			return nil
+		})
+	})
 	switch {
 	case errors.Is(err, release.ErrUntrusted) && r.Via != nil && verify.CanRead(r.Via.Cluster.Kubernetes, m.Versions.Kubernetes):
 		// A control plane reads the archive with the programs that it runs already.
@@ -76,20 +70,16 @@ func (r Reader) Read(ctx context.Context, file string) (_ *ArchivedObjects, err 
 		classic, postQuantum := r.Via.Certs.BackupKeyFiles()
 		query.Identities = slices.Concat(classic, postQuantum)
 	}
-	return past, r.Via.RunParallelStage("read", r.Via.Machines[:1], func(on *reach.Machine, _ event.Sink) error {
-		data, err := os.Open(file)
-		if err != nil {
-			return err
-		}
-		defer data.Close()
-		past.Contents, err = agent.Ask(ctx, on.Agent, call.ReadArchive, call.Upload[verify.Query]{Request: query, Data: data})
-		return err
+	return past, r.Via.RunParallelStage("read", r.Via.Machines[:1], func(on *reach.Machine, sink event.Sink) error {
+		return past.start(ctx, on.Host.Dial, func(announce func(verify.Server), stopped <-chan struct{}) error {
+			return serveOn(ctx, on, file, query, sink, announce, stopped)
+		})
 	})
 }
 
 // prepare finds the keys that read a, refuses it unless it can be trusted, and returns the query for its objects.
 func (r *Reader) prepare(ctx context.Context, a *archive.Archive) (query verify.Query, err error) {
-	query = verify.Query{Namespace: r.Namespace, Sum: a.Sum()}
+	query = verify.Query{Sum: a.Sum(), Size: a.Size()}
 	switch {
 	case r.Via != nil && !a.IsLocked():
 		query.Encryption, err = readEncryption(ctx, r.Via, a.Manifest())

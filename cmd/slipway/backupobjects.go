@@ -1,34 +1,23 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"os"
-	"path"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/slipway/slipway/bootstrap/backup"
 	"github.com/slipway/slipway/bootstrap/reach"
-	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/internal/backup/archive"
-	"github.com/slipway/slipway/internal/backup/schedule"
-	"github.com/slipway/slipway/internal/backup/store"
 	"github.com/slipway/slipway/internal/backup/undelete"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/safefile"
-	"github.com/slipway/slipway/internal/base/sanitize"
-	"github.com/slipway/slipway/internal/base/scratch"
-	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/hclfile"
 	"github.com/slipway/slipway/internal/ui"
+	"github.com/slipway/slipway/internal/ui/live"
 )
 
 const archiveHelp = `
@@ -48,30 +37,47 @@ func newBackupShow() *cobra.Command {
 	}
 	secrets := f.addViewing(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return f.with(cmd, false, func(o *ui.Output) error {
-			past, err := f.read(cmd.Context(), o, args[0])
-			if err != nil {
-				return err
-			}
-			set, hasher := undelete.NewSet(past.Contents), secrets()
-			chosen, err := undelete.Selection{Namespace: f.reader.Namespace, Names: args[1:]}.Filter(set)
-			if err != nil {
-				return errors.Join(err, unreadKinds(set))
-			}
-			var items []any
-			var rows [][]string
-			for _, c := range chosen {
-				items = append(items, hasher.Redact(c))
-				rows = append(rows, []string{c.GetKind(), c.GetNamespace(), c.GetName(), c.GetCreationTimestamp().Format(time.DateTime)})
-			}
-			var document any = map[string]any{"apiVersion": "v1", "kind": "List", "items": items}
-			if len(items) == 1 && len(args) == 2 && strings.Contains(args[1], "/") {
-				document = items[0]
-			}
-			return cmp.Or(o.Table(document, []string{"kind", "namespace", "name", "created"}, rows), unreadKinds(set))
-		})
+		return f.with(cmd, false, func(o *ui.Output) error { return f.show(cmd.Context(), o, args[0], args[1:], secrets()) })
 	}
 	return cmd
+}
+
+// show lists or prints the named objects of the backup at place, or all.
+func (f *archiveFlags) show(ctx context.Context, o *ui.Output, place string, names []string, secrets *undelete.Redactor) (err error) {
+	past, err := f.open(ctx, o, place)
+	defer func() { err = errors.Join(err, past.Close()) }()
+	if err != nil {
+		return err
+	}
+	feed := o.StartProgress(live.Options{Title: "list the objects", Query: true})
+	listing, err := undelete.List(ctx, past.Source, undelete.Selection{Namespace: f.namespace, Names: names}, feed)
+	feed.Close()
+	if err == nil {
+		err = printListing(ctx, o, listing, len(names) == 1 && strings.Contains(names[0], "/"), secrets)
+	}
+	return errors.Join(err, unreadKinds(listing.Unread))
+}
+
+// printListing prints a table, or the whole objects for programs. If isOne is set, a single object stands without a list.
+func printListing(ctx context.Context, o *ui.Output, l *undelete.Listing, isOne bool, secrets *undelete.Redactor) error {
+	each := func(print func(any) error) error {
+		return l.Each(ctx, func(object *undelete.Object) error { return print(secrets.Redact(object)) })
+	}
+	if isOne && len(l.Kinds) == 1 && !o.IsText() {
+		return each(func(object any) error { return o.Value(object, nil) })
+	}
+	if !o.IsText() {
+		return o.ObjectList(each)
+	}
+	return o.LongTable([]string{"kind", "namespace", "name", "created"}, func(yield func([]string) bool) {
+		for _, k := range l.Kinds {
+			for _, object := range k.Objects {
+				if !yield([]string{k.Kind, object.Namespace, object.Name, time.Unix(object.Created, 0).Format(time.DateTime)}) {
+					return
+				}
+			}
+		}
+	})
 }
 
 func newBackupDiff() *cobra.Command {
@@ -87,26 +93,46 @@ finished Jobs, and most of what Kubernetes makes itself, such as the pods of Dep
 	}
 	secrets := f.addViewing(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return f.with(cmd, len(args) == 1, func(o *ui.Output) error {
-			past, err := f.read(cmd.Context(), o, args[0])
-			later := new(backup.ArchivedObjects)
-			if err == nil && len(args) == 1 {
-				_, later.Contents, err = f.readLive(cmd.Context(), past)
-			} else if err == nil {
-				later, err = f.read(cmd.Context(), o, args[1])
-			}
-			if err != nil {
-				return err
-			}
-			before, after := undelete.NewSet(past.Contents), undelete.NewSet(later.Contents)
-			found := undelete.Diff(before, after, undelete.Selection{Namespace: f.reader.Namespace}, secrets())
-			if err := errors.Join(o.Differences(found), unreadKinds(before), unreadKinds(after)); err != nil || len(found) == 0 {
-				return err
-			}
-			return quietExit(exit.Changes)
-		})
+		return f.with(cmd, len(args) == 1, func(o *ui.Output) error { return f.diff(cmd.Context(), o, args, secrets()) })
 	}
 	return cmd
+}
+
+// diff prints what differs between the backups at places, or between the only one and the cluster.
+func (f *archiveFlags) diff(ctx context.Context, o *ui.Output, places []string, secrets *undelete.Redactor) (err error) {
+	var sources []undelete.Source
+	for _, place := range places {
+		opened, failed := f.open(ctx, o, place)
+		defer func() { err = errors.Join(err, opened.Close()) }()
+		if failed != nil {
+			return failed
+		}
+		sources = append(sources, opened.Source)
+	}
+	if len(sources) == 1 {
+		now, err := f.live(ctx)
+		if err != nil {
+			return err
+		}
+		sources = append(sources, now)
+	}
+	selected := undelete.Selection{Namespace: f.namespace}
+	before, after, err := compare(ctx, o, undelete.Comparison{Before: sources[0], After: sources[1], Selection: selected, Created: true})
+	if err != nil {
+		return err
+	}
+	found := undelete.Diff(before, after, selected, secrets)
+	if err := errors.Join(o.Differences(found), unreadKinds(before.Unread()), unreadKinds(after.Unread())); err != nil || len(found) == 0 {
+		return err
+	}
+	return quietExit(exit.Changes)
+}
+
+func unreadKinds(kinds []string) error {
+	if len(kinds) > 0 {
+		return errors.New("some kinds could not be read: " + strings.Join(kinds, "; "))
+	}
+	return nil
 }
 
 // addViewing adds the flags of show and diff. secrets tells how Secrets are to be shown.
@@ -122,18 +148,12 @@ func (f *archiveFlags) addViewing(cmd *cobra.Command) (secrets func() *undelete.
 	}
 }
 
-func unreadKinds(s *undelete.Set) error {
-	if kinds := s.Unread(); len(kinds) > 0 {
-		return errors.New("some kinds could not be read: " + strings.Join(kinds, "; "))
-	}
-	return nil
-}
-
 // archiveFlags are those of the verbs that read objects out of archives.
 type archiveFlags struct {
 	clusterFlags
 	objects    objectFlags
 	reader     backup.Reader
+	namespace  string
 	identities []string
 	bundle     string
 	exclusive  bool        // the command needs the state directory for itself
@@ -144,7 +164,7 @@ func (f *archiveFlags) add(cmd *cobra.Command) {
 	f.addFile(cmd)
 	f.objects.add(cmd)
 	flags := cmd.Flags()
-	flags.StringVarP(&f.reader.Namespace, "namespace", "n", "", "only this namespace")
+	flags.StringVarP(&f.namespace, "namespace", "n", "", "only this namespace")
 	flags.StringVar(&f.bundle, "bundle", "", "the bundle whose programs read the backup (default: the cluster's)")
 	unprovenBackup.sets(cmd, &f.reader.Trust)
 	retiredKey.sets(cmd, &f.reader.TrustRetired)
@@ -190,120 +210,4 @@ func readIdentities(paths []string) (all []archive.Identity, err error) {
 		all = append(all, found...)
 	}
 	return all, nil
-}
-
-// objectFlags say how an object store is reached, for verbs that take s3://BUCKET/… where others take a path.
-type objectFlags struct {
-	endpoint, region, credentials, ca string
-	insecure                          bool
-	trusted                           []byte // the cluster's CA for the store, unless ca names one
-	set                               *pflag.FlagSet
-}
-
-func (f *objectFlags) add(cmd *cobra.Command) {
-	flags := cmd.Flags()
-	f.set = flags
-	flags.StringVar(&f.endpoint, "s3-endpoint", "s3.amazonaws.com", "host of the object store, with its port if it is not the default")
-	flags.StringVar(&f.credentials, "s3-credentials", "", "file, pipe or env:NAME with the object store's credentials, in the format of AWS's shared credentials")
-	flags.StringVar(&f.region, "s3-region", "", "region of the object store (default: from its name, or from its answer)")
-	flags.StringVar(&f.ca, "s3-ca", "", "file with the object store's certificate authority, PEM (default: the system's)")
-	flags.BoolVar(&f.insecure, "s3-insecure", false, "use plain HTTP for the object store")
-	_ = cmd.MarkFlagFilename("s3-credentials") // fails only for a flag that does not exist
-}
-
-// inherit takes what the flags leave open from the s3 block of c, which may be nil, if place is in its bucket. The
-// block's credentials go to no other endpoint than its own.
-func (f *objectFlags) inherit(c *config.Cluster, place string) error {
-	b, isObject, err := store.ParseBucket(place)
-	if err != nil || !isObject || c == nil || c.Backup == nil || c.Backup.S3 == nil {
-		return wrongFlags(err)
-	}
-	s3 := c.Backup.S3
-	isElsewhere := f.set.Changed("s3-endpoint") && f.endpoint != s3.Endpoint
-	if s3.Bucket != b.Name || isElsewhere {
-		return nil
-	}
-	f.endpoint, f.region = s3.Endpoint, cmp.Or(f.region, s3.Region)
-	if !f.set.Changed("s3-insecure") {
-		f.insecure = s3.Insecure
-	}
-	if f.credentials != "" {
-		f.ca = cmp.Or(f.ca, s3.CA)
-		return nil
-	}
-	known, err := desired.ReadObjectStore(c)
-	if known.Credentials != nil {
-		f.credentials, f.trusted = cmp.Or(s3.Credentials, schedule.CredentialsPath), known.CA
-	}
-	return wrongFlags(err)
-}
-
-// bucket is the store that s3://BUCKET/PREFIX names; ok is false for any other place.
-func (f *objectFlags) bucket(place string) (s store.Store, ok bool, err error) {
-	b, ok, err := store.ParseBucket(place)
-	if err != nil || !ok {
-		return nil, ok, wrongFlags(err)
-	}
-	if f.credentials == "" {
-		return nil, true, wrongFlags(fmt.Errorf("%s: name the file with the object store's credentials: --s3-credentials FILE", place))
-	}
-	b.Endpoint, b.Region, b.Insecure, b.CA = f.endpoint, f.region, f.insecure, f.trusted
-	if f.ca != "" {
-		if b.CA, err = os.ReadFile(f.ca); err != nil {
-			return nil, true, wrongFlags(fmt.Errorf("--s3-ca: %w", err))
-		}
-	}
-	s, err = store.S3(b, f.credentials)
-	return s, true, wrongFlags(err)
-}
-
-func wrongFlags(err error) error {
-	if err == nil {
-		return nil
-	}
-	return exit.Wrap(err).WithCode(exit.Input)
-}
-
-// fetched is the file at a path, or a copy of the object at s3://BUCKET/KEY in a folder that only this user can look into; done deletes the copy.
-func (f *objectFlags) fetched(ctx context.Context, place string) (file string, done func() error, err error) {
-	nothing := func() error { return nil }
-	b, ok, err := store.ParseBucket(place)
-	if err != nil || !ok {
-		return place, nothing, wrongFlags(err)
-	}
-	name := path.Base(b.Prefix)
-	if b.Prefix == "" {
-		return "", nothing, wrongFlags(fmt.Errorf("%s names a bucket and no backup in it: expected s3://BUCKET/KEY; `slipway backup list %s` lists them", place, sanitize.ShellWord(place)))
-	}
-	folder := ""
-	if dir := path.Dir(b.Prefix); dir != "." {
-		folder = "/" + dir
-	}
-	s, _, err := f.bucket("s3://" + b.Name + folder)
-	if err != nil {
-		return "", nothing, err
-	}
-	temp := os.TempDir()
-	dir, err := scratch.New(temp, "slipway-fetch-")
-	if err != nil {
-		return "", nothing, err
-	}
-	file = dir.Path(filepath.Base(name))
-	free, err := scratch.FreeBytes(temp)
-	if err != nil {
-		return "", nil, errors.Join(err, dir.Remove())
-	}
-	// How large it is, only its end tells for sure. It may take what is free, but for what others need.
-	if err := store.Fetch(ctx, s, name, file, free-scratch.ReservedBytes); err != nil {
-		err = errors.Join(err, dir.Remove())
-		if errors.Is(err, store.ErrTooLarge) {
-			err = fmt.Errorf("there is no room for %s in %s: %d MB are free on its file system, of which %d stay free for others: name another folder in the variable TMPDIR",
-				place, temp, free>>20, int64(scratch.ReservedBytes)>>20)
-		}
-		if errors.Is(err, os.ErrNotExist) {
-			err = wrongFlags(err)
-		}
-		return "", nothing, err
-	}
-	return file, dir.Remove, nil
 }

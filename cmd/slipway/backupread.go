@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/slipway/slipway/bootstrap/backup"
+	"github.com/slipway/slipway/internal/backup/undelete"
 	"github.com/slipway/slipway/internal/backup/verify"
 	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/base/scratch"
@@ -15,8 +16,8 @@ import (
 	"github.com/slipway/slipway/internal/ui/live"
 )
 
-// read takes a file, s3://BUCKET/KEY, or the name of one of the cluster's backups.
-func (f *archiveFlags) read(ctx context.Context, o *ui.Output, place string) (_ *backup.ArchivedObjects, err error) {
+// open takes a file, s3://BUCKET/KEY, or the name of one of the cluster's backups. The caller closes the result.
+func (f *archiveFlags) open(ctx context.Context, o *ui.Output, place string) (_ *backup.ArchivedObjects, err error) {
 	feed, r := o.StartProgress(live.Options{Title: "read the backup", Query: true}), f.reader
 	defer feed.Close()
 	if r.Via != nil {
@@ -35,7 +36,7 @@ func (f *archiveFlags) read(ctx context.Context, o *ui.Output, place string) (_ 
 	}
 	r.Sink, r.FindBundle = feed, bundleOf(f.bundle, trusted)
 	if r.Via == nil {
-		return r.Read(ctx, file)
+		return r.Open(ctx, file)
 	}
 	f.events.Attach(feed)
 	defer f.events.Detach()
@@ -48,7 +49,7 @@ func (f *archiveFlags) read(ctx context.Context, o *ui.Output, place string) (_ 
 		}
 	}
 	if safefile.Exists(file) {
-		return r.Read(ctx, file)
+		return r.Open(ctx, file)
 	}
 	dir, err := scratch.New(os.TempDir(), "slipway-fetch-")
 	if err != nil {
@@ -58,15 +59,21 @@ func (f *archiveFlags) read(ctx context.Context, o *ui.Output, place string) (_ 
 	if file, r.Listed, err = backup.Fetch(ctx, r.Via, place, dir); err != nil {
 		return nil, err
 	}
-	return r.Read(ctx, file)
+	return r.Open(ctx, file)
 }
 
-// readLive reads what the cluster holds now, to compare it with past.
-func (f *archiveFlags) readLive(ctx context.Context, past *backup.ArchivedObjects) (*kube.Client, []kube.Collection, error) {
+// live returns the reader of what the cluster holds now.
+func (f *archiveFlags) live(ctx context.Context) (undelete.Source, error) {
 	if err := backup.ConnectControlPlanes(ctx, f.reader.Via); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	client := f.reader.Via.API()
-	now, err := client.ListAll(ctx, kube.ListAllOptions{Namespace: f.reader.Namespace, SameVersionsAs: past.Contents})
-	return client, now, err
+	return kube.Store{Client: f.reader.Via.API()}, nil
+}
+
+// compare reads c, and shows its progress.
+func compare(ctx context.Context, o *ui.Output, c undelete.Comparison) (before, after *undelete.Set, err error) {
+	feed := o.StartProgress(live.Options{Title: "compare the objects", Query: true})
+	defer feed.Close()
+	c.Sink = feed
+	return c.Read(ctx)
 }

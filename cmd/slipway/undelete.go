@@ -31,8 +31,8 @@ type undeleteFlags struct {
 	dryRun       bool
 	acceptsEmpty bool // claims may get empty volumes
 
-	past     *backup.ArchivedObjects // once it was read
-	snapshot string                  // path of the one that was taken first
+	past     compared // once it was read
+	snapshot string   // path of the one that was taken first
 }
 
 func newUndelete() *cobra.Command {
@@ -58,7 +58,10 @@ Exit code 0 if all is back, 1 if something was refused, 2 if --dry-run shows som
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.dryRun = isSet(cmd, "dry-run")
 			f.exclusive = f.overwrite && !f.dryRun
-			return f.with(cmd, true, func(o *ui.Output) error { return f.run(cmd, o, args) })
+			return f.with(cmd, true, func(o *ui.Output) error {
+				err := f.run(cmd, o, args)
+				return cmp.Or(err, f.past.Close())
+			})
 		},
 	}
 	f.add(cmd)
@@ -116,25 +119,24 @@ type undeletePlan = operation.Result[plan.Undelete]
 // plan compares the archive with the cluster. Only --overwrite needs the cluster's lock, and a snapshot of etcd.
 func (f *undeleteFlags) plan(ctx context.Context, o *ui.Output, names []string, p *undeletePlan) (err error) {
 	via := f.reader.Via
-	if err := backup.ConnectControlPlanes(ctx, via); reach.IsForeign(err) { // readLive reports other errors
+	if err := backup.ConnectControlPlanes(ctx, via); reach.IsForeign(err) { // the comparison reports other errors
 		return err
 	}
-	selected := undelete.Selection{Namespace: f.reader.Namespace, Names: names}
-	if f.past == nil { // a newer archive may be written while the question is open
-		if f.past, err = f.choose(ctx, o, selected); err != nil {
-			return err
-		}
+	selected := undelete.Selection{Namespace: f.namespace, Names: names}
+	if f.past.ArchivedObjects == nil {
+		f.past, err = f.choose(ctx, o, selected)
+	} else { // a newer archive may be written while the question is open
+		f.past, err = f.compareWith(ctx, o, f.past.ArchivedObjects, selected)
 	}
-	client, now, err := f.readLive(ctx, f.past)
 	if err != nil {
 		return err
 	}
-	archived := undelete.NewSet(f.past.Contents)
+	archived, client := f.past.past, via.API()
 	reserved, err := (&components.Input{Cluster: via.Cluster}).ManagedObjectFilter()
 	if err != nil {
 		return err
 	}
-	objects, err := undelete.NewPlan(archived, undelete.NewSet(now), selected, undelete.Options{Overwrite: f.overwrite, Reserved: reserved})
+	objects, err := undelete.NewPlan(archived, f.past.live, selected, undelete.Options{Overwrite: f.overwrite, Reserved: reserved})
 	if err != nil {
 		return fmt.Errorf("%s: %w", f.past.Archive, err)
 	}

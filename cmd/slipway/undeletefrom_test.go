@@ -33,11 +33,12 @@ func TestUndeleteTakesTheNewestBackupWithTheObjects(t *testing.T) {
 			"spec: {claimRef: {namespace: shop, name: data, uid: u}}"
 	)
 	backups := map[string][]string{"whole": {shop, secret}, "older": {shop, secret}, "no-secret": {shop}, "ending": {ending, secret}, "empty": nil}
-	read := func(name string) (*backup.ArchivedObjects, error) {
+	var live []kube.Collection
+	read := func(name string) (compared, error) {
 		if name == "damaged" {
-			return nil, errors.New("it is damaged")
+			return compared{}, errors.New("it is damaged")
 		}
-		return &backup.ArchivedObjects{Archive: name, Contents: collections(backups[name]...)}, nil
+		return compared{&backup.ArchivedObjects{Archive: name}, undelete.NewSet(collections(backups[name]...)), undelete.NewSet(live)}, nil
 	}
 	for _, c := range []struct {
 		backups, names string
@@ -57,7 +58,7 @@ func TestUndeleteTakesTheNewestBackupWithTheObjects(t *testing.T) {
 		{"damaged", "", []string{volume}, "it is damaged"},
 		{"damaged", "persistentvolume/v", []string{volume}, ""},
 	} {
-		live := collections(append(c.live, "kind: Namespace, metadata: {name: other}", "kind: PersistentVolumeClaim, metadata: {namespace: other, name: a}")...)
+		live = collections(append(c.live, "kind: Namespace, metadata: {name: other}", "kind: PersistentVolumeClaim, metadata: {namespace: other, name: a}")...)
 		selected := undelete.Selection{Namespace: "shop", Names: strings.Fields(c.names)}
 		var candidates []backup.Candidate
 		for _, name := range strings.Fields(c.backups) {
@@ -66,7 +67,7 @@ func TestUndeleteTakesTheNewestBackupWithTheObjects(t *testing.T) {
 		}
 		var said string
 		warn := func(format string, args ...any) { said += fmt.Sprintf(format, args...) }
-		past, err := newestWith(t.Context(), selected, undelete.NewSet(live), candidates, read, warn)
+		past, err := newestWith(t.Context(), selected, candidates, read, warn)
 		for mark, text := range map[string]string{"damaged": "it is damaged", ":copy": "copy. To use one, name it with --from"} {
 			if all := fmt.Sprint(said, err); strings.Contains(c.backups, mark) && strings.Count(all, text) != 1 {
 				t.Errorf("%q from %q: got %q, want %q once", c.names, c.backups, all, text)

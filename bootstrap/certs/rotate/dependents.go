@@ -97,7 +97,9 @@ func findDependents(ctx context.Context, via *reach.Reach) (found Dependents, _ 
 		func() (Dependents, error) { return findNodes(ctx, via) },
 		func() (Dependents, error) { return findPods(ctx, via, client) },
 		func() (Dependents, error) { return findPluginTokens(ctx, via) },
-		func() (Dependents, error) { return old.findInObjects(ctx, client) },
+		func() (Dependents, error) {
+			return old.findInObjects(ctx, client, event.On(via.Sink, "", "dependents"))
+		},
 	} {
 		more, err := find()
 		if err != nil {
@@ -227,11 +229,14 @@ func (old oldKeys) judge(contents ...[]byte) (why string, breaks bool) {
 }
 
 // findInObjects returns the Secrets, ConfigMaps, webhooks and aggregated API servers that use old keys.
-func (old oldKeys) findInObjects(ctx context.Context, client *kube.Client) (found Dependents, _ error) {
+func (old oldKeys) findInObjects(ctx context.Context, client *kube.Client, sink event.Sink) (found Dependents, _ error) {
 	if len(old.cas) == 0 && old.tokenID == "" {
 		return nil, nil
 	}
+	meter, seen := event.Counter(sink, "objects", 0), int64(0)
 	add := func(what, remedy string, contents ...[]byte) {
+		seen++
+		meter(seen)
 		if why, breaks := old.judge(contents...); why != "" {
 			found = append(found, Dependent{what, why, remedy, breaks})
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/slipway/slipway/bootstrap/reach"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/etcd"
@@ -12,8 +13,9 @@ import (
 
 // EncryptPlaintext lets the API servers store each Secret again that member holds without encryption, as kubeadm leaves
 // them. All API servers must encrypt by now, with whichever keys. It can be repeated, and touches no other Secret.
-func EncryptPlaintext(ctx context.Context, via *reach.Reach, member *etcd.Client) error {
-	client := via.API()
+func EncryptPlaintext(ctx context.Context, via *reach.Reach, member *etcd.Client, sink event.Sink) error {
+	client, meter := via.API(), event.Counter(sink, "Secrets", 0)
+	var before int64
 	var refused error
 	for names, err := range member.PlaintextSecrets(ctx) {
 		if err != nil {
@@ -22,7 +24,9 @@ func EncryptPlaintext(ctx context.Context, via *reach.Reach, member *etcd.Client
 		if err := makeRoom(ctx, member); err != nil {
 			return err
 		}
-		refused = cmp.Or(refused, client.RewriteNamedSecrets(ctx, names)) // one Secret must not keep the others in clear
+		// One Secret must not keep the others in clear.
+		refused = cmp.Or(refused, client.RewriteNamedSecrets(ctx, names, func(done int64) { meter(before + done) }))
+		before += int64(len(names))
 	}
 	if refused != nil {
 		return exit.Errorf(exit.Failed, "the cluster is up to date, but etcd still holds Secrets without encryption: %w", refused).

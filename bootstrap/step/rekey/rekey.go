@@ -150,9 +150,9 @@ func restartOwnPods(ctx context.Context, via *reach.Reach, in *components.Input,
 // Reencrypt stores every Secret again with the key that API servers write with. It then checks in etcd that no object
 // needs another key of via.Certs. All API servers must run with those keys. It can be repeated.
 func Reencrypt(ctx context.Context, via *reach.Reach) error {
-	return via.RunStage("encrypt", func(event.Sink) error {
+	return via.RunStage("encrypt", func(sink event.Sink) error {
 		client := via.API()
-		if err := client.RewriteSecrets(ctx); err != nil {
+		if err := client.RewriteSecrets(ctx, sink); err != nil {
 			return exit.Wrap(err).WithRemedy(admissionRemedy(ctx, client))
 		}
 		if _, own := via.Cluster.Files[layout.APIServer][flagfile.Encryption]; own {

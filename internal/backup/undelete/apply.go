@@ -1,6 +1,7 @@
 package undelete
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -48,6 +49,9 @@ func (p *Plan) Apply(ctx context.Context, client *kube.Client, sink event.Sink) 
 			defer func() {
 				sink.Emit(event.Event{Kind: event.Progress, Subject: "objects", Done: done.Add(1), Total: int64(len(p.steps))})
 			}()
+			if s.Action == plan.Create && hasData(s.was) && p.past.source != nil {
+				return s.createWithData(ctx, api, p.past.source)
+			}
 			return s.write(ctx, api)
 		})
 	}
@@ -156,6 +160,20 @@ func (s *step) create(ctx context.Context, api dynamic.ResourceInterface) error 
 	})
 	if apierrors.IsAlreadyExists(err) {
 		return s.replace(ctx, api, isBlankAccount)
+	}
+	return err
+}
+
+// createWithData is [step.create] for an object whose data is still in source. It holds the data only meanwhile.
+func (s *step) createWithData(ctx context.Context, api dynamic.ResourceInterface, source Source) error {
+	whole, err := source.Object(ctx, s.was.of.Resource, s.was.GetNamespace(), s.was.GetName())
+	if whole == nil {
+		return cmp.Or(err, errors.New("the backup no longer shows it"))
+	}
+	s.want = declared(&Object{whole, s.was.of})
+	err = s.create(ctx, api)
+	if dropData(s.want); s.is != nil {
+		dropData(s.is)
 	}
 	return err
 }

@@ -254,34 +254,46 @@ func wave(o *Object) int {
 
 // excluded reports whether o is never recreated, because the cluster generates it or because it must stay deleted.
 func excluded(s *Set, o *Object) bool {
-	if o.GetDeletionTimestamp() != nil {
+	if isGenerated(o.kind(), o) {
 		return true
 	}
-	controller := metav1.GetControllerOf(o)
 	switch o.kind() {
-	case "Node", "CSINode.storage.k8s.io", "VolumeAttachment.storage.k8s.io", "CSIStorageCapacity.storage.k8s.io", "ResourceSlice.resource.k8s.io",
-		"Lease.coordination.k8s.io", "ControllerRevision.apps", "CertificateSigningRequest.certificates.k8s.io", "IPAddress.networking.k8s.io":
-		return true
-	case "ReplicaSet.apps", "ResourceClaim.resource.k8s.io":
-		return controller != nil
 	case "Pod":
-		return controller != nil || slices.Contains([]string{"Succeeded", "Failed"}, o.text("status", "phase"))
+		return slices.Contains([]string{"Succeeded", "Failed"}, o.text("status", "phase"))
 	case "Job.batch": // one that has finished would run again
-		return controller != nil || slices.ContainsFunc(o.tables("status", "conditions"), func(c map[string]any) bool {
+		return slices.ContainsFunc(o.tables("status", "conditions"), func(c map[string]any) bool {
 			return c["status"] == "True" && c["type"] != "Suspended"
 		})
-	case "EndpointSlice.discovery.k8s.io":
-		return strings.HasSuffix(o.GetLabels()[discoveryv1.LabelManagedBy], "-controller.k8s.io") ||
-			o.GetName() == "kubernetes"
 	case "Endpoints":
 		service := s.byKey[key{"Service", o.GetNamespace(), o.GetName()}]
 		return service == nil || len(service.table("spec", "selector")) > 0 || o.GetName() == "kubernetes"
 	case "APIService.apiregistration.k8s.io":
 		return o.get("spec", "service") == nil
-	case "ConfigMap":
-		return o.GetName() == "kube-root-ca.crt"
 	case "Secret":
 		return o.text("type") == string(corev1.SecretTypeBootstrapToken)
+	}
+	return false
+}
+
+// isGenerated is the part of [excluded] that the metadata tells.
+func isGenerated(kind string, o metav1.Object) bool {
+	if o.GetDeletionTimestamp() != nil {
+		return true
+	}
+	controller := metav1.GetControllerOf(o)
+	switch kind {
+	case "Node", "CSINode.storage.k8s.io", "VolumeAttachment.storage.k8s.io", "CSIStorageCapacity.storage.k8s.io", "ResourceSlice.resource.k8s.io",
+		"Lease.coordination.k8s.io", "ControllerRevision.apps", "CertificateSigningRequest.certificates.k8s.io", "IPAddress.networking.k8s.io":
+		return true
+	case "ReplicaSet.apps", "ResourceClaim.resource.k8s.io", "Pod", "Job.batch":
+		return controller != nil
+	case "EndpointSlice.discovery.k8s.io":
+		return strings.HasSuffix(o.GetLabels()[discoveryv1.LabelManagedBy], "-controller.k8s.io") ||
+			o.GetName() == "kubernetes"
+	case "ConfigMap":
+		return o.GetName() == "kube-root-ca.crt"
+	case "Endpoints", "APIService.apiregistration.k8s.io", "Secret":
+		return false
 	}
 	return controller != nil && controller.Kind == "Pod"
 }

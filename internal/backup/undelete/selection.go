@@ -7,8 +7,10 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/client/kube"
 )
 
 // Selection selects objects by namespace, kind and name, as kubectl's arguments do. The zero value selects everything.
@@ -59,20 +61,34 @@ func (sel Selection) Filter(s *Set) ([]*Object, error) {
 }
 
 func (sel Selection) has(o *Object) bool {
-	if len(sel.Names) > 0 {
-		return slices.Contains(sel.claims, o.key()) || slices.ContainsFunc(sel.Names, func(name string) bool { return sel.matches(name, o) })
-	}
-	return sel.Namespace == "" || o.GetNamespace() == sel.Namespace || o.key() == key{namespaceKind, "", sel.Namespace}
+	return slices.Contains(sel.claims, o.key()) || sel.hasName(o.of, nameOf(o))
 }
 
-// matches reports whether the argument typed names o. As in kubectl, a kind has several names, and the namespace defaults
-// to "default".
+func (sel Selection) hasName(of *kube.Collection, o types.NamespacedName) bool {
+	if len(sel.Names) > 0 {
+		return slices.ContainsFunc(sel.Names, func(typed string) bool { return sel.matchesName(typed, of, o) })
+	}
+	isTheNamespace := of.Kind == namespaceKind && of.Resource.Group == "" && o.Name == sel.Namespace
+	return sel.Namespace == "" || o.Namespace == sel.Namespace || isTheNamespace
+}
+
+// matches reports whether the argument typed names o.
 func (sel Selection) matches(typed string, o *Object) bool {
-	kind, name, one := strings.Cut(typed, "/")
-	kind, group, grouped := strings.Cut(strings.ToLower(kind), ".")
-	isOfKind := slices.Contains(o.of.Names, kind) && (!grouped || group == o.of.Resource.Group)
-	isInNamespace := o.GetNamespace() == "" || o.GetNamespace() == cmp.Or(sel.Namespace, metav1.NamespaceDefault)
-	return isOfKind && isInNamespace && (!one || name == o.GetName())
+	return sel.matchesName(typed, o.of, nameOf(o))
+}
+
+// matchesName is [Selection.matches] for the object o in of. As in kubectl, the namespace defaults to "default".
+func (sel Selection) matchesName(typed string, of *kube.Collection, o types.NamespacedName) bool {
+	_, name, one := strings.Cut(typed, "/")
+	isInNamespace := o.Namespace == "" || o.Namespace == cmp.Or(sel.Namespace, metav1.NamespaceDefault)
+	return namesKind(typed, of.Resource.Group, of.Names) && isInNamespace && (!one || name == o.Name)
+}
+
+// namesKind reports whether the argument typed is about the kind that has these names in that API group.
+func namesKind(typed, group string, names []string) bool {
+	kind, _, _ := strings.Cut(typed, "/")
+	kind, typedGroup, grouped := strings.Cut(strings.ToLower(kind), ".")
+	return slices.Contains(names, kind) && (!grouped || typedGroup == group)
 }
 
 // containers returns the keys of o's namespace and CustomResourceDefinition. Deleting either deletes o.

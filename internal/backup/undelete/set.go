@@ -74,8 +74,9 @@ func drop(from map[string]any, names ...string) {
 	}
 }
 
-// Set is an index of all objects in an archive or in a cluster.
+// Set is an index of objects in an archive or in a cluster.
 type Set struct {
+	source Source // has the data that the Secrets and ConfigMaps lack; nil if they are whole
 	all    []*Object
 	byKey  map[key]*Object
 	byKind map[string][]*Object
@@ -105,7 +106,7 @@ func (s *Set) add(o *Object) {
 // with returns a copy of s with objects. They replace those of the same names.
 func (s *Set) with(objects map[key]*Object) *Set {
 	out := NewSet(nil)
-	out.unread, out.kinds = s.unread, s.kinds
+	out.source, out.unread, out.kinds = s.source, s.unread, s.kinds
 	for _, o := range s.all {
 		if objects[o.key()] == nil {
 			out.add(o)

@@ -1,13 +1,13 @@
 package verify
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/x509"
 	"encoding/hex"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -15,12 +15,10 @@ import (
 	"time"
 
 	"k8s.io/client-go/discovery"
-	"k8s.io/client-go/rest"
 
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
-	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/flagfile"
 	"github.com/slipway/slipway/pki"
@@ -41,44 +39,60 @@ egressSelections:
 
 // api is the scratch API server, seen by its only client.
 type api struct {
-	config *rest.Config
-	disco  *discovery.DiscoveryClient
+	disco discovery.DiscoveryInterface
 }
 
 // readBack runs the archive's API server over the restored etcd and reads every object through it.
-func (r *run) readBack(ctx context.Context, stored etcd.RegistryKeys) error {
-	began := time.Now()
-	port, token, err := r.writeServerFiles()
-	if err != nil {
+func (r *run) readBack(ctx context.Context) error {
+	began, access := time.Now(), Server{Revision: r.report.Manifest.Etcd.Revision}
+	var err error
+	if access.Port, access.Token, err = r.writeServerFiles(); err != nil {
 		return err
 	}
-	server, err := r.start(ctx, layout.APIServer, "kube", append([]string{layout.APIServer}, r.apiserverFlags(port)...)...)
+	server, err := r.start(ctx, layout.APIServer, "kube", append([]string{layout.APIServer}, r.apiserverFlags(access.Port)...)...)
 	if err != nil {
 		return err
 	}
 	defer server.stop()
-	a := &api{config: &rest.Config{
-		Host: "https://127.0.0.1:" + strconv.Itoa(port), BearerToken: token, QPS: -1, Timeout: 5 * time.Minute,
-		TLSClientConfig: rest.TLSClientConfig{CAFile: r.dir.Path("apiserver.crt")},
-		Dial:            (&net.Dialer{Timeout: time.Second}).DialContext,
-	}}
-	if err := r.await(ctx, server, "the API server is ready", func(ctx context.Context) error { return r.ready(ctx, a) }); err != nil {
+	var store kube.Store
+	err = r.await(ctx, server, "the API server is ready", func(ctx context.Context) (err error) {
+		if access.CA, err = os.ReadFile(r.dir.Path("apiserver.crt")); err != nil {
+			return err // it makes its certificate first
+		}
+		if store, err = access.Connect(nil); err != nil {
+			return err
+		}
+		return checkReady(ctx, store.Client)
+	})
+	if err != nil {
 		return err
+	}
+	resources, err := r.resources(ctx, &api{store.Client.Typed.Discovery()}) // which waits for the custom ones
+	if err != nil {
+		return cmp.Or(server.alive(), err)
 	}
 	r.recordStep("run kube-apiserver "+r.version, "it is ready over the restored data", began)
 	if r.use != nil {
-		return errors.Join(r.use(ctx, a), server.alive())
+		return r.use(access)
 	}
 	began = time.Now()
-	if err := r.countObjects(ctx, a, stored); err != nil {
-		if ended := server.alive(); ended != nil {
-			return ended
-		}
-		return err
+	if err := r.countObjects(ctx, store, resources); err != nil {
+		return cmp.Or(server.alive(), err)
 	}
 	r.report.Restored = true
 	r.recordStep("read every object",
 		fmt.Sprintf("%d objects of %d resources", r.report.Objects, len(r.report.Resources)), began)
+	return nil
+}
+
+// checkReady returns nil if the API server is ready, apart from its caches: see [etcd.Client.HideSecrets].
+func checkReady(ctx context.Context, client *kube.Client) error {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	said, err := client.Typed.Discovery().RESTClient().Get().AbsPath("/readyz").Param("exclude", "informer-sync").DoRaw(ctx)
+	if err != nil {
+		return fmt.Errorf("%w: %s", err, said)
+	}
 	return nil
 }
 
@@ -158,33 +172,6 @@ func (r *run) apiserverFlags(port int) []string {
 		}
 	}
 	return flags
-}
-
-// ready returns nil if the API server is ready. Without keys it skips the informer check, which needs to read Secrets.
-func (r *run) ready(ctx context.Context, a *api) (err error) {
-	if a.disco == nil {
-		if _, err := os.Stat(a.config.CAFile); err != nil {
-			return err // it makes its certificate first
-		}
-		if a.disco, err = discovery.NewDiscoveryClientForConfig(a.config); err != nil {
-			return err
-		}
-	}
-	request := a.disco.RESTClient().Get().AbsPath("/readyz")
-	if r.keys == nil {
-		request = request.Param("exclude", "informer-sync")
-	}
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	if said, err := request.DoRaw(ctx); err != nil {
-		return fmt.Errorf("%w: %s", err, said)
-	}
-	return nil
-}
-
-// progress tells how far the reading has come.
-func (r *run) progress(done, total int) {
-	r.Sink.Emit(event.Event{Kind: event.Progress, Subject: "read every object", Done: int64(done), Total: int64(total)})
 }
 
 // EncryptionFor returns an EncryptionConfiguration that reads the archives of a cluster, including those from before

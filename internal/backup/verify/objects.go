@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -16,50 +15,13 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/discovery"
 
-	"github.com/slipway/slipway/internal/backup/archive"
-	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/sanitize"
-	"github.com/slipway/slipway/internal/base/scratch"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/kube"
-	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
-	"github.com/slipway/slipway/pki"
 )
-
-// ErrNoPrograms means that this machine has no etcd and API server that can read the archive.
-var ErrNoPrograms = errors.New("there are no programs to read the backup with")
-
-// Query selects what [ReadObjects] returns, and supplies the key for Secrets.
-type Query struct {
-	Sum        string `json:"sum"`        // checksum that the archive must have; "" for any
-	Namespace  string `json:"namespace"`  // as in kube.ListAllOptions
-	Encryption []byte `json:"encryption"` // the API server's encryption configuration; nil for the keys in Options
-	Identities []byte `json:"identities"` // age identities, one per line, with which [ReadObjectsFrom] opens the archive; optional
-}
-
-// ReadObjects restores the archive into a temporary etcd and API server, and returns the Kubernetes objects that q selects.
-// The caller must decide first whether to trust the archive.
-func ReadObjects(ctx context.Context, o Options, q Query) (found []kube.Collection, err error) {
-	r := &run{Options: o, sum: q.Sum}
-	if q.Encryption != nil {
-		r.keys = map[string][]byte{pki.EncryptionPath: q.Encryption}
-	}
-	r.use = func(ctx context.Context, a *api) error {
-		if _, err := r.resources(ctx, a); err != nil { // which waits for the custom ones
-			return err
-		}
-		client, err := kube.ConnectWithConfig(a.config)
-		if err == nil {
-			found, err = client.ListAll(ctx,
-				kube.ListAllOptions{Namespace: q.Namespace, Revision: fmt.Sprint(r.report.Manifest.Etcd.Revision)})
-		}
-		return err
-	}
-	_, err = r.prove(ctx)
-	return found, err
-}
 
 // fits reports whether programs of a version can be used. Verification needs the archive's minor version, as a restore
 // does. Reading also allows the next one.
@@ -84,25 +46,6 @@ func (r *run) lacksPrograms(why error) error {
 	return nil
 }
 
-// ReadObjectsFrom is like [ReadObjects], but runs on a control plane with the installed programs. in holds the archive.
-func ReadObjectsFrom(ctx context.Context, q Query, in io.Reader) (_ []kube.Collection, err error) {
-	dir, err := scratch.New(layout.Home, "read-")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, dir.Remove()) }()
-	if err := dir.Receive("archive", in); err != nil {
-		return nil, err
-	}
-	o := Options{Path: dir.Path("archive"), Programs: layout.FindPrograms(""), Temp: layout.Home, Quota: config.MaxEtcdQuota}
-	if q.Identities != nil {
-		if o.Identities, err = archive.ParseIdentities(q.Identities); err != nil {
-			return nil, err
-		}
-	}
-	return ReadObjects(ctx, o, q)
-}
-
 // Resources that are listed and not stored, or stored under another name.
 var (
 	componentStatuses = schema.GroupResource{Resource: "componentstatuses"}
@@ -115,104 +58,104 @@ var (
 // https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/registry/core/rest/storage_core.go
 var internals = []string{"ranges/", "masterleases/", "peerserverleases/"}
 
+// census counts the keys of Kubernetes in a snapshot.
+type census struct{ keys, internal, secrets, encrypted int }
+
+func takeCensus(snapshot string) (c census, err error) {
+	err = etcd.EachObject(snapshot, func(key string, isEncrypted bool) {
+		if c.keys++; isEncrypted {
+			c.encrypted++
+		}
+		switch {
+		case slices.ContainsFunc(internals, func(prefix string) bool { return strings.HasPrefix(key, prefix) }):
+			c.internal++
+		case strings.HasPrefix(key, "secrets/"):
+			c.secrets++
+		}
+	})
+	return c, err
+}
+
 // countObjects reads every object at the archive's revision, and compares their number with the number of keys in etcd.
 // At that exact revision, the temporary API server's own writes do not count.
-func (r *run) countObjects(ctx context.Context, a *api, stored etcd.RegistryKeys) error {
-	resources, err := r.resources(ctx, a)
-	if err != nil {
-		return err
+func (r *run) countObjects(ctx context.Context, store kube.Store, resources []served) error {
+	meter, done := event.Counter(r.Sink, "read every object", int64(r.stored.keys)), int64(0)
+	count := func() {
+		done++
+		meter(done)
 	}
 	for _, s := range resources {
-		n, err := r.read(ctx, a, s)
+		n, err := r.read(ctx, store, s, count)
 		if err != nil {
 			return err
 		}
 		if n > 0 {
 			r.report.Resources = append(r.report.Resources, ResourceCount{s.String(), n})
 			r.report.Objects += n
-			r.progress(r.report.Objects, len(stored.Keys))
 		}
 	}
-	return r.account(stored)
+	return r.account(r.stored)
 }
 
 // account compares the number of objects read with the number of stored keys.
-func (r *run) account(stored etcd.RegistryKeys) error {
-	own, sealed := 0, 0
-	for _, key := range stored.Keys {
-		switch {
-		case slices.ContainsFunc(internals, func(prefix string) bool { return strings.HasPrefix(key, prefix) }):
-			own++
-		case strings.HasPrefix(key, "secrets/"):
-			sealed++
-		}
-	}
+func (r *run) account(stored census) error {
 	read := r.report.Objects
 	if r.report.Secrets == nil {
-		read += sealed
-		r.recordUnverified("that its %d Secrets can be read: they are encrypted, and the key is among the backup's keys", sealed)
+		read += stored.secrets
+		r.recordUnverified("that its %d Secrets can be read: they are encrypted, and the key is among the backup's keys", stored.secrets)
 	} else {
-		r.report.Secrets.Sealed = stored.Encrypted
-		if n := r.report.Secrets.Objects; n != sealed {
-			return fmt.Errorf("backup %s: %d Secrets are stored, and %d were read", r.Path, sealed, n)
+		r.report.Secrets.Sealed = stored.encrypted
+		if n := r.report.Secrets.Objects; n != stored.secrets {
+			return fmt.Errorf("backup %s: %d Secrets are stored, and %d were read", r.Path, stored.secrets, n)
 		}
 	}
-	if over := len(stored.Keys) - own - read; over != 0 {
-		r.recordUnverified("that everything in it can be read: %d keys are stored, of which %d are the API server's own, and %d objects were read", len(stored.Keys), own, read)
+	if stored.keys != stored.internal+read {
+		r.recordUnverified("that everything in it can be read: %d keys are stored, of which %d are the API server's own, and %d objects were read",
+			stored.keys, stored.internal, read)
 	}
 	return nil
 }
 
-// read counts the objects of one resource. An unreadable custom resource is recorded as unverified, because it may need
-// a conversion webhook.
-func (r *run) read(ctx context.Context, a *api, s served) (n int, err error) {
+// read counts the objects of one resource, and calls count for each. An unreadable custom resource is recorded as
+// unverified, because it may need a conversion webhook.
+func (r *run) read(ctx context.Context, store kube.Store, s served, count func()) (int, error) {
 	if s.GroupResource == secrets {
-		return r.readSecrets(ctx, a)
+		return r.readSecrets(ctx, store, count)
 	}
 	var reasons []error
 	for _, version := range s.versions {
-		path := "/apis/" + s.Group + "/" + version + "/" + s.Resource
-		if s.Group == "" {
-			path = "/api/" + version + "/" + s.Resource
-		}
-		n, err = r.pages(ctx, a, path, kube.MetadataOnly, func(text []byte) (int, string, error) {
-			var page metav1.PartialObjectMetadataList
-			err := json.Unmarshal(text, &page)
-			return len(page.Items), page.Continue, err
+		n := 0
+		err := store.EachMetadata(ctx, s.WithVersion(version), "", func(metav1.Object) { // the server decodes each whole
+			n++
+			count()
 		})
 		if err == nil {
 			return n, nil
 		}
 		reasons = append(reasons, err)
 	}
-	err = fmt.Errorf("backup %s: %s cannot be read: %w", r.Path, s, errors.Join(reasons...))
 	if !s.custom || ctx.Err() != nil {
-		return 0, err
+		return 0, fmt.Errorf("backup %s: %s cannot be read: %w", r.Path, s, errors.Join(reasons...))
 	}
 	r.recordUnverified("that %s can be read: %v", s, reasons[0])
 	return 0, nil
 }
 
 // readSecrets reads and decrypts every Secret. It does nothing without keys.
-func (r *run) readSecrets(ctx context.Context, a *api) (int, error) {
+func (r *run) readSecrets(ctx context.Context, store kube.Store, count func()) (int, error) {
 	if r.keys == nil {
 		return 0, nil
 	}
 	began := time.Now()
 	var found SecretStats
-	_, err := r.pages(ctx, a, "/api/v1/secrets", "application/json", func(text []byte) (int, string, error) {
-		var page corev1.SecretList
-		if err := json.Unmarshal(text, &page); err != nil {
-			return 0, "", errors.New("its answer is no list of Secrets") // an error of JSON's may quote what it read
+	err := store.EachSecret(ctx, func(s *corev1.Secret) error {
+		found.Objects++
+		found.Values += len(s.Data)
+		for _, v := range s.Data {
+			found.Bytes += len(v)
 		}
-		for _, s := range page.Items {
-			found.Objects++
-			found.Values += len(s.Data)
-			for _, v := range s.Data {
-				found.Bytes += len(v)
-			}
-		}
-		return len(page.Items), page.Continue, nil
+		count()
+		return nil
 	})
 	if err != nil {
 		whose := "its key"
@@ -225,30 +168,6 @@ func (r *run) readSecrets(ctx context.Context, a *api) (int, error) {
 	r.recordStep("decrypt every Secret",
 		fmt.Sprintf("%d Secrets with %d values, %d bytes", found.Objects, found.Values, found.Bytes), began)
 	return found.Objects, nil
-}
-
-// pages reads a list page by page, as it was at the archive's revision.
-func (r *run) pages(ctx context.Context, a *api, path, accept string, decode func([]byte) (n int, next string, err error)) (total int, err error) {
-	at := fmt.Sprint(r.report.Manifest.Etcd.Revision)
-	err = kube.Pages(metav1.ListOptions{}, func(page metav1.ListOptions) (string, error) {
-		request := a.disco.RESTClient().Get().AbsPath(path).Param("limit", fmt.Sprint(page.Limit)).SetHeader("Accept", accept)
-		if page.Continue == "" {
-			request = request.Param("resourceVersion", at).Param("resourceVersionMatch", "Exact")
-		} else {
-			request = request.Param("continue", page.Continue)
-		}
-		text, err := request.DoRaw(ctx)
-		if err != nil {
-			return "", err
-		}
-		n, next, err := decode(text)
-		if err != nil {
-			return "", fmt.Errorf("%s: %w", path, err)
-		}
-		total += n
-		return next, nil
-	})
-	return total, err
 }
 
 // served is one resource and the versions that it can be read in, the preferred first.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"strconv"
 	"time"
 
 	"github.com/slipway/slipway/internal/base/exit"
@@ -148,6 +149,12 @@ const (
 
 // serve restores the snapshot with etcdutl and reads it back through etcd and, with the keys or without, an API server.
 func (r *run) serve(ctx context.Context) (err error) {
+	if r.use == nil {
+		if r.stored, err = takeCensus(r.dir.Path("snapshot.db")); err != nil {
+			return fmt.Errorf("backup %s: its snapshot: %w", r.Path, err)
+		}
+		r.report.Keys = r.stored.keys
+	}
 	if err := r.etcdutl(ctx); err != nil {
 		return err
 	}
@@ -158,6 +165,7 @@ func (r *run) serve(ctx context.Context) (err error) {
 		"--name=proof", "--data-dir="+r.dir.Path("data"),
 		"--listen-client-urls="+clientURL, "--advertise-client-urls="+clientURL,
 		"--listen-peer-urls="+peerURL, "--initial-advertise-peer-urls="+peerURL, "--initial-cluster=proof="+peerURL,
+		"--max-txn-ops="+strconv.Itoa(etcd.HidingKeys),
 		"--unsafe-no-fsync", "--log-level=warn", "--quota-backend-bytes=-1", // none: whatever was restored must have room
 	)
 	if err != nil {
@@ -175,12 +183,10 @@ func (r *run) serve(ctx context.Context) (err error) {
 	if err := r.compare(ctx, client, began); err != nil {
 		return err
 	}
-	stored, err := client.ListRegistry(ctx, r.report.Manifest.Etcd.Revision)
-	if err != nil {
+	if err := client.HideSecrets(ctx); err != nil {
 		return err
 	}
-	r.report.Keys = len(stored.Keys)
-	return r.readBack(ctx, stored)
+	return r.readBack(ctx)
 }
 
 // etcdutl restores the snapshot with etcdutl, as an operator would.

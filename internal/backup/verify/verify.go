@@ -26,7 +26,7 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// Options configures [Archive] and [ReadObjects].
+// Options configures [Archive] and [Serve].
 type Options struct {
 	Path       string             // the archive
 	Identities []archive.Identity // open the archive; optional
@@ -61,9 +61,10 @@ type run struct {
 	encryption []byte            // takes the place of the EncryptionConfiguration in keys, if those have a keyring
 	signer     pki.CAStatus      // what keys say of the CA that has signed the archive
 	cluster    *config.Cluster
-	version    string                            // of Kubernetes, whose programs run
-	sum        string                            // that the file must have; "" for any
-	use        func(context.Context, *api) error // takes the place of the census; nil in a proof
+	version    string             // of Kubernetes, whose programs run
+	sum        string             // that the file must have; "" for any
+	use        func(Server) error // takes the place of reading every object; nil in a proof
+	stored     census             // zero unless it is a proof
 }
 
 // Archive verifies the archive at o.Path by restoring it into a temporary etcd and API server and reading every object.

@@ -2,10 +2,8 @@ package verify
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"encoding/base64"
 	"errors"
-	"io"
 	"maps"
 	"net/netip"
 	"os"
@@ -19,11 +17,11 @@ import (
 	"filippo.io/age"
 
 	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/backup/archive/archivetest"
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/bundle/release"
-	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/config/kubeversion/versiontest"
@@ -71,11 +69,7 @@ func archiveOver(t *testing.T, files map[string][]byte, id, declared string, db 
 	if err != nil {
 		t.Fatal(err)
 	}
-	sum := sha256.Sum256(db)
-	snapshot := func(w io.Writer, _ *archive.Manifest) error {
-		_, err := w.Write(append(db, sum[:]...))
-		return err
-	}
+	snapshot := archivetest.Snapshot(db)
 	set, err := pki.Rebuild(map[string]map[string][]byte{"cp-1": files})
 	if err != nil {
 		t.Fatal(err)
@@ -164,7 +158,7 @@ func TestKeysOfTheMachine(t *testing.T) {
 			} else {
 				r.report.Objects = 1
 			}
-			if err := r.account(etcd.RegistryKeys{Keys: []string{"secrets/a/b", "configmaps/a/b"}}); err != nil {
+			if err := r.account(census{keys: 2, secrets: 1}); err != nil {
 				t.Error(err)
 			}
 			r.report.Restored = true

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strconv"
 	"strings"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -105,6 +106,20 @@ func storedKind(value []byte) (schema.GroupVersionKind, bool) {
 // https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/server/options/encryptionconfig/config.go
 var encryptedPrefix = []byte("k8s:enc:")
 
+// EachObject calls visit for each Kubernetes object in the snapshot file at path. key is without the prefix /registry/.
+func EachObject(path string, visit func(key string, isEncrypted bool)) error {
+	x, err := readIndex(path)
+	if err != nil {
+		return err
+	}
+	return x.each(func(e entry) error {
+		if key, isObject := bytes.CutPrefix(e.key, []byte(registry)); isObject && x.isLive(e) {
+			visit(string(key), bytes.HasPrefix(e.value, encryptedPrefix))
+		}
+		return nil
+	})
+}
+
 // FindEncrypted returns the key of an object that provider has encrypted, or "" if there is none. provider is what follows
 // "k8s:enc:" in the stored value, such as "kms:v2:vault:".
 func (c *Client) FindEncrypted(ctx context.Context, provider string) (string, error) {
@@ -120,29 +135,20 @@ func (c *Client) FindEncrypted(ctx context.Context, provider string) (string, er
 	return "", nil
 }
 
-// RegistryKeys lists the keys of the Kubernetes objects in etcd.
-type RegistryKeys struct {
-	Keys      []string // without the prefix /registry/
-	Encrypted int      // how many of the keys have an encrypted value
-}
+// HidingKeys is how many unreadable Secrets [Client.HideSecrets] writes in one transaction. They fill the largest page that
+// an API server reads.
+const HidingKeys = 10_000
 
-// ListRegistry returns the keys below /registry/ at the given revision, and counts the encrypted values.
-func (c *Client) ListRegistry(ctx context.Context, revision int64) (s RegistryKeys, err error) {
-	end := clientv3.GetPrefixRangeEnd(registry)
-	for from := registry; ; {
-		got, err := c.api.Get(ctx, from, clientv3.WithRange(end), clientv3.WithLimit(page), clientv3.WithRev(revision))
-		if err != nil {
-			return s, fmt.Errorf("etcd %s: read: %w", c.endpoint, err)
-		}
-		for _, kv := range got.Kvs {
-			s.Keys = append(s.Keys, string(kv.Key[len(registry):]))
-			if bytes.HasPrefix(kv.Value, encryptedPrefix) {
-				s.Encrypted++
-			}
-		}
-		if !got.More || len(got.Kvs) == 0 {
-			return s, nil
-		}
-		from = string(got.Kvs[len(got.Kvs)-1].Key) + "\x00"
+// HideSecrets makes every list of Secrets fail, unless it reads an earlier revision. It is only for a scratch copy of the
+// data. An API server keeps all Secrets in memory if it can list them, and no flag prevents that.
+func (c *Client) HideSecrets(ctx context.Context) error {
+	const first = secretsPrefix + "!/" // no namespace comes before it
+	var puts []clientv3.Op
+	for i := range HidingKeys {
+		puts = append(puts, clientv3.OpPut(first+strconv.Itoa(i), string(encryptedPrefix)))
 	}
+	if _, err := c.api.Txn(ctx).Then(puts...).Commit(); err != nil {
+		return fmt.Errorf("etcd %s: write: %w", c.endpoint, err)
+	}
+	return nil
 }

@@ -28,6 +28,7 @@ import (
 	"k8s.io/apimachinery/pkg/version"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
@@ -62,19 +63,22 @@ type Access struct {
 	Wrap func(http.RoundTripper) http.RoundTripper
 }
 
-// The limits of all requests. Our own few hundred calls must not wait for each other.
 const (
+	// answerTimeout limits each request.
 	answerTimeout = 30 * time.Second
-	qps, burst    = 200, 400
+	// anyRate turns client-go's limit of requests off. Our loops limit how many run at a time, and the API server
+	// shares its capacity fairly.
+	anyRate = -1
 )
 
 // Client talks to one API server, or with [Failover] to any of a cluster's. Safe for concurrent use.
 type Client struct {
 	// Typed is the client-go clientset, for requests that have no method here.
-	Typed   kubernetes.Interface
-	dynamic dynamic.Interface
-	server  string
-	kinds   meta.ResettableRESTMapper // of the API, for objects of users; nil for Slipway's own
+	Typed    kubernetes.Interface
+	dynamic  dynamic.Interface
+	metadata metadata.Interface
+	server   string
+	kinds    meta.ResettableRESTMapper // of the API, for objects of users; nil for Slipway's own
 
 	transport http.RoundTripper // adds the credentials
 	choice    *serverChoice     // nil for a client of one address
@@ -97,7 +101,7 @@ func Connect(a Access) (*Client, error) {
 			}
 			return conn, nil
 		},
-		Timeout: answerTimeout, QPS: qps, Burst: burst,
+		Timeout: answerTimeout, QPS: anyRate,
 	})
 }
 
@@ -105,7 +109,7 @@ func Connect(a Access) (*Client, error) {
 func ConnectWithConfig(config *rest.Config) (*Client, error) {
 	config = Direct(config)
 	config.UserAgent, config.WarningHandler = FieldManager, rest.NoWarnings{} // or else client-go writes them to stderr
-	shared, err := rest.HTTPClientFor(config)                                 // one connection serves both clients
+	shared, err := rest.HTTPClientFor(config)                                 // one connection serves all clients
 	if err != nil {
 		return nil, fmt.Errorf("client of %s: %w", config.Host, err)
 	}
@@ -117,7 +121,13 @@ func ConnectWithConfig(config *rest.Config) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("client of %s: %w", config.Host, err)
 	}
-	return &Client{Typed: typed, dynamic: dyn, server: config.Host, transport: cmp.Or(shared.Transport, http.DefaultTransport)}, nil
+	names, err := metadata.NewForConfigAndClient(config, shared)
+	if err != nil {
+		return nil, fmt.Errorf("client of %s: %w", config.Host, err)
+	}
+	return &Client{
+		Typed: typed, dynamic: dyn, metadata: names, server: config.Host, transport: cmp.Or(shared.Transport, http.DefaultTransport),
+	}, nil
 }
 
 // CheckReady returns nil if the API server's /readyz succeeds. Otherwise the error names the failing checks.
@@ -151,7 +161,7 @@ func ConnectWithKubeconfig(path string) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("kubeconfig %s: %w", path, err)
 	}
-	config.Timeout, config.QPS, config.Burst = answerTimeout, qps, burst
+	config.Timeout, config.QPS = answerTimeout, anyRate
 	client, err := ConnectWithConfig(config)
 	if err != nil {
 		return nil, fmt.Errorf("kubeconfig %s: %w", path, err)

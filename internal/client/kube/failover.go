@@ -31,7 +31,7 @@ const mostAttempts = 4
 func Failover(servers ...Server) *Client {
 	choice := &serverChoice{servers: servers, searching: make(chan struct{}, 1)}
 	c, err := ConnectWithConfig(&rest.Config{
-		Host: "https://control-planes", Transport: failover{choice}, Timeout: answerTimeout, QPS: qps, Burst: burst,
+		Host: "https://control-planes", Transport: failover{choice}, Timeout: answerTimeout, QPS: anyRate,
 	})
 	if err != nil {
 		panic(err) // the configuration is constant

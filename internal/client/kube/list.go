@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/utils/ptr"
 )
 
 // How many objects one request lists. An answer then has a few megabytes, and arrives within [answerTimeout].
@@ -19,6 +20,9 @@ const (
 	usualPage = 500
 	smallPage = 50 // for kinds of which one object may have a MiB
 )
+
+// mostPages limits the number of pages of a long list. etcd counts the rest of the list for each, and so many objects are small.
+const mostPages = 200
 
 // Pages is the one loop over the pages of a list. It calls read with the options for each page, until that fails or
 // returns no token for a next one. options.Limit is the size of a page, and has a default.
@@ -75,11 +79,14 @@ func joinPages[L ObjectList](ctx context.Context, resource Lister[L], options me
 func eachItem[L ObjectList, Item any](
 	ctx context.Context, what string, resource Lister[L], options metav1.ListOptions, do func(*Item) error,
 ) error {
+	var limit int64
 	err := Pages(options, func(page metav1.ListOptions) (string, error) {
+		page.Limit = max(page.Limit, limit)
 		list, err := resource.List(ctx, page)
 		if err != nil {
 			return "", err
 		}
+		limit = max(limit, ptr.Deref(list.GetRemainingItemCount(), 0)/mostPages)
 		return list.GetContinue(), meta.EachListItem(list, func(o runtime.Object) error { return do(any(o).(*Item)) })
 	})
 	if err != nil {
@@ -90,7 +97,7 @@ func eachItem[L ObjectList, Item any](
 
 // EachSecret calls do for the Secrets of all namespaces, and stops at the first error.
 func (c *Client) EachSecret(ctx context.Context, do func(*corev1.Secret) error) error {
-	return eachItem(ctx, "Secrets", c.Typed.CoreV1().Secrets(""), metav1.ListOptions{Limit: smallPage}, do)
+	return Store{Client: c}.EachSecret(ctx, do)
 }
 
 // EachConfigMap calls do for the ConfigMaps of all namespaces, and stops at the first error.

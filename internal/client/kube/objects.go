@@ -1,14 +1,11 @@
 package kube
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
-	"golang.org/x/sync/errgroup"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -19,8 +16,6 @@ import (
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/utils/ptr"
-
-	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // ListByLabel returns the objects of a kind that have the label with that value, in all namespaces. It returns none if the
@@ -145,92 +140,6 @@ func DiffRemoveLabel(o *unstructured.Unstructured, label string) (Change, error)
 	unstructured.RemoveNestedField(without.Object, "metadata", "labels", label)
 	before, after, err := renderDiff(o, without)
 	return Change{ID: ID(o), Before: before, After: after}, err
-}
-
-// Collection holds all objects of one API resource, as [Client.ListAll] listed them.
-type Collection struct {
-	Resource  schema.GroupVersionResource  `json:"resource"`
-	Kind      string                       `json:"kind"`
-	Names     []string                     `json:"names"` // plural, kind and short names, as kubectl accepts them
-	Objects   []*unstructured.Unstructured `json:"objects"`
-	ListError string                       `json:"unread,omitempty"` // why listing failed; "" if it worked
-}
-
-// ListAllOptions selects what [Client.ListAll] lists.
-type ListAllOptions struct {
-	// Namespace limits the result to this namespace, cluster-scoped objects and all Services. "" means all.
-	Namespace string
-	// Revision is the etcd revision to read at. "" means the newest.
-	Revision string
-	// SameVersionsAs makes each resource be read in the API version that it has in these collections, if possible.
-	SameVersionsAs []Collection
-}
-
-// ListAll lists the objects of every resource that the API stores, except Events. If one resource cannot be listed,
-// its [Collection] has the error and the others are still read.
-func (c *Client) ListAll(ctx context.Context, r ListAllOptions) ([]Collection, error) {
-	_, lists, err := c.Typed.Discovery().ServerGroupsAndResources()
-	if err != nil && !discovery.IsGroupDiscoveryFailedError(err) { // such groups have servers of their own
-		return nil, fmt.Errorf("ask %s what it serves: %w", c.server, err)
-	}
-	served := map[schema.GroupResource][]metav1.APIResource{} // the preferred version first
-	for _, l := range lists {
-		gv, err := schema.ParseGroupVersion(l.GroupVersion)
-		if err != nil {
-			return nil, err
-		}
-		for _, a := range l.APIResources {
-			if slices.Contains(a.Verbs, "list") && slices.Contains(a.Verbs, "create") && a.Name != "events" {
-				a.Group, a.Version = gv.Group, gv.Version
-				name := gv.WithResource(a.Name).GroupResource()
-				served[name] = append(served[name], a)
-			}
-		}
-	}
-	for _, like := range r.SameVersionsAs {
-		versions := served[like.Resource.GroupResource()]
-		if i := slices.IndexFunc(versions, func(a metav1.APIResource) bool { return a.Version == like.Resource.Version }); i > 0 {
-			versions[0], versions[i] = versions[i], versions[0]
-		}
-	}
-	out := make([]Collection, len(served))
-	var all errgroup.Group
-	all.SetLimit(8)
-	for i, name := range slices.SortedFunc(maps.Keys(served), func(a, b schema.GroupResource) int { return cmp.Compare(a.String(), b.String()) }) {
-		all.Go(func() error {
-			defer exit.OnPanic()
-			for _, a := range served[name] { // without its webhook, a custom resource can be read only as it is stored
-				if out[i] = c.collection(ctx, a, r); out[i].ListError == "" {
-					break
-				}
-			}
-			return ctx.Err()
-		})
-	}
-	return out, all.Wait()
-}
-
-func (c *Client) collection(ctx context.Context, a metav1.APIResource, r ListAllOptions) Collection {
-	out := Collection{
-		Resource: schema.GroupVersionResource{Group: a.Group, Version: a.Version, Resource: a.Name},
-		Kind:     a.Kind, Names: append([]string{a.Name, strings.ToLower(a.Kind)}, a.ShortNames...),
-	}
-	if !a.Namespaced || a.Name == "services" { // their addresses and ports are the whole cluster's
-		r.Namespace = ""
-	}
-	var options metav1.ListOptions
-	if r.Revision != "" {
-		options.ResourceVersion, options.ResourceVersionMatch = r.Revision, metav1.ResourceVersionMatchExact
-	}
-	list, err := List(ctx, c.Resource(out.Resource, r.Namespace), options)
-	if err != nil {
-		out.ListError = err.Error()
-		return out
-	}
-	for i := range list.Items {
-		out.Objects = append(out.Objects, &list.Items[i])
-	}
-	return out
 }
 
 // Resource returns the dynamic client for the resource r in namespace. "" means all namespaces, or none.

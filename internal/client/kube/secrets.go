@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -17,34 +18,44 @@ import (
 	bootstrapapi "k8s.io/cluster-bootstrap/token/api"
 	bootstraputil "k8s.io/cluster-bootstrap/token/util"
 
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
+// secrets is the resource of Secrets.
+var secrets = corev1.SchemeGroupVersion.WithResource("secrets")
+
 // RewriteSecrets sends an empty patch for every Secret. The API server then stores each one that it would encrypt
-// with another key now, and leaves the others alone. A Secret that fails does not keep the others from their turn.
-func (c *Client) RewriteSecrets(ctx context.Context) error {
+// with another key now, and leaves the others alone. A Secret that fails does not keep the others from their turn. No
+// data of a Secret is transferred. sink gets the progress.
+func (c *Client) RewriteSecrets(ctx context.Context, sink event.Sink) error {
 	var names []types.NamespacedName // first all names: the server keeps a list open for only five minutes
-	if err := c.EachSecret(ctx, func(s *corev1.Secret) error {
-		names = append(names, types.NamespacedName{Namespace: s.Namespace, Name: s.Name})
-		return nil
+	if err := (Store{Client: c}).EachMetadata(ctx, secrets, "", func(s metav1.Object) {
+		names = append(names, types.NamespacedName{Namespace: s.GetNamespace(), Name: s.GetName()})
 	}); err != nil {
 		return err
 	}
-	return c.RewriteNamedSecrets(ctx, names)
+	return c.RewriteNamedSecrets(ctx, names, event.Counter(sink, "Secrets", int64(len(names))))
 }
 
-// RewriteNamedSecrets is like [Client.RewriteSecrets] for the named ones. A missing one is no error.
-func (c *Client) RewriteNamedSecrets(ctx context.Context, names []types.NamespacedName) error {
+// parallelRewrites lets etcd commit many writes with one sync, and leaves the API server room for others.
+const parallelRewrites = 32
+
+// RewriteNamedSecrets is like [Client.RewriteSecrets] for the named ones. A missing one is no error. progress gets
+// how many have had their turn.
+func (c *Client) RewriteNamedSecrets(ctx context.Context, names []types.NamespacedName, progress func(done int64)) error {
+	var done atomic.Int64
 	failures := make([]error, len(names))
 	var group errgroup.Group
-	group.SetLimit(8)
+	group.SetLimit(parallelRewrites)
 	for i, n := range names {
 		group.Go(func() error {
 			defer exit.OnPanic()
-			_, err := c.Typed.CoreV1().Secrets(n.Namespace).Patch(ctx, n.Name, types.MergePatchType, []byte("{}"), metav1.PatchOptions{})
+			_, err := c.metadata.Resource(secrets).Namespace(n.Namespace).Patch(ctx, n.Name, types.MergePatchType, []byte("{}"), metav1.PatchOptions{})
 			if err != nil && !apierrors.IsNotFound(err) {
 				failures[i] = fmt.Errorf("the Secret %s: %w", n, err)
 			}
+			progress(done.Add(1))
 			return ctx.Err()
 		})
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/backup/verify"
 	"github.com/slipway/slipway/internal/client/etcd"
-	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/relay"
 )
@@ -153,8 +152,8 @@ type EncryptedRequest struct {
 var (
 	// ListArchives lists the backup archives in a directory.
 	ListArchives = Query[string, []schedule.ArchiveInfo]{Name: "archives", AnyOwner: true}
-	// ReadArchive returns the selected Kubernetes objects of the uploaded archive.
-	ReadArchive = Query[Upload[verify.Query], []kube.Collection]{Name: "read-archive", MaxAnswer: 2 << 30}
+	// ServeArchive runs an API server with the data of the uploaded archive: see [verify.ServeUpload].
+	ServeArchive = Stream[Upload[verify.Query]]{Name: "serve-archive"}
 	// BackupNow makes a backup in the machine's directory.
 	BackupNow = Query[None, schedule.Run]{Name: "backup-now"}
 )

@@ -11,7 +11,6 @@ import (
 	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/etcd"
-	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/apiaccess"
 	"github.com/slipway/slipway/internal/node/call"
@@ -88,7 +87,7 @@ func Handlers(backups Backups) []Handler {
 		Query(call.FindEncrypted, findEncrypted),
 
 		Query(call.ListArchives, backups.list),
-		Query(call.ReadArchive, readArchive),
+		Stream(call.ServeArchive, serveArchive),
 		plainQuery(call.BackupNow, backups.create),
 
 		Query(call.MaintenanceStatus, maintenance.Status),
@@ -141,6 +140,10 @@ func (b Backups) create(ctx context.Context, _ machine.Machine) (schedule.Run, e
 		return schedule.Run{}, err
 	}
 	return *run, nil
+}
+
+func serveArchive(ctx context.Context, _ machine.Machine, u call.Upload[verify.Query], out io.Writer) error {
+	return verify.ServeUpload(ctx, u.Request, u.Data, out)
 }
 
 func gatherFacts(ctx context.Context, m machine.Machine, r node.FactsRequest) (node.Facts, error) {
@@ -238,8 +241,4 @@ func isolate(_ context.Context, m machine.Machine, r node.IsolateRequest) error 
 
 func endFaults(ctx context.Context, m machine.Machine) error {
 	return errors.Join(fault.Reconnect(m), fault.FreeDisk(ctx, m))
-}
-
-func readArchive(ctx context.Context, _ machine.Machine, u call.Upload[verify.Query]) ([]kube.Collection, error) {
-	return verify.ReadObjectsFrom(ctx, u.Request, u.Data)
 }
