@@ -7,8 +7,13 @@ import (
 )
 
 // Uploaded is how many bytes this computer has sent to the lab. What machines send each other does not count.
-func (c *Cluster) Uploaded() (n int64) {
-	text, err := os.ReadFile("/sys/class/net/lab-" + c.Name + "/statistics/tx_bytes")
+func (c *Cluster) Uploaded() int64 { return c.lineBytes("tx_bytes") }
+
+// Downloaded is how many bytes this computer has got from the lab.
+func (c *Cluster) Downloaded() int64 { return c.lineBytes("rx_bytes") }
+
+func (c *Cluster) lineBytes(counter string) (n int64) {
+	text, err := os.ReadFile("/sys/class/net/lab-" + c.Name + "/statistics/" + counter)
 	if _, unread := fmt.Sscan(string(text), &n); unread != nil {
 		c.T.Fatal(err, unread)
 	}

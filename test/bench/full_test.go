@@ -1,0 +1,219 @@
+//go:build bench
+
+package bench
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/ui/look"
+	"github.com/slipway/slipway/test/harness"
+)
+
+// TestBenchFull measures the commands that read or write etcd's data, on clusters that hold much of it. Each stands beside
+// the plain tool or its floor. It writes build/results/full-cluster.md. BENCH_MEGABYTES lists the sizes, and BENCH_SHAPE=custom
+// fills with many small custom resources in place of Secrets and ConfigMaps.
+func TestBenchFull(t *testing.T) {
+	if os.Getenv("BENCH_MACHINES") == "" {
+		defer func(usual []string) { benchMachines = usual }(benchMachines)
+		benchMachines = []string{"cp-1", "cp-2", "cp-3", "w-1"}
+	}
+	computer, err := harness.ThisMachine()
+	harness.NoError(t, err)
+	text := fmt.Sprintf("# A full cluster\n\nWritten by `make bench RUN=TestBenchFull`, commit %s, on %s. The cluster has %s.\n",
+		harness.MeasuredCommit(t), computer, benchShape())
+	for size := range strings.SplitSeq(cmp.Or(os.Getenv("BENCH_MEGABYTES"), "50,450"), ",") {
+		megabytes, err := strconv.Atoi(size)
+		if err != nil {
+			t.Fatalf("BENCH_MEGABYTES: %v", err)
+		}
+		f := &full{megabytes: megabytes}
+		t.Run(size+" MB", func(t *testing.T) {
+			t.Run("slipway", f.slipway)
+			t.Run("kubeadm", f.kubeadm)
+		})
+		text += fmt.Sprintf("\n## %d MB\n\n| what | time | beside | ratio | memory | line | |\n|---|---|---|---|---|---|---|\n%s", megabytes, f.rows)
+	}
+	t.Log("\n" + text)
+	harness.WriteResult(t, "full-cluster", text)
+}
+
+// full is the measurement at one size.
+type full struct {
+	megabytes int
+	c         *harness.Cluster
+	files     map[string]map[string][]byte // for kubeadm's machines
+	backup    string
+	verified  time.Duration // by backup verify
+	restored  time.Duration // the outage of Slipway's restore
+	rows      string
+}
+
+// cost is what one command has taken.
+type cost struct {
+	took            time.Duration
+	memory, scratch int64 // the peaks of the command and of its temporary API server, in bytes
+	line            int64 // bytes in both directions between the operator and the machines
+	note            string
+}
+
+// add adds a row. beside names what has taken other; it is "" for nothing.
+func (f *full) add(t *testing.T, what string, c cost, beside string, other time.Duration) {
+	t.Helper()
+	cells := []string{what, fmt.Sprintf("%.1f s", c.took.Seconds()), "", "", "", "", c.note}
+	if beside != "" && other > 0 {
+		cells[2], cells[3] = fmt.Sprintf("%s: %.1f s", beside, other.Seconds()), fmt.Sprintf("%.2f", c.took.Seconds()/other.Seconds())
+	}
+	if c.memory > 0 {
+		cells[4], cells[5] = fmt.Sprintf("%d MB", c.memory/1e6), fmt.Sprintf("%d MB", c.line/1e6)
+	}
+	if c.scratch > 0 {
+		cells[4] += fmt.Sprintf(", and %d MB for its API server", c.scratch/1e6)
+	}
+	row := "| " + strings.Join(cells, " | ") + " |\n"
+	t.Log(row)
+	f.rows += row
+}
+
+// run runs slipway, which must end with that exit code and print want.
+func (f *full) run(t *testing.T, code int, want string, args ...string) (c cost) {
+	t.Helper()
+	syscall.Sync()
+	var said bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), f.c.Binary, args...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = f.c.Dir, &said, &said
+	scratch := watchScratchServer()
+	before, began := f.c.Uploaded()+f.c.Downloaded(), time.Now()
+	memory, err := runWithPeakMemory(cmd)
+	c = cost{took: time.Since(began), memory: memory, scratch: scratch(), line: f.c.Uploaded() + f.c.Downloaded() - before}
+	if cmd.ProcessState.ExitCode() != code || !strings.Contains(said.String(), want) {
+		t.Fatalf("slipway %s: %v, want exit code %d and %q\n%s", args, err, code, want, last(said.String(), 6000))
+	}
+	harness.NoError(t, os.WriteFile(filepath.Join(f.c.Root, "build", "full-"+filepath.Base(t.Name())+".log"), said.Bytes(), 0o600))
+	return c
+}
+
+// watchScratchServer follows the API server that reads a backup. The returned function ends that, and tells its peak memory.
+func watchScratchServer() func() int64 {
+	stop, peak := make(chan struct{}), make(chan int64)
+	go func() {
+		for {
+			if out, err := exec.Command("pgrep", "-f", "token-auth-file=.*slipway-verify-").Output(); err == nil {
+				pid, _ := strconv.Atoi(strings.Fields(string(out))[0])
+				peak <- peakMemory(pid)
+				return
+			}
+			select {
+			case <-stop:
+				peak <- 0
+				return
+			case <-time.After(time.Second):
+			}
+		}
+	}()
+	return func() int64 {
+		close(stop)
+		return <-peak
+	}
+}
+
+func timed(do func()) time.Duration {
+	began := time.Now()
+	do()
+	return time.Since(began)
+}
+
+func (f *full) slipway(t *testing.T) {
+	f.c = harness.NewCluster(t, "bench", benchNet, benchLab()...)
+	f.c.Must("apply", "-f", f.c.Write(benchFile()))
+	f.files = map[string]map[string][]byte{}
+	for _, machine := range benchMachines {
+		f.files[machine] = sharedFiles(f.c, machine)
+	}
+	fill(t, f.c.Config(), f.megabytes)
+	f.backup = filepath.Join(f.c.Dir, "full.slipway")
+	f.c.Must("backup", "create", f.backup)
+	t.Run("create", f.create)
+	t.Run("read", f.read)
+	t.Run("doctor", func(t *testing.T) {
+		f.add(t, "`doctor --out`", f.run(t, 0, "Wrote", "doctor", "--out", "help.tar.gz"), "", 0)
+	})
+	t.Run("restore", f.restore)
+	t.Run("defrag", f.defrag)
+	t.Run("recover", f.recover)
+	t.Run("rotate", func(t *testing.T) { f.add(t, "`certs rotate`", f.run(t, 0, "", "certs", "rotate", "--yes"), "", 0) })
+}
+
+// create compares the medians of three runs.
+func (f *full) create(t *testing.T) {
+	var own []cost
+	var plain []time.Duration
+	for range 3 {
+		syscall.Sync()
+		plain = append(plain, timed(func() { f.c.Etcdctl("cp-1", "etcdctl snapshot save /var/lib/plain.db") }))
+		f.c.Exec("cp-1", "rm", "/var/lib/plain.db")
+		own = append(own, f.run(t, 0, "", "backup", "create", f.backup, "--accept", "replace-file"))
+	}
+	slices.Sort(plain)
+	slices.SortFunc(own, func(a, b cost) int { return cmp.Compare(a.took, b.took) })
+	f.add(t, "`backup create`", own[1], "`etcdctl snapshot save` on the machine", plain[1])
+}
+
+// read measures the commands that start an API server over the backup. One of the namespaces is emptied for them.
+func (f *full) read(t *testing.T) {
+	verify := f.run(t, 0, "read every object", "backup", "verify", f.backup)
+	f.add(t, "`backup verify`", verify, "", 0)
+	f.verified = verify.took
+	beside := func(what string, c cost) { f.add(t, what, c, "`backup verify`", f.verified) }
+	beside("`backup show`", f.run(t, 0, fillName(0), "backup", "show", f.backup))
+	beside("`backup show` of one object", f.run(t, 0, "name: "+fillName(0),
+		"backup", "show", f.backup, "-n", fillNamespace(0), fillResources()[0].Resource+"/"+fillName(0), "-o", "yaml"))
+	for _, r := range fillResources() {
+		f.c.Kubectl("-n", fillNamespace(0), "delete", r.Resource, "-l", fillLabel, "--wait=false")
+	}
+	beside("`backup diff`", f.run(t, exit.Changes, fillName(0), "backup", "diff", f.backup))
+	beside("`backup undelete` of a hundredth", f.run(t, 0, fillName(0), "backup", "undelete", "-n", fillNamespace(0), "--from", f.backup, "--yes"))
+	f.run(t, 0, "0 differences", "backup", "diff", f.backup, "-n", fillNamespace(0))
+}
+
+func (f *full) defrag(t *testing.T) {
+	own := f.run(t, 0, "", "etcd", "defrag", "--yes")
+	f.add(t, "`etcd defrag`, with its snapshot", own, "`etcdctl defrag` of each", timed(func() {
+		for _, machine := range benchPlanes() {
+			f.c.Etcdctl(machine, "etcdctl defrag --command-timeout=10m")
+		}
+	}))
+}
+
+// recover loses all control planes but the first, and then adds one.
+func (f *full) recover(t *testing.T) {
+	lost := benchPlanes()[1:]
+	if len(lost) == 0 {
+		t.Skip("there is one control plane")
+	}
+	rest := benchFile()
+	for _, machine := range lost {
+		f.c.Remove(machine)
+		rest = strings.Replace(rest, harness.NodeBlock(machine, roleOf(machine), harness.LastOctet(machine)), "", 1)
+	}
+	f.c.Write(rest)
+	f.add(t, "`etcd recover`", f.run(t, 0, "", "etcd", "recover", "--gone", strings.Join(lost, ","), "--yes"), "", 0)
+	f.c.LabUp(benchLab()...)
+	f.c.Write(benchFile())
+	f.add(t, "`apply` with "+look.Plural(len(lost), "new control plane"), f.run(t, 0, "", "apply", "--yes"), "", 0)
+}
+
+func benchPlanes() []string {
+	return slices.DeleteFunc(slices.Clone(benchMachines), func(m string) bool { return roleOf(m) == "worker" })
+}
