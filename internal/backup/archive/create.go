@@ -17,6 +17,7 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/wait"
 )
 
 // Contents is the input of [Create].
@@ -201,8 +202,9 @@ func finish(out *os.File) error {
 	if err != nil {
 		return err
 	}
+	synced := wait.Start(out.Sync) // the disk works while the processor does
 	sum, err := sumOf(out, size)
-	if err != nil {
+	if err := errors.Join(err, synced()); err != nil {
 		return err
 	}
 	_, err = out.Write(trailer(sum))

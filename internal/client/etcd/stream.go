@@ -7,7 +7,10 @@ import (
 	"io"
 	"os"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/slipway/slipway/internal/base/blob"
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // Passed describes a snapshot that was checked on its way.
@@ -24,6 +27,8 @@ type Passage struct {
 	Temp     string
 	Progress func(bytes int64) // gets the unpacked size so far; optional
 	Read     func(path string) // gets the path of the copy; optional
+
+	indexed func(revision int64) // gets the snapshot's revision before its hash is known; optional
 }
 
 // WriteSnapshot writes a snapshot of the member's database into to, packed with zstd. It checks nothing.
@@ -45,14 +50,21 @@ func (c *Client) WriteSnapshot(ctx context.Context, to io.Writer) error {
 // If the member has compacted meanwhile, the hashes cannot be compared. The error then wraps [ErrCompacted], and the
 // result is returned with it.
 func (c *Client) StreamSnapshot(ctx context.Context, p Passage) (Passed, error) {
-	found, err := PassSnapshot(p, func(w io.Writer) error { return c.WriteSnapshot(ctx, w) })
-	if err != nil {
-		return found, fmt.Errorf("etcd %s: snapshot: %w", c.endpoint, err)
+	var own Hash
+	var hashing errgroup.Group // the member hashes while this process does
+	p.indexed = func(revision int64) {
+		hashing.Go(func() (err error) {
+			defer exit.OnPanic()
+			own, err = c.HashKV(ctx, revision)
+			return err
+		})
 	}
-	own, err := c.HashKV(ctx, found.Revision)
-	switch {
+	found, err := PassSnapshot(p, func(w io.Writer) error { return c.WriteSnapshot(ctx, w) })
+	switch unhashed := hashing.Wait(); {
 	case err != nil:
-		return found, err
+		return found, fmt.Errorf("etcd %s: snapshot: %w", c.endpoint, err)
+	case unhashed != nil:
+		return found, unhashed
 	case !own.Comparable(found.Hash):
 		return found, fmt.Errorf("etcd %s: since it gave a snapshot, %w", c.endpoint, ErrCompacted)
 	case own.Sum != found.Sum:
@@ -80,9 +92,16 @@ func PassSnapshot(p Passage, write func(packed io.Writer) error) (found Passed, 
 		return found, err
 	}
 	path := fmt.Sprintf("/dev/fd/%d", f.Fd())
+	x, err := readIndex(path)
+	if err != nil {
+		return found, err
+	}
+	if p.indexed != nil {
+		p.indexed(x.revision())
+	}
 	if p.Read != nil {
 		p.Read(path)
 	}
-	found.Hash, err = HashFile(path)
+	found.Hash, err = x.hash()
 	return found, err
 }
