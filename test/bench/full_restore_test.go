@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/test/harness"
 )
 
@@ -71,12 +72,14 @@ func outageDuring(t *testing.T, config *rest.Config, do func()) (o outage) {
 	return o
 }
 
-// The scripts that stop and start a control plane, as Kubernetes documents it for static pods.
-const (
-	stopPlane = `set -e; mkdir -p /root/aside; cd /etc/kubernetes/manifests; mv etcd.yaml kube-*.yaml /root/aside
-while pgrep -f '^(etcd|kube-apiserver|kube-controller-manager|kube-scheduler) ' >/dev/null; do sleep 0.1; done`
-	startPlane = "mv /root/aside/*.yaml /etc/kubernetes/manifests"
-)
+// stopPods returns a script that stops static pods by moving their manifests, as Kubernetes documents it. then runs before the wait.
+func stopPods(then string, pods ...string) string {
+	return fmt.Sprintf(`set -e; mkdir -p /root/aside; cd /etc/kubernetes/manifests; mv %s.yaml /root/aside; running='^(%s) '
+%s
+while pgrep -f "$running" >/dev/null; do sleep 0.1; done`, strings.Join(pods, ".yaml "), strings.Join(pods, "|"), then)
+}
+
+const startPods = "mv /root/aside/*.yaml /etc/kubernetes/manifests"
 
 // onPlanes runs one script after the other, each on all control planes at once.
 func onPlanes(t *testing.T, c *harness.Cluster, scripts ...string) {
@@ -94,7 +97,9 @@ const slowLineMegabytes = 100
 
 func (f *full) restore(t *testing.T) {
 	config := f.c.Config()
-	floor := outageDuring(t, config, func() { onPlanes(t, f.c, stopPlane, startPlane) })
+	// The floor kills the programs, as the restore does. It leaves the kubelets two seconds to notice.
+	kill := stopPods(`pkill -KILL -f "$running"; sleep 2`, layout.APIServer, layout.ControllerManager, layout.Scheduler, "etcd")
+	floor := outageDuring(t, config, func() { onPlanes(t, f.c, kill, startPods) })
 	f.c.Must("apply") // it waits until all is healthy
 	measure := func(what string) time.Duration {
 		var whole cost
@@ -150,7 +155,12 @@ mv /var/lib/etcd /var/lib/etcd-old
 /root/etcdutl snapshot restore /root/snapshot.db --data-dir /var/lib/etcd --name $(hostname) --initial-cluster $all \
 	--initial-advertise-peer-urls $own --initial-cluster-token restored --bump-revision 1000000000 --mark-compacted`
 	syscall.Sync()
-	documented := outageDuring(t, config, func() { onPlanes(t, c, stopPlane, restore, startPlane) })
-	own := cost{took: f.restored, note: "kubeadm's cluster gave " + documented.cost().note}
+	stopClients := stopPods("", layout.APIServer, layout.ControllerManager, layout.Scheduler)
+	var stopping time.Duration
+	documented := outageDuring(t, config, func() {
+		stopping = timed(func() { onPlanes(t, c, stopClients, stopPods("", "etcd")) })
+		onPlanes(t, c, restore, startPods)
+	})
+	own := cost{took: f.restored, note: fmt.Sprintf("kubeadm's cluster took %.1f s to stop, and gave %s", stopping.Seconds(), documented.cost().note)}
 	f.add(t, "the outage of `backup restore`", own, "the documented procedure on kubeadm's cluster", documented.longest)
 }

@@ -93,6 +93,7 @@ func (f *full) run(t *testing.T, code int, want string, args ...string) (c cost)
 	var said bytes.Buffer
 	cmd := exec.CommandContext(t.Context(), f.c.Binary, args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = f.c.Dir, &said, &said
+	cmd.Env = append(os.Environ(), "GOGC=", "GOMEMLIMIT=") // as a user has them
 	scratch := watchScratchServer()
 	before, began := f.c.Uploaded()+f.c.Downloaded(), time.Now()
 	memory, err := runWithPeakMemory(cmd)
@@ -188,7 +189,7 @@ func (f *full) read(t *testing.T) {
 }
 
 func (f *full) defrag(t *testing.T) {
-	own := f.run(t, 0, "", "etcd", "defrag", "--yes")
+	own := f.run(t, 0, "freed", "etcd", "defrag", "--all", "--yes")
 	f.add(t, "`etcd defrag`, with its snapshot", own, "`etcdctl defrag` of each", timed(func() {
 		for _, machine := range benchPlanes() {
 			f.c.Etcdctl(machine, "etcdctl defrag --command-timeout=10m")
