@@ -10,7 +10,9 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/util/cert"
 	"sigs.k8s.io/yaml"
 
 	"github.com/slipway/slipway/components"
@@ -67,10 +69,8 @@ func (k *kubeadmSide) addons() (string, error) {
 		if !strings.Contains(o.GetName(), "slipway-network") && !strings.Contains(o.GetName(), "metrics") {
 			continue
 		}
-		if o.GetKind() == "Deployment" {
-			if err := trustKubelets(o); err != nil {
-				return "", err
-			}
+		if err := fitMetricsServer(o); err != nil {
+			return "", err
 		}
 		text, err := yaml.Marshal(o.Object)
 		if err != nil {
@@ -79,6 +79,22 @@ func (k *kubeadmSide) addons() (string, error) {
 		out.WriteString("---\n" + string(text))
 	}
 	return out.String(), nil
+}
+
+// fitMetricsServer changes an object of metrics-server for a cluster whose CA has not signed its certificate.
+func fitMetricsServer(o *unstructured.Unstructured) error {
+	switch o.GetKind() {
+	case "Deployment":
+		return trustKubelets(o)
+	case "Secret":
+		certificate, key, err := cert.GenerateSelfSignedCertKey("metrics-server", nil, nil)
+		o.Object["data"] = map[string]any{corev1.TLSCertKey: certificate, corev1.TLSPrivateKeyKey: key}
+		return err
+	case "APIService":
+		unstructured.RemoveNestedField(o.Object, "spec", "caBundle")
+		return unstructured.SetNestedField(o.Object, true, "spec", "insecureSkipTLSVerify")
+	}
+	return nil
 }
 
 func trustKubelets(deployment *unstructured.Unstructured) error {
