@@ -147,10 +147,16 @@ func (m *Machine) EtcdAccess() etcd.Access {
 	if a.Cert == nil { // m is no longer declared and has no certificates; those of any control plane work
 		a = m.via.EtcdAccess(a.Endpoint, m.via.Cluster.ControlPlanes()[0].Name)
 	}
-	if a.Dial = m.dialer(); m.Host != nil && m.via.LocalNode == "" {
-		a.Nearby = m.Agent.Etcd(a)
-	}
+	a.Dial, a.Nearby = m.dialer(), m.NearbyEtcd(a)
 	return a
+}
+
+// NearbyEtcd returns a client of member that runs on m. It is nil if m is not connected, or if the command runs on a node.
+func (m *Machine) NearbyEtcd(member etcd.Access) etcd.Nearby {
+	if m.Host == nil || m.via.LocalNode != "" {
+		return nil
+	}
+	return m.Agent.Etcd(member)
 }
 
 // EtcdAccess returns the settings for a client of the etcd member at url, with the client certificate of the named

@@ -151,7 +151,7 @@ func connectMember(via *reach.Reach, m *reach.Machine, url string) (*etcd.Client
 		m = relay(via)
 	}
 	if m != nil {
-		a.Dial = dialQuickly(m.Host.Dial)
+		a.Dial, a.Nearby = dialQuickly(m.Host.Dial), m.NearbyEtcd(a)
 	}
 	client, err := via.ConnectEtcd(a)
 	if err == nil {
