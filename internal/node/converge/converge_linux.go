@@ -19,6 +19,7 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/etcddata"
 	"github.com/slipway/slipway/internal/node/inventory"
 	"github.com/slipway/slipway/internal/node/lock"
 	"github.com/slipway/slipway/internal/node/machine"
@@ -92,6 +93,11 @@ func converge(ctx context.Context, m machine.Machine, s node.State, h hooks) err
 	}
 	if h.after != nil {
 		if err := h.after(); err != nil {
+			return err
+		}
+	}
+	if !s.Partial { // no restore is between its two calls then
+		if err := etcddata.DeletePrepared(m); err != nil {
 			return err
 		}
 	}

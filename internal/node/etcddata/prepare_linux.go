@@ -45,7 +45,7 @@ func Prepare(ctx context.Context, m machine.Machine, s node.EtcdRestoreRequest) 
 		return err
 	}
 	defer release()
-	if err := cmp.Or(deletePrepared(m), os.MkdirAll(m.Path(layout.Etcd), 0o700)); err != nil {
+	if err := cmp.Or(DeletePrepared(m), os.MkdirAll(m.Path(layout.Etcd), 0o700)); err != nil {
 		return err
 	}
 	disk, err := Disk(m)
@@ -153,10 +153,11 @@ func DiscardPrepared(ctx context.Context, m machine.Machine, packed node.Blob) e
 		return err
 	}
 	defer release()
-	return errors.Join(deletePrepared(m), m.Blobs().Remove(packed.Digest))
+	return errors.Join(DeletePrepared(m), m.Blobs().Remove(packed.Digest))
 }
 
-func deletePrepared(m machine.Machine) error {
+// DeletePrepared deletes what [Prepare] has made for a restore that was given up. The caller must hold the machine's lock.
+func DeletePrepared(m machine.Machine) error {
 	found, err := filepath.Glob(m.Path(layout.Etcd, preparedPrefix+"*"))
 	for _, path := range found {
 		err = errors.Join(err, rmtree.RemoveAll(path))

@@ -196,7 +196,7 @@ const AsidePrefix = "removed-"
 // MoveAside moves the member's data to [layout.Removed], or to a directory in [layout.Etcd] if that is on another disk.
 // If purge is set, it deletes the data instead. Missing data is not an error.
 func MoveAside(m machine.Machine, owner node.Owner, purge bool) error {
-	if err := deletePrepared(m); err != nil {
+	if err := DeletePrepared(m); err != nil {
 		return err
 	}
 	if purge {
