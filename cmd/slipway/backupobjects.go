@@ -18,6 +18,7 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 	"github.com/slipway/slipway/internal/ui"
 	"github.com/slipway/slipway/internal/ui/live"
+	"github.com/slipway/slipway/internal/ui/look"
 )
 
 const archiveHelp = `
@@ -72,7 +73,7 @@ func printListing(ctx context.Context, o *ui.Output, l *undelete.Listing, isOne 
 	return o.LongTable([]string{"kind", "namespace", "name", "created"}, func(yield func([]string) bool) {
 		for _, k := range l.Kinds {
 			for _, object := range k.Objects {
-				if !yield([]string{k.Kind, object.Namespace, object.Name, time.Unix(object.Created, 0).Format(time.DateTime)}) {
+				if !yield([]string{k.Kind, object.Namespace, look.OneLine(object.Name), time.Unix(object.Created, 0).Format(time.DateTime)}) {
 					return
 				}
 			}
