@@ -151,9 +151,10 @@ func (f *full) kubeadm(t *testing.T) {
 		harness.NoError(t, harness.CopyFile(c.Inside("cp-1", "root/snapshot.db"), c.Inside(machine, "root/snapshot.db")))
 	}
 	restore := `set -e; all=` + strings.Join(members, ",") + `; own=$(echo $all | tr , '\n' | sed -n "s/^$(hostname)=//p")
-mv /var/lib/etcd /var/lib/etcd-old
-/root/etcdutl snapshot restore /root/snapshot.db --data-dir /var/lib/etcd --name $(hostname) --initial-cluster $all \
-	--initial-advertise-peer-urls $own --initial-cluster-token restored --bump-revision 1000000000 --mark-compacted`
+mv /var/lib/etcd/member /var/lib/etcd/old
+/root/etcdutl snapshot restore /root/snapshot.db --data-dir /var/lib/etcd/new --name $(hostname) --initial-cluster $all \
+	--initial-advertise-peer-urls $own --initial-cluster-token restored --bump-revision 1000000000 --mark-compacted
+mv /var/lib/etcd/new/member /var/lib/etcd/member`
 	syscall.Sync()
 	stopClients := stopPods("", layout.APIServer, layout.ControllerManager, layout.Scheduler)
 	var stopping time.Duration
