@@ -14,9 +14,9 @@ import (
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/undelete"
 	"github.com/slipway/slipway/internal/backup/verify"
-	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/pipe"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/node/call"
@@ -80,9 +80,9 @@ func serveOn(
 		<-stopped
 		end.Close()
 	}()
-	sent := io.TeeReader(data, blob.Counter(event.Meter(sink, "backup", query.Size)))
+	sent := io.TeeReader(data, pipe.Counter(event.Meter(sink, "backup", query.Size)))
 	upload := call.Upload[verify.Query]{Request: query, Data: io.MultiReader(sent, held)}
-	return blob.Pipe(func(out io.Writer) error { return agent.Download(ctx, m.Agent, call.ServeArchive, upload, out) }, func(out io.Reader) error {
+	return pipe.Run(func(out io.Writer) error { return agent.Download(ctx, m.Agent, call.ServeArchive, upload, out) }, func(out io.Reader) error {
 		var server verify.Server
 		if err := json.NewDecoder(out).Decode(&server); err != nil {
 			return err

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/backup/schedule"
-	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/pipe"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/call"
 	"github.com/slipway/slipway/internal/node/inventory"
@@ -117,7 +117,7 @@ func snapshot[In any](s *session, c call.Stream[In]) server.Handler {
 		if err != nil {
 			return err
 		}
-		return blob.Compress(out, blob.Copier(bytes.NewReader(data)))
+		return pipe.Compress(out, pipe.Copier(bytes.NewReader(data)))
 	})
 }
 

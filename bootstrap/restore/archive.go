@@ -17,8 +17,8 @@ import (
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/restoreplan"
 	"github.com/slipway/slipway/internal/backup/schedule"
-	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/pipe"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
@@ -109,7 +109,7 @@ func openArchive(path string, identities []string, largest int64) (_ *source, er
 			if err != nil {
 				return err
 			}
-			return blob.Copier(packed)(w)
+			return pipe.Copier(packed)(w)
 		},
 	}
 	if size := a.Manifest().Snapshot.Size; size > largest {
@@ -153,7 +153,7 @@ func (s *source) readArchive() error {
 // measure sets s.packed to the digest and the size of what write produces.
 func (s *source) measure(write func(io.Writer) error) error {
 	sum := digest.SHA256.Digester()
-	err := write(io.MultiWriter(sum.Hash(), blob.Counter(func(size int64) { s.packed.Size = size })))
+	err := write(io.MultiWriter(sum.Hash(), pipe.Counter(func(size int64) { s.packed.Size = size })))
 	s.packed.Digest = sum.Digest().String()
 	return err
 }
@@ -184,7 +184,7 @@ func openSnapshot(f *os.File, name string, largest int64) (_ *source, err error)
 		return nil, err
 	}
 	size := info.Size()
-	content := func(w io.Writer) error { return blob.Copier(io.NewSectionReader(f, 0, size))(w) }
+	content := func(w io.Writer) error { return pipe.Copier(io.NewSectionReader(f, 0, size))(w) }
 	checked, err := etcd.CheckSnapshot(content)
 	if err != nil {
 		return nil, damaged(err)
@@ -204,7 +204,7 @@ func openSnapshot(f *os.File, name string, largest int64) (_ *source, err error)
 		},
 		origin: origin{ca: found.CA},
 		close:  f.Close,
-		write:  func(w io.Writer) error { return blob.Compress(w, content) },
+		write:  func(w io.Writer) error { return pipe.Compress(w, content) },
 	}
 	return s, s.measure(s.write)
 }

@@ -12,9 +12,9 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/reach"
 	"github.com/slipway/slipway/internal/backup/schedule"
-	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/pipe"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/base/scratch"
 	"github.com/slipway/slipway/internal/client/agent"
@@ -112,7 +112,7 @@ func (r *Restore) readOn(ctx context.Context, name, path string, to io.Writer) e
 			return exit.New(exit.Input, err.Error(), "`slipway backup list` shows the backups, and where they are")
 		}
 	default:
-		err = blob.Unpack(to, func(packed io.Writer) error { return agent.Download(ctx, m.Agent, call.SalvageEtcd, path, packed) })
+		err = pipe.Unpack(to, func(packed io.Writer) error { return agent.Download(ctx, m.Agent, call.SalvageEtcd, path, packed) })
 	}
 	if errors.As(err, new(*host.RunError)) {
 		return unusableError(err)

@@ -17,8 +17,8 @@ import (
 	"github.com/slipway/slipway/bootstrap/reach"
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/backup/store"
-	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/pipe"
 	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/statedir"
@@ -219,6 +219,6 @@ func isIntact(via *reach.Reach, path string) bool {
 		return false
 	}
 	defer plain.Close() // read only
-	_, err = etcd.CheckSnapshot(blob.Copier(plain))
+	_, err = etcd.CheckSnapshot(pipe.Copier(plain))
 	return err == nil
 }

@@ -21,9 +21,9 @@ import (
 	"filippo.io/age"
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/needtest"
+	"github.com/slipway/slipway/internal/base/pipe"
 )
 
 var update = flag.Bool("update", false, "write golden files")
@@ -37,7 +37,7 @@ func database(pages int) []byte {
 func snapshotOf(db []byte) func(io.Writer, *Manifest) error {
 	return func(w io.Writer, m *Manifest) error {
 		m.Snapshot = Snapshot{Size: int64(len(db)), SHA256: hexSum(db)}
-		return blob.Compress(w, blob.Copier(bytes.NewReader(db)))
+		return pipe.Compress(w, pipe.Copier(bytes.NewReader(db)))
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/slipway/slipway/internal/base/blob"
+	"github.com/slipway/slipway/internal/base/pipe"
 )
 
 // TestBomb: some KiB that unpack to far more than there is room for are refused before the first byte of it is written.
@@ -21,7 +21,7 @@ func TestBomb(t *testing.T) {
 	c.Snapshot = func(w io.Writer, m *Manifest) error {
 		const size = 300<<20 + sha256.Size
 		plain := newDigest()
-		err := blob.Compress(w, blob.Copier(io.TeeReader(io.LimitReader(zeros{}, size), plain)))
+		err := pipe.Compress(w, pipe.Copier(io.TeeReader(io.LimitReader(zeros{}, size), plain)))
 		m.Snapshot = Snapshot{Size: size, SHA256: plain.String()}
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/pipe"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/call"
@@ -38,7 +39,7 @@ func (a *Agent) SendBlob(ctx context.Context, b node.Blob, write func(io.Writer)
 		if err := out.WriteHeader(&tar.Header{Name: name, Size: b.Size, Mode: 0o600}); err != nil {
 			return err
 		}
-		err = write(io.MultiWriter(out, blob.Counter(event.Meter(sink, "payload", b.Size))))
+		err = write(io.MultiWriter(out, pipe.Counter(event.Meter(sink, "payload", b.Size))))
 		return cmp.Or(err, out.Close())
 	})
 }
@@ -76,9 +77,9 @@ func (a *Agent) send(ctx context.Context, blobs []node.Blob, sink event.Sink, wr
 			plain := func(w io.Writer) error { return writeTar(w, digests, progress) }
 			write := plain
 			if stream.Packed {
-				write = func(w io.Writer) error { return blob.Compress(w, plain) }
+				write = func(w io.Writer) error { return pipe.Compress(w, plain) }
 			}
-			return blob.Pipe(write, func(data io.Reader) error {
+			return pipe.Run(write, func(data io.Reader) error {
 				return Do(ctx, a, call.StoreBlobs, call.Upload[call.BlobStream]{Request: stream, Data: data})
 			})
 		},

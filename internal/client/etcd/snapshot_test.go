@@ -27,8 +27,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/boltfile"
+	"github.com/slipway/slipway/internal/base/pipe"
 )
 
 // alone is a client of a real member that is a cluster by itself.
@@ -151,7 +151,7 @@ func TestStreamedSnapshotLeavesNoFile(t *testing.T) {
 		}
 		packed.Write(p)
 	})})
-	if err := errors.Join(err, blob.Unpack(&unpacked, blob.Copier(&packed))); err != nil {
+	if err := errors.Join(err, pipe.Unpack(&unpacked, pipe.Copier(&packed))); err != nil {
 		t.Fatal(err)
 	}
 	snapshot := unpacked.Bytes()
@@ -159,7 +159,7 @@ func TestStreamedSnapshotLeavesNoFile(t *testing.T) {
 	flipped[5000] ^= 1
 	for want, content := range map[string][]byte{"": snapshot, "it is damaged": flipped, "no database": snapshot[:5000]} {
 		_, err := PassSnapshot(Passage{To: io.Discard, Temp: temp}, func(w io.Writer) error {
-			return blob.Compress(w, blob.Copier(bytes.NewReader(content)))
+			return pipe.Compress(w, pipe.Copier(bytes.NewReader(content)))
 		})
 		if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %q", err, want)

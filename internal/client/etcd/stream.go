@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/pipe"
 )
 
 // Passed describes a snapshot that was checked on its way.
@@ -41,7 +41,7 @@ func (c *Client) WriteSnapshot(ctx context.Context, to io.Writer) error {
 		return err
 	}
 	defer stream.Close()
-	return blob.Compress(to, blob.Copier(stream))
+	return pipe.Compress(to, pipe.Copier(stream))
 }
 
 // StreamSnapshot is [PassSnapshot] for the member's database. The checksum only proves that the transfer was intact, so it
@@ -85,8 +85,8 @@ func PassSnapshot(p Passage, write func(packed io.Writer) error) (found Passed, 
 		return found, err
 	}
 	found.Checksum, err = CheckSnapshot(func(sum io.Writer) error {
-		unpacked := io.MultiWriter(f, sum, blob.Counter(p.Progress))
-		return blob.Unpack(unpacked, func(packed io.Writer) error { return write(io.MultiWriter(packed, p.To)) })
+		unpacked := io.MultiWriter(f, sum, pipe.Counter(p.Progress))
+		return pipe.Unpack(unpacked, func(packed io.Writer) error { return write(io.MultiWriter(packed, p.To)) })
 	})
 	if err != nil {
 		return found, err

@@ -10,9 +10,9 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/needtest"
+	"github.com/slipway/slipway/internal/base/pipe"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/node/nodetest"
 )
@@ -117,7 +117,7 @@ func TestSalvage(t *testing.T) {
 			return nil, h, err
 		}
 		passed, err := etcd.PassSnapshot(etcd.Passage{To: io.Discard, Temp: t.TempDir()}, func(w io.Writer) error {
-			return blob.Compress(w, blob.Copier(bytes.NewReader(out.Bytes())))
+			return pipe.Compress(w, pipe.Copier(bytes.NewReader(out.Bytes())))
 		})
 		return out.Bytes(), passed.Hash, err
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/pipe"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/lock"
@@ -133,7 +134,7 @@ func unpackSnapshot(m machine.Machine, s node.EtcdRestoreRequest, path string) e
 	if err != nil {
 		return err
 	}
-	sum, progress := sha256.New(), blob.Counter(event.Meter(event.SinkFunc(m.Emit), "etcd data", s.Size))
+	sum, progress := sha256.New(), pipe.Counter(event.Meter(event.SinkFunc(m.Emit), "etcd data", s.Size))
 	n, err := io.Copy(io.MultiWriter(out, sum, progress), io.LimitReader(unpacked, s.Size+1))
 	switch err, got := errors.Join(err, out.Close()), hex.EncodeToString(sum.Sum(nil)); {
 	case err != nil:

@@ -18,9 +18,9 @@ import (
 	"go.etcd.io/bbolt"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/needtest"
+	"github.com/slipway/slipway/internal/base/pipe"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
@@ -64,7 +64,7 @@ func restoreOf(id, snapshot string) node.EtcdRestoreRequest {
 func prepare(t *testing.T, m machine.Machine, r node.EtcdRestoreRequest, snapshot string) error {
 	t.Helper()
 	var packed bytes.Buffer
-	if err := blob.Compress(&packed, blob.Copier(strings.NewReader(snapshot))); err != nil {
+	if err := pipe.Compress(&packed, pipe.Copier(strings.NewReader(snapshot))); err != nil {
 		t.Fatal(err)
 	}
 	r.Packed = node.Blob{Digest: node.Hash(packed.Bytes()), Size: int64(packed.Len())}
@@ -263,7 +263,7 @@ func TestRevive(t *testing.T) {
 		t.Errorf("%s has revision %d, and %d was acknowledged", best.name, newest.Revision, revision)
 	}
 	var snapshot bytes.Buffer
-	if err := blob.Unpack(&snapshot, func(w io.Writer) error { return Snapshot(t.Context(), best.Machine, w) }); err != nil {
+	if err := pipe.Unpack(&snapshot, func(w io.Writer) error { return Snapshot(t.Context(), best.Machine, w) }); err != nil {
 		t.Fatal(err)
 	}
 	path := filepath.Join(t.TempDir(), "db")

@@ -10,6 +10,7 @@ import (
 	"github.com/slipway/slipway/internal/backup/verify"
 	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/pipe"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/apiaccess"
@@ -201,7 +202,7 @@ func snapshotEtcd(ctx context.Context, m machine.Machine, _ call.None, out io.Wr
 }
 
 func salvageEtcd(ctx context.Context, _ machine.Machine, path string, out io.Writer) error {
-	return blob.Compress(out, func(w io.Writer) error { return etcd.Salvage(ctx, path, layout.Home, w) })
+	return pipe.Compress(out, func(w io.Writer) error { return etcd.Salvage(ctx, path, layout.Home, w) })
 }
 
 func writeEtcdSnapshot(ctx context.Context, _ machine.Machine, member etcd.Access, out io.Writer) error {

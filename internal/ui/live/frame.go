@@ -411,9 +411,9 @@ const figures = 30
 // gauge returns a progress bar with its numbers, and the subject if there is room.
 func (v view) gauge(s *stage, done, total int64, width int) string {
 	room, longest := figures, 24
-	numbers := fmt.Sprintf("%3d%%  %s", min(done, total)*100/total, s.progress.amount(done, total))
-	if !s.progress.isBytes(total) { // what is counted says more by its subject than by a bar
-		numbers, longest = s.progress.amount(done, total), 8
+	numbers := fmt.Sprintf("%3d%%  %s", min(done, total)*100/total, s.amount(done, total))
+	if !s.isBytes(total) { // what is counted says more by its subject than by a bar
+		numbers, longest = s.amount(done, total), 8
 		room = 2*len(fmt.Sprint(total)) + 1
 	} else if rate := s.rate(v.now); rate > 0 {
 		numbers += "  " + look.Bytes(rate) + "/s"

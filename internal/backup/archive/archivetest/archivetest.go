@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/slipway/slipway/internal/backup/archive"
-	"github.com/slipway/slipway/internal/base/blob"
+	"github.com/slipway/slipway/internal/base/pipe"
 )
 
 // Snapshot returns an [archive.Contents.Snapshot] that writes db and its checksum.
@@ -18,6 +18,6 @@ func Snapshot(db []byte) func(io.Writer, *archive.Manifest) error {
 	snapshot := slices.Concat(db, sum[:])
 	return func(w io.Writer, m *archive.Manifest) error {
 		m.Snapshot = archive.Snapshot{Size: int64(len(snapshot)), SHA256: fmt.Sprintf("%x", sha256.Sum256(snapshot))}
-		return blob.Compress(w, blob.Copier(bytes.NewReader(snapshot)))
+		return pipe.Compress(w, pipe.Copier(bytes.NewReader(snapshot)))
 	}
 }

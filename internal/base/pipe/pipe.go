@@ -1,4 +1,5 @@
-package blob
+// Package pipe joins functions that write a stream of bytes to those that pack, unpack, count or read it.
+package pipe
 
 import (
 	"cmp"
@@ -7,17 +8,9 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/exit"
 )
-
-// maxWindow limits the zstd window, and so the decoder's memory, in bytes. Slipway's encoders use at most 16 MiB.
-// Without a limit, a few bytes of input could demand half a GiB.
-const maxWindow = 32 << 20
-
-// Decompress returns a zstd decoder that reads from r, with its window limited to 32 MiB. The caller must close it.
-func Decompress(r io.Reader, options ...zstd.DOption) (*zstd.Decoder, error) {
-	return zstd.NewReader(r, append(options, zstd.WithDecoderMaxWindow(maxWindow))...)
-}
 
 // Compress packs what write produces into to, with zstd. It prefers speed to size. The same input gives the same output.
 func Compress(to io.Writer, write func(io.Writer) error) error {
@@ -31,8 +24,8 @@ func Compress(to io.Writer, write func(io.Writer) error) error {
 
 // Unpack writes into to what write produces packed with zstd.
 func Unpack(to io.Writer, write func(packed io.Writer) error) error {
-	return Pipe(write, func(packed io.Reader) error {
-		unpacked, err := Decompress(packed)
+	return Run(write, func(packed io.Reader) error {
+		unpacked, err := blob.Decompress(packed)
 		if err != nil {
 			return err
 		}
@@ -42,19 +35,20 @@ func Unpack(to io.Writer, write func(packed io.Writer) error) error {
 	})
 }
 
-// Pipe lets read consume what write produces. It returns the error of the one that has ended first.
-func Pipe(write func(io.Writer) error, read func(io.Reader) error) error {
+// Run lets read consume what write produces. It returns the error of the one that has ended first.
+func Run(write func(io.Writer) error, read func(io.Reader) error) error {
 	r, w := io.Pipe()
-	written := make(chan error, 1)
+	var failed error
+	written := make(chan struct{})
 	go func() {
 		defer exit.OnPanic()
-		err := write(w)
-		written <- err
-		w.CloseWithError(err)
+		failed = write(w)
+		close(written)
+		w.CloseWithError(failed)
 	}()
 	err := read(r)
 	select {
-	case failed := <-written:
+	case <-written:
 		return cmp.Or(failed, err)
 	default:
 		r.CloseWithError(errStopped)
