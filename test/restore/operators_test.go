@@ -21,12 +21,12 @@ import (
 	"github.com/slipway/slipway/test/harness"
 )
 
-// twoOperators has a second operator, with a copy of file and state directory, come in the way of a restore that was killed after etcd was
-// stopped. Only --accept break-lock gets past it, and the first operator learns of that. A new restore, which the second
+// twoOperators has a second operator, with a copy of file and state directory, come in the way of a restore that was killed while etcd was
+// stopping. Only --accept break-lock gets past it, and the first operator learns of that. A new restore, which the second
 // operator finishes, saves what the cluster has stored meanwhile.
 func twoOperators(c *harness.Cluster, t *testing.T, file, archive string, archived map[string]string) {
 	other := secondOperator(c, file)
-	c.KilledAt(`cluster +stop +done`, "backup", "restore", "-f", file, archive, "--yes")
+	c.KilledAt(`stop +static pod etcd`, "backup", "restore", "-f", file, archive, "--yes")
 	for _, verb := range []string{"plan", "status"} {
 		r := c.Run(verb, "-f", other)
 		if text := r.Stdout + r.Stderr; !strings.Contains(text, "a restore of "+archive) {
