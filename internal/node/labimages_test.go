@@ -4,6 +4,7 @@ package node_test
 
 import (
 	"bytes"
+	"io"
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
@@ -13,8 +14,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/slipway/slipway/internal/base/pipe"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/call"
 	"github.com/slipway/slipway/templates"
 )
 
@@ -94,10 +97,14 @@ func (m *machine) send(b *bundle.Bundle, changes []node.Change) {
 		}
 	}
 	var tar bytes.Buffer
-	if err := bundle.WriteTar(&tar, digests, nil, b); err != nil {
+	if err := pipe.Compress(&tar, func(w io.Writer) error { return bundle.WriteTar(w, digests, nil, b) }); err != nil {
 		m.t.Fatal(err)
 	}
-	m.must(bytes.NewReader(tar.Bytes()), "env", owner, pushed, "node", "store")
+	request, err := call.Encode(call.Upload[call.BlobStream]{Request: call.BlobStream{Packed: true}, Data: &tar})
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.must(request, "env", owner, pushed, "node", "store")
 }
 
 const (

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/netip"
 	"os/exec"
 	"path/filepath"
@@ -69,7 +70,7 @@ func (m *machine) push(from string) {
 }
 
 // run runs a program in the machine.
-func (m *machine) run(stdin *bytes.Reader, args ...string) (string, error) {
+func (m *machine) run(stdin io.Reader, args ...string) (string, error) {
 	m.t.Helper()
 	cmd, err := m.lab.Command(context.Background(), "n1", args...)
 	if err != nil {
@@ -86,7 +87,7 @@ func (m *machine) run(stdin *bytes.Reader, args ...string) (string, error) {
 	return stdout.String(), nil
 }
 
-func (m *machine) must(stdin *bytes.Reader, args ...string) string {
+func (m *machine) must(stdin io.Reader, args ...string) string {
 	m.t.Helper()
 	out, err := m.run(stdin, args...)
 	if err != nil {
