@@ -433,7 +433,7 @@ func TestThiefRefusesSecrets(t *testing.T) {
 	Test(t, func(t *testing.T, w *World) {
 		own.create(t, w)
 		w.edit("cp-1", func(*machine) {
-			w.live().put("secrets/default/password", object{})
+			w.live().put("secrets/default/password", object{"apiVersion": "v1", "kind": "Secret"})
 			w.live().put(denyingWebhook, object{"webhooks": []object{{"rules": rules("", "*/*")}}})
 			w.live().put("mutatingwebhookconfigurations//harmless", object{"webhooks": []object{{"rules": rules("", "pods")}}})
 			w.live().put(guard, object{"spec": object{"matchConstraints": object{"resourceRules": rules("*", "validatingwebhookconfigurations")}}})
@@ -484,7 +484,7 @@ func TestThiefKeepsRefusingSecrets(t *testing.T) {
 		own.create(t, w)
 		old := publicKeysOf(w, "cp-1", layout.PKI+"/ca.crt")[0]
 		w.edit("cp-1", func(*machine) {
-			w.live().put("secrets/default/password", object{})
+			w.live().put("secrets/default/password", object{"apiVersion": "v1", "kind": "Secret"})
 			w.live().put(denyingWebhook, object{})
 		})
 		var rotation pki.Rotation

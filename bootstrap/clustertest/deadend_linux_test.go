@@ -109,7 +109,7 @@ var hardCases = map[string]string{
 	"recovery":                "stop #1,killed,cp-1 has a new host key",
 	"join of a control plane": "before,cp-1 is damaged,cp-2 is damaged",
 	"reset":                   "leave #1,killed,cp-2 dies,doctor",
-	"restore by hand":         "data #1,killed,cp-1 is damaged",
+	"restore by hand":         "data #1,killed,cp-1 is damaged,doctor",
 	"recovery by hand":        "journal #1,killed,cp-1 is damaged,doctor",
 	"destruction":             "before,cp-1 dies,cp-2 is full,doctor",
 	"move of everything":      "move #1,killed,cp-2 dies,cp-3 dies,the state is lost,doctor",
