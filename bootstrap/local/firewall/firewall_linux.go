@@ -5,7 +5,6 @@ package firewall
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"net/netip"
 	"reflect"
@@ -42,6 +41,9 @@ const (
 	// retryInterval is the least time between two attempts to reach the API, or to change a firewall.
 	retryInterval = 3 * time.Second
 
+	// jitter keeps the machines from acting at the same moment.
+	jitter = 0.5
+
 	// pausePerNode lengthens the pauses of a large cluster. Its machines then list the Nodes at most a hundred times a
 	// second together, which an API server that has just come back can answer.
 	pausePerNode = 10 * time.Millisecond
@@ -63,12 +65,12 @@ func Follow(ctx context.Context, m machine.Machine) {
 	go func() {
 		defer exit.OnPanic()
 		w := watcher{m: m, out: read}
-		repeat(ctx, m, retryInterval, func() error { return w.watch(ctx) })
+		m.Repeat(ctx, retryInterval, jitter, func() error { return w.watch(ctx) })
 	}()
 	go func() {
 		defer exit.OnPanic()
 		var table firewall.Keeper
-		repeat(ctx, m, restoreInterval, func() error { return table.Restore(m) })
+		m.Repeat(ctx, restoreInterval, jitter, func() error { return table.Restore(m) })
 	}()
 	admit(ctx, m, read, func(a admission) error {
 		if err := firewall.Admit(ctx, m, a.groups); err != nil || !a.restricted {
@@ -156,18 +158,6 @@ func (h history) update(current members, now time.Time) node.AddressGroups {
 		admitted[member.group] = append(admitted[member.group], member.address)
 	}
 	return admitted
-}
-
-// repeat calls do until ctx ends, with a pause between the calls. It reports an error unless it is the same as the last.
-func repeat(ctx context.Context, m machine.Machine, pause time.Duration, do func() error) {
-	last := fmt.Sprint(nil)
-	wait.JitterUntilWithContext(ctx, func(ctx context.Context) {
-		err := do()
-		if err != nil && err.Error() != last && ctx.Err() == nil {
-			m.Emit(event.Event{Kind: event.Warning, Message: err.Error()})
-		}
-		last = fmt.Sprint(err)
-	}, pause, 0.5, true)
 }
 
 // watcher reads the members from the API.

@@ -26,12 +26,10 @@ import (
 
 	"golang.org/x/sys/unix"
 	authorizationv1 "k8s.io/api/authorization/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 	"k8s.io/client-go/util/keyutil"
 
-	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/etcd"
@@ -43,8 +41,8 @@ import (
 
 const caPath = layout.PKI + "/ca"
 
-// readKeys returns the keys that authenticate the list on this machine.
-func readKeys(m machine.Machine) (access.Keys, error) {
+// ReadKeys returns the keys that authenticate the list on this machine.
+func ReadKeys(m machine.Machine) (access.Keys, error) {
 	caKey, err := os.ReadFile(m.Path(caPath + ".key"))
 	keyring, keyringErr := os.ReadFile(m.Path(pki.KeyringPath))
 	if err := errors.Join(err, machine.Ignore(fs.ErrNotExist, keyringErr)); err != nil {
@@ -59,7 +57,7 @@ func readKeys(m machine.Machine) (access.Keys, error) {
 
 // Decode is [access.Decode] with the machine's keys.
 func Decode(m machine.Machine, text []byte) (access.List, error) {
-	keys, err := readKeys(m)
+	keys, err := ReadKeys(m)
 	if err != nil {
 		return access.List{}, err
 	}
@@ -69,7 +67,7 @@ func Decode(m machine.Machine, text []byte) (access.List, error) {
 // Read returns the machine's list. A file that is missing, empty or damaged is an error, because the empty list would
 // give access back.
 func Read(m machine.Machine) (access.List, error) {
-	keys, err := readKeys(m)
+	keys, err := ReadKeys(m)
 	if err != nil {
 		return access.List{}, err
 	}
@@ -95,7 +93,7 @@ func readList(m machine.Machine, keys access.Keys) (access.List, error) {
 // [access.ErrOtherCA] if the machine lacks the keys of the copy.
 func Store(m machine.Machine, text []byte) error {
 	return withLock(m, func() error {
-		keys, err := readKeys(m) // only once, because a rotation may begin meanwhile
+		keys, err := ReadKeys(m) // only once, because a rotation may begin meanwhile
 		if err != nil {
 			return err
 		}
@@ -255,25 +253,30 @@ const (
 func Follow(ctx context.Context, m machine.Machine) {
 	go func() {
 		defer exit.OnPanic()
-		repeat(ctx, m, repairInterval, func() error { return serveWebhook(ctx, m) })
+		m.Repeat(ctx, repairInterval, 0, func() error { return serveWebhook(ctx, m) })
 	}()
 	go func() {
 		defer exit.OnPanic()
-		repeat(ctx, m, repairInterval, func() error { return repair(m) })
+		m.Repeat(ctx, repairInterval, 0, func() error { return repair(m) })
 	}()
-	repeat(ctx, m, connectInterval, func() error { return followEtcd(ctx, m) })
+	m.Repeat(ctx, connectInterval, 0, func() error { return followEtcd(ctx, m) })
+}
+
+// ConnectEtcd returns a client of the machine's own member. It does not wait for the connection.
+func ConnectEtcd(m machine.Machine) (*etcd.Client, error) {
+	ca, err := os.ReadFile(m.Path(layout.EtcdPKI, "ca.crt"))
+	pair, pairErr := readPair(m, layout.EtcdPKI+"/healthcheck-client")
+	if err := errors.Join(err, pairErr); err != nil {
+		return nil, err
+	}
+	return etcd.Connect(etcd.Access{
+		Endpoint: "https://" + layout.Loopback(layout.EtcdClientPort), CA: ca, Cert: pair.Cert, Key: pair.Key,
+	})
 }
 
 // followEtcd connects to the local member, and calls [exchange] for each change until ctx ends or a request fails.
 func followEtcd(ctx context.Context, m machine.Machine) error {
-	ca, err := os.ReadFile(m.Path(layout.EtcdPKI, "ca.crt"))
-	pair, pairErr := readPair(m, layout.EtcdPKI+"/healthcheck-client")
-	if err := errors.Join(err, pairErr); err != nil {
-		return err
-	}
-	client, err := etcd.Connect(etcd.Access{
-		Endpoint: "https://" + layout.Loopback(layout.EtcdClientPort), CA: ca, Cert: pair.Cert, Key: pair.Key,
-	})
+	client, err := ConnectEtcd(m)
 	if err != nil {
 		return err
 	}
@@ -302,7 +305,7 @@ func followEtcd(ctx context.Context, m machine.Machine) error {
 // lacks nothing. Only a list of the newest CA counts, because a thief of the old keys can write to etcd until a rotation
 // ends. Anything else in etcd is replaced.
 func exchange(m machine.Machine, shared []byte) ([]byte, error) {
-	keys, err := readKeys(m)
+	keys, err := ReadKeys(m)
 	if err != nil {
 		return nil, err
 	}
@@ -316,18 +319,6 @@ func exchange(m machine.Machine, shared []byte) ([]byte, error) {
 		return nil, errors.Join(failed, err)
 	}
 	return own.Merge(theirs, time.Now()).Encode(keys), failed
-}
-
-// repeat calls do until ctx ends, with a pause between the calls. It reports an error unless it is the same as the last.
-func repeat(ctx context.Context, m machine.Machine, pause time.Duration, do func() error) {
-	last := fmt.Sprint(nil)
-	wait.UntilWithContext(ctx, func(ctx context.Context) {
-		err := do()
-		if err != nil && err.Error() != last && ctx.Err() == nil {
-			m.Emit(event.Event{Kind: event.Warning, Message: err.Error()})
-		}
-		last = fmt.Sprint(err)
-	}, pause)
 }
 
 // webhookKeyPath holds the webhook's certificate and key. The certificate signs itself and does not expire: only this
