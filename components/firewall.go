@@ -73,12 +73,16 @@ func flows(c *config.Cluster) []node.Flow {
 	}
 	relay := restricted("relay", "tcp", []int{layout.RelayPort}, node.Machines, node.Machines)
 	relay.Optional = true
+	// A cluster that was restored on new machines sends them from addresses that nobody knows in advance.
+	notices := open("stop notices", "udp", []int{layout.StopNoticePort}, node.ControlPlanes, node.Anyone)
+	notices.Optional = true
 	// The API names the machines beside anyone, so that they pass even where the owner closes its port to others.
 	out := []node.Flow{
 		open("API", "tcp", []int{layout.APIServerPort}, node.ControlPlanes, node.Anyone, node.Machines, node.Pods),
 		restricted(etcdFlow, "tcp", []int{layout.EtcdClientPort, layout.EtcdPeerPort}, node.ControlPlanes, node.ControlPlanes),
 		restricted("kubelet", "tcp", []int{layout.KubeletPort}, node.Nodes, node.Nodes, node.Pods),
 		relay,
+		notices,
 		open("pods to their node", "", nil, node.Nodes, node.Pods),
 		open("nodes to pods", "", nil, node.Pods, node.Nodes),
 		{Name: "traffic from pods", From: []node.Group{node.Pods}, To: node.Anyone, Routed: true},

@@ -244,7 +244,11 @@ func finishRecovery(ctx context.Context, via *reach.Reach, p *statedir.Recovery,
 	}
 	return endRecovery(ctx, via, operation.Recover, func(s *statedir.State) {
 		for _, n := range others {
-			if slices.Contains(p.Silent(), n.Name) && !slices.Contains(s.GivenUp, n.Address) {
+			if !slices.Contains(p.Silent(), n.Name) {
+				continue
+			}
+			s.AddNotices(statedir.Notice{StopNotice: via.Certs.StopNotice(via.Certs.ClusterID(), p.Base), To: n.Address})
+			if !slices.Contains(s.GivenUp, n.Address) {
 				s.GivenUp = append(s.GivenUp, n.Address)
 			}
 		}

@@ -74,5 +74,6 @@ func (r *Restore) replaceData(ctx context.Context) error {
 	r.journal.HasData = true
 	return record.Decide(ctx, r.via, func(s *statedir.State) {
 		s.Unfinished.Restore, s.Members = &r.journal, r.desired.Members
+		s.AddNotices(r.stopNotices()...)
 	})
 }

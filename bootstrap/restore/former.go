@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -118,6 +119,17 @@ func (r *Restore) judgeAnswering(m *reach.Machine, isNamed bool) error {
 			"leave it out of --gone: it is stopped first, and cleaned at the end; or power it off")
 	}
 	return nil
+}
+
+// stopNotices returns the notices for the former control planes that the restore could not stop.
+func (r *Restore) stopNotices() (notices []statedir.Notice) {
+	notice := r.via.Certs.StopNotice(cmp.Or(r.copyOf, r.via.Certs.ClusterID()), r.journal.Base)
+	for _, n := range r.journal.Former {
+		if n.Gone && n.Role == config.ControlPlane {
+			notices = append(notices, statedir.Notice{StopNotice: notice, To: n.Address, Withheld: r.copyOf != ""})
+		}
+	}
+	return notices
 }
 
 // journaled returns what an earlier run has noted of the former machine n. It is zero if that has noted nothing.

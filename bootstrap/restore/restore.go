@@ -285,8 +285,8 @@ func (r *Restore) stopStep(planes []*reach.Machine) []plan.Step {
 				Pods:     []string{layout.APIServer, layout.ControllerManager, layout.Scheduler, "etcd"},
 				AsideDir: "restore-" + r.journal.ID, Kill: true, Grace: stopGrace,
 			}
-			if slices.Contains(former, m) { // keepalived must have the time to give up its address
-				h.Pods, h.StopKubelet, h.Kill = append(h.Pods, "keepalived", "haproxy"), true, false
+			if slices.Contains(former, m) {
+				h = node.StopFormer(h.AsideDir)
 			}
 			return agent.Run(ctx, m.Agent, call.StopStaticPods, h, sink)
 		})

@@ -334,9 +334,8 @@ stops etcd and the API server on the control planes that answer, moves their etc
 makes the survivor the only member. Nothing is deleted. Writes that had not reached the survivor are
 lost, usually less than the last second.
 
-Lost control planes must not come back with their disks: wipe them or keep them off. If one reaches
-the survivor, it learns that it was removed, and stops. But lost members that reach one another and
-not the survivor would form a second cluster.
+Make sure that the lost control planes are off. If they come back with their disks, the cluster
+tells them to stop. While they cannot hear that, they may form a second cluster.
 
 Recover refuses if there is a quorum or if one is still possible. If it is interrupted, run it
 again; until it is finished, apply refuses. If the lost machines come back with their disks before
@@ -437,7 +436,7 @@ func sayRecovery(w io.Writer, p *statedir.Recovery) error {
 	}
 	for _, other := range p.Others {
 		if other.Silent {
-			fmt.Fprintf(&b, "%s must never come back with its disk as it is: keep it off, or install it anew.\n", other.Name)
+			fmt.Fprintf(&b, "%s must be off. If it comes back with its disk, the cluster stops it.\n", other.Name)
 		}
 	}
 	_, err := io.WriteString(w, b.String())

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	service "github.com/slipway/slipway/bootstrap/local/firewall"
+	"github.com/slipway/slipway/bootstrap/local/stopnotice"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/node/apiaccess"
 	"github.com/slipway/slipway/internal/node/firewall"
@@ -28,13 +29,17 @@ func newNodeAccess() *cobra.Command {
 					defer exit.OnPanic()
 					priority.Keep(cmd.Context(), toldMachine())
 				}()
+				go func() {
+					defer exit.OnPanic()
+					stopnotice.Follow(cmd.Context(), toldMachine())
+				}()
 				apiaccess.Follow(cmd.Context(), toldMachine())
 				return nil
 			}
 			return apiaccess.Enforce(toldMachine())
 		},
 	}
-	cmd.Flags().BoolVar(&follow, "follow", false, "keep running: follow the list in etcd, and give the control plane priority")
+	cmd.Flags().BoolVar(&follow, "follow", false, "keep running: follow the list in etcd, give the control plane priority, and exchange stop notices")
 	return cmd
 }
 

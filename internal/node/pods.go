@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // Validate returns an error unless the directory and the pods in h are plain file names that do not start with a dot.
@@ -24,6 +26,17 @@ func (h StopRequest) Validate() error {
 // StoppedManifestsDir is the [StopRequest.Aside] directory for manifests that the next converge writes again anyway.
 const StoppedManifestsDir = "stopped"
 
+// GivenUpManifestsDir is that directory on a control plane that has stopped for a stop notice.
+const GivenUpManifestsDir = "given-up"
+
+// StopFormer returns the request that ends all that a former machine does for its cluster, also after a reboot.
+func StopFormer(asideDir string) StopRequest {
+	return StopRequest{
+		Pods:     []string{layout.APIServer, layout.ControllerManager, layout.Scheduler, "etcd", "keepalived", "haproxy"},
+		AsideDir: asideDir, StopKubelet: true, Kill: true,
+	}
+}
+
 // StopRequest asks a machine to stop static pods by moving their manifests aside. They stay stopped until the manifests
 // return.
 type StopRequest struct {
@@ -35,7 +48,7 @@ type StopRequest struct {
 	StopKubelet bool `json:"kubelet,omitempty"`
 	// RestartKubelet restarts the kubelet, so that it forgets the pods and can start others of the same names.
 	RestartKubelet bool `json:"afresh,omitempty"`
-	// Kill ends their programs at once, without a chance to finish requests.
+	// Kill ends their programs at once, without a chance to finish requests. keepalived can still give up its address.
 	Kill bool `json:"kill,omitempty"`
 	// Grace is how long the kubelet may take to stop the pods. Then they are stopped without it.
 	Grace time.Duration `json:"grace"`

@@ -19,6 +19,7 @@ type Vitals struct {
 	Drift        []Change          `json:"drift,omitempty"` // differences from the last applied state
 	Damaged      []Damage          `json:"damaged,omitempty"`
 	PrivateRoot  bool              `json:"privateRoot,omitempty"` // the root mount is not shared
+	GivenUp      bool              `json:"givenUp,omitempty"`     // its control plane has obeyed a stop notice
 	Network      NetworkVitals     `json:"network"`
 	Fsync        time.Duration     `json:"fsync,omitempty"`     // 99th percentile for the log of its etcd member
 	Hung         []string          `json:"hung,omitempty"`      // checks that timed out

@@ -33,6 +33,9 @@ type State struct {
 	// GivenUp has the addresses of the control planes that recoveries have left behind. etcd's port stays open to them, so
 	// that a member which returns learns of its removal.
 	GivenUp []netip.Addr `json:"givenUp,omitempty"`
+	// Notices are for the control planes that restores and recoveries have given up. None is ever dropped, since a machine
+	// may return after years. Only [State.AddNotices] changes the list.
+	Notices []Notice `json:"notices,omitempty"`
 	// Epoch rises whenever a restore or a recovery begins. It is an etcd revision, and the next restore begins above it.
 	Epoch      int64      `json:"epoch,omitzero"`
 	Unfinished Unfinished `json:"unfinished,omitzero"`

@@ -93,7 +93,9 @@ func (u Unfinished) phasesLeft() int {
 
 // Merge updates s if other knows of a later restore or recovery, or of a later phase of the one that s lists. The serial numbers
 // of records cannot decide that: restored data and machines that return both bring older records back.
+// s always gets the notices of both.
 func (s *State) Merge(other *State) {
+	defer s.AddNotices(slices.Concat(s.Notices, other.Notices)...)
 	isAhead := other.Epoch == s.Epoch && other.Unfinished.phasesLeft() < s.Unfinished.phasesLeft()
 	if other.Epoch <= s.Epoch && !isAhead {
 		return

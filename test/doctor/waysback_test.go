@@ -30,6 +30,7 @@ func TestWaysBack(t *testing.T) {
 	t.Run("a backup with a removed worker", backupWithRemovedWorker)
 	t.Run("deaths are noticed", deathsAreNoticed)
 	t.Run("given-up machines return", givenUpReturn)
+	t.Run("replaced machines return", replacedReturn)
 	t.Run("all data is deleted", allDataIsDeleted)
 }
 
@@ -271,6 +272,27 @@ func givenUpReturn(t *testing.T) {
 	o.Nodes = all
 	o.followsDoctor()
 	o.c.Must("kubectl", "get", "configmap", "new")
+}
+
+// replacedReturn restores on a new machine. The old control planes come back twice: they were only cut off, and they boot.
+func replacedReturn(t *testing.T) {
+	o := withThreePlanes(t)
+	backup, _ := o.c.Archive("cluster.hcl")
+	o.c.LabUp("cp-4=14")
+	plugBack := o.c.Isolate("cp-1", "cp-2", "cp-3")
+	o.Nodes = []string{"cp-4", "w-1"}
+	o.must("backup", "restore", backup, "--gone", "cp-1,cp-2,cp-3", "--accept", "replace-original")
+	writeMark(o.c, "new")
+	o.c.Exec("cp-1", "kubectl", "--kubeconfig", "/etc/kubernetes/admin.conf", "get", "configmap", "old") // it is a second cluster
+	o.c.Lab("kill", "cp-2", "cp-3")
+	plugBack("cp-1")
+	o.c.AwaitGivenUp("cp-1")
+
+	o.c.StartGivenUp("cp-2", "cp-3")
+	o.Nodes = []string{"cp-2", "cp-3", "cp-4", "w-1"}
+	o.must("apply")
+	o.c.Must("kubectl", "get", "configmap", "new")
+	o.c.Want(0, "plan")
 }
 
 func allDataIsDeleted(t *testing.T) {

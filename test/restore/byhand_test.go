@@ -40,7 +40,7 @@ func TestRestoreByHand(t *testing.T) {
 	c.By("cp-1", 0, "This machine is the only control plane", restore+" --gone cp-2,cp-3")
 	restoredByHand(c, "cp-1", pods)
 
-	c.Lab("start", "cp-2") // with its old disk, which is of a cluster that is no more
+	c.StartGivenUp("cp-2", "cp-3")
 	c.By("cp-2", 0, "", "reset --yes --purge")
 	c.By("cp-2", 0, "is a control plane of the cluster", c.Ticket("cp-2")+harness.WithCertificateKey)
 	if n := c.Voters("cp-1"); n != 2 {

@@ -46,7 +46,8 @@ func TestRecoverByHand(t *testing.T) {
 
 	c.By("cp-1", 0, "", "etcd remove cp-2 --yes")
 	c.By("cp-1", 0, "", "etcd remove cp-3 --yes")
-	c.Lab("start", "cp-2") // with its old disk, and a member that is told that it was removed
+	c.AwaitOutput("cp-1", "closed", "! nft list table inet slipway-restrict | grep -q "+c.At("cp-3")+" && echo closed")
+	c.StartGivenUp("cp-2", "cp-3") // etcd cannot tell them any more
 	c.By("cp-2", 0, "", "reset --yes --purge")
 	c.By("cp-2", 0, "is a control plane of the cluster", c.Ticket("cp-2")+harness.WithCertificateKey)
 	if n := c.Voters("cp-1"); n != 2 {

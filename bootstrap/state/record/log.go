@@ -197,7 +197,14 @@ func (l *Log) setInputs(in Inputs) error {
 }
 
 func (l *Log) write(ctx context.Context, unfinished bool) error {
-	if err := l.via.Dir.Update(func(s *statedir.State) { s.Unfinished.Apply = unfinished }); err != nil {
+	err := l.via.Dir.Update(func(s *statedir.State) {
+		s.Unfinished.Apply = unfinished
+		s.AddNotices(l.last.State.Notices...)
+		if l.via.ReplacesOriginal {
+			s.ReleaseNotices()
+		}
+	})
+	if err != nil {
 		return err
 	}
 	l.last.State = l.via.Dir.State().Shared()

@@ -134,6 +134,19 @@ func decode(text []byte, keys *pki.Set) (*Record, error) {
 	return r, nil
 }
 
+// Notices returns the stop notices in a control plane's own copy of the record. It checks no MAC, since each notice has one.
+func Notices(text []byte) ([]statedir.Notice, error) {
+	var stored struct {
+		Record struct {
+			State struct {
+				Notices []statedir.Notice `json:"notices"`
+			} `json:"state"`
+		} `json:"record"`
+	}
+	err := json.Unmarshal(text, &stored)
+	return stored.Record.State.Notices, err
+}
+
 // configMapKey is where the ConfigMap layout.RecordConfigMap holds the record.
 const configMapKey = "record.json"
 

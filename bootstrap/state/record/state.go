@@ -104,11 +104,13 @@ func Decide(ctx context.Context, via *reach.Reach, change func(*statedir.State))
 		l.last = &Record{Format: recordFormat}
 	}
 	r, s := l.last, via.Dir.State()
+	s.AddNotices(r.State.Notices...)
 	change(s)
 	if via.LocalNode == "" {
 		r.State = s.Shared()
 	}
 	r.State.CopyReplacement(s)
+	r.State.AddNotices(s.Notices...)
 	r.Cluster = via.Certs.ClusterID()
 	r.Revision++
 	text, err := encode(r, via.Certs)

@@ -201,6 +201,7 @@ const (
 	KubeletPort           = 10250
 	MetalLBMemberlistPort = 7946  // the speakers find each other here, over TCP and UDP
 	RelayPort             = 10270 // machines pass blobs to each other here during an apply
+	StopNoticePort        = 10272 // UDP; a control plane that was given up learns of that here
 )
 
 // VXLANPort is the UDP port of slipway-network's VXLAN backend.

@@ -37,6 +37,12 @@ func (t Table) Join() string {
 		"`slipway join` on it; `slipway token create --print-join-command` prints the rest")
 }
 
+// UseAgain is for a control plane that has obeyed a stop notice.
+func (t Table) UseAgain() string {
+	return t.row("make sure that the cluster file declares today's control planes; `slipway apply` then lets this one join anew",
+		"run `slipway reset --accept stale-node` on it, and join it again")
+}
+
 // LowerMTU says how pods get the MTU pod, which needs the MTU link on the machine's interface.
 func (t Table) LowerMTU(pod, link int) string {
 	return t.row(fmt.Sprintf("write mtu = %d in the network block and apply", pod),

@@ -30,6 +30,10 @@ func checkMachine(e *Evidence, m *Machine) []*finding {
 			seen("it was applied as "+m.FormerAddress.String()).fix("%s", registerRemedy(e))
 		f.turn, all = late, append(all, f)
 	}
+	if m.GivenUp {
+		all = append(all, failure(hardware.of(m.Name), "it has stopped, since a restore or a recovery has given it up").
+			seen("the cluster goes on with other data; `journalctl -u slipway-access` says where").fix("%s", e.Remedies.UseAgain()))
+	}
 	if isBare(m) {
 		f := failure(hardware.of(m.Name), "Kubernetes is not installed on the machine").
 			seen("it has neither containerd nor a kubelet").fix("%s", registerRemedy(e))

@@ -16,6 +16,7 @@ func TestUFWRules(t *testing.T) {
 	pods := []string{"allow from 10.244.0.0/16", "route allow from 10.244.0.0/16", "route allow to 10.244.0.0/16"}
 	for name, want := range map[string][]string{
 		"cp-1": {
+			"allow 10272/udp",
 			"allow 6443/tcp",
 			"allow from 10.9.0.12 proto vrrp",
 			"allow from 10.9.0.12 to any port 2379,2380,6443,10250,10270 proto tcp",

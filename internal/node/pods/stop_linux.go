@@ -65,7 +65,7 @@ func StopLocked(ctx context.Context, m machine.Machine, h node.StopRequest) erro
 		}
 	}
 	if h.Kill {
-		if err := killProcesses(ctx, m, h.Pods, syscall.SIGKILL); err != nil {
+		if err := kill(ctx, m, h.Pods); err != nil {
 			return err
 		}
 	}
@@ -100,6 +100,16 @@ func StopLocked(ctx context.Context, m machine.Machine, h node.StopRequest) erro
 		return err
 	}
 	return killProcesses(ctx, m, h.Pods, syscall.SIGTERM, syscall.SIGKILL)
+}
+
+// kill ends the programs of pods at once. Only keepalived is asked first, since its address would stay on the machine.
+func kill(ctx context.Context, m machine.Machine, pods []string) error {
+	const keepalived = "keepalived"
+	others := slices.DeleteFunc(slices.Clone(pods), func(pod string) bool { return pod == keepalived })
+	if err := killProcesses(ctx, m, others, syscall.SIGKILL); err != nil || len(others) == len(pods) {
+		return err
+	}
+	return killProcesses(ctx, m, []string{keepalived}, syscall.SIGTERM, syscall.SIGKILL)
 }
 
 // replaceGrace is how long the kubelet may take to stop a static pod whose manifest has changed. It kills a pod after 30 s.

@@ -45,6 +45,7 @@ func Collect(ctx context.Context, m machine.Machine, volumes string) node.Vitals
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	v := node.Vitals{Time: time.Now(), PrivateRoot: facts.HasPrivateRoot(m)}
+	v.GivenUp = m.Exists(layout.Home+"/"+node.GivenUpManifestsDir) && !m.Exists(layout.EtcdManifest)
 	n := &v.Network
 	var member etcd.Metrics
 	var rules ruleset

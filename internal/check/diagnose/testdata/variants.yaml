@@ -1311,3 +1311,8 @@
     Machines: {w-1: {privateRoot: true, network: {cni: there is no CNI configuration in /etc/cni/net.d}}}
   first: 'failure w-1: its root mount is not shared'
   effect: new pods get no network
+
+- name: a control plane has obeyed a stop notice
+  patch:
+    Machines: {cp-2: {givenUp: true}}
+  first: 'failure cp-2: it has stopped, since a restore or a recovery has given it up'

@@ -1,0 +1,45 @@
+package statedir
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/slipway/slipway/pki"
+)
+
+// Notice is a stop notice, and the address of the control plane that it is for.
+type Notice struct {
+	pki.StopNotice
+	To netip.Addr `json:"to"`
+	// Withheld is set while the cluster is a copy, and the notice is for its original.
+	Withheld bool `json:"withheld,omitempty"`
+}
+
+// AddNotices merges more into s.Notices. For each machine, it keeps the latest notice that is sent, and a later one that
+// is withheld. The order of the calls does not matter, so old copies of the state change nothing.
+func (s *State) AddNotices(more ...Notice) {
+	all := slices.Concat(s.Notices, more)
+	slices.SortFunc(all, func(a, b Notice) int {
+		return cmp.Or(a.To.Compare(b.To), cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Revision, b.Revision))
+	})
+	s.Notices = nil
+	for _, n := range all {
+		if !slices.ContainsFunc(s.Notices, n.isCoveredBy) {
+			s.Notices = append(slices.DeleteFunc(s.Notices, func(kept Notice) bool { return kept.isCoveredBy(n) }), n)
+		}
+	}
+}
+
+func (n Notice) isCoveredBy(other Notice) bool {
+	return n.To == other.To && n.Cluster == other.Cluster && n.Revision <= other.Revision && (n.Withheld || !other.Withheld)
+}
+
+// ReleaseNotices lets the withheld notices be sent.
+func (s *State) ReleaseNotices() {
+	released := slices.Clone(s.Notices)
+	for i := range released {
+		released[i].Withheld = false
+	}
+	s.AddNotices(released...)
+}
