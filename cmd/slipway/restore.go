@@ -188,7 +188,7 @@ func noteRestored(o *ui.Output, c *config.Cluster, p *restore.Plan) {
 		o.Note("Its LoadBalancer addresses are not announced and no BMC is used, since this may be a copy. " + replace)
 	}
 	if c.Backup != nil {
-		o.Note("Backups from before the restore stay, since this may be a copy. Once it has taken the old cluster's place for good, `slipway backup list` says how new ones take their room.")
+		o.Note("Backups from before the restore stay. `slipway backup list` says how new ones can take their room.")
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/remedy/remedytest"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/test/harness"
@@ -278,6 +279,8 @@ func givenUpReturn(t *testing.T) {
 func replacedReturn(t *testing.T) {
 	o := withThreePlanes(t)
 	backup, _ := o.c.Archive("cluster.hcl")
+	outdated := filepath.Join(o.c.Dir, "outdated")
+	o.c.OnHost("sh", "-ec", `mkdir "$1"; cp -a "$0/cluster.hcl" "$0/.slipway" "$1"`, o.c.Dir, outdated)
 	o.c.LabUp("cp-4=14")
 	plugBack := o.c.Isolate("cp-1", "cp-2", "cp-3")
 	o.Nodes = []string{"cp-4", "w-1"}
@@ -289,7 +292,8 @@ func replacedReturn(t *testing.T) {
 	o.c.AwaitGivenUp("cp-1")
 
 	o.c.StartGivenUp("cp-2", "cp-3")
-	o.Nodes = []string{"cp-2", "cp-3", "cp-4", "w-1"}
+	o.c.Says(o.c.Run("apply", "-f", filepath.Join(outdated, "cluster.hcl")), exit.Machine, "check that the cluster file is up to date")
+	o.Nodes = []string{"cp-2", "cp-4", "w-1"}
 	o.must("apply")
 	o.c.Must("kubectl", "get", "configmap", "new")
 	o.c.Want(0, "plan")

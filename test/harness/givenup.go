@@ -36,7 +36,7 @@ func (c *Cluster) Isolate(machines ...string) (plugBack func(machine string)) {
 func (c *Cluster) AwaitGivenUp(machine string) {
 	c.T.Helper()
 	c.AwaitOutput(machine, "stopped", `! pgrep 'etcd|kube-apiserver|keepalived|kubelet' && ! systemctl is-enabled -q kubelet &&
-		! ip -o address | grep -q ' eth0 .*/32 ' && test -s /var/lib/etcd/member/snap/db && test -s /var/lib/slipway/given-up/etcd.yaml && echo stopped`)
+		! ip -o address | grep -q ' eth0 .*/32 ' && test -s /var/lib/etcd/removed-*/snap/db && ! test -e /var/lib/etcd/member && echo stopped`)
 }
 
 // StartGivenUp boots control planes that have a quorum together, and waits until they have stopped. Their API servers must

@@ -17,12 +17,15 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/distro/addons/rmtree"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/apiaccess"
+	"github.com/slipway/slipway/internal/node/etcddata"
 	"github.com/slipway/slipway/internal/node/inventory"
+	"github.com/slipway/slipway/internal/node/lock"
 	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/node/pods"
 	"github.com/slipway/slipway/internal/statedir"
@@ -41,7 +44,7 @@ const (
 // Follow sends and receives notices until ctx ends. It sends failures to m.Sink as warnings, and tries again.
 func Follow(ctx context.Context, m machine.Machine) {
 	own := &recorded{m: m}
-	r := receiver{m: m, own: own, revision: servedRevision, stop: pods.Stop}
+	r := receiver{m: m, own: own, revision: servedRevision, stop: stop}
 	go func() {
 		defer exit.OnPanic()
 		m.Repeat(ctx, interval, 0, func() error { return send(own, layout.StopNoticePort) })
@@ -108,7 +111,7 @@ type receiver struct {
 	m        machine.Machine
 	own      *recorded
 	revision func(context.Context, machine.Machine) (int64, error)
-	stop     func(context.Context, machine.Machine, node.StopRequest) error
+	stop     func(context.Context, machine.Machine) error
 
 	keys     access.Keys
 	keysRead time.Time
@@ -152,7 +155,7 @@ func (r *receiver) obey(ctx context.Context, n pki.StopNotice, from netip.Addr) 
 	known, _ := r.own.read() // send reports why; a damaged record must not keep a second cluster alive
 	isKnown := func(k statedir.Notice) bool { return k.Cluster == n.Cluster && k.Revision >= n.Revision && !k.Withheld }
 	if slices.ContainsFunc(known, isKnown) { // an operator has counted this machine in since
-		return nil
+		return forgetStop(r.m)
 	}
 	owner, err := inventory.Read(r.m)
 	if err != nil || owner.Cluster != n.Cluster {
@@ -163,8 +166,31 @@ func (r *receiver) obey(ctx context.Context, n pki.StopNotice, from netip.Addr) 
 		return nil
 	}
 	r.m.Emit(event.Event{Kind: event.Warning, Message: fmt.Sprintf("%s says that a restore or a recovery has given up this "+
-		"control plane, so it stops. Its data stays", from)})
-	return r.stop(ctx, r.m, node.StopFormer(node.GivenUpManifestsDir))
+		"control plane, so it stops", from)})
+	return r.stop(ctx, r.m)
+}
+
+// stop ends the control plane, and moves its data aside, so that a command with an outdated cluster file cannot start it
+// again. No operation holds that back.
+func stop(ctx context.Context, m machine.Machine) error {
+	release, err := lock.AcquireForShutdown(ctx, m)
+	if err != nil {
+		return err
+	}
+	defer release()
+	if err := pods.StopLocked(ctx, m, node.StopFormer(node.GivenUpManifestsDir)); err != nil {
+		return err
+	}
+	aside, err := etcddata.MoveMemberAside(ctx, m)
+	if err == nil {
+		m.Emit(event.Event{Kind: event.Changed, Subject: "etcd data", Message: "was moved to " + aside})
+	}
+	return err
+}
+
+// forgetStop deletes the manifests that [stop] has left, by which doctor knows of it.
+func forgetStop(m machine.Machine) error {
+	return rmtree.RemoveAll(m.Path(layout.Home, node.GivenUpManifestsDir))
 }
 
 // servedRevision returns the revision of the machine's etcd. A member that starts answers only when it has caught up with

@@ -88,7 +88,7 @@ func TestWhoStops(t *testing.T) {
 				}
 				return c.revision, nil
 			}
-			r.stop = func(context.Context, machine.Machine, node.StopRequest) error {
+			r.stop = func(context.Context, machine.Machine) error {
 				stopped = true
 				return nil
 			}

@@ -39,7 +39,7 @@ func (t Table) Join() string {
 
 // UseAgain is for a control plane that has obeyed a stop notice.
 func (t Table) UseAgain() string {
-	return t.row("make sure that the cluster file declares today's control planes; `slipway apply` then lets this one join anew",
+	return t.row("if the cluster file lacks today's control planes, get the current one; with them, `slipway apply` lets this machine join anew",
 		"run `slipway reset --accept stale-node` on it, and join it again")
 }
 
