@@ -44,15 +44,20 @@ func (x *Examination) BuildSupportBundle(ctx context.Context, version string) ([
 	for _, text := range contents {
 		sieve.AddText(text)
 	}
-	if err := sieve.AddYAML(x.documents(version)); err != nil {
+	documents := x.documents(version)
+	if err := sieve.AddYAML(documents); err != nil {
 		return nil, err
 	}
-	x.skip("the support bundle against the cluster's Secrets", x.addSecrets(ctx, sieve))
+	if err := x.addSecrets(ctx, sieve); err != nil {
+		why := redact.New(x.sensitive).Text(err.Error()) // the sieve has not seen this text
+		x.skip("the support bundle against the cluster's Secrets", errors.New(why))
+		contents["unredacted.txt"] = "These files may show values of the cluster's Secrets: " + why + "\n"
+	}
 	filter := sieve.Filter()
 	for name, text := range contents {
 		contents[name] = filter.Text(text)
 	}
-	for name, document := range x.documents(version) { // which now tell if the Secrets could not be read
+	for name, document := range documents {
 		var err error
 		if contents[name], err = filter.YAML(document); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)

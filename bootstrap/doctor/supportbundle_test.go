@@ -28,4 +28,7 @@ func TestBundleHidesSensitiveValues(t *testing.T) {
 	if err != nil || !bytes.Contains(text, []byte("cannot log in with [redacted] or [redacted]")) || bytes.Contains(text, []byte("hunter")) {
 		t.Errorf("got %s, %v; want the event without the value", bytes.ReplaceAll(text, []byte{0}, nil), err)
 	}
+	if !bytes.Contains(text, []byte("may show values of the cluster's Secrets")) {
+		t.Error("the bundle does not say that the Secrets could not be read")
+	}
 }
