@@ -16,6 +16,11 @@ type nearbyEtcd struct {
 	member etcd.Access
 }
 
+func (n nearbyEtcd) IsUsable(ctx context.Context) bool {
+	_, err := n.agent.ensureBinary(ctx)
+	return err == nil
+}
+
 func (n nearbyEtcd) WriteSnapshot(ctx context.Context, to io.Writer) error {
 	return Download(ctx, n.agent, call.WriteEtcdSnapshot, n.member, to)
 }

@@ -32,6 +32,8 @@ type Access struct {
 
 // Nearby is a client on the member's own machine. Only its results cross the line to the operator.
 type Nearby interface {
+	// IsUsable is false if the client cannot be installed there, as on a full disk.
+	IsUsable(ctx context.Context) bool
 	WriteSnapshot(ctx context.Context, to io.Writer) error
 	StoredKinds(ctx context.Context) ([]StoredKind, error)
 	FindEncrypted(ctx context.Context, provider string) (string, error)
@@ -94,6 +96,11 @@ func Connect(a Access, options ...grpc.DialOption) (*Client, error) {
 		return nil, fmt.Errorf("etcd client of %s: %w", a.Endpoint, err)
 	}
 	return &Client{api: api, endpoint: a.Endpoint, dial: a.Dial, nearby: a.Nearby}, nil
+}
+
+// hasNearby reports whether a [Nearby] takes over. Otherwise all data crosses the line, which is only slower.
+func (c *Client) hasNearby(ctx context.Context) bool {
+	return c.nearby != nil && c.nearby.IsUsable(ctx)
 }
 
 // hostPort returns the host and port of a URL, or endpoint itself if that is not a URL.

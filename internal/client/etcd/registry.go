@@ -35,7 +35,7 @@ type StoredKind struct {
 
 // StoredKinds counts the Kubernetes objects in etcd by what they are stored as. It skips encrypted objects. The result is sorted.
 func (c *Client) StoredKinds(ctx context.Context) (all []StoredKind, _ error) {
-	if c.nearby != nil {
+	if c.hasNearby(ctx) {
 		return c.nearby.StoredKinds(ctx)
 	}
 	found := map[schema.GroupVersionKind]int{}
@@ -123,7 +123,7 @@ func EachObject(path string, visit func(key string, isEncrypted bool)) error {
 // FindEncrypted returns the key of an object that provider has encrypted, or "" if there is none. provider is what follows
 // "k8s:enc:" in the stored value, such as "kms:v2:vault:".
 func (c *Client) FindEncrypted(ctx context.Context, provider string) (string, error) {
-	if c.nearby != nil {
+	if c.hasNearby(ctx) {
 		return c.nearby.FindEncrypted(ctx, provider)
 	}
 	prefix := slices.Concat(encryptedPrefix, []byte(provider))

@@ -67,6 +67,19 @@ func startMember(t *testing.T, dir, number, cluster, state string) {
 	}
 }
 
+// onFullDisk is a [Nearby] that cannot be installed.
+type onFullDisk struct{ Nearby }
+
+func (onFullDisk) IsUsable(context.Context) bool { return false }
+
+func TestSnapshotOfAMachineWithAFullDisk(t *testing.T) {
+	c := alone(t)
+	c.nearby = onFullDisk{}
+	if taken, err := c.StreamSnapshot(t.Context(), Passage{To: io.Discard, Temp: t.TempDir()}); err != nil || taken.Size == 0 {
+		t.Errorf("got %+v, %v; want a snapshot", taken, err)
+	}
+}
+
 // otherwise is a member whose own data has another hash than what it gives away.
 type otherwise struct{ clientv3.Maintenance }
 

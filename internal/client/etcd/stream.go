@@ -33,7 +33,7 @@ type Passage struct {
 
 // WriteSnapshot writes a snapshot of the member's database into to, packed with zstd. It checks nothing.
 func (c *Client) WriteSnapshot(ctx context.Context, to io.Writer) error {
-	if c.nearby != nil {
+	if c.hasNearby(ctx) {
 		return c.nearby.WriteSnapshot(ctx, to)
 	}
 	stream, err := c.api.Snapshot(ctx)
