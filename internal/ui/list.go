@@ -51,7 +51,7 @@ func (o *Output) LongTable(head []string, rows iter.Seq[[]string]) error {
 func (o *Output) ObjectList(each func(print func(item any) error) error) error {
 	if documents, isYAML := o.out.W.(yamlDocuments); isYAML {
 		return printList(documents.w, each, listSyntax{
-			begin: "---\napiVersion: v1\nitems:", first: "\n", end: "\nkind: List\n", between: "\n",
+			begin: "---\napiVersion: v1\nitems:", first: "\n", between: "\n", none: " []", end: "\nkind: List\n",
 			encode: func(item any) ([]byte, error) { return yaml.Marshal([]any{item}) },
 		})
 	}
@@ -71,6 +71,7 @@ func (o *Output) ObjectList(each func(print func(item any) error) error) error {
 // listSyntax is the text around the items of a list.
 type listSyntax struct {
 	begin, first, between, end string
+	none                       string // stands in the place of the items if there are none
 	encode                     func(item any) ([]byte, error)
 }
 
@@ -84,11 +85,11 @@ func printList(w io.Writer, each func(print func(item any) error) error, s listS
 			return err
 		}
 		_, err = fmt.Fprintf(out, "%s%s", before, bytes.TrimSuffix(encoded, []byte("\n")))
-		before = s.between
+		before, s.none = s.between, ""
 		return err
 	})
 	if err == nil {
-		fmt.Fprint(out, s.end)
+		fmt.Fprint(out, s.none, s.end)
 	}
 	return cmp.Or(err, out.Flush())
 }

@@ -24,3 +24,13 @@ func TestStreamedOutputIsThatOfTheWhole(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptyObjectList(t *testing.T) {
+	for format, want := range map[Format]string{YAML: "\nitems: []\n", JSON: "\"items\": [\n  ],"} {
+		var got strings.Builder
+		err := New(&got, io.Discard, format).ObjectList(func(func(any) error) error { return nil })
+		if err != nil || !strings.Contains(got.String(), want) {
+			t.Errorf("%s: got %v and\n%s\nwant %q in it", format, err, &got, want)
+		}
+	}
+}
