@@ -233,10 +233,9 @@ func (old oldKeys) findInObjects(ctx context.Context, client *kube.Client, sink 
 	if len(old.cas) == 0 && old.tokenID == "" {
 		return nil, nil
 	}
-	meter, seen := event.Counter(sink, "objects", 0), int64(0)
+	count := event.Counter(sink, "objects", 0)
 	add := func(what, remedy string, contents ...[]byte) {
-		seen++
-		meter(seen)
+		count()
 		if why, breaks := old.judge(contents...); why != "" {
 			found = append(found, Dependent{what, why, remedy, breaks})
 		}

@@ -14,8 +14,7 @@ import (
 // EncryptPlaintext lets the API servers store each Secret again that member holds without encryption, as kubeadm leaves
 // them. All API servers must encrypt by now, with whichever keys. It can be repeated, and touches no other Secret.
 func EncryptPlaintext(ctx context.Context, via *reach.Reach, member *etcd.Client, sink event.Sink) error {
-	client, meter := via.API(), event.Counter(sink, "Secrets", 0)
-	var before int64
+	client, count := via.API(), event.Counter(sink, "Secrets", 0)
 	var refused error
 	for names, err := range member.PlaintextSecrets(ctx) {
 		if err != nil {
@@ -25,8 +24,7 @@ func EncryptPlaintext(ctx context.Context, via *reach.Reach, member *etcd.Client
 			return err
 		}
 		// One Secret must not keep the others in clear.
-		refused = cmp.Or(refused, client.RewriteNamedSecrets(ctx, names, func(done int64) { meter(before + done) }))
-		before += int64(len(names))
+		refused = cmp.Or(refused, client.RewriteNamedSecrets(ctx, names, count))
 	}
 	if refused != nil {
 		return exit.Errorf(exit.Failed, "the cluster is up to date, but etcd still holds Secrets without encryption: %w", refused).

@@ -7,10 +7,8 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
@@ -20,7 +18,6 @@ import (
 	"k8s.io/client-go/util/retry"
 
 	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -39,16 +36,14 @@ const (
 // [Plan.Steps]) and blocks only the steps that depend on it. Apply returns an error only if ctx ends. After an
 // interruption, a new plan covers the remaining work.
 func (p *Plan) Apply(ctx context.Context, client *kube.Client, sink event.Sink) error {
-	var done atomic.Int64
+	count := event.Counter(sink, "objects", int64(len(p.steps)))
 	waves := map[int][]*step{}
 	for _, s := range p.steps {
 		waves[s.wave] = append(waves[s.wave], s)
 	}
 	for _, n := range slices.Sorted(maps.Keys(waves)) {
 		each(client, waves[n], func(s *step, api dynamic.ResourceInterface) error {
-			defer func() {
-				sink.Emit(event.Event{Kind: event.Progress, Subject: "objects", Done: done.Add(1), Total: int64(len(p.steps))})
-			}()
+			defer count()
 			if s.Action == plan.Create && hasData(s.was) && p.past.source != nil {
 				return s.createWithData(ctx, api, p.past.source)
 			}
@@ -69,24 +64,20 @@ func (p *Plan) Apply(ctx context.Context, client *kube.Client, sink event.Sink) 
 	return ctx.Err()
 }
 
+const parallelWrites = 16
+
 func each(client *kube.Client, steps []*step, do func(*step, dynamic.ResourceInterface) error) {
 	for _, s := range steps {
 		s.holdBack()
 	}
-	var all errgroup.Group
-	all.SetLimit(16)
-	for _, s := range steps {
-		if s.Writes() {
-			all.Go(func() error {
-				defer exit.OnPanic()
-				if err := do(s, client.Resource(s.was.of.Resource, s.was.GetNamespace())); err != nil {
-					s.Refused = sanitize.Line(err.Error())
-				}
-				return nil
-			})
+	inParallel(parallelWrites, steps, func(s *step) {
+		if !s.Writes() {
+			return
 		}
-	}
-	_ = all.Wait() // failures are in the steps
+		if err := do(s, client.Resource(s.was.of.Resource, s.was.GetNamespace())); err != nil {
+			s.Refused = sanitize.Line(err.Error())
+		}
+	})
 }
 
 func (s *step) write(ctx context.Context, api dynamic.ResourceInterface) error {

@@ -8,8 +8,8 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
-	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -59,15 +59,15 @@ func (c Comparison) Read(ctx context.Context) (before, after *Set, err error) {
 			return nil, nil, err
 		}
 		for _, r := range resources {
-			kind := schema.GroupKind{Group: r.Group, Kind: r.Kind}.String()
+			s := side{source: source, resource: r}
+			kind := s.kind()
 			pairs[kind] = cmp.Or(pairs[kind], &pair{kind: kind, namespaced: r.Namespaced})
-			pairs[kind].sides[i] = side{source: source, resource: r}
+			pairs[kind].sides[i] = s
 		}
 	}
-	var seen atomic.Int64
-	meter := event.Counter(c.Sink, "objects", 0)
+	count := event.Counter(c.Sink, "objects", 0)
 	inOrder := slices.SortedFunc(maps.Values(pairs), func(a, b *pair) int { return cmp.Compare(a.kind, b.kind) })
-	inParallel(parallelLists, inOrder, func(p *pair) { c.readPair(ctx, p, func() { meter(seen.Add(1)) }) })
+	inParallel(parallelLists, inOrder, func(p *pair) { c.readPair(ctx, p, count) })
 	c.readOwners(ctx, pairs)
 	before, after = setOf(inOrder, 0), setOf(inOrder, 1)
 	before.source = c.Before
@@ -276,12 +276,22 @@ func (p *pair) hold(name types.NamespacedName, both [2]*unstructured.Unstructure
 	}
 }
 
-// hasData reports whether o is of a kind whose data makes most of a large cluster, and plays no part in a plan.
-func hasData(o *Object) bool { return o.kind() == "Secret" || o.kind() == "ConfigMap" }
+// hasData reports whether o is of a kind whose data can make most of a large cluster, and plays no part in a plan.
+func hasData(o *Object) bool { return o.kind() == "Secret" || o.kind() == "ConfigMap" || isCustom(o) }
 
+func isCustom(o *Object) bool {
+	group := o.GroupVersionKind().Group
+	return strings.Contains(group, ".") && !strings.HasSuffix(group, ".k8s.io")
+}
+
+// dropData deletes from o what only its creation needs.
 func dropData(o *Object) {
-	if hasData(o) {
+	switch {
+	case !hasData(o):
+	case !isCustom(o):
 		drop(o.Object, "data", "binaryData")
+	case len(claimsOf(nil, o)) == 0: // otherwise a plan must bring those back first
+		o.Object = map[string]any{"apiVersion": o.GetAPIVersion(), "kind": o.GetKind(), "metadata": o.get("metadata")}
 	}
 }
 
@@ -322,7 +332,8 @@ func above(pairs map[string]*pair, o *Object) []key {
 	return slices.DeleteFunc(all, func(k key) bool {
 		p := pairs[k.kind]
 		// A tenant can write any name into a reference, and the API refuses some.
-		return p == nil || isConsulted(k.kind) || p.namespaced != (k.namespace != "") || len(rest.IsValidPathSegmentName(k.name)) > 0
+		isValid := k.name != "" && len(rest.IsValidPathSegmentName(k.name)) == 0
+		return p == nil || isConsulted(k.kind) || p.namespaced != (k.namespace != "") || !isValid
 	})
 }
 

@@ -164,3 +164,20 @@ func TestListing(t *testing.T) {
 		}
 	}
 }
+
+func TestComparisonHoldsNoContentOfCustomResources(t *testing.T) {
+	const custom = "apiVersion: example.com/v1, kind: Report, metadata: {namespace: shop, name: %s, labels: {a: b}}, %s"
+	past := set(t, "kind: Namespace, metadata: {name: shop}", fmt.Sprintf(custom, "plain", "text: long, spec: {a: b}"),
+		fmt.Sprintf(custom, "stateful", "spec: {volumes: [{persistentVolumeClaim: {claimName: data}}]}"))
+	before, _, err := Comparison{Before: &source{Set: past}, After: &source{Set: set(t)}, Sink: event.Discard}.Read(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	plain, stateful := before.byKey[key{"Report.example.com", "shop", "plain"}], before.byKey[key{"Report.example.com", "shop", "stateful"}]
+	if plain.get("text") != nil || plain.get("spec") != nil || plain.GetLabels()["a"] != "b" {
+		t.Errorf("it holds %v, want only the metadata", plain.Object)
+	}
+	if got := claimsOf(before, stateful); len(got) != 1 {
+		t.Errorf("the plan would see the claims %v, want one", got)
+	}
+}

@@ -48,8 +48,7 @@ func List(ctx context.Context, source Source, sel Selection, sink event.Sink) (*
 	}
 	var kinds []*ListedKind
 	var hasNamespace atomic.Bool
-	var seen atomic.Int64
-	meter := event.Counter(sink, "objects", 0)
+	count := event.Counter(sink, "objects", 0)
 	for _, r := range resources {
 		if r.Kind == namespaceKind || sel.mayHave(r) {
 			kinds = append(kinds, &ListedKind{Kind: r.Kind, side: &side{source: source, resource: r}})
@@ -66,7 +65,7 @@ func List(ctx context.Context, source Source, sel Selection, sink event.Sink) (*
 				if sel.hasName(&s.Collection, nameOf(o)) {
 					k.Objects = append(k.Objects, Listed{nameOf(o), o.GetCreationTimestamp().Unix()})
 				}
-				meter(seen.Add(1))
+				count()
 			})
 		})
 	})

@@ -79,11 +79,7 @@ func takeCensus(snapshot string) (c census, err error) {
 // countObjects reads every object at the archive's revision, and compares their number with the number of keys in etcd.
 // At that exact revision, the temporary API server's own writes do not count.
 func (r *run) countObjects(ctx context.Context, store kube.Store, resources []served) error {
-	meter, done := event.Counter(r.Sink, "read every object", int64(r.stored.keys)), int64(0)
-	count := func() {
-		done++
-		meter(done)
-	}
+	count := event.Counter(r.Sink, "read every object", int64(r.stored.keys))
 	for _, s := range resources {
 		n, err := r.read(ctx, store, s, count)
 		if err != nil {

@@ -1,6 +1,7 @@
 package event
 
 import (
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -15,9 +16,11 @@ func Meter(s Sink, subject string, total int64) func(done int64) {
 	return meter(s, Event{Kind: Progress, Subject: subject, Total: total})
 }
 
-// Counter is like [Meter] for things.
-func Counter(s Sink, subject string, total int64) func(done int64) {
-	return meter(s, Event{Kind: Progress, Subject: subject, Total: total, Items: true})
+// Counter is like [Meter] for things. Call the function once for each.
+func Counter(s Sink, subject string, total int64) (count func()) {
+	report := meter(s, Event{Kind: Progress, Subject: subject, Total: total, Items: true})
+	var done atomic.Int64
+	return func() { report(done.Add(1)) }
 }
 
 func meter(s Sink, whole Event) func(done int64) {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -41,10 +40,9 @@ func (c *Client) RewriteSecrets(ctx context.Context, sink event.Sink) error {
 // parallelRewrites lets etcd commit many writes with one sync, and leaves the API server room for others.
 const parallelRewrites = 32
 
-// RewriteNamedSecrets is like [Client.RewriteSecrets] for the named ones. A missing one is no error. progress gets
-// how many have had their turn.
-func (c *Client) RewriteNamedSecrets(ctx context.Context, names []types.NamespacedName, progress func(done int64)) error {
-	var done atomic.Int64
+// RewriteNamedSecrets is like [Client.RewriteSecrets] for the named ones. A missing one is no error. It calls
+// count for each that has had its turn.
+func (c *Client) RewriteNamedSecrets(ctx context.Context, names []types.NamespacedName, count func()) error {
 	failures := make([]error, len(names))
 	var group errgroup.Group
 	group.SetLimit(parallelRewrites)
@@ -55,7 +53,7 @@ func (c *Client) RewriteNamedSecrets(ctx context.Context, names []types.Namespac
 			if err != nil && !apierrors.IsNotFound(err) {
 				failures[i] = fmt.Errorf("the Secret %s: %w", n, err)
 			}
-			progress(done.Add(1))
+			count()
 			return ctx.Err()
 		})
 	}
