@@ -76,7 +76,7 @@ func create(ctx context.Context, via *reach.Reach, sink event.Sink) (made, error
 	reasons := []error{errors.New("no control plane could make one")}
 	for _, m := range reached(via) {
 		within, cancel := context.WithTimeout(ctx, schedule.RunTimeout)
-		run, err := agent.Ask(within, m.Agent, call.BackupNow, call.None{})
+		run, err := agent.AskWithProgress(within, m.Agent, call.BackupNow, call.None{}, event.On(sink, m.Node.Name, ""))
 		if cancel(); err == nil {
 			sink.Emit(event.Event{Kind: event.Changed, Node: m.Node.Name, Subject: "backup", Message: sanitize.Line(run.Archive)})
 			return made{&run, m}, nil

@@ -86,7 +86,7 @@ func (m *Runner) take(ctx context.Context, t *Run, h History, mark string, save 
 	path := dir.Path(t.Archive)
 	made, err := CreateArchive(ctx, Source{
 		Node: m.Settings.Node, Member: m.Member, Cluster: m.Settings.Cluster, Kubernetes: m.Kubernetes, Slipway: m.Slipway,
-		Spec: []byte(m.Settings.Spec), Files: m.Files, Recipients: recipients,
+		Spec: []byte(m.Settings.Spec), Files: m.Files, Recipients: recipients, Sink: m.Sink,
 	}, path)
 	if err != nil {
 		return err

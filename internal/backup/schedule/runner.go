@@ -32,6 +32,7 @@ type Runner struct {
 	Credentials string            // path of the object store's credentials
 	History     string            // path of the local history file; its directory also holds temporary files
 	Operation   string            // path of this machine's node.OperationFile
+	Sink        event.Sink        // gets the progress of a backup; optional
 	// LeaderDelay is how long the etcd leader's machine waits, so that a follower gets the lock first. Zero means five
 	// seconds.
 	LeaderDelay time.Duration

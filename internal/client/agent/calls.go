@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/pipe"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/call"
@@ -29,6 +31,26 @@ func Ask[In, Out any](ctx context.Context, a *Agent, c call.Query[In, Out], requ
 		return answer, fmt.Errorf("%s: answer to %q: %w", a.Host, c.Name, err)
 	}
 	return answer, nil
+}
+
+// AskWithProgress is [Ask] for a query that takes long. sink gets the progress that precedes the answer.
+func AskWithProgress[In, Out any](ctx context.Context, a *Agent, c call.Query[In, Out], request In, sink event.Sink) (answer Out, _ error) {
+	const mostOutput = 16 << 20
+	err := pipe.Run(func(out io.Writer) error { return a.call(ctx, c.Name, request, out) }, func(out io.Reader) error {
+		for lines := json.NewDecoder(io.LimitReader(out, mostOutput)); ; {
+			var line json.RawMessage
+			if err := lines.Decode(&line); err != nil {
+				return fmt.Errorf("%s: answer to %q: %w", a.Host, c.Name, err)
+			}
+			var e event.Event
+			if json.Unmarshal(line, &e) != nil || e.Kind != event.Progress {
+				_, err := io.Copy(io.Discard, out) // until the command has ended
+				return cmp.Or(err, json.Unmarshal(line, &answer))
+			}
+			sink.Emit(event.Event{Kind: event.Progress, Subject: e.Subject, Done: e.Done, Total: e.Total})
+		}
+	})
+	return answer, err
 }
 
 // Download makes a call on a's machine, and streams its answer into to.

@@ -154,7 +154,7 @@ var (
 	ListArchives = Query[string, []schedule.ArchiveInfo]{Name: "archives", AnyOwner: true}
 	// ServeArchive runs an API server with the data of the uploaded archive: see [verify.ServeUpload].
 	ServeArchive = Stream[Upload[verify.Query]]{Name: "serve-archive"}
-	// BackupNow makes a backup in the machine's directory.
+	// BackupNow makes a backup in the machine's directory. Its progress precedes the answer.
 	BackupNow = Query[None, schedule.Run]{Name: "backup-now"}
 )
 

@@ -9,6 +9,7 @@ import (
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/backup/verify"
 	"github.com/slipway/slipway/internal/base/blob"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/pipe"
 	"github.com/slipway/slipway/internal/client/etcd"
@@ -89,7 +90,7 @@ func Handlers(backups Backups) []Handler {
 
 		Query(call.ListArchives, backups.list),
 		Stream(call.ServeArchive, serveArchive),
-		plainQuery(call.BackupNow, backups.create),
+		withProgress(plainQuery(call.BackupNow, backups.create)),
 
 		Query(call.MaintenanceStatus, maintenance.Status),
 		Task(call.StartJob, maintenance.StartJob),
@@ -128,15 +129,15 @@ func locked(h Handler) Handler {
 type Backups struct {
 	Version string // of this program
 	List    func(ctx context.Context, folder string) ([]schedule.ArchiveInfo, error)
-	Create  func(ctx context.Context, version string) (*schedule.Run, error)
+	Create  func(ctx context.Context, version string, sink event.Sink) (*schedule.Run, error)
 }
 
 func (b Backups) list(ctx context.Context, _ machine.Machine, folder string) ([]schedule.ArchiveInfo, error) {
 	return b.List(ctx, folder)
 }
 
-func (b Backups) create(ctx context.Context, _ machine.Machine) (schedule.Run, error) {
-	run, err := b.Create(ctx, b.Version)
+func (b Backups) create(ctx context.Context, m machine.Machine) (schedule.Run, error) {
+	run, err := b.Create(ctx, b.Version, m.Sink)
 	if err != nil {
 		return schedule.Run{}, err
 	}

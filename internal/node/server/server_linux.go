@@ -79,3 +79,16 @@ func Task[In any](c call.Task[In], change func(context.Context, machine.Machine,
 		return err
 	})
 }
+
+// withProgress makes the handler of a query print events of progress before its answer.
+func withProgress(h Handler) Handler {
+	return Handler{h.Spec, func(ctx context.Context, m machine.Machine, in io.Reader, out io.Writer) error {
+		events := event.NewEncoder(out)
+		m.Sink = event.SinkFunc(func(e event.Event) {
+			if e.Kind == event.Progress {
+				events.Emit(e)
+			}
+		})
+		return h.Run(ctx, m, in, out)
+	}}
+}

@@ -45,7 +45,9 @@ func New(s look.Stream, c Options) Feed {
 	if w, h := s.Size(); s.Terminal != nil && w >= minWidth && h >= minHeight {
 		return newLiveFeed(s, c)
 	}
-	return newLineFeed(s, c, time.Now)
+	f := newLineFeed(s, c, time.Now)
+	f.breakSilences()
+	return f
 }
 
 // NewJSON returns a feed that writes each event to w as one line of JSON. With c.Quiet it writes only warnings.
@@ -132,6 +134,8 @@ type lineFeed struct {
 	told    map[string]time.Time
 	subject map[string]time.Time // begun subjects
 	failed  map[string]bool      // stages that were said to have failed, by node
+	wrote   time.Time            // the last line
+	clock   *time.Timer          // of [lineFeed.breakSilences]; nil if it does not run
 }
 
 func newLineFeed(s look.Stream, c Options, now func() time.Time) *lineFeed {
@@ -153,21 +157,60 @@ func (f *lineFeed) Emit(e event.Event) {
 	if e.Stage == "" && stage.name != "" {
 		e.Subject = "" // it serves as the stage
 	}
-	text := f.text(e, stage, now)
-	if text == "" {
-		return
+	if text := f.text(e, stage, now); text != "" {
+		f.write(now, e.Node, stage, text)
 	}
-	who := e.Node
-	if who == "" {
-		who = "cluster"
-	}
-	head := fmt.Sprintf("%s  %s  %-14s  ", now.Format(time.TimeOnly), f.Pad(who, f.nodes), stage.name)
+}
+
+func (f *lineFeed) write(now time.Time, node string, s *stage, text string) {
+	head := fmt.Sprintf("%s  %s  %-14s  ", now.Format(time.TimeOnly), f.Pad(cmp.Or(node, "cluster"), f.nodes), s.name)
 	// The lines of a long message stand under its first.
 	text = strings.ReplaceAll(text, "\n", "\n"+strings.Repeat(" ", len(head)))
 	_, _ = io.WriteString(look.NewSafeWriter(f.W), f.Dim.Render(head[:10])+head[10:]+text+"\n")
+	f.wrote = now
 }
 
-func (f *lineFeed) Close() {}
+// breakSilences calls [lineFeed.breakSilence] each second, until the feed is closed.
+func (f *lineFeed) breakSilences() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.clock = time.AfterFunc(time.Second, func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if f.clock != nil {
+			f.breakSilence()
+			f.clock.Reset(time.Second)
+		}
+	})
+}
+
+// breakSilence says how long the newest running stage has taken, if no line has come for a while. Some work, such as a
+// defragmentation, cannot tell how far it is. The caller must hold f.mu.
+func (f *lineFeed) breakSilence() {
+	var newest *stage
+	for _, s := range f.track.cluster.stages {
+		if s.told && s.ended.IsZero() && (newest == nil || s.began.After(newest.began)) {
+			newest = s
+		}
+	}
+	if now := f.now(); newest != nil && now.Sub(f.wrote) > pause(newest, now)+time.Second {
+		f.write(now, "", newest, f.Dim.Render("running for "+look.Duration(newest.took(now))))
+	}
+}
+
+// pause returns the time between two lines of progress. It grows while s runs.
+func pause(s *stage, now time.Time) time.Duration {
+	return min(max(progressEvery, s.took(now)/3), slowEvery)
+}
+
+func (f *lineFeed) Close() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.clock != nil {
+		f.clock.Stop()
+		f.clock = nil
+	}
+}
 
 // text is the end of the line for e, "" when it is not worth one.
 func (f *lineFeed) text(e event.Event, s *stage, now time.Time) string {
@@ -190,8 +233,8 @@ func (f *lineFeed) text(e event.Event, s *stage, now time.Time) string {
 		}
 		return subject + "  " + f.Good.Render(message)
 	case event.Progress:
-		every := min(max(progressEvery, s.took(now)/3), slowEvery)
-		if e.Total == 0 {
+		every := pause(s, now)
+		if e.Total == 0 && !e.Items {
 			every = signEvery
 			if _, ok := f.told[key]; !ok {
 				f.told[key] = s.began

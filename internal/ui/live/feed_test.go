@@ -133,3 +133,22 @@ func TestJSONFeed(t *testing.T) {
 		t.Error(d)
 	}
 }
+
+func TestLinesBreakSilences(t *testing.T) {
+	var b bytes.Buffer
+	now := time.Unix(0, 0).UTC()
+	f := newLineFeed(plain(&b), Options{}, func() time.Time { return now })
+	pass := func(seconds int) {
+		for range seconds {
+			now = now.Add(time.Second)
+			f.breakSilence()
+		}
+	}
+	f.Emit(event.Event{Kind: event.Started, Stage: "defragment"})
+	pass(15)
+	f.Emit(event.Event{Kind: event.Done, Stage: "defragment"})
+	pass(60) // as during a question
+	if got := strings.Count(b.String(), "running for"); got != 2 || !strings.Contains(b.String(), "defragment      running for 7.0s") {
+		t.Errorf("got %d signs of life, want two, the first after 7 s:\n%s", got, &b)
+	}
+}
