@@ -7,15 +7,19 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/uuid"
 	"k8s.io/client-go/rest"
 
 	"github.com/slipway/slipway/internal/client/kube"
@@ -47,7 +51,8 @@ const reportsDefinition = `{"apiVersion": "apiextensions.k8s.io/v1", "kind": "Cu
 "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}}}]}}`
 
 // fill gives etcd about that much data. 450 MB are 14,000 Secrets and 11,000 ConfigMaps, or 90,000 custom resources.
-func fill(t *testing.T, config *rest.Config, megabytes int) {
+// It returns how long the Secrets have taken.
+func fill(t *testing.T, c *harness.Cluster, config *rest.Config, megabytes int) (secrets time.Duration) {
 	t.Helper()
 	config = rest.CopyConfig(config)
 	config.QPS, config.Timeout = -1, time.Minute
@@ -81,24 +86,72 @@ func fill(t *testing.T, config *rest.Config, megabytes int) {
 	}
 	if isCustomShape() {
 		harness.NoError(t, post("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", reportsDefinition))
-		create(megabytes*200, func(meta metav1.ObjectMeta) error {
+		create(1, func(meta metav1.ObjectMeta) error {
 			return post("/apis/example.com/v1/namespaces/"+meta.Namespace+"/reports", fmt.Sprintf(
 				`{"apiVersion": "example.com/v1", "kind": "Report", "metadata": {"name": %q, "labels": {%q: ""}}, "text": %q}`,
 				meta.Name, fillLabel, settings(3200)))
 		})
-		return
+		copyReport(t, c, megabytes*200)
+		return 0
 	}
 	const size = 15_500
+	began := time.Now()
 	create(megabytes*14_000/450, func(meta metav1.ObjectMeta) error {
 		_, err := core.Secrets(meta.Namespace).Create(ctx,
 			&corev1.Secret{ObjectMeta: meta, StringData: map[string]string{"values": settings(size)}}, metav1.CreateOptions{})
 		return err
 	})
+	secrets = time.Since(began)
 	create(megabytes*11_000/450, func(meta metav1.ObjectMeta) error {
 		_, err := core.ConfigMaps(meta.Namespace).Create(ctx,
 			&corev1.ConfigMap{ObjectMeta: meta, Data: map[string]string{"values": settings(size)}}, metav1.CreateOptions{})
 		return err
 	})
+	return secrets
+}
+
+// copyReport writes variants of the one Report into etcd, until there are count. The API would take ten times as long.
+func copyReport(t *testing.T, c *harness.Cluster, count int) {
+	t.Helper()
+	member, ctx := c.EtcdClient("cp-1", c.At("cp-1")), t.Context()
+	key := func(i int) string { return "/registry/example.com/reports/" + fillNamespace(i) + "/" + fillName(i) }
+	first, err := member.Get(ctx, key(0))
+	harness.NoError(t, err)
+	var report unstructured.Unstructured
+	harness.NoError(t, report.UnmarshalJSON(first.Kvs[0].Value))
+	const mostOperations = 128 // of one transaction
+	var puts []clientv3.Op
+	for i := 1; i < count; i++ {
+		report.SetNamespace(fillNamespace(i))
+		report.SetName(fillName(i))
+		report.SetUID(uuid.NewUUID())
+		report.Object["text"] = settings(3200)
+		text, err := report.MarshalJSON()
+		harness.NoError(t, err)
+		if puts = append(puts, clientv3.OpPut(key(i), string(text))); len(puts) == mostOperations || i == count-1 {
+			_, err := member.Txn(ctx).Then(puts...).Commit()
+			harness.NoError(t, err)
+			puts = nil
+		}
+	}
+	// The API server and the controllers must have read them before anything is measured.
+	harness.Eventually(t, 15*time.Minute, "the control plane is idle", func() error {
+		used := processorSeconds(c)
+		time.Sleep(3 * time.Second)
+		if used = processorSeconds(c) - used; used > 1 {
+			return fmt.Errorf("its programs have used %d s", used)
+		}
+		return nil
+	})
+}
+
+func processorSeconds(c *harness.Cluster) (sum int) {
+	for field := range strings.FieldsSeq(c.Exec("cp-1", "sh", "-c", "ps -o cputimes= -p $(pgrep -d, -f '^kube-(api|controller)')")) {
+		seconds, err := strconv.Atoi(field)
+		harness.NoError(c.T, err)
+		sum += seconds
+	}
+	return sum
 }
 
 // settings returns text of about that size, which packs to about a third.

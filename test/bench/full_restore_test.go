@@ -95,17 +95,24 @@ func onPlanes(t *testing.T, c *harness.Cluster, scripts ...string) {
 // slowLineMegabytes is the largest size that is also restored over a slow line. More only takes longer before the outage.
 const slowLineMegabytes = 100
 
+// plainRestart returns the outage if the control planes' programs are killed, as by a restore. It measures that once.
+func (f *full) plainRestart(t *testing.T) time.Duration {
+	t.Helper()
+	if f.restarted == 0 { // the kubelets get two seconds to notice
+		kill := stopPods(`pkill -KILL -f "$running"; sleep 2`, layout.APIServer, layout.ControllerManager, layout.Scheduler, "etcd")
+		f.restarted = outageDuring(t, f.c.Config(), func() { onPlanes(t, f.c, kill, startPods) }).longest
+		f.c.Must("apply") // it waits until all is healthy
+	}
+	return f.restarted
+}
+
 func (f *full) restore(t *testing.T) {
-	config := f.c.Config()
-	// The floor kills the programs, as the restore does. It leaves the kubelets two seconds to notice.
-	kill := stopPods(`pkill -KILL -f "$running"; sleep 2`, layout.APIServer, layout.ControllerManager, layout.Scheduler, "etcd")
-	floor := outageDuring(t, config, func() { onPlanes(t, f.c, kill, startPods) })
-	f.c.Must("apply") // it waits until all is healthy
+	floor, config := f.plainRestart(t), f.c.Config()
 	measure := func(what string) time.Duration {
 		var whole cost
 		own := outageDuring(t, config, func() { whole = f.run(t, 0, "", "backup", "restore", f.backup, "--yes") })
 		f.add(t, "`backup restore`"+what, whole, "", 0)
-		f.add(t, "its outage", own.cost(), "a plain restart", floor.longest)
+		f.add(t, "its outage", own.cost(), "a plain restart", floor)
 		return own.longest
 	}
 	f.restored = measure("")
@@ -122,8 +129,8 @@ func (f *full) restore(t *testing.T) {
 // machines before the stop.
 // https://kubernetes.io/docs/tasks/administer-cluster/configure-upgrade-etcd/#restoring-an-etcd-cluster
 func (f *full) kubeadm(t *testing.T) {
-	if f.restored == 0 {
-		t.Skip("Slipway's restore was not measured")
+	if f.restored == 0 || len(benchPlanes()) == 1 {
+		t.Skip("Slipway's restore was not measured on several control planes")
 	}
 	b := prepareBench(t)
 	c := harness.NewCluster(t, "bench", benchNet, benchLab()...)
@@ -134,7 +141,7 @@ func (f *full) kubeadm(t *testing.T) {
 	k.timed(t, parts)
 	config, err := clientcmd.RESTConfigFromKubeConfig([]byte(c.Exec("cp-1", "cat", "/etc/kubernetes/admin.conf")))
 	harness.NoError(t, err)
-	fill(t, config, f.megabytes)
+	fill(t, c, config, f.megabytes)
 
 	program, err := b.Bundle.Program("etcdutl")
 	harness.NoError(t, err)

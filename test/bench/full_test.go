@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -57,6 +58,8 @@ type full struct {
 	backup    string
 	verified  time.Duration // by backup verify
 	restored  time.Duration // the outage of Slipway's restore
+	restarted time.Duration // the outage of a plain restart
+	filled    time.Duration // the creation of the Secrets
 	rows      string
 }
 
@@ -66,6 +69,7 @@ type cost struct {
 	memory, scratch int64 // the peaks of the command and of its temporary API server, in bytes
 	line            int64 // bytes in both directions between the operator and the machines
 	note            string
+	said            string
 }
 
 // add adds a row. beside names what has taken other; it is "" for nothing.
@@ -97,11 +101,11 @@ func (f *full) run(t *testing.T, code int, want string, args ...string) (c cost)
 	scratch := watchScratchServer()
 	before, began := f.c.Uploaded()+f.c.Downloaded(), time.Now()
 	memory, err := runWithPeakMemory(cmd)
-	c = cost{took: time.Since(began), memory: memory, scratch: scratch(), line: f.c.Uploaded() + f.c.Downloaded() - before}
+	c = cost{said: said.String(), took: time.Since(began), memory: memory, scratch: scratch(), line: f.c.Uploaded() + f.c.Downloaded() - before}
 	if cmd.ProcessState.ExitCode() != code || !strings.Contains(said.String(), want) {
 		t.Fatalf("slipway %s: %v, want exit code %d and %q\n%s", args, err, code, want, last(said.String(), 6000))
 	}
-	harness.NoError(t, os.WriteFile(filepath.Join(f.c.Root, "build", "full-"+filepath.Base(t.Name())+".log"), said.Bytes(), 0o600))
+	harness.NoError(t, os.WriteFile(filepath.Join(f.c.Root, "build", fmt.Sprintf("full-%d-%s.log", f.megabytes, logName(args))), said.Bytes(), 0o600))
 	return c
 }
 
@@ -135,14 +139,23 @@ func timed(do func()) time.Duration {
 	return time.Since(began)
 }
 
+// write writes the cluster file, with room in etcd for twice the data.
+func (f *full) write(body string) string {
+	path := f.c.Write(body)
+	f.c.ReplaceIn(path, "etcd {", fmt.Sprintf("etcd {\n  quota_gib = %d", min(8, 2+f.megabytes/400)))
+	return path
+}
+
 func (f *full) slipway(t *testing.T) {
 	f.c = harness.NewCluster(t, "bench", benchNet, benchLab()...)
-	f.c.Must("apply", "-f", f.c.Write(benchFile()))
+	f.c.Must("apply", "-f", f.write(benchFile()))
 	f.files = map[string]map[string][]byte{}
 	for _, machine := range benchMachines {
-		f.files[machine] = sharedFiles(f.c, machine)
+		if len(benchPlanes()) > 1 {
+			f.files[machine] = sharedFiles(f.c, machine)
+		}
 	}
-	fill(t, f.c.Config(), f.megabytes)
+	f.filled = fill(t, f.c, f.c.Config(), f.megabytes)
 	f.backup = filepath.Join(f.c.Dir, "full.slipway")
 	f.c.Must("backup", "create", f.backup)
 	t.Run("create", f.create)
@@ -152,8 +165,37 @@ func (f *full) slipway(t *testing.T) {
 	})
 	t.Run("restore", f.restore)
 	t.Run("defrag", f.defrag)
+	t.Run("start", f.start)
 	t.Run("recover", f.recover)
-	t.Run("rotate", func(t *testing.T) { f.add(t, "`certs rotate`", f.run(t, 0, "", "certs", "rotate", "--yes"), "", 0) })
+	t.Run("rotate", f.rotate)
+}
+
+func (f *full) start(t *testing.T) {
+	floor := f.plainRestart(t)
+	f.add(t, "`stop`, with its backup", f.run(t, 0, "", "stop", "--yes"), "", 0)
+	booted := timed(func() { f.c.Lab("start", benchMachines...) })
+	started := f.run(t, 0, "", "start")
+	started.took += booted
+	f.add(t, "`start`, from the power button", started, "a plain restart", floor)
+}
+
+// rewriteStage matches the end of the stage that rewrites the Secrets.
+var rewriteStage = regexp.MustCompile(`cluster +encrypt +done in ([^,\n]+)`)
+
+func (f *full) rotate(t *testing.T) {
+	whole := f.run(t, 0, "", "certs", "rotate", "--yes")
+	f.add(t, "`certs rotate`", whole, "", 0)
+	if stage := rewriteStage.FindStringSubmatch(whole.said); stage != nil && !isCustomShape() {
+		took, err := time.ParseDuration(strings.ReplaceAll(stage[1], " ", ""))
+		harness.NoError(t, err)
+		f.add(t, "its rewrite and check of the Secrets", cost{took: took}, "their creation", f.filled)
+	}
+}
+
+// logName returns the words of a command line before its first path or flag.
+func logName(args []string) string {
+	end := slices.IndexFunc(append(slices.Clip(args), "-"), func(arg string) bool { return strings.ContainsAny(arg, "-/") })
+	return strings.Join(args[:end], "-")
 }
 
 // create compares the medians of three runs.
@@ -203,16 +245,19 @@ func (f *full) recover(t *testing.T) {
 	if len(lost) == 0 {
 		t.Skip("there is one control plane")
 	}
-	rest := benchFile()
+	floor, config, rest := f.plainRestart(t), f.c.Config(), benchFile()
 	for _, machine := range lost {
 		f.c.Remove(machine)
 		rest = strings.Replace(rest, harness.NodeBlock(machine, roleOf(machine), harness.LastOctet(machine)), "", 1)
 	}
-	f.c.Write(rest)
-	f.add(t, "`etcd recover`", f.run(t, 0, "", "etcd", "recover", "--gone", strings.Join(lost, ","), "--yes"), "", 0)
+	f.write(rest)
+	var whole cost
+	down := outageDuring(t, config, func() { whole = f.run(t, 0, "", "etcd", "recover", "--gone", strings.Join(lost, ","), "--yes") })
+	f.add(t, "`etcd recover`", whole, "", 0)
+	f.add(t, "until the API answers", down.cost(), "a plain restart", floor)
 	f.c.LabUp(benchLab()...)
-	f.c.Write(benchFile())
-	f.add(t, "`apply` with "+look.Plural(len(lost), "new control plane"), f.run(t, 0, "", "apply", "--yes"), "", 0)
+	f.write(benchFile())
+	f.add(t, "`apply` with "+look.Plural(len(lost), "new control plane"), f.run(t, 0, "", "apply", "--yes"), "a plain restart", floor)
 }
 
 func benchPlanes() []string {

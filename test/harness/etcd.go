@@ -1,7 +1,15 @@
 package harness
 
 import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"net"
 	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
 
 	"github.com/slipway/slipway/internal/base/layout"
 )
@@ -14,6 +22,25 @@ const OwnMember = "export ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACER
 func (c *Cluster) Etcdctl(machine, script string) string {
 	c.T.Helper()
 	return c.Exec(machine, "sh", "-c", OwnMember+script)
+}
+
+// EtcdClient returns a client of the member on machine, which has that address. It is closed when the test ends.
+func (c *Cluster) EtcdClient(machine, address string) *clientv3.Client {
+	c.T.Helper()
+	const pki = "/etc/kubernetes/pki/etcd/"
+	read := func(name string) []byte { return []byte(c.Exec(machine, "cat", pki+name)) }
+	pair, err := tls.X509KeyPair(read("healthcheck-client.crt"), read("healthcheck-client.key"))
+	NoError(c.T, err)
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(read("ca.crt"))
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{"https://" + address + ":2379"}, Logger: zap.NewNop(),
+		DialOptions: []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, to string) (net.Conn, error) {
+			return c.DialFrom(machine)(ctx, "tcp", to)
+		})},
+		TLS: &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: roots, MinVersion: tls.VersionTLS12}})
+	NoError(c.T, err)
+	c.T.Cleanup(func() { _ = client.Close() })
+	return client
 }
 
 // Members is what etcdctl member list prints on a machine.

@@ -3,20 +3,13 @@
 package restore
 
 import (
-	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
 	"path/filepath"
 	"strings"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc"
 
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/test/harness"
@@ -56,23 +49,7 @@ func recoversBehind(c *harness.Cluster, file string, before map[string]string, w
 // writes makes that many revisions through a machine's member, and returns the last.
 func writes(c *harness.Cluster, machine, address string, revisions int) (last int64) {
 	c.T.Helper()
-	const pki = "/etc/kubernetes/pki/etcd/"
-	read := func(name string) []byte { return []byte(c.Exec(machine, "cat", pki+name)) }
-	pair, err := tls.X509KeyPair(read("healthcheck-client.crt"), read("healthcheck-client.key"))
-	if err != nil {
-		c.T.Fatal(err)
-	}
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(read("ca.crt"))
-	client, err := clientv3.New(clientv3.Config{Endpoints: []string{"https://" + address + ":2379"}, Logger: zap.NewNop(),
-		DialOptions: []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, to string) (net.Conn, error) {
-			return c.DialFrom(machine)(ctx, "tcp", to)
-		})},
-		TLS: &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: roots, MinVersion: tls.VersionTLS12}})
-	if err != nil {
-		c.T.Fatal(err)
-	}
-	defer client.Close()
+	client := c.EtcdClient(machine, address)
 	harness.Eventually(c.T, time.Minute, "a leader", func() error { // the machine that has just died may have led
 		_, err := client.Put(c.T.Context(), "slipway-test/x", "")
 		return err
