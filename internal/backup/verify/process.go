@@ -191,7 +191,7 @@ func (r *run) serve(ctx context.Context) (err error) {
 
 // etcdutl restores the snapshot with etcdutl, as an operator would.
 func (r *run) etcdutl(ctx context.Context) error {
-	began := time.Now()
+	began := r.begin(restoreStep)
 	said, err := r.command(ctx, "etcd", "etcdutl", "snapshot", "restore", r.dir.Path("snapshot.db"),
 		"--name=proof", "--data-dir="+r.dir.Path("data"), "--initial-cluster=proof="+peerURL, "--initial-advertise-peer-urls="+peerURL,
 	).CombinedOutput()
@@ -201,7 +201,7 @@ func (r *run) etcdutl(ctx context.Context) error {
 	if err := os.Remove(r.dir.Path("snapshot.db")); err != nil { // it takes as much room again
 		return err
 	}
-	r.recordStep("restore the snapshot", "etcdutl snapshot restore", began)
+	r.recordStep(restoreStep, "etcdutl snapshot restore", began)
 	return nil
 }
 

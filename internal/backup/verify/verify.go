@@ -116,6 +116,18 @@ func (r *run) recordStep(what, found string, began time.Time) {
 	r.Sink.Emit(event.Event{Kind: event.Done, Subject: what, Message: found})
 }
 
+// The steps that take long with a large snapshot, and cannot tell how far they are.
+const (
+	unpackStep  = "unpack the snapshot"
+	restoreStep = "restore the snapshot"
+)
+
+// begin announces a step, so that the operator sees how long it runs. It returns the time.
+func (r *run) begin(what string) time.Time {
+	r.Sink.Emit(event.Event{Kind: event.Started, Subject: what})
+	return time.Now()
+}
+
 // recordUnverified adds a skipped check to the report.
 func (r *run) recordUnverified(format string, args ...any) {
 	r.report.Unverified = append(r.report.Unverified, sanitize.Line(fmt.Sprintf(format, args...)))
@@ -150,14 +162,14 @@ func (r *run) restore(ctx context.Context) (err error) {
 	if r.archive.IsLocked() {
 		return nil
 	}
-	began := time.Now()
+	began := r.begin(unpackStep)
 	if err := r.room(); err != nil {
 		return err
 	}
 	if err := r.archive.ExtractSnapshot(r.dir.Path("snapshot.db"), etcd.MaxSnapshotSize(r.Quota)); err != nil {
 		return err
 	}
-	r.recordStep("unpack the snapshot",
+	r.recordStep(unpackStep,
 		fmt.Sprintf("%d bytes with the sha256 of the manifest", r.report.Manifest.Snapshot.Size), began)
 	began = time.Now()
 	if r.Programs != "" {
