@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/base/sanitize"
@@ -191,7 +192,9 @@ func (r *run) serve(ctx context.Context) (err error) {
 
 // etcdutl restores the snapshot with etcdutl, as an operator would.
 func (r *run) etcdutl(ctx context.Context) error {
-	began := r.begin(restoreStep)
+	const step = "restore the snapshot"
+	began := time.Now()
+	r.Sink.Emit(event.Event{Kind: event.Started, Subject: step}) // etcdutl does not tell how far it is
 	said, err := r.command(ctx, "etcd", "etcdutl", "snapshot", "restore", r.dir.Path("snapshot.db"),
 		"--name=proof", "--data-dir="+r.dir.Path("data"), "--initial-cluster=proof="+peerURL, "--initial-advertise-peer-urls="+peerURL,
 	).CombinedOutput()
@@ -201,7 +204,7 @@ func (r *run) etcdutl(ctx context.Context) error {
 	if err := os.Remove(r.dir.Path("snapshot.db")); err != nil { // it takes as much room again
 		return err
 	}
-	r.recordStep(restoreStep, "etcdutl snapshot restore", began)
+	r.recordStep(step, "etcdutl snapshot restore", began)
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -15,6 +16,7 @@ import (
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/pipe"
 	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/base/scratch"
@@ -116,16 +118,17 @@ func (r *run) recordStep(what, found string, began time.Time) {
 	r.Sink.Emit(event.Event{Kind: event.Done, Subject: what, Message: found})
 }
 
-// The steps that take long with a large snapshot, and cannot tell how far they are.
-const (
-	unpackStep  = "unpack the snapshot"
-	restoreStep = "restore the snapshot"
-)
+const unpackStep = "unpack the snapshot"
 
-// begin announces a step, so that the operator sees how long it runs. It returns the time.
-func (r *run) begin(what string) time.Time {
-	r.Sink.Emit(event.Event{Kind: event.Started, Subject: what})
-	return time.Now()
+// unpackSnapshot writes the scratch copy, which needs no sync.
+func (r *run) unpackSnapshot() error {
+	out, err := os.OpenFile(r.dir.Path("snapshot.db"), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	progress := pipe.Counter(event.Meter(r.Sink, unpackStep, r.report.Manifest.Snapshot.Size))
+	err = r.archive.WriteSnapshot(io.MultiWriter(out, progress), etcd.MaxSnapshotSize(r.Quota))
+	return errors.Join(err, out.Close())
 }
 
 // recordUnverified adds a skipped check to the report.
@@ -162,11 +165,11 @@ func (r *run) restore(ctx context.Context) (err error) {
 	if r.archive.IsLocked() {
 		return nil
 	}
-	began := r.begin(unpackStep)
+	began := time.Now()
 	if err := r.room(); err != nil {
 		return err
 	}
-	if err := r.archive.ExtractSnapshot(r.dir.Path("snapshot.db"), etcd.MaxSnapshotSize(r.Quota)); err != nil {
+	if err := r.unpackSnapshot(); err != nil {
 		return err
 	}
 	r.recordStep(unpackStep,
@@ -206,7 +209,7 @@ func (r *run) restore(ctx context.Context) (err error) {
 // unpacked is the approximate size of the unpacked programs, in bytes.
 const unpacked = 250 << 20
 
-// room checks that there is space for three copies of the snapshot and for the programs. ExtractSnapshot reports a
+// room checks that there is space for three copies of the snapshot and for the programs. WriteSnapshot reports a
 // snapshot that exceeds the quota.
 func (r *run) room() error {
 	size := r.report.Manifest.Snapshot.Size
