@@ -21,6 +21,11 @@ func wantNotified(t *testing.T, w *World, sender string, want ...string) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		for _, n := range notices {
+			if hasMAC := n.MAC != nil; hasMAC == n.Withheld {
+				t.Errorf("got %+v, want a MAC only on a notice that is sent", n)
+			}
+		}
 		for _, other := range w.machines {
 			owner, err := inventory.Read(other.Machine)
 			if err != nil {

@@ -1,7 +1,6 @@
 package restore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
+	"github.com/slipway/slipway/pki"
 )
 
 // A former machine was part of the cluster, and the file no longer declares a node at its address: an old control
@@ -123,7 +123,10 @@ func (r *Restore) judgeAnswering(m *reach.Machine, isNamed bool) error {
 
 // stopNotices returns the notices for the former control planes that the restore could not stop.
 func (r *Restore) stopNotices() (notices []statedir.Notice) {
-	notice := r.via.Certs.StopNotice(cmp.Or(r.copyOf, r.via.Certs.ClusterID()), r.journal.Base)
+	notice := pki.StopNotice{Cluster: r.copyOf, Revision: r.journal.Base}
+	if r.copyOf == "" {
+		notice = r.via.Certs.StopNotice(r.via.Certs.ClusterID(), r.journal.Base)
+	}
 	for _, n := range r.journal.Former {
 		if n.Gone && n.Role == config.ControlPlane {
 			notices = append(notices, statedir.Notice{StopNotice: notice, To: n.Address, Withheld: r.copyOf != ""})

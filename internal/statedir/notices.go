@@ -12,7 +12,8 @@ import (
 type Notice struct {
 	pki.StopNotice
 	To netip.Addr `json:"to"`
-	// Withheld is set while the cluster is a copy, and the notice is for its original.
+	// Withheld is set while the cluster is a copy, and the notice is for its original. Such a notice has no MAC, or a
+	// reader of the copy's record could stop the original.
 	Withheld bool `json:"withheld,omitempty"`
 }
 
@@ -35,11 +36,11 @@ func (n Notice) isCoveredBy(other Notice) bool {
 	return n.To == other.To && n.Cluster == other.Cluster && n.Revision <= other.Revision && (n.Withheld || !other.Withheld)
 }
 
-// ReleaseNotices lets the withheld notices be sent.
-func (s *State) ReleaseNotices() {
-	released := slices.Clone(s.Notices)
-	for i := range released {
-		released[i].Withheld = false
+// ReleaseNotices authenticates the withheld notices with keys, and lets them be sent.
+func (s *State) ReleaseNotices(keys *pki.Set) {
+	for _, n := range s.Notices {
+		if n.Withheld {
+			s.AddNotices(Notice{StopNotice: keys.StopNotice(n.Cluster, n.Revision), To: n.To})
+		}
 	}
-	s.AddNotices(released...)
 }

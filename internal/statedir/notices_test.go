@@ -4,10 +4,12 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -26,15 +28,19 @@ func TestNoticesMergeInAnyOrder(t *testing.T) {
 	sent, withheld := notice("10.0.0.1", "a", 20, false), notice("10.0.0.1", "a", 30, true)
 	ofCopy, toOther := notice("10.0.0.1", "b", 5, false), notice("10.0.0.2", "a", 10, false)
 	all := []Notice{notice("10.0.0.1", "a", 10, false), notice("10.0.0.1", "a", 20, true), sent, sent, withheld, ofCopy, toOther}
+	keys, err := pki.Create(&config.Cluster{PKI: config.PKI{Algorithm: "ecdsa-p256", Lifetime: time.Hour, CALifetime: time.Hour}}, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
 	for range 2 {
 		var s State
 		for _, n := range all {
 			s.AddNotices(n)
 		}
 		wantNotices(t, &s, sent, withheld, ofCopy, toOther)
-		s.ReleaseNotices()
+		s.ReleaseNotices(keys)
 		s.AddNotices(withheld) // from an old copy of the state
-		wantNotices(t, &s, notice("10.0.0.1", "a", 30, false), ofCopy, toOther)
+		wantNotices(t, &s, Notice{StopNotice: keys.StopNotice("a", 30), To: sent.To}, ofCopy, toOther)
 		slices.Reverse(all)
 	}
 }

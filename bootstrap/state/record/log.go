@@ -201,7 +201,7 @@ func (l *Log) write(ctx context.Context, unfinished bool) error {
 		s.Unfinished.Apply = unfinished
 		s.AddNotices(l.last.State.Notices...)
 		if l.via.ReplacesOriginal {
-			s.ReleaseNotices()
+			s.ReleaseNotices(l.via.Certs)
 		}
 	})
 	if err != nil {
