@@ -18,12 +18,11 @@ import (
 
 // Ask makes a call on a's machine, and returns its answer.
 func Ask[In, Out any](ctx context.Context, a *Agent, c call.Query[In, Out], request In) (answer Out, _ error) {
-	out := host.LimitedBuffer{Limit: c.MaxAnswer}
-	err := a.call(ctx, c.Name, request, &out)
-	if errors.Is(err, errWasDamaged) && !call.IsUpload(request) {
+	var out host.LimitedBuffer
+	err := retryIfDamaged(request, func() error {
 		out = host.LimitedBuffer{Limit: c.MaxAnswer}
-		err = a.call(ctx, c.Name, request, &out)
-	}
+		return a.call(ctx, c.Name, request, &out)
+	})
 	if err != nil {
 		return answer, err
 	}
@@ -33,10 +32,19 @@ func Ask[In, Out any](ctx context.Context, a *Agent, c call.Query[In, Out], requ
 	return answer, nil
 }
 
+// retryIfDamaged calls ask again if it has replaced a damaged binary, and the request can be sent twice.
+func retryIfDamaged(request any, ask func() error) error {
+	err := ask()
+	if errors.Is(err, errWasDamaged) && !call.IsUpload(request) {
+		return ask()
+	}
+	return err
+}
+
 // AskWithProgress is [Ask] for a query that takes long. sink gets the progress that precedes the answer.
 func AskWithProgress[In, Out any](ctx context.Context, a *Agent, c call.Query[In, Out], request In, sink event.Sink) (answer Out, _ error) {
 	const mostOutput = 16 << 20
-	err := pipe.Run(func(out io.Writer) error { return a.call(ctx, c.Name, request, out) }, func(out io.Reader) error {
+	read := func(out io.Reader) error {
 		for lines := json.NewDecoder(io.LimitReader(out, mostOutput)); ; {
 			var line json.RawMessage
 			if err := lines.Decode(&line); err != nil {
@@ -49,6 +57,9 @@ func AskWithProgress[In, Out any](ctx context.Context, a *Agent, c call.Query[In
 			}
 			sink.Emit(event.Event{Kind: event.Progress, Subject: e.Subject, Done: e.Done, Total: e.Total})
 		}
+	}
+	err := retryIfDamaged(request, func() error {
+		return pipe.Run(func(out io.Writer) error { return a.call(ctx, c.Name, request, out) }, read)
 	})
 	return answer, err
 }

@@ -102,7 +102,7 @@ func StopLocked(ctx context.Context, m machine.Machine, h node.StopRequest) erro
 	return killProcesses(ctx, m, h.Pods, syscall.SIGTERM, syscall.SIGKILL)
 }
 
-// kill ends the programs of pods at once. Only keepalived is asked first, since its address would stay on the machine.
+// kill ends the programs of pods at once. Only keepalived gets SIGTERM, since its address would stay on the machine.
 func kill(ctx context.Context, m machine.Machine, pods []string) error {
 	const keepalived = "keepalived"
 	others := slices.DeleteFunc(slices.Clone(pods), func(pod string) bool { return pod == keepalived })
