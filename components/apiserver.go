@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	apiserverv1 "k8s.io/apiserver/pkg/apis/apiserver/v1"
 	auditv1 "k8s.io/apiserver/pkg/apis/audit/v1"
+	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
@@ -254,6 +255,11 @@ func auditPolicy() *auditv1.Policy {
 				Resources: []auditv1.GroupResources{{Group: "", Resources: []string{"nodes/status", "pods/status"}}},
 			}),
 			none(auditv1.PolicyRule{Resources: []auditv1.GroupResources{{Group: "", Resources: []string{"events"}}, {Group: "events.k8s.io", Resources: []string{"events"}}}}),
+			// Control planes ask each other for stop notices.
+			none(auditv1.PolicyRule{
+				Users: []string{user.KubeControllerManager}, Verbs: []string{"get"}, Namespaces: []string{"kube-system"},
+				Resources: []auditv1.GroupResources{{Resources: []string{"configmaps"}, ResourceNames: []string{layout.RecordConfigMap}}},
+			}),
 			{Level: auditv1.LevelMetadata, Resources: secrets},
 			{Level: auditv1.LevelMetadata, Verbs: []string{"get", "list", "watch"}},
 			{Level: auditv1.LevelRequest, Verbs: []string{"create", "update", "patch", "delete", "deletecollection"}},

@@ -133,7 +133,8 @@ func withoutWebhookFlags(command []string) []string {
 // authorization from it. They must follow the CAs and the authorizers, and precede the API server's manifest. The list
 // is no input of that pod: the API server reads both files again when they change.
 func (in *Input) accessService(n config.Node) ([]node.Resource, error) {
-	unit, err := service(layout.AccessService, map[string]any{"Program": in.agentCommand(n)}, []node.ResourceID{
+	values := map[string]any{"Program": in.agentCommand(n), "Endpoint": in.Cluster.EndpointText()}
+	unit, err := service(layout.AccessService, values, []node.ResourceID{
 		node.KindFile.ID(layout.Units + "/" + layout.AccessService), in.caFile().ID(),
 		node.KindFile.ID(access.AuthorizersPath),
 	})

@@ -143,7 +143,7 @@ func Leaves() []Leaf {
 		{Name: EtcdPeer, CA: EtcdCA, Usage: both, SANs: LoopbackSANs, Path: layout.EtcdPKI + "/peer", Roles: cp},
 		{Name: EtcdHealthcheckClient, CA: EtcdCA, CN: "kube-etcd-healthcheck-client", Usage: Client, Path: layout.EtcdPKI + "/healthcheck-client", Roles: cp},
 		{Name: ControllerManager, CA: KubernetesCA, CN: "system:kube-controller-manager", Usage: Client, Path: layout.PKI + "/controller-manager",
-			Kubeconfig: layout.Kubernetes + "/controller-manager.conf", Roles: cp},
+			Kubeconfig: layout.ControllerManagerConf, Roles: cp},
 		{Name: Scheduler, CA: KubernetesCA, CN: "system:kube-scheduler", Usage: Client, Path: SchedulerDir + "/client",
 			Kubeconfig: layout.Kubernetes + "/scheduler.conf", Roles: cp},
 		{Name: Kubelet, CA: KubernetesCA, CN: "system:node:", O: "system:nodes", Usage: Client, Path: layout.KubeletPKI + "/kubelet-client", Current: KubeletClientCurrent, Roles: members},

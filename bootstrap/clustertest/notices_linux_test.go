@@ -21,18 +21,13 @@ func wantNotified(t *testing.T, w *World, sender string, want ...string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, n := range notices {
-			if hasMAC := n.MAC != nil; hasMAC == n.Withheld {
-				t.Errorf("got %+v, want a MAC only on a notice that is sent", n)
-			}
-		}
 		for _, other := range w.machines {
 			owner, err := inventory.Read(other.Machine)
 			if err != nil {
 				t.Fatal(err)
 			}
 			isForIt := func(n statedir.Notice) bool {
-				return !n.Withheld && n.To.String() == other.address && n.Cluster == owner.Cluster
+				return !n.IsWithheld() && n.To.String() == other.address && n.Cluster == owner.Cluster
 			}
 			if slices.ContainsFunc(notices, isForIt) {
 				got = append(got, other.name)
@@ -42,6 +37,21 @@ func wantNotified(t *testing.T, w *World, sender string, want ...string) {
 	if slices.Sort(got); !slices.Equal(got, want) {
 		t.Errorf("%s sends stop notices to %v, want %v", sender, got, want)
 	}
+}
+
+// wantOffered checks how many notices the control plane holder has for machines that ask.
+func wantOffered(t *testing.T, w *World, holder string, want int) {
+	t.Helper()
+	w.edit(holder, func(m *machine) {
+		notices, err := record.Notices([]byte(nodetest.Read(t, m.Machine, node.RecordFile)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		offered := slices.DeleteFunc(notices, func(n statedir.Notice) bool { return n.To.IsValid() || n.IsWithheld() })
+		if len(offered) != want {
+			t.Errorf("%s offers %+v, want %d notices", holder, offered, want)
+		}
+	})
 }
 
 func replacingOriginal(c Command) Command {
@@ -77,14 +87,17 @@ func TestOnlyTheRealClusterSendsStopNotices(t *testing.T) {
 		Test(t, func(t *testing.T, w *World) {
 			succeed(t, w, replacingOriginal(restored(t, w)))
 			wantNotified(t, w, "cp-2", "cp-1")
+			wantOffered(t, w, "cp-2", 1)
 		})
 	})
 	t.Run("rehearsal", func(t *testing.T) {
 		Test(t, func(t *testing.T, w *World) {
 			succeed(t, w, restored(t, w))
 			wantNotified(t, w, "cp-2")
+			wantOffered(t, w, "cp-2", 0)
 			succeed(t, w, replacingOriginal(moved.apply(t, w)))
 			wantNotified(t, w, "cp-2", "cp-1")
+			wantOffered(t, w, "cp-2", 1)
 		})
 	})
 }

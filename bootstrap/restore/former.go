@@ -121,15 +121,16 @@ func (r *Restore) judgeAnswering(m *reach.Machine, isNamed bool) error {
 	return nil
 }
 
-// stopNotices returns the notices for the former control planes that the restore could not stop.
-func (r *Restore) stopNotices() (notices []statedir.Notice) {
+// stopNotices returns the notices for the former control planes that the restore could not stop, or does not know.
+func (r *Restore) stopNotices() []statedir.Notice {
 	notice := pki.StopNotice{Cluster: r.copyOf, Revision: r.journal.Base}
 	if r.copyOf == "" {
 		notice = r.via.Certs.StopNotice(r.via.Certs.ClusterID(), r.journal.Base)
 	}
+	notices := []statedir.Notice{{StopNotice: notice}}
 	for _, n := range r.journal.Former {
 		if n.Gone && n.Role == config.ControlPlane {
-			notices = append(notices, statedir.Notice{StopNotice: notice, To: n.Address, Withheld: r.copyOf != ""})
+			notices = append(notices, statedir.Notice{StopNotice: notice, To: n.Address})
 		}
 	}
 	return notices

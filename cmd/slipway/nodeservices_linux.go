@@ -21,6 +21,7 @@ import (
 // newNodeAccess is the command of a control plane's access service.
 func newNodeAccess() *cobra.Command {
 	var follow bool
+	var endpoint string
 	cmd := &cobra.Command{
 		Use: "access", Short: "Write the API server's files from the access list", Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -31,7 +32,7 @@ func newNodeAccess() *cobra.Command {
 				}()
 				go func() {
 					defer exit.OnPanic()
-					stopnotice.Follow(cmd.Context(), toldMachine())
+					stopnotice.Follow(cmd.Context(), toldMachine(), endpoint)
 				}()
 				apiaccess.Follow(cmd.Context(), toldMachine())
 				return nil
@@ -40,6 +41,7 @@ func newNodeAccess() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&follow, "follow", false, "keep running: follow the list in etcd, give the control plane priority, and exchange stop notices")
+	cmd.Flags().StringVar(&endpoint, "endpoint", "", "ask for stop notices at this `HOST:PORT`, too")
 	return cmd
 }
 

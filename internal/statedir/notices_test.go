@@ -14,7 +14,11 @@ import (
 )
 
 func notice(to, cluster string, revision int64, withheld bool) Notice {
-	return Notice{StopNotice: pki.StopNotice{Cluster: cluster, Revision: revision}, To: netip.MustParseAddr(to), Withheld: withheld}
+	n := Notice{StopNotice: pki.StopNotice{Cluster: cluster, Revision: revision}, To: netip.MustParseAddr(to)}
+	if !withheld {
+		n.MAC = []byte("mac")
+	}
+	return n
 }
 
 func wantNotices(t *testing.T, s *State, want ...Notice) {

@@ -276,6 +276,7 @@ func givenUpReturn(t *testing.T) {
 }
 
 // replacedReturn restores on a new machine. The old control planes come back twice: they were only cut off, and they boot.
+// At the boot, a firewall drops the datagrams.
 func replacedReturn(t *testing.T) {
 	o := withThreePlanes(t)
 	backup, _ := o.c.Archive("cluster.hcl")
@@ -291,6 +292,8 @@ func replacedReturn(t *testing.T) {
 	plugBack("cp-1")
 	o.c.AwaitGivenUp("cp-1")
 
+	o.c.Exec("cp-4", "nft", "add table inet between; add chain inet between out { type filter hook output priority 0; };",
+		"add rule inet between out udp dport 10272 drop")
 	o.c.StartGivenUp("cp-2", "cp-3")
 	o.c.Says(o.c.Run("apply", "-f", filepath.Join(outdated, "cluster.hcl")), exit.Machine, "check that the cluster file is up to date")
 	o.Nodes = []string{"cp-2", "cp-4", "w-1"}

@@ -1,5 +1,6 @@
 // Package stopnotice keeps control planes that a restore or a recovery has given up from forming a second cluster. Each
-// control plane sends them the notices of its record, and stops if it gets one that is later than its own data.
+// control plane sends them the notices of its record, and asks other API servers for theirs. It stops if it learns of one
+// that is later than its own data.
 // See docs/design/etcd.md#control-planes-that-return.
 package stopnotice
 
@@ -41,10 +42,16 @@ const (
 	maxNoticeSize = 512
 )
 
-// Follow sends and receives notices until ctx ends. It sends failures to m.Sink as warnings, and tries again.
-func Follow(ctx context.Context, m machine.Machine) {
+// Follow sends, receives and asks for notices until ctx ends. endpoint is the cluster's, as HOST:PORT, or "". Follow sends
+// failures to m.Sink as warnings, and tries again.
+func Follow(ctx context.Context, m machine.Machine, endpoint string) {
 	own := &recorded{m: m}
-	r := receiver{m: m, own: own, revision: servedRevision, stop: stop}
+	r := &receiver{m: m, own: own, revision: servedRevision, stop: stop}
+	a := asker{receiver: r, endpoint: endpoint, peers: peerServers, started: time.Now(), waiting: map[string][]pki.StopNotice{}}
+	go func() {
+		defer exit.OnPanic()
+		m.Repeat(ctx, interval, 0, func() error { return a.step(ctx) })
+	}()
 	go func() {
 		defer exit.OnPanic()
 		m.Repeat(ctx, interval, 0, func() error { return send(own, layout.StopNoticePort) })
@@ -88,7 +95,7 @@ func (r *recorded) read() ([]statedir.Notice, error) {
 func send(own *recorded, port uint16) error {
 	notices, err := own.read()
 	for _, n := range notices {
-		if !n.Withheld {
+		if n.To.IsValid() && !n.IsWithheld() {
 			err = errors.Join(err, sendTo(netip.AddrPortFrom(n.To, port), n.StopNotice))
 		}
 	}
@@ -106,13 +113,14 @@ func sendTo(to netip.AddrPort, n pki.StopNotice) error {
 	return err
 }
 
-// receiver judges the notices that reach a machine.
+// receiver judges the notices that reach a machine. It is safe for concurrent use.
 type receiver struct {
 	m        machine.Machine
 	own      *recorded
 	revision func(context.Context, machine.Machine) (int64, error)
 	stop     func(context.Context, machine.Machine) error
 
+	mu       sync.Mutex
 	keys     access.Keys
 	keysRead time.Time
 }
@@ -137,37 +145,46 @@ func (r *receiver) receive(ctx context.Context, conn *net.UDPConn) error {
 	if err != nil {
 		return err
 	}
+	var n pki.StopNotice
+	if isNotice := json.Unmarshal(datagram[:size], &n) == nil; isNotice {
+		_, err = r.obey(ctx, n, from.Addr().Unmap().String())
+	}
+	return err
+}
+
+// obey stops the control plane if n is authentic, and the machine's etcd serves data from before it. Nothing is settled
+// while that etcd does not serve.
+func (r *receiver) obey(ctx context.Context, n pki.StopNotice, from string) (settled bool, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if time.Since(r.keysRead) > interval { // anybody can send, and must not keep the disk busy
 		if r.keys, err = apiaccess.ReadKeys(r.m); err != nil {
-			return err
+			return false, err
 		}
 		r.keysRead = time.Now()
 	}
-	var n pki.StopNotice
-	if isNotice := json.Unmarshal(datagram[:size], &n) == nil; isNotice && n.IsAuthentic(r.keys) {
-		return r.obey(ctx, n, from.Addr().Unmap())
+	if !n.IsAuthentic(r.keys) {
+		return true, nil
 	}
-	return nil
-}
-
-// obey stops the control plane if its etcd serves data from before n.
-func (r *receiver) obey(ctx context.Context, n pki.StopNotice, from netip.Addr) error {
 	known, _ := r.own.read() // send reports why; a damaged record must not keep a second cluster alive
-	isKnown := func(k statedir.Notice) bool { return k.Cluster == n.Cluster && k.Revision >= n.Revision && !k.Withheld }
+	isKnown := func(k statedir.Notice) bool {
+		return k.Cluster == n.Cluster && k.Revision >= n.Revision && !k.IsWithheld()
+	}
 	if slices.ContainsFunc(known, isKnown) { // an operator has counted this machine in since
-		return forgetStop(r.m)
+		return true, forgetStop(r.m)
 	}
 	owner, err := inventory.Read(r.m)
 	if err != nil || owner.Cluster != n.Cluster {
-		return err
+		return err == nil, err
 	}
 	revision, err := r.revision(ctx, r.m)
 	if serves := err == nil; !serves || revision >= n.Revision {
-		return nil
+		return serves, nil
 	}
 	r.m.Emit(event.Event{Kind: event.Warning, Message: fmt.Sprintf("%s says that a restore or a recovery has given up this "+
 		"control plane, so it stops", from)})
-	return r.stop(ctx, r.m)
+	err = r.stop(ctx, r.m)
+	return err == nil, err
 }
 
 // stop ends the control plane, and moves its data aside, so that a command with an outdated cluster file cannot start it

@@ -53,7 +53,7 @@ func TestWhoStops(t *testing.T) {
 	to := func(n pki.StopNotice) statedir.Notice { return statedir.Notice{StopNotice: n, To: loopback} }
 	valid := to(keys.StopNotice("ours", 100))
 	raised, withheld := valid, valid
-	raised.Revision, withheld.Withheld = 200, true
+	raised.Revision, withheld.MAC = 200, nil
 	const notServing = -1
 	for name, c := range map[string]struct {
 		sent     statedir.Notice

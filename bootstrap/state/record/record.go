@@ -134,7 +134,7 @@ func decode(text []byte, keys *pki.Set) (*Record, error) {
 	return r, nil
 }
 
-// Notices returns the stop notices in a control plane's own copy of the record. It checks no MAC, since each notice has one.
+// Notices returns the stop notices in a stored record. It checks no MAC, since each notice has one.
 func Notices(text []byte) ([]statedir.Notice, error) {
 	var stored struct {
 		Record struct {
@@ -147,8 +147,8 @@ func Notices(text []byte) ([]statedir.Notice, error) {
 	return stored.Record.State.Notices, err
 }
 
-// configMapKey is where the ConfigMap layout.RecordConfigMap holds the record.
-const configMapKey = "record.json"
+// ConfigMapKey is where the ConfigMap layout.RecordConfigMap holds the record.
+const ConfigMapKey = "record.json"
 
 // apiTimeout limits one request for the ConfigMap. The control planes have the record, too.
 const apiTimeout = 10 * time.Second
@@ -207,7 +207,7 @@ func load(ctx context.Context, via *reach.Reach, api *kube.Client) (newest *Reco
 		_ = withConfigMaps(ctx, api, func(ctx context.Context, configMaps typedcorev1.ConfigMapInterface) error {
 			kept, err := configMaps.Get(ctx, layout.RecordConfigMap, metav1.GetOptions{})
 			if err == nil {
-				consider("ConfigMap kube-system/"+layout.RecordConfigMap, []byte(kept.Data[configMapKey]), true)
+				consider("ConfigMap kube-system/"+layout.RecordConfigMap, []byte(kept.Data[ConfigMapKey]), true)
 			}
 			return err
 		})
@@ -238,7 +238,7 @@ func store(ctx context.Context, via *reach.Reach, api *kube.Client, r *Record, a
 	})
 	err = withConfigMaps(ctx, api, func(ctx context.Context, configMaps typedcorev1.ConfigMapInterface) error {
 		wanted := corev1ac.ConfigMap(layout.RecordConfigMap, metav1.NamespaceSystem).
-			WithData(map[string]string{configMapKey: string(text)})
+			WithData(map[string]string{ConfigMapKey: string(text)})
 		_, err := configMaps.Apply(ctx, wanted, metav1.ApplyOptions{FieldManager: kube.FieldManager, Force: true})
 		return err
 	})

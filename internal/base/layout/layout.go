@@ -126,6 +126,9 @@ func FindPrograms(root string) string {
 	return Programs
 }
 
+// ControllerManagerConf is the controller manager's kubeconfig, on control planes.
+const ControllerManagerConf = Kubernetes + "/controller-manager.conf"
+
 // The programs of the control plane. Each is also the name of its static pod.
 const (
 	APIServer         = "kube-apiserver"
