@@ -1,7 +1,6 @@
 package undelete
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -44,8 +43,8 @@ func (p *Plan) Apply(ctx context.Context, client *kube.Client, sink event.Sink) 
 	for _, n := range slices.Sorted(maps.Keys(waves)) {
 		each(client, waves[n], func(s *step, api dynamic.ResourceInterface) error {
 			defer count()
-			if s.Action == plan.Create && hasData(s.was) && p.past.source != nil {
-				return s.createWithData(ctx, api, p.past.source)
+			if s.Action == plan.Create && s.want == nil {
+				return s.createFromSummary(ctx, api, p.past)
 			}
 			return s.write(ctx, api)
 		})
@@ -155,18 +154,19 @@ func (s *step) create(ctx context.Context, api dynamic.ResourceInterface) error 
 	return err
 }
 
-// createWithData is [step.create] for an object whose data is still in source. It holds the data only meanwhile.
-func (s *step) createWithData(ctx context.Context, api dynamic.ResourceInterface, source Source) error {
-	whole, err := source.Object(ctx, s.was.of.Resource, s.was.GetNamespace(), s.was.GetName())
-	if whole == nil {
-		return cmp.Or(err, errors.New("the backup no longer shows it"))
+// createFromSummary is [step.create] for an object that past must read again. It holds the data only meanwhile.
+func (s *step) createFromSummary(ctx context.Context, api dynamic.ResourceInterface, past *Set) error {
+	was, err := past.whole(ctx, s.was)
+	if err != nil {
+		return err
 	}
-	s.want = declared(&Object{whole, s.was.of})
-	err = s.create(ctx, api)
-	if dropData(s.want); s.is != nil {
-		dropData(s.is)
+	whole := step{was: was, want: declared(was), needs: s.needs}
+	if err := whole.create(ctx, api); err != nil {
+		return err
 	}
-	return err
+	s.is = whole.is
+	summarize(s.is)
+	return nil
 }
 
 // replace overwrites an object only if expected accepts it, so that changes made since planning are not lost.
@@ -198,7 +198,11 @@ func (p *Plan) finish(ctx context.Context, s *step, api dynamic.ResourceInterfac
 	if s.is == nil || s.is.GetAnnotations()[unfinished] == "" {
 		return nil
 	}
-	metadata := map[string]any{"uid": s.is.GetUID(), "annotations": map[string]any{unfinished: nil}, "managedFields": s.was.GetManagedFields()}
+	was, err := p.past.whole(ctx, s.was)
+	if err != nil {
+		return err
+	}
+	metadata := map[string]any{"uid": s.is.GetUID(), "annotations": map[string]any{unfinished: nil}, "managedFields": was.GetManagedFields()}
 	var owners []metav1.OwnerReference
 	for _, ref := range s.was.GetOwnerReferences() {
 		is := ownerIn(p.live, s.was, ref)

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -257,7 +256,7 @@ func (p *pair) areAlike(both [2]*unstructured.Unstructured) bool {
 	return !isBusy && same(declared(&Object{Unstructured: both[0]}), declared(&Object{Unstructured: both[1]}))
 }
 
-// hold keeps the objects, once. Of one that only one side has, it drops the data.
+// hold keeps the objects, once. Of one that only one side has, it keeps a summary.
 func (p *pair) hold(name types.NamespacedName, both [2]*unstructured.Unstructured) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -270,28 +269,9 @@ func (p *pair) hold(name types.NamespacedName, both [2]*unstructured.Unstructure
 			continue
 		}
 		if both[1-i] == nil {
-			dropData(&Object{Unstructured: o})
+			summarize(&Object{Unstructured: o})
 		}
 		p.sides[i].Objects = append(p.sides[i].Objects, o)
-	}
-}
-
-// hasData reports whether o is of a kind whose data can make most of a large cluster, and plays no part in a plan.
-func hasData(o *Object) bool { return o.kind() == "Secret" || o.kind() == "ConfigMap" || isCustom(o) }
-
-func isCustom(o *Object) bool {
-	group := o.GroupVersionKind().Group
-	return strings.Contains(group, ".") && !strings.HasSuffix(group, ".k8s.io")
-}
-
-// dropData deletes from o what only its creation needs.
-func dropData(o *Object) {
-	switch {
-	case !hasData(o):
-	case !isCustom(o):
-		drop(o.Object, "data", "binaryData")
-	case len(claimsOf(nil, o)) == 0: // otherwise a plan must bring those back first
-		o.Object = map[string]any{"apiVersion": o.GetAPIVersion(), "kind": o.GetKind(), "metadata": o.get("metadata")}
 	}
 }
 

@@ -15,7 +15,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/slipway/slipway/internal/base/layout"
-	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/plan"
 )
 
@@ -33,7 +32,7 @@ type Plan struct {
 type step struct {
 	plan.Recovery
 	was   *Object // in the archive
-	want  *Object
+	want  *Object // nil if was may be a summary
 	is    *Object // in the cluster; nil while it is missing
 	wave  int
 	needs []*step // it is held back if one of them fails
@@ -108,15 +107,16 @@ func (p *Plan) noteDependentsLeftOut(sel Selection) {
 // slipwaysOwn reports whether o belongs to Slipway, in the archive or in the cluster. An old copy of such an object
 // would contradict the machines and the record of applies.
 func (p *Plan) slipwaysOwn(o *Object) bool {
-	applied := func(o *Object) bool {
-		return o != nil && slices.Contains(kube.Appliers(o.Unstructured), kube.FieldManager)
-	}
-	return applied(o) || applied(p.live.byKey[o.key()]) || p.options.Reserved != nil && p.options.Reserved(o.Unstructured)
+	isReserved := p.options.Reserved != nil && p.options.Reserved(o.Unstructured)
+	return isReserved || isAppliedBySlipway(o) || isAppliedBySlipway(p.live.byKey[o.key()])
 }
 
 // add adds a step for o. It returns nil if o needs no action and no note.
 func (p *Plan) add(o *Object, overwrite bool) *step {
-	s := &step{Recovery: plan.Recovery{ID: o.ID()}, was: o, want: declared(o), is: p.live.byKey[o.key()], wave: wave(o)}
+	s := &step{Recovery: plan.Recovery{ID: o.ID()}, was: o, is: p.live.byKey[o.key()], wave: wave(o)}
+	if s.is != nil || !p.past.mayBeSummary(o) {
+		s.want = declared(o)
+	}
 	if o.kind() == "Service" {
 		p.assignAddresses(s)
 	}

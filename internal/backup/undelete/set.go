@@ -76,7 +76,7 @@ func drop(from map[string]any, names ...string) {
 
 // Set is an index of objects in an archive or in a cluster.
 type Set struct {
-	source Source // has the data that [dropData] has taken from the objects; nil if they are whole
+	source Source // has what [summarize] has taken from the objects; nil if they are whole
 	all    []*Object
 	byKey  map[key]*Object
 	byKind map[string][]*Object
