@@ -43,6 +43,7 @@ func TestBenchFull(t *testing.T) {
 		t.Run(size+" MB", func(t *testing.T) {
 			t.Run("slipway", f.slipway)
 			t.Run("kubeadm", f.kubeadm)
+			t.Run("upgrade", f.upgrade)
 		})
 		text += fmt.Sprintf("\n## %d MB\n\n| what | time | beside | ratio | memory | line | |\n|---|---|---|---|---|---|---|\n%s", megabytes, f.rows)
 	}
@@ -168,6 +169,21 @@ func (f *full) slipway(t *testing.T) {
 	t.Run("start", f.start)
 	t.Run("recover", f.recover)
 	t.Run("rotate", f.rotate)
+}
+
+// upgrade fills a cluster of the previous minor version, and upgrades it.
+func (f *full) upgrade(t *testing.T) {
+	t.Setenv("KUBERNETES", harness.PreviousVersion)
+	f.c = harness.NewCluster(t, "bench", benchNet, benchLab()...)
+	f.c.Must("apply", "-f", f.write(benchFile()))
+	fill(t, f.c, f.c.Config(), f.megabytes)
+	floor := f.plainRestart(t)
+	t.Setenv("KUBERNETES", harness.DefaultVersion)
+	f.write(benchFile())
+	var whole cost
+	down := outageDuring(t, f.c.Config(), func() { whole = f.run(t, 0, "", "apply", "--yes") })
+	f.add(t, "`apply` of the next minor version, with its backup", whole, "a plain restart", floor)
+	f.add(t, "its longest time without an answer", down.cost(), "", 0)
 }
 
 func (f *full) start(t *testing.T) {
