@@ -164,6 +164,7 @@ func (f *full) slipway(t *testing.T) {
 	t.Run("doctor", func(t *testing.T) {
 		f.add(t, "`doctor --out`", f.run(t, 0, "Wrote", "doctor", "--out", "help.tar.gz"), "", 0)
 	})
+	t.Run("image", f.image)
 	t.Run("restore", f.restore)
 	t.Run("defrag", f.defrag)
 	t.Run("start", f.start)
@@ -184,6 +185,16 @@ func (f *full) upgrade(t *testing.T) {
 	down := outageDuring(t, f.c.Config(), func() { whole = f.run(t, 0, "", "apply", "--yes") })
 	f.add(t, "`apply` of the next minor version, with its backup", whole, "a plain restart", floor)
 	f.add(t, "its longest time without an answer", down.cost(), "", 0)
+}
+
+// image loads an image of one large program into all machines. Its layer is not packed, as docker save writes it.
+func (f *full) image(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "image.tar")
+	f.c.OnHost("tar", "-C", filepath.Dir(f.c.Binary), "-cf", path, filepath.Base(f.c.Binary))
+	harness.SaveImage(t, path, "example.com/large:test")
+	file, err := os.Stat(path)
+	harness.NoError(t, err)
+	f.add(t, fmt.Sprintf("`image load` of %d MB", file.Size()/1e6), f.run(t, 0, "", "image", "load", path), "", 0)
 }
 
 func (f *full) start(t *testing.T) {
