@@ -81,6 +81,7 @@ func TestEarlierRelease(t *testing.T) {
 		for _, m := range harness.PlaneNames(1, 2, 3) {
 			c.Exec(m, "sh", "-ec", "rm -r /var/lib/etcd/removed-*") // the restore has left it
 		}
+		c.Exec("cp-1", "sh", "-ec", "rm /var/backups/slipway/*.slipway; rmdir /var/backups/slipway") // they have a recipient
 		c.Exec("w-1", "sh", "-ec", "cat /var/lib/volumes/*notes-0/starts; rm -r /var/lib/volumes")
 		for _, m := range nodes {
 			if now := c.Inventory(m); now != pristine[m] {
