@@ -189,9 +189,12 @@ func (f *full) upgrade(t *testing.T) {
 
 // image loads an image of one large program into all machines. Its layer is not packed, as docker save writes it.
 func (f *full) image(t *testing.T) {
+	const save = `cd "$0"; tar -cf layer.tar "$1"; sum=$(sha256sum <layer.tar | cut -c-64)
+echo '{"os": "linux", "architecture": "amd64", "rootfs": {"type": "layers", "diff_ids": ["sha256:'$sum'"]}}' >config
+echo '[{"Config": "config", "RepoTags": ["example.com/large:test"], "Layers": ["layer.tar"]}]' >manifest.json
+tar -cf image.tar config layer.tar manifest.json`
 	path := filepath.Join(t.TempDir(), "image.tar")
-	f.c.OnHost("tar", "-C", filepath.Dir(f.c.Binary), "-cf", path, filepath.Base(f.c.Binary))
-	harness.SaveImage(t, path, "example.com/large:test")
+	f.c.OnHost("sh", "-ec", save, filepath.Dir(path), f.c.Binary)
 	file, err := os.Stat(path)
 	harness.NoError(t, err)
 	f.add(t, fmt.Sprintf("`image load` of %d MB", file.Size()/1e6), f.run(t, 0, "", "image", "load", path), "", 0)
