@@ -1,7 +1,6 @@
 package restore
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -62,9 +61,6 @@ type origin struct {
 	ca       string          // PEM; the authority that the pods of a bare snapshot trust
 }
 
-// archiveMagic is how an archive begins: the name of its first entry.
-const archiveMagic = "manifest.json\x00"
-
 // openSource opens an archive or a bare snapshot. It checks that the file is undamaged, and that the snapshot has at
 // most largest bytes. identities are files with keys that open the archive. Without any, it may stay locked.
 func openSource(path string, identities []string, largest int64) (*source, error) {
@@ -72,23 +68,13 @@ func openSource(path string, identities []string, largest int64) (*source, error
 	if err != nil {
 		return nil, exit.New(exit.Input, err.Error(), "name a backup, or a snapshot of etcd. `slipway backup list` shows the cluster's backups")
 	}
-	begin := make([]byte, len(archiveMagic))
-	_, err = io.ReadFull(f, begin)
-	if err == nil && string(begin) != archiveMagic && isDatabase(f) {
+	if archive.IsDatabase(f) {
 		return openSnapshot(f, path, largest)
 	}
 	if err := f.Close(); err != nil {
 		return nil, err
 	}
 	return openArchive(path, identities, largest)
-}
-
-// isDatabase reports whether f is a bbolt database, by the magic number behind the header of the first page.
-// https://github.com/etcd-io/bbolt/blob/v1.4.3/internal/common/types.go
-func isDatabase(f *os.File) bool {
-	mark := make([]byte, 4)
-	_, err := f.ReadAt(mark, 16)
-	return err == nil && bytes.Equal(mark, []byte{0xED, 0xDA, 0x0C, 0xED})
 }
 
 // openArchive implements [openSource] for an archive.

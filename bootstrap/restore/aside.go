@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/reach"
+	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
@@ -76,7 +77,7 @@ func isMemberData(path string) bool {
 	}
 	defer f.Close()
 	info, err := f.Stat()
-	return err == nil && (info.IsDir() || isDatabase(f) && info.Size()%etcd.BlockSize == 0)
+	return err == nil && (info.IsDir() || archive.IsDatabase(f) && info.Size()%etcd.BlockSize == 0)
 }
 
 func salvageHere(ctx context.Context, path string, to io.Writer) error {

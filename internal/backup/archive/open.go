@@ -8,12 +8,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 
 	"filippo.io/age"
 
 	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
 )
 
@@ -47,8 +49,8 @@ func Open(path string) (*Archive, error) {
 		return nil, err
 	}
 	info, err := f.Stat()
-	if err == nil && !info.Mode().IsRegular() {
-		err = fmt.Errorf("backup %s is no regular file", path)
+	if err == nil {
+		err = checkKind(f, info)
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
@@ -59,6 +61,30 @@ func Open(path string) (*Archive, error) {
 	}
 	a.close = f.Close
 	return a, nil
+}
+
+// checkKind refuses what cannot be an archive. etcd's own files may be the only copy of some data, so they are not called
+// damaged.
+func checkKind(f *os.File, info fs.FileInfo) error {
+	const remedy = "only `slipway backup restore` reads etcd's own files, and it returns the whole cluster to them. " +
+		"To keep today's objects too, first make a backup, and undelete them from it afterwards"
+	switch {
+	case info.IsDir():
+		return exit.New(exit.Input, f.Name()+" is a folder, and no backup", "name a file in it. If it is etcd's data: "+remedy)
+	case !info.Mode().IsRegular():
+		return fmt.Errorf("backup %s is no regular file", f.Name())
+	case IsDatabase(f):
+		return exit.New(exit.Input, f.Name()+" is a database of etcd, and no backup", remedy)
+	}
+	return nil
+}
+
+// IsDatabase reports whether f is a bbolt database, by the magic number behind the header of the first page.
+// https://github.com/etcd-io/bbolt/blob/v1.4.3/internal/common/types.go
+func IsDatabase(f io.ReaderAt) bool {
+	mark := make([]byte, 4)
+	_, err := f.ReadAt(mark, 16)
+	return err == nil && bytes.Equal(mark, []byte{0xED, 0xDA, 0x0C, 0xED})
 }
 
 // Close releases the file.

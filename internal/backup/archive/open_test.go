@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	bolt "go.etcd.io/bbolt"
 )
 
 func glance(whole []byte) (Manifest, string, error) {
@@ -37,6 +40,23 @@ func TestGlance(t *testing.T) {
 	} {
 		if _, _, err := glance(content); !errors.As(err, &damaged) {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestEtcdsFilesAreNotCalledDamaged(t *testing.T) {
+	folder := t.TempDir()
+	database := filepath.Join(folder, "db")
+	db, err := bolt.Open(database, 0o600, nil)
+	if err == nil {
+		err = db.Close()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for path, want := range map[string]string{folder: "is a folder", database: "is a database of etcd"} {
+		if _, err := Open(path); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want an error with %q", path, err, want)
 		}
 	}
 }
