@@ -258,7 +258,7 @@ func auditPolicy() *auditv1.Policy {
 			// Control planes ask each other for stop notices.
 			none(auditv1.PolicyRule{
 				Users: []string{user.KubeControllerManager}, Verbs: []string{"get"}, Namespaces: []string{"kube-system"},
-				Resources: []auditv1.GroupResources{{Resources: []string{"configmaps"}, ResourceNames: []string{layout.RecordConfigMap}}},
+				Resources: []auditv1.GroupResources{{Resources: []string{"configmaps"}, ResourceNames: []string{layout.NoticesConfigMap}}},
 			}),
 			{Level: auditv1.LevelMetadata, Resources: secrets},
 			{Level: auditv1.LevelMetadata, Verbs: []string{"get", "list", "watch"}},

@@ -165,20 +165,21 @@ func (in *Input) admitGivenUp(rules *node.Firewall) {
 	}
 }
 
-// firewall returns the rules for the machine's packet filters, and the service that keeps them up to date. With
-// restrict = false, a machine without a firewall gets neither.
+// firewall returns the rules for the machine's packet filters, and the service that keeps them up to date. On a worker,
+// that service also repeats stop notices, so it runs even without rules.
 func (in *Input) firewall(n config.Node) ([]node.Resource, error) {
 	out := in.FirewallResources(n)
-	needsService := len(out) > 0
+	hasRules, repeatsNotices := len(out) > 0, n.Role == config.Worker
 	for _, tool := range []node.FirewallTool{node.UFW, node.Firewalld} {
 		if in.Cluster.Firewall.Unmanaged && slices.Contains(in.Facts[n.Name].Firewall.Tools, tool) {
 			out = append(out, node.Resource{Firewall: &node.Firewall{Tool: tool, Unmanaged: true}})
 		}
 	}
-	if !needsService {
+	if !hasRules && !repeatsNotices {
 		return out, nil
 	}
-	unit, err := service(layout.FirewallService, map[string]any{"Program": in.agentCommand(n)}, []node.ResourceID{firewallUnitFile()})
+	values := map[string]any{"Program": in.agentCommand(n), "HasRules": hasRules, "RepeatsNotices": repeatsNotices}
+	unit, err := service(layout.FirewallService, values, []node.ResourceID{firewallUnitFile()})
 	return append(out, unit...), err
 }
 
@@ -202,8 +203,17 @@ func (in *Input) firewallAccess() ([]runtime.Object, error) {
 // memberReaders lets the kubelets' credentials watch the Nodes and the declaration.
 func memberReaders() []runtime.Object {
 	const name = "slipway:firewall"
-	kubelets := rbacv1.Subject{APIGroup: rbacv1.GroupName, Kind: "Group", Name: "system:nodes"}
 	declaration := []rbacv1.PolicyRule{ruleOn("configmaps", layout.DeclarationConfigMap, "list", "watch")}
-	return append(grant(metav1.NamespaceSystem, name, declaration, kubelets),
-		clusterRole(name, rule("", []string{"nodes"}, "list", "watch")), bind(name, name, kubelets))
+	return append(grant(metav1.NamespaceSystem, name, declaration, kubelets()),
+		clusterRole(name, rule("", []string{"nodes"}, "list", "watch")), bind(name, name, kubelets()))
+}
+
+// noticeReaders lets the kubelets' credentials watch the stop notices.
+func noticeReaders() ([]runtime.Object, error) {
+	rules := []rbacv1.PolicyRule{ruleOn("configmaps", layout.NoticesConfigMap, "watch")}
+	return grant(metav1.NamespaceSystem, "slipway:stop-notices", rules, kubelets()), nil
+}
+
+func kubelets() rbacv1.Subject {
+	return rbacv1.Subject{APIGroup: rbacv1.GroupName, Kind: "Group", Name: "system:nodes"}
 }

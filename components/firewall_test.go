@@ -3,6 +3,7 @@ package components
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/slipway/slipway/internal/config"
@@ -30,6 +31,18 @@ func TestRestrictClosesPodsWithoutProxyIfItIsWritten(t *testing.T) {
 		if got := len(FirewallRules(c, c.Nodes[0]).Groups[node.PrivatePods]) > 0; got != want {
 			t.Errorf("%q: pods are closed: got %t, want %t", settings, got, want)
 		}
+	}
+}
+
+func TestOpenWorkerRepeatsNotices(t *testing.T) {
+	in := load(t, "vip")
+	in.Cluster.Firewall.Restrict = config.Unrestricted
+	resources, err := in.firewall(config.Node{Name: "open", Role: config.Worker})
+	if err != nil || len(resources) == 0 {
+		t.Fatalf("got %v, %v; want the service", resources, err)
+	}
+	if unit := string(resources[0].File.Content); !strings.Contains(unit, "node firewall --notices\n") || strings.Contains(unit, "ExecStartPre") {
+		t.Errorf("the unit must only repeat notices:\n%s", unit)
 	}
 }
 

@@ -26,8 +26,8 @@ import (
 func (in *Input) Objects() ([]*unstructured.Unstructured, error) {
 	var typed []runtime.Object
 	for _, part := range []func() ([]runtime.Object, error){
-		in.access, in.firewallAccess, in.confineNodes, in.confineExternalIPs, in.kubeProxy, in.network, in.cloud, in.coredns,
-		in.approver, in.metricsServer, in.volumes, in.runtimeClasses, in.controlPlaneMetrics, in.addresses,
+		in.access, in.firewallAccess, noticeReaders, in.confineNodes, in.confineExternalIPs, in.kubeProxy, in.network, in.cloud,
+		in.coredns, in.approver, in.metricsServer, in.volumes, in.runtimeClasses, in.controlPlaneMetrics, in.addresses,
 	} {
 		objects, err := part()
 		if err != nil {

@@ -1,11 +1,13 @@
 package clustertest
 
 import (
+	"encoding/json"
 	"slices"
 	"testing"
 
 	"github.com/slipway/slipway/bootstrap/restore"
 	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/inventory"
 	"github.com/slipway/slipway/internal/node/nodetest"
@@ -39,19 +41,18 @@ func wantNotified(t *testing.T, w *World, sender string, want ...string) {
 	}
 }
 
-// wantOffered checks how many notices the control plane holder has for machines that ask.
-func wantOffered(t *testing.T, w *World, holder string, want int) {
+// wantPublished checks how many notices the API has for workers, and for machines that ask.
+func wantPublished(t *testing.T, w *World, want int) {
 	t.Helper()
-	w.edit(holder, func(m *machine) {
-		notices, err := record.Notices([]byte(nodetest.Read(t, m.Machine, node.RecordFile)))
-		if err != nil {
+	var notices []statedir.Notice
+	if stored := w.live().store.objects["configmaps/kube-system/"+layout.NoticesConfigMap]; stored != nil {
+		if err := json.Unmarshal([]byte(text(stored, "data", record.NoticesKey)), &notices); err != nil {
 			t.Fatal(err)
 		}
-		offered := slices.DeleteFunc(notices, func(n statedir.Notice) bool { return n.To.IsValid() || n.IsWithheld() })
-		if len(offered) != want {
-			t.Errorf("%s offers %+v, want %d notices", holder, offered, want)
-		}
-	})
+	}
+	if len(notices) != want {
+		t.Errorf("the API has %+v, want %d notices", notices, want)
+	}
 }
 
 func replacingOriginal(c Command) Command {
@@ -68,6 +69,7 @@ func TestRecoveryLeavesStopNotices(t *testing.T) {
 		w.Kill("cp-3")
 		succeed(t, w, declare("cp-1").recover(t, w, "cp-2", "cp-3"))
 		wantNotified(t, w, "cp-1", "cp-2", "cp-3")
+		wantPublished(t, w, 2)
 		succeed(t, w, declare("cp-1 cp-4 cp-5").colleague().apply(t, w))
 		wantNotified(t, w, "cp-5", "cp-2", "cp-3")
 	})
@@ -87,17 +89,17 @@ func TestOnlyTheRealClusterSendsStopNotices(t *testing.T) {
 		Test(t, func(t *testing.T, w *World) {
 			succeed(t, w, replacingOriginal(restored(t, w)))
 			wantNotified(t, w, "cp-2", "cp-1")
-			wantOffered(t, w, "cp-2", 1)
+			wantPublished(t, w, 2)
 		})
 	})
 	t.Run("rehearsal", func(t *testing.T) {
 		Test(t, func(t *testing.T, w *World) {
 			succeed(t, w, restored(t, w))
 			wantNotified(t, w, "cp-2")
-			wantOffered(t, w, "cp-2", 0)
+			wantPublished(t, w, 0)
 			succeed(t, w, replacingOriginal(moved.apply(t, w)))
 			wantNotified(t, w, "cp-2", "cp-1")
-			wantOffered(t, w, "cp-2", 1)
+			wantPublished(t, w, 2)
 		})
 	})
 }

@@ -47,18 +47,29 @@ func newNodeAccess() *cobra.Command {
 
 // newNodeFirewall is the command of the machine's firewall service.
 func newNodeFirewall() *cobra.Command {
-	var follow bool
+	var follow, notices bool
 	cmd := &cobra.Command{
 		Use: "firewall", Short: "Load the table that closes the cluster's ports", Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if follow {
-				service.Follow(cmd.Context(), toldMachine())
-				return nil
+			if notices {
+				go func() {
+					defer exit.OnPanic()
+					stopnotice.Repeat(cmd.Context(), toldMachine())
+				}()
 			}
-			return new(firewall.Keeper).Restore(toldMachine())
+			switch {
+			case follow:
+				service.Follow(cmd.Context(), toldMachine())
+			case notices:
+				<-cmd.Context().Done()
+			default:
+				return new(firewall.Keeper).Restore(toldMachine())
+			}
+			return nil
 		},
 	}
 	cmd.Flags().BoolVar(&follow, "follow", false, "keep running, and admit the machines that join")
+	cmd.Flags().BoolVar(&notices, "notices", false, "keep running, and repeat the stop notices while no control plane answers")
 	return cmd
 }
 

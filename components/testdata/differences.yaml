@@ -113,6 +113,9 @@
     hcl: component "etcd" { flags = { auto-compaction-retention = "0", heartbeat-interval = "100" } }
     undo: The comparison stays on
     keys: ['etcd --(auto-compaction-(mode|retention)|feature-gates|heartbeat-interval)']
+  - what: Workers tell [lost control planes that return](control-planes.md#if-lost-control-planes-return) to stop
+    why: Those would form a second cluster
+    keys: ['\w+ kube-system/slipway:stop-notices']
   - what: Nodes [reserve memory and CPU](settings.md#reserved-resources)
     why: Pods cannot starve the kubelet
     hcl: kubelet { reserve = false }

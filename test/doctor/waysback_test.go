@@ -32,6 +32,7 @@ func TestWaysBack(t *testing.T) {
 	t.Run("deaths are noticed", deathsAreNoticed)
 	t.Run("given-up machines return", givenUpReturn)
 	t.Run("replaced machines return", replacedReturn)
+	t.Run("a replaced machine boots after a power cut", replacedBootsAlone)
 	t.Run("all data is deleted", allDataIsDeleted)
 }
 
@@ -300,6 +301,28 @@ func replacedReturn(t *testing.T) {
 	o.must("apply")
 	o.c.Must("kubectl", "get", "configmap", "new")
 	o.c.Want(0, "plan")
+}
+
+// replacedBootsAlone starts a replaced control plane while the present one is off. Only the worker can tell it.
+func replacedBootsAlone(t *testing.T) {
+	o := running(t, "cp-1", "w-1")
+	backup, _ := o.c.Archive("cluster.hcl")
+	o.c.LabUp("cp-4=14")
+	o.c.Lab("kill", "cp-1")
+	o.Nodes = []string{"cp-4", "w-1"}
+	o.must("backup", "restore", backup, "--gone", "cp-1", "--accept", "replace-original")
+	o.c.AwaitOutput("w-1", "kept", "test -s /var/lib/slipway/stop-notices.json && echo kept")
+	o.c.Exec("w-1", "nft", "add table inet sent; add chain inet sent out { type filter hook output priority 0; };",
+		"add rule inet sent out udp dport 10272 counter")
+	writeMark(o.c, "new")
+	o.c.Want(0, "plan")
+	o.c.Exec("w-1", "sh", "-ec", "sleep 2; nft list table inet sent | grep 'packets 0 '")
+
+	o.c.Lab("kill", "cp-4", "w-1")
+	o.c.Lab("start", "w-1")
+	o.c.StartGivenUp("cp-1")
+	o.c.Lab("start", "cp-4")
+	o.c.AwaitOutput("cp-4", "configmap/new", "kubectl --kubeconfig /etc/kubernetes/admin.conf get configmap new -o name")
 }
 
 func allDataIsDeleted(t *testing.T) {

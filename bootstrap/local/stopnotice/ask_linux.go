@@ -2,36 +2,28 @@ package stopnotice
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
-	"io"
-	"net"
-	"net/http"
-	"net/url"
-	"strconv"
+	"net/netip"
 	"sync"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/slipway/slipway/bootstrap/etcd/quorum"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node/apiaccess"
 	"github.com/slipway/slipway/internal/node/machine"
-	"github.com/slipway/slipway/pki"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 const (
 	// longestPause is the time between two rounds of questions on a machine that has run for some minutes.
 	longestPause  = 20 * time.Second
 	answerTimeout = 2 * time.Second
-	maxAnswerSize = 4 << 20 // a ConfigMap has at most 1 MiB
 )
 
-// asker reads the notices in the record of other API servers. They reach a machine that gets no datagram.
+// asker reads the notices at other API servers. They reach a machine that gets no datagram.
 type asker struct {
 	receiver *receiver
 	endpoint string // HOST:PORT, or "" if the cluster has none
@@ -42,7 +34,7 @@ type asker struct {
 	mu sync.Mutex
 	// waiting has the notices that cannot be judged before the machine's etcd serves, by the server that has shown them.
 	// By then, the machine may hold the endpoint's address itself.
-	waiting map[string][]pki.StopNotice
+	waiting map[string][]statedir.Notice
 }
 
 // step asks the servers if that is due, and judges what they have shown. It asks most often just after a boot.
@@ -53,7 +45,7 @@ func (a *asker) step(ctx context.Context) error {
 	}
 	for server, notices := range a.waiting {
 		for _, n := range notices {
-			if settled, err := a.receiver.obey(ctx, n, server); !settled {
+			if settled, err := a.receiver.obey(ctx, n.StopNotice, server); !settled {
 				return err
 			}
 		}
@@ -94,44 +86,23 @@ func peerServers(ctx context.Context, m machine.Machine) (servers []string) {
 	}
 	defer client.Close()
 	members, _ := client.KnownMembers(ctx)
-	for _, member := range members {
-		if peer, err := url.Parse(member.Peer); err == nil {
-			servers = append(servers, net.JoinHostPort(peer.Hostname(), strconv.Itoa(layout.APIServerPort)))
-		}
+	planes, _ := quorum.MemberNodes(members)
+	for _, n := range planes {
+		servers = append(servers, netip.AddrPortFrom(n.Address, layout.APIServerPort).String())
 	}
 	return servers
 }
 
-// noticesAt returns the notices in the record at server. It logs in as the controller manager, since the name of the
-// administrator may have been revoked with the machine. Each call connects anew, as an address may lead elsewhere by now.
-func noticesAt(ctx context.Context, m machine.Machine, server string) ([]pki.StopNotice, error) {
-	config, err := clientcmd.BuildConfigFromFlags("", m.Path(layout.ControllerManagerConf))
+// noticesAt returns the notices that server has. It logs in as the controller manager, since the name of the administrator
+// may have been revoked with the machine.
+func noticesAt(ctx context.Context, m machine.Machine, server string) ([]statedir.Notice, error) {
+	configMaps, err := connect("https://"+server, m.Path(layout.ControllerManagerConf))
 	if err != nil {
 		return nil, err
 	}
-	credentials, err := rest.TLSConfigFor(config)
+	published, err := configMaps.Get(ctx, layout.NoticesConfigMap, metav1.GetOptions{})
 	if err != nil {
 		return nil, err
 	}
-	const path = "/api/v1/namespaces/kube-system/configmaps/" + layout.RecordConfigMap
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+server+path, nil)
-	if err != nil {
-		return nil, err
-	}
-	client := http.Client{Transport: &http.Transport{TLSClientConfig: credentials, DisableKeepAlives: true}}
-	answer, err := client.Do(request)
-	if err != nil {
-		return nil, err
-	}
-	defer answer.Body.Close()
-	var stored corev1.ConfigMap
-	if err := json.NewDecoder(io.LimitReader(answer.Body, maxAnswerSize)).Decode(&stored); err != nil {
-		return nil, fmt.Errorf("%s: %s: %w", server, answer.Status, err)
-	}
-	all, err := record.Notices([]byte(stored.Data[record.ConfigMapKey]))
-	var notices []pki.StopNotice
-	for _, n := range all {
-		notices = append(notices, n.StopNotice)
-	}
-	return notices, err
+	return record.PublishedNotices(published)
 }

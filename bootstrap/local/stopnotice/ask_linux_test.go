@@ -5,13 +5,14 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"errors"
-	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/base/layout"
@@ -29,22 +30,37 @@ type booted struct {
 	stops  int
 }
 
-// bootBeside returns a control plane that can reach an API server, whose record has the notice n.
+// published returns the ConfigMap with these notices.
+func published(t *testing.T, notices ...statedir.Notice) *corev1.ConfigMap {
+	t.Helper()
+	text, err := json.Marshal(notices)
+	must(t, err)
+	return &corev1.ConfigMap{
+		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"}, Data: map[string]string{record.NoticesKey: string(text)},
+	}
+}
+
+// serve starts an API server with one answer. It returns that server, and a kubeconfig for it.
+func serve(t *testing.T, keys *pki.Set, answer func(http.ResponseWriter, *http.Request)) (*httptest.Server, string) {
+	t.Helper()
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		answer(w, r)
+	}))
+	t.Cleanup(server.Close)
+	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	kubeconfig, err := pki.Kubeconfig("test", server.URL, ca, "user", keys.SharedLeaf(pki.Admin))
+	must(t, err)
+	return server, string(kubeconfig)
+}
+
+// bootBeside returns a control plane that can reach an API server, which has the notice n.
 func bootBeside(t *testing.T, keys *pki.Set, n pki.StopNotice) *booted {
 	t.Helper()
-	state, err := json.Marshal(statedir.State{Notices: []statedir.Notice{{StopNotice: n}}})
-	must(t, err)
-	stored := corev1.ConfigMap{Data: map[string]string{record.ConfigMapKey: fmt.Sprintf(`{"record": {"state": %s}}`, state)}}
-	b := &booted{server: httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_ = json.NewEncoder(w).Encode(stored)
-	}))}
-	t.Cleanup(b.server.Close)
-
-	m := controlPlane(t, keys)
-	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: b.server.Certificate().Raw})
-	kubeconfig, err := pki.Kubeconfig("test", "https://192.0.2.1", ca, "user", keys.SharedLeaf(pki.Admin))
-	must(t, err)
-	nodetest.Write(t, m, layout.ControllerManagerConf, string(kubeconfig))
+	stored := published(t, statedir.Notice{StopNotice: n})
+	server, kubeconfig := serve(t, keys, func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(stored) })
+	b, m := &booted{server: server}, controlPlane(t, keys)
+	nodetest.Write(t, m, layout.ControllerManagerConf, strings.ReplaceAll(kubeconfig, server.URL, "https://127.0.0.1:1"))
 	b.receiver = &receiver{m: m, own: &recorded{m: m}}
 	b.receiver.revision = func(context.Context, machine.Machine) (int64, error) {
 		if !b.serves {
@@ -57,7 +73,7 @@ func bootBeside(t *testing.T, keys *pki.Set, n pki.StopNotice) *booted {
 		return nil
 	}
 	b.peers = func(context.Context, machine.Machine) []string { return nil }
-	b.started, b.waiting = time.Now(), map[string][]pki.StopNotice{}
+	b.started, b.waiting = time.Now(), map[string][]statedir.Notice{}
 	return b
 }
 

@@ -1,6 +1,6 @@
 // Package stopnotice keeps control planes that a restore or a recovery has given up from forming a second cluster. Each
 // control plane sends them the notices of its record, and asks other API servers for theirs. It stops if it learns of one
-// that is later than its own data.
+// that is later than its own data. Workers repeat the notices while the control planes are away.
 // See docs/design/etcd.md#control-planes-that-return.
 package stopnotice
 
@@ -47,14 +47,17 @@ const (
 func Follow(ctx context.Context, m machine.Machine, endpoint string) {
 	own := &recorded{m: m}
 	r := &receiver{m: m, own: own, revision: servedRevision, stop: stop}
-	a := asker{receiver: r, endpoint: endpoint, peers: peerServers, started: time.Now(), waiting: map[string][]pki.StopNotice{}}
+	a := asker{receiver: r, endpoint: endpoint, peers: peerServers, started: time.Now(), waiting: map[string][]statedir.Notice{}}
 	go func() {
 		defer exit.OnPanic()
 		m.Repeat(ctx, interval, 0, func() error { return a.step(ctx) })
 	}()
 	go func() {
 		defer exit.OnPanic()
-		m.Repeat(ctx, interval, 0, func() error { return send(own, layout.StopNoticePort) })
+		m.Repeat(ctx, interval, 0, func() error {
+			notices, err := own.read()
+			return errors.Join(err, send(notices, layout.StopNoticePort))
+		})
 	}()
 	m.Repeat(ctx, retryInterval, 0, func() error { return r.listen(ctx) })
 }
@@ -92,8 +95,7 @@ func (r *recorded) read() ([]statedir.Notice, error) {
 }
 
 // send sends each notice once. Most receivers are dead, so nothing waits for an answer.
-func send(own *recorded, port uint16) error {
-	notices, err := own.read()
+func send(notices []statedir.Notice, port uint16) (err error) {
 	for _, n := range notices {
 		if n.To.IsValid() && !n.IsWithheld() {
 			err = errors.Join(err, sendTo(netip.AddrPortFrom(n.To, port), n.StopNotice))
@@ -166,7 +168,7 @@ func (r *receiver) obey(ctx context.Context, n pki.StopNotice, from string) (set
 	if !n.IsAuthentic(r.keys) {
 		return true, nil
 	}
-	known, _ := r.own.read() // send reports why; a damaged record must not keep a second cluster alive
+	known, _ := r.own.read() // Follow reports why; a damaged record must not keep a second cluster alive
 	isKnown := func(k statedir.Notice) bool {
 		return k.Cluster == n.Cluster && k.Revision >= n.Revision && !k.IsWithheld()
 	}

@@ -76,7 +76,9 @@ func TestWhoStops(t *testing.T) {
 			must(t, err)
 			defer conn.Close()
 			address := conn.LocalAddr().(*net.UDPAddr).AddrPort()
-			must(t, send(&recorded{m: controlPlane(t, keys, c.sent)}, address.Port()))
+			notices, err := (&recorded{m: controlPlane(t, keys, c.sent)}).read()
+			must(t, err)
+			must(t, send(notices, address.Port()))
 			_, err = conn.WriteToUDPAddrPort([]byte("no notice"), address) // it is the first if nothing was sent
 			must(t, err)
 

@@ -134,21 +134,8 @@ func decode(text []byte, keys *pki.Set) (*Record, error) {
 	return r, nil
 }
 
-// Notices returns the stop notices in a stored record. It checks no MAC, since each notice has one.
-func Notices(text []byte) ([]statedir.Notice, error) {
-	var stored struct {
-		Record struct {
-			State struct {
-				Notices []statedir.Notice `json:"notices"`
-			} `json:"state"`
-		} `json:"record"`
-	}
-	err := json.Unmarshal(text, &stored)
-	return stored.Record.State.Notices, err
-}
-
-// ConfigMapKey is where the ConfigMap layout.RecordConfigMap holds the record.
-const ConfigMapKey = "record.json"
+// configMapKey is where the ConfigMap layout.RecordConfigMap holds the record.
+const configMapKey = "record.json"
 
 // apiTimeout limits one request for the ConfigMap. The control planes have the record, too.
 const apiTimeout = 10 * time.Second
@@ -207,7 +194,7 @@ func load(ctx context.Context, via *reach.Reach, api *kube.Client) (newest *Reco
 		_ = withConfigMaps(ctx, api, func(ctx context.Context, configMaps typedcorev1.ConfigMapInterface) error {
 			kept, err := configMaps.Get(ctx, layout.RecordConfigMap, metav1.GetOptions{})
 			if err == nil {
-				consider("ConfigMap kube-system/"+layout.RecordConfigMap, []byte(kept.Data[ConfigMapKey]), true)
+				consider("ConfigMap kube-system/"+layout.RecordConfigMap, []byte(kept.Data[configMapKey]), true)
 			}
 			return err
 		})
@@ -237,10 +224,10 @@ func store(ctx context.Context, via *reach.Reach, api *kube.Client, r *Record, a
 		return err
 	})
 	err = withConfigMaps(ctx, api, func(ctx context.Context, configMaps typedcorev1.ConfigMapInterface) error {
-		wanted := corev1ac.ConfigMap(layout.RecordConfigMap, metav1.NamespaceSystem).
-			WithData(map[string]string{ConfigMapKey: string(text)})
-		_, err := configMaps.Apply(ctx, wanted, metav1.ApplyOptions{FieldManager: kube.FieldManager, Force: true})
-		return err
+		if err := publishNotices(ctx, configMaps, r.State.Notices); err != nil {
+			return err
+		}
+		return putConfigMap(ctx, configMaps, layout.RecordConfigMap, configMapKey, text)
 	})
 	if err != nil && !stored.Load() {
 		return fmt.Errorf("record what is applied: %w", errors.Join(failed, err))
@@ -252,6 +239,12 @@ func store(ctx context.Context, via *reach.Reach, api *kube.Client, r *Record, a
 		event.Warn(via.Sink, "not every copy of the record of what was applied could be written: "+failed.Error())
 	}
 	return nil
+}
+
+func putConfigMap(ctx context.Context, configMaps typedcorev1.ConfigMapInterface, name, key string, text []byte) error {
+	wanted := corev1ac.ConfigMap(name, metav1.NamespaceSystem).WithData(map[string]string{key: string(text)})
+	_, err := configMaps.Apply(ctx, wanted, metav1.ApplyOptions{FieldManager: kube.FieldManager, Force: true})
+	return err
 }
 
 func withConfigMaps(ctx context.Context, api *kube.Client, do func(context.Context, typedcorev1.ConfigMapInterface) error) error {

@@ -160,6 +160,8 @@ const (
 	DeclarationConfigMap = "slipway"
 	// RecordConfigMap holds the record of what was applied.
 	RecordConfigMap = "slipway-record"
+	// NoticesConfigMap holds the record's stop notices, for machines that may not read the record.
+	NoticesConfigMap = "slipway-stop-notices"
 	// GateConfigMap holds how many pods the workloads had before a batch of nodes, until they have them again.
 	GateConfigMap = "slipway-gate"
 	// CertificatesSecret holds the encrypted certificate authorities for two hours, for control planes that join.
