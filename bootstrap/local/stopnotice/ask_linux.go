@@ -29,7 +29,8 @@ type asker struct {
 	endpoint string // HOST:PORT, or "" if the cluster has none
 	peers    func(context.Context, machine.Machine) []string
 
-	started, asked time.Time
+	started time.Time // zero if there is no hurry
+	asked   time.Time
 
 	mu sync.Mutex
 	// waiting has the notices that cannot be judged before the machine's etcd serves, by the server that has shown them.

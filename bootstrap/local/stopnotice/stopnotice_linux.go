@@ -47,7 +47,10 @@ const (
 func Follow(ctx context.Context, m machine.Machine, endpoint string) {
 	own := &recorded{m: m}
 	r := &receiver{m: m, own: own, revision: servedRevision, stop: stop}
-	a := asker{receiver: r, endpoint: endpoint, peers: peerServers, started: time.Now(), waiting: map[string][]statedir.Notice{}}
+	a := asker{receiver: r, endpoint: endpoint, peers: peerServers, waiting: map[string][]statedir.Notice{}}
+	if m.Exists(node.LastStateFile) { // a machine that is being installed has no old data, and needs its processors
+		a.started = time.Now()
+	}
 	go func() {
 		defer exit.OnPanic()
 		m.Repeat(ctx, interval, 0, func() error { return a.step(ctx) })
