@@ -49,6 +49,7 @@ nav:
       - manual/maintenance.md
       - manual/new-addresses.md
       - manual/team.md
+      - manual/ci.md
   - Secure it: [manual/access.md, manual/login.md, manual/certificates.md, manual/rotation.md, manual/cis.md]
   - Back up and repair:
       - manual/backup.md

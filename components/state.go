@@ -37,6 +37,11 @@ func (in *Input) State(n config.Node) (node.State, error) {
 		}
 		s.Resources = append(s.Resources, resources...)
 	}
+	for path, f := range in.Cluster.HostOf(n).Files {
+		if f.Unset != "" {
+			return node.State{}, exit.Errorf(exit.Input, "%s: the source of %s is %s, and that variable of the environment is not set", n.Name, path, f.Unset)
+		}
+	}
 	s.KeepsHost = in.Cluster.KeepsHosts()
 	s, err = s.WithHost(in.host(n))
 	if err != nil {

@@ -27,6 +27,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/view"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/checkout"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
@@ -51,6 +52,8 @@ type Options struct {
 	Leaves []byte
 	// Saved is a plan that the operator has saved, and thereby agreed to. The apply fails if it would do anything else.
 	Saved *plan.Plan
+	// Checkout is where git has the cluster file. It may be nil.
+	Checkout *checkout.Checkout
 	// Keys is set for a run that extends or rotates the keys.
 	Keys *KeyChange
 	// Manifests also applies the user's manifests and charts.

@@ -43,6 +43,7 @@ func (a *Apply) compareMachines(ctx context.Context, p *plan.Plan) (err error) {
 	for _, m := range via.Machines {
 		p.Nodes = append(p.Nodes, plan.Node{
 			Name: m.Node.Name, Role: string(m.Node.Role), Address: m.Node.Address.String(), Changes: m.Changes,
+			Added: m.Facts.Cluster == "" && !m.FromKubeadm,
 		})
 	}
 	if a.down == nil && via.View().HasServed() {
@@ -94,7 +95,7 @@ func (a *Apply) compareCluster(ctx context.Context, p *plan.Plan) error {
 	if err := errors.Join(a.guardSkipped(ctx, p), a.input().GuardMoves(), a.compareManifests(ctx, p)); err != nil {
 		return err
 	}
-	return a.compareRecord(p)
+	return a.compareRecord(ctx, p)
 }
 
 // compareAPI adds to p the changes that only the API can show, apart from those of the user's manifests.

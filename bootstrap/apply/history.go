@@ -52,7 +52,7 @@ func (a *Apply) readRecord(ctx context.Context) (err error) {
 
 // compareRecord computes the inputs that this run records. It adds to p the record's serial number, and the comparison
 // with the work of other operators.
-func (a *Apply) compareRecord(p *plan.Plan) (err error) {
+func (a *Apply) compareRecord(ctx context.Context, p *plan.Plan) (err error) {
 	h := &a.history
 	var objects map[string][]byte
 	if a.manifests != nil {
@@ -73,7 +73,12 @@ func (a *Apply) compareRecord(p *plan.Plan) (err error) {
 	if h.inputs, err = record.NewInputs(a.via, digest, objects); err != nil {
 		return err
 	}
-	p.Serial = h.log.Last().Serial
+	if p.Serial = h.log.Last().Serial; !p.Empty() && !p.Creates {
+		p.Causes = h.log.Causes(h.inputs)
+	}
+	if a.options.Checkout != nil {
+		h.log.UseCheckout(ctx, a.options.Checkout, h.inputs)
+	}
 	if a.options.Init { // it changes only its own machine
 		return nil
 	}
@@ -83,8 +88,9 @@ func (a *Apply) compareRecord(p *plan.Plan) (err error) {
 // compareOperators adds to p who has applied since this state directory last did, and what p undoes of their work.
 func (a *Apply) compareOperators(p *plan.Plan) error {
 	h := &a.history
-	if since := h.log.OthersEntries(); len(since) > 0 {
-		text := "the cluster was changed from another state directory: " + since[len(since)-1].String()
+	lacked := h.log.DescribeLackedCommit(h.inputs)
+	if since := h.log.OthersEntries(); len(since) > 0 && lacked == "" {
+		text := "these files may not know of the cluster's last change: " + since[len(since)-1].String()
 		if len(since) > 1 {
 			text += fmt.Sprintf(", after %d other changes", len(since)-1)
 		}
@@ -95,8 +101,11 @@ func (a *Apply) compareOperators(p *plan.Plan) error {
 			fmt.Sprintf("the apply with serial %d is unfinished: it is running, has failed, or was interrupted", p.Serial))
 	}
 	h.reverts = slices.Concat(h.log.DescribeReverts(h.inputs, a.confirmedSettings()...), a.unknownRemovals(p))
+	if lacked != "" {
+		h.reverts = slices.Insert(h.reverts, 0, lacked)
+	}
 	if !p.Empty() || a.change != nil || len(a.options.Forget) > 0 || h.log.Unfinished() {
-		p.Reverts = h.reverts
+		p.Reverts, p.LacksCommit = h.reverts, lacked != ""
 		p.Warnings = append(p.Warnings, h.reverts...)
 	}
 	if a.options.Rollback {
@@ -164,9 +173,13 @@ func (e *RevertError) Remedy() string {
 }
 
 // guardReverts returns a [*RevertError] if p undoes the work of other operators, unless Overrule names p's serial
-// number.
+// number. A saved plan counts as consent, unless its checkout or this one is out of date.
 func (a *Apply) guardReverts(p *plan.Plan) error {
-	if len(p.Reverts) == 0 || a.options.Overrule == strconv.FormatInt(p.Serial, 10) {
+	saved := a.options.Saved
+	if saved != nil && saved.LacksCommit {
+		p.Reverts, p.LacksCommit = saved.Reverts, true
+	}
+	if len(p.Reverts) == 0 || saved != nil && !p.LacksCommit || a.options.Overrule == strconv.FormatInt(p.Serial, 10) {
 		return nil
 	}
 	return &RevertError{p}

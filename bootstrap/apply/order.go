@@ -29,7 +29,16 @@ func (a *Apply) steps(p *plan.Plan) []plan.Step {
 	default:
 		steps = a.upgradeSteps(p)
 	}
-	return slices.Concat(a.overrulable(a.rollout().ChecksStep(steps)), steps)
+	steps = slices.Concat(a.overrulable(a.rollout().ChecksStep(steps)), steps)
+	for i, s := range steps {
+		steps[i].Routine = s.Routine || slices.Contains(routineSteps(), s.Name)
+	}
+	return steps
+}
+
+// routineSteps names the steps that are [plan.Step.Routine].
+func routineSteps() []string {
+	return []string{"record", "firewall", "payload", "images", "objects", "addons", "ready", "old-images", "finish", "test", "backup-copy"}
 }
 
 // beginSteps returns the steps that precede every change of a machine.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/bootstrap/apply/decide"
 	"github.com/slipway/slipway/bootstrap/reach"
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
@@ -91,6 +92,16 @@ func (a *Apply) saveProgress(ctx context.Context) error {
 
 // describeOutages returns warnings about steps that stop the API, or that an outage puts out of their order.
 func (a *Apply) describeOutages() []string {
+	warnings := a.etcdOutage()
+	if a.down != nil && slices.ContainsFunc(reach.View(reach.WithChanges(a.via.Machines)).WithRole(config.Worker), a.input().GoesFirst) {
+		warnings = append(warnings, "no API server answers, so the control planes go back first. "+
+			"The workers' kubelets are newer than they are for a while")
+	}
+	return warnings
+}
+
+// etcdOutage returns a warning if a member of etcd restarts that the quorum needs.
+func (a *Apply) etcdOutage() []string {
 	via, roll, changed := a.via, a.rollout(), reach.WithChanges(a.via.Machines)
 	if a.takingOver {
 		return roll.OutageWarnings(changed, len(via.Cluster.ControlPlanes())-len(roll.Joining))
@@ -98,11 +109,21 @@ func (a *Apply) describeOutages() []string {
 	if !via.View().HasServed() {
 		return nil
 	}
-	serving := slices.DeleteFunc(slices.Clone(changed), func(m *reach.Machine) bool { return !a.serves(m) })
-	warnings := roll.OutageWarnings(serving, len(via.Cluster.ControlPlanes()))
-	if a.down != nil && slices.ContainsFunc(reach.View(changed).WithRole(config.Worker), a.input().GoesFirst) {
-		warnings = append(warnings, "no API server answers, so the control planes go back first. "+
-			"The workers' kubelets are newer than they are for a while")
+	serving := slices.DeleteFunc(changed, func(m *reach.Machine) bool { return !a.serves(m) })
+	return roll.OutageWarnings(serving, len(via.Cluster.ControlPlanes()))
+}
+
+// describeEffects adds to p what restarts, and what clients will notice of that.
+func (a *Apply) describeEffects(p *plan.Plan) {
+	if p.Creates || p.Empty() {
+		return
 	}
-	return warnings
+	plan.SummarizeRestarts(p)
+	course := decide.Course{EtcdOutage: a.etcdOutage(), Drained: a.rollout().Drains(p.Steps).Batches}
+	for _, m := range slices.Concat(a.via.Machines, a.via.Former) {
+		if m.ConnectErr == nil && a.serves(m) {
+			course.Serving = append(course.Serving, m.Node)
+		}
+	}
+	p.Effects = a.input().Effects(p, course)
 }

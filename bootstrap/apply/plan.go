@@ -65,6 +65,7 @@ func (a *Apply) compare(ctx context.Context) (_ *plan.Plan, err error) {
 	if err := a.compareMachines(ctx, p); err != nil {
 		return nil, err
 	}
+	p.Creates = !via.View().HasServed() && !a.takingOver
 	if err := via.RunStage("compare", func(event.Sink) error { return a.compareCluster(ctx, p) }); err != nil {
 		return nil, err
 	}
@@ -75,7 +76,7 @@ func (a *Apply) compare(ctx context.Context) (_ *plan.Plan, err error) {
 	}
 	if a.change != nil {
 		if p.From = a.change.From; a.change.Back {
-			p.From = a.change.To
+			p.From, p.GoesBack = a.change.To, true
 		}
 	}
 	if via.View().HasServed() && !a.takingOver {
@@ -109,6 +110,7 @@ func (a *Apply) compare(ctx context.Context) (_ *plan.Plan, err error) {
 	}
 	p.Risks = append(a.unconfirmed(p.Risks), a.manifestRisks()...)
 	p.Warnings = append(p.Warnings, a.describeOutages()...)
+	a.describeEffects(p)
 	if text := decide.DescribeEven(via.Cluster); text != "" {
 		p.Warnings = append(p.Warnings, text)
 	}

@@ -69,8 +69,7 @@ type file struct {
 
 const noEndpoint = "none"
 
-func (f file) command(t *testing.T, w *World, name string, do func(context.Context, *reach.Reach) error) Command {
-	t.Helper()
+func (f file) text(w *World) string {
 	endpoint, balancer := fmt.Sprintf("endpoint = %q", cmp.Or(f.endpoint, Endpoint)), `load_balancer "vip" {}`
 	if f.endpoint == noEndpoint {
 		endpoint, balancer = "", ""
@@ -99,7 +98,12 @@ func (f file) command(t *testing.T, w *World, name string, do func(context.Conte
 			text += fmt.Sprintf("upgrade %q {\n nodes = { %q = %[1]q }\n kubernetes = %[3]q\n}\n", name, config.HostnameLabel, older)
 		}
 	}
-	c, err := config.Read(filepath.Join(w.Dir, "cluster.hcl"), config.LoadOptions{Text: []byte(text), NoSSH: true})
+	return text
+}
+
+func (f file) command(t *testing.T, w *World, name string, do func(context.Context, *reach.Reach) error) Command {
+	t.Helper()
+	c, err := config.Read(filepath.Join(w.Dir, "cluster.hcl"), config.LoadOptions{Text: []byte(f.text(w)), NoSSH: true})
 	must(t, err)
 	return Command{Name: strings.TrimSpace(f.operator + " " + name), Cluster: c, Do: do}
 }

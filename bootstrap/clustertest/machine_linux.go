@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"reflect"
 	"regexp"
@@ -137,14 +138,32 @@ func (m *machine) diff(s node.State) (changes []node.Change) {
 			continue
 		}
 		changed[id] = true
-		changes = append(changes, node.Change{ID: id, Action: action, Host: r.IsHost() || old.IsHost()})
+		c := node.Change{ID: id, Action: action, Host: r.IsHost() || old.IsHost()}
+		switch action {
+		case node.Update:
+			c.Before, c.After = shown(old), shown(r)
+		case node.Restart:
+			c.Reason = "inputs changed"
+		}
+		changes = append(changes, c)
 	}
-	for id, old := range m.resources {
+	for _, id := range slices.Sorted(maps.Keys(m.resources)) {
 		if !wanted[id] && s.MayDelete(id) {
-			changes = append(changes, node.Change{ID: id, Action: node.Delete, Host: old.IsHost()})
+			changes = append(changes, node.Change{ID: id, Action: node.Delete, Host: m.resources[id].IsHost()})
 		}
 	}
 	return changes
+}
+
+// shown returns what a [node.Change] shows of a program or a static pod. The simulation shows nothing of other resources.
+func shown(r node.Resource) string {
+	switch {
+	case r.Binary != nil:
+		return "sha256:" + r.Binary.SHA256
+	case r.ID().StaticPod() != "":
+		return string(r.File.Content)
+	}
+	return ""
 }
 
 // isRenewal reports whether a machine keeps found, although it differs from the content of f.
@@ -240,8 +259,10 @@ func (m *machine) startKubelet() {
 		return
 	}
 	version, newer := Versions()
-	if node.Hash([]byte("kube "+newer+" "+m.arch())) == binary.Blob.Digest {
-		version = newer
+	for _, later := range []string{newer, nextPatch(newer)} {
+		if node.Hash([]byte("kube "+later+" "+m.arch())) == binary.Blob.Digest {
+			version = later
+		}
 	}
 	m.programs["kubelet"] = program{version: version, started: time.Now(),
 		address: firstGroup(ownAddress, m.file(layout.Units+"/"+layout.KubeletService))}

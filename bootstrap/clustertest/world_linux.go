@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/version"
+
 	"github.com/slipway/slipway/distro/addons/rmtree"
 	"github.com/slipway/slipway/internal/base/arch"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
@@ -67,6 +69,12 @@ func Address(name string) netip.Addr {
 // Versions returns the two versions of Kubernetes that a World has bundles for.
 func Versions() (older, newer string) { return versiontest.Previous(), kubeversion.Default() }
 
+// nextPatch returns the patch release after v.
+func nextPatch(v string) string {
+	parsed := version.MustParse(v)
+	return parsed.WithPatch(parsed.Patch() + 1).String()
+}
+
 // Bundle returns the path of the amd64 bundle for a version.
 func (w *World) Bundle(version string) string { return w.bundleFor(version, arch.AMD64) }
 
@@ -83,9 +91,7 @@ func newWorld(t *testing.T) *World {
 	t.Cleanup(func() { must(t, rmtree.RemoveAll(dir)) })
 	w := &World{Dir: dir, snapshots: map[string]*store{}, signatures: map[signing]string{}, state: state{clusters: map[string]*cluster{}}}
 	for _, name := range []string{"cp-1", "cp-2", "cp-3", "cp-4", "cp-5", "cp-6", "w-1", "w-2"} {
-		m := &machine{name: name, address: Address(name).String(), disk: emptyDisk()}
-		m.Root = filepath.Join(dir, "machines", name)
-		w.machines = append(w.machines, m)
+		w.addMachine(name, Address(name).String())
 	}
 	older, newer := Versions()
 	for _, architecture := range arch.Names() {
@@ -93,6 +99,12 @@ func newWorld(t *testing.T) *World {
 		bundletest.WriteCluster(t, w.bundleFor(newer, architecture), newer, architecture)
 	}
 	return w
+}
+
+func (w *World) addMachine(name, address string) {
+	m := &machine{name: name, address: address, disk: emptyDisk()}
+	m.Root = filepath.Join(w.Dir, "machines", name)
+	w.machines = append(w.machines, m)
 }
 
 func must(t *testing.T, err error) {

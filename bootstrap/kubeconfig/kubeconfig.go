@@ -27,12 +27,17 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
 
-// ForAdmin returns a kubeconfig that embeds the certificate and key of the cluster's administrator.
+// ForAdmin returns a kubeconfig that embeds the certificate and key of the cluster's administrator. They come from the
+// state directory, or else from [FetchMissing].
 func ForAdmin(via *reach.Reach) ([]byte, error) {
 	certs, server, err := way(via)
+	if errors.Is(err, statedir.ErrEmpty) && via.Certs != nil {
+		return ForUser(via, "admin", via.Certs.SharedLeaf(pki.Admin))
+	}
 	if err != nil {
 		return nil, err
 	}

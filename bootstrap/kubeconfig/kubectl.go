@@ -83,7 +83,7 @@ func Helm(ctx context.Context, via *reach.Reach, args ...string) (*exec.Cmd, err
 func writeAdminKubeconfig(via *reach.Reach) (string, error) {
 	certs, server, err := way(via)
 	if errors.Is(err, statedir.ErrEmpty) && via.Certs != nil {
-		text, failed := ForUser(via, "admin", via.Certs.SharedLeaf(pki.Admin))
+		text, failed := ForAdmin(via)
 		if failed != nil {
 			return "", failed
 		}

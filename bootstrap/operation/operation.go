@@ -279,13 +279,12 @@ func (p *Plan) begin(ctx context.Context) error {
 	return nil
 }
 
-// runSteps emits an [event.Step] before each step, and notes how long it took.
+// runSteps emits an [event.Step] before each step and an [event.StepDone] after it, and notes how long it took.
 func (p *Plan) runSteps(ctx context.Context, steps []plan.Step) error {
 	for _, s := range steps {
 		p.begun++
-		p.via.Sink.Emit(event.Event{
-			Kind: event.Step, Subject: s.Name, Nodes: s.Nodes, Message: s.Does, Done: int64(p.begun), Total: int64(len(p.Steps)),
-		})
+		number, total := int64(p.begun), int64(len(p.Steps))
+		p.via.Sink.Emit(event.Event{Kind: event.Step, Subject: s.Name, Nodes: s.Nodes, Message: s.Does, Done: number, Total: total})
 		began := time.Now()
 		if s.StopsAPI {
 			if err := lock.LockMachines(ctx, p.via); err != nil {
@@ -295,6 +294,7 @@ func (p *Plan) runSteps(ctx context.Context, steps []plan.Step) error {
 		if err := s.Run(ctx); err != nil {
 			return err
 		}
+		p.via.Sink.Emit(event.Event{Kind: event.StepDone, Subject: s.Name, Done: number, Total: total, Seconds: time.Since(began).Seconds()})
 		for _, name := range timedNodes(s) {
 			p.measured = append(p.measured, statedir.Timing{Stage: s.Name, Node: name, Took: time.Since(began)})
 		}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/slipway/slipway/bootstrap/reach"
 	"github.com/slipway/slipway/bootstrap/reach/reachtest"
@@ -38,10 +39,12 @@ func TestRun(t *testing.T) {
 	want := []event.Event{
 		{Kind: event.Step, Subject: "snapshot", Message: "is taken", Done: 1, Total: 2},
 		{Kind: event.Changed, Message: "first"},
+		{Kind: event.StepDone, Subject: "snapshot", Done: 1, Total: 2},
 		{Kind: event.Step, Subject: "workers", Nodes: []string{"w-1", "w-2"}, Message: "are changed", Done: 2, Total: 2},
 		{Kind: event.Changed, Message: "second"},
+		{Kind: event.StepDone, Subject: "workers", Done: 2, Total: 2},
 	}
-	if diff := cmp.Diff(want, log.Events); diff != "" {
+	if diff := cmp.Diff(want, log.Events, cmpopts.IgnoreFields(event.Event{}, "Seconds")); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -58,7 +61,7 @@ func TestRunStopsAtFirstError(t *testing.T) {
 	)
 	for range 2 { // the second run replaces the timings of the first
 		log.Events = nil
-		if err := runSteps(t, via, steps); !errors.Is(err, broken) || len(log.Events) != 3 {
+		if err := runSteps(t, via, steps); !errors.Is(err, broken) || len(log.Events) != 5 {
 			t.Errorf("got %v after %+v", err, log.Events)
 		}
 		timings := via.Dir.State().Local.Timings

@@ -39,10 +39,14 @@ func newPlan() *cobra.Command {
 		Short: "Show what apply would change; --out FILE saves the plan for apply FILE",
 		Long: `Plan checks every machine and shows what apply would change there. Exit code 0 means no changes, 2
 means changes are pending. Secret values are not shown. Plan changes nothing on a machine, except
-that it leaves the slipway executable in /var/lib/slipway/bin. If somebody else has applied since
-this state directory last did, plan says who and when, and what the file would undo.`,
+that it leaves the slipway executable in /var/lib/slipway/bin.
+
+The plan begins with the lines of the file that cause it, what restarts, what clients will notice,
+and what needs consent. If the files are older than the last apply, it says what they would undo.
+-o markdown prints the plan as a comment for a pull request.`,
 		Example: `  slipway plan -f cluster.hcl
-  slipway plan -f cluster.hcl --out friday.plan && slipway apply friday.plan`,
+  slipway plan -f cluster.hcl --out friday.plan && slipway apply friday.plan
+  slipway plan -o markdown >comment.md`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			klog.SetLogger(klog.Logger{}) // client-go writes to stderr otherwise, about kinds that the API cannot tell
@@ -57,7 +61,7 @@ this state directory last did, plan says who and when, and what the file would u
 			}
 			options := apply.Options{
 				Forget: forget, TakeOver: takeOver, DataLost: dataLost, AllowReuse: allowReuse, Manifests: true, SkipUnreachable: true,
-				CopyBackup: true,
+				CopyBackup: true, Checkout: r.checkout(),
 			}
 			return showPlan(r, options, full, func(p *apply.Plan) error {
 				if out == "" {
@@ -78,7 +82,7 @@ this state directory last did, plan says who and when, and what the file would u
 	reuse.collects(cmd, &allowReuse)
 	dataLoss.collects(cmd, &dataLost)
 	flags.goneFlag(cmd, &forget, removedAndGone, formerNodes)
-	cmd.Flags().BoolVar(&full, "full", false, "show every change, also on fresh machines")
+	cmd.Flags().BoolVar(&full, "full", false, "show every change, derived value and step")
 	return cmd
 }
 
@@ -208,9 +212,10 @@ quorum for good, apply changes nothing and ends with exit code 5: see slipway et
 file that slipway export writes. Without --take-over, such machines are refused. With it, apply
 restarts the control planes without asking.
 
-The cluster records every apply. If somebody else has applied since this state directory last did,
-and the file would undo that work, apply asks for the serial number of the record. Without a
-terminal this needs --accept revert=SERIAL or a saved PLAN; --yes is not enough.
+The cluster records every apply, with its commit. If the checkout lacks that commit, or the file
+would undo an apply that it does not know of, apply asks for the serial number of the record. Without
+a terminal this needs --accept revert=SERIAL; --yes is not enough. A saved PLAN is enough, unless
+the commit is lacking.
 
 With a PLAN, saved by slipway plan --out, apply makes exactly those changes. It refuses if the file
 or a machine has changed since, or if somebody has applied since.`,
@@ -240,12 +245,13 @@ or a machine has changed since, or if somebody has applied since.`,
 				flags.files, flags.varFiles, options.Saved = s.Files, s.VarFiles, s.Plan
 				options.TakeOver, options.DataLost = takeOver || s.TakeOver, append(dataLost, s.DataLost...)
 				options.Forget, options.AllowReuse = append(forget, s.Gone...), append(allowReuse, s.AllowReuse...)
-				options.Overrule, options.Leaves = strconv.FormatInt(s.Plan.Serial, 10), s.Leaves
+				options.Leaves = s.Leaves
 			}
 			r, err := flags.runnerOfFile(cmd)
 			if err != nil {
 				return err
 			}
+			options.Checkout = r.checkout()
 			var shown previews
 			if flags.replacesOriginal {
 				quiet := r
@@ -257,7 +263,6 @@ or a machine has changed since, or if somebody has applied since.`,
 			if r.dryRun {
 				return shown.end(showPlan(r, options, full, nil))
 			}
-			r.showsTimes = true
 			p, err := applyOverruling(r, options, full)
 			if missing, is := errors.AsType[*operation.ConsentError](err); is {
 				return exit.Wrap(err).WithRemedy(missing.Remedy() + ". To agree to exactly this plan, save it with `slipway plan --out FILE`, and run `slipway apply FILE`")
@@ -268,10 +273,13 @@ or a machine has changed since, or if somebody has applied since.`,
 			if err := p.Incomplete(); err != nil {
 				return err
 			}
-			if p.Changes.Empty() {
+			switch {
+			case p.Changes.Empty():
 				r.out.Note("No changes: the cluster is as declared.")
-			} else {
-				r.out.Note("The cluster is up. To use it: `slipway kubectl get nodes`")
+			case p.Changes.Creates:
+				r.out.Note("%s To use it: `slipway kubectl get nodes`", p.Changes.Outcome())
+			default:
+				r.out.Note("%s", p.Changes.Outcome())
 			}
 			return nil
 		},
@@ -360,7 +368,7 @@ finish the upgrade: slipway upgrade plan shows what is left.`,
 			if r.dryRun {
 				return showPlan(r, options, full, nil)
 			}
-			r.showsTimes, r.alwaysAsks = true, true
+			r.alwaysAsks = true
 			p, err := applyOverruling(r, options, full)
 			if err != nil {
 				return err
@@ -407,7 +415,6 @@ network: they still have their certificates, and start their old programs again.
 			if err != nil {
 				return err
 			}
-			r.showsTimes = true
 			p, err := operate(r, apply.Destroy(how), nil)
 			if p != nil && p.Value != "" {
 				r.out.Note("The cluster is gone. Its state directory was moved to %s. A restore of its data finds the keys there.", p.Value)

@@ -192,7 +192,7 @@ Without PLACE, list reads the places in the cluster file: the directory on every
 the object store of the backup block, and the folder "backups" in the state directory.
 
 Backups in folders are read completely and checked for damage. For backups in an object store,
-only the beginning and the end are read, and the list says "not cut off". --read-data reads them
+only the beginning and the end are read, and the list says "unchecked". --read-data reads them
 completely. To test whether a backup can be restored, run slipway backup verify.
 
 After a restore, the backups of the original cluster stay. The original may still be running,
@@ -292,7 +292,7 @@ func writeArchives(o *ui.Output, list *backup.ArchiveList) error {
 }
 
 func soundness(a backup.Archive) string {
-	said := "not cut off"
+	said := "unchecked"
 	switch {
 	case a.Error != "":
 		return "no: " + a.Error

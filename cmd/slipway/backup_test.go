@@ -12,7 +12,7 @@ func TestSoundness(t *testing.T) {
 	signed := &archive.Manifest{Signer: []byte("key")}
 	for want, a := range map[string]backup.Archive{
 		"yes":                                {ArchiveInfo: schedule.ArchiveInfo{ChecksumOK: true, Manifest: signed}},
-		"not cut off":                        {ArchiveInfo: schedule.ArchiveInfo{Manifest: signed}},
+		"unchecked":                          {ArchiveInfo: schedule.ArchiveInfo{Manifest: signed}},
 		"yes; not signed by this cluster":    {ArchiveInfo: schedule.ArchiveInfo{ChecksumOK: true, Manifest: signed}, Foreign: true},
 		"no: it is cut off, or no backup: …": {ArchiveInfo: schedule.ArchiveInfo{Error: "it is cut off, or no backup: …"}},
 	} {

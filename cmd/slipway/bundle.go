@@ -266,7 +266,7 @@ A public key, or a private key with a passphrase, signs through the ssh-agent.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&key, "private-key", "", "OpenSSH key file")
+	cmd.Flags().StringVar(&key, "private-key", "", "file, pipe or env:NAME with an OpenSSH key")
 	_ = cmd.MarkFlagRequired("private-key") // fails only for a flag that does not exist
 	return cmd
 }

@@ -268,7 +268,7 @@ func describeRevocation(r revoke.Outcome, request revoke.Request) (lines []strin
 		add(request.Nodes != nil && !request.Undo, "Remove %s from the cluster, and change the Secrets that its pods used.", list(request.Nodes))
 	}
 	add(r.Restarted != nil, "The API servers on %s were restarted, which has ended their open streams.", list(r.Restarted))
-	add(r.NotRestarted != nil, "Open streams stay on %s. %s", list(r.NotRestarted), r.Remedies.EndStreams())
+	add(len(r.NotRestarted) > 0, "Open streams stay on %s. %s", list(r.NotRestarted), r.Remedies.EndStreams())
 	add(r.Result != nil && r.Revoked != nil, "This does not undo what the holder has created, such as role bindings, tokens or pods.\n"+
 		"A certificate in the group system:masters cannot be revoked. That needs `slipway certs rotate`.")
 	return lines

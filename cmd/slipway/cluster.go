@@ -138,7 +138,8 @@ func (f *clusterFlags) forEachNode(r runner, names []string, do func(name string
 	return shown.end(nil)
 }
 
-// addKeysInMemory adds the flag of commands that would save the cluster's keys. They must use [clusterFlags.runner].
+// addKeysInMemory adds the flag that keeps the cluster's keys off the disk. A command that would save them must use
+// [clusterFlags.runner].
 func (f *clusterFlags) addKeysInMemory(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.keysInMemory, "keys-in-memory", false, "read the cluster's keys from its control planes, and write none to the state directory")
 }

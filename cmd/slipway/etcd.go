@@ -366,7 +366,7 @@ On a control plane of a cluster made by hand, no file is needed, and that machin
 				r.out.Note("The recovery is called off. `slipway status` shows what is left to repair.")
 				return nil
 			}
-			r.showsTimes, r.showsAlways = true, !r.out.Quiet
+			r.showsAlways = !r.out.Quiet
 			p, err := operate(r, recovery.Recover(how), func(p *recovery.Plan) error {
 				if p.Value == nil {
 					r.out.Note("etcd is recovered already. The apply that follows is left.")

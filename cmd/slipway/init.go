@@ -88,7 +88,7 @@ run slipway reset.`,
 				warnOfAddresses(o, c.Nodes[0])
 			}
 			r := newRunner(cmd, o, c, c.Nodes[0].Name, timeout)
-			r.yes, r.showsTimes = true, true
+			r.yes = true
 			p, err := operate(r, apply.Operation(apply.Options{Init: true}), nil)
 			if err != nil {
 				return errors.Join(err, local.DiscardAttempt(reach.Local{}))

@@ -72,7 +72,7 @@ reset.`,
 			}
 			klog.SetLogger(klog.Logger{}) // client-go's certificate store writes to stderr otherwise
 			r := newRunner(cmd, o, new(config.Cluster), "", timeout)
-			r.title, r.showsTimes = "join "+j.Endpoint, true
+			r.title = "join " + j.Endpoint
 			if _, err := operate(r, join.Join(j), nil); err != nil {
 				return err
 			}

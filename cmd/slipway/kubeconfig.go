@@ -34,9 +34,9 @@ func newKubeconfig() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "kubeconfig",
 		Short: "Print the administrator's kubeconfig, or with --user a new one for a person",
-		Long: `Kubeconfig prints the administrator's kubeconfig from the state directory. If the cluster refuses
-that one after a revocation or a rotation, it gets a new one by SSH. On a control plane that was
-created or joined by hand, no file is needed.
+		Long: `Kubeconfig prints the administrator's kubeconfig from the state directory. If that has no keys, or
+the cluster refuses them after a revocation or a rotation, it asks the control planes by SSH. On a
+control plane that was created or joined by hand, no file is needed.
 
 With --user it creates access for one person: a new client certificate with that name and these
 groups. It gives no rights; bind roles to the name or to a group. The private key is only in the
@@ -74,6 +74,9 @@ stays. The context becomes the current one only if there is none yet.`,
 					return flags.grant(cmd, o, via)
 				}
 				kubeconfig.Follow(cmd.Context(), via)
+				if err := kubeconfig.FetchMissing(cmd.Context(), via); err != nil {
+					return err
+				}
 				text, err := kubeconfig.ForAdmin(via)
 				if err != nil {
 					return err
@@ -83,6 +86,7 @@ stays. The context becomes the current one only if there is none yet.`,
 		},
 	}
 	flags.addChange(cmd)
+	flags.addKeysInMemory(cmd)
 	f := cmd.Flags()
 	f.StringVar(&flags.person.Name, "user", "", "create access for the person of this name")
 	f.StringArrayVar(&flags.person.Groups, "group", nil, "a group of the person; repeat it for more")

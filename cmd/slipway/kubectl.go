@@ -41,7 +41,7 @@ second is kubectl's. The global flags below belong to kubectl here, too.`,
 			if help, err := cmd.Flags().GetBool("help"); err != nil || help || len(args) == 0 {
 				return cmd.Help()
 			}
-			run, err := prepareProgram(cmd, &flags, func(via *reach.Reach) (*exec.Cmd, error) {
+			run, err := prepareProgram(cmd, &flags, args, func(via *reach.Reach) (*exec.Cmd, error) {
 				return kubeconfig.Kubectl(via, args...)
 			})
 			if err != nil {
@@ -67,12 +67,15 @@ second is kubectl's. The global flags below belong to kubectl here, too.`,
 		},
 	}
 	flags.addFile(cmd)
+	flags.addKeysInMemory(cmd)
 	cmd.Args = cobra.ArbitraryArgs
 	return cmd
 }
 
 // prepareProgram opens the cluster, calls [kubeconfig.Follow], and returns the command that prepare makes for it.
-func prepareProgram(cmd *cobra.Command, flags *clusterFlags, prepare func(*reach.Reach) (*exec.Cmd, error)) (run *exec.Cmd, err error) {
+func prepareProgram(
+	cmd *cobra.Command, flags *clusterFlags, args []string, prepare func(*reach.Reach) (*exec.Cmd, error),
+) (run *exec.Cmd, err error) {
 	o, err := output(cmd)
 	if err != nil {
 		return nil, err
@@ -86,7 +89,7 @@ func prepareProgram(cmd *cobra.Command, flags *clusterFlags, prepare func(*reach
 		if here == "" { // a control plane uses its admin.conf
 			kubeconfig.Follow(cmd.Context(), via)
 		}
-		needsCluster := cmd.Name() == "kubectl" || via.Dir.State().HasServed() // helm can pull and package without one
+		needsCluster := cmd.Name() == "kubectl" || !helmWorksAlone(args)
 		if here == "" && needsCluster {
 			if err := kubeconfig.FetchMissing(cmd.Context(), via); err != nil {
 				return err
@@ -167,7 +170,7 @@ Slipway's flags come first. Everything from the first other argument on belongs 
 			if err := guardHelmCommand(args); err != nil {
 				return err
 			}
-			run, err := prepareProgram(cmd, &flags, func(via *reach.Reach) (*exec.Cmd, error) {
+			run, err := prepareProgram(cmd, &flags, args, func(via *reach.Reach) (*exec.Cmd, error) {
 				return kubeconfig.Helm(cmd.Context(), via, args...)
 			})
 			if err != nil {
@@ -177,8 +180,15 @@ Slipway's flags come first. Everything from the first other argument on belongs 
 		},
 	}
 	flags.addFile(cmd)
+	flags.addKeysInMemory(cmd)
 	cmd.Args = cobra.ArbitraryArgs
 	return cmd
+}
+
+// helmWorksAlone reports whether helm needs no cluster for args.
+func helmWorksAlone(args []string) bool {
+	const local = "completion create dep dependency env help lint package plugin pull push registry repo search show template verify version"
+	return slices.Contains(strings.Fields(local), args[0])
 }
 
 // guardHelmCommand refuses helm's commands that act on the stored revisions of a release.

@@ -182,7 +182,7 @@ func group(cmd *cobra.Command) *cobra.Command {
 // addGlobalFlags adds those of every verb.
 func addGlobalFlags(root *cobra.Command) {
 	flags := root.PersistentFlags()
-	flags.StringP("output", "o", "text", "output format: text, json or yaml")
+	flags.StringP("output", "o", "text", "output format: text, json or yaml; for plan also markdown")
 	flags.BoolP("quiet", "q", false, "show only answers, warnings and errors")
 	flags.Var(new(runLog), "log", "also write all events and remote commands to a file, for a bug report")
 	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"text", "json", "yaml"}, cobra.ShellCompDirectiveNoFileComp)) // fails only for a flag that does not exist
@@ -220,6 +220,9 @@ func output(cmd *cobra.Command) (*ui.Output, error) {
 	format, err := ui.ParseFormat(name)
 	if err != nil {
 		return nil, exit.Wrap(err).WithCode(exit.Input)
+	}
+	if format == ui.Markdown && cmd.CommandPath() != "slipway plan" {
+		return nil, exit.New(exit.Input, "only `slipway plan` has the output format markdown", "use text, json or yaml")
 	}
 	o := ui.New(cmd.OutOrStdout(), cmd.ErrOrStderr(), format)
 	if o.Quiet, err = cmd.Flags().GetBool("quiet"); err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/checkout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/ui"
@@ -36,7 +37,6 @@ type runner struct {
 	dryRun  bool
 
 	query       bool // the display disappears at the end
-	showsTimes  bool // a success ends with the durations of the stages
 	alwaysAsks  bool // nothing is done without consent
 	showsAlways bool // the plan is shown also if nobody is asked
 }
@@ -77,6 +77,11 @@ func (f *clusterFlags) runnerOfEither(cmd *cobra.Command) (runner, error) {
 		return runner{}, err
 	}
 	return f.runner(cmd, o, c, here), nil
+}
+
+// checkout returns the working tree of git that has the cluster file, or nil.
+func (r runner) checkout() *checkout.Checkout {
+	return checkout.Open(r.cmd.Context(), r.cluster.File, r.cluster.InputPaths())
 }
 
 func (r runner) follow(work func(*reach.Reach) error) (live.Feed, error) {
@@ -186,9 +191,7 @@ func operate[P operation.Planned](r runner, op operation.Operation[P], show func
 		})
 		return p, err
 	})
-	if err == nil && r.showsTimes {
-		r.out.Times(feed.Times(), time.Since(began))
-	}
+	r.out.LogTimes(feed.Times(), time.Since(began))
 	return p, err
 }
 

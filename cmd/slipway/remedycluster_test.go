@@ -59,7 +59,7 @@ func TestKubectlInARemedyFollowsTheCall(t *testing.T) {
 		{"status -f prod.hcl", "kubectl delete node w-1", "slipway kubectl -f prod.hcl delete node w-1"},
 		{"join", "kubectl delete node w-1", "slipway kubectl delete node w-1"},
 		{"plan -f a.hcl --keys-in-memory", "kubectl get cm -o json | kubectl replace -f -",
-			"slipway kubectl -f a.hcl get cm -o json | slipway kubectl -f a.hcl replace -f -"},
+			"slipway kubectl -f a.hcl --keys-in-memory get cm -o json | slipway kubectl -f a.hcl --keys-in-memory replace -f -"},
 		{"status -f a.hcl", "slipway etcd defrag && sudo slipway apply", "slipway etcd defrag -f a.hcl && sudo slipway apply -f a.hcl"},
 		{"kubeconfig -f a.hcl", "kubectl config delete-user u --kubeconfig c", "kubectl config delete-user u --kubeconfig c"},
 		{"doctor --kubeconfig other.conf", "kubectl uncordon w-1", "kubectl --kubeconfig other.conf uncordon w-1"},

@@ -20,6 +20,7 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/ui"
 )
 
@@ -120,7 +121,7 @@ they join again. Workers reconnect if the endpoint stays the same.`,
 			}
 			from.Flags = here.repeatedFlags(cmd)
 			r := flags.runner(cmd, o, c, name)
-			r.title, r.showsTimes, r.alwaysAsks = "restore", true, true
+			r.title, r.alwaysAsks = "restore", true
 			r.options.KeysInMemory = r.options.KeysInMemory && name == ""
 			p, err := operate(r, restore.Operation(from), func(p *restore.Plan) error {
 				if err := o.Table(p, []string{"RESTORE", p.Cluster}, restoreRows(p, time.Now())); err != nil {
@@ -176,8 +177,8 @@ func (h *hereFlags) repeatedFlags(cmd *cobra.Command) (words []string) {
 
 // noteRestored says what the operator must know of the cluster c, whose data is restored.
 func noteRestored(o *ui.Output, c *config.Cluster, p *restore.Plan) {
-	o.Note("The cluster has the data of %s. What etcd held before is in /var/lib/etcd/removed-… on the control planes that it ran on: delete it when it is not wanted any more.",
-		p.Taken.Local().Format(time.DateTime))
+	o.Note("Restored the data of %s on %s.", p.Taken.Local().Format(time.DateTime), plan.Names(p.Data))
+	o.Note("If a control plane had data before, that is in its folder /var/lib/etcd/removed-TIME until you delete it.")
 	for _, text := range p.KeyNotes {
 		o.Note("%s", text)
 	}

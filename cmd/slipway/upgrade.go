@@ -165,7 +165,7 @@ func (f *byHand) run(
 		return err
 	}
 	r := newRunner(cmd, o, c, here.Name, f.timeout)
-	r.title, r.showsTimes = "upgrade", true
+	r.title = "upgrade"
 	if here.Role == config.Worker {
 		r.nodes = []config.Node{here}
 	}

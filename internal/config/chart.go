@@ -83,7 +83,7 @@ func readCharts(top hclfile.Section) (charts []Chart) {
 		c.readSource(s)
 		files, _ := s.List("values_files")
 		for _, file := range files {
-			path, err := s.Path(file.Value)
+			path, err := s.Source(file.Value)
 			if err != nil {
 				s.Errorf(file.At, "Bad path in values_files", "Expected the path of a YAML file, but %s.", err)
 			}

@@ -67,8 +67,11 @@ type Cluster struct {
 	Places        Places         // source positions, for error messages
 	digest        string
 	sources       map[string]*hcl.File // for the snippets in error messages
+	texts         []hclfile.Text       // for [Cluster.Locator]
 	hasVariables  bool
 	sensitive     []string
+	inputs        []string // for [Cluster.InputPaths]
+	outside       string   // see [Cluster.OutsideInputs]
 
 	NoCoreDNS       bool // dns { enabled = false }
 	NoMetricsServer bool // metrics_server { enabled = false }

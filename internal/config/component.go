@@ -1,7 +1,6 @@
 package config
 
 import (
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -9,6 +8,7 @@ import (
 	"github.com/hashicorp/hcl/v2"
 
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/secret"
 	"github.com/slipway/slipway/internal/config/flagfile"
 	"github.com/slipway/slipway/internal/config/hclfile"
 	"github.com/slipway/slipway/internal/config/kubeflags"
@@ -77,7 +77,7 @@ const Installed = "(installed)"
 
 // FlagFile is an entry of a component's files attribute: the operator's file for one flag.
 type FlagFile struct {
-	Path string // on the operator's machine; "" for [Installed]
+	Path string // on the operator's machine, or "env:NAME"; "" for [Installed]
 	// File is empty for [Installed], and with [LoadOptions.SkipSecrets] if there is no such file. It is secret.
 	File flagfile.File `json:"-"`
 	At   hcl.Range     `json:"-"`
@@ -117,11 +117,11 @@ func (d *draft) readFlagFiles(s hclfile.Section, program string) {
 		f := FlagFile{At: p.At}
 		if p.Value != Installed {
 			var err error
-			if f.Path, err = s.Path(p.Value); err != nil {
+			if f.Path, err = s.Source(p.Value); err != nil {
 				d.Errorf(p.At, "Bad path", "Expected the path of a file, but %s.", err)
 				continue
 			}
-			if _, missing := os.Stat(f.Path); missing == nil || d.opts.readsSecrets() {
+			if secret.Exists(f.Path) || d.opts.readsSecrets() {
 				f.File, err = flagfile.Read(program, flag, f.Path)
 			}
 			if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/secret"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
@@ -29,6 +30,8 @@ type Host struct {
 type HostFile struct {
 	Content []byte `json:"-"` // may be secret
 	Mode    uint32
+	// Unset is its source "env:NAME", if that is not set and the command does not need all secrets. Content is then missing.
+	Unset string
 }
 
 // The modes of a file whose entry names none.
@@ -138,7 +141,7 @@ func (d *draft) readHostFiles(s hclfile.Section) map[string]HostFile {
 		at.End = at.Start // the snippet then has only the first line
 		if problem := d.hostPathRefusal(path); problem != "" {
 			d.Errorf(at, "Protected path", "%s", problem)
-		} else if f, problem := readHostFile(s, entries[path], secrecy.Of(path)); problem != "" {
+		} else if f, problem := d.readHostFile(s, entries[path], secrecy.Of(path)); problem != "" {
 			d.Errorf(at, "Bad file", "%s: %s.", path, problem)
 		} else {
 			files[path] = f
@@ -149,7 +152,7 @@ func (d *draft) readHostFiles(s hclfile.Section) map[string]HostFile {
 
 // readHostFile reads one entry of the files attribute: { source or content, mode }. A text is short for content if it has
 // a line break, and otherwise for source.
-func readHostFile(s hclfile.Section, entry any, secrecy hclfile.Secrecy) (f HostFile, problem string) {
+func (d *draft) readHostFile(s hclfile.Section, entry any, secrecy hclfile.Secrecy) (f HostFile, problem string) {
 	const form = `expected { source = "PATH" } or { content = "TEXT" }, with an optional mode = "0600"`
 	fields, _ := entry.(map[string]any)
 	if text, ok := entry.(string); ok && strings.Contains(text, "\n") {
@@ -173,9 +176,15 @@ func readHostFile(s hclfile.Section, entry any, secrecy hclfile.Secrecy) (f Host
 	f.Content = []byte(content)
 	isPrivate := secrecy.IsPrivate()
 	if hasSource {
-		name, err := s.Path(source)
-		if err == nil {
+		name, err := s.Source(source)
+		switch {
+		case err != nil:
+		case !secret.IsEnv(name):
 			f.Content, err = hclfile.ReadFile(name)
+		case secret.Exists(name) || d.opts.readsSecrets() || secrecy.IsSensitive():
+			f.Content, err = secret.Read(name)
+		default:
+			f.Unset = name
 		}
 		if err != nil && secrecy.IsSensitive() {
 			err = errors.New("the sensitive value names no readable file")
@@ -183,7 +192,7 @@ func readHostFile(s hclfile.Section, entry any, secrecy hclfile.Secrecy) (f Host
 		if err != nil {
 			return f, "its source cannot be read: " + hclfile.Reason(err) + `. For a text of one line, write { content = "TEXT" }`
 		}
-		isPrivate = hclfile.IsPrivateFile(name)
+		isPrivate = secret.IsEnv(name) || hclfile.IsPrivateFile(name)
 	}
 	f.Mode = publicHostFileMode
 	if isPrivate || secrecy.IsSensitive() {

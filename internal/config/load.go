@@ -167,7 +167,10 @@ func assemble(r *hclfile.Reader, path string, opts LoadOptions) *Cluster {
 	d.checkListeners()
 	d.checkFlagFiles()
 	d.digest, d.sources = r.Digest(), r.Sources()
-	d.hasVariables, d.sensitive = r.HasVariables(), r.SensitiveTexts()
+	d.hasVariables, d.sensitive, d.inputs = r.HasVariables(), r.SensitiveTexts(), r.Inputs()
+	if !d.IsData() {
+		d.texts, d.outside = r.Texts(), d.describeOutside()
+	}
 	return d.Cluster
 }
 

@@ -63,6 +63,20 @@ func RestartsKubelet(changes []Change) bool {
 	})
 }
 
+// Restarted returns the names of the running static pods and units that changes restart. It leaves out services whose
+// restart disturbs nothing.
+func Restarted(changes []Change) (names []string) {
+	for _, c := range changes {
+		switch {
+		case c.ID.StaticPod() != "" && c.Action == Update:
+			names = append(names, c.ID.StaticPod())
+		case c.ID.Kind() == KindUnit && !isBackground(c) && c.Action == Restart:
+			names = append(names, strings.TrimSuffix(c.ID.Name(), ".service"))
+		}
+	}
+	return names
+}
+
 // DescribeRestarts returns a phrase for a plan that names the static pods and units which changes restart, such as
 // "restarts etcd, kubelet".
 func DescribeRestarts(changes []Change) string {

@@ -5,15 +5,9 @@ package plan
 import (
 	"context"
 	"fmt"
-	"path"
 	"reflect"
 	"slices"
-	"strings"
 
-	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/yaml"
-
-	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -42,6 +36,14 @@ type Plan struct {
 	Skipped    []string  `json:"skipped,omitempty"`   // machines that do not answer
 	Warnings   []string  `json:"warnings,omitempty"`
 
+	Creates  bool      `json:"creates,omitempty"`  // the cluster has never served
+	GoesBack bool      `json:"goesBack,omitempty"` // the change of version is a rollback
+	Causes   []Cause   `json:"causes,omitempty"`   // why there are changes
+	Restarts []Program `json:"restarts,omitempty"` // static pods and units by their names, and workloads by their IDs
+	Effects  []string  `json:"effects,omitempty"`  // what clients will notice, as sentences
+	// LacksCommit says that one of Reverts comes from git's history. To save such a plan is not to agree to it.
+	LacksCommit bool `json:"lacksCommit,omitempty"`
+
 	Held  []Held           `json:"held,omitempty"`  // workers that stay at older versions
 	Zones []check.ZoneLoss `json:"zones,omitempty"` // only slipway plan looks for these
 
@@ -49,33 +51,18 @@ type Plan struct {
 	Sealed string `json:"sealed,omitempty"`
 }
 
+// Cause is a setting that differs from the last apply, or another reason for changes.
+type Cause struct {
+	What   string      `json:"what"`             // the path of a setting, such as network.mtu; or a phrase
+	Action node.Action `json:"action,omitempty"` // "" for a phrase
+	Value  string      `json:"value,omitempty"`  // HCL; "" for a block or a secret
+	Place  string      `json:"place,omitempty"`  // "cluster.hcl:12"; "" if no line sets it
+}
+
 // Held lists the workers that upgrade blocks hold at one version.
 type Held struct {
 	Kubernetes string   `json:"kubernetes"`
 	Nodes      []string `json:"nodes"`
-}
-
-// Program is a change of the image or the flags of a running program. It summarizes changes in [Plan.Nodes] and
-// [Plan.Objects].
-type Program struct {
-	Name  string   `json:"name"`
-	Nodes []string `json:"nodes,omitempty"` // empty for a DaemonSet or Deployment
-	From  string   `json:"from,omitempty"`  // old image; "" if the image stays
-	To    string   `json:"to,omitempty"`
-	Flags []Flag   `json:"flags,omitempty"` // in the order of their names
-}
-
-// Flag is a changed flag of a [Program]. Before and After have the form "--v=2". Before is "" for a new flag, and After
-// is "" for a removed one.
-type Flag struct {
-	Name   string `json:"name"`
-	Before string `json:"before,omitempty"`
-	After  string `json:"after,omitempty"`
-}
-
-// Same reports whether p and o are the same change of the same program, on whichever nodes.
-func (p Program) Same(o Program) bool {
-	return p.Name == o.Name && p.From == o.From && p.To == o.To && slices.Equal(p.Flags, o.Flags)
 }
 
 // Member is one change of etcd's membership, with the number of voters after it.
@@ -91,6 +78,7 @@ type Node struct {
 	Name    string        `json:"name"`
 	Role    string        `json:"role"`
 	Address string        `json:"address"`
+	Added   bool          `json:"added,omitempty"`   // the machine is not yet part of the cluster
 	Removed bool          `json:"removed,omitempty"` // no longer declared: drained, deleted, cleaned
 	Changes []node.Change `json:"changes"`
 
@@ -127,6 +115,8 @@ type Step struct {
 	Does     string   `json:"does"`
 	Estimate float64  `json:"estimateSeconds,omitempty"` // how long it took before; 0 if it never ran
 
+	// Routine says that the step is common, and disturbs nothing. Short plans leave it out.
+	Routine bool `json:"-"`
 	// Unlocked says that the step runs without the cluster's lock, because it needs none or cannot hold it.
 	Unlocked bool `json:"-"`
 	// StopsAPI says that the Lease cannot be kept from this step on. The control planes then keep the lock.
@@ -164,112 +154,6 @@ type Chart struct {
 // time. Plan.Spec covers the chart and the values.
 func (c Chart) same(o Chart) bool {
 	return c.Release == o.Release && c.Action == o.Action && c.Revision == o.Revision && slices.Equal(c.Risks, o.Risks)
-}
-
-// kubeletCommand is the file with the kubelet's command line.
-const kubeletCommand = layout.Units + "/" + layout.KubeletService
-
-// SummarizePrograms sets p.Programs to the changes of images and flags in p.Nodes and p.Objects. A change that is the same
-// on several machines becomes one entry.
-func SummarizePrograms(p *Plan) {
-	p.Programs = nil
-	add := func(node string, changed Program) {
-		if i := slices.IndexFunc(p.Programs, changed.Same); i >= 0 {
-			p.Programs[i].Nodes = append(p.Programs[i].Nodes, node)
-			return
-		}
-		changed.Nodes = []string{node}
-		p.Programs = append(p.Programs, changed)
-	}
-	for _, n := range p.Nodes {
-		kubelet := Program{Name: "kubelet"}
-		for _, c := range n.Changes {
-			switch {
-			case c.ID.StaticPod() != "":
-				for _, changed := range comparePods(c.ID.StaticPod(), c.Before, c.After) {
-					add(n.Name, changed)
-				}
-			case c.ID == node.KindFile.ID(kubeletCommand) && c.Before != "":
-				kubelet.Flags = compareFlags(strings.Fields(c.Before), strings.Fields(c.After))
-			case c.ID.Kind() == node.KindBinary && path.Base(c.ID.Name()) == "kube" && c.Before != "" && p.From != "":
-				kubelet.From, kubelet.To = "kube:v"+p.From, "kube:v"+p.Kubernetes
-			}
-		}
-		if kubelet.From != kubelet.To || len(kubelet.Flags) > 0 {
-			add(n.Name, kubelet)
-		}
-	}
-	for _, o := range p.Objects {
-		if _, name, ok := strings.Cut(o.ID, "/"); ok {
-			p.Programs = append(p.Programs, comparePods(name, o.Before, o.After)...)
-		}
-	}
-}
-
-// comparePods compares the containers in two YAML texts of a Pod, DaemonSet or Deployment. It returns nothing if a text
-// cannot be parsed.
-func comparePods(name, before, after string) (out []Program) {
-	was, now := containers(before), containers(after)
-	for _, c := range now {
-		i := slices.IndexFunc(was, func(o corev1.Container) bool { return o.Name == c.Name })
-		if i < 0 {
-			continue
-		}
-		of := Program{Name: name}
-		if len(now) > 1 {
-			of.Name += "/" + c.Name
-		}
-		if was[i].Image != c.Image {
-			of.From, of.To = was[i].Image, c.Image
-		}
-		of.Flags = compareFlags(append(was[i].Command, was[i].Args...), append(c.Command, c.Args...))
-		if of.From != "" || len(of.Flags) > 0 {
-			out = append(out, of)
-		}
-	}
-	return out
-}
-
-// containers returns the containers in the YAML text of a Pod, DaemonSet or Deployment.
-func containers(text string) []corev1.Container {
-	var o struct {
-		Spec struct {
-			corev1.PodSpec `json:",inline"`
-			Template       corev1.PodTemplateSpec `json:"template"`
-		} `json:"spec"`
-	}
-	if err := yaml.Unmarshal([]byte(text), &o); err != nil {
-		return nil
-	}
-	return append(o.Spec.Containers, o.Spec.Template.Spec.Containers...)
-}
-
-// compareFlags returns the flags that differ between two command lines, sorted by name.
-func compareFlags(before, after []string) (out []Flag) {
-	was, now := map[string]string{}, map[string]string{}
-	var names []string
-	read := func(args []string, into map[string]string) {
-		for _, arg := range args {
-			name, value, _ := strings.Cut(arg, "=")
-			if !strings.HasPrefix(name, "--") {
-				continue
-			}
-			if into[name] != "" { // a flag may be given more than once
-				value = fmt.Sprintf("%s, %s", strings.TrimPrefix(into[name], name+"="), value)
-			}
-			into[name] = strings.TrimSuffix(name+"="+value, "=")
-			names = append(names, name)
-		}
-	}
-	read(before, was)
-	read(after, now)
-	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
-		if was[name] != now[name] {
-			out = append(out, Flag{Name: strings.TrimPrefix(name, "--"), Before: was[name], After: now[name]})
-		}
-	}
-	return out
 }
 
 // CheckCurrent returns an error if the saved plan p differs from the fresh plan now, and so must not be applied.

@@ -152,6 +152,8 @@ type Cursor struct {
 	Serial  int64     `json:"serial,omitempty"`
 	Time    time.Time `json:"time,omitzero"`
 	Copied  string    `json:"copied,omitempty"` // which write of the record the State comes from
+	// Wrote has the times of the later entries that this directory has made, under whatever user, host and path.
+	Wrote []time.Time `json:"wrote,omitempty"`
 }
 
 // SnapshotUse is what has happened since a snapshot was taken.

@@ -119,7 +119,7 @@ func (s statusText) footnotes(title string, lines []string) string {
 func (s statusText) hanging(before, text string) string {
 	indent := ansi.StringWidth(before)
 	if width, _ := s.Size(); s.Terminal != nil {
-		text = ansi.Wrap(text, max(20, width-1-indent), "")
+		text = look.Wrap(text, max(20, width-1-indent))
 	}
 	return before + strings.ReplaceAll(text, "\n", "\n"+strings.Repeat(" ", indent)) + "\n"
 }

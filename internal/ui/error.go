@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/charmbracelet/x/ansi"
-
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/config/hclfile"
@@ -139,7 +137,7 @@ func wrap(text string, width int) string {
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
 		if !strings.HasPrefix(line, "    ") {
-			lines[i] = ansi.Wordwrap(line, width, "")
+			lines[i] = look.Wrap(line, width)
 		}
 	}
 	return strings.Join(lines, "\n")

@@ -1,6 +1,6 @@
 // Package ui prints plans, events, statuses and errors, as text for people or as JSON or YAML for programs.
 //
-// Results, such as a plan or a table, go to stdout. Progress, stage times and errors go to stderr, so "slipway status
+// Results, such as a plan or a table, go to stdout. Progress and errors go to stderr, so "slipway status
 // >file" captures only the result. With -o json, stdout has one document, or one event per line for a command that
 // changes something. With -o yaml, it has the same documents, each after a line "---". In the comments of this package,
 // "JSON" includes YAML.
@@ -31,12 +31,14 @@ const (
 	Text Format = "text"
 	JSON Format = "json"
 	YAML Format = "yaml"
+	// Markdown is [Text], except that [Output.Plan] writes a comment for a pull request.
+	Markdown Format = "markdown"
 )
 
-// ParseFormat parses the value of the -o flag: "text", "json" or "yaml".
+// ParseFormat parses the value of the -o flag: "text", "json", "yaml" or "markdown".
 func ParseFormat(s string) (Format, error) {
 	switch f := Format(s); f {
-	case Text, JSON, YAML:
+	case Text, JSON, YAML, Markdown:
 		return f, nil
 	}
 	return "", fmt.Errorf("unknown output format %q: use text, json or yaml; where a verb writes a file, --out names it", s)
@@ -53,8 +55,9 @@ type Output struct {
 	// AdaptRemedy fits the remedy of an error to the running command. It may be nil.
 	AdaptRemedy func(string) string
 
-	format   Format
-	out, err look.Stream
+	format     Format
+	isMarkdown bool
+	out, err   look.Stream
 }
 
 // New returns an Output that writes to stdout and stderr in format. It uses colour on terminals, and respects NO_COLOR,
@@ -63,7 +66,11 @@ func New(stdout, stderr io.Writer, format Format) *Output {
 	if format == YAML {
 		stdout, stderr, format = yamlDocuments{stdout}, yamlDocuments{stderr}, JSON
 	}
-	return &Output{format: format, out: look.NewStream(stdout, os.Getenv), err: look.NewStream(stderr, os.Getenv)}
+	o := &Output{format: format, out: look.NewStream(stdout, os.Getenv), err: look.NewStream(stderr, os.Getenv)}
+	if format == Markdown {
+		o.format, o.isMarkdown = Text, true
+	}
+	return o
 }
 
 // IsTerminal reports whether stdout is a terminal, and not a file or a pipe.
@@ -131,12 +138,11 @@ func (o *Output) Events() event.Sink {
 	return event.NewEncoder(o.out.W)
 }
 
-// Times prints a chart of the stage durations to stderr. It prints nothing for JSON output, or if Quiet is set.
-func (o *Output) Times(times []live.StageTime, elapsed time.Duration) {
-	if o.format == JSON || o.Quiet || len(times) == 0 {
-		return
+// LogTimes sends a chart of the stages' durations to the log, if there is one.
+func (o *Output) LogTimes(times []live.StageTime, elapsed time.Duration) {
+	if o.Log != nil && len(times) > 0 {
+		o.Log.Emit(event.Event{Kind: event.Done, Subject: "times", Message: live.TimeTable(times, elapsed)})
 	}
-	fmt.Fprint(o.err.W, "\n"+live.TimeTable(o.err, times, elapsed))
 }
 
 func (o *Output) hide(text string) string {

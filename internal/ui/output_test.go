@@ -33,7 +33,7 @@ func TestJSONActs(t *testing.T) {
 	f := o.StartProgress(live.Options{Title: "apply prod"})
 	f.Emit(event.Event{Kind: event.Started, Stage: "objects"})
 	f.Close()
-	o.Times(f.Times(), 0)
+	o.LogTimes(f.Times(), 0)
 	if stderr.Len() > 0 || !strings.Contains(stdout.String(), `"stage":"objects"`) {
 		t.Errorf("stdout: %q, stderr: %q", stdout, stderr)
 	}

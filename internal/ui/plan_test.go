@@ -16,10 +16,10 @@ const hash = "sha256:%08[1]x%056[1]d"
 
 // fresh is a plan for five bare machines.
 func fresh() *plan.Plan {
-	p := &plan.Plan{Format: plan.FormatVersion, Cluster: "prod", Kubernetes: "1.30.3",
+	p := &plan.Plan{Format: plan.FormatVersion, Cluster: "prod", Kubernetes: "1.30.3", Creates: true,
 		Warnings: []string{"cp-2: cgroup v1: Kubernetes will drop it in a release to come"}}
 	for i, name := range machines {
-		n := plan.Node{Name: name, Role: "control-plane", Address: fmt.Sprintf("10.0.0.%d", 11+i)}
+		n := plan.Node{Name: name, Role: "control-plane", Address: fmt.Sprintf("10.0.0.%d", 11+i), Added: true}
 		files := 24
 		if strings.HasPrefix(name, "w-") {
 			n.Role, files = "worker", 9
@@ -97,10 +97,14 @@ func upgrade() *plan.Plan {
 	for i, name := range machines {
 		role := map[bool]string{true: "worker", false: "control-plane"}[strings.HasPrefix(name, "w-")]
 		p.Nodes = append(p.Nodes, plan.Node{Name: name, Role: role, Address: fmt.Sprintf("10.0.0.%d", 11+i), Changes: []node.Change{
-			{ID: "binary /usr/local/bin/kube", Action: node.Update, Before: fmt.Sprintf(hash, 1), After: fmt.Sprintf(hash, 2)}, {ID: "unit kubelet.service", Action: node.Restart},
+			{ID: "binary /usr/local/bin/kube", Action: node.Update, Before: fmt.Sprintf(hash, 1), After: fmt.Sprintf(hash, 2)},
+			{ID: "unit kubelet.service", Action: node.Restart, Reason: "inputs changed: binary /usr/local/bin/kube"},
 		}})
 	}
-	p.Programs = []plan.Program{
+	p.Causes = []plan.Cause{{What: "kubernetes", Action: node.Update, Value: `"1.30.3"`, Place: "cluster.hcl:2"}}
+	p.Effects = []string{"The API stays up"}
+	p.Risks = plan.RestartPrograms.Lists("These control planes restart", machines[:3])
+	p.Restarts = []plan.Program{
 		{Name: "kube-apiserver", Nodes: []string{"cp-1", "cp-2", "cp-3"}, From: "slipway.local/kube:v1.29.4", To: "slipway.local/kube:v1.30.3", Flags: []plan.Flag{
 			{Name: "audit-log-maxage", Before: "--audit-log-maxage=30", After: "--audit-log-maxage=90"}, {Name: "gone", Before: "--gone"}, {Name: "new", After: "--new=1"},
 		}},
@@ -116,7 +120,7 @@ func TestPlanHasNoSumWithoutAllEstimates(t *testing.T) {
 	p := upgrade()
 	p.Steps[1].Estimate = 0
 	o, stdout, _ := output(Text)
-	if err := o.Plan(p, false); err != nil || strings.Contains(stdout.String(), " in all") {
+	if err := o.Plan(p, false); err != nil || strings.Contains(stdout.String(), "as measured") {
 		t.Errorf("%v\n%s", err, stdout)
 	}
 }
@@ -184,7 +188,7 @@ func TestPlanIsShort(t *testing.T) {
 func TestStepsGoToStderrAsTextOnly(t *testing.T) {
 	steps := []plan.Step{{Name: "stop", Nodes: []string{"cp-1"}, Does: "etcd stops", Estimate: 7}}
 	for format, want := range map[Format]string{
-		Text: "In this order STEP NODES WHAT TAKES 1. stop cp-1 etcd stops ~7s About 7s in all, as measured on this cluster.",
+		Text: "In this order, in about 7s as measured on this cluster 1. stop cp-1: etcd stops (~7s)",
 		JSON: "",
 	} {
 		var stdout, stderr strings.Builder

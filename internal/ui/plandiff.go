@@ -20,18 +20,20 @@ import (
 // longDiff is the maximum number of lines that a plan shows of one diff, unless --full is given.
 const longDiff = 40
 
-// diff writes the unified diff of two texts, or where it was shown already.
-func (w *planWriter) diff(of, before, after string) {
+// diff writes the unified diff of two texts.
+func (w *planWriter) diff(before, after string) {
 	const margin = "      "
-	text, err := difflib.GetUnifiedDiffString(difflib.UnifiedDiff{A: lines(before), B: lines(after), Context: 3})
+	context := 2
+	if w.full {
+		context = 3
+	}
+	text, err := difflib.GetUnifiedDiffString(difflib.UnifiedDiff{A: lines(before), B: lines(after), Context: context})
 	if err != nil { // only a failing writer makes one, and a string builder does not fail
 		text = err.Error()
 	}
-	if first, ok := w.seen[text]; ok && first != of {
-		w.printf("%s%s\n", margin, w.Dim.Render("the same as on "+first))
-		return
+	if !w.full { // the numbers of lines would tell equal changes apart, and are wrong without the derived lines
+		text = strings.TrimPrefix(hunkHead.ReplaceAllString(text, "@@"), "@@\n")
 	}
-	w.seen[text] = of
 	all := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
 	shown := all
 	if !w.full && len(all) > longDiff {
@@ -44,6 +46,8 @@ func (w *planWriter) diff(of, before, after string) {
 		w.printf("%s%s\n", margin, w.Dim.Render(fmt.Sprintf("%s %s more", w.Cut, look.Plural(rest, "line"))))
 	}
 }
+
+var hunkHead = regexp.MustCompile(`(?m)^@@ .* @@$`)
 
 func (w *planWriter) diffLine(line string) string {
 	line = strings.TrimRight(look.Printable(strings.ReplaceAll(line, "\t", "    ")), " ")

@@ -210,7 +210,7 @@ func (f *full) start(t *testing.T) {
 }
 
 // rewriteStage matches the end of the stage that rewrites the Secrets.
-var rewriteStage = regexp.MustCompile(`cluster +encrypt +done in ([^,\n]+)`)
+var rewriteStage = regexp.MustCompile(`(?s): encrypt \(.*?: done in ([^,\n]+)`)
 
 func (f *full) rotate(t *testing.T) {
 	whole := f.run(t, 0, "", "certs", "rotate", "--yes")

@@ -75,7 +75,7 @@ func manifestsFollow(c *harness.Cluster, file, body string) {
 		"shop.yaml": shopManifests, "moved.yaml": strings.Replace(deployment, "replicas: 1", "replicas: 2", 1),
 		"colours/kustomization.yaml": "namespace: shop\nconfigMapGenerator:\n  - name: colours\n    literals: [sky=grey]\n",
 	})
-	c.Says(c.Run("plan", "-f", file), 2, "- replicas: 1", "+ replicas: 2", "no manifest declares it any more", "your manifests: 1 to create, 1 to change, 1 to delete")
+	c.Says(c.Run("plan", "-f", file), 2, "- replicas: 1", "+ replicas: 2", "no manifest declares it any more", "change 3 objects of your manifests")
 	c.Says(c.Run("apply", "-f", file, "--yes=false"), 3, "nothing was changed", "ConfigMap shop/colours-")
 	c.Must("apply", "-f", file)
 	if now := get("jsonpath={.metadata.uid}", "deployment", "shop"); now != uid {

@@ -38,7 +38,7 @@ func TestKilledJoins(t *testing.T) {
 		k := joinKill{after: after}
 		log := c.KilledAfter("cp-2", k.after, c.Ticket("cp-2")+harness.WithCertificateKey)
 		k.away = c.Answers("cp-1", 2*time.Minute)
-		k.doing, k.left = harness.RunningStages(log), membership(c, "cp-1")
+		k.doing, k.left = harness.LastStep(log), membership(c, "cp-1")
 		start := time.Now()
 		joinsWhole(c)
 		k.next = time.Since(start)

@@ -69,7 +69,7 @@ func TestKubeadmIsTakenOver(t *testing.T) {
 	timed("losses are accepted by name", func() { acceptLosses(c, file) })
 	timed("a newer etcd converts its data", func() { convertEtcd(c, file) })
 	timed("plan", func() {
-		out := c.Want(2, "plan", "-f", file, "--take-over")
+		out := c.Want(2, "plan", "-f", file, "--take-over", "--full")
 		for _, want := range []string{"/etc/kubernetes/manifests/etcd.yaml", "10-kubeadm.conf", "DaemonSet kube-flannel/kube-flannel-ds", "ConfigMap kube-system/kubeadm-config", "/var/lib/slipway-removed/kubeadm-"} {
 			if !strings.Contains(out, want) {
 				t.Errorf("the plan does not speak of %s:\n%s", want, out)

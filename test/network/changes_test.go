@@ -138,7 +138,7 @@ func (c *changingNetwork) applyUnderLoad(file string, mtu int, gap bool) string 
 		defer l.stop()
 	}
 	r := c.Run("apply", "-f", file)
-	c.Says(r, 0, "cp-1 network done", "w-1 network done")
+	c.Says(r, 0, ": network (")
 	service, _, _ := strings.Cut(c.service, ":")
 	if left := c.Exec("cp-1", "conntrack", "-L", "--orig-dst", service, "--reply-src", service); strings.Contains(left, "SYN_SENT") {
 		c.T.Errorf("connections that missed the Service's rules are left:\n%s", left)

@@ -110,7 +110,7 @@ func upgradesPlanes(c *harness.Cluster, planes []string) {
 	c.T.Helper()
 	killed := func(machine, arguments string, after time.Duration) {
 		log := c.KilledAfter(machine, after, arguments)
-		c.T.Logf("killed in %s", harness.RunningStages(log))
+		c.T.Logf("killed in %s", harness.LastStep(log))
 	}
 	timed := func(machine, words, arguments string) string {
 		start := time.Now()

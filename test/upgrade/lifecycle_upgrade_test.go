@@ -4,6 +4,7 @@ package upgrade
 
 import (
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -45,9 +46,9 @@ func (l *lifecycle) unknownFlagIsRefused(t *testing.T) {
 func (l *lifecycle) upgrade(t *testing.T) {
 	l.writeNext(l.settings(""))
 	plan := l.Run("plan", "-f", l.file)
-	l.Says(plan, 2, "to "+l.nextVersion+", in this order", "/etc/kubernetes/authentication.yaml")
-	if n := strings.Count(plan.Stdout, "restarts kube-apiserver"); n != 3 {
-		t.Errorf("the plan restarts %d API servers:\n%s", n, plan.Stdout)
+	l.Says(plan, 2, "to "+l.nextVersion+".", "Clients will notice", "/etc/kubernetes/authentication.yaml")
+	if !regexp.MustCompile(`↻ kube-apiserver.* on cp-1, cp-2, cp-3`).MatchString(plan.Stdout) {
+		t.Errorf("the plan does not restart all API servers:\n%s", plan.Stdout)
 	}
 	l.mustLog("apply", "-f", l.file)
 	l.hasSnapshot()

@@ -20,7 +20,7 @@ func TestSELinux(t *testing.T) {
 	})
 	v.Part("a wrong label is shown and corrected", func(*testing.T) {
 		v.ssh("chcon -t tmp_t /usr/local/bin/runc")
-		v.Says(v.Run("plan"), 2, `/usr/local/bin/runc has the SELinux type "tmp_t", want "bin_t"`, "0 to create, 1 to change, 0 to delete")
+		v.Says(v.Run("plan"), 2, `/usr/local/bin/runc has the SELinux type "tmp_t", want "bin_t"`, "Nothing restarts")
 		v.Must("apply")
 		const paths = "/usr/local/bin /opt/cni /etc/kubernetes /etc/containerd /etc/systemd /etc/fstab /var/lib/kubelet/config.yaml"
 		if out := v.ssh("restorecon -R -n -v " + paths); out != "" {

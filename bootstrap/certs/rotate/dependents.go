@@ -420,7 +420,7 @@ func refreshTokensOn(ctx context.Context, via *reach.Reach, m *reach.Machine, si
 		return nil
 	}
 	restart := func(ctx context.Context) error {
-		sink.Emit(event.Event{Kind: event.Changed, Subject: string(node.KubeletUnitID), Message: "restart: its pods need new tokens"})
+		sink.Emit(event.Event{Kind: event.Changed, Minor: true, Subject: string(node.KubeletUnitID), Message: "restart: its pods need new tokens"})
 		if err := agent.Do(ctx, m.Agent, call.RestartKubelet, call.None{}); err != nil {
 			return err
 		}

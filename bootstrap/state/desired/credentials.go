@@ -129,21 +129,6 @@ func ReadCredentials(via *reach.Reach) (map[string][]byte, error) {
 		}
 		all[name] = bytes.TrimSpace(text)
 	}
-	for program, files := range via.Cluster.Files {
-		for flag, file := range files {
-			all["the file for --"+flag+" of "+program] = slices.Concat(append([][]byte{file.File.Content}, file.File.Parts...)...)
-		}
-	}
-	for _, h := range via.Cluster.Hosts { // the declaration, whose settings are recorded, has none of these
-		block := strings.TrimSpace("host " + h.Name)
-		all["the nodes of "+block], all["the modules of "+block] = fmt.Append(nil, h.Nodes), fmt.Append(nil, h.Modules)
-		for key, value := range h.Sysctls {
-			all[key+" of "+block] = []byte(value)
-		}
-		for path, file := range h.Files {
-			all[path+" of "+block] = fmt.Appendf(nil, "%o %s", file.Mode, file.Content)
-		}
-	}
 	controllers, err := readBMCs(via)
 	if err != nil {
 		return nil, err
@@ -170,4 +155,28 @@ func routerPasswords(c *config.Cluster) (map[netip.Addr]string, error) {
 		passwords[p.Router] = password
 	}
 	return passwords, nil
+}
+
+// DescribeFiles returns the settings of host blocks and the files of flags, as [ReadCredentials] does with secrets.
+func DescribeFiles(via *reach.Reach) map[string][]byte {
+	all := map[string][]byte{}
+	if via.LocalNode != "" {
+		return all
+	}
+	for program, files := range via.Cluster.Files {
+		for flag, file := range files {
+			all["the file for --"+flag+" of "+program] = slices.Concat(append([][]byte{file.File.Content}, file.File.Parts...)...)
+		}
+	}
+	for _, h := range via.Cluster.Hosts { // the declaration, whose settings are recorded, has none of these
+		block := strings.TrimSpace("host " + h.Name)
+		all["the nodes of "+block], all["the modules of "+block] = fmt.Append(nil, h.Nodes), fmt.Append(nil, h.Modules)
+		for key, value := range h.Sysctls {
+			all[key+" of "+block] = []byte(value)
+		}
+		for path, file := range h.Files {
+			all[path+" of "+block] = fmt.Appendf(nil, "%o %s", file.Mode, file.Content)
+		}
+	}
+	return all
 }

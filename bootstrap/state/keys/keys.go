@@ -26,7 +26,7 @@ func Ensure(ctx context.Context, via *reach.Reach) error {
 	issued, err := via.Certs.Ensure(via.Cluster, time.Now())
 	for _, i := range issued {
 		if i.Name != pki.SuperAdmin && !hasOwnKubeletCertificates(via, i.Node) {
-			via.Sink.Emit(event.Event{Kind: event.Changed, Node: i.Node, Subject: "certificate " + i.Name,
+			via.Sink.Emit(event.Event{Kind: event.Changed, Minor: true, Node: i.Node, Subject: "certificate " + i.Name,
 				Message: i.Reason})
 		}
 	}

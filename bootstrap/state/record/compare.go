@@ -20,9 +20,15 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// base returns the serial that this state directory last applied. known is false for a new directory, and for one
-// whose last apply the cluster has forgotten.
+// base returns the serial of the last apply that the operator's files build on, if that is known.
 func (l *Log) base() (serial int64, known bool) {
+	serial, known = l.lastOwnApply()
+	return max(serial, l.contained), known || l.contained > 0
+}
+
+// lastOwnApply returns the serial that this state directory last applied. known is false for a new directory, and for one
+// whose last apply the cluster has forgotten.
+func (l *Log) lastOwnApply() (serial int64, known bool) {
 	own := l.cursor
 	if !own.Applied || own.Serial > l.Last().Serial {
 		return 0, false
@@ -34,7 +40,7 @@ func (l *Log) base() (serial int64, known bool) {
 	return own.Serial, true
 }
 
-// UnseenEntries returns the entries after the last one that this state directory applied, oldest first.
+// UnseenEntries returns the entries after the last one that the state directory or the checkout knows, oldest first.
 func (l *Log) UnseenEntries() []Entry {
 	if l.last == nil {
 		return nil
@@ -48,7 +54,9 @@ func (l *Log) OthersEntries() []Entry { return slices.DeleteFunc(l.UnseenEntries
 
 // isOwn reports whether e comes from this state directory. Such an entry is unseen if its command was killed while it was
 // stored, or has not compared the manifests with earlier entries of others.
-func (l *Log) isOwn(e Entry) bool { return e.Operator == lock.Operator(l.via) }
+func (l *Log) isOwn(e Entry) bool {
+	return e.Operator == lock.Operator(l.via) || slices.ContainsFunc(l.cursor.Wrote, e.Time.Equal)
+}
 
 // AppliedOverSSH returns the entry that has last applied the cluster's settings, if that command ran over SSH, and
 // otherwise nil. It reads the record on the connected control planes, and needs no API server.
@@ -103,7 +111,8 @@ func (l *Log) DescribeReverts(in Inputs, confirmed ...string) (out []string) {
 		out = append(out, who+", and this file undoes these changes: "+
 			strings.Join(sanitize.Lines(undone[serial], shownSettings), ", "))
 	}
-	if e, earlier := l.superseded(func(e Entry) string { return e.File }, in.digest); earlier && in.objects {
+	missesFile := slices.ContainsFunc(l.OthersEntries(), func(e Entry) bool { return e.File != "" })
+	if e, earlier := l.superseded(func(e Entry) string { return e.File }, in.digest); earlier && in.objects && missesFile {
 		out = append(out, fmt.Sprintf("This file is an earlier one: it was last applied as serial %d, and "+
 			"another one since", e.Serial))
 	}
@@ -186,6 +195,8 @@ type Inputs struct {
 	digest  string
 	values  map[string]string // as Setting.Value
 	objects bool              // the manifests are applied, too
+	texts   map[string]string // of the cluster file's settings, which hold no secrets
+	secrets map[string]string // those of values that git cannot have
 }
 
 // NewInputs returns the [Inputs] of via's cluster file, which has that digest. It reads the credentials that the file
@@ -201,16 +212,24 @@ func NewInputs(via *reach.Reach, digest string, objects map[string][]byte) (Inpu
 		in.add(via.Certs, objectPrefix+id, text)
 	}
 	credentials, err := desired.ReadCredentials(via)
+	if err != nil {
+		return in, err
+	}
+	in.secrets = map[string]string{}
 	for name, text := range credentials {
 		in.add(via.Certs, name, text)
+		in.secrets[name] = in.values[name]
 	}
-	return in, err
+	for name, text := range desired.DescribeFiles(via) {
+		in.add(via.Certs, name, text)
+	}
+	return in, nil
 }
 
 // newSettings describes only what the cluster file itself says.
 func newSettings(via *reach.Reach) (Inputs, error) {
-	in := Inputs{values: map[string]string{}}
 	settings, err := config.Settings(via.Cluster)
+	in := Inputs{values: map[string]string{}, texts: settings}
 	for key, text := range settings {
 		in.add(via.Certs, key, []byte(text))
 	}

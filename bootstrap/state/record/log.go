@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/bundle/release"
+	"github.com/slipway/slipway/internal/checkout"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
@@ -27,6 +28,11 @@ type Log struct {
 	cursor statedir.Cursor
 	// informed says that the command knows all earlier entries, or has compared everything with them.
 	informed bool
+
+	// [Log.UseCheckout] sets these.
+	source    *Source
+	contained int64  // serial of the last apply whose inputs the checkout has seen; 0 for none
+	lacked    *Entry // the last apply, if the checkout lacks its commit
 }
 
 // Sync connects to the control planes, loads the keys, reads the record, and updates the state directory from it.
@@ -145,7 +151,7 @@ func (l *Log) Add(ctx context.Context, command string, in Inputs) error {
 func (l *Log) Acknowledge() error {
 	last := l.Last()
 	l.cursor.Cluster = node.OriginalID(l.via.Certs.ClusterID())
-	l.cursor.Applied, l.cursor.Serial, l.cursor.Time = true, last.Serial, last.Time
+	l.cursor.Applied, l.cursor.Serial, l.cursor.Time, l.cursor.Wrote = true, last.Serial, last.Time, nil
 	return l.saveCursor()
 }
 
@@ -169,7 +175,9 @@ func (l *Log) advance(command string) {
 	r.Entry = Entry{
 		Serial: serial + 1, Time: time.Now().UTC(), Command: command, Operator: operator,
 		Slipway: release.CurrentBuild().Version, Kubernetes: cmp.Or(r.Kubernetes, via.Cluster.Kubernetes),
+		Source: l.source, Job: checkout.Job(),
 	}
+	l.cursor.Wrote = append(l.cursor.Wrote[max(0, len(l.cursor.Wrote)-historyLength):], r.Time)
 }
 
 func (l *Log) setInputs(in Inputs) error {
@@ -238,8 +246,11 @@ func Amend(ctx context.Context, via *reach.Reach, api *kube.Client, command stri
 	if err := a.applyTo(l.last, via); err != nil {
 		return err
 	}
-	if err := store(ctx, via, api, l.last, false); err != nil || !l.informed || !l.cursor.Applied {
+	if err := store(ctx, via, api, l.last, false); err != nil || via.Dir == nil || via.ReadOnly {
 		return err
+	}
+	if !l.informed || !l.cursor.Applied {
+		return l.saveCursor()
 	}
 	return l.Acknowledge()
 }

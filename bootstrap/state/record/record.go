@@ -49,11 +49,23 @@ type Entry struct {
 	Kubernetes string    `json:"kubernetes"`
 	// Bundles has the digests of the bundles that the command has installed, by architecture.
 	Bundles map[string]string `json:"bundles,omitempty"`
+	Source  *Source           `json:"source,omitempty"` // nil unless it is an apply of files in git
+	Job     string            `json:"job,omitempty"`    // URL of the CI job
 }
 
 // String returns one line that says who ran which command, and when.
 func (e Entry) String() string {
-	return sanitize.Line(fmt.Sprintf("%s ran slipway %s at %s (serial %d)", e.Operator, e.Command,
+	who, from := e.Operator, ""
+	if e.Job != "" {
+		who = "The job " + e.Job
+	}
+	if e.Source != nil {
+		from = " from commit " + e.Source.Commit.Short()
+	}
+	if e.Source != nil && !e.Source.Clean {
+		from += " with edits"
+	}
+	return sanitize.Line(fmt.Sprintf("%s ran slipway %s%s at %s (serial %d)", who, e.Command, from,
 		e.Time.UTC().Format("2006-01-02 15:04:05 MST"), e.Serial))
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/reach"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/base/secret"
 	"github.com/slipway/slipway/internal/client/helm"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -58,8 +59,15 @@ func (r *release) id() string { return r.Namespace + "/" + r.Name }
 func (r *release) isPending() bool { return r.change == nil || r.change.action != keep }
 
 // Validate checks the values files and the local charts of c. It needs neither Helm nor a network, so it does not
-// render the charts.
+// render the charts. It skips values from the environment that are not set, as in a job without secrets.
 func Validate(c *config.Cluster) error {
+	c = new(*c)
+	c.Charts = slices.Clone(c.Charts)
+	for i, chart := range c.Charts {
+		c.Charts[i].ValuesFiles = slices.DeleteFunc(slices.Clone(chart.ValuesFiles), func(f config.ManifestPath) bool {
+			return secret.IsEnv(f.Path) && !secret.Exists(f.Path)
+		})
+	}
 	_, err := load(c, func(chart config.Chart) (*helm.Archive, error) {
 		if chart.IsRemote() {
 			return nil, nil

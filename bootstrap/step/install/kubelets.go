@@ -12,7 +12,7 @@ import (
 // user sees.
 func RestartKubelets(ctx context.Context, via *reach.Reach, machines []*reach.Machine, why string) error {
 	return via.RunParallelStage("rejoin", machines, func(m *reach.Machine, sink event.Sink) error {
-		sink.Emit(event.Event{Kind: event.Changed, Subject: string(node.KubeletUnitID), Message: "restart: " + why})
+		sink.Emit(event.Event{Kind: event.Changed, Minor: true, Subject: string(node.KubeletUnitID), Message: "restart: " + why})
 		return m.RestartKubelet(ctx)
 	})
 }

@@ -124,6 +124,7 @@ func (r *Rollout) rollStep(m *reach.Machine, does string) plan.Step {
 		does = "drained; " + does
 	}
 	s := step.OnMachines(r.Via, name, does, []*reach.Machine{m}, r.Roll)[0]
+	s.Routine = !node.NeedsRollout(m.Changes)
 	change := s.Run
 	s.Run = func(ctx context.Context) error { return r.gateControlPlane(ctx, m, change) }
 	return s
@@ -140,6 +141,9 @@ func (r *Rollout) WorkerSteps(machines []*reach.Machine, disrupted func(*reach.M
 		func(ctx context.Context, m *reach.Machine, sink event.Sink) error {
 			return m.Converge(ctx, m.State, sink)
 		})
+	if len(steps) > 0 {
+		steps[0].Routine = true
+	}
 	for i, batch := range r.batches(busy) {
 		does := "changed, Ready again"
 		if slices.ContainsFunc(batch, r.changesVersionOf) || slices.ContainsFunc(batch, r.drains) {
@@ -262,7 +266,7 @@ func (r *Rollout) OutageWarnings(machines []*reach.Machine, voters int) []string
 	if voters >= 3 || !slices.ContainsFunc(machines, r.RestartsEtcd) {
 		return nil
 	}
-	return []string{"with fewer than three control planes, the API stops whenever a member of etcd restarts"}
+	return []string{"The API has an outage: with fewer than three control planes, the API stops whenever a member of etcd restarts"}
 }
 
 // pausesEtcd reports whether the plan has skipped so many control planes that etcd can spare none of the others. It does
@@ -382,7 +386,7 @@ func (r *Rollout) successorConditions(ctx context.Context, m *reach.Machine, sin
 			Test: func(ctx context.Context) error {
 				released, err := r.Via.API().ReplaceLeader(ctx, candidate, identity)
 				if released {
-					sink.Emit(event.Event{Kind: event.Changed, Subject: "Lease " + candidate.Name, Message: "released"})
+					sink.Emit(event.Event{Kind: event.Changed, Minor: true, Subject: "Lease " + candidate.Name, Message: "released"})
 				}
 				return err
 			}})

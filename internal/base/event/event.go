@@ -17,15 +17,16 @@ type Kind string
 
 // The kinds of events.
 const (
-	Step     Kind = "step"     // step Done of Total of the plan begins: Subject is its name, Message what it does
-	Started  Kind = "started"  // a stage or subject began
-	Progress Kind = "progress" // Done of Total units (bytes, nodes, conditions)
-	Changed  Kind = "changed"  // the subject was changed on the machine
-	Done     Kind = "done"     // a stage or subject succeeded
-	Waiting  Kind = "waiting"  // a condition is not met yet; Message says why
-	Warning  Kind = "warning"  // something needs attention, but the work continues
-	Failed   Kind = "failed"   // a stage or subject failed; Message is the error
-	Ran      Kind = "ran"      // for logs only: a command ended on a node; Subject is its arguments, Message its exit status
+	Step     Kind = "step"      // step Done of Total of the plan begins: Subject is its name, Message what it does
+	StepDone Kind = "step-done" // that step has succeeded, after Seconds
+	Started  Kind = "started"   // a stage or subject began
+	Progress Kind = "progress"  // Done of Total units (bytes, nodes, conditions)
+	Changed  Kind = "changed"   // the subject was changed on the machine
+	Done     Kind = "done"      // a stage or subject succeeded
+	Waiting  Kind = "waiting"   // a condition is not met yet; Message says why
+	Warning  Kind = "warning"   // something needs attention, but the work continues
+	Failed   Kind = "failed"    // a stage or subject failed; Message is the error
+	Ran      Kind = "ran"       // for logs only: a command ended on a node; Subject is its arguments, Message its exit status
 )
 
 // Event is one progress report about a stage or a subject. It never holds a secret.
@@ -40,7 +41,8 @@ type Event struct {
 	Done    int64     `json:"done,omitempty"`
 	Total   int64     `json:"total,omitempty"`
 	Items   bool      `json:"items,omitempty"`   // Done and Total count things, however many, and not bytes
-	Seconds float64   `json:"seconds,omitempty"` // duration of the command, for [Ran]
+	Seconds float64   `json:"seconds,omitempty"` // duration, for [Ran] and [StepDone]
+	Minor   bool      `json:"minor,omitempty"`   // the change is one of many, which a person wants only counted
 }
 
 // Sink receives events. Implementations are safe for concurrent use, and do not block for long.

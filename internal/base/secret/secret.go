@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	envPrefix = "env:"
+	// EnvPrefix begins a source that names a variable of the environment.
+	EnvPrefix = "env:"
 	maxSize   = 256 << 10
 	// pipeTimeout leaves the pipe's writer time to ask for a passphrase. Without a writer, a named pipe blocks for ever.
 	pipeTimeout = time.Minute
@@ -29,14 +30,23 @@ const (
 var pipes sync.Map
 
 // IsEnv reports whether source names a variable of the environment.
-func IsEnv(source string) bool { return strings.HasPrefix(source, envPrefix) }
+func IsEnv(source string) bool { return strings.HasPrefix(source, EnvPrefix) }
+
+// Exists reports whether there is such a file or pipe, or whether that variable has a value.
+func Exists(source string) bool {
+	if name, is := strings.CutPrefix(source, EnvPrefix); is {
+		return os.Getenv(name) != ""
+	}
+	_, err := os.Stat(source)
+	return err == nil
+}
 
 // Read returns the secret that source names. It refuses a file or a pipe whose mode gives its group or others any access,
 // and a secret of more than 256 KiB. A pipe is read once, and later calls return the same result.
 //
 // Errors never contain the secret, and the caller must name source in them. Read is safe for concurrent use.
 func Read(source string) ([]byte, error) {
-	if name, is := strings.CutPrefix(source, envPrefix); is {
+	if name, is := strings.CutPrefix(source, EnvPrefix); is {
 		value := os.Getenv(name)
 		if value == "" {
 			return nil, errors.New("that variable of the environment is not set, or is empty")

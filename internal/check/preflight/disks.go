@@ -55,7 +55,8 @@ func (j *judge) slowDisk() {
 	if took <= slowSync {
 		return
 	}
-	what := fmt.Sprintf("its disk is slow for etcd: 99 of 100 small writes to /var/lib/etcd are synced within %s, and that should be 10ms", took.Round(time.Millisecond))
+	what := fmt.Sprintf("its disk is slow for etcd: small writes to /var/lib/etcd take up to %s to sync (99th percentile), and etcd wants under 10ms",
+		took.Round(100*time.Microsecond))
 	if took > tooSlowSync && !j.cluster.Etcd.AllowSlowDisk {
 		j.failIfMendable(remedy+", try again when the machine has less to do, or write `etcd { allow_slow_disk = true }`", remedy, what)
 		return

@@ -22,6 +22,7 @@ import (
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 	"sigs.k8s.io/yaml"
 
+	"github.com/slipway/slipway/internal/base/secret"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
@@ -349,7 +350,11 @@ type Values map[string]any
 func ReadValues(c config.Chart) (Values, error) {
 	merged := map[string]any{}
 	for _, file := range c.ValuesFiles {
-		text, err := hclfile.ReadText(file.Path)
+		read := hclfile.ReadText
+		if secret.IsEnv(file.Path) {
+			read = secret.Read
+		}
+		text, err := read(file.Path)
 		if err != nil {
 			return nil, fmt.Errorf("%s cannot be read: %s", file.Path, hclfile.Reason(err))
 		}

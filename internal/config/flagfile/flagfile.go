@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/secret"
 	"github.com/slipway/slipway/internal/base/textfile"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
@@ -164,9 +165,18 @@ var clusterCertificate = regexp.MustCompile(`^` + layout.PKI +
 
 // Read reads and checks the operator's file for the flag of program, and the files that it refers to. A relative
 // reference starts at the referring file's directory. An absolute one stands for the file of the same base name in that
-// directory, unless it names one of the cluster's own certificates.
+// directory, unless it names one of the cluster's own certificates. name may be "env:NAME", whose text can refer to
+// no other file.
 func Read(program, flag, name string) (File, error) {
-	return ReadWith(program, flag, name, func(name string) ([]byte, error) { return textfile.Read(name, hclfile.MaxFile) })
+	return ReadWith(program, flag, name, func(part string) ([]byte, error) {
+		switch {
+		case !secret.IsEnv(name):
+			return textfile.Read(part, hclfile.MaxFile)
+		case part != name:
+			return nil, errors.New("a text from the environment can refer to no file, so embed its content")
+		}
+		return secret.Read(name)
+	})
 }
 
 // ReadWith is like [Read], but gets the content of each file from readFile.

@@ -118,6 +118,7 @@ func fileFunc(r *Reader, dir string) function.Function {
 		}
 		r.provenance.current = append(r.provenance.current, written)
 		r.inputs.add("content", written, content)
+		r.inputs.sources = append(r.inputs.sources, path)
 		if IsPrivateFile(path) {
 			return cty.StringVal(string(content)).Mark(private), nil
 		}
@@ -136,6 +137,7 @@ func fileExistsFunc(r *Reader, dir string) function.Function {
 			return cty.NilVal, function.NewArgErrorf(0, "%s is not a regular file", written)
 		}
 		r.inputs.add("exists", written, []byte{b2i(exists)})
+		r.inputs.sources = append(r.inputs.sources, path)
 		return cty.BoolVal(exists), nil
 	})
 }

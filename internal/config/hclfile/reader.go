@@ -49,6 +49,7 @@ type Reader struct {
 	data     []byte          // a text that others may have written: it is not evaluated, and no file is read; nil for the operator's own file
 	body     *hclsyntax.Body // of all files; nil until they are parsed
 	files    sources
+	texts    []Text
 	diags    hcl.Diagnostics
 	inputs   inputs
 	vars     map[string]cty.Value // unknown where an error has been reported
@@ -136,6 +137,21 @@ func (r *Reader) Line(rng hcl.Range) string {
 // and fileexists().
 func (r *Reader) Digest() string { return r.inputs.digest() }
 
+// Text is the content of a cluster file. Unlike [Reader.Sources], it may hold sensitive values.
+type Text struct {
+	Path    string
+	Content []byte
+}
+
+// Texts returns the cluster files that were parsed.
+func (r *Reader) Texts() []Text { return r.texts }
+
+// Inputs returns the paths of the files that were read so far, and the results of [Section.Source].
+func (r *Reader) Inputs() []string { return r.inputs.sources }
+
+// GivenVariables returns the values of the variables that come from --var or the environment. They may be secret.
+func (r *Reader) GivenVariables() map[string]string { return r.inputs.variables }
+
 // HasVariables reports whether the file declares any variable.
 func (r *Reader) HasVariables() bool { return len(r.vars) > 0 }
 
@@ -188,6 +204,7 @@ func (r *Reader) parseFile(path string, src []byte) *hclsyntax.Body {
 		return nil
 	}
 	body := f.Body.(*hclsyntax.Body)
+	r.texts = append(r.texts, Text{path, src})
 	if n := hugeNumber(body); n != nil {
 		r.body = body // for [Reader.SettingAt]
 		r.Errorf(n.SrcRange, errOutOfRange.headline, "%s", errOutOfRange)
@@ -256,13 +273,23 @@ func (s sources) add(name string, f *hcl.File) {
 }
 
 // inputs holds a hash of each input that the reader has read.
-type inputs struct{ seen []string }
+type inputs struct {
+	seen      []string
+	sources   []string          // see [Reader.Inputs]
+	variables map[string]string // see [Reader.GivenVariables]
+}
 
 // add records content read as kind ("file", "var", …). Where it lay is not part of it, except for name,
 // so that a plan made in one checkout can be applied from another.
 func (in *inputs) add(kind, name string, content []byte) {
-	if kind == "file" {
-		name = ""
+	switch kind {
+	case "file":
+		in.sources, name = append(in.sources, name), ""
+	case "var":
+		if in.variables == nil {
+			in.variables = map[string]string{}
+		}
+		in.variables[name] = string(content)
 	}
 	in.seen = append(in.seen, fmt.Sprintf("%s %q %x", kind, name, sha256.Sum256(content)))
 }

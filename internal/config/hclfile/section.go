@@ -468,6 +468,17 @@ func expandHome(p string) (string, error) {
 	return filepath.Join(home, p[1:]), nil
 }
 
+// Source is like [Section.Path] for a file that may hold a secret. It returns "env:NAME" as it stands.
+func (s Section) Source(written string) (source string, err error) {
+	if source = written; !secret.IsEnv(written) || s.IsData() {
+		source, err = s.Path(written)
+	}
+	if err == nil {
+		s.inputs.sources = append(s.inputs.sources, source)
+	}
+	return source, err
+}
+
 // Secret is like [Section.File] for the source of a secret: see [secret.Read]. It returns "env:NAME" as it stands.
 //
 // Errors name the source. So it accepts a sensitive value only if that is a source, and thus not the secret itself.
@@ -546,5 +557,6 @@ func (s Section) Content(name, kind string) (text, from string, ok bool) {
 		return "", "", false
 	}
 	s.inputs.add("content", text, content)
+	s.inputs.sources = append(s.inputs.sources, path)
 	return string(content), text, true
 }

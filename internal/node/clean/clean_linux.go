@@ -154,7 +154,7 @@ func step(p *resource.Pass, name string, do func() error) error {
 	if err := do(); err != nil {
 		return fmt.Errorf("clean %s: %w", name, err)
 	}
-	p.Emit(event.Event{Kind: event.Changed, Subject: name, Message: "cleaned"})
+	p.Emit(event.Event{Kind: event.Changed, Minor: true, Subject: name, Message: "cleaned"})
 	return nil
 }
 

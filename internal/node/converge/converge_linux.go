@@ -201,7 +201,7 @@ func apply(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s n
 	report := func(id node.ResourceID, a node.Action, reason string) {
 		done++
 		p.Emit(event.Event{
-			Kind: event.Changed, Subject: string(id), Message: strings.TrimSuffix(string(a)+": "+reason, ": "),
+			Kind: event.Changed, Minor: true, Subject: string(id), Message: strings.TrimSuffix(string(a)+": "+reason, ": "),
 			Done: int64(done), Total: int64(max(done, total)),
 		})
 	}
@@ -336,7 +336,7 @@ func DeleteSparedImages(ctx context.Context, m machine.Machine) error {
 		func(id node.ResourceID) bool { _, user := node.UserImage(id); return !user })
 	p := resource.NewPass(m, inv, s)
 	report := func(id node.ResourceID, a node.Action, reason string) {
-		p.Emit(event.Event{Kind: event.Changed, Subject: string(id), Message: string(a) + ": " + reason})
+		p.Emit(event.Event{Kind: event.Changed, Minor: true, Subject: string(id), Message: string(a) + ": " + reason})
 	}
 	err = deleteOrphans(ctx, p, inv.Orphans(s), report, func(e *inventory.Entry) bool {
 		return e.ID.Kind() == node.KindImage && slices.Contains(spared, e.ID)

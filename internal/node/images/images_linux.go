@@ -31,7 +31,7 @@ func Load(ctx context.Context, m machine.Machine, list []*node.Image) error {
 	}
 	var errs []error
 	for _, i := range list {
-		m.Emit(event.Event{Kind: event.Changed, Subject: string(node.KindImage.ID(i.Ref))})
+		m.Emit(event.Event{Kind: event.Changed, Minor: true, Subject: string(node.KindImage.ID(i.Ref))})
 		for _, b := range (node.Resource{Image: i}).Blobs() {
 			errs = append(errs, m.Blobs().Remove(b.Digest))
 		}
@@ -103,7 +103,7 @@ func Remove(ctx context.Context, m machine.Machine, refs []string) error {
 		if err := client.RemoveWithAliases(ctx, i.Ref, i.Digest, last); err != nil {
 			return fmt.Errorf("remove image %s: %w", i.Ref, err)
 		}
-		m.Emit(event.Event{Kind: event.Changed, Subject: string(node.KindImage.ID(i.Ref)), Message: "removed"})
+		m.Emit(event.Event{Kind: event.Changed, Minor: true, Subject: string(node.KindImage.ID(i.Ref)), Message: "removed"})
 	}
 	return nil
 }

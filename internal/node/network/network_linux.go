@@ -70,7 +70,7 @@ func Adopt(ctx context.Context, m machine.Machine) error {
 		if err := durable.Rename(path, path+retiredHint); err != nil {
 			return err
 		}
-		m.Emit(event.Event{Kind: event.Changed, Subject: "network", Message: filepath.Base(path) + " is no longer used"})
+		m.Emit(event.Event{Kind: event.Changed, Minor: true, Subject: "network", Message: filepath.Base(path) + " is no longer used"})
 	}
 	select { // let pods that started with the old configuration get their addresses
 	case <-ctx.Done():

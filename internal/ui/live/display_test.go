@@ -235,7 +235,7 @@ func TestDisplayFallsBackToLines(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			tm := startTerminal(t, c.cols, c.rows, c.env...)
-			tm.await("payload")
+			tm.await("WARNING")
 			tm.press("\x03")
 			tm.end()
 			if _, raw := tm.screen(); strings.Contains(raw, "\x1b") {

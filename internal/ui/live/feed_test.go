@@ -45,6 +45,7 @@ func TestLines(t *testing.T) {
 	f := newLineFeed(plain(&b), Options{Title: "apply prod", Nodes: machines}, at)
 	for _, e := range events {
 		now = e.Time
+		e.Minor = e.Kind == event.Changed
 		f.Emit(e)
 	}
 	now = now.Add(time.Second)
@@ -74,11 +75,35 @@ func TestLinesAreFew(t *testing.T) {
 		f.Emit(event.Event{Kind: event.Progress, Node: "cp-1", Stage: "payload", Done: int64(i), Total: 10_000})
 		f.Emit(event.Event{Kind: event.Waiting, Node: "cp-2", Stage: "etcd", Message: "no leader"})
 	}
-	if n := strings.Count(b.String(), "payload"); n != 2 {
-		t.Errorf("%d lines of progress in ten seconds, want 2:\n%s", n, b.String())
+	if n := strings.Count(b.String(), "payload"); n != 1 {
+		t.Errorf("%d lines of progress in ten seconds, want 1:\n%s", n, b.String())
 	}
 	if n := strings.Count(b.String(), "no leader"); n != 1 {
 		t.Errorf("%d lines of one condition in ten seconds, want 1", n)
+	}
+}
+
+func TestStepsHaveTwoLinesOnAnyNumberOfMachines(t *testing.T) {
+	var b bytes.Buffer
+	f := newLineFeed(plain(&b), Options{}, func() time.Time { return time.Unix(0, 0).UTC() })
+	var nodes []string
+	for i := range 100 {
+		nodes = append(nodes, fmt.Sprint("w-", i+1))
+	}
+	stage := func(name string) {
+		for _, kind := range []event.Kind{event.Started, event.Progress, event.Changed, event.Done} {
+			for _, node := range append(nodes, "") {
+				f.Emit(event.Event{Kind: kind, Node: node, Stage: name, Minor: true})
+			}
+		}
+	}
+	stage("facts")
+	f.Emit(event.Event{Kind: event.Step, Subject: "load", Nodes: nodes, Message: "images are loaded", Done: 1, Total: 1})
+	stage("load")
+	f.Emit(event.Event{Kind: event.StepDone, Subject: "load", Done: 1, Total: 1, Seconds: 2})
+	want := "00:00:00  step 1 of 1: load (w-1 to w-100: images are loaded)\n00:00:00  step 1 of 1: done in 2.0s, 101 changes\n"
+	if diff := cmp.Diff(want, b.String()); diff != "" {
+		t.Error(diff)
 	}
 }
 
@@ -109,8 +134,7 @@ func TestBundleLines(t *testing.T) {
 
 func TestTimes(t *testing.T) {
 	tr := after(t, recorded(t), machines, time.Hour)
-	var b bytes.Buffer
-	golden(t, "times.txt", TimeTable(plain(&b), tr.times(tr.began.Add(time.Hour)), 0))
+	golden(t, "times.txt", TimeTable(tr.times(tr.began.Add(time.Hour)), 0))
 }
 
 func TestJSONFeed(t *testing.T) {
@@ -148,7 +172,7 @@ func TestLinesBreakSilences(t *testing.T) {
 	pass(15)
 	f.Emit(event.Event{Kind: event.Done, Stage: "defragment"})
 	pass(60) // as during a question
-	if got := strings.Count(b.String(), "running for"); got != 2 || !strings.Contains(b.String(), "defragment      running for 7.0s") {
-		t.Errorf("got %d signs of life, want two, the first after 7 s:\n%s", got, &b)
+	if got := strings.Count(b.String(), "running for"); got != 2 || !strings.Contains(b.String(), "defragment: running for 8.0s") {
+		t.Errorf("got %d signs of life, want two, the first after 8 s:\n%s", got, &b)
 	}
 }

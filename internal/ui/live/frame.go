@@ -157,7 +157,7 @@ func (v view) warnings(n int) []string {
 			text = w.about + ": " + text
 		}
 		prefix := " " + v.Warn.Bold(true).Render(v.Alert) + " "
-		for i, line := range strings.Split(ansi.Wordwrap(text, max(20, v.width-3), ""), "\n") {
+		for i, line := range strings.Split(ansi.Hardwrap(look.Wrap(text, max(20, v.width-3)), max(20, v.width-3), true), "\n") {
 			if i > 0 {
 				prefix = "   "
 			}
@@ -230,7 +230,7 @@ func (v view) mark(s *stage) string {
 // detail says in width columns what a stage has in hand.
 func (v view) detail(s *stage, width int) string {
 	if s.failed {
-		return v.Bad.Render(v.Trim(s.message, width))
+		return v.Bad.Render(v.TrimEnd(s.message, width))
 	}
 	if !s.ended.IsZero() {
 		if s.changed > 0 {
@@ -239,7 +239,10 @@ func (v view) detail(s *stage, width int) string {
 		return ""
 	}
 	if wait := s.wait(); wait != "" {
-		return v.Warn.Render(v.Trim("waiting: "+wait, width))
+		if text := "waiting: " + wait; len(text) <= width {
+			return v.Warn.Render(text)
+		}
+		return v.Warn.Render(v.TrimEnd("waiting: "+s.reason(), width))
 	}
 	if done, total := s.sum(); total > 0 && done < total {
 		return v.gauge(s, done, total, width)
@@ -263,7 +266,7 @@ func (v view) outcome(l *lane, s *stage) string {
 		changed += s.changed
 	}
 	if changed == 0 {
-		return v.Dim.Render("as it should be")
+		return v.Dim.Render("nothing changed")
 	}
 	return fmt.Sprintf("%d changed", changed)
 }

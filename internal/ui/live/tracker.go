@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/charmbracelet/x/ansi"
-
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/ui/look"
 )
@@ -43,6 +41,7 @@ type stage struct {
 	waits        []notice // conditions that it waits for, by subject, latest last
 	waiting      bool     // nothing has moved since the latest of them
 	changed      int
+	announced    bool // a line of the log has said that it runs
 	progress
 }
 
@@ -105,6 +104,9 @@ func (t *tracker) named(name string) []*stage {
 func (t *tracker) take(e event.Event, now time.Time) *stage {
 	if e.Kind == event.Step {
 		t.planStep = fmt.Sprintf("step %d of %d: %s", e.Done, e.Total, look.OneLine(e.Subject))
+		return &stage{began: now, ended: now}
+	}
+	if e.Kind == event.StepDone {
 		return &stage{began: now, ended: now}
 	}
 	if e.Kind == event.Warning {
@@ -232,6 +234,12 @@ func (s *stage) wait() string {
 	return joined(n.about, n.text)
 }
 
+// reason is the part of [stage.wait] that says most.
+func (s *stage) reason() string {
+	n := s.waits[len(s.waits)-1]
+	return cmp.Or(n.text, n.about)
+}
+
 func (s *stage) running() bool { return s.ended.IsZero() && !s.failed }
 
 func (s *stage) took(now time.Time) time.Duration {
@@ -299,39 +307,32 @@ func (t *tracker) timeOf(name string, now time.Time) StageTime {
 // axis is the width of the time axis in columns.
 const axis = 28
 
-// TimeTable returns a chart of the stages' durations, styled for s. Each stage is a bar on a shared time axis.
+// TimeTable returns a chart of the stages' durations. Each stage is a bar on a shared time axis.
 // elapsed is the duration of the whole command, which may end after its last stage.
-func TimeTable(s look.Stream, times []StageTime, elapsed time.Duration) string {
+func TimeTable(times []StageTime, elapsed time.Duration) string {
 	total, name := elapsed.Seconds(), len("total")
 	for _, t := range times {
 		total = max(total, t.Start+t.Seconds)
 		name = max(name, len(t.Stage))
 	}
 	var b strings.Builder
-	b.WriteString(s.Bold.Render("Where the time went") + "\n")
-	width, _ := s.Size()
 	for _, t := range times {
-		line := fmt.Sprintf("  %-*s  %7s  %s", name, t.Stage, look.Seconds(t.Seconds), span(s.Look, t, total))
-		note := fmt.Sprintf("  %s, longest %s %s", look.Plural(t.Nodes, "node"), t.Slowest, look.Seconds(t.Longest))
-		if t.Nodes > 1 && t.Longest >= 1 && ansi.StringWidth(line+note) < width {
-			line += s.Dim.Render(note)
+		line := fmt.Sprintf("%-*s  %7s  %s", name, t.Stage, look.Seconds(t.Seconds), span(t, total))
+		if t.Nodes > 1 && t.Longest >= 1 {
+			line += fmt.Sprintf("  %s, longest %s %s", look.Plural(t.Nodes, "node"), t.Slowest, look.Seconds(t.Longest))
 		}
 		b.WriteString(strings.TrimRight(line, " ") + "\n")
 	}
-	fmt.Fprintf(&b, "  %s  %7s\n", s.Bold.Render(fmt.Sprintf("%-*s", name, "total")), look.Seconds(total))
+	fmt.Fprintf(&b, "%-*s  %7s\n", name, "total", look.Seconds(total))
 	return b.String()
 }
 
 // span is the stage's bar at its place on the axis.
-func span(l look.Look, t StageTime, total float64) string {
+func span(t StageTime, total float64) string {
 	if total <= 0 {
 		total = 1
 	}
 	from := min(axis-1, int(t.Start/total*axis))
 	width := min(axis-from, max(1, int(t.Seconds/total*axis+0.5)))
-	style := l.Accent
-	if t.Failed {
-		style = l.Bad
-	}
-	return strings.Repeat(" ", from) + style.Render(strings.Repeat(l.BarDone, width)) + strings.Repeat(" ", axis-from-width)
+	return strings.Repeat(" ", from) + strings.Repeat("=", width) + strings.Repeat(" ", axis-from-width)
 }

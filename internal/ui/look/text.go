@@ -126,3 +126,26 @@ func Plural(n int, noun string) string {
 	}
 	return fmt.Sprintf("%d %s", n, noun)
 }
+
+// Wrap breaks the lines of s at spaces, so that they have at most width columns. A longer word stays whole, and so does
+// one with hyphens.
+func Wrap(s string, width int) string {
+	var out strings.Builder
+	for line := range strings.Lines(s) {
+		column := 0
+		for i, word := range strings.Split(line, " ") {
+			length := ansi.StringWidth(word)
+			switch {
+			case i > 0 && column > 0 && length > 0 && column+1+length > width:
+				out.WriteByte('\n')
+				column = 0
+			case i > 0:
+				out.WriteByte(' ')
+				column++
+			}
+			out.WriteString(word)
+			column += length
+		}
+	}
+	return out.String()
+}
