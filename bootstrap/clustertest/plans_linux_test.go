@@ -138,3 +138,13 @@ func TestPlanNamesOutages(t *testing.T) {
 		})
 	}
 }
+
+func TestPlanKnowsThatTheLastBalancerRestartsAlone(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		declare("cp-1 cp-2 cp-3").create(t, w)
+		if _, text := declare("cp-1").shownPlan(t, w); !strings.Contains(text, "The API has an outage: its only load balancer restarts") {
+			t.Error(text)
+		}
+	})
+}

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -54,7 +55,7 @@ func (p *Plan) newFilter() *filter {
 
 var (
 	digestValue = regexp.MustCompile(`^(hmac-)?sha256:[0-9a-f]+$`)
-	derivedLine = regexp.MustCompile(`^(uid|slipway\.dev/inputs): `)
+	derivedLine = regexp.MustCompile(`^(uid|slipway\.dev/inputs|deprecated\.daemonset\.template\.generation|# With settings of the cluster file): `)
 )
 
 // change returns c without derived values. stays is false if nothing else is left.
@@ -88,6 +89,10 @@ func (f *filter) isDerived(c node.Change) bool {
 		return f.changesVersion && !isUsers
 	case node.KindFirewall:
 		return f.changesNodes && c.Action == node.Update
+	case node.KindFile:
+		if path.Dir(c.ID.Name()) == layout.Balancer {
+			return f.changesNodes
+		}
 	}
 	return c.Action == node.Update && slices.Contains(copiesOfFile(), string(c.ID))
 }

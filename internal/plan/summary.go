@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 )
@@ -29,8 +30,11 @@ func (p *Plan) summarize(form func(verb) string) string {
 	removed := p.nodesThat(func(n Node) bool { return n.Removed })
 	short, _ := p.WithoutDerived()
 	changed := short.nodesThat(func(n Node) bool { return !n.Added && len(n.Changes) > 0 })
+	var restarted []string
 	for _, r := range p.Restarts {
-		changed = append(changed, r.Nodes...)
+		if changed = append(changed, r.Nodes...); !slices.Contains(restarted, path.Base(r.Name)) {
+			restarted = append(restarted, path.Base(r.Name))
+		}
 	}
 	changed = slices.Compact(slices.Sorted(slices.Values(changed)))
 	change := verb{"change", "changed"}
@@ -49,6 +53,7 @@ func (p *Plan) summarize(form func(verb) string) string {
 	say(len(removed) > 0, verb{"remove", "removed"}, "%s", Names(removed))
 	say(len(p.Charts) > 0, change, "%s", count(len(p.Charts), "chart"))
 	say(len(p.Manifests) > 0, change, "%s of your manifests", count(len(p.Manifests), "object"))
+	say(len(restarted) > 0 && p.From == "", verb{"restart", "restarted"}, "%s", Names(restarted))
 	say(len(parts) == 0, verb{"update", "updated"}, "Slipway's own files and records")
 	return strings.Join(parts, "; ") + "."
 }

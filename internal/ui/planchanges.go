@@ -181,7 +181,11 @@ func (w *planWriter) change(c node.Change) {
 		}
 		return
 	}
-	w.diff(before, after)
+	if c.ID.Kind() == node.KindFile || c.ID.Kind() == node.KindFirewall { // their context differs between machines
+		w.diff(before, after, 0)
+	} else {
+		w.diff(before, after, 2)
+	}
 }
 
 // objects writes changes to the cluster's API.

@@ -20,10 +20,9 @@ import (
 // longDiff is the maximum number of lines that a plan shows of one diff, unless --full is given.
 const longDiff = 40
 
-// diff writes the unified diff of two texts.
-func (w *planWriter) diff(before, after string) {
+// diff writes the unified diff of two texts. A short plan has so many lines of context.
+func (w *planWriter) diff(before, after string, context int) {
 	const margin = "      "
-	context := 2
 	if w.full {
 		context = 3
 	}
@@ -33,6 +32,9 @@ func (w *planWriter) diff(before, after string) {
 	}
 	if !w.full { // the numbers of lines would tell equal changes apart, and are wrong without the derived lines
 		text = strings.TrimPrefix(hunkHead.ReplaceAllString(text, "@@"), "@@\n")
+	}
+	if context == 0 {
+		text = strings.ReplaceAll(text, "\n@@\n", "\n")
 	}
 	all := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
 	shown := all

@@ -78,7 +78,7 @@ func (w *planWriter) recovery(r plan.Recovery) {
 		w.printf("%14s%s\n", "", note)
 	}
 	if r.Before != "" {
-		w.diff(r.Before, r.After)
+		w.diff(r.Before, r.After, 0)
 	}
 }
 
@@ -88,7 +88,7 @@ func (o *Output) Differences(all []plan.Object) error {
 		words := map[node.Action]string{node.Create: w.Good.Render("created"), node.Update: w.Warn.Render("changed"), node.Delete: w.Bad.Render("deleted")}
 		for _, d := range all {
 			if w.printf("  %s %s\n", words[d.Action], look.OneLine(d.ID)); d.Before != "" {
-				w.diff(d.Before, d.After)
+				w.diff(d.Before, d.After, 0)
 			}
 		}
 		w.printf("%s.\n", look.Plural(len(all), "difference"))

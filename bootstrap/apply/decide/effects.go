@@ -44,9 +44,9 @@ func (in Input) apiEffects(p *plan.Plan, c Course) []string {
 	case len(c.EtcdOutage) > 0:
 		return c.EtcdOutage
 	case len(servers) > 0 && len(serving.ControlPlanes()) == 1:
-		return []string{outage + "its only server restarts. Pods keep running meanwhile"}
-	case len(balancers) > 0 && len(serving.LoadBalancers()) == 1:
-		return []string{outage + "its only load balancer restarts. Pods keep running meanwhile"}
+		return []string{outage + "its only server restarts. That stops no pod"}
+	case len(balancers) > 0 && (len(serving.LoadBalancers()) == 1 || len(in.File.LoadBalancers()) == 1): // the others may have left by then
+		return []string{outage + "its only load balancer restarts. That stops no pod"}
 	case len(servers)+len(balancers) == 0 && !losesServer:
 		if len(p.Restarting("etcd")) > 0 {
 			return []string{"The API stays up. It may answer slowly for a moment when a member of etcd restarts"}
@@ -117,7 +117,7 @@ func (in Input) trafficEffects(p *plan.Plan) (effects []string) {
 		effects = append(effects, "LoadBalancer addresses may not answer for some seconds, while their speaker is replaced")
 	}
 	if replaces("metrics-server") {
-		effects = append(effects, "Autoscalers and kubectl top may lack metrics for a minute")
+		effects = append(effects, "Autoscalers may lack metrics for a minute")
 	}
 	if slices.ContainsFunc(p.Risks, func(r plan.Risk) bool { return r.Name == plan.DeleteObjects }) {
 		effects = append(effects, "What the deleted objects provide ends")

@@ -15,6 +15,7 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeflags"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
 )
 
 // FlagWarnings returns a warning for each deprecated component flag or feature gate in the cluster file, with its line.
@@ -83,7 +84,7 @@ func checkFacts(via *reach.Reach, observed []*reach.Machine, isNew bool) (texts 
 		about[text] = append(about[text], p.Node)
 	}
 	for _, text := range warnings {
-		texts = append(texts, strings.Join(about[text], ", ")+": "+text)
+		texts = append(texts, plan.Names(about[text])+": "+text)
 	}
 	old, err := FlagWarnings(via)
 	return slices.Concat(texts, addedImageWarnings(observed, bundles), old), errors.Join(append(unfit, err)...)

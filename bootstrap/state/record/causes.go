@@ -12,6 +12,9 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
+// emptySetting is the text of a list or a map of a host block that has no entry.
+const emptySetting = "[]"
+
 // Causes returns why applying in changes the cluster: how the settings, the bundle and Slipway differ from the last apply.
 // It returns none without a record.
 func (l *Log) Causes(in Inputs) (causes []plan.Cause) {
@@ -23,7 +26,9 @@ func (l *Log) Causes(in Inputs) (causes []plan.Cause) {
 		switch {
 		case strings.HasPrefix(key, objectPrefix):
 			objects++
-		case key != "host.installed": // the record has the settings of host blocks under other keys
+		case key == "host.installed": // the record has the settings of host blocks under other keys
+		case in.texts[key] == emptySetting && l.last.Settings[key].Value == "":
+		default:
 			causes = append(causes, l.causeOf(key, in, lines))
 		}
 	}

@@ -221,7 +221,9 @@ func NewInputs(via *reach.Reach, digest string, objects map[string][]byte) (Inpu
 		in.secrets[name] = in.values[name]
 	}
 	for name, text := range desired.DescribeFiles(via) {
-		in.add(via.Certs, name, text)
+		if in.add(via.Certs, name, text); string(text) == "[]" || string(text) == "map[]" {
+			in.texts[name] = emptySetting
+		}
 	}
 	return in, nil
 }

@@ -174,7 +174,10 @@ type memberChange struct {
 }
 
 func (c memberChange) String() string {
-	return fmt.Sprintf("%s; %d voters then, any %d may fail", c.does, c.voters, max(0, c.tolerates))
+	if c.tolerates <= 0 {
+		return fmt.Sprintf("%s; voters then: %d, and none may fail", c.does, c.voters)
+	}
+	return fmt.Sprintf("%s; voters then: %d, and any %d may fail", c.does, c.voters, c.tolerates)
 }
 
 // changeKind says what a memberChange does.

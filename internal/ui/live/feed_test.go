@@ -71,15 +71,15 @@ func TestLinesAreFew(t *testing.T) {
 	now := time.Date(2026, 3, 14, 10, 0, 0, 0, time.UTC)
 	f := newLineFeed(plain(&b), Options{}, func() time.Time { return now })
 	for i := range 10_000 {
-		now = now.Add(time.Millisecond)
+		now = now.Add(1100 * time.Microsecond)
 		f.Emit(event.Event{Kind: event.Progress, Node: "cp-1", Stage: "payload", Done: int64(i), Total: 10_000})
 		f.Emit(event.Event{Kind: event.Waiting, Node: "cp-2", Stage: "etcd", Message: "no leader"})
 	}
-	if n := strings.Count(b.String(), "payload"); n != 1 {
-		t.Errorf("%d lines of progress in ten seconds, want 1:\n%s", n, b.String())
+	if n := strings.Count(b.String(), "payload"); n != 2 {
+		t.Errorf("%d lines of progress in eleven seconds, want 2:\n%s", n, b.String())
 	}
 	if n := strings.Count(b.String(), "no leader"); n != 1 {
-		t.Errorf("%d lines of one condition in ten seconds, want 1", n)
+		t.Errorf("%d lines of one condition in eleven seconds, want 1", n)
 	}
 }
 
@@ -169,10 +169,10 @@ func TestLinesBreakSilences(t *testing.T) {
 		}
 	}
 	f.Emit(event.Event{Kind: event.Started, Stage: "defragment"})
-	pass(15)
+	pass(17)
 	f.Emit(event.Event{Kind: event.Done, Stage: "defragment"})
 	pass(60) // as during a question
-	if got := strings.Count(b.String(), "running for"); got != 2 || !strings.Contains(b.String(), "defragment: running for 8.0s") {
-		t.Errorf("got %d signs of life, want two, the first after 8 s:\n%s", got, &b)
+	if got := strings.Count(b.String(), "running for"); got != 2 || !strings.Contains(b.String(), "defragment: running for 9.0s") {
+		t.Errorf("got %d signs of life, want two, the first after 9 s:\n%s", got, &b)
 	}
 }

@@ -17,8 +17,12 @@ const (
 	slowEvery     = time.Minute      // the same, once the stage has run for minutes
 	signEvery     = 30 * time.Second // a sign of life, from work of which nobody knows how much is left
 	waitingEvery  = 15 * time.Second // the same condition told again
-	stageWorth    = time.Second      // how long a stage outside the steps must take to be told
+	waitingWorth  = 10 * time.Second // how long a condition must be waited for to be told
+	stageWorth    = 2 * time.Second  // how long a stage outside the steps must take to be told
 )
+
+// longestReason is how many characters a line has of why a condition is not met. The error at the end has them all.
+const longestReason = 160
 
 // lineFeed writes lines, for logs and dumb terminals: the beginning and the end of each step, and now and then its
 // progress. Their number does not grow with that of the machines.
@@ -36,7 +40,8 @@ type lineFeed struct {
 
 func newLineFeed(s look.Stream, c Options, now func() time.Time) *lineFeed {
 	return &lineFeed{
-		record: &record{track: newTracker(c.Nodes, now())}, Stream: s, now: now, told: map[string]time.Time{}, failed: map[*stage]bool{},
+		record: &record{track: newTracker(c.Nodes, now())}, Stream: s, now: now, wrote: now(),
+		told: map[string]time.Time{}, failed: map[*stage]bool{},
 	}
 }
 
@@ -114,7 +119,7 @@ func (f *lineFeed) breakSilence() {
 	case newest == nil:
 	case f.steps == 0 && !newest.announced && newest.took(now) >= stageWorth:
 		f.writeAbout(now, newest, f.Dim.Render("started"))
-	case now.Sub(f.wrote) > pause(newest, now)+time.Second:
+	case now.Sub(f.wrote) > pause(newest, now)+time.Second && newest.took(now) >= stageWorth:
 		f.writeAbout(now, newest, f.Dim.Render("running for "+look.Duration(newest.took(now))))
 	}
 }
@@ -146,8 +151,8 @@ func (f *lineFeed) text(e event.Event, s *stage, now time.Time) string {
 	case event.Progress:
 		return f.progress(e, s, now)
 	case event.Waiting:
-		if f.due(s.name+"\x00"+subject, waitingEvery, now) {
-			return f.Warn.Render("waiting: ") + joined(subject, message)
+		if s.took(now) >= waitingWorth && f.due(s.name+"\x00"+subject, waitingEvery, now) {
+			return f.Warn.Render("waiting: ") + joined(subject, f.TrimEnd(look.OneLine(message), longestReason))
 		}
 	case event.Failed:
 		if !again { // first the machine says so, then whoever asked it. The error at the end says why
@@ -167,7 +172,7 @@ func (f *lineFeed) progress(e event.Event, s *stage, now time.Time) string {
 	if e.Total == 0 && !e.Items {
 		every = signEvery
 	}
-	if s.took(now) < every || !f.due(s.name, every, now) {
+	if s.took(now) < every || e.Total == 0 && !e.Items && e.Message == "" || !f.due(s.name, every, now) {
 		return ""
 	}
 	subject := look.OneLine(e.Subject)
