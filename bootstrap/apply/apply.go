@@ -94,8 +94,9 @@ type Apply struct {
 	unpublishedKeys bool // the keys have changed, and no control plane has them yet
 	caExpired       bool // a CA had expired before the keys were changed
 	drainRisks      []plan.Risk
-	encryptsOld     bool // etcd holds Secrets in clear
-	leavesObjects   bool // a forced rotation does not apply the cluster's objects
+	findings        []string // the warnings of preflight
+	encryptsOld     bool     // etcd holds Secrets in clear
+	leavesObjects   bool     // a forced rotation does not apply the cluster's objects
 }
 
 // newApply returns an apply on via's cluster. It does no I/O.
@@ -147,7 +148,7 @@ func (a *Apply) plan(ctx context.Context) (*Plan, error) {
 	}}
 	if saved := a.options.Saved; saved != nil {
 		if err := saved.CheckCurrent(changes); err != nil {
-			return nil, err
+			return nil, exit.Wrap(err).WithRemedy("update your checkout, and review a new plan: `slipway plan --out FILE`")
 		}
 		p.Risks = slices.DeleteFunc(p.Risks, func(r plan.Risk) bool { return r.IsAmong(saved.Risks) })
 	}

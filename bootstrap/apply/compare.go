@@ -28,7 +28,7 @@ const mostDropIns = 5
 // compareMachines computes the desired state, and adds to p how each declared machine differs from it.
 func (a *Apply) compareMachines(ctx context.Context, p *plan.Plan) (err error) {
 	via := a.via
-	if p.Warnings, err = desired.Preflight(via, via.Machines); err != nil {
+	if a.findings, err = desired.Preflight(via, via.Machines); err != nil {
 		return err
 	}
 	p.Warnings = append(p.Warnings, decide.DescribeUnprotectedPods(via.Cluster.Network)...)

@@ -88,19 +88,15 @@ func (a *Apply) compareRecord(ctx context.Context, p *plan.Plan) (err error) {
 // compareOperators adds to p who has applied since this state directory last did, and what p undoes of their work.
 func (a *Apply) compareOperators(p *plan.Plan) error {
 	h := &a.history
-	lacked := h.log.DescribeLackedCommit(h.inputs)
-	if since := h.log.OthersEntries(); len(since) > 0 && lacked == "" {
-		text := "these files may not know of the cluster's last change: " + since[len(since)-1].String()
-		if len(since) > 1 {
-			text += fmt.Sprintf(", after %d other changes", len(since)-1)
-		}
-		p.Warnings = append(p.Warnings, text)
-	}
 	if h.log.Unfinished() {
 		p.Warnings = append(p.Warnings,
 			fmt.Sprintf("the apply with serial %d is unfinished: it is running, has failed, or was interrupted", p.Serial))
 	}
 	h.reverts = slices.Concat(h.log.DescribeReverts(h.inputs, a.confirmedSettings()...), a.unknownRemovals(p))
+	lacked := h.log.DescribeLackedCommit(h.inputs)
+	if unseen := h.log.DescribeUnseen(); unseen != "" && (lacked == "" || len(h.reverts) == 0) { // those name the entries
+		p.Warnings = append(p.Warnings, unseen)
+	}
 	if lacked != "" {
 		h.reverts = slices.Insert(h.reverts, 0, lacked)
 	}

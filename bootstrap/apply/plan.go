@@ -114,6 +114,7 @@ func (a *Apply) compare(ctx context.Context) (_ *plan.Plan, err error) {
 	if text := decide.DescribeEven(via.Cluster); text != "" {
 		p.Warnings = append(p.Warnings, text)
 	}
+	p.Warnings = append(p.Warnings, a.findings...) // last, because they are the same in each plan
 	return p, a.describeSite(ctx, p)
 }
 

@@ -319,7 +319,7 @@ func askOverrule(cmd *cobra.Command, o *ui.Output, p *plan.Plan, full bool) (str
 	}
 	serial := strconv.FormatInt(p.Serial, 10)
 	question := fmt.Sprintf("\n%s.\nTo undo that work, type the serial number, %s: ", strings.Join(p.Reverts, ".\n"), serial)
-	answer, err := ask(cmd, bufio.NewReader(cmd.InOrStdin()), question)
+	answer, err := ask(cmd, bufio.NewReader(cmd.InOrStdin()), o.Wrap(question))
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", err
 	}

@@ -170,6 +170,7 @@ func operate[P operation.Planned](r runner, op operation.Operation[P], show func
 			show = func(P) error { return nil }
 		}
 	}
+	r.out.RunsSteps = true
 	ctx := r.cmd.Context()
 	var feed live.Feed
 	var began time.Time // of the last attempt, so that the time of an answer does not count
@@ -234,7 +235,7 @@ func confirm(cmd *cobra.Command, o *ui.Output, missing *operation.ConsentError) 
 	for _, r := range missing.Risks {
 		question += look.Clean(o.Call.Text(r.Text)) + ".\n"
 	}
-	answer, err := ask(cmd, bufio.NewReader(cmd.InOrStdin()), fmt.Sprintf("\n%sType %s to go on: ", question, name))
+	answer, err := ask(cmd, bufio.NewReader(cmd.InOrStdin()), o.Wrap(fmt.Sprintf("\n%sType %s to go on: ", question, name)))
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}

@@ -189,6 +189,9 @@ func (d *draft) readHostFile(s hclfile.Section, entry any, secrecy hclfile.Secre
 		if err != nil && secrecy.IsSensitive() {
 			err = errors.New("the sensitive value names no readable file")
 		}
+		if err != nil && secret.IsEnv(name) && !secrecy.IsSensitive() {
+			return f, "its source cannot be read: " + name + ": " + err.Error()
+		}
 		if err != nil {
 			return f, "its source cannot be read: " + hclfile.Reason(err) + `. For a text of one line, write { content = "TEXT" }`
 		}

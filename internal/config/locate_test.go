@@ -62,7 +62,7 @@ chart "shop" {
 	if f := unset.Hosts[0].Files["/etc/token"]; f.Unset != "env:TEST_TOKEN" {
 		t.Errorf("without the variable, the file is %+v", f)
 	}
-	refused(t, path, LoadOptions{}, "/etc/token: its source cannot be read", "env:TEST_POLICY", "is not set")
+	refused(t, path, LoadOptions{}, "/etc/token: its source cannot be read: env:TEST_TOKEN", "env:TEST_POLICY", "is not set")
 
 	t.Setenv("TEST_TOKEN", "token")
 	t.Setenv("TEST_POLICY", "no policy")

@@ -164,6 +164,10 @@ func (p *Plan) CheckCurrent(now *Plan) error {
 	if p.Spec != now.Spec {
 		return fmt.Errorf("the cluster's file or its manifests have changed since the plan was made: plan again")
 	}
+	if p.Serial != now.Serial {
+		return fmt.Errorf("somebody has applied since the plan was made (serial %d then, %d now): plan again", p.Serial,
+			now.Serial)
+	}
 	before := map[string]Node{}
 	for _, n := range p.Nodes {
 		before[n.Name] = n
@@ -196,10 +200,6 @@ func (p *Plan) CheckCurrent(now *Plan) error {
 	}
 	if !slices.EqualFunc(p.Charts, now.Charts, Chart.same) {
 		return fmt.Errorf("the releases of the charts have changed since the plan was made: plan again")
-	}
-	if p.Serial != now.Serial {
-		return fmt.Errorf("somebody has applied since the plan was made (serial %d then, %d now): plan again", p.Serial,
-			now.Serial)
 	}
 	return nil
 }

@@ -12,6 +12,8 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"sigs.k8s.io/yaml"
@@ -50,6 +52,8 @@ type Output struct {
 	Quiet bool        // print only results, warnings and errors
 	Log   event.Sink  // receives every event of a feed, even if it is not shown; may be nil
 	Call  remedy.Call // completes the commands in all messages
+	// RunsSteps sets [live.Options.HasSteps].
+	RunsSteps bool
 	// Hide redacts sensitive values in what may quote machines and pods: errors, events and findings. It may be nil.
 	Hide func(string) string
 	// AdaptRemedy fits the remedy of an error to the running command. It may be nil.
@@ -57,6 +61,7 @@ type Output struct {
 
 	format     Format
 	isMarkdown bool
+	warned     warnings
 	out, err   look.Stream
 }
 
@@ -95,7 +100,7 @@ func (o *Output) Text(text func(io.Writer) error) error {
 // Note prints a formatted line to stderr. It prints nothing for JSON output, or if Quiet is set.
 func (o *Output) Note(format string, args ...any) {
 	if o.format == Text && !o.Quiet {
-		fmt.Fprintln(look.NewSafeWriter(o.err.W), o.Call.Text(fmt.Sprintf(format, args...)))
+		fmt.Fprintln(look.NewSafeWriter(o.err.W), o.Wrap(o.Call.Text(fmt.Sprintf(format, args...))))
 	}
 }
 
@@ -103,7 +108,7 @@ func (o *Output) Note(format string, args ...any) {
 // output.
 func (o *Output) Warn(format string, args ...any) {
 	if o.format == Text {
-		fmt.Fprintln(look.NewSafeWriter(o.err.W), "Warning:", o.Call.Text(fmt.Sprintf(format, args...)))
+		fmt.Fprintln(look.NewSafeWriter(o.err.W), o.Wrap("Warning: "+o.Call.Text(fmt.Sprintf(format, args...))))
 	}
 }
 
@@ -119,7 +124,7 @@ func (o *Output) Table(v any, head []string, rows [][]string) error {
 // StartProgress starts a progress display, and returns the feed that takes its events. The caller must close the feed before
 // it prints anything else.
 func (o *Output) StartProgress(c live.Options) live.Feed {
-	c.Quiet = o.Quiet
+	c.Quiet, c.HasSteps = o.Quiet, o.RunsSteps
 	if o.format == JSON {
 		w := o.out.W
 		if c.Query {
@@ -127,7 +132,11 @@ func (o *Output) StartProgress(c live.Options) live.Feed {
 		}
 		return logged{live.NewJSON(w, c), o.Log, o.Call, o.hide}
 	}
-	return logged{live.New(o.err, c), o.Log, o.Call, o.hide}
+	var log event.Sink = &o.warned
+	if o.Log != nil {
+		log = event.Tee(o.Log, log)
+	}
+	return logged{live.New(o.err, c), log, o.Call, o.hide}
 }
 
 // Events returns a sink that writes events to stdout as lines of JSON. It returns nil if the format is text.
@@ -215,4 +224,28 @@ func (l logged) Emit(e event.Event) {
 	if e.Kind != event.Ran {
 		l.Feed.Emit(e)
 	}
+}
+
+// warnings is a sink that keeps the text of each warning once.
+type warnings struct {
+	mu    sync.Mutex
+	texts []string
+}
+
+func (w *warnings) Emit(e event.Event) {
+	if e.Kind != event.Warning {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	text := strings.Join(slices.DeleteFunc([]string{e.Node, e.Subject, e.Message}, func(part string) bool { return part == "" }), ": ")
+	if !slices.Contains(w.texts, text) {
+		w.texts = append(w.texts, text)
+	}
+}
+
+func (w *warnings) all() []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clone(w.texts)
 }

@@ -25,6 +25,7 @@ func (o *Output) Plan(planned *plan.Plan, full bool) error {
 	case o.format == JSON:
 		return o.document(p)
 	case o.isMarkdown:
+		p.Warnings = slices.Concat(o.warned.all(), p.Warnings) // a reviewer does not see stderr
 		_, err := io.WriteString(o.out.W, planMarkdown(p, full, o.hide))
 		return err
 	}
@@ -64,17 +65,14 @@ func (w *planWriter) printf(format string, args ...any) { fmt.Fprintf(w, format,
 
 func (w *planWriter) title(text string) { w.printf("\n%s\n", w.Bold.Render(text)) }
 
-// command matches the beginning of a command in a message.
-var command = regexp.MustCompile(`\b(slipway|kubectl|systemctl|sudo) [a-z-]`)
-
-// item writes text behind before. Text with a command is never broken, because users paste it.
+// item writes text behind before.
 func (w *planWriter) item(before, text string) {
 	if w.redact != nil { // before a line break can part a value
 		text = w.redact(text)
 	}
 	indent := ansi.StringWidth(before)
-	if w.wraps && !command.MatchString(text) {
-		text = look.Wrap(text, max(20, w.width-1-indent))
+	if w.wraps {
+		text = wrapProse(text, w.width-1-indent)
 	}
 	w.printf("%s%s\n", before, strings.ReplaceAll(text, "\n", "\n"+strings.Repeat(" ", indent)))
 }

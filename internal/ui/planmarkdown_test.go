@@ -5,8 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/ui/live"
 )
 
 func markdownOf(t *testing.T, p *plan.Plan) string {
@@ -43,6 +45,17 @@ func outsideCode(t *testing.T, markdown string) (outside string) {
 const markdownFrame = "<details><summary>Changes and steps</summary></details>"
 
 func TestMarkdown(t *testing.T) { golden(t, "plan-upgrade.md", markdownOf(t, upgrade())) }
+
+func TestMarkdownHasTheWarningsOfPlanning(t *testing.T) {
+	var out, progress strings.Builder
+	o := New(&out, &progress, Markdown)
+	feed := o.StartProgress(live.Options{Query: true})
+	feed.Emit(event.Event{Kind: event.Warning, Node: "w-2", Message: "its name is allowed again"})
+	feed.Close()
+	if err := o.Plan(upgrade(), false); err != nil || !strings.Contains(out.String(), "! w-2: its name is allowed again") {
+		t.Errorf("%v\n%s", err, &out)
+	}
+}
 
 func TestUsersTextStaysInTheCodeBlocks(t *testing.T) {
 	const text = "a\n```\n</details>\r````\r\n@team <img src=x> \x1b[31m\n~~~\n`````\n"

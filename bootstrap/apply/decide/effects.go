@@ -5,6 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/yaml"
+
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/plan"
@@ -19,14 +23,45 @@ type Course struct {
 
 // Effects returns, as sentences, what the clients of the API and of the pods will notice of p. p.Restarts and p.Risks must be set.
 func (in Input) Effects(p *plan.Plan, c Course) []string {
-	effects := slices.Concat(in.apiEffects(p, c), in.podEffects(p, c), in.trafficEffects(p))
-	if len(p.UsersObjects())+len(p.Charts) > 0 {
-		effects = append(effects, "Your manifests or charts change. What their clients notice depends on them")
-	}
-	if len(effects) == 0 {
+	api, others := in.apiEffects(p, c), slices.Concat(in.podEffects(p, c), in.trafficEffects(p), usersEffects(p))
+	switch {
+	case len(api)+len(others) == 0:
 		return []string{"No interruption: the API stays up, and all pods keep running"}
+	case len(api) == 0:
+		api = []string{"The API stays up"}
+	}
+	return append(api, others...)
+}
+
+func usersEffects(p *plan.Plan) (effects []string) {
+	var stopped, rolled []string
+	for _, o := range p.UsersObjects() {
+		switch {
+		case !slices.ContainsFunc(p.Restarts, func(r plan.Program) bool { return r.Name == o.ID }):
+		case stopsForUpdate(o):
+			stopped = append(stopped, o.ID)
+		default:
+			rolled = append(rolled, o.ID)
+		}
+	}
+	if len(stopped) > 0 {
+		effects = append(effects, "These workloads are down until their new pods are ready: "+plan.Names(stopped))
+	}
+	if len(rolled) > 0 {
+		effects = append(effects, "These workloads replace their pods step by step: "+plan.Names(rolled))
+	}
+	if len(p.UsersObjects()) > len(stopped)+len(rolled) || len(p.Charts) > 0 {
+		effects = append(effects, "Slipway cannot tell what clients notice of the other changes in your manifests or charts")
 	}
 	return effects
+}
+
+// stopsForUpdate reports whether the workload o ends its last pod before it starts a new one.
+func stopsForUpdate(o plan.Object) bool {
+	var workload appsv1.Deployment                 // a StatefulSet has its replicas in the same place
+	_ = yaml.Unmarshal([]byte(o.After), &workload) // the plan has written it
+	isSingle := strings.HasPrefix(o.ID, "StatefulSet ") && ptr.Deref(workload.Spec.Replicas, 1) == 1
+	return isSingle || workload.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType
 }
 
 func (in Input) apiEffects(p *plan.Plan, c Course) []string {

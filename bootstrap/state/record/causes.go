@@ -12,9 +12,6 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// emptySetting is the text of a list or a map of a host block that has no entry.
-const emptySetting = "[]"
-
 // Causes returns why applying in changes the cluster: how the settings, the bundle and Slipway differ from the last apply.
 // It returns none without a record.
 func (l *Log) Causes(in Inputs) (causes []plan.Cause) {
@@ -22,13 +19,10 @@ func (l *Log) Causes(in Inputs) (causes []plan.Cause) {
 		return nil
 	}
 	lines, objects := l.via.Cluster.Locator(), 0
-	for _, key := range in.changed(l.last) {
-		switch {
-		case strings.HasPrefix(key, objectPrefix):
+	for _, key := range l.edits(in) {
+		if strings.HasPrefix(key, objectPrefix) {
 			objects++
-		case key == "host.installed": // the record has the settings of host blocks under other keys
-		case in.texts[key] == emptySetting && l.last.Settings[key].Value == "":
-		default:
+		} else {
 			causes = append(causes, l.causeOf(key, in, lines))
 		}
 	}
@@ -36,6 +30,17 @@ func (l *Log) Causes(in Inputs) (causes []plan.Cause) {
 		causes = append(causes, plan.Cause{What: "changes in your manifests or charts"})
 	}
 	return append(causes, l.otherCauses(len(causes) > 0)...)
+}
+
+// edits returns the keys of the changed settings, without those that only come and go with others.
+func (l *Log) edits(in Inputs) []string {
+	return slices.DeleteFunc(in.changed(l.last), func(key string) bool {
+		isEmpty := func(value string) bool {
+			return value == "" || value == hashSetting(l.via.Certs, key, []byte("[]")) || value == hashSetting(l.via.Certs, key, []byte("map[]"))
+		}
+		isMark := key == "host.installed" || strings.HasPrefix(key, "component ") && strings.Contains(key, ".files[") // other keys have the contents
+		return isMark || isEmpty(in.values[key]) && isEmpty(l.last.Settings[key].Value)
+	})
 }
 
 func (l *Log) causeOf(key string, in Inputs, lines config.Locator) plan.Cause {
@@ -48,6 +53,10 @@ func (l *Log) causeOf(key string, in Inputs, lines config.Locator) plan.Cause {
 	}
 	if _, name, isOfHost := strings.Cut(key, " of host"); isOfHost {
 		c.Place = lines.Place("host" + name)
+	}
+	var flag, program string
+	if _, err := fmt.Sscanf(key, "the file for --%s of %s", &flag, &program); err == nil {
+		c.Place = lines.Place(fmt.Sprintf("component %s.files[%s]", program, flag))
 	}
 	isElement := strings.HasSuffix(key, `"]`) && c.Value == "true" // the settings of a list are its elements
 	if isElement || strings.HasPrefix(c.Value, "{") {

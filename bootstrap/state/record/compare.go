@@ -94,7 +94,7 @@ func (l *Log) DescribeReverts(in Inputs, confirmed ...string) (out []string) {
 		return nil
 	}
 	undone := map[int64][]string{}
-	for _, key := range in.changed(l.last) {
+	for _, key := range l.edits(in) {
 		s, isVersion := l.last.Settings[key], key == config.VersionSetting
 		isOwn := slices.ContainsFunc(since, func(e Entry) bool { return e.Serial == s.Serial && l.isOwn(e) })
 		switch {
@@ -221,9 +221,7 @@ func NewInputs(via *reach.Reach, digest string, objects map[string][]byte) (Inpu
 		in.secrets[name] = in.values[name]
 	}
 	for name, text := range desired.DescribeFiles(via) {
-		if in.add(via.Certs, name, text); string(text) == "[]" || string(text) == "map[]" {
-			in.texts[name] = emptySetting
-		}
+		in.add(via.Certs, name, text)
 	}
 	return in, nil
 }
@@ -239,7 +237,11 @@ func newSettings(via *reach.Reach) (Inputs, error) {
 }
 
 func (in Inputs) add(keys *pki.Set, key string, text []byte) {
-	in.values[key] = hex.EncodeToString(keys.Digest("setting "+key, text)[:6])
+	in.values[key] = hashSetting(keys, key, text)
+}
+
+func hashSetting(keys *pki.Set, key string, text []byte) string {
+	return hex.EncodeToString(keys.Digest("setting "+key, text)[:6])
 }
 
 // changed returns the keys whose values differ between in and r, sorted.

@@ -33,6 +33,7 @@ type Log struct {
 	source    *Source
 	contained int64  // serial of the last apply whose inputs the checkout has seen; 0 for none
 	lacked    *Entry // the last apply, if the checkout lacks its commit
+	doubt     string // why the checkout does not show whether it has seen the last apply
 }
 
 // Sync connects to the control planes, loads the keys, reads the record, and updates the state directory from it.

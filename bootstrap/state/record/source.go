@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/checkout"
 )
 
@@ -31,11 +32,19 @@ func (l *Log) UseCheckout(ctx context.Context, c *checkout.Checkout, in Inputs) 
 			continue
 		}
 		isContained := c.Contains(ctx, e.Source.Commit)
-		if i == len(applies)-1 && !isContained && !c.IsShallow {
-			l.lacked = &e
-		}
-		if isContained && e.Source.Clean && e.Source.Others == l.source.Others {
+		isSeen, isLast := isContained && e.Source.Clean && e.Source.Others == l.source.Others, i == len(applies)-1
+		switch {
+		case isSeen:
 			l.contained = e.Serial
+		case !isLast:
+		case isContained && !e.Source.Clean:
+			l.doubt = "the last apply had edits that were not committed"
+		case isContained:
+			l.doubt = "the last apply had other variables, secrets or untracked files"
+		case c.IsShallow:
+			l.doubt = "this clone is shallow. To mend that: `git fetch --unshallow`"
+		default:
+			l.lacked = &e
 		}
 		if isContained || c.IsShallow {
 			return
@@ -49,5 +58,21 @@ func (l *Log) DescribeLackedCommit(in Inputs) string {
 	if l.lacked == nil || len(in.changed(l.last)) == 0 {
 		return ""
 	}
-	return "This checkout is out of date: it lacks the commit of the last apply. " + l.lacked.String()
+	return sanitize.Line(fmt.Sprintf("This checkout is out of date: it lacks the commit of the last apply, %s", l.lacked.Source.Commit.Short()))
+}
+
+// DescribeUnseen returns a warning about the entries of others that the operator's files may not know of, or "".
+func (l *Log) DescribeUnseen() string {
+	since := l.OthersEntries()
+	if len(since) == 0 {
+		return ""
+	}
+	text := "these files may not know of the cluster's last change: " + since[len(since)-1].String()
+	if l.doubt != "" {
+		return text + ". Git cannot tell, because " + l.doubt
+	}
+	if len(since) > 1 {
+		text += fmt.Sprintf(", after %d other changes", len(since)-1)
+	}
+	return text
 }

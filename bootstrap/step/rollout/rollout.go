@@ -136,13 +136,13 @@ func (r *Rollout) rollStep(m *reach.Machine, does string) plan.Step {
 func (r *Rollout) WorkerSteps(machines []*reach.Machine, disrupted func(*reach.Machine) bool) []plan.Step {
 	workers, _ := splitWorkers(machines)
 	busy := slices.DeleteFunc(slices.Clone(workers), func(m *reach.Machine) bool { return !disrupted(m) })
-	steps := step.OnMachines(r.Via, "machines", "changed at once, which disturbs nothing",
-		slices.DeleteFunc(workers, disrupted),
+	quiet := slices.DeleteFunc(workers, disrupted)
+	steps := step.OnMachines(r.Via, "machines", "changed at once, which disturbs nothing", quiet,
 		func(ctx context.Context, m *reach.Machine, sink event.Sink) error {
 			return m.Converge(ctx, m.State, sink)
 		})
 	if len(steps) > 0 {
-		steps[0].Routine = true
+		steps[0].Routine = !slices.ContainsFunc(quiet, func(m *reach.Machine) bool { return m.Facts.Cluster == "" })
 	}
 	for i, batch := range r.batches(busy) {
 		does := "changed, Ready again"

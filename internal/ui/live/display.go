@@ -92,7 +92,7 @@ func (f *liveFeed) settle(width int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	v := view{Look: f.Look, tracker: f.track, title: f.course.Title, now: time.Now(), width: width - 1, over: true}
-	if f.course.Query {
+	if f.course.Query || f.course.HasSteps && f.track.planStep == "" {
 		f.screen.show(v.warnings(len(f.track.warnings)), width)
 		return
 	}

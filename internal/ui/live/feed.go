@@ -17,7 +17,9 @@ type Options struct {
 	// Query is set for a command whose result is a document, such as plan or status. The live display then leaves only
 	// warnings behind, and JSON events go to stderr.
 	Query bool
-	Quiet bool // only warnings are shown
+	// HasSteps is set for a command that runs a plan. If it has only planned, the live display ends as for a Query.
+	HasSteps bool
+	Quiet    bool // only warnings are shown
 }
 
 // Feed is an [event.Sink] that displays progress. Emit is safe for concurrent use, and does not wait for the live

@@ -11,7 +11,7 @@ import (
 )
 
 // Table returns rows as aligned columns without borders, below the titles head in upper case. Each line ends in a
-// newline. Cells may hold colours.
+// newline. Cells may hold colours. Empty columns are left out.
 func (l Look) Table(head []string, rows [][]string) string {
 	t := table.NewWriter()
 	style := table.StyleDefault
@@ -19,6 +19,9 @@ func (l Look) Table(head []string, rows [][]string) string {
 	style.Box.PaddingLeft, style.Box.PaddingRight = "", "  "
 	style.Format.Header = text.FormatDefault
 	t.SetStyle(style)
+	if len(rows) > 0 {
+		t.SuppressEmptyColumns()
+	}
 	cells := table.Row{}
 	for _, h := range head {
 		cells = append(cells, l.Dim.Render(strings.ToUpper(h)))
