@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/ui"
+	"github.com/slipway/slipway/internal/ui/look"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -263,7 +264,7 @@ func writeArchives(o *ui.Output, list *backup.ArchiveList) error {
 	return o.Value(list, func(w io.Writer) error {
 		var rows [][]string
 		for _, a := range list.Archives {
-			row := []string{"-", "-", "-", "-", fmt.Sprint(a.Bytes), soundness(a), a.Path}
+			row := []string{"-", "-", "-", "-", look.Bytes(a.Bytes), soundness(a), a.Path}
 			if m := a.Manifest; m != nil {
 				row[0], row[1], row[2], row[3] = m.Taken.Local().Format("2006-01-02 15:04:05"), m.Cluster.Name, m.Versions.Kubernetes, fmt.Sprint(m.Etcd.Revision)
 			}
@@ -277,7 +278,7 @@ func writeArchives(o *ui.Output, list *backup.ArchiveList) error {
 		}
 		if len(rows) == 0 {
 			fmt.Fprintln(w, "There is no backup.")
-		} else if err := o.Table(nil, []string{"Taken", "Cluster", "Kubernetes", "Revision", "Bytes", "Sound", "Backup"}, rows); err != nil {
+		} else if err := o.Table(nil, []string{"Taken", "Cluster", "Kubernetes", "Revision", "Size", "Sound", "Backup"}, rows); err != nil {
 			return err
 		}
 		for _, other := range list.Others {

@@ -117,7 +117,7 @@ func (s certificateText) leaves(list []status.NodeCertificate, all bool) string 
 		cells = append(cells, []string{nodes, sanitize.Line(cmp.Or(c.Name, "-")), s.date(c.NotAfter),
 			s.expiry(c.NotAfter, s.now), s.renewal(c), s.port(c.Port), sanitize.Line(cmp.Or(c.Source, c.File))})
 	}
-	text := s.Table([]string{"node", "certificate", "expires", "left", "renewed", "port", "file"}, cells)
+	text := s.Table([]string{"node", "certificate", "expires", "left", "renewal", "port", "file"}, cells)
 	if fold {
 		text += s.Dim.Render(fmt.Sprintf("Rows of the %d workers show what expires first. --full shows each worker.",
 			len(workers))) + "\n"

@@ -2,6 +2,7 @@ package look
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -39,6 +40,50 @@ func (l Look) Table(head []string, rows [][]string) string {
 		b.WriteString(strings.TrimRight(line, " ") + "\n")
 	}
 	return b.String()
+}
+
+// Table is like [Look.Table]. If that is wider than the terminal, the last columns get a second line below each row.
+func (s Stream) Table(head []string, rows [][]string) string {
+	if width, _ := s.Size(); s.Terminal != nil {
+		return s.foldedTable(head, rows, width)
+	}
+	return s.Look.Table(head, rows)
+}
+
+func (l Look) foldedTable(head []string, rows [][]string, width int) string {
+	isMultiline := slices.ContainsFunc(slices.Concat(rows...), func(cell string) bool { return strings.Contains(cell, "\n") })
+	for kept := len(head); kept > 1 && !isMultiline; kept-- {
+		var first [][]string
+		for _, row := range rows {
+			first = append(first, row[:min(kept, len(row))])
+		}
+		lines := slices.Collect(strings.Lines(l.Table(head[:kept], first)))
+		if slices.ContainsFunc(lines, func(line string) bool { return ansi.StringWidth(line) > width }) {
+			continue
+		}
+		if len(lines) != 1+len(rows) { // a table without rows, or with empty ones
+			break
+		}
+		for i, row := range rows {
+			lines[1+i] += l.foldedCells(head, row, kept)
+		}
+		return strings.Join(lines, "")
+	}
+	return l.Table(head, rows)
+}
+
+// foldedCells returns a line with the cells of row from first on, each behind its title. It is "" if all are empty.
+func (l Look) foldedCells(head, row []string, first int) string {
+	var cells []string
+	for i := first; i < min(len(head), len(row)); i++ {
+		if row[i] != "" {
+			cells = append(cells, strings.TrimSpace(l.Dim.Render(strings.ToLower(head[i]))+" "+row[i]))
+		}
+	}
+	if len(cells) == 0 {
+		return ""
+	}
+	return "  " + strings.Join(cells, "  ") + "\n"
 }
 
 // Pad returns s with exactly width columns: padded with spaces, or shortened by Trim.
