@@ -24,36 +24,11 @@ func (in *Input) controllerManager(n config.Node) ([]node.Resource, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, path := in.Cluster, mounted.at
 	pod := staticPod{
 		name: layout.ControllerManager, node: n.Name, image: in.Payload.Images["kube"], cpu: "200m",
-		mounts: []mount{{path: layout.PKI}, mounted},
-		inputs: append(in.certFiles(n, pki.ControllerManager), kubeconfig),
-		command: in.flagged(slices.Concat([]string{
-			layout.ControllerManager,
-			"--kubeconfig=" + path,
-			"--authentication-kubeconfig=" + path,
-			"--authorization-kubeconfig=" + path,
-			"--bind-address=127.0.0.1",
-			"--client-ca-file=" + layout.PKI + "/ca.crt",
-			"--requestheader-client-ca-file=" + layout.PKI + "/front-proxy-ca.crt",
-			"--root-ca-file=" + layout.PKI + "/ca.crt",
-			"--service-account-private-key-file=" + layout.PKI + "/sa.key",
-			"--cluster-signing-cert-file=" + in.signingCertificate(),
-			"--cluster-signing-key-file=" + layout.PKI + "/ca.key",
-			"--cluster-name=" + c.Name,
-			"--cluster-cidr=" + c.Network.PodRange(),
-			"--service-cluster-ip-range=" + config.CommaList(c.Network.ServiceRanges()),
-			"--allocate-node-cidrs=" + strconv.FormatBool(c.Network.Pods.IsValid()),
-			"--controllers=*,bootstrapsigner,tokencleaner",
-			"--use-service-account-credentials=true",
-			"--leader-elect=true",
-			// A token for each of the forty controllers is asked for one after the other before any of them starts:
-			// with the default of 20 requests per second, that alone takes seconds whenever another one leads.
-			"--kube-api-qps=100",
-			"--kube-api-burst=200",
-			"--profiling=false",
-		}, in.leaseFlags(layout.ControllerManager), signingDurationFlag(c), profileFlags(c))),
+		mounts:   []mount{{path: layout.PKI}, mounted},
+		inputs:   append(in.certFiles(n, pki.ControllerManager), kubeconfig),
+		command:  in.flagged(in.controllerManagerCommand(mounted.at, in.signingCertificate())),
 		liveness: httpGet(corev1.URISchemeHTTPS, "127.0.0.1", layout.ControllerManagerPort, "/healthz"),
 	}
 	files, err := in.addFlagFiles(&pod, node.Account{})
@@ -62,6 +37,36 @@ func (in *Input) controllerManager(n config.Node) ([]node.Resource, error) {
 	}
 	manifest, err := in.manifestOf(pod)
 	return append(files, kubeconfig, manifest), err
+}
+
+// controllerManagerCommand returns Slipway's own flags. signer is the path of the certificate with which it signs.
+func (in *Input) controllerManagerCommand(kubeconfig, signer string) []string {
+	c := in.Cluster
+	return slices.Concat([]string{
+		layout.ControllerManager,
+		"--kubeconfig=" + kubeconfig,
+		"--authentication-kubeconfig=" + kubeconfig,
+		"--authorization-kubeconfig=" + kubeconfig,
+		"--bind-address=127.0.0.1",
+		"--client-ca-file=" + layout.PKI + "/ca.crt",
+		"--requestheader-client-ca-file=" + layout.PKI + "/front-proxy-ca.crt",
+		"--root-ca-file=" + layout.PKI + "/ca.crt",
+		"--service-account-private-key-file=" + layout.PKI + "/sa.key",
+		"--cluster-signing-cert-file=" + signer,
+		"--cluster-signing-key-file=" + layout.PKI + "/ca.key",
+		"--cluster-name=" + c.Name,
+		"--cluster-cidr=" + c.Network.PodRange(),
+		"--service-cluster-ip-range=" + config.CommaList(c.Network.ServiceRanges()),
+		"--allocate-node-cidrs=" + strconv.FormatBool(c.Network.Pods.IsValid()),
+		"--controllers=*,bootstrapsigner,tokencleaner",
+		"--use-service-account-credentials=true",
+		"--leader-elect=true",
+		// A token for each of the forty controllers is asked for one after the other before any of them starts:
+		// with the default of 20 requests per second, that alone takes seconds whenever another one leads.
+		"--kube-api-qps=100",
+		"--kube-api-burst=200",
+		"--profiling=false",
+	}, in.leaseFlags(layout.ControllerManager), signingDurationFlag(c), profileFlags(c))
 }
 
 // profileFlags returns the controller manager's flags of the cluster's profile.

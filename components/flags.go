@@ -128,13 +128,13 @@ func (in *Input) mergeFlagFile(program, flag string, f flagfile.File) ([]byte, e
 	case flagfile.Encryption:
 		return in.FlagFiles.Encryption, flagfile.File{Content: in.FlagFiles.Encryption}.Check(program, flag)
 	case flagfile.Scheduler:
-		return mergeScheduler(f.Content)
+		return mergeScheduler(f.Content, layout.Kubernetes+"/scheduler.conf")
 	}
 	return f.Content, nil
 }
 
 // mergeScheduler adds the settings that the scheduler no longer takes from its flags when it has a configuration file.
-func mergeScheduler(content []byte) ([]byte, error) {
+func mergeScheduler(content []byte, kubeconfig string) ([]byte, error) {
 	doc, err := flagfile.Parse(content)
 	if err != nil {
 		return nil, err
@@ -142,7 +142,7 @@ func mergeScheduler(content []byte) ([]byte, error) {
 	if _, set := doc["enableProfiling"]; !set {
 		doc["enableProfiling"] = false
 	}
-	config.Merge(doc, map[string]any{"clientConnection": map[string]any{"kubeconfig": layout.Kubernetes + "/scheduler.conf"}})
+	config.Merge(doc, map[string]any{"clientConnection": map[string]any{"kubeconfig": kubeconfig}})
 	return yaml.Marshal(doc)
 }
 

@@ -18,20 +18,11 @@ func (in *Input) scheduler(n config.Node) ([]node.Resource, error) {
 	if err != nil {
 		return nil, err
 	}
-	path := mounted.at
 	pod := staticPod{
 		name: layout.Scheduler, node: n.Name, image: in.Payload.Images["kube"], cpu: "100m",
-		mounts: []mount{mounted, {path: pki.SchedulerDir}},
-		inputs: append(in.leafKeys(n, pki.Scheduler), kubeconfig),
-		command: in.flagged(append([]string{
-			layout.Scheduler,
-			"--kubeconfig=" + path,
-			"--authentication-kubeconfig=" + path,
-			"--authorization-kubeconfig=" + path,
-			"--bind-address=127.0.0.1",
-			"--leader-elect=true",
-			"--profiling=false",
-		}, in.leaseFlags(layout.Scheduler)...)),
+		mounts:   []mount{mounted, {path: pki.SchedulerDir}},
+		inputs:   append(in.leafKeys(n, pki.Scheduler), kubeconfig),
+		command:  in.flagged(in.schedulerCommand(mounted.at)),
 		liveness: httpGet(corev1.URISchemeHTTPS, "127.0.0.1", layout.SchedulerPort, "/livez"),
 	}
 	files, err := in.addFlagFiles(&pod, node.Account{})
@@ -40,4 +31,16 @@ func (in *Input) scheduler(n config.Node) ([]node.Resource, error) {
 	}
 	manifest, err := in.manifestOf(pod)
 	return append(files, kubeconfig, manifest), err
+}
+
+func (in *Input) schedulerCommand(kubeconfig string) []string {
+	return append([]string{
+		layout.Scheduler,
+		"--kubeconfig=" + kubeconfig,
+		"--authentication-kubeconfig=" + kubeconfig,
+		"--authorization-kubeconfig=" + kubeconfig,
+		"--bind-address=127.0.0.1",
+		"--leader-elect=true",
+		"--profiling=false",
+	}, in.leaseFlags(layout.Scheduler)...)
 }

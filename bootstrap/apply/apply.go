@@ -71,6 +71,7 @@ type Apply struct {
 
 	// compare sets the other fields. The steps get what they need from them when they are made.
 	change          *statedir.VersionChange // nil if the Kubernetes version stays
+	rehearsal       *plan.Rehearsal         // nil unless an upgrade to the next minor version begins
 	aftermath       *statedir.Aftermath     // of the restore or the recovery that this run finishes; nil for none
 	takingOver      bool                    // a takeover from kubeadm begins, or is unfinished
 	kubeadmObjects  []plan.Object           // those that the takeover deletes
@@ -222,7 +223,8 @@ func (a *Apply) saveApplied() error {
 }
 
 func (a *Apply) rollout() *rollout.Rollout {
-	r := &rollout.Rollout{Via: a.via, Change: a.change, Joining: a.members.Joining(), Nodes: a.nodes, ChangesKeys: a.options.Keys != nil}
+	r := &rollout.Rollout{Via: a.via, Change: a.change, Joining: a.members.Joining(), Nodes: a.nodes, ChangesKeys: a.options.Keys != nil,
+		Rehearsal: a.rehearsal}
 	leaving, _ := a.via.UndeclaredNodes()
 	for _, n := range leaving {
 		r.Leaving = append(r.Leaving, n.Name)

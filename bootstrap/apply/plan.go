@@ -96,6 +96,10 @@ func (a *Apply) compare(ctx context.Context) (_ *plan.Plan, err error) {
 	if a.alarm != nil {
 		p.Warnings = append(p.Warnings, a.alarm.Error())
 	}
+	if a.rehearsal, err = a.rollout().Rehearse(ctx, a.desired); err != nil {
+		return nil, err
+	}
+	p.Rehearsal, p.Warnings = a.rehearsal, append(p.Warnings, a.rehearsal.Warnings()...)
 	if !a.isSettled(ctx, p) {
 		if err := a.compareInterim(ctx); err != nil {
 			return nil, err

@@ -37,8 +37,12 @@ type Options struct {
 	BreakLock bool
 	// ReplacesOriginal says that this restored copy has taken the place of its original for good.
 	ReplacesOriginal bool
+	// AcceptsFailedRehearsal lets an upgrade begin although its rehearsal has found a fault.
+	AcceptsFailedRehearsal bool
 	Stance
 
+	// Rehearser is nil if upgrades are not rehearsed.
+	Rehearser Rehearser
 	// Connector opens connections. nil means SSH and TLS.
 	Connector Connector
 	// Observer receives each event before the sink that [New] was given. It may be nil.

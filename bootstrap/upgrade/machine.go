@@ -38,7 +38,7 @@ func (u *Upgrade) self() *reach.Machine { return u.via.Machines[0] }
 func (u *Upgrade) isWorker() bool { return u.self().Node.Role == config.Worker }
 
 func (u *Upgrade) rollout() *rollout.Rollout {
-	return &rollout.Rollout{Via: u.via, Change: u.change}
+	return &rollout.Rollout{Via: u.via, Change: u.change, Rehearsal: u.rehearsal}
 }
 
 // compare opens the bundle, checks this machine, computes its changes, and tells p how to lock.

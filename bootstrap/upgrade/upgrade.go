@@ -28,6 +28,7 @@ type Upgrade struct {
 	change         *statedir.VersionChange // nil if there is nothing to upgrade
 	declared       *declaration.Upgrade    // the cluster's unfinished upgrade, from the API; nil if there is none
 	desired        *components.Input       // nil until this machine is compared
+	rehearsal      *plan.Rehearsal         // nil unless an upgrade to the next minor version begins here
 	down           error                   // why no API server is ready; nil if one is
 	leads          bool                    // the cluster's upgrade begins on this machine
 	openForJoining bool                    // the cluster is open for joining: the API holds its declaration
@@ -82,7 +83,19 @@ func (u *Upgrade) plan(ctx context.Context, p *Plan) error {
 	if err := u.planUnchecked(ctx, p); err != nil || u.change == nil {
 		return err
 	}
-	return u.check(ctx)
+	if err := u.check(ctx); err != nil || !u.leads {
+		return err
+	}
+	return u.rehearse(ctx, p)
+}
+
+// rehearse tries the new version with the cluster's settings, and adds the rehearsal on its data to p.
+func (u *Upgrade) rehearse(ctx context.Context, p *Plan) (err error) {
+	if u.rehearsal, err = u.rollout().Rehearse(ctx, u.desired); err != nil || u.rehearsal == nil {
+		return err
+	}
+	p.Steps, p.Warnings = u.steps(&p.Value), append(p.Warnings, u.rehearsal.Warnings()...)
+	return nil
 }
 
 func (u *Upgrade) planUnchecked(ctx context.Context, p *Plan) error {

@@ -43,7 +43,10 @@ that it leaves the slipway executable in /var/lib/slipway/bin.
 
 The plan begins with the lines of the file that cause it, what restarts, what clients will notice,
 and what needs consent. If the files are older than the last apply, it says what they would undo.
--o markdown prints the plan as a comment for a pull request.`,
+-o markdown prints the plan as a comment for a pull request.
+
+For a new minor version, plan starts its programs on this computer with the cluster's settings, and
+says whether the upgrade can be rolled back.`,
 		Example: `  slipway plan -f cluster.hcl
   slipway plan -f cluster.hcl --out friday.plan && slipway apply friday.plan
   slipway plan -o markdown >comment.md`,
@@ -81,6 +84,7 @@ and what needs consent. If the files are older than the last apply, it says what
 	flags.addKeysInMemory(cmd)
 	reuse.collects(cmd, &allowReuse)
 	dataLoss.collects(cmd, &dataLost)
+	failedRehearsal.sets(cmd, &flags.failedRehearsal)
 	flags.goneFlag(cmd, &forget, removedAndGone, formerNodes)
 	cmd.Flags().BoolVar(&full, "full", false, "show every change, derived value and step")
 	return cmd
@@ -111,19 +115,21 @@ func takeOverFlag(cmd *cobra.Command, into *bool) {
 type storedPlan struct {
 	Files []string `json:"files"`
 	savedVariables
-	VarFiles   []string   `json:"varFiles,omitempty"`
-	TakeOver   bool       `json:"takeOver,omitempty"`
-	Gone       []string   `json:"gone,omitempty"`
-	DataLost   []string   `json:"dataLost,omitempty"`
-	AllowReuse []string   `json:"allowReuse,omitempty"`
-	Leaves     []byte     `json:"certificates,omitempty"` // encrypted with the cluster's keys
-	Plan       *plan.Plan `json:"plan"`
+	VarFiles    []string   `json:"varFiles,omitempty"`
+	TakeOver    bool       `json:"takeOver,omitempty"`
+	Gone        []string   `json:"gone,omitempty"`
+	DataLost    []string   `json:"dataLost,omitempty"`
+	AllowReuse  []string   `json:"allowReuse,omitempty"`
+	Unrehearsed bool       `json:"failedRehearsal,omitempty"`
+	Leaves      []byte     `json:"certificates,omitempty"` // encrypted with the cluster's keys
+	Plan        *plan.Plan `json:"plan"`
 }
 
 // newStoredPlan returns p, which was made for the cluster c with these flags and options, as it is saved.
 func newStoredPlan(flags *clusterFlags, c *config.Cluster, o apply.Options, p *apply.Plan) (s storedPlan, err error) {
 	s = storedPlan{
 		Files: flags.paths(), VarFiles: flags.varFiles, TakeOver: o.TakeOver, Gone: o.Forget, DataLost: o.DataLost, AllowReuse: o.AllowReuse,
+		Unrehearsed: flags.failedRehearsal,
 	}
 	if s.savedVariables, err = flags.saveVariables(c); err != nil {
 		return s, err
@@ -245,7 +251,7 @@ or a machine has changed since, or if somebody has applied since.`,
 				flags.files, flags.varFiles, options.Saved = s.Files, s.VarFiles, s.Plan
 				options.TakeOver, options.DataLost = takeOver || s.TakeOver, append(dataLost, s.DataLost...)
 				options.Forget, options.AllowReuse = append(forget, s.Gone...), append(allowReuse, s.AllowReuse...)
-				options.Leaves = s.Leaves
+				options.Leaves, flags.failedRehearsal = s.Leaves, flags.failedRehearsal || s.Unrehearsed
 			}
 			r, err := flags.runnerOfFile(cmd)
 			if err != nil {
@@ -288,6 +294,7 @@ or a machine has changed since, or if somebody has applied since.`,
 	takeOverFlag(cmd, &takeOver)
 	reuse.collects(cmd, &allowReuse)
 	dataLoss.collects(cmd, &dataLost)
+	failedRehearsal.sets(cmd, &flags.failedRehearsal)
 	breakLock.sets(cmd, &flags.breakLock)
 	replaceOriginal.sets(cmd, &flags.replacesOriginal)
 	noBackup.sets(cmd, &withoutBackup)

@@ -51,6 +51,10 @@ and knows the certificate authority that must have signed it. Without, give --id
 --ca-hash, or the backup may be intact but forged. slipway backup create prints the hash. It changes
 when the CA is rotated: an older backup needs the older hash.
 
+With --bundle of the next minor version, verify rehearses that upgrade: the new programs must take
+the settings in the backup, and read all its data. With the old bundle beside it, verify also says
+whether the upgrade can be rolled back.
+
 Verify needs a Linux machine, a bundle of the backup's minor version, and space in TMPDIR: three
 times the snapshot and 250 MB, with another 512 MiB to spare. It needs no root and no network. Only
 you can use the scratch etcd and API server. A backup at s3://BUCKET/KEY is downloaded first.
@@ -94,6 +98,7 @@ signer without the cluster or --ca-hash. They are listed.`,
 			}
 			feed := o.StartProgress(live.Options{Title: "verify " + filepath.Base(args[0]), Query: true})
 			how.Sink, how.FindBundle = feed, bundleOf(bundlePath, flags.trusted)
+			how.FindOwnBundle = bundleIn(filepath.Dir(bundlePath), flags.trusted)
 			report, err := verify.Archive(cmd.Context(), how)
 			feed.Close()
 			if errors.Is(err, archive.ErrTooLarge) {
@@ -119,7 +124,7 @@ signer without the cluster or --ca-hash. They are listed.`,
 	flags.addFile(cmd)
 	cmd.Flags().StringArrayVar(&identities, "identity", nil, "file, pipe or env:NAME with the age identity or SSH private key that opens the backup")
 	cmd.Flags().StringVar(&caHash, "ca-hash", "", "hash of the certificate authority that must have signed the backup, sha256:…")
-	cmd.Flags().StringVar(&bundlePath, "bundle", "", "the bundle of the backup's version (default: in the working directory, in build or beside the program)")
+	cmd.Flags().StringVar(&bundlePath, "bundle", "", "the bundle of the backup's version, or of the next one (default: in the working directory, in build or beside the program)")
 	cmd.Flags().Int64Var(&quota, "quota-gib", config.MaxEtcdQuota>>30, "quota of the cluster's etcd in GiB, if a flag raised it above the maximum of quota_gib; larger backups are refused")
 	_ = cmd.MarkFlagFilename("identity") // fails only for a flag that does not exist
 	return cmd
@@ -149,16 +154,10 @@ func keysOfBackup(cmd *cobra.Command, flags *clusterFlags, file string) (keys *p
 
 // bundleOf opens the bundle for this computer's architecture: the one at path or beside it, or else that of the version.
 func bundleOf(path string, trusted []string) func(string) (*bundle.Bundle, error) {
-	return func(version string) (*bundle.Bundle, error) {
-		if path == "" {
-			self, err := os.Executable()
-			if err != nil {
-				return nil, err
-			}
-			if path, err = findSameMinor(self, version); err != nil {
-				return nil, err
-			}
-		}
+	if path == "" {
+		return bundleIn(".", trusted)
+	}
+	return func(string) (*bundle.Bundle, error) {
 		local, err := bundle.FindBeside(path, runtime.GOARCH)
 		if err != nil {
 			return nil, err
@@ -167,9 +166,24 @@ func bundleOf(path string, trusted []string) func(string) (*bundle.Bundle, error
 	}
 }
 
+// bundleIn opens the bundle of a version for this computer's architecture. It looks in dir, and in the usual places.
+func bundleIn(dir string, trusted []string) func(string) (*bundle.Bundle, error) {
+	return func(version string) (*bundle.Bundle, error) {
+		self, err := os.Executable()
+		if err != nil {
+			return nil, err
+		}
+		path, err := findSameMinor(dir, self, version)
+		if err != nil {
+			return nil, err
+		}
+		return bundle.OpenTrusted(path, trusted)
+	}
+}
+
 // findSameMinor finds the bundle of a version, or else the newest one of its minor version.
-func findSameMinor(self, version string) (string, error) {
-	bundles, err := bundle.List(".", self, runtime.GOARCH)
+func findSameMinor(dir, self, version string) (string, error) {
+	bundles, err := bundle.List(dir, self, runtime.GOARCH)
 	if err != nil {
 		return "", err
 	}
@@ -177,7 +191,7 @@ func findSameMinor(self, version string) (string, error) {
 	if len(bundles) > 0 && bundles[version] == "" {
 		version = slices.MaxFunc(slices.Collect(maps.Keys(bundles)), kubeversion.Compare)
 	}
-	return bundle.Find(".", self, version, runtime.GOARCH)
+	return bundle.Find(dir, self, version, runtime.GOARCH)
 }
 
 // writeProof shows a report to people.
@@ -207,6 +221,9 @@ func writeProof(o *ui.Output, w io.Writer, r *verify.Report) error {
 	fmt.Fprintln(w)
 	for _, n := range r.Notes {
 		fmt.Fprintln(w, n)
+	}
+	for _, sentence := range slices.Concat(r.Rehearsal.Findings(), r.Rehearsal.Warnings()) {
+		fmt.Fprintln(w, sentence+".")
 	}
 	for _, open := range r.Unverified {
 		fmt.Fprintln(w, "Not proven:", open)

@@ -42,6 +42,7 @@ type clusterFlags struct {
 	selector         string
 	keysInMemory     bool
 	breakLock        bool
+	failedRehearsal  bool
 	replacesOriginal bool
 	installsSecrets  bool // all secrets of the file are read and checked before the command begins
 	noSSHFiles       bool // SSH keys and known_hosts need not be there

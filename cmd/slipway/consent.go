@@ -45,6 +45,7 @@ var (
 	dataLoss        = risk{"data-loss", "NODE", "this control plane answers, and its etcd data is given up"}
 	drillOnce       = risk{"drill", "CLUSTER", "run this drill although the cluster file does not allow it"}
 	emptyVolumes    = risk{"empty-volumes", "", "claims whose data is gone get empty volumes, and their workloads start on those"}
+	failedRehearsal = risk{"failed-rehearsal", "", "upgrade although a copy of the control plane has failed with the new version"}
 	healthyMember   = risk{"healthy-member", "", "remove the member although it is healthy"}
 	noBackup        = risk{"no-backup", "", "delete namespaces, claims or CRDs although the backup before it fails"}
 	noSnapshot      = risk{"no-snapshot", "", "take no snapshot of etcd first"}

@@ -188,6 +188,7 @@ the upgrade, run it again, or write the new version into the file and apply.`,
 	durationVar(cmd.Flags(), &flags.how.Baseline, "baseline", 5*time.Second, "how long to measure before and after the change")
 	cmd.Flags().StringVar(&to, "kubernetes", "", "the version of Kubernetes to upgrade to")
 	cmd.Flags().StringVar(&from, "bundle", "", "the bundle of that version (default: beside the one that the file names)")
+	failedRehearsal.sets(cmd, &flags.failedRehearsal)
 	cmd.Flags().BoolVar(&write, "write", false, "write the new version into the cluster file after the upgrade")
 	_ = cmd.MarkFlagRequired("kubernetes") // these fail only for a flag that does not exist
 	_ = cmd.MarkFlagFilename("bundle", "bundle")

@@ -15,6 +15,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/operation"
 	"github.com/slipway/slipway/bootstrap/reach"
 	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/internal/backup/verify"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/checkout"
@@ -45,12 +46,14 @@ type runner struct {
 func (f *clusterFlags) runner(cmd *cobra.Command, o *ui.Output, c *config.Cluster, here string) runner {
 	r := newRunner(cmd, o, c, here, f.timeout)
 	r.options.KeysInMemory, r.options.BreakLock, r.options.ReplacesOriginal = f.keysInMemory, f.breakLock, f.replacesOriginal
+	r.options.AcceptsFailedRehearsal = f.failedRehearsal
 	return r
 }
 
 func newRunner(cmd *cobra.Command, o *ui.Output, c *config.Cluster, here string, timeout time.Duration) runner {
 	return runner{cmd: cmd, out: o, cluster: c, nodes: c.Nodes, title: strings.TrimPrefix(cmd.CommandPath(), "slipway "),
-		options: reach.Options{LocalNode: here, Timeout: timeout}, yes: isSet(cmd, "yes"), dryRun: isSet(cmd, "dry-run")}
+		options: reach.Options{LocalNode: here, Timeout: timeout, Rehearser: new(verify.Rehearser)},
+		yes:     isSet(cmd, "yes"), dryRun: isSet(cmd, "dry-run")}
 }
 
 // runnerOfFile returns a runner for the cluster file.

@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/reach"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/upgrade"
+	"github.com/slipway/slipway/internal/backup/verify"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/plan"
@@ -49,6 +50,8 @@ type byHand struct {
 	bundle  string
 	trusted trustFlag
 	timeout time.Duration
+
+	failedRehearsal bool
 }
 
 func (f *byHand) add(cmd *cobra.Command) {
@@ -89,11 +92,11 @@ func newUpgradeApply() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply VERSION",
 		Short: "Start an upgrade, and upgrade this control plane first",
-		Long: `Apply checks the whole cluster, saves a verified snapshot of etcd on this machine, declares the new
-version, and upgrades this control plane. If its load balancer or its etcd must restart, another
-control plane, if there is one, first takes over the shared address or etcd's leadership. If this
-one is not healthy afterwards, it is rolled back with the declared version (exit code 6), and the
-cluster runs as before.
+		Long: `Apply checks the whole cluster, saves a verified snapshot of etcd on this machine, and rehearses a
+new minor version on it. Then it declares the new version, and upgrades this control plane. If its
+load balancer or its etcd must restart, another control plane, if there is one, first takes over
+the shared address or etcd's leadership. If this one is not healthy afterwards, it is rolled back
+with the declared version (exit code 6), and the cluster runs as before.
 
 Until the upgrade is finished, no machine can join. If it is interrupted, run it again.`,
 		Example: "  slipway upgrade apply VERSION --bundle slipway-VERSION-amd64.bundle",
@@ -103,6 +106,7 @@ Until the upgrade is finished, no machine can join. If it is interrupted, run it
 		},
 	}
 	flags.add(cmd)
+	failedRehearsal.sets(cmd, &flags.failedRehearsal)
 	changeFlags(cmd)
 	return cmd
 }
@@ -165,7 +169,7 @@ func (f *byHand) run(
 		return err
 	}
 	r := newRunner(cmd, o, c, here.Name, f.timeout)
-	r.title = "upgrade"
+	r.title, r.options.AcceptsFailedRehearsal = "upgrade", f.failedRehearsal
 	if here.Role == config.Worker {
 		r.nodes = []config.Node{here}
 	}
@@ -241,7 +245,9 @@ machine is unfit.`,
 			}
 			var possible upgrade.Versions
 			var p *plan.Plan
-			_, err = followOn(o, c, flags.timeout, "upgrade plan", true, viewHere(here.Name), func(via *reach.Reach) (err error) {
+			options := viewHere(here.Name)
+			options.Rehearser, options.AcceptsFailedRehearsal = new(verify.Rehearser), flags.failedRehearsal
+			_, err = followOn(o, c, flags.timeout, "upgrade plan", true, options, func(via *reach.Reach) (err error) {
 				if version == "" {
 					if possible, err = upgrade.New(via).ListVersions(cmd.Context()); err != nil || possible.UnderWay == "" {
 						return err
@@ -267,6 +273,7 @@ machine is unfit.`,
 		},
 	}
 	flags.add(cmd)
+	failedRehearsal.sets(cmd, &flags.failedRehearsal)
 	cmd.Flags().BoolVar(&full, "full", false, "show every change and complete diffs")
 	return cmd
 }

@@ -41,6 +41,8 @@ type Plan struct {
 	Causes   []Cause   `json:"causes,omitempty"`   // why there are changes
 	Restarts []Program `json:"restarts,omitempty"` // static pods and units by their names, and workloads by their IDs
 	Effects  []string  `json:"effects,omitempty"`  // what clients will notice, as sentences
+	// Rehearsal is nil unless the plan begins an upgrade to the next minor version. Its warnings are also in Warnings.
+	Rehearsal *Rehearsal `json:"rehearsal,omitempty"`
 	// LacksCommit says that one of Reverts comes from git's history. To save such a plan is not to agree to it.
 	LacksCommit bool `json:"lacksCommit,omitempty"`
 

@@ -100,6 +100,7 @@ func (w *planWriter) decision(p *plan.Plan) {
 	w.causes(p.Causes)
 	w.restarts(p)
 	w.sentences("Clients will notice", p.Effects)
+	w.sentences("Rehearsed", p.Rehearsal.Findings())
 	w.consent(p)
 	told := slices.Concat(p.Effects, p.Reverts, plan.Texts(p.Risks))
 	warnings := slices.DeleteFunc(slices.Clone(p.Warnings), func(text string) bool { return slices.Contains(told, text) })

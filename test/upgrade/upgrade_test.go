@@ -108,7 +108,7 @@ func badFlag(c *harness.Cluster, file string) {
 	c.To(secondVersion, "component \"kube-apiserver\" { flags = { audit-log-format = \"sideways\" } }\n")
 	client, stop := c.Freshly(), make(chan struct{})
 	outage := c.Outage(client, stop)
-	r := c.Run("apply", "-f", file)
+	r := c.Run("apply", "-f", file, "--accept", "failed-rehearsal")
 	close(stop)
 	if r.Code != 6 {
 		t.Fatalf("exit %d, want 6\n%s", r.Code, r.Stderr)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/etcd/quorum"
@@ -18,11 +19,20 @@ import (
 )
 
 // SnapshotStep returns the step that saves etcd's data in the state directory, if a change of version has no snapshot
-// yet or if members come or go. One snapshot serves both.
+// yet or if members come or go. One snapshot serves both. The rehearsal on that data follows, and an upgrade counts
+// as begun only after it.
 func (r *Rollout) SnapshotStep(membersChange bool) []plan.Step {
 	const does = "taken first: etcd's data, to the state directory"
 	if r.Change != nil && r.Change.Snapshot == "" {
-		return step.New("snapshot", does, r.snapshotVersion)
+		if r.Rehearsal != nil && r.Rehearsal.ReadsData {
+			return slices.Concat(step.New("snapshot", does, r.snapshotVersion), r.rehearsalStep())
+		}
+		return step.New("snapshot", does, func(ctx context.Context) error {
+			if err := r.snapshotVersion(ctx); err != nil {
+				return err
+			}
+			return r.SaveChange()
+		})
 	}
 	return step.If(membersChange, step.New("snapshot", does, func(ctx context.Context) error {
 		_, err := snapshots.Require(ctx, r.Via, snapshots.BeforeMembers)
@@ -30,7 +40,7 @@ func (r *Rollout) SnapshotStep(membersChange bool) []plan.Step {
 	}))
 }
 
-// snapshotVersion begins a change of version: it takes the snapshot, and notes which kinds the old API servers can
+// snapshotVersion takes the snapshot before a change of version, and notes in r.Change which kinds the old API servers can
 // read. A rollback needs those. API servers report how they store each kind, so no object in etcd has to be read.
 func (r *Rollout) snapshotVersion(ctx context.Context) error {
 	if r.Change.Begun.IsZero() {
@@ -55,7 +65,7 @@ func (r *Rollout) snapshotVersion(ctx context.Context) error {
 		sink.Emit(event.Event{Kind: event.Changed, Node: taken.Member, Subject: "snapshot",
 			Message: fmt.Sprintf("%s, %d bytes", path, taken.Bytes)})
 		r.Change.Snapshot = path
-		return r.SaveChange()
+		return nil
 	})
 }
 

@@ -37,6 +37,8 @@ type Rollout struct {
 	Nodes   view.Nodes
 	// DrainedLater are workers out of reach, which then drain themselves one by one.
 	DrainedLater []string
+	// Rehearsal is the result of [Rollout.Rehearse].
+	Rehearsal *plan.Rehearsal
 
 	ChangesKeys bool // it is a phase of a rotation, or an extension of the CAs
 }

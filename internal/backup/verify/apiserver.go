@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/x509"
-	"encoding/hex"
 	"encoding/pem"
 	"fmt"
 	"net"
@@ -42,20 +41,49 @@ type api struct {
 	disco discovery.DiscoveryInterface
 }
 
-// readBack runs the archive's API server over the restored etcd and reads every object through it.
-func (r *run) readBack(ctx context.Context) error {
-	began, access := time.Now(), Server{Revision: r.report.Manifest.Etcd.Revision}
-	var err error
-	if access.Port, access.Token, err = r.writeServerFiles(); err != nil {
+// readBack runs an API server over the restored etcd and reads every object through it. keys is its
+// EncryptionConfiguration, or nil.
+func (r *run) readBack(ctx context.Context, keys []byte) error {
+	began := time.Now()
+	return r.withAPIServer(ctx, r.readingFlags(), keys, func(access Server, store kube.Store) error {
+		resources, err := r.resources(ctx, &api{store.Client.Typed.Discovery()}) // which waits for the custom ones
+		if err != nil {
+			return err
+		}
+		r.recordStep("run kube-apiserver "+r.version, "it is ready over the restored data", began)
+		if r.use != nil {
+			return r.use(access)
+		}
+		began = time.Now()
+		if err := r.countObjects(ctx, store, resources); err != nil {
+			return err
+		}
+		r.report.Restored = true
+		r.recordStep("read every object",
+			fmt.Sprintf("%d objects of %d resources", r.report.Objects, len(r.report.Resources)), began)
+		return nil
+	})
+}
+
+// withAPIServer runs an API server with more flags until use returns. It needs the etcd of [run.withEtcd].
+func (r *run) withAPIServer(ctx context.Context, flags []string, keys []byte, use func(Server, kube.Store) error) (err error) {
+	access := Server{Revision: r.report.Manifest.Etcd.Revision}
+	if access.Token, err = r.writeServerFiles(); err != nil {
+		return noPlace(err)
+	}
+	if access.Port, err = freePort(); err != nil {
 		return err
 	}
-	server, err := r.start(ctx, layout.APIServer, "kube", append([]string{layout.APIServer}, r.apiserverFlags(access.Port)...)...)
+	if flags = overridden(flags, r.isolatingFlags(access.Port)...); keys != nil {
+		flags = append(flags, "--encryption-provider-config="+keysPath)
+	}
+	server, err := r.start(ctx, layout.APIServer, "kube", keys, append([]string{layout.APIServer}, flags...)...)
 	if err != nil {
 		return err
 	}
 	defer server.stop()
 	var store kube.Store
-	err = r.await(ctx, server, "the API server is ready", func(ctx context.Context) (err error) {
+	err = r.await(ctx, server, "the copy's API server is ready", func(ctx context.Context) (err error) {
 		if access.CA, err = os.ReadFile(r.dir.Path("apiserver.crt")); err != nil {
 			return err // it makes its certificate first
 		}
@@ -67,21 +95,9 @@ func (r *run) readBack(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	resources, err := r.resources(ctx, &api{store.Client.Typed.Discovery()}) // which waits for the custom ones
-	if err != nil {
+	if err := use(access, store); err != nil {
 		return cmp.Or(server.alive(), err)
 	}
-	r.recordStep("run kube-apiserver "+r.version, "it is ready over the restored data", began)
-	if r.use != nil {
-		return r.use(access)
-	}
-	began = time.Now()
-	if err := r.countObjects(ctx, store, resources); err != nil {
-		return cmp.Or(server.alive(), err)
-	}
-	r.report.Restored = true
-	r.recordStep("read every object",
-		fmt.Sprintf("%d objects of %d resources", r.report.Objects, len(r.report.Resources)), began)
 	return nil
 }
 
@@ -96,42 +112,45 @@ func checkReady(ctx context.Context, client *kube.Client) error {
 	return nil
 }
 
-// writeServerFiles writes the files that the API server needs, and picks its port.
-func (r *run) writeServerFiles() (port int, token string, err error) {
-	random := make([]byte, 32)
-	if _, err := rand.Read(random); err != nil {
-		return 0, "", err
-	}
-	token = hex.EncodeToString(random)
+// writeServerFiles writes the files that the API server needs, and returns the token of its only user.
+func (r *run) writeServerFiles() (token string, err error) {
+	token = rand.Text()
 	public, private, err := anyPair()
 	if err != nil {
-		return 0, "", err
+		return "", err
 	}
-	files := map[string][]byte{
+	for name, content := range map[string][]byte{
 		"token": []byte(token + ",proof,proof,system:masters\n"), "sa.pub": public, "sa.key": private,
 		"egress.yaml": fmt.Appendf(nil, egress, r.dir.Path("nobody.sock")),
-	}
-	if r.encryption != nil {
-		files["encryption.yaml"] = r.encryption
-	} else if r.keys != nil {
-		set, err := flagfile.Decode(r.keys[pki.FlagFilesPath])
-		if err != nil {
-			return 0, "", fmt.Errorf("%s: %w", pki.FlagFilesPath, err)
-		}
-		if files["encryption.yaml"] = set.Encryption; set.Encryption == nil {
-			files["encryption.yaml"] = r.keys[pki.EncryptionPath]
-		}
-	}
-	for name, content := range files {
+	} {
 		if err := os.WriteFile(r.dir.Path(name), content, 0o600); err != nil {
-			return 0, "", err
+			return "", err
 		}
 	}
+	return token, nil
+}
+
+// encryptionFile returns the EncryptionConfiguration that reads the archive, or nil without its keys.
+func (r *run) encryptionFile() ([]byte, error) {
+	if r.encryption != nil || r.keys == nil {
+		return r.encryption, nil
+	}
+	set, err := flagfile.Decode(r.keys[pki.FlagFilesPath])
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", pki.FlagFilesPath, err)
+	}
+	if set.Encryption != nil {
+		return set.Encryption, nil
+	}
+	return r.keys[pki.EncryptionPath], nil
+}
+
+func freePort() (int, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return 0, "", err
+		return 0, noPlace(err)
 	}
-	return l.Addr().(*net.TCPAddr).Port, token, l.Close()
+	return l.Addr().(*net.TCPAddr).Port, l.Close()
 }
 
 // anyPair generates a throwaway key pair for service account tokens. With the cluster's own pair, any pod on the
@@ -147,8 +166,9 @@ func anyPair() (public, private []byte, err error) {
 	return public, private, err
 }
 
-func (r *run) apiserverFlags(port int) []string {
-	flags := []string{
+// isolatingFlags returns the flags with which an API server has one user, and reaches nothing but its own etcd.
+func (r *run) isolatingFlags(port int) []string {
+	return []string{
 		"--etcd-servers=unix://" + r.dir.Path(clientSocket),
 		"--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", "--secure-port=" + strconv.Itoa(port), "--cert-dir=" + r.dir.Path(""),
 		"--token-auth-file=" + r.dir.Path("token"), "--anonymous-auth=false", "--authorization-mode=AlwaysAllow",
@@ -157,13 +177,16 @@ func (r *run) apiserverFlags(port int) []string {
 		"--service-cluster-ip-range=" + config.CommaList(r.cluster.Network.ServiceRanges()),
 		"--service-node-port-range=" + r.cluster.Network.NodePorts,
 		"--egress-selector-config-file=" + r.dir.Path("egress.yaml"), "--endpoint-reconciler-type=none",
+	}
+}
+
+// readingFlags returns the flags of an API server that only reads.
+func (r *run) readingFlags() []string {
+	flags := []string{
 		"--disable-admission-plugins=MutatingAdmissionWebhook,ValidatingAdmissionWebhook",
 		// What is read is what the archive holds, at its revision: nothing may be compacted, and nothing cached.
 		"--watch-cache=false", "--etcd-compaction-interval=0", "--etcd-count-metric-poll-period=0",
 		"--enable-priority-and-fairness=false", "--profiling=false",
-	}
-	if r.keys != nil {
-		flags = append(flags, "--encryption-provider-config="+r.dir.Path("encryption.yaml"))
 	}
 	// Of the cluster's own flags, those that say what can be stored.
 	for _, name := range []string{"feature-gates", "runtime-config"} {

@@ -24,7 +24,7 @@ func TestTokensOfTheClusterOpenNothing(t *testing.T) {
 	}
 	defer dir.Remove()
 	r := &run{dir: dir, keys: files}
-	if _, _, err := r.writeServerFiles(); err != nil {
+	if _, err := r.writeServerFiles(); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"sa.pub", "sa.key"} {

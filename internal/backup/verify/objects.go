@@ -24,10 +24,10 @@ import (
 )
 
 // fits reports whether programs of a version can be used. Verification needs the archive's minor version, as a restore
-// does. Reading also allows the next one.
+// does. Reading and a rehearsal also allow the next one.
 func (r *run) fits(version string) bool {
 	own := r.report.Manifest.Versions.Kubernetes
-	return kubeversion.SameMinor(version, own) || r.use != nil && CanRead(version, own)
+	return kubeversion.SameMinor(version, own) || (r.use != nil || r.rehearses) && CanRead(version, own)
 }
 
 // CanRead reports whether an API server of the Kubernetes version reader can read data stored by the version written.

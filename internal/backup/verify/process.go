@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/slipway/slipway/internal/base/event"
@@ -57,18 +58,31 @@ func (r *run) command(ctx context.Context, file string, args ...string) *exec.Cm
 	return cmd
 }
 
-func (r *run) start(ctx context.Context, name, file string, args ...string) (*program, error) {
+// keysPath is where a program finds the keys that it was started with.
+const keysPath = "/proc/self/fd/3"
+
+// start runs an unpacked program. It is the first that Linux kills if memory runs out. keys may be nil.
+func (r *run) start(ctx context.Context, name, file string, keys []byte, args ...string) (*program, error) {
 	p := &program{name: name, log: r.dir.Path(name + ".log"), ended: make(chan struct{})}
-	log, err := os.OpenFile(p.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	log, err := os.OpenFile(p.log, os.O_CREATE|os.O_WRONLY|os.O_TRUNC|os.O_APPEND, 0o600)
 	if err != nil {
 		return nil, err
 	}
 	defer log.Close() // the program has its own
 	p.cmd = r.command(ctx, file, args...)
 	p.cmd.Stdout, p.cmd.Stderr = log, log
-	if err := p.cmd.Start(); err != nil {
-		return nil, fmt.Errorf("start %s: %w", name, err)
+	if keys != nil {
+		f, err := inMemory(keys)
+		if err != nil {
+			return nil, noPlace(err)
+		}
+		defer f.Close() // the program has its own
+		p.cmd.ExtraFiles = []*os.File{f}
 	}
+	if err := p.cmd.Start(); err != nil {
+		return nil, noPlace(fmt.Errorf("start %s: %w", name, err))
+	}
+	_ = os.WriteFile(fmt.Sprintf("/proc/%d/oom_score_adj", p.cmd.Process.Pid), []byte("1000"), 0) // it may have ended
 	go func() {
 		defer exit.OnPanic()
 		defer close(p.ended)
@@ -83,17 +97,32 @@ func (p *program) stop() {
 	<-p.ended
 }
 
+// endedError means that a program has ended by itself.
+type endedError struct{ program, how, said string }
+
+func (e *endedError) Error() string {
+	return fmt.Sprintf("%s has ended (%s): %s", e.program, e.how, e.said)
+}
+
 // alive returns nil while the program runs, and otherwise an error with the last line of its log.
 func (p *program) alive() error {
 	select {
 	case <-p.ended:
-		return fmt.Errorf("%s ended over the restored data (%s): %s", p.name, p.cmd.ProcessState.String(), p.lastLogLine())
+		if state := p.cmd.ProcessState; !state.Exited() {
+			return noPlace(fmt.Errorf("%s was killed (%s), perhaps for want of memory", p.name, state))
+		}
+		return &endedError{p.name, p.cmd.ProcessState.String(), p.lastLogLine()}
 	default:
 		return nil
 	}
 }
 
-var panicReason = regexp.MustCompile(`(?m)^panic: .*`)
+// reasons match why a program has ended, if more lines follow: a panic, an error of Kubernetes' commands, or one of etcd's flags.
+var reasons = []*regexp.Regexp{
+	regexp.MustCompile(`(?m)^(panic: .*)`),
+	regexp.MustCompile(`(?s)"command failed" err=(.*)`),
+	regexp.MustCompile(`(?m)^((?:invalid (?:boolean )?value|flag provided but not defined).*)`),
+}
 
 // lastLogLine returns the last line of the program's log.
 func (p *program) lastLogLine() string {
@@ -104,10 +133,12 @@ func (p *program) lastLogLine() string {
 	return lastLine(text)
 }
 
-// lastLine returns the last line of a program's output, or the reason of its panic in place of the stack trace.
+// lastLine returns the last line of a program's output, or the reason that it gives for its end.
 func lastLine(text []byte) string {
-	if reason := panicReason.Find(text); reason != nil {
-		return sanitize.Line(string(reason))
+	for _, reason := range reasons {
+		if found := reason.FindSubmatch(text); found != nil {
+			return sanitize.Line(strings.Join(strings.Fields(string(found[1])), " "))
+		}
 	}
 	lines := bytes.Split(bytes.TrimSpace(text), []byte("\n"))
 	return sanitize.Line(string(lines[len(lines)-1]))
@@ -149,7 +180,15 @@ const (
 )
 
 // serve restores the snapshot with etcdutl and reads it back through etcd and, with the keys or without, an API server.
-func (r *run) serve(ctx context.Context) (err error) {
+func (r *run) serve(ctx context.Context) error {
+	keys, err := r.encryptionFile()
+	if err != nil {
+		return err
+	}
+	if r.isNext() && UsesKMS(keys) {
+		r.recordUnverified("that Kubernetes %s can read %s", r.version, NeedsKMS)
+		return nil
+	}
 	if r.use == nil {
 		if r.stored, err = takeCensus(r.dir.Path("snapshot.db")); err != nil {
 			return fmt.Errorf("backup %s: its snapshot: %w", r.Path, err)
@@ -159,16 +198,27 @@ func (r *run) serve(ctx context.Context) (err error) {
 	if err := r.etcdutl(ctx); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	began := time.Now()
-	server, err := r.start(ctx, "etcd", "etcd",
-		"--name=proof", "--data-dir="+r.dir.Path("data"),
+	return r.withEtcd(ctx, "data", nil, func(client *etcd.Client) error {
+		if err := r.compare(ctx, client, began); err != nil {
+			return err
+		}
+		if err := client.HideSecrets(ctx); err != nil {
+			return err
+		}
+		return r.readBack(ctx, keys)
+	})
+}
+
+// withEtcd runs etcd on the folder data, with more flags, until use returns.
+func (r *run) withEtcd(ctx context.Context, data string, flags []string, use func(*etcd.Client) error) (err error) {
+	server, err := r.start(ctx, "etcd", "etcd", nil, overridden(flags,
+		"--name=proof", "--data-dir="+r.dir.Path(data),
 		"--listen-client-urls="+clientURL, "--advertise-client-urls="+clientURL,
 		"--listen-peer-urls="+peerURL, "--initial-advertise-peer-urls="+peerURL, "--initial-cluster=proof="+peerURL,
 		"--max-txn-ops="+strconv.Itoa(etcd.HidingKeys),
 		"--unsafe-no-fsync", "--log-level=warn", "--quota-backend-bytes=-1", // none: whatever was restored must have room
-	)
+	)...)
 	if err != nil {
 		return err
 	}
@@ -178,16 +228,10 @@ func (r *run) serve(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, client.Close()) }()
-	if err := r.await(ctx, server, "the restored etcd answers", client.CheckHealthy); err != nil {
+	if err := r.await(ctx, server, "the copy's etcd answers", client.CheckHealthy); err != nil {
 		return err
 	}
-	if err := r.compare(ctx, client, began); err != nil {
-		return err
-	}
-	if err := client.HideSecrets(ctx); err != nil {
-		return err
-	}
-	return r.readBack(ctx)
+	return use(client)
 }
 
 // etcdutl restores the snapshot with etcdutl, as an operator would.

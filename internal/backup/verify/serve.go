@@ -39,10 +39,12 @@ type Server struct {
 	Revision int64  `json:"revision"` // of the archive; later ones have the server's own writes
 }
 
+func (s Server) url() string { return "https://127.0.0.1:" + strconv.Itoa(s.Port) }
+
 // Connect returns a reader of the archive's objects. dial connects from the server's machine; nil means from this one.
 func (s Server) Connect(dial func(ctx context.Context, network, address string) (net.Conn, error)) (kube.Store, error) {
 	client, err := kube.ConnectWithConfig(&rest.Config{
-		Host: "https://127.0.0.1:" + strconv.Itoa(s.Port), BearerToken: s.Token, QPS: -1, Timeout: startTimeout,
+		Host: s.url(), BearerToken: s.Token, QPS: -1, Timeout: startTimeout,
 		TLSClientConfig: rest.TLSClientConfig{CAData: s.CA}, Dial: dial, DisableCompression: dial == nil,
 	})
 	return kube.Store{Client: client, Revision: strconv.FormatInt(s.Revision, 10)}, err

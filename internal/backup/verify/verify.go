@@ -1,5 +1,6 @@
 // Package verify checks that a backup archive can be restored. It restores the snapshot into a temporary etcd, starts
-// an API server of the archive's version, and reads every object back.
+// an API server of the archive's version, and reads every object back. With the next version's programs, that is the
+// rehearsal of an upgrade.
 package verify
 
 import (
@@ -25,6 +26,7 @@ import (
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -43,6 +45,9 @@ type Options struct {
 	CAHash string
 	// FindBundle opens the bundle that provides etcd and the API server for a Kubernetes version.
 	FindBundle func(kubernetes string) (*bundle.Bundle, error)
+	// FindOwnBundle is optional. With it, FindBundle may open the next minor version, and [Archive] then rehearses that
+	// upgrade. The forecast of its rollback needs the archive's own version, too.
+	FindOwnBundle func(kubernetes string) (*bundle.Bundle, error)
 	// Programs is a directory with installed programs, as on a control plane. If it is set, FindBundle is not called.
 	Programs string
 	Temp     string // parent of the temporary directory; "" for the system's
@@ -66,13 +71,16 @@ type run struct {
 	version    string             // of Kubernetes, whose programs run
 	sum        string             // that the file must have; "" for any
 	use        func(Server) error // takes the place of reading every object; nil in a proof
+	rehearses  bool               // the programs may be of the next minor version
 	stored     census             // zero unless it is a proof
 }
 
 // Archive verifies the archive at o.Path by restoring it into a temporary etcd and API server and reading every object.
 // An error means that the archive is bad or that the verification could not run. Checks that had to be skipped are
 // listed in [Report.Unverified].
-func Archive(ctx context.Context, o Options) (*Report, error) { return (&run{Options: o}).prove(ctx) }
+func Archive(ctx context.Context, o Options) (*Report, error) {
+	return (&run{Options: o, rehearses: o.FindOwnBundle != nil}).prove(ctx)
+}
 
 func (r *run) prove(ctx context.Context) (_ *Report, err error) {
 	began := time.Now()
@@ -91,7 +99,7 @@ func (r *run) prove(ctx context.Context) (_ *Report, err error) {
 	r.report.Age = began.Sub(r.report.Manifest.Taken).Truncate(time.Second).Seconds()
 	r.recordStep("read the file", "its sum is right", began)
 	if r.dir, err = scratch.New(r.temp(), prefix); err != nil {
-		return nil, err
+		return nil, noPlace(err)
 	}
 	defer func() { err = errors.Join(err, r.dir.Remove()) }()
 	for _, step := range []func(context.Context) error{r.openKeys, r.checkSigner, r.readSpec, r.restore} {
@@ -167,7 +175,12 @@ func (r *run) restore(ctx context.Context) (err error) {
 	}
 	began := time.Now()
 	if err := r.room(); err != nil {
-		return err
+		return noPlace(err)
+	}
+	if r.rehearses && r.FindOwnBundle == nil { // before files take any
+		if err := r.checkMemory(); err != nil {
+			return noPlace(err)
+		}
 	}
 	if err := r.unpackSnapshot(); err != nil {
 		return err
@@ -197,26 +210,40 @@ func (r *run) restore(ctx context.Context) (err error) {
 		return r.lacksPrograms(why)
 	}
 	defer func() { err = errors.Join(err, b.Close()) }()
-	for name, program := range programs() {
-		if err := extract(b, name, r.dir.Path(program)); err != nil {
+	if err := r.extractPrograms(b); err != nil {
+		return err
+	}
+	r.recordStep("unpack the programs", b.Path(), began)
+	if r.isNext() && r.FindOwnBundle != nil {
+		if err := r.forecast(ctx); err != nil {
 			return err
 		}
 	}
-	r.recordStep("unpack the programs", b.Path(), began)
 	return r.serve(ctx)
 }
 
-// unpacked is the approximate size of the unpacked programs, in bytes.
-const unpacked = 250 << 20
+func (r *run) extractPrograms(b *bundle.Bundle) error {
+	for name, program := range programs() {
+		if err := extract(b, name, r.dir.Path(program)); err != nil {
+			return noPlace(err)
+		}
+	}
+	return nil
+}
 
-// room checks that there is space for three copies of the snapshot and for the programs. WriteSnapshot reports a
+const (
+	unpacked = 250 << 20 // the approximate size of the unpacked programs, in bytes
+	copies   = 3         // of the snapshot, while it is restored
+)
+
+// room checks that there is space for the copies of the snapshot and for the programs. WriteSnapshot reports a
 // snapshot that exceeds the quota.
 func (r *run) room() error {
 	size := r.report.Manifest.Snapshot.Size
 	if size > etcd.MaxSnapshotSize(r.Quota) {
 		return nil
 	}
-	need := 3 * size
+	need := copies * size
 	if r.Programs == "" {
 		need += unpacked
 	}
@@ -289,6 +316,7 @@ type Report struct {
 	Secrets       *SecretStats     `json:"secrets,omitempty"`
 	Resources     []ResourceCount  `json:"resources,omitempty"`
 	Manifest      archive.Manifest `json:"manifest"`
+	Rehearsal     *plan.Rehearsal  `json:"rehearsal,omitempty"` // nil unless the programs are of the next minor version
 }
 
 // Summary returns a short phrase that says which data was verified, or "" if the data was not restored.
