@@ -231,6 +231,7 @@ pin:
 flags: UPDATE = -update
 flags flags-check:
 	for program in etcd containerd; do (cd distro/$$program && go test $(OVERLAY) -vet=off -run TestTable . -args $(UPDATE)) || exit 1; done
+	for modfile in $(notdir $(wildcard distro/etcd/3.*.mod)); do (cd distro/etcd && go test $(OVERLAY) -modfile=$$modfile -vet=off flags_test.go main.go guard.go log.go verified.go -args $(UPDATE)) || exit 1; done
 	for v in $(SUPPORTED); do (cd distro/kube && go test $(OVERLAY) -vet=off -ldflags "-s -w" -modfile=$${v%.*}.mod -run TestTable . ./configcheck -args $(UPDATE)) || exit 1; done
 
 # A theme is a folder in test that has torture tests. Only the command line sets THEME: desktops use that name, too.

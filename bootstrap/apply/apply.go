@@ -70,34 +70,36 @@ type Apply struct {
 	options Options
 
 	// compare sets the other fields. The steps get what they need from them when they are made.
-	change          *statedir.VersionChange // nil if the Kubernetes version stays
-	rehearsal       *plan.Rehearsal         // nil unless an upgrade to the next minor version begins
-	aftermath       *statedir.Aftermath     // of the restore or the recovery that this run finishes; nil for none
-	takingOver      bool                    // a takeover from kubeadm begins, or is unfinished
-	kubeadmObjects  []plan.Object           // those that the takeover deletes
-	down            error                   // why no API server answers; nil if one does, or if none ever has
-	alarm           error                   // the alarm that keeps etcd from writing, until its step begins; nil for none
-	nodes           view.Nodes
-	idle            []*reach.Machine // the control planes and load balancers that change, and do not serve
-	desired         *components.Input
-	interim         *components.Input // desired, with the control planes that leave
-	changeTwice     []*reach.Machine  // those for which the two differ
-	members         *membership.Changes
-	removal         *membership.Removal
-	moves           readdress.Moves
-	network         *podnetwork.Change   // nil if the network stays
-	manifests       *manifests.Manifests // nil if they are left alone
-	charts          *charts.Charts       // nil if the manifests are
-	chartRisks      []string
-	reuse           keys.ReuseGuard
-	policyRisks     []string // NetworkPolicies that gain or lose their effect, and Services that an admission policy limits
-	history         history
-	unpublishedKeys bool // the keys have changed, and no control plane has them yet
-	caExpired       bool // a CA had expired before the keys were changed
-	drainRisks      []plan.Risk
-	findings        []string // the warnings of preflight
-	encryptsOld     bool     // etcd holds Secrets in clear
-	leavesObjects   bool     // a forced rotation does not apply the cluster's objects
+	change           *statedir.VersionChange // nil if the Kubernetes version stays
+	etcd             *rollout.EtcdChange     // nil if its minor version stays
+	rehearsal        *plan.Rehearsal         // nil unless an upgrade to the next minor version begins
+	aftermath        *statedir.Aftermath     // of the restore or the recovery that this run finishes; nil for none
+	takingOver       bool                    // a takeover from kubeadm begins, or is unfinished
+	kubeadmObjects   []plan.Object           // those that the takeover deletes
+	down             error                   // why no API server answers; nil if one does, or if none ever has
+	alarm            error                   // the alarm that keeps etcd from writing, until its step begins; nil for none
+	nodes            view.Nodes
+	idle             []*reach.Machine // the control planes and load balancers that change, and do not serve
+	desired          *components.Input
+	interim          *components.Input // desired, with the control planes that leave
+	changeTwice      []*reach.Machine  // those for which the two differ
+	members          *membership.Changes
+	removal          *membership.Removal
+	moves            readdress.Moves
+	network          *podnetwork.Change   // nil if the network stays
+	manifests        *manifests.Manifests // nil if they are left alone
+	charts           *charts.Charts       // nil if the manifests are
+	chartRisks       []string
+	reuse            keys.ReuseGuard
+	policyRisks      []string // NetworkPolicies that gain or lose their effect, and Services that an admission policy limits
+	history          history
+	unpublishedKeys  bool // the keys have changed, and no control plane has them yet
+	caExpired        bool // a CA had expired before the keys were changed
+	drainRisks       []plan.Risk
+	findings         []string // the warnings of preflight
+	encryptsOld      bool     // etcd holds Secrets in clear
+	cancelsDowngrade bool     // etcd is in a downgrade that the bundle does not ask for
+	leavesObjects    bool     // a forced rotation does not apply the cluster's objects
 }
 
 // newApply returns an apply on via's cluster. It does no I/O.
@@ -162,7 +164,7 @@ func (a *Apply) plan(ctx context.Context) (*Plan, error) {
 		p.Close = operation.OnSuccess(a.finishUnchanged)
 	case a.onlyWaits(changes):
 		step.Unlocked(p.Steps)
-	case len(changes.Members) > 0:
+	case len(changes.Members) > 0 || a.etcd != nil:
 		p.Close = snapshots.PruneAfter(a.via, snapshots.BeforeMembers)
 	}
 	p.Close = a.closeAfterWrite(p.Close)
@@ -224,7 +226,7 @@ func (a *Apply) saveApplied() error {
 
 func (a *Apply) rollout() *rollout.Rollout {
 	r := &rollout.Rollout{Via: a.via, Change: a.change, Joining: a.members.Joining(), Nodes: a.nodes, ChangesKeys: a.options.Keys != nil,
-		Rehearsal: a.rehearsal}
+		Etcd: a.etcd, Rehearsal: a.rehearsal}
 	leaving, _ := a.via.UndeclaredNodes()
 	for _, n := range leaving {
 		r.Leaving = append(r.Leaving, n.Name)

@@ -102,8 +102,8 @@ func (a *Apply) describeOutages() []string {
 
 // etcdOutage returns a warning if a member of etcd restarts that the quorum needs.
 func (a *Apply) etcdOutage() []string {
-	via, roll, changed := a.via, a.rollout(), reach.WithChanges(a.via.Machines)
-	if a.takingOver {
+	via, roll, changed := a.via, a.rollout(), slices.Clone(a.via.Machines)
+	if a.takingOver || a.etcd.GoesBack() { // new members join afterwards
 		return roll.OutageWarnings(changed, len(via.Cluster.ControlPlanes())-len(roll.Joining))
 	}
 	if !via.View().HasServed() {

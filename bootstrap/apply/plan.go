@@ -96,18 +96,10 @@ func (a *Apply) compare(ctx context.Context) (_ *plan.Plan, err error) {
 	if a.alarm != nil {
 		p.Warnings = append(p.Warnings, a.alarm.Error())
 	}
-	if a.rehearsal, err = a.rollout().Rehearse(ctx, a.desired); err != nil {
-		return nil, err
-	}
-	p.Rehearsal, p.Warnings = a.rehearsal, append(p.Warnings, a.rehearsal.Warnings()...)
 	if !a.isSettled(ctx, p) {
-		if err := a.compareInterim(ctx); err != nil {
+		if err := a.planSteps(ctx, p); err != nil {
 			return nil, err
 		}
-		if err := a.findIdle(ctx); err != nil {
-			return nil, err
-		}
-		p.Steps = a.steps(p)
 	}
 	if err := a.assessDrains(ctx, p); err != nil {
 		return nil, err
@@ -120,6 +112,30 @@ func (a *Apply) compare(ctx context.Context) (_ *plan.Plan, err error) {
 	}
 	p.Warnings = append(p.Warnings, a.findings...) // last, because they are the same in each plan
 	return p, a.describeSite(ctx, p)
+}
+
+// planSteps finds out what the steps need to know beyond the changes, and adds them to p.
+func (a *Apply) planSteps(ctx context.Context, p *plan.Plan) (err error) {
+	if err := a.compareInterim(ctx); err != nil {
+		return err
+	}
+	if err := a.findIdle(ctx); err != nil {
+		return err
+	}
+	if err := a.compareEtcd(ctx, p); err != nil {
+		return err
+	}
+	if a.down == nil && !a.takingOver && a.aftermath == nil {
+		if a.rehearsal, err = a.rollout().Rehearse(ctx, a.desired); err != nil {
+			return err
+		}
+	}
+	p.Rehearsal, p.Warnings = a.rehearsal, append(p.Warnings, a.rehearsal.Warnings()...)
+	if !a.takingOver {
+		p.Warnings = append(p.Warnings, a.rollout().ContainerdWarnings()...)
+	}
+	p.Steps = a.steps(p)
+	return nil
 }
 
 // describeSite adds to p the workers that are held back. For slipway plan, it also adds what the loss of a zone would take.

@@ -19,6 +19,7 @@ func (a *Apply) upgradeSteps(p *plan.Plan) []plan.Step {
 	via, changed := a.via, reach.WithChanges(a.via.Machines)
 	return slices.Concat(
 		a.beginSteps(),
+		a.formatSteps(),
 		install.FirewallStep(via, changed),
 		a.outageSteps(changed),
 		a.removeDeadSteps(),
@@ -31,7 +32,7 @@ func (a *Apply) upgradeSteps(p *plan.Plan) []plan.Step {
 }
 
 // controlPlaneSteps returns the steps that give the changed machines their programs and images, and then change the control
-// planes and load balancers one by one. A rollback begins with the workers.
+// planes and load balancers one by one, and etcd's minor version last. A rollback begins with the workers.
 func (a *Apply) controlPlaneSteps(changed []*reach.Machine) []plan.Step {
 	via, roll, in := a.via, a.rollout(), a.input()
 	_, changed = a.splitRestoredWorkers(changed)
@@ -41,8 +42,10 @@ func (a *Apply) controlPlaneSteps(changed []*reach.Machine) []plan.Step {
 		install.SendStep(via, changed),
 		install.ImagesStep(via, changed),
 		roll.WorkerSteps(where(changed, in.GoesFirst), byView(in.Disrupts)),
-		step.If(slices.ContainsFunc(changed, restartsEtcd), a.members.VoteSteps(a.interim)),
+		step.If(!a.etcd.GoesBack() && (a.etcd != nil || slices.ContainsFunc(changed, restartsEtcd)), a.members.VoteSteps(a.interim)),
 		a.restartSteps(changed),
+		step.If(!a.etcd.ConvertsFirst(a.idle), roll.ConvertStep()),
+		roll.EtcdSteps(),
 		a.alarmStep(), // all members have their quota by now, and the rest needs writes
 	)
 }

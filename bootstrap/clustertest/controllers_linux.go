@@ -123,7 +123,7 @@ func (w *World) reportNode(c *cluster, m *machine, reports bool) object {
 			"phase":      summary,
 			"conditions": []object{state.condition()},
 			"addresses":  []object{{"type": "InternalIP", "address": cmp.Or(kubelet.address, m.address)}},
-			"nodeInfo":   object{"kubeletVersion": version, "bootID": boot, "architecture": m.arch()},
+			"nodeInfo":   object{"kubeletVersion": version, "containerRuntimeVersion": "containerd://2.4.4", "bootID": boot, "architecture": m.arch()},
 		}}))
 	}
 	return n

@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -40,8 +41,10 @@ type cluster struct {
 	store   *store
 	// recovered is the token of the cluster that a recovery has made of this one, by removing all members but one.
 	recovered string
-	size      int64 // of the database, in bytes
-	noSpace   bool  // the alarm
+	size      int64  // of the database, in bytes
+	noSpace   bool   // the alarm
+	format    string // the minor version of etcd that all members must have at least; "" until all have run
+	goesBack  string // the minor version that a downgrade has asked for; "" without one
 	// keepsPlaintext says that a Secret was encrypted since the last compaction.
 	keepsPlaintext bool
 }
@@ -95,6 +98,9 @@ func (w *World) memberOn(m *machine) *member {
 		return nil
 	}
 	c := w.clusters[m.data.token]
+	if m.etcdMinor() < c.format {
+		return nil
+	}
 	for token := c.recovered; token != "" && !m.cutOff; token = w.clusters[token].recovered {
 		if w.clusters[token].leader != 0 && w.isAdmitted(m, token) { // it tells the member that it was removed
 			return nil
@@ -150,6 +156,7 @@ func (w *World) runEtcd() {
 		} else if !slices.Contains(running, c.leader) {
 			c.leader = running[0]
 		}
+		w.agreeOnFormat(c)
 	}
 }
 
@@ -160,7 +167,7 @@ func (w *World) bootstrap(m *machine) {
 	token, initial := flags["--initial-cluster-token"], flags["--initial-cluster"]
 	c := w.clusters[token]
 	if flags["--initial-cluster-state"] == "existing" {
-		if token, c = w.serving, w.live(); c == nil || len(c.members) != strings.Count(initial, "=") {
+		if token, c = w.serving, w.live(); c == nil || len(c.members) != strings.Count(initial, "=") || c.goesBack != "" {
 			return
 		}
 	} else if c == nil {
@@ -305,6 +312,7 @@ func (w *World) recoverData(m *machine, r node.EtcdRecoverRequest) error {
 	}
 	s := &store{r.Revision, m.data.store.objects}
 	c := w.newCluster(r.ID, r.Member+"="+w.clusters[m.data.token].find(withID(m.data.member)).peer, s)
+	c.format, c.goesBack = w.clusters[m.data.token].format, w.clusters[m.data.token].goesBack
 	w.clusters[m.data.token].recovered = r.ID
 	m.replaceData(etcdData{mark: m.data.mark, origin: r.ID, token: r.ID, member: c.members[0].id, store: s})
 	return nil
@@ -372,7 +380,8 @@ func (s etcdServer) unary(ctx context.Context, method string, in, out any, _ *gr
 		header := &pb.ResponseHeader{ClusterId: c.id, MemberId: self.id, Revision: s.m.data.revision()}
 		switch out := out.(type) { // these need no quorum
 		case *pb.StatusResponse:
-			out.Header, out.Leader, out.IsLearner, out.Version = header, c.leader, self.learner, "3.6.0"
+			out.Header, out.Leader, out.IsLearner, out.Version = header, c.leader, self.learner, s.m.programs["etcd"].version
+			out.StorageVersion, out.DowngradeInfo = cmp.Or(c.format, s.m.etcdMinor())+".0", &pb.DowngradeInfo{Enabled: c.goesBack != ""}
 			out.DbSize, out.DbSizeQuota = c.size, s.m.etcdQuota()
 			if c.noSpace {
 				out.Errors = []string{"memberID:1 alarm:NOSPACE "}
@@ -424,6 +433,8 @@ func (s etcdServer) change(c *cluster, method string, in, out any) error {
 			out.(*pb.AlarmResponse).Alarms = []*pb.AlarmMember{{MemberID: c.members[0].id, Alarm: pb.AlarmType_NOSPACE}}
 		}
 		return nil
+	case *pb.DowngradeRequest:
+		return s.downgrade(c, in)
 	case *pb.MoveLeaderRequest:
 		if target = *c.find(withID(in.TargetID)); !s.w.runs(c, target) {
 			return errors.New("etcdserver: request timed out, leader transfer took too long")

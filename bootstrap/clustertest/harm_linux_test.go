@@ -83,7 +83,7 @@ func TestDrainByHandAsks(t *testing.T) {
 	Test(t, func(t *testing.T, w *World) {
 		createByHand(t, w, older, "cp-1 w-1")
 		putAll(w, cachePod("cache-a", "w-1"))
-		succeed(t, w, onNode("cp-1", "upgrade apply", w.Bundle(newer), unasked(upgrade.Apply(newer))))
+		succeed(t, w, onNode("cp-1", "upgrade apply", w.Bundle(newer), agreed(upgrade.Apply(newer))))
 		for _, c := range []Command{
 			onNode("w-1", "upgrade node", w.Bundle(newer), unasked(upgrade.Node())),
 			{Name: "reset on w-1", On: "w-1", Do: unasked(reset.Operation(reset.Options{}))},

@@ -9,6 +9,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/reach"
+	"github.com/slipway/slipway/internal/bundle/bundletest"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -129,7 +130,7 @@ func TestBrokenLearnerGetsNoVote(t *testing.T) {
 	Test(t, func(t *testing.T, w *World) {
 		declare("cp-1").create(t, w)
 		to := declare("cp-1 cp-2 cp-3")
-		w.Break("cp-2", "etcd", to.version)
+		w.Break("cp-2", "etcd", bundletest.Etcd(to.version))
 		if err := w.Run(to.apply(t, w), Fault{}).Err; err == nil || !strings.Contains(err.Error(), "cp-2 has no vote") {
 			t.Fatalf("the apply ends with %v, want that cp-2 has no vote", err)
 		}
@@ -145,7 +146,7 @@ func TestLeftLearnerJoinsFirst(t *testing.T) {
 	Test(t, func(t *testing.T, w *World) {
 		declare("cp-1 cp-2 cp-3").create(t, w)
 		to := declare("cp-1 cp-2 cp-4")
-		w.Break("cp-4", "etcd", to.version)
+		w.Break("cp-4", "etcd", bundletest.Etcd(to.version))
 		if err := w.Run(to.apply(t, w), Fault{}).Err; err == nil || !strings.Contains(err.Error(), "cp-4 has no vote") {
 			t.Fatalf("the apply ends with %v, want that cp-4 has no vote", err)
 		}
@@ -160,11 +161,11 @@ func TestLeftLearnerJoinsFirst(t *testing.T) {
 func TestRestartWaitsForTheQuorum(t *testing.T) {
 	t.Parallel()
 	Test(t, func(t *testing.T, w *World) {
-		from, to := upgradeFiles("cp-1 cp-2 cp-3")
-		from.create(t, w)
+		to := declare("cp-1 cp-2 cp-3")
+		withEtcd(to, olderEtcd, newerEtcd)(t, w)
 		p := w.Run(to.apply(t, w), Fault{Step: "cp-1 converge #4", Mode: Pause, Meanwhile: func() { w.PowerOff("cp-3") }})
-		if _, api := w.Runs("cp-2"); !p.Struck || p.Err == nil || api != from.version {
-			t.Fatalf("the upgrade ends with %v, and cp-2 runs %q", p.Err, api)
+		if runs := w.named("cp-2").programs["etcd"].version; !p.Struck || p.Err == nil || runs != olderEtcd {
+			t.Fatalf("the upgrade ends with %v, and cp-2 runs %q", p.Err, runs)
 		}
 		w.PowerOn("cp-3")
 		succeed(t, w, to.apply(t, w))

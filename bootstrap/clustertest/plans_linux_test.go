@@ -15,7 +15,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/reach"
 	"github.com/slipway/slipway/internal/base/arch"
-	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/ui"
@@ -28,10 +27,7 @@ func addPatch(t *testing.T, w *World, version string) (next string) {
 	next = nextPatch(version)
 	for _, architecture := range arch.Names() {
 		for _, v := range []string{version, next} {
-			bundletest.WriteCluster(t, w.bundleFor(v, architecture), v, architecture, func(m *bundle.Manifest) {
-				pause := m.Images[3]
-				m.Images[2].Ref, m.Images[2].Manifest, m.Images[2].Source = bundle.ImageRef("etcd", "1.0.0"), pause.Manifest, pause.Source
-			})
+			bundletest.WriteClusterWithEtcd(t, w.bundleFor(v, architecture), v, bundletest.Etcd(version), architecture)
 		}
 	}
 	return next

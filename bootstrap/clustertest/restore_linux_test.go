@@ -27,6 +27,7 @@ import (
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/bundle/bundletest"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
 )
@@ -417,7 +418,7 @@ func TestRecover(t *testing.T) {
 				w.Write(name)
 			}
 			w.PowerOff("cp-3")
-			w.Break("cp-2", "etcd", f.version)
+			w.Break("cp-2", "etcd", bundletest.Etcd(f.version))
 			w.PowerOn("cp-1")
 		},
 		Run: func(t *testing.T, w *World, fault Fault) *Process {

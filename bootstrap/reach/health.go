@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/pki"
 )
@@ -34,6 +35,16 @@ func (m *Machine) CheckEtcdHealthy(ctx context.Context) error {
 	}
 	err = client.CheckHealthy(ctx)
 	return errors.Join(err, client.Close())
+}
+
+// EtcdStatus returns what the etcd member on m reports. It needs no quorum.
+func (m *Machine) EtcdStatus(ctx context.Context) (etcd.Status, error) {
+	client, err := m.Etcd()
+	if err != nil {
+		return etcd.Status{}, err
+	}
+	status, err := client.Status(ctx)
+	return status, errors.Join(err, client.Close())
 }
 
 // IsServing reports whether m is a control plane of this cluster whose API server is ready or whose etcd member is

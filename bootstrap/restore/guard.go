@@ -136,7 +136,7 @@ func guardVersions(via *reach.Reach, s *source) error {
 
 // guardEtcdVersion refuses data that a newer etcd than the bundle's has written.
 func guardEtcdVersion(via *reach.Reach, s *source) error {
-	ours := via.Bundle.Manifest().Versions["etcd"]
+	ours := via.EtcdVersion()
 	if s.etcd == "" || ours == "" {
 		return nil
 	}

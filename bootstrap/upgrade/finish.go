@@ -31,6 +31,7 @@ import (
 	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/call"
 )
@@ -228,7 +229,7 @@ func listOutdated(ctx context.Context, via *reach.Reach, client *kube.Client, ve
 	kubelets := kube.KubeletVersions(nodes)
 	for _, m := range via.ControlPlanes() {
 		_, found := kubelets[m.Node.Name]
-		if at[m.Node.Name] != progress.Version || found && kubelets[m.Node.Name] != progress.Version {
+		if at[m.Node.Name] != progress.Version || found && kubelets[m.Node.Name] != progress.Version || lacksEtcd(ctx, via, m, version) {
 			progress.ControlPlanes = append(progress.ControlPlanes, m.Node.Name)
 		}
 		delete(kubelets, m.Node.Name)
@@ -241,6 +242,15 @@ func listOutdated(ctx context.Context, via *reach.Reach, client *kube.Client, ve
 	slices.Sort(progress.ControlPlanes)
 	slices.Sort(progress.Workers)
 	return progress, nil
+}
+
+// lacksEtcd reports whether m's member is older than the etcd in the bundle of version, if that is open.
+func lacksEtcd(ctx context.Context, via *reach.Reach, m *reach.Machine, version string) bool {
+	if via.Bundle == nil || via.Bundle.Manifest().Kubernetes != version {
+		return false
+	}
+	member, err := m.EtcdStatus(ctx)
+	return err == nil && kubeversion.MinorsBetween(member.Version, via.EtcdVersion()) == 1
 }
 
 // guardSameVersion refuses a new upgrade while a machine does not run the cluster's current version.

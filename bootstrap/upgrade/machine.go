@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/local"
@@ -38,7 +39,7 @@ func (u *Upgrade) self() *reach.Machine { return u.via.Machines[0] }
 func (u *Upgrade) isWorker() bool { return u.self().Node.Role == config.Worker }
 
 func (u *Upgrade) rollout() *rollout.Rollout {
-	return &rollout.Rollout{Via: u.via, Change: u.change, Rehearsal: u.rehearsal}
+	return &rollout.Rollout{Via: u.via, Change: u.change, Nodes: u.nodes, Etcd: u.etcd, Rehearsal: u.rehearsal}
 }
 
 // compare opens the bundle, checks this machine, computes its changes, and tells p how to lock.
@@ -76,9 +77,38 @@ func (u *Upgrade) compare(ctx context.Context, p *operation.Plan) (err error) {
 		// Until the whole cluster is upgraded, pods need the old images to start again after a reboot.
 		return cmp.Or(m.Diff(ctx, m.State.SparingImages(m.Changes)), rollout.CheckEviction(self))
 	})
+	if err != nil {
+		return err
+	}
+	if u.changes = m.Changes; u.down == nil {
+		if own, err := via.API().Typed.CoreV1().Nodes().Get(ctx, m.Node.Name, metav1.GetOptions{}); err == nil { // it may not have registered
+			u.nodes.All = []corev1.Node{*own}
+		}
+	}
+	p.Warnings = append(p.Warnings, u.rollout().ContainerdWarnings()...)
 	p.Warnings = append(p.Warnings, u.rollout().OutageWarnings(self, len(via.Cluster.ControlPlanes()))...)
 	p.Peers, p.Begin = u.peers, u.begin
-	return err
+	return u.compareEtcd(ctx)
+}
+
+// compareEtcd finds out whether this machine's member gets the next minor version of etcd. A downgrade needs all members at once.
+func (u *Upgrade) compareEtcd(ctx context.Context) (err error) {
+	if u.isWorker() {
+		return nil
+	}
+	roll := u.rollout()
+	if u.etcd, err = roll.FindEtcdChange(ctx); err != nil || u.etcd == nil {
+		return err
+	}
+	if u.etcd.GoesBack() {
+		return exit.Errorf(exit.Input, "this machine runs etcd %s, and the bundle has %s", u.etcd.From, u.etcd.To).
+			WithRemedy("use a newer bundle. For a downgrade, write a cluster file with `slipway export`, and run `slipway apply`")
+	}
+	idle, err := roll.FindIdle(ctx, u.via.Machines[:1], u.down != nil)
+	if err != nil {
+		return err
+	}
+	return u.etcd.Postpone(ctx, idle)
 }
 
 // prepareControlPlane issues the certificates that m lacks, and adds to in the entry that its etcd member has started
@@ -109,7 +139,7 @@ func (u *Upgrade) peers(ctx context.Context) (*kube.Client, error) {
 		return nil, nil
 	}
 	peers, err := via.PlanesAPI(ctx, lock.OtherControlPlanes(via, via.LocalNode))
-	if err != nil && len(via.Machines[0].Changes) > 0 {
+	if err != nil && len(u.changes) > 0 {
 		return nil, err
 	}
 	return peers, nil
@@ -142,6 +172,7 @@ func (u *Upgrade) machineSteps(command string) []plan.Step {
 	describe := func(m *reach.Machine) string { return "here: " + command + ": " + node.DescribeRestarts(m.Changes) }
 	return slices.Concat(
 		u.rollout().ControlPlaneSteps(reach.WithChanges(via.Machines), nil, describe),
+		u.rollout().EtcdSteps(),
 		step.Stage(via, "ready", "this machine and the endpoint are waited for", u.waitReady, m.Node.Name),
 	)
 }

@@ -49,8 +49,8 @@ func (u *Upgrade) Describe(ctx context.Context, to string) (p *plan.Plan, err er
 		return nil, err
 	}
 	p.From, p.Risks, p.Warnings = u.change.From, here.Risks, append(here.Warnings, plan.Texts(here.Risks)...)
-	p.Nodes[0].Changes, p.Rehearsal = m.Changes, u.rehearsal
-	isDone := len(m.Changes) == 0 && !u.change.Begun.IsZero()
+	p.Nodes[0].Changes, p.Rehearsal = u.changes, u.rehearsal
+	isDone := len(u.changes) == 0 && !u.change.Begun.IsZero()
 	p.Steps = step.If(!isDone, here.Steps)
 	return p, u.addRest(ctx, p)
 }

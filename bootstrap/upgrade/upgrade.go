@@ -16,8 +16,10 @@ import (
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/bootstrap/step/writes"
+	"github.com/slipway/slipway/bootstrap/view"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/statedir"
 )
@@ -28,6 +30,9 @@ type Upgrade struct {
 	change         *statedir.VersionChange // nil if there is nothing to upgrade
 	declared       *declaration.Upgrade    // the cluster's unfinished upgrade, from the API; nil if there is none
 	desired        *components.Input       // nil until this machine is compared
+	changes        []node.Change           // of this machine, with those of etcd
+	etcd           *rollout.EtcdChange     // nil if this machine keeps the minor version of etcd
+	nodes          view.Nodes              // has only the Node of this machine
 	rehearsal      *plan.Rehearsal         // nil unless an upgrade to the next minor version begins here
 	down           error                   // why no API server is ready; nil if one is
 	leads          bool                    // the cluster's upgrade begins on this machine
@@ -113,7 +118,7 @@ func (u *Upgrade) planUnchecked(ctx context.Context, p *Plan) error {
 	}
 	p.Risks, p.Steps = closing, u.steps(&p.Value)
 	if u.leads {
-		p.End = u.cancelIfReverted
+		p.Risks, p.End = append(p.Risks, u.etcd.Risks()...), u.cancelIfReverted
 	}
 	return u.assessDrain(ctx, &p.Plan)
 }
@@ -149,7 +154,7 @@ func (u *Upgrade) check(ctx context.Context) error {
 		return rollout.RunChecks(ctx, via, append(roll.Checks(), u.guardSameVersion)...)
 	}
 	switch own := via.Dir.State().VersionChange(); {
-	case u.down != nil, len(u.self().Changes) == 0, own.Unfinished() && own.To == u.change.To:
+	case u.down != nil, len(u.changes) == 0, own.Unfinished() && own.To == u.change.To:
 		return nil
 	case u.isWorker():
 		return rollout.RunChecks(ctx, via, roll.CheckDiskSpace, roll.CheckPods)
@@ -169,7 +174,7 @@ func listWorkers(ctx context.Context, via *reach.Reach) ([]string, error) {
 // recordStep returns the step that saves the new version on this machine, and sets progress.
 func (u *Upgrade) recordStep(progress *Progress) []plan.Step {
 	via, name := u.via, u.self().Node.Name
-	progress.Changed = len(u.self().Changes) > 0
+	progress.Changed = len(u.changes) > 0
 	if u.isWorker() {
 		return step.Unlocked(step.New("record", "the new version is saved", func(ctx context.Context) (err error) {
 			if err := declaration.SaveLocal(via); err != nil {
@@ -199,7 +204,7 @@ func (u *Upgrade) recordChanged(ctx context.Context) (progress Progress, err err
 	if progress, err = listOutdated(ctx, u.via, client, u.change.To); err != nil {
 		return progress, err
 	}
-	progress.Changed = len(u.self().Changes) > 0
+	progress.Changed = len(u.changes) > 0
 	if len(progress.ControlPlanes)+len(progress.Workers) > 0 {
 		return progress, nil
 	}

@@ -35,7 +35,8 @@ type config struct {
 
 // TestTable: the flags and feature gates by which plans are checked are those of the etcd that is compiled here.
 func TestTable(t *testing.T) {
-	const path = "../../internal/config/kubeflags/etcd.json"
+	version := minorVersion(t, "go.etcd.io/etcd/server/v3")
+	path := "../../internal/config/kubeflags/etcd-" + version + ".json"
 	flags, gates := map[string]string{}, map[string]string{}
 	c := newConfig()
 	c.flags.VisitAll(func(f *flag.Flag) { flags[f.Name] = deprecation(f, c.flags) })
@@ -47,7 +48,7 @@ func TestTable(t *testing.T) {
 	encoder.SetEscapeHTML(false)
 	encoder.SetIndent("", " ")
 	err := encoder.Encode(map[string]any{
-		"version": minorVersion(t, "go.etcd.io/etcd/server/v3"), "programs": map[string]any{"etcd": flags}, "gates": gates,
+		"version": version, "programs": map[string]any{"etcd": flags}, "gates": gates,
 	})
 	if err != nil {
 		t.Fatal(err)

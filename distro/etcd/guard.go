@@ -15,7 +15,6 @@ import (
 	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"go.etcd.io/etcd/server/v3/storage/wal"
-	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
 	"go.etcd.io/raft/v3"
 	"go.uber.org/zap"
 )
@@ -91,7 +90,7 @@ func guardLog(member string) error {
 	if err != nil {
 		return nil //nolint:nilerr // as above
 	}
-	last := from.Index + uint64(len(entries))
+	last := number(from.Index) + uint64(len(entries))
 	if db, _ := readDatabase(member); db.applied > last && (last == 0 || db.members == 1) {
 		return fmt.Errorf("its log in %s is damaged: it ends with entry %d, and the database has entry %d; "+
 			"slipway doctor says how to go on", dir, last, db.applied)
@@ -169,13 +168,26 @@ func isLogUnused(dir string) bool {
 	if files, err := filepath.Glob(filepath.Join(dir, "*.wal")); err != nil || len(files) != 1 {
 		return false
 	}
-	log, err := wal.OpenForRead(zap.NewNop(), dir, walpb.Snapshot{})
+	snapshots, err := wal.ValidSnapshotEntries(zap.NewNop(), dir)
+	if err != nil || len(snapshots) == 0 || number(snapshots[0].Index) != 0 {
+		return false
+	}
+	log, err := wal.OpenForRead(zap.NewNop(), dir, snapshots[0])
 	if err != nil {
 		return false
 	}
 	defer log.Close()
 	_, state, _, err := log.ReadAll()
 	return err == nil && raft.IsEmptyHardState(state)
+}
+
+// number returns a field of a message, which is a value in etcd 3.6 and a pointer in 3.7. This program is compiled with both.
+func number[T uint64 | *uint64](field T) uint64 {
+	if pointer, ok := any(field).(*uint64); ok && pointer != nil {
+		return *pointer
+	}
+	value, _ := any(field).(uint64)
+	return value
 }
 
 // database is what the guards need to know of a member's database.

@@ -105,12 +105,12 @@ func writeDatabase(t *testing.T, member string, applied uint64) {
 
 func TestOnlyAnUnusedLogIsDiscarded(t *testing.T) {
 	for name, test := range map[string]struct {
-		state   raftpb.HardState
+		state   *raftpb.HardState
 		applied uint64
 		kept    bool
 	}{
 		"the first start was interrupted": {},
-		"the member has voted":            {state: raftpb.HardState{Term: 2, Vote: 7}, kept: true},
+		"the member has voted":            {state: &raftpb.HardState{Term: new(uint64(2)), Vote: new(uint64(7))}, kept: true},
 		"the log has lost its entries":    {applied: 5, kept: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -164,11 +164,11 @@ func TestALogThatHasLostEntriesIsRefused(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			var entries []raftpb.Entry
+			var entries []*raftpb.Entry
 			for i := range test.entries {
-				entries = append(entries, raftpb.Entry{Term: 1, Index: i + 1})
+				entries = append(entries, &raftpb.Entry{Term: new(uint64(1)), Index: new(i + 1)})
 			}
-			if err := errors.Join(db.Close(), log.Save(raftpb.HardState{Term: 1}, entries), log.Close()); err != nil {
+			if err := errors.Join(db.Close(), log.Save(&raftpb.HardState{Term: new(uint64(1))}, entries), log.Close()); err != nil {
 				t.Fatal(err)
 			}
 			if test.emptied {

@@ -50,6 +50,7 @@ func findModules(ctx context.Context, o Options, sink event.Sink) (modules, erro
 	if o.Like != nil {
 		return all, all.useRecorded(o.Like, o.Cache)
 	}
+	all["etcd"] = pin.Module{Dir: all["etcd"].Dir, Modfile: pin.EtcdModfile(o.Kubernetes)}
 	kube := pin.Module{Dir: all["kube"].Dir, Modfile: kubeversion.MinorOf(o.Kubernetes) + ".mod"}
 	required, err := kube.Required()
 	if err == nil && required[pin.KubernetesModule] != "v"+o.Kubernetes {

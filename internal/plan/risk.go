@@ -24,6 +24,7 @@ type RiskName string
 const (
 	AbandonRecovery   RiskName = "abandon-recovery"    // an unfinished recovery of etcd is cancelled
 	ChangeChart       RiskName = "change-chart"        // a Helm release loses objects or data
+	ChangeEtcd        RiskName = "change-etcd"         // etcd gets another minor version
 	ChangeNetwork     RiskName = "change-network"      // the pod network or kube-proxy changes
 	ChangePolicies    RiskName = "change-policies"     // policies gain or lose their effect
 	ClosePorts        RiskName = "close-ports"         // pods and the cluster's own ports are closed to other machines

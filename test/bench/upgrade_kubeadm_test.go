@@ -23,13 +23,9 @@ func (k *kubeadmSide) upgrading() []part {
 		{"images", "import on all machines at once", func() error { return harness.Each(benchMachines, k.importNew) }},
 	}
 	for i, m := range benchMachines {
-		// etcd is of the same version before and after, so nothing is lost by leaving it alone, and kubeadm is spared its restart.
-		verb := "upgrade node --etcd-upgrade=false"
-		switch {
-		case i == 0:
-			verb = "upgrade apply v" + k.Version + " --yes --etcd-upgrade=false"
-		case roleOf(m) == "worker":
-			verb = "upgrade node"
+		verb := "upgrade node"
+		if i == 0 {
+			verb = "upgrade apply v" + k.Version + " --yes"
 		}
 		parts = append(parts, part{m, "", func() error { return k.upgradeOne(m, verb) }})
 	}

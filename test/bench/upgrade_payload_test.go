@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/test/harness"
@@ -53,7 +54,8 @@ func (u *upgradeBench) packNew(role string, had, names map[string]string) error 
 	oldBinaries, oldImages := u.from.Bundle.ForRole(role)
 	binaries, images := u.to.Bundle.ForRole(role)
 	for _, b := range binaries {
-		if slices.ContainsFunc(oldBinaries, func(o bundle.Binary) bool { return o.Name == b.Name && o.SHA256 == b.SHA256 }) {
+		isSame := slices.ContainsFunc(oldBinaries, func(o bundle.Binary) bool { return o.Name == b.Name && o.SHA256 == b.SHA256 })
+		if isSame || strings.HasPrefix(b.Name, "etcd") { // kubeadm has those only in its image
 			continue
 		}
 		if b.Name != "kube" { // what would have to be started anew, and slipway would do

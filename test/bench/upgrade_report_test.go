@@ -71,7 +71,7 @@ First it sends the new files and imports the images, on all machines in parallel
 Like slipway, the script drains with kubectl's packages, polls every 200 ms, and tries a failed drain up to three times.
 kubeadm {{.To}} also created the cluster of {{.From}}, which it supports.
 
-Three things favour kubeadm. etcd keeps its version, so ` + "`--etcd-upgrade=false`" + ` saves its restart. Only slipway takes a snapshot of etcd.
+Two things favour kubeadm. Only slipway takes a snapshot of etcd, and rehearses.
 And between machines, the script waits only for the node, while slipway also waits for the pods of kube-system and for the cluster's DNS.
 `
 

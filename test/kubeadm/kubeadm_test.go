@@ -17,7 +17,7 @@ import (
 )
 
 // TestKubeadmIsTakenOver makes a cluster with kubeadm, uses it, and makes it Slipway's, without losing an object. KUBEADM_MACHINES
-// names other machines, such as cp-1,cp-2,cp-3,w-1, which take some minutes more.
+// names other machines, such as cp-1,cp-2,cp-3,w-1, which take some minutes more. ETCD_OF=VERSION gives kubeadm the etcd of that bundle.
 func TestKubeadmIsTakenOver(t *testing.T) {
 	machines := []string{"cp-1", "w-1"}
 	if list := os.Getenv("KUBEADM_MACHINES"); list != "" {
@@ -67,7 +67,6 @@ func TestKubeadmIsTakenOver(t *testing.T) {
 		}
 	})
 	timed("losses are accepted by name", func() { acceptLosses(c, file) })
-	timed("a newer etcd converts its data", func() { convertEtcd(c, file) })
 	timed("plan", func() {
 		out := c.Want(2, "plan", "-f", file, "--take-over", "--full")
 		for _, want := range []string{"/etc/kubernetes/manifests/etcd.yaml", "10-kubeadm.conf", "DaemonSet kube-flannel/kube-flannel-ds", "ConfigMap kube-system/kubeadm-config", "/var/lib/slipway-removed/kubeadm-"} {
@@ -117,7 +116,6 @@ func TestTakeoverSurvivesLosses(t *testing.T) {
 			file := filepath.Join(c.Dir, "cluster.hcl")
 			exportKubeadm(c, file)
 			acceptLosses(c, file)
-			convertEtcd(c, file)
 			c.KilledAt(`config\.toml`, "apply", "--take-over")
 
 			c.Remove("cp-3")

@@ -56,13 +56,13 @@ func packagesOf(t *testing.T, version string) string {
 		t.Fatal(err)
 	}
 	path := filepath.Join(b.Payload, "payload.tar")
-	if err := packPackages(b, path); err != nil {
+	if err := packPackages(t, b, path); err != nil {
 		t.Fatal(err)
 	}
 	return path
 }
 
-func packPackages(b *harness.KubeadmBuild, path string) error {
+func packPackages(t *testing.T, b *harness.KubeadmBuild, path string) error {
 	out, err := os.Create(path)
 	if err != nil {
 		return err
@@ -112,7 +112,7 @@ func packPackages(b *harness.KubeadmBuild, path string) error {
 			return err
 		}
 	}
-	if err := addNewerEtcd(b, archive, names); err != nil {
+	if err := addOtherEtcd(t, archive, names); err != nil {
 		return err
 	}
 	layout, err := b.Layout(images, names)

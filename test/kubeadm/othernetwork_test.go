@@ -11,8 +11,10 @@ import (
 	"github.com/slipway/slipway/test/harness"
 )
 
-// TestOtherNetworkIsTakenOver: kubeadm's cluster has kube-router and no kube-proxy. Nothing of its network changes.
+// TestOtherNetworkIsTakenOver: kubeadm's cluster has kube-router and no kube-proxy. Nothing of its network changes. Its etcd is that
+// of the previous version.
 func TestOtherNetworkIsTakenOver(t *testing.T) {
+	t.Setenv(etcdOf, harness.PreviousVersion)
 	image, payload, machines := harness.KubeRouterImage(t), kubeadmPayload(t), []string{"cp-1", "w-1"}
 	c := harness.NewCluster(t, "otheradm", "10.62.2", "cp-1=11", "w-1=21")
 	installKubeadm(c, payload, machines)

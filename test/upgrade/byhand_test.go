@@ -95,7 +95,7 @@ func putBackByHand(c *harness.Cluster) {
 	c.Exec("cp-1", "systemd-run", "--unit=killer", "bash", "-c",
 		"while sleep 0.5; do grep -q v"+harness.DefaultVersion+" /etc/kubernetes/manifests/kube-apiserver.yaml && pkill -9 -f 'kube-apiserve[r] --bind'; done")
 	start := time.Now()
-	c.T.Log(c.By("cp-1", 6, "it was put back to what it ran before", "upgrade apply "+harness.DefaultVersion))
+	c.T.Log(c.By("cp-1", 6, "it was put back to what it ran before", "upgrade apply --yes "+harness.DefaultVersion))
 	c.T.Logf("put back in %.0f s", time.Since(start).Seconds())
 	c.Exec("cp-1", "systemctl", "stop", "killer")
 	if out := c.AsAdmin("cp-2", "get", "nodes", "--no-headers"); strings.Count(out, "v"+harness.PreviousVersion) != 4 || strings.Contains(out, "NotReady") {
@@ -118,8 +118,8 @@ func upgradesPlanes(c *harness.Cluster, planes []string) {
 		c.T.Logf("%s: %s: %.0f s", machine, arguments, time.Since(start).Seconds())
 		return out
 	}
-	killed("cp-1", "upgrade apply "+harness.DefaultVersion, 12*time.Second)
-	c.T.Log(timed("cp-1", "Next, on cp-2, cp-3", "upgrade apply "+harness.DefaultVersion))
+	killed("cp-1", "upgrade apply --yes "+harness.DefaultVersion, 25*time.Second)
+	c.T.Log(timed("cp-1", "Next, on cp-2, cp-3", "upgrade apply --yes "+harness.DefaultVersion))
 	c.By("cp-1", 0, "cp-1 is at Kubernetes "+harness.DefaultVersion+" already", "upgrade apply "+harness.DefaultVersion)
 	c.By("cp-2", 3, "slipway upgrade node", "upgrade apply "+harness.DefaultVersion)
 	c.By("cp-3", 3, "is unfinished, begun on cp-1", "upgrade apply "+harness.PreviousVersion)

@@ -168,7 +168,7 @@ func pinModules(ctx context.Context, list kubeversion.List) (err error) {
 	for path, version := range shared {
 		minimums[path] = []string{version}
 	}
-	return raise(ctx, ".", minimums, nil)
+	return raise(ctx, pin.Module{Dir: ".", Modfile: "go.mod"}, minimums, nil)
 }
 
 // pinDistro writes the modfiles of the unpacked distribution in dir. It returns the libraries of the newest Kubernetes.
@@ -184,6 +184,9 @@ func pinDistro(ctx context.Context, dir string, list kubeversion.List, minimums 
 		if err := m.PinKubernetes(ctx, minor.Newest, like, minimums); err != nil {
 			return nil, err
 		}
+		if err := raise(ctx, pin.Module{Dir: filepath.Join(dir, "etcd"), Modfile: pin.EtcdModfile(minor.Newest)}, minimums, nil); err != nil {
+			return nil, err
+		}
 		newest = m
 	}
 	if shared, err = newest.KubernetesLibraries(ctx); err != nil {
@@ -193,8 +196,8 @@ func pinDistro(ctx context.Context, dir string, list kubeversion.List, minimums 
 	for _, module := range []struct {
 		name string
 		held pin.Versions
-	}{{"cni", nil}, {"etcd", nil}, {"runc", nil}, {"containerd", clientLibraries(shared)}, {"addons", shared}, {"helm", shared}} {
-		if err := raise(ctx, filepath.Join(dir, module.name), minimums, module.held); err != nil {
+	}{{"cni", nil}, {"runc", nil}, {"containerd", clientLibraries(shared)}, {"addons", shared}, {"helm", shared}} {
+		if err := raise(ctx, pin.Module{Dir: filepath.Join(dir, module.name), Modfile: "go.mod"}, minimums, module.held); err != nil {
 			return nil, err
 		}
 	}
@@ -233,10 +236,9 @@ func clientLibraries(shared pin.Versions) pin.Versions {
 	return client
 }
 
-// raise applies the minimums to the module in dir, and keeps the modules in held at their versions.
-func raise(ctx context.Context, dir string, minimums pin.Minimums, held pin.Versions) error {
-	fmt.Println(filepath.Join(filepath.Base(dir), "go.mod"))
-	m := pin.Module{Dir: dir, Modfile: "go.mod"}
+// raise applies the minimums to m, and keeps the modules in held at their versions.
+func raise(ctx context.Context, m pin.Module, minimums pin.Minimums, held pin.Versions) error {
+	fmt.Println(filepath.Join(filepath.Base(m.Dir), m.Modfile))
 	required, err := m.Required()
 	if err != nil {
 		return err

@@ -95,7 +95,7 @@ func (in Input) ObjectRisks(p *plan.Plan) (risks []plan.Risk) {
 
 // RisksBeyondRestarts returns the texts of p's risks, except that control planes restart and that nodes are drained.
 func RisksBeyondRestarts(p *plan.Plan) []string {
-	usual := []plan.RiskName{plan.RestartPrograms, plan.DeleteEmptyDirs, plan.Outage}
+	usual := []plan.RiskName{plan.RestartPrograms, plan.ChangeEtcd, plan.DeleteEmptyDirs, plan.Outage}
 	return plan.Texts(slices.DeleteFunc(slices.Clone(p.Risks), func(r plan.Risk) bool { return slices.Contains(usual, r.Name) }))
 }
 

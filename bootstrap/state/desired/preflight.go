@@ -37,11 +37,11 @@ func FlagWarnings(via *reach.Reach) (out []string, err error) {
 	if err != nil || len(via.Cluster.Flags["etcd"]) == 0 {
 		return out, err
 	}
-	known, err := kubeflags.Etcd()
+	known, err := kubeflags.Etcd(via.Cluster.Kubernetes)
 	if err != nil {
 		return nil, err
 	}
-	if v := via.Bundle.Manifest().Versions["etcd"]; kubeversion.MinorOf(v) != known.Version {
+	if v := via.EtcdVersion(); kubeversion.MinorOf(v) != known.Version {
 		out = append(out, fmt.Sprintf("the bundle's etcd is release %s, and the flags of the file were checked "+
 			"by those of %s", v, known.Version))
 	}

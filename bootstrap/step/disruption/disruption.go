@@ -25,6 +25,7 @@ import (
 	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/call"
 )
@@ -513,10 +514,27 @@ func commitOrRevert(ctx context.Context, via *reach.Reach, m *reach.Machine, sin
 
 // revert returns m to its last complete state. The result is always a [*NodeError] that wraps why.
 func revert(ctx context.Context, via *reach.Reach, m *reach.Machine, sink event.Sink, why error) error {
+	if err := guardEtcdFormat(ctx, m); err != nil {
+		return &NodeError{m.Node.Name, why, err, via.Remedies()}
+	}
 	sink.Emit(event.Event{Kind: event.Warning, Message: "it did not come through, and is put back: " + why.Error()})
 	back := agent.Run(ctx, m.Agent, call.Revert, call.None{}, sink)
 	if back == nil && m.Node.Role != config.Worker {
 		back = install.WaitReverted(ctx, via, m, sink)
 	}
 	return &NodeError{m.Node.Name, why, back, via.Remedies()}
+}
+
+// guardEtcdFormat returns an error if the former etcd of m could not start any more. When the last member has a new minor
+// version, all convert their data.
+func guardEtcdFormat(ctx context.Context, m *reach.Machine) error {
+	if m.Node.Role != config.ControlPlane {
+		return nil
+	}
+	member, _ := m.EtcdStatus(ctx)  // one that has not started has converted nothing
+	last, _ := m.ReadLastState(ctx) // the revert reports that
+	if former := components.EtcdVersion(components.EtcdManifestIn(last)); kubeversion.Older(former, member.Storage) {
+		return fmt.Errorf("etcd %s cannot read its data any more", former)
+	}
+	return nil
 }

@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -16,6 +17,7 @@ import (
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/call"
 )
@@ -97,6 +99,10 @@ func AddLearner(
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, client.Close()) }()
+	if s, err := client.Status(ctx); err == nil && kubeversion.Older(via.EtcdVersion(), s.Storage) {
+		return 0, exit.Unfit(m.Node.Name, fmt.Sprintf("the cluster runs etcd %s, and the bundle has %s", s.Version, via.EtcdVersion()),
+			"use the bundle that the other control planes have")
+	}
 	self, members, err := client.AddLearner(ctx, components.PeerURL(m.Node))
 	if err != nil {
 		return 0, err

@@ -17,16 +17,21 @@ import (
 )
 
 // Rehearse starts a copy of the control plane with the new programs and the settings of in, and foresees the rollback.
-// The result is nil unless this run begins an upgrade to the next minor version. It needs an API server.
+// The result is nil unless this run begins an upgrade to the next minor version of Kubernetes or etcd. It needs an API server.
 func (r *Rollout) Rehearse(ctx context.Context, in *components.Input) (*plan.Rehearsal, error) {
-	if r.Via.Rehearser == nil || !r.beginsUpgrade() || kubeversion.SameMinor(r.Change.From, r.Change.To) {
+	from, to := r.Via.Cluster.Kubernetes, r.Via.Cluster.Kubernetes
+	if r.Change != nil {
+		from = r.Change.From
+	}
+	isMinor := !kubeversion.SameMinor(from, to) || r.Etcd.begins() && !r.Etcd.GoesBack()
+	if r.Via.Rehearser == nil || !isMinor || r.Change != nil && !r.beginsUpgrade() {
 		return nil, nil
 	}
 	settings, err := in.Rehearsal()
 	if err != nil {
 		return nil, err
 	}
-	found := &plan.Rehearsal{From: r.Change.From, To: r.Change.To, Omitted: settings.Omitted, Rollback: plan.UnknownRollback}
+	found := &plan.Rehearsal{From: from, To: to, Omitted: settings.Omitted, Rollback: plan.UnknownRollback}
 	err = r.Via.RunStage("rehearsal", func(sink event.Sink) error {
 		old, err := r.Via.API().StorageFormats(ctx)
 		if err != nil {
@@ -46,24 +51,24 @@ func (r *Rollout) Rehearse(ctx context.Context, in *components.Input) (*plan.Reh
 	return found, err
 }
 
-// rehearsalStep returns the step that reads the snapshot with the new programs, and then lets the upgrade begin.
-func (r *Rollout) rehearsalStep() []plan.Step {
-	does := "a copy of every object is read with Kubernetes " + r.Change.To + ", on this computer"
+// rehearsalStep returns the step that reads the snapshot with the new programs, and then calls begin.
+func (r *Rollout) rehearsalStep(snapshot *string, begin func() error) []plan.Step {
+	const does = "a copy of every object is read with the new programs, on this computer"
 	return step.Stage(r.Via, "rehearsal", does, func(ctx context.Context, sink event.Sink) error {
 		o := r.rehearsalOptions(sink)
-		o.Path, o.Certs, o.Quota = r.Change.Snapshot, r.Via.Certs, r.Via.Cluster.Etcd.QuotaBytes
+		o.Path, o.Certs, o.Quota = *snapshot, r.Via.Certs, r.Via.Cluster.Etcd.QuotaBytes
 		report, failed := r.Via.Rehearser.Data(ctx, o)
 		if err := r.judge(ctx, failed); err != nil {
 			return err
 		}
 		if failed != nil {
 			event.Warn(sink, "the stored objects are not rehearsed: "+failed.Error())
-			return r.SaveChange()
+			return begin()
 		}
 		for _, what := range report.Unverified {
 			event.Warn(sink, "the rehearsal could not show "+what)
 		}
-		return r.SaveChange()
+		return begin()
 	})
 }
 
@@ -73,7 +78,7 @@ func (r *Rollout) judge(ctx context.Context, failed error) error {
 	if failed == nil || hasNoPlace || r.Via.AcceptsFailedRehearsal || ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return exit.Unfit("", fmt.Sprintf("Kubernetes %s has failed in the rehearsal, and nothing was changed: %v", r.Change.To, failed),
+	return exit.Unfit("", fmt.Sprintf("the upgrade has failed in the rehearsal, and nothing was changed: %v", failed),
 		"correct that, and run the command again. To upgrade all the same, add `--accept failed-rehearsal`")
 }
 

@@ -19,25 +19,35 @@ import (
 )
 
 // SnapshotStep returns the step that saves etcd's data in the state directory, if a change of version has no snapshot
-// yet or if members come or go. One snapshot serves both. The rehearsal on that data follows, and an upgrade counts
-// as begun only after it.
+// yet, if members come or go, or if etcd begins to change. One snapshot serves all. The rehearsal on that data follows, and an
+// upgrade counts as begun only after it.
 func (r *Rollout) SnapshotStep(membersChange bool) []plan.Step {
 	const does = "taken first: etcd's data, to the state directory"
-	if r.Change != nil && r.Change.Snapshot == "" {
-		if r.Rehearsal != nil && r.Rehearsal.ReadsData {
-			return slices.Concat(step.New("snapshot", does, r.snapshotVersion), r.rehearsalStep())
-		}
-		return step.New("snapshot", does, func(ctx context.Context) error {
-			if err := r.snapshotVersion(ctx); err != nil {
-				return err
-			}
-			return r.SaveChange()
-		})
-	}
-	return step.If(membersChange, step.New("snapshot", does, func(ctx context.Context) error {
-		_, err := snapshots.Require(ctx, r.Via, snapshots.BeforeMembers)
+	var path string
+	begin := func() error { return nil }
+	take := func(ctx context.Context) (err error) {
+		path, err = snapshots.Require(ctx, r.Via, snapshots.BeforeMembers)
 		return err
-	}))
+	}
+	switch {
+	case r.Change != nil && r.Change.Snapshot == "":
+		begin, take = r.SaveChange, func(ctx context.Context) error {
+			err := r.snapshotVersion(ctx)
+			path = r.Change.Snapshot
+			return err
+		}
+	case !membersChange && (!r.Etcd.begins() || r.Change != nil && !r.IsRollback()):
+		return nil
+	}
+	if r.Rehearsal != nil && r.Rehearsal.ReadsData {
+		return slices.Concat(step.New("snapshot", does, take), r.rehearsalStep(&path, begin))
+	}
+	return step.New("snapshot", does, func(ctx context.Context) error {
+		if err := take(ctx); err != nil {
+			return err
+		}
+		return begin()
+	})
 }
 
 // snapshotVersion takes the snapshot before a change of version, and notes in r.Change which kinds the old API servers can

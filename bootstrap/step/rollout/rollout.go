@@ -32,6 +32,7 @@ import (
 type Rollout struct {
 	Via     *reach.Reach
 	Change  *statedir.VersionChange // nil if the Kubernetes version stays
+	Etcd    *EtcdChange             // nil if etcd's minor version stays
 	Joining []string                // control planes that join etcd after the others were changed
 	Leaving []string                // nodes that are no longer declared
 	Nodes   view.Nodes
@@ -260,7 +261,9 @@ func (r *Rollout) stops(m *reach.Machine) (parts disruption.Parts) {
 }
 
 // RestartsEtcd reports whether the changes of m interrupt its member of etcd.
-func (r *Rollout) RestartsEtcd(m *reach.Machine) bool { return r.stops(m)&disruption.Etcd != 0 }
+func (r *Rollout) RestartsEtcd(m *reach.Machine) bool {
+	return r.stops(m)&disruption.Etcd != 0 || r.Etcd.has(m)
+}
 
 // OutageWarnings returns a warning if the change of machines restarts a member of etcd that the quorum needs.
 // voters is the number of members that vote by then.

@@ -151,12 +151,17 @@ func (r *Rollout) drainsForVersion(m *reach.Machine) bool {
 }
 
 // drainsForSettings reports whether m is drained because the cluster file changes the settings of its kubelet or
-// containerd. The only node of a cluster is not. Nor is a node on which one of the two is down: its pods could not end,
-// and the change may be the repair.
+// containerd, or because containerd skips a version. The only node of a cluster is not. Nor is a node on which one of the
+// two is down: its pods could not end, and the change may be the repair.
 func (r *Rollout) drainsForSettings(m *reach.Machine) bool {
+	return m.Node.Role != config.LoadBalancer && runsPods(m) && r.hasOtherNodes() &&
+		(slices.ContainsFunc(m.Changes, components.ChangesOverlay) || r.containerdSkip(m) != "")
+}
+
+// hasOtherNodes reports whether the pods of a node that is drained have somewhere to go.
+func (r *Rollout) hasOtherNodes() bool {
 	c := r.Via.Cluster
-	return m.Node.Role != config.LoadBalancer && runsPods(m) && slices.ContainsFunc(m.Changes, components.ChangesOverlay) &&
-		len(c.ControlPlanes())+len(c.Workers())-len(r.Joining) > 1
+	return len(c.ControlPlanes())+len(c.Workers())-len(r.Joining) > 1
 }
 
 // CheckDrains refuses drains that must not begin. It leaves those of an upgrade that has not begun to [Rollout.Checks]. It

@@ -19,6 +19,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/disruption"
 	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
@@ -187,8 +188,7 @@ func MachineSteps(via *reach.Reach, in *components.Input, machines, idle []*reac
 		step.If(len(balancers) > 0, step.New("machines", "installed",
 			func(ctx context.Context) error { return install.Converge(ctx, via, balancers) }, reach.Names(balancers)...)),
 		planes,
-		step.If(len(joins) > 0, step.New("members", "etcd is waited for until it takes new members",
-			func(ctx context.Context) error { return waitDowngraded(ctx, via, joining) })),
+		step.If(len(joins) > 0, (&rollout.Rollout{Via: via, Joining: joining}).DowngradedStep()),
 		joins[:early],
 		step.New("take-over", "kubeadm's objects become Slipway's", func(ctx context.Context) error {
 			return adoptObjects(ctx, via, in)
@@ -197,29 +197,6 @@ func MachineSteps(via *reach.Reach, in *components.Input, machines, idle []*reac
 		added,
 		joins[early:],
 	)
-}
-
-// waitDowngraded waits until etcd has ended the downgrade that [guardEtcd] may have asked for. A member that is added
-// earlier cannot start, and the downgrade would wait for it.
-func waitDowngraded(ctx context.Context, via *reach.Reach, joining []string) error {
-	var conditions []wait.Condition
-	for _, m := range via.ControlPlanes() {
-		if slices.Contains(joining, m.Node.Name) {
-			continue
-		}
-		conditions = append(conditions, m.Condition("etcd is not being downgraded", func(ctx context.Context) error {
-			client, err := m.Etcd()
-			if err != nil {
-				return err
-			}
-			status, err := client.Status(ctx)
-			if status.Downgrading {
-				err = errors.New("not all members have reported the older version yet")
-			}
-			return errors.Join(err, client.Close())
-		}))
-	}
-	return install.WaitStage(ctx, via, "members", conditions...)
 }
 
 // takeOver takes over m, and waits until its pods are as healthy as before. Otherwise the only API server could stop

@@ -122,11 +122,6 @@ func Guard(ctx context.Context, via *reach.Reach, p *plan.Plan) error {
 			fmt.Sprintf("Kubernetes goes from %s to %s with the takeover; `slipway rollback` cannot undo that",
 				live.Kubernetes, via.Cluster.Kubernetes))
 	}
-	for _, m := range via.ControlPlanes() {
-		if err := guardEtcd(ctx, m, via.Bundle.Manifest().Versions["etcd"]); err != nil {
-			return exit.OnNode(m.Node.Name, err)
-		}
-	}
 	p.Warnings = append(p.Warnings,
 		fmt.Sprintf("kubeadm's files on each machine are copied to %s before the first is replaced; "+
 			"its objects that are replaced are kept in %s",
@@ -274,31 +269,4 @@ func guardSettings(ctx context.Context, via *reach.Reach, found *kubeadm.Observe
 		p.Warnings = append(p.Warnings, finding.String())
 	}
 	return nil
-}
-
-// guardEtcd refuses a control plane whose etcd data is in a newer format than the bundle's etcd reads.
-//
-// The remedy is the first half of etcd's downgrade, which converts the data. The takeover is the second half, because
-// it replaces the members one at a time. https://etcd.io/docs/v3.6/downgrades/downgrading-etcd/
-func guardEtcd(ctx context.Context, m *reach.Machine, bundled string) error {
-	client, err := m.Etcd()
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	status, err := client.Status(ctx)
-	if err != nil {
-		return fmt.Errorf("ask its etcd for its version: %w", err)
-	}
-	if kubeversion.SameMinor(status.Storage, bundled) || !kubeversion.Older(bundled, status.Storage) {
-		return nil
-	}
-	return exit.Unfit(m.Node.Name,
-		fmt.Sprintf("its etcd keeps data in the format of %s, which the bundle's etcd %s cannot read",
-			kubeversion.MinorOf(status.Storage), bundled),
-		fmt.Sprintf("let etcd convert its data while it runs, once for the cluster. On %[1]s: "+
-			"`kubectl --kubeconfig "+layout.AdminConf+" -n kube-system exec etcd-%[1]s -- etcdctl --endpoints '%[4]s' "+
-			"--cacert %[2]s/etcd/ca.crt --cert %[2]s/etcd/healthcheck-client.crt --key "+
-			"%[2]s/etcd/healthcheck-client.key downgrade enable %[3]s`",
-			m.Node.Name, layout.PKI, kubeversion.MinorOf(bundled), reach.EtcdClientURL(m.Node.Address)))
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -124,6 +125,9 @@ func (from Source) describe(ctx context.Context, keys *pki.Set) (_ archive.Manif
 		return m, 0, err
 	}
 	m.Versions.Etcd, m.Etcd = status.Version, archive.Etcd{Cluster: hex(status.ClusterID), Member: hex(status.ID)}
+	if status.Storage != "" && !kubeversion.SameMinor(status.Storage, status.Version) { // etcd changes its version, and the older one reads this
+		m.Versions.Etcd = status.Storage
+	}
 	for _, e := range members {
 		m.Etcd.Members = append(m.Etcd.Members,
 			archive.Member{ID: hex(e.ID), Name: e.Name, Peer: e.Peer, Client: e.Client, Learner: e.Learner})

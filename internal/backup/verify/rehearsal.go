@@ -96,9 +96,9 @@ func withPrograms(o Options, version string, use func(*run) error) (err error) {
 	return use(r)
 }
 
-// isNext reports whether the programs are of the minor version after the archive's, and are tried as an upgrade.
+// isNext reports whether the programs are tried as an upgrade.
 func (r *run) isNext() bool {
-	return r.rehearses && !kubeversion.SameMinor(r.version, r.report.Manifest.Versions.Kubernetes)
+	return r.rehearses && (r.FindOwnBundle == nil || !kubeversion.SameMinor(r.version, r.report.Manifest.Versions.Kubernetes))
 }
 
 // forecast tries the archive's own settings with the next version, and compares how both versions store objects.

@@ -23,6 +23,7 @@ import (
 	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -118,12 +119,27 @@ func seal(t testing.TB, m bundle.Manifest) []byte {
 // is the architecture. edits change the manifest before it is written.
 func WriteCluster(t testing.TB, path, kubernetes, arch string, edits ...func(*bundle.Manifest)) {
 	t.Helper()
-	m := bundle.Manifest{Format: bundle.FormatVersion, Kubernetes: kubernetes, Arch: arch, Versions: map[string]string{"kube": kubernetes}}
+	WriteClusterWithEtcd(t, path, kubernetes, Etcd(kubernetes), arch, edits...)
+}
+
+// Etcd returns the version of etcd that [WriteCluster] gives a version of Kubernetes.
+func Etcd(kubernetes string) string {
+	return kubeversion.Etcd(kubernetes) + kubernetes[strings.LastIndex(kubernetes, "."):]
+}
+
+// WriteClusterWithEtcd is like [WriteCluster], with that version of etcd.
+func WriteClusterWithEtcd(t testing.TB, path, kubernetes, etcd, arch string, edits ...func(*bundle.Manifest)) {
+	t.Helper()
+	m := bundle.Manifest{Format: bundle.FormatVersion, Kubernetes: kubernetes, Arch: arch, Versions: map[string]string{"kube": kubernetes, "etcd": etcd}}
 	blobs := map[string][]byte{}
 	add := func(name string) (version string, blob node.Blob) {
-		version = "1.0.0"
-		if strings.HasPrefix(name, "kube") || name == "etcd" {
+		switch {
+		case strings.HasPrefix(name, "kube"):
 			version = kubernetes
+		case strings.HasPrefix(name, "etcd"):
+			version = etcd
+		default:
+			version = "1.0.0"
 		}
 		content := name + " " + version + " " + arch
 		blob = node.Blob{Digest: digest.FromString(content).String(), Size: int64(len(content)), MediaType: arch}

@@ -14,10 +14,19 @@ import (
 	"golang.org/x/mod/modfile"
 
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // KubernetesModule is the module that Kubernetes is compiled from.
 const KubernetesModule = "k8s.io/kubernetes"
+
+// EtcdModfile returns the modfile in distro/etcd for a version of Kubernetes. The etcd of the default version has go.mod.
+func EtcdModfile(kubernetes string) string {
+	if minor := kubeversion.Etcd(kubernetes); minor != kubeversion.Etcd(kubeversion.Default()) {
+		return minor + ".mod"
+	}
+	return "go.mod"
+}
 
 // PinKubernetes writes the modfile of m for one release of Kubernetes, such as 1.30.2, and the file of sums beside it.
 //

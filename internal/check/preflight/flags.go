@@ -222,7 +222,7 @@ func stage(g kubeflags.Gate) string {
 // version runs. The index is -1 if that release is unknown.
 func releasesOf(program, kubernetes string) (all []*kubeflags.Release, now int, err error) {
 	if program == "etcd" {
-		r, err := kubeflags.Etcd()
+		r, err := kubeflags.Etcd(kubernetes)
 		return []*kubeflags.Release{r}, 0, err
 	}
 	if all, err = kubeflags.Kubernetes(); err != nil {

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 //go:embed *.json
@@ -80,13 +82,13 @@ func Kubernetes() ([]*Release, error) {
 	return out, nil
 }
 
-// Etcd returns the [Release] of etcd. Clusters of all Kubernetes versions run the same one.
-func Etcd() (*Release, error) {
+// Etcd returns the [Release] of the etcd that a version of Kubernetes gets.
+func Etcd(kubernetes string) (*Release, error) {
 	all, err := tables()
 	if err != nil {
 		return nil, err
 	}
-	return all["etcd.json"], nil
+	return all["etcd-"+kubeversion.Etcd(kubernetes)+".json"], nil
 }
 
 // FlagNames returns the sorted names of the flags that program accepts.

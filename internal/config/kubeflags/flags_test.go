@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/slipway/slipway/distro"
 	"github.com/slipway/slipway/internal/bundle/pin"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
@@ -36,21 +37,23 @@ func TestEveryReleaseHasItsTable(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("there are tables of %q, expected %q: make flags writes them", got, want)
 	}
-	etcd, err := Etcd()
-	if err != nil {
-		t.Fatal(err)
+	for _, minor := range kubeversion.Known() {
+		etcd, err := Etcd(minor.Newest)
+		if err != nil {
+			t.Fatal(err)
+		}
+		required, err := pin.Module{Dir: "../../../distro/etcd", Modfile: distro.StoredName(pin.EtcdModfile(minor.Newest))}.Required()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if pinned := required["go.etcd.io/etcd/server/v3"]; !strings.HasPrefix(pinned, "v"+etcd.Version+".") {
+			t.Errorf("the table is that of etcd %s, and Kubernetes %s gets %s: make flags writes it anew", etcd.Version, minor.Name(), pinned)
+		}
+		if !etcd.Has("etcd", "quota-backend-bytes") || etcd.Gates["TxnModeWriteWithSharedBuffer"] != (Gate{Stage: "BETA", On: true}) {
+			t.Errorf("%+v", etcd)
+		}
+		checkStages(t, etcd)
 	}
-	required, err := pin.Module{Dir: "../../../distro/etcd", Modfile: "module.mod"}.Required()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if pinned := required["go.etcd.io/etcd/server/v3"]; !strings.HasPrefix(pinned, "v"+etcd.Version+".") {
-		t.Errorf("the table is that of etcd %s, and clusters run %s: make flags writes it anew", etcd.Version, pinned)
-	}
-	if !etcd.Has("etcd", "quota-backend-bytes") || etcd.Gates["TxnModeWriteWithSharedBuffer"] != (Gate{Stage: "BETA", On: true}) {
-		t.Errorf("%+v", etcd)
-	}
-	checkStages(t, etcd)
 }
 
 func checkStages(t *testing.T, r *Release) {

@@ -21,11 +21,11 @@ func known(t *testing.T, program string) (names []string) {
 		t.Fatal(err)
 	}
 	if program == store {
-		etcd, err := Etcd()
-		if err != nil {
-			t.Fatal(err)
+		for i, r := range releases {
+			if releases[i], err = Etcd(r.Version + ".0"); err != nil {
+				t.Fatal(err)
+			}
 		}
-		releases = []*Release{etcd}
 	}
 	for _, r := range releases {
 		names = append(names, r.FlagNames(program)...)

@@ -137,6 +137,14 @@ func (l List) Hint(text string) string {
 	}
 }
 
+// Etcd returns the minor version of etcd that a version of Kubernetes gets. It is the one that kubeadm installs.
+func Etcd(kubernetes string) string {
+	if Older(kubernetes, "1.37.0") {
+		return "3.6"
+	}
+	return "3.7"
+}
+
 // reported is a version as programs report it: with or without a "v" and a suffix.
 var reported = regexp.MustCompile(`^v?(\d{1,4})\.(\d{1,4})\.(\d{1,4})(?:[-+][\w.+-]*)?$`)
 
