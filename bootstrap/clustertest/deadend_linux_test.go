@@ -54,8 +54,8 @@ func undertakings() []undertaking {
 		{name: "creation", prepare: declare(three), line: "apply"},
 		{name: "upgrade", nodes: three, prepare: upgrade, line: "apply"},
 		{name: "rollback", nodes: three, prepare: func(o *operator) { upgrade(o); o.succeed("apply") }, line: "rollback"},
-		{name: "new etcd", prepare: etcdFrom(olderEtcd, newerEtcd), nodes: three, line: "apply", sample: 2},
-		{name: "old etcd", prepare: etcdFrom(newerEtcd, olderEtcd), nodes: three, line: "apply", sample: 2},
+		{name: "new etcd", prepare: getNewerEtcd, nodes: three, line: "apply", sample: 2},
+		{name: "old etcd", prepare: getOlderEtcd, nodes: three, line: "apply", sample: 2},
 		{name: "first stage", nodes: three + " w-2", prepare: stage, line: "apply", sample: 2},
 		{name: "between stages", nodes: three + " w-2", prepare: staged, sample: 1},
 		{name: "last stage", nodes: three + " w-2", prepare: func(o *operator) { staged(o); o.held = "" }, line: "apply", sample: 2},
@@ -117,13 +117,11 @@ var hardCases = map[string]string{
 	"move of everything":      "move #1,killed,cp-2 dies,cp-3 dies,the state is lost,doctor",
 }
 
-// etcdFrom returns a preparation that gives the cluster one etcd, and leaves a bundle with the other.
-func etcdFrom(from, to string) func(*operator) {
-	return func(o *operator) {
-		putEtcd(o.t, o.w, o.Kubernetes, from)
-		o.succeed("apply")
-		putEtcd(o.t, o.w, o.Kubernetes, to)
-	}
+func getNewerEtcd(o *operator) { putEtcd(o.t, o.w, o.Kubernetes, newerEtcd) }
+
+func getOlderEtcd(o *operator) {
+	applied(getNewerEtcd)(o)
+	putEtcd(o.t, o.w, o.Kubernetes, olderEtcd)
 }
 
 func stopAndPowerOn(o *operator) {

@@ -128,7 +128,7 @@ func (r *Reading) note(err error) {
 func (r *Reading) refreshDeclaration(ctx context.Context) {
 	via, stored := r.via, r.via.Cluster
 	if u := declaration.TryRefresh(ctx, via); u != nil {
-		r.seen.Upgrade = &diagnose.Upgrade{Description: u.String(), To: u.To}
+		r.seen.Upgrade = &diagnose.Upgrade{Description: u.String(), To: u.To, Etcd: u.Etcd}
 	}
 	if !slices.ContainsFunc(via.Cluster.Nodes, via.Reaches) {
 		via.Cluster, r.seen.Removed = stored, via.LocalNode // only that has this machine

@@ -75,7 +75,7 @@ func (u *Upgrade) declare(ctx context.Context, client *kube.Client) error {
 				"`slipway upgrade plan` shows what is possible")
 		}
 		text, err := json.Marshal(declaration.Upgrade{From: j.From, To: j.To, By: u.via.LocalNode, Begun: j.Begun,
-			Snapshot: j.Snapshot})
+			Snapshot: j.Snapshot, Etcd: u.via.EtcdVersion()})
 		if err != nil {
 			return err
 		}

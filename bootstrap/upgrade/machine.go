@@ -27,6 +27,7 @@ import (
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 )
@@ -95,6 +96,10 @@ func (u *Upgrade) compare(ctx context.Context, p *operation.Plan) (err error) {
 func (u *Upgrade) compareEtcd(ctx context.Context) (err error) {
 	if u.isWorker() {
 		return nil
+	}
+	if has := u.via.EtcdVersion(); u.declared != nil && u.declared.Etcd != "" && !kubeversion.SameMinor(has, u.declared.Etcd) {
+		return exit.Errorf(exit.Input, "the upgrade has begun with etcd %s, and this bundle has %s", u.declared.Etcd, has).
+			WithRemedy("copy the bundle from " + u.declared.By)
 	}
 	roll := u.rollout()
 	if u.etcd, err = roll.FindEtcdChange(ctx); err != nil || u.etcd == nil {

@@ -68,7 +68,12 @@ func TestDrill(t *testing.T) {
 			t.Errorf("nobody was seen as %s", what)
 		}
 	}
+	c.MeetsGoals(r)
+	c.RunsEtcdOf(harness.DefaultVersion, "cp-1", "cp-2", "cp-3")
 	drillLeftNothing(c, file)
+	c.MeetsGoals(c.UnderWatch(file, func() { t.Log(c.Run("rollback", "-f", file, "--yes").Stderr) }))
+	c.RunsEtcdOf(harness.PreviousVersion, "cp-1", "cp-2", "cp-3")
+	c.Want(0, "plan", "-f", c.To(harness.PreviousVersion, ""))
 }
 
 // drillLeftNothing wants the cluster as a drill found it, and the file saying what it runs.

@@ -4,14 +4,17 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"net"
 	"strings"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // OwnMember tells every etcdctl of a shell to ask the machine's own member.
@@ -22,6 +25,21 @@ const OwnMember = "export ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACER
 func (c *Cluster) Etcdctl(machine, script string) string {
 	c.T.Helper()
 	return c.Exec(machine, "sh", "-c", OwnMember+script)
+}
+
+// RunsEtcdOf wants the members on machines, and their data, at the etcd of that version of Kubernetes.
+func (c *Cluster) RunsEtcdOf(kubernetes string, machines ...string) {
+	c.T.Helper()
+	minor := kubeversion.Etcd(kubernetes)
+	Eventually(c.T, 30*time.Second, "etcd "+minor, func() error {
+		for _, m := range machines {
+			status := c.Etcdctl(m, "etcdctl endpoint status -w json")
+			if !strings.Contains(status, `"version":"`+minor) || !strings.Contains(status, `"storageVersion":"`+minor) || strings.Contains(status, `"enabled":true`) {
+				return fmt.Errorf("%s: %s", m, status)
+			}
+		}
+		return nil
+	})
 }
 
 // EtcdClient returns a client of the member on machine, which has that address. It is closed when the test ends.

@@ -74,6 +74,11 @@ func TestEarlierRelease(t *testing.T) {
 			t.Setenv("KUBERNETES", minor.Newest)
 			applyKeepsQuorum(c, c.Write(harness.Planes(1, 2, 3)))
 			unchanged()
+			c.RunsEtcdOf(minor.Newest, "cp-1", "cp-2", "cp-3")
+			if kubeversion.SameMinor(minor.Newest, version) { // its etcd may be newer than the backup's
+				c.Must("backup", "restore", "-f", file, archive, "--yes", "--accept", "older-backup")
+				unchanged()
+			}
 		})
 	}
 	c.Step("destroy", func(t *testing.T) {

@@ -57,15 +57,17 @@ func TestRehearsal(t *testing.T) {
 		c.Etcdctl("cp-1", "etcdctl del "+key)
 		c.Want(0, "plan", "-f", write(harness.PreviousVersion, ""))
 	})
+	var archive string
 	c.Step("the forecast is what the rollback finds", func(t *testing.T) {
-		const blocks = `component "kube-apiserver" { flags = { runtime-config = "api/all=true", feature-gates = "AllAlpha=true" } }`
+		const blocks = `component "kube-apiserver" { flags = { runtime-config = "api/all=true", feature-gates = "GenericWorkload=true" } }`
 		c.Must("apply", "-f", write(harness.PreviousVersion, blocks), "--yes")
-		archive, _ := c.Archive(file)
+		archive, _ = c.Archive(file)
 		ahead := c.Must("backup", "verify", archive, "-f", file, "--bundle", harness.BundlePath(c.Root, harness.DefaultVersion))
 		var p plan.Plan
 		c.Run("plan", "-f", write(harness.DefaultVersion, blocks), "-o", "json").Decode(t, &p)
 		t.Logf("%+v", p.Rehearsal)
 		c.Must("apply", "-f", file, "--yes")
+		c.RunsEtcdOf(harness.DefaultVersion, "cp-1")
 		found := c.Run("rollback", "-f", file, "--dry-run")
 		if (p.Rehearsal.Rollback == plan.CanRollBack) != (found.Code == exit.Changes) || p.Rehearsal.Rollback == plan.UnknownRollback ||
 			strings.Count(found.Stderr, "its API server stores") != len(p.Rehearsal.Obstacles) {
@@ -77,5 +79,10 @@ func TestRehearsal(t *testing.T) {
 				t.Errorf("backup verify does not say %q:\n%s", sentence, ahead)
 			}
 		}
+	})
+	c.Step("the backup from before brings the old version back", func(*testing.T) {
+		c.Must("backup", "restore", "-f", write(harness.PreviousVersion, ""), archive, "--yes", "--accept", "older-backup")
+		c.RunsEtcdOf(harness.PreviousVersion, "cp-1")
+		c.Want(0, "plan", "-f", file)
 	})
 }

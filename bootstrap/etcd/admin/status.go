@@ -199,7 +199,7 @@ func findProblems(via *reach.Reach, q *quorum.Members, s *status.Etcd) {
 			add(name, p.Remedy, "%s", p.Message())
 		}
 	}
-	if len(versions) > 1 {
+	if len(versions) > 1 && via.LocalNode == "" { // by hand, they differ until the last machine is upgraded
 		var parts []string
 		for v, names := range versions {
 			parts = append(parts, v+" on "+strings.Join(names, ", "))

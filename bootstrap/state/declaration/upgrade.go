@@ -26,7 +26,8 @@ import (
 type Upgrade struct {
 	From     string    `json:"from"`
 	To       string    `json:"to"`
-	By       string    `json:"by"` // the control plane that started it
+	Etcd     string    `json:"etcd,omitempty"` // the version in the bundle of To
+	By       string    `json:"by"`             // the control plane that started it
 	Begun    time.Time `json:"begun"`
 	Snapshot string    `json:"snapshot,omitempty"` // path of the etcd snapshot from before the upgrade, on By
 }

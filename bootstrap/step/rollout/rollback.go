@@ -19,7 +19,7 @@ import (
 )
 
 // SnapshotStep returns the step that saves etcd's data in the state directory, if a change of version has no snapshot
-// yet, if members come or go, or if etcd begins to change. One snapshot serves all. The rehearsal on that data follows, and an
+// yet, if members come or go, or if etcd changes on its own. One snapshot serves all. The rehearsal on that data follows, and an
 // upgrade counts as begun only after it.
 func (r *Rollout) SnapshotStep(membersChange bool) []plan.Step {
 	const does = "taken first: etcd's data, to the state directory"
@@ -36,7 +36,7 @@ func (r *Rollout) SnapshotStep(membersChange bool) []plan.Step {
 			path = r.Change.Snapshot
 			return err
 		}
-	case !membersChange && (!r.Etcd.begins() || r.Change != nil && !r.IsRollback()):
+	case !membersChange && (r.Etcd == nil || r.Change != nil && !r.IsRollback()):
 		return nil
 	}
 	if r.Rehearsal != nil && r.Rehearsal.ReadsData {

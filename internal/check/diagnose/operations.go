@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/internal/base/remedy"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // checkOperations finds the operations that have begun and not ended.
@@ -32,7 +33,7 @@ func checkOperations(e *Evidence) (out []*finding) {
 			fix("`slipway apply` with `kubernetes = %q` finishes it, `slipway rollback` takes it back", c.To))
 	}
 	if u := e.Survey.Upgrade; u != nil {
-		out = append(out, Error{u.Description, nextUpgrade(e.Status.Nodes, u.To)}.finding(own))
+		out = append(out, Error{u.Description, nextUpgrade(e.Status, u)}.finding(own))
 	}
 	for _, a := range e.Survey.Away {
 		if !isIntended(e, a) {
@@ -120,11 +121,16 @@ func checkLeftBehind(e *Evidence) (out []*finding) {
 	return out
 }
 
-// nextUpgrade returns the remedy that names the next command of an upgrade by hand to that version.
-func nextUpgrade(nodes []status.Node, version string) string {
+// nextUpgrade returns the remedy that names the next command of an upgrade by hand.
+func nextUpgrade(s *status.Status, u *Upgrade) string {
+	lacksEtcd := func(name string) bool {
+		return slices.ContainsFunc(s.Etcd, func(m status.EtcdMember) bool {
+			return m.Node == name && kubeversion.MinorsBetween(m.Version, u.Etcd) == 1
+		})
+	}
 	for _, role := range []config.Role{config.ControlPlane, config.Worker} {
-		for _, n := range nodes {
-			if n.Role == string(role) && n.Joined && n.Version != version {
+		for _, n := range s.Nodes {
+			if n.Role == string(role) && n.Joined && (n.Version != u.To || lacksEtcd(n.Name)) {
 				return "go on with `slipway upgrade node` on " + n.Name + ". " + remedy.GiveUpByHand(n.Name, role == config.ControlPlane)
 			}
 		}

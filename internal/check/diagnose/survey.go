@@ -84,7 +84,7 @@ type Absence struct {
 }
 
 // Upgrade is an unfinished upgrade by hand.
-type Upgrade struct{ Description, To string }
+type Upgrade struct{ Description, To, Etcd string }
 
 // Error is an error as plain data.
 type Error struct{ Message, Remedy string }
