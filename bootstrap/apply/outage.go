@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/plan"
 )
@@ -119,6 +120,12 @@ func (a *Apply) describeEffects(p *plan.Plan) {
 		return
 	}
 	plan.SummarizeRestarts(p)
+	paused := slices.DeleteFunc(a.via.ControlPlanes(), func(m *reach.Machine) bool {
+		return a.takingOver || !a.serves(m) || !a.rollout().StopsAPIServer(m)
+	})
+	if len(paused) > 0 {
+		p.Restarts = append(p.Restarts, plan.Program{Name: layout.APIServer, Nodes: reach.Names(paused)})
+	}
 	course := decide.Course{EtcdOutage: a.etcdOutage(), Drained: a.rollout().Drains(p.Steps).Batches}
 	for _, m := range slices.Concat(a.via.Machines, a.via.Former) {
 		if m.ConnectErr == nil && a.serves(m) {

@@ -45,7 +45,6 @@ func TestKubeadmDualStack(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Must("export", "--kubeconfig", "admin.conf", "--out", file, "--private-key", c.Dir+"/lab/id_ed25519", "--known-hosts", c.Dir+"/lab/known_hosts")
-	convertEtcd(c, file)
 	workload := life{c: c}
 	before := workload.livingPods()
 	c.KilledAt(`etcd\.yaml`, "apply", "-f", file, "--take-over")

@@ -46,7 +46,6 @@ func TestOtherNetworkIsTakenOver(t *testing.T) {
 	c.ReplaceIn(file, `"slipway"`, "false")
 	c.ReplaceIn(file, `"nftables"`, "false")
 	c.ReplaceIn(file, "  bundle =", "  accept_losses = [\"kube-scheduler.pod.env.GOGC\"]\n  bundle =") // customizeKubeadm sets it
-	convertEtcd(c, file)
 
 	before, objects, life := network(), everyObject(c, adminClient(c)), watch(c, machines)
 	c.Says(c.Run("apply", "-f", file, "--take-over"), 0, "the pod network is kube-router")

@@ -5,6 +5,7 @@ package upgrade
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -73,7 +74,7 @@ func TestRehearsal(t *testing.T) {
 			strings.Count(found.Stderr, "its API server stores") != len(p.Rehearsal.Obstacles) {
 			t.Errorf("exit %d\n%s", found.Code, found.Stderr)
 		}
-		c.Says(found, found.Code, p.Rehearsal.Obstacles...)
+		c.Says(found, found.Code, slices.Clone(p.Rehearsal.Obstacles)...)
 		for _, sentence := range append(p.Rehearsal.Findings(), p.Rehearsal.Warnings()...) {
 			if !strings.Contains(ahead, sentence) {
 				t.Errorf("backup verify does not say %q:\n%s", sentence, ahead)

@@ -137,7 +137,7 @@ func (r *Rollout) EtcdSteps() (steps []plan.Step) {
 	}
 	for _, m := range c.Members {
 		whole, isLeft := c.later[m]
-		steps = append(steps, step.If(isLeft, step.OnMachines(r.Via, "etcd", "its member restarts as etcd "+c.To, []*reach.Machine{m},
+		steps = append(steps, step.If(isLeft, step.OnMachines(r.Via, "etcd", "restarts etcd as "+c.To, []*reach.Machine{m},
 			func(ctx context.Context, m *reach.Machine, sink event.Sink) error {
 				whole.Spared = m.State.Spared
 				if err := m.Diff(ctx, whole); err != nil {

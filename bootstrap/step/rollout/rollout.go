@@ -294,7 +294,7 @@ func (r *Rollout) isHalfChanged(m *reach.Machine) bool {
 // If that API server is not ready, a rollback changes all at once: the old version may be its repair.
 func (r *Rollout) convergeInPhases(ctx context.Context, m *reach.Machine, sink event.Sink) error {
 	successors := r.successorConditions(ctx, m, sink)
-	podsLast := r.IsRollback() && m.CheckAPIReady(ctx) == nil
+	podsLast := r.IsRollback() && !r.replacesEtcdFirst(m) && m.CheckAPIReady(ctx) == nil
 	if !podsLast && hasStuckPods(ctx, m) {
 		if err := stopStuckPods(ctx, m, sink); err != nil {
 			return err
@@ -348,15 +348,24 @@ func waitKubeletSynced(ctx context.Context, via *reach.Reach, m *reach.Machine, 
 	}
 }
 
-// replacesEtcdFirst reports whether both etcd and the API server of m restart, while another control plane serves. The
-// only API server of a cluster is never left without its manifest. Nor is one in an upgrade: a rollback needs it.
+// replacesEtcdFirst reports whether etcd restarts on m while another control plane serves. The only API server of a
+// cluster is never left without its manifest. Nor is one that is being upgraded: a rollback needs it.
 func (r *Rollout) replacesEtcdFirst(m *reach.Machine) bool {
-	return node.ChangesPod(m.Changes, "etcd") && node.ChangesPod(m.Changes, layout.APIServer) && r.Change == nil &&
-		slices.ContainsFunc(r.Via.ControlPlanes(), func(o *reach.Machine) bool { return o != m && o.Host != nil && !r.joins(o) })
+	return node.ChangesPod(m.Changes, "etcd") && (r.Change == nil || !node.ChangesPod(m.Changes, layout.APIServer)) && r.hasOtherServer(m)
 }
 
-// replaceEtcd stops the API server of m, and then gives m its new etcd. The next converge starts the API server again. If
-// both restarted together, the API server would accept requests that it cannot answer, and hang until it is killed.
+// hasOtherServer reports whether another control plane can serve in the place of m. One out of reach does so in an upgrade by hand.
+func (r *Rollout) hasOtherServer(m *reach.Machine) bool {
+	return slices.ContainsFunc(r.members(), func(o *reach.Machine) bool { return o != m && (o.Host != nil || r.Etcd.has(m)) })
+}
+
+// StopsAPIServer reports whether the API server of m restarts only because its etcd does.
+func (r *Rollout) StopsAPIServer(m *reach.Machine) bool {
+	return !node.ChangesPod(m.Changes, layout.APIServer) && (node.ChangesPod(m.Changes, "etcd") || r.Etcd.has(m)) && r.hasOtherServer(m)
+}
+
+// replaceEtcd stops the API server of m, and then gives m its new etcd. The next converge starts the API server again.
+// Without etcd it would accept requests that it cannot answer, and the kubelet would wait a minute for those.
 func (r *Rollout) replaceEtcd(ctx context.Context, m *reach.Machine, sink event.Sink) error {
 	if err := reach.StopAPIServer(ctx, m, sink); err != nil {
 		return err
