@@ -133,7 +133,7 @@ func waitIdle(
 		if err != nil || s.Running == "" {
 			return s, err
 		}
-		sink.Emit(event.Event{Kind: event.Waiting, Subject: "the command ends",
+		sink.Emit(event.Event{Kind: event.Waiting, Minor: true, Subject: "the command ends",
 			Message: "it runs as " + node.JobUnitPrefix + sanitize.Line(s.Running) + ".service"})
 		select {
 		case <-ctx.Done():

@@ -42,7 +42,7 @@ type Event struct {
 	Total   int64     `json:"total,omitempty"`
 	Items   bool      `json:"items,omitempty"`   // Done and Total count things, however many, and not bytes
 	Seconds float64   `json:"seconds,omitempty"` // duration, for [Ran] and [StepDone]
-	Minor   bool      `json:"minor,omitempty"`   // the change is one of many, which a person wants only counted
+	Minor   bool      `json:"minor,omitempty"`   // one of many: a change is only counted, and a wait told only if it lasts
 }
 
 // Sink receives events. Implementations are safe for concurrent use, and do not block for long.

@@ -77,7 +77,7 @@ func (c Condition) wait(ctx context.Context, sink event.Sink) error {
 		}
 		if time.Since(told) > reportEvery {
 			told = time.Now()
-			sink.Emit(event.Event{Kind: event.Waiting, Node: c.Node, Subject: c.Name, Message: err.Error()})
+			sink.Emit(event.Event{Kind: event.Waiting, Minor: true, Node: c.Node, Subject: c.Name, Message: err.Error()})
 		}
 		return false, nil
 	})

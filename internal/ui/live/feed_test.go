@@ -45,7 +45,7 @@ func TestLines(t *testing.T) {
 	f := newLineFeed(plain(&b), Options{Title: "apply prod", Nodes: machines}, at)
 	for _, e := range events {
 		now = e.Time
-		e.Minor = e.Kind == event.Changed
+		e.Minor = e.Kind == event.Changed || e.Kind == event.Waiting
 		f.Emit(e)
 	}
 	now = now.Add(time.Second)
@@ -73,7 +73,7 @@ func TestLinesAreFew(t *testing.T) {
 	for i := range 10_000 {
 		now = now.Add(1100 * time.Microsecond)
 		f.Emit(event.Event{Kind: event.Progress, Node: "cp-1", Stage: "payload", Done: int64(i), Total: 10_000})
-		f.Emit(event.Event{Kind: event.Waiting, Node: "cp-2", Stage: "etcd", Message: "no leader"})
+		f.Emit(event.Event{Kind: event.Waiting, Node: "cp-2", Stage: "etcd", Message: "no leader", Minor: true})
 	}
 	if n := strings.Count(b.String(), "payload"); n != 2 {
 		t.Errorf("%d lines of progress in eleven seconds, want 2:\n%s", n, b.String())
@@ -174,5 +174,16 @@ func TestLinesBreakSilences(t *testing.T) {
 	pass(60) // as during a question
 	if got := strings.Count(b.String(), "running for"); got != 2 || !strings.Contains(b.String(), "defragment: running for 9.0s") {
 		t.Errorf("got %d signs of life, want two, the first after 9 s:\n%s", got, &b)
+	}
+}
+
+// A wait for another command is reported only once, when it begins.
+func TestLinesTellAWaitThatIsNotRepeated(t *testing.T) {
+	var b bytes.Buffer
+	f := newLineFeed(plain(&b), Options{}, time.Now)
+	f.Emit(event.Event{Kind: event.Waiting, Stage: "ready", Message: "not yet", Minor: true})
+	f.Emit(event.Event{Kind: event.Waiting, Stage: "turn", Subject: "turn", Message: "cp-3 joins"})
+	if text := b.String(); !strings.Contains(text, "cp-3 joins") || strings.Contains(text, "not yet") {
+		t.Error(text)
 	}
 }

@@ -17,7 +17,7 @@ const (
 	slowEvery     = time.Minute      // the same, once the stage has run for minutes
 	signEvery     = 30 * time.Second // a sign of life, from work of which nobody knows how much is left
 	waitingEvery  = 15 * time.Second // the same condition told again
-	waitingWorth  = 10 * time.Second // how long a condition must be waited for to be told
+	waitingWorth  = 10 * time.Second // how long a minor condition must be waited for to be told
 	stageWorth    = 2 * time.Second  // how long a stage outside the steps must take to be told
 )
 
@@ -151,7 +151,7 @@ func (f *lineFeed) text(e event.Event, s *stage, now time.Time) string {
 	case event.Progress:
 		return f.progress(e, s, now)
 	case event.Waiting:
-		if s.took(now) >= waitingWorth && f.due(s.name+"\x00"+subject, waitingEvery, now) {
+		if (!e.Minor || s.took(now) >= waitingWorth) && f.due(s.name+"\x00"+subject, waitingEvery, now) {
 			return f.Warn.Render("waiting: ") + joined(subject, f.TrimEnd(look.OneLine(message), longestReason))
 		}
 	case event.Failed:
