@@ -76,10 +76,6 @@ func TestWhatTheClusterGoesByIsReserved(t *testing.T) {
 
 // TestOwnFlagsAreKnown: every program takes the flags that Slipway gives it, in each version that it installs, and none of them is on its way out.
 func TestOwnFlagsAreKnown(t *testing.T) {
-	etcd, err := kubeflags.Etcd()
-	if err != nil {
-		t.Fatal(err)
-	}
 	releases, err := kubeflags.Kubernetes()
 	if err != nil {
 		t.Fatal(err)
@@ -95,11 +91,14 @@ func TestOwnFlagsAreKnown(t *testing.T) {
 			t.Fatalf("only the command lines %q", lines)
 		}
 		for program, args := range lines {
-			of := releases
-			if program == "etcd" {
-				of = []*kubeflags.Release{etcd}
-			}
-			for _, r := range of {
+			for _, r := range releases {
+				if program == "etcd" {
+					etcd, err := kubeflags.Etcd(r.Version + ".0")
+					if err != nil {
+						t.Fatal(err)
+					}
+					r = etcd
+				}
 				checkFlags(t, r, program, args)
 			}
 		}

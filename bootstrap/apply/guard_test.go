@@ -135,7 +135,7 @@ func TestGuardFlags(t *testing.T) {
 	}
 	unknown := func(version string) []string {
 		return []string{
-			`Unknown flag: etcd of release 3.6 has no flag --quota-backend-byte. Did you mean "quota-backend-bytes"?`,
+			`Unknown flag: etcd of release 3.7 has no flag --quota-backend-byte. Did you mean "quota-backend-bytes"?`,
 			"Unknown flag: kube-scheduler of Kubernetes " + version + " has no flag --no-such-flag.",
 		}
 	}
@@ -155,8 +155,8 @@ func TestGuardFlags(t *testing.T) {
 	}
 	warnings, err := desired.FlagWarnings(r.via)
 	want := []string{
-		`--config of etcd of release 3.6 is deprecated: it has no effect`,
-		`--max-snapshots of etcd of release 3.6 is deprecated`,
+		`--config of etcd of release 3.7 is deprecated: it has no effect`,
+		`--max-snapshots of etcd of release 3.7 is deprecated`,
 		"the bundle's etcd is release , and the flags of the file were checked by those of 3.6",
 	}
 	if diff := cmp.Diff(want, warnings); err != nil || diff != "" {

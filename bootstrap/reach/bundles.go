@@ -35,8 +35,13 @@ func (via *Reach) openSet(version, path string) (*bundle.Set, error) {
 	})
 }
 
-// EtcdVersion returns the version of etcd in the bundle. It needs [Reach.OpenBundle].
-func (via *Reach) EtcdVersion() string { return via.Bundle.Manifest().Versions["etcd"] }
+// EtcdVersion returns the version of etcd in the bundle, or "" before [Reach.OpenBundle].
+func (via *Reach) EtcdVersion() string {
+	if via.Bundle == nil {
+		return ""
+	}
+	return via.Bundle.Manifest().Versions["etcd"]
+}
 
 // HeldAt is [config.Cluster.HeldAt]. A command that runs on a node holds nothing back, because it changes only that node.
 func (via *Reach) HeldAt(n config.Node) string {
