@@ -135,7 +135,7 @@ func TestGuardFlags(t *testing.T) {
 	}
 	unknown := func(version string) []string {
 		return []string{
-			`Unknown flag: etcd of release 3.7 has no flag --quota-backend-byte. Did you mean "quota-backend-bytes"?`,
+			"Unknown flag: etcd of release " + kubeversion.Etcd(version) + ` has no flag --quota-backend-byte. Did you mean "quota-backend-bytes"?`,
 			"Unknown flag: kube-scheduler of Kubernetes " + version + " has no flag --no-such-flag.",
 		}
 	}
@@ -154,10 +154,11 @@ func TestGuardFlags(t *testing.T) {
 		t.Error(diff)
 	}
 	warnings, err := desired.FlagWarnings(r.via)
+	etcd := kubeversion.Etcd(versiontest.Previous())
 	want := []string{
-		`--config of etcd of release 3.7 is deprecated: it has no effect`,
-		`--max-snapshots of etcd of release 3.7 is deprecated`,
-		"the bundle's etcd is release , and the flags of the file were checked by those of 3.6",
+		"--config of etcd of release " + etcd + " is deprecated: it has no effect",
+		"--max-snapshots of etcd of release " + etcd + " is deprecated",
+		"the bundle's etcd is release , and the flags of the file were checked by those of " + etcd,
 	}
 	if diff := cmp.Diff(want, warnings); err != nil || diff != "" {
 		t.Errorf("%v: %s", err, diff)

@@ -193,7 +193,7 @@
   - what: Images come from the bundle, have other names, and are never pulled. Static pods have a fixed UID and a digest of their inputs
     why: No machine needs a registry, and changed settings restart their pod
     keys: ['\S+ container.image(PullPolicy)?', '\S+ metadata.(uid|annotations.slipway.dev/inputs)', 'kube-scheduler container.volumeMounts\[.*/pki/scheduler\]']
-  - what: etcd is version 3.6. Before it starts, our code checks that the member still has its data
+  - what: Before etcd starts, our code checks that the member still has its data
     why: A member with an unmounted disk would start empty, and lose writes
     keys: ['etcd container.(env\[SLIPWAY_ETCD_MARK\].*|volumeMounts\[.*/etcd-mark-.*\])', 'etcd --initial-cluster-(state|token)']
   - what: The programs of Kubernetes report a version such as `v1.37.3+slipway`
