@@ -10,7 +10,8 @@
 # Everything works on a fresh Debian 12 machine as root with Go, git and make.
 
 SHELL      := /bin/bash
-SUPPORTED  := $(shell awk '/^[0-9]/ && !/end-of-life/ { print $$1 }' internal/config/kubeversion/minors.txt)
+SUPPORTED  := $(shell awk '/^[0-9]/ && NF == 1 { print $$1 }' internal/config/kubeversion/minors.txt)
+PREVIEW    := $(shell awk '/^[0-9]/ && /preview/ { print $$1 }' internal/config/kubeversion/minors.txt)
 KUBERNETES ?= $(lastword $(SUPPORTED))
 SLIPWAY    := bin/slipway
 HOST_ARCH  := $(shell go env GOHOSTARCH)
@@ -84,7 +85,7 @@ multiarch:
 
 # The folders of distro are modules only with this overlay: see distro/README.md.
 OVERLAY     := -overlay=../overlay.json
-KUBE_MODULE := kube $(OVERLAY) -modfile=$(basename $(KUBERNETES)).mod
+KUBE_MODULE := kube $(OVERLAY) -modfile=$(basename $(firstword $(subst -, ,$(KUBERNETES)))).mod
 
 # Downloads ahead the modules of the bundle's first part. The bundle's build tries again, and reports any error.
 modules:
@@ -93,9 +94,9 @@ modules:
 bundle: deps $(if $(CROSS),cross-deps) $(SLIPWAY)
 	@for a in $(ARCHS); do $(SLIPWAY) bundle build --kubernetes $(KUBERNETES) --arch $$a || exit 1; done
 
-# One for each version of Kubernetes that is supported.
+# One for each version of Kubernetes that is supported, and for the preview.
 bundles: deps $(if $(CROSS),cross-deps) $(SLIPWAY)
-	for v in $(SUPPORTED); do for a in $(ARCHS); do $(SLIPWAY) bundle build --kubernetes $$v --arch $$a || exit 1; done; done
+	for v in $(SUPPORTED) $(PREVIEW); do for a in $(ARCHS); do $(SLIPWAY) bundle build --kubernetes $$v --arch $$a || exit 1; done; done
 
 $(NFPM):
 	GOBIN=$(CURDIR)/build/tools $(ROOMY) go install -ldflags "-s -w" github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM_VERSION)
@@ -232,7 +233,7 @@ flags: UPDATE = -update
 flags flags-check:
 	for program in etcd containerd; do (cd distro/$$program && go test $(OVERLAY) -vet=off -run TestTable . -args $(UPDATE)) || exit 1; done
 	for modfile in $(notdir $(wildcard distro/etcd/3.*.mod)); do (cd distro/etcd && go test $(OVERLAY) -modfile=$$modfile -vet=off flags_test.go main.go guard.go log.go verified.go -args $(UPDATE)) || exit 1; done
-	for v in $(SUPPORTED); do (cd distro/kube && go test $(OVERLAY) -vet=off -ldflags "-s -w" -modfile=$${v%.*}.mod -run TestTable . ./configcheck -args $(UPDATE)) || exit 1; done
+	for v in $(SUPPORTED) $(firstword $(subst -, ,$(PREVIEW))); do (cd distro/kube && go test $(OVERLAY) -vet=off -ldflags "-s -w" -modfile=$${v%.*}.mod -run TestTable . ./configcheck -args $(UPDATE)) || exit 1; done
 
 # A theme is a folder in test that has torture tests. Only the command line sets THEME: desktops use that name, too.
 THEMES = $(sort $(shell grep -lx '//go:build torture' test/*/*_test.go | cut -d/ -f2))

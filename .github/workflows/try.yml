@@ -23,7 +23,7 @@ jobs:
       - uses: ./.github/actions/install
       - name: Build the bundles of the last two minor versions
         run: |
-          read -r old new < <(awk '/^[0-9]/ { old = new; new = $1 } END { print old, new }' internal/config/kubeversion/minors.txt)
+          read -r old new < <(awk '/^[0-9]/ && NF == 1 { old = new; new = $1 } END { print old, new }' internal/config/kubeversion/minors.txt)
           mkdir "$RUNNER_TEMP/try"
           cp examples/try.sh .github/calico.yaml "$(type -P slipway)" "$RUNNER_TEMP/try"
           cd "$RUNNER_TEMP/try"

@@ -293,5 +293,11 @@ func bundleVersion(path string) (string, error) {
 		_, err := bundle.Find(".", self, kubeversion.Default(), runtime.GOARCH)
 		return "", fmt.Errorf("no bundle was found: name one with --bundle (%w)", err)
 	}
-	return bundleVersion(bundles[slices.MaxFunc(slices.Collect(maps.Keys(bundles)), kubeversion.Compare)])
+	versions := slices.SortedFunc(maps.Keys(bundles), kubeversion.Compare)
+	for _, version := range slices.Backward(versions) {
+		if kubeversion.Known().Released().Accepts(version) && !kubeversion.IsCandidate(version) {
+			return bundleVersion(bundles[version])
+		}
+	}
+	return bundleVersion(bundles[versions[len(versions)-1]]) // a preview counts only if there is nothing else
 }

@@ -7,14 +7,15 @@ import (
 	"errors"
 	"net/url"
 	"os"
+	"os/signal"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/coredns/coredns/coremain"
 	"github.com/coredns/coredns/plugin"
 	"github.com/prometheus/client_golang/prometheus"
 	upstream "go.universe.tf/metallb/slipway"
-	genericapiserver "k8s.io/apiserver/pkg/server"
 	"k8s.io/client-go/tools/metrics"
 	"k8s.io/component-base/logs"
 	"sigs.k8s.io/metrics-server/cmd/metrics-server/app"
@@ -43,7 +44,9 @@ func main() {
 func metricsServer() int {
 	logs.InitLogs()
 	defer logs.FlushLogs()
-	if err := app.NewMetricsServerCommand(genericapiserver.SetupSignalHandler()).Execute(); err != nil {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := app.NewMetricsServerCommand(ctx.Done()).Execute(); err != nil {
 		return 1
 	}
 	return 0

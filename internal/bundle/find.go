@@ -111,7 +111,7 @@ func BuildCommand(kubernetes, architecture, out string) string {
 	return fmt.Sprintf("`slipway bundle build --kubernetes %s --arch %s --out %s`", kubernetes, architecture, shellquote.Word(out))
 }
 
-var fileName = regexp.MustCompile(`^slipway-([0-9.]+)-(.+)\.bundle$`)
+var fileName = regexp.MustCompile(`^slipway-([0-9.]+(?:-rc\.\d+)?)-(.+)\.bundle$`)
 
 // List returns the paths of an architecture's bundles by their Kubernetes version. It takes both from the files' names. It
 // looks beside the cluster file, in the working directory, in ./build, beside the executable, in the source tree that holds the

@@ -14,9 +14,8 @@ import (
 
 // kubeadmSource is the Go file with kubeadm's manifests of CoreDNS, in the default version of Kubernetes.
 var kubeadmSource = sync.OnceValues(func() ([]byte, error) {
-	minors := kubeversion.Known()
 	dir, err := exec.Command("go", "list", "-C", "../../distro/kube", "-overlay=../overlay.json",
-		"-modfile="+minors[len(minors)-1].Name()+".mod", "-find", "-f", "{{.Dir}}",
+		"-modfile="+kubeversion.MinorOf(kubeversion.Default())+".mod", "-find", "-f", "{{.Dir}}",
 		"k8s.io/kubernetes/cmd/kubeadm/app/phases/addons/dns").Output()
 	if err != nil {
 		return nil, err

@@ -67,7 +67,7 @@ func TestEarlierRelease(t *testing.T) {
 	})
 	c.Root = root
 	for minor, ok := kubeversion.Known().Find(version); ok; minor, ok = kubeversion.Known().Next(minor.Newest) {
-		if minor.EndOfLife {
+		if minor.EndOfLife || minor.Preview {
 			continue // make torture builds no bundle of it
 		}
 		c.Step("the bundle of "+minor.Newest, func(t *testing.T) {

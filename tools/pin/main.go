@@ -62,8 +62,8 @@ const (
 	maintainedMinors = 3
 )
 
-// withVersion returns the list with version as the newest patch of its minor version. The next minor version
-// becomes the default, and moves the oldest maintained one to its end of life.
+// withVersion returns the list with version as the newest patch of its minor version. A candidate of the next minor version
+// becomes a preview. Its release becomes the default, and moves the oldest maintained one to its end of life.
 func withVersion(list kubeversion.List, version string) (kubeversion.List, error) {
 	list = slices.Clone(list)
 	i := slices.IndexFunc(list, func(m kubeversion.Minor) bool { return kubeversion.SameMinor(m.Newest, version) })
@@ -72,14 +72,15 @@ func withVersion(list kubeversion.List, version string) (kubeversion.List, error
 		return nil, fmt.Errorf("%q is not a version: expected one such as %s", version, list.Default())
 	case i >= 0 && list[i].EndOfLife:
 		return nil, fmt.Errorf("Kubernetes %s has reached its end of life, and its modfile stays as it is", list[i].Name()) //nolint:staticcheck // a proper name
-	case i >= 0:
-		list[i].Newest = version
-		return list, nil
-	case kubeversion.MinorsBetween(list.Default(), version) != 1:
+	case i >= 0 && !list[i].Preview && kubeversion.IsCandidate(version):
+		return nil, fmt.Errorf("%s is released, and %s is only a candidate", list[i].Newest, version)
+	case i < 0 && kubeversion.MinorsBetween(list.Default(), version) != 1:
 		return nil, fmt.Errorf("expected a release of %s, or of the minor version after them, and not %s", list.Maintained(), version)
+	case i < 0:
+		i, list = len(list), append(list, kubeversion.Minor{})
 	}
-	list = append(list, kubeversion.Minor{Newest: version})
-	for i := range len(list) - maintainedMinors {
+	list[i] = kubeversion.Minor{Newest: version, Preview: kubeversion.IsCandidate(version)}
+	for i := range len(list.Released()) - maintainedMinors {
 		list[i].EndOfLife = true
 	}
 	return list, nil
@@ -97,6 +98,9 @@ func formatList(old string, list kubeversion.List) string {
 		text.WriteString(m.Newest)
 		if m.EndOfLife {
 			text.WriteString(" end-of-life")
+		}
+		if m.Preview {
+			text.WriteString(" preview")
 		}
 		text.WriteString("\n")
 	}
@@ -143,7 +147,7 @@ func updateExamples(old, now kubeversion.List) error {
 	return nil
 }
 
-// pinModules writes the modfile of each maintained minor version, and raises all other modules to the minimums. It works in
+// pinModules writes the modfile of each minor version before its end of life, and raises all other modules to the minimums. It works in
 // an unpacked copy, so an error leaves the folder distro as it is.
 func pinModules(ctx context.Context, list kubeversion.List) (err error) {
 	minimums, err := pin.ReadMinimums("distro")
@@ -171,10 +175,13 @@ func pinModules(ctx context.Context, list kubeversion.List) (err error) {
 	return raise(ctx, pin.Module{Dir: ".", Modfile: "go.mod"}, minimums, nil)
 }
 
-// pinDistro writes the modfiles of the unpacked distribution in dir. It returns the libraries of the newest Kubernetes.
+// pinDistro writes the modfiles of the unpacked distribution in dir. It returns the libraries of the default Kubernetes.
 func pinDistro(ctx context.Context, dir string, list kubeversion.List, minimums pin.Minimums) (shared pin.Versions, err error) {
 	var newest pin.Module
-	for _, minor := range list.Maintained() {
+	for _, minor := range list {
+		if minor.EndOfLife {
+			continue
+		}
 		fmt.Println("Kubernetes", minor.Newest)
 		m := pin.Module{Dir: filepath.Join(dir, "kube"), Modfile: minor.Name() + ".mod"}
 		like := m
@@ -187,7 +194,9 @@ func pinDistro(ctx context.Context, dir string, list kubeversion.List, minimums 
 		if err := raise(ctx, pin.Module{Dir: filepath.Join(dir, "etcd"), Modfile: pin.EtcdModfile(minor.Newest)}, minimums, nil); err != nil {
 			return nil, err
 		}
-		newest = m
+		if !minor.Preview {
+			newest = m
+		}
 	}
 	if shared, err = newest.KubernetesLibraries(ctx); err != nil {
 		return nil, err

@@ -367,7 +367,9 @@ func (d *Disruption) evictThrough(ctx context.Context, client *kube.Client, time
 	return client.Drain(ctx, m.Node.Name, kube.DrainOptions{
 		Timeout:      timeout,
 		Disconnected: leavesAsControlPlane && m.CheckAPIReady(ctx) != nil, // an interrupted run has stopped its API server
-		Progress:     func(text string) { sink.Emit(event.Event{Kind: event.Waiting, Minor: true, Subject: "drain", Message: text}) },
+		Progress: func(text string) {
+			sink.Emit(event.Event{Kind: event.Waiting, Minor: true, Subject: "drain", Message: text})
+		},
 	})
 }
 

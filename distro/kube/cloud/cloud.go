@@ -7,10 +7,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"os/signal"
+	"syscall"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apiserver/pkg/server"
 	"k8s.io/client-go/kubernetes"
 	cloudprovider "k8s.io/cloud-provider"
 	"k8s.io/cloud-provider/app"
@@ -49,7 +50,9 @@ func Main() int {
 		"machine-loss-controller":          {Constructor: machineLoss},
 	}
 	start := func(c *config.CompletedConfig) cloudprovider.Interface { return provider{c.Client} }
-	return cli.Run(app.NewCloudControllerManagerCommand(o, start, controllers, nil, flags, server.SetupSignalHandler()))
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	return cli.Run(app.NewCloudControllerManagerCommand(o, start, controllers, nil, flags, ctx.Done()))
 }
 
 // Where the inventory is, in kube-system. components/cloud.go writes it.

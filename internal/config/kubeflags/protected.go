@@ -81,7 +81,7 @@ func table() []closed {
 		{store, "listen-metrics-urls", "the value must suit all control planes, and probes need port 2381 on loopback", "Only http://0.0.0.0:2381 does. Or write metrics {}."},
 		{serving, "*-address secure-port peer-advertise-* master", wired, ""},
 		{server, "etcd-servers", wired, ""},
-		{manager, "cluster-name allocate-node-cidrs", wired, ""},
+		{manager, "cluster-name cluster-domain allocate-node-cidrs", wired, ""},
 		{manager + " " + scheduler, "leader-elect leader-elect-resource-*", "two would do the same work twice", ""},
 		{store, "*distributed-tracing-address", "etcd sends traces unencrypted", ""},
 		{store, "*-urls name initial-cluster* discovery*", wired, ""},
@@ -90,6 +90,7 @@ func table() []closed {
 		{serving, "client-ca-file kubelet-certificate-authority kubelet-client-* proxy-client-* etcd-*file service-account-key-file service-account-signing-key-file", wired, ""},
 		{serving, "*kubeconfig", wired, ""},
 		{store, "*-dir *cert-file *key-file *-ca-file", wired, ""},
+		{serving, "storage-compression-config service-serving-*", files, ""},
 		{all, "*-file *-dir", files, ""},
 		{all, "help version write-config-to", "the program would end at once", ""},
 	}

@@ -1,8 +1,9 @@
 // Package kubeversion lists the minor versions of Kubernetes that Slipway knows, and compares versions.
-// Slipway accepts every patch release of a known minor version. Versions are written without a "v": 1.30.2.
+// Slipway accepts every patch release of a known minor version, and the candidates for its first one. Versions are written without a "v": 1.30.2.
 package kubeversion
 
 import (
+	"cmp"
 	_ "embed"
 	"fmt"
 	"math"
@@ -21,6 +22,8 @@ type Minor struct {
 	Newest string
 	// EndOfLife is true if upstream no longer fixes this version. Slipway runs and upgrades its clusters, but creates none.
 	EndOfLife bool
+	// Preview is true for the version after the default. It runs if it is asked for, and ends the support of no other.
+	Preview bool
 }
 
 // Name returns the minor version without a patch number, such as "1.30".
@@ -33,7 +36,7 @@ type List []Minor
 func Known() List { return ParseList(minors) }
 
 // Default returns the Kubernetes version that a new cluster gets: the newest known patch release of the newest minor
-// version.
+// version that is no preview.
 func Default() string { return Known().Default() }
 
 // ParseList reads a list in the format of minors.txt.
@@ -41,18 +44,23 @@ func ParseList(text string) List {
 	var list List
 	for line := range strings.Lines(text) {
 		if words := strings.Fields(line); len(words) > 0 && !strings.HasPrefix(words[0], "#") {
-			list = append(list, Minor{Newest: words[0], EndOfLife: slices.Contains(words, "end-of-life")})
+			list = append(list, Minor{Newest: words[0], EndOfLife: slices.Contains(words, "end-of-life"), Preview: slices.Contains(words, "preview")})
 		}
 	}
 	return list
 }
 
-// Default returns the newest known patch release of the last minor version.
-func (l List) Default() string { return l[len(l)-1].Newest }
+// Default returns the newest known patch release of the last minor version that is no preview.
+func (l List) Default() string { return l.Released()[len(l.Released())-1].Newest }
 
-// Maintained returns the minor versions that have not reached their end of life.
+// Released returns the minor versions that are no preview.
+func (l List) Released() List {
+	return slices.DeleteFunc(slices.Clone(l), func(m Minor) bool { return m.Preview })
+}
+
+// Maintained returns the minor versions that are no preview, and have not reached their end of life.
 func (l List) Maintained() List {
-	return slices.DeleteFunc(slices.Clone(l), func(m Minor) bool { return m.EndOfLife })
+	return slices.DeleteFunc(l.Released(), func(m Minor) bool { return m.EndOfLife })
 }
 
 // Newest returns the newest known patch release of each minor version.
@@ -125,12 +133,12 @@ func (l List) Hint(text string) string {
 	}
 	switch {
 	case text == "latest" || text == "stable":
-		return fmt.Sprintf("Name one version, so that the result is always the same. The newest that this Slipway knows is %q.", l.Default())
+		return fmt.Sprintf("Name one version, so that the result is always the same. The default of this Slipway is %q.", l.Default())
 	case Plain(version) == "":
 		return fmt.Sprintf("Write a version such as %q.", l.Default())
 	case Older(version, l[0].Name()+".0"):
 		return fmt.Sprintf("Kubernetes %s is too old for this Slipway.", MinorOf(version))
-	case Older(l.Default(), version) && !SameMinor(l.Default(), version):
+	case Older(l[len(l)-1].Newest, version) && !SameMinor(l[len(l)-1].Newest, version):
 		return fmt.Sprintf("Kubernetes %s needs a newer Slipway.", MinorOf(version))
 	default:
 		return fmt.Sprintf("Write %q.", Plain(version))
@@ -139,7 +147,7 @@ func (l List) Hint(text string) string {
 
 // Etcd returns the minor version of etcd that a version of Kubernetes gets. It is the one that kubeadm installs.
 func Etcd(kubernetes string) string {
-	if Older(kubernetes, "1.37.0") {
+	if Older(Plain(kubernetes), "1.37.0") {
 		return "3.6"
 	}
 	return "3.7"
@@ -182,9 +190,27 @@ func FromGitVersion(text string) string {
 	return strings.TrimSuffix(strings.TrimPrefix(text, "v"), buildSuffix)
 }
 
-// Valid reports whether text is exactly three numbers, such as "1.30.2", with no "v" and no suffix. A valid version is
-// safe in a file name.
-func Valid(text string) bool { return text != "" && text == Plain(text) }
+// Valid reports whether text is exactly three numbers, such as "1.30.2", or a candidate, such as "1.30.0-rc.1". It has no "v" and
+// no other suffix. A valid version is safe in a file name.
+func Valid(text string) bool {
+	rank := candidateRank(text)
+	return text != "" && text == Plain(text) || IsCandidate(text) && text == MinorOf(text)+".0-rc."+strconv.Itoa(rank)
+}
+
+var candidate = regexp.MustCompile(`^v?\d+\.\d+\.0-rc\.(\d{1,4})(?:\+|$)`)
+
+// IsCandidate reports whether version is a release candidate of a minor version.
+func IsCandidate(version string) bool { return candidate.MatchString(version) }
+
+// candidateRank returns the number of a release candidate. The release itself ranks above all of them.
+func candidateRank(version string) int {
+	match := candidate.FindStringSubmatch(version)
+	if match == nil {
+		return math.MaxInt
+	}
+	n, _ := strconv.Atoi(match[1]) // at most four digits
+	return n
+}
 
 // MinorOf returns version without its patch: 1.30 for 1.30.2. It returns "" if version is not a version.
 func MinorOf(version string) string {
@@ -198,9 +224,11 @@ func MinorOf(version string) string {
 // SameMinor reports whether a and b are versions that differ at most in their patch.
 func SameMinor(a, b string) bool { return MinorsBetween(a, b) == 0 }
 
-// Compare orders versions by their numbers, as cmp.Compare does. It ignores a "v" and a suffix. Other text comes before
-// all versions.
-func Compare(a, b string) int { return slices.Compare(numbers(a), numbers(b)) }
+// Compare orders versions by their numbers, as cmp.Compare does. Candidates precede their release. It ignores a "v" and
+// any other suffix. Other text comes before all versions.
+func Compare(a, b string) int {
+	return cmp.Or(slices.Compare(numbers(a), numbers(b)), cmp.Compare(candidateRank(a), candidateRank(b)))
+}
 
 // Older reports whether a and b are versions, and a is the older one.
 func Older(a, b string) bool { return numbers(a) != nil && Compare(a, b) < 0 }

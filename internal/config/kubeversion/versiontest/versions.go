@@ -16,7 +16,7 @@ func Previous() string { return beforeDefault(1) }
 func Older() string { return beforeDefault(2) }
 
 func beforeDefault(minors int) string {
-	known := kubeversion.Known()
+	known := kubeversion.Known().Released()
 	return known[len(known)-1-minors].Newest
 }
 
