@@ -59,15 +59,16 @@ func (w *planWriter) steps(steps []plan.Step) {
 	}
 	w.title(title)
 	number := 0
-	for first, end := 0, 0; first < len(steps); first = end {
-		s := steps[first]
-		for end = first + 1; !w.full && end < len(steps) && steps[end].Name == s.Name && steps[end].Does == s.Does; {
+	for len(steps) > 0 {
+		s, end := steps[0], 1
+		for !w.full && end < len(steps) && steps[end].Name == s.Name && steps[end].Does == s.Does {
 			end++
 		}
 		if w.hidden = w.hidden || !isShown(s); isShown(s) {
 			number++
-			w.item(fmt.Sprintf("  %2d. ", number), w.describeSteps(steps[first:end]))
+			w.item(fmt.Sprintf("  %2d. ", number), w.describeSteps(steps[:end]))
 		}
+		steps = steps[end:]
 	}
 }
 
